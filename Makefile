@@ -33,6 +33,14 @@ PKGS    := libevent_core libevent_pthreads libssl libcrypto libprotobuf-c libisa
 PKG_CFLAGS = $(eval PKG_CFLAGS := $(shell pkg-config --cflags $(PKGS)))$(PKG_CFLAGS)
 PKG_LIBS   = $(eval PKG_LIBS := $(shell pkg-config --libs $(PKGS)) -lleveldb -lpthread \
              -lm)$(PKG_LIBS)
+# LEVELDB=static: daemons take LevelDB's archive where there is one, and give it a faster checksum
+# (common/kv/kv_crc.c). Sanitizers know only the shared library as code that is not theirs.
+LEVELDB ?= $(if $(SANITIZE),shared,static)
+LEVELDB_FILES := libleveldb.a libsnappy.so.1 libstdc++.so.6
+LEVELDB_FOUND = $(foreach file,$(LEVELDB_FILES),$(shell $(CC) -print-file-name=$(file)))
+LEVELDB_STATIC = $(if $(filter-out /% static,$(LEVELDB) $(LEVELDB_FOUND)),,\
+                 -Xlinker --wrap=_ZN7leveldb6crc32c6ExtendEjPKcm $(call obj,common/kv/kv_crc.c) \
+                 $(LEVELDB_FOUND) $(filter-out -lleveldb,$(PKG_LIBS)))
 # Of masters, and of daemons only: libgfs and its users do without.
 RAFT_LIBS := -lraft
 HTTP_LIBS := -lmicrohttpd
@@ -76,9 +84,12 @@ LIBGFS_SO := $(BUILD)/lib/libgfs.so
 
 BIN   := $(BUILD)/bin
 PROGS := $(BIN)/gfs-master $(BIN)/gfs-chunkserver $(BIN)/gfsctl $(BIN)/gfs-bench
+# The daemons again, always with the shared LevelDB: only its calls can be made to fail from outside.
+SHARED := $(BUILD)/shared
+SHARED_PROGS := $(SHARED)/gfs-master $(SHARED)/gfs-chunkserver
 
 .PHONY: all
-all: $(PROGS) $(BIN)/gfs-load $(LIBGFS_A) $(LIBGFS_SO) $(BUILD)/lib/pkgconfig/gfs.pc
+all: $(PROGS) $(SHARED_PROGS) $(BIN)/gfs-load $(LIBGFS_A) $(LIBGFS_SO) $(BUILD)/lib/pkgconfig/gfs.pc
 
 .DELETE_ON_ERROR:
 .SECONDARY:
@@ -132,18 +143,20 @@ $(LIBGFS_SO).0: $(CLIENT_O) $(COMMON_A)
 $(LIBGFS_SO): $(LIBGFS_SO).0
 	$(Q)ln -sf $(<F) $@
 
-$(BIN)/gfs-master: $(call obj,$(addprefix master/,main.c ends.c pages.c masters_seen.c web.c web_json.c \
-                                                  web_rights.c)) $(HTTP_O) $(MASTER_A) $(COMMON_A)
+$(BIN)/gfs-master $(SHARED)/gfs-master: \
+    $(call obj,$(addprefix master/,main.c ends.c pages.c masters_seen.c web.c web_json.c web_rights.c)) \
+    $(HTTP_O) $(MASTER_A) $(COMMON_A)
 $(BUILD)/obj/master/web.o: master/web.html
-$(BIN)/gfs-chunkserver: $(call obj,chunkserver/main.c chunkserver/convert.c chunkserver/pages.c) $(HTTP_O) $(CS_A) \
-                        $(COMMON_A)
+$(BIN)/gfs-chunkserver $(SHARED)/gfs-chunkserver: \
+    $(call obj,chunkserver/main.c chunkserver/convert.c chunkserver/pages.c) $(HTTP_O) $(CS_A) $(COMMON_A)
 $(BIN)/gfsctl: $(GFSCTL_O) $(LIBGFS_A)
 $(BIN)/gfs-bench: $(BENCH_O) $(CS_A) $(LIBGFS_A)
 $(BIN)/gfs-load: $(LOAD_O) $(LIBGFS_A)
-$(PROGS) $(BIN)/gfs-load:
+$(BIN)/gfs-master $(BIN)/gfs-chunkserver $(BIN)/gfs-bench: PROG_LIBS = $(LEVELDB_STATIC)
+$(PROGS) $(SHARED_PROGS) $(BIN)/gfs-load:
 	@mkdir -p $(@D)
 	$(call say,LINK)
-	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(PKG_LIBS) \
+	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(or $(PROG_LIBS),$(PKG_LIBS)) \
 	    $(if $(filter %/gfs-master %/gfs-chunkserver,$@),$(HTTP_LIBS)) \
 	    $(if $(filter %/gfs-master,$@),$(RAFT_LIBS)) $(if $(filter %/gfsctl,$@),$(EDIT_LIBS))
 
@@ -467,7 +480,7 @@ clean:
 	rm -rf $(BUILD)
 
 help:
-	@echo "make               build into $(BUILD)/ (BUILD=DIR, SANITIZE=address, OPT=-O0, CC=clang)"
+	@echo "make               build into $(BUILD)/ (BUILD=DIR, SANITIZE=address, OPT=-O0, CC=clang, LEVELDB=shared)"
 	@echo "make demo          store 256 MiB in three replicas, kill a chunkserver, read it back, watch it heal"
 	@echo "make mapreduce-demo  the programs of the MapReduce paper on 200 MB of this machine's documentation"
 	@echo "make cluster       leave a local cluster running; make cluster-stop ends it; MASTERS=3: a group of masters"

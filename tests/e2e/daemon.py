@@ -10,6 +10,7 @@ from waiting import SLOW, wait_until
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BUILD = os.path.join(ROOT, os.environ.get("BUILD", "build"))
 BIN = os.path.join(BUILD, "bin")
+SHARED_BIN = os.path.join(BUILD, "shared")  # the daemons, with LevelDB as a shared library
 START_TIMEOUT_S = 20
 STOP_TIMEOUT_S = 20
 CANNOT_LISTEN = re.compile(r"event=start_failed.*=CONN\b")

@@ -7,7 +7,7 @@ import signal
 from typing import NamedTuple
 
 from cluster import Cluster
-from daemon import BUILD, stacks
+from daemon import BUILD, SHARED_BIN, stacks
 from masters import GroupCluster
 from script import Finding, Script
 from waiting import wait_until
@@ -125,6 +125,7 @@ class Run:
         """The first one that runs the program has the fault."""
         if self.victim is None and daemon.program == self.setup.program:
             self.victim = daemon
+            daemon.bin = SHARED_BIN
             self.arm(PHASES[0])
             self.start_victim()
         else:

@@ -32,7 +32,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e"))
 
-from daemon import BUILD, ROOT  # noqa: E402
+from daemon import ROOT, SHARED_BIN  # noqa: E402
 from script import Finding  # noqa: E402
 from setups import ENDS_A_PROGRAM, PHASES, SETUPS, Run  # noqa: E402
 
@@ -78,7 +78,7 @@ class Place:
         lines = []
         for frame in self.frames:
             module, offset = frame.rsplit("+", 1)
-            path = os.path.join(BUILD, "bin", self.program) if module == "main" else module
+            path = os.path.join(SHARED_BIN, self.program) if module == "main" else module
             done = subprocess.run(["addr2line", "-fpse", path, hex(int(offset, 16) - 1)],
                                   capture_output=True, text=True)
             lines.append("    " + done.stdout.strip())
