@@ -34,8 +34,10 @@ struct mutation_chunk {
     struct mutation_op *seal;   /* primary: under way */
 
     UT_hash_handle hh;
-    struct mutation_chunk *prev, *next;           /* in by_use */
-    struct mutation_chunk *tell_prev, *tell_next; /* in to_tell, when telling */
+    struct mutation_chunk *prev, *next;                     /* in by_use */
+    struct mutation_chunk *tell_prev, *tell_next;           /* in to_tell, when telling */
+    struct mutation_chunk *unsettled_prev, *unsettled_next; /* while something is unsettled */
+    struct mutation_chunk *holding_prev, *holding_next;     /* while something is held */
     bool telling;
 };
 
@@ -44,7 +46,9 @@ struct mutation_core {
     struct mutation_chunk *by_handle;
     struct mutation_chunk *by_use;  /* least recently used first */
     struct mutation_chunk *to_tell; /* primaries with news for their secondaries */
-    struct mutation_op *effects;    /* in order */
+    /* Few among many, when small files are written: a tick looks at these only. */
+    struct mutation_chunk *unsettled, *holding;
+    struct mutation_op *effects; /* in order */
     uint32_t unsettled_chunks;
 };
 
@@ -64,6 +68,8 @@ void mutation_session_begin(struct mutation_core *core, struct mutation_chunk *c
 /* An effect for mutation_next. */
 void mutation_effect_add(struct mutation_core *core, struct mutation_op *op,
                          enum mutation_effect effect);
+/* Unlinks the first of what is held. */
+struct mutation_op *mutation_held_take(struct mutation_core *core, struct mutation_chunk *chunk);
 /* Ends what is held. */
 void mutation_held_end(struct mutation_core *core, struct mutation_chunk *chunk, enum gfs_err err);
 /* The session of the op's version is broken. */

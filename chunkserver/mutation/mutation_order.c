@@ -336,7 +336,8 @@ static enum gfs_err op_hold(struct mutation_core *core, struct mutation_chunk *c
         DL_APPEND_ELEM(chunk->held, after, op);
     else
         DL_PREPEND(chunk->held, op);
-    chunk->held_count++;
+    if (chunk->held_count++ == 0)
+        DL_APPEND2(core->holding, chunk, holding_prev, holding_next);
     return GFS_OK;
 }
 
@@ -355,10 +356,8 @@ static enum gfs_err apply_check(const struct mutation_op *op, uint64_t settled)
 static void held_begin(struct mutation_core *core, struct mutation_chunk *chunk, uint64_t now_ms)
 {
     while (chunk->held && chunk->held->serial == chunk->next_serial) {
-        struct mutation_op *held = chunk->held;
+        struct mutation_op *held = mutation_held_take(core, chunk);
 
-        DL_DELETE(chunk->held, held);
-        chunk->held_count--;
         held->err = op_begin(core, chunk, held, now_ms);
         if (held->err != GFS_OK) {
             held->chunk = NULL;

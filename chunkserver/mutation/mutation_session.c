@@ -50,13 +50,19 @@ static void window_drop(struct mutation_chunk *chunk)
     chunk->rooms = NULL;
 }
 
+static void unsettled_end(struct mutation_core *core, struct mutation_chunk *chunk)
+{
+    DL_DELETE2(core->unsettled, chunk, unsettled_prev, unsettled_next);
+    core->unsettled_chunks--;
+}
+
 static void chunk_free(struct mutation_core *core, struct mutation_chunk *chunk)
 {
     assert(chunk->in_flight == 0 && chunk->held_count == 0);
     lease_drop(core, chunk);
     window_drop(chunk);
     if (chunk->unsettled.count > 0)
-        core->unsettled_chunks--;
+        unsettled_end(core, chunk);
     unsettled_release(&chunk->unsettled);
     HASH_DEL(core->by_handle, chunk);
     DL_DELETE(core->by_use, chunk);
@@ -81,13 +87,21 @@ void mutation_effect_add(struct mutation_core *core, struct mutation_op *op,
     DL_APPEND(core->effects, op);
 }
 
+struct mutation_op *mutation_held_take(struct mutation_core *core, struct mutation_chunk *chunk)
+{
+    struct mutation_op *op = chunk->held;
+
+    DL_DELETE(chunk->held, op);
+    if (--chunk->held_count == 0)
+        DL_DELETE2(core->holding, chunk, holding_prev, holding_next);
+    return op;
+}
+
 void mutation_held_end(struct mutation_core *core, struct mutation_chunk *chunk, enum gfs_err err)
 {
     while (chunk->held) {
-        struct mutation_op *op = chunk->held;
+        struct mutation_op *op = mutation_held_take(core, chunk);
 
-        DL_DELETE(chunk->held, op);
-        chunk->held_count--;
         op->err = err;
         op->chunk = NULL;
         mutation_effect_add(core, op, MUTATION_FINISH);
@@ -153,10 +167,12 @@ static void tell_check(struct mutation_core *core, struct mutation_chunk *chunk)
 static void unsettled_changed(struct mutation_core *core, struct mutation_chunk *chunk,
                               uint32_t was, uint64_t now_ms)
 {
-    if (was == 0 && chunk->unsettled.count > 0)
+    if (was == 0 && chunk->unsettled.count > 0) {
+        DL_APPEND2(core->unsettled, chunk, unsettled_prev, unsettled_next);
         core->unsettled_chunks++;
-    else if (was > 0 && chunk->unsettled.count == 0)
-        core->unsettled_chunks--;
+    } else if (was > 0 && chunk->unsettled.count == 0) {
+        unsettled_end(core, chunk);
+    }
     if (was == 0 || chunk->unsettled.count < was)
         chunk->unsettled_since_ms = now_ms;
     tell_check(core, chunk);
@@ -324,9 +340,7 @@ size_t mutation_stuck(const struct mutation_core *core, uint64_t now_ms, uint64_
     const struct mutation_chunk *chunk;
     size_t count = 0;
 
-    if (core->unsettled_chunks == 0)
-        return 0;
-    DL_FOREACH (core->by_use, chunk) {
+    for (chunk = core->unsettled; chunk; chunk = chunk->unsettled_next) {
         if (count == max)
             break;
         if (is_stuck(core, chunk, now_ms))
@@ -530,15 +544,17 @@ void mutation_tick(struct mutation_core *core, uint64_t now_ms)
     struct mutation_chunk *chunk, *next;
 
     DL_FOREACH_SAFE (core->by_use, chunk, next) {
-        /* The oldest first: the rest is younger than any limit that matters here. */
-        if (now_ms - chunk->used_ms < core->limits.idle_ms &&
-            now_ms - chunk->used_ms < core->limits.gap_ms)
-            break;
-        if (chunk->held && now_ms >= chunk->held->held_until_ms) {
+        if (now_ms - chunk->used_ms < core->limits.idle_ms)
+            break; /* the rest is younger */
+        if (chunk_idle(chunk, now_ms))
+            chunk_free(core, chunk);
+    }
+    for (chunk = core->holding; chunk; chunk = next) {
+        next = chunk->holding_next;
+        if (now_ms - chunk->used_ms >= core->limits.gap_ms &&
+            now_ms >= chunk->held->held_until_ms) {
             chunk->broken = GFS_ERR_TIMEOUT;
             mutation_held_end(core, chunk, GFS_ERR_TIMEOUT);
-        } else if (now_ms - chunk->used_ms >= core->limits.idle_ms && chunk_idle(chunk, now_ms)) {
-            chunk_free(core, chunk);
         }
     }
 }
