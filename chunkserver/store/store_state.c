@@ -151,10 +151,10 @@ enum gfs_err store_submit(struct store *store, struct store_mutation *mutation)
     store->submitted_count++;
     *store->queue_tail = mutation;
     store->queue_tail = &mutation->next;
-    pthread_cond_signal(&store->queue_wake);
-    pthread_mutex_unlock(&store->queue_lock);
     if (write)
         store->bytes_user += mutation->length_bytes;
+    pthread_mutex_unlock(&store->queue_lock);
+    pthread_cond_signal(&store->queue_wake);
     return GFS_OK;
 }
 

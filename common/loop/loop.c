@@ -81,7 +81,8 @@ static void loop_on_wake(evutil_socket_t fd, short what, void *arg)
     struct loop *loop = arg;
     uint64_t count;
 
-    if (what & EV_READ) {
+    /* With edges each write wakes anew, and a count of 64 bits is never full: no need to read. */
+    if ((what & EV_READ) && !(event_base_get_features(loop->base) & EV_FEATURE_ET)) {
         ssize_t got = read(fd, &count, sizeof(count));
 
         (void)got; /* not ready: somebody activated us without it */
@@ -104,7 +105,7 @@ static enum gfs_err loop_make_base(struct loop *loop)
     if (!loop->base)
         return GFS_ERR_NO_MEMORY;
     loop->wake_event =
-        event_new(loop->base, loop->wake_fd, EV_READ | EV_PERSIST, loop_on_wake, loop);
+        event_new(loop->base, loop->wake_fd, EV_READ | EV_PERSIST | EV_ET, loop_on_wake, loop);
     if (!loop->wake_event || event_add(loop->wake_event, NULL) < 0)
         return GFS_ERR_NO_MEMORY;
     return GFS_OK;

@@ -430,10 +430,10 @@ void journal_append_aside(struct journal *journal, struct changes *changes,
         journal->last->next = entry;
     }
     journal->last = entry;
+    pthread_mutex_unlock(&journal->lock);
     if (idle) {
         pthread_cond_signal(&journal->work);
     }
-    pthread_mutex_unlock(&journal->lock);
 }
 
 uint64_t journal_told(const struct journal *journal)
