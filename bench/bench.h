@@ -14,7 +14,8 @@
 
 #include "common/process/process.h"
 
-#define BENCH_MIB (1024.0 * 1024.0)
+#define BENCH_MIB        (1024.0 * 1024.0)
+#define BENCH_ROUNDS_MAX 100
 
 struct bench_options {
 #define OPT(name, type, default_text, min, max, unit, help) CONFIG_FIELD_##type name;
@@ -55,6 +56,8 @@ double bench_median(double *values, size_t count);
 
 bool bench_write_run(struct bench *bench);
 bool bench_read_run(struct bench *bench);
+bool bench_random_run(struct bench *bench);
+bool bench_cold_run(struct bench *bench);
 bool bench_small_run(struct bench *bench);
 bool bench_append_run(struct bench *bench);
 bool bench_failover_run(struct bench *bench);

@@ -13,10 +13,9 @@
 #include "bench_files.h"
 #include "bench_report.h"
 
-#define BENCH_APPEND_SIZES      2
-#define BENCH_APPEND_COUNTS     3
-#define BENCH_APPEND_CLIENTS    16
-#define BENCH_APPEND_ROUNDS_MAX 100
+#define BENCH_APPEND_SIZES   2
+#define BENCH_APPEND_COUNTS  3
+#define BENCH_APPEND_CLIENTS 16
 
 static const uint32_t bench_append_bytes[BENCH_APPEND_SIZES] = {1024, 65536};
 static const uint64_t bench_append_records[BENCH_APPEND_SIZES] = {4800, 800}; /* of a run */
@@ -123,7 +122,7 @@ static uint64_t bench_append_written(const struct bench_cluster *cluster)
 }
 
 struct bench_append_result {
-    double records_per_s[BENCH_APPEND_ROUNDS_MAX];
+    double records_per_s[BENCH_ROUNDS_MAX];
     struct bench_samples samples;
     double user_bytes, written_bytes;
     uint64_t twice, lost;

@@ -11,20 +11,19 @@
 #include "bench_stores.h"
 #include "bench_supervise.h"
 
-#define BENCH_COMPARE_BYTES      (1ull << 30)
-#define BENCH_COMPARE_CASES      2
-#define BENCH_COMPARE_ROUNDS_MAX 100
+#define BENCH_COMPARE_BYTES (1ull << 30)
+#define BENCH_COMPARE_CASES 2
 
 struct bench_compare {
     struct bench *bench;
     uint64_t bytes;
-    double raw_mb_per_s[BENCH_COMPARE_ROUNDS_MAX];
+    double raw_mb_per_s[BENCH_ROUNDS_MAX];
     struct bench_compare_case {
         unsigned streams;
         struct bench_samples samples; /* of all rounds */
-        double mb_per_s[BENCH_COMPARE_ROUNDS_MAX];
-        double ratios[BENCH_COMPARE_ROUNDS_MAX];
-        double written[BENCH_COMPARE_ROUNDS_MAX];
+        double mb_per_s[BENCH_ROUNDS_MAX];
+        double ratios[BENCH_ROUNDS_MAX];
+        double written[BENCH_ROUNDS_MAX];
     } cases[BENCH_COMPARE_CASES];
 };
 
@@ -33,7 +32,7 @@ static bool bench_compare_round(struct bench_compare *run, int round)
 {
     char dir[4200];
     double raw_mb_per_s;
-    if (!bench_raw_engines(run->bench, 1, run->bytes, &raw_mb_per_s))
+    if (!bench_raw_engines(run->bench, "leveldb", 1, run->bytes, &raw_mb_per_s))
         return false;
     for (int i = 0; i < BENCH_COMPARE_CASES; i++) {
         struct bench_compare_case *item = &run->cases[i];

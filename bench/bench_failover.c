@@ -14,11 +14,10 @@
 #include "bench_files.h"
 #include "bench_report.h"
 
-#define BENCH_FAILOVER_BYTES      65536u
-#define BENCH_FAILOVER_PLACES     64u /* in the one chunk */
-#define BENCH_FAILOVER_BEFORE_S   1.0
-#define BENCH_FAILOVER_AFTER_S    3.0 /* beyond the stall */
-#define BENCH_FAILOVER_ROUNDS_MAX 100
+#define BENCH_FAILOVER_BYTES    65536u
+#define BENCH_FAILOVER_PLACES   64u /* in the one chunk */
+#define BENCH_FAILOVER_BEFORE_S 1.0
+#define BENCH_FAILOVER_AFTER_S  3.0 /* beyond the stall */
 
 struct bench_failover_case {
     const char *name;
@@ -159,7 +158,7 @@ static bool bench_failover_round(struct bench_failover *run, double *ret_stall_s
 static bool bench_failover_all(struct bench_failover *run)
 {
     unsigned rounds = (unsigned)run->bench->options.rounds;
-    double stalls_s[BENCH_FAILOVER_ROUNDS_MAX];
+    double stalls_s[BENCH_ROUNDS_MAX];
     for (size_t i = 0; i < sizeof bench_failover_cases / sizeof *bench_failover_cases; i++) {
         cJSON *report = bench_report_object(run->bench->report, bench_failover_cases[i].name);
         run->what = &bench_failover_cases[i];

@@ -2,6 +2,7 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "bench.h"
@@ -37,11 +38,11 @@ bool bench_files_end(struct gfs *fs)
 bool bench_files_write(struct bench_client *client, const char *path, uint32_t goal,
                        const void *data, size_t step_bytes, uint64_t len_bytes)
 {
+    const int flags = GFS_OPEN_WRITE | GFS_OPEN_CREATE | GFS_OPEN_EXCLUSIVE | GFS_OPEN_ATOMIC;
     struct gfs_create_options opts = {.goal = goal};
     struct gfs_file *file;
     double begun_s = bench_now_s();
-    if (gfs_open(client->fs, path, GFS_OPEN_WRITE | GFS_OPEN_CREATE | GFS_OPEN_EXCLUSIVE, &opts,
-                 &file) != GFS_OK) {
+    if (gfs_open(client->fs, path, flags, &opts, &file) != GFS_OK) {
         bench_client_fail(client, "create");
         return false;
     }
@@ -67,4 +68,39 @@ bool bench_files_write(struct bench_client *client, const char *path, uint32_t g
     client->bytes += len_bytes;
     client->ops++;
     return true;
+}
+
+static void bench_files_drain(struct bench_client *client, struct gfs_file *file, void *buffer,
+                              uint64_t len_bytes)
+{
+    uint64_t done = 0;
+    size_t len;
+    do {
+        double begun_s = bench_now_s();
+        if (gfs_read(file, buffer, BENCH_FILES_READ_BYTES, &len) != GFS_OK) {
+            bench_client_fail(client, "read");
+            return;
+        }
+        if (len)
+            bench_samples_add(&client->samples, bench_now_s() - begun_s);
+        done += len;
+    } while (len);
+    if (done != len_bytes)
+        snprintf(client->error, sizeof client->error, "read: %llu of %llu bytes came",
+                 (unsigned long long)done, (unsigned long long)len_bytes);
+    client->bytes += done;
+    client->ops++;
+}
+
+void bench_files_read(struct bench_client *client, const char *path, uint64_t len_bytes)
+{
+    struct gfs_file *file;
+    void *buffer = aligned_alloc(4096, BENCH_FILES_READ_BYTES);
+    if (buffer && gfs_open(client->fs, path, GFS_OPEN_READ, NULL, &file) == GFS_OK) {
+        bench_files_drain(client, file, buffer, len_bytes);
+        gfs_abandon(file);
+    } else {
+        bench_client_fail(client, "open");
+    }
+    free(buffer);
 }

@@ -9,6 +9,7 @@
 #include "bench_clients.h"
 
 #define BENCH_FILES_PATH_BYTES 96
+#define BENCH_FILES_READ_BYTES (8u << 20)
 
 /* "/gfs-bench-PID" */
 void bench_files_dir(char ret_path[BENCH_FILES_PATH_BYTES]);
@@ -25,5 +26,7 @@ bool bench_files_end(struct gfs *fs);   /* removes it with all below */
  */
 bool bench_files_write(struct bench_client *client, const char *path, uint32_t goal,
                        const void *data, size_t step_bytes, uint64_t len_bytes);
+/* Likewise reads a file, which must have len_bytes, in calls of BENCH_FILES_READ_BYTES. */
+void bench_files_read(struct bench_client *client, const char *path, uint64_t len_bytes);
 
 #endif

@@ -11,11 +11,10 @@
 #include "bench_files.h"
 #include "bench_report.h"
 
-#define BENCH_META_FILES      100000
-#define BENCH_META_BATCH      256
-#define BENCH_META_DIRS       64 /* files are spread over as many directories */
-#define BENCH_META_STATS_MIN  400000
-#define BENCH_META_ROUNDS_MAX 100
+#define BENCH_META_FILES     100000
+#define BENCH_META_BATCH     256
+#define BENCH_META_DIRS      64 /* files are spread over as many directories */
+#define BENCH_META_STATS_MIN 400000
 
 struct bench_meta {
     struct bench *bench;
@@ -135,7 +134,7 @@ static bool bench_meta_measure_create(struct bench_meta *run)
 static bool bench_meta_measure_stat(struct bench_meta *run)
 {
     struct bench *bench = run->bench;
-    double ops_per_s[BENCH_META_ROUNDS_MAX], seconds;
+    double ops_per_s[BENCH_ROUNDS_MAX], seconds;
     struct bench_samples samples = {0};
     for (run->round = 0; run->round <= bench->options.rounds; run->round++) {
         if (!bench_clients_run(&run->clients, bench_meta_stat, run, bench_cluster_watch,

@@ -11,6 +11,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "bench_disk.h"
+#include "bench_supervise.h"
 #include "common/kv/kv.h"
 
 #define BENCH_RAW_VALUE_BYTES  65536u
@@ -36,8 +38,16 @@ static enum gfs_err bench_raw_feed(struct kv *kv, struct kv_batch *batch, const 
     return GFS_OK;
 }
 
-/* Says "ready", waits for a line, feeds the engine and prints the seconds it took. */
-int bench_raw_main(int argc, char **argv)
+/* Says "ready" and waits for a line. */
+static bool bench_raw_await(void)
+{
+    char line[8];
+    puts("ready");
+    fflush(stdout);
+    return fgets(line, sizeof line, stdin);
+}
+
+static bool bench_raw_leveldb(const char *path, uint64_t bytes)
 {
     struct kv_options opts = {
         .write_buffer_bytes = BENCH_RAW_BUFFER_BYTES,
@@ -46,18 +56,12 @@ int bench_raw_main(int argc, char **argv)
     };
     struct kv_text text = {""};
     struct kv *kv = NULL;
-    char line[8];
-    if (argc != 4)
-        return 2;
-    uint64_t bytes = strtoull(argv[3], NULL, 10);
     char *value = malloc(BENCH_RAW_VALUE_BYTES);
     struct kv_batch *batch = kv_batch_new();
-    bool ok = value && batch && kv_open(argv[2], &opts, &kv, &text) == GFS_OK;
+    bool ok = value && batch && kv_open(path, &opts, &kv, &text) == GFS_OK;
     if (ok) {
         bench_fill(value, BENCH_RAW_VALUE_BYTES, 5);
-        puts("ready");
-        fflush(stdout);
-        ok = fgets(line, sizeof line, stdin);
+        ok = bench_raw_await();
     }
     if (ok) {
         double begun_s = bench_now_s();
@@ -73,10 +77,33 @@ int bench_raw_main(int argc, char **argv)
     kv_batch_free(batch);
     kv_close(kv);
     free(value);
+    return ok;
+}
+
+static bool bench_raw_flat(const char *path, uint64_t bytes)
+{
+    if (!bench_raw_await())
+        return false;
+    double begun_s = bench_now_s();
+    if (!bench_disk_write(path, bytes))
+        return false;
+    printf("%.6f\n", bench_now_s() - begun_s);
+    return true;
+}
+
+/* Feeds the engine when it is told to, and prints the seconds it took. */
+int bench_raw_main(int argc, char **argv)
+{
+    if (argc != 5)
+        return 2;
+    uint64_t bytes = strtoull(argv[4], NULL, 10);
+    bool ok = strcmp(argv[2], "segment") ? bench_raw_leveldb(argv[3], bytes)
+                                         : bench_raw_flat(argv[3], bytes);
     return ok ? 0 : 1;
 }
 
 struct bench_raw_engine {
+    char medium[32];
     char dir[4200];
     pid_t pid;
     FILE *in;  /* its stdin */
@@ -88,7 +115,11 @@ static bool bench_raw_start(struct bench_raw_engine *engine, uint64_t bytes)
     int in[2], out[2];
     char size[32];
     snprintf(size, sizeof size, "%" PRIu64, bytes);
-    char *const argv[] = {(char[]){"gfs-bench"}, (char[]){BENCH_RAW_COMMAND}, engine->dir, size,
+    char *const argv[] = {(char[]){"gfs-bench"},
+                          (char[]){BENCH_RAW_COMMAND},
+                          engine->medium,
+                          engine->dir,
+                          size,
                           NULL};
     if (pipe2(in, O_CLOEXEC) < 0 || pipe2(out, O_CLOEXEC) < 0)
         return bench_fail("pipe: %s", strerror(errno));
@@ -117,8 +148,7 @@ static void bench_raw_end(struct bench_raw_engine *engine)
         fclose(engine->out);
     if (engine->pid > 0)
         waitpid(engine->pid, NULL, 0);
-    if (kv_destroy(engine->dir, NULL) != GFS_OK)
-        return; /* the supervisor removes what is left */
+    bench_remove_tree(engine->dir);
 }
 
 static bool bench_raw_race(struct bench_raw_engine *engines, unsigned count, uint64_t bytes,
@@ -146,13 +176,16 @@ static bool bench_raw_race(struct bench_raw_engine *engines, unsigned count, uin
     return true;
 }
 
-bool bench_raw_engines(struct bench *bench, unsigned count, uint64_t bytes, double *ret_mb_per_s)
+bool bench_raw_engines(struct bench *bench, const char *medium, unsigned count, uint64_t bytes,
+                       double *ret_mb_per_s)
 {
     struct bench_raw_engine engines[BENCH_RAW_ENGINES_MAX] = {0};
     if (count > BENCH_RAW_ENGINES_MAX)
         return bench_fail("raw engines: at most %d", BENCH_RAW_ENGINES_MAX);
-    for (unsigned i = 0; i < count; i++)
+    for (unsigned i = 0; i < count; i++) {
+        snprintf(engines[i].medium, sizeof engines[i].medium, "%s", medium);
         snprintf(engines[i].dir, sizeof engines[i].dir, "%s/raw%u", bench->work_dir, i);
+    }
     bool ok = bench_raw_race(engines, count, bytes, ret_mb_per_s);
     for (unsigned i = 0; i < count; i++)
         bench_raw_end(&engines[i]);

@@ -19,6 +19,23 @@ cJSON *bench_report_object(cJSON *parent, const char *key)
     return cJSON_AddObjectToObject(parent, key);
 }
 
+void bench_ratio_add(struct bench_ratio *ratio, double ours_mb_per_s, double other_mb_per_s)
+{
+    ratio->other_mb_per_s[ratio->rounds] = other_mb_per_s;
+    ratio->ratios[ratio->rounds++] = ours_mb_per_s / other_mb_per_s;
+}
+
+void bench_report_ratio(cJSON *report, const char *other, struct bench_ratio *ratio)
+{
+    cJSON *ratios = cJSON_GetObjectItem(report, "ratios");
+    char key[64];
+    snprintf(key, sizeof key, "%s_mb_per_s", other);
+    bench_report_number(report, key, bench_median(ratio->other_mb_per_s, ratio->rounds));
+    snprintf(key, sizeof key, "vs_%s", other);
+    bench_report_number(ratios ? ratios : bench_report_object(report, "ratios"), key,
+                        bench_median(ratio->ratios, ratio->rounds));
+}
+
 static void bench_report_lines(const cJSON *object, int indent)
 {
     const cJSON *item;

@@ -13,6 +13,8 @@
 
 static const struct bench_kind main_kinds[] = {
     {"read", "one file read through the page cache, checksums verified", 1, bench_read_run},
+    {"random", "reads of 4 and 64 KiB at random places, 16 in flight", 1, bench_random_run},
+    {"cold", "one file read from the disk, beside a flat file", 1, bench_cold_run},
     {"write", "sequential streams, durable, beside raw engines in the same run", 4,
      bench_write_run},
     {"meta", "stat and durable create with pipelining clients", 4, bench_meta_run},
@@ -36,8 +38,8 @@ static const struct config_option main_options[] = {
 
 static const struct config_program main_program = {
     .name = "gfs-bench",
-    .summary = "gfs-bench BENCH [--OPTION VALUE ...]; read, write, meta, small, append, failover,\n"
-               "engine, concurrency: "
+    .summary = "gfs-bench BENCH [--OPTION VALUE ...]; read, random, cold, write, meta, small,\n"
+               "append, failover, engine, concurrency: "
                "measures a cluster; without --master it starts one of its own and removes it",
     .examples = "  gfs-bench write --clients 8 --size 256M --json\n"
                 "  gfs-bench small --files 20000\n"
