@@ -192,7 +192,8 @@ struct gfs_server_info {
     char id[37]; /* UUID text */
     char addr[64];
     char rack[64];
-    char labels[72]; /* "a,b" */
+    char labels[72];   /* "a,b" */
+    char data_log[16]; /* medium of its new data: "leveldb", "segment"; "": not known */
     bool up;
     bool read_only;
     bool hangs; /* its disk does not answer */

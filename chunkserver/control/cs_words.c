@@ -37,6 +37,7 @@ void cs_register_fill(struct chunkserver *cs, Gfs__RegisterRequest *msg)
     msg->rack = (char *)cs->options->rack;
     msg->labels = (char *)cs->options->labels;
     msg->version = (char *)GFS_VERSION_TEXT;
+    msg->data_log = (char *)store_data_log(cs->store);
     store_stat(cs->store, &stat);
     msg->capacity_bytes = capacity_bytes(&stat);
     msg->used_bytes = stat.used_bytes;

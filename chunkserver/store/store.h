@@ -49,6 +49,8 @@ struct store_options {
 
 /* "leveldb", "segment". */
 bool store_data_log_is_known(const char *name);
+/* The medium that new data goes to. */
+const char *store_data_log(const struct store *store);
 
 struct store_chunk {
     uint64_t handle;

@@ -89,6 +89,11 @@ bool store_data_log_is_known(const char *name)
     return store_log_medium(name) != NULL;
 }
 
+const char *store_data_log(const struct store *store)
+{
+    return store_log_medium_name(&store->log);
+}
+
 enum gfs_err store_open(const char *path, const struct store_options *opts,
                         struct store **ret_store)
 {

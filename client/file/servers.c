@@ -38,6 +38,7 @@ static enum gfs_err servers_take(void *arg, const ProtobufCMessage *msg)
         snprintf(to->addr, sizeof(to->addr), "%s", from->addr);
         snprintf(to->rack, sizeof(to->rack), "%s", from->rack);
         snprintf(to->labels, sizeof(to->labels), "%s", from->labels);
+        snprintf(to->data_log, sizeof(to->data_log), "%s", from->data_log);
         to->up = from->up;
         to->read_only = from->read_only;
         to->hangs = from->hangs;

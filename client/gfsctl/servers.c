@@ -46,6 +46,7 @@ static void servers_json(struct out_list *list, const struct gfs_server_info *se
     out_add_text(object, "addr", server->addr);
     out_add_text(object, "rack", server->rack);
     out_add_text(object, "labels", server->labels);
+    out_add_text(object, "data_log", server->data_log);
     out_add(object, "state", cJSON_CreateString(server->up ? "up" : "down"));
     out_add(object, "duty", cJSON_CreateString(servers_duty(server)));
     out_add_u64(object, "maintenance_left_ms", server->maintenance_left_ms);
@@ -84,8 +85,9 @@ static void servers_human(const struct ctl *ctl, const struct gfs_server_info *s
     char capacity[OUT_SIZE_TEXT_BYTES], used[OUT_SIZE_TEXT_BYTES];
     out_size(server->capacity_bytes, capacity);
     out_size(server->used_bytes, used);
-    printf("%s %-21s %-14s %11s %11s %8" PRIu64 " ", server->id, server->addr,
-           servers_state(server), used, capacity, server->chunks);
+    printf("%s %-21s %-14s %11s %11s %8" PRIu64 " %-7s ", server->id, server->addr,
+           servers_state(server), used, capacity, server->chunks,
+           *server->data_log ? server->data_log : "-");
     out_name(ctl, server->rack);
     if (*server->labels)
         printf(" [%s]", server->labels);
@@ -106,8 +108,8 @@ enum ctl_exit servers_list(struct ctl *ctl)
     if (err != GFS_OK)
         return ctl_fail_gfs(ctl, err, NULL);
     if (!ctl->json)
-        printf("%-36s %-21s %-14s %11s %11s %8s %s\n", "ID", "ADDRESS", "STATE", "USED", "CAPACITY",
-               "CHUNKS", "RACK [LABELS]");
+        printf("%-36s %-21s %-14s %11s %11s %8s %-7s %s\n", "ID", "ADDRESS", "STATE", "USED",
+               "CAPACITY", "CHUNKS", "MEDIUM", "RACK [LABELS]");
     for (size_t i = 0; i < count; i++) {
         if (ctl->json)
             servers_json(&list, &servers[i]);

@@ -118,6 +118,13 @@ static void set_labels(struct registry_server *server, const char *text)
     snprintf(server->label_text, sizeof(server->label_text), "%s", text);
 }
 
+/* It is only shown: a later release may have other media, but none whose name is not a word. */
+static void set_data_log(struct registry_server *server, const char *name)
+{
+    snprintf(server->data_log, sizeof(server->data_log), "%.*s",
+             (int)strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789"), name);
+}
+
 bool registry_has_label(const struct registry_server *server, uint64_t label)
 {
     for (uint32_t i = 0; i < server->label_count; i++) {
@@ -174,6 +181,7 @@ enum gfs_err registry_register(struct registry *registry, const struct registry_
     server->heard_ms = now_ms;
     snprintf(server->addr, sizeof(server->addr), "%s", claim->addr);
     snprintf(server->rack, sizeof(server->rack), "%s", claim->rack);
+    set_data_log(server, claim->data_log != NULL ? claim->data_log : "");
     set_labels(server, claim->labels);
     snprintf(server->version, sizeof(server->version), "%s", claim->version);
     server->rack_id = rack_id(registry, server);

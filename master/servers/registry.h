@@ -85,6 +85,7 @@ struct registry_server {
     uint64_t labels[LABEL_LIST_MAX]; /* common/base/label.h */
     uint32_t label_count;
     char label_text[LABEL_LIST_BYTES];
+    char data_log[16];
     char version[REGISTRY_VERSION_MAX_BYTES];
     struct registry_load load;
     uint64_t heard_ms;
@@ -111,7 +112,8 @@ struct registry_claim {
     const uint8_t *uuid;
     const char *addr;
     const char *rack;
-    const char *labels; /* NULL: none */
+    const char *labels;   /* NULL: none */
+    const char *data_log; /* NULL: not told */
     const char *version;
     struct registry_load load;
     void *link;

@@ -144,6 +144,7 @@ void service_register(struct service *service, struct rpc_request *take_request)
         .uuid = msg->server_id.data,
         .addr = msg->addr,
         .rack = msg->rack,
+        .data_log = msg->data_log,
         .labels = msg->labels,
         .version = msg->version,
         .load = {.capacity_bytes = msg->capacity_bytes,

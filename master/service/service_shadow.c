@@ -41,6 +41,7 @@ static void serve_register(struct shadow *shadow, struct rpc_request *take_reque
         .uuid = msg->server_id.data,
         .addr = msg->addr,
         .rack = msg->rack,
+        .data_log = msg->data_log,
         .labels = msg->labels,
         .version = msg->version,
         .load = {.capacity_bytes = msg->capacity_bytes,

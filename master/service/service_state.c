@@ -107,6 +107,7 @@ void service_fill_server(struct op *op, const struct registry_server *server, Gf
     info->id = op_copy(op, server->uuid, GFS_UUID_BYTES);
     info->addr = copy_text(op, server->addr);
     info->rack = copy_text(op, server->rack);
+    info->data_log = copy_text(op, server->data_log);
     info->labels = copy_text(op, server->label_text);
     info->version = copy_text(op, server->version);
     info->why = copy_text(op, why);

@@ -174,6 +174,7 @@ class Server:
     addr: Addr
     rack: Addr
     labels: Annotated[str, c_char * 72]
+    data_log: Annotated[str, c_char * 16]
     up: Bool
     read_only: Bool
     hangs: Bool

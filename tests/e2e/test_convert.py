@@ -138,3 +138,12 @@ def test_what_cannot_be_converted_is_told_in_one_line(make_cluster, folder):
     server.data = os.path.join(folder, "nothing")
     assert fails(convert(server, OTHER), "nothing to convert")
     assert not os.path.exists(server.data)
+
+
+def test_the_list_of_servers_has_each_ones_medium(make_cluster):
+    cluster = make_cluster(servers=1)
+    other = cluster.add_server("--data-log", OTHER)
+    cluster.wait_servers_up(2)
+    assert {server["addr"]: server["data_log"] for server in cluster.json("servers")} == {
+        cluster.servers[0].addr: HAS, other.addr: OTHER}
+    assert [OTHER in line for line in cluster.ok("servers").lines if other.addr in line] == [True]

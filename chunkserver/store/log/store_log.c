@@ -18,6 +18,11 @@ const struct store_medium *store_log_medium(const char *name)
     return store_medium_named(name);
 }
 
+const char *store_log_medium_name(const struct store_log *log)
+{
+    return log->opts.medium->name;
+}
+
 struct store_set *store_log_pin(struct store_log *log)
 {
     __atomic_add_fetch(&log->set->refs, 1, __ATOMIC_ACQ_REL);

@@ -28,6 +28,7 @@
 
 /* The medium of that name, "leveldb" or "segment"; NULL for every other word. */
 const struct store_medium *store_log_medium(const char *name);
+const char *store_log_medium_name(const struct store_log *log); /* of its new databases */
 
 /* Finds and opens the databases in path. Damaged ones stay in the set, closed. */
 enum gfs_err store_log_open(struct store_log *log, const char *path,
