@@ -106,6 +106,9 @@ struct group {
     struct loop_timer tick;
     enum raft_node_role role;
     uint64_t term;
+    /* The last in which it knew a leader. Others are told no later one: they refuse what is below,
+     * and a candidate that was taken out of the group has terms that the group never reaches. */
+    uint64_t elected_term;
     struct raft_node_leader leader;
     uint64_t hello_at_ms;
     bool led;

@@ -51,7 +51,7 @@ static void tell_standing(struct group *group)
         return;
     }
     struct rpc_standing standing = {
-        .term = group->term > UINT32_MAX ? UINT32_MAX : (uint32_t)group->term,
+        .term = group->elected_term > UINT32_MAX ? UINT32_MAX : (uint32_t)group->elected_term,
         .follows = group->role != RAFT_NODE_LEADER,
     };
     if ((left_out || group->leader.id != 0) && at < group->form.members.count) {
@@ -79,6 +79,9 @@ static void on_role(void *arg, enum raft_node_role role, uint64_t term,
     group->role = role;
     group->term = term;
     group->leader = *leader;
+    if (role == RAFT_NODE_LEADER || leader->id != 0) {
+        group->elected_term = term;
+    }
     if (changed) {
         log_event(LOG_INFO, "role", "role=%s term=%llu leader=%s", group_role_name(role),
                   (unsigned long long)term, leader->id != 0 ? leader->address : "none");

@@ -2,10 +2,12 @@
 
 import os
 import shutil
+import struct
 import subprocess
 
 import pytest
 
+import wire
 from daemon import BIN
 from masters import GroupCluster, in_use, manual
 from waiting import wait_until
@@ -120,6 +122,29 @@ def test_without_a_majority_the_masters_are_listed_still(group):
     assert all("refused" in said[master.addr] for master in others), said
     for master in others:
         master.start()
+    group.wait_whole()
+
+
+def told_term(master):
+    peer = wire.Peer(master.port, wire.ROLE_CLIENT)
+    peer.sock.sendall(wire.frame(wire.PING, request=2))
+    with peer.sock, peer.sock.makefile("rb") as answer:
+        return struct.unpack_from("<I", answer.read(wire.HEADER_BYTES), 32)[0]
+
+
+def test_a_master_tells_only_terms_in_which_it_knew_a_leader(group):
+    """Those of a candidate that was removed pass the group's; who heard one would refuse its leader."""
+    leader = group.wait_leader()
+    assert told_term(leader) > 0
+    for master in group.masters:
+        master.kill()
+    before = leader.log(10000).count("role=candidate")
+    leader.start()
+    wait_until(lambda: leader.log(10000).count("role=candidate") > before, "it asks for votes")
+    assert told_term(leader) == 0
+    for master in group.masters:
+        if master is not leader:
+            master.start()
     group.wait_whole()
 
 
