@@ -223,6 +223,11 @@ void registry_lead(struct registry *registry)
     }
 }
 
+bool registry_is_to_save(const struct registry_server *server)
+{
+    return server->unsaved && !server->only_heard;
+}
+
 void registry_forget(struct registry *registry, struct registry_server *server)
 {
     assert(!server->up && !server->forgotten);

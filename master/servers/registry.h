@@ -154,6 +154,8 @@ enum gfs_err registry_restore(struct registry *registry, const struct registry_r
 /* Of a master that followed and leads now, before the records are restored: what it heard of
  * servers may lack what was placed on them since. */
 void registry_lead(struct registry *registry);
+/* Its record is out of date. One that no leader took gets none: the next would take it by that. */
+bool registry_is_to_save(const struct registry_server *server);
 /* It is down and will not come back. If it does all the same it is one that nobody has seen yet. */
 void registry_forget(struct registry *registry, struct registry_server *server);
 /* Without those that are forgotten. */

@@ -65,7 +65,7 @@ void service_records_save(struct service *service)
     }
     for (size_t i = 0; i < service->registry.count; i++) {
         struct registry_server *server = service->registry.servers[i];
-        if (server->unsaved && service_records_reserve(service) == GFS_OK) {
+        if (registry_is_to_save(server) && service_records_reserve(service) == GFS_OK) {
             service_records_put(service, server);
         }
     }

@@ -133,11 +133,14 @@ static void an_empty_server_that_was_only_heard_of_does_not_take_the_place(void 
     struct registry_server *a, *b;
     assert_int_equal(claim_with(2, "h:1", 0, &links[1], &b), GFS_OK);
     registry_lead(&registry);
+    b->unsaved = true; /* as when it is found behind with the metadata's copies */
+    assert_false(registry_is_to_save(b));
     assert_int_equal(registry_restore(&registry, &record, 0), GFS_OK);
     assert_int_equal(claim_with(2, "h:1", 0, &links[1], &b), GFS_ERR_ADDRESS_HELD);
     a = registry_find(&registry, uuid);
     registry_forget(&registry, a);
     assert_int_equal(claim_with(2, "h:1", 0, &links[1], &b), GFS_OK);
+    assert_true(registry_is_to_save(b));
 }
 
 /* It was empty when the master last heard it, and got chunks after that, from another leader. */
