@@ -2,6 +2,7 @@
 
 import os
 import shutil
+import socket
 import struct
 import subprocess
 
@@ -126,9 +127,10 @@ def test_without_a_majority_the_masters_are_listed_still(group):
 
 
 def told_term(master):
-    peer = wire.Peer(master.port, wire.ROLE_CLIENT)
-    peer.sock.sendall(wire.frame(wire.PING, request=2))
-    with peer.sock, peer.sock.makefile("rb") as answer:
+    with socket.create_connection(master.addr.rsplit(":", 1), 10) as sock, sock.makefile("rb") as answer:
+        sock.sendall(wire.hello())
+        wire.read_frame(sock)
+        sock.sendall(wire.frame(wire.PING, request=2))
         return struct.unpack_from("<I", answer.read(wire.HEADER_BYTES), 32)[0]
 
 
