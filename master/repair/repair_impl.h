@@ -88,6 +88,12 @@ enum repair_plan repair_plan(const struct repair_slot *slots, const struct repai
                              const struct chunk *chunk, uint16_t *ret_source, uint16_t *ret_target);
 /* How full it is by the replicas that are there and on their way, in parts of 2^20. */
 uint64_t repair_fill(const struct repair_slot *slot, const struct registry_server *server);
+/* It takes chunks, and its fill is below `fullest` by more than the margin. */
+bool repair_is_light(const struct repair_slot *slot, const struct repair_view *view,
+                     const struct registry_server *server, uint64_t fullest);
+/* Would a replica of this chunk, which is whole, be better on the target? */
+bool repair_may_move(const struct repair_slot *slots, const struct repair_view *view,
+                     const struct chunk *chunk, uint16_t target);
 /* A copy from a server that is much fuller than the target: of a chunk that is whole. */
 struct repair_move {
     uint16_t source, target, relieved;
@@ -98,12 +104,12 @@ enum repair_plan repair_plan_move(const struct repair_slot *slots, const struct 
  * round. */
 uint16_t repair_victim(const struct repair_slot *slots, const struct repair_view *view,
                        const struct chunk *chunk);
-/* Racks of the good replicas in service, one left out. */
 /* NULL: it may be anywhere. */
 const struct repair_label *repair_label_of(const struct repair_view *view,
                                            const struct chunk *chunk);
 /* Good replicas on servers with the label. */
 uint32_t repair_labelled(const struct repair_view *view, const struct chunk *chunk, uint64_t label);
+/* Racks of the good replicas in service, one left out. */
 uint32_t repair_racks_used(const struct repair_view *view, const struct chunk *chunk,
                            uint16_t without);
 /* Is it up, and does its disk answer? */
@@ -118,7 +124,10 @@ struct repair {
     uint32_t copy_count;
     uint32_t copy_next; /* whose turn it is to get a slice */
     uint32_t trims;     /* of copy_count */
-    uint64_t heavy;     /* a server that is fuller has too much; UINT64_MAX: none has */
+    /* Where some servers are light, the walk looks for chunks that could move to these two. */
+    bool uneven;
+    uint16_t lightest;
+    uint16_t light; /* each in turn, for a round: racks or labels may bar the lightest */
     struct repair_totals totals;
     /* of the walk: the last round, the one under way */
     struct repair_count {

@@ -24,11 +24,15 @@ static uint32_t rack_uses(const struct repair_view *view, const struct chunk *ch
     return uses;
 }
 
+static uint64_t share_of(const struct registry_server *server, uint64_t bytes)
+{
+    return bytes / ((server->load.capacity_bytes >> 20) + 1);
+}
+
 uint64_t repair_fill(const struct repair_slot *slot, const struct registry_server *server)
 {
-    uint64_t capacity_mib = (server->load.capacity_bytes >> 20) + 1;
     uint64_t bytes = slot->live_bytes + slot->in_bytes;
-    return (bytes > slot->out_bytes ? bytes - slot->out_bytes : 0) / capacity_mib;
+    return share_of(server, bytes > slot->out_bytes ? bytes - slot->out_bytes : 0);
 }
 
 /* What speaks against a target; the first that differs decides. */
@@ -218,25 +222,43 @@ static bool keeps_label(const struct repair_view *view, const struct chunk *chun
 
 /* The server with a good replica that is fuller than the target by most, where the racks allow it.
  */
-static const struct registry_server *find_relieved(const struct repair_slot *slots,
-                                                   const struct repair_view *view,
-                                                   const struct chunk *chunk,
-                                                   const struct registry_server *to,
-                                                   uint64_t to_fill, uint64_t *inout_most)
+static const struct registry_server *
+find_relieved(const struct repair_slot *slots, const struct repair_view *view,
+              const struct chunk *chunk, const struct registry_server *to, uint64_t *inout_most)
 {
     const struct registry_server *from = NULL;
+    struct rank rank;
+    if (!rank_target(&slots[to->slot], view, chunk, to, &rank) || rank.bad > 0) {
+        return NULL;
+    }
+    /* With the chunk the target must be clearly less full than the other was, or it moves back. */
+    uint64_t after = rank.fill + share_of(to, (uint64_t)chunk->length_bytes * 3 / 2);
     for (uint32_t i = 0; i < chunk->location_count; i++) {
         struct chunk_location location = chunk_location(view->map, chunk, i);
         const struct registry_server *server = registry_get(view->registry, location.server);
         uint64_t fill = repair_fill(&slots[server->slot], server);
         if (location.state == CHUNK_LOCATION_OK && repair_server_works(server) &&
-            fill > to_fill + *inout_most && keeps_spread(view, chunk, server, to) &&
-            keeps_label(view, chunk, server, to)) {
-            *inout_most = fill - to_fill;
+            fill > rank.fill + *inout_most && fill > after &&
+            keeps_spread(view, chunk, server, to) && keeps_label(view, chunk, server, to)) {
+            *inout_most = fill - rank.fill;
             from = server;
         }
     }
     return from;
+}
+
+bool repair_may_move(const struct repair_slot *slots, const struct repair_view *view,
+                     const struct chunk *chunk, uint16_t target)
+{
+    uint64_t most = margin(view);
+    return find_relieved(slots, view, chunk, registry_get(view->registry, target), &most) != NULL;
+}
+
+bool repair_is_light(const struct repair_slot *slot, const struct repair_view *view,
+                     const struct registry_server *server, uint64_t fullest)
+{
+    return view->limits.balance_percent < 100 && registry_takes_chunks(server) && !server->slow &&
+           repair_fill(slot, server) + margin(view) < fullest;
 }
 
 enum repair_plan repair_plan_move(const struct repair_slot *slots, const struct repair_view *view,
@@ -246,12 +268,7 @@ enum repair_plan repair_plan_move(const struct repair_slot *slots, const struct 
     uint64_t most = margin(view);
     for (size_t i = 0; i < view->registry->count; i++) {
         const struct registry_server *to = view->registry->servers[i];
-        struct rank rank;
-        if (!rank_target(&slots[i], view, chunk, to, &rank) || rank.bad > 0) {
-            continue;
-        }
-        const struct registry_server *from =
-            find_relieved(slots, view, chunk, to, rank.fill, &most);
+        const struct registry_server *from = find_relieved(slots, view, chunk, to, &most);
         if (from != NULL) {
             found = true;
             ret_move->target = to->slot;

@@ -82,24 +82,20 @@ static void count_chunk(struct repair *repair, const struct repair_view *view,
     }
 }
 
-/* One of its servers has too much; enough such chunks are known already, or it is one of them. */
+/* Only chunks that can move get one of the few places in the queue: the others would take them
+ * again in every round. Trying two targets, not all, keeps the walk cheap. */
 static bool is_heavy(const struct repair *repair, const struct repair_view *view,
                      const struct chunk *chunk)
 {
-    if (repair->heavy == UINT64_MAX || view->now_ms < view->limits.others_from_ms ||
-        (repair->queue.ready[REPAIR_BALANCE].count >= HEAVY_MAX &&
-         !repair_queue_has(&repair->queue, chunk->handle))) {
+    if (!repair->uneven || view->now_ms < view->limits.others_from_ms) {
         return false;
     }
-    for (uint32_t i = 0; i < chunk->location_count; i++) {
-        struct chunk_location location = chunk_location(view->map, chunk, i);
-        const struct registry_server *server = registry_get(view->registry, location.server);
-        if (location.state == CHUNK_LOCATION_OK &&
-            repair_fill(&repair->slots[location.server], server) > repair->heavy) {
-            return true;
-        }
+    if (repair_queue_has(&repair->queue, chunk->handle)) {
+        return true; /* until the plan, which tries all targets, finds none */
     }
-    return false;
+    return repair->queue.ready[REPAIR_BALANCE].count < HEAVY_MAX &&
+           (repair_may_move(repair->slots, view, chunk, repair->lightest) ||
+            repair_may_move(repair->slots, view, chunk, repair->light));
 }
 
 bool repair_look(struct repair *repair, const struct repair_view *view, const struct chunk *chunk)
@@ -119,20 +115,32 @@ bool repair_look(struct repair *repair, const struct repair_view *view, const st
     return verdict.leftovers;
 }
 
-/* What the least full server has, and the margin. */
-static uint64_t heavy_fill(const struct repair *repair, const struct repair_view *view)
+static void find_light(struct repair *repair, const struct repair_view *view)
 {
-    uint64_t least = UINT64_MAX;
-    for (size_t i = 0; i < view->registry->count; i++) {
-        const struct registry_server *server = view->registry->servers[i];
-        uint64_t fill = repair_fill(&repair->slots[i], server);
-        if (registry_takes_chunks(server) && !server->slow && fill < least) {
-            least = fill;
+    const struct registry *registry = view->registry;
+    uint64_t fullest = 0, least = UINT64_MAX;
+    for (size_t i = 0; i < registry->count; i++) {
+        uint64_t fill = repair_fill(&repair->slots[i], registry->servers[i]);
+        if (repair_server_works(registry->servers[i]) && fill > fullest) {
+            fullest = fill;
         }
     }
-    return least == UINT64_MAX || view->limits.balance_percent >= 100
-               ? UINT64_MAX
-               : least + ((uint64_t)view->limits.balance_percent << 20) / 100;
+    repair->uneven = false;
+    for (size_t i = 0, first = repair->light + 1u; i < registry->count; i++) {
+        const struct registry_server *server = registry->servers[(first + i) % registry->count];
+        const struct repair_slot *slot = &repair->slots[server->slot];
+        if (!repair_is_light(slot, view, server, fullest)) {
+            continue;
+        }
+        if (!repair->uneven) {
+            repair->uneven = true;
+            repair->light = server->slot;
+        }
+        if (repair_fill(slot, server) < least) {
+            least = repair_fill(slot, server);
+            repair->lightest = server->slot;
+        }
+    }
 }
 
 void repair_round_over(struct repair *repair, const struct repair_view *view)
@@ -143,7 +151,7 @@ void repair_round_over(struct repair *repair, const struct repair_view *view)
         repair->slots[i].live_bytes = repair->slots[i].counting_bytes;
         repair->slots[i].counting_bytes = 0;
     }
-    repair->heavy = heavy_fill(repair, view);
+    find_light(repair, view);
 }
 
 void repair_hurry(struct repair *repair, uint64_t handle)

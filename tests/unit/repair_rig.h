@@ -109,7 +109,7 @@ static struct chunk *add_chunk(struct rig *rig, uint64_t handle, uint16_t first,
     return chunk;
 }
 
-static void go_down(struct rig *rig, uint16_t slot)
+static inline void go_down(struct rig *rig, uint16_t slot)
 {
     (void)registry_disconnect(&rig->registry, registry_get(&rig->registry, slot)->link,
                               rig->now_ms);

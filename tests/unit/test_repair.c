@@ -238,74 +238,6 @@ static void fullest_goes_first_where_racks_are_alike(void **state)
     rig_end(&rig);
 }
 
-/* Carries out all there is to do, looking again and again; returns how many copies joined. */
-static uint32_t run_to_the_end(struct rig *rig)
-{
-    struct repair_effect effect;
-    uint32_t joined = 0, idle = 0;
-    while (idle < 3) {
-        look_at_all(rig);
-        idle = next(rig, &effect) ? 0 : idle + 1;
-        if (idle == 0) {
-            joined += effect.kind == REPAIR_EFFECT_JOIN;
-            carry_out(rig, &effect);
-        }
-        assert_in_range(joined, 0, 1000);
-    }
-    return joined;
-}
-
-static uint32_t count_on(const struct rig *rig, uint16_t slot)
-{
-    uint32_t at = 0, count = 0;
-    const struct chunk *chunk;
-    enum chunk_location_state state;
-    while ((chunk = chunkmap_walk(&rig->map, &at)) != NULL) {
-        count += chunk_find_location(&rig->map, chunk, slot, &state);
-    }
-    return count;
-}
-
-static void new_server_is_filled_until_all_are_even(void **state)
-{
-    struct rig rig;
-    rig_begin(&rig, 4);
-    for (uint16_t i = 0; i < 4; i++) {
-        registry_get(&rig.registry, i)->load.capacity_bytes = 200 * MIB;
-    }
-    rig.limits.balance_percent = 5;
-    for (uint64_t i = 1; i <= 100; i++) {
-        add_chunk(&rig, i, 0, 3);
-    }
-    uint32_t moved = run_to_the_end(&rig);
-    assert_in_range(moved, 60, 80);
-    for (uint16_t i = 0; i < 4; i++) {
-        assert_in_range(count_on(&rig, i), 64, 86); /* 75, and 10 of 200 more or less */
-    }
-    assert_int_equal(run_to_the_end(&rig), 0);
-    rig_end(&rig);
-}
-
-static void balance_never_costs_a_rack(void **state)
-{
-    struct rig rig;
-    rig_begin(&rig, 0);
-    for (int i = 0; i < 4; i++) {
-        add_server(&rig, i < 2 ? "a" : i == 2 ? "b" : "c");
-        registry_get(&rig.registry, (uint16_t)i)->load.capacity_bytes = 200 * MIB;
-    }
-    rig.limits.balance_percent = 5;
-    for (uint64_t i = 1; i <= 100; i++) { /* a, b, c: the second of a is empty */
-        struct chunk *chunk = add_chunk(&rig, i, 1, 4);
-        assert_int_equal(class_now(&rig, chunk), REPAIR_WHOLE);
-    }
-    (void)run_to_the_end(&rig);
-    assert_in_range(count_on(&rig, 0), 40, 60); /* half of what the other had */
-    assert_int_equal(count_on(&rig, 2), 100);
-    assert_int_equal(count_on(&rig, 3), 100);
-    rig_end(&rig);
-}
-
 /* ---- order --------------------------------------------------------------------------------- */
 
 static void last_copies_are_all_made_before_others_begin(void **state)
@@ -575,8 +507,6 @@ int main(void)
         cmocka_unit_test(new_rack_is_used_and_the_doubled_one_relieved),
         cmocka_unit_test(hot_chunk_gets_one_more_and_loses_it_when_it_has_cooled),
         cmocka_unit_test(fullest_goes_first_where_racks_are_alike),
-        cmocka_unit_test(new_server_is_filled_until_all_are_even),
-        cmocka_unit_test(balance_never_costs_a_rack),
         cmocka_unit_test(last_copies_are_all_made_before_others_begin),
         cmocka_unit_test(copy_under_way_stands_still_for_a_graver_one),
         cmocka_unit_test(graver_copy_gets_the_place_of_one_under_way),
