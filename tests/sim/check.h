@@ -1,7 +1,7 @@
 /*
  * check: the promises of DESIGN §1 that can be looked at from outside of the history: while a
- * cluster runs (check.c, check_lease.c) and when all is quiet at the end (check_end.c,
- * check_tree.c). What clients saw is judged in work_final.c. All calls sim_fail.
+ * cluster runs (check.c, check_lease.c, check_heal.c) and when all is quiet at the end
+ * (check_end.c, check_tree.c). What clients saw is judged in work_final.c. All calls sim_fail.
  */
 #ifndef TESTS_SIM_CHECK_H
 #define TESTS_SIM_CHECK_H
@@ -27,6 +27,7 @@ struct check_chunk {
     uint32_t master_life;
     uint64_t trash_tick;   /* of the master, + 1: since then it is in the trash and leased */
     uint32_t live_version; /* the last one that was led while it was in a file with a name */
+    uint64_t orphan_us;    /* when a master first took it for an orphan; 0: none did */
     UT_hash_handle hh;
 };
 

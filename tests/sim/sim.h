@@ -248,5 +248,7 @@ void check_after_event(void);
 /* What takes a while to fade is there yet: a hot chunk, or a server that was slow. */
 bool check_fades(void);
 void check_at_end(void);
+/* What collection or balancing has still to do, in words; NULL: nothing. */
+const char *check_untidy(void);
 
 #endif

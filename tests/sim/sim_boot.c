@@ -23,6 +23,7 @@
 #define BOOT_ANEW_MAX_US     (20 * SIM_MS)
 #define BOOT_TRIES_MAX       50u
 #define BOOT_GROUP_DRIFT_PPM 45000
+#define BOOT_UNEVEN_ONE_IN   7u
 #define BOOT_GROUPS          20u /* of 100 clusters: a group of masters */
 #define BOOT_GROUPS_5        5u  /* and of these, one of five */
 
@@ -112,6 +113,12 @@ bool sim_keeps_trash(void)
     return boot.keeps_trash;
 }
 
+/* Clusters hold so little that only the least margin and one large disk make many chunks move. */
+static bool is_uneven(void)
+{
+    return sim->options.seed % BOOT_UNEVEN_ONE_IN == 0;
+}
+
 static void draw_master_options(void)
 {
     struct boot_args *args = &boot.master;
@@ -134,7 +141,7 @@ static void draw_master_options(void)
     args_number(args, "repair_grace_s", draw(0, 6));
     args_number(args, "repair_target_rate", 1u << draw(21, 26));
     args_number(args, "repair_copies_server", draw(1, 4));
-    args_number(args, "balance_margin", draw(1, 12));
+    args_number(args, "balance_margin", draw(1, is_uneven() ? 1 : 12));
     args_number(args, "heat_reads_s", 1);
     args_number(args, "heat_cool_s", draw(1, 4));
     args_number(args, "slow_ms", draw(22, 60));
@@ -239,6 +246,8 @@ void sim_boot_init(void)
         node_init(SIM_CLIENT, i);
     for (uint32_t i = 0; i < sim->master_count + sim->server_count; i++)
         sim->nodes[i].disk = sim_disk_new(&sim->nodes[i]);
+    if (is_uneven())
+        sim_server(sim->server_count - 1)->disk->capacity_bytes *= 8;
     draw_master_options();
     draw_server_options();
 }

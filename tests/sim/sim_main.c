@@ -22,6 +22,7 @@
 #define MAIN_WORK_MAX_US (240 * SIM_S)
 #define MAIN_QUIET_US    (20 * SIM_S)
 #define MAIN_FADE_US     (120 * SIM_S) /* see check_fades */
+#define MAIN_TIDY_US     (90 * SIM_S)  /* see check_untidy */
 #define MAIN_POLL_US     (100 * SIM_MS)
 #define MAIN_LATE_SERVER 3u /* three are there from the start */
 
@@ -95,6 +96,11 @@ static void run_seed(struct sim_result *result)
         run_until(sim->now_us + MAIN_POLL_US);
     run_until(sim->now_us + MAIN_QUIET_US / 2);
     check_at_end();
+    until_us = sim->now_us + MAIN_TIDY_US;
+    while (check_untidy() && sim->now_us < until_us)
+        run_until(sim->now_us + MAIN_POLL_US);
+    if (check_untidy())
+        sim_fail("%s, long after the last operation", check_untidy());
     sim_trace("end of seed %llu, hash %016llx", (unsigned long long)sim->options.seed,
               (unsigned long long)sim->trace_hash);
     fflush(stdout);

@@ -1,0 +1,219 @@
+/*
+ * Promises of repair, balancing and collection. Decisions are checked when they are made, against
+ * what the master knows then: the linker sends them through here. Results are checked at the end.
+ */
+#include "check.h"
+#include "chunkserver/chunkserver.h"
+#include "chunkserver/store/store.h"
+#include "master/repair/repair_impl.h"
+#include "master/service/service_op.h"
+#include "sim_disk.h"
+
+#define HEAL_QUARANTINE_US (SIM_S / 2) /* less than the shortest one, on the fastest clock */
+
+/* Of a chunk's good replicas. */
+struct heal_count {
+    uint32_t serving, awaited;
+    uint64_t racks; /* of those that serve, a bit each */
+};
+
+static bool serves(const struct registry_server *server)
+{
+    return server->up && !server->load.hangs && !registry_is_failing(server) &&
+           server->duty != REGISTRY_DRAINING;
+}
+
+static bool is_awaited(const struct repair_view *view, const struct registry_server *server)
+{
+    return !server->up &&
+           (view->now_ms < server->down_since_ms + view->limits.grace_ms ||
+            (server->duty == REGISTRY_MAINTENANCE && view->now_ms < server->maintenance_until_ms));
+}
+
+static uint64_t rack_of(const struct repair_view *view, uint16_t slot)
+{
+    return 1ull << registry_get(view->registry, slot)->rack_id % 64;
+}
+
+static struct heal_count count_without(const struct repair_view *view, const struct chunk *chunk,
+                                       uint16_t slot)
+{
+    struct heal_count count = {0};
+
+    for (uint32_t i = 0; i < chunk->location_count; i++) {
+        struct chunk_location location = chunk_location(view->map, chunk, i);
+        const struct registry_server *server = registry_get(view->registry, location.server);
+
+        if (location.state != CHUNK_LOCATION_OK || location.server == slot)
+            continue;
+        count.awaited += is_awaited(view, server);
+        count.serving += serves(server);
+        count.racks |= serves(server) ? rack_of(view, location.server) : 0;
+    }
+    return count;
+}
+
+static uint32_t count_racks(uint64_t racks)
+{
+    return (uint32_t)__builtin_popcountll(racks);
+}
+
+static bool costs_rack(const struct repair_view *view, const struct chunk *chunk, uint16_t from,
+                       uint16_t to)
+{
+    return count_racks(count_without(view, chunk, from).racks | rack_of(view, to)) <
+           count_racks(count_without(view, chunk, CHUNK_SERVER_MAX).racks);
+}
+
+/* ---- decisions ------------------------------------------------------------------------------- */
+
+typeof(repair_plan) __real_repair_plan, __wrap_repair_plan;
+typeof(repair_plan_move) __real_repair_plan_move, __wrap_repair_plan_move;
+typeof(repair_victim) __real_repair_victim, __wrap_repair_victim;
+typeof(collect_unknown) __real_collect_unknown, __wrap_collect_unknown;
+
+/* Promise: copies go to servers in service. A short absence or a maintenance starts none while two
+ * replicas are left, though a drain may. */
+enum repair_plan __wrap_repair_plan(const struct repair_slot *slots, const struct repair_view *view,
+                                    const struct chunk *chunk, uint16_t *ret_source,
+                                    uint16_t *ret_target)
+{
+    enum repair_plan plan = __real_repair_plan(slots, view, chunk, ret_source, ret_target);
+    struct heal_count count = count_without(view, chunk, CHUNK_SERVER_MAX);
+    struct repair_verdict verdict;
+
+    if (plan == REPAIR_PLAN_OK &&
+        registry_get(view->registry, *ret_target)->duty != REGISTRY_IN_SERVICE)
+        sim_fail("%016llx is copied to a server out of service", (unsigned long long)chunk->handle);
+    repair_judge(view, chunk, &verdict);
+    if (verdict.draining == 0 && count.serving >= 2 && count.serving < chunk->goal &&
+        count.serving + count.awaited >= chunk->goal)
+        sim_fail("%016llx is to be copied while its server is waited for",
+                 (unsigned long long)chunk->handle);
+    return plan;
+}
+
+/* Promise: only chunks at their goal are moved, and never into fewer racks. */
+enum repair_plan __wrap_repair_plan_move(const struct repair_slot *slots,
+                                         const struct repair_view *view, const struct chunk *chunk,
+                                         struct repair_move *ret_move)
+{
+    enum repair_plan plan = __real_repair_plan_move(slots, view, chunk, ret_move);
+
+    if (plan != REPAIR_PLAN_OK || chunk_released(chunk) || chunk->length_bytes == 0)
+        return plan;
+    sim_trace("balance moves %016llx", (unsigned long long)chunk->handle);
+    if (count_without(view, chunk, CHUNK_SERVER_MAX).serving < chunk->goal)
+        sim_fail("%016llx is moved while below its goal", (unsigned long long)chunk->handle);
+    if (costs_rack(view, chunk, ret_move->relieved, ret_move->target))
+        sim_fail("%016llx is moved into fewer racks", (unsigned long long)chunk->handle);
+    return plan;
+}
+
+/* Promise: the replica that goes costs neither the goal nor, but for a label, a rack. */
+uint16_t __wrap_repair_victim(const struct repair_slot *slots, const struct repair_view *view,
+                              const struct chunk *chunk)
+{
+    uint16_t victim = __real_repair_victim(slots, view, chunk);
+    struct heal_count before = count_without(view, chunk, CHUNK_SERVER_MAX);
+    struct heal_count after = count_without(view, chunk, victim);
+
+    if (after.serving < chunk->goal)
+        sim_fail("%016llx is trimmed below its goal", (unsigned long long)chunk->handle);
+    if (!repair_label_of(view, chunk) && after.racks != before.racks &&
+        count_racks(after.racks) < chunk->goal)
+        sim_fail("%016llx is trimmed into fewer racks", (unsigned long long)chunk->handle);
+    return victim;
+}
+
+/* Promise: an orphan is in quarantine before it is deleted. */
+void __wrap_collect_unknown(struct collect *collect, uint16_t slot, uint64_t handle,
+                            uint64_t now_ms)
+{
+    struct check_chunk *chunk = check_chunk_of(handle);
+    size_t due = collect_due_count(collect, slot);
+
+    if (chunk->orphan_us == 0)
+        chunk->orphan_us = sim->now_us;
+    __real_collect_unknown(collect, slot, handle, now_ms);
+    if (collect_due_count(collect, slot) > due &&
+        sim->now_us < chunk->orphan_us + HEAL_QUARANTINE_US)
+        sim_fail("the orphan %016llx is deleted without quarantine", (unsigned long long)handle);
+}
+
+/* ---- results --------------------------------------------------------------------------------- */
+
+static bool has_garbage(const struct chunkmap *map, const struct chunkserver *cs)
+{
+    struct store_chunk stored;
+
+    for (uint64_t from = 0; store_list(cs->store, from, &stored, 1) > 0; from = stored.handle + 1) {
+        const struct chunk *chunk = chunkmap_find(map, stored.handle);
+
+        if (!chunk || chunk_released(chunk))
+            return true;
+    }
+    return false;
+}
+
+static bool has_good(const struct repair_view *view, const struct chunk *chunk, uint16_t slot)
+{
+    enum chunk_location_state state;
+
+    return !chunk_released(chunk) && chunk_find_location(view->map, chunk, slot, &state) &&
+           state == CHUNK_LOCATION_OK;
+}
+
+static double fill_percent(const struct repair_view *view, const struct registry_server *server)
+{
+    const struct chunk *chunk;
+    uint64_t bytes = 0;
+    uint32_t at = 0;
+
+    while ((chunk = chunkmap_walk(view->map, &at)) != NULL)
+        bytes += has_good(view, chunk, server->slot) ? chunk->length_bytes : 0;
+    return 100.0 * (double)bytes / (double)server->load.capacity_bytes;
+}
+
+/* The master rounds capacities: a tenth of the margin is allowed for that. */
+static bool should_move(const struct repair_view *view, const struct registry_server *from,
+                        const struct registry_server *to)
+{
+    const struct chunk *chunk;
+    uint32_t at = 0;
+
+    if (!serves(from) || !registry_takes_chunks(to) || to->slow ||
+        fill_percent(view, from) <= fill_percent(view, to) + 1.1 * view->limits.balance_percent)
+        return false;
+    while ((chunk = chunkmap_walk(view->map, &at)) != NULL)
+        if (has_good(view, chunk, from->slot) && !has_good(view, chunk, to->slot) &&
+            chunk->length_bytes > 0 && !repair_label_of(view, chunk) &&
+            !costs_rack(view, chunk, from->slot, to->slot))
+            return true;
+    return false;
+}
+
+const char *check_untidy(void)
+{
+    const struct service *service = sim_service_of(sim_master());
+    struct repair_view view;
+
+    if (!service)
+        return "no master leads";
+    sim->current = sim_master(); /* for its clock */
+    service_repair_view(service, &view);
+    sim->current = NULL;
+    for (uint32_t i = 0; i < sim->server_count; i++) {
+        const struct chunkserver *cs = sim_chunkserver_of(sim_server(i));
+
+        if (cs && has_garbage(view.map, cs))
+            return "a server keeps a chunk that no file has";
+    }
+    if (sim_disk_rots(sim_server(0)->disk))
+        return NULL; /* chunks may stay below their goal, and those are not moved */
+    for (size_t i = 0; i < view.registry->count; i++)
+        for (size_t j = 0; j < view.registry->count; j++)
+            if (should_move(&view, view.registry->servers[i], view.registry->servers[j]))
+                return "a server is fuller than another by more than the margin";
+    return NULL;
+}
