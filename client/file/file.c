@@ -1,5 +1,7 @@
 /* Open files of gfs.h: what is read through client/read, what is written through client/write. */
+#include <inttypes.h>
 #include <pthread.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -294,6 +296,42 @@ static enum gfs_err file_check_writable(const struct gfs_file *file)
     return GFS_OK;
 }
 
+/* Of the nearest directory above the file that exists; NULL: the master does not say. */
+static struct gfs_policy *file_policy(const struct gfs_file *file)
+{
+    char dir[GFS_PATH_MAX_BYTES + 1], *slash;
+    struct gfs_policy *policy = NULL;
+    enum gfs_err err = GFS_ERR_NOT_FOUND;
+    snprintf(dir, sizeof(dir), "%s", file->path);
+    while (err == GFS_ERR_NOT_FOUND && (slash = strrchr(dir, '/')) != NULL) {
+        *slash = '\0';
+        err = gfs_policy_get(file->fs, slash == dir ? "/" : dir, &policy);
+    }
+    return policy;
+}
+
+/* The writer knows only how much room there was. Its words stay if the master names no quota. */
+static enum gfs_err file_over_quota(const struct gfs_file *file, uint64_t size_bytes)
+{
+    char text[FAILURE_TEXT_MAX_BYTES];
+    snprintf(text, sizeof(text), "%s", failure_text());
+    struct gfs_policy *policy = file_policy(file);
+    uint64_t least_bytes = size_bytes;
+    for (size_t i = 0; policy != NULL && i < policy->quota_count; i++) {
+        const struct gfs_policy_quota *quota = &policy->quotas[i];
+        uint64_t room_bytes = quota->limit > quota->used ? quota->limit - quota->used : 0;
+        if (strcmp(quota->key, "quota_bytes") != 0 || room_bytes >= least_bytes)
+            continue;
+        least_bytes = room_bytes;
+        snprintf(text, sizeof(text),
+                 "write %s: over quota: %s has quota_bytes=%" PRIu64 ", uses %" PRIu64
+                 ", and the file needs at least %" PRIu64,
+                 file->path, quota->from, quota->limit, quota->used, size_bytes);
+    }
+    gfs_free(policy);
+    return failure_set(GFS_ERR_QUOTA, "%s", text);
+}
+
 enum gfs_err gfs_pwrite(struct gfs_file *file, uint64_t offset, const void *buf, size_t len_bytes)
 {
     enum gfs_err err = file_check_writable(file);
@@ -301,6 +339,8 @@ enum gfs_err gfs_pwrite(struct gfs_file *file, uint64_t offset, const void *buf,
         err = check_range(file, offset, len_bytes);
     if (err == GFS_OK)
         err = writer_write(file->writer, offset, buf, len_bytes);
+    if (err == GFS_ERR_QUOTA && offset + len_bytes > file->writer->room_bytes)
+        return file_over_quota(file, offset + len_bytes);
     return err;
 }
 

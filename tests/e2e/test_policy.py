@@ -84,9 +84,8 @@ def test_over_quota_names_directory_limit_and_use(cluster, folder):
         if words[0] == "cp":
             cluster.put_bytes(bytes(MIB), "/big")
         err = cluster.fails(*words, stdin=bytes(MIB)).err
-        assert "over quota" in err and "/q" in err, err
+        assert "over quota" in err and "/q has quota_bytes=1048576, uses 1000," in err, err
         if words[1] == local:
-            assert "1048576" in err and "1000" in err
             assert cluster.json("df")["chunks"] == before, "a chunk was made for it"
         assert not cluster.exists("/q/d/big")
     cluster.put_bytes(bytes(MIB - 1000), "/q/d/fits")
