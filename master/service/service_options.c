@@ -188,6 +188,11 @@ static void name_live(char *ret_text, size_t text_bytes)
                                     OPTIONS[i].name);
         }
     }
+    if (len >= text_bytes) { /* no half name at the end */
+        static const char MORE[] = " and more";
+        ret_text[text_bytes - sizeof(MORE)] = '\0';
+        memcpy(strrchr(ret_text, ','), MORE, sizeof(MORE));
+    }
 }
 
 static enum gfs_err set_value(struct service *service, const Gfs__SetOptionRequest *msg,
@@ -212,11 +217,10 @@ static enum gfs_err set_value(struct service *service, const Gfs__SetOptionReque
 static void refuse_value(struct rpc_request *take_request, enum gfs_err err, const char *reason)
 {
     const Gfs__SetOptionRequest *msg = (const void *)take_request->msg;
-    char live[320], detail[RPC_DETAIL_MAX_BYTES];
+    char live[300], detail[RPC_DETAIL_MAX_BYTES];
     name_live(live, sizeof(live));
     if (err == GFS_ERR_NOT_FOUND || err == GFS_ERR_PERM) {
-        snprintf(detail, sizeof(detail), "%.64s %.80s; can be set: %.300s", msg->name, reason,
-                 live);
+        snprintf(detail, sizeof(detail), "%.64s %.80s; can be set: %s", msg->name, reason, live);
         err = GFS_ERR_INVAL;
     } else {
         snprintf(detail, sizeof(detail), "%.64s: \"%.64s\" %s", msg->name, msg->value, reason);

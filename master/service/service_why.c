@@ -256,6 +256,27 @@ static void server_facts(struct why *why, const struct registry_server *server)
     why_fact(why, "to_delete", "%zu", collect_due_count(why->op->service->collect, server->slot));
 }
 
+static void drain_reasons(struct why *why, const struct drain *drain)
+{
+    if (drain->drained) {
+        why_planned(why, "nothing: it is drained and can be stopped; gfsctl undrain takes it back");
+        return;
+    }
+    why_planned(why, "its replicas go to other chunkservers; gfsctl undrain takes it back");
+    if (drain->left.blocked > 0) {
+        why_blocked(why,
+                    "%" PRIu64 " of %" PRIu64
+                    " chunks have nowhere to go: add a server, or lower goals",
+                    drain->left.blocked, drain->left.chunks);
+    } else if (drain->left.chunks > 0 && drain_eta_ms(drain) != DRAIN_ETA_UNKNOWN) {
+        why_planned(why, "%" PRIu64 " chunks are left, about %" PRIu64 " s", drain->left.chunks,
+                    (drain_eta_ms(drain) + 999) / 1000);
+    }
+    if (drain->left.open > 0) {
+        why_blocked(why, "%" PRIu64 " chunks are being written there", drain->left.open);
+    }
+}
+
 static void server_reasons(struct why *why, const struct registry_server *server)
 {
     uint64_t now_ms = loop_now_ms();
@@ -284,7 +305,7 @@ static void server_reasons(struct why *why, const struct registry_server *server
         why_blocked(why, "it is slow for long: no new chunks, and it is no primary");
     }
     if (server->duty == REGISTRY_DRAINING) {
-        why_planned(why, "its replicas go to other chunkservers; gfsctl undrain takes it back");
+        drain_reasons(why, &server->drain);
     }
     if (server->duty == REGISTRY_MAINTENANCE && server->maintenance_until_ms > now_ms) {
         why_planned(why, "maintenance for another %" PRIu64 " s: its replicas are waited for",

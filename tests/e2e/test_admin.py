@@ -58,7 +58,7 @@ def test_an_option_is_set_kept_and_unset(cluster):
     ("min_replicas", "0", ["out of range"]), ("min_replicas", "", ["not a whole number"]),
     ("log_level", "loud", ["debug, info, warn or error"]),
     ("no_such", "1", ["no_such", "not an option", "collect_delay_s", "log_level"]),
-    ("listen", "127.0.0.1:1", ["listen", "at start only", "collect_delay_s"]),
+    ("listen", "127.0.0.1:1", ["listen", "at start only", "collect_delay_s", " and more; see"]),
     ("chunk_size", "1M", ["at start only"]), ("", "1", ["name is missing"]),
 ], ids=lambda value: str(value)[:20])
 def test_what_cannot_be_set_is_said_and_changes_nothing(one, name, value, words):

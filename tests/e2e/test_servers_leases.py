@@ -112,6 +112,7 @@ def test_a_drain_that_has_nowhere_to_go_says_so(cluster):
     try:
         line = drain.stderr.readline().decode()
         assert "1 of 1 chunks have nowhere to go" in line, line
+        assert "1 of 1 chunks have nowhere to go" in cluster.ok("why", server.addr).text
         shown = info(cluster, server)
         assert shown["drain"]["chunks"] == shown["drain"]["blocked_chunks"] == 1
         assert not shown["drain"]["drained"]
@@ -128,6 +129,7 @@ def test_a_drain_that_has_nowhere_to_go_says_so(cluster):
     assert "drained" in cluster.ok("drain", "--wait", server.addr).text
     shown = info(cluster, server)
     assert shown["drain"]["drained"] and "can be stopped" in shown["why"]
+    assert "can be stopped" in cluster.ok("why", server.addr).text
     cluster.master.restart()
     cluster.wait_servers_up(3)
     assert "drained" in cluster.ok("drain", "--wait", server.addr).text
