@@ -84,8 +84,8 @@ const struct args_option args_options[CTL_OPTION_COUNT] = {
     [CTL_OPTION_TO] = {0, "to", "NEW", "restore under this path"},
     [CTL_OPTION_AT] = {0, "at", "TIME",
                        "as of this time: '2 hours ago', 2026-11-28T10:30:00Z, '2026-11-28 10:30'"},
-    [CTL_OPTION_SHADOW] = {0, "shadow", "SECONDS",
-                           "allow answers of followers that are at most this old"},
+    [CTL_OPTION_SHADOW] = {0, "shadow", "[=SECONDS]",
+                           "allow answers of followers that are at most this old (default 5)"},
 };
 
 const struct args_option args_globals[ARGS_GLOBAL_COUNT] = {
@@ -323,6 +323,16 @@ static enum ctl_exit args_global(struct ctl *ctl, struct args_cursor *cursor, co
     return args_set_global(ctl, which, value);
 }
 
+/* The next word is its value only if it is a number. Without one, libgfs has the default. */
+static enum ctl_exit args_set_shadow(struct ctl *ctl, struct args_cursor *cursor,
+                                     const char *inline_value)
+{
+    const char *next = cursor->next < cursor->argc ? cursor->argv[cursor->next] : "";
+    if (!inline_value && (!isdigit((unsigned char)*next) || next[strspn(next, "0123456789.")]))
+        return CTL_OK;
+    return args_set_seconds(ctl, "shadow", args_value(cursor, inline_value), &ctl->shadow_ms);
+}
+
 static enum ctl_exit args_take(struct ctl *ctl, struct args_cursor *cursor, enum ctl_option option,
                                const char *inline_value)
 {
@@ -330,6 +340,8 @@ static enum ctl_exit args_take(struct ctl *ctl, struct args_cursor *cursor, enum
     ctl->options |= (uint64_t)1 << option;
     if (!text->value)
         return inline_value ? ctl_usage(ctl, "--%s takes no value", text->name) : CTL_OK;
+    if (option == CTL_OPTION_SHADOW)
+        return args_set_shadow(ctl, cursor, inline_value);
     if (option == CTL_OPTION_COLOR)
         return args_set_when(ctl, text->name, inline_value ? inline_value : "always", &ctl->color);
     const char *value = args_value(cursor, inline_value);
@@ -346,8 +358,6 @@ static enum ctl_exit args_take(struct ctl *ctl, struct args_cursor *cursor, enum
         return args_set_for(ctl, value);
     if (option == CTL_OPTION_AT || option == CTL_OPTION_NEWER)
         return args_set_moment(ctl, option, value);
-    if (option == CTL_OPTION_SHADOW)
-        return args_set_seconds(ctl, "shadow", value, &ctl->shadow_ms);
     if (option == CTL_OPTION_DOWN)
         return args_add_down(ctl, value);
     if (option == CTL_OPTION_CHUNK_SIZE)
@@ -355,9 +365,10 @@ static enum ctl_exit args_take(struct ctl *ctl, struct args_cursor *cursor, enum
     return args_set_number(ctl, option, value);
 }
 
+/* --shadow may stand before its command, as the other options of the connection do. */
 static bool args_allowed(const struct ctl *ctl, enum ctl_option option)
 {
-    return ctl->command && (ctl->command->options >> option & 1);
+    return ctl->command ? ctl->command->options >> option & 1 : option == CTL_OPTION_SHADOW;
 }
 
 /* CTL_OPTION_COUNT: the command has none of that name. */
@@ -493,6 +504,8 @@ enum ctl_exit args_parse(struct ctl *ctl, int argc, char **argv)
     const struct ctl_command *command = ctl->command;
     if (!command)
         return ctl_usage(ctl, "a command is missing");
+    if (ctl_has(ctl, CTL_OPTION_SHADOW) && !args_allowed(ctl, CTL_OPTION_SHADOW))
+        return ctl_usage(ctl, "%s has no option --shadow", command->name);
     if (ctl->arg_count < command->args_min ||
         (command->args_max >= 0 && ctl->arg_count > command->args_max))
         return ctl_usage(ctl, "usage: gfsctl %s %s", command->name, command->usage);

@@ -42,7 +42,7 @@ const struct ctl_command ctl_commands[] = {
      COMMANDS_HAS(BELOW) | COMMANDS_HAS(GOAL) | COMMANDS_HAS(CHUNK_SIZE) | COMMANDS_HAS(FORCE) |
          COMMANDS_HAS(RESUME) | COMMANDS_HAS(PRINT_CRC) | CTL_INTO,
      2, -1, put_check, put_run},
-    {"get", "[-r] [--resume] [--at TIME] [--shadow SECONDS] PATH... LOCAL|-",
+    {"get", "[-r] [--resume] [--at TIME] [--shadow[=SECONDS]] PATH... LOCAL|-",
      "fetch a file, or with -r a tree",
      "The data is written to a temporary file .NAME.gfsget.PID beside LOCAL, which is synced and "
      "renamed when complete, so LOCAL is never partial. If LOCAL is a directory, the file keeps "
@@ -79,13 +79,13 @@ const struct ctl_command ctl_commands[] = {
      "gfsctl mirror --checksum gfs:/backup/photos photos",
      COMMANDS_HAS(DELETE) | COMMANDS_HAS(DRY_RUN) | COMMANDS_HAS(BY_CRC), 2, 2, mirror_check,
      mirror_run},
-    {"cat", "[--records] [--at TIME] [--shadow SECONDS] PATH...", "write files to standard output",
-     NULL,
+    {"cat", "[--records] [--at TIME] [--shadow[=SECONDS]] PATH...",
+     "write files to standard output", NULL,
      "gfsctl cat '/logs/2026-*' | wc -l\n"
      "gfsctl cat --records /events | jq .",
      COMMANDS_HAS(RECORDS) | COMMANDS_HAS(AT) | COMMANDS_HAS(SHADOW) | CTL_EACH | CTL_GLOB, 1, -1,
      NULL, cat_run},
-    {"head", "[-n N|-c SIZE] [--at TIME] [--shadow SECONDS] PATH...",
+    {"head", "[-n N|-c SIZE] [--at TIME] [--shadow[=SECONDS]] PATH...",
      "write the beginning of files to standard output", "The first 10 lines.",
      "gfsctl head /logs/a\n"
      "gfsctl head -c 1M /films/movie.mkv | file -",
@@ -111,7 +111,7 @@ const struct ctl_command ctl_commands[] = {
      "date | gfsctl append /events\n"
      "producer | gfsctl append --lines /events",
      COMMANDS_HAS(LINES), 1, 1, NULL, append_run},
-    {"ls", "[-lahRdtSr1] [--color[=WHEN]] [--at TIME] [--shadow SECONDS] [PATH...]",
+    {"ls", "[-lahRdtSr1] [--color[=WHEN]] [--at TIME] [--shadow[=SECONDS]] [PATH...]",
      "list directories (default /)",
      "Prints one name per line, in byte order. -l prints type and permissions, goal, owner, group, "
      "size, time of change and name, and where a symbolic link points. --at shows the names at "
@@ -140,7 +140,7 @@ const struct ctl_command ctl_commands[] = {
      COMMANDS_HAS(NAME) | COMMANDS_HAS(TYPE) | COMMANDS_HAS(SIZE) | COMMANDS_HAS(NEWER) |
          COMMANDS_HAS(PRINT0) | COMMANDS_HAS(PRINT) | COMMANDS_HAS(AT) | COMMANDS_HAS(SHADOW),
      0, -1, find_check, find_run},
-    {"stat", "[--format FORMAT] [--at TIME] [--shadow SECONDS] PATH...",
+    {"stat", "[--format FORMAT] [--at TIME] [--shadow[=SECONDS]] PATH...",
      "show a file with its chunks and replicas",
      "For each chunk: handle, version, length, number of good replicas, and where they are. In "
      "FORMAT, as in stat(1), %n is the path, %s the size, %F the type, %a the permissions, %u and "
@@ -151,7 +151,7 @@ const struct ctl_command ctl_commands[] = {
      "gfsctl --json stat /films/movie.mkv | jq '.chunks[].replicas[].addr'",
      COMMANDS_HAS(FORMAT) | COMMANDS_HAS(AT) | COMMANDS_HAS(SHADOW) | CTL_EACH | CTL_GLOB, 1, -1,
      stat_check, stat_run},
-    {"test", "-e|-d|-f|-z [--at TIME] [--shadow SECONDS] PATH",
+    {"test", "-e|-d|-f|-z [--at TIME] [--shadow[=SECONDS]] PATH",
      "answer by the exit status whether a path is there",
      "0 is yes, 1 is no, and 2 that it could not be found out. If PATH is a pattern, whether that "
      "is so for any path that matches.",

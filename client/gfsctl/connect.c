@@ -36,7 +36,7 @@ static struct gfs_options connect_options(const struct ctl *ctl, const struct pr
         .credential =
             ctl->credential ? ctl->credential : unless_set("GFS_CREDENTIAL", profile->credential),
         .at_ms = ctl->at_ms,
-        .shadow_reads = ctl->shadow_ms != 0,
+        .shadow_reads = ctl_has(ctl, CTL_OPTION_SHADOW) || ctl->shadow_ms != 0,
         .shadow_age_ms = ctl->shadow_ms,
     };
 }

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #include "groups.h"
 #include "interrupt.h"
@@ -19,7 +20,7 @@ static const struct drill_act *drill_find(const char *name)
 enum ctl_exit drill_check(struct ctl *ctl)
 {
     bool alone = ctl->arg_count == 1 &&
-                 (strcmp(ctl->args[0], "list") == 0 || strcmp(ctl->args[0], "all") == 0);
+                 (strcasecmp(ctl->args[0], "list") == 0 || strcmp(ctl->args[0], "all") == 0);
     for (int i = 0; i < ctl->arg_count && !alone; i++)
         if (drill_find(ctl->args[i]) == NULL)
             return ctl_usage(ctl, "there is no drill '%s': gfsctl drill list shows them",
@@ -71,7 +72,7 @@ enum ctl_exit drill_run(struct ctl *ctl)
     char bin[DRILL_PATH_BYTES];
     struct out_list list = {0};
     int failed = 0, played = 0;
-    if (strcmp(ctl->args[0], "list") == 0) {
+    if (strcasecmp(ctl->args[0], "list") == 0) {
         drill_list(ctl);
         return CTL_OK;
     }

@@ -108,7 +108,10 @@ enum ctl_exit masters_run(struct ctl *ctl)
         err = masters_remove(ctl->fs, master);
     else
         err = gfs_master_transfer(ctl->fs, master);
+    /* The usual hints for these are about files and policies. */
+    if (err == GFS_ERR_NOT_FOUND || err == GFS_ERR_EXISTS || err == GFS_ERR_CANNOT_MEET)
+        return ctl_fail_gfs(ctl, err, "see gfsctl masters");
     if (err != GFS_OK)
-        return ctl_fail_gfs(ctl, err, err == GFS_ERR_NOT_FOUND ? "see gfsctl masters" : NULL);
+        return ctl_fail_gfs(ctl, err, NULL);
     return ctl->json ? masters_list(ctl) : CTL_OK; /* as they are now */
 }

@@ -48,6 +48,7 @@ def drill_names():
 def test_every_drill_holds(folder):
     names = drill_names()
     assert len(names) >= 7
+    assert names[0] in subprocess.check_output([GFSCTL, "drill", "LIST"], text=True)
     # Side by side: each has a cluster of its own. Sanitizers take the processors for themselves.
     at_once = len(names) if SLOW == 1 else 1
     ends = {}

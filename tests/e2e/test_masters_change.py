@@ -104,7 +104,8 @@ def test_what_would_cost_the_majority_is_refused(group):
     term = group.master_list()[0]["term"]
     dead = next(m for m in group.master_list() if m["addr"] == others[0].addr)
     assert dead["id"] != "" and dead["role"] == "follower" and dead["state"] != "up"
-    assert "no majority" in group.fails("--timeout", "2", "masters", "remove", leader.addr).err
+    err = group.fails("--timeout", "2", "masters", "remove", leader.addr).err
+    assert "no majority" in err and "--force" not in err
     assert "neither HOST:PORT nor an id" in group.fails("masters", "remove", "foo").err
     assert "does not answer" in group.fails("masters", "transfer", others[0].addr).err
     assert group.wait_leader() is leader and group.master_list(leader)[0]["term"] == term

@@ -39,6 +39,10 @@ def test_each_follower_answers_stat_ls_cat_and_get(group, folder):
         told = wait_until(has_all, f"{master.name} knows the file and where it is", 30)
         assert re.search(r"as of 0*\d+\.\d{3} s ago, from a master that follows", told.err)
         assert shadow(group, master, "ls", "/d").lines == ["f"]
+        for words in (["--shadow", "ls", "/d"], ["ls", "--shadow", "/d"], ["--shadow=20", "ls", "/d"]):
+            result = group.ctl("--master", master.addr, *words)
+            assert result.lines == ["f"] and "from a master that follows" in result.err, result
+        assert group.ctl("--shadow", "rm", "/d/f").code == 2
         assert str(len(data)) in shadow(group, master, "stat", "/d/f").text
         local = os.path.join(folder, "copy")
         assert shadow(group, master, "get", "/d/f", local).code == 0
