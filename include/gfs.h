@@ -223,7 +223,8 @@ GFS_API enum gfs_err gfs_connect(const char *master, const struct gfs_options *o
                                  struct gfs **ret_fs) GFS_MUST_CHECK;
 GFS_API void gfs_disconnect(struct gfs *fs);
 /* Which addresses of several are of no use, one line, "" when all are: not addresses, names that
- * cannot be resolved, masters of another cluster. A master that is down is none of them. */
+ * cannot be resolved, masters of another cluster, dead addresses that the group does not have.
+ * A master that is down is none of them. */
 GFS_API const char *gfs_connect_note(const struct gfs *fs);
 
 /* With shadow_reads: how old the oldest answer of a master that follows was so far; 0: none did. */

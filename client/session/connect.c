@@ -161,21 +161,24 @@ static enum gfs_err runtime_start(struct gfs *fs)
     return GFS_OK;
 }
 
-/* What of the list is of no use; what does not answer now may be. */
-static void note_wrong(struct gfs *fs)
+/* What of the list is of no use; a member that does not answer now may be. A name may well have
+ * addresses at which no master listens. */
+static void note_wrong(struct gfs *fs, const char *list)
 {
     struct leader *leader = &fs->leader;
     char foreign[MASTERS_TEXT_BYTES];
     size_t used;
     pthread_mutex_lock(&leader->lock);
     masters_foreign_text(&leader->masters, foreign);
+    if (!masters_has_names(list))
+        masters_add_strays(&leader->masters, foreign);
     used = strlen(leader->bad);
     snprintf(leader->bad + used, sizeof(leader->bad) - used, "%s%s", used && foreign[0] ? ", " : "",
              foreign);
     pthread_mutex_unlock(&leader->lock);
 }
 
-static enum gfs_err masters_meet(struct gfs *fs)
+static enum gfs_err masters_meet(struct gfs *fs, const char *list)
 {
     uint32_t budget_ms =
         fs->opts.timeout_ms < FS_CONNECT_REFUSED_MS ? fs->opts.timeout_ms : FS_CONNECT_REFUSED_MS;
@@ -185,7 +188,7 @@ static enum gfs_err masters_meet(struct gfs *fs)
         err = GFS_ERR_NOT_LEADER;
     if (err != GFS_OK)
         return call_failed(fs, "connect", NULL, err, fs->leader.refusal);
-    note_wrong(fs);
+    note_wrong(fs, list);
     return GFS_OK;
 }
 
@@ -238,7 +241,7 @@ enum gfs_err gfs_connect(const char *master, const struct gfs_options *opts, str
     if (err == GFS_OK)
         err = runtime_start(fs);
     if (err == GFS_OK)
-        err = leader_is_list(&fs->leader) ? masters_meet(fs) : master_ping(fs);
+        err = leader_is_list(&fs->leader) ? masters_meet(fs, master) : master_ping(fs);
 out:
     if (err != GFS_OK)
         gfs_disconnect(fs);

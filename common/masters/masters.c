@@ -144,6 +144,21 @@ static void learn(struct masters *masters, const char *text)
     }
 }
 
+static uint32_t omitted_by(const struct masters *masters, const char *group)
+{
+    uint32_t omits = group[0] ? (1u << masters->count) - 1 : 0;
+
+    for (const char *at = group; *at;) {
+        size_t len = strcspn(at, ",");
+
+        for (uint32_t i = 0; i < masters->count; i++)
+            if (strlen(masters->list[i].addr) == len && !memcmp(masters->list[i].addr, at, len))
+                omits &= ~(1u << i);
+        at += len + (at[len] == ',');
+    }
+    return omits;
+}
+
 void masters_heard_pong(struct masters *masters, const char *addr, uint32_t term,
                         const struct Gfs__Pong *pong)
 {
@@ -157,6 +172,8 @@ void masters_heard_pong(struct masters *masters, const char *addr, uint32_t term
                                                   .follows = pong->follows,
                                                   .leader = pong->leader});
     uint32_t i = find(masters, addr);
+    if (i != MASTERS_NOBODY)
+        masters->list[i].omits = omitted_by(masters, pong->masters);
     if (pong->masters[0] && i != MASTERS_NOBODY && !masters->list[i].foreign && masters->settled) {
         learn(masters, pong->masters);
         choose(masters);
@@ -337,4 +354,13 @@ void masters_foreign_text(const struct masters *masters, char ret_text[MASTERS_T
     for (uint32_t i = 0; i < masters->count; i++)
         if (masters->list[i].foreign)
             text_add(ret_text, &masters->list[i], "of another cluster");
+}
+
+void masters_add_strays(const struct masters *masters, char inout_text[MASTERS_TEXT_BYTES])
+{
+    uint32_t omits = masters->known ? masters->list[masters->now].omits : 0;
+
+    for (uint32_t i = 0; i < masters->count; i++)
+        if (omits >> i & 1 && masters->list[i].failed && !masters->list[i].foreign)
+            text_add(inout_text, &masters->list[i], "does not answer, and is not of the group");
 }

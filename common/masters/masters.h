@@ -44,6 +44,7 @@ struct masters_one {
     bool failed;                    /* at its last call */
     uint32_t failed_term;           /* the latest heard of at that time */
     uint32_t names;                 /* whom it takes for the leader; MASTERS_NOBODY */
+    uint32_t omits;                 /* those of the list that are not of its group, a bit each */
     uint8_t cluster_id[GFS_UUID_BYTES];
     char why[MASTERS_WHY_BYTES]; /* what is wrong with it; "": nothing that is known */
 };
@@ -105,6 +106,8 @@ void masters_settle(struct masters *masters);
 void masters_text(const struct masters *masters, char ret_text[MASTERS_TEXT_BYTES]);
 /* Those of another cluster, likewise; "": none. */
 void masters_foreign_text(const struct masters *masters, char ret_text[MASTERS_TEXT_BYTES]);
+/* Adds to such a text those that failed and that the leader does not have in its group. */
+void masters_add_strays(const struct masters *masters, char inout_text[MASTERS_TEXT_BYTES]);
 
 /* The names of the list were looked up again. Addresses that are new take the place of those that
  * failed and are no name's any more; of one that was alone, too. False: nothing has changed. */

@@ -8,6 +8,7 @@ import pytest
 
 from cluster import random_bytes
 from daemon import Daemon
+from masters import GroupCluster, in_use
 from waiting import SLOW
 
 
@@ -29,6 +30,21 @@ def stranger(tmp_path):
     master.start()
     yield master
     master.kill()
+
+
+@pytest.fixture
+def group(folder):
+    yield from in_use(GroupCluster(os.path.join(folder, "group"), servers=0))
+
+
+def test_a_wrong_address_is_told_and_a_member_that_is_down_is_not(group, nobody):
+    leader = group.wait_leader()
+    down = next(master for master in group.masters if master is not leader)
+    down.kill()
+    result = group.ctl("--master", f"{nobody[0]},{down.addr},{leader.addr}", "mkdir", "/d")
+    assert result.code == 0 and down.addr not in result.err
+    assert f"{nobody[0]} (does not answer, and is not of the group)" in result.err
+    down.start()
 
 
 def test_a_list_with_dead_ones_works_wherever_the_master_stands(cluster, nobody):
