@@ -29,6 +29,7 @@ BAD_BY_UNIT = {
     "[true|false]": ["maybe", ""],
     "HANDLE:MS,...": ["x", "12:x", "12"],
     "text|json": ["xml", "", "text|json"],
+    "required|data-clear": ["off", "", "required|data-clear"],
     "off|denied|all": ["some", "", "0"],
     "MEDIUM": ["flat", "LevelDB"],
     "COMMAND": ["x" * 4001],
