@@ -178,6 +178,9 @@ static void watch_store(struct chunkserver *cs)
                   (unsigned long long)stat.lost_pages, name, cs->dir->path);
         master->lost_pages_told = stat.lost_pages;
     }
+    if (stat.late_databases > master->late_databases_told)
+        cs_store_tell_damage(stat.late_databases, stat.late_chunks);
+    master->late_databases_told = stat.late_databases;
     watch_disk(cs, &stat);
     watch_vitals(cs, &stat);
     master->was_failed = stat.failed;

@@ -243,10 +243,7 @@ static void log_start(const struct main_state *state)
     uuid_format(state->dir.server_id, server);
     log_event(LOG_INFO, "started", "server=%s addr=%s %s", server, state->cs->advertise, options);
     if (damage.databases > 0 || damage.chunks > 0)
-        log_event(LOG_ERROR, "data_damaged",
-                  "databases=%zu chunks=%zu hint=\"the master has the chunks copied from other "
-                  "servers; a database that cannot be opened is kept as store/NAME.bad\"",
-                  damage.databases, damage.chunks);
+        cs_store_tell_damage(damage.databases, damage.chunks);
     if (damage.index_rebuilt)
         log_event(LOG_WARN, "index_rebuilt",
                   "hint=\"it was missing or damaged, and is made of the data\"");

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "chunkserver/store/store.h"
+#include "common/process/process.h"
 
 #define CS_UNSETTLED_KEPT_MS 4000u
 #define CS_QUEUE_MARGIN      (8u << 20)
@@ -16,6 +17,7 @@ enum gfs_err cs_store_open(const struct cs_options *options, const char *dir,
         .queue_max_bytes = options->push_buffer_bytes + CS_QUEUE_MARGIN,
         .data_log = convert ? options->convert : options->data_log,
         .data_db_max_bytes = options->data_db_max_bytes,
+        .data_dbs_open = options->data_dbs_open,
         .write_buffer_bytes = options->write_buffer,
         .free_min_bytes = options->free_min,
         .replay_max_bytes = options->replay_max,
@@ -33,4 +35,12 @@ enum gfs_err cs_store_open(const struct cs_options *options, const char *dir,
         snprintf(ret_detail, CS_STORE_DETAIL_BYTES, "cannot open the store in %.180s: %s", path,
                  gfs_err_text(err));
     return err;
+}
+
+void cs_store_tell_damage(size_t databases, size_t chunks)
+{
+    log_event(LOG_ERROR, "data_damaged",
+              "databases=%zu chunks=%zu hint=\"the master has the chunks copied from other "
+              "servers; a database that cannot be opened is kept as store/NAME.bad\"",
+              databases, chunks);
 }

@@ -78,6 +78,7 @@ struct cs_master {
     bool report_full;     /* all of it at once */
     bool was_read_only, was_failed;
     uint64_t lost_pages_told;
+    uint64_t late_databases_told;
     struct loop_timer timer;
 };
 

@@ -35,6 +35,7 @@ struct store_options {
     uint64_t queue_max_bytes;   /* commit queue; full means BUSY. 0: 64 MiB */
     uint64_t batch_bytes;       /* aim of one commit. 0: 1 MiB */
     uint64_t data_db_max_bytes; /* a data database is sealed at this size. 0: 4 GiB */
+    uint64_t data_dbs_open;     /* at most, but for those in use. 0: by the limit on open files */
     uint64_t write_buffer_bytes; /* LevelDB's, of a data database. 0: 64 MiB */
     uint64_t free_min_bytes;     /* below this much free space the store is read-only. 0: 1 GiB */
     uint64_t unsettled_ms;       /* see store_chunk. 0: 10 s */
@@ -79,6 +80,9 @@ struct store_stat {
     bool read_only;      /* free space is below the watermark, or the store has failed */
     bool failed;
     uint64_t lost_pages; /* of tables, by this process; see kv_fault.h */
+    uint64_t open_databases;
+    uint64_t late_databases; /* found damaged and set aside since the open */
+    uint64_t late_chunks;    /* marked for that, beside those that readers found */
 };
 
 /* What opening found; from then on it does not change. */

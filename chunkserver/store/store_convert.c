@@ -34,7 +34,7 @@ static struct store_set *set_pin(struct store *store)
 
 static bool is_to_move(const struct store *store, const struct store_db *db, uint64_t from_seq)
 {
-    return db->first_seq >= from_seq && store_db_is_open(db) &&
+    return db->first_seq >= from_seq && store_db_is_usable(db) &&
            db->medium != store->log.opts.medium;
 }
 

@@ -182,7 +182,9 @@ struct store {
     _Atomic uint64_t bytes_user;
     _Atomic uint64_t reads;
     _Atomic uint64_t bytes_logged;
-    _Atomic uint64_t moved_bytes; /* by compaction */
+    _Atomic uint64_t moved_bytes;    /* by compaction */
+    _Atomic uint64_t late_databases; /* see store_stat */
+    _Atomic uint64_t late_chunks;
     _Atomic uint64_t used_bytes;
     _Atomic uint64_t chunk_count;
     _Atomic uint64_t capacity_bytes;
@@ -206,6 +208,8 @@ void store_task_submit(struct store *store, struct store_task *task);
 /* Blocks until the committer has written the mark down, or cannot: who hears CORRUPT may have the
  * replica repaired at once, and that compares all blocks only of a chunk that is marked. */
 void store_mark_corrupt(struct store *store, uint64_t handle);
+/* The same in shared commits. Without memory some are left out. */
+void store_mark_all_corrupt(struct store *store, const uint64_t *handles, size_t count);
 /* Chunks that recovery found to have lost something are marked in the log too. */
 void store_marks_write_down(struct store *store);
 /* Has a block merged before the next batch. arg is the store. On the committer. */
@@ -272,6 +276,9 @@ void store_share_free(struct store_task *task);
 
 /* store_recover.c: opens index and log and brings the index up to the log's end. */
 enum gfs_err store_recover(struct store *store) GFS_MUST_CHECK;
+
+/* store_aside.c: the keeper looks after databases that are not open. Long where one is damaged. */
+void store_aside_watch(struct store *store);
 
 /* store_keeper.c */
 void *store_keeper_main(void *arg);

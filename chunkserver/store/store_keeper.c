@@ -8,6 +8,7 @@
 #include "store_impl.h"
 
 #define STORE_KEEPER_PERIOD_MS 1000
+#define STORE_REPLAY_RECORDS   65536u
 #define STORE_QUIET_MS         3000u
 #define STORE_QUIET_BYTES_S    (1u << 20)
 #define STORE_SHARED_PAUSE_MS  2000u
@@ -124,6 +125,13 @@ static void space_win(struct store *store)
     } while (store_compact_step(store, is_quiet(store)) && store_space_refresh(store) == GFS_OK);
 }
 
+/* Small records take their time by number. */
+static bool is_replay_long(const struct store *store)
+{
+    return store->bytes_logged - store->watermark_bytes >= store->opts.replay_max_bytes ||
+           store->applied_seq - store->watermark_seq >= STORE_REPLAY_RECORDS;
+}
+
 /* False: that has to wait, or the store has failed. */
 static bool keeper_look(struct store *store)
 {
@@ -135,8 +143,7 @@ static bool keeper_look(struct store *store)
     enum gfs_err err = store_space_refresh(store);
     if (err == GFS_OK)
         err = settled_note(store);
-    if (err == GFS_OK &&
-        store->bytes_logged - store->watermark_bytes >= store->opts.replay_max_bytes)
+    if (err == GFS_OK && is_replay_long(store))
         err = store_watermark_advance(store);
     if (store_err_passes(err))
         store->full = store->full || err == GFS_ERR_NO_SPACE;
@@ -159,8 +166,10 @@ void *store_keeper_main(void *arg)
     if (store->opts.convert)
         store_convert_run(store);
     while (!keeper_wait(store)) {
-        if (keeper_look(store))
-            space_win(store);
+        if (!keeper_look(store))
+            continue;
+        store_aside_watch(store);
+        space_win(store);
     }
     return NULL;
 }

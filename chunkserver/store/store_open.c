@@ -5,7 +5,20 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/process/process.h"
 #include "store_impl.h"
+
+/* A LevelDB takes four descriptors besides its tables: so all take an eighth of what there is. */
+#define STORE_DESCRIPTORS_A_DB 32u
+#define STORE_DBS_OPEN_MIN     8u
+#define STORE_DBS_OPEN_MAX     8192u
+
+static uint64_t dbs_open_default(void)
+{
+    uint64_t count = descriptors_limit() / STORE_DESCRIPTORS_A_DB;
+    count = count > STORE_DBS_OPEN_MIN ? count : STORE_DBS_OPEN_MIN;
+    return count < STORE_DBS_OPEN_MAX ? count : STORE_DBS_OPEN_MAX;
+}
 
 static struct store *store_new(const char *path, const struct store_options *opts)
 {
@@ -18,6 +31,7 @@ static struct store *store_new(const char *path, const struct store_options *opt
     o->queue_max_bytes = o->queue_max_bytes != 0 ? o->queue_max_bytes : 64u << 20;
     o->batch_bytes = o->batch_bytes != 0 ? o->batch_bytes : 1u << 20;
     o->data_db_max_bytes = o->data_db_max_bytes != 0 ? o->data_db_max_bytes : 4ull << 30;
+    o->data_dbs_open = o->data_dbs_open != 0 ? o->data_dbs_open : dbs_open_default();
     o->write_buffer_bytes = o->write_buffer_bytes != 0 ? o->write_buffer_bytes : 64u << 20;
     o->replay_max_bytes = o->replay_max_bytes != 0 ? o->replay_max_bytes : 256u << 20;
     o->unsettled_ms = o->unsettled_ms != 0 ? o->unsettled_ms : 10000;

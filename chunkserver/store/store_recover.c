@@ -118,7 +118,7 @@ static enum gfs_err aside_judge(struct store_replay *replay)
     const struct store_set *set = store->log.set;
     bool any = false;
     for (size_t i = 0; i < set->count; i++)
-        any = any || (!store_db_is_open(set->dbs[i]) && !set->dbs[i]->bad_before);
+        any = any || (!store_db_is_usable(set->dbs[i]) && !set->dbs[i]->bad_before);
     if (!any)
         return GFS_OK;
     struct store_block_iter iter;
@@ -134,7 +134,7 @@ static enum gfs_err aside_judge(struct store_replay *replay)
         struct store_entry *entry = store_table_find(&store->table, handle);
         for (size_t i = 0; i < count && entry != NULL; i++) {
             const struct store_db *db = store_set_find(set, extents[i].seq);
-            if (db == NULL || !store_db_is_open(db))
+            if (db == NULL || !store_db_is_usable(db))
                 entry->flags |= STORE_ENTRY_CORRUPT;
         }
     }
@@ -232,12 +232,14 @@ static enum gfs_err log_open(struct store *store, struct store_replay *replay)
         .medium = store->opts.data_log != NULL ? store_log_medium(store->opts.data_log) : NULL,
         .write_buffer_bytes = store->opts.write_buffer_bytes,
         .db_max_bytes = store->opts.data_db_max_bytes,
+        .needed_seq = store->opts.convert ? 0 : replay->marks.watermark_seq + 1,
+        .open_max = store->opts.data_dbs_open,
         .sync = store->opts.sync,
     };
     enum gfs_err err = store_log_open(&store->log, store->path, &opts);
     for (size_t i = 0; err == GFS_OK && i < store->log.set->count; i++) {
         struct store_db *db = store->log.set->dbs[i];
-        store->damage.databases += !store_db_is_open(db) && !db->bad_before;
+        store->damage.databases += !store_db_is_usable(db) && !db->bad_before;
         if (!replay->rebuild)
             err = store_index_load_db(store->index, db);
     }
@@ -294,7 +296,7 @@ static enum gfs_err recover_finish(struct store *store, struct store_replay *rep
     if (replay->gap && replay->gap_last > last)
         last = replay->gap_last;
     const struct store_db *end = set->count > 0 ? set->dbs[set->count - 1] : NULL;
-    bool fresh = end == NULL || !store_db_is_open(end) || end->suspect || replay->gap;
+    bool fresh = end == NULL || !store_db_is_usable(end) || end->suspect || replay->gap;
     /* An empty last database has a first sequence of its own to begin with. */
     if (end != NULL && last < end->first_seq - 1)
         last = end->first_seq - 1;

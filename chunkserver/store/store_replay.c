@@ -129,7 +129,7 @@ static enum gfs_err end_is_known(const struct store_replay *replay, size_t at, b
 {
     const struct store_set *set = replay->store->log.set;
     *ret_known = !replay->rebuild;
-    if (!replay->rebuild || at + 1 >= set->count || !store_db_is_open(set->dbs[at + 1]))
+    if (!replay->rebuild || at + 1 >= set->count || !store_db_is_usable(set->dbs[at + 1]))
         return GFS_OK;
     struct store_scan scan;
     struct store_record head;
@@ -153,7 +153,7 @@ static enum gfs_err db_replay(struct store_replay *replay, size_t at)
     if (next > db->upto_seq)
         return GFS_OK;
     enum gfs_err err = GFS_OK;
-    if (store_db_is_open(db)) {
+    if (store_db_is_usable(db)) {
         struct store_scan scan;
         err = store_scan_start(&scan, db, next);
         if (err != GFS_OK)
@@ -176,7 +176,7 @@ static enum gfs_err db_replay(struct store_replay *replay, size_t at)
             return err;
     }
     bool known = true;
-    if (db->upto_seq != UINT64_MAX && store_db_is_open(db)) {
+    if (db->upto_seq != UINT64_MAX && store_db_is_usable(db)) {
         err = end_is_known(replay, at, &known);
         if (err != GFS_OK)
             return err;
@@ -184,7 +184,7 @@ static enum gfs_err db_replay(struct store_replay *replay, size_t at)
     /* Of a database that was set aside all is missing, wherever it ended. */
     if (db->upto_seq != UINT64_MAX && known)
         gap_note(replay, next, db->upto_seq);
-    else if (!store_db_is_open(db))
+    else if (!store_db_is_usable(db))
         gap_note(replay, next, next);
     else if (db->upto_seq != UINT64_MAX)
         db->upto_seq = next - 1; /* what came behind it went with a destroyed database */
@@ -217,7 +217,7 @@ static enum gfs_err carried_collect(struct store_replay *replay)
 {
     const struct store_set *set = replay->store->log.set;
     for (size_t i = 0; i < set->count; i++) {
-        if (!store_db_is_open(set->dbs[i]))
+        if (!store_db_is_usable(set->dbs[i]))
             continue;
         struct store_scan scan;
         struct store_record record;

@@ -203,17 +203,34 @@ void store_mark_corrupt(struct store *store, uint64_t handle)
     pthread_mutex_unlock(&store->queue_lock);
 }
 
+/* One that nobody waits for. */
+static struct store_task *mark_new(uint64_t handle)
+{
+    struct store_task *task = malloc(sizeof(*task));
+    if (task != NULL)
+        *task = (struct store_task){.kind = STORE_TASK_STATE,
+                                    .handle = handle,
+                                    .corrupt = true,
+                                    .done = mark_done};
+    return task;
+}
+
+/* Tasks are done in order: it is enough to wait for the last. */
+void store_mark_all_corrupt(struct store *store, const uint64_t *handles, size_t count)
+{
+    struct store_task *task;
+    for (size_t i = 0; i + 1 < count && (task = mark_new(handles[i])) != NULL; i++)
+        store_task_submit(store, task);
+    if (count > 0)
+        store_mark_corrupt(store, handles[count - 1]);
+}
+
 void store_marks_write_down(struct store *store)
 {
     for (size_t i = 0; i < store->recovered_count; i++) {
-        struct store_task *task = calloc(1, sizeof(*task));
+        struct store_task *task = mark_new(store->recovered[i]);
         if (task == NULL)
             break; /* recovery finds them again as long as the index says so */
-        task->kind = STORE_TASK_STATE;
-        task->handle = store->recovered[i];
-        task->corrupt = true;
-        task->done = mark_done;
-        task->arg = store;
         *store->task_tail = task;
         store->task_tail = &task->next;
     }
@@ -314,6 +331,9 @@ void store_stat(struct store *store, struct store_stat *ret_stat)
         .read_only = failed || store->full,
         .failed = failed,
         .lost_pages = kv_fault_count(),
+        .open_databases = store_log_open_count(&store->log),
+        .late_databases = store->late_databases,
+        .late_chunks = store->late_chunks,
     };
 }
 
@@ -330,7 +350,7 @@ void store_db_count(struct store_db *db, struct store_choice_db *ret_count)
         .live_bytes = (int64_t)__atomic_load_n(&db->live_bytes, __ATOMIC_RELAXED),
         .shared_bytes = __atomic_load_n(&db->shared_bytes, __ATOMIC_RELAXED),
         .total_bytes = __atomic_load_n(&db->total_bytes, __ATOMIC_RELAXED),
-        .aside = !store_db_is_open(db),
+        .aside = !store_db_is_usable(db),
     };
 }
 

@@ -20,7 +20,7 @@ void descriptors_raise(void)
     }
 }
 
-static uint32_t descriptors_limit(void)
+uint32_t descriptors_limit(void)
 {
     struct rlimit limit;
 

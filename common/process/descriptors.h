@@ -30,6 +30,7 @@ struct descriptors {
 
 /* Raises the process's limit as far as it may. Before LevelDB is used, which looks at it once. */
 void descriptors_raise(void);
+uint32_t descriptors_limit(void);
 /* With what is open now. LOCAL: too few are left to serve with; detail says what to do. */
 enum gfs_err descriptors_plan(uint64_t conn_max, struct descriptors *ret_plan,
                               char ret_detail[DESCRIPTORS_DETAIL_BYTES]) GFS_MUST_CHECK;

@@ -513,6 +513,8 @@ static enum gfs_err boot_server(struct sim_boot *self)
     self->cs_options.rack = self->node->rack;
     self->cs_options.labels = self->node->number % 2 ? "" : "odd";
     self->cs_options.data_db_max_bytes = boot.data_db_max_bytes;
+    /* Where there are many, they are closed and opened again all the time. */
+    self->cs_options.data_dbs_open = boot.data_db_max_bytes <= 1u << 20 ? 1 : 64;
     /* With "" the servers differ, and each stays as it began. */
     self->cs_options.data_log = boot.data_log[0]        ? boot.data_log
                                 : self->node->index % 2 ? "segment"

@@ -188,7 +188,7 @@ static enum gfs_err leveldb_read(struct store_db *db, uint64_t seq, struct store
     struct kv_iter *iter = kv_iter_new(db->body);
     if (iter == NULL)
         return GFS_ERR_NO_MEMORY;
-    struct store_pin pin = {.medium = &store_medium_leveldb, .hold = iter};
+    struct store_pin pin = {.db = db, .hold = iter};
     uint8_t from[STORE_RECORD_SEQ_BYTES];
     store_put_key64(from, seq);
     kv_iter_seek(iter, from, sizeof(from));

@@ -108,7 +108,7 @@ static enum gfs_err segment_medium_read(struct store_db *db, uint64_t seq,
     uint8_t *bytes = malloc(RECORD_MAX_BYTES);
     if (bytes == NULL)
         return GFS_ERR_NO_MEMORY;
-    struct store_pin pin = {.medium = &store_medium_segment, .hold = bytes};
+    struct store_pin pin = {.db = db, .hold = bytes};
     err = segment_read(db->body, seq, bytes, RECORD_MAX_BYTES, &len);
     if (err == GFS_OK) {
         pin.data = bytes + STORE_RECORD_KEY_BYTES;

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "store_medium.h"
+#include "store_shelf.h"
 
 enum gfs_err store_dir_sync(const char *path)
 {
@@ -22,8 +23,7 @@ void store_db_unref(struct store_db *db)
 {
     if (__atomic_sub_fetch(&db->refs, 1, __ATOMIC_ACQ_REL) > 0)
         return;
-    if (store_db_is_open(db))
-        db->medium->close(db);
+    store_shelf_remove(db);
     free(db);
 }
 
@@ -38,8 +38,19 @@ void store_set_unref(struct store_set *set)
 
 void store_db_seal(struct store_db *db)
 {
-    if (store_db_is_open(db))
-        db->medium->seal(db);
+    if (store_shelf_enter(db) != GFS_OK)
+        return;
+    db->medium->seal(db);
+    store_shelf_leave(db);
+}
+
+void store_db_set_aside(struct store_db *db)
+{
+    char to[STORE_PATH_MAX + sizeof(STORE_BAD_SUFFIX)];
+    snprintf(to, sizeof(to), "%s" STORE_BAD_SUFFIX, db->path);
+    /* Where this fails it is judged again after the next start. */
+    (void)(rename(db->path, to) != 0);
+    db->bad_before = true;
 }
 
 enum gfs_err store_db_destroy(struct store_db *take_db)
@@ -51,8 +62,7 @@ enum gfs_err store_db_destroy(struct store_db *take_db)
     *strrchr(parent, '/') = '\0';
 
     enum gfs_err err = GFS_OK;
-    if (store_db_is_open(take_db))
-        take_db->medium->close(take_db);
+    store_shelf_remove(take_db);
     if (rename(take_db->path, to) != 0)
         err = GFS_ERR_LOCAL;
     if (err == GFS_OK)

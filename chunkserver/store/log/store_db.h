@@ -9,11 +9,14 @@
 #include "gfs_err.h"
 #include "store_log_types.h"
 
-/* It can be read; else it was set aside. */
-static inline bool store_db_is_open(const struct store_db *db)
+/* Open or not, it is not known to be damaged beyond opening. */
+static inline bool store_db_is_usable(const struct store_db *db)
 {
-    return db->body != NULL;
+    return !db->aside;
 }
+/* One that is not usable gets another name, and is not looked at again: once it is durable what
+ * went with it, not before. */
+void store_db_set_aside(struct store_db *db);
 /* It is full or rolled, and will only be read: it may give back what it needs for appending. */
 void store_db_seal(struct store_db *db);
 void store_db_unref(struct store_db *db);

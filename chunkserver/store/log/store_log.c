@@ -12,6 +12,7 @@
 #include "segment_batch.h"
 #include "store_log_dir.h"
 #include "store_medium.h"
+#include "store_shelf.h"
 
 const struct store_medium *store_log_medium(const char *name)
 {
@@ -87,7 +88,9 @@ enum gfs_err store_log_open(struct store_log *log, const char *path,
     log->opts = *opts;
     log->batch.kv = kv_batch_new();
     log->batch.segment = segment_batch_new();
-    if (log->batch.kv == NULL || log->batch.segment == NULL)
+    log->shelf = store_shelf_new(opts);
+    log->tried_seq = UINT64_MAX;
+    if (log->batch.kv == NULL || log->batch.segment == NULL || log->shelf == NULL)
         return GFS_ERR_NO_MEMORY;
     enum gfs_err err = store_log_dir_load(log);
     if (err == GFS_OK && log->opts.medium == NULL)
@@ -101,6 +104,8 @@ void store_log_release(struct store_log *log)
     store_set_unref(log->set);
     kv_batch_free(log->batch.kv);
     segment_batch_free(log->batch.segment);
+    store_shelf_unref(log->shelf);
+    log->shelf = NULL;
     log->set = NULL;
     log->batch = (struct store_batch){0};
 }
@@ -112,14 +117,28 @@ enum gfs_err store_log_add_gone(struct store_log *log, uint64_t first_seq)
 
 void store_log_set_aside(const struct store_log *log)
 {
-    for (size_t i = 0; i < log->set->count; i++) {
-        const struct store_db *db = log->set->dbs[i];
-        char to[STORE_PATH_MAX + sizeof(STORE_BAD_SUFFIX)];
-        snprintf(to, sizeof(to), "%s" STORE_BAD_SUFFIX, db->path);
-        /* Where this fails the next open judges it again. */
-        if (!store_db_is_open(db) && !db->bad_before)
-            (void)(rename(db->path, to) != 0);
+    for (size_t i = 0; i < log->set->count; i++)
+        if (!store_db_is_usable(log->set->dbs[i]) && !log->set->dbs[i]->bad_before)
+            store_db_set_aside(log->set->dbs[i]);
+}
+
+void store_log_tend(struct store_log *log, const struct store_set *set)
+{
+    store_shelf_trim(log->shelf);
+    for (size_t i = set->count; i-- > 0;) {
+        struct store_db *db = set->dbs[i];
+        if (db->was_open || db->first_seq >= log->tried_seq)
+            continue;
+        log->tried_seq = db->first_seq;
+        if (store_shelf_enter(db) == GFS_OK)
+            store_shelf_leave(db);
+        return;
     }
+}
+
+size_t store_log_open_count(const struct store_log *log)
+{
+    return store_shelf_open_count(log->shelf);
 }
 
 void store_log_start(struct store_log *log, uint64_t next_seq, bool fresh)
@@ -201,19 +220,30 @@ enum gfs_err store_log_prepare(struct store_log *log, struct store_set **ret_set
     return GFS_OK;
 }
 
+/* To a reader, one that turns out to be empty has lost what it held. */
+static enum gfs_err db_enter(struct store_db *db)
+{
+    enum gfs_err err = store_shelf_enter(db);
+    return err == GFS_ERR_NOT_FOUND ? GFS_ERR_CORRUPT : err == GFS_ERR_LOCAL ? GFS_ERR_IO : err;
+}
+
 enum gfs_err store_log_read(const struct store_set *set, uint64_t seq, struct store_pin *ret_pin)
 {
     struct store_db *db = store_set_find(set, seq);
-    if (db == NULL || !store_db_is_open(db))
-        return GFS_ERR_CORRUPT;
-    return db->medium->read(db, seq, ret_pin);
+    enum gfs_err err = db != NULL ? db_enter(db) : GFS_ERR_CORRUPT;
+    if (err != GFS_OK)
+        return err;
+    err = db->medium->read(db, seq, ret_pin);
+    if (err != GFS_OK)
+        store_shelf_leave(db);
+    return err;
 }
 
 enum gfs_err store_log_read_head(const struct store_set *set, uint64_t seq,
                                  struct store_record *ret_record)
 {
     struct store_db *db = store_set_find(set, seq);
-    if (db == NULL || !store_db_is_open(db))
+    if (db == NULL || !store_db_is_usable(db))
         return GFS_ERR_CORRUPT;
     struct store_scan scan;
     struct store_record record = {0};
@@ -230,23 +260,37 @@ enum gfs_err store_log_read_head(const struct store_set *set, uint64_t seq,
 
 void store_pin_release(struct store_pin *pin)
 {
-    if (pin->medium != NULL)
-        pin->medium->unpin(pin->hold);
-    pin->medium = NULL;
+    if (pin->db == NULL)
+        return;
+    pin->db->medium->unpin(pin->hold);
+    store_shelf_leave(pin->db);
+    pin->db = NULL;
 }
 
-enum gfs_err store_db_last_seq(const struct store_db *db, uint64_t *ret_seq)
+enum gfs_err store_db_last_seq(struct store_db *db, uint64_t *ret_seq)
 {
-    if (store_db_is_open(db))
-        return db->medium->last_seq(db, ret_seq);
-    *ret_seq = db->first_seq - 1;
-    return GFS_OK;
+    if (!store_db_is_usable(db)) {
+        *ret_seq = db->first_seq - 1;
+        return GFS_OK;
+    }
+    enum gfs_err err = db_enter(db);
+    if (err != GFS_OK)
+        return err;
+    err = db->medium->last_seq(db, ret_seq);
+    store_shelf_leave(db);
+    return err;
 }
 
 enum gfs_err store_scan_start(struct store_scan *scan, struct store_db *db, uint64_t from_seq)
 {
     *scan = (struct store_scan){.db = db};
-    return db->medium->scan_start(scan, from_seq > db->first_seq ? from_seq : db->first_seq);
+    enum gfs_err err = db_enter(db);
+    if (err != GFS_OK)
+        return err;
+    err = db->medium->scan_start(scan, from_seq > db->first_seq ? from_seq : db->first_seq);
+    if (err != GFS_OK)
+        store_shelf_leave(db);
+    return err;
 }
 
 enum gfs_err store_scan_next(struct store_scan *scan, struct store_record *ret_record)
@@ -259,7 +303,9 @@ enum gfs_err store_scan_next(struct store_scan *scan, struct store_record *ret_r
 
 void store_scan_release(struct store_scan *scan)
 {
-    if (scan->place != NULL)
-        scan->db->medium->scan_release(scan);
+    if (scan->place == NULL)
+        return;
+    scan->db->medium->scan_release(scan);
+    store_shelf_leave(scan->db);
     scan->place = NULL;
 }

@@ -30,16 +30,19 @@
 const struct store_medium *store_log_medium(const char *name);
 const char *store_log_medium_name(const struct store_log *log); /* of its new databases */
 
-/* Finds and opens the databases in path. Damaged ones stay in the set, closed. */
+/* Finds the databases in path and opens the newest; the others are opened by who reads them
+ * (store_shelf.h). Damaged ones stay in the set. */
 enum gfs_err store_log_open(struct store_log *log, const char *path,
                             const struct store_log_options *opts) GFS_MUST_CHECK;
 void store_log_release(struct store_log *log);
 /* The log once had a database that begins at first_seq, and its directory is gone: it is as one
  * that did not open. Before store_log_start. */
 enum gfs_err store_log_add_gone(struct store_log *log, uint64_t first_seq) GFS_MUST_CHECK;
-/* Databases that did not open get another name, and are not looked at again: once it is durable
- * what went with them, not before. */
+/* store_db_set_aside of all that did not open. Before the threads start. */
 void store_log_set_aside(const struct store_log *log);
+/* Closes databases that are too many, and tries one that was never open. Blocks; the keeper's. */
+void store_log_tend(struct store_log *log, const struct store_set *set);
+size_t store_log_open_count(const struct store_log *log);
 /* To be called once, after recovery: appending starts at next_seq, in the last database or, with
  * fresh, in a new one. */
 void store_log_start(struct store_log *log, uint64_t next_seq, bool fresh);
@@ -67,7 +70,7 @@ struct store_db *store_set_find(const struct store_set *set, uint64_t seq);
 bool store_set_has_older(const struct store_set *set, uint64_t seq);
 
 /* Reads a record and verifies header and data CRC. CORRUPT when it was looked for and is not there
- * as it should be; IO, NO_FILES, NO_MEMORY when it could not be looked for. */
+ * as it should be; IO, NO_FILES, NO_MEMORY, NO_SPACE when it could not be looked for. */
 enum gfs_err store_log_read(const struct store_set *set, uint64_t seq,
                             struct store_pin *ret_pin) GFS_MUST_CHECK;
 /* Its header alone; of the data nothing is read. */
@@ -76,7 +79,7 @@ enum gfs_err store_log_read_head(const struct store_set *set, uint64_t seq,
 void store_pin_release(struct store_pin *pin);
 
 /* The newest sequence in the database that is not damaged, below its first when there is none. */
-enum gfs_err store_db_last_seq(const struct store_db *db, uint64_t *ret_seq) GFS_MUST_CHECK;
+enum gfs_err store_db_last_seq(struct store_db *db, uint64_t *ret_seq) GFS_MUST_CHECK;
 
 /* Steps over the headers of a database from a sequence number on. */
 enum gfs_err store_scan_start(struct store_scan *scan, struct store_db *db,

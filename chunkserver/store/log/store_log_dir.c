@@ -9,9 +9,11 @@
 
 #include "common/base/base.h"
 #include "store_medium.h"
+#include "store_shelf.h"
 
 #define STORE_DATA_PREFIX_BYTES (sizeof(STORE_DATA_PREFIX) - 1)
 #define STORE_DATA_NAME_BYTES   (STORE_DATA_PREFIX_BYTES + 16)
+#define STORE_OPEN_NEWEST       8u /* opened at a start, needed or not: they are read most */
 
 static struct store_db *db_new(const struct store_log *log, uint64_t first_seq, const char *suffix)
 {
@@ -47,6 +49,7 @@ enum gfs_err store_log_dir_make(struct store_log *log, uint64_t first_seq, struc
     enum gfs_err err = store_medium_of(db->path)->destroy(db->path);
     if (err == GFS_OK)
         err = db->medium->make(db, &log->opts, &head);
+    store_shelf_add(log->shelf, db);
     if (err == GFS_OK)
         err = store_dir_sync(log->path);
     if (err != GFS_OK) {
@@ -76,14 +79,16 @@ static bool name_is_data(const char *name, uint64_t *ret_seq, const char **ret_s
 }
 
 /*
- * Only a database whose bytes were read and are wrong, or whose first file is gone, stays closed.
+ * Only a database whose bytes were read and are wrong, or whose first file is gone, is set aside.
  * Lacking a descriptor, memory, permission or the disk proves nothing about it: open fails, and the
  * next one finds everything as it was.
  * NOT_FOUND: a crash cut off its making, and it was removed.
  */
-static enum gfs_err db_load(struct store_log *log, struct store_db *db)
+static enum gfs_err db_load(struct store_db *db)
 {
-    enum gfs_err err = db->medium->open(db, &log->opts);
+    enum gfs_err err = store_shelf_enter(db);
+    if (err == GFS_OK)
+        store_shelf_leave(db);
     if (err == GFS_ERR_NOT_FOUND) {
         err = db->medium->destroy(db->path);
         return err != GFS_OK ? err : GFS_ERR_NOT_FOUND;
@@ -125,6 +130,8 @@ enum gfs_err store_log_dir_add_gone(struct store_log *log, uint64_t first_seq)
         return GFS_ERR_NO_MEMORY;
     db->medium = store_medium_of(db->path);
     db->is_gone = true;
+    db->aside = true;
+    store_shelf_add(log->shelf, db);
     enum gfs_err err = set_add(log, &log->set, db);
     if (err == GFS_OK)
         set_arrange(log->set);
@@ -140,24 +147,42 @@ static enum gfs_err entry_load(struct store_log *log, const char *name, struct s
     struct store_db *db = db_new(log, seq, suffix);
     if (db == NULL)
         return GFS_ERR_NO_MEMORY;
-    db->medium = store_medium_of(db->path);
-    enum gfs_err err = GFS_OK;
     if (strcmp(suffix, STORE_GONE_SUFFIX) == 0) {
-        err = db->medium->destroy(db->path);
+        enum gfs_err err = store_medium_of(db->path)->destroy(db->path);
         store_db_unref(db);
         return err;
     }
-    if (strcmp(suffix, "") == 0)
-        err = db_load(log, db);
-    else if (strcmp(suffix, STORE_BAD_SUFFIX) == 0)
-        db->bad_before = true;
-    else
-        err = GFS_ERR_BAD_FORMAT;
-    if (err != GFS_OK) {
+    if (strcmp(suffix, STORE_BAD_SUFFIX) == 0) {
+        db->medium = store_medium_of(db->path);
+        db->aside = db->bad_before = true;
+    } else if (strcmp(suffix, "") != 0) {
         store_db_unref(db);
-        return err == GFS_ERR_NOT_FOUND ? GFS_OK : err;
+        return GFS_ERR_BAD_FORMAT;
     }
+    store_shelf_add(log->shelf, db);
     return set_add(log, set, db);
+}
+
+/* The newest first: when one is removed, the one before it reaches as far as it did. */
+static enum gfs_err set_open(const struct store_log *log, struct store_set *set)
+{
+    size_t newest = log->opts.open_max < STORE_OPEN_NEWEST ? log->opts.open_max : STORE_OPEN_NEWEST;
+    for (size_t i = set->count; i-- > 0;) {
+        struct store_db *db = set->dbs[i];
+        if (set->count - i > newest && db->upto_seq < log->opts.needed_seq)
+            break;
+        enum gfs_err err = db_load(db);
+        if (err == GFS_OK)
+            continue;
+        if (err != GFS_ERR_NOT_FOUND)
+            return err;
+        if (i > 0)
+            set->dbs[i - 1]->upto_seq = db->upto_seq;
+        set->count--;
+        memmove(&set->dbs[i], &set->dbs[i + 1], (set->count - i) * sizeof(set->dbs[0]));
+        store_db_unref(db);
+    }
+    return GFS_OK;
 }
 
 enum gfs_err store_log_dir_load(struct store_log *log)
@@ -176,6 +201,9 @@ enum gfs_err store_log_dir_load(struct store_log *log)
     if (err != GFS_OK)
         goto out;
     set_arrange(set);
+    err = set_open(log, set);
+    if (err != GFS_OK)
+        goto out;
     log->set = set;
     set = NULL;
 out:

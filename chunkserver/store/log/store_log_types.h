@@ -17,19 +17,28 @@
 #define STORE_DATA_PREFIX "data-"
 
 struct store_medium;
+struct store_shelf;
 
 struct store_db {
     uint64_t first_seq;
     uint64_t upto_seq; /* below the next database's first; UINT64_MAX while the last */
-    const struct store_medium *medium;
-    void *body;              /* the medium's; NULL: set aside, it did not open */
+    /* the shelf's */
+    struct store_shelf *shelf;
+    struct store_db *prev, *next;
+    unsigned users;
+    bool moving; /* it is being opened or closed */
+    _Atomic bool was_open;
+    _Atomic bool aside;                /* it is damaged beyond opening, or gone */
+    const struct store_medium *medium; /* known once it was open */
+    void *body;                        /* the medium's; NULL: closed */
+
     int refs;                /* atomic */
     uint64_t live_bytes;     /* atomic; referenced by the index: a hint */
     int64_t shared_bytes;    /* atomic; so much of it is counted again for copies: a hint */
     uint64_t total_bytes;    /* atomic; of data appended: a hint */
     uint64_t counted_seq;    /* committer; records up to it are in total_bytes */
     bool touched;            /* committer; counters changed since they were last written */
-    bool bad_before;         /* it was already set aside at an earlier open */
+    bool bad_before;         /* aside, and what went with it is written down */
     bool is_gone;            /* the index knows of it, the directory does not */
     bool suspect;            /* its log was damaged when it was opened */
     uint64_t rests_until_us; /* keeper; it is not to be emptied before */
@@ -47,6 +56,8 @@ struct store_log_options {
     const struct store_medium *medium; /* of new databases; NULL: that of the last one there is */
     uint64_t write_buffer_bytes;
     uint64_t db_max_bytes;
+    uint64_t needed_seq; /* databases with records from here on are opened at once */
+    size_t open_max;
     bool sync;
 };
 
@@ -63,6 +74,8 @@ struct store_log {
     char path[STORE_PATH_MAX]; /* the store's directory */
     struct store_log_options opts;
     struct store_set *set; /* swapped by the committer under the caller's publish lock */
+    struct store_shelf *shelf;
+    uint64_t tried_seq; /* keeper; databases from here on have had their turn to be opened */
     /* the committer's */
     struct store_db *active; /* NULL: the next append makes one */
     bool rolls;              /* likewise, the active one is closed */
@@ -76,8 +89,8 @@ struct store_log {
 struct store_pin {
     struct store_record record;
     const uint8_t *data;
-    const struct store_medium *medium; /* NULL: nothing is pinned */
-    void *hold;                        /* the medium's */
+    struct store_db *db; /* NULL: nothing is pinned */
+    void *hold;          /* the medium's */
 };
 
 /* Steps over the headers of a database from a sequence number on. */
