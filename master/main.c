@@ -327,6 +327,7 @@ static bool run(struct program *program)
         !open_http(program) || !master_serve(master)) {
         return false;
     }
+    malloc_trim(0); /* what LevelDB needed to replay its log */
     program->pages.web.addr = rpc_server_addr(master->server);
     char text[1024];
     config_describe(&master_options_program, &program->options, text, sizeof(text));

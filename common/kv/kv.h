@@ -145,6 +145,8 @@ enum gfs_err kv_scan_new(struct kv *kv, struct kv_scan **ret_scan) GFS_MUST_CHEC
 void kv_scan_free(struct kv_scan *scan);
 /* The next record, valid until the next call. False: the end, or an error: see kv_scan_err. */
 bool kv_scan_next(struct kv_scan *scan, struct kv_scan_record *ret_record);
+/* Likewise up to max of them, as many as are at hand. 0: the end, or an error. */
+size_t kv_scan_some(struct kv_scan *scan, struct kv_scan_record *ret_records, size_t max);
 enum gfs_err kv_scan_err(const struct kv_scan *scan) GFS_MUST_CHECK;
 
 /* Deletes every key in [from, to), in several unsynced batches: not atomic. */

@@ -103,7 +103,10 @@ static void *scan_thread(void *arg)
         struct scan_batch *batch = &scan->batches[scan->filled % KV_SCAN_BATCHES];
         pthread_mutex_unlock(&scan->lock);
         enum gfs_err err;
-        bool more = batch_fill(batch, scan->iter, &err);
+        /* On a copy: the caller reads the next slot, in the same cache line, all the time. */
+        struct scan_batch own = *batch;
+        bool more = batch_fill(&own, scan->iter, &err);
+        *batch = own;
         pthread_mutex_lock(&scan->lock);
         scan->filled++;
         scan->ended = !more;
@@ -191,6 +194,17 @@ bool kv_scan_next(struct kv_scan *scan, struct kv_scan_record *ret_record)
     ret_record->value_bytes = head.value_bytes;
     scan->at_bytes += sizeof(head) + head.key_bytes + head.value_bytes;
     return true;
+}
+
+size_t kv_scan_some(struct kv_scan *scan, struct kv_scan_record *ret_records, size_t max)
+{
+    size_t count = 0;
+    while (count < max && kv_scan_next(scan, &ret_records[count])) {
+        count++;
+        if (scan->at_bytes == scan->batches[scan->taken % KV_SCAN_BATCHES].len_bytes)
+            break; /* the next one would give their batch back */
+    }
+    return count;
 }
 
 enum gfs_err kv_scan_err(const struct kv_scan *scan)

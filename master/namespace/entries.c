@@ -107,8 +107,9 @@ static void entries_join(struct namespace *ns, uint32_t below, uint32_t above, u
     *link = below != 0 ? below : above;
 }
 
-void entries_insert(struct namespace *ns, struct inode *dir, const struct path_name *name,
-                    struct inode *inode)
+/* All but its place in the tree. */
+static uint32_t entries_adopt(struct namespace *ns, struct inode *dir, const struct path_name *name,
+                              struct inode *inode)
 {
     assert(inode->parent == 0);
     struct slab *names = &ns->names[entries_name_class(name->len_bytes)];
@@ -121,7 +122,30 @@ void entries_insert(struct namespace *ns, struct inode *dir, const struct path_n
     if (!ns->loads) {
         index_insert(&ns->by_name, entries_hash(ns, inode->parent, name), ref);
     }
+    dir->count++;
+    struct dir_use use = inode_use(ns, inode);
+    dir_use_add(ns, dir, &use);
+    return ref;
+}
 
+void entries_append(struct namespace *ns, struct inode *dir, const struct path_name *name,
+                    struct inode *inode)
+{
+    uint32_t ref = entries_adopt(ns, dir, name, inode);
+    uint64_t priority = entries_priority(ns, inode);
+    uint32_t *link = &dir->first;
+    while (*link != 0 && entries_priority(ns, inode_at(ns, *link)) >= priority) {
+        link = &inode_at(ns, *link)->right;
+    }
+    inode->left = *link;
+    inode->right = 0;
+    *link = ref;
+}
+
+void entries_insert(struct namespace *ns, struct inode *dir, const struct path_name *name,
+                    struct inode *inode)
+{
+    uint32_t ref = entries_adopt(ns, dir, name, inode);
     uint64_t priority = entries_priority(ns, inode);
     uint32_t *link = &dir->first;
     while (*link != 0) {
@@ -137,9 +161,6 @@ void entries_insert(struct namespace *ns, struct inode *dir, const struct path_n
     inode->left = below;
     inode->right = above;
     *link = ref;
-    dir->count++;
-    struct dir_use use = inode_use(ns, inode);
-    dir_use_add(ns, dir, &use);
 }
 
 /* The hash of the item that comes ENTRIES_AHEAD later is made early, so that its bucket is in the

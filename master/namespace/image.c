@@ -151,6 +151,30 @@ static enum gfs_err image_record_load(struct image *image, const struct image_re
     }
 }
 
+/* Entries come by name, and their inodes are anywhere in memory: they are fetched together. */
+static enum gfs_err image_some_load(struct image *image, const struct kv_scan_record *read,
+                                    size_t count)
+{
+    struct image_record records[INDEX_PREFETCH_MAX];
+    uint64_t ids[INDEX_PREFETCH_MAX] = {0};
+    size_t id_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        records[i] = (struct image_record){read[i].key, read[i].key_bytes, read[i].value,
+                                           read[i].value_bytes};
+        if (read[i].key_bytes > 0 && read[i].key[0] == RECORD_KIND_NAME) {
+            const Gfs__EntryRecord *stored =
+                image_unpack(image, &gfs__entry_record__descriptor, &records[i]);
+            ids[id_count++] = stored != NULL ? stored->inode : 0;
+        }
+    }
+    inode_prefetch_all(image->ns, ids, id_count);
+    enum gfs_err err = GFS_OK;
+    for (size_t i = 0; err == GFS_OK && i < count; i++) {
+        err = image_record_load(image, &records[i]);
+    }
+    return err;
+}
+
 /* What only shows when everything is there. */
 static enum gfs_err image_check(struct image *image)
 {
@@ -193,10 +217,10 @@ enum gfs_err image_load(struct kv *kv, struct namespace *ns, struct opwindow *wi
     }
     err = image_presize(&image, kv);
     ns->loads = true;
-    struct kv_scan_record read;
-    while (err == GFS_OK && kv_scan_next(scan, &read)) {
-        struct image_record record = {read.key, read.key_bytes, read.value, read.value_bytes};
-        err = image_record_load(&image, &record);
+    struct kv_scan_record read[INDEX_PREFETCH_MAX];
+    size_t count;
+    while (err == GFS_OK && (count = kv_scan_some(scan, read, INDEX_PREFETCH_MAX)) > 0) {
+        err = image_some_load(&image, read, count);
     }
     if (err == GFS_OK) {
         err = kv_scan_err(scan);

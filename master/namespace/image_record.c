@@ -8,6 +8,7 @@
 #include "entries.h"
 #include "policy_inner.h"
 #include "record.h"
+#include "scalars.h"
 
 static void *image_alloc(void *arg, size_t bytes)
 {
@@ -54,6 +55,9 @@ enum gfs_err image_damage(struct image *image, const struct image_record *record
 void *image_unpack(struct image *image, const ProtobufCMessageDescriptor *type,
                    const struct image_record *record)
 {
+    if (scalars_unpack(type, record->value, record->value_bytes, image->arena)) {
+        return image->arena;
+    }
     image->arena_used = 0;
     return protobuf_c_message_unpack(type, &image->allocator, record->value_bytes, record->value);
 }
@@ -137,9 +141,11 @@ enum gfs_err image_fill_inode(struct image *image, struct inode *inode,
     struct namespace *ns = image->ns;
     uint16_t owner = 0;
     struct acl acl;
-    enum gfs_err err = acl_take(stored->acl, stored->n_acl, inode->is_dir, &acl);
+    enum gfs_err err =
+        stored->n_acl > 0 ? acl_take(stored->acl, stored->n_acl, inode->is_dir, &acl) : GFS_OK;
     if (err == GFS_OK) {
-        err = ns_intern_owner(ns, stored->uid, stored->gid, &acl, &owner);
+        err =
+            ns_intern_owner(ns, stored->uid, stored->gid, stored->n_acl > 0 ? &acl : NULL, &owner);
     }
     if (err == GFS_OK && stored->cutting && !inode->cutting) {
         err = ns_cutting_reserve(ns);
@@ -252,6 +258,22 @@ static bool image_name_sane(const struct path_name *name)
     return name->len_bytes > 2 || memcmp(name->data, "..", name->len_bytes) != 0;
 }
 
+/* A load meets the names of a directory in order, unless they are encrypted. */
+static void image_enter(struct image *image, const struct path_name *name, struct inode *inode)
+{
+    bool is_last = image->ns->loads && image->dir->count == 0;
+    if (image->last != NULL) {
+        struct path_name last = entries_name(image->ns, image->last);
+        is_last = path_name_compare(name, &last) > 0;
+    }
+    if (is_last) {
+        entries_append(image->ns, image->dir, name, inode);
+        image->last = inode;
+    } else {
+        entries_insert(image->ns, image->dir, name, inode);
+    }
+}
+
 enum gfs_err image_name(struct image *image, const struct image_record *record)
 {
     struct namespace *ns = image->ns;
@@ -265,11 +287,11 @@ enum gfs_err image_name(struct image *image, const struct image_record *record)
     uint64_t parent = record_get_u64(record->key + 1);
     if (image->dir == NULL || image->dir->id != parent) {
         image->dir = inode_find(ns, parent);
+        image->last = NULL;
     }
     if (image->dir == NULL || !image->dir->is_dir || !image_name_sane(&name)) {
         return image_damage(image, record, "entry in no directory, or with a bad name");
     }
-    inode_prefetch(ns, stored->inode + IMAGE_AHEAD);
     struct inode *inode = inode_find(ns, stored->inode);
     if (inode == NULL || inode->parent != 0 || inode->anonymous || inode->trash ||
         inode->id == NS_ROOT_INODE) {
@@ -282,7 +304,7 @@ enum gfs_err image_name(struct image *image, const struct image_record *record)
     }
     enum gfs_err err = entries_reserve(ns, name.len_bytes, 1);
     if (err == GFS_OK) {
-        entries_insert(ns, image->dir, &name, inode);
+        image_enter(image, &name, inode);
         image->stat.entries++;
     }
     return err;

@@ -20,6 +20,15 @@ void inode_prefetch(const struct namespace *ns, uint64_t id)
     index_prefetch(&ns->by_id, hash_id(ns, id));
 }
 
+void inode_prefetch_all(const struct namespace *ns, const uint64_t *ids, size_t count)
+{
+    uint64_t hashes[INDEX_PREFETCH_MAX] = {0};
+    for (size_t i = 0; i < count; i++) {
+        hashes[i] = hash_id(ns, ids[i]);
+    }
+    index_prefetch_chains(&ns->by_id, hashes, count);
+}
+
 struct inode *inode_find(const struct namespace *ns, uint64_t id)
 {
     uint32_t ref = index_first(&ns->by_id, hash_id(ns, id));
@@ -97,11 +106,22 @@ static bool is_owner(const struct ns_owner *owner, uint32_t uid, uint32_t gid,
            memcmp(owner->acl->entries, acl->entries, acl->count * sizeof(acl->entries[0])) == 0;
 }
 
+/* Without it a load would search all owners for each file. */
+static uint16_t *owner_hint(struct namespace *ns, uint32_t uid, uint32_t gid, const struct acl *acl)
+{
+    uint64_t hash = index_mix((uint64_t)uid << 32 | gid);
+    if (acl != NULL) {
+        hash = index_hash_bytes(hash, acl->entries, acl->count * sizeof(acl->entries[0]));
+    }
+    return &ns->owner_hints[hash % NS_OWNERS_MAX];
+}
+
 enum gfs_err ns_intern_owner(struct namespace *ns, uint32_t uid, uint32_t gid,
                              const struct acl *acl, uint16_t *ret_owner)
 {
-    uint32_t i = 0;
     acl = acl != NULL && acl->count > 0 ? acl : NULL;
+    uint16_t *hint = owner_hint(ns, uid, gid, acl);
+    uint32_t i = *hint < ns->owner_count && is_owner(&ns->owners[*hint], uid, gid, acl) ? *hint : 0;
     while (i < ns->owner_count && !is_owner(&ns->owners[i], uid, gid, acl)) {
         i++;
     }
@@ -119,7 +139,7 @@ enum gfs_err ns_intern_owner(struct namespace *ns, uint32_t uid, uint32_t gid,
         }
         ns->owners[ns->owner_count++] = owner;
     }
-    *ret_owner = (uint16_t)i;
+    *ret_owner = *hint = (uint16_t)i;
     return GFS_OK;
 }
 

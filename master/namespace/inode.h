@@ -158,7 +158,8 @@ struct namespace
     struct ns_origin origin;
     struct ns_owner *owners;
     uint32_t owner_count;
-    uint32_t acl_count; /* of them: that have a list */
+    uint16_t owner_hints[NS_OWNERS_MAX]; /* by hash: which of them was found last */
+    uint32_t acl_count;                  /* of them: that have a list */
 };
 
 static inline struct inode *inode_at(const struct namespace *ns, uint32_t ref)
@@ -172,6 +173,8 @@ static inline uint32_t inode_ref(const struct namespace *ns, const struct inode 
 struct inode *inode_find(const struct namespace *ns, uint64_t id);
 /* A hint that the id, known or not, is soon to be found or added. */
 void inode_prefetch(const struct namespace *ns, uint64_t id);
+/* Of up to INDEX_PREFETCH_MAX that are there. */
+void inode_prefetch_all(const struct namespace *ns, const uint64_t *ids, size_t count);
 static inline struct dir_use *dir_use_at(const struct namespace *ns, const struct inode *dir)
 {
     return slab_at(&ns->uses, (uint32_t)dir->length_bytes);

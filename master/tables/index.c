@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define INDEX_PREFETCH_DEPTH 2u /* items of a chain: nine in ten are among them */
+
 void index_init(struct index *table, const struct slab *slab, uint32_t next_offset,
                 uint64_t (*hash)(const void *arg, const void *item), const void *arg)
 {
@@ -123,6 +125,30 @@ void index_prefetch(const struct index *table, uint64_t hash)
 {
     if (table->bucket_count > 0) {
         __builtin_prefetch(index_bucket(table, index_bucket_of(table, hash)), 1);
+    }
+}
+
+void index_prefetch_chains(const struct index *table, const uint64_t *hashes, size_t count)
+{
+    const uint32_t *links[INDEX_PREFETCH_MAX];
+    assert(count <= INDEX_PREFETCH_MAX);
+    if (table->bucket_count == 0) {
+        return;
+    }
+    for (size_t i = 0; i < count; i++) {
+        links[i] = index_bucket(table, index_bucket_of(table, hashes[i]));
+    }
+    for (unsigned depth = 0; depth <= INDEX_PREFETCH_DEPTH; depth++) {
+        size_t left = 0;
+        for (size_t i = 0; i < count; i++) {
+            __builtin_prefetch(links[i]);
+        }
+        for (size_t i = 0; i < count && depth < INDEX_PREFETCH_DEPTH; i++) {
+            if (*links[i] != 0) {
+                links[left++] = index_next_field(table, *links[i]);
+            }
+        }
+        count = left;
     }
 }
 

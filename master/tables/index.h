@@ -15,6 +15,7 @@
 
 #define INDEX_SEGMENT_SHIFT   12u
 #define INDEX_SEGMENT_BUCKETS (1u << INDEX_SEGMENT_SHIFT)
+#define INDEX_PREFETCH_MAX    64u
 
 struct index {
     uint32_t **segments;
@@ -42,6 +43,9 @@ void index_remove(struct index *table, uint64_t hash, uint32_t ref); /* it must 
 uint32_t index_first(const struct index *table, uint64_t hash);
 /* A hint that an item of this hash is soon to be looked for or inserted. */
 void index_prefetch(const struct index *table, uint64_t hash);
+/* The same for the items themselves, of up to INDEX_PREFETCH_MAX hashes: the waits for memory
+ * overlap. */
+void index_prefetch_chains(const struct index *table, const uint64_t *hashes, size_t count);
 uint64_t index_memory_bytes(const struct index *table);
 
 static inline uint32_t *index_next_field(const struct index *table, uint32_t ref)

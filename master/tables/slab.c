@@ -5,6 +5,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* An aligned allocation wastes a page or two. So a slab that has a run's worth of blocks gets the
+ * next ones in runs; what is not used of them is not touched. */
+#define SLAB_RUN_BLOCKS 32u
+
+static bool slab_begins_run(uint32_t block)
+{
+    return block < SLAB_RUN_BLOCKS || block % SLAB_RUN_BLOCKS == 0;
+}
+
 void slab_init(struct slab *slab, uint32_t item_bytes)
 {
     assert(item_bytes >= 8 && item_bytes % 8 == 0);
@@ -14,7 +23,9 @@ void slab_init(struct slab *slab, uint32_t item_bytes)
 void slab_release(struct slab *slab)
 {
     for (uint32_t i = 0; i < slab->block_count; i++) {
-        free(slab->blocks[i]);
+        if (slab_begins_run(i)) {
+            free(slab->blocks[i]);
+        }
         free(slab->used[i]);
     }
     free(slab->blocks);
@@ -39,6 +50,18 @@ static enum gfs_err slab_grow_table(struct slab *slab)
     return GFS_OK;
 }
 
+/* Aligned so that slab_ref finds the block's start, and cache line items do not straddle. */
+static uint8_t *slab_next_block(const struct slab *slab)
+{
+    size_t bytes = (size_t)SLAB_BLOCK_ITEMS * slab->item_bytes;
+    if (!slab_begins_run(slab->block_count)) {
+        return slab->blocks[slab->block_count - 1] + bytes;
+    }
+    bool power_of_two = (bytes & (bytes - 1)) == 0;
+    size_t blocks = slab->block_count < SLAB_RUN_BLOCKS ? 1 : SLAB_RUN_BLOCKS;
+    return aligned_alloc(power_of_two ? bytes : 64, blocks * bytes);
+}
+
 static enum gfs_err slab_add_block(struct slab *slab)
 {
     if (slab->block_count == slab->block_cap) {
@@ -47,13 +70,9 @@ static enum gfs_err slab_add_block(struct slab *slab)
             return err;
         }
     }
-    /* Aligned so that slab_ref finds the block's start, and cache line items do not straddle. */
-    size_t bytes = (size_t)SLAB_BLOCK_ITEMS * slab->item_bytes;
-    bool power_of_two = (bytes & (bytes - 1)) == 0;
-    uint8_t *block = aligned_alloc(power_of_two ? bytes : 64, bytes);
     uint8_t *used = calloc(1, SLAB_BLOCK_ITEMS / 8);
-    if (block == NULL || used == NULL) {
-        free(block);
+    uint8_t *block = used != NULL ? slab_next_block(slab) : NULL;
+    if (block == NULL) {
         free(used);
         return GFS_ERR_NO_MEMORY;
     }

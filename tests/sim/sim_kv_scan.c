@@ -42,6 +42,11 @@ bool kv_scan_next(struct kv_scan *scan, struct kv_scan_record *ret_record)
     return true;
 }
 
+size_t kv_scan_some(struct kv_scan *scan, struct kv_scan_record *ret_records, size_t max)
+{
+    return max > 0 && kv_scan_next(scan, ret_records);
+}
+
 enum gfs_err kv_scan_err(const struct kv_scan *scan)
 {
     return kv_iter_err(scan->iter);
