@@ -37,6 +37,7 @@ static uint64_t chunkmap_hash_family(const void *arg, const void *item)
 void chunkmap_init(struct chunkmap *map, uint64_t seed)
 {
     *map = (struct chunkmap){.seed = seed};
+    tally_init(&map->tally);
     slab_init(&map->chunks, sizeof(struct chunk));
     slab_init(&map->overflows, sizeof(struct chunk_overflow));
     index_init(&map->by_handle, &map->chunks, offsetof(struct chunk, index_next),
@@ -48,6 +49,7 @@ void chunkmap_init(struct chunkmap *map, uint64_t seed)
 
 void chunkmap_release(struct chunkmap *map)
 {
+    tally_release(&map->tally);
     index_release(&map->family_by_handle);
     slab_release(&map->families);
     index_release(&map->by_handle);
@@ -77,6 +79,15 @@ uint32_t chunkmap_ref(const struct chunkmap *map, const struct chunk *chunk)
 void chunkmap_prefetch(const struct chunkmap *map, uint64_t handle)
 {
     index_prefetch(&map->by_handle, chunkmap_hash(map, handle));
+}
+
+void chunkmap_prefetch_all(const struct chunkmap *map, const uint64_t *handles, size_t count)
+{
+    uint64_t hashes[INDEX_PREFETCH_MAX] = {0};
+    for (size_t i = 0; i < count; i++) {
+        hashes[i] = chunkmap_hash(map, handles[i]);
+    }
+    index_prefetch_chains(&map->by_handle, hashes, count);
 }
 
 struct chunk *chunkmap_find(const struct chunkmap *map, uint64_t handle)
@@ -152,6 +163,7 @@ struct chunk *chunkmap_add(struct chunkmap *map, uint64_t handle)
     struct chunk *chunk = chunkmap_at(map, ref);
     chunk->handle = handle;
     map->highest = handle > map->highest ? handle : map->highest;
+    tally_cover(&map->tally, handle);
     index_insert(&map->by_handle, chunkmap_hash(map, handle), ref);
     return chunk;
 }
@@ -248,7 +260,7 @@ uint64_t chunkmap_memory_bytes(const struct chunkmap *map)
 {
     return slab_memory_bytes(&map->chunks) + slab_memory_bytes(&map->overflows) +
            index_memory_bytes(&map->by_handle) + slab_memory_bytes(&map->families) +
-           index_memory_bytes(&map->family_by_handle);
+           index_memory_bytes(&map->family_by_handle) + tally_memory_bytes(&map->tally);
 }
 
 /* ---- locations ----------------------------------------------------------------------------- */
@@ -323,6 +335,7 @@ enum gfs_err chunk_add_location(struct chunkmap *map, struct chunk *chunk, uint1
             chunk_spill(map, chunk);
         }
         chunk->location_count++;
+        tally_change(&map->tally, server, chunk->handle, 1);
     }
     chunk_location_set(map, chunk, i, (struct chunk_location){server, state});
     return GFS_OK;
@@ -347,6 +360,7 @@ bool chunk_remove_location(struct chunkmap *map, struct chunk *chunk, uint16_t s
     if (i == chunk->location_count) {
         return false;
     }
+    tally_change(&map->tally, server, chunk->handle, -1);
     uint32_t last = chunk->location_count - 1u;
     chunk_location_set(map, chunk, i, chunk_location(map, chunk, last));
     if (last == CHUNK_INLINE_LOCATIONS) {
@@ -359,6 +373,9 @@ bool chunk_remove_location(struct chunkmap *map, struct chunk *chunk, uint16_t s
 
 void chunk_clear_locations(struct chunkmap *map, struct chunk *chunk)
 {
+    for (uint32_t i = 0; i < chunk->location_count; i++) {
+        tally_change(&map->tally, chunk_location(map, chunk, i).server, chunk->handle, -1);
+    }
     if (chunk->location_count > CHUNK_INLINE_LOCATIONS) {
         slab_free(&map->overflows, chunk->overflow);
     }

@@ -18,6 +18,7 @@
 
 #include "gfs_err.h"
 #include "master/tables/tables.h"
+#include "tally.h"
 
 #define CHUNK_INLINE_LOCATIONS 4u
 #define CHUNK_LOCATIONS_MAX    32u
@@ -87,6 +88,7 @@ struct chunkmap {
      * holder since. */
     uint32_t *seen;
     uint32_t seen_count;
+    struct tally tally; /* of locations */
 };
 
 void chunkmap_init(struct chunkmap *map, uint64_t seed);
@@ -95,6 +97,8 @@ void chunkmap_release(struct chunkmap *map);
 struct chunk *chunkmap_find(const struct chunkmap *map, uint64_t handle);
 /* A hint that the handle, known or not, is soon to be found or added. */
 void chunkmap_prefetch(const struct chunkmap *map, uint64_t handle);
+/* The same for up to INDEX_PREFETCH_MAX known ones, with the chunks themselves. */
+void chunkmap_prefetch_all(const struct chunkmap *map, const uint64_t *handles, size_t count);
 static inline bool chunk_released(const struct chunk *chunk)
 {
     return chunk->references == 0;

@@ -134,7 +134,6 @@ static void replace(struct service_cow *cow, struct inode *inode)
         end_cow(cow, err);
         return;
     }
-    service->max_handle = chunk->handle > service->max_handle ? chunk->handle : service->max_handle;
     for (uint8_t i = 0; i < cow->count; i++) {
         if (cow->replicas[i].err == GFS_OK) {
             /* Without memory for it the location is learned from a report. */

@@ -471,7 +471,6 @@ enum gfs_err service_fresh_prepare(struct service *service, struct inode *inode,
         goto out;
     }
     fresh->handle = chunk->handle;
-    service->max_handle = chunk->handle > service->max_handle ? chunk->handle : service->max_handle;
     for (uint8_t i = 0; i < fresh->count; i++) {
         /* Without memory for it the location is learned from a report. */
         enum gfs_err added = chunk_add_location(ns_chunkmap(service->parts.ns), chunk,

@@ -192,7 +192,6 @@ static void begin(struct service *service, const struct service_parts *parts)
     service->first_epoch = parts->epoch;
     service->started_ms = loop_now_ms();
     service->started_wall_ms = service_wall_ms();
-    service->max_handle = ns_chunkmap(parts->ns)->highest;
     changes_init(&service->changes);
     begin_registry(service);
     service_backup_init(service);

@@ -76,7 +76,6 @@ struct service {
     uint64_t request_us; /* when the handler at hand began */
     uint64_t started_ms;
     int64_t started_wall_ms;
-    uint64_t max_handle;  /* highest handle seen */
     uint32_t first_epoch; /* of versions: those of earlier ones are of a master before */
     uint32_t op_count;
     uint32_t term_told; /* that servers have obeyed masters of this later one */

@@ -1,9 +1,9 @@
 /*
  * Chunk reports: what chunkservers say they hold, against what the master thinks.
  *
- * A report of a range also says what is not there. Finding that means to look at every handle of
- * the range that the master knows, so it is done in slices between other work; the reply to the
- * report waits for it, which paces the server.
+ * A report of a range also says what is not there. Where the server has more locations in a stripe
+ * of handles than the report lists (master/chunks/tally.h), every handle of the stripe is looked
+ * at. That is done in slices between other work; the reply waits for it, which paces the server.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -20,12 +20,13 @@
 struct service_sweep {
     struct rpc_request *request;
     uint16_t slot;
-    bool by_walk; /* over all chunks: there are fewer of them than handles in the range */
+    bool by_walk; /* over all chunks: there are fewer of them than handles in the spans */
     uint32_t walk_at;
-    uint64_t at;
-    uint64_t last;
-    bool ends_pass; /* the range reaches the end of all handles */
+    bool all_located; /* that the report lists, as is usual: none is looked up again */
+    bool ends_pass;   /* the range reaches the end of all handles */
     struct service_sweep *prev, *next;
+    uint32_t span_count;
+    struct tally_span spans[]; /* still to be looked at, the last one first */
 };
 
 /* ---- one replica --------------------------------------------------------------------------- */
@@ -219,7 +220,7 @@ static void end_sweep(struct service *service, struct service_sweep *take_sweep)
     }
     const Gfs__ChunkReportRequest *msg = (const void *)take_sweep->request->msg;
     Gfs__ChunkReportReply reply = GFS__CHUNK_REPORT_REPLY__INIT;
-    uint64_t *unknown = malloc(UNKNOWN_MAX * sizeof(*unknown));
+    uint64_t *unknown = take_sweep->all_located ? NULL : malloc(UNKNOWN_MAX * sizeof(*unknown));
     for (size_t i = 0; unknown != NULL && i < msg->n_chunks; i++) {
         uint64_t handle = msg->chunks[i]->handle;
         if (reply.n_unknown < UNKNOWN_MAX &&
@@ -242,10 +243,12 @@ static bool next_chunk(const struct chunkmap *map, struct service_sweep *sweep,
         *ret_chunk = chunkmap_walk(map, &sweep->walk_at);
         return *ret_chunk != NULL;
     }
-    if (sweep->at > sweep->last) {
+    if (sweep->span_count == 0) {
         return false;
     }
-    *ret_chunk = chunkmap_find(map, sweep->at++);
+    struct tally_span *span = &sweep->spans[sweep->span_count - 1];
+    sweep->span_count -= span->first == span->last;
+    *ret_chunk = chunkmap_find(map, span->first++);
     return true;
 }
 
@@ -329,6 +332,57 @@ static const char *report_fault(const Gfs__ChunkReportRequest *msg)
     return NULL;
 }
 
+static bool is_located(const struct chunkmap *map, uint64_t handle, uint16_t slot)
+{
+    const struct chunk *chunk = chunkmap_find(map, handle);
+    enum chunk_location_state state;
+    return chunk != NULL && chunk_find_location(map, chunk, slot, &state);
+}
+
+/* A server's chunks are far apart in memory, so they are fetched in groups. True: each has its
+ * location there now. */
+static bool apply_all(struct service *service, uint16_t slot, const Gfs__ChunkReportRequest *msg)
+{
+    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    uint64_t handles[INDEX_PREFETCH_MAX] = {0};
+    bool all_located = true;
+    for (size_t at = 0; at < msg->n_chunks; at += INDEX_PREFETCH_MAX) {
+        size_t count = 0;
+        for (; count < INDEX_PREFETCH_MAX && at + count < msg->n_chunks; count++) {
+            handles[count] = msg->chunks[at + count]->handle;
+        }
+        chunkmap_prefetch_all(map, handles, count);
+        for (size_t i = 0; i < count; i++) {
+            apply_and_settle(service, slot, msg->chunks[at + i]);
+            all_located = all_located && is_located(map, handles[i], slot);
+        }
+    }
+    return all_located;
+}
+
+/* After the report was applied: where may the server have locations that it does not list? */
+static void plan_sweep(const struct chunkmap *map, struct service_sweep *sweep)
+{
+    const Gfs__ChunkReportRequest *msg = (const void *)sweep->request->msg;
+    uint32_t last = tally_stripe_of(&map->tally, msg->last);
+    uint64_t handles = 0;
+    size_t at = 0;
+    for (uint32_t stripe = tally_stripe_of(&map->tally, msg->first); stripe <= last; stripe++) {
+        struct tally_span span = map->tally.stripes[stripe];
+        uint32_t listed = 0;
+        for (; at < msg->n_chunks && msg->chunks[at]->handle <= span.last; at++) {
+            listed += sweep->all_located || is_located(map, msg->chunks[at]->handle, sweep->slot);
+        }
+        span.first = span.first > msg->first ? span.first : msg->first;
+        span.last = span.last < msg->last ? span.last : msg->last;
+        if (span.first <= span.last && !tally_is(&map->tally, sweep->slot, stripe, listed)) {
+            sweep->spans[sweep->span_count++] = span;
+            handles += span.last - span.first;
+        }
+    }
+    sweep->by_walk = handles > map->live_count;
+}
+
 void service_chunk_report(struct service *service, struct rpc_request *take_request)
 {
     const Gfs__ChunkReportRequest *msg = (const void *)take_request->msg;
@@ -345,20 +399,17 @@ void service_chunk_report(struct service *service, struct rpc_request *take_requ
     size_t waiting;
     struct service_sweep *sweep;
     DL_COUNT(service->sweeps, sweep, waiting);
-    sweep = waiting < SWEEPS_MAX ? calloc(1, sizeof(*sweep)) : NULL;
+    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    size_t bytes = sizeof(*sweep) + map->tally.stripe_count * sizeof(sweep->spans[0]);
+    sweep = waiting < SWEEPS_MAX ? calloc(1, bytes) : NULL;
     if (sweep == NULL) {
         service_refuse(take_request, GFS_ERR_BUSY, "too many reports at once");
         return;
     }
-    for (size_t i = 0; i < msg->n_chunks; i++) {
-        apply_and_settle(service, server->slot, msg->chunks[i]);
-    }
+    sweep->all_located = apply_all(service, server->slot, msg);
     sweep->request = take_request;
     sweep->slot = server->slot;
-    sweep->at = msg->first;
-    sweep->last = msg->last < service->max_handle ? msg->last : service->max_handle;
-    sweep->by_walk = sweep->last >= sweep->at &&
-                     sweep->last - sweep->at > ns_chunkmap(service->parts.ns)->live_count;
+    plan_sweep(map, sweep);
     sweep->ends_pass = msg->last == UINT64_MAX;
     DL_APPEND(service->sweeps, sweep);
     service->sweep_task.fn = run_sweeps;

@@ -113,12 +113,54 @@ static void test_locations_are_kept_past_the_inline_ones(void **state)
     chunkmap_release(&map);
 }
 
+static void expect_tally(const struct chunkmap *map, uint16_t server)
+{
+    uint32_t counts[TALLY_STRIPES_MAX] = {0};
+    uint32_t at = 0;
+    enum chunk_location_state state;
+    for (const struct chunk *chunk; (chunk = chunkmap_walk(map, &at)) != NULL;) {
+        uint32_t stripe = tally_stripe_of(&map->tally, chunk->handle);
+        const struct tally_span *span = &map->tally.stripes[stripe];
+        assert_in_range(chunk->handle, span->first, span->last);
+        counts[stripe] += chunk_find_location(map, chunk, server, &state);
+    }
+    for (uint32_t i = 0; i < map->tally.stripe_count; i++) {
+        assert_true(tally_is(&map->tally, server, i, counts[i]));
+        assert_false(tally_is(&map->tally, server, i, counts[i] + 1));
+        assert_in_range(counts[i], 0, 100);
+    }
+}
+
+/* Enough chunks for stripes to be joined twice; handles leap, and come out of turn. */
+static void test_locations_are_counted_by_stripe(void **state)
+{
+    struct chunkmap map;
+    chunkmap_init(&map, 42);
+    for (uint64_t i = 2; i < 150000; i++) {
+        struct chunk *chunk = add(&map, (i / 40000 << 40) + (i ^ 1) * 3);
+        for (uint16_t j = 0; j < i % 8; j++) {
+            assert_int_equal(chunk_add_location(&map, chunk, j % 6 * 100, CHUNK_LOCATION_OK),
+                             GFS_OK);
+        }
+        (void)chunk_remove_location(&map, chunk, i % 7 * 100);
+        if (i % 11 == 0) {
+            assert_true(chunkmap_let_go(&map, chunk, 1, 0));
+            chunkmap_drop(&map, chunk);
+        }
+    }
+    for (uint16_t server = 0; server <= 600; server += 100) {
+        expect_tally(&map, server);
+    }
+    chunkmap_release(&map);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_chunks_are_found_while_the_map_grows),
         cmocka_unit_test(test_released_chunks_queue_in_order),
         cmocka_unit_test(test_locations_are_kept_past_the_inline_ones),
+        cmocka_unit_test(test_locations_are_counted_by_stripe),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
