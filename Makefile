@@ -75,6 +75,7 @@ CLIENT_O  := $(call obj,$(filter-out client/gfsctl/% client/examples/%,$(call ro
 GFSCTL_O  := $(call obj,$(wildcard client/gfsctl/*.c))
 BENCH_O   := $(call obj,$(wildcard bench/*.c))
 LOAD_O    := $(call obj,$(wildcard bench/load/*.c))
+GROW_O    := $(call obj,$(wildcard bench/grow/*.c) $(addprefix bench/,bench.c bench_clients.c bench_report.c))
 
 COMMON_A := $(BUILD)/lib/libcommon.a
 MASTER_A := $(BUILD)/lib/libmaster.a
@@ -89,7 +90,8 @@ SHARED := $(BUILD)/shared
 SHARED_PROGS := $(SHARED)/gfs-master $(SHARED)/gfs-chunkserver
 
 .PHONY: all
-all: $(PROGS) $(SHARED_PROGS) $(BIN)/gfs-load $(LIBGFS_A) $(LIBGFS_SO) $(BUILD)/lib/pkgconfig/gfs.pc
+all: $(PROGS) $(SHARED_PROGS) $(BIN)/gfs-load $(BIN)/gfs-grow \
+     $(LIBGFS_A) $(LIBGFS_SO) $(BUILD)/lib/pkgconfig/gfs.pc
 
 .DELETE_ON_ERROR:
 .SECONDARY:
@@ -152,8 +154,9 @@ $(BIN)/gfs-chunkserver $(SHARED)/gfs-chunkserver: \
 $(BIN)/gfsctl: $(GFSCTL_O) $(LIBGFS_A)
 $(BIN)/gfs-bench: $(BENCH_O) $(CS_A) $(LIBGFS_A)
 $(BIN)/gfs-load: $(LOAD_O) $(LIBGFS_A)
+$(BIN)/gfs-grow: $(GROW_O) $(MASTER_A) $(CS_A) $(LIBGFS_A)
 $(BIN)/gfs-master $(BIN)/gfs-chunkserver $(BIN)/gfs-bench: PROG_LIBS = $(LEVELDB_STATIC)
-$(PROGS) $(SHARED_PROGS) $(BIN)/gfs-load:
+$(PROGS) $(SHARED_PROGS) $(BIN)/gfs-load $(BIN)/gfs-grow:
 	@mkdir -p $(@D)
 	$(call say,LINK)
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(or $(PROG_LIBS),$(PKG_LIBS)) \
@@ -281,7 +284,7 @@ DATA_TESTS = python_data mapreduce_dask web_page prometheus
 APART = $(DATA_TESTS) rolling_upgrade
 # What is about speed says nothing under a sanitizer.
 # Python would have to be under it as well.
-ASAN_SKIPS = full_links chain_speed options python python_abi python_fsspec mapreduce
+ASAN_SKIPS = full_links chain_speed options python python_abi python_fsspec mapreduce growth
 # Only these end-to-end tests, as ONLY; .ci/run names those in which most of the code meets faults.
 ASAN_ONLY ?=
 # End-to-end tests in which threads of a daemon meet in every way there is; ThreadSanitizer finds in the
@@ -316,7 +319,7 @@ test-e2e: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all
 	@BUILD=$(BUILD) $(RUN_TESTS) --name test-e2e e2e $(ONLY:%=--only %) $(APART:%=--skip %)
 # Every cluster with credentials, but for tests that speak the protocol in the clear themselves.
-SECURE_SKIPS = hostile clone disk_hangs backup
+SECURE_SKIPS = hostile clone disk_hangs backup growth
 test-secure: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all
 	@SECURE=1 BUILD=$(BUILD) $(RUN_TESTS) --name test-secure e2e $(ONLY:%=--only %) \

@@ -1,0 +1,29 @@
+/* gfs-grow: the parts of bench/growth for which Python is too slow. Each command adds its results
+ * to `report`, or returns false and has said why. */
+#ifndef BENCH_GROW_H
+#define BENCH_GROW_H
+
+#include "bench/bench.h"
+
+#define GROW_PATH_BYTES 64
+#define GROW_FILE_BYTES 1024u
+
+struct grow_options {
+#define OPT(name, type, default_text, min, max, unit, help) CONFIG_FIELD_##type name;
+#include "grow_options.tbl"
+#undef OPT
+};
+
+/* grow_fill.c: data directories, written by the daemons' own code without a cluster. File i has the
+ * chunk with handle i + 1. */
+void grow_path(uint64_t file, uint64_t files, char ret_path[GROW_PATH_BYTES]);
+bool grow_names(const struct grow_options *options, cJSON *report);
+bool grow_chunks(const struct grow_options *options, cJSON *report);
+
+/* grow_load.c */
+bool grow_load(const char *name, const struct grow_options *options, cJSON *report);
+
+/* grow_model.c */
+bool grow_model(const struct grow_options *options, cJSON *report);
+
+#endif
