@@ -260,12 +260,12 @@ print-SIM_LINK:
 print-SIM_OBJECTS:
 	@echo $(SIM_O) $(SIM_UNDER) $(PROTO_O)
 
-# The same targets twice: with libFuzzer (CC=clang), and with a main that replays the corpus.
-$(BUILD)/fuzz/%: $(BUILD)/obj/tests/fuzz/%.o $(ROLE_LIBS)
+# The same targets with libFuzzer (CC=clang) or AFL++ (CC=afl-clang-fast), and with a main that replays the corpus.
+$(BUILD)/fuzz/%: $(BUILD)/obj/tests/fuzz/%.o $(COMMON_A)
 	@mkdir -p $(@D)
 	$(call say,LINK)
 	$(Q)$(call link_roles,-fsanitize=fuzzer)
-$(BUILD)/replay/%: $(BUILD)/obj/tests/fuzz/%.o $(BUILD)/obj/tests/fuzz/replay_main.o $(ROLE_LIBS)
+$(BUILD)/replay/%: $(BUILD)/obj/tests/fuzz/%.o $(BUILD)/obj/tests/fuzz/replay_main.o $(COMMON_A)
 	@mkdir -p $(@D)
 	$(call say,LINK)
 	$(Q)$(call link_roles)
@@ -296,6 +296,7 @@ TSAN_SKIPS = image master_loop master_loop_chunks master_scale namespace_random 
              snapshot_random snapshot_tree quota repair repair_pace raft_sim trash chunkmap
 TSAN_FLAGS = BUILD=$(BUILD)/tsan SANITIZE=thread OPT="-O1 -g1" WERROR=-Werror
 FUZZ_FLAGS = BUILD=$(BUILD)/fuzz CC=clang SANITIZE=address,undefined,fuzzer-no-link OPT="-O1 -g1"
+AFL_FLAGS = BUILD=$(BUILD)/afl CC=afl-clang-fast SANITIZE=address,undefined OPT="-O1 -g1"
 FUZZ_SECONDS ?= 60
 CUTS ?= 20
 SEED ?= 1
@@ -308,7 +309,7 @@ MASTERS ?= 1
 RUN_TESTS = $(PYTHON) tools/run_tests.py
 
 .PHONY: test test-unit test-e2e test-secure test-python test-upgrade test-asan test-tsan fresh fuzz powercut \
-        chaos sweep sim sim-run sim-mutants raft-sim
+        fuzz-afl chaos sweep sim sim-run sim-mutants raft-sim
 test: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) tests $(BUILD)/tests/sim
 	@BUILD=$(BUILD) $(RUN_TESTS) --name test unit replay sim e2e $(APART:%=--skip %)
@@ -346,7 +347,10 @@ fresh:
 	@BUILD=$(BUILD) tools/fresh.sh
 fuzz: $(BUILD)/.deps-build $(BUILD)/.deps-lint
 	@$(submake) $(FUZZ_FLAGS) fuzzers
-	@BUILD=$(BUILD)/fuzz $(PYTHON) tools/run_fuzz.py --seconds $(FUZZ_SECONDS)
+	@BUILD=$(BUILD)/fuzz $(PYTHON) tools/run_fuzz.py --seconds $(FUZZ_SECONDS) $(ONLY)
+fuzz-afl: $(BUILD)/.deps-build $(BUILD)/.deps-afl
+	@AFL_QUIET=1 $(submake) $(AFL_FLAGS) fuzzers
+	@BUILD=$(BUILD)/afl $(PYTHON) tools/run_fuzz.py --afl --seconds $(FUZZ_SECONDS) $(ONLY)
 powercut: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all
 	@BUILD=$(BUILD) $(PYTHON) tests/power/powercut.py --cuts $(CUTS) --masters $(MASTERS)
@@ -494,7 +498,7 @@ help:
 	@echo "make test-upgrade  a cluster goes from the release before to this one under load, in every order"
 	@echo "make fresh         the README's commands in a minimal Debian 12 (root; tools/fresh.sh --full: all tests)"
 	@echo "make test-asan     the same under AddressSanitizer and UBSan; test-tsan: ThreadSanitizer"
-	@echo "make fuzz          every fuzz target, FUZZ_SECONDS=60 in all"
+	@echo "make fuzz          every fuzz target, FUZZ_SECONDS=60 in all, ONLY=\"hello token\"; fuzz-afl: with AFL++"
 	@echo "make powercut      power cuts on loop-mounted XFS and ext4, CUTS=20 each, MASTERS=3: of a group (root)"
 	@echo "make sim           one seed of the simulator with its whole trace, SEED=1 SIM_ARGS=--help"
 	@echo "make sim-run       many: SEEDS=10000 from SEED=1 on; what fails is shown with its trace"

@@ -13,12 +13,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <time.h>
 #include <unistd.h>
 
-#include "common/auth/auth.h"
+#include "credentials.h"
 
-#define DAY_S       86400
 #define STEPS_MAX   40
 #define WORDS_BYTES 3000u
 
@@ -33,34 +31,16 @@ struct way {
 
 static struct auth *servers[2], *clients; /* servers[1]: in the clear */
 
-static struct auth *make_one(const char *dir, enum auth_role role)
-{
-    const struct auth_subject subject = {.role = role, .name = "x"};
-    char path[AUTH_PATH_BYTES], detail[AUTH_DETAIL_BYTES];
-    int64_t now_s = (int64_t)time(NULL);
-    struct auth *auth = NULL;
-    enum gfs_err err = auth_issue(dir, &subject, now_s - DAY_S, now_s + DAY_S, path, detail);
-
-    if (!err)
-        err = auth_new(path, &auth, detail);
-    assert(!err);
-    return auth;
-}
-
 static void make_all(void)
 {
-    char dir[] = "/tmp/fuzz-tls-XXXXXX", command[64], detail[AUTH_DETAIL_BYTES];
-    enum gfs_err err;
+    static const enum auth_role roles[] = {AUTH_ROLE_CHUNKSERVER, AUTH_ROLE_CHUNKSERVER, AUTH_ROLE_USER};
+    struct auth *made[3];
 
-    assert(mkdtemp(dir));
-    err = auth_authority_make(dir, "films", detail);
-    assert(!err);
-    servers[0] = make_one(dir, AUTH_ROLE_CHUNKSERVER);
-    servers[1] = make_one(dir, AUTH_ROLE_CHUNKSERVER);
+    credentials_make(roles, 3, made);
+    servers[0] = made[0];
+    servers[1] = made[1];
     auth_leave_data_clear(servers[1]);
-    clients = make_one(dir, AUTH_ROLE_USER);
-    snprintf(command, sizeof(command), "rm -r %s", dir);
-    assert(system(command) == 0);
+    clients = made[2];
 }
 
 /* What he does to a piece that passes, which has room for as much again. */
