@@ -319,8 +319,8 @@ test-unit: $(BUILD)/.deps-build $(BUILD)/.deps-test
 test-e2e: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all
 	@BUILD=$(BUILD) $(RUN_TESTS) --name test-e2e e2e $(ONLY:%=--only %) $(APART:%=--skip %)
-# Every cluster with credentials, but for tests that speak the protocol in the clear themselves.
-SECURE_SKIPS = hostile clone disk_hangs backup growth
+# Every cluster with credentials, but for the benches of growth, which speak in the clear.
+SECURE_SKIPS = growth
 test-secure: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all
 	@SECURE=1 BUILD=$(BUILD) $(RUN_TESTS) --name test-secure e2e $(ONLY:%=--only %) \

@@ -8,11 +8,12 @@ enum gfs_msg {
 #undef GFS_MSG
 };
 
-/* What a client needs for a request: gfs_msg.tbl. */
+/* What a client or a chunkserver needs for a request: gfs_msg.tbl. */
 enum gfs_msg_right {
     GFS_RIGHT_NONE,
     GFS_RIGHT_READ,
     GFS_RIGHT_WRITE,
+    GFS_RIGHT_ORDER,
     GFS_RIGHT_FILE,
 };
 

@@ -4,6 +4,7 @@
  */
 #include <stddef.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "control.pb-c.h"
 #include "control_inner.h"
@@ -18,12 +19,29 @@ struct grant {
     enum gfs_err err;
 };
 
+/* False: there is not one for each secondary. */
+static bool tokens_take(const Gfs__GrantLeaseRequest *msg,
+                        struct token_held ret_tokens[MUTATION_SECONDARIES_MAX])
+{
+    if (msg->n_tokens != msg->n_secondaries || msg->n_tokens > MUTATION_SECONDARIES_MAX)
+        return false;
+    for (size_t i = 0; i < msg->n_tokens; i++) {
+        size_t len_bytes = msg->tokens[i].len <= TOKEN_HELD_MAX_BYTES ? msg->tokens[i].len : 0;
+
+        ret_tokens[i].len_bytes = (uint8_t)len_bytes;
+        if (len_bytes > 0)
+            memcpy(ret_tokens[i].data, msg->tokens[i].data, len_bytes);
+    }
+    return true;
+}
+
 static void grant_end(struct grant *take_grant, struct window *take_window)
 {
     struct chunkserver *cs = take_grant->cs;
     const Gfs__GrantLeaseRequest *msg = (const Gfs__GrantLeaseRequest *)take_grant->request->msg;
     struct mutation_have have = {0};
     struct store_chunk chunk;
+    struct token_held tokens[MUTATION_SECONDARIES_MAX];
     struct mutation_lease lease = {
         .handle = msg->handle,
         .version = msg->version,
@@ -31,6 +49,7 @@ static void grant_end(struct grant *take_grant, struct window *take_window)
         .chunk_size_bytes = msg->chunk_size,
         .expires_ms = cs_lease_expiry_ms(take_grant->received_ms, msg->lease_ms, msg->margin_ms),
         .secondaries = (const char *const *)msg->secondaries,
+        .tokens = tokens_take(msg, tokens) ? tokens : NULL,
         .secondary_count = msg->n_secondaries,
     };
     enum gfs_err err = take_grant->err;

@@ -36,6 +36,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "common/token/token.h"
 #include "gfs_err.h"
 #include "gfs_limits.h"
 #include "window.h"
@@ -60,6 +61,7 @@ struct mutation_group {
     uint32_t refs;
     uint32_t count;
     char addrs[MUTATION_SECONDARIES_MAX][MUTATION_ADDR_MAX_BYTES];
+    struct token_held tokens[]; /* to be shown to each */
 };
 
 struct mutation_lease {
@@ -69,6 +71,7 @@ struct mutation_lease {
     uint32_t chunk_size_bytes;
     uint64_t expires_ms;
     const char *const *secondaries;
+    const struct token_held *tokens; /* one for each; NULL: none */
     size_t secondary_count;
 };
 

@@ -443,11 +443,12 @@ void mutation_local_done(struct mutation_core *core, struct mutation_op *op, enu
 }
 
 /* The master went on to a higher version; or the secondary is whole and had no room, or no data
- * any more: the next version, of the same members, begins anew. */
+ * any more; or the lease has outlived its tokens: the next version, of the same members, begins
+ * anew. */
 static bool is_nobodys_fault(enum gfs_err err)
 {
     return err == GFS_ERR_STALE_VERSION || err == GFS_ERR_BUSY || err == GFS_ERR_NO_DATA ||
-           err == GFS_ERR_NO_MEMORY;
+           err == GFS_ERR_NO_MEMORY || err == GFS_ERR_TOKEN;
 }
 
 void mutation_ack(struct mutation_core *core, struct mutation_op *op, uint32_t index,

@@ -35,7 +35,8 @@ static void settle_done(void *arg, const struct rpc_answer *answer)
     struct settle_call *call = arg;
     struct chunkserver *cs = call->cs;
 
-    if (answer->err != GFS_OK && !cs->closed) {
+    /* A token that has ended stays so: the secondary asks the master for a round. */
+    if (answer->err != GFS_OK && answer->err != GFS_ERR_TOKEN && !cs->closed) {
         for (size_t i = 0; i < call->count; i++)
             mutation_news_failed(cs->mutations, call->chunks[i].handle, call->chunks[i].version);
         if (mutation_has_news(cs->mutations)) {
@@ -97,18 +98,21 @@ static void news_add(struct chunkserver *cs, struct settle_call **calls,
         chunk->handle = news->handle;
         chunk->version = news->version;
         chunk->serial = news->serial;
+        chunk->token.data = news->group->tokens[i].data;
+        chunk->token.len = news->group->tokens[i].len_bytes;
     }
 }
 
 static void settle_send(struct chunkserver *cs)
 {
     struct settle_call *calls = NULL;
+    struct mutation_group *groups[SETTLE_NEWS_MAX]; /* messages point to their tokens */
     struct mutation_news news;
     size_t count = 0;
 
-    while (count++ < SETTLE_NEWS_MAX && mutation_next_news(cs->mutations, &news)) {
+    while (count < SETTLE_NEWS_MAX && mutation_next_news(cs->mutations, &news)) {
         news_add(cs, &calls, &news);
-        mutation_group_unref(news.group);
+        groups[count++] = news.group;
     }
     while (calls) {
         struct settle_call *call = calls;
@@ -116,6 +120,8 @@ static void settle_send(struct chunkserver *cs)
         calls = call->next;
         call_send(call);
     }
+    while (count > 0)
+        mutation_group_unref(groups[--count]);
 }
 
 static void timer_fired(struct loop_timer *timer)

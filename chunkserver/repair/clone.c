@@ -250,6 +250,7 @@ static void range_ask(struct clone *clone)
 
     msg.handle = clone->pull.handle;
     msg.version = clone->pull.version;
+    msg.token = clone->pull.token;
     msg.first_block = clone->place->block;
     msg.count = clone->range_blocks = range_blocks(clone);
     msg.holes = true;
@@ -364,6 +365,7 @@ void clone_serve(struct chunkserver *cs, struct rpc_request *take_request)
                                 .handle = msg->handle,
                                 .version = msg->version,
                                 .source = msg->source,
+                                .token = msg->token,
                                 .deadline_ms = take_request->deadline_ms,
                                 .budget_bytes = msg->max_bytes ? msg->max_bytes : CLONE_SLICE_BYTES,
                                 .background = true,

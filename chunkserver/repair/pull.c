@@ -136,6 +136,7 @@ static void run_fetch(struct pull *pull)
     pull->run_blocks = 0;
     msg.handle = pull->handle;
     msg.version = pull->version;
+    msg.token = pull->token;
     msg.offset = pull->block << GFS_BLOCK_SHIFT;
     msg.background = pull->background;
     while (pull->run_blocks < PULL_RUN_BLOCKS &&

@@ -313,6 +313,7 @@ void sync_serve(struct chunkserver *cs, struct rpc_request *take_request)
                                .handle = in->handle,
                                .version = in->version,
                                .source = in->source,
+                               .token = in->token,
                                .deadline_ms = take_request->deadline_ms,
                                .budget_bytes = UINT64_MAX,
                                .stands_still = true,
@@ -320,6 +321,7 @@ void sync_serve(struct chunkserver *cs, struct rpc_request *take_request)
     cs->sync_count++;
     msg.handle = in->handle;
     msg.version = in->version;
+    msg.token = in->token;
     msg.window = true;
     msg.holes = true;
     rpc_client_call(cs->control.client, in->source,

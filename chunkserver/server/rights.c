@@ -28,28 +28,55 @@ static bool take_claim(const struct rpc_request *request, struct token_scope *re
     case GFS_MSG_APPEND:
         CLAIM(Gfs__AppendRequest);
         return true;
+    case GFS_MSG_APPLY:
+        CLAIM(Gfs__ApplyRequest);
+        return true;
     default:
         return false;
     }
 #undef CLAIM
 }
 
-/* Masters and other chunkservers need no tokens, and nobody does without credentials. */
+/* Masters need no tokens, and nobody does without credentials. */
 static bool needs_token(const struct auth_subject *who, const struct rpc_request *request)
 {
-    return who && request->peer_role == GFS_ROLE_CLIENT && who->role != AUTH_ROLE_MASTER &&
-           gfs_msg_right(request->type) != GFS_RIGHT_NONE;
+    return who && who->role != AUTH_ROLE_MASTER && gfs_msg_right(request->type) != GFS_RIGHT_NONE;
+}
+
+/* Each of its chunks has its own token. */
+static enum gfs_err check_settle(struct token_ring *tokens, const struct auth_subject *who,
+                                 const Gfs__SettleRequest *msg)
+{
+    enum gfs_err err = msg->n_chunks > 0 ? GFS_OK : GFS_ERR_TOKEN;
+
+    for (size_t i = 0; err == GFS_OK && i < msg->n_chunks; i++) {
+        const Gfs__SettledChunk *chunk = msg->chunks[i];
+        const struct token_scope scope = {who, TOKEN_ORDER, chunk->handle, chunk->version};
+
+        err = token_ring_check(tokens, chunk->token.data, chunk->token.len, &scope, loop_now_ms());
+    }
+    return err;
+}
+
+static enum token_right right_for(enum gfs_msg type)
+{
+    enum gfs_msg_right right = gfs_msg_right(type);
+
+    return right == GFS_RIGHT_READ    ? TOKEN_READ
+           : right == GFS_RIGHT_ORDER ? TOKEN_ORDER
+                                      : TOKEN_WRITE;
 }
 
 enum gfs_err rights_check(struct token_ring *tokens, const struct auth_subject *who,
                           const struct rpc_request *request)
 {
-    bool reads = gfs_msg_right(request->type) == GFS_RIGHT_READ;
-    struct token_scope scope = {.who = who, .right = reads ? TOKEN_READ : TOKEN_WRITE};
+    struct token_scope scope = {.who = who, .right = right_for(request->type)};
     ProtobufCBinaryData token;
 
     if (!needs_token(who, request))
         return GFS_OK;
+    if (request->type == GFS_MSG_SETTLE)
+        return check_settle(tokens, who, (const Gfs__SettleRequest *)request->msg);
     if (!take_claim(request, &scope, &token))
         return GFS_ERR_TOKEN;
     return token_ring_check(tokens, token.data, token.len, &scope, loop_now_ms());
@@ -61,8 +88,8 @@ enum gfs_err rights_check_version(const struct auth_subject *who, const struct r
     struct token_scope scope;
     ProtobufCBinaryData token;
 
-    return needs_token(who, request) && take_claim(request, &scope, &token) &&
-                   scope.version != version
+    return needs_token(who, request) && who->role != AUTH_ROLE_CHUNKSERVER &&
+                   take_claim(request, &scope, &token) && scope.version != version
                ? GFS_ERR_TOKEN
                : GFS_OK;
 }

@@ -1,8 +1,8 @@
 /*
- * rights: whether a client may do what it asks of a chunk. Part of server.h. Floor 6.
+ * rights: whether a peer may do what it asks of a chunk. Part of server.h. Floor 6.
  *
  * gfs_msg.tbl says which requests need a token; it is looked at before anything else, on the loop
- * of the connection. Masters and other chunkservers need none: their certificates are enough.
+ * of the connection. Masters need none: their certificates are enough.
  */
 #ifndef CHUNKSERVER_RIGHTS_H
 #define CHUNKSERVER_RIGHTS_H
@@ -13,7 +13,8 @@
 /* who: rpc_conn_subject. TOKEN: he may not. Any thread. */
 enum gfs_err rights_check(struct token_ring *tokens, const struct auth_subject *who,
                           const struct rpc_request *request) GFS_MUST_CHECK;
-/* The chunk has this version by now: a token does for the one that it was made for. TOKEN. */
+/* The chunk has this version by now: a token does for the one that it was made for, and a
+ * chunkserver's for later ones too, since a chunk may be written while it is copied. TOKEN. */
 enum gfs_err rights_check_version(const struct auth_subject *who, const struct rpc_request *request,
                                   uint32_t version) GFS_MUST_CHECK;
 

@@ -197,6 +197,8 @@ static void write_send(struct chunkserver *cs, struct write_op *write)
             with.arg = buf_ref(payload);
             args.payload = &with;
         }
+        msg.token.data = (uint8_t *)group->tokens[i].data;
+        msg.token.len = group->tokens[i].len_bytes;
         write->sends[i].write = write;
         write->sends[i].index = i;
         write->sends[i].sent_ms = loop_now_ms();

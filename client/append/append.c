@@ -278,7 +278,7 @@ static bool needs_room(const struct append *append, const struct item *item)
 /* Waits for room. What else is answered is the item's and the round's failure. */
 static void ask_room(struct gfs *fs, struct item *item)
 {
-    fs_make_id(fs, item->data_id);
+    fs_make_data_id(fs, item->data_id);
     for (uint32_t asks = 0; asks < APPEND_ASKS_MAX; asks++) {
         send_order(fs, item, true, ask_done);
         round_wait(item->round);
@@ -366,7 +366,7 @@ static void lease_failed(struct append *append, struct round *round)
 
 static void begin_item(struct gfs *fs, struct item *item)
 {
-    fs_make_id(fs, item->data_id);
+    fs_make_data_id(fs, item->data_id);
     if (!goes_inline(item))
         send_push(fs, item);
 }

@@ -34,7 +34,7 @@ static enum gfs_err chunks_grow(struct chunks_list *list, const Gfs__ChunksReply
     if (grown == NULL)
         return GFS_ERR_NO_MEMORY;
     list->chunks = grown;
-    grown = realloc(list->tokens, (chunks + 1) * sizeof(list->tokens[0]));
+    grown = realloc(list->tokens, (replicas + 1) * sizeof(list->tokens[0]));
     if (grown == NULL)
         return GFS_ERR_NO_MEMORY;
     list->tokens = grown;
@@ -79,7 +79,6 @@ static enum gfs_err chunks_take(void *arg, const ProtobufCMessage *msg)
             return GFS_ERR_PROTO;
         list->next_index = chunk->index + 1;
         list->first_replica[list->count] = list->replica_count;
-        attr_take_token(&chunk->token, &list->tokens[list->count]);
         list->chunks[list->count++] = (struct gfs_chunk_info){
             .index = chunk->index,
             .handle = chunk->handle,
@@ -88,8 +87,10 @@ static enum gfs_err chunks_take(void *arg, const ProtobufCMessage *msg)
             .goal = chunk->goal,
             .replica_count = (uint32_t)chunk->n_replicas,
         };
-        for (size_t k = 0; k < chunk->n_replicas; k++)
+        for (size_t k = 0; k < chunk->n_replicas; k++) {
+            attr_take_token(&chunk->replicas[k]->token, &list->tokens[list->replica_count]);
             replica_take(chunk->replicas[k], &list->replicas[list->replica_count++]);
+        }
     }
     return GFS_OK;
 }

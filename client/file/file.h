@@ -40,7 +40,7 @@ struct gfs_file {
 };
 
 /* chunks.c: as gfs_chunks, of the file that was found under this path, whatever has it now. With a
- * token for each chunk, malloc'd; NULL: not wanted. */
+ * token for each replica, chunk after chunk, malloc'd; NULL: not wanted. */
 enum gfs_err file_chunks(struct gfs *fs, const char *path, uint64_t inode,
                          struct gfs_chunk_info **ret_chunks, struct token_held **ret_tokens,
                          size_t *ret_count) GFS_MUST_CHECK;

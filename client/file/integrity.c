@@ -60,6 +60,13 @@ static enum gfs_err call_server(struct gfs *fs, const char *addr, enum gfs_msg t
     return wait->err;
 }
 
+/* Those of one chunk's replicas, among all that file_chunks gave. */
+static const struct token_held *tokens_of(const struct gfs_chunk_info *chunks, size_t index,
+                                          const struct token_held *tokens)
+{
+    return tokens + (chunks[index].replicas - chunks[0].replicas);
+}
+
 /* ---- checksums ---------------------------------------------------------------------------------
  */
 
@@ -89,8 +96,8 @@ static enum gfs_err digest_take(void *arg, const ProtobufCMessage *msg)
 /* From the first good replica that answers. CORRUPT: all that there should be are; one that is away
  * may be good. */
 static enum gfs_err chunk_digest(struct gfs *fs, const char *path,
-                                 const struct gfs_chunk_info *chunk, const struct token_held *token,
-                                 struct digest *ret_digest)
+                                 const struct gfs_chunk_info *chunk,
+                                 const struct token_held *tokens, struct digest *ret_digest)
 {
     struct server_wait wait = {.take = digest_take, .arg = ret_digest};
     enum gfs_err err = GFS_ERR_NO_REPLICA;
@@ -102,7 +109,7 @@ static enum gfs_err chunk_digest(struct gfs *fs, const char *path,
         msg.handle = chunk->handle;
         msg.version = chunk->version;
         msg.verify = true;
-        msg.token = attr_give_token(token);
+        msg.token = attr_give_token(&tokens[i]);
         err = call_server(fs, chunk->replicas[i].addr, GFS_MSG_DIGEST, &msg.base, &wait);
         if (err == GFS_OK)
             return GFS_OK;
@@ -170,12 +177,12 @@ static enum gfs_err sum_block_bytes(struct sum *sum, uint32_t len_bytes)
 
 /* `committed` bytes of the chunk, zeros up to `span`. */
 static enum gfs_err sum_chunk(struct sum *sum, const struct gfs_chunk_info *chunk,
-                              const struct token_held *token, uint32_t committed, uint64_t span)
+                              const struct token_held *tokens, uint32_t committed, uint64_t span)
 {
     struct digest digest = {0};
     enum gfs_err err = GFS_OK;
     if (committed > 0)
-        err = chunk_digest(sum->fs, sum->path, chunk, token, &digest);
+        err = chunk_digest(sum->fs, sum->path, chunk, tokens, &digest);
     if (err == GFS_OK && digest.length_bytes < committed)
         err = failure_set(GFS_ERR_SHORT, "checksum %s: chunk %u is short", sum->path, chunk->index);
     for (uint32_t at = 0; at < committed && err == GFS_OK; at += GFS_BLOCK_SIZE_BYTES) {
@@ -209,7 +216,8 @@ static enum gfs_err sum_file(struct sum *sum, const struct gfs_attr *attr,
             span = attr->chunk_size_bytes;
         if (committed > span)
             committed = (uint32_t)span;
-        err = sum_chunk(sum, chunk, index < count ? &tokens[index] : NULL, committed, span);
+        err = sum_chunk(sum, chunk, index < count ? tokens_of(chunks, index, tokens) : NULL,
+                        committed, span);
     }
     return err;
 }
@@ -258,7 +266,7 @@ static enum gfs_err nothing_take(void *arg, const ProtobufCMessage *msg)
 }
 
 static enum gfs_err scrub_chunk(struct gfs *fs, const char *path,
-                                const struct gfs_chunk_info *chunk, const struct token_held *token,
+                                const struct gfs_chunk_info *chunk, const struct token_held *tokens,
                                 uint64_t *replicas, uint64_t *bad)
 {
     for (uint32_t i = 0; i < chunk->replica_count; i++) {
@@ -275,7 +283,7 @@ static enum gfs_err scrub_chunk(struct gfs *fs, const char *path,
         msg.handle = chunk->handle;
         msg.version = chunk->version;
         msg.verify = true;
-        msg.token = attr_give_token(token);
+        msg.token = attr_give_token(&tokens[i]);
         enum gfs_err err = call_server(fs, replica->addr, GFS_MSG_DIGEST, &msg.base, &wait);
         if (err == GFS_ERR_NO_CHUNK && chunk->length_bytes == 0)
             continue; /* placed there, and nobody has written to it yet */
@@ -307,8 +315,8 @@ static enum gfs_err scrub_once(struct gfs *fs, const char *path, void *out)
     enum gfs_err err = file_chunks_at(fs, path, &chunks, &tokens, &count);
     for (size_t i = 0; i < count && err == GFS_OK; i++)
         if (chunks[i].handle != 0)
-            err =
-                scrub_chunk(fs, path, &chunks[i], &tokens[i], &scrubbed->replicas, &scrubbed->bad);
+            err = scrub_chunk(fs, path, &chunks[i], tokens_of(chunks, i, tokens),
+                              &scrubbed->replicas, &scrubbed->bad);
     gfs_free(chunks);
     free(tokens);
     return err;

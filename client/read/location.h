@@ -21,6 +21,7 @@
 struct location_replica {
     uint8_t server[GFS_UUID_BYTES];
     char addr[ADDR_TEXT_MAX_BYTES];
+    struct token_held token;
     bool near;    /* on this host */
     bool in_rack; /* in that of this host */
 };
@@ -33,7 +34,6 @@ struct location {
     uint32_t length_bytes;    /* committed */
     uint64_t file_size_bytes; /* of the file, when this was told */
     uint64_t told_ms;
-    struct token_held token;
     uint32_t replica_count;
     struct location_replica replicas[];
 };

@@ -115,7 +115,7 @@ struct read_try *read_try_begin(struct gfs *fs, struct read_group *group,
     msg.offset = ask->chunk_offset;
     msg.length = ask->bytes;
     msg.unsettled = ask->unsettled;
-    msg.token = attr_give_token(&ask->location->token);
+    msg.token = attr_give_token(&replica->token);
     struct rpc_call_args args = {
         .type = GFS_MSG_READ,
         .msg = &msg.base,

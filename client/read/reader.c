@@ -79,13 +79,13 @@ static enum gfs_err location_take(struct locations_reply *out, const Gfs__ChunkI
     location->length_bytes = chunk->length;
     location->file_size_bytes = out->attr.size_bytes;
     location->told_ms = loop_now_ms();
-    attr_take_token(&chunk->token, &location->token);
     for (size_t i = 0; i < count; i++) {
         const Gfs__Replica *from = chunk->replicas[i];
         struct location_replica *to = &location->replicas[i];
         if (from->server.len == GFS_UUID_BYTES)
             memcpy(to->server, from->server.data, GFS_UUID_BYTES);
         snprintf(to->addr, sizeof(to->addr), "%s", from->addr);
+        attr_take_token(&from->token, &to->token);
         to->near = fs_is_near(out->fs, to->addr);
         to->in_rack = fs_is_in_rack(out->fs, from->rack);
     }

@@ -28,6 +28,14 @@ void fs_make_id(struct gfs *fs, uint8_t ret_id[FS_ID_BYTES])
     fs_id(fs, fs_reserve_ids(fs, 1), ret_id);
 }
 
+void fs_make_data_id(struct gfs *fs, uint8_t ret_id[FS_ID_BYTES])
+{
+    if (fs->auth != NULL)
+        uuid_make(ret_id);
+    else
+        fs_make_id(fs, ret_id);
+}
+
 uint64_t fs_producer(struct gfs *fs)
 {
     uint64_t mix = fs_reserve_ids(fs, 1) * 0x9e3779b97f4a7c15u;

@@ -56,6 +56,9 @@ struct gfs {
 uint64_t fs_reserve_ids(struct gfs *fs, uint64_t count);
 void fs_id(const struct gfs *fs, uint64_t number, uint8_t ret_id[FS_ID_BYTES]);
 void fs_make_id(struct gfs *fs, uint8_t ret_id[FS_ID_BYTES]); /* reserves one */
+/* For data that is pushed. With credentials one says nothing of the next: a chunkserver that could
+ * guess it would push its own bytes to others under that id. */
+void fs_make_data_id(struct gfs *fs, uint8_t ret_id[FS_ID_BYTES]);
 /* Names one source of appends or writes, for ever; never 0. */
 uint64_t fs_producer(struct gfs *fs);
 /* How old what is read may be; 0: as the leader has it. */

@@ -198,7 +198,7 @@ static bool goes_inline(const struct writer_mutation *mutation)
 static void skip_push(struct writer *writer, struct writer_mutation *mutation)
 {
     const struct write_result pushed = {.err = GFS_OK};
-    fs_make_id(writer->fs, mutation->id);
+    fs_make_data_id(writer->fs, mutation->id);
     write_window_pushed(&writer->window, &mutation->core, mutation->core.attempt, &pushed,
                         writer_moment(writer));
 }
@@ -220,7 +220,7 @@ void writer_send_push(struct writer *writer, struct writer_mutation *mutation)
         fail_no_memory(writer);
         return;
     }
-    fs_make_id(writer->fs, mutation->id);
+    fs_make_data_id(writer->fs, mutation->id);
     Gfs__PushRequest msg = GFS__PUSH_REQUEST__INIT;
     msg.data_id = (ProtobufCBinaryData){.len = FS_ID_BYTES, .data = mutation->id};
     msg.total_length = mutation->core.length_bytes;

@@ -29,13 +29,14 @@
 
 #include "gfs_err.h"
 
-#define AUTH_NAME_BYTES   65 /* of a name, with its end */
-#define AUTH_GROUPS_BYTES 256
-#define AUTH_PATH_BYTES   4096
-#define AUTH_DETAIL_BYTES 384
-#define AUTH_GIDS_MAX     32u
-#define AUTH_ID_NOBODY    65534u
-#define AUTH_GROUP_ADMIN  "admin"
+#define AUTH_NAME_BYTES        65 /* of a name, with its end */
+#define AUTH_GROUPS_BYTES      256
+#define AUTH_PATH_BYTES        4096
+#define AUTH_DETAIL_BYTES      384
+#define AUTH_MASTERS_KEY_BYTES 32u
+#define AUTH_GIDS_MAX          32u
+#define AUTH_ID_NOBODY         65534u
+#define AUTH_GROUP_ADMIN       "admin"
 
 enum auth_role {
     AUTH_ROLE_USER,
@@ -108,6 +109,9 @@ void auth_get_subject(struct auth *auth, struct auth_subject *ret_subject);
 /* Connections that are made to us from now on are not encrypted after the handshake: they can be
  * read on the way, not changed. Before the first of them. */
 void auth_leave_data_clear(struct auth *auth);
+/* The secret that all masters' credentials of one authority have, and no others. False: this one
+ * has none. */
+bool auth_masters_key(struct auth *auth, uint8_t ret_key[AUTH_MASTERS_KEY_BYTES]);
 /* Seconds since the epoch at which it ends. */
 int64_t auth_until_s(struct auth *auth);
 

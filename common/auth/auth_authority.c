@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include <openssl/ec.h>
+#include <openssl/hmac.h>
 
 #include "auth_int.h"
 
@@ -199,6 +200,24 @@ static enum gfs_err add_trust(const struct authority *authority, struct auth_pem
     return GFS_OK;
 }
 
+/* Derived from the authority's key: it is the same again when all masters have been lost. */
+static enum gfs_err add_masters_key(const struct authority *authority, struct auth_pem *pem,
+                                    char *ret_detail)
+{
+    static const uint8_t purpose[] = "gfs masters key";
+    uint8_t *secret = NULL;
+    int bytes = i2d_PrivateKey(authority->pem.key, &secret);
+    bool is_done;
+
+    if (bytes <= 0)
+        return no_memory(ret_detail);
+    pem->masters_key = OPENSSL_secure_malloc(AUTH_MASTERS_KEY_BYTES);
+    is_done = pem->masters_key &&
+              HMAC(EVP_sha256(), secret, bytes, purpose, sizeof(purpose), pem->masters_key, NULL);
+    OPENSSL_clear_free(secret, (size_t)bytes);
+    return is_done ? GFS_OK : no_memory(ret_detail);
+}
+
 static enum gfs_err remember(struct authority *authority, const struct auth_issued *issued,
                              char *ret_detail)
 {
@@ -224,6 +243,8 @@ static enum gfs_err issue(struct authority *authority, struct auth_issued *issue
     if (err)
         return err;
     err = remember(authority, issued, ret_detail);
+    if (!err && issued->subject.role == AUTH_ROLE_MASTER)
+        err = add_masters_key(authority, &pem, ret_detail);
     if (!err)
         err = add_trust(authority, &pem, ret_detail);
     if (!err)

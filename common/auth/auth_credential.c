@@ -22,6 +22,7 @@ void auth_loaded_unref(struct auth_loaded *loaded)
     if (!loaded || __atomic_sub_fetch(&loaded->refs, 1, __ATOMIC_ACQ_REL) > 0)
         return;
     SSL_CTX_free(loaded->context);
+    OPENSSL_secure_clear_free(loaded->masters_key, AUTH_MASTERS_KEY_BYTES);
     free(loaded);
 }
 
@@ -113,6 +114,8 @@ static enum gfs_err load_file(const char *path, struct auth_loaded **ret_loaded,
     loaded = calloc(1, sizeof(*loaded));
     if (loaded) {
         loaded->refs = 1;
+        loaded->masters_key = pem.masters_key;
+        pem.masters_key = NULL;
         loaded->context = make_context(&pem);
     }
     if (loaded && loaded->context) {
@@ -207,6 +210,17 @@ void auth_get_subject(struct auth *auth, struct auth_subject *ret_subject)
     pthread_mutex_lock(&auth->lock);
     *ret_subject = auth->loaded->subject;
     pthread_mutex_unlock(&auth->lock);
+}
+
+bool auth_masters_key(struct auth *auth, uint8_t ret_key[AUTH_MASTERS_KEY_BYTES])
+{
+    struct auth_loaded *loaded = auth_get_loaded(auth);
+    bool has_one = loaded->masters_key != NULL;
+
+    if (has_one)
+        memcpy(ret_key, loaded->masters_key, AUTH_MASTERS_KEY_BYTES);
+    auth_loaded_unref(loaded);
+    return has_one;
 }
 
 int64_t auth_until_s(struct auth *auth)

@@ -13,6 +13,7 @@ struct auth_pem {
     X509 *cert;                 /* the first */
     STACK_OF(X509) * authority; /* the others */
     STACK_OF(X509_CRL) * revoked;
+    uint8_t *masters_key; /* in the secure heap; NULL: none */
 };
 
 /* ---- auth_pem.c ---- */
@@ -68,6 +69,7 @@ struct auth_loaded {
     SSL_CTX *context;
     struct auth_subject subject;
     int64_t until_s;
+    uint8_t *masters_key; /* as in auth_pem */
 };
 struct auth_loaded *auth_get_loaded(struct auth *auth); /* a reference */
 bool auth_is_current(const struct auth *auth, const struct auth_loaded *loaded);

@@ -7,12 +7,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <openssl/err.h>
 #include <openssl/pem.h>
 
 #include "auth_int.h"
 #include "common/base/base.h"
 
 #define PEM_MAX_BYTES    (4 << 20) /* mostly what was revoked */
+#define PEM_MASTERS_KEY  "GFS MASTERS KEY"
 #define PEM_BUFFER_BYTES 4096
 
 static enum gfs_err fail(char *ret_detail, const char *path, const char *what)
@@ -67,6 +69,27 @@ static bool take_info(const X509_INFO *info, struct auth_pem *pem)
     return true;
 }
 
+/* False: there is one, of another size. */
+static bool read_masters_key(FILE *file, struct auth_pem *pem)
+{
+    BIO *bio = BIO_new_fp(file, BIO_NOCLOSE);
+    long bytes = AUTH_MASTERS_KEY_BYTES;
+    uint8_t *key = NULL;
+
+    if (!bio)
+        return false;
+    rewind(file);
+    if (PEM_bytes_read_bio_secmem(&key, &bytes, NULL, PEM_MASTERS_KEY, bio, no_password, NULL) != 1)
+        ERR_clear_error();
+    BIO_free(bio);
+    if (bytes != AUTH_MASTERS_KEY_BYTES) {
+        OPENSSL_secure_clear_free(key, (size_t)bytes);
+        return false;
+    }
+    pem->masters_key = key;
+    return true;
+}
+
 static bool read_pem(FILE *file, struct auth_pem *pem)
 {
     STACK_OF(X509_INFO) * infos;
@@ -98,6 +121,8 @@ enum gfs_err auth_pem_read(const char *path, struct auth_pem *ret_pem,
     err = check_file(fileno(file), path, ret_detail);
     if (!err && !read_pem(file, &pem))
         err = fail(ret_detail, path, "not a credential: it is no PEM file");
+    if (!err && !read_masters_key(file, &pem))
+        err = fail(ret_detail, path, "its " PEM_MASTERS_KEY " is not of 32 bytes");
     fclose(file);
     OPENSSL_cleanse(buffer, sizeof(buffer));
     if (!err && (!pem.key || !pem.cert))
@@ -117,6 +142,7 @@ void auth_pem_release(struct auth_pem *pem)
     X509_free(pem->cert);
     sk_X509_pop_free(pem->authority, X509_free);
     sk_X509_CRL_pop_free(pem->revoked, X509_CRL_free);
+    OPENSSL_secure_clear_free(pem->masters_key, AUTH_MASTERS_KEY_BYTES);
     memset(pem, 0, sizeof(*pem));
 }
 
@@ -140,6 +166,9 @@ enum gfs_err auth_pem_write(const char *path, const struct auth_pem *pem,
         done = PEM_write_bio_X509(bio, sk_X509_value(pem->authority, i)) == 1;
     for (int i = 0; done && i < sk_X509_CRL_num(pem->revoked); i++)
         done = PEM_write_bio_X509_CRL(bio, sk_X509_CRL_value(pem->revoked, i)) == 1;
+    if (done && pem->masters_key)
+        done =
+            PEM_write_bio(bio, PEM_MASTERS_KEY, "", pem->masters_key, AUTH_MASTERS_KEY_BYTES) > 0;
     if (done) {
         bytes = BIO_get_mem_data(bio, &data);
         err = auth_file_write(path, data, (size_t)bytes, ret_detail);

@@ -5,12 +5,15 @@
 #include <openssl/params.h>
 #include <openssl/rand.h>
 #include <pthread.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <uthash.h>
 
 #define TOKEN_MAC_BYTES  16u
-#define TOKEN_RING_KEYS  32u /* of seven masters, and some that are gone */
-#define TOKEN_HEAD_BYTES 14u /* of what is signed, before the name */
+#define TOKEN_RING_KEYS  32u   /* of seven masters, and some that are gone */
+#define TOKEN_HOSTS_MAX  4096u /* whose keys are kept ready */
+#define TOKEN_HEAD_BYTES 14u   /* of what is signed, before the name */
 
 /* ---- keys ------------------------------------------------------------------------------------ */
 
@@ -45,23 +48,30 @@ static uint64_t get_id(const uint8_t *token)
 }
 
 /* A copy of the keyed state costs less than beginning with the key, and threads may share it. */
+static bool hmac(const EVP_MAC_CTX *keyed, const void *text, size_t text_bytes,
+                 uint8_t ret_mac[TOKEN_KEY_BYTES])
+{
+    EVP_MAC_CTX *copy = EVP_MAC_CTX_dup(keyed);
+    size_t mac_bytes;
+    bool is_done = copy && EVP_MAC_update(copy, text, text_bytes) == 1 &&
+                   EVP_MAC_final(copy, ret_mac, &mac_bytes, TOKEN_KEY_BYTES) == 1;
+
+    EVP_MAC_CTX_free(copy);
+    return is_done;
+}
+
 static enum gfs_err sign(const EVP_MAC_CTX *keyed, const struct token_scope *scope,
                          uint8_t ret_mac[TOKEN_MAC_BYTES])
 {
-    uint8_t text[TOKEN_HEAD_BYTES + AUTH_NAME_BYTES], mac[EVP_MAX_MD_SIZE];
-    size_t name_bytes = strnlen(scope->who->name, AUTH_NAME_BYTES), mac_bytes;
-    EVP_MAC_CTX *copy = EVP_MAC_CTX_dup(keyed);
-    bool is_done;
+    uint8_t text[TOKEN_HEAD_BYTES + AUTH_NAME_BYTES], mac[TOKEN_KEY_BYTES];
+    size_t name_bytes = strnlen(scope->who->name, AUTH_NAME_BYTES);
 
     text[0] = (uint8_t)scope->who->role;
     text[1] = (uint8_t)scope->right;
     put_le(text + 2, scope->version, 4);
     put_le(text + 6, scope->handle, 8);
     memcpy(text + TOKEN_HEAD_BYTES, scope->who->name, name_bytes);
-    is_done = copy && EVP_MAC_update(copy, text, TOKEN_HEAD_BYTES + name_bytes) == 1 &&
-              EVP_MAC_final(copy, mac, &mac_bytes, sizeof(mac)) == 1;
-    EVP_MAC_CTX_free(copy);
-    if (!is_done)
+    if (!hmac(keyed, text, TOKEN_HEAD_BYTES + name_bytes, mac))
         return GFS_ERR_NO_MEMORY;
     memcpy(ret_mac, mac, TOKEN_MAC_BYTES);
     return GFS_OK;
@@ -69,12 +79,18 @@ static enum gfs_err sign(const EVP_MAC_CTX *keyed, const struct token_scope *sco
 
 /* ---- mint ------------------------------------------------------------------------------------ */
 
+struct host_key {
+    char host[AUTH_NAME_BYTES];
+    EVP_MAC_CTX *keyed;
+    UT_hash_handle hh;
+};
+
 struct mint_key {
     EVP_MAC_CTX *keyed; /* NULL: there is none */
     uint64_t id;
-    uint8_t secret[TOKEN_KEY_BYTES];
-    uint64_t from_ms;  /* it makes tokens */
-    uint64_t until_ms; /* it counts */
+    struct host_key *hosts; /* derived from it so far */
+    uint64_t from_ms;       /* it makes tokens */
+    uint64_t until_ms;      /* it counts */
 };
 
 struct token_mint {
@@ -82,8 +98,47 @@ struct token_mint {
     struct mint_key keys[TOKEN_KEYS_MAX]; /* the newest first */
 };
 
+static void hosts_forget(struct mint_key *key)
+{
+    struct host_key *next = key->hosts;
+
+    HASH_CLEAR(hh, key->hosts);
+    while (next) {
+        struct host_key *derived = next;
+
+        next = derived->hh.next;
+        EVP_MAC_CTX_free(derived->keyed);
+        free(derived);
+    }
+}
+
+/* NULL: out of memory. */
+static const EVP_MAC_CTX *host_keyed(struct mint_key *key, const char *host)
+{
+    uint8_t secret[TOKEN_KEY_BYTES];
+    struct host_key *derived;
+
+    HASH_FIND_STR(key->hosts, host, derived);
+    if (derived)
+        return derived->keyed;
+    if (HASH_COUNT(key->hosts) == TOKEN_HOSTS_MAX)
+        hosts_forget(key);
+    derived = calloc(1, sizeof(*derived));
+    if (derived && hmac(key->keyed, host, strlen(host), secret))
+        derived->keyed = keyed_new(secret);
+    OPENSSL_cleanse(secret, sizeof(secret));
+    if (!derived || !derived->keyed) {
+        free(derived);
+        return NULL;
+    }
+    snprintf(derived->host, sizeof(derived->host), "%s", host);
+    HASH_ADD_STR(key->hosts, host, derived);
+    return derived->keyed;
+}
+
 static void mint_key_release(struct mint_key *key)
 {
+    hosts_forget(key);
     EVP_MAC_CTX_free(key->keyed);
     OPENSSL_cleanse(key, sizeof(*key));
 }
@@ -93,17 +148,18 @@ static enum gfs_err mint_add(struct token_mint *mint, uint64_t from_ms)
 {
     struct mint_key key = {.from_ms = from_ms,
                            .until_ms = from_ms + 2 * mint->life_ms + mint->rest_ms};
+    uint8_t secret[TOKEN_KEY_BYTES];
 
-    if (RAND_bytes(key.secret, sizeof(key.secret)) != 1 ||
+    if (RAND_bytes(secret, sizeof(secret)) != 1 ||
         RAND_bytes((unsigned char *)&key.id, sizeof(key.id)) != 1)
         return GFS_ERR_NO_MEMORY;
-    key.keyed = keyed_new(key.secret);
+    key.keyed = keyed_new(secret);
+    OPENSSL_cleanse(secret, sizeof(secret));
     if (!key.keyed)
         return GFS_ERR_NO_MEMORY;
     mint_key_release(&mint->keys[TOKEN_KEYS_MAX - 1]);
     memmove(mint->keys + 1, mint->keys, (TOKEN_KEYS_MAX - 1) * sizeof(mint->keys[0]));
     mint->keys[0] = key;
-    OPENSSL_cleanse(&key, sizeof(key));
     return GFS_OK;
 }
 
@@ -148,7 +204,7 @@ static void turn(struct token_mint *mint, uint64_t now_ms)
             mint_key_release(&mint->keys[i]);
 }
 
-size_t token_mint_keys(struct token_mint *mint, uint64_t now_ms,
+size_t token_mint_keys(struct token_mint *mint, const char *host, uint64_t now_ms,
                        struct token_key ret_keys[TOKEN_KEYS_MAX])
 {
     size_t count = 0;
@@ -157,21 +213,22 @@ size_t token_mint_keys(struct token_mint *mint, uint64_t now_ms,
     for (size_t i = 0; i < TOKEN_KEYS_MAX; i++) {
         const struct mint_key *key = &mint->keys[i];
 
-        if (!key->keyed || now_ms >= key->until_ms)
+        if (!key->keyed || now_ms >= key->until_ms ||
+            !hmac(key->keyed, host, strlen(host), ret_keys[count].secret))
             continue;
         ret_keys[count].id = key->id;
-        ret_keys[count].left_ms = key->until_ms - now_ms;
-        memcpy(ret_keys[count++].secret, key->secret, TOKEN_KEY_BYTES);
+        ret_keys[count++].left_ms = key->until_ms - now_ms;
     }
     return count;
 }
 
-enum gfs_err token_make(const struct token_mint *mint, const struct token_scope *scope,
+enum gfs_err token_make(struct token_mint *mint, const char *host, const struct token_scope *scope,
                         uint64_t now_ms, uint8_t ret_token[TOKEN_BYTES])
 {
-    const struct mint_key *key = &mint->keys[now_ms < mint->keys[0].from_ms];
+    struct mint_key *key = &mint->keys[now_ms < mint->keys[0].from_ms];
+    const EVP_MAC_CTX *keyed = host_keyed(key, host);
     uint8_t mac[TOKEN_MAC_BYTES];
-    enum gfs_err err = sign(key->keyed, scope, mac);
+    enum gfs_err err = keyed ? sign(keyed, scope, mac) : GFS_ERR_NO_MEMORY;
 
     if (err)
         return err;

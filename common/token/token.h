@@ -16,6 +16,10 @@
  *   a mint's keys:  |--rests--|--makes tokens--|--only accepted--|        of one
  *                             |--rests--|------makes tokens------|...     of the next
  *
+ * No chunkserver gets a mint's key, only HMAC(key, the host that its certificate names), and tokens
+ * are made with that: what one host knows makes no token that another takes. So chunkservers need
+ * tokens for each other as well, which come with the master's orders.
+ *
  * A key rests at first, so that every chunkserver has it before a client comes with a token of it.
  */
 #ifndef COMMON_TOKEN_H
@@ -34,6 +38,7 @@
 enum token_right {
     TOKEN_READ = 1,
     TOKEN_WRITE = 2,
+    TOKEN_ORDER = 3, /* as the primary, of a secondary */
 };
 
 struct token_scope {
@@ -43,7 +48,7 @@ struct token_scope {
     uint32_t version;
 };
 
-/* As a client keeps one, from the master's answer to the chunkserver. */
+/* As its holder keeps one, from the master's answer to the chunkserver. */
 #define TOKEN_HELD_MAX_BYTES 48u /* later releases may make longer ones */
 struct token_held {
     uint8_t len_bytes; /* 0: it needs none */
@@ -62,11 +67,12 @@ struct token_mint;
 enum gfs_err token_mint_new(uint64_t now_ms, uint64_t key_life_ms, uint64_t rest_ms,
                             struct token_mint **ret_mint) GFS_MUST_CHECK;
 void token_mint_free(struct token_mint *mint); /* NULL is fine */
-/* For chunkservers, which are to be told again within rest_ms. Makes new keys and drops old ones.
- */
-size_t token_mint_keys(struct token_mint *mint, uint64_t now_ms,
+/* For the chunkservers of a host, which are to be told again within rest_ms. Makes new keys and
+ * drops old ones. */
+size_t token_mint_keys(struct token_mint *mint, const char *host, uint64_t now_ms,
                        struct token_key ret_keys[TOKEN_KEYS_MAX]);
-enum gfs_err token_make(const struct token_mint *mint, const struct token_scope *scope,
+/* One that the chunkservers of this host take. */
+enum gfs_err token_make(struct token_mint *mint, const char *host, const struct token_scope *scope,
                         uint64_t now_ms, uint8_t ret_token[TOKEN_BYTES]) GFS_MUST_CHECK;
 
 /* ---- a chunkserver's: any thread --------------------------------------------------------------

@@ -45,11 +45,13 @@ void chunkmap_init(struct chunkmap *map, uint64_t seed)
     slab_init(&map->families, sizeof(struct chunk_family_item));
     index_init(&map->family_by_handle, &map->families, offsetof(struct chunk_family_item, next),
                chunkmap_hash_family, map);
+    keepers_init(&map->keepers, seed);
 }
 
 void chunkmap_release(struct chunkmap *map)
 {
     tally_release(&map->tally);
+    keepers_release(&map->keepers);
     index_release(&map->family_by_handle);
     slab_release(&map->families);
     index_release(&map->by_handle);
@@ -223,6 +225,7 @@ static void chunkmap_free(struct chunkmap *map, struct chunk *chunk, uint32_t re
 {
     chunk_clear_locations(map, chunk);
     chunkmap_drop_family(map, chunk);
+    keepers_set(&map->keepers, chunk->handle, NULL, 0);
     index_remove(&map->by_handle, chunkmap_hash(map, chunk->handle), ref);
     slab_free(&map->chunks, ref);
 }
@@ -260,7 +263,8 @@ uint64_t chunkmap_memory_bytes(const struct chunkmap *map)
 {
     return slab_memory_bytes(&map->chunks) + slab_memory_bytes(&map->overflows) +
            index_memory_bytes(&map->by_handle) + slab_memory_bytes(&map->families) +
-           index_memory_bytes(&map->family_by_handle) + tally_memory_bytes(&map->tally);
+           index_memory_bytes(&map->family_by_handle) + tally_memory_bytes(&map->tally) +
+           keepers_memory_bytes(&map->keepers);
 }
 
 /* ---- locations ----------------------------------------------------------------------------- */

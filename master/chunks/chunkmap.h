@@ -17,6 +17,7 @@
 #include <stdint.h>
 
 #include "gfs_err.h"
+#include "keepers.h"
 #include "master/tables/tables.h"
 #include "tally.h"
 
@@ -78,6 +79,7 @@ struct chunkmap {
     struct index by_handle;
     struct slab families; /* of copied chunks */
     struct index family_by_handle;
+    struct keepers keepers; /* changed through namespace.h */
     uint64_t seed;
     uint64_t highest; /* handle that was ever added */
     uint64_t live_count;

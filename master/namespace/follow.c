@@ -209,14 +209,13 @@ static enum gfs_err put_chunk(struct follow *follow, const struct follow_key *ke
     if ((chunk->copied ? chunk_family(map, chunk) : 0) != stored->family) {
         return image_damage(&follow->image, &key->record, "a chunk of another family");
     }
-    image_fill_chunk(chunk, stored);
     /* The leader may have given the chunk to its last holder, which no record says. */
     const struct inode *writer =
         stored->writer != 0 ? inode_find(follow->ns, stored->writer) : NULL;
     if (writer != NULL && chunk->references > 0) {
         chunk->owner = inode_ref(follow->ns, writer);
     }
-    return GFS_OK;
+    return image_fill_chunk(&follow->image, chunk, stored);
 }
 
 static enum gfs_err put_inode(struct follow *follow, const struct follow_key *key)

@@ -20,7 +20,7 @@ static enum gfs_err image_chunk(struct image *image, const struct image_record *
     chunkmap_prefetch(&image->ns->chunkmap, handle + IMAGE_AHEAD);
     enum gfs_err err = image_add_chunk(image, handle, stored->family, &chunk);
     if (err == GFS_OK) {
-        image_fill_chunk(chunk, stored);
+        err = image_fill_chunk(image, chunk, stored);
         /* Kept to compare with what the files say, until image_check: there are no locations yet.
          */
         chunk->overflow = stored->refcount;

@@ -189,7 +189,7 @@ const Gfs__ChunkRecord *image_read_chunk(struct image *image, const struct image
         stored->length > GFS_CHUNK_SIZE_MAX_BYTES || stored->goal == 0 ||
         stored->goal > GFS_GOAL_MAX || stored->refcount == 0 || stored->cuts > UINT16_MAX ||
         stored->refcount > CHUNK_REFERENCES_MAX || stored->family == handle ||
-        stored->family >= image->ns->handle_ids.next) {
+        stored->n_keepers > GFS_GOAL_MAX || stored->family >= image->ns->handle_ids.next) {
         image_damage(image, record, "chunk with impossible values");
         return NULL;
     }
@@ -215,14 +215,22 @@ enum gfs_err image_add_chunk(struct image *image, uint64_t handle, uint64_t fami
     return GFS_OK;
 }
 
-void image_fill_chunk(struct chunk *chunk, const Gfs__ChunkRecord *stored)
+enum gfs_err image_fill_chunk(struct image *image, struct chunk *chunk,
+                              const Gfs__ChunkRecord *stored)
 {
+    struct keepers *keepers = &image->ns->chunkmap.keepers;
+    enum gfs_err err = stored->n_keepers > 0 ? keepers_reserve(keepers) : GFS_OK;
+    if (err != GFS_OK) {
+        return err;
+    }
+    keepers_set(keepers, chunk->handle, stored->keepers, stored->n_keepers);
     chunk->version = stored->version;
     chunk->length_bytes = stored->length;
     chunk->goal = stored->goal;
     chunk->truncating = stored->truncating;
     chunk->cut_loses = stored->cut_loses;
     chunk->cuts = (uint16_t)stored->cuts;
+    return GFS_OK;
 }
 
 const Gfs__ChunkSegmentRecord *image_read_segment(struct image *image,

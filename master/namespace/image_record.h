@@ -58,7 +58,8 @@ enum gfs_err image_past(struct image *image, const struct image_record *record) 
 const Gfs__ChunkRecord *image_read_chunk(struct image *image, const struct image_record *record);
 enum gfs_err image_add_chunk(struct image *image, uint64_t handle, uint64_t family,
                              struct chunk **ret_chunk) GFS_MUST_CHECK;
-void image_fill_chunk(struct chunk *chunk, const Gfs__ChunkRecord *stored);
+enum gfs_err image_fill_chunk(struct image *image, struct chunk *chunk,
+                              const Gfs__ChunkRecord *stored) GFS_MUST_CHECK;
 const Gfs__InodeRecord *image_read_inode(struct image *image, const struct image_record *record);
 /* All but its chunk. Lists are joined here, and left by the caller. */
 enum gfs_err image_fill_inode(struct image *image, struct inode *inode,

@@ -121,12 +121,27 @@ enum gfs_err ns_chunk_set_version(struct namespace *ns, struct chunk *chunk, uin
     enum gfs_err err = changes_reserve(changes, RECORD_CHUNK_MAX_BYTES);
     if (err == GFS_OK) {
         chunk->version = version;
+        keepers_set(&ns->chunkmap.keepers, chunk->handle, NULL,
+                    0); /* those of the version before */
         if (chunk->truncating) {
             cut_ended(chunk, kept_bytes);
         }
         record_put_chunk(ns, chunk, changes);
     }
     return err;
+}
+
+enum gfs_err ns_chunk_reserve_keepers(struct namespace *ns, struct changes *changes)
+{
+    enum gfs_err err = changes_reserve(changes, 2 * RECORD_CHUNK_MAX_BYTES);
+    return err == GFS_OK ? keepers_reserve(&ns->chunkmap.keepers) : err;
+}
+
+void ns_chunk_set_keepers(struct namespace *ns, struct chunk *chunk, const uint32_t *hosts,
+                          size_t count, struct changes *changes)
+{
+    keepers_set(&ns->chunkmap.keepers, chunk->handle, hosts, count);
+    record_put_chunk(ns, chunk, changes);
 }
 
 /* ---- commit -------------------------------------------------------------------------------- */

@@ -78,6 +78,9 @@ void record_put_chunk(const struct namespace *ns, const struct chunk *chunk,
     record.cut_loses = chunk->cut_loses;
     record.cuts = chunk->cuts;
     record.family = chunk->copied ? chunk_family(&ns->chunkmap, chunk) : 0;
+    uint32_t keepers[GFS_GOAL_MAX];
+    record.keepers = keepers;
+    record.n_keepers = keepers_get(&ns->chunkmap.keepers, chunk->handle, keepers);
     if (chunk->references > 1 && chunk->owner != 0) {
         record.writer = inode_at(ns, chunk->owner)->id;
     }

@@ -130,6 +130,39 @@ enum gfs_err rebuild_facts_add(struct rebuild_facts *facts, uint16_t teller, Gfs
     return err;
 }
 
+enum gfs_err rebuild_facts_add_proven(struct rebuild_facts *facts, struct seal *seal,
+                                      uint16_t teller, const Gfs__FactsReply *told,
+                                      size_t *ret_count)
+{
+    Gfs__Fact *opened = calloc(told->n_facts + 1, sizeof(*opened));
+    Gfs__Fact **list = calloc(told->n_facts + 1, sizeof(Gfs__Fact *));
+    enum gfs_err err = opened != NULL && list != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
+    size_t count = 0;
+    for (size_t i = 0; err == GFS_OK && i < told->n_facts; i++) {
+        if (seal == NULL) {
+            list[count] = told->facts[i];
+            count += !tell_seal_is_on(told->facts[i]);
+            continue;
+        }
+        list[count] = &opened[count];
+        err = tell_seal_open(seal, told->facts[i], &opened[count]);
+        count += err == GFS_OK;
+        err = err == GFS_ERR_CORRUPT ? GFS_OK : err;
+    }
+    if (err == GFS_OK) {
+        err = rebuild_facts_add(facts, teller, list, count);
+    }
+    if (err == GFS_OK) {
+        *ret_count = count;
+    }
+    for (size_t i = 0; i < count; i++) {
+        free(opened[i].key.data);
+    }
+    free(opened);
+    free(list);
+    return err;
+}
+
 uint64_t rebuild_facts_highest_stamp(const struct rebuild_facts *facts)
 {
     return facts->highest_stamp;

@@ -8,6 +8,7 @@
 #include <stdint.h>
 
 #include "gfs_err.h"
+#include "master/tell/telling.h"
 #include "rebuild.pb-c.h"
 
 #define REBUILD_TELLERS 3u
@@ -22,6 +23,10 @@ void rebuild_facts_free(struct rebuild_facts *facts);
 /* What a server tells; `teller` is the caller's number of it. */
 enum gfs_err rebuild_facts_add(struct rebuild_facts *facts, uint16_t teller, Gfs__Fact *const *list,
                                size_t count) GFS_MUST_CHECK;
+/* Likewise, but only those that open under the seal or, if that is NULL, have none. */
+enum gfs_err rebuild_facts_add_proven(struct rebuild_facts *facts, struct seal *seal,
+                                      uint16_t teller, const Gfs__FactsReply *told,
+                                      size_t *ret_count) GFS_MUST_CHECK;
 uint64_t rebuild_facts_highest_stamp(const struct rebuild_facts *facts);
 
 struct rebuild_fact {

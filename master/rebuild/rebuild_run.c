@@ -51,12 +51,14 @@ struct rebuild {
     struct loop_timer timer;
     struct fresh_meta fresh;
     struct rebuild_facts *facts;
+    struct seal *seal; /* of facts; NULL: they have none */
     struct rebuild_chunks *chunks;
     uint8_t cluster_id[GFS_UUID_BYTES]; /* zeros: nobody has come */
     struct server *servers[SERVERS_MAX];
     size_t server_count;
     uint32_t term; /* the latest that one of them has obeyed */
     uint64_t fact_count;
+    uint64_t unproven_count; /* facts that were left out */
     uint64_t report_count;
     uint64_t last_came_ms;
     uint64_t logged_ms;
@@ -89,13 +91,20 @@ static void on_facts(void *arg, const struct rpc_answer *answer)
         return; /* the timer asks again */
     }
     const Gfs__FactsReply *reply = (const void *)answer->msg;
+    size_t proven;
     enum gfs_err err =
-        rebuild_facts_add(rebuild->facts, server->number, reply->facts, reply->n_facts);
+        rebuild_facts_add_proven(rebuild->facts, rebuild->seal, server->number, reply, &proven);
     if (err != GFS_OK) {
         fail(rebuild, err);
         return;
     }
-    rebuild->fact_count += reply->n_facts;
+    rebuild->fact_count += proven;
+    rebuild->unproven_count += reply->n_facts - proven;
+    if (proven < reply->n_facts) {
+        log_event(LOG_WARN, "facts_unproven",
+                  "addr=%s count=%zu hint=\"forged, or told under another authority: left out\"",
+                  server->addr, reply->n_facts - proven);
+    }
     if (reply->n_facts > 0) {
         const Gfs__Fact *last = reply->facts[reply->n_facts - 1];
         server->after_bytes = last->key.len <= KEY_MAX ? last->key.len : 0;
@@ -441,6 +450,12 @@ static int64_t wall_ms(void)
 
 static enum gfs_err finish(struct rebuild *rebuild, char *ret_detail)
 {
+    if (rebuild->fact_count == 0 && rebuild->unproven_count > 0) {
+        snprintf(ret_detail, REBUILD_DETAIL_BYTES,
+                 "nothing that the chunkservers keep was sealed with this master's key: it needs a "
+                 "credential of the authority that the lost master had, or none if that had none");
+        return GFS_ERR_CREDENTIAL;
+    }
     struct rebuild_input input = {
         .facts = rebuild->facts,
         .chunks = rebuild->chunks,
@@ -490,6 +505,9 @@ static enum gfs_err prepare(struct rebuild *rebuild, char *ret_detail)
         return err;
     }
     err = rebuild_facts_new(rebuild->options->data_dir, &rebuild->facts);
+    if (err == GFS_OK) {
+        err = tell_seal_new(rebuild->options->auth, &rebuild->seal);
+    }
     return err == GFS_OK ? rebuild_chunks_new(&rebuild->chunks) : err;
 }
 
@@ -499,6 +517,7 @@ static void release(struct rebuild *rebuild)
         free(rebuild->servers[i]);
     }
     rebuild_chunks_free(rebuild->chunks);
+    seal_free(rebuild->seal);
     rebuild_facts_free(rebuild->facts);
     fresh_meta_release(&rebuild->fresh);
     free(rebuild);

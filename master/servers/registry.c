@@ -125,6 +125,14 @@ static void set_data_log(struct registry_server *server, const char *name)
              (int)strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789"), name);
 }
 
+/* Nobody can choose his name so that it has another's number: the authority gives names. */
+static void set_host(struct registry_server *server, const char *host)
+{
+    snprintf(server->host, sizeof(server->host), "%s", host != NULL ? host : "");
+    uint32_t number = crc32c(0, server->host, strlen(server->host));
+    server->keeper = server->host[0] == '\0' ? 0 : number != 0 ? number : 1;
+}
+
 bool registry_has_label(const struct registry_server *server, uint64_t label)
 {
     for (uint32_t i = 0; i < server->label_count; i++) {
@@ -139,6 +147,11 @@ enum gfs_err registry_register(struct registry *registry, const struct registry_
                                uint64_t now_ms, struct registry_server **ret_server, void **ret_old)
 {
     struct registry_server *server = registry_find(registry, claim->uuid);
+    const char *host = claim->host != NULL ? claim->host : "";
+    if (server != NULL && !server->forgotten && !server->only_heard && server->keeper != 0 &&
+        host[0] != '\0' && strcmp(server->host, host) != 0) {
+        return GFS_ERR_CREDENTIAL;
+    }
     if (server != NULL && server->up && server->link != claim->link &&
         strcmp(server->addr, claim->addr) != 0 && !is_silent(registry, server, now_ms)) {
         snprintf(server->rival, sizeof(server->rival), "%s", claim->addr);
@@ -160,7 +173,7 @@ enum gfs_err registry_register(struct registry *registry, const struct registry_
         server->forgotten = false;
         registry->forgotten_count--;
     }
-    server->unsaved = server->unsaved || server->only_heard ||
+    server->unsaved = server->unsaved || server->only_heard || strcmp(server->host, host) != 0 ||
                       strcmp(server->addr, claim->addr) != 0 ||
                       strcmp(server->rack, claim->rack) != 0 ||
                       strcmp(server->label_text, claim->labels != NULL ? claim->labels : "") != 0;
@@ -182,6 +195,7 @@ enum gfs_err registry_register(struct registry *registry, const struct registry_
     snprintf(server->addr, sizeof(server->addr), "%s", claim->addr);
     snprintf(server->rack, sizeof(server->rack), "%s", claim->rack);
     set_data_log(server, claim->data_log != NULL ? claim->data_log : "");
+    set_host(server, host);
     set_labels(server, claim->labels);
     snprintf(server->version, sizeof(server->version), "%s", claim->version);
     server->rack_id = rack_id(registry, server);
@@ -201,6 +215,7 @@ enum gfs_err registry_restore(struct registry *registry, const struct registry_r
     server->only_heard = false;
     snprintf(server->addr, sizeof(server->addr), "%s", record->addr);
     snprintf(server->rack, sizeof(server->rack), "%s", record->rack);
+    set_host(server, record->host);
     set_labels(server, record->labels);
     server->rack_id = rack_id(registry, server);
     server->duty = record->duty;

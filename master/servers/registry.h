@@ -24,6 +24,7 @@
 #define REGISTRY_FORGOTTEN_MAX     256u /* records of them; older ones stay, newer ones are deleted */
 #define REGISTRY_DOUBTS            2u
 #define REGISTRY_ADDR_MAX_BYTES    64u
+#define REGISTRY_HOST_MAX_BYTES    65u
 #define REGISTRY_RACK_MAX_BYTES    64u
 #define REGISTRY_VERSION_MAX_BYTES 32u
 #define REGISTRY_FAILING_MAX_BYTES 96u
@@ -80,6 +81,8 @@ struct registry_server {
     uint64_t down_since_ms;        /* when not up; also from before the master's start */
     bool down_saved;               /* its record says that it is down */
     uint8_t uuid[GFS_UUID_BYTES];
+    char host[REGISTRY_HOST_MAX_BYTES]; /* that its certificate names; "": it has none */
+    uint32_t keeper; /* a number for the host, the same at every master; 0: it has none */
     char addr[REGISTRY_ADDR_MAX_BYTES];
     char rack[REGISTRY_RACK_MAX_BYTES];
     uint64_t labels[LABEL_LIST_MAX]; /* common/base/label.h */
@@ -110,6 +113,7 @@ struct registry {
 
 struct registry_claim {
     const uint8_t *uuid;
+    const char *host; /* NULL or "": none */
     const char *addr;
     const char *rack;
     const char *labels;   /* NULL: none */
@@ -125,7 +129,8 @@ void registry_release(struct registry *registry);
 /* Makes the server up. DUPLICATE_SERVER while another link of that UUID is alive, unless it is
  * silent or has the same address (then it can only be the same server, started again: *ret_old is
  * its former link, else NULL); the claim's address is its rival then. ADDRESS_HELD: see
- * registry_holder. TOO_LARGE when there are too many servers. */
+ * registry_holder. CREDENTIAL: the id is of another host. TOO_LARGE when there are too many
+ * servers. */
 enum gfs_err registry_register(struct registry *registry, const struct registry_claim *claim,
                                uint64_t now_ms, struct registry_server **ret_server,
                                void **ret_old) GFS_MUST_CHECK;
@@ -137,6 +142,7 @@ struct registry_server *registry_holder(const struct registry *registry,
 /* What is kept of a server over restarts of the master. */
 struct registry_record {
     const uint8_t *uuid;
+    const char *host; /* NULL or "": none */
     const char *addr;
     const char *rack;
     const char *labels; /* NULL: none */

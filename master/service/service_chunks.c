@@ -109,6 +109,12 @@ static bool fill_replicas(struct op *op, const struct replica_list *list, Gfs__C
         replicas[i].addr = (char *)op_copy(op, server->addr, strlen(server->addr) + 1).data;
         replicas[i].rack = (char *)op_copy(op, server->rack, strlen(server->rack) + 1).data;
         replicas[i].state = list->states[i];
+        const struct token_wanted wanted = {op->request->conn, server, TOKEN_READ, info->handle,
+                                            info->version};
+        uint8_t token[TOKEN_BYTES];
+        if (token_fill_make(op->service->parts.mint, &wanted, token).len > 0) {
+            replicas[i].token = op_copy(op, token, sizeof(token));
+        }
         pointers[i] = &replicas[i];
     }
     info->replicas = pointers;
@@ -126,11 +132,6 @@ static bool fill_chunk(struct op *op, const struct chunk *chunk, bool all, Gfs__
     info->goal = chunk->goal;
     info->cuts = chunk->cuts;
     info->family = ns_chunk_family(op->service->parts.ns, chunk);
-    uint8_t token[TOKEN_BYTES];
-    if (token_fill_make(op->service->parts.mint, op->request, TOKEN_READ, chunk->handle,
-                        chunk->version, token)) {
-        info->token = op_copy(op, token, sizeof(token));
-    }
     if (all) {
         list_all(op->service, chunk, &list);
     } else {

@@ -23,6 +23,7 @@
 #include <utlist.h>
 
 #include "common/process/process.h"
+#include "service_keepers.h"
 #include "service_op.h"
 
 #define COWS_MAX      4096u
@@ -142,6 +143,7 @@ static void replace(struct service_cow *cow, struct inode *inode)
             (void)added;
         }
     }
+    service_keepers_begin(service, chunk);
     log_event(LOG_DEBUG, "chunk_copied", "handle=%016llx to=%016llx replicas=%u",
               (unsigned long long)cow->handle, (unsigned long long)cow->to_handle, cow->count);
     cow->wait.done = replaced;

@@ -6,6 +6,7 @@
 
 #include "common/process/process.h"
 #include "master/servers/servers.h"
+#include "service_keepers.h"
 #include "service_op.h"
 #include "token_fill.h"
 
@@ -120,9 +121,12 @@ static void do_sync(struct service *service, const struct lease_effect *effect)
     msg.handle = effect->grant.handle;
     msg.version = effect->grant.version;
     msg.source = source->addr;
+    const struct registry_server *target = registry_get(&service->registry, effect->slot);
+    const struct token_wanted wanted = {target->link, source, TOKEN_READ, msg.handle, msg.version};
+    uint8_t token[TOKEN_BYTES];
+    msg.token = token_fill_make(service->parts.mint, &wanted, token);
     service_event(service, EVENT_REPLICA_SYNC, "handle=%016llx addr=%s version=%u source=%s",
-                  (unsigned long long)msg.handle,
-                  registry_get(&service->registry, effect->slot)->addr, msg.version, source->addr);
+                  (unsigned long long)msg.handle, target->addr, msg.version, source->addr);
     call_server(service, effect, GFS_MSG_SYNC_CHUNK, &msg.base);
 }
 
@@ -177,12 +181,17 @@ static void do_grant(struct service *service, const struct lease_effect *effect)
 {
     Gfs__GrantLeaseRequest msg = GFS__GRANT_LEASE_REQUEST__INIT;
     char *addrs[GFS_GOAL_MAX];
-    ProtobufCBinaryData ids[GFS_GOAL_MAX];
+    ProtobufCBinaryData ids[GFS_GOAL_MAX], tokens[GFS_GOAL_MAX];
+    uint8_t rooms[GFS_GOAL_MAX][TOKEN_BYTES];
+    const struct registry_server *primary = registry_get(&service->registry, effect->slot);
     const struct lease_grant *grant = &effect->grant;
     for (uint8_t i = 1; i < grant->count; i++) {
         struct registry_server *server = registry_get(&service->registry, grant->members[i]);
         addrs[i - 1] = server->addr;
         ids[i - 1] = (ProtobufCBinaryData){.len = GFS_UUID_BYTES, .data = server->uuid};
+        const struct token_wanted wanted = {primary->link, server, TOKEN_ORDER, grant->handle,
+                                            grant->version};
+        tokens[i - 1] = token_fill_make(service->parts.mint, &wanted, rooms[i]);
     }
     const struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), effect->grant.handle);
     if (chunk == NULL || chunk_released(chunk)) {
@@ -199,6 +208,8 @@ static void do_grant(struct service *service, const struct lease_effect *effect)
     msg.n_secondaries = grant->count - 1u;
     msg.secondary_ids = ids;
     msg.n_secondary_ids = grant->count - 1u;
+    msg.tokens = tokens;
+    msg.n_tokens = service->parts.mint != NULL ? msg.n_secondaries : 0;
     call_server(service, effect, GFS_MSG_GRANT_LEASE, &msg.base);
 }
 
@@ -269,7 +280,8 @@ static enum gfs_err journal_version(struct service *service, const struct lease_
     if (chunk == NULL || chunk_released(chunk)) {
         return GFS_ERR_STALE_HANDLE;
     }
-    struct version_wait *version = malloc(sizeof(*version));
+    struct version_wait *version =
+        service_keepers_reserve(service) ? malloc(sizeof(*version)) : NULL;
     if (version == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
@@ -285,6 +297,7 @@ static enum gfs_err journal_version(struct service *service, const struct lease_
         .version = grant->version,
         .wait.done = version_durable,
     };
+    service_keepers_set(service, chunk, grant->members, grant->count);
     err = set_locations(service, chunk, grant);
     journal_append_aside(service->parts.journal, &service->changes, &version->wait);
     return err;
@@ -478,6 +491,7 @@ enum gfs_err service_fresh_prepare(struct service *service, struct inode *inode,
         (void)added;
         placement_note(&service->registry, fresh->members[i]);
     }
+    service_keepers_begin(service, chunk);
     *ret_fresh = fresh;
     fresh = NULL;
 out:
@@ -522,8 +536,10 @@ Gfs__Lease *op_make_lease(struct op *op, const struct lease_grant *grant)
     lease->index = op->index;
     lease->remaining_ms = grant->remaining_ms;
     uint8_t token[TOKEN_BYTES];
-    if (token_fill_make(op->service->parts.mint, op->request, TOKEN_WRITE, grant->handle,
-                        grant->version, token)) {
+    const struct registry_server *primary = registry_get(&op->service->registry, grant->members[0]);
+    const struct token_wanted wanted = {op->request->conn, primary, TOKEN_WRITE, grant->handle,
+                                        grant->version};
+    if (token_fill_make(op->service->parts.mint, &wanted, token).len > 0) {
         lease->token = op_copy(op, token, sizeof(token));
     }
     for (uint8_t i = 0; i < grant->count; i++) {

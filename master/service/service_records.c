@@ -11,8 +11,9 @@
 #include "store.pb-c.h"
 
 #define RECORDS_KEY_BYTES (1u + GFS_UUID_BYTES)
-#define RECORDS_MAX_BYTES \
-    (64u + REGISTRY_ADDR_MAX_BYTES + REGISTRY_RACK_MAX_BYTES + LABEL_LIST_BYTES)
+#define RECORDS_MAX_BYTES                                                                \
+    (64u + REGISTRY_HOST_MAX_BYTES + REGISTRY_ADDR_MAX_BYTES + REGISTRY_RACK_MAX_BYTES + \
+     LABEL_LIST_BYTES)
 
 static void fill_key(const struct registry_server *server, uint8_t ret_key[RECORDS_KEY_BYTES])
 {
@@ -30,6 +31,7 @@ void service_records_put(struct service *service, struct registry_server *server
     uint8_t key[RECORDS_KEY_BYTES];
     Gfs__ServerRecord record = GFS__SERVER_RECORD__INIT;
     fill_key(server, key);
+    record.host = server->host;
     record.addr = server->addr;
     record.rack = server->rack;
     record.labels = server->label_text;
@@ -102,6 +104,7 @@ static enum gfs_err restore(struct service *service, const uint8_t *key, size_t 
         int64_t left_ms = stored->maintenance_until_ms - service->started_wall_ms;
         struct registry_record record = {
             .uuid = key + 1,
+            .host = stored->host,
             .addr = stored->addr,
             .rack = stored->rack,
             .labels = stored->labels,

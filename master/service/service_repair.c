@@ -9,6 +9,7 @@
 #include "common/process/process.h"
 #include "master/repair/repair.h"
 #include "service_explain.h"
+#include "token_fill.h"
 
 #define WALK_SLICE       2000u
 #define WALK_GO_ON_MS    10u
@@ -198,6 +199,9 @@ static void do_slice(struct service *service, const struct repair_effect *effect
     msg.source = (char *)source->addr;
     msg.max_bytes = effect->max_bytes;
     msg.family = chunk_family(map, chunk);
+    const struct token_wanted wanted = {target->link, source, TOKEN_READ, msg.handle, msg.version};
+    uint8_t token[TOKEN_BYTES];
+    msg.token = token_fill_make(service->parts.mint, &wanted, token);
     struct rpc_call_args args = {
         .type = GFS_MSG_CLONE_CHUNK,
         .msg = &msg.base,

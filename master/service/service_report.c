@@ -11,6 +11,7 @@
 
 #include "common/process/process.h"
 #include "master/servers/servers.h"
+#include "service_keepers.h"
 #include "service_op.h"
 
 #define SWEEP_SLICE 5000u
@@ -118,6 +119,23 @@ static void tell_impossible(struct service *service, struct registry_server *ser
     }
 }
 
+/*
+ * Who was not given the chunk's version has a stale replica at best, whatever he says: else he
+ * would be read from, be made primary, or be sent the chunk as a repair. He may be joining in the
+ * round under way. After a restore the records are older than the truth.
+ */
+static enum report_verdict distrust(const struct service *service, uint16_t slot, uint64_t handle,
+                                    enum report_verdict verdict)
+{
+    bool counts = verdict == REPORT_OK || verdict == REPORT_CORRUPT || verdict == REPORT_BELIEVE;
+    if (service->parts.mint == NULL || !counts || ns_origin(service->parts.ns)->keeps_unknown ||
+        !keepers_exclude(&ns_chunkmap(service->parts.ns)->keepers, handle,
+                         registry_get(&service->registry, slot)->keeper)) {
+        return verdict;
+    }
+    return lease_is_moving(service->leases, handle) ? REPORT_EARLY : REPORT_STALE;
+}
+
 static enum report_verdict apply(struct service *service, uint16_t slot,
                                  const Gfs__ChunkState *state)
 {
@@ -140,9 +158,11 @@ static enum report_verdict apply(struct service *service, uint16_t slot,
         .incoming = state->incoming,
     };
     enum report_verdict verdict = report_judge(&known, &replica, service->parts.epoch);
+    verdict = distrust(service, slot, state->handle, verdict);
     switch (verdict) {
     case REPORT_OK:
         set_location(service, chunk, slot, CHUNK_LOCATION_OK);
+        service_keepers_adopt(service, chunk);
         break;
     case REPORT_STALE:
         judge_stale(service, chunk, slot);

@@ -58,6 +58,11 @@ static void refuse_registration(struct rpc_request *take_request,
     if (err == GFS_ERR_DUPLICATE_SERVER && holder != NULL) {
         snprintf(detail, sizeof(detail), "%s is at %s, this one is at %s; a copied --data?", text,
                  holder->addr, msg->addr);
+    } else if (err == GFS_ERR_CREDENTIAL && holder != NULL) {
+        snprintf(
+            detail, sizeof(detail),
+            "%s is a chunkserver of %s: its directory serves only with a credential of that name",
+            text, holder->host);
     } else if (err == GFS_ERR_ADDRESS_HELD && holder != NULL) {
         snprintf(detail, sizeof(detail),
                  "%s is known at %s, with chunks, and this one is new and empty: is its disk not "
@@ -88,7 +93,7 @@ static void reply_registered(struct service *service, struct rpc_request *take_r
     reply.heartbeat_ms = (uint32_t)service->parts.options->heartbeat_ms;
     reply.lease_ms = (uint32_t)service->parts.options->lease_ms;
     struct token_fill tokens;
-    token_fill_keys(service->parts.mint, &tokens);
+    token_fill_keys(service->parts.mint, take_request, &tokens);
     reply.token_keys = tokens.list;
     reply.n_token_keys = tokens.count;
     rpc_reply(take_request, &reply.base, NULL);
@@ -142,6 +147,7 @@ void service_register(struct service *service, struct rpc_request *take_request)
         return;
     struct registry_claim claim = {
         .uuid = msg->server_id.data,
+        .host = token_fill_host(take_request),
         .addr = msg->addr,
         .rack = msg->rack,
         .data_log = msg->data_log,
@@ -260,7 +266,7 @@ static void reply_heartbeat(struct service *service, struct rpc_request *take_re
     reply.lease_ms = (uint32_t)service->parts.options->lease_ms;
     reply.margin_ms = service_margin_ms(service);
     struct token_fill tokens;
-    token_fill_keys(service->parts.mint, &tokens);
+    token_fill_keys(service->parts.mint, take_request, &tokens);
     reply.token_keys = tokens.list;
     reply.n_token_keys = tokens.count;
     rpc_reply(take_request, &reply.base, NULL);

@@ -39,6 +39,7 @@ static void serve_register(struct shadow *shadow, struct rpc_request *take_reque
     }
     struct registry_claim claim = {
         .uuid = msg->server_id.data,
+        .host = token_fill_host(take_request),
         .addr = msg->addr,
         .rack = msg->rack,
         .data_log = msg->data_log,
@@ -69,7 +70,7 @@ static void serve_register(struct shadow *shadow, struct rpc_request *take_reque
     reply.cluster_id.len = GFS_UUID_BYTES;
     reply.heartbeat_ms = (uint32_t)shadow->parts.options->heartbeat_ms;
     struct token_fill tokens;
-    token_fill_keys(shadow->parts.mint, &tokens);
+    token_fill_keys(shadow->parts.mint, take_request, &tokens);
     reply.token_keys = tokens.list;
     reply.n_token_keys = tokens.count;
     rpc_reply(take_request, &reply.base, NULL);
@@ -83,6 +84,11 @@ static bool note_replica(struct shadow *shadow, uint16_t slot, const Gfs__ChunkS
     struct chunk *chunk = chunkmap_find(map, state->handle);
     if (chunk == NULL) {
         return state->handle <= map->highest;
+    }
+    if (keepers_exclude(&map->keepers, state->handle,
+                        registry_get(&shadow->registry, slot)->keeper)) {
+        (void)chunk_remove_location(map, chunk, slot);
+        return state->incoming || state->version <= chunk->version;
     }
     struct report_chunk known = {
         .known = true,
@@ -164,7 +170,7 @@ static void serve_heartbeat(struct shadow *shadow, struct rpc_request *take_requ
     struct told_again *again = note_replicas(shadow, server->slot, msg->changed, msg->n_changed);
     Gfs__HeartbeatReply reply = GFS__HEARTBEAT_REPLY__INIT;
     struct token_fill tokens;
-    token_fill_keys(shadow->parts.mint, &tokens);
+    token_fill_keys(shadow->parts.mint, take_request, &tokens);
     reply.token_keys = tokens.list;
     reply.n_token_keys = tokens.count;
     reply.again = again != NULL ? again->handles : NULL;

@@ -134,6 +134,12 @@ static void add_replica(struct shadow_read *read, const struct chunk_location *l
         replica->addr = (char *)read_copy(read, server->addr, strlen(server->addr) + 1).data;
         replica->rack = (char *)read_copy(read, server->rack, strlen(server->rack) + 1).data;
         replica->state = state_of(server, location->state);
+        const struct token_wanted wanted = {read->request->conn, server, TOKEN_READ, info->handle,
+                                            info->version};
+        uint8_t token[TOKEN_BYTES];
+        if (token_fill_make(read->shadow->parts.mint, &wanted, token).len > 0) {
+            replica->token = read_copy(read, token, sizeof(token));
+        }
         info->replicas[info->n_replicas++] = replica;
     }
 }
@@ -175,11 +181,6 @@ static Gfs__ChunkInfo *read_chunk(struct shadow_read *read, const struct inode *
         info->goal = chunk->goal;
         info->cuts = chunk->cuts;
         info->family = ns_chunk_family(ns, chunk);
-        uint8_t token[TOKEN_BYTES];
-        if (token_fill_make(read->shadow->parts.mint, read->request, TOKEN_READ, chunk->handle,
-                            chunk->version, token)) {
-            info->token = read_copy(read, token, sizeof(token));
-        }
         add_replicas(read, chunk, info);
     }
     return info;

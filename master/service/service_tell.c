@@ -233,9 +233,7 @@ static void send_scanned(struct service_tell *tell)
         return;
     }
     if (scan->fact_count > 0) {
-        const Gfs__Fact *last = &scan->facts[scan->fact_count - 1];
-        tell->cursor.len_bytes = (uint16_t)last->key.len;
-        memcpy(tell->cursor.data, last->key.data, last->key.len);
+        tell->cursor = scan->last;
     }
     tell->scanned = !scan->more;
     tell->scan = NULL;
@@ -497,7 +495,8 @@ enum gfs_err service_tell_init(struct service *service)
     tell->stamp = (uint64_t)service->parts.epoch << TELL_EPOCH_SHIFT;
     enum gfs_err err = tell_new(&tell->tell);
     if (err == GFS_OK) {
-        err = tell_reader_new(service->parts.loop, service->parts.kv, &tell->reader);
+        err = tell_reader_new(service->parts.loop, service->parts.kv, service->parts.options->auth,
+                              &tell->reader);
     }
     if (err == GFS_OK) {
         err = loop_timer_init(&tell->timer, service->parts.loop, on_timer);

@@ -13,6 +13,7 @@
 struct tell_reader {
     struct loop *loop;
     struct kv *kv;
+    struct seal *seal; /* NULL: facts are told as they are */
     pthread_t thread;
     pthread_mutex_t lock;
     pthread_cond_t changed;
@@ -86,6 +87,8 @@ static enum gfs_err read_range(struct tell_reader *reader, struct tell_job *job)
         }
         if (tell_wants(key, key_bytes)) {
             bytes += key_bytes + value_bytes;
+            job->last.len_bytes = (uint16_t)key_bytes;
+            memcpy(job->last.data, key, key_bytes);
             err = add_fact(job, key, key_bytes, value, value_bytes, false);
         }
     }
@@ -161,6 +164,20 @@ static enum gfs_err share(struct tell_job *job)
 
 /* ---- the thread ---------------------------------------------------------------------------- */
 
+static enum gfs_err seal_all(struct seal *seal, struct tell_job *job)
+{
+    for (size_t i = 0; i < job->fact_count; i++) {
+        Gfs__Fact sealed;
+        enum gfs_err err = tell_seal_close(seal, &job->facts[i], &sealed);
+        if (err != GFS_OK) {
+            return err;
+        }
+        free(job->facts[i].key.data);
+        job->facts[i] = sealed;
+    }
+    return GFS_OK;
+}
+
 static void run_job(struct tell_reader *reader, struct tell_job *job)
 {
     size_t max = job->ring != NULL ? scan_scale(job->ring) * TELL_SCAN_MAX : job->name_count;
@@ -175,6 +192,9 @@ static void run_job(struct tell_reader *reader, struct tell_job *job)
     }
     if (job->err == GFS_OK && job->ring != NULL) {
         job->err = share(job);
+    }
+    if (job->err == GFS_OK && reader->seal != NULL) {
+        job->err = seal_all(reader->seal, job);
     }
 }
 
@@ -200,7 +220,8 @@ static void *run(void *arg)
     return NULL;
 }
 
-enum gfs_err tell_reader_new(struct loop *loop, struct kv *kv, struct tell_reader **ret_reader)
+enum gfs_err tell_reader_new(struct loop *loop, struct kv *kv, struct auth *auth,
+                             struct tell_reader **ret_reader)
 {
     struct tell_reader *reader = calloc(1, sizeof(*reader));
     if (reader == NULL) {
@@ -210,7 +231,9 @@ enum gfs_err tell_reader_new(struct loop *loop, struct kv *kv, struct tell_reade
     reader->kv = kv;
     pthread_mutex_init(&reader->lock, NULL);
     pthread_cond_init(&reader->changed, NULL);
-    if (pthread_create(&reader->thread, NULL, run, reader) != 0) {
+    if (tell_seal_new(auth, &reader->seal) != GFS_OK ||
+        pthread_create(&reader->thread, NULL, run, reader) != 0) {
+        seal_free(reader->seal);
         pthread_cond_destroy(&reader->changed);
         pthread_mutex_destroy(&reader->lock);
         free(reader);
@@ -230,6 +253,7 @@ void tell_reader_free(struct tell_reader *reader)
     pthread_cond_signal(&reader->changed);
     pthread_mutex_unlock(&reader->lock);
     pthread_join(reader->thread, NULL);
+    seal_free(reader->seal);
     pthread_cond_destroy(&reader->changed);
     pthread_mutex_destroy(&reader->lock);
     free(reader);

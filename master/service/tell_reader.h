@@ -39,10 +39,12 @@ struct tell_job {
     /* scan: those of a slot are shares[first[slot]] up to shares[first[slot + 1]] */
     Gfs__Fact **shares;
     uint32_t *first;
-    bool more; /* behind the last fact there is more */
+    struct tell_name last; /* scan: the key of the last fact, as the database has it */
+    bool more;             /* behind the last fact there is more */
 };
 
-enum gfs_err tell_reader_new(struct loop *loop, struct kv *kv,
+/* auth: by which facts are sealed; may be NULL. */
+enum gfs_err tell_reader_new(struct loop *loop, struct kv *kv, struct auth *auth,
                              struct tell_reader **ret_reader) GFS_MUST_CHECK;
 /* Waits for the thread: a job under way is still posted, none is begun. */
 void tell_reader_free(struct tell_reader *reader);

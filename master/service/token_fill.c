@@ -2,9 +2,18 @@
 
 #include "common/loop/loop.h"
 
-void token_fill_keys(struct token_mint *mint, struct token_fill *ret_fill)
+const char *token_fill_host(const struct rpc_request *request)
 {
-    ret_fill->count = mint != NULL ? token_mint_keys(mint, loop_now_ms(), ret_fill->raw) : 0;
+    const struct auth_subject *who = rpc_conn_subject(request->conn);
+    return who != NULL ? who->name : "";
+}
+
+void token_fill_keys(struct token_mint *mint, const struct rpc_request *request,
+                     struct token_fill *ret_fill)
+{
+    const char *host = mint != NULL ? token_fill_host(request) : "";
+    ret_fill->count =
+        host[0] != '\0' ? token_mint_keys(mint, host, loop_now_ms(), ret_fill->raw) : 0;
     for (size_t i = 0; i < ret_fill->count; i++) {
         struct token_key *raw = &ret_fill->raw[i];
         gfs__token_key__init(&ret_fill->keys[i]);
@@ -16,16 +25,16 @@ void token_fill_keys(struct token_mint *mint, struct token_fill *ret_fill)
     }
 }
 
-bool token_fill_make(const struct token_mint *mint, const struct rpc_request *request,
-                     enum token_right right, uint64_t handle, uint32_t version,
-                     uint8_t ret_token[TOKEN_BYTES])
+ProtobufCBinaryData token_fill_make(struct token_mint *mint, const struct token_wanted *wanted,
+                                    uint8_t room[TOKEN_BYTES])
 {
     const struct token_scope scope = {
-        .who = rpc_conn_subject(request->conn),
-        .right = right,
-        .handle = handle,
-        .version = version,
+        .who = mint != NULL && wanted->holder != NULL ? rpc_conn_subject(wanted->holder) : NULL,
+        .right = wanted->right,
+        .handle = wanted->handle,
+        .version = wanted->version,
     };
-    return mint != NULL && scope.who != NULL &&
-           token_make(mint, &scope, loop_now_ms(), ret_token) == GFS_OK;
+    bool is_made = scope.who != NULL &&
+                   token_make(mint, wanted->at->host, &scope, loop_now_ms(), room) == GFS_OK;
+    return (ProtobufCBinaryData){.len = is_made ? TOKEN_BYTES : 0, .data = room};
 }

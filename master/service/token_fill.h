@@ -5,6 +5,7 @@
 #include "common/rpc/rpc.h"
 #include "common/token/token.h"
 #include "control.pb-c.h"
+#include "master/servers/servers.h"
 
 /* What REGISTER and HEARTBEAT replies point to until they are sent. */
 struct token_fill {
@@ -13,12 +14,21 @@ struct token_fill {
     Gfs__TokenKey *list[TOKEN_KEYS_MAX];
     size_t count;
 };
-/* mint NULL: there are none. */
-void token_fill_keys(struct token_mint *mint, struct token_fill *ret_fill);
+/* The name by which who sent the request has proven himself; "": by none. */
+const char *token_fill_host(const struct rpc_request *request);
+/* For the chunkserver that sent the request. mint NULL: there are none. */
+void token_fill_keys(struct token_mint *mint, const struct rpc_request *request,
+                     struct token_fill *ret_fill);
 
-/* For who sent the request. False: he needs none, or there is no memory; then he asks again. */
-bool token_fill_make(const struct token_mint *mint, const struct rpc_request *request,
-                     enum token_right right, uint64_t handle, uint32_t version,
-                     uint8_t ret_token[TOKEN_BYTES]);
+struct token_wanted {
+    const struct rpc_conn *holder; /* who is to show it; NULL: he is gone */
+    const struct registry_server *at;
+    enum token_right right;
+    uint64_t handle;
+    uint32_t version;
+};
+/* Points to `room`. Empty: he needs none, or there is no memory; then he asks again. */
+ProtobufCBinaryData token_fill_make(struct token_mint *mint, const struct token_wanted *wanted,
+                                    uint8_t room[TOKEN_BYTES]);
 
 #endif

@@ -1,11 +1,13 @@
 /*
  * telling: what chunkservers are told of the namespace: the decisions (tell.h, pure) and the keys
- * that the journal has made durable (tell_inbox.h). Door of master/tell. Floor 6.
+ * that the journal has made durable (tell_inbox.h), and how they are sealed (tell_seal.h). Door of
+ * master/tell. Floor 6.
  */
 #ifndef MASTER_TELLING_H
 #define MASTER_TELLING_H
 
 #include "tell.h"
 #include "tell_inbox.h"
+#include "tell_seal.h"
 
 #endif

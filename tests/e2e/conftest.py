@@ -11,6 +11,7 @@ import pytest
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
+import wire  # noqa: E402
 from authority import Authority, credentials  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from daemon import BUILD, Daemon  # noqa: E402
@@ -51,6 +52,9 @@ def begin_secure(config):
     os.environ["GFS_CREDENTIAL"] = made.user("ann", "--groups", "admin")
     for role in ("master", "chunkserver"):
         Daemon.credentials[f"gfs-{role}"] = made.issue(role)
+    wire.credentials.update({wire.ROLE_CLIENT: os.environ["GFS_CREDENTIAL"],
+                             wire.ROLE_CHUNKSERVER: Daemon.credentials["gfs-chunkserver"],
+                             wire.ROLE_MASTER: Daemon.credentials["gfs-master"]})
 
 
 def pytest_addoption(parser):

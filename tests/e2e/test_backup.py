@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from cluster import MIB, random_bytes
-from daemon import BIN
+from daemon import BIN, Daemon
 from waiting import SLOW, wait_until
 
 FAST = ["--collect-delay-s", "0", "--collect-quarantine-s", "1"]
@@ -16,6 +16,8 @@ GFS_MASTER = os.path.join(BIN, "gfs-master")
 
 
 def master(*args, stdin=b""):
+    if Daemon.credentials:
+        args += ("--credential", Daemon.credentials["gfs-master"])
     return subprocess.run([GFS_MASTER, *args], input=stdin, capture_output=True, timeout=30 * SLOW)
 
 

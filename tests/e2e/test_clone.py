@@ -14,15 +14,22 @@ STALE_VERSION, EXISTS = 44, 3
 LENGTH = 20 * BLOCK + PART
 
 
+def client_of(server):
+    """With a master's credential, if any, which needs no tokens."""
+    return wire.Peer(server.port, wire.ROLE_CLIENT, wire.credentials.get(wire.ROLE_MASTER))
+
+
 class Servers:
     """Two chunkservers whose master is dead. The first has a chunk: blocks 0 to 3 and the beginning
     of block 20, and nothing between them."""
 
     def __init__(self, cluster):
+        # With credentials, a third server of the same host learns the key of their tokens.
+        self.key = wire.Peer(cluster.master.port, wire.ROLE_CHUNKSERVER).register().get(41)
         cluster.master.kill()
         self.daemons = cluster.servers
         self.masters = [wire.Peer(server.port, wire.ROLE_MASTER) for server in cluster.servers]
-        self.clients = [wire.Peer(server.port, wire.ROLE_CLIENT) for server in cluster.servers]
+        self.clients = [client_of(server) for server in cluster.servers]
         self.data = bytearray(LENGTH)
         self.grant(1, fresh=True)
         for offset in list(range(0, 4 * BLOCK, PART)) + [20 * BLOCK]:
@@ -33,7 +40,13 @@ class Servers:
         self.daemons[1].kill()
         self.daemons[1].start()
         self.masters[1] = wire.Peer(self.daemons[1].port, wire.ROLE_MASTER)
-        self.clients[1] = wire.Peer(self.daemons[1].port, wire.ROLE_CLIENT)
+        self.clients[1] = client_of(self.daemons[1])
+
+    def token(self, handle, version):
+        if not self.key:
+            return b""
+        return wire.token(wire.fields(self.key), wire.HOLDER_CHUNKSERVER, b"node", wire.TOKEN_READ,
+                          handle, version)
 
     def grant(self, version, fresh=False):
         self.masters[0].call(wire.GRANT_LEASE, wire.field(1, HANDLE) + wire.field(2, version) +
@@ -56,7 +69,7 @@ class Servers:
         reply, _ = self.masters[1].call(
             wire.CLONE_CHUNK, wire.field(1, handle) + wire.field(2, version) +
             wire.field(3, self.daemons[0].addr.encode()) + wire.field(4, max_bytes) +
-            wire.field(6, family))
+            wire.field(6, family) + self.token(handle, version))
         return [reply.get(number, 0) for number in (1, 2, 3, 4)]
 
     def clone_all(self, *args, **options):
@@ -76,7 +89,7 @@ class Servers:
                         wire.field(3, version) + wire.field(7, index))
         reply, _ = self.masters[1].call(
             wire.SYNC_CHUNK, wire.field(1, handle) + wire.field(2, version) +
-            wire.field(3, self.daemons[0].addr.encode()))
+            wire.field(3, self.daemons[0].addr.encode()) + self.token(handle, version))
         self.masters[1].call(wire.SETTLE, wire.field(1, wire.field(1, handle) +
                                                      wire.field(2, version)))
         return reply.get(3, 0)

@@ -4,7 +4,6 @@ import fcntl
 import os
 import re
 import signal
-import socket
 import struct
 import subprocess
 import threading
@@ -39,14 +38,15 @@ def read_of(handle, request):
 
 def answer(sock):
     """(request id, error code or 0) of the next frame."""
-    head = sock.recv(wire.HEADER_BYTES, socket.MSG_PEEK | socket.MSG_WAITALL)
-    _, flags, message, _ = wire.read_frame(sock)
+    number, _, flags, message, _ = wire.read_numbered(sock)
     code = message[1] if flags & wire.FLAG_ERROR else 0
-    return int.from_bytes(head[8:16], "little"), code
+    return number, code
 
 
 def connected(server):
-    sock = socket.create_connection(("127.0.0.1", server.port), 20 * SLOW)
+    """With a master's credential, if any, which needs no tokens."""
+    sock = wire.connect(server.port, wire.ROLE_MASTER)
+    sock.settimeout(20 * SLOW)
     sock.sendall(wire.hello())
     wire.read_frame(sock)
     return sock

@@ -3,6 +3,7 @@
 import os
 import random
 import socket
+import ssl
 import struct
 import subprocess
 
@@ -17,8 +18,8 @@ CONNECTIONS = 150
 SILENT_S = 20
 
 
-def connect(daemon):
-    sock = socket.create_connection(("127.0.0.1", daemon.port), 10)
+def connect(daemon, role=wire.ROLE_CLIENT):
+    sock = wire.connect(daemon.port, role)
     sock.settimeout(SILENT_S * SLOW)
     return sock
 
@@ -28,7 +29,7 @@ def is_closed_by_peer(sock):
     try:
         while sock.recv(65536):
             pass
-    except ConnectionError:
+    except (ConnectionError, ssl.SSLEOFError):
         pass
     except socket.timeout:
         return False
@@ -104,7 +105,7 @@ def test_a_bad_first_frame_ends_the_connection(cluster, name):
 
 
 def greeted(daemon, role=wire.ROLE_CLIENT):
-    sock = connect(daemon)
+    sock = connect(daemon, role)
     sock.sendall(wire.hello(role))
     kind, flags, _, _ = wire.read_frame(sock)
     assert kind == wire.HELLO and flags == wire.FLAG_REPLY

@@ -1,6 +1,8 @@
 """Frames made by hand, for peers that mean harm. The layout is in common/rpc/frame.h."""
 
+import hmac
 import socket
+import ssl
 import struct
 
 MAGIC = 0x31534647
@@ -9,9 +11,14 @@ HEADER_BYTES = 40
 HELLO, PING, LOOKUP, REGISTER, DELETE_CHUNKS, PUSH, READ = 1, 2, 100, 140, 162, 200, 203
 SET_VERSION, GRANT_LEASE, WRITE, APPLY = 160, 161, 201, 202
 SYNC_CHUNK, COPY_CHUNK, CLONE_CHUNK, SETTLE, DIGEST = 163, 164, 165, 205, 206
-HEARTBEAT, CHUNK_REPORT = 141, 142
+HEARTBEAT, CHUNK_REPORT, APPENDED, TELL, FACTS = 141, 142, 143, 166, 167
 FLAG_REPLY, FLAG_ERROR = 1, 2
 ROLE_CLIENT, ROLE_CHUNKSERVER, ROLE_MASTER = 1, 2, 3
+TOKEN_READ, TOKEN_WRITE, TOKEN_ORDER = 1, 2, 3
+HOLDER_USER, HOLDER_CHUNKSERVER = 0, 2
+PEER_ID = bytes(range(16))
+
+credentials = {}  # by role, for peers whose test gives none; conftest.py fills it
 
 
 def make_crc_table():
@@ -57,13 +64,42 @@ def frame(kind, message=b"", payload=b"", flags=0, request=1, magic=MAGIC, versi
     return head + struct.pack("<I", crc) + message + payload
 
 
-def hello(role=ROLE_CLIENT, cluster=b""):
+def hello(role=ROLE_CLIENT, cluster=b"", peer_id=PEER_ID):
     return frame(HELLO, field(1, VERSION) + field(2, VERSION) + field(4, cluster) + field(5, role) +
-                 field(6, bytes(range(16))))
+                 field(6, peer_id))
+
+
+def tls_context(credential):
+    """Shows the credential, and takes any server's."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
+    context.load_cert_chain(credential)
+    return context
+
+
+def connect(port, role=ROLE_CLIENT, credential=None):
+    """A socket that is ready for hello."""
+    sock = socket.create_connection(("127.0.0.1", port), 10)
+    sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    credential = credential or credentials.get(role)
+    return tls_context(credential).wrap_socket(sock) if credential else sock
+
+
+def token(key, holder, name, right, handle, version):
+    """The field, as common/token/token.h says. key: the fields of a TokenKey."""
+    signed = struct.pack("<BBIQ", holder, right, version, handle) + name
+    return field(40, key[1] + hmac.digest(key[2], signed, "sha256")[:16])
 
 
 def read_frame(sock):
     """(type, flags, message, payload), or None when the peer closed."""
+    got = read_numbered(sock)
+    return got and got[1:]
+
+
+def read_numbered(sock):
+    """Likewise, with the request's number before them."""
     def exactly(count):
         data = b""
         while len(data) < count:
@@ -75,9 +111,9 @@ def read_frame(sock):
     head = exactly(HEADER_BYTES)
     if head is None:
         return None
-    _, _, kind, _, flags, _, message_bytes, payload_bytes, _, _, _ = struct.unpack(
+    _, _, kind, number, flags, _, message_bytes, payload_bytes, _, _, _ = struct.unpack(
         "<IHHQHHIIIII", head)
-    return kind, flags, exactly(message_bytes), exactly(payload_bytes)
+    return number, kind, flags, exactly(message_bytes), exactly(payload_bytes)
 
 
 def fields(message):
@@ -114,10 +150,12 @@ class Refused(Exception):
 class Peer:
     """A connection to a daemon, as a peer of that role."""
 
-    def __init__(self, port, role):
-        self.sock = socket.create_connection(("127.0.0.1", port), 10)
+    def __init__(self, port, role, credential=None, peer_id=PEER_ID):
+        self.sock = connect(port, role, credential)
         self.sock.settimeout(30)
-        self.sock.sendall(hello(role))
+        self.id = peer_id
+        self.asked = []  # (number, type, message) of the daemon's own requests, not answered
+        self.sock.sendall(hello(role, peer_id=peer_id))
         assert read_frame(self.sock)[0] == HELLO
         self.requests = 1
 
@@ -125,11 +163,20 @@ class Peer:
         """(fields of the reply, payload); Refused."""
         self.requests += 1
         self.sock.sendall(frame(kind, message, payload, request=self.requests))
-        _, flags, reply, data = read_frame(self.sock)
+        while True:
+            number, got, flags, reply, data = read_numbered(self.sock)
+            if flags & FLAG_REPLY:
+                break
+            self.asked.append((number, got, reply))
         if flags & FLAG_ERROR:
             error = fields(reply)
             raise Refused(error.get(1, 0), error.get(3, b"").decode())
         return fields(reply), data
+
+    def register(self, addr="127.0.0.1:1", more=b""):
+        """As a chunkserver without room. Returns the fields of the reply."""
+        return self.call(REGISTER, field(1, self.id) + field(2, addr.encode()) + field(4, 1) +
+                         field(5, 1) + more)[0]
 
     def close(self):
         self.sock.close()

@@ -11,7 +11,8 @@
 
 #define CREDENTIALS_LIFE_S (365 * 86400)
 
-static inline void credentials_make(const enum auth_role *roles, size_t count, struct auth **ret_auths)
+static inline void credentials_make(const enum auth_role *roles, size_t count,
+                                    struct auth **ret_auths)
 {
     char dir[] = "/tmp/gfs-fuzz-XXXXXX", command[64], detail[AUTH_DETAIL_BYTES];
     int64_t now_s = (int64_t)time(NULL);

@@ -9,7 +9,7 @@
 #include "credentials.h"
 #include "server.h"
 
-#define SESSION_ROLES 3u
+#define SESSION_ROLES      3u
 #define SESSION_BAD_ONE_IN 512u
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len_bytes);
@@ -25,8 +25,11 @@ static const enum gfs_msg types[] = {
 #include "gfs_msg.tbl"
 #undef GFS_MSG
 };
-static const enum auth_role proven[SESSION_ROLES] = {AUTH_ROLE_MASTER, AUTH_ROLE_CHUNKSERVER, AUTH_ROLE_USER};
-static struct session sessions[SESSION_ROLES] = {{.role = GFS_ROLE_MASTER}, {.role = GFS_ROLE_CHUNKSERVER}, {.role = GFS_ROLE_CLIENT}};
+static const enum auth_role proven[SESSION_ROLES] = {AUTH_ROLE_MASTER, AUTH_ROLE_CHUNKSERVER,
+                                                     AUTH_ROLE_USER};
+static struct session sessions[SESSION_ROLES] = {{.role = GFS_ROLE_MASTER},
+                                                 {.role = GFS_ROLE_CHUNKSERVER},
+                                                 {.role = GFS_ROLE_CLIENT}};
 static struct auth *auths[SESSION_ROLES];
 static struct server server;
 static bool was_served;
@@ -39,7 +42,8 @@ static void on_request(void *arg, struct rpc_request *take_request)
 }
 
 /* Until it is answered, or the session is over. */
-static void ask(struct session *session, enum gfs_msg type, const uint8_t *message, size_t message_bytes)
+static void ask(struct session *session, enum gfs_msg type, const uint8_t *message,
+                size_t message_bytes)
 {
     uint8_t frame[SERVER_FRAME_BYTES];
     struct iovec iov = {frame, server_frame(type, message, message_bytes, frame)};
@@ -105,7 +109,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len_bytes)
         return 0;
     type = rpc_table_find(types[data[0] % (sizeof(types) / sizeof(types[0]))]);
     session = &sessions[data[1] % SESSION_ROLES];
-    is_good = decodes(type, data + 2, len_bytes - 2) && type->type != GFS_MSG_HELLO && rpc_table_allows(type, session->role);
+    is_good = decodes(type, data + 2, len_bytes - 2) && type->type != GFS_MSG_HELLO &&
+              rpc_table_allows(type, session->role);
     for (size_t i = 0; i < len_bytes; i++)
         sum = sum * 31 + data[i];
     if (!is_good && sum % SESSION_BAD_ONE_IN != 0)

@@ -33,7 +33,8 @@ static struct auth *servers[2], *clients; /* servers[1]: in the clear */
 
 static void make_all(void)
 {
-    static const enum auth_role roles[] = {AUTH_ROLE_CHUNKSERVER, AUTH_ROLE_CHUNKSERVER, AUTH_ROLE_USER};
+    static const enum auth_role roles[] = {AUTH_ROLE_CHUNKSERVER, AUTH_ROLE_CHUNKSERVER,
+                                           AUTH_ROLE_USER};
     struct auth *made[3];
 
     credentials_make(roles, 3, made);

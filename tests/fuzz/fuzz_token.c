@@ -25,11 +25,11 @@ static void make_ring(struct token_ring **ret_ring, uint8_t ret_token[TOKEN_BYTE
     enum gfs_err err = token_mint_new(0, TOKEN_LIFE_MS, 0, &mint);
 
     assert(!err && !token_ring_new(ret_ring));
-    for (size_t i = token_mint_keys(mint, 0, keys); i > 0; i--) {
+    for (size_t i = token_mint_keys(mint, "node1", 0, keys); i > 0; i--) {
         err = token_ring_put(*ret_ring, &keys[i - 1], 0);
         assert(!err);
     }
-    err = token_make(mint, &hers, 0, ret_token);
+    err = token_make(mint, "node1", &hers, 0, ret_token);
     assert(!err && !token_ring_check(*ret_ring, ret_token, TOKEN_BYTES, &hers, 0));
     token_mint_free(mint);
 }

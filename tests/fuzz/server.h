@@ -11,7 +11,7 @@
 #include "common/rpc/rpc_table.h"
 
 #define SERVER_MESSAGE_BYTES 4096u
-#define SERVER_FRAME_BYTES (FRAME_HEADER_BYTES + SERVER_MESSAGE_BYTES)
+#define SERVER_FRAME_BYTES   (FRAME_HEADER_BYTES + SERVER_MESSAGE_BYTES)
 
 struct server {
     struct loop *loop;
@@ -24,7 +24,8 @@ struct server_link {
 };
 
 /* auth may be NULL. */
-static inline void server_init(struct server *server, struct auth *auth, const struct rpc_events *events)
+static inline void server_init(struct server *server, struct auth *auth,
+                               const struct rpc_events *events)
 {
     const struct rpc_identity identity = {GFS_ROLE_MASTER, {1}, {2}, "", auth};
     enum gfs_err err = loop_new("fuzz", &server->loop);
@@ -36,7 +37,8 @@ static inline void server_init(struct server *server, struct auth *auth, const s
 
 static inline struct server_link server_connect(struct server *server)
 {
-    struct rpc_conn *conn = rpc_conn_new(&server->owner, server->loop, rpc_io_on_task, "127.0.0.1:1");
+    struct rpc_conn *conn =
+        rpc_conn_new(&server->owner, server->loop, rpc_io_on_task, "127.0.0.1:1");
     int ends[2];
     int made = socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends);
 
@@ -61,9 +63,13 @@ static inline void server_hang_up(struct server *server, struct server_link *lin
 }
 
 /* A valid frame around any bytes; returns its size. */
-static inline size_t server_frame(enum gfs_msg type, const uint8_t *message, size_t message_bytes, uint8_t ret_frame[SERVER_FRAME_BYTES])
+static inline size_t server_frame(enum gfs_msg type, const uint8_t *message, size_t message_bytes,
+                                  uint8_t ret_frame[SERVER_FRAME_BYTES])
 {
-    const struct frame_header header = {.version = GFS_PROTO_VERSION, .type = (uint16_t)type, .id = 1, .message_bytes = (uint32_t)message_bytes};
+    const struct frame_header header = {.version = GFS_PROTO_VERSION,
+                                        .type = (uint16_t)type,
+                                        .id = 1,
+                                        .message_bytes = (uint32_t)message_bytes};
 
     memcpy(ret_frame + FRAME_HEADER_BYTES, message, message_bytes);
     frame_encode(&header, ret_frame);

@@ -216,6 +216,9 @@ struct chunkserver *sim_chunkserver_of(const struct sim_node *node);
 
 /* Some seeds have credentials: everybody is an administrator, and needs tokens for chunks. */
 bool sim_has_users(void);
+/* The life of a key: in half of those seeds so short that leases and copies outlive their tokens.
+ */
+uint64_t sim_token_key_ms(uint64_t usual_s);
 /* Who has connected, as his certificate would say. */
 const struct auth_subject *sim_user(enum gfs_role role, const uint8_t id[GFS_UUID_BYTES]);
 /* From now on the client with this id is somebody else, who may nothing. NULL: no client is. */

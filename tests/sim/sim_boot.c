@@ -475,7 +475,7 @@ static enum gfs_err boot_master(struct sim_boot *self)
     master->meta_path = self->meta_path;
     master->cut_at_once = 1;
     if (sim_has_users() &&
-        token_mint_new(loop_now_ms(), self->master_options.token_key_s * 1000,
+        token_mint_new(loop_now_ms(), sim_token_key_ms(self->master_options.token_key_s),
                        self->master_options.heartbeat_ms * self->master_options.dead_missed,
                        &master->mint) != GFS_OK)
         sim_fail("%s has no keys for tokens", self->node->name);

@@ -42,7 +42,7 @@ static void rig_init(struct rig *rig, unsigned servers)
     assert_int_equal(kv_write(rig->kv, batch, false), GFS_OK);
     kv_batch_free(batch);
     assert_int_equal(loop_new("test", &rig->loop), GFS_OK);
-    assert_int_equal(tell_reader_new(rig->loop, rig->kv, &rig->reader), GFS_OK);
+    assert_int_equal(tell_reader_new(rig->loop, rig->kv, NULL, &rig->reader), GFS_OK);
     assert_int_equal(tell_new(&rig->tell), GFS_OK);
     for (uint16_t slot = 0; slot < servers; slot++) {
         uint8_t uuid[GFS_UUID_BYTES] = {(uint8_t)(slot + 1)};

@@ -21,6 +21,7 @@ static struct token_mint *mint;
 static struct token_ring *ring;
 static const struct auth_subject ann = {.role = AUTH_ROLE_USER, .name = "ann"};
 static const struct auth_subject bob = {.role = AUTH_ROLE_USER, .name = "bob"};
+static const struct auth_subject node2 = {.role = AUTH_ROLE_CHUNKSERVER, .name = "node2"};
 static const struct token_scope scope = {&ann, TOKEN_READ, 7, 3};
 
 static int begin(void **state)
@@ -41,7 +42,7 @@ static int end(void **state)
 static size_t tell(uint64_t now_ms)
 {
     struct token_key keys[TOKEN_KEYS_MAX];
-    size_t count = token_mint_keys(mint, now_ms, keys);
+    size_t count = token_mint_keys(mint, "node1", now_ms, keys);
 
     for (size_t i = 0; i < count; i++)
         assert_int_equal(token_ring_put(ring, &keys[i], now_ms), GFS_OK);
@@ -50,7 +51,7 @@ static size_t tell(uint64_t now_ms)
 
 static void make(uint64_t now_ms, uint8_t ret_token[TOKEN_BYTES])
 {
-    assert_int_equal(token_make(mint, &scope, now_ms, ret_token), GFS_OK);
+    assert_int_equal(token_make(mint, "node1", &scope, now_ms, ret_token), GFS_OK);
 }
 
 static enum gfs_err check(const uint8_t token[TOKEN_BYTES], const struct token_scope *for_what,
@@ -120,7 +121,7 @@ static void a_key_makes_nothing_before_all_have_heard_of_it(void **state)
     struct token_key keys[TOKEN_KEYS_MAX];
 
     tell(LIFE_MS - 1);
-    (void)token_mint_keys(mint, LIFE_MS, keys); /* another server hears of the next one */
+    (void)token_mint_keys(mint, "node1", LIFE_MS, keys); /* another server hears of the next one */
     make(LIFE_MS + REST_MS - 1, token);
     assert_int_equal(check(token, &scope, LIFE_MS + REST_MS - 1), GFS_OK);
 }
@@ -162,32 +163,74 @@ static enum gfs_err ask(enum gfs_msg type, const void *msg, enum gfs_role role,
     return rights_check(ring, who, &request);
 }
 
-/* Whatever the table says needs a token is refused without one. */
+/* A request of that type for the chunk of `scope`. */
+static enum gfs_err show(enum gfs_msg type, const struct auth_subject *who,
+                         ProtobufCBinaryData token)
+{
+#define FOR_CHUNK {.handle = scope.handle, .version = scope.version, .token = token}
+    Gfs__SettledChunk *settled = &(Gfs__SettledChunk)FOR_CHUNK;
+    const void *msgs[] = {
+        [GFS_MSG_READ] = &(Gfs__ReadRequest)FOR_CHUNK,
+        [GFS_MSG_WRITE] = &(Gfs__WriteRequest)FOR_CHUNK,
+        [GFS_MSG_APPEND] = &(Gfs__AppendRequest)FOR_CHUNK,
+        [GFS_MSG_DIGEST] = &(Gfs__DigestRequest)FOR_CHUNK,
+        [GFS_MSG_APPLY] = &(Gfs__ApplyRequest)FOR_CHUNK,
+        [GFS_MSG_SETTLE] = &(Gfs__SettleRequest){.n_chunks = 1, .chunks = &settled},
+    };
+#undef FOR_CHUNK
+
+    return ask(type, msgs[type], who == &node2 ? GFS_ROLE_CHUNKSERVER : GFS_ROLE_CLIENT, who);
+}
+
+static void only_its_token_does(enum gfs_msg type, const struct auth_subject *who)
+{
+    static const enum token_right rights[] = {[GFS_RIGHT_READ] = TOKEN_READ,
+                                              [GFS_RIGHT_WRITE] = TOKEN_WRITE,
+                                              [GFS_RIGHT_ORDER] = TOKEN_ORDER};
+    enum token_right right = rights[gfs_msg_right(type)];
+    const struct token_scope good = {who, right, 7, 3};
+    const struct token_scope wrong[] = {{&bob, right, 7, 3},
+                                        {who, right % 3 + 1, 7, 3},
+                                        {who, right, 8, 3},
+                                        {who, right, 7, 2}};
+    uint64_t now_ms = loop_now_ms();
+    uint8_t bytes[TOKEN_BYTES];
+    const ProtobufCBinaryData token = {TOKEN_BYTES, bytes}, none = {0};
+    struct token_key keys[TOKEN_KEYS_MAX];
+
+    tell(now_ms);
+    assert_int_equal(show(type, NULL, none), GFS_OK);
+    assert_int_equal(show(type, who, none), GFS_ERR_TOKEN);
+    for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
+        assert_int_equal(token_make(mint, "node1", &wrong[i], now_ms, bytes), GFS_OK);
+        assert_int_equal(show(type, who, token), GFS_ERR_TOKEN);
+    }
+    assert_int_equal(token_make(mint, "node2", &good, now_ms, bytes), GFS_OK);
+    assert_int_equal(show(type, who, token), GFS_ERR_TOKEN);
+    assert_int_equal(token_make(mint, "node1", &good, now_ms, bytes), GFS_OK);
+    assert_int_equal(show(type, who, token), GFS_OK);
+    for (size_t i = token_mint_keys(mint, "node1", now_ms, keys); i > 0; i--) {
+        keys[i - 1].left_ms = 0;
+        assert_int_equal(token_ring_put(ring, &keys[i - 1], now_ms), GFS_OK);
+    }
+    assert_int_equal(show(type, who, token), GFS_ERR_TOKEN);
+}
+
+/* Whatever the table says needs a token is refused without one, with an expired one, and with one
+ * for another holder, right, chunk, version or host. */
 static void no_message_passes_without_its_token(void **state)
 {
-    /* All of them have handle, version and token; which of them it is does not matter here. */
-    Gfs__ReadRequest read = GFS__READ_REQUEST__INIT;
-    Gfs__WriteRequest write = GFS__WRITE_REQUEST__INIT;
-    Gfs__AppendRequest append = GFS__APPEND_REQUEST__INIT;
-    Gfs__DigestRequest digest = GFS__DIGEST_REQUEST__INIT;
-    const void *msgs[] = {
-        [GFS_MSG_READ] = &read,
-        [GFS_MSG_WRITE] = &write,
-        [GFS_MSG_APPEND] = &append,
-        [GFS_MSG_DIGEST] = &digest,
-    };
     size_t asked = 0;
 
-    tell(loop_now_ms());
-#define GFS_MSG(name, number, request, reply, from, to, right)                                     \
-    if (strchr(to, 'S') && strpbrk(from, "CA") && GFS_RIGHT_##right != GFS_RIGHT_NONE) {           \
-        assert_int_equal(ask(GFS_MSG_##name, msgs[number], GFS_ROLE_CLIENT, &ann), GFS_ERR_TOKEN); \
-        assert_int_equal(ask(GFS_MSG_##name, msgs[number], GFS_ROLE_CLIENT, NULL), GFS_OK);        \
-        asked++;                                                                                   \
+#define GFS_MSG(name, number, request, reply, from, to, right)    \
+    if (strchr(to, 'S') && GFS_RIGHT_##right != GFS_RIGHT_NONE) { \
+        only_its_token_does(GFS_MSG_##name, &ann);                \
+        only_its_token_does(GFS_MSG_##name, &node2);              \
+        asked++;                                                  \
     }
 #include "gfs_msg.tbl"
 #undef GFS_MSG
-    assert_int_equal(asked, 4);
+    assert_int_equal(asked, 6);
 }
 
 static void who_has_the_token_passes(void **state)
@@ -205,7 +248,7 @@ static void who_has_the_token_passes(void **state)
     assert_int_equal(ask(GFS_MSG_READ, &read, GFS_ROLE_CLIENT, &bob), GFS_ERR_TOKEN);
     read.version++;
     assert_int_equal(ask(GFS_MSG_READ, &read, GFS_ROLE_CLIENT, &ann), GFS_ERR_TOKEN);
-    assert_int_equal(ask(GFS_MSG_READ, &read, GFS_ROLE_CHUNKSERVER, &ann), GFS_OK);
+    assert_int_equal(ask(GFS_MSG_READ, &read, GFS_ROLE_CHUNKSERVER, &node2), GFS_ERR_TOKEN);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
