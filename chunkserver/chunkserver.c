@@ -82,7 +82,7 @@ static void on_request(void *arg, struct rpc_request *take_request)
     struct chunkserver *cs = arg;
     const struct cs_handler *handler = handler_of(take_request->type);
     enum gfs_err right =
-        rights_check(cs->tokens, rpc_conn_subject(take_request->conn), take_request);
+        rights_check(cs->tokens, rights_who(cs->options->auth, take_request), take_request);
 
     atomic_fetch_add(&cs->in_service, 1);
     if (right != GFS_OK) {

@@ -178,6 +178,7 @@ static struct credential_wanted wanted_credential(const struct cs_options *optio
         .role = AUTH_ROLE_CHUNKSERVER,
         .listen = options->listen,
         .insecure = options->insecure,
+        .switching = (enum auth_switching)options->switching,
     };
 }
 

@@ -16,7 +16,7 @@ static int write_metrics(void *arg, FILE *out)
 
     store_stat(cs->store, &store);
 #include "chunkserver_metrics.tbl"
-    metrics_common(out, cs->stats);
+    metrics_common(out, cs->stats, cs->options->auth);
     return HTTP_OK_STATUS;
 }
 

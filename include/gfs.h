@@ -477,6 +477,9 @@ GFS_API enum gfs_err gfs_chunks(struct gfs *fs, const char *path,
 /* All chunkservers the master knows. Free *ret_servers with gfs_free. */
 GFS_API enum gfs_err gfs_servers(struct gfs *fs, struct gfs_server_info **ret_servers,
                                  size_t *ret_count) GFS_MUST_CHECK;
+/* For people: a line for the master and each chunkserver that serves peers without a credential, or
+ * whose own ends within 30 days; "": none does. Free *ret_text with gfs_free. */
+GFS_API enum gfs_err gfs_server_warnings(struct gfs *fs, char **ret_text) GFS_MUST_CHECK;
 
 /* ---- what this program has asked for ---- */
 #define GFS_LATENCY_STEPS 11

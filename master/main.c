@@ -227,6 +227,7 @@ static struct credential_wanted wanted_credential(const struct master_options *o
         .role = AUTH_ROLE_MASTER,
         .listen = serves ? options->listen : "",
         .insecure = options->insecure,
+        .switching = (enum auth_switching)options->switching,
     };
 }
 

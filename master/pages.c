@@ -19,7 +19,7 @@ static int write_metrics(void *arg, FILE *out)
     if (service != NULL) {
         service_metrics(service, out);
     }
-    metrics_common(out, master->stats);
+    metrics_common(out, master->stats, master->options->auth);
     return HTTP_OK_STATUS;
 }
 

@@ -34,7 +34,7 @@ E2E_WORKERS = 2 * (os.cpu_count() or 2) + 1
 # Files whose tests take long go first and in parts, so that none runs alone at the end.
 E2E_LONG = {"server_faults": 4, "integrity": 2, "rolling_upgrade": 3, "partitions": 2, "corruption": 2, "hostile": 1,
             "full_links": 1, "drill": 1, "repair": 1, "interrupt": 1, "tail": 1, "records": 1,
-            "snapshot": 1, "namespace": 1}
+            "snapshot": 1, "namespace": 1, "credentials_change": 2}
 UNIT_LONG = ("test_store_compact", "test_store_faults", "test_rpc_silence")  # these begin
 PYTEST_NO_TESTS = 5
 AGAIN_MAX = 6

@@ -48,6 +48,7 @@ void cs_heartbeat_fill(struct chunkserver *cs, struct delta *delta, struct cs_ch
                        Gfs__HeartbeatRequest *msg)
 {
     size_t count = delta_take(delta, changes->marked, CS_HEARTBEAT_CHANGES_MAX);
+    struct credential_state credential = credential_state(cs->options->auth, cs->options->insecure);
     struct store_stat stat;
 
     msg->changed = changes->changed;
@@ -70,6 +71,8 @@ void cs_heartbeat_fill(struct chunkserver *cs, struct delta *delta, struct cs_ch
     msg->written_bytes = stat.bytes_user;
     msg->load = atomic_load(&cs->in_service);
     msg->read_only = atomic_load(&cs->read_only);
+    msg->is_open = credential.is_open;
+    msg->credential_until_s = credential.until_s;
     msg->hangs = atomic_load(&cs->hangs);
 }
 

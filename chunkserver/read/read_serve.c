@@ -135,7 +135,7 @@ static void read_run(struct storepool_job *base)
             store_read(cs->store, msg->handle, msg->version, msg->offset, msg->length, &job->read);
         took_us = clock_now_us() - from_us;
         if (err == GFS_OK)
-            err = rights_check_version(rpc_conn_subject(job->request->conn), job->request,
+            err = rights_check_version(rights_who(cs->options->auth, job->request), job->request,
                                        store_read_info(job->read)->version);
         read_note(job, err, took_us);
         job->request->spent_us[RPC_SPENT_QUEUE] = (uint32_t)(from_us - job->queued_us);

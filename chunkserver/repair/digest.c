@@ -114,7 +114,8 @@ static void digest_run(struct storepool_job *base)
         err = store_digest(cs->store, msg->handle, msg->version, msg->first_block, msg->count,
                            msg->verify, &digest);
     if (err == GFS_OK) {
-        err = rights_check_version(rpc_conn_subject(request->conn), request, digest.chunk.version);
+        err = rights_check_version(rights_who(cs->options->auth, request), request,
+                                   digest.chunk.version);
         if (err == GFS_OK)
             digest_answer(cs, request, &digest);
         else

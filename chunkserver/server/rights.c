@@ -37,6 +37,11 @@ static bool take_claim(const struct rpc_request *request, struct token_scope *re
 #undef CLAIM
 }
 
+const struct auth_subject *rights_who(const struct auth *auth, const struct rpc_request *request)
+{
+    return auth_switching(auth) == AUTH_SWITCHING_NO ? rpc_conn_subject(request->conn) : NULL;
+}
+
 /* Masters need no tokens, and nobody does without credentials. */
 static bool needs_token(const struct auth_subject *who, const struct rpc_request *request)
 {

@@ -10,7 +10,10 @@
 #include "common/rpc/rpc.h"
 #include "common/token/token.h"
 
-/* who: rpc_conn_subject. TOKEN: he may not. Any thread. */
+/* Whose tokens are to be checked. NULL: nobody's, without credentials (auth NULL) or while the
+ * cluster is switching to them, when a master may have given none. */
+const struct auth_subject *rights_who(const struct auth *auth, const struct rpc_request *request);
+/* who: rights_who. TOKEN: he may not. Any thread. */
 enum gfs_err rights_check(struct token_ring *tokens, const struct auth_subject *who,
                           const struct rpc_request *request) GFS_MUST_CHECK;
 /* The chunk has this version by now: a token does for the one that it was made for, and a

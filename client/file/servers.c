@@ -85,6 +85,31 @@ enum gfs_err gfs_servers(struct gfs *fs, struct gfs_server_info **ret_servers, s
     return GFS_OK;
 }
 
+static enum gfs_err warnings_take(void *arg, const ProtobufCMessage *msg)
+{
+    char *text = strdup(((const Gfs__ServersReply *)msg)->warnings);
+    if (text == NULL)
+        return GFS_ERR_NO_MEMORY;
+    for (char *at = text; *at != '\0'; at++) {
+        if (*at != '\n' && (*at < ' ' || *at > '~')) /* addresses are as servers gave them */
+            *at = '?';
+    }
+    *(char **)arg = text;
+    return GFS_OK;
+}
+
+enum gfs_err gfs_server_warnings(struct gfs *fs, char **ret_text)
+{
+    Gfs__ServersRequest msg = GFS__SERVERS_REQUEST__INIT;
+    struct call call = {.type = GFS_MSG_SERVERS,
+                        .msg = &msg.base,
+                        .take = warnings_take,
+                        .arg = ret_text,
+                        .what = "servers"};
+    msg.limit = 1;
+    return call_master(fs, &call);
+}
+
 /* ---- duties -------------------------------------------------------------------------------- */
 
 static enum gfs_err ref_take(void *arg, const ProtobufCMessage *msg)

@@ -173,7 +173,7 @@ static enum ctl_exit run_revoke(struct ctl *ctl, const char **args, int count)
         return ctl_fail(ctl, "%s", detail);
     fprintf(stderr,
             "gfsctl: revoked: %zu; copy the credentials of masters and chunkservers in %s to them "
-            "again, and send them SIGHUP\n",
+            "again\n",
             revoked, args[0]);
     return CTL_OK;
 }

@@ -99,6 +99,19 @@ static void servers_human(const struct ctl *ctl, const struct gfs_server_info *s
     }
 }
 
+static enum ctl_exit servers_warn(struct ctl *ctl)
+{
+    char *text, *rest;
+    enum gfs_err err = gfs_server_warnings(ctl->fs, &text);
+    if (err != GFS_OK)
+        return ctl_fail_gfs(ctl, err, NULL);
+    fflush(stdout);
+    for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest))
+        fprintf(stderr, "gfsctl: warning: %s\n", line);
+    gfs_free(text);
+    return CTL_OK;
+}
+
 enum ctl_exit servers_list(struct ctl *ctl)
 {
     struct gfs_server_info *servers;
@@ -119,7 +132,7 @@ enum ctl_exit servers_list(struct ctl *ctl)
     if (ctl->json)
         out_list_end(&list);
     gfs_free(servers);
-    return CTL_OK;
+    return ctl->json ? CTL_OK : servers_warn(ctl);
 }
 
 /* ---- duties -------------------------------------------------------------------------------- */

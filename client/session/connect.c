@@ -132,6 +132,8 @@ static enum gfs_err credential_take(struct gfs *fs)
     char path[AUTH_PATH_BYTES], detail[AUTH_DETAIL_BYTES];
     credential_find(fs, path);
     enum gfs_err err = path[0] != '\0' ? auth_new(path, &fs->auth, detail) : GFS_OK;
+    if (err == GFS_OK && fs->auth != NULL)
+        auth_follow_file(fs->auth);
     return err == GFS_OK ? err : failure_set(err, "connect: credential %s", detail);
 }
 

@@ -74,7 +74,8 @@ bool auth_uid_parse(const char *text, struct auth_ids *inout_ids);
 bool auth_gids_parse(const char *text, struct auth_ids *inout_ids);
 
 /* ---- root squash ------------------------------------------------------------------------------
- * Administrators, and who has uid 0, are nobody unless they come from where they are trusted. */
+ * Administrators, and who has uid 0, are nobody unless they come from where they are trusted, or
+ * are trusted by name. */
 #define AUTH_NETWORKS_MAX 32u
 struct auth_network {
     uint8_t addr[16];
@@ -84,9 +85,11 @@ struct auth_squash {
     bool is_on;
     uint32_t count;
     struct auth_network trusted[AUTH_NETWORKS_MAX];
+    uint32_t user_count;
+    char users[AUTH_NETWORKS_MAX][AUTH_NAME_BYTES];
 };
-#define AUTH_SQUASH_FORMAT "none, all, or networks as in 10.1.0.0/16,10.2.0.7"
-/* "none", "all", or the networks trusted: "ADDR/BITS,ADDR". */
+#define AUTH_SQUASH_FORMAT "none, all, or networks and users as in 10.1.0.0/16,10.2.0.7,user:ann"
+/* "none", "all", or the networks and users trusted: "ADDR/BITS,ADDR,user:NAME". */
 bool auth_squash_parse(const char *text, struct auth_squash *ret_squash);
 /* peer: "ip:port" of where he comes from. */
 void auth_squash(const struct auth_squash *squash, const char *peer,
@@ -98,6 +101,9 @@ struct auth;
 /* Private keys that are read from now on are in memory of their own, which is neither in core dumps
  * nor, if the system allows it, swapped. For the whole process: not for a library to call. */
 void auth_shelter_keys(void);
+/* While it is on, what libcrypto allocates on this thread is where private keys are, as far as
+ * there is room: for a cipher's context, which holds its key. */
+void auth_shelter_allocations(bool is_on);
 /* CREDENTIAL: the file does not do, LOCAL: it cannot be read; detail says why. */
 enum gfs_err auth_new(const char *path, struct auth **ret_auth,
                       char ret_detail[AUTH_DETAIL_BYTES]) GFS_MUST_CHECK;
@@ -105,6 +111,20 @@ enum gfs_err auth_new(const char *path, struct auth **ret_auth,
 void auth_free(struct auth *auth);
 /* Reads the file again, for connections from now on. On failure everything stays as it is. */
 enum gfs_err auth_reload(struct auth *auth, char ret_detail[AUTH_DETAIL_BYTES]) GFS_MUST_CHECK;
+/* Since it was last read, with success or not. */
+bool auth_file_has_changed(struct auth *auth);
+/* For programs in which nobody reloads: once the credential has expired, a new connection reads the
+ * file again if that has changed. Before the first connection. */
+void auth_follow_file(struct auth *auth);
+/* The steps by which a running cluster gets credentials. In both, peers without one are served as
+ * if we had none. In the order of the option's words. */
+enum auth_switching {
+    AUTH_SWITCHING_NO,
+    AUTH_SWITCHING_ACCEPT,  /* the connections that we make are still without TLS */
+    AUTH_SWITCHING_CONNECT, /* they are with TLS */
+};
+void auth_set_switching(struct auth *auth, enum auth_switching switching); /* before connections */
+enum auth_switching auth_switching(const struct auth *auth);               /* NULL is fine */
 void auth_get_subject(struct auth *auth, struct auth_subject *ret_subject);
 /* Connections that are made to us from now on are not encrypted after the handshake: they can be
  * read on the way, not changed. Before the first of them. */
@@ -127,8 +147,10 @@ enum gfs_err auth_tls_shake(struct auth_tls *tls, bool *ret_done,
 /* After the handshake: whom the peer has proven to be. CREDENTIAL: nobody of ours. */
 enum gfs_err auth_tls_check(struct auth_tls *tls, struct auth_subject *ret_subject,
                             char ret_detail[AUTH_DETAIL_BYTES]) GFS_MUST_CHECK;
-/* False: the credential was read anew since it was checked, and the peer's does not count any more,
- * having been revoked for instance. Quick where nothing has changed. */
+/* After the handshake: it took up the session of an earlier connection. */
+bool auth_tls_is_resumed(const struct auth_tls *tls);
+/* False: the peer's credential has expired since it was checked, or ours was read anew and says
+ * that it is revoked. Quick where nothing has changed. */
 bool auth_tls_still_counts(struct auth_tls *tls, char ret_detail[AUTH_DETAIL_BYTES]);
 /* As readv, but it fills all places unless the socket is empty: as long as they were filled, there
  * may be more that no event will tell of. */

@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <time.h>
 
 #include "auth_int.h"
 
@@ -12,8 +14,11 @@
 
 struct auth {
     char path[AUTH_PATH_BYTES];
-    bool is_clear; /* constant once there are connections */
+    bool is_clear;                 /* constant once there are connections */
+    bool follows_file;             /* likewise */
+    enum auth_switching switching; /* likewise */
     pthread_mutex_t lock;
+    struct stat seen;           /* lock: the file before it was last read; zeros: there was none */
     struct auth_loaded *loaded; /* lock; others may look which one it is, atomically */
 };
 
@@ -21,6 +26,7 @@ void auth_loaded_unref(struct auth_loaded *loaded)
 {
     if (!loaded || __atomic_sub_fetch(&loaded->refs, 1, __ATOMIC_ACQ_REL) > 0)
         return;
+    auth_resume_release(&loaded->tickets);
     SSL_CTX_free(loaded->context);
     OPENSSL_secure_clear_free(loaded->masters_key, AUTH_MASTERS_KEY_BYTES);
     free(loaded);
@@ -65,7 +71,7 @@ static bool set_trust(SSL_CTX *context, const struct auth_pem *pem)
     return X509_STORE_set_flags(store, flags) == 1;
 }
 
-static SSL_CTX *make_context(const struct auth_pem *pem)
+static SSL_CTX *make_context(const struct auth_pem *pem, struct auth_tickets *tickets)
 {
     SSL_CTX *context = SSL_CTX_new(TLS_method());
 
@@ -74,12 +80,12 @@ static SSL_CTX *make_context(const struct auth_pem *pem)
     SSL_CTX_set_options(context, SSL_OP_IGNORE_UNEXPECTED_EOF | SSL_OP_NO_COMPRESSION);
     SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
     SSL_CTX_set_default_read_buffer_len(context, AUTH_READ_BYTES);
-    SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
+    SSL_CTX_set_mode(context, SSL_MODE_NO_AUTO_CHAIN); /* the peer has the authority itself */
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
     SSL_CTX_set_cert_verify_callback(context, let_through, NULL);
     SSL_CTX_set_alpn_select_cb(context, auth_tls_choose, NULL);
     if (SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) == 1 &&
-        SSL_CTX_set_num_tickets(context, 0) == 1 &&
+        auth_resume_init(tickets, context) &&
         SSL_CTX_set_ciphersuites(context, AUTH_CIPHERS) == 1 &&
         SSL_CTX_use_certificate(context, pem->cert) == 1 &&
         SSL_CTX_use_PrivateKey(context, pem->key) == 1 && set_trust(context, pem))
@@ -116,7 +122,7 @@ static enum gfs_err load_file(const char *path, struct auth_loaded **ret_loaded,
         loaded->refs = 1;
         loaded->masters_key = pem.masters_key;
         pem.masters_key = NULL;
-        loaded->context = make_context(&pem);
+        loaded->context = make_context(&pem, &loaded->tickets);
     }
     if (loaded && loaded->context) {
         err = check_own(path, &pem, loaded, ret_detail);
@@ -142,6 +148,24 @@ static enum gfs_err load(const char *path, struct auth_loaded **ret_loaded, char
     return err;
 }
 
+static struct stat look_at(const char *path)
+{
+    struct stat st;
+
+    return stat(path, &st) == 0 ? st : (struct stat){0};
+}
+
+bool auth_file_has_changed(struct auth *auth)
+{
+    struct stat now = look_at(auth->path), seen;
+
+    pthread_mutex_lock(&auth->lock);
+    seen = auth->seen;
+    pthread_mutex_unlock(&auth->lock);
+    return now.st_ino != seen.st_ino || now.st_size != seen.st_size ||
+           now.st_ctim.tv_sec != seen.st_ctim.tv_sec || now.st_ctim.tv_nsec != seen.st_ctim.tv_nsec;
+}
+
 enum gfs_err auth_new(const char *path, struct auth **ret_auth, char ret_detail[AUTH_DETAIL_BYTES])
 {
     struct auth *auth = calloc(1, sizeof(*auth));
@@ -153,6 +177,7 @@ enum gfs_err auth_new(const char *path, struct auth **ret_auth, char ret_detail[
         return GFS_ERR_CREDENTIAL;
     }
     strcpy(auth->path, path);
+    auth->seen = look_at(path);
     err = load(path, &auth->loaded, ret_detail);
     if (err) {
         free(auth);
@@ -175,8 +200,12 @@ void auth_free(struct auth *auth)
 enum gfs_err auth_reload(struct auth *auth, char ret_detail[AUTH_DETAIL_BYTES])
 {
     struct auth_loaded *before, *loaded;
+    struct stat seen = look_at(auth->path);
     enum gfs_err err = load(auth->path, &loaded, ret_detail);
 
+    pthread_mutex_lock(&auth->lock);
+    auth->seen = seen;
+    pthread_mutex_unlock(&auth->lock);
     if (err)
         return err;
     pthread_mutex_lock(&auth->lock);
@@ -193,6 +222,33 @@ enum gfs_err auth_reload(struct auth *auth, char ret_detail[AUTH_DETAIL_BYTES])
     pthread_mutex_unlock(&auth->lock);
     auth_loaded_unref(before);
     return err;
+}
+
+void auth_follow_file(struct auth *auth)
+{
+    auth->follows_file = true;
+}
+
+void auth_renew_if_ended(struct auth *auth)
+{
+    char detail[AUTH_DETAIL_BYTES];
+
+    if (auth->follows_file && (int64_t)time(NULL) >= auth_until_s(auth) &&
+        auth_file_has_changed(auth)) {
+        enum gfs_err err = auth_reload(auth, detail);
+
+        (void)err; /* the peer then says that the old one has expired */
+    }
+}
+
+void auth_set_switching(struct auth *auth, enum auth_switching switching)
+{
+    auth->switching = switching;
+}
+
+enum auth_switching auth_switching(const struct auth *auth)
+{
+    return auth ? auth->switching : AUTH_SWITCHING_NO;
 }
 
 void auth_leave_data_clear(struct auth *auth)

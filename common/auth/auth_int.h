@@ -62,11 +62,23 @@ enum gfs_err auth_issued_read(const char *dir, struct auth_issued **ret_list, si
 enum gfs_err auth_issued_write(const char *dir, const struct auth_issued *list, size_t count,
                                char ret_detail[AUTH_DETAIL_BYTES]) GFS_MUST_CHECK;
 
+/* ---- auth_resume.c: any thread ---- */
+#define AUTH_TICKETS 251u
+struct auth_tickets {
+    SSL_SESSION *of[AUTH_TICKETS]; /* atomic; by the server's address */
+};
+/* tickets: zeroed; they outlive the context's connections. False: out of memory. */
+bool auth_resume_init(struct auth_tickets *tickets, SSL_CTX *context);
+void auth_resume_release(struct auth_tickets *tickets);
+void auth_resume_offer(SSL *ssl); /* before an outgoing handshake */
+void auth_resume_keep(SSL *ssl);  /* before SSL_free: its session may be resumed */
+
 /* ---- auth_credential.c ---- */
 /* A credential as it was read; counted, since connections outlive a reload. */
 struct auth_loaded {
     int refs; /* atomic */
     SSL_CTX *context;
+    struct auth_tickets tickets;
     struct auth_subject subject;
     int64_t until_s;
     uint8_t *masters_key; /* as in auth_pem */
@@ -74,6 +86,8 @@ struct auth_loaded {
 struct auth_loaded *auth_get_loaded(struct auth *auth); /* a reference */
 bool auth_is_current(const struct auth *auth, const struct auth_loaded *loaded);
 void auth_loaded_unref(struct auth_loaded *loaded);
+/* See auth_follow_file. */
+void auth_renew_if_ended(struct auth *auth);
 bool auth_data_is_clear(const struct auth *auth);
 
 /* ---- auth_tls.c ---- */

@@ -17,15 +17,32 @@
 #define SHELTER_BYTES       (4 << 20)
 #define SHELTER_PIECE_BYTES 32
 
-static _Thread_local bool clears;
+static _Thread_local bool clears, shelters;
+static void *landmark; /* in the secure heap; constant once there are threads */
+
+/* Asking libcrypto takes a lock: not for what is far from its heap. */
+static bool is_sheltered(const void *memory)
+{
+    return landmark &&
+           (uintptr_t)memory - (uintptr_t)landmark + SHELTER_BYTES < 2 * SHELTER_BYTES &&
+           CRYPTO_secure_allocated(memory);
+}
 
 static void *get(size_t bytes, const char *file, int line)
 {
-    return malloc(bytes);
+    /* Half of it stays for handshakes. */
+    bool has_room = shelters && landmark && CRYPTO_secure_used() < SHELTER_BYTES / 2;
+    void *memory = has_room ? OPENSSL_secure_malloc(bytes) : NULL;
+
+    return memory ? memory : malloc(bytes);
 }
 
 static void give_back(void *memory, const char *file, int line)
 {
+    if (is_sheltered(memory)) {
+        OPENSSL_secure_free(memory);
+        return;
+    }
     if (clears && memory)
         explicit_bzero(memory, malloc_usable_size(memory));
     free(memory);
@@ -33,10 +50,12 @@ static void give_back(void *memory, const char *file, int line)
 
 static void *get_more(void *memory, size_t bytes, const char *file, int line)
 {
-    size_t old_bytes = memory ? malloc_usable_size(memory) : 0;
+    bool was_sheltered = is_sheltered(memory);
+    size_t old_bytes =
+        was_sheltered ? CRYPTO_secure_actual_size(memory) : malloc_usable_size(memory);
     void *more;
 
-    if (!clears)
+    if (!clears && !was_sheltered)
         return realloc(memory, bytes);
     more = bytes > 0 ? malloc(bytes) : NULL;
     if (more && memory)
@@ -51,7 +70,13 @@ void auth_shelter_keys(void)
     if (CRYPTO_secure_malloc_initialized())
         return;
     CRYPTO_set_mem_functions(get, get_more, give_back);
-    CRYPTO_secure_malloc_init(SHELTER_BYTES, SHELTER_PIECE_BYTES);
+    if (CRYPTO_secure_malloc_init(SHELTER_BYTES, SHELTER_PIECE_BYTES))
+        landmark = OPENSSL_secure_malloc(1);
+}
+
+void auth_shelter_allocations(bool is_on)
+{
+    shelters = is_on;
 }
 
 void auth_shelter_begin(void)

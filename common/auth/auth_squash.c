@@ -1,12 +1,13 @@
-/* auth_squash: whose administrators are nobody, by where they come from. Floor 3. */
+/* auth_squash: whose administrators are nobody, by where they come from and who they are. Floor 3.
+ */
 #include <arpa/inet.h>
 #include <string.h>
 
-#include "auth.h"
+#include "auth_int.h"
 
-#define ADDR_BITS    128u
-#define MAPPED_BITS  96u /* of an IPv4 address written as one of IPv6 */
-#define NETWORK_TEXT (INET6_ADDRSTRLEN + 8)
+#define ADDR_BITS   128u
+#define MAPPED_BITS 96u /* of an IPv4 address written as one of IPv6 */
+#define USER_PREFIX "user:"
 
 /* IPv4 addresses become ::ffff:A.B.C.D, as a socket for both has them. */
 static bool parse_addr(const char *text, uint8_t ret_addr[16], uint32_t *ret_before)
@@ -43,10 +44,19 @@ static bool parse_network(char *text, struct auth_network *ret_network)
     return *slash && ret_network->bits <= ADDR_BITS;
 }
 
+static bool parse_one(char *text, struct auth_squash *squash)
+{
+    if (strncmp(text, USER_PREFIX, strlen(USER_PREFIX)) != 0)
+        return parse_network(text, &squash->trusted[squash->count++]);
+    text += strlen(USER_PREFIX);
+    strcpy(squash->users[squash->user_count++], text);
+    return auth_name_is_valid(text);
+}
+
 bool auth_squash_parse(const char *text, struct auth_squash *ret_squash)
 {
     struct auth_squash squash = {.is_on = strcmp(text, "none") != 0};
-    char one[NETWORK_TEXT];
+    char one[sizeof(USER_PREFIX) - 1 + AUTH_NAME_BYTES];
 
     if (!squash.is_on || strcmp(text, "all") == 0) {
         *ret_squash = squash;
@@ -55,11 +65,11 @@ bool auth_squash_parse(const char *text, struct auth_squash *ret_squash)
     for (;; text++) {
         size_t len = strcspn(text, ",");
 
-        if (len >= sizeof(one) || squash.count == AUTH_NETWORKS_MAX)
+        if (len >= sizeof(one) || squash.count + squash.user_count == AUTH_NETWORKS_MAX)
             return false;
         memcpy(one, text, len);
         one[len] = '\0';
-        if (!parse_network(one, &squash.trusted[squash.count++]))
+        if (!parse_one(one, &squash))
             return false;
         text += len;
         if (!*text)
@@ -98,6 +108,15 @@ static bool is_trusted(const struct auth_squash *squash, const char *peer)
     return false;
 }
 
+static bool is_named(const struct auth_squash *squash, const struct auth_subject *subject)
+{
+    for (uint32_t i = 0; subject->role == AUTH_ROLE_USER && i < squash->user_count; i++) {
+        if (strcmp(squash->users[i], subject->name) == 0)
+            return true;
+    }
+    return false;
+}
+
 void auth_squash(const struct auth_squash *squash, const char *peer,
                  struct auth_subject *inout_subject)
 {
@@ -107,7 +126,8 @@ void auth_squash(const struct auth_squash *squash, const char *peer,
     bool is_root = auth_is_in_group(inout_subject, AUTH_GROUP_ADMIN) ||
                    (inout_subject->ids.has_uid && inout_subject->ids.uid == 0);
 
-    if (!squash->is_on || !is_user || !is_root || is_trusted(squash, peer))
+    if (!squash->is_on || !is_user || !is_root || is_trusted(squash, peer) ||
+        is_named(squash, inout_subject))
         return;
     inout_subject->is_squashed = true;
     inout_subject->groups[0] = '\0';

@@ -17,6 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <time.h>
 
 #include <openssl/bio.h>
 #include <openssl/err.h>
@@ -33,6 +34,8 @@
 struct auth_tls {
     SSL *ssl;
     struct auth *auth;
+    struct auth_loaded *begun;  /* whose context ssl is of */
+    int64_t peer_until_s;       /* 0: it has proven nothing */
     struct auth_loaded *loaded; /* by which the peer was checked */
     bool is_outgoing;
     struct auth_out out;
@@ -81,6 +84,7 @@ int auth_tls_choose(SSL *ssl, const unsigned char **ret_chosen, unsigned char *r
     if (!auth_data_is_clear(tls->auth) || offered_bytes != sizeof(clear) - 1 ||
         memcmp(offered, clear, offered_bytes) != 0)
         return SSL_TLSEXT_ERR_NOACK;
+    SSL_set_num_tickets(ssl, 0); /* no record of TLS may follow the handshake */
     *ret_chosen = offered + 1;
     *ret_bytes = sizeof(TLS_CLEAR) - 1;
     return SSL_TLSEXT_ERR_OK;
@@ -92,7 +96,7 @@ static bool make_ssl(struct auth_tls *tls)
     BIO *in, *out;
 
     pthread_once(&once, make_out_method);
-    tls->ssl = SSL_new(tls->loaded->context);
+    tls->ssl = SSL_new(tls->begun->context);
     in = BIO_new_socket(tls->out.fd, BIO_NOCLOSE);
     out = out_method ? BIO_new(out_method) : NULL;
     if (!tls->ssl || !in || !out) {
@@ -110,6 +114,7 @@ static bool make_ssl(struct auth_tls *tls)
         return true;
     }
     SSL_set_connect_state(tls->ssl);
+    auth_resume_offer(tls->ssl);
     return SSL_set_alpn_protos(tls->ssl, (const uint8_t *)"\x09" TLS_CLEAR, sizeof(TLS_CLEAR)) == 0;
 }
 
@@ -122,6 +127,8 @@ enum gfs_err auth_tls_new(struct auth *auth, int fd, bool is_outgoing, struct au
     tls->out.fd = fd;
     tls->is_outgoing = is_outgoing;
     tls->auth = auth;
+    auth_renew_if_ended(auth);
+    tls->begun = auth_get_loaded(auth);
     tls->loaded = auth_get_loaded(auth);
     if (!make_ssl(tls)) {
         auth_tls_free(tls);
@@ -135,7 +142,10 @@ void auth_tls_free(struct auth_tls *tls)
 {
     if (!tls)
         return;
+    if (tls->peer_until_s)
+        auth_resume_keep(tls->ssl);
     SSL_free(tls->ssl);
+    auth_loaded_unref(tls->begun);
     auth_clear_free(tls->clear);
     auth_loaded_unref(tls->loaded);
     free(tls->out.data);
@@ -210,6 +220,7 @@ enum gfs_err auth_tls_check(struct auth_tls *tls, struct auth_subject *ret_subje
     struct auth_subject subject;
     enum gfs_err err;
 
+    tls->peer_until_s = 0;
     if (!cert) {
         snprintf(ret_detail, AUTH_DETAIL_BYTES, "it showed no certificate");
         return GFS_ERR_CREDENTIAL;
@@ -229,15 +240,21 @@ enum gfs_err auth_tls_check(struct auth_tls *tls, struct auth_subject *ret_subje
                  subject.cluster, tls->loaded->subject.cluster);
         return GFS_ERR_CREDENTIAL;
     }
+    tls->peer_until_s = auth_time_s(X509_get0_notAfter(cert));
     *ret_subject = subject;
     return GFS_OK;
+}
+
+bool auth_tls_is_resumed(const struct auth_tls *tls)
+{
+    return SSL_session_reused(tls->ssl) == 1;
 }
 
 bool auth_tls_still_counts(struct auth_tls *tls, char ret_detail[AUTH_DETAIL_BYTES])
 {
     struct auth_subject subject;
 
-    if (auth_is_current(tls->auth, tls->loaded))
+    if (auth_is_current(tls->auth, tls->loaded) && (int64_t)time(NULL) < tls->peer_until_s)
         return true;
     auth_loaded_unref(tls->loaded);
     tls->loaded = auth_get_loaded(tls->auth);

@@ -42,8 +42,9 @@ struct metrics_times {
 void metrics_took(struct metrics_times *times, uint64_t took_us);
 void metrics_times(FILE *out, const char *name, const struct metrics_times *times);
 
-/* What every daemon has: the process, and the requests that it was sent. Any thread. */
-void metrics_common(FILE *out, const struct rpc_stats *stats);
+/* What every daemon has: the process, and the requests that it was sent. auth may be NULL. Any
+ * thread. */
+void metrics_common(FILE *out, const struct rpc_stats *stats, struct auth *auth);
 
 /* rpc_slow.tell: a line in the log, with where the time went. */
 void metrics_log_slow(const struct rpc_slow_one *one);

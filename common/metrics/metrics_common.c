@@ -6,6 +6,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/auth/auth.h"
 #include "common/kv/kv.h"
 #include "metrics.h"
 
@@ -188,7 +189,7 @@ static void each_sent(FILE *out, const char *name, const struct rpc_stats *from)
     each_bytes(out, name, from, true);
 }
 
-void metrics_common(FILE *out, const struct rpc_stats *stats)
+void metrics_common(FILE *out, const struct rpc_stats *stats, struct auth *auth)
 {
     const struct rpc_stats *from = stats;
     struct process process;

@@ -7,8 +7,8 @@
 #include "common/base/base.h"
 #include "log.h"
 
-#define CREDENTIAL_WARN_DAYS 30
-#define CREDENTIAL_WATCH_MS  86400000u
+#define CREDENTIAL_WARN_MS  86400000u
+#define CREDENTIAL_WATCH_MS 2000u
 
 static void warn_of_end(struct auth *auth)
 {
@@ -29,6 +29,10 @@ static bool is_reachable(const char *listen)
 
 static enum gfs_err do_without(const struct credential_wanted *wanted, char *ret_detail)
 {
+    if (wanted->switching != AUTH_SWITCHING_NO) {
+        snprintf(ret_detail, CREDENTIAL_DETAIL_BYTES, "--switching needs --credential FILE");
+        return GFS_ERR_CREDENTIAL;
+    }
     if (!is_reachable(wanted->listen))
         return GFS_OK;
     if (wanted->insecure) {
@@ -68,6 +72,12 @@ enum gfs_err credential_open(const struct credential_wanted *wanted, struct auth
         return GFS_ERR_CREDENTIAL;
     }
     warn_of_end(auth);
+    auth_set_switching(auth, wanted->switching);
+    if (wanted->switching != AUTH_SWITCHING_NO)
+        log_event(LOG_WARN, "insecure",
+                  "listen=%s hint=\"with --switching, peers without a credential can read and "
+                  "change everything\"",
+                  wanted->listen);
     *ret_auth = auth;
     return GFS_OK;
 }
@@ -99,12 +109,24 @@ void credential_renew(struct auth *auth)
     warn_of_end(auth);
 }
 
-static void on_day(struct loop_timer *timer)
+struct credential_state credential_state(struct auth *auth, bool insecure)
+{
+    if (!auth)
+        return (struct credential_state){.is_open = insecure};
+    return (struct credential_state){auth_switching(auth) != AUTH_SWITCHING_NO, auth_until_s(auth)};
+}
+
+static void on_watch(struct loop_timer *timer)
 {
     struct credential_watch *watch =
         (struct credential_watch *)((char *)timer - offsetof(struct credential_watch, timer));
 
-    warn_of_end(watch->auth);
+    if (auth_file_has_changed(watch->auth))
+        credential_renew(watch->auth);
+    if (loop_now_ms() - watch->warned_ms >= CREDENTIAL_WARN_MS) {
+        watch->warned_ms = loop_now_ms();
+        warn_of_end(watch->auth);
+    }
     loop_timer_arm(timer, CREDENTIAL_WATCH_MS);
 }
 
@@ -116,7 +138,8 @@ enum gfs_err credential_watch_begin(struct credential_watch *watch, struct loop 
     if (!auth)
         return GFS_OK;
     watch->auth = auth;
-    err = loop_timer_init(&watch->timer, loop, on_day);
+    watch->warned_ms = loop_now_ms();
+    err = loop_timer_init(&watch->timer, loop, on_watch);
     if (!err)
         loop_timer_arm(&watch->timer, CREDENTIAL_WATCH_MS);
     return err;

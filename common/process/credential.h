@@ -10,6 +10,7 @@
 #include "common/auth/auth.h"
 #include "common/loop/loop.h"
 
+#define CREDENTIAL_WARN_DAYS    30
 #define CREDENTIAL_DETAIL_BYTES AUTH_DETAIL_BYTES
 
 struct credential_wanted {
@@ -17,6 +18,7 @@ struct credential_wanted {
     enum auth_role role;
     const char *listen; /* where it is going to; "": nowhere */
     bool insecure;      /* it may do without, wherever it listens */
+    enum auth_switching switching;
 };
 
 /* *ret_auth NULL: it does without. PERM: it may not. Asks the resolver. */
@@ -28,10 +30,18 @@ enum gfs_err credential_check(const struct credential_wanted *wanted,
 /* SIGHUP: the file may have changed. Logs what came of it. auth may be NULL. */
 void credential_renew(struct auth *auth);
 
-/* Warns once a day when the end is near: a daemon may run for longer than its credential counts. On
- * the loop's thread, or before it runs. auth may be NULL. */
+/* What operators are to be warned of. */
+struct credential_state {
+    bool is_open;    /* to peers without a credential: --insecure, --switching */
+    int64_t until_s; /* since the epoch; 0: there is no credential */
+};
+struct credential_state credential_state(struct auth *auth, bool insecure);
+
+/* Reads the file again when it has changed, and warns once a day when the end is near. On the
+ * loop's thread, or before it runs. auth may be NULL. */
 struct credential_watch {
     struct auth *auth;
+    uint64_t warned_ms;
     struct loop_timer timer;
 };
 enum gfs_err credential_watch_begin(struct credential_watch *watch, struct loop *loop,

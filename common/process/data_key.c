@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/auth/auth.h"
 #include "common/base/base.h"
 #include "common/seal/seal.h"
 #include "daemon.h"
@@ -61,16 +62,20 @@ static enum gfs_err read_lines(FILE *from, const char *name, struct wrapping *re
                                char *ret_detail)
 {
     char line[LINE_BYTES];
+    bool is_good = true;
 
-    while (ret_keys->count < KEYS_MAX && fgets(line, sizeof(line), from)) {
+    setvbuf(from, NULL, _IONBF, 0); /* its buffer would be freed with the keys in it */
+    while (is_good && ret_keys->count < KEYS_MAX && fgets(line, sizeof(line), from)) {
         line[strcspn(line, " \t\r\n")] = '\0';
         if (line[0] == '\0' || line[0] == '#')
             continue;
-        if (!take_hex(line, ret_keys->keys[ret_keys->count++], SEAL_KEY_BYTES))
-            return fail(GFS_ERR_CREDENTIAL, name,
-                        "a line is not a key of 64 hexadecimal digits (openssl rand -hex 32)",
-                        ret_detail);
+        is_good = take_hex(line, ret_keys->keys[ret_keys->count++], SEAL_KEY_BYTES);
     }
+    explicit_bzero(line, sizeof(line));
+    if (!is_good)
+        return fail(GFS_ERR_CREDENTIAL, name,
+                    "a line is not a key of 64 hexadecimal digits (openssl rand -hex 32)",
+                    ret_detail);
     return ret_keys->count > 0 ? GFS_OK
                                : fail(GFS_ERR_CREDENTIAL, name, "it gives no key", ret_detail);
 }
@@ -95,14 +100,15 @@ static enum gfs_err read_file(const char *path, struct wrapping *ret_keys, char 
 
 static enum gfs_err run_command(const char *command, struct wrapping *ret_keys, char *ret_detail)
 {
+    const char *name = "--data-key-command"; /* the command may have a password in it */
     FILE *out = popen(command, "re");
     enum gfs_err err;
 
     if (!out)
-        return fail(GFS_ERR_LOCAL, command, strerror(errno), ret_detail);
-    err = read_lines(out, command, ret_keys, ret_detail);
+        return fail(GFS_ERR_LOCAL, name, strerror(errno), ret_detail);
+    err = read_lines(out, name, ret_keys, ret_detail);
     if (pclose(out) != 0)
-        err = fail(GFS_ERR_CREDENTIAL, command, "the command for the data key failed", ret_detail);
+        err = fail(GFS_ERR_CREDENTIAL, name, "the command for the data key failed", ret_detail);
     return err;
 }
 
@@ -212,6 +218,8 @@ enum gfs_err data_key_open(const struct data_key_wanted *wanted, struct seal **r
     /* What cannot be looked at may be there: another key in its place would lose all data. */
     if ((!is_there && errno != ENOENT) || daemon_dir_is_encrypted(wanted->dir, &is_encrypted))
         return fail(GFS_ERR_LOCAL, wanted->dir, strerror(errno), ret_detail);
+    if (wanted->file[0] || wanted->command[0])
+        auth_shelter_keys();
     if (wanted->file[0])
         err = read_file(wanted->file, &keys, ret_detail);
     else if (wanted->command[0])

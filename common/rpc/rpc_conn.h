@@ -234,6 +234,7 @@ bool rpc_socket_parse(const char *addr, struct sockaddr_storage *ret_addr, sockl
 
 /* rpc_secure.c: TLS, and what follows from the peer's certificate. Without credentials it reads and
  * writes the socket as it is. */
+bool rpc_secure_is_wanted(const struct rpc_conn *conn);
 enum gfs_err rpc_secure_begin(struct rpc_conn *conn) GFS_MUST_CHECK;
 enum gfs_err rpc_secure_shake(struct rpc_conn *conn, bool *ret_done) GFS_MUST_CHECK;
 void rpc_secure_end(struct rpc_conn *conn);

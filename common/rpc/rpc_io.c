@@ -380,7 +380,7 @@ static enum gfs_err rpc_io_begin(struct rpc_conn *conn)
     conn->in.message_max_bytes = RPC_IO_HELLO_MAX_BYTES;
     conn->in.payload_max_bytes = 0;
     addr_of_socket(conn->fd, false, conn->local_addr);
-    if (!conn->owner->identity.auth)
+    if (!rpc_secure_is_wanted(conn))
         return rpc_io_begin_hello(conn);
     err = rpc_secure_begin(conn);
     if (err)

@@ -3,7 +3,7 @@
  *
  * A peer whose certificate does not do is let through the handshake, and refused at hello: so it
  * can read why. One that does not speak TLS at all shows that by its first byte, and is told in the
- * clear.
+ * clear; while the cluster is switching to credentials it is served.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -12,6 +12,13 @@
 #include <sys/uio.h>
 
 #include "rpc_conn.h"
+
+bool rpc_secure_is_wanted(const struct rpc_conn *conn)
+{
+    const struct auth *auth = conn->owner->identity.auth;
+
+    return auth && !(conn->is_outgoing && auth_switching(auth) == AUTH_SWITCHING_ACCEPT);
+}
 
 enum gfs_err rpc_secure_begin(struct rpc_conn *conn)
 {
@@ -57,11 +64,16 @@ static enum gfs_err go_on_in_clear(struct rpc_conn *conn, bool *ret_done)
                       conn->peer_addr);
         return GFS_ERR_CREDENTIAL;
     }
+    *ret_done = true;
+    if (auth_switching(conn->owner->identity.auth) != AUTH_SWITCHING_NO) {
+        rpc_secure_end(conn);
+        return GFS_OK;
+    }
     auth_tls_free(conn->secure->tls);
     conn->secure->tls = NULL;
     snprintf(conn->secure->refusal, sizeof(conn->secure->refusal),
-             "this server asks for a credential (--credential FILE, $GFS_CREDENTIAL)");
-    *ret_done = true;
+             "this server asks for a credential (--credential FILE, $GFS_CREDENTIAL); a program "
+             "that takes none is too old");
     return GFS_OK;
 }
 

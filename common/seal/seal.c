@@ -11,6 +11,8 @@
 #include <string.h>
 #include <uthash.h>
 
+#include "common/auth/auth.h"
+
 #define SALT_BYTES     16u
 #define NUMBER_BYTES   8u
 #define NONCE_BYTES    12u
@@ -31,7 +33,7 @@ struct start_key {
 };
 
 struct seal {
-    uint8_t key[SEAL_KEY_BYTES];
+    uint8_t *key; /* in the secure heap */
     EVP_CIPHER *gcm, *siv;
     EVP_CIPHER_CTX *hides, *shows;
     struct start_key *ours;
@@ -77,8 +79,12 @@ static bool derive(const uint8_t key[SEAL_KEY_BYTES], const char *purpose, const
 static EVP_CIPHER_CTX *keyed_new(const EVP_CIPHER *cipher, const uint8_t *key, int encrypts)
 {
     EVP_CIPHER_CTX *ctx = EVP_CIPHER_CTX_new();
+    bool is_done;
 
-    if (ctx && EVP_CipherInit_ex2(ctx, cipher, key, NULL, encrypts, NULL) == 1)
+    auth_shelter_allocations(true);
+    is_done = ctx && EVP_CipherInit_ex2(ctx, cipher, key, NULL, encrypts, NULL) == 1;
+    auth_shelter_allocations(false);
+    if (is_done)
         return ctx;
     EVP_CIPHER_CTX_free(ctx);
     return NULL;
@@ -160,9 +166,11 @@ enum gfs_err seal_new(const uint8_t key[SEAL_KEY_BYTES], struct seal **ret_seal)
 
     if (!seal)
         return GFS_ERR_NO_MEMORY;
-    memcpy(seal->key, key, SEAL_KEY_BYTES);
+    seal->key = OPENSSL_secure_malloc(SEAL_KEY_BYTES);
+    if (seal->key)
+        memcpy(seal->key, key, SEAL_KEY_BYTES);
     pthread_rwlock_init(&seal->lock, NULL);
-    if (!begin(seal)) {
+    if (!seal->key || !begin(seal)) {
         seal_free(seal);
         return GFS_ERR_NO_MEMORY;
     }
@@ -186,7 +194,7 @@ void seal_free(struct seal *seal)
     EVP_CIPHER_free(seal->gcm);
     EVP_CIPHER_free(seal->siv);
     pthread_rwlock_destroy(&seal->lock);
-    OPENSSL_cleanse(seal, sizeof(*seal));
+    OPENSSL_secure_clear_free(seal->key, SEAL_KEY_BYTES);
     free(seal);
 }
 

@@ -79,3 +79,10 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of all disk space is used"
           action: "add chunkservers, or `gfsctl trash purge`"
+      - alert: GfsCredentialEnds
+        expr: (gfs_credential_end_time_seconds > 0) - time() < 30 * 86400
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "the credential of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"
+          action: "`gfsctl security renew`, and copy the new file there"

@@ -41,6 +41,8 @@ struct registry_load {
     uint32_t read_us, commit_us;        /* what they took lately, on average; 0: there were none */
     bool counts;                        /* the next two are known */
     uint64_t read_bytes, written_bytes; /* since the server started */
+    bool is_open;                       /* to peers without a credential */
+    int64_t credential_until_s;         /* since the epoch; 0: it has none */
     char failing[REGISTRY_FAILING_MAX_BYTES]; /* why its disk is no good; empty: it is good */
 };
 

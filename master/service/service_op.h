@@ -416,6 +416,8 @@ void service_last_begin(struct op *take_op, uint16_t slot, service_last_keeps_fn
 #define SERVICE_WHY_BYTES 200u
 void service_fill_server(struct op *op, const struct registry_server *server,
                          Gfs__ServerInfo *info);
+/* Of daemons that are open to all, or whose credential ends soon: lines, in the op's memory. */
+char *service_warnings(struct op *op);
 /* One word each, the gravest first. */
 #define SERVICE_STATES 7u
 extern const char *const service_states[SERVICE_STATES];

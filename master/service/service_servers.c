@@ -321,6 +321,8 @@ void service_heartbeat(struct service *service, struct rpc_request *take_request
         .hangs = msg->hangs,
         .read_us = msg->read_us,
         .commit_us = msg->commit_us,
+        .is_open = msg->is_open,
+        .credential_until_s = msg->credential_until_s,
         .counts = true,
         .read_bytes = msg->read_bytes,
         .written_bytes = msg->written_bytes,
@@ -436,6 +438,7 @@ void service_servers(struct service *service, struct rpc_request *take_request)
             service_fill_server(op, servers[i], &infos[i]);
             pointers[i] = &infos[i];
         }
+        reply->warnings = service_warnings(op);
         reply->servers = pointers;
         reply->n_servers = count;
         op->reply = &reply->base;

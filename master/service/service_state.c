@@ -6,6 +6,10 @@
 #include "common/process/process.h"
 #include "service_op.h"
 
+#define WARNINGS_MAX  20u /* daemons that are named */
+#define WARNING_BYTES 200u
+#define DAY_S         86400
+
 static void why_draining(const struct service *service, const struct registry_server *server,
                          char ret_why[SERVICE_WHY_BYTES])
 {
@@ -84,6 +88,50 @@ static void fill_why(const struct service *service, const struct registry_server
 static char *copy_text(struct op *op, const char *text)
 {
     return (char *)op_copy(op, text, strlen(text) + 1).data;
+}
+
+struct warnings {
+    char text[(WARNINGS_MAX + 1) * WARNING_BYTES];
+    size_t count;
+};
+
+static void warn_of(struct warnings *warnings, const char *who, struct credential_state state)
+{
+    int64_t left_s = state.until_s > 0 ? state.until_s - service_wall_ms() / 1000 : INT64_MAX;
+    if ((!state.is_open && left_s / DAY_S >= CREDENTIAL_WARN_DAYS) ||
+        warnings->count++ >= WARNINGS_MAX) {
+        return;
+    }
+    char *line = strchr(warnings->text, '\0');
+    if (state.is_open) {
+        snprintf(line, WARNING_BYTES,
+                 "%.63s runs with %s: whoever reaches it can read and change everything\n", who,
+                 state.until_s != 0 ? "--switching" : "--insecure");
+    } else {
+        snprintf(line, WARNING_BYTES,
+                 "the credential of %.63s ends in %" PRId64 " days: gfsctl security renew\n", who,
+                 left_s / DAY_S);
+    }
+}
+
+char *service_warnings(struct op *op)
+{
+    const struct master_options *options = op->service->parts.options;
+    struct warnings warnings = {.count = 0};
+    warn_of(&warnings, "the master", credential_state(options->auth, options->insecure));
+    for (size_t i = 0; i < op->service->registry.count; i++) {
+        const struct registry_server *server = op->service->registry.servers[i];
+        const struct credential_state state = {server->load.is_open,
+                                               server->load.credential_until_s};
+        if (server->up) {
+            warn_of(&warnings, server->addr, state);
+        }
+    }
+    if (warnings.count > WARNINGS_MAX) {
+        snprintf(strchr(warnings.text, '\0'), WARNING_BYTES, "and %zu servers more\n",
+                 warnings.count - WARNINGS_MAX);
+    }
+    return copy_text(op, warnings.text);
 }
 
 static void fill_drain(const struct registry_server *server, Gfs__ServerInfo *info)

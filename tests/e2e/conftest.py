@@ -158,3 +158,11 @@ def authority(folder, monkeypatch):
 @pytest.fixture
 def secure(authority, make_cluster):
     return make_cluster(**credentials(authority))
+
+
+@pytest.fixture
+def no_credentials(monkeypatch):
+    """For tests of what happens without: nobody is given one, also with SECURE=1."""
+    monkeypatch.setenv("GFS_CREDENTIAL", "")
+    monkeypatch.setattr(Daemon, "credentials", {})
+    monkeypatch.setattr(wire, "credentials", {})

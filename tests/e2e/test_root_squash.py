@@ -24,7 +24,7 @@ def restarted(authority, make_cluster):
     return make
 
 
-@pytest.mark.parametrize("squash", ["all", "10.0.0.0/8,fd00::/8"])
+@pytest.mark.parametrize("squash", ["all", "10.0.0.0/8,fd00::/8,user:bob"])
 def test_an_administrator_from_elsewhere_is_nobody(restarted, squash):
     cluster = restarted(squash)
     who = cluster.json("whoami")
@@ -45,8 +45,9 @@ def test_an_administrator_from_elsewhere_is_nobody(restarted, squash):
     assert cluster.json("stat", "/tmp/new")["uid"] == 65534
 
 
-def test_an_administrator_from_a_trusted_network_stays_one(restarted):
-    cluster = restarted("10.0.0.0/8,127.0.0.0/8")
+@pytest.mark.parametrize("squash", ["10.0.0.0/8,127.0.0.0/8", "user:ann"])
+def test_an_administrator_who_is_trusted_stays_one(restarted, squash):
+    cluster = restarted(squash)
     who = cluster.json("whoami")
     assert who["admin"] and not who["squashed"]
     assert cluster.get_bytes("/private") == b"of bob"

@@ -1,6 +1,7 @@
 """Private keys are where they belong: in credentials, and in memory that no core dump has."""
 
 import base64
+import hmac
 import os
 import re
 import signal
@@ -9,7 +10,8 @@ import urllib.request
 
 from authority import credentials
 from cluster import MIB, random_bytes
-from daemon import BIN
+from daemon import BIN, Daemon
+from test_rebuild import wait_told
 from waiting import wait_until
 
 KEY = re.compile(rb"-----BEGIN [A-Z ]*PRIVATE KEY-----\n(.*?)\n-----END", re.S)
@@ -95,3 +97,32 @@ def test_no_core_dump_has_a_key(authority, make_cluster):  # noqa: F811
         pieces = list(dumped_memory(daemon.pid))
         assert any(b"event=credential" in piece or b"gfs-" in piece for piece in pieces)
         assert not [trace for trace in traces for piece in pieces if trace in piece], daemon.name
+
+
+def test_no_core_dump_has_a_key_of_what_is_stored(authority, make_cluster, folder):
+    wrapping, path = os.urandom(32), os.path.join(folder, "data.key")
+    with open(os.open(path, os.O_WRONLY | os.O_CREAT, 0o600), "w") as file:
+        file.write(wrapping.hex() + "\n")
+    options = {name: given + ["--data-key", path] for name, given in credentials(authority).items()}
+    cluster = make_cluster(servers=1, **options)
+    cluster.put_bytes(b"x", "/f", "--goal", "1")
+    with open(options["master_options"][1], "rb") as file:
+        line = re.search(rb"BEGIN GFS MASTERS KEY-----\n(.*)", file.read())[1]
+    traces = {"wrapping key": wrapping, "its text": wrapping.hex().encode(),
+              "masters' key": base64.b64decode(line), "its line": line}
+    # What seal.c derives from a key that is in use, by HKDF, and keeps in a cipher's context.
+    traces["derived"] = hmac.digest(hmac.digest(bytes(16), traces["masters' key"], "sha256"),
+                                    b"gfs keys\1", "sha256")
+
+    def found(daemon):
+        return [name for piece in dumped_memory(daemon.pid) for name in traces if traces[name] in piece]
+
+    wait_told(cluster)
+    for daemon in cluster.daemons():
+        assert not found(daemon), daemon.name
+
+
+def test_a_key_command_that_fails_is_not_shown(folder):
+    master = Daemon("gfs-master", "master", folder, ["--data-key-command", "false hunter2"])
+    assert master.spawn().wait() == 1
+    assert "--data-key-command" in master.log() and "hunter2" not in master.log()

@@ -42,6 +42,9 @@ static bool is_squashed(const char *text, const char *peer, const struct auth_su
 static void administrators_are_nobody_unless_they_are_trusted(void **state)
 {
     assert_false(is_squashed("none", "10.1.2.3:5", &ADMIN));
+    assert_false(is_squashed("10.9.0.0/16,user:ann", "10.1.2.3:5", &ADMIN));
+    assert_true(is_squashed("user:an,user:anna", "10.1.2.3:5", &ADMIN));
+    assert_false(auth_squash_parse("user:", &(struct auth_squash){0}));
     assert_true(is_squashed("all", "127.0.0.1:5", &ADMIN));
     assert_false(is_squashed("10.1.0.0/16", "10.1.2.3:5", &ADMIN));
     assert_true(is_squashed("10.1.0.0/16", "10.2.2.3:5", &ADMIN));

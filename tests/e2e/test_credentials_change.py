@@ -1,0 +1,128 @@
+"""Credentials come to a running cluster, are renewed, and end."""
+
+import concurrent.futures
+import os
+import re
+import sys
+import threading
+import time
+import urllib.request
+
+import pytest
+
+import wire
+from authority import credentials
+from cluster import MIB, random_bytes
+from daemon import ROOT
+from masters import GroupCluster, in_use
+from test_stolen_server import DATA, PATH, Thief
+from waiting import SLOW, wait_until
+
+sys.path.insert(0, os.path.join(ROOT, "python"))
+
+import gfs  # noqa: E402
+
+QUICK = ["--lease-ms", "1000"]
+
+
+@pytest.fixture(params=["one master", "a group"])
+def open_cluster(request, authority, no_credentials, make_cluster, folder):
+    if request.param == "a group":
+        yield from in_use(GroupCluster(os.path.join(folder, "group"), master_options=QUICK))
+    else:
+        yield make_cluster(master_options=QUICK)
+
+
+def under_load(cluster, data, change):
+    """One client reads and appends all through the change, and sees no error."""
+    over = threading.Event()
+
+    def work():
+        count = 0
+        with gfs.connect(cluster.master.addr) as fs, fs.open_raw("/f") as file:
+            while not over.wait(0.02):
+                assert file.pread(len(data), 0) == data
+                cluster.ok("append", "/log", stdin=b"x")
+                count += 1
+        return count
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        done = pool.submit(work)
+        try:
+            change()
+        finally:
+            over.set()
+        return done.result()
+
+
+def test_a_running_cluster_is_switched_over(open_cluster, authority, monkeypatch):
+    cluster, data = open_cluster, random_bytes(2 * MIB)
+    cluster.put_bytes(data, "/f", "--chunk-size", "1M")
+    cluster.put_bytes(DATA, PATH)
+    cluster.ok("touch", "/log")
+    for daemon in cluster.daemons():
+        role = daemon.program.removeprefix("gfs-")
+        daemon.args += ["--credential", authority.issue(role, daemon.name), "--switching", None]
+
+    def restart_all(step):
+        for daemon in [cluster.servers[0]] + [one for one in cluster.daemons()
+                                              if one is not cluster.servers[0]]:
+            daemon.args[-1] = step
+            assert daemon.terminate() == 0
+            daemon.start()
+            cluster.wait_servers_up(3)
+            cluster.wait_replicas_ok("/log", 3)
+
+    count = under_load(cluster, data, lambda: restart_all("accept"))
+    assert "the master runs with --switching" in cluster.ok("servers").err
+    monkeypatch.setenv("GFS_CREDENTIAL", authority.user("ann", "--groups", "admin"))
+    count += under_load(cluster, data, lambda: (restart_all("connect"), restart_all("no")))
+    assert cluster.ok("cat", "--records", "/log").out == b"x\n" * count
+    cluster.wait_replicas_ok("/f", 3)
+    assert not cluster.ok("servers").err
+    logs = "".join(daemon.log(10000) for daemon in cluster.daemons())
+    for chunk in cluster.json("stat", "/f")["chunks"]:
+        assert not re.search(f"event=replica_(joined|sync) .*{chunk['handle']}", logs)
+    for daemon in cluster.daemons():  # as a client from before there were credentials
+        with wire.connect(daemon.port) as sock:
+            sock.sendall(wire.hello())
+            assert b"too old" in wire.read_frame(sock)[2]
+    if not isinstance(cluster, GroupCluster):
+        Thief(cluster, authority).claims_in_vain()
+
+
+def test_insecure_daemons_are_warned_of(no_credentials, make_cluster):
+    cluster = make_cluster(servers=1, master_options=["--insecure"], server_options=["--insecure"])
+    wait_until(lambda: cluster.ok("servers").err.count("runs with --insecure") == 2, "two warnings")
+
+
+def test_the_end_is_warned_of_until_the_file_changes(authority, make_cluster):
+    options = {name: given + ["--http", "127.0.0.1:0"] for name, given in credentials(authority).items()}
+    for role in ("master", "chunkserver"):
+        authority.issue(role, "node", "--for", "20d")
+    cluster = make_cluster(servers=1, **options)
+
+    def days_left(daemon):
+        with urllib.request.urlopen(f"http://{daemon.http()}/metrics") as answer:
+            end = re.search(rb"^gfs_credential_end_time_seconds (.*)", answer.read(), re.M)[1]
+        return round((float(end) - time.time()) / 86400)
+
+    wait_until(lambda: cluster.ok("servers").err.count("ends in 19 days") == 2, "two warnings")
+    assert [days_left(daemon) for daemon in cluster.daemons()] == [20, 20]
+    authority.run("renew", authority.path, "node")
+    wait_until(lambda: not cluster.ok("servers").err, "no warning")
+    assert [days_left(daemon) for daemon in cluster.daemons()] == [365, 365]
+
+
+def test_a_connection_ends_with_its_credential(authority, make_cluster):
+    cluster = make_cluster(servers=0, **credentials(authority))
+    peer = wire.Peer(cluster.master.port, wire.ROLE_CLIENT,
+                     authority.user("brief", "--for", f"{3 * SLOW}s"))
+
+    def is_answered():
+        peer.sock.sendall(wire.frame(wire.PING))
+        return wire.read_frame(peer.sock) is not None
+
+    assert is_answered()
+    wait_until(lambda: not is_answered(), "its end")
+    assert "expired" in cluster.master.log()

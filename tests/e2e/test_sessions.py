@@ -1,0 +1,86 @@
+"""Sessions that are played again, cut short or mixed with each other: nothing of them is done."""
+
+import contextlib
+import glob
+import os
+import socket
+import ssl
+import subprocess
+
+import pytest
+
+import wire
+from authority import credentials
+from cluster import BIN, PLAIN_BIN
+
+MKDIR = 105
+
+
+class Session:
+    """Of ann with the master, past hello, with the encrypted bytes in our hands."""
+
+    def __init__(self, cluster):
+        self.sock = socket.create_connection(("127.0.0.1", cluster.master.port), 20)
+        self.heard, self.said, self.recorded = ssl.MemoryBIO(), ssl.MemoryBIO(), b""
+        self.tls = wire.tls_context(os.environ["GFS_CREDENTIAL"]).wrap_bio(self.heard, self.said)
+        self.finish(self.tls.do_handshake)
+        self.tls.write(wire.hello())
+        self.finish(self.tls.read)
+
+    def finish(self, step):
+        while True:
+            try:
+                return step()
+            except ssl.SSLWantReadError:
+                self.send(self.said.read())
+                got = self.sock.recv(65536)
+                assert got
+                self.heard.write(got)
+
+    def send(self, data):
+        self.recorded += data
+        self.sock.sendall(data)
+
+    def mkdir(self, path):
+        """The record, not sent yet."""
+        self.tls.write(wire.frame(MKDIR, wire.field(1, path)))
+        return self.said.read()
+
+
+def is_ended_by(sock, data):
+    with sock, contextlib.suppress(ConnectionError):
+        sock.sendall(data)
+        while sock.recv(65536):
+            pass
+
+
+@pytest.fixture
+def lone(authority, make_cluster):
+    return make_cluster(servers=0, **credentials(authority))
+
+
+def test_replayed_truncated_and_interleaved(lone):
+    first = Session(lone)
+    record = first.mkdir(b"/once")
+    first.send(record)
+    first.finish(first.tls.read)
+    lone.ok("rm", "-r", "/once")
+    is_ended_by(first.sock, record)
+    is_ended_by(socket.create_connection(("127.0.0.1", lone.master.port), 20), first.recorded)
+    for kept in (1, 5, 30, -17, -1):
+        cut = Session(lone)
+        cut.send(cut.mkdir(b"/cut")[:kept])
+        cut.sock.close()
+    one, other = Session(lone), Session(lone)
+    is_ended_by(other.sock, one.mkdir(b"/elsewhere"))
+    is_ended_by(one.sock, one.mkdir(b"/out-of-turn"))
+    assert lone.json("ls", "/") == []
+
+
+def test_a_clock_that_is_wrong_by_a_day_is_named(lone):
+    env = dict(os.environ, FAKETIME="-1d",
+               LD_PRELOAD=glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[0])
+    argv = [os.path.join(PLAIN_BIN or BIN, "gfsctl")] + lone.ctl_argv("mkdir", "/d")[1:]
+    done = subprocess.run(argv, env=env, capture_output=True, text=True, timeout=60)
+    assert done.returncode == 1 and done.stderr.count("\n") == 1 and "clock" in done.stderr
+    assert not lone.exists("/d")
