@@ -43,8 +43,7 @@ class Daemon:
         self.name = name
         self.program = program
         self.args = [str(arg) for arg in args]
-        if program in self.credentials and "--credential" not in self.args:
-            self.args += ["--credential", self.credentials[program]]
+        self.credential = self.credentials.get(program)  # unless args has one
         self.data = data or os.path.join(folder, name)
         self.out_path = os.path.join(folder, name + ".out")
         self.log_path = os.path.join(folder, name + ".log")
@@ -57,8 +56,9 @@ class Daemon:
         self.bin = BIN  # where its program is
 
     def command(self, listen):
+        lacks = self.credential and "--credential" not in self.args
         return (self.prefix + [os.path.join(self.bin, self.program), "--data", self.data, "--listen",
-                               listen] + self.args)
+                               listen] + self.args + (["--credential", self.credential] if lacks else []))
 
     def spawn(self):
         """Starts the process without waiting for it to serve."""

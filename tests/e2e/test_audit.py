@@ -98,7 +98,7 @@ def test_scrubs_are_told_by_their_server(make_cluster):
     assert lines(cluster.master) == []  # changes are not told unless that is wanted
 
 
-def test_it_can_be_switched_while_the_master_runs(cluster):
+def test_it_can_be_switched_while_the_master_runs(no_credentials, cluster):
     cluster.ok("set", "audit", "all")
     cluster.ok("mkdir", "/a")
     line = wait_line(cluster.master, "MKDIR", path="/a")

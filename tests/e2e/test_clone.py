@@ -24,9 +24,8 @@ class Servers:
     of block 20, and nothing between them."""
 
     def __init__(self, cluster):
-        # With credentials, a third server of the same host learns the key of their tokens.
-        self.key = wire.Peer(cluster.master.port, wire.ROLE_CHUNKSERVER).register().get(41)
-        cluster.master.kill()
+        self.cluster = cluster
+        self.take_over()
         self.daemons = cluster.servers
         self.masters = [wire.Peer(server.port, wire.ROLE_MASTER) for server in cluster.servers]
         self.clients = [client_of(server) for server in cluster.servers]
@@ -35,6 +34,18 @@ class Servers:
         for offset in list(range(0, 4 * BLOCK, PART)) + [20 * BLOCK]:
             self.write(1, offset, random_bytes(PART, offset))
         self.revoke(1)
+
+    def take_over(self):
+        """With credentials, a third server of the same host first learns the key of their tokens."""
+        self.key = wire.Peer(self.cluster.master.port, wire.ROLE_CHUNKSERVER).register().get(41)
+        self.cluster.master.kill()
+
+    def start_source(self):
+        self.daemons[0].start()
+        if self.key:  # it has none until it has met a master
+            self.cluster.master.start()
+            self.cluster.wait_servers_up(2)
+            self.take_over()
 
     def restart_target(self):
         self.daemons[1].kill()
@@ -160,6 +171,6 @@ def test_a_source_that_is_gone_is_an_error_and_the_copy_stays(servers):
     servers.daemons[0].kill()
     with pytest.raises(wire.Refused):
         servers.clone(1, BLOCK)
-    servers.daemons[0].start()
+    servers.start_source()
     wait_until(lambda: servers.daemons[0].is_alive(), "the source is back")
     assert servers.clone_all(1, 1 << 20) == 3 * BLOCK + PART

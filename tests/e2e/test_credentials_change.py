@@ -3,6 +3,7 @@
 import concurrent.futures
 import os
 import re
+import socket
 import sys
 import threading
 import time
@@ -22,7 +23,7 @@ sys.path.insert(0, os.path.join(ROOT, "python"))
 
 import gfs  # noqa: E402
 
-QUICK = ["--lease-ms", "1000"]
+QUICK = ["--lease-ms", "1000", "--repair-grace-s", "1"]
 
 
 @pytest.fixture(params=["one master", "a group"])
@@ -60,6 +61,7 @@ def test_a_running_cluster_is_switched_over(open_cluster, authority, monkeypatch
     cluster.put_bytes(data, "/f", "--chunk-size", "1M")
     cluster.put_bytes(DATA, PATH)
     cluster.ok("touch", "/log")
+    cluster.ok("append", "/log", stdin=b"x")
     for daemon in cluster.daemons():
         role = daemon.program.removeprefix("gfs-")
         daemon.args += ["--credential", authority.issue(role, daemon.name), "--switching", None]
@@ -73,7 +75,7 @@ def test_a_running_cluster_is_switched_over(open_cluster, authority, monkeypatch
             cluster.wait_servers_up(3)
             cluster.wait_replicas_ok("/log", 3)
 
-    count = under_load(cluster, data, lambda: restart_all("accept"))
+    count = 1 + under_load(cluster, data, lambda: restart_all("accept"))
     assert "the master runs with --switching" in cluster.ok("servers").err
     monkeypatch.setenv("GFS_CREDENTIAL", authority.user("ann", "--groups", "admin"))
     count += under_load(cluster, data, lambda: (restart_all("connect"), restart_all("no")))
@@ -84,7 +86,7 @@ def test_a_running_cluster_is_switched_over(open_cluster, authority, monkeypatch
     for chunk in cluster.json("stat", "/f")["chunks"]:
         assert not re.search(f"event=replica_(joined|sync) .*{chunk['handle']}", logs)
     for daemon in cluster.daemons():  # as a client from before there were credentials
-        with wire.connect(daemon.port) as sock:
+        with socket.create_connection((daemon.addr.split(":")[0], daemon.port), 10) as sock:
             sock.sendall(wire.hello())
             assert b"too old" in wire.read_frame(sock)[2]
     if not isinstance(cluster, GroupCluster):

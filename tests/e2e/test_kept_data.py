@@ -26,6 +26,9 @@ def before(folder):
 def test_everything_is_there_and_goes_on(before, folder, name):
     cluster = kept.new_cluster(name, folder)
     try:
+        for daemon in cluster.daemons():
+            if daemon.program == "gfs-master":  # its trash is as old as the release before
+                daemon.args += ["--trash-s", str(365 * 86400)]
         kept.start(cluster)
         assert kept.seen(cluster) == before[name]
         wait_until(lambda: cluster.ctl("fsck", "/").code == 0, "all is well", 60)

@@ -24,9 +24,12 @@ def test_put_of_a_local_directory(cluster, folder):
 
 
 @pytest.mark.root
-def test_put_of_an_unreadable_local_file(cluster, folder):
+def test_put_of_an_unreadable_local_file(cluster, folder, monkeypatch):
     # Root may read everything, so gfsctl runs as nobody, from where nobody can reach it.
     program = shutil.copy(os.path.join(BIN, "gfsctl"), folder)
+    if os.environ["GFS_CREDENTIAL"]:
+        monkeypatch.setenv("GFS_CREDENTIAL", shutil.copy(os.environ["GFS_CREDENTIAL"], folder))
+        os.chown(os.environ["GFS_CREDENTIAL"], int(NOBODY), -1)
     secret = os.path.join(folder, "secret")
     with open(secret, "w") as file:
         file.write("secret")

@@ -24,6 +24,7 @@ BAD_BY_UNIT = {
     "LEVEL": ["loud", "", "INFO"],
     "ADDR:PORT": ["a:b", "h:65536", "h:", "::1", "a b"],
     "ADDR:PORT,...": ["a:b", "a:b,h:x", ",", "1,2,3,4,5,6,7,8,9,10"],
+    "no|accept|connect": ["yes", ""],
     "NAME": ["", "x" * 65],
     "LABEL,...": ["SSD", "a,", "x" * 32, "1,2,3,4,5,6,7,8,9"],
     "[true|false]": ["maybe", ""],
@@ -34,7 +35,7 @@ BAD_BY_UNIT = {
     "MEDIUM": ["flat", "LevelDB"],
     "COMMAND": ["x" * 4001],
 }
-ANY_TEXT = ("DIR", "FILE", "none|all|NETWORK,...")  # the last: see test_root_squash.py
+ANY_TEXT = ("DIR", "FILE", "none|all|NETWORK,user:NAME,...")  # the last: see test_root_squash.py
 
 
 def run(argv):

@@ -174,7 +174,8 @@ def test_a_revoked_user_is_out_after_sighup(secure, authority):
     secure.ok("ls", "/")
 
 
-def test_daemons_with_a_wrong_credential(secure, authority, folder):
+def test_daemons_with_a_wrong_credential(secure, authority, folder, monkeypatch):
+    monkeypatch.setattr(Daemon, "credentials", {})
     user = authority.user("bob")
     for program in ("gfs-master", "gfs-chunkserver"):
         daemon = Daemon(program, "wrong-" + program, folder, ["--credential", user]).spawn()
@@ -192,7 +193,7 @@ def test_daemons_with_a_wrong_credential(secure, authority, folder):
     assert secure.count_up() == 3
 
 
-def test_without_a_credential_only_this_machine_is_served(folder):
+def test_without_a_credential_only_this_machine_is_served(folder, no_credentials):
     for program in ("gfs-master", "gfs-chunkserver"):
         daemon = Daemon(program, program, folder, [])
         daemon.listen = "0.0.0.0:0"
