@@ -321,6 +321,7 @@ bool rpc_life_is_doubted(const struct rpc_conn *conn, uint64_t now_ms);
 
 /* rpc_silence.c. CONN: the peer is taken for dead. */
 enum gfs_err rpc_silence_check(struct rpc_conn *conn, uint64_t now_ms) GFS_MUST_CHECK;
+void rpc_silence_after_handshake(struct rpc_conn *conn);
 void rpc_silence_tell(struct rpc_conn *conn, uint64_t now_ms);
 
 /* rpc_owner.c. */

@@ -98,6 +98,8 @@ static bool rpc_hello_is_other_cluster(const struct rpc_identity *ours,
 static void rpc_hello_open(struct rpc_conn *conn)
 {
     conn->state = RPC_CONN_OPEN;
+    if (conn->secure)
+        rpc_silence_after_handshake(conn);
     conn->was_open = conn->loop == conn->home;
     if (!conn->was_open)
         conn->moves_to = conn->home;

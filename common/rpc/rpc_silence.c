@@ -62,6 +62,16 @@ static void rpc_silence_note_loss(struct rpc_conn *conn, const struct tcp_info *
     conn->lost_seen = lost;
 }
 
+/* While a handshake waits for its turn TCP may send its last packet again, though none was lost. */
+void rpc_silence_after_handshake(struct rpc_conn *conn)
+{
+    struct tcp_info info;
+
+    rpc_silence_info(conn, &info);
+    rpc_silence_note_loss(conn, &info);
+    conn->is_losing = false;
+}
+
 static uint32_t rpc_silence_patience_ms(const struct rpc_conn *conn, const struct tcp_info *info,
                                         uint64_t now_ms)
 {
