@@ -66,7 +66,7 @@ def test_what_was_removed_or_replaced_comes_back(make_cluster):
     assert cluster.get_bytes("/d/g") == b"again"
 
 
-def test_the_trash_survives_restarts_and_tells_what_it_holds(make_cluster):
+def test_the_trash_survives_restarts_and_tells_what_it_holds(no_credentials, make_cluster):
     cluster = make_cluster(servers=1, master_options=["--goal", "1", "--min-replicas", "1"])
     cluster.ok("mkdir", "-p", "/tree/empty")
     for name in range(5):
