@@ -8,6 +8,7 @@ BUILD/executions.json adds up the executions of all runs, by target.
 """
 
 import argparse
+import fcntl
 import glob
 import json
 import os
@@ -51,13 +52,12 @@ def afl(program, seconds, seeds, found, crashes):
 
 def add_up(name, count):
     """Returns the target's executions in all runs so far."""
-    path = os.path.join(BUILD, "executions.json")
-    totals = {}
-    if os.path.exists(path):
-        with open(path) as file:
-            totals = json.load(file)
-    totals[name] = totals.get(name, 0) + count
-    with open(path, "w") as file:
+    with open(os.path.join(BUILD, "executions.json"), "a+") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)  # several runs may share a build
+        file.seek(0)
+        totals = json.loads(file.read() or "{}")
+        totals[name] = totals.get(name, 0) + count
+        file.truncate(0)
         json.dump(totals, file)
     return totals[name]
 
