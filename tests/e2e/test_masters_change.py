@@ -2,7 +2,6 @@
 
 import os
 import shutil
-import socket
 import struct
 import subprocess
 
@@ -128,7 +127,8 @@ def test_without_a_majority_the_masters_are_listed_still(group):
 
 
 def told_term(master):
-    with socket.create_connection(master.addr.rsplit(":", 1), 10) as sock, sock.makefile("rb") as answer:
+    host = master.addr.rpartition(":")[0]
+    with wire.connect(master.port, host=host) as sock, sock.makefile("rb") as answer:
         sock.sendall(wire.hello())
         wire.read_frame(sock)
         sock.sendall(wire.frame(wire.PING, request=2))

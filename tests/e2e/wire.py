@@ -78,9 +78,9 @@ def tls_context(credential):
     return context
 
 
-def connect(port, role=ROLE_CLIENT, credential=None):
+def connect(port, role=ROLE_CLIENT, credential=None, host="127.0.0.1"):
     """A socket that is ready for hello."""
-    sock = socket.create_connection(("127.0.0.1", port), 10)
+    sock = socket.create_connection((host, port), 10)
     sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     credential = credential or credentials.get(role)
     return tls_context(credential).wrap_socket(sock) if credential else sock
