@@ -64,6 +64,8 @@ static void check_deleted(struct check_chunk *chunk, uint32_t server)
     if (!live || chunk_released(live) || version < live->version || is_damaged(server) ||
         chunk->corrupt[server])
         return;
+    if (live->version == 1 && live->length_bytes == 0 && version > 1 && chunk->empty[server])
+        return; /* made by a first round that failed; the others may not have made theirs yet */
     if (copies_of(chunk, live->version) < live->goal)
         sim_fail("%s has deleted %016llx, a good replica at version %u of a chunk of goal %u",
                  sim_server(server)->name, (unsigned long long)chunk->handle, version, live->goal);
@@ -82,6 +84,7 @@ static void check_stored(const struct store_chunk *stored, uint32_t server)
     chunk->incoming[server] = stored->incoming;
     chunk->versions[server] = stored->version;
     chunk->corrupt[server] = stored->corrupt || stored->incoming;
+    chunk->empty[server] = stored->length_bytes == 0;
     chunk->looks[server] = (uint32_t)sim->check->looks;
 }
 

@@ -19,7 +19,8 @@ struct check_chunk {
     bool there[SIM_SERVERS_MAX];
     uint32_t versions[SIM_SERVERS_MAX]; /* on that server's disk, as last seen */
     bool corrupt[SIM_SERVERS_MAX];      /* or a copy in the making */
-    bool incoming[SIM_SERVERS_MAX];     /* a copy in the making, which may begin anew */
+    bool empty[SIM_SERVERS_MAX];
+    bool incoming[SIM_SERVERS_MAX]; /* a copy in the making, which may begin anew */
     uint32_t looks[SIM_SERVERS_MAX];
     uint32_t led[SIM_SERVERS_MAX]; /* version of the lease that the server can use; 0: none */
     uint32_t used_version;         /* highest that anybody led */

@@ -479,7 +479,10 @@ static enum gfs_err boot_master(struct sim_boot *self)
                        self->master_options.heartbeat_ms * self->master_options.dead_missed,
                        &master->mint) != GFS_OK)
         sim_fail("%s has no keys for tokens", self->node->name);
-    if (group_take_state(master->dir.path, detail) != GFS_OK)
+    err = group_take_state(master->dir.path, detail);
+    if (err == GFS_ERR_IO && self->node->disk->had_failure)
+        return err; /* the next start goes on with it */
+    if (err != GFS_OK)
         sim_fail("%s cannot take the state that it has copied: %s", self->node->name, detail);
     if (!master_open(master) || !master_serve(master))
         return GFS_ERR_IO;
