@@ -113,11 +113,13 @@ async def _work(scheduler: str, processes: int) -> None:
     import distributed
     nannies = [distributed.Nanny(scheduler, nthreads=1, memory_limit=0, dashboard_address=None)
                for _ in range(processes)]
-    try:
-        await asyncio.gather(*nannies)
-    except RuntimeError as error:  # dask's for whatever went wrong
-        raise PoolError(f"no worker could start: {error.__cause__ or error}; is a dask scheduler running "
-                        "there?") from None
+    # All are waited for: asyncio prints the traceback of one that fails while the program ends.
+    for result in await asyncio.gather(*nannies, return_exceptions=True):
+        if isinstance(result, RuntimeError):  # dask's for whatever went wrong
+            raise PoolError(f"no worker could start: {result.__cause__ or result}; is a dask scheduler "
+                            "running there?")
+        if isinstance(result, BaseException):
+            raise result
     ended = asyncio.Event()
     for signo in (signal.SIGINT, signal.SIGTERM):
         asyncio.get_running_loop().add_signal_handler(signo, ended.set)
