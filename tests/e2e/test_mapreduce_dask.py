@@ -290,7 +290,7 @@ def test_a_worker_without_a_scheduler(fs):
 def test_the_scheduler_dies(fs, crew, folder, monkeypatch):
     monkeypatch.setattr("gfs.mapreduce.pools.START_TIMEOUT_S", 10 * SLOW)  # also that of a reconnection
     fill(fs, "hold")
-    wait_until(crew.workers, "a worker is there", 60)
+    wait_until(lambda: len(crew.workers()) == WORKERS, "all workers are there", 60)
     job = Running(Job(held, total), "/in", "/out", scheduler=crew.address)
     wait_until(lambda: marks(folder, "held") or job.error, "a task is in its middle", 60)
     crew.processes[0].kill()
