@@ -226,8 +226,8 @@ GROUP_MUTANTS = [
      "    while (whole.kind == ENTRY_CHANGES && entry->index % 97 != 0 &&\n"
      "           changes_next(&whole.changes, &at, &change)) {"),
     ("a follower's memory does not take what a chunk has become", "master/namespace/follow.c",
-     "    image_fill_chunk(chunk, stored);\n",
-     "    if (chunk->version == 0) {\n        image_fill_chunk(chunk, stored);\n    }\n"),
+     "    return image_fill_chunk(",
+     "    return chunk->version != 0 ? GFS_OK : image_fill_chunk("),
     ("what was heard of a server while following is taken for all it has",
      "master/servers/registry.c", "        registry->servers[i]->met = false;\n", ""),
 ]

@@ -88,6 +88,10 @@ void check_lost(const struct service *service)
     for (uint32_t i = 0; i < all.count; i++) {
         const struct registry_server *lost = known(&all.servers[i], service);
 
+        /* Forgotten at the operator's word: its place may be taken, also if that leader dies before
+         * the word is durable. */
+        if (!lost && service && registry_find(&service->registry, all.servers[i].id))
+            all.servers[i].had_chunks = false;
         /* What is drained has nothing that anybody waits for; a master that has started since has
          * to count again before it knows. */
         if (lost && lost->duty == REGISTRY_DRAINING && lost->drain.drained)
