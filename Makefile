@@ -68,7 +68,8 @@ obj = $(patsubst %.c,$(BUILD)/obj/%.o,$(1))
 # Every source in the rooms of a folder, two deep at most.
 rooms = $(wildcard $(1)/*/*.c $(1)/*/*/*.c)
 HTTP_O    := $(call obj,$(wildcard common/http/*.c))
-COMMON_O  := $(filter-out $(HTTP_O),$(call obj,$(call rooms,common)))
+READDIR_O := $(call obj,common/kv/kv_readdir.c)
+COMMON_O  := $(filter-out $(HTTP_O) $(READDIR_O),$(call obj,$(call rooms,common)))
 MASTER_O  := $(call obj,master/master.c master/grow.c $(call rooms,master))
 CS_O      := $(call obj,chunkserver/chunkserver.c $(call rooms,chunkserver))
 CLIENT_O  := $(call obj,$(filter-out client/gfsctl/% client/examples/%,$(call rooms,client)))
@@ -151,6 +152,7 @@ $(BIN)/gfs-master $(SHARED)/gfs-master: \
 $(BUILD)/obj/master/web.o: master/web.html
 $(BIN)/gfs-chunkserver $(SHARED)/gfs-chunkserver: \
     $(call obj,chunkserver/main.c chunkserver/convert.c chunkserver/pages.c) $(HTTP_O) $(CS_A) $(COMMON_A)
+$(BIN)/gfs-master $(BIN)/gfs-chunkserver $(SHARED_PROGS): $(READDIR_O)
 $(BIN)/gfsctl: $(GFSCTL_O) $(LIBGFS_A)
 $(BIN)/gfs-bench: $(BENCH_O) $(CS_A) $(LIBGFS_A)
 $(BIN)/gfs-load: $(LOAD_O) $(LIBGFS_A)

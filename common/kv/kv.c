@@ -146,6 +146,13 @@ static enum gfs_err kv_look(const char *path)
     return err;
 }
 
+static _Thread_local const char *opening;
+
+const char *kv_opening(void)
+{
+    return opening;
+}
+
 static enum gfs_err kv_start(struct kv *kv, const struct kv_options *opts, struct kv_text *ret_text)
 {
     char *words = NULL;
@@ -156,7 +163,9 @@ static enum gfs_err kv_start(struct kv *kv, const struct kv_options *opts, struc
         return there;
     }
     leveldb_options_set_create_if_missing(kv->options, opts->create && there != GFS_OK);
+    opening = kv->path;
     kv->db = leveldb_open(kv->options, kv->path, &words);
+    opening = NULL;
     enum gfs_err err =
         kv_error_take(words, ret_text != NULL ? ret_text->text : NULL, KV_TEXT_MAX_BYTES);
     return there == GFS_OK && err == GFS_ERR_INVAL && !opts->must_be_new ? GFS_ERR_IO : err;
@@ -348,12 +357,15 @@ enum gfs_err kv_mend(struct kv *kv)
     kv_untell(kv);
     if (kv->db != NULL)
         leveldb_close(kv->db);
-    char *words = NULL;
-    kv->db = leveldb_open(kv->options, kv->path, &words);
+    kv->db = NULL;
+    struct kv_text text = {.text = ""};
+    enum gfs_err err = kv_start(kv, &(struct kv_options){.create = false}, &text);
     pthread_mutex_lock(&kv->lock);
-    kv->torn = words != NULL;
+    kv->torn = err != GFS_OK;
+    if (err != GFS_OK)
+        kv->text = text;
     pthread_mutex_unlock(&kv->lock);
-    return kv_error_keep(kv, words);
+    return err;
 }
 
 static enum gfs_err kv_get_stored(struct kv *kv, const void *key, size_t key_bytes,

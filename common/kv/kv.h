@@ -59,6 +59,8 @@ struct kv_options {
 /* ret_text may be NULL; it is set on failure. LOCKED when another process has it open. */
 enum gfs_err kv_open(const char *path, const struct kv_options *opts, struct kv **ret_kv,
                      struct kv_text *ret_text) GFS_MUST_CHECK;
+/* The path of the database that LevelDB is opening on this thread, or NULL. */
+const char *kv_opening(void);
 /* All iterators must be gone. NULL is fine. */
 void kv_close(struct kv *kv);
 /* Removes a database that nobody has open. */

@@ -1,10 +1,13 @@
-"""Daemons with LevelDB's own checksum and with ours read each other's databases (decision 49)."""
+"""Daemons with LevelDB's own checksum and with ours read each other's databases (decision 49), and
+neither loses a log that it failed to list."""
 
 import glob
 import os
 
+import pytest
 from cluster import MIB, random_bytes
 from daemon import BIN, SHARED_BIN
+from waiting import wait_until
 
 
 def has_shared_leveldb(daemon):
@@ -28,3 +31,21 @@ def test_each_reads_the_logs_and_tables_of_the_other(make_cluster):
         cluster.wait_servers_up(1)
         assert {path: cluster.get_bytes(path) for path in files} == files
     assert glob.glob(f"{cluster.servers[0].data}/store/data-*/*.ldb")
+
+
+@pytest.mark.parametrize("programs", [BIN, SHARED_BIN], ids=["static", "shared"])
+def test_a_failed_listing_loses_no_log(make_cluster, programs):
+    cluster = make_cluster(servers=0)
+    master = cluster.master
+    master.bin = programs
+    for call in range(1, 7):
+        cluster.ok("mkdir", f"/d{call}")
+        master.kill()
+        master.prefix = ["strace", "-D", "-o", os.devnull, "-P", f"{master.data}/meta",
+                         "-e", f"inject=getdents64:error=EIO:when={call}"]
+        master.spawn()
+        wait_until(lambda: master.listening() or not master.is_alive(), "a start or a refusal")
+        master.prefix = []
+        master.restart()
+        cluster.ok("stat", f"/d{call}")
+    assert "cannot list" in master.log(100)
