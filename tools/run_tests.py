@@ -296,7 +296,7 @@ def main():
     for name in total.unsteady:
         print(f"UNSTEADY {name}: failed beside others, passed alone")
     with open(os.path.join(BUILD, f"results-{args.name}.json"), "w") as out:
-        json.dump({"passed": total.passed, "failed": total.failed}, out)
+        json.dump({"passed": total.passed, "failed": total.failed, "failures": total.failures}, out)
     print(f"{args.name}: {'FAIL' if total.failed else 'PASS'}")
     skipped = f", {total.skipped} skipped" if total.skipped else ""
     print(f"{total.passed} passed, {total.failed} failed{skipped}")

@@ -122,7 +122,7 @@ static void load_run(struct bench_client *client)
     const struct load *load = client->arg;
     struct load_client *self = &load->clients[client->index];
     double now_s = bench_now_s();
-    while (now_s < load->until_s || self->calls < load->kind->warm_calls) {
+    while (client->ops == 0 || now_s < load->until_s || self->calls < load->kind->warm_calls) {
         double began_s = now_s;
         if (load->kind->call(self) != GFS_OK) {
             bench_client_fail(client, load->kind->name);

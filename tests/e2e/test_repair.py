@@ -133,11 +133,13 @@ def test_drained_server_is_emptied(four):
     files = put_files(four, 3)
     victim = four.servers[0]
     four.ok("drain", victim.addr)
+    # Its count of chunks is that of its last heartbeat, which may be older than the files.
+    wait_until(lambda: all(victim not in ok for path in files for ok in four.replicas(path)),
+               "no replica on it")
     wait_until(lambda: next(server["chunks"] for server in four.server_list()
                             if server["addr"] == victim.addr) == 0, "nothing left on it")
     for path, data in files.items():
         assert good(four, path, 3)
-        assert all(victim not in ok for ok in four.replicas(path))
         assert four.get_bytes(path) == data
 
 

@@ -169,7 +169,7 @@ static void test_nothing_about_many_chunks_holds_the_loop(void **state)
     watch_end("top");
 
     watch_begin();
-    set_goal("/d/f", 2);
+    set_goal("/d/f", RIG_SERVERS + 1);
     watch_end("setgoal");
 
     watch_begin();
@@ -185,6 +185,11 @@ static void test_nothing_about_many_chunks_holds_the_loop(void **state)
     assert_int_equal(truncate_to("/d/f", chunk_count() / 2 * CHUNK_BYTES), GFS_OK);
     wait_for_chunks(chunk_count() / 2);
     watch_end("truncate");
+
+    /* Last: a snapshot would settle what is trimmed, and the rig's servers have no such chunks. */
+    watch_begin();
+    set_goal("/d/f", RIG_SERVERS - 1);
+    watch_end("a lower goal");
 
     watch_begin();
     assert_int_equal(delete ("/d"), GFS_OK);
