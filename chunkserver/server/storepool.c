@@ -30,6 +30,8 @@ struct storepool {
         running[STOREPOOL_THREADS_MAX]; /* keys of the jobs being run, but for the background */
     size_t running_count;
     struct disk_lane progress[STOREPOOL_LANES]; /* the background's is the second */
+    size_t sleeping;                            /* on wake */
+    bool is_waking;                             /* one of them has been signalled */
     bool stopping;
 };
 
@@ -44,24 +46,42 @@ static bool key_may_run(const struct storepool *pool, uint64_t key)
     return same < pool->per_key_max;
 }
 
-/* The first job whose key has room. */
+/* The link to the first job whose key has room, or the one at the end. */
+static struct storepool_job **ahead_next(struct storepool *pool)
+{
+    struct storepool_job **at = &pool->ahead.first;
+
+    while (*at && !key_may_run(pool, (*at)->key))
+        at = &(*at)->next;
+    return at;
+}
+
 static struct storepool_job *ahead_take(struct storepool *pool)
 {
-    struct storepool_queue *queue = &pool->ahead;
+    struct storepool_job **at = ahead_next(pool), *job = *at;
 
-    for (struct storepool_job **at = &queue->first; *at; at = &(*at)->next) {
-        struct storepool_job *job = *at;
+    if (!job)
+        return NULL;
+    *at = job->next;
+    if (!*at)
+        pool->ahead.last = at;
+    pool->ahead.queued--;
+    pool->running[pool->running_count++] = job->key;
+    return job;
+}
 
-        if (!key_may_run(pool, job->key))
-            continue;
-        *at = job->next;
-        if (!*at)
-            queue->last = at;
-        queue->queued--;
-        pool->running[pool->running_count++] = job->key;
-        return job;
-    }
-    return NULL;
+/*
+ * Waking a thread costs as much as a read from memory. So one is woken at a time, and wakes the
+ * next before it begins a job that may block. The lock is let go first, or it would wait for that.
+ */
+static void unlock_and_wake(struct storepool *pool)
+{
+    bool wakes = pool->sleeping > 0 && !pool->is_waking && *ahead_next(pool);
+
+    pool->is_waking |= wakes;
+    pthread_mutex_unlock(&pool->lock);
+    if (wakes)
+        pthread_cond_signal(&pool->wake);
 }
 
 static struct storepool_job *background_take(struct storepool *pool)
@@ -101,11 +121,14 @@ static void *ahead_run(void *arg)
         if (!job) {
             if (pool->stopping && pool->ahead.queued == 0)
                 break;
+            pool->sleeping++;
             pthread_cond_wait(&pool->wake, &pool->lock);
+            pool->sleeping--;
+            pool->is_waking = false;
             continue;
         }
         key = job->key;
-        pthread_mutex_unlock(&pool->lock);
+        unlock_and_wake(pool);
         job->fn(job);
         pthread_mutex_lock(&pool->lock);
         key_done(pool, key);
@@ -249,8 +272,9 @@ enum gfs_err storepool_submit(struct storepool *pool, struct storepool_job *job)
         queue->last = &job->next;
         queue->queued++;
         pool->progress[job->background].begun++;
-        pthread_cond_signal(job->background ? &pool->wake_background : &pool->wake);
+        if (job->background)
+            pthread_cond_signal(&pool->wake_background);
     }
-    pthread_mutex_unlock(&pool->lock);
+    unlock_and_wake(pool);
     return err;
 }
