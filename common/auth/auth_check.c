@@ -75,3 +75,27 @@ enum gfs_err auth_check(X509_STORE *store, X509 *cert, int purpose, const char *
     X509_STORE_CTX_free(context);
     return err;
 }
+
+enum gfs_err auth_check_once(struct auth_verdicts *verdicts, X509_STORE *store, X509 *cert,
+                             int purpose, const char *whose, char ret_detail[AUTH_DETAIL_BYTES])
+{
+    struct auth_verdict verdict = {.at_s = (int64_t)time(NULL), .purpose = purpose}, *kept;
+    enum gfs_err err;
+    bool is_known;
+
+    if (X509_digest(cert, EVP_sha256(), verdict.digest, NULL) != 1)
+        return auth_check(store, cert, purpose, whose, ret_detail);
+    kept = &verdicts->of[verdict.digest[0] % AUTH_VERDICTS];
+    pthread_mutex_lock(&verdicts->lock);
+    is_known = memcmp(kept, &verdict, sizeof(verdict)) == 0;
+    pthread_mutex_unlock(&verdicts->lock);
+    if (is_known)
+        return GFS_OK;
+    err = auth_check(store, cert, purpose, whose, ret_detail);
+    if (err)
+        return err;
+    pthread_mutex_lock(&verdicts->lock);
+    *kept = verdict;
+    pthread_mutex_unlock(&verdicts->lock);
+    return GFS_OK;
+}

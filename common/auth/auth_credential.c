@@ -28,6 +28,7 @@ void auth_loaded_unref(struct auth_loaded *loaded)
         return;
     auth_resume_release(&loaded->tickets);
     SSL_CTX_free(loaded->context);
+    pthread_mutex_destroy(&loaded->verdicts.lock);
     OPENSSL_secure_clear_free(loaded->masters_key, AUTH_MASTERS_KEY_BYTES);
     free(loaded);
 }
@@ -120,6 +121,7 @@ static enum gfs_err load_file(const char *path, struct auth_loaded **ret_loaded,
     loaded = calloc(1, sizeof(*loaded));
     if (loaded) {
         loaded->refs = 1;
+        pthread_mutex_init(&loaded->verdicts.lock, NULL);
         loaded->masters_key = pem.masters_key;
         pem.masters_key = NULL;
         loaded->context = make_context(&pem, &loaded->tickets);

@@ -2,6 +2,8 @@
 #ifndef COMMON_AUTH_INT_H
 #define COMMON_AUTH_INT_H
 
+#include <pthread.h>
+
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
@@ -46,6 +48,21 @@ X509_NAME *auth_authority_name(const char *cluster);
  * it. whose: begins the detail, "the certificate". */
 enum gfs_err auth_check(X509_STORE *store, X509 *cert, int purpose, const char *whose,
                         char ret_detail[AUTH_DETAIL_BYTES]) GFS_MUST_CHECK;
+/* Certificates that passed auth_check against one store. Any thread. */
+#define AUTH_VERDICTS 256u
+struct auth_verdicts {
+    pthread_mutex_t lock;
+    struct auth_verdict {
+        uint8_t digest[SHA256_DIGEST_LENGTH];
+        int64_t at_s;
+        int64_t purpose;
+    } of[AUTH_VERDICTS];
+};
+/* auth_check, but once a second for a certificate that passes: nothing in it changes faster. The
+ * workers of a job come with one certificate, and all at once after a failover. */
+enum gfs_err auth_check_once(struct auth_verdicts *verdicts, X509_STORE *store, X509 *cert,
+                             int purpose, const char *whose,
+                             char ret_detail[AUTH_DETAIL_BYTES]) GFS_MUST_CHECK;
 int64_t auth_time_s(const ASN1_TIME *time);
 
 /* ---- auth_make.c: all signed by the authority, whose key and certificate `by` has ---- */
@@ -79,6 +96,7 @@ struct auth_loaded {
     int refs; /* atomic */
     SSL_CTX *context;
     struct auth_tickets tickets;
+    struct auth_verdicts verdicts;
     struct auth_subject subject;
     int64_t until_s;
     uint8_t *masters_key; /* as in auth_pem */

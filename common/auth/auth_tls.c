@@ -230,9 +230,10 @@ enum gfs_err auth_tls_check(struct auth_tls *tls, struct auth_subject *ret_subje
         return err;
     snprintf(whose, sizeof(whose), "the certificate of %s %s", auth_role_name(subject.role),
              subject.name);
-    err = auth_check(SSL_CTX_get_cert_store(tls->loaded->context), cert,
-                     tls->is_outgoing ? X509_PURPOSE_SSL_SERVER : X509_PURPOSE_SSL_CLIENT, whose,
-                     ret_detail);
+    err =
+        auth_check_once(&tls->loaded->verdicts, SSL_CTX_get_cert_store(tls->loaded->context), cert,
+                        tls->is_outgoing ? X509_PURPOSE_SSL_SERVER : X509_PURPOSE_SSL_CLIENT, whose,
+                        ret_detail);
     if (err)
         return err;
     if (strcmp(subject.cluster, tls->loaded->subject.cluster) != 0) {
