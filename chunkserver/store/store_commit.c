@@ -166,7 +166,7 @@ static enum gfs_err batch_show(struct store *store)
         store->copies += store->copied;
         store->copied = false;
     }
-    store_counters_refresh(store);
+    store_counters_refresh(store, store->delta.touched_seq);
     pthread_rwlock_unlock(&store->publish);
     if (err == GFS_OK)
         store->applied_seq = last_seq;
@@ -239,6 +239,7 @@ static void db_drop(struct store *store)
         err = GFS_ERR_NO_MEMORY;
     if (err == GFS_OK) {
         pthread_rwlock_wrlock(&store->publish);
+        store->used_bytes -= db->used_bytes;
         store_log_publish(&store->log, set);
         pthread_rwlock_unlock(&store->publish);
     }

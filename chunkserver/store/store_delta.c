@@ -49,6 +49,7 @@ void store_delta_clear(struct store_delta *delta, const struct store_set *set)
     store_delta_window_clear(delta);
     kv_batch_clear(delta->batch);
     delta->set = set;
+    delta->touched_seq = UINT64_MAX;
 }
 
 void store_delta_release(struct store_delta *delta)
@@ -134,6 +135,13 @@ enum gfs_err store_delta_state(struct store_delta *delta, const struct store_rec
 
 /* ---- blocks ---------------------------------------------------------------------------------- */
 
+void store_delta_touch(struct store_delta *delta, struct store_db *db)
+{
+    db->touched = true;
+    if (db->first_seq < delta->touched_seq)
+        delta->touched_seq = db->first_seq;
+}
+
 static void live_add(struct store_delta *delta, const struct store_extent *extents, size_t count,
                      int sign)
 {
@@ -143,7 +151,7 @@ static void live_add(struct store_delta *delta, const struct store_extent *exten
             continue;
         uint64_t change = extents[i].length_bytes;
         __atomic_add_fetch(&db->live_bytes, sign > 0 ? change : 0 - change, __ATOMIC_RELAXED);
-        db->touched = true;
+        store_delta_touch(delta, db);
     }
 }
 
@@ -431,8 +439,10 @@ enum gfs_err store_delta_write(struct store_delta *delta, uint64_t applied_seq)
             store_index_delete_chunk(delta->batch, chunk->handle);
     }
     store_delta_window_write(delta);
-    for (size_t i = 0; i < delta->set->count; i++) {
+    for (size_t i = delta->set->count; i-- > 0;) {
         struct store_db *db = delta->set->dbs[i];
+        if (db->first_seq < delta->touched_seq)
+            break;
         if (db->touched)
             store_index_put_db(delta->batch, db);
         db->touched = false;

@@ -43,7 +43,8 @@ struct store_delta {
     struct store_delta_block *blocks;   /* hash */
     struct store_delta_append *appends; /* hash; store_window.c */
     struct kv_batch *batch;
-    bool replay; /* the index may be ahead of the records: always look */
+    uint64_t touched_seq; /* no counter has changed of a database that begins before it */
+    bool replay;          /* the index may be ahead of the records: always look */
 };
 
 enum gfs_err store_delta_init(struct store_delta *delta, struct store_index *index,
@@ -55,6 +56,8 @@ void store_delta_release(struct store_delta *delta);
 /* The chunk as the delta has it; made from the table (or as missing) when first touched. */
 enum gfs_err store_delta_chunk(struct store_delta *delta, uint64_t handle,
                                struct store_delta_chunk **ret_chunk) GFS_MUST_CHECK;
+/* Its counters have changed, and are to be written. */
+void store_delta_touch(struct store_delta *delta, struct store_db *db);
 /* The two halves of applying a record. Carried records have no effect. */
 enum gfs_err store_delta_state(struct store_delta *delta,
                                const struct store_record *record) GFS_MUST_CHECK;

@@ -216,8 +216,9 @@ void store_marks_write_down(struct store *store);
 void store_crowd_add(void *arg, uint64_t handle, uint32_t block);
 /* What the database's counters say just now. */
 void store_db_count(struct store_db *db, struct store_choice_db *ret_count);
-/* Copies the counters that store_stat gives. Under publish, or before the threads start. */
-void store_counters_refresh(struct store *store);
+/* Copies the counters that store_stat gives; of the databases, which may be thousands, those that
+ * begin at from_seq or later. Under publish, or before the threads start. */
+void store_counters_refresh(struct store *store, uint64_t from_seq);
 /* Replay begins behind what is applied now. */
 enum gfs_err store_watermark_advance(struct store *store) GFS_MUST_CHECK;
 enum gfs_err store_space_refresh(struct store *store) GFS_MUST_CHECK;

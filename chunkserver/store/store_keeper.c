@@ -114,7 +114,7 @@ static void shared_watch(struct store *store)
     store->shared_seq = seq;
     store->shared_copies = copies;
     pthread_rwlock_rdlock(&store->publish);
-    store_counters_refresh(store);
+    store_counters_refresh(store, 0);
     pthread_rwlock_unlock(&store->publish);
 }
 

@@ -319,7 +319,7 @@ static enum gfs_err recover_finish(struct store *store, struct store_replay *rep
     path_in(store, STORE_REBUILD_NAME, marker);
     if (unlink(marker) != 0 && errno != ENOENT)
         return GFS_ERR_LOCAL;
-    store_counters_refresh(store);
+    store_counters_refresh(store, 0);
     return GFS_OK;
 }
 

@@ -106,7 +106,7 @@ static enum gfs_err record_next(struct store_replay *replay, struct store_db *db
     if (record->seq > db->counted_seq) {
         db->total_bytes += record->length_bytes;
         db->counted_seq = record->seq;
-        db->touched = true;
+        store_delta_touch(&replay->store->delta, db);
     }
     enum gfs_err err = carried_apply(replay, record->seq);
     if (err == GFS_OK)

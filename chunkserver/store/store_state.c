@@ -354,13 +354,16 @@ void store_db_count(struct store_db *db, struct store_choice_db *ret_count)
     };
 }
 
-void store_counters_refresh(struct store *store)
+void store_counters_refresh(struct store *store, uint64_t from_seq)
 {
-    uint64_t used = 0;
-    for (size_t i = 0; i < store->log.set->count; i++) {
+    const struct store_set *set = store->log.set;
+    uint64_t used = store->used_bytes;
+    for (size_t i = set->count; i-- > 0 && set->dbs[i]->first_seq >= from_seq;) {
         struct store_choice_db count;
-        store_db_count(store->log.set->dbs[i], &count);
-        used += store_choice_live(&count);
+        store_db_count(set->dbs[i], &count);
+        used -= set->dbs[i]->used_bytes;
+        set->dbs[i]->used_bytes = store_choice_live(&count);
+        used += set->dbs[i]->used_bytes;
     }
     store->used_bytes = used;
     store->chunk_count = store->table.count;

@@ -36,6 +36,7 @@ struct store_db {
     uint64_t live_bytes;     /* atomic; referenced by the index: a hint */
     int64_t shared_bytes;    /* atomic; so much of it is counted again for copies: a hint */
     uint64_t total_bytes;    /* atomic; of data appended: a hint */
+    uint64_t used_bytes;     /* publish lock; its part of the store's */
     uint64_t counted_seq;    /* committer; records up to it are in total_bytes */
     bool touched;            /* committer; counters changed since they were last written */
     bool bad_before;         /* aside, and what went with it is written down */
