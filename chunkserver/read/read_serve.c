@@ -120,6 +120,19 @@ static void read_note(struct read_job *job, enum gfs_err err, uint64_t took_us)
     pthread_mutex_unlock(&reads->lock);
 }
 
+static void read_ahead(const struct read_job *job)
+{
+    struct cs_reads *reads = &job->cs->reads;
+    const Gfs__ReadRequest *msg = (const Gfs__ReadRequest *)job->request->msg;
+    uint32_t bytes;
+
+    pthread_mutex_lock(&reads->lock);
+    bytes = streams_note(&reads->streams, msg->handle, msg->offset, msg->length,
+                         store_read_info(job->read)->chunk_length_bytes);
+    pthread_mutex_unlock(&reads->lock);
+    store_read_ahead(job->read, bytes);
+}
+
 static void read_run(struct storepool_job *base)
 {
     struct read_job *job = (struct read_job *)base;
@@ -141,6 +154,8 @@ static void read_run(struct storepool_job *base)
         job->request->spent_us[RPC_SPENT_QUEUE] = (uint32_t)(from_us - job->queued_us);
         job->request->spent_us[RPC_SPENT_STORE] = (uint32_t)took_us;
     }
+    if (err == GFS_OK && !msg->background)
+        read_ahead(job);
     if (err == GFS_ERR_CORRUPT)
         cs_chunk_bad(cs, msg->handle);
     if (err != GFS_OK || atomic_load(&cs->unsettled) == 0) {

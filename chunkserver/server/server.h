@@ -26,6 +26,7 @@
 #include "peers.h"
 #include "rights.h"
 #include "storepool.h"
+#include "streams.h"
 #include "vitals.h"
 
 struct append_lease;
@@ -144,7 +145,8 @@ struct cs_reads {
     atomic_ullong bytes;   /* given to clients */
     atomic_ullong refused; /* by the disk */
     pthread_mutex_t lock;
-    struct heat heat; /* under lock */
+    struct heat heat;       /* under lock */
+    struct streams streams; /* likewise */
 };
 
 struct chunkserver {

@@ -210,6 +210,9 @@ enum gfs_err store_read(struct store *store, uint64_t handle, uint32_t min_versi
                         uint32_t offset_bytes, uint32_t length_bytes,
                         struct store_read **ret_read) GFS_MUST_CHECK;
 const struct store_read_info *store_read_info(const struct store_read *read);
+/* A hint that the next bytes of the chunk will be read soon: the disk is asked for what was written
+ * after this read's last block. Not for event loops. */
+void store_read_ahead(const struct store_read *read, uint32_t length_bytes);
 void store_read_release(struct store_read *read);
 
 /* State of one chunk, from memory: never blocks. NO_CHUNK. */

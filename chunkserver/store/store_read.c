@@ -7,10 +7,14 @@
 #include <string.h>
 
 #include "common/base/base.h"
+#include "common/loop/loop.h"
 #include "store_impl.h"
 
 /* Of one read: bounds its pins and buffers. */
 #define STORE_READ_MAX_BYTES (64u << 20)
+/* After a block that took so long, the disk is asked for the rest of the read at once. Faster disks
+ * do better with the kernel's own read-ahead. */
+#define STORE_READ_SLOW_US 1500u
 
 static const uint8_t STORE_ZEROS[GFS_BLOCK_SIZE_BYTES];
 
@@ -168,10 +172,13 @@ static enum gfs_err read_blocks(struct store *store, struct store_read *read,
         uint32_t from = offset > start ? offset - (uint32_t)start : 0;
         uint64_t to = end - start;
         to = to < GFS_BLOCK_SIZE_BYTES ? to : GFS_BLOCK_SIZE_BYTES;
+        uint64_t from_us = clock_now_us();
         enum gfs_err piece_err =
             piece_fill(read, i, block, extents, found ? count : 0, from, (uint32_t)to);
         if (piece_err != GFS_OK)
             return piece_err;
+        if (clock_now_us() - from_us >= STORE_READ_SLOW_US)
+            store_pin_read_ahead(&read->pins[i], end - (start + to));
         if (found)
             err = store_block_iter_next(iter, &at_handle, &at_block, extents, &count);
     }
@@ -210,6 +217,12 @@ void store_read_release(struct store_read *read)
     free(read->pins);
     free(read->buffers);
     free(read);
+}
+
+void store_read_ahead(const struct store_read *read, uint32_t length_bytes)
+{
+    if (read->block_count > 0)
+        store_pin_read_ahead(&read->pins[read->block_count - 1], length_bytes);
 }
 
 bool store_read_is_hole(const struct store_read *read, size_t i)

@@ -118,6 +118,8 @@ void kv_iter_prev(struct kv_iter *iter);
 bool kv_iter_valid(const struct kv_iter *iter);
 const void *kv_iter_key(const struct kv_iter *iter, size_t *ret_bytes);
 const void *kv_iter_value(const struct kv_iter *iter, size_t *ret_bytes);
+/* A hint: so many bytes behind its value will be read soon. Does not wait for them. */
+void kv_iter_read_ahead(const struct kv_iter *iter, size_t bytes);
 /* Has it seen all there is? To be asked after every loop, however that ended: an iterator steps
  * over a table that it cannot open, and stays valid. */
 enum gfs_err kv_iter_err(const struct kv_iter *iter) GFS_MUST_CHECK;

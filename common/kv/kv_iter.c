@@ -4,10 +4,14 @@
  */
 #include <stdbool.h>
 #include <stdlib.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #include "kv.h"
 #include "kv_error.h"
 #include "kv_sealed.h"
+
+#define KV_ITER_ADVICE_BYTES (512u << 10) /* Linux reads only so much for one, on many disks */
 
 struct kv_iter {
     leveldb_iterator_t *inner;
@@ -136,6 +140,20 @@ const void *kv_iter_value(const struct kv_iter *iter, size_t *ret_bytes)
         err = kv_sealed_open(iter->sealed, stored, stored_bytes, value, value_bytes, &self->value);
     self->has_value = err == GFS_OK;
     return opened(self, err, &iter->value, ret_bytes);
+}
+
+/* Tables are mapped, with their values in order. For other memory the advice does no harm. */
+void kv_iter_read_ahead(const struct kv_iter *iter, size_t bytes)
+{
+    size_t value_bytes;
+    const char *value = leveldb_iter_value(iter->inner, &value_bytes);
+    uintptr_t from = (uintptr_t)value + value_bytes;
+    uintptr_t end = from + bytes;
+    for (from -= from % (uintptr_t)getpagesize(); from < end; from += KV_ITER_ADVICE_BYTES) {
+        size_t step = end - from < KV_ITER_ADVICE_BYTES ? end - from : KV_ITER_ADVICE_BYTES;
+        if (madvise((void *)from, step, MADV_WILLNEED) != 0)
+            return;
+    }
 }
 
 enum gfs_err kv_iter_err(const struct kv_iter *iter)

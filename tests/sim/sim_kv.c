@@ -374,6 +374,10 @@ struct kv_iter *kv_iter_new(struct kv *kv)
     return iter;
 }
 
+void kv_iter_read_ahead(const struct kv_iter *iter, size_t bytes)
+{
+}
+
 void kv_iter_free(struct kv_iter *iter)
 {
     free(iter);

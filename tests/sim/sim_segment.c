@@ -157,6 +157,10 @@ enum gfs_err segment_file_cut(struct segment_file *file, uint64_t size_bytes)
     return GFS_OK;
 }
 
+void segment_file_read_ahead(const struct segment_file *file, uint64_t at, size_t len_bytes)
+{
+}
+
 void segment_file_trim(struct segment_file *file)
 {
 }

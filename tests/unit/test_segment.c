@@ -330,6 +330,24 @@ static void test_bad_sectors_in_the_last_segment_or_many_are_an_error(void **sta
 }
 
 /* As when the disk does not give its inode: not to be taken for a directory with nothing in it. */
+static void test_a_segment_ends_at_its_size_and_takes_no_more(void **state)
+{
+    struct fixture *fixture = *state;
+    struct stat info;
+    for (uint64_t seq = 2; !segment_is_full(fixture->segment, UINT64_MAX);) {
+        struct segment_batch *batch = segment_batch_new();
+        assert_true(size_of(fixture) < SEGMENT_FULL_BYTES);
+        for (int i = 0; i < 200; i++)
+            stage(batch, seq++, 'a', DATA_BYTES);
+        assert_int_equal(segment_append(fixture->segment, batch, false), GFS_OK);
+        segment_batch_free(batch);
+    }
+    segment_seal(fixture->segment);
+    assert_int_equal(stat(fixture->file, &info), 0);
+    assert_true(size_of(fixture) >= SEGMENT_FULL_BYTES);
+    assert_true((uint64_t)info.st_blocks * 512 < size_of(fixture) + (1u << 20));
+}
+
 static void test_a_file_that_cannot_be_looked_at_is_there(void **state)
 {
     struct fixture *fixture = *state;
@@ -354,6 +372,7 @@ int main(void)
         SEGMENT_TEST(test_a_bad_sector_in_a_head_costs_its_commit),
         SEGMENT_TEST(test_the_places_of_a_sealed_segment_are_noted),
         SEGMENT_TEST(test_bad_sectors_in_the_last_segment_or_many_are_an_error),
+        SEGMENT_TEST(test_a_segment_ends_at_its_size_and_takes_no_more),
         SEGMENT_TEST(test_a_file_that_cannot_be_looked_at_is_there),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

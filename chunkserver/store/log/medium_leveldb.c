@@ -217,6 +217,11 @@ out:
     return err == GFS_ERR_CORRUPT && is_lost(db) ? GFS_ERR_IO : err;
 }
 
+static void leveldb_read_ahead(const struct store_pin *pin, size_t bytes)
+{
+    kv_iter_read_ahead(pin->hold, bytes);
+}
+
 static void leveldb_unpin(void *hold)
 {
     kv_iter_free(hold);
@@ -319,6 +324,7 @@ const struct store_medium store_medium_leveldb = {
     .stage = leveldb_stage,
     .append = leveldb_append,
     .read = leveldb_read,
+    .read_ahead = leveldb_read_ahead,
     .unpin = leveldb_unpin,
     .last_seq = leveldb_last_seq,
     .scan_start = leveldb_scan_start,

@@ -126,6 +126,11 @@ static enum gfs_err segment_medium_read(struct store_db *db, uint64_t seq,
     return GFS_OK;
 }
 
+static void segment_medium_read_ahead(const struct store_pin *pin, size_t bytes)
+{
+    segment_read_ahead(pin->db->body, pin->record.seq, pin->record.length_bytes + bytes);
+}
+
 static void segment_medium_unpin(void *hold)
 {
     free(hold);
@@ -223,6 +228,7 @@ const struct store_medium store_medium_segment = {
     .stage = segment_medium_stage,
     .append = segment_medium_append,
     .read = segment_medium_read,
+    .read_ahead = segment_medium_read_ahead,
     .unpin = segment_medium_unpin,
     .last_seq = segment_medium_last_seq,
     .scan_start = segment_medium_scan_start,

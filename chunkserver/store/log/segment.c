@@ -18,7 +18,6 @@
 #define SEGMENT_BLOCK      16384u /* places */
 #define SEGMENT_BLOCKS     1024u
 #define SEGMENT_PLACES_MAX ((uint64_t)SEGMENT_BLOCK * SEGMENT_BLOCKS)
-#define SEGMENT_MAX_BYTES  ((uint64_t)UINT32_MAX * SEGMENT_PLACE_UNIT - SEGMENT_RECORDS_MAX)
 /* Pages that the disk may not give while places are learnt. With more it is the disk. */
 #define SEGMENT_UNREAD_MAX 16u
 
@@ -438,7 +437,7 @@ bool segment_is_full(const struct segment *segment, uint64_t max_bytes)
     const struct segment *self = segment;
     uint64_t end = atomic_load(&((struct segment *)self)->end_bytes);
     uint64_t count = atomic_load(&((struct segment *)self)->count);
-    return end >= max_bytes || end >= SEGMENT_MAX_BYTES ||
+    return end >= max_bytes || end >= SEGMENT_FULL_BYTES ||
            count + SEGMENT_COUNT_MAX >= SEGMENT_PLACES_MAX;
 }
 
@@ -487,4 +486,9 @@ enum gfs_err segment_read(const struct segment *segment, uint64_t seq, void *ret
     if (end - at < max_bytes)
         max_bytes = (size_t)(end - at);
     return segment_file_read(segment->file, at, ret_bytes, max_bytes, ret_len_bytes);
+}
+
+void segment_read_ahead(const struct segment *segment, uint64_t seq, size_t bytes)
+{
+    segment_file_read_ahead(segment->file, place_of(segment, seq - segment->first_seq), bytes);
 }

@@ -51,5 +51,7 @@ uint64_t segment_next_seq(const struct segment *segment);
  * that number, or its place was lost; IO: that is not known. Learnt before. */
 enum gfs_err segment_read(const struct segment *segment, uint64_t seq, void *ret_bytes,
                           size_t max_bytes, size_t *ret_len_bytes) GFS_MUST_CHECK;
+/* A hint: so many bytes from the begin of a record that was just read will be read soon. */
+void segment_read_ahead(const struct segment *segment, uint64_t seq, size_t bytes);
 
 #endif

@@ -10,11 +10,12 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#define SEGMENT_PATH_MAX    4352
-#define SEGMENT_FILE_NAME   "segment"
-#define SEGMENT_NOTE_NAME   "places"
-#define SEGMENT_AHEAD_BYTES (8ull << 20)
-#define SEGMENT_AHEAD_SHARE 64 /* of the free space, at most */
+#define SEGMENT_PATH_MAX     4352
+#define SEGMENT_FILE_NAME    "segment"
+#define SEGMENT_NOTE_NAME    "places"
+#define SEGMENT_AHEAD_BYTES  (8ull << 20)
+#define SEGMENT_AHEAD_SHARE  64           /* of the free space, at most */
+#define SEGMENT_ADVICE_BYTES (512u << 10) /* Linux reads only so much for one, on many disks */
 
 struct segment_file {
     int fd; /* of readers */
@@ -127,20 +128,23 @@ static enum gfs_err writer_open(struct segment_file *file)
     return file->writes < 0 ? err_of_errno() : GFS_OK;
 }
 
-/* Best effort: without it the write itself takes the blocks, and says so when there are none. */
+/* A little at first, so that an idle server takes no space; then all that the segment will need.
+ * Best effort: without it the write itself takes the blocks, and says so when there are none. */
 static void take_ahead(struct segment_file *file, uint64_t end)
 {
     struct statvfs space;
-    if (end <= file->taken_bytes)
+    if (end <= file->taken_bytes || end >= SEGMENT_FULL_BYTES)
         return;
     file->taken_bytes = end;
     if (fstatvfs(file->writes, &space) != 0)
         return;
-    uint64_t free_bytes = (uint64_t)space.f_bavail * space.f_frsize;
-    if (free_bytes / SEGMENT_AHEAD_SHARE < SEGMENT_AHEAD_BYTES)
-        return;
-    if (fallocate(file->writes, FALLOC_FL_KEEP_SIZE, (off_t)end, (off_t)SEGMENT_AHEAD_BYTES) == 0)
-        file->taken_bytes = end + SEGMENT_AHEAD_BYTES;
+    uint64_t most = (uint64_t)space.f_bavail * space.f_frsize / SEGMENT_AHEAD_SHARE;
+    uint64_t bytes = SEGMENT_FULL_BYTES - end;
+    if (end < SEGMENT_AHEAD_BYTES || bytes > most)
+        bytes = SEGMENT_AHEAD_BYTES;
+    if (bytes <= most &&
+        fallocate(file->writes, FALLOC_FL_KEEP_SIZE, (off_t)end, (off_t)bytes) == 0)
+        file->taken_bytes = end + bytes;
 }
 
 enum gfs_err segment_file_write(struct segment_file *file, uint64_t at, const void *pages,
@@ -237,4 +241,14 @@ enum gfs_err segment_file_read(const struct segment_file *file, uint64_t at, voi
     }
     *ret_len_bytes = done;
     return GFS_OK;
+}
+
+void segment_file_read_ahead(const struct segment_file *file, uint64_t at, size_t len_bytes)
+{
+    uint64_t size = segment_file_size(file); /* behind it a direct write may be under way */
+    uint64_t end = at + len_bytes < size ? at + len_bytes : size;
+    for (; at < end; at += SEGMENT_ADVICE_BYTES) {
+        uint64_t step = end - at < SEGMENT_ADVICE_BYTES ? end - at : SEGMENT_ADVICE_BYTES;
+        posix_fadvise(file->fd, (off_t)at, (off_t)step, POSIX_FADV_WILLNEED);
+    }
 }

@@ -15,6 +15,7 @@
 #include "gfs_err.h"
 
 #define SEGMENT_PAGE_BYTES 4096u
+#define SEGMENT_FULL_BYTES (256ull << 20) /* the commit that reaches it is the last */
 
 struct segment_file;
 
@@ -38,6 +39,8 @@ enum gfs_err segment_file_cut(struct segment_file *file, uint64_t size_bytes) GF
 /* Fewer bytes than asked for only at the end of the file. */
 enum gfs_err segment_file_read(const struct segment_file *file, uint64_t at, void *ret_bytes,
                                size_t len_bytes, size_t *ret_len_bytes) GFS_MUST_CHECK;
+/* A hint; does not wait for the disk. */
+void segment_file_read_ahead(const struct segment_file *file, uint64_t at, size_t len_bytes);
 /* Something that can be made anew from the file, kept beside it. It may be gone, or be damaged, the
  * next time: nobody syncs it. */
 void segment_file_note(const struct segment_file *file, const void *bytes, size_t len_bytes);

@@ -258,6 +258,12 @@ enum gfs_err store_log_read_head(const struct store_set *set, uint64_t seq,
     return err;
 }
 
+void store_pin_read_ahead(const struct store_pin *pin, size_t bytes)
+{
+    if (pin->db != NULL && bytes > 0)
+        pin->db->medium->read_ahead(pin, bytes);
+}
+
 void store_pin_release(struct store_pin *pin)
 {
     if (pin->db == NULL)

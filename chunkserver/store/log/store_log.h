@@ -76,6 +76,8 @@ enum gfs_err store_log_read(const struct store_set *set, uint64_t seq,
 /* Its header alone; of the data nothing is read. */
 enum gfs_err store_log_read_head(const struct store_set *set, uint64_t seq,
                                  struct store_record *ret_record) GFS_MUST_CHECK;
+/* A hint: so many bytes that were appended after this record will be read soon. */
+void store_pin_read_ahead(const struct store_pin *pin, size_t bytes);
 void store_pin_release(struct store_pin *pin);
 
 /* The newest sequence in the database that is not damaged, below its first when there is none. */
