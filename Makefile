@@ -286,7 +286,7 @@ DATA_TESTS = python_data mapreduce_dask web_page prometheus
 APART = $(DATA_TESTS) rolling_upgrade
 # What is about speed says nothing under a sanitizer.
 # Python would have to be under it as well.
-ASAN_SKIPS = full_links chain_speed options python python_abi python_fsspec mapreduce growth
+ASAN_SKIPS = full_links chain_speed options python python_abi python_fsspec mapreduce growth read_ahead
 # Only these end-to-end tests, as ONLY; .ci/run names those in which most of the code meets faults.
 ASAN_ONLY ?=
 # End-to-end tests in which threads of a daemon meet in every way there is; ThreadSanitizer finds in the
@@ -381,7 +381,7 @@ figure3: $(BUILD)/.deps-build
 	@$(submake) all
 	@BUILD=$(BUILD) $(PYTHON) bench/figure3 $(FIGURE3_ARGS)
 
-bench-check: $(BUILD)/.deps-build
+bench-check: $(BUILD)/.deps-build $(BUILD)/.deps-bench
 	@$(submake) all
 	@BUILD=$(BUILD) $(PYTHON) bench/check $(BENCH_CHECK_ARGS)
 

@@ -39,6 +39,7 @@ UNIT_LONG = ("test_store_compact", "test_store_faults", "test_rpc_silence")  # t
 PYTEST_NO_TESTS = 5
 AGAIN_MAX = 6
 SANITIZER_SAYS = re.compile(r"(ERROR|WARNING|SUMMARY): \w*Sanitizer|runtime error:")
+LEAK_SAID = re.compile(r"ERROR: LeakSanitizer|SUMMARY: AddressSanitizer: \d+ byte\(s\) leaked")
 SIM_SEEDS = int(os.environ.get("SIM_SEEDS", "500"))
 SIM_PART = 50
 SIM_TWICE = 10  # seeds that are run twice: the same seed gives the same run
@@ -116,7 +117,9 @@ def run_unit_program(program):
         tally.fail(f"{name}: ran no test")
     if tally.failed:
         print(f"--- {name} ({how})\n{out}", flush=True)
-        if not SANITIZER_SAYS.search(out):
+        # cmocka jumps out of a test that fails, which leaks; a real leak shows in the next run too.
+        said = LEAK_SAID.sub("", out) if "\nnot ok " in out else out
+        if not SANITIZER_SAYS.search(said):
             tally.again.append((tally.failures[:], program))
     return tally
 
