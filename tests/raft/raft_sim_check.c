@@ -109,6 +109,18 @@ void sim_check_asked(struct sim_node *node)
     }
 }
 
+/* Rule E. False: libraft must not get the message, it would corrupt its memory. */
+bool sim_check_append(struct sim_node *node, const struct raft_append_entries *append)
+{
+    const struct raft *raft = &node->core->raft;
+    if (append->term >= raft->current_term && append->prev_log_index == 0 &&
+        append->n_entries > 0 && raft->log.offset > 0) {
+        sim_fail(node->sim, "m%zu takes entries again that it has cut", node->number + 1);
+        return false;
+    }
+    return true;
+}
+
 /* What is counted as stored is stored. */
 static void check_stored(const struct sim_node *node)
 {

@@ -46,6 +46,8 @@ struct sim_node {
     uint64_t asked_term;        /* in which it became a candidate */
     uint64_t led_term;          /* what was committed when it began to lead in it */
     uint64_t led_commit;
+    uint8_t *echo; /* a message to it that is to come again; NULL: none */
+    size_t echo_bytes;
     double rate;
     uint64_t offset_ms;
     uint64_t hangs_until; /* its disk */
@@ -84,9 +86,10 @@ struct sim {
     uint64_t random;
     size_t members;
     bool verbose;
-    bool calm;  /* no trouble any more */
-    bool moves; /* three of five to begin with; members come, go and hand over */
-    bool storm; /* leaders fall as soon as they stand, disks are slow */
+    bool calm;   /* no trouble any more */
+    bool moves;  /* three of five to begin with; members come, go and hand over */
+    bool storm;  /* leaders fall as soon as they stand, disks are slow */
+    bool echoes; /* the first entries of the log come again when they were cut */
     uint64_t now_us;
     uint64_t order;
     struct sim_event *heap;
@@ -150,6 +153,7 @@ void sim_check_applied(struct sim_node *node, const struct raft_node_entry *entr
 void sim_check_acknowledged(struct sim_proposal *proposal);
 void sim_check_vote(struct sim_node *node, const void *bytes, size_t len_bytes);
 void sim_check_asked(struct sim_node *node);
+bool sim_check_append(struct sim_node *node, const struct raft_append_entries *append);
 void sim_check_leader(struct sim_node *node, uint64_t term);
 void sim_check_all(struct sim *sim);
 void sim_check_end(struct sim *sim);

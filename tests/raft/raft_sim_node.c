@@ -20,6 +20,24 @@ static uint64_t late(struct sim *sim)
     return sim_random(sim, sim_random(sim, 4) == 0 ? 2000000 : 100000);
 }
 
+/* A message that begins with entry 1 names no entry before it, so it fits every log: also one that
+ * was cut since. Only who joins early gets one, and chance seldom holds it up for so long. */
+static void keep_echo(struct sim_node *to, const void *bytes, size_t len_bytes)
+{
+    struct raft_wire_head head;
+    struct raft_message message;
+    if (!to->sim->echoes || raft_wire_decode(bytes, len_bytes, &head, &message) != GFS_OK) {
+        return;
+    }
+    if (message.type == RAFT_IO_APPEND_ENTRIES && message.append_entries.prev_log_index == 0 &&
+        message.append_entries.n_entries > 0) {
+        to->echo = realloc(to->echo, len_bytes);
+        memcpy(to->echo, bytes, len_bytes);
+        to->echo_bytes = len_bytes;
+    }
+    raft_wire_release(&message);
+}
+
 static void on_send(void *arg, uint64_t peer, const char *address, const void *bytes,
                     size_t len_bytes)
 {
@@ -31,6 +49,7 @@ static void on_send(void *arg, uint64_t peer, const char *address, const void *b
         return;
     }
     sim_check_vote(node, bytes, len_bytes);
+    keep_echo(&sim->nodes[to], bytes, len_bytes);
     int copies = 1 + (!sim->calm && sim_random(sim, 30) == 0);
     for (int i = 0; i < copies; i++) {
         if (sim->cut[node->number][to] || sim_random(sim, 1000) < sim->loss) {
@@ -124,6 +143,11 @@ static void on_recv(struct raft_io *io, struct raft_message *message)
     if (message->type == RAFT_IO_REQUEST_VOTE && message->server_id != node->id) {
         sim_check_asked(node);
     }
+    if (message->type == RAFT_IO_APPEND_ENTRIES &&
+        !sim_check_append(node, &message->append_entries)) {
+        raft_wire_release(message);
+        return;
+    }
     node->recv(io, message);
 }
 
@@ -208,6 +232,10 @@ void sim_node_persisted(struct sim_node *node)
     sim_disk_write(node, node->writing);
     node->writing = NULL;
     raft_core_persisted(node->core, sim_clock(node));
+    if (node->echo != NULL && node->core->raft.log.offset > 0) {
+        sim_event(node->sim, SIM_MESSAGE, node->number, 0, node->echo, node->echo_bytes);
+        node->echo = NULL;
+    }
 }
 
 void sim_node_applied(struct sim_node *node)

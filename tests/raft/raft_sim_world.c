@@ -301,6 +301,7 @@ static void tear_down(struct sim *sim)
         raft_core_free(sim->nodes[i].core);
         sim->nodes[i].core = NULL;
         free(sim->nodes[i].giving);
+        free(sim->nodes[i].echo);
         sim_node_fetch_ends(&sim->nodes[i]);
         sim_disk_release(&sim->nodes[i].disk);
     }
@@ -321,6 +322,7 @@ void raft_sim_run(uint64_t seed, size_t members, bool verbose, struct raft_sim_r
     sim->verbose = verbose;
     sim->storm = seed % 2 == 0;
     sim->moves = members == 5 && seed % 3 == 0;
+    sim->echoes = sim->moves && seed / 3 % 3 == 1;
     sim->result = ret_result;
     for (int i = 0; i < 8; i++) {
         sim_random(sim, 1);
