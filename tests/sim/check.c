@@ -151,6 +151,32 @@ static void check_copies(const struct service *service)
     }
 }
 
+static bool has_chunks(uint32_t server)
+{
+    for (const struct check_chunk *chunk = sim->check->chunks; chunk; chunk = chunk->hh.next)
+        if (chunk->there[server])
+            return true;
+    return false;
+}
+
+/* Promise: a master that begins to serve takes no empty server in the place of one with chunks,
+ * whatever it heard before. A disk is seldom lost just then, so it is asked what it would do. */
+static void check_places_held(const struct registry *registry)
+{
+    static const uint8_t stranger[GFS_UUID_BYTES] = {1};
+
+    for (uint32_t i = 0; i < sim->server_count; i++) {
+        const struct sim_node *node = sim_server(i);
+        const struct registry_server *server = registry_find(registry, node->server_id);
+        const struct registry_claim claim = {.uuid = stranger, .addr = node->addr};
+
+        if (server && !server->forgotten && !server->only_heard && has_chunks(i) &&
+            !registry_holder(registry, &claim))
+            sim_fail("an empty server would be taken in the place of %s, which has chunks",
+                     node->name);
+    }
+}
+
 void check_after_event(void)
 {
     const struct sim_node *node = sim->ran;
@@ -168,6 +194,10 @@ void check_after_event(void)
     if (node->role != SIM_MASTER)
         return;
     check_group(node);
+    if (sim_service_of(node) && sim->check->served[node->number] != node->incarnation + 1) {
+        sim->check->served[node->number] = node->incarnation + 1;
+        check_places_held(&sim_service_of(node)->registry);
+    }
     if (node == sim_master() && sim_namespace_of(node) && sim->events % CHECK_MASTER_EVERY == 0) {
         check_master(sim_namespace_of(node));
         check_copies(sim_service_of(node));

@@ -35,6 +35,7 @@ struct check_chunk {
 struct check {
     struct check_chunk *chunks;
     uint64_t looks;
+    uint32_t served[SIM_MASTERS_MAX]; /* the last life in which that master served, + 1 */
 };
 
 struct check_chunk *check_chunk_of(uint64_t handle);
