@@ -241,6 +241,8 @@ void sim_net_stat(struct sim_net_stat *ret_stat);
 void work_begin(void);
 /* Every operation has come back. Asked after faults are healed. */
 bool work_is_over(void);
+/* Likewise of the seed's scene, which the first call begins. Asked after all checks. */
+bool work_scene_is_over(void);
 /* A client node was started again after a crash. */
 void work_client_back(struct sim_node *node);
 /* The server with this id has lost its disk, and is down. */

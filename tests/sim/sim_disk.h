@@ -71,6 +71,7 @@ struct sim_db {
     uint8_t *pages;
     uint64_t size_bytes;
     struct sim_page *unsynced; /* newest first */
+    uint64_t torn_at;          /* the first page of a commit that a power cut took; 0: none */
 };
 
 struct sim_file {

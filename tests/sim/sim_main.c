@@ -54,6 +54,19 @@ static void run_until(uint64_t until_us)
     sim->now_us = until_us;
 }
 
+static void run_to_end(bool (*is_over)(void), const char *what)
+{
+    uint64_t until_us = sim->now_us + MAIN_WORK_MAX_US;
+
+    while (!is_over() && sim->now_us < until_us)
+        run_until(sim->now_us + MAIN_POLL_US);
+    if (!is_over()) {
+        sim_task_dump();
+        sim_fail("%s does not come to its end in %llu s without faults", what,
+                 MAIN_WORK_MAX_US / SIM_S);
+    }
+}
+
 static void boot_node(void *arg)
 {
     sim_boot(arg);
@@ -82,14 +95,7 @@ static void run_seed(struct sim_result *result)
     sim_fault_begin();
     run_until(sim_fault_end_us());
     sim_fault_heal();
-    until_us = sim->now_us + MAIN_WORK_MAX_US;
-    while (!work_is_over() && sim->now_us < until_us)
-        run_until(sim->now_us + MAIN_POLL_US);
-    if (!work_is_over()) {
-        sim_task_dump();
-        sim_fail("the workload does not come to its end in %llu s without faults",
-                 MAIN_WORK_MAX_US / SIM_S);
-    }
+    run_to_end(work_is_over, "the workload");
     run_until(sim->now_us + MAIN_QUIET_US / 2); /* the last reads may heat a chunk yet */
     until_us = sim->now_us + MAIN_FADE_US;
     while (check_fades() && sim->now_us < until_us)
@@ -101,6 +107,7 @@ static void run_seed(struct sim_result *result)
         run_until(sim->now_us + MAIN_POLL_US);
     if (check_untidy())
         sim_fail("%s, long after the last operation", check_untidy());
+    run_to_end(work_scene_is_over, "the scene");
     sim_trace("end of seed %llu, hash %016llx", (unsigned long long)sim->options.seed,
               (unsigned long long)sim->trace_hash);
     fflush(stdout);

@@ -114,6 +114,8 @@ void sim_segment_lose(struct sim_db *db)
 
     for (const struct sim_page *before = db->unsynced; before; before = before->older)
         if (sim_chance(SIM_STREAM_DISK, 500)) {
+            if (memcmp(db->pages + before->at, before->bytes, SEGMENT_PAGE_BYTES) != 0)
+                db->torn_at = before->at;
             memcpy(db->pages + before->at, before->bytes, SEGMENT_PAGE_BYTES);
             lost++;
         }
@@ -148,6 +150,12 @@ enum gfs_err segment_file_cut(struct segment_file *file, uint64_t size_bytes)
 {
     struct sim_db *db = file->db;
 
+    /* Promise: nothing stays of a torn commit. Where bytes flip, a lost page may have been padding.
+     */
+    if (db->torn_at && db->torn_at < size_bytes && !sim_disk_rots(file->disk))
+        sim_fail("%s keeps a commit whose page at %llu was lost", db->path,
+                 (unsigned long long)db->torn_at);
+    db->torn_at = 0;
     if (db->size_bytes > size_bytes) {
         db->used_bytes -= db->size_bytes - size_bytes;
         file->disk->used_bytes -= db->size_bytes - size_bytes;

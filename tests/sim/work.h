@@ -15,6 +15,7 @@
  * Every operation is in the history (history.h) with its call and its return; one that was under
  * way when its client was killed, or that failed in a way that tells nothing, stays open. At the
  * end, without faults, everything is read once more and the history is checked (work_final.c).
+ * Last of all a rare order of events is played on purpose (work_scene.c).
  * What is kept here belongs to the simulator: it survives every node.
  */
 #ifndef TESTS_SIM_WORK_H
@@ -134,6 +135,9 @@ void work_quota_run(struct worker *worker);
 void work_duty_run(struct worker *worker);
 void work_masters_run(struct worker *worker);
 void work_theft_run(struct worker *worker);
+
+/* work_rogue.c */
+void work_rogue_play(void);
 
 /* work_lost.c */
 void work_lost_begin(void);

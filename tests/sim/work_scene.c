@@ -1,0 +1,192 @@
+/*
+ * Scenes: orders of events that chance hardly ever brings about, played on purpose. A seed has at
+ * most one, after everything else was checked: so a new scene changes nothing of what seeds find
+ * before it. Only what must never happen is judged; a scene that meets an error just ends. See
+ * work.h.
+ */
+#include <string.h>
+
+#include "chunkserver/chunkserver.h"
+#include "chunkserver/store/store.h"
+#include "master/namespace/namespace.h"
+#include "sim_disk.h"
+#include "work.h"
+
+#define SCENE_PATH      "/scene"
+#define SCENE_COPY      "/scene-copy"
+#define SCENE_BYTES     20000u /* several pages */
+#define SCENE_CUT_BYTES 1000u
+#define SCENE_STEP_US   (30 * SIM_MS) /* for a few messages and a sync */
+#define SCENE_LOOK_US   100u          /* no write to a disk is faster */
+
+static struct {
+    bool begun, over;
+    struct gfs *fs;        /* has written SCENE_PATH, all 'a' */
+    struct gfs_file *file; /* the same, as another client has it open */
+    uint32_t beside;       /* coroutines that have not ended */
+} scene;
+
+static bool fill(struct gfs_file *file, char letter)
+{
+    char bytes[SCENE_BYTES];
+
+    memset(bytes, letter, sizeof(bytes));
+    return gfs_pwrite(file, 0, bytes, sizeof(bytes)) == GFS_OK && gfs_sync(file) == GFS_OK;
+}
+
+static bool fill_path(const char *path, char letter)
+{
+    struct gfs_create_options create = work_create_options();
+    struct gfs_file *file = NULL;
+    bool done =
+        gfs_open(scene.fs, path, GFS_OPEN_WRITE | GFS_OPEN_CREATE, &create, &file) == GFS_OK &&
+        fill(file, letter);
+
+    gfs_abandon(file);
+    return done;
+}
+
+/* The file is only ever written with 'a' and 'b'. */
+static void check_read(void)
+{
+    char bytes[SCENE_BYTES];
+    size_t len;
+
+    if (gfs_pread(scene.file, 0, bytes, sizeof(bytes), &len) != GFS_OK)
+        return;
+    for (size_t i = 0; i < len; i++)
+        if (bytes[i] != 'a' && bytes[i] != 'b')
+            sim_fail("%s: byte %zu is %d, which was never written to it", SCENE_PATH, i, bytes[i]);
+}
+
+static void write_main(void *arg)
+{
+    fill(scene.file, 'b');
+    scene.beside--;
+}
+
+static void truncate_main(void *arg)
+{
+    enum gfs_err err = gfs_truncate(scene.fs, SCENE_PATH, SCENE_CUT_BYTES);
+
+    sim_trace("truncate %s: %s", SCENE_PATH, gfs_err_name(err));
+    scene.beside--;
+}
+
+static void begin_beside(void (*fn)(void *arg))
+{
+    scene.beside++;
+    sim_spawn(sim_client(0), "beside", fn, NULL);
+}
+
+static void wait_beside(void)
+{
+    while (scene.beside > 0)
+        sim_sleep_us(SCENE_STEP_US);
+}
+
+/* ---- the chunk that a reader knows becomes a snapshot's alone, and is written ---- */
+
+static void play_moved_chunk(void)
+{
+    check_read();
+    if (gfs_snapshot(scene.fs, SCENE_PATH, SCENE_COPY) == GFS_OK && fill_path(SCENE_PATH, 'b') &&
+        fill_path(SCENE_COPY, 'c'))
+        check_read();
+}
+
+/* ---- a writer asks for a lease while a truncation waits for the masters' disks ---- */
+
+/* 0: not known. */
+static uint64_t first_handle(void)
+{
+    const struct namespace *ns = sim_namespace_of(sim_master());
+    struct inode *inode;
+
+    if (!ns || ns_lookup(ns, SCENE_PATH, strlen(SCENE_PATH), &inode) != GFS_OK)
+        return 0;
+    return ns_chunk_at(ns, inode, 0)->handle;
+}
+
+static void play_early_cut(void)
+{
+    uint64_t handle = first_handle();
+
+    for (uint32_t i = 0; i < sim->master_count; i++)
+        sim_master_at(i)->disk->stall_until_us = sim->now_us + 3 * SCENE_STEP_US;
+    begin_beside(truncate_main);
+    sim_sleep_us(SCENE_STEP_US);
+    begin_beside(write_main);
+    sim_sleep_us(SCENE_STEP_US);
+    for (uint32_t i = 0; i < sim->server_count; i++) {
+        const struct chunkserver *cs = sim_chunkserver_of(sim_server(i));
+        struct store_chunk stored;
+
+        if (cs && store_chunk_get(cs->store, handle, &stored) == GFS_OK &&
+            stored.length_bytes == SCENE_CUT_BYTES)
+            sim_fail("%s has cut %016llx, and on every master's disk the file is still long",
+                     sim_server(i)->name, (unsigned long long)handle);
+    }
+    wait_beside();
+}
+
+/* ---- the power goes in the middle of a commit; sim_segment.c judges what is kept ---- */
+
+/* A server that is writing several pages of a segment; NULL: none is. */
+static struct sim_node *find_committing(void)
+{
+    for (uint32_t i = 0; i < sim->server_count; i++)
+        for (const struct sim_db *db = sim_server(i)->disk->dbs; db; db = db->next)
+            if (sim_server(i)->up && db->unsynced && db->unsynced->older)
+                return sim_server(i);
+    return NULL;
+}
+
+static void on_power_cut(void *arg)
+{
+    sim_crash(arg, true);
+    sim_boot(arg);
+}
+
+static void play_torn_commit(void)
+{
+    struct sim_node *node = NULL;
+
+    begin_beside(write_main);
+    while (scene.beside > 0 && !(node = find_committing()))
+        sim_sleep_us(SCENE_LOOK_US);
+    if (node)
+        sim_after(NULL, 0, "power cut", on_power_cut, node);
+    wait_beside();
+    while (node && !sim_chunkserver_of(node))
+        sim_sleep_us(SCENE_STEP_US);
+    check_read();
+}
+
+/* ---- which one ---- */
+
+static void scene_main(void *arg)
+{
+    static void (*const plays[])(void) = {play_moved_chunk, play_early_cut, play_torn_commit,
+                                          work_rogue_play};
+    /* Without fresh_reads, unlike the workers: locations are remembered. */
+    struct gfs_options options = {.timeout_ms = WORK_TIMEOUT_MS};
+    struct gfs *other = NULL;
+
+    if (gfs_connect(sim_masters(), &options, &scene.fs) == GFS_OK &&
+        gfs_connect(sim_masters(), &options, &other) == GFS_OK && fill_path(SCENE_PATH, 'a') &&
+        gfs_open(other, SCENE_PATH, GFS_OPEN_READ | GFS_OPEN_WRITE, NULL, &scene.file) == GFS_OK)
+        plays[work_draw(sizeof(plays) / sizeof(plays[0]))]();
+    gfs_abandon(scene.file);
+    gfs_disconnect(other);
+    gfs_disconnect(scene.fs);
+    scene.over = true;
+}
+
+bool work_scene_is_over(void)
+{
+    if (!scene.begun)
+        sim_spawn(sim_client(0), "scene", scene_main, NULL);
+    scene.begun = true;
+    return scene.over;
+}
