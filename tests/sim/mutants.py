@@ -2,10 +2,11 @@
 
     BUILD=build tests/sim/mutants.py [--seeds 2000] [--only TEXT]...
 
-Each is one replacement in one source file, made in a copy; the object is compiled in BUILD/mutants
-and linked with the objects of BUILD/tests/sim, and seeds run until one fails that the program
-without the bug passes. A mutant that no seed fails on shows a check, or a kind of work, that is
-missing: then this fails. So does one whose text is not in the source any more.
+Each is one replacement in one source file (in two, where a second guard hides the lack of the
+first), made in a copy; the object is compiled in BUILD/mutants and linked with the objects of
+BUILD/tests/sim, and seeds run until one fails that the program without the bug passes. A mutant
+that no seed fails on shows a check, or a kind of work, that is missing: then this fails. So does
+one whose text is not in the source any more.
 """
 
 import argparse
@@ -22,7 +23,7 @@ BUILD = os.environ.get("BUILD", "build")
 STEP = 100  # seeds of one run
 FAILED = re.compile(r"seed (\d+): FAILED.*")
 
-# name, file, text, replacement: the bug in words is the name
+# name, then for each file: file, text, replacement. The bug in words is the name
 MUTANTS = [
     ("data is acknowledged before it is synced", "chunkserver/store/log/store_log.c",
      "&log->batch, log->opts.sync)", "&log->batch, false)"),
@@ -42,6 +43,11 @@ MUTANTS = [
      "request->term != atomic_load(&cs->term)", "false"),
     ("tokens are not looked at by chunkservers", "chunkserver/chunkserver.c",
      "if (right != GFS_OK)", "if (false)"),
+    ("a chunkserver needs no token at another one", "chunkserver/server/rights.c",
+     "who && who->role != AUTH_ROLE_MASTER &&",
+     "who && who->role != AUTH_ROLE_MASTER && who->role != AUTH_ROLE_CHUNKSERVER &&"),
+    ("any chunkserver may say what is settled", "chunkserver/server/rights.c",
+     "return check_settle(tokens, who, (const Gfs__SettleRequest *)request->msg);", "return GFS_OK;"),
     ("whose a file is is not looked at by the master", "master/service/service_access.c",
      "fn != NULL ? fn(&look) : GFS_ERR_ACCESS", "fn != NULL ? GFS_OK : GFS_ERR_ACCESS"),
     ("a server registers before its disk has the term", "chunkserver/control/cs_master.c",
@@ -251,8 +257,11 @@ RAFT_MUTANTS = [
      "(raft_core_disk_is_idle(core) && core->fitness != RAFT_NODE_UNFIT)", "true"),
     ("a change of the group that was taken back stays", "master/raft/raft_core_life.c",
      "core->members_gone || !raft_core_has_members_of_log(core)", "core->members_gone"),
+    # By rules D and F nobody stands or votes while entries are on their way to the disk: so F goes too.
     ("a vote is asked for with what is not on disk", "master/raft/raft_core_io.c",
-     "return is_vote ? core->queued : core->term_op;", "return core->term_op;"),
+     "return is_vote ? core->queued : core->term_op;", "return core->term_op;",
+     "master/raft/raft_core_life.c",
+     "(raft_core_disk_is_idle(core) && core->fitness", "(core->fitness"),
     ("a vote is forgotten", "master/raft/raft_core_io.c",
      "    core->disk_vote = id;\n", "    core->disk_vote = 0;\n"),
     ("a message leaves before its term is on disk", "master/raft/raft_core_io.c",
@@ -296,19 +305,24 @@ class Tools:
         self.objects = make_value(f"{program.upper()}_OBJECTS")
         self.program = os.path.join(ROOT, BUILD, "tests", program)
 
-    def build(self, file, text, folder):
-        """Compiles the text in the place of the file. Returns the program."""
+    def make_object(self, file, text, folder):
         source = os.path.join(folder, os.path.basename(file))
         with open(source, "w") as out:
             # Includes by name are looked for beside the original.
             out.write(f'#line 1 "{file}"\n' + text)
-        made = os.path.join(folder, "mutant.o")
+        made = source.removesuffix(".c") + ".o"
         subprocess.run(self.compile + [f"-I{os.path.dirname(file)}", "-w", "-c", "-o", made, source],
                        cwd=ROOT, check=True)
-        own = os.path.join(BUILD, "obj", file.removesuffix(".c") + ".o")
-        objects = [made if name == own else name for name in self.objects]
-        if made not in objects:
-            raise SystemExit(f"mutants: {own} is no part of the simulator")
+        return made
+
+    def build(self, texts, folder):
+        """Compiles each text in the place of its file. Returns the program."""
+        objects = list(self.objects)
+        for file, text in texts.items():
+            own = os.path.join(BUILD, "obj", file.removesuffix(".c") + ".o")
+            if own not in objects:
+                raise SystemExit(f"mutants: {own} is no part of the simulator")
+            objects[objects.index(own)] = self.make_object(file, text, folder)
         program = os.path.join(folder, "sim")
         command = [program if word == "PROGRAM" else word for word in self.link]
         at = command.index("OBJECTS")
@@ -322,15 +336,17 @@ def simulate(program, *args):
 
 def run(tools, mutant, seeds):
     """(caught, line)"""
-    name, file, old, new = mutant
-    with open(os.path.join(ROOT, file)) as source:
-        text = source.read()
-    if text.count(old) != 1:
-        return False, f"{name}: its text is {text.count(old)} times in {file}"
+    name, texts = mutant[0], {}
+    for file, old, new in zip(mutant[1::3], mutant[2::3], mutant[3::3]):
+        with open(os.path.join(ROOT, file)) as source:
+            text = source.read()
+        if text.count(old) != 1:
+            return False, f"{name}: its text is {text.count(old)} times in {file}"
+        texts[file] = text.replace(old, new)
     folder = os.path.join(ROOT, BUILD, "mutants", slug(name))
     options = ["--masters", "3"] if mutant in GROUP_MUTANTS else []
     os.makedirs(folder, exist_ok=True)
-    program = tools.build(file, text.replace(old, new), folder)
+    program = tools.build(texts, folder)
     began = time.monotonic()
     for first in range(1, seeds + 1, STEP):
         done = simulate(program, "--seed", str(first), "--seeds", str(STEP), "--first",
