@@ -22,6 +22,7 @@
 #include "common/kv/kv.h"
 #include "common/metrics/metrics.h"
 #include "common/process/process.h"
+#include "common/seal/seal.h"
 #include "control.pb-c.h"
 #include "rpc.pb-c.h"
 
@@ -308,6 +309,8 @@ static enum gfs_err make_cores(struct chunkserver *cs)
     cs->delay = debug_delay_new();
     if (!cs->pushbuf || !cs->mutations || !cs->delay || token_ring_new(&cs->tokens) != GFS_OK)
         return GFS_ERR_NO_MEMORY;
+    if (options->auth && seal_box_new(&cs->key_box) != GFS_OK)
+        return GFS_ERR_NO_MEMORY;
     return storepool_new(options->store_threads, options->store_queue, &cs->pool);
 }
 
@@ -569,6 +572,7 @@ void chunkserver_free(struct chunkserver *cs)
     mutation_free(cs->mutations);
     pushbuf_free(cs->pushbuf);
     token_ring_free(cs->tokens);
+    seal_box_free(cs->key_box);
     delta_release(&cs->delta);
     debug_delay_free(cs->delay);
     rpc_stats_free(cs->stats);

@@ -41,6 +41,7 @@ struct cs_changes {
     uint64_t gone[CS_HEARTBEAT_CHANGES_MAX];
     Gfs__ChunkState states[CS_HEARTBEAT_CHANGES_MAX];
     Gfs__ChunkState *changed[CS_HEARTBEAT_CHANGES_MAX];
+    uint64_t key_ids[TOKEN_RING_KEYS];
 };
 /* What is marked, taken out of the delta, and how full the server is. */
 void cs_heartbeat_fill(struct chunkserver *cs, struct delta *delta, struct cs_changes *changes,
@@ -55,6 +56,8 @@ bool cs_report_init(struct chunkserver *cs, uint64_t from, struct cs_report *ret
 void cs_report_release(struct cs_report *report);
 /* cs_keys.c: of any master that it knows. */
 void cs_keys_take(struct chunkserver *cs, Gfs__TokenKey *const *keys, size_t count);
+/* Where they are to be sent. Empty without a credential. */
+ProtobufCBinaryData cs_keys_box(const struct chunkserver *cs);
 /* cs_shadow.c */
 enum gfs_err cs_shadow_init(struct chunkserver *cs) GFS_MUST_CHECK;
 void cs_shadow_go(struct chunkserver *cs);

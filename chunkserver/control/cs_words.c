@@ -36,6 +36,7 @@ void cs_register_fill(struct chunkserver *cs, Gfs__RegisterRequest *msg)
     msg->addr = cs->advertise;
     msg->rack = (char *)cs->options->rack;
     msg->labels = (char *)cs->options->labels;
+    msg->key_box = cs_keys_box(cs);
     msg->version = (char *)GFS_VERSION_TEXT;
     msg->data_log = (char *)store_data_log(cs->store);
     store_stat(cs->store, &stat);
@@ -51,6 +52,9 @@ void cs_heartbeat_fill(struct chunkserver *cs, struct delta *delta, struct cs_ch
     struct credential_state credential = credential_state(cs->options->auth, cs->options->insecure);
     struct store_stat stat;
 
+    msg->key_box = cs_keys_box(cs);
+    msg->key_ids = changes->key_ids;
+    msg->n_key_ids = token_ring_ids(cs->tokens, loop_now_ms(), changes->key_ids);
     msg->changed = changes->changed;
     msg->gone = changes->gone;
     for (size_t i = 0; i < count; i++) {

@@ -166,6 +166,7 @@ struct chunkserver {
     struct rpc_slow slow;      /* any thread */
     struct audit *audit;       /* any thread; the program's; NULL: nothing is recorded */
     struct token_ring *tokens; /* any thread: by which clients' tokens are checked */
+    struct seal_box *key_box;  /* in which their keys come; NULL without a credential */
     uint32_t conn_below;       /* see descriptors.h; 0: not limited */
     const char *congestion;    /* of TCP; NULL: the system's */
     char advertise[ADDR_TEXT_MAX_BYTES];

@@ -59,4 +59,25 @@ enum gfs_err seal_hide(const struct seal *seal, const struct seal_place *place, 
 enum gfs_err seal_show(const struct seal *seal, const struct seal_place *place, const void *hidden,
                        size_t hidden_bytes, uint8_t *ret_data) GFS_MUST_CHECK;
 
+/* ---- a key for another program ----------------------------------------------------------------
+ * TLS protects a key on its way, but leaves it in buffers at both ends, and so in core dumps. A box
+ * is a pair of keys (X25519): anybody can seal a key for its address, the public one.
+ *
+ *   parcel = a public key that is used once 32 | the key, sealed with what the two agree on
+ */
+#define SEAL_ADDRESS_BYTES 32u
+#define SEAL_PARCEL_BYTES  (SEAL_ADDRESS_BYTES + SEAL_KEY_BYTES + SEAL_EXTRA_BYTES)
+
+struct seal_box;
+enum gfs_err seal_box_new(struct seal_box **ret_box) GFS_MUST_CHECK;
+void seal_box_free(struct seal_box *box); /* NULL is fine */
+const uint8_t *seal_box_address(const struct seal_box *box);
+/* INVAL: it is no address. */
+enum gfs_err seal_box_pack(const uint8_t address[SEAL_ADDRESS_BYTES],
+                           const uint8_t key[SEAL_KEY_BYTES],
+                           uint8_t ret_parcel[SEAL_PARCEL_BYTES]) GFS_MUST_CHECK;
+/* CORRUPT, INVAL: it is not for this box. */
+enum gfs_err seal_box_unpack(const struct seal_box *box, const uint8_t parcel[SEAL_PARCEL_BYTES],
+                             uint8_t ret_key[SEAL_KEY_BYTES]) GFS_MUST_CHECK;
+
 #endif

@@ -11,7 +11,6 @@
 #include <uthash.h>
 
 #define TOKEN_MAC_BYTES  16u
-#define TOKEN_RING_KEYS  32u   /* of seven masters, and some that are gone */
 #define TOKEN_HOSTS_MAX  4096u /* whose keys are kept ready */
 #define TOKEN_HEAD_BYTES 14u   /* of what is signed, before the name */
 
@@ -24,9 +23,13 @@ static EVP_MAC_CTX *keyed_new(const uint8_t secret[TOKEN_KEY_BYTES])
                            OSSL_PARAM_construct_end()};
     EVP_MAC *mac = EVP_MAC_fetch(NULL, "HMAC", NULL);
     EVP_MAC_CTX *keyed = mac ? EVP_MAC_CTX_new(mac) : NULL;
+    bool is_done = keyed && EVP_MAC_CTX_set_params(keyed, params) == 1;
 
-    EVP_MAC_free(mac); /* the context has its own reference */
-    if (keyed && EVP_MAC_init(keyed, secret, TOKEN_KEY_BYTES, params) == 1)
+    EVP_MAC_free(mac);              /* the context has its own reference */
+    auth_shelter_allocations(true); /* the states of its digests are as good as the key */
+    is_done = is_done && EVP_MAC_init(keyed, secret, TOKEN_KEY_BYTES, NULL) == 1;
+    auth_shelter_allocations(false);
+    if (is_done)
         return keyed;
     EVP_MAC_CTX_free(keyed);
     return NULL;
@@ -199,6 +202,8 @@ static void turn(struct token_mint *mint, uint64_t now_ms)
 
     if (now_ms >= mint->keys[0].from_ms + mint->life_ms)
         (void)mint_add(mint, rested_ms < mint->keys[0].until_ms ? rested_ms : now_ms);
+    if (now_ms >= mint->keys[0].from_ms)
+        hosts_forget(&mint->keys[1]); /* it makes no more tokens, and sheltered memory is scarce */
     for (size_t i = 1; i < TOKEN_KEYS_MAX; i++)
         if (mint->keys[i].keyed && now_ms >= mint->keys[i].until_ms)
             mint_key_release(&mint->keys[i]);
@@ -309,6 +314,29 @@ enum gfs_err token_ring_put(struct token_ring *ring, const struct token_key *key
         place->until_ms = now_ms + key->left_ms;
     pthread_rwlock_unlock(&ring->lock);
     return place ? GFS_OK : GFS_ERR_NO_MEMORY;
+}
+
+void token_ring_keep(struct token_ring *ring, uint64_t id, uint64_t until_ms)
+{
+    struct ring_key *key;
+
+    pthread_rwlock_wrlock(&ring->lock);
+    key = ring_find(ring, id);
+    if (key)
+        key->until_ms = until_ms;
+    pthread_rwlock_unlock(&ring->lock);
+}
+
+size_t token_ring_ids(struct token_ring *ring, uint64_t now_ms, uint64_t ret_ids[TOKEN_RING_KEYS])
+{
+    size_t count = 0;
+
+    pthread_rwlock_rdlock(&ring->lock);
+    for (size_t i = 0; i < TOKEN_RING_KEYS; i++)
+        if (now_ms < ring->keys[i].until_ms)
+            ret_ids[count++] = ring->keys[i].id;
+    pthread_rwlock_unlock(&ring->lock);
+    return count;
 }
 
 enum gfs_err token_ring_check(struct token_ring *ring, const void *token, size_t token_bytes,

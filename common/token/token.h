@@ -33,7 +33,8 @@
 
 #define TOKEN_BYTES     24u
 #define TOKEN_KEY_BYTES 32u
-#define TOKEN_KEYS_MAX  3u /* of a mint at a time */
+#define TOKEN_KEYS_MAX  3u  /* of a mint at a time */
+#define TOKEN_RING_KEYS 32u /* of seven masters, and some that are gone */
 
 enum token_right {
     TOKEN_READ = 1,
@@ -84,6 +85,10 @@ void token_ring_free(struct token_ring *ring); /* NULL is fine */
  */
 enum gfs_err token_ring_put(struct token_ring *ring, const struct token_key *key,
                             uint64_t now_ms) GFS_MUST_CHECK;
+/* If it has that key, it counts until then. */
+void token_ring_keep(struct token_ring *ring, uint64_t id, uint64_t until_ms);
+/* Of the keys that count. Returns how many. */
+size_t token_ring_ids(struct token_ring *ring, uint64_t now_ms, uint64_t ret_ids[TOKEN_RING_KEYS]);
 /* TOKEN: it is not for this, or its time is over. */
 enum gfs_err token_ring_check(struct token_ring *ring, const void *token, size_t token_bytes,
                               const struct token_scope *scope, uint64_t now_ms) GFS_MUST_CHECK;

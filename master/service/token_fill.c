@@ -1,5 +1,7 @@
 #include "token_fill.h"
 
+#include <string.h>
+
 #include "common/loop/loop.h"
 
 const char *token_fill_host(const struct rpc_request *request)
@@ -8,21 +10,52 @@ const char *token_fill_host(const struct rpc_request *request)
     return who != NULL ? who->name : "";
 }
 
+static bool has_key(const struct rpc_request *request, uint64_t id)
+{
+    if (request->type != GFS_MSG_HEARTBEAT) {
+        return false;
+    }
+    const Gfs__HeartbeatRequest *msg = (const void *)request->msg;
+    for (size_t i = 0; i < msg->n_key_ids; i++) {
+        if (msg->key_ids[i] == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* One that cannot be packed now is still missing at the next heartbeat. */
+static void fill_secret(const struct rpc_request *request, const struct token_key *raw,
+                        uint8_t room[SEAL_PARCEL_BYTES], Gfs__TokenKey *key)
+{
+    ProtobufCBinaryData box = request->type == GFS_MSG_HEARTBEAT
+                                  ? ((const Gfs__HeartbeatRequest *)request->msg)->key_box
+                                  : ((const Gfs__RegisterRequest *)request->msg)->key_box;
+    if (box.len != SEAL_ADDRESS_BYTES) {
+        memcpy(room, raw->secret, TOKEN_KEY_BYTES);
+        key->secret = (ProtobufCBinaryData){.len = TOKEN_KEY_BYTES, .data = room};
+    } else if (seal_box_pack(box.data, raw->secret, room) == GFS_OK) {
+        key->parcel = (ProtobufCBinaryData){.len = SEAL_PARCEL_BYTES, .data = room};
+    }
+}
+
 void token_fill_keys(struct token_mint *mint, const struct rpc_request *request,
                      struct token_fill *ret_fill)
 {
     const char *host = mint != NULL ? token_fill_host(request) : "";
-    ret_fill->count =
-        host[0] != '\0' ? token_mint_keys(mint, host, loop_now_ms(), ret_fill->raw) : 0;
+    struct token_key raw[TOKEN_KEYS_MAX];
+    ret_fill->count = host[0] != '\0' ? token_mint_keys(mint, host, loop_now_ms(), raw) : 0;
     for (size_t i = 0; i < ret_fill->count; i++) {
-        struct token_key *raw = &ret_fill->raw[i];
-        gfs__token_key__init(&ret_fill->keys[i]);
-        ret_fill->keys[i].id = raw->id;
-        ret_fill->keys[i].secret =
-            (ProtobufCBinaryData){.len = TOKEN_KEY_BYTES, .data = raw->secret};
-        ret_fill->keys[i].left_ms = raw->left_ms;
-        ret_fill->list[i] = &ret_fill->keys[i];
+        Gfs__TokenKey *key = &ret_fill->keys[i];
+        gfs__token_key__init(key);
+        key->id = raw[i].id;
+        key->left_ms = raw[i].left_ms;
+        if (!has_key(request, key->id)) {
+            fill_secret(request, &raw[i], ret_fill->secrets[i], key);
+        }
+        ret_fill->list[i] = key;
     }
+    explicit_bzero(raw, sizeof(raw));
 }
 
 ProtobufCBinaryData token_fill_make(struct token_mint *mint, const struct token_wanted *wanted,

@@ -3,13 +3,14 @@
 #define MASTER_TOKEN_FILL_H
 
 #include "common/rpc/rpc.h"
+#include "common/seal/seal.h"
 #include "common/token/token.h"
 #include "control.pb-c.h"
 #include "master/servers/servers.h"
 
 /* What REGISTER and HEARTBEAT replies point to until they are sent. */
 struct token_fill {
-    struct token_key raw[TOKEN_KEYS_MAX];
+    uint8_t secrets[TOKEN_KEYS_MAX][SEAL_PARCEL_BYTES];
     Gfs__TokenKey keys[TOKEN_KEYS_MAX];
     Gfs__TokenKey *list[TOKEN_KEYS_MAX];
     size_t count;

@@ -1,6 +1,7 @@
 """Private keys are where they belong: in credentials, and in memory that no core dump has."""
 
 import base64
+import ctypes
 import hmac
 import os
 import re
@@ -8,6 +9,7 @@ import signal
 import subprocess
 import urllib.request
 
+import wire
 from authority import credentials
 from cluster import MIB, random_bytes
 from daemon import BIN, Daemon
@@ -120,6 +122,30 @@ def test_no_core_dump_has_a_key_of_what_is_stored(authority, make_cluster, folde
     wait_told(cluster)
     for daemon in cluster.daemons():
         assert not found(daemon), daemon.name
+
+
+def hmac_traces(key):
+    """The key, and what HMAC-SHA-256 makes of it: two padded blocks, and the states after them."""
+    libcrypto, traces = ctypes.CDLL("libcrypto.so.3"), {"key": key}
+    for name, pad in (("inner", 0x36), ("outer", 0x5C)):
+        block, state = bytes(byte ^ pad for byte in key.ljust(64, b"\0")), ctypes.create_string_buffer(128)
+        libcrypto.SHA256_Init(state)
+        libcrypto.SHA256_Update(state, block, ctypes.c_size_t(64))
+        traces.update({name + " block": block, name + " state": state.raw[:32]})
+    return traces
+
+
+def test_no_core_dump_has_a_key_of_tokens(authority, make_cluster):
+    options = credentials(authority)
+    cluster = make_cluster(servers=1, **options)
+    cluster.put_bytes(b"x", "/f", "--goal", "1")
+    assert cluster.get_bytes("/f") == b"x"
+    # The dumps come first: the test learns the key as a chunkserver that has no box for it.
+    dumps = {daemon.name: list(dumped_memory(daemon.pid)) for daemon in cluster.daemons()}
+    peer = wire.Peer(cluster.master.port, wire.ROLE_CHUNKSERVER, options["server_options"][1])
+    traces = hmac_traces(wire.fields(peer.register()[41])[2])
+    assert not {(daemon, name) for daemon, pieces in dumps.items() for piece in pieces
+                for name, trace in traces.items() if trace in piece}
 
 
 def test_a_key_command_that_fails_is_not_shown(folder):

@@ -103,6 +103,24 @@ static void hidden_keys_can_be_found_again(void **state)
     assert_int_equal(seal_show(seal, &here, one, sizeof(one), back), GFS_ERR_CORRUPT);
 }
 
+static void a_parcel_opens_in_its_box_only(void **state)
+{
+    static const uint8_t no_address[SEAL_ADDRESS_BYTES];
+    uint8_t parcel[SEAL_PARCEL_BYTES], back[SEAL_KEY_BYTES];
+    struct seal_box *box, *other;
+
+    assert_int_equal(seal_box_new(&box), GFS_OK);
+    assert_int_equal(seal_box_new(&other), GFS_OK);
+    assert_int_equal(seal_box_pack(no_address, key, parcel), GFS_ERR_INVAL);
+    assert_int_equal(seal_box_pack(seal_box_address(box), key, parcel), GFS_OK);
+    assert_null(memmem(parcel, sizeof(parcel), key, 8));
+    assert_int_equal(seal_box_unpack(other, parcel, back), GFS_ERR_CORRUPT);
+    assert_int_equal(seal_box_unpack(box, parcel, back), GFS_OK);
+    assert_memory_equal(back, key, sizeof(key));
+    seal_box_free(box);
+    seal_box_free(other);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
 int main(void)
@@ -112,6 +130,7 @@ int main(void)
         TEST(the_same_value_never_looks_the_same),
         TEST(what_was_changed_or_moved_does_not_open),
         TEST(hidden_keys_can_be_found_again),
+        TEST(a_parcel_opens_in_its_box_only),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
