@@ -85,13 +85,20 @@ static bool prepare_reload(struct main_state *state, int argc, char **argv)
     return reload_init(&state->reload, &state->options) == GFS_OK;
 }
 
+static void on_credential_read(void *arg, enum gfs_err err, const char *why)
+{
+    struct main_state *state = arg;
+
+    audit_credential(state->audit, state->options.credential, err, why);
+}
+
 static void on_reload_signal(int signo, void *arg)
 {
     struct main_state *state = arg;
     enum gfs_err err;
 
     reload_run(&state->reload);
-    credential_renew(state->options.auth);
+    credential_renew(&state->watch);
     if (!state->options.debug_delay_file[0])
         return;
     err = load_delays(state);
@@ -216,6 +223,7 @@ static enum gfs_err start(struct main_state *state, char *ret_detail)
 
     if (err != GFS_OK)
         return err;
+    state->watch = (struct credential_watch){.on_read = on_credential_read, .arg = state};
     snprintf(ret_detail, MAIN_DETAIL_BYTES, "debug_delay");
     err = load_delays(state);
     if (err == GFS_OK)

@@ -195,11 +195,17 @@ static bool apply_option(void *arg, const char *name, const char *text,
     return true;
 }
 
+static void on_credential_read(void *arg, enum gfs_err err, const char *why)
+{
+    struct program *program = arg;
+    audit_credential(program->master.audit, program->options.credential, err, why);
+}
+
 static void on_reload(int signo, void *arg)
 {
     struct program *program = arg;
     reload_run(&program->reload);
-    credential_renew(program->options.auth);
+    credential_renew(&program->watch);
 }
 
 static bool prepare_reload(struct program *program, int argc, char **argv)
@@ -300,6 +306,7 @@ static bool start_loop(struct program *program)
     /* What it holds has no other copy: rather an end than a part of it merged without the rest. */
     if (kv_fault_tell() != GFS_OK)
         log_event(LOG_WARN, "no_proc", "hint=\"a lost page of a table will not be told\"");
+    program->watch = (struct credential_watch){.on_read = on_credential_read, .arg = program};
     enum gfs_err err = loop_new("meta", loop);
     if (err == GFS_OK) {
         err = loop_on_signal(*loop, SIGTERM, on_signal, program);

@@ -101,6 +101,16 @@ struct rpc_audit *audit_requests(struct audit *audit)
     return audit ? &audit->requests : NULL;
 }
 
+void audit_credential(struct audit *audit, const char *file, enum gfs_err err, const char *why)
+{
+    struct audit_line line;
+
+    if (!audit || atomic_load(&audit->mode) < (err ? AUDIT_DENIED : AUDIT_ALL))
+        return;
+    audit_line_credential(file, err, why, &line);
+    audit_writer_push(audit->writer, &line);
+}
+
 void audit_flush(struct audit *audit)
 {
     if (audit)

@@ -42,6 +42,8 @@ void audit_free(struct audit *audit);
 void audit_set_mode(struct audit *audit, enum audit_mode mode);
 /* For rpc_limits. */
 struct rpc_audit *audit_requests(struct audit *audit);
+/* The daemon has read its credential again: a change or, if it does not do, a denial. */
+void audit_credential(struct audit *audit, const char *file, enum gfs_err err, const char *why);
 /* Waits until what came before is written, not for long. */
 void audit_flush(struct audit *audit);
 

@@ -203,3 +203,15 @@ void audit_line_denied(const struct rpc_denied *denied, struct audit_line *ret_l
     add_string(&members, "why", denied->why);
     make_line(&members, ret_line);
 }
+
+void audit_line_credential(const char *file, enum gfs_err err, const char *why,
+                           struct audit_line *ret_line)
+{
+    struct members members = {.count = 0};
+
+    add_string(&members, "what", "CREDENTIAL");
+    add_string(&members, "file", file);
+    add_string(&members, "result", gfs_err_name(err));
+    add_string(&members, "why", why);
+    make_line(&members, ret_line);
+}

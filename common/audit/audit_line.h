@@ -24,5 +24,7 @@ struct audit_line {
 
 void audit_line_of(const struct rpc_audit_one *one, struct audit_line *ret_line);
 void audit_line_denied(const struct rpc_denied *denied, struct audit_line *ret_line);
+void audit_line_credential(const char *file, enum gfs_err err, const char *why,
+                           struct audit_line *ret_line);
 
 #endif

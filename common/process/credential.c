@@ -93,13 +93,17 @@ enum gfs_err credential_check(const struct credential_wanted *wanted,
     return err;
 }
 
-void credential_renew(struct auth *auth)
+void credential_renew(struct credential_watch *watch)
 {
+    struct auth *auth = watch->auth;
     char detail[AUTH_DETAIL_BYTES];
+    enum gfs_err err;
 
     if (!auth)
         return;
-    if (auth_reload(auth, detail) != GFS_OK) {
+    err = auth_reload(auth, detail);
+    watch->on_read(watch->arg, err, err ? detail : "");
+    if (err) {
         log_event(LOG_ERROR, "credential_failed", "why=\"%s\" hint=\"the one before stays in use\"",
                   detail);
         return;
@@ -122,7 +126,7 @@ static void on_watch(struct loop_timer *timer)
         (struct credential_watch *)((char *)timer - offsetof(struct credential_watch, timer));
 
     if (auth_file_has_changed(watch->auth))
-        credential_renew(watch->auth);
+        credential_renew(watch);
     if (loop_now_ms() - watch->warned_ms >= CREDENTIAL_WARN_MS) {
         watch->warned_ms = loop_now_ms();
         warn_of_end(watch->auth);

@@ -27,8 +27,6 @@ enum gfs_err credential_open(const struct credential_wanted *wanted, struct auth
 /* For --check-config: whether credential_open would do. */
 enum gfs_err credential_check(const struct credential_wanted *wanted,
                               char ret_detail[CREDENTIAL_DETAIL_BYTES]) GFS_MUST_CHECK;
-/* SIGHUP: the file may have changed. Logs what came of it. auth may be NULL. */
-void credential_renew(struct auth *auth);
 
 /* What operators are to be warned of. */
 struct credential_state {
@@ -40,12 +38,17 @@ struct credential_state credential_state(struct auth *auth, bool insecure);
 /* Reads the file again when it has changed, and warns once a day when the end is near. On the
  * loop's thread, or before it runs. auth may be NULL. */
 struct credential_watch {
+    /* Set by the owner. Hears of each reading; why: of one that failed, else "". */
+    void (*on_read)(void *arg, enum gfs_err err, const char *why);
+    void *arg;
     struct auth *auth;
     uint64_t warned_ms;
     struct loop_timer timer;
 };
 enum gfs_err credential_watch_begin(struct credential_watch *watch, struct loop *loop,
                                     struct auth *auth) GFS_MUST_CHECK;
+/* SIGHUP: the file may have changed. Logs what came of it. */
+void credential_renew(struct credential_watch *watch);
 void credential_watch_end(struct credential_watch *watch); /* a zeroed one is fine */
 
 #endif

@@ -38,6 +38,18 @@ def secure(authority, make_cluster):  # noqa: F811
 
 
 # ---- what is recorded ------------------------------------------------------------------------------
+def test_credentials_that_are_read_again(secure, authority):
+    server = secure.servers[0]  # it records denials only
+    authority.run("renew", authority.path, "node")
+    assert wait_line(secure.master, "CREDENTIAL", result="OK")["file"].endswith("master-node.cred")
+    wait_until(lambda: "event=credential_read" in server.log(), "it is read again")
+    for daemon, role in ((secure.master, "master"), (server, "chunkserver")):
+        with open(os.path.join(authority.path, f"{role}-node.cred"), "w"):
+            pass
+        assert wait_line(daemon, "CREDENTIAL", result="CREDENTIAL")["why"]
+    assert len(lines(server)) == 1
+
+
 def test_each_kind_of_change(secure):
     addr = secure.servers[2].addr
     commands = [
