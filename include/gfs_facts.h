@@ -9,8 +9,9 @@
 #define GFS_FACT_NAME_BYTES 9u  /* before the name */
 
 /* kv_options.clear: on encrypted disks names are hidden, which only these keys have. */
-static inline size_t gfs_fact_clear(const void *key, size_t key_bytes)
+static inline size_t gfs_fact_clear(const void *key, size_t key_bytes, size_t *ret_handle_at)
 {
+    *ret_handle_at = 0;
     return key_bytes > 0 && *(const uint8_t *)key == GFS_FACT_NAME ? GFS_FACT_NAME_BYTES
                                                                    : key_bytes;
 }

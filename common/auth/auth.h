@@ -95,6 +95,15 @@ bool auth_squash_parse(const char *text, struct auth_squash *ret_squash);
 void auth_squash(const struct auth_squash *squash, const char *peer,
                  struct auth_subject *inout_subject);
 
+/* ---- HMAC-SHA-256 -----------------------------------------------------------------------------
+ * Any thread. Its key is sheltered as private keys are. NULL, false: out of memory. */
+#define AUTH_HMAC_BYTES 32u
+struct auth_hmac;
+struct auth_hmac *auth_hmac_new(const uint8_t secret[AUTH_HMAC_BYTES]);
+void auth_hmac_free(struct auth_hmac *keyed); /* NULL is fine */
+bool auth_hmac(const struct auth_hmac *keyed, const void *text, size_t text_bytes,
+               uint8_t ret_mac[AUTH_HMAC_BYTES]);
+
 /* ---- a credential in use ----------------------------------------------------------------------
  * Any thread. */
 struct auth;

@@ -52,8 +52,9 @@ struct kv_options {
     bool verify;               /* verify block checksums on every read */
     /* Where the program has a seal (common/seal), values are sealed, and of each key what is behind
      * its first clear() bytes is hidden: there the order is another one. NULL: all is clear. The
-     * answer is the same for a key whose end is hidden. */
-    size_t (*clear)(const void *key, size_t key_bytes);
+     * answer is the same for a key whose end is hidden. *ret_handle_at: where keys have the handle
+     * (little-endian) of the chunk whose key seals their value; 0: nowhere. */
+    size_t (*clear)(const void *key, size_t key_bytes, size_t *ret_handle_at);
 };
 
 /* ret_text may be NULL; it is set on failure. LOCKED when another process has it open. */

@@ -1,5 +1,6 @@
 #include "kv_sealed.h"
 
+#include <endian.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -25,8 +26,21 @@ void kv_bytes_release(struct kv_bytes *bytes)
 
 static size_t clear_bytes(const struct kv_sealed *sealed, const void *key, size_t key_bytes)
 {
-    size_t clear = sealed->clear != NULL ? sealed->clear(key, key_bytes) : key_bytes;
+    size_t handle_at;
+    size_t clear = sealed->clear != NULL ? sealed->clear(key, key_bytes, &handle_at) : key_bytes;
     return clear < key_bytes ? clear : key_bytes;
+}
+
+/* 0: the key's value is of no chunk. */
+static uint64_t handle_of(const struct kv_sealed *sealed, const void *key, size_t key_bytes)
+{
+    uint64_t handle = 0;
+    size_t at = 0;
+    if (sealed->clear != NULL)
+        (void)sealed->clear(key, key_bytes, &at);
+    if (at != 0 && at + sizeof(handle) <= key_bytes)
+        memcpy(&handle, (const uint8_t *)key + at, sizeof(handle));
+    return le64toh(handle);
 }
 
 /* What is hidden of a key is bound to what stands before it. */
@@ -64,14 +78,28 @@ enum gfs_err kv_sealed_show(const struct kv_sealed *sealed, const void *stored, 
     return err;
 }
 
-enum gfs_err kv_sealed_open(const struct kv_sealed *sealed, const void *stored, size_t stored_bytes,
-                            const void *value, size_t value_bytes, struct kv_bytes *ret_value)
+enum gfs_err kv_sealed_open_shown(const struct kv_sealed *sealed, const struct kv_bytes *key,
+                                  const void *stored, size_t stored_bytes, const void *value,
+                                  size_t value_bytes, struct kv_bytes *ret_value)
 {
     const struct seal_place place = {stored, stored_bytes};
     enum gfs_err err = bytes_reserve(ret_value, value_bytes + 1);
     if (err == GFS_OK)
-        err = seal_open(sealed->seal, &place, value, value_bytes, ret_value->data);
+        err = seal_open_chunk(sealed->seal, handle_of(sealed, key->data, key->len_bytes), &place,
+                              value, value_bytes, ret_value->data);
     ret_value->len_bytes = err == GFS_OK ? value_bytes - SEAL_EXTRA_BYTES : 0;
+    return err;
+}
+
+enum gfs_err kv_sealed_open(const struct kv_sealed *sealed, const void *stored, size_t stored_bytes,
+                            const void *value, size_t value_bytes, struct kv_bytes *ret_value)
+{
+    struct kv_bytes key = {0};
+    enum gfs_err err = kv_sealed_show(sealed, stored, stored_bytes, &key);
+    if (err == GFS_OK)
+        err =
+            kv_sealed_open_shown(sealed, &key, stored, stored_bytes, value, value_bytes, ret_value);
+    kv_bytes_release(&key);
     return err;
 }
 
@@ -94,7 +122,8 @@ static void seal_put(void *arg, const char *key, size_t key_bytes, const char *v
         return;
     const struct seal_place place = {sealing->key.data, sealing->key.len_bytes};
     sealing->err =
-        seal_close(sealing->sealed->seal, &place, value, value_bytes, sealing->value.data);
+        seal_close_chunk(sealing->sealed->seal, handle_of(sealing->sealed, key, key_bytes), &place,
+                         value, value_bytes, sealing->value.data);
     leveldb_writebatch_put(sealing->to, (char *)sealing->key.data, sealing->key.len_bytes,
                            (char *)sealing->value.data, value_bytes + SEAL_EXTRA_BYTES);
 }

@@ -14,7 +14,7 @@ struct seal;
 
 struct kv_sealed {
     struct seal *seal; /* NULL: all is as it is given */
-    size_t (*clear)(const void *key, size_t key_bytes);
+    size_t (*clear)(const void *key, size_t key_bytes, size_t *ret_handle_at);
 };
 
 /* Bytes that grow as they have to. */
@@ -34,6 +34,10 @@ enum gfs_err kv_sealed_show(const struct kv_sealed *sealed, const void *stored, 
 enum gfs_err kv_sealed_open(const struct kv_sealed *sealed, const void *stored, size_t stored_bytes,
                             const void *value, size_t value_bytes,
                             struct kv_bytes *ret_value) GFS_MUST_CHECK;
+/* Likewise, for who has shown the key already. */
+enum gfs_err kv_sealed_open_shown(const struct kv_sealed *sealed, const struct kv_bytes *key,
+                                  const void *stored, size_t stored_bytes, const void *value,
+                                  size_t value_bytes, struct kv_bytes *ret_value) GFS_MUST_CHECK;
 /* *ret_batch: the same entries, sealed; the caller's. */
 enum gfs_err kv_sealed_batch(const struct kv_sealed *sealed, const leveldb_writebatch_t *batch,
                              leveldb_writebatch_t **ret_batch) GFS_MUST_CHECK;

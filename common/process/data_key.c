@@ -19,7 +19,8 @@
 #define LINE_BYTES     256u
 #define WRAPPED_BYTES  (SEAL_KEY_BYTES + SEAL_EXTRA_BYTES)
 #define KEY_FILE_BYTES (2 * WRAPPED_BYTES + 32)
-#define KEY_FORMAT     "format=1\nkey="
+#define KEY_FORMAT     "format=2\nkey="
+#define KEY_FORMAT_OLD "format=1\nkey=" /* of programs that know no keys of chunks */
 
 static const struct seal_place key_place = {"gfs data key", 12};
 
@@ -157,15 +158,17 @@ static enum gfs_err read_key(const char *path, const struct wrapping *keys,
     uint8_t wrapped[WRAPPED_BYTES];
     FILE *file = fopen(path, "re");
     size_t len = file ? fread(text, 1, KEY_FILE_BYTES, file) : 0;
+    bool is_old = strncmp(text, KEY_FORMAT_OLD, strlen(KEY_FORMAT_OLD)) == 0;
 
     if (!file)
         return fail(GFS_ERR_LOCAL, path, strerror(errno), ret_detail);
     fclose(file);
     if (len > 0 && text[len - 1] == '\n')
         text[len - 1] = '\0';
-    if (strncmp(text, KEY_FORMAT, strlen(KEY_FORMAT)) != 0 ||
+    if ((!is_old && strncmp(text, KEY_FORMAT, strlen(KEY_FORMAT)) != 0) ||
         !take_hex(text + strlen(KEY_FORMAT), wrapped, WRAPPED_BYTES))
-        return fail(GFS_ERR_BAD_FORMAT, path, "not as it was written", ret_detail);
+        return fail(GFS_ERR_BAD_FORMAT, path, "not as it was written, or of a later release",
+                    ret_detail);
     if (keys->count == 0)
         return fail(GFS_ERR_CREDENTIAL, path,
                     "this directory is encrypted: give --data-key or --data-key-command",
@@ -173,7 +176,7 @@ static enum gfs_err read_key(const char *path, const struct wrapping *keys,
     for (size_t i = 0; i < keys->count; i++) {
         if (!unwrap(keys->keys[i], wrapped, ret_key))
             continue;
-        return i == 0 ? GFS_OK : write_key(path, ret_key, keys, ret_detail);
+        return i == 0 && !is_old ? GFS_OK : write_key(path, ret_key, keys, ret_detail);
     }
     return fail(GFS_ERR_CREDENTIAL, path,
                 "it was encrypted with another data key than those given; without that its data is "

@@ -1,5 +1,6 @@
 #include "seal.h"
 
+#include <endian.h>
 #include <openssl/core_names.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
@@ -21,6 +22,8 @@
 #define HEAD_BYTES     (SALT_BYTES + NUMBER_BYTES)
 #define VALUES_PURPOSE "gfs values"
 #define KEYS_PURPOSE   "gfs keys"
+#define CHUNKS_PURPOSE "gfs chunks"
+#define OF_CHUNK       (1ull << 63) /* in a value's number */
 
 _Static_assert(SEAL_EXTRA_BYTES == HEAD_BYTES + TAG_BYTES, "head and tag");
 _Static_assert(SEAL_HIDDEN_BYTES == TAG_BYTES, "a tag");
@@ -29,6 +32,7 @@ _Static_assert(SEAL_HIDDEN_BYTES == TAG_BYTES, "a tag");
 struct start_key {
     uint8_t salt[SALT_BYTES];
     EVP_CIPHER_CTX *seals, *opens;
+    struct auth_hmac *chunks; /* makes the key of a chunk from its handle */
     UT_hash_handle hh;
 };
 
@@ -96,6 +100,7 @@ static void start_key_free(struct start_key *start)
         return;
     EVP_CIPHER_CTX_free(start->seals);
     EVP_CIPHER_CTX_free(start->opens);
+    auth_hmac_free(start->chunks);
     free(start);
 }
 
@@ -111,8 +116,10 @@ static struct start_key *start_key_new(const struct seal *seal, const uint8_t sa
     memcpy(start->salt, salt, SALT_BYTES);
     start->seals = keyed_new(seal->gcm, key, 1);
     start->opens = keyed_new(seal->gcm, key, 0);
+    if (derive(seal->key, CHUNKS_PURPOSE, salt, key, sizeof(key)))
+        start->chunks = auth_hmac_new(key);
     OPENSSL_cleanse(key, sizeof(key));
-    if (start->seals && start->opens)
+    if (start->seals && start->opens && start->chunks)
         return start;
     start_key_free(start);
     return NULL;
@@ -200,12 +207,21 @@ void seal_free(struct seal *seal)
 
 /* ---- values ---------------------------------------------------------------------------------- */
 
-/* With a copy of the keyed context, which threads share. tag: written or, to open, compared. */
-static enum gfs_err run(const EVP_CIPHER_CTX *keyed, const uint8_t *nonce,
+/* What GCM needs for one value. */
+struct value_key {
+    uint8_t nonce[NONCE_BYTES];
+    bool is_of_chunk; /* else the context's key counts */
+    uint8_t key[SEAL_KEY_BYTES];
+};
+
+/* With a copy of the keyed context, which threads share. gcm: NULL for SIV. tag: written or, to
+ * open, compared. */
+static enum gfs_err run(const EVP_CIPHER_CTX *keyed, const struct value_key *gcm,
                         const struct seal_place *place, const void *from, size_t len_bytes,
                         uint8_t *to, uint8_t *tag)
 {
     EVP_CIPHER_CTX *ctx = EVP_CIPHER_CTX_new();
+    const uint8_t *key = gcm && gcm->is_of_chunk ? gcm->key : NULL;
     bool encrypts, is_fed, is_done;
     int len;
 
@@ -214,7 +230,7 @@ static enum gfs_err run(const EVP_CIPHER_CTX *keyed, const uint8_t *nonce,
         return GFS_ERR_NO_MEMORY;
     }
     encrypts = EVP_CIPHER_CTX_is_encrypting(ctx);
-    is_fed = (!nonce || EVP_CipherInit_ex2(ctx, NULL, NULL, nonce, -1, NULL) == 1) &&
+    is_fed = (!gcm || EVP_CipherInit_ex2(ctx, NULL, key, gcm->nonce, -1, NULL) == 1) &&
              (encrypts || EVP_CIPHER_CTX_ctrl(ctx, EVP_CTRL_AEAD_SET_TAG, TAG_BYTES, tag) == 1) &&
              (place->len_bytes == 0 ||
               EVP_CipherUpdate(ctx, NULL, &len, place->data, (int)place->len_bytes) == 1) &&
@@ -223,36 +239,48 @@ static enum gfs_err run(const EVP_CIPHER_CTX *keyed, const uint8_t *nonce,
               (!encrypts || EVP_CIPHER_CTX_ctrl(ctx, EVP_CTRL_AEAD_GET_TAG, TAG_BYTES, tag) == 1);
     EVP_CIPHER_CTX_free(ctx);
     /* GCM compares the tag at the end, SIV before: see seal_show. */
-    return is_done ? GFS_OK : encrypts || (nonce && !is_fed) ? GFS_ERR_NO_MEMORY : GFS_ERR_CORRUPT;
+    return is_done ? GFS_OK : encrypts || (gcm && !is_fed) ? GFS_ERR_NO_MEMORY : GFS_ERR_CORRUPT;
 }
 
-static void make_nonce(const uint8_t number[NUMBER_BYTES], uint8_t ret_nonce[NONCE_BYTES])
+static enum gfs_err value_key_of(const struct start_key *start, uint64_t handle,
+                                 const uint8_t head[HEAD_BYTES], struct value_key *ret_gcm)
 {
-    memset(ret_nonce, 0, NONCE_BYTES);
-    memcpy(ret_nonce, number, NUMBER_BYTES);
+    uint64_t number, handle_le = htole64(handle);
+
+    memcpy(&number, head + SALT_BYTES, NUMBER_BYTES);
+    *ret_gcm = (struct value_key){.is_of_chunk = (le64toh(number) & OF_CHUNK) != 0};
+    memcpy(ret_gcm->nonce, &number, NUMBER_BYTES);
+    if (ret_gcm->is_of_chunk &&
+        !auth_hmac(start->chunks, &handle_le, sizeof(handle_le), ret_gcm->key))
+        return GFS_ERR_NO_MEMORY;
+    return GFS_OK;
 }
 
-enum gfs_err seal_close(struct seal *seal, const struct seal_place *place, const void *data,
-                        size_t len_bytes, uint8_t *ret_sealed)
+enum gfs_err seal_close_chunk(struct seal *seal, uint64_t handle, const struct seal_place *place,
+                              const void *data, size_t len_bytes, uint8_t *ret_sealed)
 {
-    uint64_t number = ++seal->number;
-    uint8_t nonce[NONCE_BYTES];
+    uint64_t number = htole64(++seal->number | (handle != 0 ? OF_CHUNK : 0));
+    struct value_key gcm;
+    enum gfs_err err;
 
     memcpy(ret_sealed, seal->ours->salt, SALT_BYTES);
-    for (size_t i = 0; i < NUMBER_BYTES; i++)
-        ret_sealed[SALT_BYTES + i] = (uint8_t)(number >> (8 * i));
-    make_nonce(ret_sealed + SALT_BYTES, nonce);
-    return run(seal->ours->seals, nonce, place, data, len_bytes, ret_sealed + HEAD_BYTES,
-               ret_sealed + HEAD_BYTES + len_bytes);
+    memcpy(ret_sealed + SALT_BYTES, &number, NUMBER_BYTES);
+    err = value_key_of(seal->ours, handle, ret_sealed, &gcm);
+    if (!err)
+        err = run(seal->ours->seals, &gcm, place, data, len_bytes, ret_sealed + HEAD_BYTES,
+                  ret_sealed + HEAD_BYTES + len_bytes);
+    OPENSSL_cleanse(&gcm, sizeof(gcm));
+    return err;
 }
 
-enum gfs_err seal_open(struct seal *seal, const struct seal_place *place, const void *sealed,
-                       size_t sealed_bytes, uint8_t *ret_data)
+enum gfs_err seal_open_chunk(struct seal *seal, uint64_t handle, const struct seal_place *place,
+                             const void *sealed, size_t sealed_bytes, uint8_t *ret_data)
 {
     const uint8_t *from = sealed;
     const struct start_key *start;
     struct start_key *made = NULL;
-    uint8_t nonce[NONCE_BYTES], tag[TAG_BYTES];
+    struct value_key gcm;
+    uint8_t tag[TAG_BYTES];
     enum gfs_err err;
 
     if (sealed_bytes < SEAL_EXTRA_BYTES)
@@ -262,15 +290,29 @@ enum gfs_err seal_open(struct seal *seal, const struct seal_place *place, const 
         start = made = start_key_new(seal, from);
     if (!start)
         return GFS_ERR_NO_MEMORY;
-    make_nonce(from + SALT_BYTES, nonce);
     memcpy(tag, from + sealed_bytes - TAG_BYTES, TAG_BYTES);
-    err = run(start->opens, nonce, place, from + HEAD_BYTES, sealed_bytes - SEAL_EXTRA_BYTES,
-              ret_data, tag);
+    err = value_key_of(start, handle, from, &gcm);
+    if (!err)
+        err = run(start->opens, &gcm, place, from + HEAD_BYTES, sealed_bytes - SEAL_EXTRA_BYTES,
+                  ret_data, tag);
+    OPENSSL_cleanse(&gcm, sizeof(gcm));
     if (made && !err)
         keep_start(seal, made);
     else
         start_key_free(made);
     return err;
+}
+
+enum gfs_err seal_close(struct seal *seal, const struct seal_place *place, const void *data,
+                        size_t len_bytes, uint8_t *ret_sealed)
+{
+    return seal_close_chunk(seal, 0, place, data, len_bytes, ret_sealed);
+}
+
+enum gfs_err seal_open(struct seal *seal, const struct seal_place *place, const void *sealed,
+                       size_t sealed_bytes, uint8_t *ret_data)
+{
+    return seal_open_chunk(seal, 0, place, sealed, sealed_bytes, ret_data);
 }
 
 /* ---- keys of databases ----------------------------------------------------------------------- */

@@ -10,6 +10,9 @@
  * remembered over a crash. What is sealed is bound to a place: opened as something else it is
  * CORRUPT.
  *
+ * What belongs to a chunk is sealed with a key of its own, derived from the salt and its handle.
+ * The highest bit of the nonce says so.
+ *
  * Keys of databases are hidden instead (AES-256-SIV): the same one always looks the same, so that
  * it can be found. Who reads the disk sees how long names are, and which are the same in the same
  * directory, which none are.
@@ -52,6 +55,14 @@ enum gfs_err seal_close(struct seal *seal, const struct seal_place *place, const
  * by this key. */
 enum gfs_err seal_open(struct seal *seal, const struct seal_place *place, const void *sealed,
                        size_t sealed_bytes, uint8_t *ret_data) GFS_MUST_CHECK;
+
+/* Likewise with the key of that chunk; handle 0: of none. What seal_close made opens too. */
+enum gfs_err seal_close_chunk(struct seal *seal, uint64_t handle, const struct seal_place *place,
+                              const void *data, size_t len_bytes,
+                              uint8_t *ret_sealed) GFS_MUST_CHECK;
+enum gfs_err seal_open_chunk(struct seal *seal, uint64_t handle, const struct seal_place *place,
+                             const void *sealed, size_t sealed_bytes,
+                             uint8_t *ret_data) GFS_MUST_CHECK;
 
 /* Any thread. Likewise, with SEAL_HIDDEN_BYTES. len_bytes > 0. */
 enum gfs_err seal_hide(const struct seal *seal, const struct seal_place *place, const void *data,

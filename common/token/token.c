@@ -1,8 +1,6 @@
 #include "token.h"
 
 #include <openssl/crypto.h>
-#include <openssl/evp.h>
-#include <openssl/params.h>
 #include <openssl/rand.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -15,25 +13,6 @@
 #define TOKEN_HEAD_BYTES 14u   /* of what is signed, before the name */
 
 /* ---- keys ------------------------------------------------------------------------------------ */
-
-static EVP_MAC_CTX *keyed_new(const uint8_t secret[TOKEN_KEY_BYTES])
-{
-    char digest[] = "SHA256";
-    OSSL_PARAM params[] = {OSSL_PARAM_construct_utf8_string("digest", digest, 0),
-                           OSSL_PARAM_construct_end()};
-    EVP_MAC *mac = EVP_MAC_fetch(NULL, "HMAC", NULL);
-    EVP_MAC_CTX *keyed = mac ? EVP_MAC_CTX_new(mac) : NULL;
-    bool is_done = keyed && EVP_MAC_CTX_set_params(keyed, params) == 1;
-
-    EVP_MAC_free(mac);              /* the context has its own reference */
-    auth_shelter_allocations(true); /* the states of its digests are as good as the key */
-    is_done = is_done && EVP_MAC_init(keyed, secret, TOKEN_KEY_BYTES, NULL) == 1;
-    auth_shelter_allocations(false);
-    if (is_done)
-        return keyed;
-    EVP_MAC_CTX_free(keyed);
-    return NULL;
-}
 
 static void put_le(uint8_t *at, uint64_t value, size_t bytes)
 {
@@ -50,20 +29,7 @@ static uint64_t get_id(const uint8_t *token)
     return id;
 }
 
-/* A copy of the keyed state costs less than beginning with the key, and threads may share it. */
-static bool hmac(const EVP_MAC_CTX *keyed, const void *text, size_t text_bytes,
-                 uint8_t ret_mac[TOKEN_KEY_BYTES])
-{
-    EVP_MAC_CTX *copy = EVP_MAC_CTX_dup(keyed);
-    size_t mac_bytes;
-    bool is_done = copy && EVP_MAC_update(copy, text, text_bytes) == 1 &&
-                   EVP_MAC_final(copy, ret_mac, &mac_bytes, TOKEN_KEY_BYTES) == 1;
-
-    EVP_MAC_CTX_free(copy);
-    return is_done;
-}
-
-static enum gfs_err sign(const EVP_MAC_CTX *keyed, const struct token_scope *scope,
+static enum gfs_err sign(const struct auth_hmac *keyed, const struct token_scope *scope,
                          uint8_t ret_mac[TOKEN_MAC_BYTES])
 {
     uint8_t text[TOKEN_HEAD_BYTES + AUTH_NAME_BYTES], mac[TOKEN_KEY_BYTES];
@@ -74,7 +40,7 @@ static enum gfs_err sign(const EVP_MAC_CTX *keyed, const struct token_scope *sco
     put_le(text + 2, scope->version, 4);
     put_le(text + 6, scope->handle, 8);
     memcpy(text + TOKEN_HEAD_BYTES, scope->who->name, name_bytes);
-    if (!hmac(keyed, text, TOKEN_HEAD_BYTES + name_bytes, mac))
+    if (!auth_hmac(keyed, text, TOKEN_HEAD_BYTES + name_bytes, mac))
         return GFS_ERR_NO_MEMORY;
     memcpy(ret_mac, mac, TOKEN_MAC_BYTES);
     return GFS_OK;
@@ -84,12 +50,12 @@ static enum gfs_err sign(const EVP_MAC_CTX *keyed, const struct token_scope *sco
 
 struct host_key {
     char host[AUTH_NAME_BYTES];
-    EVP_MAC_CTX *keyed;
+    struct auth_hmac *keyed;
     UT_hash_handle hh;
 };
 
 struct mint_key {
-    EVP_MAC_CTX *keyed; /* NULL: there is none */
+    struct auth_hmac *keyed; /* NULL: there is none */
     uint64_t id;
     struct host_key *hosts; /* derived from it so far */
     uint64_t from_ms;       /* it makes tokens */
@@ -110,13 +76,13 @@ static void hosts_forget(struct mint_key *key)
         struct host_key *derived = next;
 
         next = derived->hh.next;
-        EVP_MAC_CTX_free(derived->keyed);
+        auth_hmac_free(derived->keyed);
         free(derived);
     }
 }
 
 /* NULL: out of memory. */
-static const EVP_MAC_CTX *host_keyed(struct mint_key *key, const char *host)
+static const struct auth_hmac *host_keyed(struct mint_key *key, const char *host)
 {
     uint8_t secret[TOKEN_KEY_BYTES];
     struct host_key *derived;
@@ -127,8 +93,8 @@ static const EVP_MAC_CTX *host_keyed(struct mint_key *key, const char *host)
     if (HASH_COUNT(key->hosts) == TOKEN_HOSTS_MAX)
         hosts_forget(key);
     derived = calloc(1, sizeof(*derived));
-    if (derived && hmac(key->keyed, host, strlen(host), secret))
-        derived->keyed = keyed_new(secret);
+    if (derived && auth_hmac(key->keyed, host, strlen(host), secret))
+        derived->keyed = auth_hmac_new(secret);
     OPENSSL_cleanse(secret, sizeof(secret));
     if (!derived || !derived->keyed) {
         free(derived);
@@ -142,7 +108,7 @@ static const EVP_MAC_CTX *host_keyed(struct mint_key *key, const char *host)
 static void mint_key_release(struct mint_key *key)
 {
     hosts_forget(key);
-    EVP_MAC_CTX_free(key->keyed);
+    auth_hmac_free(key->keyed);
     OPENSSL_cleanse(key, sizeof(*key));
 }
 
@@ -156,7 +122,7 @@ static enum gfs_err mint_add(struct token_mint *mint, uint64_t from_ms)
     if (RAND_bytes(secret, sizeof(secret)) != 1 ||
         RAND_bytes((unsigned char *)&key.id, sizeof(key.id)) != 1)
         return GFS_ERR_NO_MEMORY;
-    key.keyed = keyed_new(secret);
+    key.keyed = auth_hmac_new(secret);
     OPENSSL_cleanse(secret, sizeof(secret));
     if (!key.keyed)
         return GFS_ERR_NO_MEMORY;
@@ -219,7 +185,7 @@ size_t token_mint_keys(struct token_mint *mint, const char *host, uint64_t now_m
         const struct mint_key *key = &mint->keys[i];
 
         if (!key->keyed || now_ms >= key->until_ms ||
-            !hmac(key->keyed, host, strlen(host), ret_keys[count].secret))
+            !auth_hmac(key->keyed, host, strlen(host), ret_keys[count].secret))
             continue;
         ret_keys[count].id = key->id;
         ret_keys[count++].left_ms = key->until_ms - now_ms;
@@ -231,7 +197,7 @@ enum gfs_err token_make(struct token_mint *mint, const char *host, const struct 
                         uint64_t now_ms, uint8_t ret_token[TOKEN_BYTES])
 {
     struct mint_key *key = &mint->keys[now_ms < mint->keys[0].from_ms];
-    const EVP_MAC_CTX *keyed = host_keyed(key, host);
+    const struct auth_hmac *keyed = host_keyed(key, host);
     uint8_t mac[TOKEN_MAC_BYTES];
     enum gfs_err err = keyed ? sign(keyed, scope, mac) : GFS_ERR_NO_MEMORY;
 
@@ -245,7 +211,7 @@ enum gfs_err token_make(struct token_mint *mint, const char *host, const struct 
 /* ---- ring ------------------------------------------------------------------------------------ */
 
 struct ring_key {
-    EVP_MAC_CTX *keyed; /* NULL: there is none */
+    struct auth_hmac *keyed; /* NULL: there is none */
     uint64_t id;
     uint64_t until_ms;
 };
@@ -271,7 +237,7 @@ void token_ring_free(struct token_ring *ring)
     if (!ring)
         return;
     for (size_t i = 0; i < TOKEN_RING_KEYS; i++)
-        EVP_MAC_CTX_free(ring->keys[i].keyed);
+        auth_hmac_free(ring->keys[i].keyed);
     pthread_rwlock_destroy(&ring->lock);
     free(ring);
 }
@@ -297,16 +263,16 @@ static struct ring_key *ring_first_to_end(struct token_ring *ring)
 
 enum gfs_err token_ring_put(struct token_ring *ring, const struct token_key *key, uint64_t now_ms)
 {
-    EVP_MAC_CTX *keyed = NULL;
+    struct auth_hmac *keyed = NULL;
     struct ring_key *place;
 
     pthread_rwlock_wrlock(&ring->lock);
     place = ring_find(ring, key->id);
     if (!place) {
-        keyed = keyed_new(key->secret);
+        keyed = auth_hmac_new(key->secret);
         if (keyed) {
             place = ring_first_to_end(ring);
-            EVP_MAC_CTX_free(place->keyed);
+            auth_hmac_free(place->keyed);
             *place = (struct ring_key){.keyed = keyed, .id = key->id};
         }
     }

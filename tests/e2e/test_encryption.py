@@ -1,8 +1,11 @@
 """Data directories that are encrypted: the disks alone tell nothing, and a lost key says so."""
 
+import hmac
 import os
+import re
 import secrets
 import subprocess
+from pathlib import Path
 
 import pytest
 
@@ -69,6 +72,44 @@ def test_disks_tell_neither_bytes_nor_names(make_cluster, key, medium):
     cluster.wait_replicas_ok(f"/{NAME}/{NAME}", 3)
     cluster.ok("fsck")
     assert cluster.get_bytes(f"/{NAME}/{NAME}") == data
+
+
+def derived(key, sealed, info):
+    """HKDF with the salt of a sealed value."""
+    return hmac.digest(hmac.digest(sealed[:16], key, "sha256"), info + b"\1", "sha256")
+
+
+def decrypted(key, sealed):
+    """Without its tag GCM is CTR from block 2 on."""
+    counter = sealed[16:24] + (2).to_bytes(8, "big")
+    return subprocess.run(["openssl", "enc", "-aes-256-ctr", "-K", key.hex(), "-iv", counter.hex()],
+                          input=sealed[24:], capture_output=True, check=True).stdout
+
+
+@pytest.mark.parametrize("medium", ["leveldb", "segment"])
+def test_each_chunk_has_the_key_that_the_format_says(make_cluster, key, medium):
+    cluster = make_cluster(servers=1, **options(key, "--data-log", medium))
+    for path in ("/a", "/b"):
+        cluster.put_bytes(path.encode() + MARK * 1000, path, "--goal", "1")
+    data = Path(cluster.servers[0].data)
+    wrapped = bytes.fromhex((data / "KEY").read_text().split("key=")[1])
+    own = decrypted(derived(bytes.fromhex(Path(key).read_text()), wrapped, b"gfs values"), wrapped)[:32]
+    stored = b"".join(file.read_bytes() for file in (data / "store").rglob("*") if file.is_file())
+    # Values whose number is small, but for its highest bit.
+    values = [stored[end.end() - 24:end.end() + 32] for end in re.finditer(b"\0\0\0\0\0\x80", stored)]
+    for path in ("/a", "/b"):
+        handle = int(cluster.json("stat", path)["chunks"][0]["handle"], 16).to_bytes(8, "little")
+        texts = {decrypted(hmac.digest(derived(own, value, b"gfs chunks"), handle, "sha256"), value)
+                 for value in values}
+        assert {text for text in texts if MARK in text} == {path.encode() + MARK}
+
+
+def test_a_directory_of_format_1_is_taken_and_closed_to_its_release(make_cluster, key):
+    server = make_cluster(servers=1, **options(key)).servers[0]
+    file = Path(server.data, "KEY")
+    file.write_text(file.read_text().replace("format=2", "format=1"))
+    server.restart()
+    assert file.read_text().startswith("format=2\n")
 
 
 def test_disks_in_clear_tell_both(make_cluster):

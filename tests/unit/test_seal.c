@@ -103,6 +103,23 @@ static void hidden_keys_can_be_found_again(void **state)
     assert_int_equal(seal_show(seal, &here, one, sizeof(one), back), GFS_ERR_CORRUPT);
 }
 
+static void a_chunk_opens_with_its_own_key_only(void **state)
+{
+    uint8_t sealed[5 + SEAL_EXTRA_BYTES], back[5];
+
+    assert_int_equal(seal_close_chunk(seal, 7, &here, "diary", 5, sealed), GFS_OK);
+    anew();
+    assert_int_equal(seal_open(seal, &here, sealed, sizeof(sealed), back), GFS_ERR_CORRUPT);
+    assert_int_equal(seal_open_chunk(seal, 8, &here, sealed, sizeof(sealed), back),
+                     GFS_ERR_CORRUPT);
+    assert_int_equal(seal_open_chunk(seal, 7, &here, sealed, sizeof(sealed), back), GFS_OK);
+    assert_memory_equal(back, "diary", 5);
+    /* As chunks were written in format 1. */
+    assert_int_equal(seal_close(seal, &here, "older", 5, sealed), GFS_OK);
+    assert_int_equal(seal_open_chunk(seal, 7, &here, sealed, sizeof(sealed), back), GFS_OK);
+    assert_memory_equal(back, "older", 5);
+}
+
 static void a_parcel_opens_in_its_box_only(void **state)
 {
     static const uint8_t no_address[SEAL_ADDRESS_BYTES];
@@ -130,6 +147,7 @@ int main(void)
         TEST(the_same_value_never_looks_the_same),
         TEST(what_was_changed_or_moved_does_not_open),
         TEST(hidden_keys_can_be_found_again),
+        TEST(a_chunk_opens_with_its_own_key_only),
         TEST(a_parcel_opens_in_its_box_only),
     };
 

@@ -14,7 +14,8 @@ enum gfs_err segment_sealed_put(struct seal *seal, const uint8_t key[STORE_RECOR
                                  STORE_RECORD_KEY_BYTES - STORE_RECORD_SEQ_BYTES,
                                  ret_record + STORE_RECORD_SEQ_BYTES);
     return err == GFS_OK
-               ? seal_close(seal, &header, data, data_bytes, ret_record + SEGMENT_SEALED_KEY_BYTES)
+               ? seal_close_chunk(seal, store_get_u64(key + STORE_RECORD_HANDLE_AT), &header, data,
+                                  data_bytes, ret_record + SEGMENT_SEALED_KEY_BYTES)
                : err;
 }
 
@@ -39,6 +40,6 @@ enum gfs_err segment_sealed_get(struct seal *seal, const uint8_t *stored, size_t
         max_bytes < STORE_RECORD_KEY_BYTES + record.length_bytes)
         return GFS_ERR_CORRUPT;
     *ret_len_bytes += record.length_bytes;
-    return seal_open(seal, &header, stored + SEGMENT_SEALED_KEY_BYTES, sealed_bytes,
-                     ret_record + STORE_RECORD_KEY_BYTES);
+    return seal_open_chunk(seal, record.handle, &header, stored + SEGMENT_SEALED_KEY_BYTES,
+                           sealed_bytes, ret_record + STORE_RECORD_KEY_BYTES);
 }

@@ -11,7 +11,7 @@ enum {
     AT_FORMAT = 8,
     AT_KIND = 9,
     AT_FLAGS = 10,
-    AT_HANDLE = 12,
+    AT_HANDLE = STORE_RECORD_HANDLE_AT,
     AT_SERIAL = 20,
     AT_PREV_SEQ = 28,
     AT_AS_OF = 36,

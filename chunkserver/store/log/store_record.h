@@ -16,6 +16,7 @@
 
 #define STORE_RECORD_KEY_BYTES 92
 #define STORE_RECORD_SEQ_BYTES 8
+#define STORE_RECORD_HANDLE_AT 12 /* in the key */
 
 enum store_record_kind {
     STORE_RECORD_HEAD = 1,     /* first of a database; as_of: first sequence of the one before */
@@ -65,9 +66,10 @@ enum gfs_err store_record_decode(const void *key, size_t key_bytes,
                                  struct store_record *ret_record) GFS_MUST_CHECK;
 
 /* kv_options.clear: where disks are encrypted only the sequence number can be read. */
-static inline size_t store_record_clear(const void *key, size_t key_bytes)
+static inline size_t store_record_clear(const void *key, size_t key_bytes, size_t *ret_handle_at)
 {
     (void)key;
+    *ret_handle_at = STORE_RECORD_HANDLE_AT;
     return key_bytes < STORE_RECORD_SEQ_BYTES ? key_bytes : STORE_RECORD_SEQ_BYTES;
 }
 
