@@ -300,6 +300,8 @@ static enum gfs_err make_cores(struct chunkserver *cs)
         .unsettled_ms = (uint32_t)options->apply_timeout_ms + CS_UNSETTLED_EXTRA_MS,
     };
 
+    snprintf(cs->labels, sizeof(cs->labels), "%s%s%s", seal_installed() ? LABEL_ENCRYPTED_WORD : "",
+             seal_installed() && options->labels[0] ? "," : "", options->labels);
     delta_init(&cs->delta, CS_DELTA_MAX);
     disk_watch_init(&cs->disk, options->disk_hang_ms, loop_now_ms());
     vitals_init(&cs->vitals, loop_now_ms());

@@ -19,6 +19,7 @@
 #define SPACE_MIN_BYTES (4u << 20) /* a database may need more: then it waits again */
 #define SPACE_POLL_MS   500
 #define SQUASH_WRONG    "--root-squash: " AUTH_SQUASH_FORMAT
+#define KEY_MISSING     "--require-encryption: the master needs --data-key or --data-key-command too"
 
 /* The program's root. */
 struct program {
@@ -252,6 +253,12 @@ static bool open_credential(struct master_options *options)
     return err == GFS_OK ? true : master_complain("credential", err, detail);
 }
 
+static bool lacks_data_key(const struct master_options *options)
+{
+    return options->require_encryption && options->data_key[0] == '\0' &&
+           options->data_key_command[0] == '\0';
+}
+
 static bool open_data_key(struct program *program)
 {
     const struct master_options *options = &program->options;
@@ -261,6 +268,9 @@ static bool open_data_key(struct program *program)
         .file = options->data_key,
         .command = options->data_key_command,
     };
+    if (lacks_data_key(options)) {
+        return master_complain("data key", GFS_ERR_INVAL, KEY_MISSING);
+    }
     char detail[DATA_KEY_DETAIL_BYTES];
     enum gfs_err err = data_key_open(&wanted, &program->seal, detail);
     return err == GFS_OK ? true : master_complain("data key", err, detail);
@@ -368,6 +378,10 @@ static bool check_here(const void *values, char ret_why[CONFIG_WHY_BYTES])
     const struct credential_wanted wanted = wanted_credential(options);
     if (!can_found_group(options)) {
         snprintf(ret_why, CONFIG_WHY_BYTES, "--peers: a group has 3, 5, 7 or 9 masters");
+        return false;
+    }
+    if (lacks_data_key(options)) {
+        snprintf(ret_why, CONFIG_WHY_BYTES, KEY_MISSING);
         return false;
     }
     struct auth_squash squash;

@@ -60,6 +60,13 @@ static bool cs_options_check(const void *values, char *ret_why)
                  options->labels, LABEL_LIST_MAX, LABEL_MAX_BYTES);
         return false;
     }
+    if (label_list_has(options->labels, LABEL_ENCRYPTED) ||
+        (count == LABEL_LIST_MAX && (options->data_key[0] || options->data_key_command[0]))) {
+        snprintf(ret_why, CONFIG_WHY_BYTES,
+                 "--labels: \"%s\" comes by itself with --data-key, as one of at most %u",
+                 LABEL_ENCRYPTED_WORD, LABEL_LIST_MAX);
+        return false;
+    }
     return true;
 }
 

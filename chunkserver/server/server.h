@@ -161,14 +161,15 @@ struct chunkserver {
     struct cs_net *nets;
     size_t net_count;
     struct rpc_server *server;
-    struct rpc_moves moves;    /* any thread: data passed on along chains */
-    struct rpc_stats *stats;   /* any thread: requests; NULL: nobody counts */
-    struct rpc_slow slow;      /* any thread */
-    struct audit *audit;       /* any thread; the program's; NULL: nothing is recorded */
-    struct token_ring *tokens; /* any thread: by which clients' tokens are checked */
-    struct seal_box *key_box;  /* in which their keys come; NULL without a credential */
-    uint32_t conn_below;       /* see descriptors.h; 0: not limited */
-    const char *congestion;    /* of TCP; NULL: the system's */
+    struct rpc_moves moves;        /* any thread: data passed on along chains */
+    struct rpc_stats *stats;       /* any thread: requests; NULL: nobody counts */
+    struct rpc_slow slow;          /* any thread */
+    struct audit *audit;           /* any thread; the program's; NULL: nothing is recorded */
+    char labels[LABEL_LIST_BYTES]; /* constant: those that masters are told */
+    struct token_ring *tokens;     /* any thread: by which clients' tokens are checked */
+    struct seal_box *key_box;      /* in which their keys come; NULL without a credential */
+    uint32_t conn_below;           /* see descriptors.h; 0: not limited */
+    const char *congestion;        /* of TCP; NULL: the system's */
     char advertise[ADDR_TEXT_MAX_BYTES];
     void (*stopped)(void *arg); /* control thread: drained, or cannot go on */
     void *stopped_arg;

@@ -68,3 +68,18 @@ bool label_parse_list(const char *text, uint64_t ret_labels[LABEL_LIST_MAX], siz
     *ret_count = count;
     return true;
 }
+
+bool label_list_has(const char *text, uint64_t label)
+{
+    uint64_t labels[LABEL_LIST_MAX];
+    size_t count;
+    if (!label_parse_list(text, labels, &count)) {
+        return false;
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (labels[i] == label) {
+            return true;
+        }
+    }
+    return false;
+}

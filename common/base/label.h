@@ -15,6 +15,11 @@
 #define LABEL_LIST_MAX   8u /* of one server */
 #define LABEL_LIST_BYTES ((LABEL_MAX_BYTES + 1) * LABEL_LIST_MAX)
 
+/* Chunkservers have this one if their disk is encrypted, and only then. Where other labels are
+ * wishes, it is a condition. */
+#define LABEL_ENCRYPTED_WORD "encrypted"
+#define LABEL_ENCRYPTED      0xe2852288e56b3e53ull /* as label_parse has it */
+
 /* false: it is none. */
 bool label_parse(const char *text, size_t len, uint64_t *ret_label);
 /* Is it the number of that word? */
@@ -23,5 +28,7 @@ bool label_is(uint64_t label, const char *text);
 void label_format_short(uint64_t label, char ret_text[LABEL_TEXT_BYTES]);
 /* "a,b,c"; "" is an empty list. false: not a list of at most LABEL_LIST_MAX labels. */
 bool label_parse_list(const char *text, uint64_t ret_labels[LABEL_LIST_MAX], size_t *ret_count);
+/* false also if it is no list. */
+bool label_list_has(const char *text, uint64_t label);
 
 #endif

@@ -24,7 +24,7 @@
 #define CHUNK_INLINE_LOCATIONS 4u
 #define CHUNK_LOCATIONS_MAX    32u
 #define CHUNK_SERVER_MAX       65535u /* server indexes are below it */
-#define CHUNK_REFERENCES_MAX   ((1u << 22) - 1)
+#define CHUNK_REFERENCES_MAX   ((1u << 21) - 1)
 #define CHUNK_SIZE_SHIFT_MIN   20u /* GFS_CHUNK_SIZE_MIN_BYTES */
 
 enum chunk_location_state {
@@ -46,7 +46,8 @@ struct chunk {
         };
         uint32_t released_s; /* released: when */
     };
-    uint32_t references : 22; /* files that hold it; 0: released; above 1: a snapshot shares it */
+    uint32_t references : 21; /* files that hold it; 0: released; above 1: a snapshot shares it */
+    uint32_t encrypted : 1;   /* made under LABEL_ENCRYPTED, which it keeps whoever holds it */
     uint32_t copied : 1;      /* on write: it has a family */
     uint32_t size_shift : 4;  /* of its files: CHUNK_SIZE_SHIFT_MIN above */
     uint32_t goal : 5;

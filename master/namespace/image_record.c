@@ -155,6 +155,7 @@ enum gfs_err image_fill_inode(struct image *image, struct inode *inode,
     }
     inode->goal = stored->goal;
     inode->mode = stored->mode;
+    inode->encrypted = stored->encrypted;
     inode->owner = owner;
     inode->mtime_ms = stored->mtime_ms;
     inode->ctime_ms = stored->ctime_ms;
@@ -229,6 +230,7 @@ enum gfs_err image_fill_chunk(struct image *image, struct chunk *chunk,
     chunk->goal = stored->goal;
     chunk->truncating = stored->truncating;
     chunk->cut_loses = stored->cut_loses;
+    chunk->encrypted = stored->encrypted;
     chunk->cuts = (uint16_t)stored->cuts;
     return GFS_OK;
 }

@@ -44,7 +44,7 @@ struct inode {
     uint64_t has_policy : 1; /* of a directory: it is in the table of policies */
     uint64_t kept : 1;       /* nameless, held by a record of the past: see past.h */
     uint64_t cutting : 1;    /* chunks behind its length are being given back: namespace_cut.c */
-    uint64_t spare : 1;
+    uint64_t encrypted : 1;  /* a file made under LABEL_ENCRYPTED, which it keeps wherever it is */
     uint64_t length_bytes : 51; /* of a directory: its slab reference of struct dir_use */
     uint64_t goal : 8;          /* 0, of a directory: as the one above */
     uint64_t chunk_shift : 5;

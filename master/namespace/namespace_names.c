@@ -99,6 +99,7 @@ static enum gfs_err ns_make_file(struct namespace *ns, struct inode *parent,
     ns_init_inode(inode, args->goal != 0 ? args->goal : policy_goal(ns, from_dir), mode, owner,
                   now_ms);
     inode->chunk_shift = (uint32_t)__builtin_ctz(size);
+    inode->encrypted = from_dir != NULL && ns_label(ns, from_dir) == LABEL_ENCRYPTED;
     if (parent != NULL) {
         entries_insert(ns, parent, name, inode);
         record_put_inode(ns, inode, changes);

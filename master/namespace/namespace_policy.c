@@ -175,6 +175,9 @@ uint32_t policy_chunk_size_bytes(const struct namespace *ns, const struct inode 
 uint64_t ns_label(const struct namespace *ns, const struct inode *inode)
 {
     struct policy_value value;
+    if (inode->encrypted) {
+        return LABEL_ENCRYPTED;
+    }
     if (inode->anonymous) {
         return inode->label_at != 0 ? ns->labels[inode->label_at - 1] : 0;
     }

@@ -145,6 +145,7 @@ static enum gfs_err snapshot_add(struct namespace *ns, struct ns_snapshot *snaps
     copy->goal = from->goal;
     copy->mode = from->mode;
     copy->owner = from->owner;
+    copy->encrypted = from->encrypted;
     copy->chunk_shift = from->chunk_shift;
     copy->mtime_ms = from->mtime_ms;
     copy->ctime_ms = ns_clamp_time(now_ms);
@@ -511,6 +512,7 @@ enum gfs_err ns_chunk_replace(struct namespace *ns, struct inode *inode, uint32_
     chunk->length_bytes = was.length_bytes;
     chunk->truncating = was.truncating || was.owner != inode_ref(ns, inode);
     chunk->cut_loses = was.cut_loses;
+    chunk->encrypted |= was.encrypted;
     chunk->cuts = was.cuts;
     record_put_chunk(ns, chunk, changes);
     ns_put_place(ns, inode, index, changes);

@@ -76,6 +76,7 @@ void record_put_chunk(const struct namespace *ns, const struct chunk *chunk,
     record.refcount = chunk->references;
     record.truncating = chunk->truncating;
     record.cut_loses = chunk->cut_loses;
+    record.encrypted = chunk->encrypted;
     record.cuts = chunk->cuts;
     record.family = chunk->copied ? chunk_family(&ns->chunkmap, chunk) : 0;
     uint32_t keepers[GFS_GOAL_MAX];
@@ -116,6 +117,7 @@ void record_put_inode(const struct namespace *ns, const struct inode *inode,
     record.anonymous = inode->anonymous;
     record.trash = inode->trash;
     record.cutting = inode->cutting;
+    record.encrypted = inode->encrypted;
     record.since_ms = (uint64_t)ns_since(ns, inode);
     if (!inode->is_dir) {
         const struct chunk *chunk = chunkmap_at(&ns->chunkmap, inode_chunk_held(ns, inode, 0));

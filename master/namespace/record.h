@@ -13,8 +13,8 @@
 /* At most so many bytes of changes each, head and key included: for changes_reserve. */
 #define RECORD_SUPER_MAX_BYTES   96u
 #define RECORD_ORIGIN_MAX_BYTES  64u
-#define RECORD_CHUNK_MAX_BYTES   (76u + 4u * GFS_GOAL_MAX)
-#define RECORD_INODE_MAX_BYTES   (136u + 8u * ACL_ENTRIES_MAX)
+#define RECORD_CHUNK_MAX_BYTES   (78u + 4u * GFS_GOAL_MAX)
+#define RECORD_INODE_MAX_BYTES   (138u + 8u * ACL_ENTRIES_MAX)
 #define RECORD_NAME_MAX_BYTES    (32u + GFS_NAME_MAX_BYTES)
 #define RECORD_OP_MAX_BYTES      96u
 #define RECORD_SEGMENT_MAX_BYTES (32u + 8u * NS_SEGMENT)

@@ -96,6 +96,7 @@ enum gfs_err rebuild_chunks_told(struct rebuild_chunks *chunks, const struct reb
     chunk->cuts = told->cuts;
     chunk->family = told->family;
     chunk->truncating = told->truncating;
+    chunk->encrypted = told->encrypted;
     chunk->stamp = told->stamp;
     return GFS_OK;
 }

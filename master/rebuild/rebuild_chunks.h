@@ -38,6 +38,7 @@ struct rebuild_chunk {
     uint32_t cuts;
     uint64_t family;
     bool truncating;
+    bool encrypted;
     uint64_t stamp; /* of the telling */
     /* what was reported */
     uint32_t best_version;      /* 0: nothing */

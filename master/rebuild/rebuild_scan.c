@@ -56,6 +56,7 @@ static enum gfs_err scan_chunk(struct rebuild_writer *writer, const struct rebui
         .cuts = (record->cuts + (record->cut_loses ? GFS_CUTS_LOSS : 0)) & UINT16_MAX,
         .family = record->family,
         .truncating = record->truncating,
+        .encrypted = record->encrypted,
         .stamp = fact->stamp,
     };
     gfs__chunk_record__free_unpacked(record, NULL);

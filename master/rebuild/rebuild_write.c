@@ -161,6 +161,7 @@ static enum gfs_err write_chunks(struct rebuild_writer *writer)
         record.goal = chunk->goal > 0 ? chunk->goal : writer->input->goal;
         record.refcount = chunk->references;
         record.truncating = chunk->truncating;
+        record.encrypted = chunk->encrypted;
         record.cuts = chunk->cuts;
         record.family = chunk->family;
         err = rebuild_put_message(writer, key, sizeof(key), &record.base);

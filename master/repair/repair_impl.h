@@ -107,6 +107,8 @@ uint16_t repair_victim(const struct repair_slot *slots, const struct repair_view
 /* NULL: it may be anywhere. */
 const struct repair_label *repair_label_of(const struct repair_view *view,
                                            const struct chunk *chunk);
+/* Its label, whether any server has it or not. 0: none. */
+uint64_t repair_label_asked(const struct repair_view *view, const struct chunk *chunk);
 /* Good replicas on servers with the label. */
 uint32_t repair_labelled(const struct repair_view *view, const struct chunk *chunk, uint64_t label);
 /* Racks of the good replicas in service, one left out. */

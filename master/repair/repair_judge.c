@@ -89,10 +89,18 @@ void repair_view_init(struct repair_view *ret_view, const struct chunkmap *map,
     }
 }
 
+uint64_t repair_label_asked(const struct repair_view *view, const struct chunk *chunk)
+{
+    if (chunk->encrypted) {
+        return LABEL_ENCRYPTED;
+    }
+    return view->label_of != NULL ? view->label_of(view->label_arg, chunk) : 0;
+}
+
 const struct repair_label *repair_label_of(const struct repair_view *view,
                                            const struct chunk *chunk)
 {
-    uint64_t label = view->label_of != NULL ? view->label_of(view->label_arg, chunk) : 0;
+    uint64_t label = repair_label_asked(view, chunk);
     for (uint32_t i = 0; label != 0 && i < view->label_count; i++) {
         if (view->labels[i].label == label) {
             return &view->labels[i];

@@ -97,7 +97,7 @@ static bool rank_target(const struct repair_slot *slot, const struct repair_view
     const struct repair_label *label = repair_label_of(view, chunk);
     bool has = chunk_find_location(view->map, chunk, server->slot, &state);
     if (!registry_takes_chunks(server) || (has && state == CHUNK_LOCATION_OK) ||
-        !has_room(server, chunk)) {
+        !has_room(server, chunk) || !registry_may_hold(server, repair_label_asked(view, chunk))) {
         return false;
     }
     *ret_rank = (struct rank){

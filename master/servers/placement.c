@@ -57,8 +57,8 @@ static bool eligible(const struct registry_server *server, const struct placemen
                      const struct placement_from *from, const uint16_t *chosen, size_t count)
 {
     return registry_takes_chunks(server) && registry_has_label(server, from->label) &&
-           (from->slow || !server->slow) && (from->doubtful || server->doubts == 0) &&
-           !contains(chosen, count, server->slot) &&
+           registry_may_hold(server, want->label) && (from->slow || !server->slow) &&
+           (from->doubtful || server->doubts == 0) && !contains(chosen, count, server->slot) &&
            !contains(want->exclude, want->exclude_count, server->slot);
 }
 

@@ -10,7 +10,7 @@
  * there is no other: one replica fewer is better than a writer that waits for a hanging server. One
  * that has been slow for long gets something only where there would be too few without it, one that
  * is drained or in maintenance nothing at all. Where a label is asked for, servers that do not have
- * it get only what those that have it cannot take.
+ * it get only what those that have it cannot take, and nothing if it is LABEL_ENCRYPTED.
  */
 #ifndef MASTER_PLACEMENT_H
 #define MASTER_PLACEMENT_H

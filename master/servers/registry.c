@@ -143,6 +143,11 @@ bool registry_has_label(const struct registry_server *server, uint64_t label)
     return label == 0;
 }
 
+bool registry_may_hold(const struct registry_server *server, uint64_t label)
+{
+    return label != LABEL_ENCRYPTED || registry_has_label(server, label);
+}
+
 enum gfs_err registry_register(struct registry *registry, const struct registry_claim *claim,
                                uint64_t now_ms, struct registry_server **ret_server, void **ret_old)
 {

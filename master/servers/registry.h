@@ -208,5 +208,7 @@ bool registry_has_rival(const struct registry_server *server, uint64_t now_ms);
 bool registry_takes_chunks(const struct registry_server *server);
 /* Every server has label 0. */
 bool registry_has_label(const struct registry_server *server, uint64_t label);
+/* Whether a chunk with that label may be there at all. */
+bool registry_may_hold(const struct registry_server *server, uint64_t label);
 
 #endif

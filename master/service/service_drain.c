@@ -148,11 +148,12 @@ void service_leaving_stop(struct service *service)
 
 /* ---- counting ------------------------------------------------------------------------------ */
 
-static size_t taking_count(const struct service *service)
+static size_t taking_count(const struct service *service, uint64_t label)
 {
     size_t count = 0;
     for (size_t i = 0; i < service->registry.count; i++) {
-        count += registry_takes_chunks(service->registry.servers[i]);
+        const struct registry_server *server = service->registry.servers[i];
+        count += registry_takes_chunks(server) && registry_may_hold(server, label);
     }
     return count;
 }
@@ -161,16 +162,18 @@ static size_t taking_count(const struct service *service)
 static bool is_blocked(const struct service *service, const struct chunk *chunk, size_t taking)
 {
     const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    uint64_t label = service_chunk_label(service->parts.ns, chunk);
     size_t holders = 0;
     uint32_t good = 0;
     for (uint32_t i = 0; i < chunk->location_count; i++) {
         struct chunk_location location = chunk_location(map, chunk, i);
         const struct registry_server *server = registry_get(&service->registry, location.server);
         bool ok = location.state == CHUNK_LOCATION_OK;
-        holders += ok && registry_takes_chunks(server);
+        holders += ok && registry_takes_chunks(server) && registry_may_hold(server, label);
         good += ok && server->up && server->duty != REGISTRY_DRAINING;
     }
-    return good < chunk->goal && holders >= taking;
+    return good < chunk->goal &&
+           holders >= (label == LABEL_ENCRYPTED ? taking_count(service, label) : taking);
 }
 
 static void count_chunk(struct service *service, const struct chunk *chunk, size_t taking)
@@ -223,7 +226,7 @@ static void begin_count(struct service *service)
 static void count_slice(struct service *service)
 {
     const struct chunkmap *map = ns_chunkmap(service->parts.ns);
-    size_t taking = taking_count(service);
+    size_t taking = taking_count(service, 0);
     for (uint32_t i = 0; i < DRAIN_SLICE; i++) {
         const struct chunk *chunk = chunkmap_walk(map, &service->drain_at);
         if (chunk == NULL) {

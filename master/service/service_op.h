@@ -385,7 +385,8 @@ void service_repair_free(struct service *service);
 
 /* ---- service_servers.c ---- */
 /* What is wrong with the request; NULL: nothing. */
-const char *service_register_fault(const struct rpc_request *request,
+const char *service_register_fault(const struct master_options *options,
+                                   const struct rpc_request *request,
                                    const Gfs__RegisterRequest *msg);
 /* Servers silent for too long are down; late ones get no new chunks. */
 void service_drop_silent(struct service *service);

@@ -83,12 +83,18 @@ uint32_t service_chunk_racks(const struct service *service, const struct chunk *
 
 uint64_t service_chunk_label(const struct namespace *ns, const struct chunk *chunk)
 {
+    if (chunk->encrypted) {
+        return LABEL_ENCRYPTED;
+    }
     const struct inode *owner = ns_says_label(ns) ? ns_chunk_owner(ns, chunk) : NULL;
     return owner != NULL ? ns_label(ns, owner) : 0;
 }
 
 const char *service_chunk_label_word(const struct namespace *ns, const struct chunk *chunk)
 {
+    if (service_chunk_label(ns, chunk) == LABEL_ENCRYPTED) {
+        return LABEL_ENCRYPTED_WORD;
+    }
     const struct inode *owner = ns_says_label(ns) ? ns_chunk_owner(ns, chunk) : NULL;
     struct policy_value value;
     return owner != NULL && ns_policy(ns, owner, POLICY_LABEL, &value)

@@ -19,7 +19,8 @@ static bool text_fits(const char *text, size_t max_bytes)
     return text != NULL && strnlen(text, max_bytes) < max_bytes;
 }
 
-const char *service_register_fault(const struct rpc_request *request,
+const char *service_register_fault(const struct master_options *options,
+                                   const struct rpc_request *request,
                                    const Gfs__RegisterRequest *msg)
 {
     if (msg->server_id.len != GFS_UUID_BYTES || uuid_is_zero(msg->server_id.data)) {
@@ -39,6 +40,9 @@ const char *service_register_fault(const struct rpc_request *request,
     if (!text_fits(msg->labels, LABEL_LIST_BYTES) ||
         !label_parse_list(msg->labels, labels, &label_count)) {
         return "the labels are no list of at most 8 words of 1 to 31 of a-z, 0-9, - and _";
+    }
+    if (options->require_encryption && !label_list_has(msg->labels, LABEL_ENCRYPTED)) {
+        return "this cluster requires encryption: start with an empty directory and --data-key";
     }
     if (!text_fits(msg->version, REGISTRY_VERSION_MAX_BYTES)) {
         return "the version is too long";
@@ -137,8 +141,9 @@ void service_register(struct service *service, struct rpc_request *take_request)
 {
     const Gfs__RegisterRequest *msg = (const void *)take_request->msg;
     tell_term(service, take_request, msg->term);
-    const char *fault =
-        msg->shadow ? "this master leads" : service_register_fault(take_request, msg);
+    const char *fault = msg->shadow
+                            ? "this master leads"
+                            : service_register_fault(service->parts.options, take_request, msg);
     if (fault != NULL) {
         service_refuse(take_request, GFS_ERR_INVAL, fault);
         return;

@@ -32,7 +32,7 @@ static void on_tick(struct loop_timer *timer)
 static void serve_register(struct shadow *shadow, struct rpc_request *take_request)
 {
     const Gfs__RegisterRequest *msg = (const void *)take_request->msg;
-    const char *fault = service_register_fault(take_request, msg);
+    const char *fault = service_register_fault(shadow->parts.options, take_request, msg);
     if (fault != NULL) {
         service_refuse(take_request, GFS_ERR_INVAL, fault);
         return;

@@ -57,6 +57,10 @@ static void fill_why(const struct service *service, const struct registry_server
     if (server->up && registry_is_failing(server)) {
         snprintf(ret_why, SERVICE_WHY_BYTES, "failing: disk: %s",
                  server->load.failing[0] != '\0' ? server->load.failing : "it does not answer");
+    } else if (service->parts.options->require_encryption &&
+               !registry_has_label(server, LABEL_ENCRYPTED)) {
+        snprintf(ret_why, SERVICE_WHY_BYTES,
+                 "refused: it does not encrypt, and the master has --require-encryption");
     } else if (registry_has_rival(server, now_ms)) {
         snprintf(ret_why, SERVICE_WHY_BYTES,
                  "another server with this id, at %s, is refused; a copied --data?", server->rival);

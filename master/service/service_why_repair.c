@@ -36,6 +36,7 @@ static void say_copy(const struct service *service, const struct repair_copy *co
 /* Servers that could take another replica. */
 static uint32_t count_targets(const struct service *service, const struct chunk *chunk)
 {
+    uint64_t label = service_chunk_label(service->parts.ns, chunk);
     uint32_t count = 0;
     for (size_t i = 0; i < service->registry.count; i++) {
         const struct registry_server *server = service->registry.servers[i];
@@ -43,7 +44,7 @@ static uint32_t count_targets(const struct service *service, const struct chunk 
         bool holds =
             chunk_find_location(ns_chunkmap(service->parts.ns), chunk, (uint16_t)i, &state) &&
             state == CHUNK_LOCATION_OK;
-        count += registry_takes_chunks(server) && !holds;
+        count += registry_takes_chunks(server) && registry_may_hold(server, label) && !holds;
     }
     return count;
 }

@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 from cluster import MIB, Cluster
-from daemon import BIN
+from daemon import BIN, Daemon
 from masters import GroupCluster, in_use
 from test_rebuild import lose_master, rebuild, wait_told
-from waiting import SLOW
+from waiting import SLOW, wait_until
 
 MARK = b"nobody may read this on a disk"
 NAME = "the-name-of-a-secret-file"
@@ -46,10 +46,10 @@ def fill(cluster):
     return data
 
 
-def found(cluster):
+def found(cluster, daemons=None):
     """Which of the two stand in files of the cluster."""
     everything = b""
-    for daemon in cluster.daemons():
+    for daemon in daemons or cluster.daemons():
         for path, _, names in os.walk(daemon.data):
             for name in names:
                 with open(os.path.join(path, name), "rb") as file:
@@ -227,3 +227,79 @@ def test_only_some_disks(folder, key):
         assert cluster.get_bytes(f"/{NAME}/{NAME}") == data
     finally:
         cluster.kill_all()
+
+
+def test_a_cluster_that_requires_it(make_cluster, key, folder):
+    cluster = make_cluster(servers=1, master_options=["--data-key", key])
+    cluster.master.args.append("--require-encryption")
+    cluster.master.terminate()
+    cluster.master.start()
+    cluster.servers[0].restart()
+    wait_until(lambda: "requires encryption" in cluster.servers[0].log(), "the refusal")
+    cluster.add_server("--data-key", key, "--labels", "ssd")
+    cluster.wait_servers_up(1)
+    shown = cluster.ok("servers").text
+    assert "[encrypted,ssd]" in shown and shown.count("it does not encrypt") == 1
+    cluster.put_bytes(MARK, "/" + NAME, "--goal", "1")
+    assert found(cluster) == set()
+    for program, args in (("gfs-master", ["--require-encryption"]),
+                          ("gfs-chunkserver", ["--master", cluster.master.addr, "--labels", "encrypted"])):
+        keyless = Daemon(program, program, folder, args)
+        assert keyless.spawn().wait() != 0 and "--data-key" in keyless.log()
+
+
+@pytest.fixture
+def mixed(make_cluster, key):
+    """Two servers in clear, two that encrypt, and /secret for those."""
+    cluster = make_cluster(servers=2, master_options=["--goal", "2", "--repair-grace-s", "0"])
+    for _ in range(2):
+        cluster.add_server("--data-key", key)
+    cluster.wait_servers_up(4)
+    cluster.ok("mkdir", "/secret")
+    cluster.ok("policy", "set", "/secret", "label=encrypted")
+    yield cluster
+    assert MARK not in found(cluster, cluster.servers[:2])
+
+
+@pytest.mark.parametrize("is_rebuilt", [False, True])
+def test_a_directory_that_requires_it_is_repaired_on_no_other_server(mixed, key, is_rebuilt):
+    for name in ("stays", "moved", "shared", "removed"):
+        mixed.put_bytes(MARK, "/secret/" + name)
+    mixed.ok("mv", "/secret/moved", "/moved")
+    mixed.ok("snapshot", "/secret/shared", "/shared")
+    mixed.ok("rm", "--now", "/secret/shared")
+    mixed.ok("rm", "/secret/removed")
+    mixed.put_bytes(bytes(8 * MIB), "/public", "--chunk-size", "1M", "--goal", "3")
+    if is_rebuilt:
+        wait_told(mixed)
+        lose_master(mixed)
+        rebuild(mixed)
+    else:
+        mixed.master.restart()
+    mixed.wait_servers_up(4)
+    mixed.servers[2].kill()
+    mixed.wait_servers_up(3)
+    mixed.wait_replicas_ok("/public", 3)  # last copies would have gone first
+    mixed.fails("--timeout", "1", "put", "-", "/secret/new", stdin=MARK)
+    mixed.add_server("--data-key", key)
+    mixed.ok("undelete", "/secret/removed")
+    for path in ("/secret/stays", "/moved", "/shared", "/secret/removed"):
+        mixed.wait_replicas_ok(path, 2)
+        assert set(mixed.replicas(path)[0]) == set(mixed.servers[3:])
+
+
+def test_a_put_keeps_to_it_over_a_restart_of_the_master(mixed):
+    data = MARK * (8 * MIB // len(MARK))
+    put = mixed.popen("put", "--chunk-size", "1M", "-", "/secret/f", stdin=subprocess.PIPE)
+    put.stdin.write(data)
+    wait_until(mixed.chunk_total, "the first chunks")
+    mixed.master.restart()
+    mixed.wait_servers_up(4)
+    put.communicate(data, timeout=60 * SLOW)
+    assert mixed.get_bytes("/secret/f") == data * 2
+
+
+def test_a_drain_says_that_no_encrypting_server_is_left(mixed):
+    mixed.put_bytes(MARK, "/secret/f")
+    mixed.ok("drain", mixed.servers[2].addr)
+    wait_until(lambda: "nowhere to go" in mixed.ok("servers").text, "that it is blocked")
