@@ -43,7 +43,7 @@ LEVELDB_STATIC = $(if $(filter-out /% static,$(LEVELDB) $(LEVELDB_FOUND)),,\
                  $(LEVELDB_FOUND) $(filter-out -lleveldb,$(PKG_LIBS)))
 # Of masters, and of daemons only: libgfs and its users do without.
 RAFT_LIBS := -lraft
-HTTP_LIBS := -lmicrohttpd
+DAEMON_LIBS := -lmicrohttpd -lseccomp
 # Of gfsctl, for its shell.
 EDIT_LIBS := -ledit
 
@@ -67,9 +67,9 @@ PROTO_O   := $(PROTO_C:.c=.o)
 obj = $(patsubst %.c,$(BUILD)/obj/%.o,$(1))
 # Every source in the rooms of a folder, two deep at most.
 rooms = $(wildcard $(1)/*/*.c $(1)/*/*/*.c)
-HTTP_O    := $(call obj,$(wildcard common/http/*.c))
+DAEMON_O  := $(call obj,$(wildcard common/http/*.c common/confine/*.c))
 READDIR_O := $(call obj,common/kv/kv_readdir.c)
-COMMON_O  := $(filter-out $(HTTP_O) $(READDIR_O),$(call obj,$(call rooms,common)))
+COMMON_O  := $(filter-out $(DAEMON_O) $(READDIR_O),$(call obj,$(call rooms,common)))
 MASTER_O  := $(call obj,master/master.c master/grow.c $(call rooms,master))
 CS_O      := $(call obj,chunkserver/chunkserver.c $(call rooms,chunkserver))
 CLIENT_O  := $(call obj,$(filter-out client/gfsctl/% client/examples/%,$(call rooms,client)))
@@ -148,10 +148,10 @@ $(LIBGFS_SO): $(LIBGFS_SO).0
 
 $(BIN)/gfs-master $(SHARED)/gfs-master: \
     $(call obj,$(addprefix master/,main.c ends.c pages.c masters_seen.c web.c web_json.c web_rights.c)) \
-    $(HTTP_O) $(MASTER_A) $(COMMON_A)
+    $(DAEMON_O) $(MASTER_A) $(COMMON_A)
 $(BUILD)/obj/master/web.o: master/web.html
 $(BIN)/gfs-chunkserver $(SHARED)/gfs-chunkserver: \
-    $(call obj,chunkserver/main.c chunkserver/convert.c chunkserver/pages.c) $(HTTP_O) $(CS_A) $(COMMON_A)
+    $(call obj,chunkserver/main.c chunkserver/convert.c chunkserver/pages.c) $(DAEMON_O) $(CS_A) $(COMMON_A)
 $(BIN)/gfs-master $(BIN)/gfs-chunkserver $(SHARED_PROGS): $(READDIR_O)
 $(BIN)/gfsctl: $(GFSCTL_O) $(LIBGFS_A)
 $(BIN)/gfs-bench: $(BENCH_O) $(CS_A) $(LIBGFS_A)
@@ -162,7 +162,7 @@ $(PROGS) $(SHARED_PROGS) $(BIN)/gfs-load $(BIN)/gfs-grow:
 	@mkdir -p $(@D)
 	$(call say,LINK)
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(or $(PROG_LIBS),$(PKG_LIBS)) \
-	    $(if $(filter %/gfs-master %/gfs-chunkserver,$@),$(HTTP_LIBS)) \
+	    $(if $(filter %/gfs-master %/gfs-chunkserver,$@),$(DAEMON_LIBS)) \
 	    $(if $(filter %/gfs-master,$@),$(RAFT_LIBS)) $(if $(filter %/gfsctl,$@),$(EDIT_LIBS))
 
 # For use from the build directory; `make install` writes one of its own.
@@ -183,7 +183,7 @@ REPLAY_BIN := $(FUZZ_SRC:tests/fuzz/%.c=$(BUILD)/replay/%)
 ROLE_LIBS := $(MASTER_A) $(CS_A) $(LIBGFS_A)
 link_roles = $(CC) $(CFLAGS) $(LDFLAGS) $(1) -o $@ $(filter %.o,$^) \
              -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(PKG_LIBS) \
-             $(RAFT_LIBS) $(HTTP_LIBS) $(2)
+             $(RAFT_LIBS) $(DAEMON_LIBS) $(2)
 
 $(BUILD)/tests/%: $(BUILD)/obj/tests/unit/%.o $(ROLE_LIBS)
 	@mkdir -p $(@D)
@@ -195,7 +195,7 @@ $(UNIT_SRC:tests/unit/%.c=$(BUILD)/obj/tests/unit/%.o): | $(BUILD)/.deps-test
 HISTORY_O := $(call obj,$(wildcard tests/sim/history*.c))
 CHAOS_O   := $(call obj,$(wildcard tests/chaos/*.c))
 $(BUILD)/tests/test_history: $(HISTORY_O)
-$(BUILD)/tests/test_http: $(HTTP_O)
+$(BUILD)/tests/test_http $(BUILD)/tests/test_confine: $(DAEMON_O)
 $(BUILD)/tests/check_history: $(call obj,tests/sim/check_history.c) $(HISTORY_O)
 $(BUILD)/tests/chaos_client: $(CHAOS_O) $(HISTORY_O)
 $(BUILD)/tests/check_history $(BUILD)/tests/chaos_client: $(LIBGFS_A)

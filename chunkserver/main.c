@@ -11,6 +11,7 @@
 #include "chunkserver.h"
 #include "chunkserver/store/store.h"
 #include "common/audit/audit.h"
+#include "common/confine/confine.h"
 #include "common/kv/kv.h"
 #include "common/process/process.h"
 #include "common/seal/seal.h"
@@ -218,6 +219,8 @@ static enum gfs_err start(struct main_state *state, char *ret_detail)
 
     if (err == GFS_OK)
         err = open_data_key(state, ret_detail);
+    if (err == GFS_OK && state->options.seccomp)
+        confine(CONFINE_NO_PROGRAMS);
     if (err == GFS_OK)
         err = open_parts(state, ret_detail);
 

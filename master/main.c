@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/statvfs.h>
 
+#include "common/confine/confine.h"
 #include "common/kv/kv.h"
 #include "common/metrics/metrics.h"
 #include "common/seal/seal.h"
@@ -408,6 +409,11 @@ int main(int argc, char **argv)
         return 2;
     }
     program.master.options = options;
+    /* Later lives inherit the filter. A key command that it hinders is to fail now, not in those.
+     */
+    if (options->seccomp && !group_has_begun_anew()) {
+        confine(CONFINE_MAY_RUN_PROGRAMS);
+    }
     if (!prepare_reload(&program, argc, argv) || !take_squash(&program) ||
         !open_credential(options) || !open_data_key(&program)) {
         return 1;

@@ -20,6 +20,7 @@ ROLES = ("master/", "chunkserver/", "client/")
 # (include pattern, files that may have it)
 LIBRARIES = [
     (r"<event2/|<event\.h>", r"common/(loop|rpc|http)/[^/]*\.[ch]$|tests/unit/test_loop\.c$"),
+    (r"<seccomp\.h>", r"common/confine/[^/]*\.c$"),
     (r"<microhttpd\.h>", r"common/http/[^/]*\.c$"),
     (r"<leveldb/", r"common/kv/[^/]*\.[ch]$|bench/[^/]*engine[^/]*\.c$"),
     (r"<openssl/", r"common/(auth|seal|token)/[^/]*\.[ch]$"),
