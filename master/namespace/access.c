@@ -109,6 +109,18 @@ bool ns_may_see(const struct namespace *ns, const struct ns_user *user, const st
     return ns_owns(ns, user, top) && may_reach(ns, user, inode);
 }
 
+bool ns_may_list(const struct namespace *ns, const struct ns_user *user, const struct inode *top,
+                 const struct inode *inode)
+{
+    const struct inode *dir = inode;
+    while (user->ids != NULL && dir != top && (dir = inode_at(ns, dir->parent)) != NULL) {
+        if (!may(ns, user, dir, MAY_READ)) {
+            return false;
+        }
+    }
+    return ns_may_see(ns, user, inode);
+}
+
 /* ---- paths --------------------------------------------------------------------------------- */
 
 /* How far a path leads, with the rights to go there. */

@@ -55,6 +55,9 @@ bool ns_may_take(const struct namespace *ns, const struct ns_user *user, const s
 /* Something of the past: what has a name still by the rights to it, what was removed by its owner.
  */
 bool ns_may_see(const struct namespace *ns, const struct ns_user *user, const struct inode *inode);
+/* Likewise, and he would find its name by listing from `top` down. */
+bool ns_may_list(const struct namespace *ns, const struct ns_user *user, const struct inode *top,
+                 const struct inode *inode);
 /* Whose a file or directory is that he makes there: the group is that of a setgid directory, or the
  * one wanted if he is in it, or his first. */
 void ns_new_owner(const struct namespace *ns, const struct ns_user *user, const void *path,

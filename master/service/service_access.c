@@ -161,12 +161,14 @@ static enum gfs_err look_undelete(struct look *look)
     struct ns_trash_entry entry;
     struct inode *inode;
     enum gfs_err err = at(look, msg->to.len > 0 ? msg->to : msg->path, NS_DEED_PLACE);
-    if (err == GFS_OK &&
-        ns_trash_find(look->ns, msg->path.data, msg->path.len, &entry, &inode) == GFS_OK &&
-        !ns_may_see(look->ns, &look->user, inode)) {
+    if (err != GFS_OK ||
+        ns_trash_find(look->ns, msg->path.data, msg->path.len, &entry, &inode) != GFS_OK) {
+        return err;
+    }
+    if (!ns_may_see(look->ns, &look->user, inode)) {
         return GFS_ERR_NOT_FOUND;
     }
-    return err;
+    return ns_owns(look->ns, &look->user, inode) ? GFS_OK : GFS_ERR_ACCESS;
 }
 
 static enum gfs_err look_fsck(struct look *look)

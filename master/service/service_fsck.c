@@ -17,6 +17,7 @@
 
 struct fsck {
     struct op *op;
+    const struct inode *top;
     Gfs__FsckReply *reply;
     struct repair_view view;
     size_t bytes;
@@ -28,7 +29,7 @@ static bool fsck_chunk(void *arg, const struct inode *file, uint32_t index,
     struct fsck *fsck = arg;
     struct explain_health health;
     const struct ns_user user = service_user(fsck->op->request);
-    if (!ns_may_see(fsck->op->service->parts.ns, &user, file)) {
+    if (!ns_may_list(fsck->op->service->parts.ns, &user, fsck->top, file)) {
         return true;
     }
     explain_health(fsck->op->service, chunk, &fsck->view, &health);
@@ -48,7 +49,7 @@ static bool fsck_chunk(void *arg, const struct inode *file, uint32_t index,
 }
 
 /* True: all files were seen. */
-static bool fsck_files(struct fsck *fsck, const struct inode *top, const Gfs__CheckPlace *from)
+static bool fsck_files(struct fsck *fsck, const Gfs__CheckPlace *from)
 {
     struct op *op = fsck->op;
     struct ns_check place = {.inode = from->inode, .chunk = from->chunk};
@@ -56,7 +57,8 @@ static bool fsck_files(struct fsck *fsck, const struct inode *top, const Gfs__Ch
     if (fsck->reply->found == NULL) {
         return false;
     }
-    bool more = ns_check_run(op->service->parts.ns, &place, top, FSCK_SLICE, fsck_chunk, fsck);
+    bool more =
+        ns_check_run(op->service->parts.ns, &place, fsck->top, FSCK_SLICE, fsck_chunk, fsck);
     fsck->reply->files = place.files;
     fsck->reply->chunks = place.chunks;
     fsck->reply->next->inode = place.inode;
@@ -93,7 +95,7 @@ static bool fsck_orphans(struct fsck *fsck, uint64_t from)
 
 static void fsck_run(struct op *op, const struct inode *top, const Gfs__CheckPlace *from)
 {
-    struct fsck fsck = {.op = op};
+    struct fsck fsck = {.op = op, .top = top};
     service_repair_view(op->service, &fsck.view);
     fsck.reply = op_alloc(op, 1, sizeof(*fsck.reply));
     Gfs__CheckPlace *next = op_alloc(op, 1, sizeof(*next));
@@ -105,14 +107,16 @@ static void fsck_run(struct op *op, const struct inode *top, const Gfs__CheckPla
     gfs__check_place__init(next);
     fsck.reply->next = next;
     if (!from->files_done) {
-        next->files_done = fsck_files(&fsck, top, from);
+        next->files_done = fsck_files(&fsck, from);
     } else if (!from->orphans_done) {
         next->files_done = true;
         next->orphans_done = fsck_orphans(&fsck, from->orphan);
         next->done = next->orphans_done && inode_id(top) != NS_ROOT_INODE;
     } else {
         next->files_done = next->orphans_done = true;
-        next->done = service_recount_run(op, from->recount, fsck.reply);
+        /* The place is the caller's word, and the count names any directory. */
+        next->done = service_user(op->request).ids != NULL ||
+                     service_recount_run(op, from->recount, fsck.reply);
     }
     op->reply = &fsck.reply->base;
     op_finish(op);

@@ -197,3 +197,22 @@ def test_a_cluster_without_credentials_asks_nobody(make_cluster, monkeypatch):
     cluster.ok("chmod", "000", "/d")
     cluster.ok("touch", "/d/f")
     assert cluster.ok("ls", "/d").lines == ["f"]
+
+
+def test_anothers_file_is_not_taken_out_of_ones_own_removed_tree(secure, bob):
+    bob.ok("mkdir", "/home/bob/d")
+    secure.ok("mkdir", "/home/bob/d/anns")
+    secure.ok("touch", "/home/bob/d/anns/f")
+    secure.ok("rm", "-r", "/home/bob/d")
+    bob.refused("undelete", "/home/bob/d/anns/f", "--to", "/home/bob/f")
+
+
+def test_fsck_names_nothing_that_may_not_be_listed(secure, bob):
+    secure.ok("mkdir", "-p", "/home/bob/anns/hidden")
+    secure.ok("chmod", "711", "/home/bob/anns")
+    for path in ("/home/bob/anns/hidden/f", "/home/bob/shown"):
+        secure.put_bytes(b"x", path)
+    secure.servers[0].kill()
+    wait_until(lambda: "hidden" in secure.ctl("fsck", "/home/bob").text, "a replica is missed")
+    told = secure.ctl(*bob.options, "fsck", "/home/bob").text
+    assert "shown" in told and "hidden" not in told
