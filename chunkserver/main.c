@@ -185,6 +185,7 @@ static struct credential_wanted wanted_credential(const struct cs_options *optio
         .file = options->credential,
         .role = AUTH_ROLE_CHUNKSERVER,
         .listen = options->listen,
+        .http = options->http,
         .insecure = options->insecure,
         .switching = (enum auth_switching)options->switching,
     };

@@ -234,6 +234,7 @@ static struct credential_wanted wanted_credential(const struct master_options *o
         .file = options->credential,
         .role = AUTH_ROLE_MASTER,
         .listen = serves ? options->listen : "",
+        .http = serves ? options->http : "",
         .insecure = options->insecure,
         .switching = (enum auth_switching)options->switching,
     };

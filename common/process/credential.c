@@ -29,23 +29,27 @@ static bool is_reachable(const char *listen)
 
 static enum gfs_err do_without(const struct credential_wanted *wanted, char *ret_detail)
 {
+    bool serves = is_reachable(wanted->listen);
+    const char *addr = serves ? wanted->listen : wanted->http;
+    const char *harm = serves ? "read and change everything" : "read its pages";
+
     if (wanted->switching != AUTH_SWITCHING_NO) {
         snprintf(ret_detail, CREDENTIAL_DETAIL_BYTES, "--switching needs --credential FILE");
         return GFS_ERR_CREDENTIAL;
     }
-    if (!is_reachable(wanted->listen))
+    if (!serves && !is_reachable(wanted->http))
         return GFS_OK;
     if (wanted->insecure) {
         log_event(LOG_WARN, "insecure",
-                  "listen=%s hint=\"whoever reaches this address can read and change everything: "
+                  "listen=%s hint=\"whoever reaches this address can %s: "
                   "see gfsctl help security\"",
-                  wanted->listen);
+                  addr, harm);
         return GFS_OK;
     }
     snprintf(ret_detail, CREDENTIAL_DETAIL_BYTES,
-             "whoever reaches %.100s could read and change everything: give it --credential FILE "
+             "whoever reaches %.100s could %s: give it --credential FILE "
              "(gfsctl help security), or --insecure where nobody else can",
-             wanted->listen);
+             addr, harm);
     return GFS_ERR_PERM;
 }
 

@@ -17,6 +17,7 @@ struct credential_wanted {
     const char *file; /* "": none */
     enum auth_role role;
     const char *listen; /* where it is going to; "": nowhere */
+    const char *http;   /* likewise for its pages */
     bool insecure;      /* it may do without, wherever it listens */
     enum auth_switching switching;
 };

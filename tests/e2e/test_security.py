@@ -205,6 +205,14 @@ def test_without_a_credential_only_this_machine_is_served(folder, no_credentials
         assert daemon.terminate() == 0
 
 
+def test_nor_are_pages_served_to_others(folder, no_credentials):
+    for program in ("gfs-master", "gfs-chunkserver"):
+        daemon = Daemon(program, program, folder, ["--http", "0.0.0.0:0", "--check-config"])
+        assert daemon.spawn().wait() != 0 and "--insecure" in daemon.log()
+        daemon.args.append("--insecure")
+        assert daemon.spawn().wait() == 0
+
+
 def test_a_renewed_credential_is_taken_without_a_restart(authority, make_cluster):
     options = credentials(authority)
     authority.issue("master", "node", "--for", "20d")
