@@ -5,6 +5,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "audit_value.h"
 #include "common/base/base.h"
 
 enum kind { TEXT, NUMBER, HANDLE, FLAG };
@@ -173,6 +174,7 @@ void audit_line_of(const struct rpc_audit_one *one, struct audit_line *ret_line)
                                         [GFS_ROLE_MASTER] = "master"};
     const struct rpc_request *request = one->request;
     struct members members = {.count = 0};
+    char value[AUDIT_VALUE_BYTES];
 
     add_string(&members, "who", rpc_conn_peer_user(request->conn));
     add_string(&members, "role", roles[request->peer_role]);
@@ -181,6 +183,8 @@ void audit_line_of(const struct rpc_audit_one *one, struct audit_line *ret_line)
     if (request->path.len > 0)
         add_text(&members, "path", request->path.data, request->path.len);
     add_fields(&members, request->msg);
+    audit_value_of(request, value);
+    add_string(&members, "value", value);
     add_string(&members, "result", gfs_err_name(one->err));
     add_number(&members, "ms", NUMBER, (clock_now_us() - one->began_us) / 1000);
     make_line(&members, ret_line);

@@ -1,0 +1,88 @@
+#include "audit_value.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/base/base.h"
+#include "master.pb-c.h"
+#include "policy.pb-c.h"
+
+#define POLICY_CHANGES_MAX 32u /* of one request that are told */
+
+__attribute__((format(printf, 2, 3))) static void add_word(char *text, const char *format, ...)
+{
+    size_t len = strlen(text);
+    va_list args;
+
+    if (len > 0 && len + 1 < AUDIT_VALUE_BYTES)
+        text[len++] = ' ';
+    va_start(args, format);
+    vsnprintf(text + len, AUDIT_VALUE_BYTES - len, format, args);
+    va_end(args);
+}
+
+static void add_acl_entry(char *text, uint64_t entry)
+{
+    static const char *const kinds[] = {
+        [ACL_ALL] = "all",       [ACL_OWNER] = "owner", [ACL_USER] = "u",     [ACL_GROUP] = "group",
+        [ACL_NAMED_GROUP] = "g", [ACL_MASK] = "mask",   [ACL_OTHER] = "other"};
+    static const char *const rights[] = {"-", "x", "w", "wx", "r", "rx", "rw", "rwx"};
+    unsigned kind = acl_kind(entry) & ~(unsigned)ACL_DEFAULT;
+
+    add_word(text, "acl=%s%s:%u:%s", (acl_kind(entry) & ACL_DEFAULT) ? "d:" : "",
+             kind <= ACL_OTHER && kinds[kind] ? kinds[kind] : "?", acl_id(entry),
+             (entry & ACL_REMOVE) ? "removed" : rights[acl_rights(entry)]);
+}
+
+static void add_attributes(char *text, const Gfs__SetattrRequest *msg)
+{
+    if (msg->set_mode)
+        add_word(text, "mode=%04o", msg->mode);
+    if (msg->set_mode && msg->mode_keep)
+        add_word(text, "kept=%04o", msg->mode_keep);
+    if (msg->set_mode && msg->mode_x)
+        add_word(text, "X=%04o", msg->mode_x);
+    if (msg->set_uid)
+        add_word(text, "uid=%u", msg->uid);
+    if (msg->set_gid)
+        add_word(text, "gid=%u", msg->gid);
+    if (msg->set_goal)
+        add_word(text, "goal=%u", msg->goal);
+    if (msg->set_mtime)
+        add_word(text, "mtime");
+    for (size_t i = 0; i < msg->n_acl && i < ACL_ENTRIES_MAX; i++)
+        add_acl_entry(text, msg->acl[i]);
+}
+
+static void add_policy(char *text, const Gfs__PolicySetRequest *msg)
+{
+    static const struct {
+        const char *name, *type;
+    } keys[] = {
+#define POLICY(NAME, name, number, type, min, max, unit, help) [number] = {#name, #type},
+#include "gfs_policy.tbl"
+#undef POLICY
+    };
+
+    for (size_t i = 0; i < msg->n_changes && i < POLICY_CHANGES_MAX; i++) {
+        const Gfs__PolicyChange *change = msg->changes[i];
+
+        if (change->key >= sizeof(keys) / sizeof(keys[0]) || !keys[change->key].name)
+            continue;
+        if (change->unset || strcmp(keys[change->key].type, "WORD") == 0)
+            add_word(text, "%s=%s", keys[change->key].name, change->unset ? "" : change->word);
+        else
+            add_word(text, "%s=%" PRIu64, keys[change->key].name, change->value);
+    }
+}
+
+void audit_value_of(const struct rpc_request *request, char ret_text[AUDIT_VALUE_BYTES])
+{
+    ret_text[0] = '\0';
+    if (request->type == GFS_MSG_SETATTR)
+        add_attributes(ret_text, (const Gfs__SetattrRequest *)request->msg);
+    else if (request->type == GFS_MSG_POLICY_SET)
+        add_policy(ret_text, (const Gfs__PolicySetRequest *)request->msg);
+}
