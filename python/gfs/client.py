@@ -40,6 +40,17 @@ def check_options(options: dict[str, Any]) -> None:
             raise TypeError(f"a connection has no option {name!r}; it has master, {', '.join(known)}")
 
 
+def _new_mode(most: int) -> int:
+    """For what is made without a mode. With the usual umask 0, which leaves it to the cluster and to
+    the directory's default ACL. os.umask cannot ask without changing it for all threads."""
+    with contextlib.suppress(OSError), open("/proc/self/status", "rb") as status:
+        for line in status:
+            if line.startswith(b"Umask:"):
+                umask = int(line.split()[1], 8)
+                return 0 if umask == 0o022 else most & ~umask
+    return 0
+
+
 class _CCreateOptions(Structure):
     """struct gfs_create_options"""
     _fields_ = [("expected_bytes", c_uint64), ("goal", c_uint32), ("chunk_size_bytes", c_uint32),
@@ -108,12 +119,15 @@ class Client(Admin):
              chunk_size: int = 0, permissions: int = 0, **text_options: Any) -> io.IOBase:
         """As Python's own open, with its modes. `goal` (replicas), `chunk_size` and `permissions`
         count when the file is made. For one that shall appear complete or not at all: `atomic`."""
-        options = _CCreateOptions(goal=goal, chunk_size_bytes=chunk_size, mode=permissions)
+        options = _CCreateOptions(goal=goal, chunk_size_bytes=chunk_size,
+                                  mode=permissions or (0 if "r" in mode else _new_mode(0o666)))
         return open_file(self._handle, os.fsdecode(path), mode, buffering, text_options, options)
 
     def open_raw(self, path: Path, flags: OpenFlags = OpenFlags.READ, *, goal: int = 0,
                  chunk_size: int = 0, permissions: int = 0, expected_bytes: int = 0) -> RawFile:
         """Without a buffer of Python's, and with every flag of gfs.h."""
+        if flags & OpenFlags.CREATE:
+            permissions = permissions or _new_mode(0o666)
         options = _CCreateOptions(expected_bytes, goal, chunk_size, permissions)
         return RawFile(self._handle, os.fsdecode(path), flags, options)
 
@@ -217,7 +231,7 @@ class Client(Admin):
 
     def create_many(self, paths: Iterable[Path], *, goal: int = 0) -> list[GfsError | None]:
         """Makes many empty files in one round trip: for each None, or why not."""
-        options = _CCreateOptions(goal=goal)
+        options = _CCreateOptions(goal=goal, mode=_new_mode(0o666))
         return self._many(lib.gfs_create_many, paths, lambda count: byref(options))
 
     def scandir(self, path: Path = "/") -> Iterator[Entry]:
@@ -260,7 +274,7 @@ class Client(Admin):
 
     def mkdir(self, path: Path, mode: int = 0, parents: bool = False) -> None:
         """With `parents` an existing directory is no error."""
-        self._path_call(lib.gfs_mkdir, path, mode, parents)
+        self._path_call(lib.gfs_mkdir, path, mode or _new_mode(0o777), parents)
 
     def unlink(self, path: Path) -> None:
         self._path_call(lib.gfs_unlink, path)

@@ -31,6 +31,17 @@ def fs(cluster):
         yield client
 
 
+def test_what_is_made_keeps_to_the_umask(fs):
+    before = os.umask(0o077)
+    try:
+        fs.mkdir("/d")
+        with fs.open("/f", "w"), fs.atomic("/g"):
+            pass
+    finally:
+        os.umask(before)
+    assert [fs.stat(path).mode & 0o777 for path in ("/d", "/f", "/g")] == [0o700, 0o600, 0o600]
+
+
 def test_files_are_as_pythons_own(fs, cluster):
     with fs.open("/text", "w", goal=2) as file:
         file.write("zwölf\nBoxkämpfer\n")
