@@ -92,7 +92,8 @@ def record(folder, setup, phase):
     Run(where, SETUPS[setup], phase, {"GFS_FAULT_RECORD": path}).run()
     shutil.rmtree(where)
     with open(path) as lines:
-        return [Place(line, setup, phase) for line in lines]
+        # Without memory libseccomp crashes or hangs; no data is open yet then. See decision 46.
+        return [Place(line, setup, phase) for line in lines if "libseccomp" not in line]
 
 
 def record_all(folder, setups):
