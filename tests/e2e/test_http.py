@@ -128,7 +128,7 @@ def test_ready_means_that_it_can_be_used(make_cluster):
     cluster = make_cluster(servers=1, master_options=HTTP, server_options=HTTP)
     server = cluster.servers[0]
     assert get(cluster.master, "/readyz") == (200, "ok\n")
-    assert get(server, "/readyz") == (200, "ok\n")
+    wait_until(lambda: get(server, "/readyz") == (200, "ok\n"), "it has the master's answer")
     cluster.master.kill()
     wait_until(lambda: get(server, "/readyz") == (503, "no master knows it\n"), "it is not ready")
     assert get(server, "/healthz") == (200, "ok\n")
