@@ -210,6 +210,8 @@ bool sim_step(uint64_t until_us)
 
 uint64_t sim_local_us(const struct sim_node *node)
 {
+    if (!node) /* a check, which reads stores from outside */
+        return sim->now_us;
     uint64_t gone_us = sim->now_us - node->clock_since_us;
 
     return node->clock_base_us + gone_us + (uint64_t)((int64_t)gone_us * node->drift_ppm / 1000000);
