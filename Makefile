@@ -334,6 +334,11 @@ test-upgrade: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all
 	@BUILD=$(BUILD) tools/before.sh
 	@BUILD=$(BUILD) $(RUN_TESTS) --name test-upgrade e2e --only rolling_upgrade
+# What the next two need, without running it.
+.PHONY: sanitized
+sanitized:
+	@$(submake) $(ASAN_FLAGS) tests
+	@$(submake) $(TSAN_FLAGS) tests
 # Here chunkservers keep their data in segments, elsewhere in LevelDB.
 test-asan: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) $(BIN)/gfsctl

@@ -31,6 +31,7 @@ PROGRAM_TIMEOUT_S = 300 if SANITIZE else 120
 E2E_TIMEOUT_S = 1200 if SANITIZE else 300
 # Tests wait longer than they compute, three times as long without a sanitizer.
 E2E_WORKERS = 2 * (os.cpu_count() or 2) + 1
+UNIT_WORKERS = (os.cpu_count() or 2) + 1
 # Files whose tests take long go first and in parts, so that none runs alone at the end.
 E2E_LONG = {"server_faults": 4, "integrity": 2, "rolling_upgrade": 3, "partitions": 2, "corruption": 2, "hostile": 1,
             "full_links": 1, "drill": 1, "repair": 1, "interrupt": 1, "tail": 1, "records": 1,
@@ -139,7 +140,7 @@ def run_again(tally, run):
 
 def run_many(job, items):
     tally = Tally()
-    with ThreadPoolExecutor(max_workers=os.cpu_count() or 2) as pool:
+    with ThreadPoolExecutor(max_workers=UNIT_WORKERS) as pool:
         for result in pool.map(job, items):
             tally.add(result)
     return tally
