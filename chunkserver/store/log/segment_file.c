@@ -128,8 +128,7 @@ static enum gfs_err writer_open(struct segment_file *file)
     return file->writes < 0 ? err_of_errno() : GFS_OK;
 }
 
-/* A little at first, so that an idle server takes no space; then all that the segment will need.
- * Best effort: without it the write itself takes the blocks, and says so when there are none. */
+/* Best effort: without it the write itself takes the blocks, and says so when there are none. */
 static void take_ahead(struct segment_file *file, uint64_t end)
 {
     struct statvfs space;
@@ -138,13 +137,11 @@ static void take_ahead(struct segment_file *file, uint64_t end)
     file->taken_bytes = end;
     if (fstatvfs(file->writes, &space) != 0)
         return;
-    uint64_t most = (uint64_t)space.f_bavail * space.f_frsize / SEGMENT_AHEAD_SHARE;
-    uint64_t bytes = SEGMENT_FULL_BYTES - end;
-    if (end < SEGMENT_AHEAD_BYTES || bytes > most)
-        bytes = SEGMENT_AHEAD_BYTES;
-    if (bytes <= most &&
-        fallocate(file->writes, FALLOC_FL_KEEP_SIZE, (off_t)end, (off_t)bytes) == 0)
-        file->taken_bytes = end + bytes;
+    uint64_t free_bytes = (uint64_t)space.f_bavail * space.f_frsize;
+    if (free_bytes / SEGMENT_AHEAD_SHARE < SEGMENT_AHEAD_BYTES)
+        return;
+    if (fallocate(file->writes, FALLOC_FL_KEEP_SIZE, (off_t)end, (off_t)SEGMENT_AHEAD_BYTES) == 0)
+        file->taken_bytes = end + SEGMENT_AHEAD_BYTES;
 }
 
 enum gfs_err segment_file_write(struct segment_file *file, uint64_t at, const void *pages,
