@@ -334,7 +334,8 @@ bool check_fades(void)
 {
     const struct service *service = sim_master()->up ? sim_service_of(sim_master()) : NULL;
 
-    return service && (heat_count(service->heat) > 0 || slow_server(service));
+    return service && (heat_count(service->heat) > 0 || slow_server(service) ||
+                       (service_repair_core(service)->copy_count > 0 && !was_damaged()));
 }
 
 void check_at_end(void)

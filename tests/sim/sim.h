@@ -250,7 +250,8 @@ void work_lost(const uint8_t id[GFS_UUID_BYTES]);
 /* Before anything runs; after every event; when all is quiet at the end. They call sim_fail. */
 void check_begin(void);
 void check_after_event(void);
-/* What takes a while to fade is there yet: a hot chunk, or a server that was slow. */
+/* What takes a while to fade is there yet: a hot chunk, a server that was slow, or a copy that
+ * waits for its time-out. */
 bool check_fades(void);
 void check_at_end(void);
 /* What collection or balancing has still to do, in words; NULL: nothing. */
