@@ -348,6 +348,9 @@ enum gfs_err ns_chunk_renew(struct namespace *ns, struct inode *inode, uint32_t 
  */
 enum gfs_err ns_chunk_set_version(struct namespace *ns, struct chunk *chunk, uint32_t version,
                                   uint32_t kept_bytes, struct changes *changes) GFS_MUST_CHECK;
+/* Likewise after a round that has cut nothing: a cut that fell due meanwhile is still due. */
+enum gfs_err ns_chunk_set_version_uncut(struct namespace *ns, struct chunk *chunk, uint32_t version,
+                                        struct changes *changes) GFS_MUST_CHECK;
 /* Makes sure that one ns_chunk_set_keepers succeeds, also after a ns_chunk_set_version. */
 enum gfs_err ns_chunk_reserve_keepers(struct namespace *ns, struct changes *changes) GFS_MUST_CHECK;
 /* See master/chunks/keepers.h. */

@@ -113,8 +113,9 @@ static void cut_ended(struct chunk *chunk, uint32_t kept_bytes)
     chunk->cut_loses = 0;
 }
 
-enum gfs_err ns_chunk_set_version(struct namespace *ns, struct chunk *chunk, uint32_t version,
-                                  uint32_t kept_bytes, struct changes *changes)
+/* Makes room for the chunk's record too. */
+static enum gfs_err version_take(struct namespace *ns, struct chunk *chunk, uint32_t version,
+                                 struct changes *changes)
 {
     if (version <= chunk->version || chunk_released(chunk)) {
         return GFS_ERR_INVAL;
@@ -124,9 +125,28 @@ enum gfs_err ns_chunk_set_version(struct namespace *ns, struct chunk *chunk, uin
         chunk->version = version;
         keepers_set(&ns->chunkmap.keepers, chunk->handle, NULL,
                     0); /* those of the version before */
+    }
+    return err;
+}
+
+enum gfs_err ns_chunk_set_version(struct namespace *ns, struct chunk *chunk, uint32_t version,
+                                  uint32_t kept_bytes, struct changes *changes)
+{
+    enum gfs_err err = version_take(ns, chunk, version, changes);
+    if (err == GFS_OK) {
         if (chunk->truncating) {
             cut_ended(chunk, kept_bytes);
         }
+        record_put_chunk(ns, chunk, changes);
+    }
+    return err;
+}
+
+enum gfs_err ns_chunk_set_version_uncut(struct namespace *ns, struct chunk *chunk, uint32_t version,
+                                        struct changes *changes)
+{
+    enum gfs_err err = version_take(ns, chunk, version, changes);
+    if (err == GFS_OK) {
         record_put_chunk(ns, chunk, changes);
     }
     return err;

@@ -285,8 +285,10 @@ static enum gfs_err journal_version(struct service *service, const struct lease_
     if (version == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
-    enum gfs_err err = ns_chunk_set_version(service->parts.ns, chunk, grant->version,
-                                            effect->length_bytes, &service->changes);
+    enum gfs_err err = !effect->cut ? ns_chunk_set_version_uncut(service->parts.ns, chunk,
+                                                                 grant->version, &service->changes)
+                                    : ns_chunk_set_version(service->parts.ns, chunk, grant->version,
+                                                           effect->length_bytes, &service->changes);
     if (err != GFS_OK) {
         free(version);
         return err;

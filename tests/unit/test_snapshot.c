@@ -394,6 +394,44 @@ static void test_uncommitted_bytes_stay_with_their_file(void **state)
     }
 }
 
+static struct {
+    uint64_t handle;
+    bool is_moving, is_truncating;
+} shared;
+
+static void settle_shared(void)
+{
+    service_settle_want(rig.service, shared.handle);
+}
+
+static void look_at_shared(void)
+{
+    shared.is_moving = lease_is_moving(rig.service->leases, shared.handle);
+    shared.is_truncating = chunkmap_find(ns_chunkmap(rig.fx.ns), shared.handle)->truncating;
+}
+
+static void wait_for_moving(bool is_moving)
+{
+    do {
+        poll(NULL, 0, 1);
+        rig_on_loop(look_at_shared);
+    } while (shared.is_moving != is_moving);
+}
+
+/* After a restart only that mark keeps the file's uncommitted bytes out of its snapshot. */
+static void test_a_cut_that_falls_due_during_a_round_stays_due(void **state)
+{
+    shared.handle = write_file(make_file("/f"), 100).handle;
+    assert_int_equal(snapshot("/f", "/s"), GFS_OK);
+    rig_hold_raises(true);
+    rig_on_loop(settle_shared);
+    wait_for_moving(true);
+    assert_int_equal(delete ("/f"), GFS_OK);
+    rig_hold_raises(false);
+    wait_for_moving(false);
+    assert_true(shared.is_truncating);
+}
+
 /* Chunks that have a handle, but were never written. */
 static void test_an_empty_chunk_is_shared_and_copied(void **state)
 {
@@ -471,6 +509,7 @@ int main(void)
         TEST(test_leases_of_servers_that_went_away_are_ended),
         TEST(test_a_source_whose_replicas_differ_is_settled_first),
         TEST(test_uncommitted_bytes_stay_with_their_file),
+        TEST(test_a_cut_that_falls_due_during_a_round_stays_due),
         TEST(test_leases_of_the_master_before_are_ended),
         TEST(test_servers_that_are_away_do_not_matter_to_files_at_rest),
         TEST(test_a_file_that_cannot_be_settled_is_named),
