@@ -21,7 +21,8 @@
  *
  * Who hears nothing from anybody is cut off itself and judges nobody. Before a peer is given up,
  * the others we are connected to are pinged, and one of them must answer. After such a time of our
- * own the peer has as long as TCP may take to try again.
+ * own the peer has as long again: TCP doubles its pauses, at both ends and for each connection by
+ * itself, so one connection may still rest while another one works.
  *
  * What we did not read because we stood still ourselves is no silence: the ping is sent when we
  * look, and what waits in our socket counts.
@@ -31,6 +32,7 @@
 #include <netinet/in.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 
 #include "rpc.pb-c.h"
@@ -42,6 +44,7 @@
 #define RPC_SILENCE_RTT_US      100000u /* a longer round trip has queues in it */
 #define RPC_SILENCE_FLIGHT      4u      /* packets: more under way than pings and orders */
 #define RPC_SILENCE_WITNESS_MAX 8
+#define RPC_SILENCE_BACKOFF_MS  120000u /* TCP's longest pause */
 
 static void rpc_silence_info(const struct rpc_conn *conn, struct tcp_info *ret_info)
 {
@@ -132,8 +135,7 @@ static bool rpc_silence_is_witnessed(struct rpc_conn *conn)
 }
 
 /* The peer's patience is over: CONN, unless it is we who are cut off. */
-static enum gfs_err rpc_silence_judge(struct rpc_conn *conn, const struct tcp_info *info,
-                                      uint64_t now_ms)
+static enum gfs_err rpc_silence_judge(struct rpc_conn *conn, uint64_t now_ms)
 {
     uint32_t silence_ms = conn->owner->limits.silence_ms;
 
@@ -144,9 +146,11 @@ static enum gfs_err rpc_silence_judge(struct rpc_conn *conn, const struct tcp_in
         return GFS_OK;
     }
     if (conn->was_alone) {
+        uint64_t pause_ms = MIN(now_ms - conn->life_ms, RPC_SILENCE_BACKOFF_MS);
+
         conn->was_alone = false;
         conn->asked_ms = now_ms;
-        conn->patience_ms = RPC_SILENCE_STRAINED * silence_ms + info->tcpi_rto / 1000;
+        conn->patience_ms = RPC_SILENCE_STRAINED * silence_ms + (uint32_t)pause_ms;
         return GFS_OK;
     }
     conn->was_silent = true;
@@ -199,7 +203,7 @@ enum gfs_err rpc_silence_check(struct rpc_conn *conn, uint64_t now_ms)
     if (now_ms < conn->asked_ms + conn->patience_ms ||
         (ioctl(conn->fd, SIOCINQ, &unread_bytes) == 0 && unread_bytes > 0))
         return GFS_OK;
-    return rpc_silence_judge(conn, &info, now_ms);
+    return rpc_silence_judge(conn, now_ms);
 }
 
 void rpc_silence_tell(struct rpc_conn *conn, uint64_t now_ms)

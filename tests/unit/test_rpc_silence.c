@@ -177,7 +177,8 @@ static void a_master_is_waited_for(void **state)
     assert_int_equal(finish(&result), GFS_OK);
 }
 
-/* From whom nothing is heard at all, the network may be to blame: our own link. */
+/* If nothing is heard at all, our own link may be to blame. When it is back, TCP may pause as long
+ * again on each connection. */
 static void who_hears_nobody_gives_nobody_up(void **state)
 {
     struct rpc_events events = {.on_request = on_request};
@@ -195,14 +196,17 @@ static void who_hears_nobody_gives_nobody_up(void **state)
     freeze(t.loops[0]);
     freeze_as(&frozen_too, t.loops[1]);
     begin(&result, rpc_server_addr(t.server), &args);
-    poll(NULL, 0, 4 * SILENCE_MS);
-    assert_int_equal(atomic_load(&result.calls), 0);
+    poll(NULL, 0, 7 * SILENCE_MS);
     sem_post(&frozen_too.thaw);
-    assert_int_equal(finish(&result), GFS_ERR_CONN);
+    poll(NULL, 0, 7 * SILENCE_MS);
+    int ended_early = atomic_load(&result.calls);
+    enum gfs_err err = finish(&result);
     thaw();
     rpc_client_free(t.client);
     t.client = NULL;
     rpc_server_free(other);
+    assert_int_equal(ended_early, 0);
+    assert_int_equal(err, GFS_ERR_CONN);
 }
 
 /* A push is answered when all of the chain have it: while data moves there, it is waited for. */
@@ -223,7 +227,7 @@ static void a_call_goes_on_while_the_peer_passes_data_on(void **state)
         assert_int_equal(atomic_load(&result.calls), 0);
     }
     assert_int_equal(finish(&result), GFS_ERR_TIMEOUT);
-    assert_true(loop_now_ms() - began_ms >= 3 * args.timeout_ms);
+    assert_true(loop_now_ms() >= atomic_load(&moves.moved_ms) + args.timeout_ms);
     assert_true(loop_now_ms() - began_ms < 6 * args.timeout_ms);
     let_go();
 }
