@@ -209,12 +209,6 @@ static enum gfs_err put_chunk(struct follow *follow, const struct follow_key *ke
     if ((chunk->copied ? chunk_family(map, chunk) : 0) != stored->family) {
         return image_damage(&follow->image, &key->record, "a chunk of another family");
     }
-    /* The leader may have given the chunk to its last holder, which no record says. */
-    const struct inode *writer =
-        stored->writer != 0 ? inode_find(follow->ns, stored->writer) : NULL;
-    if (writer != NULL && chunk->references > 0) {
-        chunk->owner = inode_ref(follow->ns, writer);
-    }
     return image_fill_chunk(&follow->image, chunk, stored);
 }
 
@@ -395,28 +389,37 @@ static enum gfs_err drop_chunk(struct follow *follow, const struct follow_key *k
 }
 
 /* ---- what only shows at the end ------------------------------------------------------------ */
-static enum gfs_err check_key(struct follow *follow, const struct follow_key *key)
+/* Its owner may be a file of the same batch, or its last holder, which has claimed it. */
+static enum gfs_err finish_chunk(struct follow *follow, const struct follow_key *key)
 {
-    const struct namespace *ns = follow->ns;
     if (!key->put) {
         return GFS_OK;
     }
-    if (kind_of(key) == RECORD_KIND_CHUNK) {
-        const Gfs__ChunkRecord *stored = image_read_chunk(&follow->image, &key->record);
-        uint32_t files = chunkmap_find(&ns->chunkmap, number_of(key))->references;
-        if (stored == NULL || stored->refcount != files) {
-            return image_damage(&follow->image, &key->record, "held by %u files, not by %u", files,
-                                stored != NULL ? stored->refcount : 0);
-        }
-    } else if (kind_of(key) == RECORD_KIND_INODE) {
-        const struct inode *inode = inode_find(ns, number_of(key));
-        if ((inode->parent != 0) + inode->anonymous + inode->trash + inode->kept +
-                (inode->id == NS_ROOT_INODE) !=
-            1) {
-            return image_damage(&follow->image, &key->record, "an inode without a place");
-        }
+    const Gfs__ChunkRecord *stored = image_read_chunk(&follow->image, &key->record);
+    struct chunk *chunk = chunkmap_find(&follow->ns->chunkmap, number_of(key));
+    uint32_t files = chunk->references;
+    if (stored == NULL || stored->refcount != files) {
+        return image_damage(&follow->image, &key->record, "held by %u files, not by %u", files,
+                            stored != NULL ? stored->refcount : 0);
+    }
+    const struct inode *writer =
+        stored->writer != 0 ? inode_find(follow->ns, stored->writer) : NULL;
+    if (writer != NULL && files > 0) {
+        chunk->owner = inode_ref(follow->ns, writer);
     }
     return GFS_OK;
+}
+
+static enum gfs_err check_inode(struct follow *follow, const struct follow_key *key)
+{
+    if (!key->put) {
+        return GFS_OK;
+    }
+    const struct inode *inode = inode_find(follow->ns, number_of(key));
+    int places = (inode->parent != 0) + inode->anonymous + inode->trash + inode->kept +
+                 (inode->id == NS_ROOT_INODE);
+    return places == 1 ? GFS_OK
+                       : image_damage(&follow->image, &key->record, "an inode without a place");
 }
 
 /* ---- the whole ----------------------------------------------------------------------------- */
@@ -447,9 +450,9 @@ static enum gfs_err follow_run(struct follow *follow)
         err = each(follow, RECORD_KIND_CHUNK, drop_chunk);
     }
     if (err == GFS_OK) {
-        err = each(follow, RECORD_KIND_CHUNK, check_key);
+        err = each(follow, RECORD_KIND_CHUNK, finish_chunk);
     }
-    return err == GFS_OK ? each(follow, RECORD_KIND_INODE, check_key) : err;
+    return err == GFS_OK ? each(follow, RECORD_KIND_INODE, check_inode) : err;
 }
 
 enum gfs_err follow_changes(struct namespace *ns, struct opwindow *window,

@@ -82,7 +82,7 @@ void record_put_chunk(const struct namespace *ns, const struct chunk *chunk,
     uint32_t keepers[GFS_GOAL_MAX];
     record.keepers = keepers;
     record.n_keepers = keepers_get(&ns->chunkmap.keepers, chunk->handle, keepers);
-    if (chunk->references > 1 && chunk->owner != 0) {
+    if (chunk->references > 0 && chunk->owner != 0) {
         record.writer = inode_at(ns, chunk->owner)->id;
     }
     record_put(changes, key, sizeof(key), &record.base);

@@ -70,6 +70,36 @@ static void test_clients_of_anonymous_files_are_heard_of_anew(void **state)
     fixture_close(&fx);
 }
 
+/* Else the next leader would claim it again, and cut off what the copy's writer has written. */
+static void test_a_copy_that_inherits_a_chunk_is_known_as_its_owner(void **state)
+{
+    struct fixture fx;
+    struct follower follower;
+    struct inode *original, *copy;
+    struct chunk *own;
+    uint64_t handle;
+    fixture_open(&fx);
+    make_file(&fx, "/a", 1);
+    fixture_save(&fx);
+    follower_open(&follower, &fx);
+    assert_int_equal(fixture_snapshot(&fx, "/a", "/b"), GFS_OK);
+    follower_save(&follower, &fx);
+    assert_int_equal(fixture_lookup(&fx, "/a", &original), GFS_OK);
+    assert_int_equal(fixture_lookup(&fx, "/b", &copy), GFS_OK);
+    assert_int_equal(ns_take_handle(fx.ns, &fx.changes, &handle), GFS_OK);
+    assert_int_equal(ns_chunk_replace(fx.ns, original, 0, handle, fx.now_ms, &fx.changes, &own),
+                     GFS_OK);
+    struct chunk *chunk = ns_chunk_at(fx.ns, copy, 0);
+    assert_true(ns_chunk_claim(fx.ns, copy, chunk));
+    assert_int_equal(ns_chunk_set_version(fx.ns, chunk, 2, 0, &fx.changes), GFS_OK);
+    follower_save(&follower, &fx);
+
+    copy = inode_find(follower.ns, copy->id);
+    assert_false(ns_chunk_claim(follower.ns, copy, ns_chunk_at(follower.ns, copy, 0)));
+    follower_close(&follower);
+    fixture_close(&fx);
+}
+
 /* Changes that belong to another state: refused, or taken where they make sense, never a crash. */
 static void test_damage_is_refused(void **state)
 {
@@ -132,6 +162,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_operations_are_known_and_forgotten_as_by_the_leader),
         cmocka_unit_test(test_clients_of_anonymous_files_are_heard_of_anew),
+        cmocka_unit_test(test_a_copy_that_inherits_a_chunk_is_known_as_its_owner),
         cmocka_unit_test(test_damage_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
