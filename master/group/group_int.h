@@ -94,8 +94,10 @@ struct group {
     struct replica *replica;
     struct loop *names; /* looks them up: that blocks */
     struct form form;   /* the raft loop; its list is the group's members, once there is one */
-    struct group_peer *peers[MEMBERS_MAX]; /* by place in the list */
-    bool peers_moved;                      /* since the last tick */
+    struct group_peer *peers[MEMBERS_MAX];  /* by place in the list */
+    struct group_peer *guests[MEMBERS_MAX]; /* not on the list; the oldest gives way */
+    uint32_t guest_next;
+    bool peers_moved; /* since the last tick */
     struct raft_node *node;
     struct group_follow follow;
     struct group_confirms confirms;
@@ -146,6 +148,8 @@ bool group_peers_tick(struct group *group, uint64_t now_ms);
 void group_peers_release(struct group *group);
 /* NULL: it is not of the list, or is this one, or its name is not known. */
 struct group_peer *group_peer_at(struct group *group, const char *name);
+/* Likewise, but one that is not of the list becomes a guest: NULL until its name is known. */
+struct group_peer *group_peer_reach(struct group *group, const char *name);
 void group_peer_hold(struct group_peer *peer);
 void group_peer_release(struct group_peer *peer);
 /* done: the raft loop, later; addr: numeric, "" when it is not known. NO_MEMORY. */

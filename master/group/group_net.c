@@ -78,7 +78,7 @@ static void out_send(struct group *group, struct group_peer *peer, const uint8_t
 void group_send(void *arg, uint64_t id, const char *address, const void *bytes, size_t len_bytes)
 {
     struct group *group = arg;
-    struct group_peer *peer = group_peer_at(group, address);
+    struct group_peer *peer = group_peer_reach(group, address);
     if (peer == NULL || len_bytes == 0 || len_bytes > RAFT_NODE_SEND_MAX_BYTES) {
         return;
     }

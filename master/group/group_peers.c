@@ -6,7 +6,8 @@
  *                                           +--- names, looked up on a loop of their own
  *
  * So nobody has to be started anew when the group changes. A member that has not got the log yet
- * knows its leader, since that one speaks to it.
+ * knows its leader, since that one speaks to it. A candidate that was added while we were down is
+ * not on our list, and may need our vote: it is answered as a guest (Raft dissertation, 4.1).
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -109,8 +110,13 @@ static void peer_named(void *arg, const char *addr)
     free(ask);
 }
 
+/* Unless its name is known, or was asked for lately. */
 static void peer_look_up(struct group *group, struct group_peer *peer, uint64_t now_ms)
 {
+    if (peer->addr[0] != '\0' || peer->asked ||
+        (peer->asked_ms != 0 && now_ms - peer->asked_ms < PEERS_AGAIN_MS)) {
+        return;
+    }
     struct peer_ask *ask = malloc(sizeof(*ask));
     peer->asked_ms = now_ms;
     if (ask == NULL) {
@@ -123,6 +129,33 @@ static void peer_look_up(struct group *group, struct group_peer *peer, uint64_t 
     }
     peer->asked = true;
     group_peer_hold(peer);
+}
+
+/* NULL: no memory. */
+static struct group_peer *guest_at(struct group *group, const char *name)
+{
+    for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
+        if (group->guests[i] != NULL && strcmp(group->guests[i]->name, name) == 0) {
+            return group->guests[i];
+        }
+    }
+    struct group_peer **place = &group->guests[group->guest_next++ % MEMBERS_MAX];
+    group_peer_release(*place);
+    *place = peer_new(name);
+    return *place;
+}
+
+struct group_peer *group_peer_reach(struct group *group, const char *name)
+{
+    if (members_find(&group->form.members, name) < group->form.members.count) {
+        return group_peer_at(group, name);
+    }
+    struct group_peer *guest = guest_at(group, name);
+    if (guest == NULL) {
+        return NULL;
+    }
+    peer_look_up(group, guest, loop_now_ms());
+    return guest->addr[0] != '\0' ? guest : NULL;
 }
 
 /* ---- the list ------------------------------------------------------------------------------ */
@@ -196,11 +229,7 @@ bool group_peers_tick(struct group *group, uint64_t now_ms)
         }
     }
     for (uint32_t i = 0; i < group->form.members.count; i++) {
-        struct group_peer *peer = group->peers[i];
-        if (peer->addr[0] == '\0' && !peer->asked &&
-            (peer->asked_ms == 0 || now_ms - peer->asked_ms >= PEERS_AGAIN_MS)) {
-            peer_look_up(group, peer, now_ms);
-        }
+        peer_look_up(group, group->peers[i], now_ms);
     }
     bool moved = group->peers_moved;
     group->peers_moved = false;
@@ -242,5 +271,6 @@ void group_peers_release(struct group *group)
 {
     for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
         group_peer_release(group->peers[i]);
+        group_peer_release(group->guests[i]);
     }
 }

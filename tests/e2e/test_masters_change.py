@@ -9,7 +9,7 @@ import pytest
 
 import wire
 from daemon import BIN
-from masters import GroupCluster, in_use, manual
+from masters import GroupCluster, in_use, manual, new_addr
 from waiting import wait_until
 
 
@@ -82,6 +82,21 @@ def test_a_leader_that_is_removed_hands_over_first(group):
         master.kill()
     gone = group.fails("--master", leader.addr, "--timeout", "2", "ls", "/").err
     assert "taken out of the group" in gone
+
+
+def test_a_master_votes_for_one_that_was_added_while_it_was_down(group):
+    leader = group.wait_leader()
+    absent, leaving = (master for master in group.masters if master is not leader)
+    absent.kill()
+    new = group.new_master(new_addr(), ["--join", leader.addr])
+    new.start()
+    group.ok("--timeout", "60", "masters", "add", new.addr)
+    group.ok("--timeout", "60", "masters", "remove", leaving.addr)
+    group.ok("mkdir", "/a")
+    leaving.kill()
+    leader.kill()
+    absent.start()
+    assert group.ok("--master", new.addr, "ls", "/").lines == ["a"]
 
 
 def age(group, master):
