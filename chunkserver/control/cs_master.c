@@ -273,6 +273,15 @@ static void address_held(struct chunkserver *cs, const char *detail)
     cs_give_up(cs);
 }
 
+static void forgotten(struct chunkserver *cs)
+{
+    log_event(LOG_ERROR, "forgotten",
+              "master=%s dir=\"%s\" hint=\"removed by gfsctl forget: start with --rejoin to offer "
+              "its replicas again, or with an empty directory\"",
+              cs->master_addr, cs->dir->path);
+    cs_give_up(cs);
+}
+
 /* The master asked is about to lead: until it has us, nothing can be written. */
 static bool is_elected(const struct chunkserver *cs, enum gfs_err err)
 {
@@ -288,6 +297,10 @@ static void register_failed(struct chunkserver *cs, const char *addr,
         return;
     if (err == GFS_ERR_OTHER_CLUSTER && cs->masters.list.count == 1) {
         other_cluster(cs);
+        return;
+    }
+    if (err == GFS_ERR_FORGOTTEN) {
+        forgotten(cs);
         return;
     }
     if (err == GFS_ERR_ADDRESS_HELD) {

@@ -35,6 +35,7 @@ void cs_register_fill(struct chunkserver *cs, Gfs__RegisterRequest *msg)
     msg->term = cs->dir->term;
     msg->addr = cs->advertise;
     msg->rack = (char *)cs->options->rack;
+    msg->rejoin = cs->options->rejoin;
     msg->labels = cs->labels;
     msg->key_box = cs_keys_box(cs);
     msg->version = (char *)GFS_VERSION_TEXT;

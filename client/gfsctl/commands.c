@@ -307,8 +307,8 @@ const struct ctl_command ctl_commands[] = {
     {"forget", "[--force] SERVER", "remove a lost chunkserver from the list",
      "The server must be down. Its replicas are then copied elsewhere without further waiting. "
      "If it has the only known replica of some chunks, the command is refused, unless --force is "
-     "given. A forgotten server that comes back is treated as a new one, and its replicas are "
-     "compared with the metadata as usual.",
+     "given. A forgotten server that comes back is refused, unless it is started with "
+     "--rejoin.",
      "gfsctl forget 7c9e6679", COMMANDS_HAS(MISSED), 1, 1, NULL, servers_forget},
     {"rebuild", "[go]", "show the metadata copies on chunkservers, or the progress of a rebuild",
      "The master copies its metadata records to chunkservers in the background. If its directory "

@@ -153,6 +153,9 @@ enum gfs_err registry_register(struct registry *registry, const struct registry_
 {
     struct registry_server *server = registry_find(registry, claim->uuid);
     const char *host = claim->host != NULL ? claim->host : "";
+    if (server != NULL && server->forgotten && !claim->rejoin) {
+        return GFS_ERR_FORGOTTEN;
+    }
     if (server != NULL && !server->forgotten && !server->only_heard && server->keeper != 0 &&
         host[0] != '\0' && strcmp(server->host, host) != 0) {
         return GFS_ERR_CREDENTIAL;

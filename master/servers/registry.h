@@ -123,6 +123,7 @@ struct registry_claim {
     const char *version;
     struct registry_load load;
     void *link;
+    bool rejoin; /* without it one that was forgotten is refused: FORGOTTEN */
 };
 
 void registry_init(struct registry *registry, uint64_t dead_after_ms);

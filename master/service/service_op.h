@@ -388,6 +388,8 @@ void service_repair_free(struct service *service);
 const char *service_register_fault(const struct master_options *options,
                                    const struct rpc_request *request,
                                    const Gfs__RegisterRequest *msg);
+/* Of a REGISTER without a fault; it points into the request. */
+struct registry_claim service_register_claim(const struct rpc_request *request);
 /* Servers silent for too long are down; late ones get no new chunks. */
 void service_drop_silent(struct service *service);
 

@@ -50,6 +50,25 @@ const char *service_register_fault(const struct master_options *options,
     return NULL;
 }
 
+struct registry_claim service_register_claim(const struct rpc_request *request)
+{
+    const Gfs__RegisterRequest *msg = (const void *)request->msg;
+    return (struct registry_claim){
+        .uuid = msg->server_id.data,
+        .host = token_fill_host(request),
+        .addr = msg->addr,
+        .rack = msg->rack,
+        .data_log = msg->data_log,
+        .labels = msg->labels,
+        .version = msg->version,
+        .load = {.capacity_bytes = msg->capacity_bytes,
+                 .used_bytes = msg->used_bytes,
+                 .chunk_count = msg->chunk_count},
+        .rejoin = msg->rejoin,
+        .link = request->conn,
+    };
+}
+
 /* holder: who has the id or the address, if anybody has. */
 static void refuse_registration(struct rpc_request *take_request,
                                 const struct registry_server *holder, enum gfs_err err)
@@ -150,19 +169,7 @@ void service_register(struct service *service, struct rpc_request *take_request)
     }
     if (is_of_other_term(take_request, msg->term))
         return;
-    struct registry_claim claim = {
-        .uuid = msg->server_id.data,
-        .host = token_fill_host(take_request),
-        .addr = msg->addr,
-        .rack = msg->rack,
-        .data_log = msg->data_log,
-        .labels = msg->labels,
-        .version = msg->version,
-        .load = {.capacity_bytes = msg->capacity_bytes,
-                 .used_bytes = msg->used_bytes,
-                 .chunk_count = msg->chunk_count},
-        .link = take_request->conn,
-    };
+    struct registry_claim claim = service_register_claim(take_request);
     char text[37];
     uuid_format(msg->server_id.data, text);
     struct registry_server *server;

@@ -37,19 +37,7 @@ static void serve_register(struct shadow *shadow, struct rpc_request *take_reque
         service_refuse(take_request, GFS_ERR_INVAL, fault);
         return;
     }
-    struct registry_claim claim = {
-        .uuid = msg->server_id.data,
-        .host = token_fill_host(take_request),
-        .addr = msg->addr,
-        .rack = msg->rack,
-        .data_log = msg->data_log,
-        .labels = msg->labels,
-        .version = msg->version,
-        .load = {.capacity_bytes = msg->capacity_bytes,
-                 .used_bytes = msg->used_bytes,
-                 .chunk_count = msg->chunk_count},
-        .link = take_request->conn,
-    };
+    struct registry_claim claim = service_register_claim(take_request);
     struct registry_server *server;
     const struct registry_server *known = registry_find(&shadow->registry, claim.uuid);
     bool same_link = known != NULL && known->link == claim.link;

@@ -123,7 +123,11 @@ def test_forget(make_cluster):
     cluster.master.restart()
     cluster.wait_servers_up(1)
     assert info(cluster, server) is None
-    server.start()  # a new server, with replicas that are as good as ever
+    server.spawn()
+    assert server.wait() == 1 and "--rejoin" in server.log(10)
+    assert info(cluster, server) is None
+    server.args += ["--rejoin"]
+    server.start()  # with replicas that are as good as ever
     wait_until(lambda: "forgotten_server_back" in cluster.ok("events").text, "it is told")
     cluster.wait_replicas_ok("/one", 1)
     cluster.wait_replicas_ok("/two", 2)
@@ -140,6 +144,7 @@ def test_a_forgotten_server_that_comes_back_in_the_same_run(make_cluster):
     wait_down(cluster, server)
     cluster.ok("forget", ident)
     wait_until(lambda: len(cluster.json("stat", "/two")["chunks"][0]["replicas"]) == 1, "dropped")
+    server.args += ["--rejoin"]
     server.start()
     cluster.wait_replicas_ok("/two", 2)
     assert info(cluster, server)["duty"] == "in service"

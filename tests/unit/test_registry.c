@@ -35,6 +35,17 @@ static enum gfs_err claim(uint8_t id, const char *addr, const char *rack, void *
     return registry_register(&registry, &args, now_ms, ret_server, ret_old);
 }
 
+static struct registry_server *rejoin(uint8_t id, const char *addr)
+{
+    uint8_t uuid[GFS_UUID_BYTES] = {id};
+    struct registry_claim args = {
+        .uuid = uuid, .addr = addr, .rack = "", .version = "1", .link = &links[1], .rejoin = true};
+    struct registry_server *server;
+    void *old;
+    assert_int_equal(registry_register(&registry, &args, 20, &server, &old), GFS_OK);
+    return server;
+}
+
 static enum gfs_err beat(uint8_t id, const void *link, uint64_t now_ms)
 {
     uint8_t uuid[GFS_UUID_BYTES] = {id};
@@ -237,7 +248,8 @@ static void one_that_was_forgotten_stays_so_until_it_is_back(void **state)
     assert_int_equal(registry_known_count(&registry), 0);
     server = registry_find(&registry, uuid);
     assert_false(registry_may_come_back(server, 100, 50));
-    assert_int_equal(claim(1, "h:1", "r1", &links[0], 200, &server, &old), GFS_OK);
+    assert_int_equal(claim(1, "h:1", "r1", &links[0], 200, &server, &old), GFS_ERR_FORGOTTEN);
+    server = rejoin(1, "h:1");
     assert_false(server->forgotten);
     assert_true(server->unsaved);
     assert_int_equal(registry_known_count(&registry), 1);
@@ -294,7 +306,8 @@ static void a_forgotten_server_keeps_its_slot_and_nothing_else(void **state)
     assert_int_equal(registry_known_count(&registry), 0);
     assert_int_equal(registry.count, 1);
     assert_false(server->unsaved);
-    assert_int_equal(claim(1, "h:1", "", &links[1], 20, &again, &old), GFS_OK);
+    assert_int_equal(claim(1, "h:1", "", &links[1], 20, &again, &old), GFS_ERR_FORGOTTEN);
+    again = rejoin(1, "h:1");
     assert_int_equal(again->slot, slot);
     assert_int_equal(again->duty, REGISTRY_IN_SERVICE);
     assert_true(again->unsaved);
