@@ -4,6 +4,7 @@ import json
 import os
 import subprocess
 import tarfile
+import time
 
 import pytest
 
@@ -35,7 +36,9 @@ def test_everything_is_there_and_goes_on(before, folder, name):
         data = random_bytes(200_000)
         cluster.put_bytes(data, "/new")
         cluster.ok("append", "--lines", "/records", stdin=b"one more\n")
-        cluster.ok("undelete", "/docs/1")
+        age_s = time.time() - os.path.getmtime(os.path.join(folder, "seen.json"))
+        if age_s < 364 * 86400:  # no trash is kept longer
+            cluster.ok("undelete", "/docs/1")
         if isinstance(cluster, GroupCluster):
             cluster.wait_leader().kill()
             cluster.wait_leader()
