@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include "chunk.pb-c.h"
@@ -12,8 +13,9 @@
 #include "failure.h"
 #include "master.pb-c.h"
 
-#define CALL_SHADOW_MS 2000u /* one of several that follow */
-#define CALL_SEEK_MS   500u
+#define CALL_SHADOW_MS  2000u /* one of several that follow */
+#define CALL_SEEK_MS    500u
+#define CALL_TRY_MIN_MS 200u /* a shorter last try would hide the reason behind a timeout */
 
 enum gfs_err call_failed(struct gfs *fs, const char *what, const char *path, enum gfs_err err,
                          const char *detail)
@@ -137,7 +139,7 @@ static enum gfs_err call_once(struct gfs *fs, struct call_wait *wait, uint32_t t
     struct rpc_call_args args = {
         .type = wait->call->type,
         .msg = wait->call->msg,
-        .timeout_ms = timeout_ms,
+        .timeout_ms = MAX(timeout_ms, MIN(CALL_TRY_MIN_MS, fs->opts.timeout_ms)),
         .done = done,
         .arg = wait,
     };

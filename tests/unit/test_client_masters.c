@@ -21,6 +21,7 @@ static struct fake {
     char addr[ADDR_TEXT_MAX_BYTES];
     atomic_int leader; /* whom it names; -1: nobody */
     atomic_int asked;
+    atomic_uint delay_ms;
 } fakes[MASTERS];
 static struct gfs *fs;
 
@@ -43,6 +44,7 @@ static void on_request(void *arg, struct rpc_request *request)
     int leader = atomic_load(&fake->leader);
 
     atomic_fetch_add(&fake->asked, 1);
+    clock_sleep_us(atomic_load(&fake->delay_ms) * 1000ull);
     if (leader != (int)(fake - fakes))
         rpc_reply_not_leader(request, leader < 0 ? NULL : fakes[leader].addr, "it follows");
     else
@@ -162,7 +164,7 @@ static void a_dead_leader_is_followed_by_the_next(void **state)
 
 struct stall {
     struct loop_task task;
-    atomic_bool begun, over;
+    atomic_bool begun, over, ended;
 };
 
 static void stand_still(struct loop_task *task)
@@ -172,6 +174,7 @@ static void stand_still(struct loop_task *task)
     atomic_store(&stall->begun, true);
     while (!atomic_load(&stall->over))
         clock_sleep_us(1000);
+    atomic_store(&stall->ended, true);
 }
 
 /* Of the master that leads in this term: how long a stat takes when it stands still. */
@@ -191,6 +194,8 @@ static uint64_t leave_ms(uint32_t term)
     assert_int_equal(served_by(), 1);
     uint64_t took_ms = loop_now_ms() - begin_ms;
     atomic_store(&stall.over, true);
+    while (!atomic_load(&stall.ended)) /* it lies on this stack */
+        clock_sleep_us(1000);
     gfs_disconnect(fs);
     fs = NULL;
     return took_ms;
@@ -236,6 +241,15 @@ static void nobody_leads_is_said_of_all(void **state)
     assert_non_null(strstr(gfs_last_error(), "refused"));
 }
 
+static void the_last_try_has_time_to_hear_the_reason(void **state)
+{
+    all_follow(7, -1);
+    for (int i = 0; i < MASTERS; i++)
+        atomic_store(&fakes[i].delay_ms, 70);
+    assert_int_equal(connect_list(NULL, 700), GFS_ERR_NOT_LEADER);
+    assert_non_null(strstr(gfs_last_error(), "it follows"));
+}
+
 static void a_master_of_another_cluster_is_told_and_left_out(void **state)
 {
     fake_stop(0);
@@ -267,6 +281,7 @@ int main(void)
         MASTERS_TEST(a_leader_that_stands_still_is_left_for_the_next),
         MASTERS_TEST(what_a_leader_of_the_past_says_is_not_believed),
         MASTERS_TEST(nobody_leads_is_said_of_all),
+        MASTERS_TEST(the_last_try_has_time_to_hear_the_reason),
         MASTERS_TEST(a_master_of_another_cluster_is_told_and_left_out),
     };
 
