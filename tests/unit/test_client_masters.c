@@ -21,7 +21,7 @@ static struct fake {
     char addr[ADDR_TEXT_MAX_BYTES];
     atomic_int leader; /* whom it names; -1: nobody */
     atomic_int asked;
-    atomic_uint delay_ms;
+    atomic_uint needs_ms; /* a request that has less time is too late */
 } fakes[MASTERS];
 static struct gfs *fs;
 
@@ -44,8 +44,9 @@ static void on_request(void *arg, struct rpc_request *request)
     int leader = atomic_load(&fake->leader);
 
     atomic_fetch_add(&fake->asked, 1);
-    clock_sleep_us(atomic_load(&fake->delay_ms) * 1000ull);
-    if (leader != (int)(fake - fakes))
+    if (request->deadline_ms < loop_now_ms() + atomic_load(&fake->needs_ms))
+        rpc_reply_error(request, GFS_ERR_TIMEOUT, 0, "too late");
+    else if (leader != (int)(fake - fakes))
         rpc_reply_not_leader(request, leader < 0 ? NULL : fakes[leader].addr, "it follows");
     else
         answer_lookup(fake, request);
@@ -205,7 +206,8 @@ static void a_leader_that_stands_still_is_left_for_the_next(void **state)
 {
     uint64_t took_ms = leave_ms(7);
 
-    for (uint32_t term = 9; term < 19 && took_ms > 780; term += 2) /* a busy machine */
+    /* On a busy machine it takes longer, or a late pong to the connect tells the news at once. */
+    for (uint32_t term = 9; term < 19 && (took_ms < 200 || took_ms > 780); term += 2)
         took_ms = leave_ms(term);
     assert_in_range(took_ms, 200, 780); /* its connection would be given up after 800 */
 }
@@ -243,11 +245,15 @@ static void nobody_leads_is_said_of_all(void **state)
 
 static void the_last_try_has_time_to_hear_the_reason(void **state)
 {
+    struct gfs_attr attr;
+
+    all_follow(7, 0);
+    assert_int_equal(connect_list(NULL, 700), GFS_OK);
     all_follow(7, -1);
     for (int i = 0; i < MASTERS; i++)
-        atomic_store(&fakes[i].delay_ms, 70);
-    assert_int_equal(connect_list(NULL, 700), GFS_ERR_NOT_LEADER);
-    assert_non_null(strstr(gfs_last_error(), "it follows"));
+        atomic_store(&fakes[i].needs_ms, 60);
+    assert_int_equal(gfs_stat(fs, "/f", &attr), GFS_ERR_NOT_LEADER);
+    assert_non_null(strstr(gfs_last_error(), "are most of them running?"));
 }
 
 static void a_master_of_another_cluster_is_told_and_left_out(void **state)
