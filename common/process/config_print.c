@@ -198,7 +198,7 @@ void config_describe(const struct config_program *program, const void *values, c
         const char *gap = i ? " " : "";
         int more;
 
-        if (config_is_text(option)) {
+        if (config_is_text(option) && option->type != CONFIG_SECRET) {
             more = snprintf(buf + len, buf_bytes - len, "%s%s=\"%s\"", gap, option->name,
                             *(char *const *)field ? *(char *const *)field : "");
         } else if (config_is_size(option)) {

@@ -152,3 +152,12 @@ def test_a_key_command_that_fails_is_not_shown(folder):
     master = Daemon("gfs-master", "master", folder, ["--data-key-command", "false hunter2"])
     assert master.spawn().wait() == 1
     assert "--data-key-command" in master.log() and "hunter2" not in master.log()
+
+
+def test_nor_is_one_that_works(make_cluster):
+    options = ["--data-key-command", f"echo {os.urandom(32).hex()} # hunter2"]
+    cluster = make_cluster(servers=1, master_options=options, server_options=options)
+    for daemon in cluster.daemons():
+        wait_until(lambda: "data_key_command=" in daemon.log(1000), "its options in the log")
+        assert "hunter2" not in daemon.log(1000) and "data_key_command=(set)" in daemon.log(1000)
+    assert "hunter2" not in cluster.ok("options").text
