@@ -69,7 +69,17 @@ static enum ctl_exit run_issue(struct ctl *ctl, const char **args, int count)
     return result;
 }
 
-/* Those that he had; else those of this machine; else numbers that nobody has. */
+static bool is_taken(const struct auth_issued *list, size_t count, uint32_t id)
+{
+    for (size_t i = 0; i < count; i++) {
+        const struct auth_ids *ids = &list[i].subject.ids;
+        if (auth_uid(ids) == id || auth_has_gid(ids, id))
+            return true;
+    }
+    return false;
+}
+
+/* Those that he had; else those of this machine; else a number that no user or group has. */
 static enum ctl_exit find_ids(const struct ctl *ctl, const char *dir, struct auth_subject *subject)
 {
     char detail[AUTH_DETAIL_BYTES];
@@ -82,9 +92,9 @@ static enum ctl_exit find_ids(const struct ctl *ctl, const char *dir, struct aut
         const struct auth_subject *other = &list[i].subject;
         if (other->role == AUTH_ROLE_USER && strcmp(other->name, subject->name) == 0)
             subject->ids = other->ids;
-        if (other->ids.has_uid && other->ids.uid >= free_id)
-            free_id = other->ids.uid + 1;
     }
+    while (is_taken(list, count, free_id))
+        free_id++;
     free(list);
     if (!subject->ids.has_uid && !accounts_find(subject->name, &subject->ids))
         subject->ids =
