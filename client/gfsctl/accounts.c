@@ -2,8 +2,13 @@
 
 #include <grp.h>
 #include <pwd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
 
-bool accounts_find(const char *name, struct auth_ids *ret_ids)
+#include "roster.h"
+
+bool accounts_find_local(const char *name, struct auth_ids *ret_ids)
 {
     const struct passwd *entry = getpwnam(name);
     gid_t gids[AUTH_GIDS_MAX];
@@ -15,4 +20,93 @@ bool accounts_find(const char *name, struct auth_ids *ret_ids)
     for (int i = 0; i < count && i < (int)AUTH_GIDS_MAX; i++)
         ret_ids->gids[ret_ids->gid_count++] = gids[i];
     return true;
+}
+
+/* ---- with the roster ----------------------------------------------------------------------- */
+
+struct accounts_known {
+    bool is_read;
+    char path[AUTH_PATH_BYTES];    /* "": there is no roster */
+    char wrong[AUTH_DETAIL_BYTES]; /* "": nothing is */
+    struct roster roster;
+};
+
+static void find_roster(char ret_path[AUTH_PATH_BYTES])
+{
+    const char *given = getenv("GFS_NAMES"), *home = getenv("HOME");
+    if (given) {
+        snprintf(ret_path, AUTH_PATH_BYTES, "%s", given);
+        return;
+    }
+    snprintf(ret_path, AUTH_PATH_BYTES, "%s/.gfs/names", home ? home : "");
+    if (home && access(ret_path, F_OK) == 0)
+        return;
+    snprintf(ret_path, AUTH_PATH_BYTES, "/etc/gfs/names");
+    if (access(ret_path, F_OK) != 0)
+        ret_path[0] = '\0';
+}
+
+static const struct accounts_known *get_known(void)
+{
+    static struct accounts_known known;
+    if (!known.is_read) {
+        known.is_read = true;
+        find_roster(known.path);
+        if (known.path[0])
+            (void)roster_read(known.path, true, &known.roster, known.wrong);
+    }
+    return &known;
+}
+
+static enum ctl_exit fail_unknown(const struct ctl *ctl, const char *kind, const char *name)
+{
+    const char *path = get_known()->path;
+    if (path[0])
+        return ctl_usage(ctl,
+                         "neither %s nor this machine knows a %s '%s'; give a number, or copy the "
+                         "authority's file 'names' there again",
+                         path, kind, name);
+    return ctl_usage(ctl,
+                     "this machine knows no %s '%s'; give a number, or copy the file 'names' of "
+                     "the cluster's authority to ~/.gfs/names",
+                     kind, name);
+}
+
+/* With a roster that cannot be read, an account of this machine might be taken for another user. */
+enum ctl_exit accounts_find_user(const struct ctl *ctl, const char *name, struct auth_ids *ret_ids)
+{
+    const struct accounts_known *known = get_known();
+    if (known->wrong[0])
+        return ctl_usage(ctl, "names of users: %s", known->wrong);
+    const struct roster_entry *entry = roster_by_name(&known->roster, ROSTER_USER, name);
+    if (entry)
+        *ret_ids = entry->ids;
+    return entry || accounts_find_local(name, ret_ids) ? CTL_OK : fail_unknown(ctl, "user", name);
+}
+
+enum ctl_exit accounts_find_group(const struct ctl *ctl, const char *name, uint32_t *ret_gid)
+{
+    const struct accounts_known *known = get_known();
+    if (known->wrong[0])
+        return ctl_usage(ctl, "names of groups: %s", known->wrong);
+    const struct roster_entry *entry = roster_by_name(&known->roster, ROSTER_GROUP, name);
+    const struct group *local = entry ? NULL : getgrnam(name);
+    if (!entry && !local)
+        return fail_unknown(ctl, "group", name);
+    *ret_gid = entry ? entry->ids.uid : local->gr_gid;
+    return CTL_OK;
+}
+
+const char *accounts_user_name(uint32_t uid)
+{
+    const struct roster_entry *entry = roster_by_id(&get_known()->roster, ROSTER_USER, uid);
+    const struct passwd *local = entry ? NULL : getpwuid(uid);
+    return entry ? entry->name : local ? local->pw_name : NULL;
+}
+
+const char *accounts_group_name(uint32_t gid)
+{
+    const struct roster_entry *entry = roster_by_id(&get_known()->roster, ROSTER_GROUP, gid);
+    const struct group *local = entry ? NULL : getgrgid(gid);
+    return entry ? entry->name : local ? local->gr_name : NULL;
 }

@@ -205,8 +205,9 @@ const struct ctl_command ctl_commands[] = {
      "gfsctl chmod -R u=rwX,go=rX /films",
      COMMANDS_HAS(RECURSIVE), 2, -1, owner_check_mode, owner_chmod},
     {"chown", "[-R] OWNER[:GROUP]|:GROUP PATH...", "set the owner",
-     "A file belongs to whoever made it. The cluster keeps numbers; names are those of this "
-     "machine. Where credentials are asked for, only users of the group admin give files away.",
+     "A file belongs to whoever made it. The cluster keeps numbers; names are those of its "
+     "authority (gfsctl help security) or of this machine. Where credentials are asked for, only "
+     "users of the group admin give files away.",
      "gfsctl chown ann:staff /films/movie.mkv\n"
      "gfsctl chown -R 1000 /home/ann",
      COMMANDS_HAS(RECURSIVE), 2, -1, owner_check, owner_chown},
@@ -219,7 +220,7 @@ const struct ctl_command ctl_commands[] = {
      "ENTRY is user:NAME:RIGHTS or group:NAME:RIGHTS, such as u:ann:rw or g:staff:r-x; d: before "
      "it "
      "makes it one for new files in that directory. An ENTRY without RIGHTS is removed; none "
-     "removes all, d:none those for new files. Names are those of this machine, or numbers. Rights "
+     "removes all, d:none those for new files. Names are as for chown, or numbers. Rights "
      "count in clusters that ask for credentials; see gfsctl help security.",
      "gfsctl setfacl u:ann:rw /films/list\n"
      "gfsctl setfacl -R g:staff:rx,d:g:staff:rx /films\n"
@@ -410,7 +411,7 @@ const struct ctl_command ctl_commands[] = {
      "yours. See gfsctl help security.",
      "gfsctl whoami", 0, 0, 0, NULL, whoami_run},
     {"access", "PATH [USER]", "show what somebody may do with PATH, and why not",
-     "USER is an account of this machine, or UID:GID,GID. Without it, that is you. Only users of "
+     "USER is a name as for chown, or UID:GID,GID. Without it, that is you. Only users of "
      "the group admin may ask about others.",
      "gfsctl access /films/a.mkv\n"
      "gfsctl access /films bob",
@@ -421,7 +422,9 @@ const struct ctl_command ctl_commands[] = {
      "init DIR [CLUSTER] makes it. issue DIR --role ROLE HOST... and user add DIR NAME write a "
      "credential each, DIR/ROLE-HOST.cred and DIR/NAME.cred, and print its path; it is valid for a "
      "year, or as --for says. A user's files are known by --uid and --gids; without them, by those "
-     "of the account NAME on this machine, or else by numbers that nobody has yet. renew writes "
+     "of the account NAME on this machine, or else by numbers that nobody has yet. Each of "
+     "--groups "
+     "adds that group's number. DIR/names lists them all, and is no secret. renew writes "
      "new ones for all, or for NAME. revoke DIR NAME ends "
      "those of NAME: masters and chunkservers learn it from their own credentials, which are "
      "written again, and are to be copied to them. See gfsctl help security.",

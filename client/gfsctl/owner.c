@@ -2,13 +2,12 @@
 #include "owner.h"
 
 #include <errno.h>
-#include <grp.h>
-#include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
+#include "accounts.h"
 #include "groups.h"
 #include "out.h"
 
@@ -183,22 +182,32 @@ enum ctl_exit owner_find_user(const struct ctl *ctl, const char *text, uint32_t 
 {
     if (parse_number(text, ret_uid))
         return CTL_OK;
-    const struct passwd *entry = getpwnam(text);
-    if (!entry)
-        return ctl_usage(ctl, "this machine knows no user '%s'; give a number", text);
-    *ret_uid = entry->pw_uid;
-    return CTL_OK;
+    struct auth_ids ids;
+    enum ctl_exit result = accounts_find_user(ctl, text, &ids);
+    if (result == CTL_OK)
+        *ret_uid = ids.uid;
+    return result;
 }
 
 enum ctl_exit owner_find_group(const struct ctl *ctl, const char *text, uint32_t *ret_gid)
 {
-    if (parse_number(text, ret_gid))
-        return CTL_OK;
-    const struct group *entry = getgrnam(text);
-    if (!entry)
-        return ctl_usage(ctl, "this machine knows no group '%s'; give a number", text);
-    *ret_gid = entry->gr_gid;
-    return CTL_OK;
+    return parse_number(text, ret_gid) ? CTL_OK : accounts_find_group(ctl, text, ret_gid);
+}
+
+/* By name, where there is one: two accounts may share a number. */
+static enum ctl_exit find_first_group(const struct ctl *ctl, const char *user, uint32_t *ret_gid)
+{
+    struct auth_ids ids = {0};
+    uint32_t uid;
+    const char *found = parse_number(user, &uid) ? accounts_user_name(uid) : user;
+    char *name = found ? ctl_escape(found, false) : NULL;
+    enum ctl_exit result = name ? accounts_find_user(ctl, name, &ids) : CTL_OK;
+    free(name);
+    if (result == CTL_OK && ids.gid_count == 0)
+        return ctl_usage(ctl, "this machine knows no group of user %s", user);
+    if (result == CTL_OK)
+        *ret_gid = ids.gids[0];
+    return result;
 }
 
 /* OWNER, OWNER:GROUP, :GROUP, or OWNER: for the group that he logs in with. */
@@ -215,15 +224,8 @@ static enum ctl_exit parse_owner(const struct ctl *ctl, uint32_t *ret_uid, uint3
         result = owner_find_user(ctl, user, ret_uid);
     if (result == CTL_OK && group && *group)
         result = owner_find_group(ctl, group, ret_gid);
-    if (result == CTL_OK && group && !*group) {
-        /* By name: two accounts may share a number. */
-        const struct passwd *entry =
-            parse_number(user, ret_uid) ? getpwuid(*ret_uid) : getpwnam(user);
-        if (entry)
-            *ret_gid = entry->pw_gid;
-        else
-            result = ctl_usage(ctl, "this machine knows no group of user %s", user);
-    }
+    if (result == CTL_OK && group && !*group)
+        result = find_first_group(ctl, user, ret_gid);
     free(user);
     return result;
 }
@@ -257,18 +259,6 @@ struct owner_last {
     char name[OWNER_NAME_BYTES];
 };
 
-static const char *find_user(uint32_t uid)
-{
-    const struct passwd *entry = getpwuid(uid);
-    return entry ? entry->pw_name : NULL;
-}
-
-static const char *find_group(uint32_t gid)
-{
-    const struct group *entry = getgrgid(gid);
-    return entry ? entry->gr_name : NULL;
-}
-
 static void name_of(struct owner_last *last, uint32_t id, const char *(*find)(uint32_t id),
                     char ret_name[OWNER_NAME_BYTES])
 {
@@ -287,11 +277,11 @@ static void name_of(struct owner_last *last, uint32_t id, const char *(*find)(ui
 void owner_user(uint32_t uid, char ret_name[OWNER_NAME_BYTES])
 {
     static struct owner_last last;
-    name_of(&last, uid, find_user, ret_name);
+    name_of(&last, uid, accounts_user_name, ret_name);
 }
 
 void owner_group(uint32_t gid, char ret_name[OWNER_NAME_BYTES])
 {
     static struct owner_last last;
-    name_of(&last, gid, find_group, ret_name);
+    name_of(&last, gid, accounts_group_name, ret_name);
 }

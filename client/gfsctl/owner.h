@@ -20,12 +20,12 @@ enum ctl_exit owner_change_each(struct ctl *ctl,
                                 enum gfs_err (*make)(struct ctl *ctl, const void *change,
                                                      const char *path, uint64_t *ret_changed),
                                 const void *change);
-/* A name of this machine, or a number. */
+/* A name that accounts.h knows, or a number. */
 enum ctl_exit owner_find_user(const struct ctl *ctl, const char *text, uint32_t *ret_uid);
 enum ctl_exit owner_find_group(const struct ctl *ctl, const char *text, uint32_t *ret_gid);
 /* "drwxr-xr-x" */
 void owner_mode_text(const struct gfs_attr *attr, char ret_text[OWNER_MODE_TEXT_BYTES]);
-/* What this machine calls the number; the number itself when it knows none. */
+/* What the number is called; the number itself when it has no name. */
 void owner_user(uint32_t uid, char ret_name[OWNER_NAME_BYTES]);
 void owner_group(uint32_t gid, char ret_name[OWNER_NAME_BYTES]);
 

@@ -4,17 +4,17 @@
 #include <string.h>
 #include <time.h>
 
-#include "accounts.h"
 #include "common/auth/auth.h"
+#include "enrol.h"
 #include "groups.h"
 #include "out.h"
+#include "roster.h"
 
 #define DAY_S         86400
 #define VALID_S       (365 * DAY_S)
 #define SOON_S        (30 * DAY_S)
 #define EARLIER_S     3600 /* other clocks may be behind */
 #define CLUSTER_NAMED "gfs"
-#define FREE_ID_FIRST 100000u /* accounts of machines have lower ones */
 
 struct security_verb {
     const char *words[2]; /* of several, one after the other */
@@ -29,18 +29,14 @@ static int64_t now_s(void)
 }
 
 static enum ctl_exit issue(const struct ctl *ctl, const char *dir,
-                           const struct auth_subject *subject, int64_t for_s)
+                           const struct auth_subject *subject)
 {
     char path[AUTH_PATH_BYTES], detail[AUTH_DETAIL_BYTES];
+    int64_t for_s = ctl->for_ms ? (int64_t)(ctl->for_ms / 1000) : VALID_S;
     if (auth_issue(dir, subject, now_s() - EARLIER_S, now_s() + for_s, path, detail) != GFS_OK)
         return ctl_fail(ctl, "%s", detail);
     puts(path);
     return CTL_OK;
-}
-
-static int64_t asked_for_s(const struct ctl *ctl)
-{
-    return ctl->for_ms ? (int64_t)(ctl->for_ms / 1000) : VALID_S;
 }
 
 /* ---- verbs --------------------------------------------------------------------------------- */
@@ -64,52 +60,9 @@ static enum ctl_exit run_issue(struct ctl *ctl, const char **args, int count)
     enum ctl_exit result = CTL_OK;
     for (int i = 1; i < count && result == CTL_OK; i++) {
         snprintf(subject.name, sizeof subject.name, "%s", args[i]);
-        result = issue(ctl, args[0], &subject, asked_for_s(ctl));
+        result = issue(ctl, args[0], &subject);
     }
     return result;
-}
-
-static bool is_taken(const struct auth_issued *list, size_t count, uint32_t id)
-{
-    for (size_t i = 0; i < count; i++) {
-        const struct auth_ids *ids = &list[i].subject.ids;
-        if (auth_uid(ids) == id || auth_has_gid(ids, id))
-            return true;
-    }
-    return false;
-}
-
-/* Those that he had; else those of this machine; else a number that no user or group has. */
-static enum ctl_exit find_ids(const struct ctl *ctl, const char *dir, struct auth_subject *subject)
-{
-    char detail[AUTH_DETAIL_BYTES];
-    struct auth_issued *list;
-    size_t count;
-    uint32_t free_id = FREE_ID_FIRST;
-    if (auth_list(dir, &list, &count, detail) != GFS_OK)
-        return ctl_fail(ctl, "%s", detail);
-    for (size_t i = 0; i < count; i++) {
-        const struct auth_subject *other = &list[i].subject;
-        if (other->role == AUTH_ROLE_USER && strcmp(other->name, subject->name) == 0)
-            subject->ids = other->ids;
-    }
-    while (is_taken(list, count, free_id))
-        free_id++;
-    free(list);
-    if (!subject->ids.has_uid && !accounts_find(subject->name, &subject->ids))
-        subject->ids =
-            (struct auth_ids){.has_uid = true, .uid = free_id, .gid_count = 1, .gids = {free_id}};
-    if (ctl->uid && !auth_uid_parse(ctl->uid, &subject->ids))
-        return ctl_usage(ctl, "--uid: '%s' is no number of a user", ctl->uid);
-    if (!ctl->uid && subject->ids.uid == 0 && !auth_is_in_group(subject, AUTH_GROUP_ADMIN))
-        return ctl_usage(ctl,
-                         "%s has number 0 on this machine, whose files are the administrators': "
-                         "say --uid N",
-                         subject->name);
-    if (ctl->gids && !auth_gids_parse(ctl->gids, &subject->ids))
-        return ctl_usage(ctl, "--gids: '%s' are not up to %u numbers with commas between them",
-                         ctl->gids, AUTH_GIDS_MAX);
-    return CTL_OK;
 }
 
 static enum ctl_exit run_user_add(struct ctl *ctl, const char **args, int count)
@@ -119,10 +72,7 @@ static enum ctl_exit run_user_add(struct ctl *ctl, const char **args, int count)
         return ctl_usage(ctl, "--groups: at most %zu bytes", sizeof subject.groups - 1);
     snprintf(subject.name, sizeof subject.name, "%s", args[1]);
     snprintf(subject.groups, sizeof subject.groups, "%s", ctl->groups ? ctl->groups : "");
-    enum ctl_exit result = find_ids(ctl, args[0], &subject);
-    if (result != CTL_OK)
-        return result;
-    return issue(ctl, args[0], &subject, asked_for_s(ctl));
+    return enrol_user(ctl, args[0], &subject, issue);
 }
 
 static const char *state_of(const struct auth_issued *issued)
@@ -137,19 +87,28 @@ static void print_issued(const struct ctl *ctl, const struct auth_issued *issued
                          struct out_list *list)
 {
     const struct auth_subject *subject = &issued->subject;
-    char until[OUT_TIME_TEXT_BYTES];
+    char until[OUT_TIME_TEXT_BYTES], uid[16] = "-", gids[ROSTER_GIDS_TEXT_BYTES];
     if (!ctl->json) {
         out_time(issued->until_s * 1000, until);
-        printf("%-24s %-12s %-20s %s  %s\n", subject->name, auth_role_name(subject->role),
-               subject->groups[0] ? subject->groups : "-", until, state_of(issued));
+        if (subject->ids.has_uid)
+            snprintf(uid, sizeof uid, "%u", subject->ids.uid);
+        roster_gids_text(&subject->ids, gids);
+        printf("%-24s %-12s %-20s %-7s %-20s %s  %s\n", subject->name,
+               auth_role_name(subject->role), subject->groups[0] ? subject->groups : "-", uid, gids,
+               until, state_of(issued));
         return;
     }
     cJSON *object = out_object();
     out_add_text(object, "name", subject->name);
     out_add_text(object, "role", auth_role_name(subject->role));
     out_add_text(object, "groups", subject->groups);
-    if (subject->ids.has_uid)
+    if (subject->ids.has_uid) {
+        cJSON *array = out_array();
+        for (uint32_t i = 0; i < subject->ids.gid_count; i++)
+            out_append(array, cJSON_CreateNumber(subject->ids.gids[i]));
         out_add_u64(object, "uid", subject->ids.uid);
+        out_add(object, "gids", array);
+    }
     out_add_text(object, "cluster", subject->cluster);
     out_add_text(object, "serial", issued->serial);
     out_add_seconds(object, "until", issued->until_s * 1000);
@@ -166,7 +125,8 @@ static enum ctl_exit run_list(struct ctl *ctl, const char **args, int count)
     if (auth_list(args[0], &issued, &issued_count, detail) != GFS_OK)
         return ctl_fail(ctl, "%s", detail);
     if (!ctl->json)
-        printf("%-24s %-12s %-20s %-19s  %s\n", "NAME", "ROLE", "GROUPS", "UNTIL", "STATE");
+        printf("%-24s %-12s %-20s %-7s %-20s %-19s  %s\n", "NAME", "ROLE", "GROUPS", "UID", "GIDS",
+               "UNTIL", "STATE");
     for (size_t i = 0; i < issued_count; i++)
         print_issued(ctl, &issued[i], &list);
     if (ctl->json)
@@ -216,7 +176,7 @@ static enum ctl_exit run_renew(struct ctl *ctl, const char **args, int count)
     for (size_t i = 0; i < list_count && result == CTL_OK; i++) {
         if (!is_to_renew(list, list_count, i, name))
             continue;
-        result = issue(ctl, args[0], &list[i].subject, asked_for_s(ctl));
+        result = issue(ctl, args[0], &list[i].subject);
         renewed++;
     }
     free(list);

@@ -33,7 +33,8 @@ const struct topic topics[] = {
      "encrypted then. A daemon gets its credential by --credential, gfsctl and libgfs by "
      "$GFS_CREDENTIAL, ~/.gfs/credential or /etc/gfs/credential; an empty $GFS_CREDENTIAL means "
      "none. What changes servers, masters or options is for users of the group admin. "
-     "docs/security.md tells it all.",
+     "gfsctl knows users and groups by name from a copy of the authority's file names: $GFS_NAMES, "
+     "~/.gfs/names or /etc/gfs/names. docs/security.md tells it all.",
      "gfsctl security init authority\n"
      "gfsctl security issue authority --role master nas\n"
      "gfsctl security issue authority --role chunkserver nas\n"

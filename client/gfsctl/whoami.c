@@ -49,22 +49,25 @@ enum ctl_exit whoami_run(struct ctl *ctl)
 
 /* ---- access -------------------------------------------------------------------------------- */
 
-/* A name of this machine, or UID[:GID,GID]. */
-static bool find_user(const char *text, struct gfs_identity *ret_who)
+/* A name, or UID[:GID,GID]. */
+static enum ctl_exit find_user(const struct ctl *ctl, const char *text,
+                               struct gfs_identity *ret_who)
 {
     struct auth_ids ids = {0};
-    char *copy = strdup(text), *gids = copy ? strchr(copy, ':') : NULL;
-    bool is_found = copy != NULL;
+    char *copy = ctl_escape(text, false), *gids = strchr(copy, ':');
+    enum ctl_exit result = CTL_OK;
     if (gids)
         *gids++ = '\0';
-    if (is_found && !accounts_find(text, &ids))
-        is_found = auth_uid_parse(copy, &ids) && (!gids || auth_gids_parse(gids, &ids));
+    if (!auth_uid_parse(copy, &ids))
+        result = accounts_find_user(ctl, text, &ids);
+    else if (gids && !auth_gids_parse(gids, &ids))
+        result = ctl_usage(ctl, "'%s' is no name, nor UID:GID,GID", text);
     free(copy);
-    if (!is_found)
-        return false;
+    if (result != CTL_OK)
+        return result;
     *ret_who = (struct gfs_identity){.uid = ids.uid, .gid_count = ids.gid_count};
     memcpy(ret_who->gids, ids.gids, ids.gid_count * sizeof ids.gids[0]);
-    return true;
+    return CTL_OK;
 }
 
 static void print_right(const struct ctl *ctl, const struct gfs_right *right, struct out_list *list)
@@ -87,8 +90,9 @@ enum ctl_exit whoami_access(struct ctl *ctl)
     struct gfs_right *rights;
     struct out_list list = {0};
     size_t count;
-    if (user && !find_user(user, &who))
-        return ctl_usage(ctl, "this machine knows no user '%s'; write UID:GID,GID", user);
+    enum ctl_exit result = user ? find_user(ctl, user, &who) : CTL_OK;
+    if (result != CTL_OK)
+        return result;
     enum gfs_err err = gfs_access(ctl->fs, ctl->args[0], user ? &who : NULL, &rights, &count);
     if (err != GFS_OK)
         return ctl_fail_gfs(ctl, err, NULL);

@@ -22,7 +22,7 @@ from waiting import SLOW  # noqa: E402
 signal.signal(signal.SIGINT, signal.default_int_handler)
 
 # Whoever runs the tests may have a credential, for a cluster of his own.
-os.environ["GFS_CREDENTIAL"] = ""
+os.environ["GFS_CREDENTIAL"] = os.environ["GFS_NAMES"] = ""
 
 TEST_TIMEOUT_S = 90
 

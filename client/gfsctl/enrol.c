@@ -1,0 +1,200 @@
+/*
+ * A number that was ever issued, to a user or as a group, is not given again: files may still have
+ * it. The roster is written after the credential. If that fails, a new group's number is taken all
+ * the same, and the group gets another one the next time.
+ */
+#include "enrol.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <grp.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "accounts.h"
+#include "roster.h"
+
+#define FREE_ID_FIRST 100000u /* accounts of machines mostly have lower ones */
+
+struct enrol {
+    const struct ctl *ctl;
+    struct auth_subject *subject;
+    struct auth_issued *issued;
+    size_t issued_count;
+    struct roster roster;
+};
+
+static bool has_id(const struct auth_ids *ids, uint32_t id)
+{
+    return auth_uid(ids) == id || auth_has_gid(ids, id);
+}
+
+static bool is_taken(const struct enrol *enrol, uint32_t id)
+{
+    for (size_t i = 0; i < enrol->issued_count; i++)
+        if (has_id(&enrol->issued[i].subject.ids, id))
+            return true;
+    return has_id(&enrol->subject->ids, id) || roster_by_id(&enrol->roster, ROSTER_GROUP, id) ||
+           getpwuid(id) || getgrgid(id);
+}
+
+static uint32_t free_id(const struct enrol *enrol)
+{
+    uint32_t id = FREE_ID_FIRST;
+    while (is_taken(enrol, id))
+        id++;
+    return id;
+}
+
+static void record_group(struct enrol *enrol, const char *name, uint32_t gid)
+{
+    roster_set(&enrol->roster, ROSTER_GROUP, name, &(struct auth_ids){.has_uid = true, .uid = gid});
+}
+
+/* The one that it had; else that of this machine; else a free one. */
+static uint32_t gid_of(struct enrol *enrol, const char *name)
+{
+    const struct roster_entry *entry = roster_by_name(&enrol->roster, ROSTER_GROUP, name);
+    if (entry)
+        return entry->ids.uid;
+    const struct group *local = getgrnam(name);
+    uint32_t gid = local ? local->gr_gid : free_id(enrol);
+    record_group(enrol, name, gid);
+    return gid;
+}
+
+/* The numbers that he had, but for those of groups that he is to be in no longer. */
+static struct auth_ids kept_ids(const struct enrol *enrol, const struct auth_subject *before)
+{
+    struct auth_ids ids = {.has_uid = before->ids.has_uid, .uid = before->ids.uid};
+    for (uint32_t i = 0; i < before->ids.gid_count; i++) {
+        bool is_left = false;
+        for (size_t j = 0; j < enrol->roster.count && !is_left; j++) {
+            const struct roster_entry *entry = &enrol->roster.entries[j];
+            is_left = entry->kind == ROSTER_GROUP && entry->ids.uid == before->ids.gids[i] &&
+                      auth_is_in_group(before, entry->name) &&
+                      !auth_is_in_group(enrol->subject, entry->name);
+        }
+        if (!is_left)
+            ids.gids[ids.gid_count++] = before->ids.gids[i];
+    }
+    return ids;
+}
+
+/* A group that only he is in. It is called as he is, if no other is. */
+static void add_own_group(struct enrol *enrol, uint32_t gid)
+{
+    struct auth_subject *subject = enrol->subject;
+    subject->ids.gids[subject->ids.gid_count++] = gid;
+    if (!roster_by_name(&enrol->roster, ROSTER_GROUP, subject->name) && !getgrnam(subject->name))
+        record_group(enrol, subject->name, gid);
+}
+
+/* What the options say; else those that he had; else those of this machine; else free ones. */
+static enum ctl_exit find_own_ids(struct enrol *enrol)
+{
+    const struct ctl *ctl = enrol->ctl;
+    struct auth_subject *subject = enrol->subject;
+    for (size_t i = 0; i < enrol->issued_count; i++) {
+        const struct auth_subject *other = &enrol->issued[i].subject;
+        if (other->role == AUTH_ROLE_USER && strcmp(other->name, subject->name) == 0)
+            subject->ids = kept_ids(enrol, other);
+    }
+    if (!subject->ids.has_uid)
+        (void)accounts_find_local(subject->name, &subject->ids);
+    if (ctl->uid && !auth_uid_parse(ctl->uid, &subject->ids))
+        return ctl_usage(ctl, "--uid: '%s' is no number of a user", ctl->uid);
+    if (ctl->gids && !auth_gids_parse(ctl->gids, &subject->ids))
+        return ctl_usage(ctl, "--gids: '%s' are not up to %u numbers with commas between them",
+                         ctl->gids, AUTH_GIDS_MAX);
+    uint32_t id = free_id(enrol);
+    if (!subject->ids.has_uid) {
+        subject->ids.has_uid = true;
+        subject->ids.uid = id;
+    }
+    if (!ctl->gids && subject->ids.gid_count == 0)
+        add_own_group(enrol, id);
+    if (!ctl->uid && subject->ids.uid == 0 && !auth_is_in_group(subject, AUTH_GROUP_ADMIN))
+        return ctl_usage(ctl,
+                         "%s has number 0 on this machine, whose files are the administrators': "
+                         "say --uid N",
+                         subject->name);
+    return CTL_OK;
+}
+
+static enum ctl_exit add_named_groups(struct enrol *enrol)
+{
+    struct auth_ids *ids = &enrol->subject->ids;
+    char groups[AUTH_GROUPS_BYTES], *rest;
+    strcpy(groups, enrol->subject->groups);
+    for (char *name = strtok_r(groups, ",", &rest); name; name = strtok_r(NULL, ",", &rest)) {
+        uint32_t gid = gid_of(enrol, name);
+        if (ids->gid_count > 0 && auth_has_gid(ids, gid))
+            continue;
+        if (ids->gid_count == AUTH_GIDS_MAX)
+            return ctl_usage(enrol->ctl, "a user is in %u groups at most: say fewer, or --gids",
+                             AUTH_GIDS_MAX);
+        ids->gids[ids->gid_count++] = gid;
+    }
+    return CTL_OK;
+}
+
+/* Revoked users too: their files are still there. */
+static enum ctl_exit record(struct enrol *enrol, const char *path)
+{
+    const struct auth_subject *subject = enrol->subject;
+    char gids[ROSTER_GIDS_TEXT_BYTES];
+    for (size_t i = 0; i < enrol->issued_count; i++) {
+        const struct auth_subject *other = &enrol->issued[i].subject;
+        if (other->role == AUTH_ROLE_USER && other->ids.has_uid)
+            roster_set(&enrol->roster, ROSTER_USER, other->name, &other->ids);
+    }
+    roster_set(&enrol->roster, ROSTER_USER, subject->name, &subject->ids);
+    if (!roster_write(&enrol->roster, path))
+        return ctl_fail(enrol->ctl, "%s: %s", path, strerror(errno));
+    roster_gids_text(&subject->ids, gids);
+    fflush(stdout);
+    fprintf(stderr, "gfsctl: %s has uid=%u gids=%s; all names are in %s\n", subject->name,
+            subject->ids.uid, gids, path);
+    return CTL_OK;
+}
+
+/* Two at once would find the same number free. Below 0: there is no authority, which reading it
+ * tells. */
+static int lock(const char *dir)
+{
+    char *path = ctl_join(dir, "authority.pem");
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    free(path);
+    if (fd >= 0)
+        (void)flock(fd, LOCK_EX);
+    return fd;
+}
+
+enum ctl_exit enrol_user(const struct ctl *ctl, const char *dir, struct auth_subject *subject,
+                         enum ctl_exit (*issue)(const struct ctl *ctl, const char *dir,
+                                                const struct auth_subject *subject))
+{
+    struct enrol enrol = {.ctl = ctl, .subject = subject};
+    char detail[AUTH_DETAIL_BYTES], *path = ctl_join(dir, "names");
+    int lock_fd = lock(dir);
+    bool is_read = auth_list(dir, &enrol.issued, &enrol.issued_count, detail) == GFS_OK &&
+                   roster_read(path, false, &enrol.roster, detail);
+    enum ctl_exit result = is_read ? find_own_ids(&enrol) : ctl_fail(ctl, "%s", detail);
+    if (result == CTL_OK)
+        result = add_named_groups(&enrol);
+    if (result == CTL_OK)
+        result = issue(ctl, dir, subject);
+    if (result == CTL_OK)
+        result = record(&enrol, path);
+    if (lock_fd >= 0)
+        close(lock_fd);
+    roster_release(&enrol.roster);
+    free(enrol.issued);
+    free(path);
+    return result;
+}
