@@ -11,6 +11,7 @@
 struct stat_chunks {
     struct gfs_chunk_info *items;
     size_t count;
+    bool is_hidden; /* we may not read it: its chunks, or how many entries it has */
 };
 
 static uint32_t stat_ok_replicas(const struct gfs_chunk_info *chunk)
@@ -63,7 +64,10 @@ static void stat_json(const struct ctl *ctl, const char *path, const struct gfs_
         out_add_u64(object, "entries", attr->entry_count);
     for (size_t i = 0; i < chunks->count; i++)
         out_append(array, stat_json_chunk(&chunks->items[i]));
-    out_add(object, "chunks", array);
+    if (chunks->is_hidden && attr->type != GFS_TYPE_DIR)
+        cJSON_Delete(array);
+    else
+        out_add(object, "chunks", array);
     out_json(object);
 }
 
@@ -103,6 +107,8 @@ static void stat_human(const struct ctl *ctl, const char *path, const struct gfs
            attr->chunk_size_bytes, attr->mode & 07777, attr->uid, attr->gid, mtime);
     if (ctl_changed_since(ctl, attr))
         puts("  written to since then: size and chunks are those of now");
+    if (chunks->is_hidden)
+        puts("  what it holds is shown only to who may read it");
     size_t short_count = 0;
     for (size_t i = 0; i < chunks->count; i++) {
         const struct gfs_chunk_info *chunk = &chunks->items[i];
@@ -130,9 +136,11 @@ enum ctl_exit stat_run(struct ctl *ctl)
         format_print(ctl, path, &attr);
         return CTL_OK;
     }
-    if (err == GFS_OK && attr.type == GFS_TYPE_FILE)
+    if (err == GFS_OK && attr.type == GFS_TYPE_FILE) {
         err = gfs_chunks(ctl->fs, path, &chunks.items, &chunks.count);
-    if (err != GFS_OK)
+        chunks.is_hidden = err == GFS_ERR_ACCESS;
+    }
+    if (err != GFS_OK && !chunks.is_hidden)
         return ctl_fail_gfs(ctl, err, NULL);
     if (ctl->json)
         stat_json(ctl, path, &attr, &chunks);

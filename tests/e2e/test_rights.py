@@ -216,3 +216,12 @@ def test_fsck_names_nothing_that_may_not_be_listed(secure, bob):
     wait_until(lambda: "hidden" in secure.ctl("fsck", "/home/bob").text, "a replica is missed")
     told = secure.ctl(*bob.options, "fsck", "/home/bob").text
     assert "shown" in told and "hidden" not in told
+
+
+def test_stat_shows_a_file_that_may_not_be_read_without_its_chunks(secure, bob, eve):
+    bob.ok("put", "-", "/home/bob/f", stdin=b"secret")
+    bob.ok("chmod", "600", "/home/bob/f")
+    text = eve.ok("stat", "/home/bob/f").text
+    assert "6 bytes" in text and "mode 0600" in text and "chunk 0" not in text
+    whole = secure.json(*bob.options, "stat", "/home/bob/f")
+    assert whole.pop("chunks") and secure.json(*eve.options, "stat", "/home/bob/f") == whole
