@@ -97,6 +97,14 @@ bool ns_may_take(const struct namespace *ns, const struct ns_user *user, const s
     return dir == NULL || (may_change(ns, user, dir) && !is_kept_by_sticky(ns, user, dir, inode));
 }
 
+bool ns_could_take(const struct namespace *ns, const struct ns_user *user, const struct inode *dir,
+                   const struct inode *inode)
+{
+    dir = dir != NULL ? dir : inode_at(ns, inode->parent);
+    return dir == NULL || ns_owns(ns, user, dir) ||
+           (may_change(ns, user, dir) && !is_kept_by_sticky(ns, user, dir, inode));
+}
+
 bool ns_may_see(const struct namespace *ns, const struct ns_user *user, const struct inode *inode)
 {
     const struct inode *top = inode;

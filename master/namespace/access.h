@@ -52,6 +52,9 @@ bool ns_owns(const struct namespace *ns, const struct ns_user *user, const struc
 bool ns_may_search(const struct namespace *ns, const struct ns_user *user, const struct inode *dir);
 /* The name of something that is in a directory. */
 bool ns_may_take(const struct namespace *ns, const struct ns_user *user, const struct inode *inode);
+/* Likewise if it were in `dir` (NULL: where it is), be it only after a chmod that he may do. */
+bool ns_could_take(const struct namespace *ns, const struct ns_user *user, const struct inode *dir,
+                   const struct inode *inode);
 /* Something of the past: what has a name still by the rights to it, what was removed by its owner.
  */
 bool ns_may_see(const struct namespace *ns, const struct ns_user *user, const struct inode *inode);

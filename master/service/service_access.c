@@ -34,6 +34,7 @@ struct look {
     const void *msg;
     ProtobufCBinaryData path; /* that the denial is about */
     struct ns_denial denial;
+    const char *why; /* of a denial that is about no one path */
 };
 
 static enum gfs_err at(struct look *look, ProtobufCBinaryData path, enum ns_deed deed)
@@ -146,7 +147,18 @@ static enum gfs_err look_snapshot(struct look *look)
 {
     const Gfs__SnapshotRequest *msg = look->msg;
     enum gfs_err err = at(look, msg->from, NS_DEED_READ);
-    return err == GFS_OK ? at(look, msg->to, NS_DEED_PLACE) : err;
+    struct inode *from;
+    struct ns_way to;
+    if (err == GFS_OK) {
+        err = at(look, msg->to, NS_DEED_PLACE);
+    }
+    if (err == GFS_OK && ns_lookup(look->ns, msg->from.data, msg->from.len, &from) == GFS_OK &&
+        ns_find_way(look->ns, msg->to.data, msg->to.len, &to) == GFS_OK &&
+        !ns_could_take(look->ns, &look->user, to.dir, from)) {
+        look->why = SERVICE_SNAPSHOT_STAYS;
+        return GFS_ERR_ACCESS;
+    }
+    return err;
 }
 
 static enum gfs_err look_policy(struct look *look)
@@ -245,7 +257,7 @@ static void refuse(const struct look *look, struct rpc_request *take_request, en
         service_refuse(take_request, err,
                        err == GFS_ERR_NOT_FOUND    ? SERVICE_NOT_IN_TRASH
                        : is_squashed(take_request) ? "from here you are nobody, by --root-squash"
-                                                   : NULL);
+                                                   : look->why);
         return;
     }
     service_denial_text(&look->denial, look->path, text);

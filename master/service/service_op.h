@@ -274,6 +274,9 @@ void service_recount_free(struct service *service);
 #define SERVICE_NOT_IN_TRASH "nothing in the trash had this path"
 #define SERVICE_ACCESS_BYTES 512u /* of the detail of a denial */
 struct ns_user service_user(const struct rpc_request *request);
+#define SERVICE_SNAPSHOT_STAYS                                                                 \
+    "a snapshot keeps owners and modes, so you could not remove this one: copy it, or ask an " \
+    "administrator"
 /* "may not read /a". */
 void service_denial_text(const struct ns_denial *denial, ProtobufCBinaryData path,
                          char ret_text[SERVICE_ACCESS_BYTES]);

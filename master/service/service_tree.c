@@ -28,7 +28,7 @@ struct service_tree {
     service_handler_fn *handler;
     struct ns_user user;
     struct ns_walk walk;
-    bool is_refused;
+    const char *refused; /* why; NULL: it is not */
     struct service_tree *prev, *next;
 };
 
@@ -36,6 +36,7 @@ static enum ns_visit visit(void *arg, struct inode *inode)
 {
     struct service_tree *tree = arg;
     const struct namespace *ns = tree->service->parts.ns;
+    const char *why = "something below it is another's";
     bool may = false;
     switch (tree->request->type) {
     case GFS_MSG_REMOVE:
@@ -43,11 +44,14 @@ static enum ns_visit visit(void *arg, struct inode *inode)
         break;
     case GFS_MSG_SNAPSHOT:
         may = ns_access_file(ns, &tree->user, inode_id(inode), false) == GFS_OK;
+        why = may ? SERVICE_SNAPSHOT_STAYS : "something below it may not be read";
+        may = may &&
+              (inode_id(inode) == tree->walk.top || ns_could_take(ns, &tree->user, NULL, inode));
         break;
     default:
         may = ns_owns(ns, &tree->user, inode);
     }
-    tree->is_refused = !may;
+    tree->refused = may ? NULL : why;
     return may ? NS_VISIT_ON : NS_VISIT_STOP;
 }
 
@@ -95,9 +99,7 @@ static struct rpc_request *let_go(struct service_tree *take_tree)
 
 static void refuse(struct service_tree *take_tree, enum gfs_err err)
 {
-    const char *detail = take_tree->request->type == GFS_MSG_SNAPSHOT
-                             ? "something below it may not be read"
-                             : "something below it is another's";
+    const char *detail = take_tree->refused;
     service_refuse(let_go(take_tree), err, err == GFS_ERR_ACCESS ? detail : NULL);
 }
 
@@ -128,7 +130,7 @@ static void slice(struct service_work *work)
         ns_walk_run(tree->service->parts.ns, &tree->walk, TREE_SLICE, visit, tree, &more);
     if (tree->request->deadline_ms <= loop_now_ms()) {
         refuse(tree, GFS_ERR_TIMEOUT);
-    } else if (tree->is_refused) {
+    } else if (tree->refused != NULL) {
         refuse(tree, GFS_ERR_ACCESS);
     } else if (err == GFS_ERR_STALE_HANDLE || (err == GFS_OK && !more)) {
         pass(tree);
@@ -174,7 +176,7 @@ void service_tree_changed(struct service *service, struct inode *inode)
 {
     struct service_tree *tree;
     DL_FOREACH (service->trees, tree) {
-        if (tree->is_refused || !ns_is_below(service->parts.ns, inode, tree->walk.top)) {
+        if (tree->refused != NULL || !ns_is_below(service->parts.ns, inode, tree->walk.top)) {
             continue;
         }
         if (ns_is_populated(inode)) {

@@ -225,3 +225,24 @@ def test_stat_shows_a_file_that_may_not_be_read_without_its_chunks(secure, bob, 
     assert "6 bytes" in text and "mode 0600" in text and "chunk 0" not in text
     whole = secure.json(*bob.options, "stat", "/home/bob/f")
     assert whole.pop("chunks") and secure.json(*eve.options, "stat", "/home/bob/f") == whole
+
+
+def test_no_snapshot_is_made_that_its_maker_could_not_remove(secure, bob, eve):
+    secure.ok("mkdir", "-p", "/pub/d", "/tmp")
+    secure.ok("chmod", "1777", "/tmp")
+    secure.put_bytes(b"x", "/pub/d/f")
+    for source, to in (("/pub", "/home/bob/snap"), ("/pub/d/f", "/tmp/snap")):
+        assert "could not remove" in bob.refused("snapshot", source, to)
+        secure.fails("stat", to)
+    bob.ok("mkdir", "/home/bob/own")
+    bob.ok("snapshot", "/pub/d/f", "/home/bob/own/f")
+    bob.ok("chmod", "555", "/home/bob/own")
+    bob.ok("snapshot", "/home/bob/own", "/tmp/own")
+    bob.ok("chmod", "755", "/tmp/own")
+    bob.ok("rm", "-r", "/tmp/own")
+    secure.ok("chmod", "777", "/pub")
+    assert "could not remove" in bob.refused("snapshot", "/pub", "/home/bob/snap")
+    secure.ok("chmod", "777", "/pub/d")
+    bob.ok("snapshot", "/pub", "/home/bob/snap")
+    bob.ok("rm", "-r", "/home/bob/snap")
+    secure.ok("snapshot", "/home/bob", "/tmp/anns")
