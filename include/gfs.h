@@ -88,7 +88,7 @@ struct gfs_attr {
     uint32_t goal;       /* replicas wanted */
     uint32_t chunk_size_bytes;
     uint32_t chunk_count;
-    uint32_t entry_count; /* of a directory */
+    uint32_t entry_count; /* of a directory; 0 if you may not read it */
     uint32_t mode;
     uint32_t uid;
     uint32_t gid;

@@ -57,9 +57,25 @@ static void hide_path(const struct namespace *ns, ProtobufCBinaryData *path)
     }
 }
 
+static void hide_figures(const struct namespace *ns, Gfs__Attr *attr)
+{
+    if (attr != NULL && attr->type == GFS__FILE_TYPE__FILE_DIRECTORY &&
+        (ns == NULL || ns_access_file(ns, &everybody, attr->inode, false) != GFS_OK)) {
+        attr->entry_count = 0;
+        attr->below_bytes = 0;
+    }
+}
+
 void web_rights_hide(const struct namespace *ns, enum gfs_msg type, const ProtobufCMessage *reply)
 {
-    if (type == GFS_MSG_TOP) {
+    if (type == GFS_MSG_LOOKUP) {
+        hide_figures(ns, ((const Gfs__LookupReply *)reply)->attr);
+    } else if (type == GFS_MSG_READDIR) {
+        const Gfs__ReaddirReply *listing = (const Gfs__ReaddirReply *)reply;
+        for (size_t i = 0; i < listing->n_entries; i++) {
+            hide_figures(ns, listing->entries[i]->attr);
+        }
+    } else if (type == GFS_MSG_TOP) {
         const Gfs__TopReply *top = (const Gfs__TopReply *)reply;
         for (size_t i = 0; i < top->n_hot; i++) {
             hide_path(ns, &top->hot[i]->path);

@@ -14,7 +14,7 @@
  */
 enum gfs_err web_rights_check(const struct namespace *ns, enum gfs_msg type,
                               const ProtobufCMessage *msg) GFS_MUST_CHECK;
-/* Takes the paths that are not for everybody out of an answer about the cluster. */
+/* Takes the paths, and the figures of directories, that are not for everybody out of an answer. */
 void web_rights_hide(const struct namespace *ns, enum gfs_msg type, const ProtobufCMessage *reply);
 
 #endif

@@ -60,7 +60,7 @@ static void stat_json(const struct ctl *ctl, const char *path, const struct gfs_
     out_add_u64(object, "inode", attr->inode);
     out_add_changed(object, ctl, attr);
     links_add(ctl, path, attr, object);
-    if (attr->type == GFS_TYPE_DIR)
+    if (attr->type == GFS_TYPE_DIR && !chunks->is_hidden)
         out_add_u64(object, "entries", attr->entry_count);
     for (size_t i = 0; i < chunks->count; i++)
         out_append(array, stat_json_chunk(&chunks->items[i]));
@@ -99,9 +99,9 @@ static void stat_human(const struct ctl *ctl, const char *path, const struct gfs
     out_name(ctl, path);
     links_print(ctl, path, attr);
     printf(": %s", out_type(attr));
-    if (attr->type == GFS_TYPE_DIR)
+    if (attr->type == GFS_TYPE_DIR && !chunks->is_hidden)
         printf(", %u entries", attr->entry_count);
-    else
+    if (attr->type != GFS_TYPE_DIR)
         printf(", %" PRIu64 " bytes (%s)", attr->size_bytes, size);
     printf("\n  goal %u, chunk size %u, mode %04o, uid %u, gid %u, modified %s\n", attr->goal,
            attr->chunk_size_bytes, attr->mode & 07777, attr->uid, attr->gid, mtime);
@@ -126,6 +126,19 @@ enum ctl_exit stat_check(struct ctl *ctl)
     return wrong ? ctl_usage(ctl, "--format: %%%c means nothing", wrong) : CTL_OK;
 }
 
+/* The master tells 0 entries of a directory that we may not read. */
+static bool stat_is_closed(const struct ctl *ctl, const char *path)
+{
+    struct gfs_dir *dir;
+    struct gfs_dirent entry;
+    enum gfs_err err = gfs_opendir(ctl->fs, path, &dir);
+    if (err == GFS_OK) {
+        err = gfs_readdir(dir, &entry);
+        gfs_closedir(dir);
+    }
+    return err == GFS_ERR_ACCESS;
+}
+
 enum ctl_exit stat_run(struct ctl *ctl)
 {
     const char *path = ctl->args[0];
@@ -140,6 +153,8 @@ enum ctl_exit stat_run(struct ctl *ctl)
         err = gfs_chunks(ctl->fs, path, &chunks.items, &chunks.count);
         chunks.is_hidden = err == GFS_ERR_ACCESS;
     }
+    if (err == GFS_OK && attr.type == GFS_TYPE_DIR && attr.entry_count == 0)
+        chunks.is_hidden = stat_is_closed(ctl, path);
     if (err != GFS_OK && !chunks.is_hidden)
         return ctl_fail_gfs(ctl, err, NULL);
     if (ctl->json)

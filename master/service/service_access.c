@@ -17,14 +17,6 @@
 #include "service_op.h"
 #include "trash.pb-c.h"
 
-struct ns_user service_user(const struct rpc_request *request)
-{
-    const struct auth_subject *who = rpc_conn_subject(request->conn);
-    bool may_all = who == NULL || who->role == AUTH_ROLE_MASTER ||
-                   request->peer_role != GFS_ROLE_CLIENT || auth_is_in_group(who, AUTH_GROUP_ADMIN);
-    return (struct ns_user){may_all ? NULL : &who->ids};
-}
-
 /* ---- one request --------------------------------------------------------------------------- */
 
 /* A request being looked at, and what is found. */

@@ -189,12 +189,21 @@ void op_answer_empty(struct op *op)
     op->reply = &empty.base;
 }
 
-void op_set_attr(struct op *op, const struct inode *inode, Gfs__Attr *ret_attr)
+struct ns_user service_user(const struct rpc_request *request)
 {
-    service_fill_attr(op->service->parts.ns, inode, ret_attr);
+    const struct auth_subject *who = rpc_conn_subject(request->conn);
+    bool may_all = who == NULL || who->role == AUTH_ROLE_MASTER ||
+                   request->peer_role != GFS_ROLE_CLIENT || auth_is_in_group(who, AUTH_GROUP_ADMIN);
+    return (struct ns_user){may_all ? NULL : &who->ids};
 }
 
-void service_fill_attr(const struct namespace *ns, const struct inode *inode, Gfs__Attr *ret_attr)
+void op_set_attr(struct op *op, const struct inode *inode, Gfs__Attr *ret_attr)
+{
+    service_fill_attr(op->service->parts.ns, op->request, inode, ret_attr);
+}
+
+void service_fill_attr(const struct namespace *ns, const struct rpc_request *request,
+                       const struct inode *inode, Gfs__Attr *ret_attr)
 {
     struct inode_attr attr;
     ns_attr(ns, inode, &attr);
@@ -212,6 +221,16 @@ void service_fill_attr(const struct namespace *ns, const struct inode *inode, Gf
     ret_attr->gid = attr.gid;
     ret_attr->chunk_count = attr.chunk_count;
     ret_attr->entry_count = attr.entry_count;
+    if (attr.type != INODE_DIR) {
+        return;
+    }
+    const struct ns_user user = service_user(request);
+    if (user.ids != NULL) {
+        ret_attr->below_bytes = 0; /* it counts what he may not see, too */
+        if (ns_access_file(ns, &user, attr.inode, false) != GFS_OK) {
+            ret_attr->entry_count = 0;
+        }
+    }
 }
 
 void op_make_lookup(struct op *op, const struct inode *inode)

@@ -175,7 +175,9 @@ void service_refuse(struct rpc_request *take_request, enum gfs_err err, const ch
 /* True: the journal is full, and the request was answered BUSY. */
 bool service_is_full(struct service *service, struct rpc_request *take_request);
 void op_set_attr(struct op *op, const struct inode *inode, Gfs__Attr *ret_attr);
-void service_fill_attr(const struct namespace *ns, const struct inode *inode, Gfs__Attr *ret_attr);
+/* As much as who asks may know. */
+void service_fill_attr(const struct namespace *ns, const struct rpc_request *request,
+                       const struct inode *inode, Gfs__Attr *ret_attr);
 int64_t service_wall_ms(void);
 /* Wall time as of the start, and on from there without steps: for how long a file is silent. */
 int64_t service_steady_ms(const struct service *service);

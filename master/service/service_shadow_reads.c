@@ -42,7 +42,7 @@ static Gfs__Attr *read_attr(struct shadow_read *read, const struct inode *inode)
 {
     Gfs__Attr *attr = read_alloc(read, 1, sizeof(*attr));
     if (attr != NULL) {
-        service_fill_attr(read->shadow->ns, inode, attr);
+        service_fill_attr(read->shadow->ns, read->request, inode, attr);
     }
     return attr;
 }

@@ -1,7 +1,12 @@
 """Users of a cluster with credentials: whose files are whose."""
 
+import json
+import re
+import urllib.request
+
 import pytest
 
+from authority import credentials
 from cluster import MIB, random_bytes
 from daemon import Daemon
 from waiting import wait_until
@@ -246,3 +251,26 @@ def test_no_snapshot_is_made_that_its_maker_could_not_remove(secure, bob, eve):
     bob.ok("snapshot", "/pub", "/home/bob/snap")
     bob.ok("rm", "-r", "/home/bob/snap")
     secure.ok("snapshot", "/home/bob", "/tmp/anns")
+
+
+def test_a_closed_directory_tells_no_figures(authority, make_cluster):
+    options = credentials(authority)
+    options["master_options"] += ["--http", "127.0.0.1:0"]
+    cluster = make_cluster(servers=1, **options)
+    eve = User(cluster, authority, "eve")
+    for path in ("/closed", "/open"):
+        cluster.ok("mkdir", path)
+        cluster.put_bytes(b"x" * 77, path + "/f", "--goal", "1")
+    cluster.ok("mkdir", "/empty")
+    cluster.ok("chmod", "711", "/closed")
+    assert cluster.json("stat", "/closed")["entries"] == 1
+    assert [cluster.json(*eve.options, "stat", path).get("entries")
+            for path in ("/closed", "/open", "/empty")] == [None, 1, 0]
+    assert "entries" not in eve.ok("stat", "/closed").text
+    eve.refused("du", "/closed")
+    eve.refused("policy", "get", "/closed")
+    with open(cluster.master.out_path) as file:
+        http = re.search(r"http on (\S+)", file.read())[1]
+    with urllib.request.urlopen(f"http://{http}/api/readdir?path=/") as answer:
+        assert [(entry["attr"]["entry_count"], int(entry["attr"]["below_bytes"]))
+                for entry in json.load(answer)["entries"]] == [(0, 0), (0, 0), (1, 77)]
