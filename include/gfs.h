@@ -227,6 +227,9 @@ GFS_API void gfs_disconnect(struct gfs *fs);
  * A master that is down is none of them. */
 GFS_API const char *gfs_connect_note(const struct gfs *fs);
 
+/* When the credential in use ends, in ms since the epoch; 0: there is none. */
+GFS_API int64_t gfs_credential_end_ms(const struct gfs *fs);
+
 /* With shadow_reads: how old the oldest answer of a master that follows was so far; 0: none did. */
 GFS_API uint32_t gfs_shadow_age_ms(const struct gfs *fs);
 

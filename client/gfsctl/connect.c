@@ -2,10 +2,13 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 
+#include "common/process/process.h"
 #include "profile.h"
 
 #define CONNECT_ASK_MS 5000u
+#define CONNECT_DAY_S  86400
 
 /* Whether the environment says something, which libgfs reads. */
 static bool is_in_environment(const char *name)
@@ -67,6 +70,17 @@ enum ctl_exit connect_open(struct ctl *ctl)
     result = connect_by(ctl, &profile);
     profile_release(&profile);
     return result;
+}
+
+void connect_warn_of_end(const struct ctl *ctl)
+{
+    int64_t end_s = gfs_credential_end_ms(ctl->fs) / 1000;
+    int64_t left_days = (end_s - (int64_t)time(NULL)) / CONNECT_DAY_S;
+    if (end_s == 0 || left_days >= CREDENTIAL_WARN_DAYS)
+        return;
+    fflush(stdout);
+    fprintf(stderr, "gfsctl: warning: your credential ends in %d days: gfsctl security renew\n",
+            (int)left_days);
 }
 
 bool connect_is_silence(enum gfs_err err)

@@ -11,5 +11,7 @@ enum ctl_exit connect_open(struct ctl *ctl);
 bool connect_is_silence(enum gfs_err err);
 /* Whether one does, asked anew: known within a few seconds, whatever ctl->fs waits for. */
 bool connect_answers(const struct ctl *ctl);
+/* A line on stderr if the credential of ctl->fs ends soon. */
+void connect_warn_of_end(const struct ctl *ctl);
 
 #endif

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "connect.h"
 #include "groups.h"
 #include "interrupt.h"
 #include "out.h"
@@ -109,6 +110,7 @@ static enum ctl_exit servers_warn(struct ctl *ctl)
     for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest))
         fprintf(stderr, "gfsctl: warning: %s\n", line);
     gfs_free(text);
+    connect_warn_of_end(ctl);
     return CTL_OK;
 }
 

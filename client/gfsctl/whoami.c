@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "accounts.h"
+#include "connect.h"
 #include "groups.h"
 #include "out.h"
 
@@ -44,6 +45,7 @@ enum ctl_exit whoami_run(struct ctl *ctl)
            identity.may_all       ? " (may do everything)"
            : identity.is_squashed ? " (an administrator elsewhere, nobody from here: --root-squash)"
                                   : "");
+    connect_warn_of_end(ctl);
     return CTL_OK;
 }
 

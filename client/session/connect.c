@@ -278,6 +278,11 @@ const char *gfs_connect_note(const struct gfs *fs)
     return fs->leader.bad;
 }
 
+int64_t gfs_credential_end_ms(const struct gfs *fs)
+{
+    return fs->auth != NULL ? auth_until_s(fs->auth) * 1000 : 0;
+}
+
 const char *gfs_version(void)
 {
     return GFS_VERSION_TEXT;

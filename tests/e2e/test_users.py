@@ -89,3 +89,10 @@ def test_names_that_are_not_known_say_what_to_do(secure, authority, folder, monk
     monkeypatch.setenv("GFS_NAMES", os.path.join(folder, "nothing"))
     assert "No such file" in told("chown", "root", "/")
     secure.ok("ls", "-l", "/")
+
+
+def test_a_user_is_warned_of_the_end_of_his_credential(secure, authority):
+    for command in ("whoami", "servers"):
+        assert secure.ok("--credential", authority.user("bob", "--for", "32d"), command).err == ""
+        told = secure.ok("--credential", authority.user("bob", "--for", "20d"), command).err
+        assert re.search("your credential ends in (19|20) days", told)
