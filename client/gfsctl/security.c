@@ -39,6 +39,15 @@ static enum ctl_exit issue(const struct ctl *ctl, const char *dir,
     return CTL_OK;
 }
 
+static enum ctl_exit check_names(const struct ctl *ctl, const char **names, int count)
+{
+    for (int i = 0; i < count; i++)
+        if (strlen(names[i]) >= AUTH_NAME_BYTES)
+            return ctl_usage(ctl, "'%s': a name has %d bytes at most", names[i],
+                             AUTH_NAME_BYTES - 1);
+    return CTL_OK;
+}
+
 /* ---- verbs --------------------------------------------------------------------------------- */
 
 static enum ctl_exit run_init(struct ctl *ctl, const char **args, int count)
@@ -57,7 +66,7 @@ static enum ctl_exit run_issue(struct ctl *ctl, const char **args, int count)
         return ctl_usage(ctl, "issue: --role master, chunkserver or gateway is missing");
     if (!auth_role_parse(ctl->role, &subject.role) || subject.role == AUTH_ROLE_USER)
         return ctl_usage(ctl, "--role: '%s' is not master, chunkserver or gateway", ctl->role);
-    enum ctl_exit result = CTL_OK;
+    enum ctl_exit result = check_names(ctl, args + 1, count - 1);
     for (int i = 1; i < count && result == CTL_OK; i++) {
         snprintf(subject.name, sizeof subject.name, "%s", args[i]);
         result = issue(ctl, args[0], &subject);
@@ -68,6 +77,9 @@ static enum ctl_exit run_issue(struct ctl *ctl, const char **args, int count)
 static enum ctl_exit run_user_add(struct ctl *ctl, const char **args, int count)
 {
     struct auth_subject subject = {.role = AUTH_ROLE_USER};
+    enum ctl_exit result = check_names(ctl, args + 1, 1);
+    if (result != CTL_OK)
+        return result;
     if (ctl->groups && strlen(ctl->groups) >= sizeof subject.groups)
         return ctl_usage(ctl, "--groups: at most %zu bytes", sizeof subject.groups - 1);
     snprintf(subject.name, sizeof subject.name, "%s", args[1]);

@@ -96,3 +96,12 @@ def test_a_user_is_warned_of_the_end_of_his_credential(secure, authority):
         assert secure.ok("--credential", authority.user("bob", "--for", "32d"), command).err == ""
         told = secure.ok("--credential", authority.user("bob", "--for", "20d"), command).err
         assert re.search("your credential ends in (19|20) days", told)
+
+
+def test_names_that_are_too_long_are_refused(authority):
+    before = sorted(os.listdir(authority.path))
+    for command in (["user", "add", authority.path], ["issue", authority.path, "--role", "master", "a"]):
+        done = security(*command, "n" * 65)
+        assert done.returncode == 2 and "64 bytes at most" in done.stderr
+    assert sorted(os.listdir(authority.path)) == before
+    assert authority.user("n" * 64).endswith("n" * 64 + ".cred")
