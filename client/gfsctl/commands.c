@@ -348,7 +348,9 @@ const struct ctl_command ctl_commands[] = {
      "list the masters, or change their group",
      "Prints one line per master; any of them answers. INDEX is the last change in that master's "
      "database, LAG how many changes it is behind, AGE_MS how long ago it was last heard of. "
-     "STATE is up, or the reason why it does not answer. add takes a new master into the group, "
+     "ROLE is leader, follower, candidate (it asks for votes), learner (it is being added, and has "
+     "no vote yet) or new (it is in no group yet). STATE is up, or the reason why it does not "
+     "answer. add takes a new master into the group, "
      "which must have been started with an empty --data, and ends when it has all metadata; "
      "remove takes one out; transfer makes another one the leader.",
      "gfsctl masters\n"
