@@ -128,6 +128,7 @@ static enum gfs_err open_audit(struct main_state *state)
 {
     const struct audit_options options = {
         .dir = state->options.data,
+        .hides_paths = state->seal != NULL,
         .mode = (enum audit_mode)state->options.audit,
         .file_bytes = state->options.audit_size,
         .files = (uint32_t)state->options.audit_files,

@@ -89,8 +89,13 @@ static bool open_dir(struct program *program)
 
 static bool open_audit(struct program *program)
 {
+    const char *elsewhere = program->options.audit_dir;
+    if (elsewhere[0] != '\0' && access(elsewhere, W_OK | X_OK) != 0) {
+        return master_complain(elsewhere, GFS_ERR_LOCAL, "--audit-dir must be there, and writable");
+    }
     const struct audit_options options = {
-        .dir = program->options.data,
+        .dir = elsewhere[0] != '\0' ? elsewhere : program->options.data,
+        .hides_paths = elsewhere[0] == '\0' && program->seal != NULL,
         .mode = (enum audit_mode)program->options.audit,
         .file_bytes = program->options.audit_size,
         .files = (uint32_t)program->options.audit_files,

@@ -12,6 +12,7 @@
 struct audit {
     struct rpc_audit requests;
     atomic_int mode; /* enum audit_mode */
+    bool hides_paths;
     struct audit_writer *writer;
     struct per_second strangers;
 };
@@ -43,7 +44,7 @@ static void on_answered(struct rpc_audit *requests, const struct rpc_audit_one *
 
     if (!is_wanted(one, atomic_load_explicit(&audit->mode, memory_order_relaxed)))
         return;
-    audit_line_of(one, &line);
+    audit_line_of(one, audit->hides_paths, &line);
     audit_writer_push(audit->writer, &line);
 }
 
@@ -72,6 +73,7 @@ enum gfs_err audit_new(const struct audit_options *options, struct audit **ret_a
     if (!audit)
         return GFS_ERR_NO_MEMORY;
     audit->requests = (struct rpc_audit){on_answered, on_denied};
+    audit->hides_paths = options->hides_paths;
     atomic_init(&audit->mode, options->mode);
     err = audit_writer_new(options->dir, options->file_bytes, options->files, &audit->writer);
     if (err) {

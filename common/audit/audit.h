@@ -13,6 +13,7 @@
 #ifndef COMMON_AUDIT_H
 #define COMMON_AUDIT_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/rpc/rpc.h"
@@ -27,10 +28,11 @@ enum audit_mode { AUDIT_OFF, AUDIT_DENIED, AUDIT_ALL };
 
 struct audit;
 struct audit_options {
-    const char *dir; /* the daemon's data directory */
+    const char *dir;
     enum audit_mode mode;
     uint64_t file_bytes; /* audit.log becomes audit.log.1 before it is larger, that .2 ... */
     uint32_t files;      /* ... and so many are kept besides it, one at least */
+    bool hides_paths;    /* dir is on a disk that is to tell no names */
 };
 
 enum gfs_err audit_new(const struct audit_options *options,

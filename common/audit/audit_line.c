@@ -22,6 +22,7 @@ struct members {
     struct member all[AUDIT_MEMBERS_MAX];
     size_t count;
     size_t text_bytes; /* of all */
+    bool hides_paths, has_hidden;
 };
 
 /* Of requests, wherever they are, unless they are empty, 0 or false. No others are told: one that
@@ -50,6 +51,14 @@ static void add_text(struct members *members, const char *key, const void *text,
         text_bytes = left_bytes;
     members->text_bytes += text_bytes;
     add(members, (struct member){key, TEXT, text, text_bytes, 0});
+}
+
+static void add_path(struct members *members, const char *key, const void *path, size_t path_bytes)
+{
+    if (path_bytes > 0 && members->hides_paths)
+        members->has_hidden = true;
+    else if (path_bytes > 0)
+        add_text(members, key, path, path_bytes);
 }
 
 static void add_string(struct members *members, const char *key, const char *text)
@@ -83,8 +92,10 @@ static void add_field(struct members *members, const char *key, ProtobufCType ty
     case PROTOBUF_C_TYPE_STRING:
         add_string(members, key, *(const char *const *)value);
         return;
-    case PROTOBUF_C_TYPE_BYTES:
-        if (bytes->len > 0)
+    case PROTOBUF_C_TYPE_BYTES: /* but for a server's id, any may be a path */
+        if (strcmp(key, "server") != 0)
+            add_path(members, key, bytes->data, bytes->len);
+        else if (bytes->len > 0)
             add_text(members, key, bytes->data, bytes->len);
         return;
     case PROTOBUF_C_TYPE_BOOL:
@@ -167,22 +178,23 @@ static void make_line(const struct members *members, struct audit_line *ret_line
     ret_line->text_bytes = (size_t)(to - ret_line->text);
 }
 
-void audit_line_of(const struct rpc_audit_one *one, struct audit_line *ret_line)
+void audit_line_of(const struct rpc_audit_one *one, bool hides_paths, struct audit_line *ret_line)
 {
     static const char *const roles[] = {[GFS_ROLE_CLIENT] = "",
                                         [GFS_ROLE_CHUNKSERVER] = "chunkserver",
                                         [GFS_ROLE_MASTER] = "master"};
     const struct rpc_request *request = one->request;
-    struct members members = {.count = 0};
+    struct members members = {.hides_paths = hides_paths};
     char value[AUDIT_VALUE_BYTES];
 
     add_string(&members, "who", rpc_conn_peer_user(request->conn));
     add_string(&members, "role", roles[request->peer_role]);
     add_string(&members, "from", rpc_conn_peer_addr(request->conn));
     add_string(&members, "what", one->name);
-    if (request->path.len > 0)
-        add_text(&members, "path", request->path.data, request->path.len);
+    add_path(&members, "path", request->path.data, request->path.len);
     add_fields(&members, request->msg);
+    if (members.has_hidden)
+        add_number(&members, "paths_hidden", FLAG, 1);
     audit_value_of(request, value);
     add_string(&members, "value", value);
     add_string(&members, "result", gfs_err_name(one->err));

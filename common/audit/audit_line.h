@@ -22,7 +22,7 @@ struct audit_line {
     char text[AUDIT_LINE_BYTES]; /* members of an object: "who":"ann","from":... */
 };
 
-void audit_line_of(const struct rpc_audit_one *one, struct audit_line *ret_line);
+void audit_line_of(const struct rpc_audit_one *one, bool hides_paths, struct audit_line *ret_line);
 void audit_line_denied(const struct rpc_denied *denied, struct audit_line *ret_line);
 void audit_line_credential(const char *file, enum gfs_err err, const char *why,
                            struct audit_line *ret_line);

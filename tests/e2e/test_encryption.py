@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from authority import credentials
 from cluster import MIB, Cluster
 from daemon import BIN, Daemon
 from masters import GroupCluster, in_use
@@ -72,6 +73,31 @@ def test_disks_tell_neither_bytes_nor_names(make_cluster, key, medium):
     cluster.wait_replicas_ok(f"/{NAME}/{NAME}", 3)
     cluster.ok("fsck")
     assert cluster.get_bytes(f"/{NAME}/{NAME}") == data
+
+
+@pytest.mark.parametrize("elsewhere", [False, True])
+def test_nor_does_the_audit_log(make_cluster, authority, key, folder, elsewhere):
+    given = {name: more + ["--data-key", key, "--audit", "all"]
+             for name, more in credentials(authority).items()}
+    given["master_options"] += ["--audit-dir", folder] if elsewhere else []
+    cluster = make_cluster(**given)
+    fill(cluster)
+    path = f"/{NAME}/{NAME}"
+    for command in (["snapshot", path, path + "2"], ["mv", path + "2", path + "3"], ["rm", path + "3"],
+                    ["undelete", path + "3"], ["truncate", "1", path], ["chmod", "700", "/" + NAME],
+                    ["policy", "set", "/" + NAME, "goal=2"], ["scrub", path]):
+        cluster.ok(*command)
+    for command in ("cat", "why"):
+        cluster.fails("--credential", authority.user("bob"), command, path)
+    log = Path(folder if elsewhere else cluster.master.data, "audit.log")
+    wait_until(lambda: log.exists() and '"WHY"' in log.read_text(), "the last line")
+    assert found(cluster) == set()
+    assert (NAME in log.read_text()) == elsewhere != ('"paths_hidden":true' in log.read_text())
+
+
+def test_a_directory_for_the_audit_log_that_is_not_there(folder):
+    master = Daemon("gfs-master", "master", folder, ["--audit-dir", os.path.join(folder, "nothing")])
+    assert master.spawn().wait() == 1 and "--audit-dir must be there" in master.log()
 
 
 def derived(key, sealed, info):

@@ -29,7 +29,7 @@ static const char *path_of(const char *name)
 
 static void open_audit(enum audit_mode mode, uint64_t file_bytes, uint32_t files)
 {
-    const struct audit_options options = {dir, mode, file_bytes, files};
+    const struct audit_options options = {dir, mode, file_bytes, files, false};
 
     assert_int_equal(audit_new(&options, &audit), GFS_OK);
 }
