@@ -266,10 +266,11 @@ static void group_on_request(void *arg, struct rpc_request *take_request)
     if (group_takes(master->group, take_request)) {
         return;
     }
-    if (service != NULL && !atomic_load(&master->lost)) {
+    bool lost = atomic_load(&master->lost);
+    if (service != NULL && !lost) {
         rpc_conn_move(take_request->conn); /* hand-overs cost half as much as a stat */
         service_on_request(service, take_request);
-    } else if (shadow_takes(take_request)) {
+    } else if (!lost && shadow_takes(take_request)) {
         shadow_on_request(master->shadow, take_request);
     } else {
         group_redirect(master->group, take_request);
@@ -344,12 +345,9 @@ static void on_lost(void *arg)
     struct master *master = arg;
     log_event(LOG_WARN, "leads_no_more", "action=\"begins anew\"");
     atomic_store(&master->lost, true);
-    master->anew.fn = anew_task;
-    loop_post(master->loop, &master->anew);
 }
 
-/* The database is to be another one: what is in memory is worth nothing. */
-static void on_state(void *arg)
+static void on_anew(void *arg)
 {
     struct master *master = arg;
     master->anew.fn = anew_task;
@@ -410,8 +408,8 @@ static bool open_group(struct master *master)
         .loop = master->loop,
         .auth = master->options->auth,
     };
-    struct group_events events = {on_news,  on_lead,     on_lost,    on_group_failed,
-                                  on_state, on_standing, on_cluster, master};
+    struct group_events events = {on_news, on_lead,     on_lost,    on_group_failed,
+                                  on_anew, on_standing, on_cluster, master};
     char detail[GROUP_DETAIL_BYTES];
     if (master->dir.term != 0 && !group_was_here(options.data_dir)) {
         return master_complain("group", GFS_ERR_BAD_FORMAT,

@@ -14,7 +14,9 @@
  * that memory can follow too; who asks it is sent to the leader. Once elected, with every entry of
  * earlier terms in its database and memory, it is told to lead (on_lead), and serves. A leader's
  * memory changes before an entry is committed, so when it leads no more, what it has in memory is
- * worth nothing: on_lost is to begin the program anew, at once.
+ * worth nothing: it is to stop serving at once (on_lost), and to begin anew (on_anew). If it has
+ * just voted for another master, on_anew waits until that one leads, or for an election time: the
+ * vote leaves only when it is on disk, and may be needed.
  *
  * The list of masters, the first founding: form.h. What stands in the log: entry.h.
  */
@@ -47,9 +49,9 @@ struct group_events {
     void (*on_lead)(void *arg, uint32_t term); /* the metadata loop */
     void (*on_lost)(void *arg);                /* the raft loop, once; not after group_stop */
     void (*on_failed)(void *arg);              /* the metadata loop: the program is to end */
-    /* The raft loop, once: the leader's database was copied, the program is to begin anew with it.
-     */
-    void (*on_state)(void *arg);
+    /* The raft loop, once: the program is to begin anew. After on_lost, or when the leader's
+     * database was copied. */
+    void (*on_anew)(void *arg);
     /* What clients and chunkservers are to be told: the raft loop. */
     void (*on_standing)(void *arg, const struct rpc_standing *standing);
     /* The group's cluster, learnt from another master: the metadata loop. */
@@ -91,7 +93,7 @@ void group_free(struct group *group);
 bool group_takes(struct group *group, struct rpc_request *request);
 /* Answers NOT_LEADER, with who leads, or why nobody does. Any thread. */
 void group_redirect(struct group *group, struct rpc_request *take_request);
-/* The database cannot be read: the leader's takes its place, with on_state. Any thread. */
+/* The database cannot be read: the leader's takes its place, with on_anew. Any thread. */
 void group_mend(struct group *group);
 /* The cluster is known now. Any thread. */
 void group_set_cluster(struct group *group, const uint8_t cluster_id[GFS_UUID_BYTES]);

@@ -70,7 +70,7 @@ static void behind_done(void *arg, enum gfs_err err, const char *words)
     }
     log_event(LOG_INFO, "state_copied", "from=%s index=%llu action=\"begins anew\"",
               group->behind.leader, (unsigned long long)group->behind.index);
-    group->events.on_state(group->events.arg);
+    group_tell_anew(group);
 }
 
 static void behind_ask(struct group *group, void (*told)(void *, const struct rpc_answer *))

@@ -115,6 +115,8 @@ struct group {
     uint64_t hello_at_ms;
     bool led;
     uint32_t lead_term;
+    uint64_t anew_at_ms; /* once it is lost: on_anew comes then at the latest */
+    bool told_anew;
     bool started;
     bool forming;
     char told[MEMBERS_DETAIL_BYTES]; /* of forming, in the log */
@@ -159,6 +161,8 @@ enum gfs_err group_look_up(struct group *group, const char *name, group_named *d
 
 /* ---- group_process.c ---- */
 uint64_t group_id_new(void);
+/* Calls on_anew, unless that was done. The raft loop. */
+void group_tell_anew(struct group *group);
 
 /* ---- group_net.c ---- */
 void group_send(void *arg, uint64_t peer, const char *address, const void *bytes, size_t len_bytes);

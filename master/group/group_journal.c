@@ -65,7 +65,7 @@ static enum gfs_err propose_once(struct group *group, const uint8_t *data, size_
 }
 
 /* Whether a change that did not get through is in the log nobody here can know: the program begins
- * anew (on_lost), and until then, or until it stops, there is nothing to say. Only a load ends. */
+ * anew (on_anew), and until then, or until it stops, there is nothing to say. Only a load ends. */
 static enum gfs_err group_propose(struct group *group, const uint8_t *data, size_t len_bytes)
 {
     for (;;) {

@@ -71,6 +71,31 @@ static void tell_standing(struct group *group)
     group->events.on_standing(group->events.arg, &standing);
 }
 
+/* It has voted for another master, which does not lead yet. */
+static bool is_electing_another(const struct group *group)
+{
+    struct raft_node_stat stat;
+    raft_node_stat(group->node, &stat);
+    return group->leader.id == 0 && group->role == RAFT_NODE_FOLLOWER && stat.voted_for != 0 &&
+           stat.voted_for != stat.self_id;
+}
+
+/* At each change of role or term after it has led. */
+static void lose(struct group *group)
+{
+    if (!atomic_exchange(&group->lost, true)) {
+        group->anew_at_ms = loop_now_ms() + group->options.election_ms;
+        group->events.on_lost(group->events.arg);
+        pthread_mutex_lock(&group->lock);
+        group->leader_addr[0] = '\0';
+        pthread_cond_broadcast(&group->stopped);
+        pthread_mutex_unlock(&group->lock);
+    }
+    if (!is_electing_another(group)) {
+        group_tell_anew(group);
+    }
+}
+
 static void on_role(void *arg, enum raft_node_role role, uint64_t term,
                     const struct raft_node_leader *leader)
 {
@@ -90,13 +115,7 @@ static void on_role(void *arg, enum raft_node_role role, uint64_t term,
         return;
     }
     if (group->led && (role != RAFT_NODE_LEADER || term != group->lead_term)) {
-        if (!atomic_exchange(&group->lost, true)) {
-            group->events.on_lost(group->events.arg);
-            pthread_mutex_lock(&group->lock);
-            group->leader_addr[0] = '\0';
-            pthread_cond_broadcast(&group->stopped);
-            pthread_mutex_unlock(&group->lock);
-        }
+        lose(group);
         return;
     }
     tell_standing(group);
@@ -130,6 +149,9 @@ static void on_tick(struct loop_timer *timer)
     /* Likewise: what is committed may wait for space to be applied. */
     if (atomic_load(&group->lost)) {
         raft_node_give_up(group->node);
+        if (now_ms >= group->anew_at_ms) {
+            group_tell_anew(group);
+        }
     }
     bool moved = group_peers_tick(group, now_ms);
     group_hello_tick(group, now_ms);

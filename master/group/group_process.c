@@ -39,6 +39,14 @@ enum gfs_err group_take_state(const char *data_dir, char *ret_detail)
     return err;
 }
 
+void group_tell_anew(struct group *group)
+{
+    if (!group->told_anew && !atomic_load(&group->stopping)) {
+        group->told_anew = true;
+        group->events.on_anew(group->events.arg);
+    }
+}
+
 /* The process stays the same, which tells this life from one that only has the same environment. */
 static void life_name(char ret_text[24])
 {

@@ -477,6 +477,7 @@ void raft_core_stat(const struct raft_core *core, struct raft_node_stat *ret_sta
     ret_stat->is_changing =
         core->change.step != RAFT_CORE_NO_CHANGE || raft->configuration_uncommitted_index != 0;
     ret_stat->term = raft->current_term;
+    ret_stat->voted_for = raft->voted_for;
     ret_stat->leader = core->leader;
     ret_stat->last_index = core->tail;
     ret_stat->commit_index = raft->last_applied;

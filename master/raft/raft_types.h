@@ -80,6 +80,7 @@ struct raft_node_stat {
     enum raft_node_role role;
     bool elected; /* it leads, or will when its no-op is committed */
     uint64_t term;
+    uint64_t voted_for; /* in that term, perhaps not on disk yet; 0: nobody */
     struct raft_node_leader leader;
     uint64_t last_index;
     uint64_t commit_index;

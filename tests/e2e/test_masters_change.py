@@ -64,6 +64,29 @@ def test_leadership_is_handed_over_and_the_next_one_serves(group):
     assert group.wait_leader() is not other
 
 
+@pytest.fixture
+def patient_group(folder):
+    """A master that begins anew on a loaded machine is back before the next election."""
+    yield from in_use(GroupCluster(os.path.join(folder, "group"), servers=0,
+                                   master_options=["--election-ms", "2000"]))
+
+
+def test_a_transfer_that_needs_the_old_leaders_vote_takes_one_term(patient_group):
+    group = patient_group
+    group.ok("mkdir", "/a")
+    group.wait_whole()
+    leader = group.wait_leader()
+    dead, other = (master for master in group.masters if master is not leader)
+    term = told_term(leader)
+    dead.kill()
+    group.ok("masters", "transfer", other.addr)
+    group.ok("mkdir", "/b")
+    assert group.wait_leader() is other and told_term(other) == term + 1
+    assert "event=leads_no_more" in leader.log(50)
+    dead.start()
+    group.wait_whole()
+
+
 def test_a_leader_that_is_removed_hands_over_first(group):
     group.ok("mkdir", "/before")
     leader = group.wait_leader()

@@ -215,9 +215,11 @@ GROUP_MUTANTS = [
      "    if (err == GFS_OK) {\n        err = kv_write(store->kv, batch, false);\n    }\n"
      "    kv_batch_free(batch);\n    return err;\n}\n\nenum gfs_err raft_store_enter"),
     ("who leads no more keeps what it had in memory", "master/master.c",
-     "    atomic_store(&master->lost, true);\n    master->anew.fn = anew_task;\n"
+     "    atomic_store(&master->lost, true);\n}\n\nstatic void on_anew(void *arg)\n{\n"
+     "    struct master *master = arg;\n    master->anew.fn = anew_task;\n"
      "    loop_post(master->loop, &master->anew);\n",
-     "    master->anew.fn = anew_task;\n"),
+     "    (void)master;\n}\n\nstatic void on_anew(void *arg)\n{\n"
+     "    struct master *master = arg;\n    master->anew.fn = anew_task;\n"),
     ("the next leader begins with an epoch that was used", "master/group/replica.c",
      "        return replica_keep_epoch(replica, whole.epoch);",
      "        return whole.epoch > 1 ? GFS_OK : replica_keep_epoch(replica, whole.epoch);"),
