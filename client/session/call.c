@@ -102,11 +102,11 @@ struct call_wait {
 };
 
 /* That the last try had no time left tells less than why those before failed, and that one master
- * is down less than that another one is behind. */
+ * is down or silent less than that another one is behind. */
 static bool tells_less(enum gfs_err err, enum gfs_err before)
 {
     return (err == GFS_ERR_TIMEOUT && before == GFS_ERR_CONN) ||
-           (masters_is_fault(err) && before == GFS_ERR_BEHIND);
+           ((masters_is_fault(err) || err == GFS_ERR_TIMEOUT) && before == GFS_ERR_BEHIND);
 }
 
 static void call_end(struct call_wait *wait, const struct rpc_answer *answer, enum gfs_err err)

@@ -73,6 +73,25 @@ def test_reads_go_on_without_a_majority_until_they_would_be_too_old(group):
     group.wait_leader()
 
 
+@pytest.mark.parametrize("stopped", ["leader", "follower"])
+def test_a_master_that_stands_still_does_not_hide_that_another_is_behind(group, stopped):
+    group.ok("mkdir", "/a")
+    leader = group.wait_leader()
+    stays, other = followers(group)
+    wait_until(lambda: shadow(group, stays, "ls", "/").lines == ["a"], "it follows", 30)
+    still, dead = (leader, other) if stopped == "leader" else (other, leader)
+    still.signal(signal.SIGSTOP)
+    dead.kill()
+    try:
+        wait_until(lambda: "too far behind" in shadow(group, stays, "--timeout", "1", "ls", "/",
+                                                      oldest=1).err, "it is too old", 20)
+        assert "too far behind" in group.fails("--shadow=1", "--timeout", "2", "ls", "/").err
+    finally:
+        still.signal(signal.SIGCONT)
+    dead.start()
+    group.wait_whole()
+
+
 def test_a_new_leader_knows_where_chunks_are(group):
     """Before any report to it has ended: it was told while it followed."""
     data = random_bytes(4 * MIB)
