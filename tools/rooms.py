@@ -4,7 +4,8 @@ A folder below common/, master/, chunkserver/ or client/ is a room. One header o
 opening comment says so ("Door of master/lease"). From outside only the door is included; tests may
 include what they test. A room within a room (chunkserver/store/log) is open to the outer one only.
 
-A module is a .c file with the header of its name. Modules never include each other in a circle.
+A module is a .c file with the header of its name. Modules never include each other in a circle, and
+neither do rooms. A room within a room counts as one of its own.
 """
 
 import collections
@@ -104,7 +105,18 @@ def check_circles(text):
     return ["a circle of includes: " + " ".join(part) for part in circles(graph)]
 
 
+def check_room_circles(text):
+    """Different modules of two rooms can close a circle that no two modules do."""
+    rooms = rooms_of(text)
+    graph = collections.defaultdict(set)
+    for path, lines in text.items():
+        room = os.path.dirname(path)
+        if room in rooms:
+            graph[room] |= {os.path.dirname(target) for _, target in includes(path, lines, text)}
+    return ["a circle of rooms: " + " ".join(part) for part in circles(graph)]
+
+
 def check(root, paths):
     """One line a finding."""
     text = {path: floors.read(root, path) for path in paths}
-    return check_doors(text) + check_circles(text)
+    return check_doors(text) + check_circles(text) + check_room_circles(text)
