@@ -49,8 +49,8 @@ struct group_events {
     void (*on_lead)(void *arg, uint32_t term); /* the metadata loop */
     void (*on_lost)(void *arg);                /* the raft loop, once; not after group_stop */
     void (*on_failed)(void *arg);              /* the metadata loop: the program is to end */
-    /* The raft loop, once: the program is to begin anew. After on_lost, or when the leader's
-     * database was copied. */
+    /* The raft loop, once: the program is to begin anew. After on_lost, when the leader's database
+     * was copied, or when a change of the group was taken back. */
     void (*on_anew)(void *arg);
     /* What clients and chunkservers are to be told: the raft loop. */
     void (*on_standing)(void *arg, const struct rpc_standing *standing);

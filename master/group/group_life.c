@@ -39,6 +39,17 @@ static void on_broken(void *arg, enum gfs_err err, const char *words)
     }
 }
 
+/* STOPPING: nothing is damaged, the log only has to be read again. */
+static void on_log_failed(void *arg, enum gfs_err err, const char *words)
+{
+    if (err != GFS_ERR_STOPPING) {
+        on_broken(arg, err, words);
+        return;
+    }
+    log_event(LOG_WARN, "group_taken_back", "detail=\"%s\" action=\"begins anew\"", words);
+    group_tell_anew(arg);
+}
+
 _Static_assert(RPC_MASTERS_BYTES >= MEMBERS_MAX * ADDR_TEXT_MAX_BYTES, "all fit");
 
 /* What others are told of who leads, and of who there is. */
@@ -187,7 +198,7 @@ static enum gfs_err open_log(struct group *group, char *ret_detail)
         .send = group_send,
         .on_role = on_role,
         .apply = group_follow_apply,
-        .on_failed = on_broken,
+        .on_failed = on_log_failed,
         .on_behind = group_on_behind,
     };
     return raft_node_new(group->loop, &options, &io, &group->node, ret_detail, GROUP_DETAIL_BYTES);

@@ -2,6 +2,7 @@
 
 import os
 import shutil
+import signal
 import struct
 import subprocess
 
@@ -84,6 +85,29 @@ def test_a_transfer_that_needs_the_old_leaders_vote_takes_one_term(patient_group
     assert group.wait_leader() is other and told_term(other) == term + 1
     assert "event=leads_no_more" in leader.log(50)
     dead.start()
+    group.wait_whole()
+
+
+def test_a_master_whose_change_of_the_group_is_taken_back_stays_up(patient_group):
+    group = patient_group
+    group.ok("mkdir", "/a")
+    group.wait_whole()
+    leader = group.wait_leader()
+    others = [master for master in group.masters if master is not leader]
+    for master in others:
+        master.kill()
+    # It has not missed them yet: the change gets into its log, and no other.
+    group.fails("--master", leader.addr, "--timeout", "1", "masters", "remove", others[0].addr)
+    wait_until(lambda: leader.log(100).count("event=serving") == 2, "it has begun anew", 30)
+    leader.signal(signal.SIGSTOP)
+    try:
+        for master in others:
+            master.start()
+        wait_until(lambda: any("event=leads " in master.log(100) for master in others),
+                   "another one leads", 30)
+    finally:
+        leader.signal(signal.SIGCONT)
+    wait_until(lambda: "event=group_taken_back" in leader.log(100), "it hears of that", 30)
     group.wait_whole()
 
 
