@@ -88,9 +88,8 @@ static bool masters_leads(struct gfs *fs, const char *master)
 /* INVAL of the one that leads: the others can do without it, when another one leads. */
 static enum gfs_err masters_remove(struct gfs *fs, const char *master)
 {
-    bool leads = masters_leads(fs, master);
     enum gfs_err err = gfs_master_remove(fs, master);
-    if (err != GFS_ERR_INVAL || !leads)
+    if (err != GFS_ERR_INVAL || !masters_leads(fs, master)) /* it may have been elected meanwhile */
         return err;
     err = gfs_master_transfer(fs, NULL);
     return err == GFS_OK ? gfs_master_remove(fs, master) : err;
