@@ -5,8 +5,11 @@
  */
 #include "loop_watch.h"
 #include "master_calls.h"
+#include "master_explain.h"
 
 #include "policy.pb-c.h"
+#include "rebuild.pb-c.h"
+#include "trash.pb-c.h"
 
 #define FILES_DEFAULT 200000u
 #define PER_DIR       1000u
@@ -32,11 +35,10 @@ static void add_file(struct fixture *fx, const char *path)
     }
     struct ns_commit_chunk commit = {0, chunk->handle, 1, 4096};
     assert_int_equal(ns_commit(fx->ns, inode, 4096, &commit, 1, fx->now_ms, &fx->changes), GFS_OK);
-    changes_clear(&fx->changes);
 }
 
 /* Half of them in one directory, half in many. */
-static void add_one_of_many(uint32_t i)
+static void make_one_of_many(uint32_t i)
 {
     char path[64];
     if (i % 2 == 0) {
@@ -47,6 +49,20 @@ static void add_one_of_many(uint32_t i)
         sprintf(path, "/d/s%04u/f%07u", i / PER_DIR, i);
     }
     add_file(&rig.fx, path);
+}
+
+static void add_one_of_many(uint32_t i)
+{
+    make_one_of_many(i);
+    changes_clear(&rig.fx.changes);
+}
+
+static void save_one_of_many(uint32_t i)
+{
+    make_one_of_many(i);
+    if (i % FILL_TURN == FILL_TURN - 1 || i == file_count() - 1) {
+        fixture_save(&rig.fx);
+    }
 }
 
 static void add_flat(void)
@@ -61,6 +77,16 @@ static int setup(void **state)
     watch_only_the_loop();
     rig_on_loop(add_flat);
     fill_on_loop(file_count(), add_one_of_many);
+    return 0;
+}
+
+/* The same, and its database has the files too. */
+static int setup_saved(void **state)
+{
+    rig_setup(state);
+    watch_only_the_loop();
+    rig_on_loop(add_flat);
+    fill_on_loop(file_count(), save_one_of_many);
     return 0;
 }
 
@@ -285,11 +311,166 @@ static void test_nothing_holds_the_loop(void **state)
     watch_end("rm -R");
 }
 
+/* ---- what operators ask --------------------------------------------------------------------- */
+
+/* Returns how many parts it has. */
+static uint32_t back_up(void)
+{
+    Gfs__BackupRequest msg = GFS__BACKUP_REQUEST__INIT;
+    for (bool last = false; !last; msg.part++) {
+        struct rig_answer answer;
+        assert_int_equal(rig_call(GFS_MSG_BACKUP, &msg, &answer), GFS_OK);
+        const Gfs__BackupReply *reply = (const void *)answer.msg;
+        msg.id = reply->id;
+        last = reply->last;
+        rig_free_msg(&answer);
+    }
+    return msg.part;
+}
+
+static void test_no_look_at_all_files_holds_the_loop(void **state)
+{
+    watch_begin();
+    assert_int_equal(check_all(), file_count());
+    watch_end("fsck");
+
+    watch_begin();
+    what_if();
+    watch_end("whatif");
+
+    watch_begin();
+    why("/d");
+    why("/d/flat");
+    why("/d/flat/f0000000");
+    why("127.0.0.1:1001");
+    watch_end("why");
+
+    watch_begin();
+    assert_true(back_up() > 1);
+    watch_end("backup");
+}
+
+/* ---- the trash and the past ----------------------------------------------------------------- */
+
+#define KEEP_S 3600
+
+static int64_t before_ms; /* all files were there then */
+
+static void keep_the_past(void)
+{
+    before_ms = service_wall_ms() - 1000;
+    rig.options.trash_s = KEEP_S;
+    assert_int_equal(ns_history_keep(rig.fx.ns, true, before_ms, &rig.fx.changes), GFS_OK);
+    changes_clear(&rig.fx.changes);
+}
+
+/* By itself, so that it is an entry of the trash. */
+static void remove_one_of_flat(uint32_t i)
+{
+    const struct ns_bin bin = {.by = "ann"};
+    char path[64];
+    file_path(path, "/d", 2 * i);
+    assert_int_equal(ns_remove(rig.fx.ns, path, strlen(path), false, false, &bin, service_wall_ms(),
+                               &rig.fx.changes),
+                     GFS_OK);
+    changes_clear(&rig.fx.changes);
+}
+
+/* Of the names that are there still, or of those that are gone. */
+static uint32_t list_before(const char *path, bool past)
+{
+    Gfs__ReaddirRequest msg = GFS__READDIR_REQUEST__INIT;
+    uint8_t after[GFS_NAME_MAX_BYTES];
+    uint32_t count = 0;
+    msg.path = rig_bytes(path);
+    msg.at_ms = before_ms;
+    msg.past = past;
+    msg.after.data = after;
+    for (bool more = true; more;) {
+        struct rig_answer answer;
+        assert_int_equal(rig_call(GFS_MSG_READDIR, &msg, &answer), GFS_OK);
+        const Gfs__ReaddirReply *reply = (const void *)answer.msg;
+        msg.after.len = reply->after.len;
+        if (reply->after.len > 0) {
+            memcpy(after, reply->after.data, reply->after.len);
+        }
+        msg.seq = reply->seq;
+        msg.ref = reply->ref;
+        count += (uint32_t)reply->n_entries;
+        more = reply->more;
+        rig_free_msg(&answer);
+    }
+    return count;
+}
+
+static void undelete(const char *path)
+{
+    Gfs__UndeleteRequest msg = GFS__UNDELETE_REQUEST__INIT;
+    msg.path = rig_bytes(path);
+    msg.recursive = true;
+    assert_int_equal(rig_do(GFS_MSG_UNDELETE, &msg), GFS_OK);
+}
+
+/* Returns how many files it gave back. */
+static uint64_t purge(const char *path)
+{
+    Gfs__PurgeRequest msg = GFS__PURGE_REQUEST__INIT;
+    struct rig_answer answer;
+    msg.path = rig_bytes(path);
+    assert_int_equal(rig_call(GFS_MSG_PURGE, &msg, &answer), GFS_OK);
+    uint64_t files = ((const Gfs__PurgeReply *)answer.msg)->files;
+    rig_free_msg(&answer);
+    return files;
+}
+
+static uint64_t files_left;
+
+static void count_files(void)
+{
+    struct ns_counters counters;
+    ns_counters(rig.fx.ns, &counters);
+    files_left = counters.files;
+}
+
+static void test_nothing_about_the_trash_holds_the_loop(void **state)
+{
+    uint32_t flat = file_count() / 2, singly = flat / 2;
+    rig_on_loop(keep_the_past);
+
+    watch_begin();
+    assert_int_equal(delete ("/d"), GFS_OK);
+    undelete("/d");
+    watch_end("rm -r into the trash, undelete -r");
+
+    fill_on_loop(singly, remove_one_of_flat);
+    watch_begin();
+    assert_int_equal(list_before("/d/flat", false), flat - singly);
+    assert_int_equal(list_before("/d/flat", true), singly);
+    assert_int_equal(list_before("/d/s0000", true), 0);
+    watch_end("ls --at");
+
+    watch_begin();
+    assert_int_equal(purge("/d/flat"), singly);
+    watch_end("trash purge of many entries");
+
+    assert_int_equal(delete ("/d"), GFS_OK);
+    watch_begin();
+    assert_int_equal(purge("/"), file_count() - singly);
+    do {
+        rig_on_loop(count_files);
+    } while (files_left + REAPED > file_count() - singly);
+    watch_end("trash purge of a tree");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_nothing_holds_the_loop, setup, watch_teardown),
         cmocka_unit_test_setup_teardown(test_a_snapshot_of_many_files_shows_one_moment, setup,
+                                        watch_teardown),
+        cmocka_unit_test_setup_teardown(test_no_look_at_all_files_holds_the_loop, setup_saved,
+                                        watch_teardown),
+        cmocka_unit_test_setup_teardown(test_nothing_about_the_trash_holds_the_loop, setup,
                                         watch_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -4,8 +4,8 @@
  */
 #include "loop_watch.h"
 #include "master_calls.h"
+#include "master_explain.h"
 
-#include "explain.pb-c.h"
 #include "master/repair/repair.h"
 #include "master/service/service_explain.h"
 
@@ -96,52 +96,6 @@ static void snapshot(const char *from, const char *to)
 
 /* ---- what operators ask --------------------------------------------------------------------- */
 
-static void check_all(void)
-{
-    Gfs__FsckRequest msg = GFS__FSCK_REQUEST__INIT;
-    Gfs__CheckPlace place = GFS__CHECK_PLACE__INIT;
-    uint64_t chunks = 0;
-    bool more = true;
-    msg.path = rig_bytes("/");
-    while (more) {
-        struct rig_answer answer;
-        msg.place = &place;
-        assert_int_equal(rig_call(GFS_MSG_FSCK, &msg, &answer), GFS_OK);
-        const Gfs__FsckReply *reply = (const void *)answer.msg;
-        chunks += reply->chunks;
-        more = !reply->next->done;
-        place = *reply->next;
-        rig_free_msg(&answer);
-    }
-    assert_int_equal(chunks, chunk_count());
-}
-
-static void what_if(void)
-{
-    Gfs__WhatifRequest msg = GFS__WHATIF_REQUEST__INIT;
-    Gfs__CheckPlace place = GFS__CHECK_PLACE__INIT;
-    char down[] = "127.0.0.1:1001", *downs[] = {down};
-    bool more = true;
-    msg.down = downs;
-    msg.n_down = 1;
-    while (more) {
-        struct rig_answer answer;
-        msg.place = &place;
-        assert_int_equal(rig_call(GFS_MSG_WHATIF, &msg, &answer), GFS_OK);
-        const Gfs__WhatifReply *reply = (const void *)answer.msg;
-        more = !reply->next->done;
-        place = *reply->next;
-        rig_free_msg(&answer);
-    }
-}
-
-static void why(const char *what)
-{
-    Gfs__WhyRequest msg = GFS__WHY_REQUEST__INIT;
-    msg.what = rig_bytes(what);
-    assert_int_equal(rig_do(GFS_MSG_WHY, &msg), GFS_OK);
-}
-
 static void top(void)
 {
     Gfs__TopRequest msg = GFS__TOP_REQUEST__INIT;
@@ -151,7 +105,7 @@ static void top(void)
 static void test_nothing_about_many_chunks_holds_the_loop(void **state)
 {
     watch_begin();
-    check_all();
+    assert_int_equal(check_all(), chunk_count());
     watch_end("fsck");
 
     watch_begin();
