@@ -13,7 +13,8 @@ healed, everything is read once more, and the history must be one that a single 
 have given: acknowledged writes read back, histories linearizable per region and per name, every
 acknowledged record there once and no record twice (tests/sim/history.h; a request that failed or
 timed out may have happened or not). Then every chunk's good replicas must be identical, and in the end
-every chunk must have as many as it should.
+every chunk must have as many as it should: counted from the end of the last fault, within the
+master's grace for absent servers, the time that it expects its copies to take, and REPAIR_SLACK_S.
 
 The seed gives the faults, their times and the clients' choices; the processes' own timing is real,
 so a seed replays the plan and not each interleaving.
@@ -21,6 +22,7 @@ so a seed replays the plan and not each interleaving.
 
 import argparse
 import hashlib
+import json
 import os
 import random
 import re
@@ -48,12 +50,16 @@ ROUND_S = 25
 PAUSE_S = (0.3, 3.0)  # between the beginnings of two faults
 HEAL_S = 60
 ROUND_DEADLINE_S = 120
-REPAIR_S = 180
+REPAIR_GRACE_S = 60  # the default
+# What the master's estimate leaves out: servers start and report, leases end, damage is found only
+# when the round's files are read, a copy that a fault broke is tried again after a pause.
+REPAIR_SLACK_S = 30
 LASTING_FILES = 6
 FAKETIME = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1"
 MASTER_OPTIONS = ["--heartbeat-ms", "200", "--dead-missed", "15", "--startup-wait-ms", "1000",
                   "--lease-ms", "4000", "--lease-margin-ms", "500", "--collect-delay-s", "2", "--trash-s", "5",
-                  "--set-version-timeout-ms", "1000", "--chunk-size", "1M"]
+                  "--set-version-timeout-ms", "1000", "--chunk-size", "1M",
+                  "--repair-grace-s", str(REPAIR_GRACE_S)]
 SERVER_OPTIONS = ["--free-min", "1M", "--write-buffer", "1M", "--data-db-max-bytes", "16M",
                   "--report-interval-ms", "300", "--apply-timeout-ms", "2000",
                   "--gap-timeout-ms", "1000"]
@@ -109,6 +115,7 @@ class Rig:
         self.servers_faulty_max = 2
         self.fault_counts = {}
         self.began = time.monotonic()
+        self.healed = self.began
         self.may_rot = True
         self.lasting = {}
         self.masters = self.add_masters(masters)
@@ -214,6 +221,7 @@ class Rig:
     def heal(self):
         self.end_faults(float("inf"))
         self.net.heal()
+        self.healed = time.monotonic()
         self.check_alive()
 
     # ---- a server that is lost for good --------------------------------------------------------
@@ -239,18 +247,29 @@ class Rig:
                 if hashlib.sha256(file.read()).hexdigest() != digest:
                     raise Wrong(f"{name}: other bytes than were acknowledged")
 
-    def wait_whole(self):
-        """Every chunk has as many good replicas as it should."""
-        found = None
+    def repair_eta_s(self):
+        """0 while the master has nothing to copy, or cannot tell."""
+        done = self.ctl("--json", "repair")
+        return (json.loads(done.stdout)["eta_s"] or 0) if done.returncode == 0 else 0
 
-        def is_whole():
-            nonlocal found
+    def wait_whole(self):
+        """Every chunk has as many good replicas as it should, in time. The master is held to its
+        first estimate: later ones would grow with a repair that crawls."""
+        eta_s = 0
+        while True:
+            eta_s = eta_s or self.repair_eta_s()
+            limit_s = (REPAIR_GRACE_S + eta_s + REPAIR_SLACK_S) * SLOW
+            after_s = time.monotonic() - self.healed
             found = self.ctl("fsck")
-            return found.returncode == 0
-        try:
-            wait_until(is_whole, "every chunk at its goal", REPAIR_S)
-        except AssertionError as late:
-            raise Wrong(f"{late}: {found.stdout[-3000:]}{found.stderr}") from None
+            if found.returncode == 0:
+                self.say(f"every chunk at its goal {after_s:.0f} s after the last fault, "
+                         f"of {limit_s} s")
+                return
+            if after_s > limit_s:
+                raise Wrong(f"not every chunk at its goal {after_s:.0f} s after the last fault (grace "
+                            f"{REPAIR_GRACE_S} s, estimate {eta_s} s, slack {REPAIR_SLACK_S} s): "
+                            f"{found.stdout[-3000:]}{found.stderr}")
+            pause(0.2)
 
     def lose_server(self):
         """Its directory is gone, an empty server comes in its place. What rots is another one: of
