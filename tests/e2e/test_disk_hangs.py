@@ -59,20 +59,46 @@ def put_elsewhere(cluster, server, prefix):
         assert all(server not in good for good in cluster.replicas(f"{prefix}{i}"))
 
 
-def test_reads_that_hang(make_cluster, folder):
-    cluster = make_cluster(servers=2, server_options=OPTIONS)
-    delays = os.path.join(folder, "delays")
+def add_slow_reader(cluster, delays, data, delay_ms):
+    """A third server, whose reads of /f take that long. Returns it, and the handle of the chunk."""
     with open(delays, "w"):
         pass
     slow = cluster.add_server("--debug-delay-file", delays)
     cluster.wait_servers_up(3)
-    data = random_bytes(300_000)
     cluster.put_bytes(data, "/f")
     handle = int(cluster.json("stat", "/f")["chunks"][0]["handle"], 16)
     with open(delays, "w") as file:
-        file.write(f"{handle:016x}:{DELAY_MS}")
+        file.write(f"{handle:016x}:{delay_ms}")
     slow.signal(signal.SIGHUP)
     wait_until(lambda: "debug_delays_loaded" in slow.log(), "the delay is set")
+    return slow, handle
+
+
+def test_with_the_default_options_it_is_out_within_10_s(make_cluster, folder):
+    cluster = make_cluster(servers=2, master_options=["--heartbeat-ms", "1000"],
+                           server_options=["--scrub-rate", "0"])
+    slow, handle = add_slow_reader(cluster, os.path.join(folder, "delays"), b"data", 60_000 * SLOW)
+    asked = []
+
+    def is_out():
+        asked.append(time.monotonic())
+        return info(cluster, slow)["hangs"]
+
+    with connected(slow) as sock:
+        sock.sendall(read_of(handle, 1))
+        began = time.monotonic()
+        wait_until(is_out, "the master knows that it hangs", 30)
+        # By when the last "no" was asked for: how long gfsctl takes here does not count.
+        assert asked[-2] - began < 10 * SLOW
+        put_elsewhere(cluster, slow, "/n")
+    slow.kill()
+
+
+def test_reads_that_hang(make_cluster, folder):
+    cluster = make_cluster(servers=2, server_options=OPTIONS)
+    delays = os.path.join(folder, "delays")
+    data = random_bytes(300_000)
+    slow, handle = add_slow_reader(cluster, delays, data, DELAY_MS)
 
     with connected(slow) as sock:
         # A chunk gets half of the four threads: the third waits, and is answered when it is told.
