@@ -3,14 +3,15 @@
 # three replicas; one chunkserver killed with SIGKILL, the file read back and compared; the replicas
 # that were lost come back on the other chunkservers while we watch. With MASTERS=3 there are three
 # masters, and the one that leads is killed in the middle of the put. Ends in one line
-# "demo: PASS ..." or "demo: FAIL ..."; leaves nothing behind.
+# "demo: PASS ..." or "demo: FAIL ..."; leaves nothing behind. DEMO_MIB: another size of the file.
 set -eu
 BUILD=${BUILD:-build}
 case $BUILD in /*) ;; *) BUILD=$(cd "$(dirname "$0")/.." && pwd)/$BUILD ;; esac
 export BUILD
 HERE=$(cd "$(dirname "$0")" && pwd)
-SIZE_BYTES=268447801 # 256 MiB and a bit: the last block is a short one
-MIN_FREE_KIB=$((4 * 1024 * 1024))
+DEMO_MIB=${DEMO_MIB:-256}
+SIZE_BYTES=$((DEMO_MIB * 1024 * 1024 + 12345)) # and a bit: the last block is a short one
+MIN_FREE_KIB=$((16 * DEMO_MIB * 1024))
 
 WORK=$(mktemp -d "$BUILD/demo-XXXXXX")
 export CLUSTER_DIR="$WORK/cluster" QUIET=1 SERVERS=4
@@ -65,7 +66,7 @@ put() { # with several masters the leader is killed meanwhile
     "$gfsctl" put --goal 3 "$input" /demo/usr.tar &
     putter=$!
     if [ "$MASTERS" -gt 1 ]; then
-        while [ "$(df_number used)" -lt 50000000 ]; do
+        while [ "$(df_number used)" -lt $((SIZE_BYTES / 5)) ]; do
             sleep 0.05
         done
         first=$(leader)
@@ -82,12 +83,12 @@ rate() { # MILLISECONDS -> text
 
 free_kib=$(df -Pk "$WORK" | awk 'NR == 2 { print $4 }')
 if [ "$free_kib" -lt "$MIN_FREE_KIB" ]; then
-    step="looking for 4 GiB of free disk space in $BUILD"
+    step="looking for $((MIN_FREE_KIB / 1024)) MiB of free disk space in $BUILD"
     exit 1
 fi
 
 step="making the input"
-say "a tar of /usr, cut at 256 MiB"
+say "a tar of /usr, cut at $DEMO_MIB MiB"
 input=$WORK/usr.tar
 : >"$input"
 size=0
