@@ -1,9 +1,13 @@
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/base.h"
 #include "policy_inner.h"
+
+#define BELOW_INODES_MAX 2048u  /* a tree up to this size is looked through, */
+#define BELOW_STEPS_MAX  20000u /* else so many steps are taken from the policies upwards */
 
 enum policy_type {
     POLICY_COUNT,
@@ -158,6 +162,61 @@ bool ns_policy(const struct namespace *ns, const struct inode *inode, enum polic
     default:
         return false;
     }
+}
+
+static uint64_t highest_in_tree(const struct namespace *ns, const struct inode *dir,
+                                enum policy_key key)
+{
+    uint32_t todo[BELOW_INODES_MAX];
+    size_t count = 0;
+    uint64_t highest = 0;
+    todo[count++] = dir->first;
+    while (count > 0) {
+        const struct inode *inode = inode_at(ns, todo[--count]);
+        const uint32_t next[] = {inode->left, inode->right, inode->is_dir ? inode->first : 0};
+        uint64_t value;
+        if (policy_says(ns, inode, key, &value) && value > highest) {
+            highest = value;
+        }
+        for (size_t i = 0; i < sizeof(next) / sizeof(next[0]); i++) {
+            if (next[i] != 0) {
+                assert(count < BELOW_INODES_MAX);
+                todo[count++] = next[i];
+            }
+        }
+    }
+    return highest;
+}
+
+/* True too when the steps are used up. */
+static bool may_be_below(const struct namespace *ns, uint64_t id, const struct inode *dir,
+                         uint32_t *inout_steps)
+{
+    const struct inode *at = *inout_steps > 0 ? inode_find(ns, id) : NULL;
+    for (; at != NULL && at != dir && *inout_steps > 0; --*inout_steps) {
+        at = inode_at(ns, at->parent);
+    }
+    return at == dir || *inout_steps == 0;
+}
+
+uint64_t ns_policy_highest_below(const struct namespace *ns, const struct inode *dir,
+                                 enum policy_key key)
+{
+    if (!dir->is_dir || ns->policies == NULL || dir_use_at(ns, dir)->directories == 0) {
+        return 0;
+    }
+    if (dir_use_at(ns, dir)->inodes <= BELOW_INODES_MAX) {
+        return highest_in_tree(ns, dir, key);
+    }
+    uint64_t highest = 0;
+    uint32_t steps = BELOW_STEPS_MAX;
+    for (const struct policy *policy = ns->policies; policy != NULL; policy = policy->hh.next) {
+        if (policy->set & 1u << key && policy->values[key] > highest && policy->inode != dir->id &&
+            may_be_below(ns, policy->inode, dir, &steps)) {
+            highest = policy->values[key];
+        }
+    }
+    return highest;
 }
 
 uint32_t policy_goal(const struct namespace *ns, const struct inode *dir)

@@ -45,6 +45,12 @@ bool ns_policy(const struct namespace *ns, const struct inode *inode, enum polic
 bool ns_policy_above(const struct namespace *ns, const struct inode *dir, enum policy_key key,
                      struct policy_value *ret_value);
 
+/* The highest value that a directory below this one says; 0: none says any. Not of the goal. The
+ * work is bounded: of a large tree, among very many policies, the answer may be that of a directory
+ * elsewhere, so too high, but never too low. */
+uint64_t ns_policy_highest_below(const struct namespace *ns, const struct inode *dir,
+                                 enum policy_key key);
+
 /* The label that chunkservers of the file are to have, 0: none. A file without a name has that of
  * the directory it was made for, until the master starts anew. */
 uint64_t ns_label(const struct namespace *ns, const struct inode *inode);

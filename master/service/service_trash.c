@@ -21,16 +21,24 @@
 
 /* ---- what goes there ----------------------------------------------------------------------- */
 
-/* Does the directory of this name say how long what loses it is kept? Else the option does. */
+/* Does a policy say how long what has this name is kept? Else the option does. A tree is kept as a
+ * whole, so for as long as any directory of it asks. */
 static bool find_keep_s(const struct service *service, ProtobufCBinaryData path,
                         uint32_t *ret_keep_s)
 {
+    const struct namespace *ns = service->parts.ns;
     struct ns_way way;
     struct policy_value said;
-    bool is_said = ns_find_way(service->parts.ns, path.data, path.len, &way) == GFS_OK &&
-                   ns_policy(service->parts.ns, way.dir, POLICY_TRASH_S, &said);
-    *ret_keep_s = (uint32_t)(is_said ? said.value : service->parts.options->trash_s);
-    return is_said;
+    uint64_t below_s = 0;
+    bool is_said = false;
+    if (ns_find_way(ns, path.data, path.len, &way) == GFS_OK) {
+        const struct inode *inode = way.inode != NULL ? way.inode : way.dir;
+        is_said = ns_policy(ns, inode, POLICY_TRASH_S, &said);
+        below_s = way.inode != NULL ? ns_policy_highest_below(ns, inode, POLICY_TRASH_S) : 0;
+    }
+    uint64_t keep_s = is_said ? said.value : service->parts.options->trash_s;
+    *ret_keep_s = (uint32_t)(below_s > keep_s ? below_s : keep_s);
+    return is_said || below_s > 0;
 }
 
 const struct ns_bin *service_bin(const struct service *service, const struct rpc_request *request,

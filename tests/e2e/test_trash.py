@@ -12,6 +12,7 @@ from cluster import MIB, random_bytes
 from waiting import pause, wait_until
 
 FAST = ["--collect-delay-s", "0", "--collect-quarantine-s", "1"]
+ALONE = ["--goal", "1", "--min-replicas", "1"]
 SERVER_FAST = ["--report-interval-ms", "200"]
 
 
@@ -25,6 +26,14 @@ def paths(cluster, *path):
 
 def chunks_are(cluster, count):
     return sum(server["chunks"] for server in cluster.server_list()) == count
+
+
+def moment():
+    """The master's clock is ours; a tick of it apart, so that each moment is one of its own."""
+    pause(0.03)
+    now = time.time()
+    pause(0.03)
+    return ["--at", f"@{now:.3f}"]
 
 
 def test_what_was_removed_or_replaced_comes_back(make_cluster):
@@ -149,13 +158,6 @@ def test_the_namespace_as_it_was(make_cluster):
     cluster = make_cluster(servers=1, master_options=["--goal", "1", "--min-replicas", "1"])
     wait_until(lambda: cluster.ctl("ls", "--at", f"@{time.time():.3f}", "/").code == 0,
                "the past begins")
-    # The master's clock is ours; a tick of it apart, so that each moment is one of its own.
-    def moment():
-        pause(0.03)
-        now = time.time()
-        pause(0.03)
-        return ["--at", f"@{now:.3f}"]
-
     empty = moment()
     cluster.ok("mkdir", "-p", "/d/sub")
     cluster.put_bytes(b"first", "/d/f")
@@ -218,6 +220,22 @@ def test_bytes_that_were_changed_since_are_not_passed_for_older_ones(make_cluste
     changed = {entry["name"]: entry["changed_since"] for entry in cluster.json("ls", *then, "/")}
     assert changed == {"appended": True, "cut": True, "kept": False, "replaced": False}
     assert "changed_since" not in cluster.json("stat", "/cut")
+
+
+def test_a_removed_directory_is_kept_as_long_as_any_part_of_it_asks(make_cluster):
+    cluster = make_cluster(servers=1, master_options=ALONE)
+    policies = {"/s": 0, "/s/keep": 86400, "/s/p/q/keep": 500, "/s/p/less": 5, "/s/none": None,
+                "/month": 2592000, "/above/month": 2592000, "/usual/short": 1000}
+    for path, seconds in policies.items():
+        cluster.ok("mkdir", "-p", path)
+        cluster.put_bytes(b"h", f"{path}/x")
+        if seconds is not None:
+            cluster.ok("policy", "set", path, f"trash_s={seconds}")
+    cluster.ok("rm", "-r", "/s/keep", "/s/p", "/s/none", "/month", "/above", "/usual")
+    assert {entry["path"]: entry["until"] - entry["removed"] for entry in trash(cluster)} == {
+        "/s/keep": 86400, "/s/p": 500, "/month": 2592000, "/above": 2592000, "/usual": 259200}
+    cluster.ok("undelete", "-r", "/s/keep")
+    assert cluster.get_bytes("/s/keep/x") == b"h"
 
 
 @pytest.mark.root

@@ -3,6 +3,8 @@
 
 #include <time.h>
 
+#include "master/namespace/policy.h"
+
 static void test_the_newest_of_a_path_comes_back(void **state)
 {
     struct fixture fx;
@@ -184,6 +186,42 @@ static void test_a_name_that_is_replaced_all_the_time_costs_no_more_than_others(
     }
 }
 
+static struct inode *keep_for(struct fixture *fx, const char *path, uint64_t keep_s)
+{
+    struct inode *dir;
+    const struct policy_change change = {.key = POLICY_TRASH_S, .value = keep_s};
+    assert_int_equal(fixture_mkdir(fx, path, true), GFS_OK);
+    assert_int_equal(fixture_lookup(fx, path, &dir), GFS_OK);
+    assert_int_equal(ns_policy_set(fx->ns, dir, &change, 1, fx->now_ms, &fx->changes), GFS_OK);
+    changes_clear(&fx->changes);
+    return dir;
+}
+
+static void test_the_longest_time_below_a_directory_is_found_in_bounded_time(void **state)
+{
+    struct fixture fx;
+    char path[32];
+    fixture_open(&fx);
+    struct inode *small = keep_for(&fx, "/small", 900), *large = keep_for(&fx, "/large", 900);
+    keep_for(&fx, "/elsewhere", 1000);
+    keep_for(&fx, "/small/a/b", 50);
+    for (int i = 0; i < 3000; i++) {
+        snprintf(path, sizeof(path), "/large/a/%d", i);
+        keep_for(&fx, path, i == 2900 ? 70 : 10);
+    }
+    assert_int_equal(ns_policy_highest_below(fx.ns, large, POLICY_TRASH_S), 70);
+    for (int i = 0; i < 60000; i++) {
+        snprintf(path, sizeof(path), "/home/a/b/c/%d", i);
+        keep_for(&fx, path, 100);
+    }
+    keep_for(&fx, "/large/last", 500);
+    double began_s = cpu_s();
+    assert_int_equal(ns_policy_highest_below(fx.ns, small, POLICY_TRASH_S), 50);
+    assert_int_equal(ns_policy_highest_below(fx.ns, large, POLICY_TRASH_S), 500);
+    print_message("among 63,000 policies: %.1f ms\n", (cpu_s() - began_s) * 1000);
+    fixture_close(&fx);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -193,6 +231,7 @@ int main(void)
         cmocka_unit_test(
             test_the_past_begins_when_it_was_switched_on_and_ends_with_what_is_forgotten),
         cmocka_unit_test(test_a_name_that_is_replaced_all_the_time_costs_no_more_than_others),
+        cmocka_unit_test(test_the_longest_time_below_a_directory_is_found_in_bounded_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
