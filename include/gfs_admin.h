@@ -265,8 +265,8 @@ struct gfs_trash_entry {
     uint64_t directories;
     uint64_t size_bytes; /* of all files */
 };
-/* What was removed at or below the path, oldest first. gfs_trash_next returns NOT_FOUND after the
- * last entry. */
+/* What was removed at or below the path, and removed trees that have it inside, oldest first.
+ * gfs_trash_next returns NOT_FOUND after the last entry. */
 GFS_API enum gfs_err gfs_trash_open(struct gfs *fs, const char *path,
                                     struct gfs_trash **ret_trash) GFS_MUST_CHECK;
 GFS_API enum gfs_err gfs_trash_next(struct gfs_trash *trash,
@@ -278,7 +278,8 @@ struct gfs_purged {
     uint64_t directories;
     uint64_t size_bytes;
 };
-/* Gives back what was removed at or below the path. ret_purged may be NULL. */
+/* Gives back what was removed at or below the path. ret_purged may be NULL. INVAL, after that was
+ * done: the path is also inside a tree that was removed as a whole, which stays. */
 GFS_API enum gfs_err gfs_trash_purge(struct gfs *fs, const char *path,
                                      struct gfs_purged *ret_purged) GFS_MUST_CHECK;
 

@@ -180,7 +180,9 @@ const struct ctl_command ctl_commands[] = {
      COMMANDS_HAS(TREE) | COMMANDS_HAS(TO), 1, 1, NULL, trash_undelete},
     {"trash", "ls|purge [PATH]", "list or empty the trash",
      "ls prints when an entry was removed, its contents, by which client, and its path, oldest "
-     "first. purge deletes entries for good. With PATH, only entries at or below it.",
+     "first. purge deletes entries for good. With PATH, only entries at or below it. If PATH is "
+     "inside a directory that was removed as a whole, ls shows that directory too, and purge "
+     "leaves it and fails.",
      "gfsctl trash ls /films\n"
      "gfsctl --json trash ls | jq '.[].path'\n"
      "gfsctl trash purge",

@@ -70,7 +70,7 @@ static enum ctl_exit trash_purge(struct ctl *ctl, const char *path)
     struct gfs_purged purged;
     enum gfs_err err = gfs_trash_purge(ctl->fs, path, &purged);
     if (err != GFS_OK)
-        return ctl_fail_gfs(ctl, err, NULL);
+        return ctl_fail_gfs(ctl, err, err == GFS_ERR_INVAL ? "see gfsctl trash ls" : NULL);
     if (ctl->json) {
         cJSON *object = out_object();
         out_add_text(object, "path", path);

@@ -1,6 +1,7 @@
 /* The trash, and names that moved: how they come back, or leave the table of the past for good.
  * How they get into it: namespace_memo.c. See trash.h and past.h. */
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -82,6 +83,32 @@ static bool is_at_or_below(const struct past *past, const uint8_t *path, size_t 
            (past->text_bytes == path_bytes || past->text[path_bytes] == '/');
 }
 
+/* What the rest of the path leads to from here; NULL: nothing. */
+static struct inode *walk_down(const struct namespace *ns, struct inode *inode, struct path rest)
+{
+    struct path_name name;
+    while (inode != NULL && path_next(&rest, &name)) {
+        inode = inode->is_dir ? entries_find(ns, inode, &name) : NULL;
+    }
+    return inode;
+}
+
+/* What had the plain path inside the tree that the record holds; NULL: nothing. A step down counts
+ * as a look at a record, but the last look is left to the caller. */
+static const struct inode *find_inside(const struct namespace *ns, const struct past *past,
+                                       const uint8_t *path, size_t path_bytes, size_t *inout_look)
+{
+    struct path rest;
+    size_t top_bytes = past->text_bytes;
+    if (!past->holds || top_bytes >= path_bytes || path[top_bytes] != '/' ||
+        memcmp(past->text, path, top_bytes) != 0 ||
+        path_init(&rest, path + top_bytes, path_bytes - top_bytes) != GFS_OK) {
+        return NULL;
+    }
+    *inout_look = *inout_look > rest.depth ? *inout_look - rest.depth : 1;
+    return walk_down(ns, inode_find(ns, past->inode), rest);
+}
+
 void ns_purge_init(const struct namespace *ns, struct ns_purge *ret_purge)
 {
     *ret_purge = (struct ns_purge){.until = ns->past.next_seq};
@@ -120,6 +147,11 @@ enum gfs_err ns_trash_purge(struct namespace *ns, struct ns_purge *purge, const 
             purge->bytes += use.bytes;
             forget(ns, past, now_ms, changes);
         } else {
+            const struct inode *inner = find_inside(ns, past, plain, plain_bytes, &look);
+            if (inner != NULL && (purge->user == NULL || ns_may_see(ns, purge->user, inner))) {
+                snprintf(purge->holder, sizeof(purge->holder), "%.*s", (int)past->text_bytes,
+                         (const char *)past->text);
+            }
             place = past_place_of(&ns->past, past);
         }
         past = next;
@@ -165,8 +197,10 @@ enum gfs_err ns_trash_list(const struct namespace *ns, const void *path_data, si
     struct past_place place = {inout_place->seq, inout_place->ref};
     const struct past *past = past_behind(&ns->past, &place);
     for (; past != NULL && look > 0 && found < count; look--) {
-        if (past->holds && is_at_or_below(past, plain, plain_bytes)) {
-            fill_entry(ns, past, &ret_entries[found++]);
+        const struct inode *inner = find_inside(ns, past, plain, plain_bytes, &look);
+        if (inner != NULL || (past->holds && is_at_or_below(past, plain, plain_bytes))) {
+            fill_entry(ns, past, &ret_entries[found]);
+            ret_entries[found++].inner = inner;
         }
         place = past_place_of(&ns->past, past);
         past = past_next(&ns->past, past);
@@ -175,16 +209,6 @@ enum gfs_err ns_trash_list(const struct namespace *ns, const void *path_data, si
     *ret_count = found;
     *ret_more = past != NULL;
     return GFS_OK;
-}
-
-/* What the rest of the path leads to from here; NULL: nothing. */
-static struct inode *walk_down(const struct namespace *ns, struct inode *inode, struct path rest)
-{
-    struct path_name name;
-    while (inode != NULL && path_next(&rest, &name)) {
-        inode = inode->is_dir ? entries_find(ns, inode, &name) : NULL;
-    }
-    return inode;
 }
 
 /* The newest removal of the path, or of a directory above it that had it. */

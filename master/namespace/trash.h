@@ -24,6 +24,7 @@ struct ns_trash_entry {
     const uint8_t *by;
     size_t by_bytes;
     struct inode *inode;
+    const struct inode *inner; /* of a listing: what had the path, if that is inside it; or NULL */
     int64_t removed_ms;
     uint32_t keep_s;                    /* 0: as long as the option says */
     uint64_t files, directories, bytes; /* all that it holds */
@@ -35,8 +36,9 @@ struct ns_trash_place {
     uint32_t ref;
 };
 
-/* The next `count` entries at most whose path is this one or below it, looking at `look` records at
- * most. *ret_more: there may be others behind the place. BAD_PATH, NAME_TOO_LONG. */
+/* The next `count` entries at most whose path is this one or below it, or that are trees with this
+ * path inside, looking at `look` records at most. *ret_more: there may be others behind the place.
+ * BAD_PATH, NAME_TOO_LONG. */
 enum gfs_err ns_trash_list(const struct namespace *ns, const void *path, size_t path_bytes,
                            struct ns_trash_place *inout_place, size_t look,
                            struct ns_trash_entry *ret_entries, size_t count, size_t *ret_count,
@@ -69,6 +71,7 @@ struct ns_purge {
     struct ns_trash_place place;
     uint64_t until;                              /* entries that come later are left alone */
     uint64_t entries, files, directories, bytes; /* so far */
+    char holder[128]; /* the path, perhaps cut, of a tree that stays and has the path inside */
 };
 void ns_purge_init(const struct namespace *ns, struct ns_purge *ret_purge);
 /* Gives back entries whose path is this one or below it, `look` records at most in this slice. What

@@ -175,7 +175,11 @@ static void fill_page(struct op *op, const Gfs__TrashRequest *msg, Gfs__TrashRep
             break;
         }
         look -= place.seq - before.seq < look ? (size_t)(place.seq - before.seq) : look;
-        if (!ns_owns(op->service->parts.ns, &user, entry.inode)) {
+        if (entry.inner != NULL) {
+            look -= msg->path.len / 2 < look ? msg->path.len / 2 : look; /* the steps down to it */
+        }
+        if (!ns_owns(op->service->parts.ns, &user, entry.inode) ||
+            (entry.inner != NULL && !ns_may_see(op->service->parts.ns, &user, entry.inner))) {
             continue;
         }
         bytes += entry.path_bytes;
@@ -217,6 +221,20 @@ struct purge_work {
     struct ns_user user;
 };
 
+/* Who purges a path must not be left to think that it is gone. */
+static void fail_inside(struct op *op, const struct ns_purge *purge)
+{
+    char others[64] = "";
+    if (purge->entries > 0) {
+        snprintf(others, sizeof(others), " (%llu other %s purged)",
+                 (unsigned long long)purge->entries,
+                 purge->entries == 1 ? "entry was" : "entries were");
+    }
+    snprintf(op->detail, sizeof(op->detail), "it is inside %s, removed as a whole; purge that%s",
+             purge->holder, others);
+    op_fail(op, GFS_ERR_INVAL, 0, op->detail);
+}
+
 static void purge_end(struct purge_work *take_purge, enum gfs_err err)
 {
     struct op *op = take_purge->op;
@@ -226,6 +244,10 @@ static void purge_end(struct purge_work *take_purge, enum gfs_err err)
     free(take_purge);
     if (err != GFS_OK) {
         op_fail(op, err, 0, NULL);
+        return;
+    }
+    if (purge.holder[0] != '\0') {
+        fail_inside(op, &purge);
         return;
     }
     Gfs__PurgeReply *reply = op_alloc(op, 1, sizeof(*reply));

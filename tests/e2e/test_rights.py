@@ -212,6 +212,18 @@ def test_anothers_file_is_not_taken_out_of_ones_own_removed_tree(secure, bob):
     bob.refused("undelete", "/home/bob/d/anns/f", "--to", "/home/bob/f")
 
 
+def test_the_trash_does_not_tell_what_is_in_a_closed_directory(secure, bob, eve):
+    bob.ok("mkdir", "/home/bob/d")
+    secure.ok("mkdir", "/home/bob/d/anns")
+    secure.ok("touch", "/home/bob/d/anns/f")
+    secure.ok("chmod", "700", "/home/bob/d/anns")
+    secure.ok("rm", "-r", "/home/bob/d")
+    assert "/home/bob/d" in bob.ok("trash", "ls", "/home/bob/d/anns").text
+    for user, path in ((bob, "/home/bob/d/anns/f"), (eve, "/home/bob/d/anns")):
+        assert user.ok("trash", "ls", path).text == ""
+        user.ok("trash", "purge", path)
+
+
 def test_fsck_names_nothing_that_may_not_be_listed(secure, bob):
     secure.ok("mkdir", "-p", "/home/bob/anns/hidden")
     secure.ok("chmod", "711", "/home/bob/anns")

@@ -48,7 +48,7 @@ def test_what_was_removed_or_replaced_comes_back(make_cluster):
     cluster.ok("mv", "/m", "/d/g")
     cluster.ok("rm", "-r", "/d")
     assert paths(cluster) == ["/d/e/f", "/d/g", "/d"]
-    assert paths(cluster, "/d/e") == ["/d/e/f"]
+    assert paths(cluster, "/d/e") == ["/d/e/f", "/d"]
     assert not cluster.exists("/d")
 
     # The newest of the path is the one that went with its directory.
@@ -236,6 +236,24 @@ def test_a_removed_directory_is_kept_as_long_as_any_part_of_it_asks(make_cluster
         "/s/keep": 86400, "/s/p": 500, "/month": 2592000, "/above": 2592000, "/usual": 259200}
     cluster.ok("undelete", "-r", "/s/keep")
     assert cluster.get_bytes("/s/keep/x") == b"h"
+
+
+def test_a_path_inside_a_removed_tree_is_found_and_not_passed_for_purged(make_cluster):
+    cluster = make_cluster(servers=1, master_options=ALONE)
+    cluster.ok("mkdir", "-p", "/t/sub")
+    cluster.put_bytes(b"old", "/t/sub/x")
+    cluster.put_bytes(b"new", "/t/sub/x", "--force")
+    cluster.ok("rm", "-r", "/t")
+    assert paths(cluster, "/t/sub/x") == ["/t/sub/x", "/t"]
+    assert paths(cluster, "/t/sub/y") == paths(cluster, "/tt/sub") == []
+    for purged in (1, 0):
+        told = cluster.fails("trash", "purge", "/t/sub/x").err
+        assert "inside /t, removed as a whole; purge that" in told
+        assert ("1 other" in told) == bool(purged)
+        assert paths(cluster) == ["/t"]
+    cluster.ok("trash", "purge", "/t/sub/y")
+    cluster.ok("trash", "purge", "/t")
+    assert paths(cluster, "/t/sub/x") == []
 
 
 @pytest.mark.root
