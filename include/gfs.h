@@ -54,8 +54,8 @@ struct gfs_options {
      * the names of that moment: what was removed, replaced or moved since is found where it was
      * then. Attributes are those of now. A file that was written to since is not opened, with
      * CHANGED: older bytes are not kept, but of files that were replaced. INVAL: longer ago than
-     * the master's option trash_s, or still to come. Calls that change something change the
-     * present; opening for writing is INVAL.
+     * the master's option trash_s (a directory's policy may differ), or still to come. Calls that
+     * change something change the present; opening for writing is INVAL.
      */
     int64_t at_ms;
     /* Chunkservers to read from first, "host:port,host:port" as gfs_servers has them; NULL:

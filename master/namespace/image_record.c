@@ -107,6 +107,7 @@ static bool image_inode_sane(const struct image *image, uint64_t id, const Gfs__
         (stored->mode > NS_MODE_MASK &&
          ((stored->mode & ~NS_MODE_MASK) != NS_MODE_LINK || stored->type == INODE_DIR)) ||
         (stored->anonymous && stored->trash) || stored->since_ms > NS_TIME_MAX_MS ||
+        stored->forgotten_ms > NS_TIME_MAX_MS ||
         stored->mtime_ms != ns_clamp_time(stored->mtime_ms) ||
         stored->ctime_ms != ns_clamp_time(stored->ctime_ms)) {
         return false;
@@ -160,7 +161,9 @@ enum gfs_err image_fill_inode(struct image *image, struct inode *inode,
     inode->mtime_ms = stored->mtime_ms;
     inode->ctime_ms = stored->ctime_ms;
     ns_set_since(ns, inode, (int64_t)stored->since_ms);
-    if (!inode->is_dir) {
+    if (inode->is_dir) {
+        dir_more_at(ns, inode)->forgotten_ms = (int64_t)stored->forgotten_ms;
+    } else {
         inode->chunk_shift = (uint32_t)__builtin_ctz(stored->chunk_size);
         ns_set_length(ns, inode, stored->length);
     }

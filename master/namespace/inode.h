@@ -45,7 +45,7 @@ struct inode {
     uint64_t kept : 1;       /* nameless, held by a record of the past: see past.h */
     uint64_t cutting : 1;    /* chunks behind its length are being given back: namespace_cut.c */
     uint64_t encrypted : 1;  /* a file made under LABEL_ENCRYPTED, which it keeps wherever it is */
-    uint64_t length_bytes : 51; /* of a directory: its slab reference of struct dir_use */
+    uint64_t length_bytes : 51; /* of a directory: its slab reference of struct dir_more */
     uint64_t goal : 8;          /* 0, of a directory: as the one above */
     uint64_t chunk_shift : 5;
     int64_t mtime_ms : 48;
@@ -77,6 +77,12 @@ struct dir_use {
     uint64_t bytes; /* the files' lengths */
     uint64_t inodes;
     uint64_t directories; /* of them */
+};
+
+/* What only directories have. */
+struct dir_more {
+    struct dir_use use;
+    int64_t forgotten_ms; /* it had names until then of which no record tells; 0: none */
 };
 
 /* Chunk references of a file with more than chunk 0. */
@@ -175,9 +181,13 @@ struct inode *inode_find(const struct namespace *ns, uint64_t id);
 void inode_prefetch(const struct namespace *ns, uint64_t id);
 /* Of up to INDEX_PREFETCH_MAX that are there. */
 void inode_prefetch_all(const struct namespace *ns, const uint64_t *ids, size_t count);
-static inline struct dir_use *dir_use_at(const struct namespace *ns, const struct inode *dir)
+static inline struct dir_more *dir_more_at(const struct namespace *ns, const struct inode *dir)
 {
     return slab_at(&ns->uses, (uint32_t)dir->length_bytes);
+}
+static inline struct dir_use *dir_use_at(const struct namespace *ns, const struct inode *dir)
+{
+    return &dir_more_at(ns, dir)->use;
 }
 /* For the index by id: the key of an item. */
 uint64_t inode_hash_item(const void *ns, const void *inode);
@@ -262,6 +272,7 @@ struct ns_memo {
     uint8_t name_bytes;
     uint8_t by_bytes;
     uint32_t keep_s;
+    bool forgets; /* without a text: see struct ns_bin */
 };
 /* bin NULL: nothing. whole: the path, for what is to be kept, else the name. Room for `count`
  * memos of the operation, this one included. BUSY. */
@@ -285,6 +296,10 @@ void ns_entry_leaves(struct namespace *ns, struct inode *inode);
 /* ---- namespace_at.c ------------------------------------------------------------------------ */
 /* The record is about to be forgotten before its time. Room for RECORD_NAME. */
 void ns_history_ends(struct namespace *ns, const struct past *past, struct changes *changes);
+/* Likewise for one directory, which may be gone: it had a name until then. Room for RECORD_INODE.
+ */
+void ns_dir_forgets(struct namespace *ns, uint64_t dir_id, int64_t until_ms,
+                    struct changes *changes);
 
 /* ---- inode_chunks.c ------------------------------------------------------------------------ */
 uint32_t inode_chunk_ref(const struct namespace *ns, const struct inode *file,

@@ -154,10 +154,11 @@ enum gfs_err ns_list(const struct namespace *ns, const struct inode *dir, const 
 
 /* ---- names --------------------------------------------------------------------------------- */
 /* What becomes of what loses its name: it goes to the trash (trash.h). No bin: it is given back at
- * once, and of names that move nothing is remembered. */
+ * once, and of names that move nothing is remembered, as if they had never been there. */
 struct ns_bin {
     const char *by;  /* who, as it is to be told; cut when it is long */
     uint32_t keep_s; /* 0: as long as the option says when the time comes */
+    bool forgets;    /* nothing is kept, but the directory remembers that it has forgotten a name */
 };
 
 struct ns_create_args {
@@ -210,9 +211,11 @@ enum gfs_err ns_remove(struct namespace *ns, const void *path, size_t path_bytes
                        bool recursive, const struct ns_bin *bin, int64_t now_ms,
                        struct changes *changes) GFS_MUST_CHECK;
 /* Atomic. At `to`: a file is replaced by a file, an empty directory by a directory (as POSIX:
- * IS_DIR, NOT_DIR, NOT_EMPTY); no_replace: EXISTS. LOOP: `to` is inside `from`. Onto itself: OK. */
+ * IS_DIR, NOT_DIR, NOT_EMPTY); no_replace: EXISTS. LOOP: `to` is inside `from`. Onto itself: OK.
+ * from_bin is for the name that it had, to_bin for what it replaces. */
 enum gfs_err ns_rename(struct namespace *ns, const void *from, size_t from_bytes, const void *to,
-                       size_t to_bytes, bool no_replace, const struct ns_bin *bin, int64_t now_ms,
+                       size_t to_bytes, bool no_replace, const struct ns_bin *from_bin,
+                       const struct ns_bin *to_bin, int64_t now_ms,
                        struct changes *changes) GFS_MUST_CHECK;
 /* Gives back up to `max` inodes of removed trees. false: there is nothing left to reap. */
 bool ns_reap(struct namespace *ns, uint32_t max, int64_t now_ms, struct changes *changes);

@@ -4,6 +4,9 @@
  * A name is one of the present that was there then already (ns_since), or one that a record of the
  * past tells of (past.h); below what was removed, the same, since a tree keeps its names in the
  * trash. What a file holds is what it holds now: only files that were replaced have versions.
+ *
+ * What is found so was there, however long ago. That something was not there is known only as far
+ * back as nothing is forgotten: by all directories (history_ms), or by one with a time of its own.
  */
 #include <string.h>
 
@@ -41,6 +44,21 @@ void ns_history_ends(struct namespace *ns, const struct past *past, struct chang
     }
 }
 
+void ns_dir_forgets(struct namespace *ns, uint64_t dir_id, int64_t until_ms,
+                    struct changes *changes)
+{
+    const struct inode *dir = ns->history_ms != NS_HISTORY_NONE ? inode_find(ns, dir_id) : NULL;
+    if (dir != NULL && dir->is_dir && dir_more_at(ns, dir)->forgotten_ms < until_ms) {
+        dir_more_at(ns, dir)->forgotten_ms = until_ms;
+        record_put_inode(ns, dir, changes);
+    }
+}
+
+int64_t ns_dir_known_ms(const struct namespace *ns, const struct inode *dir)
+{
+    return dir_more_at(ns, dir)->forgotten_ms;
+}
+
 /* ---- what was there ------------------------------------------------------------------------ */
 /* The present entry was there, and nothing that is gone had its name. */
 static bool was_there(const struct namespace *ns, const struct inode *inode, int64_t at_ms)
@@ -51,19 +69,25 @@ static bool was_there(const struct namespace *ns, const struct inode *inode, int
 }
 
 static struct inode *step_at(const struct namespace *ns, const struct inode *dir,
-                             const struct path_name *name, int64_t at_ms)
+                             const struct path_name *name, int64_t at_ms, struct ns_trace *trace)
 {
     const struct past *past = past_at(&ns->past, dir->id, name, at_ms);
     if (past != NULL) {
+        trace->is_dated &= past->from_ms != 0;
         return inode_find(ns, past->inode);
     }
     struct inode *inode = entries_find(ns, dir, name);
-    return inode != NULL && ns_since(ns, inode) <= at_ms ? inode : NULL;
+    if (inode == NULL || ns_since(ns, inode) > at_ms) {
+        trace->known_ms = ns_dir_known_ms(ns, dir);
+        return NULL;
+    }
+    trace->is_dated &= ns_since(ns, inode) != 0;
+    return inode;
 }
 
 enum gfs_err ns_lookup_at(const struct namespace *ns, const struct ns_user *user,
                           const void *path_data, size_t path_bytes, int64_t at_ms,
-                          struct inode **ret_inode)
+                          struct ns_trace *trace, struct inode **ret_inode)
 {
     struct path path;
     struct path_name name;
@@ -72,6 +96,7 @@ enum gfs_err ns_lookup_at(const struct namespace *ns, const struct ns_user *user
         return err;
     }
     struct inode *inode = inode_at(ns, ns->root);
+    trace->is_dated = path.depth > 0;
     while (path_next(&path, &name)) {
         if (!inode->is_dir) {
             return GFS_ERR_NOT_DIR;
@@ -79,7 +104,7 @@ enum gfs_err ns_lookup_at(const struct namespace *ns, const struct ns_user *user
         if (!ns_may_search(ns, user, inode)) {
             return GFS_ERR_ACCESS;
         }
-        inode = step_at(ns, inode, &name, at_ms);
+        inode = step_at(ns, inode, &name, at_ms, trace);
         if (inode == NULL || inode->trash || !ns_may_see(ns, user, inode)) {
             return GFS_ERR_NOT_FOUND;
         }

@@ -37,7 +37,7 @@ enum gfs_err ns_new(const struct ns_options *options, struct namespace **ret_ns)
     for (uint32_t i = 0; i < NS_NAME_SLABS; i++) {
         slab_init(&ns->names[i], (i + 1) * 8);
     }
-    slab_init(&ns->uses, sizeof(struct dir_use));
+    slab_init(&ns->uses, sizeof(struct dir_more));
     slab_init(&ns->tables, sizeof(struct chunk_table));
     slab_init(&ns->segments, sizeof(struct chunk_segment));
     index_init(&ns->by_id, &ns->inodes, offsetof(struct inode, id_next), inode_hash_item, ns);

@@ -1,4 +1,5 @@
 /* What a name stood for is remembered when it goes: see trash.h and past.h. */
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,8 +11,8 @@
 enum gfs_err ns_memo_init(struct namespace *ns, const struct ns_bin *bin, const struct path *path,
                           bool whole, uint32_t count, struct ns_memo *ret_memo)
 {
-    if (bin == NULL) {
-        *ret_memo = (struct ns_memo){0};
+    if (bin == NULL || bin->forgets) {
+        *ret_memo = (struct ns_memo){.forgets = bin != NULL};
         return GFS_OK;
     }
     enum gfs_err err = past_reserve(&ns->past, count);
@@ -80,6 +81,11 @@ void ns_take_name(struct namespace *ns, struct inode *inode, struct ns_memo *tak
     record_delete_name(ns, inode, changes);
     entries_remove(ns, inode);
     if (past.text == NULL) {
+        static_assert(RECORD_INODE_MAX_BYTES <= RECORD_PAST_MAX_BYTES,
+                      "it takes the record's room");
+        if (take_memo->forgets) {
+            ns_dir_forgets(ns, past.parent, past.to_ms, changes);
+        }
         return;
     }
     struct past *added = past_add(&ns->past, &past);

@@ -476,8 +476,8 @@ static enum gfs_err ns_rename_resolve(const struct namespace *ns, const struct i
 }
 
 enum gfs_err ns_rename(struct namespace *ns, const void *from, size_t from_bytes, const void *to,
-                       size_t to_bytes, bool no_replace, const struct ns_bin *bin, int64_t now_ms,
-                       struct changes *changes)
+                       size_t to_bytes, bool no_replace, const struct ns_bin *from_bin,
+                       const struct ns_bin *to_bin, int64_t now_ms, struct changes *changes)
 {
     struct inode *inode;
     struct inode *to_dir = NULL;
@@ -512,10 +512,10 @@ enum gfs_err ns_rename(struct namespace *ns, const void *from, size_t from_bytes
                                            RECORD_CHUNK_MAX_BYTES + 2 * RECORD_PAST_MAX_BYTES);
     }
     if (err == GFS_OK) {
-        err = ns_memo_init(ns, bin, &from_path, false, 2, &moved);
+        err = ns_memo_init(ns, from_bin, &from_path, false, 2, &moved);
     }
     if (err == GFS_OK && there != NULL) {
-        err = ns_memo_init(ns, bin, &to_path, true, 2, &replaced);
+        err = ns_memo_init(ns, to_bin, &to_path, true, 2, &replaced);
     }
     if (err != GFS_OK) {
         ns_memo_release(&moved);

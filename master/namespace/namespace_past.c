@@ -28,7 +28,7 @@ static void forget(struct namespace *ns, struct past *past, int64_t now_ms, stru
 
 static enum gfs_err reserve_forget(struct changes *changes)
 {
-    return changes_reserve(changes, RECORD_INODE_MAX_BYTES + RECORD_CHUNK_MAX_BYTES +
+    return changes_reserve(changes, 2 * RECORD_INODE_MAX_BYTES + RECORD_CHUNK_MAX_BYTES +
                                         2 * RECORD_NAME_MAX_BYTES);
 }
 
@@ -50,6 +50,8 @@ void ns_trash_expire(struct namespace *ns, uint32_t keep_s, uint32_t look, int64
         if (now_ms - past->to_ms >= keep_ms) {
             if (past->keep_s == 0) {
                 ns_history_ends(ns, past, changes);
+            } else {
+                ns_dir_forgets(ns, past->parent, past->to_ms, changes);
             }
             forget(ns, past, now_ms, changes);
         }

@@ -119,7 +119,9 @@ void record_put_inode(const struct namespace *ns, const struct inode *inode,
     record.cutting = inode->cutting;
     record.encrypted = inode->encrypted;
     record.since_ms = (uint64_t)ns_since(ns, inode);
-    if (!inode->is_dir) {
+    if (inode->is_dir) {
+        record.forgotten_ms = (uint64_t)dir_more_at(ns, inode)->forgotten_ms;
+    } else {
         const struct chunk *chunk = chunkmap_at(&ns->chunkmap, inode_chunk_held(ns, inode, 0));
         record.first_handle = chunk != NULL ? chunk->handle : 0;
     }

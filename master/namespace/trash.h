@@ -89,10 +89,17 @@ bool ns_history_begin(const struct namespace *ns, int64_t *ret_since_ms);
 /* From now on everything is, or is not, remembered. */
 enum gfs_err ns_history_keep(struct namespace *ns, bool on, int64_t now_ms,
                              struct changes *changes) GFS_MUST_CHECK;
+/* From when on the directory knows all its names, as far as ns_history_begin allows. */
+int64_t ns_dir_known_ms(const struct namespace *ns, const struct inode *dir);
+/* How far a lookup can be trusted. All zero before it. */
+struct ns_trace {
+    bool is_dated;    /* found: of each name on the way it is known since when it was there */
+    int64_t known_ms; /* not found: ns_dir_known_ms of the directory that lacked the name */
+};
 /* As ns_lookup. What has the path now, or had it and can still be found; its contents are those of
  * now. */
 enum gfs_err ns_lookup_at(const struct namespace *ns, const struct ns_user *user, const void *path,
-                          size_t path_bytes, int64_t at_ms,
+                          size_t path_bytes, int64_t at_ms, struct ns_trace *trace,
                           struct inode **ret_inode) GFS_MUST_CHECK;
 /* A listing as of then is in two parts: what ns_list gives, less what was not there, ... */
 size_t ns_keep_at(const struct namespace *ns, int64_t at_ms, struct ns_entry *entries,

@@ -18,8 +18,9 @@ static void put_time(int64_t time_ms, char *ret_text, size_t text_bytes)
     }
 }
 
-/* Is it known what names stood for then? op->detail says why not. */
-static enum gfs_err check_time(struct op *op, int64_t at_ms)
+/* Is it known what names stood for then? op->detail says why not. is_proven: the answer does not
+ * depend on what was forgotten. */
+static enum gfs_err check_time(struct op *op, int64_t at_ms, bool is_proven)
 {
     const struct service *service = op->service;
     int64_t keep_ms = (int64_t)service->parts.options->trash_s * 1000;
@@ -29,6 +30,9 @@ static enum gfs_err check_time(struct op *op, int64_t at_ms)
     if (at_ms > now_ms + AT_AHEAD_MS) {
         snprintf(op->detail, sizeof(op->detail), "that time is still to come");
         return GFS_ERR_INVAL;
+    }
+    if (is_proven) {
+        return GFS_OK;
     }
     if (!ns_history_begin(service->parts.ns, &since_ms) || keep_ms == 0) {
         snprintf(op->detail, sizeof(op->detail), "the past is not kept: option trash-s is 0");
@@ -43,15 +47,32 @@ static enum gfs_err check_time(struct op *op, int64_t at_ms)
     return GFS_OK;
 }
 
-static enum gfs_err resolve(struct op *op, ProtobufCBinaryData path, int64_t at_ms,
+/* Likewise of a directory with a time of its own. */
+static enum gfs_err check_dir_time(struct op *op, int64_t at_ms, int64_t known_ms)
+{
+    char text[40];
+    if (at_ms >= known_ms) {
+        return GFS_OK;
+    }
+    put_time(known_ms + 999, text, sizeof(text));
+    snprintf(op->detail, sizeof(op->detail),
+             "the past of that directory is known from %s on, because of a policy trash_s", text);
+    return GFS_ERR_INVAL;
+}
+
+/* lists: all its names are needed too. */
+static enum gfs_err resolve(struct op *op, ProtobufCBinaryData path, int64_t at_ms, bool lists,
                             struct inode **ret_inode)
 {
     const struct ns_user user = service_user(op->request);
-    enum gfs_err err = check_time(op, at_ms);
-    if (err == GFS_OK) {
-        err = ns_lookup_at(op->service->parts.ns, &user, path.data, path.len, at_ms, ret_inode);
+    struct ns_trace trace = {0};
+    enum gfs_err found =
+        ns_lookup_at(op->service->parts.ns, &user, path.data, path.len, at_ms, &trace, ret_inode);
+    enum gfs_err err = check_time(op, at_ms, found == GFS_OK && trace.is_dated && !lists);
+    if (err == GFS_OK && found == GFS_ERR_NOT_FOUND) {
+        err = check_dir_time(op, at_ms, trace.known_ms);
     }
-    return err;
+    return err != GFS_OK ? err : found;
 }
 
 void service_lookup_at(struct service *service, struct rpc_request *take_request)
@@ -62,7 +83,7 @@ void service_lookup_at(struct service *service, struct rpc_request *take_request
     if (op == NULL) {
         return;
     }
-    enum gfs_err err = resolve(op, msg->path, msg->at_ms, &inode);
+    enum gfs_err err = resolve(op, msg->path, msg->at_ms, false, &inode);
     if (err != GFS_OK) {
         op_fail(op, err, 0, op->detail);
         return;
@@ -120,7 +141,7 @@ void service_readdir_at(struct service *service, struct rpc_request *take_reques
     if (op == NULL) {
         return;
     }
-    enum gfs_err err = resolve(op, msg->path, msg->at_ms, &dir);
+    enum gfs_err err = resolve(op, msg->path, msg->at_ms, true, &dir);
     if (err == GFS_OK) {
         struct inode_attr attr;
         ns_attr(service->parts.ns, dir, &attr);
@@ -128,6 +149,9 @@ void service_readdir_at(struct service *service, struct rpc_request *take_reques
         err = attr.type != INODE_DIR
                   ? GFS_ERR_NOT_DIR
                   : ns_access_file(service->parts.ns, &user, inode_id(dir), false);
+    }
+    if (err == GFS_OK) {
+        err = check_dir_time(op, msg->at_ms, ns_dir_known_ms(service->parts.ns, dir));
     }
     if (err != GFS_OK) {
         op_fail(op, err, 0, op->detail);

@@ -176,15 +176,17 @@ void service_rename(struct service *service, struct rpc_request *take_request)
         return;
     }
     size_t new_bytes;
-    struct service_bin store;
-    const struct ns_bin *bin = service_bin(service, take_request, msg->to, &store);
+    struct service_bin from_store, to_store;
+    const struct ns_bin *from_bin =
+        service_bin_moved(service, take_request, msg->from, &from_store);
+    const struct ns_bin *to_bin = service_bin(service, take_request, msg->to, &to_store);
     enum gfs_err err = service_snapshot_touch_name(service, msg->from, &new_bytes);
     if (err == GFS_OK) {
         err = service_snapshot_touch_name(service, msg->to, &new_bytes);
     }
     if (err == GFS_OK) {
         err = ns_rename(service->parts.ns, msg->from.data, msg->from.len, msg->to.data, msg->to.len,
-                        msg->no_replace, bin, service_wall_ms(), &service->changes);
+                        msg->no_replace, from_bin, to_bin, service_wall_ms(), &service->changes);
     }
     if (err == GFS_OK && !changes_empty(&service->changes)) {
         service_snapshot_entered(service, msg->to, new_bytes);

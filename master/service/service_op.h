@@ -482,9 +482,13 @@ struct service_bin {
     struct ns_bin bin;
     char by[128];
 };
-/* What is to become of what loses this name by this request; NULL: it is given back at once. */
+/* What is to become of what loses this name by this request. */
 const struct ns_bin *service_bin(const struct service *service, const struct rpc_request *request,
                                  ProtobufCBinaryData path, struct service_bin *store);
+/* Of the name alone, when what has it is moved. */
+const struct ns_bin *service_bin_moved(const struct service *service,
+                                       const struct rpc_request *request, ProtobufCBinaryData path,
+                                       struct service_bin *store);
 /* op->reply: the attributes; none without memory. */
 void op_make_lookup(struct op *op, const struct inode *inode);
 /* NULL: no memory. */

@@ -21,9 +21,9 @@
 
 /* ---- what goes there ----------------------------------------------------------------------- */
 
-/* Does a policy say how long what has this name is kept? Else the option does. A tree is kept as a
- * whole, so for as long as any directory of it asks. */
-static bool find_keep_s(const struct service *service, ProtobufCBinaryData path,
+/* Does a policy say how long this name is remembered? Else the option does. A tree that goes with
+ * it is kept as a whole, so for as long as any directory of it asks. */
+static bool find_keep_s(const struct service *service, ProtobufCBinaryData path, bool moves,
                         uint32_t *ret_keep_s)
 {
     const struct namespace *ns = service->parts.ns;
@@ -32,22 +32,24 @@ static bool find_keep_s(const struct service *service, ProtobufCBinaryData path,
     uint64_t below_s = 0;
     bool is_said = false;
     if (ns_find_way(ns, path.data, path.len, &way) == GFS_OK) {
-        const struct inode *inode = way.inode != NULL ? way.inode : way.dir;
-        is_said = ns_policy(ns, inode, POLICY_TRASH_S, &said);
-        below_s = way.inode != NULL ? ns_policy_highest_below(ns, inode, POLICY_TRASH_S) : 0;
+        const struct inode *goes = moves ? NULL : way.inode;
+        is_said = ns_policy(ns, goes != NULL ? goes : way.dir, POLICY_TRASH_S, &said);
+        below_s = goes != NULL ? ns_policy_highest_below(ns, goes, POLICY_TRASH_S) : 0;
     }
     uint64_t keep_s = is_said ? said.value : service->parts.options->trash_s;
     *ret_keep_s = (uint32_t)(below_s > keep_s ? below_s : keep_s);
     return is_said || below_s > 0;
 }
 
-const struct ns_bin *service_bin(const struct service *service, const struct rpc_request *request,
-                                 ProtobufCBinaryData path, struct service_bin *store)
+static const struct ns_bin *make_bin(const struct service *service,
+                                     const struct rpc_request *request, ProtobufCBinaryData path,
+                                     bool moves, struct service_bin *store)
 {
     uint32_t keep_s;
-    bool is_said = find_keep_s(service, path, &keep_s);
+    bool is_said = find_keep_s(service, path, moves, &keep_s);
     if (keep_s == 0) {
-        return NULL;
+        store->bin = (struct ns_bin){.forgets = true};
+        return &store->bin;
     }
     /* Who it was is the client's own word, where it came from is not. */
     const char *user = rpc_conn_peer_user(request->conn);
@@ -58,6 +60,19 @@ const struct ns_bin *service_bin(const struct service *service, const struct rpc
              host_bytes, addr);
     store->bin = (struct ns_bin){.by = store->by, .keep_s = is_said ? keep_s : 0};
     return &store->bin;
+}
+
+const struct ns_bin *service_bin(const struct service *service, const struct rpc_request *request,
+                                 ProtobufCBinaryData path, struct service_bin *store)
+{
+    return make_bin(service, request, path, false, store);
+}
+
+const struct ns_bin *service_bin_moved(const struct service *service,
+                                       const struct rpc_request *request, ProtobufCBinaryData path,
+                                       struct service_bin *store)
+{
+    return make_bin(service, request, path, true, store);
 }
 
 /* ---- UNDELETE ------------------------------------------------------------------------------ */

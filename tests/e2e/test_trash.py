@@ -256,6 +256,58 @@ def test_a_path_inside_a_removed_tree_is_found_and_not_passed_for_purged(make_cl
     assert paths(cluster, "/t/sub/x") == []
 
 
+def await_the_past(cluster):
+    wait_until(lambda: cluster.ctl("ls", "--at", f"@{time.time():.3f}", "/").code == 0,
+               "the past begins")
+
+
+def test_a_directory_that_has_forgotten_names_says_so(make_cluster):
+    cluster = make_cluster(servers=1, master_options=ALONE)
+    await_the_past(cluster)
+    cluster.ok("mkdir", "-p", "/a", "/scratch/keep", "/short")
+    for path, seconds in (("/scratch", 0), ("/scratch/keep", 1000), ("/short", 1)):
+        cluster.ok("policy", "set", path, f"trash_s={seconds}")
+    for path in ("/a/x", "/scratch/f", "/scratch/keep/f", "/short/f"):
+        cluster.put_bytes(b"data", path)
+    before = moment()
+    cluster.ok("mv", "/a/x", "/scratch/x")
+    assert cluster.ok("ls", *before, "/a").lines == ["x"]
+    cluster.ok("rm", "/scratch/f", "/scratch/keep/f", "/short/f")
+    after = moment()
+    wait_until(lambda: paths(cluster, "/short") == [], "its time is over")
+    # Neither a longer time from now on nor a restart brings the names back.
+    cluster.ok("policy", "set", "/scratch", "trash_s=1000")
+    for restart in (True, False):
+        for command, path in (("ls", "/scratch"), ("ls", "/short"), ("cat", "/short/f")):
+            assert "of that directory is known from" in cluster.fails(command, *before, path).err
+        assert cluster.ok("ls", *after, "/scratch").lines == ["keep", "x"]
+        assert cluster.ok("ls", *before, "/scratch/keep").lines == ["f"]
+        assert cluster.ok("cat", *before, "/a/x", "/scratch/keep/f").out == b"datadata"
+        if restart:
+            cluster.master.kill()
+            cluster.master.start()
+            cluster.wait_servers_up(1)
+
+
+def test_what_is_kept_longer_than_the_option_says_can_be_read_as_long(make_cluster):
+    cluster = make_cluster(servers=1, master_options=[*ALONE, "--trash-s", "1"])
+    cluster.ok("mkdir", "-p", "/long", "/old")
+    cluster.ok("policy", "set", "/long", "trash_s=86400")
+    cluster.ok("policy", "set", "/old", "trash_s=86400")
+    early = moment()
+    for path in ("/long/k", "/old/k", "/f"):
+        cluster.put_bytes(b"kept", path)
+    before = moment()
+    cluster.ok("rm", "/long/k", "/old/k")
+    cluster.ok("mv", "/old", "/new")
+    cluster.ok("rm", "/f")
+    wait_until(lambda: paths(cluster, "/f") == [], "the option's time is over")
+    assert cluster.ok("cat", *before, "/long/k").out == b"kept"
+    for command, when, path in (("cat", before, "/f"), ("cat", before, "/new/k"),
+                                ("cat", early, "/long/k"), ("ls", before, "/")):
+        assert "known from" in cluster.fails(command, *when, path).err
+
+
 @pytest.mark.root
 def test_the_oldest_trash_goes_when_space_is_short(make_cluster, small_disk):
     cluster = make_cluster(servers=0, master_options=[*FAST, "--goal", "1", "--min-replicas", "1"])

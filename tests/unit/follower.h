@@ -126,6 +126,8 @@ static inline void follower_dump_inode(const struct namespace *ns, const struct 
                  ns->owners[inode->owner].gid, ns_since(ns, inode),
                  parent != NULL ? inode_id(parent) : 0, (int)name.len_bytes,
                  (const char *)name.data, inode->count);
+    follower_say(text, " forgotten=%" PRId64,
+                 inode->is_dir ? dir_more_at(ns, inode)->forgotten_ms : 0);
     struct dir_use use = inode_use(ns, inode);
     follower_say(text, " use=%" PRIu64 "/%" PRIu64 "/%" PRIu64 "\n", use.bytes, use.inodes,
                  use.directories);

@@ -120,7 +120,7 @@ static inline enum gfs_err fixture_remove(struct fixture *fx, const char *path, 
 static inline enum gfs_err fixture_rename(struct fixture *fx, const char *from, const char *to,
                                           bool no_replace)
 {
-    return ns_rename(fx->ns, from, strlen(from), to, strlen(to), no_replace, NULL, fx->now_ms,
+    return ns_rename(fx->ns, from, strlen(from), to, strlen(to), no_replace, NULL, NULL, fx->now_ms,
                      &fx->changes);
 }
 

@@ -22,7 +22,8 @@ static void build(struct fixture *fx)
     assert_int_equal(fixture_create(fx, "/d/h", true, true, &inode), GFS_OK);
     const struct ns_bin bin = {.by = "10.0.0.1"};
     assert_int_equal(fixture_create(fx, "/d/t", true, false, &inode), GFS_OK);
-    assert_int_equal(ns_rename(fx->ns, "/d/t", 4, "/d/u", 4, true, &bin, 7, &fx->changes), GFS_OK);
+    assert_int_equal(ns_rename(fx->ns, "/d/t", 4, "/d/u", 4, true, &bin, &bin, 7, &fx->changes),
+                     GFS_OK);
     assert_int_equal(ns_remove(fx->ns, "/d/u", 4, false, false, &bin, 7, &fx->changes), GFS_OK);
     assert_int_equal(opwindow_reserve(&fx->changes), GFS_OK);
     struct opwindow_result result = {105, 0, true};

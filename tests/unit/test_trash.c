@@ -72,7 +72,7 @@ static void test_its_time_ends_and_so_does_what_was_moved(void **state)
     fixture_open(&fx);
     make_file(&fx, "/a", 1);
     make_file(&fx, "/b", 2);
-    assert_int_equal(ns_rename(fx.ns, "/a", 2, "/b", 2, false, &BIN, fx.now_ms, &fx.changes),
+    assert_int_equal(ns_rename(fx.ns, "/a", 2, "/b", 2, false, &BIN, &BIN, fx.now_ms, &fx.changes),
                      GFS_OK);
     assert_int_equal(ns_trash_find(fx.ns, "/b", 2, &entry, &inode), GFS_OK);
     assert_int_equal(entry.bytes, 2);
@@ -117,12 +117,19 @@ test_the_past_begins_when_it_was_switched_on_and_ends_with_what_is_forgotten(voi
     fx.now_ms += 1000;
     make_file(&fx, "/a", 7);
     int64_t made_ms = fx.now_ms;
-    assert_int_equal(ns_lookup_at(fx.ns, MAY_ALL, "/a", 2, made_ms - 1, &inode), GFS_ERR_NOT_FOUND);
-    assert_int_equal(ns_lookup_at(fx.ns, MAY_ALL, "/a", 2, made_ms, &inode), GFS_OK);
+    assert_int_equal(ns_lookup_at(fx.ns, MAY_ALL, "/a", 2, made_ms - 1, &(struct ns_trace){0},
+                                  &inode),
+                     GFS_ERR_NOT_FOUND);
+    assert_int_equal(ns_lookup_at(fx.ns, MAY_ALL, "/a", 2, made_ms, &(struct ns_trace){0}, &inode),
+                     GFS_OK);
     fx.now_ms += 1000;
     assert_int_equal(discard(&fx, "/a"), GFS_OK);
-    assert_int_equal(ns_lookup_at(fx.ns, MAY_ALL, "/a", 2, fx.now_ms - 1, &inode), GFS_OK);
-    assert_int_equal(ns_lookup_at(fx.ns, MAY_ALL, "/a", 2, fx.now_ms, &inode), GFS_ERR_NOT_FOUND);
+    assert_int_equal(ns_lookup_at(fx.ns, MAY_ALL, "/a", 2, fx.now_ms - 1, &(struct ns_trace){0},
+                                  &inode),
+                     GFS_OK);
+    assert_int_equal(ns_lookup_at(fx.ns, MAY_ALL, "/a", 2, fx.now_ms, &(struct ns_trace){0},
+                                  &inode),
+                     GFS_ERR_NOT_FOUND);
     /* Given back for lack of space: 3 replicas of 7 bytes. */
     assert_int_equal(ns_trash_give_back(fx.ns, 1, 10, fx.now_ms, &fx.changes), 21);
     assert_int_equal(ns_trash_give_back(fx.ns, 1, 10, fx.now_ms, &fx.changes), 0);
@@ -164,7 +171,8 @@ static double time_of_removals(bool one_name)
         changes_clear(&fx.changes);
     }
     assert_int_equal(undelete(&fx, "/f/x", NULL, false), GFS_ERR_NOT_FOUND);
-    assert_int_equal(ns_lookup_at(fx.ns, MAY_ALL, path, strlen(path), fx.now_ms - 1, &inode),
+    assert_int_equal(ns_lookup_at(fx.ns, MAY_ALL, path, strlen(path), fx.now_ms - 1,
+                                  &(struct ns_trace){0}, &inode),
                      GFS_OK);
     fx.now_ms += 10000000;
     for (int turn = 0; turn < 2; turn++) {

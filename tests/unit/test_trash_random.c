@@ -147,8 +147,10 @@ static void do_remove(struct world *world)
     draw_path(world, path);
     bool now = draw(world, 8) == 0;
     enum gfs_err want = model_lookup(&world->model, path);
-    assert_int_equal(ns_remove(world->fx.ns, path, strlen(path), false, true, now ? NULL : &BIN,
-                               world->fx.now_ms, &world->fx.changes),
+    static const struct ns_bin no_trash = {.forgets = true};
+    const struct ns_bin *bin = !now ? &BIN : world->fx.now_ms % 2 == 0 ? &no_trash : NULL;
+    assert_int_equal(ns_remove(world->fx.ns, path, strlen(path), false, true, bin, world->fx.now_ms,
+                               &world->fx.changes),
                      want);
     if (want == GFS_OK && now) {
         forget_moments(world); /* it is not told of any more */
@@ -165,7 +167,7 @@ static void do_rename(struct world *world)
     draw_path(world, from);
     draw_path(world, to);
     enum gfs_err want = model_rename_check(model, from, to, false);
-    assert_int_equal(ns_rename(world->fx.ns, from, strlen(from), to, strlen(to), false, &BIN,
+    assert_int_equal(ns_rename(world->fx.ns, from, strlen(from), to, strlen(to), false, &BIN, &BIN,
                                world->fx.now_ms, &world->fx.changes),
                      want);
     if (want != GFS_OK || strcmp(from, to) == 0) {
@@ -420,7 +422,7 @@ static void check_moments(struct world *world)
         for (size_t k = 0; k < moment->count; k++) {
             const char *path = moment->names[k].path[0] != '\0' ? moment->names[k].path : "/";
             assert_int_equal(ns_lookup_at(world->fx.ns, MAY_ALL, path, strlen(path), moment->at_ms,
-                                          &inode),
+                                          &(struct ns_trace){0}, &inode),
                              GFS_OK);
             assert_int_equal(inode_id(inode), moment->names[k].inode);
             world->looked++;
@@ -439,6 +441,8 @@ static void run(struct world *world)
     };
     fixture_open(&world->fx);
     follower_open(&world->follower, &world->fx);
+    assert_int_equal(ns_history_keep(world->fx.ns, true, world->fx.now_ms, &world->fx.changes),
+                     GFS_OK);
     model_add(&world->model, "", true);
     for (int i = 0; i < 4000; i++) {
         ops[draw(world, sizeof(ops) / sizeof(ops[0]))](world);
