@@ -173,11 +173,13 @@ const struct ctl_command ctl_commands[] = {
     {"undelete", "[-r] [--to NEW] PATH",
      "bring back a file or directory that was removed or replaced",
      "Takes the newest entry of the trash with that path, or the file in a removed directory. "
-     "Use -r for directories, with everything below them. Missing parent directories are "
+     "Use -r for directories, with everything below them: it also brings back the newest entry of "
+     "each free path below PATH, however long ago that was removed, and prints what it restored "
+     "and what it left. Nothing is replaced. Missing parent directories are "
      "created. If the name is in use, give another one with --to.",
      "gfsctl undelete /films/movie.mkv\n"
      "gfsctl undelete -r --to /films.old /films",
-     COMMANDS_HAS(TREE) | COMMANDS_HAS(TO), 1, 1, NULL, trash_undelete},
+     COMMANDS_HAS(TREE) | COMMANDS_HAS(TO), 1, 1, NULL, undelete_run},
     {"trash", "ls|purge [PATH]", "list or empty the trash",
      "ls prints when an entry was removed, its contents, by which client, and its path, oldest "
      "first. purge deletes entries for good. With PATH, only entries at or below it. If PATH is "

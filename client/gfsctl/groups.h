@@ -78,7 +78,7 @@ enum ctl_exit whatif_run(struct ctl *ctl);
 enum ctl_exit top_run(struct ctl *ctl);
 enum ctl_exit trash_check(struct ctl *ctl);
 enum ctl_exit trash_run(struct ctl *ctl);
-enum ctl_exit trash_undelete(struct ctl *ctl);
+enum ctl_exit undelete_run(struct ctl *ctl);
 enum ctl_exit complete_run(struct ctl *ctl);
 enum ctl_exit shell_run(struct ctl *ctl);
 enum ctl_exit repair_run(struct ctl *ctl);

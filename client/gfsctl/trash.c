@@ -1,4 +1,4 @@
-/* trash: trash ls, trash purge, undelete. */
+/* trash: trash ls, trash purge. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -87,16 +87,4 @@ enum ctl_exit trash_run(struct ctl *ctl)
 {
     const char *path = ctl->arg_count > 1 ? ctl->args[1] : "/";
     return is_purge(ctl) ? trash_purge(ctl, path) : trash_list(ctl, path);
-}
-
-enum ctl_exit trash_undelete(struct ctl *ctl)
-{
-    enum gfs_err err = gfs_undelete(ctl->fs, ctl->args[0], ctl->to, ctl_has(ctl, CTL_OPTION_TREE));
-    if (err == GFS_OK)
-        return CTL_OK;
-    return ctl_fail_gfs(ctl, err,
-                        err == GFS_ERR_IS_DIR      ? "use gfsctl undelete -r for all below it"
-                        : err == GFS_ERR_EXISTS    ? "bring it back elsewhere with --to"
-                        : err == GFS_ERR_NOT_FOUND ? "see gfsctl trash ls"
-                                                   : NULL);
 }

@@ -308,6 +308,37 @@ def test_what_is_kept_longer_than_the_option_says_can_be_read_as_long(make_clust
         assert "known from" in cluster.fails(command, *when, path).err
 
 
+def test_a_tree_that_was_removed_file_by_file_comes_back(make_cluster):
+    cluster = make_cluster(servers=1, master_options=ALONE)
+    cluster.ok("mkdir", "-p", "/u/s", "/uu")
+    for path in ("/u/a", "/u/s/b", "/u/live", "/uu/other"):
+        cluster.put_bytes(b"old", path)
+        cluster.put_bytes(b"new", path, "--force")
+    cluster.ok("rm", "/u/a", "/u/s/b", "/uu/other")
+    assert cluster.ok("undelete", "-r", "//u/").lines == [
+        "restored /u/a", "left in the trash, the name is in use: /u/live", "restored /u/s/b"]
+    assert cluster.ok("cat", "/u/a", "/u/s/b", "/u/live").out == b"newnewnew"
+    assert not cluster.exists("/uu/other")
+    assert "--to" in cluster.fails("undelete", "-r", "/u").err
+
+    cluster.ok("rm", "/u/a", "/u/s/b")
+    cluster.ok("rm", "-r", "/u/s", "/u")
+    assert "--to" in cluster.fails("undelete", "-r", "/u", "--to", "/uu").err
+    assert cluster.ok("ls", "/uu").lines == []
+    done = cluster.json("undelete", "-r", "/u", "--to", "/v")
+    assert [(entry["to"], entry["restored"]) for entry in done] == [
+        ("/v", True), ("/v/a", True), ("/v/live", False), ("/v/s", True), ("/v/s/b", True)]
+    assert cluster.ok("cat", "/v/a", "/v/s/b", "/v/live").out == b"newnewnew"
+    assert "trash ls" in cluster.fails("undelete", "-r", "/nothing").err
+
+    # A tree that stays in the trash is no success, whatever else came back.
+    cluster.ok("rm", "/v/a")
+    cluster.ok("rm", "-r", "/v/s")
+    cluster.ok("mkdir", "/v/s")
+    assert "/v/s" in cluster.fails("undelete", "-r", "/v").err
+    assert cluster.get_bytes("/v/a") == b"new"
+
+
 @pytest.mark.root
 def test_the_oldest_trash_goes_when_space_is_short(make_cluster, small_disk):
     cluster = make_cluster(servers=0, master_options=[*FAST, "--goal", "1", "--min-replicas", "1"])
