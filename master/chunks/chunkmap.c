@@ -203,22 +203,25 @@ bool chunkmap_let_go(struct chunkmap *map, struct chunk *chunk, uint32_t owner, 
         return false;
     }
     uint32_t ref = chunkmap_ref(map, chunk);
-    chunk->released_s = (uint32_t)(now_ms / 1000);
+    bool at_once = now_ms == CHUNK_AT_ONCE_MS;
+    struct chunk_released *queue =
+        &map->released[at_once ? CHUNK_QUEUE_AT_ONCE : CHUNK_QUEUE_LATER];
+    chunk->released_s = at_once ? 0 : (uint32_t)(now_ms / 1000);
     chunk->owner = 0;
-    if (map->released_last != 0) {
-        chunkmap_at(map, map->released_last)->owner = ref;
+    if (queue->last != 0) {
+        chunkmap_at(map, queue->last)->owner = ref;
     } else {
-        map->released_first = ref;
+        queue->first = ref;
     }
-    map->released_last = ref;
+    queue->last = ref;
     map->live_count--;
-    map->released_count++;
+    queue->count++;
     return true;
 }
 
-struct chunk *chunkmap_released_first(const struct chunkmap *map)
+struct chunk *chunkmap_released_first(const struct chunkmap *map, enum chunk_queue queue)
 {
-    return chunkmap_at(map, map->released_first);
+    return chunkmap_at(map, map->released[queue].first);
 }
 
 static void chunkmap_free(struct chunkmap *map, struct chunk *chunk, uint32_t ref)
@@ -232,13 +235,16 @@ static void chunkmap_free(struct chunkmap *map, struct chunk *chunk, uint32_t re
 
 void chunkmap_drop(struct chunkmap *map, struct chunk *chunk)
 {
-    uint32_t ref = map->released_first;
+    bool at_once = chunk == chunkmap_released_first(map, CHUNK_QUEUE_AT_ONCE);
+    struct chunk_released *queue =
+        &map->released[at_once ? CHUNK_QUEUE_AT_ONCE : CHUNK_QUEUE_LATER];
+    uint32_t ref = queue->first;
     assert(ref != 0 && chunkmap_at(map, ref) == chunk);
-    map->released_first = chunk->owner;
-    if (map->released_first == 0) {
-        map->released_last = 0;
+    queue->first = chunk->owner;
+    if (queue->first == 0) {
+        queue->last = 0;
     }
-    map->released_count--;
+    queue->count--;
     chunkmap_free(map, chunk, ref);
 }
 

@@ -44,7 +44,7 @@ struct chunk {
             uint32_t length_bytes : 31; /* committed */
             uint32_t truncating : 1;    /* cut at the master, not yet on the replicas */
         };
-        uint32_t released_s; /* released: when */
+        uint32_t released_s; /* released: when; 0: CHUNK_QUEUE_AT_ONCE */
     };
     uint32_t references : 21; /* files that hold it; 0: released; above 1: a snapshot shares it */
     uint32_t encrypted : 1;   /* made under LABEL_ENCRYPTED, which it keeps whoever holds it */
@@ -74,6 +74,16 @@ struct chunk_location {
     enum chunk_location_state state;
 };
 
+/* Released chunks wait in one of two queues, so that those that have time hold up no others. */
+enum chunk_queue { CHUNK_QUEUE_LATER, CHUNK_QUEUE_AT_ONCE, CHUNK_QUEUES };
+/* In place of the time of a release: for CHUNK_QUEUE_AT_ONCE. */
+#define CHUNK_AT_ONCE_MS INT64_MIN
+
+struct chunk_released {
+    uint64_t count;
+    uint32_t first, last;
+};
+
 struct chunkmap {
     struct slab chunks;
     struct slab overflows;
@@ -84,9 +94,7 @@ struct chunkmap {
     uint64_t seed;
     uint64_t highest; /* handle that was ever added */
     uint64_t live_count;
-    uint64_t released_count;
-    uint32_t released_first;
-    uint32_t released_last;
+    struct chunk_released released[CHUNK_QUEUES];
     /* While files are counted anew (recount.c), by slab reference: UINT32_MAX: it has got or lost a
      * holder since. */
     uint32_t *seen;
@@ -141,8 +149,8 @@ void chunk_doubt(struct chunk *chunk, bool doubted);
  * The chunk released longest ago, NULL when none is. Before a server is told to delete it, the
  * change that released it must be durable (journal_barrier), since the file is back otherwise.
  */
-struct chunk *chunkmap_released_first(const struct chunkmap *map);
-/* Forgets a released chunk: it must be chunkmap_released_first. */
+struct chunk *chunkmap_released_first(const struct chunkmap *map, enum chunk_queue queue);
+/* Forgets a released chunk: it must be chunkmap_released_first of its queue. */
 void chunkmap_drop(struct chunkmap *map, struct chunk *chunk);
 
 uint64_t chunkmap_memory_bytes(const struct chunkmap *map);

@@ -9,7 +9,7 @@
  *   named      parent  name            treap of the directory file: chunk 0 or table, chunk count
  *   anonymous  0       seen_ms         list of anonymous      directory: treap root, entries
  *   kept       0       -               -
- *   trash      0       -               list of trash
+ *   trash      0       at_once         list of trash
  *
  * `trash` is what is being given back; what users call the trash is `kept`.
  */
@@ -57,7 +57,8 @@ struct inode {
             uint32_t name;
             uint32_t name_next; /* the name index's */
         };
-        struct { /* anonymous */
+        uint32_t at_once; /* trash: its chunks are not to wait. In this master's memory only */
+        struct {          /* anonymous */
             int64_t seen_ms : 48;
             uint64_t label_at : 16; /* number in ns->labels, from 1; 0: none */
         };
@@ -261,7 +262,8 @@ void ns_discard_file(struct namespace *ns, struct inode *file, int64_t now_ms,
                      struct changes *changes);
 /* To the trash, with all that is in it. Room for RECORD_INODE. */
 void ns_discard_tree(struct namespace *ns, struct inode *inode, struct changes *changes);
-/* Of something nameless: one of the two, or an empty directory at once. As ns_discard_file. */
+/* Of something nameless: one of the two, or an empty directory at once. As ns_discard_file. now_ms
+ * may be CHUNK_AT_ONCE_MS. */
 void ns_discard(struct namespace *ns, struct inode *inode, int64_t now_ms, struct changes *changes);
 
 /* ---- namespace_memo.c ---------------------------------------------------------------------- */

@@ -154,7 +154,8 @@ enum gfs_err ns_list(const struct namespace *ns, const struct inode *dir, const 
 
 /* ---- names --------------------------------------------------------------------------------- */
 /* What becomes of what loses its name: it goes to the trash (trash.h). No bin: it is given back at
- * once, and of names that move nothing is remembered, as if they had never been there. */
+ * once (CHUNK_QUEUE_AT_ONCE), and of names that move nothing is remembered, as if they had never
+ * been there. */
 struct ns_bin {
     const char *by;  /* who, as it is to be told; cut when it is long */
     uint32_t keep_s; /* 0: as long as the option says when the time comes */

@@ -212,7 +212,7 @@ static void ns_displace(struct namespace *ns, struct inode *there, struct ns_mem
     bool keep = take_memo->text != NULL;
     ns_take_name(ns, there, take_memo, keep, now_ms, changes);
     if (!keep) {
-        ns_discard(ns, there, now_ms, changes);
+        ns_discard(ns, there, take_memo->forgets ? now_ms : CHUNK_AT_ONCE_MS, changes);
     }
 }
 

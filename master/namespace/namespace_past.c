@@ -123,8 +123,7 @@ static bool may_purge(const struct namespace *ns, const struct ns_purge *purge,
 }
 
 enum gfs_err ns_trash_purge(struct namespace *ns, struct ns_purge *purge, const void *path_data,
-                            size_t path_bytes, size_t look, int64_t now_ms, struct changes *changes,
-                            bool *ret_more)
+                            size_t path_bytes, size_t look, struct changes *changes, bool *ret_more)
 {
     uint8_t plain[GFS_PATH_MAX_BYTES];
     struct path path;
@@ -147,7 +146,7 @@ enum gfs_err ns_trash_purge(struct namespace *ns, struct ns_purge *purge, const 
             purge->files += use.inodes - use.directories;
             purge->directories += use.directories;
             purge->bytes += use.bytes;
-            forget(ns, past, now_ms, changes);
+            forget(ns, past, CHUNK_AT_ONCE_MS, changes);
         } else {
             const struct inode *inner = find_inside(ns, past, plain, plain_bytes, &look);
             if (inner != NULL && (purge->user == NULL || ns_may_see(ns, purge->user, inner))) {

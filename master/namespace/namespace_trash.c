@@ -20,6 +20,7 @@ void ns_discard_file(struct namespace *ns, struct inode *file, int64_t now_ms,
 {
     if (file->has_table) {
         ns_discard_tree(ns, file, changes);
+        file->at_once = now_ms == CHUNK_AT_ONCE_MS;
         return;
     }
     ns_release_chunk(ns, file, 0, now_ms, changes);
@@ -34,6 +35,7 @@ void ns_discard(struct namespace *ns, struct inode *inode, int64_t now_ms, struc
         ns_discard_file(ns, inode, now_ms, changes);
     } else if (inode->count > 0) {
         ns_discard_tree(ns, inode, changes);
+        inode->at_once = now_ms == CHUNK_AT_ONCE_MS;
     } else {
         record_delete_inode(inode, changes);
         ns_drop_inode(ns, inode);
@@ -99,7 +101,8 @@ bool ns_reap(struct namespace *ns, uint32_t max, int64_t now_ms, struct changes 
     for (uint32_t done = 0; done < max && at != NULL; done++) {
         at = ns_reap_leaf(ns, at);
         done += step_chunks(at) / REAP_CHUNKS;
-        if (!ns_reap_step(ns, now_ms, changes, &at)) {
+        bool at_once = inode_at(ns, ns->trash.first)->at_once;
+        if (!ns_reap_step(ns, at_once ? CHUNK_AT_ONCE_MS : now_ms, changes, &at)) {
             break;
         }
         at = at != NULL ? at : inode_at(ns, ns->trash.first);

@@ -77,7 +77,7 @@ void ns_purge_init(const struct namespace *ns, struct ns_purge *ret_purge);
 /* Gives back entries whose path is this one or below it, `look` records at most in this slice. What
  * is in the changes was done, on an error too. */
 enum gfs_err ns_trash_purge(struct namespace *ns, struct ns_purge *purge, const void *path,
-                            size_t path_bytes, size_t look, int64_t now_ms, struct changes *changes,
+                            size_t path_bytes, size_t look, struct changes *changes,
                             bool *ret_more) GFS_MUST_CHECK;
 
 /*

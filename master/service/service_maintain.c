@@ -107,19 +107,30 @@ static bool is_over(const struct service *service, const struct chunk *chunk)
     return age_s < 0 || age_s > (int64_t)service->parts.options->collect_delay_s;
 }
 
+/* The delay is for those who still read a file that went without being asked to go at once; nothing
+ * else depends on it. Returns how many. */
+static uint64_t collect_queue(struct service *service, enum chunk_queue queue, uint64_t max)
+{
+    uint64_t done = 0;
+    for (; done < max && done < service->tick_released[queue]; done++) {
+        struct chunk *chunk = chunkmap_released_first(ns_chunkmap(service->parts.ns), queue);
+        if (chunk == NULL || (queue == CHUNK_QUEUE_LATER && !is_over(service, chunk)) ||
+            !collect_chunk(service, chunk)) {
+            break;
+        }
+    }
+    return done;
+}
+
 /* The releases from before the barrier are durable: nothing can bring these chunks back. */
 static void collect_released(struct journal_wait *wait, enum gfs_err err)
 {
     struct service *service =
         (struct service *)((char *)wait - offsetof(struct service, tick_wait));
     service->tick_waiting = false;
-    struct chunkmap *map = ns_chunkmap(service->parts.ns);
-    uint64_t max = service->tick_released < RELEASE_SLICE ? service->tick_released : RELEASE_SLICE;
-    for (uint64_t i = 0; err == GFS_OK && i < max; i++) {
-        struct chunk *chunk = chunkmap_released_first(map);
-        if (chunk == NULL || !is_over(service, chunk) || !collect_chunk(service, chunk)) {
-            break;
-        }
+    if (err == GFS_OK) {
+        uint64_t done = collect_queue(service, CHUNK_QUEUE_AT_ONCE, RELEASE_SLICE);
+        (void)collect_queue(service, CHUNK_QUEUE_LATER, RELEASE_SLICE - done);
     }
     service_run_effects(service);
     for (size_t i = 0; i < service->registry.count; i++) {
@@ -136,7 +147,9 @@ static void begin_collect(struct service *service)
         return;
     }
     service->tick_waiting = true;
-    service->tick_released = ns_chunkmap(service->parts.ns)->released_count;
+    for (enum chunk_queue queue = 0; queue < CHUNK_QUEUES; queue++) {
+        service->tick_released[queue] = ns_chunkmap(service->parts.ns)->released[queue].count;
+    }
     service->tick_wait.done = collect_released;
     journal_barrier(service->parts.journal, &service->tick_wait);
 }

@@ -108,7 +108,7 @@ struct service {
     uint64_t tick_count;
     struct journal_wait tick_wait;
     bool tick_waiting;
-    uint64_t tick_released; /* so many chunks were released before tick_wait began */
+    uint64_t tick_released[CHUNK_QUEUES]; /* so many chunks, before tick_wait began */
     /* Counted by a walk in slices: what STATFS tells. */
     uint32_t count_at;
     uint64_t counting_under, counting_lost;

@@ -286,7 +286,7 @@ static void purge_slice(struct service_work *work)
     enum gfs_err err = GFS_ERR_TIMEOUT;
     if (purge->op->request->deadline_ms > loop_now_ms()) {
         err = ns_trash_purge(service->parts.ns, &purge->purge, msg->path.data, msg->path.len,
-                             PURGE_SLICE, service_wall_ms(), &service->changes, &more);
+                             PURGE_SLICE, &service->changes, &more);
         journal_append(service->parts.journal, &service->changes, NULL);
     }
     if (err != GFS_OK || !more) {

@@ -159,7 +159,7 @@ static void why_chunk(struct why *why, const struct chunk *chunk)
     if (chunk_released(chunk)) {
         why_verdict(why, "no file has it any more");
         why_planned(why, "deletion of its replicas, %" PRIu64 " s after the file's removal",
-                    op->service->parts.options->collect_delay_s);
+                    chunk->released_s != 0 ? op->service->parts.options->collect_delay_s : 0);
         return;
     }
     struct explain_health health;

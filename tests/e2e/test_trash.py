@@ -339,6 +339,21 @@ def test_a_tree_that_was_removed_file_by_file_comes_back(make_cluster):
     assert cluster.get_bytes("/v/a") == b"new"
 
 
+def test_now_and_purge_do_not_wait_for_the_delay_of_the_others(make_cluster):
+    cluster = make_cluster(servers=1, master_options=ALONE, server_options=SERVER_FAST)
+    cluster.ok("mkdir", "/scratch", "/tree")
+    cluster.ok("policy", "set", "/scratch", "trash_s=0")
+    for path in ("/scratch/waits", "/now", "/purged"):
+        cluster.put_bytes(b"x", path)
+    for path in ("/scratch/long", "/long", "/tree/long"):
+        cluster.put_bytes(random_bytes(2 * MIB), path, "--chunk-size", "1M")
+    wait_until(lambda: chunks_are(cluster, 9), "all chunks")
+    cluster.ok("rm", "/scratch/waits", "/scratch/long", "/purged")
+    cluster.ok("rm", "-r", "--now", "/now", "/long", "/tree")
+    cluster.ok("trash", "purge")
+    wait_until(lambda: chunks_are(cluster, 3), "all but those without a trash are collected")
+
+
 @pytest.mark.root
 def test_the_oldest_trash_goes_when_space_is_short(make_cluster, small_disk):
     cluster = make_cluster(servers=0, master_options=[*FAST, "--goal", "1", "--min-replicas", "1"])

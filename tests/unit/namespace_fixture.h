@@ -117,6 +117,16 @@ static inline enum gfs_err fixture_remove(struct fixture *fx, const char *path, 
                      &fx->changes);
 }
 
+static inline void fixture_drop_released(struct fixture *fx)
+{
+    struct chunk *chunk;
+    for (enum chunk_queue queue = 0; queue < CHUNK_QUEUES; queue++) {
+        while ((chunk = chunkmap_released_first(ns_chunkmap(fx->ns), queue)) != NULL) {
+            chunkmap_drop(ns_chunkmap(fx->ns), chunk);
+        }
+    }
+}
+
 static inline enum gfs_err fixture_rename(struct fixture *fx, const char *from, const char *to,
                                           bool no_replace)
 {

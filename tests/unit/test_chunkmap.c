@@ -51,20 +51,20 @@ static void test_released_chunks_queue_in_order(void **state)
     assert_true(chunkmap_let_go(&map, chunkmap_find(&map, 2), 1, 5000));
     assert_false(chunkmap_let_go(&map, chunkmap_find(&map, 3), 2, 6000));
     assert_true(chunkmap_let_go(&map, chunkmap_find(&map, 3), 1, 6000));
-    assert_int_equal(map.released_count, 2);
+    assert_int_equal(map.released[CHUNK_QUEUE_LATER].count, 2);
     assert_int_equal(map.live_count, 1);
-    struct chunk *first = chunkmap_released_first(&map);
+    struct chunk *first = chunkmap_released_first(&map, CHUNK_QUEUE_LATER);
     assert_int_equal(first->handle, 2);
     assert_int_equal(first->released_s, 5);
     assert_true(chunk_released(first));
     chunkmap_drop(&map, first);
     assert_null(chunkmap_find(&map, 2));
-    first = chunkmap_released_first(&map);
+    first = chunkmap_released_first(&map, CHUNK_QUEUE_LATER);
     assert_int_equal(first->handle, 3);
     chunkmap_drop(&map, first);
-    assert_null(chunkmap_released_first(&map));
+    assert_null(chunkmap_released_first(&map, CHUNK_QUEUE_LATER));
     assert_true(chunkmap_let_go(&map, chunkmap_find(&map, 1), 1, 7000));
-    assert_int_equal(chunkmap_released_first(&map)->handle, 1);
+    assert_int_equal(chunkmap_released_first(&map, CHUNK_QUEUE_LATER)->handle, 1);
     chunkmap_release(&map);
 }
 

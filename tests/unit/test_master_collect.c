@@ -62,7 +62,7 @@ static void a_copy_that_is_being_made_is_no_orphan(void **state)
 
 static void release_in_the_future(void)
 {
-    struct chunk *chunk = chunkmap_released_first(ns_chunkmap(rig.fx.ns));
+    struct chunk *chunk = chunkmap_released_first(ns_chunkmap(rig.fx.ns), CHUNK_QUEUE_LATER);
     found = chunk != NULL;
     if (found) {
         chunk->released_s += 1000000;

@@ -522,10 +522,7 @@ static void reap_all(struct world *world)
     assert_int_equal(counters.trash, 0);
     assert_int_equal(counters.files + counters.directories,
                      world->model.count + counters.anonymous);
-    struct chunk *chunk;
-    while ((chunk = chunkmap_released_first(ns_chunkmap(fx->ns))) != NULL) {
-        chunkmap_drop(ns_chunkmap(fx->ns), chunk);
-    }
+    fixture_drop_released(fx);
 }
 
 static void step(struct world *world)

@@ -266,7 +266,7 @@ static void do_purge(struct world *world)
     ns_purge_init(world->fx.ns, &purge);
     while (more) {
         assert_int_equal(ns_trash_purge(world->fx.ns, &purge, path, strlen(path), 3,
-                                        world->fx.now_ms, &world->fx.changes, &more),
+                                        &world->fx.changes, &more),
                          GFS_OK);
     }
     for (size_t i = world->bin_count; i > 0; i--) {
