@@ -32,15 +32,21 @@ static enum gfs_err reserve_forget(struct changes *changes)
                                         2 * RECORD_NAME_MAX_BYTES);
 }
 
+uint32_t ns_trash_trim(struct namespace *ns, uint32_t look, int64_t now_ms, struct changes *changes)
+{
+    uint32_t done = 0;
+    for (; done < look && ns->past.slab.used_count > PAST_MAX / 2 &&
+           reserve_forget(changes) == GFS_OK;
+         done++) {
+        ns_history_ends(ns, past_first(&ns->past), changes);
+        forget(ns, past_first(&ns->past), now_ms, changes);
+    }
+    return done;
+}
+
 void ns_trash_expire(struct namespace *ns, uint32_t keep_s, uint32_t look, int64_t now_ms,
                      struct changes *changes)
 {
-    while (ns->past.slab.used_count > PAST_MAX / 2 && look > 0 &&
-           reserve_forget(changes) == GFS_OK) {
-        ns_history_ends(ns, past_first(&ns->past), changes);
-        forget(ns, past_first(&ns->past), now_ms, changes);
-        look--;
-    }
     for (; look > 0; look--) {
         struct past *past = past_round(&ns->past);
         if (past == NULL || reserve_forget(changes) != GFS_OK) {

@@ -114,6 +114,9 @@ void ns_list_past(const struct namespace *ns, const struct ns_user *user, const 
  * records. Returns how many bytes. */
 uint64_t ns_trash_give_back(struct namespace *ns, uint64_t bytes, uint32_t look, int64_t now_ms,
                             struct changes *changes);
+/* Forgets the oldest records while there are too many, `look` at most. Returns how many. */
+uint32_t ns_trash_trim(struct namespace *ns, uint32_t look, int64_t now_ms,
+                       struct changes *changes);
 /* Looks at `look` records, by turns at all, and forgets those whose time is over. */
 void ns_trash_expire(struct namespace *ns, uint32_t keep_s, uint32_t look, int64_t now_ms,
                      struct changes *changes);

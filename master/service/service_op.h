@@ -65,6 +65,10 @@ struct service {
     uint32_t purge_count;       /* PURGE under way */
     struct service_tree *trees; /* being looked at */
     struct pressure pressure;
+    struct service_trimmed {
+        uint64_t records, entries, files, bytes; /* of the trash, that no event has told of yet */
+        uint64_t tell_ms;                        /* not before */
+    } trimmed;
     struct changes changes; /* of the request at hand; empty between requests */
     struct events *events;
     struct changes event_changes; /* empty between turns: events come in the middle of requests */

@@ -16,6 +16,7 @@
 #define PRESSURE_LOOK    1000u   /* records given back at once for lack of space */
 #define PRESSURE_TICKS   10u
 #define SETTLE_MS        60000u /* until a store has given back the space of chunks it deleted */
+#define TRIMMED_TELL_MS  10000u /* between two events, while it goes on */
 #define PURGE_SLICE      500u
 #define PURGES_MAX       16u /* at once */
 
@@ -351,6 +352,29 @@ static void make_space(struct service *service)
                   (unsigned long long)(before.kept_bytes - after.kept_bytes));
 }
 
+/* There are more removals and moves than can be remembered: likewise. Returns how many went. */
+static uint32_t trim(struct service *service)
+{
+    struct service_trimmed *sum = &service->trimmed;
+    struct ns_counters before, after;
+    ns_counters(service->parts.ns, &before);
+    uint32_t done =
+        ns_trash_trim(service->parts.ns, EXPIRE_LOOK, service_wall_ms(), &service->changes);
+    ns_counters(service->parts.ns, &after);
+    sum->records += done;
+    sum->entries += before.kept_entries - after.kept_entries;
+    sum->files += before.kept_files - after.kept_files;
+    sum->bytes += before.kept_bytes - after.kept_bytes;
+    if (sum->records > 0 && loop_now_ms() >= sum->tell_ms) {
+        service_event(service, EVENT_TRASH_GIVEN_BACK,
+                      "excess_records=%llu entries=%llu files=%llu bytes=%llu",
+                      (unsigned long long)sum->records, (unsigned long long)sum->entries,
+                      (unsigned long long)sum->files, (unsigned long long)sum->bytes);
+        *sum = (struct service_trimmed){.tell_ms = loop_now_ms() + TRIMMED_TELL_MS};
+    }
+    return done;
+}
+
 void service_trash_tick(struct service *service)
 {
     struct namespace *ns = service->parts.ns;
@@ -359,7 +383,8 @@ void service_trash_tick(struct service *service)
         return;
     }
     if (ns_history_keep(ns, keep > 0, service_wall_ms(), &service->changes) == GFS_OK) {
-        ns_trash_expire(ns, keep, EXPIRE_LOOK, service_wall_ms(), &service->changes);
+        uint32_t look = EXPIRE_LOOK - trim(service);
+        ns_trash_expire(ns, keep, look, service_wall_ms(), &service->changes);
     }
     if (service->tick_count % PRESSURE_TICKS == 0) {
         make_space(service);

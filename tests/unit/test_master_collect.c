@@ -1,6 +1,7 @@
 /* Which chunks the master has deleted, and when. */
 #include "master_calls.h"
 
+#include "master/namespace/past.h"
 #include "rebuild.pb-c.h"
 
 #define POLLS_MAX 3000 /* of 10 ms */
@@ -83,6 +84,40 @@ static void a_clock_that_was_ahead_does_not_keep_chunks_for_ever(void **state)
     await_found(is_forgotten);
 }
 
+static void remember_too_much(void)
+{
+    static const struct ns_bin bin = {.by = "", .keep_s = 100000};
+    struct service *service = rig.service;
+    struct changes *changes = &service->changes;
+    assert_int_equal(ns_remove(rig.fx.ns, "/f", 2, false, false, &bin, service_wall_ms(), changes),
+                     GFS_OK);
+    journal_append(rig.journal, changes, NULL);
+    for (uint32_t i = 0; i < PAST_MAX / 2; i++) {
+        const char *from = i % 2 == 0 ? "/a" : "/b", *to = i % 2 == 0 ? "/b" : "/a";
+        assert_int_equal(ns_rename(rig.fx.ns, from, 2, to, 2, true, &bin, &bin, service_wall_ms(),
+                                   changes),
+                         GFS_OK);
+        changes_clear(changes);
+    }
+}
+
+static void is_told(void)
+{
+    struct event event = {0};
+    while (!found && events_find(rig.service->events, event.sequence + 1, &event)) {
+        found = event.kind == EVENT_TRASH_GIVEN_BACK &&
+                strcmp(event.text, "excess_records=1 entries=1 files=1 bytes=0") == 0;
+    }
+}
+
+static void trash_that_goes_for_too_many_records_is_told_of(void **state)
+{
+    make_file("/f");
+    make_file("/a");
+    rig_on_loop(remember_too_much);
+    await_found(is_told);
+}
+
 /* ---- orphans -------------------------------------------------------------------------------- */
 
 static void come_from_a_backup(void)
@@ -121,6 +156,8 @@ int main(void)
                                         rig_setup, rig_teardown),
         cmocka_unit_test_setup_teardown(nothing_unknown_is_deleted_once_the_impossible_was_seen,
                                         rig_setup, rig_teardown),
+        cmocka_unit_test_setup_teardown(trash_that_goes_for_too_many_records_is_told_of, rig_setup,
+                                        rig_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
