@@ -51,7 +51,9 @@ static enum ns_visit visit(void *arg, struct inode *inode)
     default:
         may = ns_owns(ns, &tree->user, inode);
     }
-    tree->refused = may ? NULL : why;
+    if (!may) {
+        tree->refused = why;
+    }
     return may ? NS_VISIT_ON : NS_VISIT_STOP;
 }
 

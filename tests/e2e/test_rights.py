@@ -6,6 +6,7 @@ import urllib.request
 
 import pytest
 
+import wire
 from authority import credentials
 from cluster import MIB, random_bytes
 from daemon import Daemon
@@ -154,6 +155,27 @@ def test_trees_are_removed_and_changed_as_a_whole_or_not_at_all(secure, bob, eve
     eve.ok("rm", "-r", "/shared/tree/of-eve")
     bob.ok("chmod", "-R", "700", "/shared/tree")
     bob.ok("rm", "-r", "/shared/tree")
+
+
+def test_what_enters_a_tree_behind_the_look_at_it_keeps_the_tree(secure, bob):
+    bob.ok("mkdir", "-p", "/home/bob/t/big/0")
+    for step in range(1, 16):  # so many that a look takes many slices
+        bob.ok("snapshot", "/home/bob/t/big", "/home/bob/copy")
+        bob.ok("mv", "/home/bob/copy", f"/home/bob/t/big/{step}")
+    secure.ok("mkdir", "/home/bob/t/a")
+    secure.ok("chmod", "1777", "/home/bob/t/a")
+    secure.ok("touch", "/home/bob/anns")
+    peer = wire.Peer(secure.master.port, wire.ROLE_CLIENT, bob.options[1])
+    remove = wire.field(1, b"/home/bob/t") + wire.field(2, 1) + wire.field(3, 1)
+    rename = wire.field(1, b"/home/bob/anns") + wire.field(2, b"/home/bob/t/a/anns")
+    looks = [wire.frame(wire.REMOVE, remove, request=10 + i) for i in range(12)]  # slow each other
+    peer.sock.sendall(b"".join(looks) + wire.frame(wire.PING, request=3))
+    replies = [wire.read_frame(peer.sock)]
+    peer.sock.sendall(wire.frame(wire.RENAME, rename, request=4))
+    replies += [wire.read_frame(peer.sock) for _ in range(len(looks) + 1)]
+    peer.close()
+    done = {kind for kind, flags, _, _ in replies if not flags & wire.FLAG_ERROR}
+    assert done in ({wire.PING, wire.RENAME}, {wire.PING, wire.REMOVE})
 
 
 def test_the_trash_is_its_owners(secure, bob, eve):
