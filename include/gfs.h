@@ -32,9 +32,11 @@ struct gfs_dir;  /* an open directory listing */
 
 /* All fields 0 or NULL mean the default. Zero the struct first. */
 struct gfs_options {
-    uint32_t timeout_ms;    /* for one call to give up, default 30000; data calls: per request */
-    uint32_t write_window;  /* mutations in flight per file, default 4, at most 64 */
-    uint32_t read_window;   /* read requests in flight per file, default 4, at most 64 */
+    uint32_t timeout_ms;   /* for one call to give up, default 30000; data calls: per request */
+    uint32_t write_window; /* mutations in flight per file, default 4, at most 64 */
+    /* Read requests in flight per file, default 4, at most 64. A long read has twice as many where
+     * these take less than 20 ms. */
+    uint32_t read_window;
     uint32_t request_bytes; /* of one data request: a power of two, 64 KiB to 4 MiB; 1 MiB */
     /* When a chunkserver that does not answer is given up for another, default 5000; one that does
      * not answer a ping either, after 800 at most. */

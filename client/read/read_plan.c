@@ -13,6 +13,12 @@ uint32_t read_plan_request_bytes(uint32_t bytes_per_ms, uint32_t max_bytes)
     return bytes < max_bytes ? bytes : max_bytes;
 }
 
+uint32_t read_plan_window(uint32_t bytes_per_ms, uint32_t window, uint32_t request_bytes)
+{
+    bool is_fast = (uint64_t)bytes_per_ms * READ_PLAN_REQUEST_MS >= 2ull * window * request_bytes;
+    return is_fast ? 2 * window : window;
+}
+
 uint32_t read_plan_rate(uint32_t bytes_per_ms, uint64_t bytes, uint64_t took_ms)
 {
     if (bytes < READ_PLAN_RATE_MIN_BYTES)

@@ -35,6 +35,9 @@ struct read_piece {
 
 /* How long a request is at that rate (0: not known), a power of two, as max_bytes is. */
 uint32_t read_plan_request_bytes(uint32_t bytes_per_ms, uint32_t max_bytes);
+/* How many requests of one call are in flight at that rate: twice the window where even these are
+ * answered in no time. On a slow network more would only queue at servers that others need. */
+uint32_t read_plan_window(uint32_t bytes_per_ms, uint32_t window, uint32_t request_bytes);
 /* The rate after a call that got so many bytes in so long. */
 uint32_t read_plan_rate(uint32_t bytes_per_ms, uint64_t bytes, uint64_t took_ms);
 /* The piece that begins at offset, offset < end. request_bytes: a multiple of the block size. */

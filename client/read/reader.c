@@ -548,18 +548,14 @@ void read_slot_drop(struct read_slot *slot)
 
 /* Reads [offset, end): whichever request is done makes room for the next. */
 static enum gfs_err read_range(struct reader *reader, uint64_t offset, uint64_t end, uint8_t *dest,
-                               struct read_slot *slots)
+                               uint32_t request_bytes, struct read_slot *slots, size_t window)
 {
-    const struct gfs_options *opts = &reader->fs->opts;
-    uint32_t request_bytes =
-        read_plan_request_bytes(__atomic_load_n(&reader->fs->read_bytes_per_ms, __ATOMIC_RELAXED),
-                                opts->request_bytes);
     struct read_group group;
     size_t under_way = 0;
     enum gfs_err err = GFS_OK;
     read_group_init(&group);
     while (err == GFS_OK && (offset < end || under_way > 0)) {
-        for (size_t i = 0; i < opts->read_window && offset < end; i++) {
+        for (size_t i = 0; i < window && offset < end; i++) {
             if (slots[i].begun)
                 continue;
             struct read_piece piece =
@@ -570,12 +566,12 @@ static enum gfs_err read_range(struct reader *reader, uint64_t offset, uint64_t 
             offset += piece.length_bytes;
             dest += piece.length_bytes;
         }
-        size_t done = slots_wait_any(&group, slots, opts->read_window);
+        size_t done = slots_wait_any(&group, slots, window);
         err = read_slot_finish(&slots[done]);
         slots[done].begun = false;
         under_way--;
     }
-    for (size_t i = 0; i < opts->read_window; i++)
+    for (size_t i = 0; i < window; i++)
         if (slots[i].begun)
             read_slot_drop(&slots[i]);
     read_group_release(&group);
@@ -586,13 +582,17 @@ enum gfs_err reader_read(struct reader *reader, uint64_t offset, uint8_t *dest, 
 {
     struct gfs *fs = reader->fs;
     uint64_t began_ms = loop_now_ms();
-    struct read_slot *slots = calloc(fs->opts.read_window, sizeof(*slots));
+    uint32_t rate = __atomic_load_n(&fs->read_bytes_per_ms, __ATOMIC_RELAXED);
+    uint32_t request_bytes = read_plan_request_bytes(rate, fs->opts.request_bytes);
+    size_t window = read_plan_window(rate, fs->opts.read_window, fs->opts.request_bytes);
+    struct read_slot *slots = calloc(window, sizeof(*slots));
     if (slots == NULL)
         return failure_set(GFS_ERR_NO_MEMORY, "read %s: out of memory", reader->path);
-    enum gfs_err err = read_range(reader, offset, offset + len_bytes, dest, slots);
+    enum gfs_err err =
+        read_range(reader, offset, offset + len_bytes, dest, request_bytes, slots, window);
     free(slots);
     if (err == GFS_OK) {
-        uint32_t rate = __atomic_load_n(&fs->read_bytes_per_ms, __ATOMIC_RELAXED);
+        rate = __atomic_load_n(&fs->read_bytes_per_ms, __ATOMIC_RELAXED);
         rate = read_plan_rate(rate, len_bytes, loop_now_ms() - began_ms);
         __atomic_store_n(&fs->read_bytes_per_ms, rate, __ATOMIC_RELAXED);
     }

@@ -158,6 +158,9 @@ static void requests_are_short_where_the_network_is_slow(void **state)
     assert_int_equal(read_plan_request_bytes(40000, max), 512u << 10);
     assert_int_equal(read_plan_request_bytes(1000000, max), max);
     assert_int_equal(read_plan_request_bytes(1, 64u << 10), 64u << 10);
+    assert_int_equal(read_plan_window(0, 4, max), 4);
+    assert_int_equal(read_plan_window(125000, 4, max), 4); /* 1 Gbit/s */
+    assert_int_equal(read_plan_window(1250000, 4, max), 8);
     assert_int_equal(read_plan_rate(0, 4u << 20, 4), 1u << 20);
     assert_int_equal(read_plan_rate(12000, 4096, 1), 12000);
     assert_in_range(read_plan_rate(1000, 4u << 20, 0), 1u << 20, 4u << 20);
