@@ -38,11 +38,14 @@ struct main_state {
     struct audit *audit;
 };
 
-/* Buffers of 1 to 4 MiB are reused: fresh pages from the kernel cost more than the copies. */
+/* Buffers of 1 to 4 MiB are reused: fresh pages from the kernel cost more than the copies. Fast
+ * bins are off: they fill with the parts of LevelDB's iterators, and each large allocation empties
+ * them. */
 static void tune_malloc(void)
 {
     mallopt(M_MMAP_THRESHOLD, MAIN_MMAP_THRESHOLD);
     mallopt(M_TRIM_THRESHOLD, MAIN_TRIM_THRESHOLD);
+    mallopt(M_MXFAST, 0);
     mallopt(M_ARENA_MAX, MAIN_ARENAS);
 }
 
