@@ -53,7 +53,9 @@ WARN    := -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wpoi
            -Wwrite-strings -Wvla -Wno-unused-parameter $(WERROR)
 CPPFLAGS += -D_GNU_SOURCE -DGFS_VERSION_TEXT='"$(VERSION)"' -I. -Iinclude -I$(BUILD)/proto
 CFLAGS  += -std=gnu11 $(OPT) -fPIC -fvisibility=hidden -fno-omit-frame-pointer $(WARN) $(SAN_FLAGS)
-LDFLAGS += $(SAN_FLAGS)
+# Binding a symbol at its first call saves the vector registers on the stack, and so leaves there a
+# key that was just copied.
+override LDFLAGS += -Wl,-z,now $(SAN_FLAGS)
 
 # One short line a step; V=1 shows the commands.
 Q := $(if $(V),,@)
