@@ -60,7 +60,7 @@ void roster_set(struct roster *roster, enum roster_kind kind, const char *name,
 
 static bool parse(char *line, struct roster_entry *ret_entry)
 {
-    char *words[5], *rest;
+    char *words[5] = {0}, *rest;
     size_t count = 0;
     for (char *word = strtok_r(line, " \t\n", &rest); word && count < 5;
          word = strtok_r(NULL, " \t\n", &rest))

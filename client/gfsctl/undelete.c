@@ -67,12 +67,12 @@ static bool add_piece(struct undelete *job, const struct gfs_trash_entry *entry)
         job->pieces = pieces;
         job->cap = cap;
     }
-    char *path = strdup(entry->path);
-    if (path == NULL)
+    struct piece *piece = &job->pieces[job->count];
+    piece->path = strdup(entry->path);
+    if (piece->path == NULL)
         return false;
-    bool is_tree = entry->attr.type == GFS_TYPE_DIR && entry->files > 0;
-    job->pieces[job->count] = (struct piece){path, job->count, is_tree};
-    job->count++;
+    piece->is_tree = entry->attr.type == GFS_TYPE_DIR && entry->files > 0;
+    piece->order = job->count++;
     return true;
 }
 
