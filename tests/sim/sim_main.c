@@ -98,9 +98,11 @@ static void run_seed(struct sim_result *result)
     run_to_end(work_is_over, "the workload");
     run_until(sim->now_us + MAIN_QUIET_US / 2); /* the last reads may heat a chunk yet */
     until_us = sim->now_us + MAIN_FADE_US;
-    while (check_fades() && sim->now_us < until_us)
-        run_until(sim->now_us + MAIN_POLL_US);
-    run_until(sim->now_us + MAIN_QUIET_US / 2);
+    do { /* a server may be found slow late, when the figures of the others have aged */
+        while (check_fades() && sim->now_us < until_us)
+            run_until(sim->now_us + MAIN_POLL_US);
+        run_until(sim->now_us + MAIN_QUIET_US / 2);
+    } while (check_fades() && sim->now_us < until_us);
     check_at_end();
     until_us = sim->now_us + MAIN_TIDY_US;
     while (check_untidy() && sim->now_us < until_us)

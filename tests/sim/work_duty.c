@@ -93,8 +93,18 @@ static uint64_t find_missed(const struct gfs_server_info *drained)
     return 0;
 }
 
+static bool has_corrupt(const struct service *service, const struct chunk *chunk)
+{
+    for (uint32_t i = 0; i < chunk->location_count; i++)
+        if (chunk_location(ns_chunkmap(service->parts.ns), chunk, i).state ==
+            CHUNK_LOCATION_CORRUPT)
+            return true;
+    return false;
+}
+
 /* Promise: nobody is sent into maintenance with the last replica of a chunk, unless by force. What
- * others lose while the answer is on its way is nobody's fault: they are counted, up or not. */
+ * others lose while the answer is on its way is nobody's fault: they are counted, up or not, and so
+ * is a replica that may have been found damaged since. */
 static void check_maintained(const struct gfs_server_info *server)
 {
     struct service *service = sim_service_of(sim_master());
@@ -108,7 +118,8 @@ static void check_maintained(const struct gfs_server_info *server)
         bool there;
 
         if (!chunk_released(chunk) && chunk->length_bytes > 0 &&
-            count_elsewhere(service, chunk, away->slot, &there) == 0 && there)
+            count_elsewhere(service, chunk, away->slot, &there) == 0 && there &&
+            !has_corrupt(service, chunk))
             sim_fail("%s is in maintenance with the last replica of %016llx", server->addr,
                      (unsigned long long)chunk->handle);
     }
