@@ -114,7 +114,8 @@ static void repair_human(const struct ctl *ctl, const struct gfs_repair *repair)
            " not needed in the end; %" PRIu64 " superfluous replicas removed\n",
            repair->copies_done, bytes, repair->copies_failed, repair->copies_dropped,
            repair->superfluous_removed);
-    printf("waiting  %" PRIu64 " chunks for servers that went away lately; %" PRIu64
+    printf("waiting  %" PRIu64
+           " chunks, since a server went away or the master started lately; %" PRIu64
            " chunks have no good replica\n",
            repair->awaited, repair->lost);
     printf("\n%-10s %10s %11s %10s %10s\n", "CLASS", "CHUNKS", "TO COPY", "QUEUED", "BLOCKED");
