@@ -147,7 +147,7 @@ static bool restore(struct undelete *job, const struct piece *piece)
                  behind(piece->path, job->depth));
         to = moved;
     }
-    enum gfs_err err = gfs_undelete(ctl->fs, piece->path, to, true);
+    enum gfs_err err = gfs_undelete(ctl->fs, piece->path, ctl->to != NULL ? to : NULL, true);
     bool is_taken = err == GFS_ERR_EXISTS || err == GFS_ERR_NOT_DIR;
     if (err == GFS_OK || is_taken)
         tell(job, piece->path, to, err == GFS_OK);

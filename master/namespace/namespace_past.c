@@ -12,6 +12,9 @@
 #include "record.h"
 #include "trash.h"
 
+#define ABOVE_MODE     0700u /* of a directory that is made again, and of which nothing is known */
+#define ABOVE_LOOK_MAX 32u   /* such directories whose originals are looked for */
+
 /* ---- leaving ------------------------------------------------------------------------------- */
 /* Room for RECORD_INODE + RECORD_CHUNK + RECORD_NAME. */
 static void forget(struct namespace *ns, struct past *past, int64_t now_ms, struct changes *changes)
@@ -262,9 +265,10 @@ enum gfs_err ns_trash_find(const struct namespace *ns, const void *path_data, si
 
 /* ---- coming back --------------------------------------------------------------------------- */
 /* Is the name free, or can be made so with directories above it, and is there room for it?
- * *ret_dir: the directory that it goes into, NULL when there is none yet. */
+ * *ret_dir: the last directory on its way that is there; *ret_missing: how many are not. */
 static enum gfs_err check_target(struct namespace *ns, const struct path *to,
-                                 const struct inode *inode, struct inode **ret_dir)
+                                 const struct inode *inode, struct inode **ret_dir,
+                                 uint32_t *ret_missing)
 {
     struct path walk = *to;
     struct path_name name;
@@ -289,7 +293,8 @@ static enum gfs_err check_target(struct namespace *ns, const struct path *to,
     struct quota_growth growth = {(int64_t)use.bytes, (int64_t)(use.inodes + missing)};
     enum gfs_err err = quota_check(ns, dir, NULL, &growth);
     if (err == GFS_OK) {
-        *ret_dir = missing == 0 ? dir : NULL;
+        *ret_dir = dir;
+        *ret_missing = missing;
     }
     return err;
 }
@@ -311,15 +316,70 @@ static void take_out(struct namespace *ns, struct past *past, struct inode *inod
     record_put_past(past, changes);
 }
 
+/* A new directory gets the rights and the policy of the removed one that had its path, if any. */
+static enum gfs_err make_alike(struct namespace *ns, struct inode *dir, const void *path_data,
+                               size_t path_bytes, struct changes *changes)
+{
+    struct path path;
+    struct inode *was;
+    if (path_init(&path, path_data, path_bytes) != GFS_OK ||
+        find_removal(ns, &path, &was) == NULL || !was->is_dir) {
+        return GFS_OK;
+    }
+    enum gfs_err err = changes_reserve(changes, RECORD_INODE_MAX_BYTES + RECORD_POLICY_MAX_BYTES);
+    if (err != GFS_OK) {
+        return err;
+    }
+    dir->mode = was->mode;
+    dir->owner = was->owner;
+    dir->goal = was->goal;
+    err = policy_copy(ns, was, dir, changes);
+    record_put_inode(ns, dir, changes);
+    return err;
+}
+
+/* Makes the missing directories above the target. At the old place they are what kept others from
+ * the inode: they come back as they were, or else closed to all but its owner. */
+static enum gfs_err make_above(struct namespace *ns, const struct ns_undelete_args *args,
+                               const struct path *to, const struct inode *inode, uint32_t missing,
+                               int64_t now_ms, struct changes *changes, struct inode **ret_dir)
+{
+    bool in_place = args->to == NULL;
+    const struct ns_mkdir_args above = {
+        .path = to->data,
+        .path_bytes = (size_t)(to->last.data - to->data),
+        .mode = in_place ? ABOVE_MODE : 0,
+        .uid = in_place ? ns->owners[inode->owner].uid : args->uid,
+        .gid = in_place ? ns->owners[inode->owner].gid : args->gid,
+        .parents = true,
+    };
+    enum gfs_err err = ns_mkdir(ns, &above, now_ms, changes, ret_dir);
+    struct inode *dir = inode_at(ns, ns->root);
+    struct path walk = *to;
+    struct path_name name;
+    uint32_t first = to->depth - 1 - missing;
+    uint32_t end = first + (missing < ABOVE_LOOK_MAX ? missing : ABOVE_LOOK_MAX);
+    for (uint32_t depth = 0; err == GFS_OK && in_place && depth < end; depth++) {
+        path_next(&walk, &name);
+        dir = entries_find(ns, dir, &name);
+        if (depth >= first) {
+            err = make_alike(ns, dir, to->data, (size_t)(name.data - to->data) + name.len_bytes,
+                             changes);
+        }
+    }
+    return err;
+}
+
 static enum gfs_err undelete(struct namespace *ns, struct past *past, struct inode *inode,
                              const struct path *from, const struct path *to,
-                             const struct ns_mkdir_args *above, int64_t now_ms,
+                             const struct ns_undelete_args *args, int64_t now_ms,
                              struct changes *changes)
 {
-    struct inode *parent = NULL;
-    enum gfs_err err = check_target(ns, to, inode, &parent);
-    if (err == GFS_OK && parent == NULL) {
-        err = ns_mkdir(ns, above, now_ms, changes, &parent);
+    struct inode *parent;
+    uint32_t missing;
+    enum gfs_err err = check_target(ns, to, inode, &parent, &missing);
+    if (err == GFS_OK && missing > 0) {
+        err = make_above(ns, args, to, inode, missing, now_ms, changes, &parent);
     }
     if (err == GFS_OK) {
         err = entries_reserve(ns, to->last.len_bytes, 1);
@@ -370,15 +430,7 @@ enum gfs_err ns_undelete(struct namespace *ns, const struct ns_undelete_args *ar
     if (inode->is_dir && !args->recursive) {
         return GFS_ERR_IS_DIR;
     }
-    /* The directories above it, as far as they are missing. */
-    const struct ns_mkdir_args above = {
-        .path = to.data,
-        .path_bytes = (size_t)(to.last.data - to.data),
-        .uid = args->uid,
-        .gid = args->gid,
-        .parents = true,
-    };
-    err = undelete(ns, past, inode, &path, &to, &above, now_ms, changes);
+    err = undelete(ns, past, inode, &path, &to, args, now_ms, changes);
     if (err == GFS_OK) {
         *ret_inode = inode;
     }

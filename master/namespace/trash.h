@@ -50,7 +50,7 @@ struct ns_undelete_args {
     const void *to; /* NULL: where it was */
     size_t to_bytes;
     bool recursive;    /* a directory, with all below it */
-    uint32_t uid, gid; /* whose directories are that are made above it */
+    uint32_t uid, gid; /* whose directories are that are made above `to` */
 };
 /*
  * Gives what was removed last under this path a name again; directories above it are made when they

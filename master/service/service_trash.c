@@ -86,7 +86,7 @@ static enum gfs_err undelete(struct op *op, const Gfs__UndeleteRequest *msg,
     struct ns_undelete_args args = {
         .path = msg->path.data,
         .path_bytes = msg->path.len,
-        .to = to.data,
+        .to = msg->to.len > 0 ? to.data : NULL,
         .to_bytes = to.len,
         .recursive = msg->recursive,
     };

@@ -234,6 +234,26 @@ def test_anothers_file_is_not_taken_out_of_ones_own_removed_tree(secure, bob):
     bob.refused("undelete", "/home/bob/d/anns/f", "--to", "/home/bob/f")
 
 
+def test_directories_that_undelete_makes_again_are_as_they_were(secure, bob, eve):
+    bob.ok("mkdir", "-p", "/home/bob/closed/sub")
+    bob.ok("chmod", "700", "/home/bob/closed")
+    bob.ok("put", "-", "/home/bob/closed/sub/pay", stdin=b"secret")
+    secure.ok("policy", "set", "/home/bob/closed", "trash_s=777")
+    bob.ok("rm", "-r", "/home/bob/closed")
+    secure.ok("undelete", "/home/bob/closed/sub/pay")
+    eve.refused("cat", "/home/bob/closed/sub/pay")
+    assert bob.ok("cat", "/home/bob/closed/sub/pay").out == b"secret"
+    assert bob.ok("stat", "--format", "%a %u", "/home/bob/closed/sub").text.split() == ["755", BOB]
+    assert "777" in secure.ok("policy", "get", "/home/bob/closed").text
+    # One that is not in the trash is the owner's alone.
+    bob.ok("mv", "/home/bob/closed", "/home/bob/other")
+    bob.ok("rm", "/home/bob/other/sub/pay")
+    bob.ok("rm", "-r", "--now", "/home/bob/other")
+    secure.ok("undelete", "/home/bob/other/sub/pay")
+    eve.refused("cat", "/home/bob/other/sub/pay")
+    assert bob.ok("cat", "/home/bob/other/sub/pay").out == b"secret"
+
+
 def test_the_trash_does_not_tell_what_is_in_a_closed_directory(secure, bob, eve):
     bob.ok("mkdir", "/home/bob/d")
     secure.ok("mkdir", "/home/bob/d/anns")
