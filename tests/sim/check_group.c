@@ -17,10 +17,15 @@
 #define GROUP_EVERY      32u /* events */
 #define GROUP_BEHIND_MAX 32u /* entries, with no fault for long */
 
+struct group_known {
+    uint32_t sum;  /* of the entry that was committed; 0: not seen */
+    uint64_t term; /* of the master that said so first */
+};
+
 static struct {
     uint32_t leaders[GROUP_TERMS_MAX]; /* by term: number of the node, + 1 */
-    uint32_t *sums;                    /* by index: of what was committed there; 0: not seen */
-    uint64_t count;                    /* of sums */
+    struct group_known *known;         /* by index */
+    uint64_t count;                    /* of known */
     uint64_t seen[SIM_MASTERS_MAX];    /* of that master's log, what it said is committed */
     uint32_t lives[SIM_MASTERS_MAX];
     uint32_t elected[SIM_MASTERS_MAX]; /* in which term, last */
@@ -54,42 +59,43 @@ static uint32_t sum_at(struct sim_db *db, uint64_t index)
     return sum ? sum : 1;
 }
 
-static uint32_t *known_at(uint64_t index)
+static struct group_known *known_at(uint64_t index)
 {
     while (index >= all.count) {
         uint64_t count = all.count ? 2 * all.count : 1024;
 
-        all.sums = realloc(all.sums, count * sizeof(*all.sums));
-        assert(all.sums);
-        memset(all.sums + all.count, 0, (count - all.count) * sizeof(*all.sums));
+        all.known = realloc(all.known, count * sizeof(*all.known));
+        assert(all.known);
+        memset(all.known + all.count, 0, (count - all.count) * sizeof(*all.known));
         all.count = count;
     }
-    return &all.sums[index];
+    return &all.known[index];
 }
 
 static void check_entry(const struct sim_node *node, struct sim_db *db, uint64_t index)
 {
     uint32_t sum = sum_at(db, index);
 
-    if (sum && *known_at(index) && sum != *known_at(index))
+    if (sum && known_at(index)->sum && sum != known_at(index)->sum)
         sim_fail("%s has another entry %llu than the one that was committed", node->name,
                  (unsigned long long)index);
 }
 
 /* Promise: what was committed at an index is there for ever, on whoever says that it is. */
-static void check_committed(const struct sim_node *node, uint64_t commit_index)
+static void check_committed(const struct sim_node *node, uint64_t term, uint64_t commit_index)
 {
     struct sim_db *db = db_of(node, "raft");
 
     for (uint64_t *seen = &all.seen[node->number]; *seen < commit_index;) {
-        uint32_t *known = known_at(++*seen);
+        struct group_known *known = known_at(++*seen);
 
         check_entry(node, db, *seen);
-        *known = *known ? *known : sum_at(db, *seen);
+        if (!known->sum)
+            *known = (struct group_known){sum_at(db, *seen), term};
     }
 }
 
-/* Promise: one leader a term, and it has all that was committed. */
+/* Promise: one leader a term, and it has all that was committed up to that term. */
 static void check_elected(const struct sim_node *node, uint32_t term, uint64_t last_index)
 {
     struct sim_db *db = db_of(node, "raft");
@@ -100,7 +106,9 @@ static void check_elected(const struct sim_node *node, uint32_t term, uint64_t l
         sim_fail("%s and m%u both lead in term %u", node->name, all.leaders[term] - 1, term);
     all.leaders[term] = node->number + 1;
     for (uint64_t index = 1; index < all.count; index++) {
-        if (all.sums[index] && index > last_index)
+        if (all.known[index].term > term)
+            continue; /* it stood still after its election, and the others went on */
+        if (all.known[index].sum && index > last_index)
             sim_fail("%s leads in term %u without entry %llu, which was committed", node->name,
                      term, (unsigned long long)index);
         check_entry(node, db, index);
@@ -125,7 +133,7 @@ void check_group(const struct sim_node *node)
         *elected = group->lead_term;
         check_elected(node, group->lead_term, stat.last_index);
     }
-    check_committed(node, stat.commit_index);
+    check_committed(node, stat.term, stat.commit_index);
 }
 
 /* ---- the end --------------------------------------------------------------------------------- */
