@@ -275,7 +275,15 @@ static void lease_leased(struct op *op, enum gfs_err err, const struct lease_gra
 {
     struct service *service = op->service;
     struct inode *inode;
+    /* The file may have gone meanwhile, or the right to write it. Who ends leases for that saw only
+     * those that were out by then. */
+    const struct ns_user user = service_user(op->request);
     enum gfs_err gone = ns_inode_live(service->parts.ns, op->inode, &inode);
+    if (gone != GFS_OK) {
+        service_removed_look_again(service);
+    } else {
+        gone = ns_access_file(service->parts.ns, &user, op->inode, true);
+    }
     if (gone != GFS_OK) {
         op_fail(op, gone, 0, NULL);
         return;

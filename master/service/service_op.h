@@ -357,6 +357,8 @@ void service_wait_free(struct service *service);
 /* ---- service_removed.c ---- */
 /* Ends leases of what has gone to the trash, or has other rights now. */
 void service_removed_tick(struct service *service);
+/* A lease of a removed file may have come out since the last look. */
+void service_removed_look_again(struct service *service);
 /* Of this inode, and of all below it. Not while service_rights_full: BUSY. */
 bool service_rights_full(const struct service *service);
 void service_rights_changed(struct service *service, const struct inode *inode);

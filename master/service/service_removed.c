@@ -173,6 +173,11 @@ static void look_again(struct service *service, struct service_removed *removed)
     }
 }
 
+void service_removed_look_again(struct service *service)
+{
+    service->removed->again = true;
+}
+
 void service_removed_tick(struct service *service)
 {
     struct service_removed *removed = service->removed;

@@ -2,6 +2,7 @@
 
 import json
 import re
+import signal
 import urllib.request
 
 import pytest
@@ -213,6 +214,23 @@ def test_what_was_open_before_is_looked_at_again(secure, bob, eve):
     bob.ok("chmod", "600", "/home/bob/f")
     wait_until(lambda: reader.poll() is not None, "the end of eve's tail", 60)
     assert reader.returncode == 1
+
+
+def test_rights_that_end_while_a_lease_is_granted_give_no_token(secure, bob, eve):
+    bob.ok("put", "-", "/home/bob/f", stdin=b"x")
+    bob.ok("chmod", "666", "/home/bob/f")
+    wait_until(lambda: "event=lease_ended" in secure.master.log(100), "the put's lease has ended")
+    lease = wire.field(1, secure.json("stat", "/home/bob/f")["inode"])
+    peer = wire.Peer(secure.master.port, wire.ROLE_CLIENT, eve.options[1])
+    for server in secure.servers:
+        server.signal(signal.SIGSTOP)
+    peer.sock.sendall(wire.frame(wire.LEASE, lease, request=2) + wire.frame(wire.PING, request=3))
+    assert wire.read_frame(peer.sock)[0] == wire.PING
+    bob.ok("chmod", "600", "/home/bob/f")
+    for server in secure.servers:
+        server.signal(signal.SIGCONT)
+    assert wire.read_frame(peer.sock)[1] & wire.FLAG_ERROR
+    peer.close()
 
 
 def test_a_cluster_without_credentials_asks_nobody(make_cluster, monkeypatch):
