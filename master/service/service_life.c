@@ -197,6 +197,16 @@ static void begin(struct service *service, const struct service_parts *parts)
     service_backup_init(service);
 }
 
+/* The parts that have timers, as far as they were begun. */
+static void stop_timed(struct service *service)
+{
+    loop_timer_release(&service->tick);
+    service_tell_stop(service);
+    service_wait_stop(service);
+    service_work_stop(service);
+    service_repair_stop(service);
+}
+
 enum gfs_err service_new(const struct service_parts *parts, struct service **ret_service)
 {
     const struct master_options *options = parts->options;
@@ -256,7 +266,7 @@ enum gfs_err service_new(const struct service_parts *parts, struct service **ret
         err = service_maintain_init(service); /* last: its first tick looks after all the others */
     }
     if (err != GFS_OK) {
-        loop_timer_release(&service->tick);
+        stop_timed(service); /* in a group the loop goes on for a while */
         service_free(service);
         return err;
     }
@@ -273,11 +283,7 @@ void service_stop(struct service *service)
         return;
     }
     service->stopping = true;
-    loop_timer_release(&service->tick);
-    service_tell_stop(service);
-    service_wait_stop(service);
-    service_work_stop(service);
-    service_repair_stop(service);
+    stop_timed(service);
     service_snapshot_stop(service);
     service_cow_stop(service);
     service_leaving_stop(service);

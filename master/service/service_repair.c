@@ -484,8 +484,10 @@ enum gfs_err service_repair_init(struct service *service)
 
 void service_repair_stop(struct service *service)
 {
-    loop_timer_release(&service->repair->timer);
-    loop_timer_release(&service->repair->walk);
+    if (service->repair != NULL) {
+        loop_timer_release(&service->repair->timer);
+        loop_timer_release(&service->repair->walk);
+    }
 }
 
 void service_repair_free(struct service *service)
