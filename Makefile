@@ -503,6 +503,7 @@ help:
 	@echo "make cluster       leave a local cluster running; make cluster-stop ends it; MASTERS=3: a group of masters"
 	@echo "make test          unit tests, 500 seeds of the simulator, end-to-end tests (test-unit, test-e2e: one of them)"
 	@echo "make test-e2e      ONLY=\"tail records\": only tests/e2e/test_tail.py and test_records.py"
+	@echo "make test-secure   the end-to-end tests with credentials everywhere; DATA_LOG=segment: on segments"
 	@echo "make test-python   pandas, dask and zarr on the cluster, MapReduce on workers; installs them"
 	@echo "make test-upgrade  a cluster goes from the release before to this one under load, in every order"
 	@echo "make fresh         the README's commands in a minimal Debian 12 (root; tools/fresh.sh --full: all tests)"
