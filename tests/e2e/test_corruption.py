@@ -26,8 +26,11 @@ def find_data(folder, sample):
     for where, _, names in os.walk(folder):
         for name in names:
             path = os.path.join(where, name)
-            with open(path, "rb") as file:
-                content = file.read()
+            try:
+                with open(path, "rb") as file:
+                    content = file.read()
+            except FileNotFoundError:  # a log has become a table meanwhile
+                return find_data(folder, sample)
             position = content.find(sample)
             while position >= 0:
                 found.append((path, position))
