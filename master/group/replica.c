@@ -31,6 +31,7 @@ struct replica {
     struct loop_task tell;
     const struct raft_node_entry *list;
     size_t count;
+    uint64_t list_last; /* the list may be gone when the loop is told: see replica_stop */
     enum gfs_err err;
     char words[REPLICA_WORDS_BYTES];
     uint64_t list_ended; /* the last of the list behind which no commit goes on; 0: none */
@@ -136,14 +137,13 @@ static enum gfs_err replica_apply_list(struct replica *replica)
 static void replica_on_told(struct loop_task *task)
 {
     struct replica *replica = (struct replica *)((char *)task - offsetof(struct replica, tell));
-    uint64_t last = replica->list[replica->count - 1].index;
     if (replica->err != GFS_OK) {
         replica->events.on_failed(replica->events.arg, replica->err, replica->words);
         return;
     }
     replica->count = 0;
     replica->ended = replica->list_ended != 0 ? replica->list_ended : replica->ended;
-    replica->events.on_applied(replica->events.arg, last);
+    replica->events.on_applied(replica->events.arg, replica->list_last);
 }
 
 static void replica_on_apply(struct loop_task *task)
@@ -155,7 +155,7 @@ static void replica_on_apply(struct loop_task *task)
         for (size_t i = 0; i < replica->count; i++) {
             bytes += replica->list[i].size_bytes;
         }
-        saved_step(replica->saved, replica->list[replica->count - 1].index, bytes);
+        saved_step(replica->saved, replica->list_last, bytes);
     }
     loop_post(replica->loop, &replica->tell);
 }
@@ -234,6 +234,7 @@ void replica_apply(struct replica *replica, const struct raft_node_entry *list, 
 {
     assert(replica->count == 0 && count > 0);
     replica->list = list;
+    replica->list_last = list[count - 1].index;
     replica->list_ended = 0;
     replica->count = count;
     loop_post(replica->disk, &replica->apply);

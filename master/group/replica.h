@@ -32,7 +32,8 @@ struct replica_events {
 enum gfs_err replica_new(struct kv *kv, const char *data_dir, const char *dir, uint32_t save_every,
                          struct loop *loop, const struct replica_events *events,
                          struct replica **ret_replica) GFS_MUST_CHECK;
-/* Ends its threads: nothing comes to the loop any more. NULL is fine for both. */
+/* Ends its threads; the list is not read any more. Events that are in the loop's mailbox still
+ * come. NULL is fine for both. */
 void replica_stop(struct replica *replica);
 /* Notes what is applied; after the loop has ended. */
 void replica_free(struct replica *replica);

@@ -413,6 +413,32 @@ static void test_a_long_commit_ends_with_its_last_entry(void **state)
     assert_int_equal(system(command), 0);
 }
 
+/* A master that stops frees its log while the news of the last list waits in the mailbox. */
+static void test_the_list_is_not_read_after_the_stop(void **state)
+{
+    char dir[] = "/tmp/test_group.XXXXXX", path[64], command[96];
+    assert_non_null(mkdtemp(dir));
+    struct kv_options options = {.create = true};
+    struct told told = {0};
+    struct replica_events events = {on_applied, on_saved, on_failed, &told};
+    struct raft_node_entry entry = {.index = 1, .term = 1};
+    struct replica *replica;
+    struct kv *kv;
+    snprintf(path, sizeof(path), "%s/meta", dir);
+    assert_int_equal(kv_open(path, &options, &kv, NULL), GFS_OK);
+    assert_int_equal(loop_new("test", &told.loop), GFS_OK);
+    assert_int_equal(replica_new(kv, dir, dir, 100, told.loop, &events, &replica), GFS_OK);
+    replica_apply(replica, &entry, 1);
+    replica_stop(replica);
+    memset(&entry, 0xdd, sizeof(entry));
+    loop_free(told.loop);
+    assert_int_equal(told.applied, 1);
+    replica_free(replica);
+    kv_close(kv);
+    snprintf(command, sizeof(command), "rm -r %s", dir);
+    assert_int_equal(system(command), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -428,6 +454,7 @@ int main(void)
         cmocka_unit_test(test_an_entry_that_is_none_is_an_error),
         cmocka_unit_test(test_entries_become_the_database_and_its_epoch),
         cmocka_unit_test(test_a_long_commit_ends_with_its_last_entry),
+        cmocka_unit_test(test_the_list_is_not_read_after_the_stop),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
