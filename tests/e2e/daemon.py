@@ -1,5 +1,6 @@
 """One gfs-master or gfs-chunkserver process under test."""
 
+import itertools
 import os
 import re
 import signal
@@ -22,6 +23,16 @@ def tail(path, lines=15):
             return "".join(file.readlines()[-lines:])
     except FileNotFoundError:
         return ""
+
+
+def last_words(path):
+    """The end of a log; of a sanitizer's report the beginning, which says what and where."""
+    lines = tail(path, 400).splitlines(keepends=True)
+    for at, line in enumerate(lines):
+        if re.search(r"(ERROR|WARNING): \w+Sanitizer", line):
+            report = itertools.takewhile(lambda line: "Shadow bytes" not in line, lines[at:at + 80])
+            return "".join(report)
+    return "".join(lines[-40:])
 
 
 def stacks(pid):
@@ -164,8 +175,8 @@ class Daemon:
         if self.proc.poll() is not None:
             if self.may_be_dead:
                 return None
-            return f"{self.name} died with {self.proc.returncode}:\n{self.log(40)}"
+            return f"{self.name} died with {self.proc.returncode}:\n{last_words(self.log_path)}"
         code = self.terminate()
         if code != 0:
-            return f"{self.name} ended with {code} on SIGTERM:\n{self.log(40)}"
+            return f"{self.name} ended with {code} on SIGTERM:\n{last_words(self.log_path)}"
         return None
