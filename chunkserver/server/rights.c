@@ -56,7 +56,7 @@ static enum gfs_err check_settle(struct token_ring *tokens, const struct auth_su
 
     for (size_t i = 0; err == GFS_OK && i < msg->n_chunks; i++) {
         const Gfs__SettledChunk *chunk = msg->chunks[i];
-        const struct token_scope scope = {who, TOKEN_ORDER, chunk->handle, chunk->version};
+        const struct token_scope scope = {who, TOKEN_ORDER, chunk->handle, chunk->version, 0};
 
         err = token_ring_check(tokens, chunk->token.data, chunk->token.len, &scope, loop_now_ms());
     }
@@ -93,8 +93,11 @@ enum gfs_err rights_check_version(const struct auth_subject *who, const struct r
     struct token_scope scope;
     ProtobufCBinaryData token;
 
-    return needs_token(who, request) && who->role != AUTH_ROLE_CHUNKSERVER &&
-                   take_claim(request, &scope, &token) && scope.version != version
-               ? GFS_ERR_TOKEN
-               : GFS_OK;
+    if (!needs_token(who, request) || who->role == AUTH_ROLE_CHUNKSERVER ||
+        !take_claim(request, &scope, &token) || version == scope.version)
+        return GFS_OK;
+    return token.len == TOKEN_BYTES && version > scope.version &&
+                   version <= token_version_over(token.data)
+               ? GFS_OK
+               : GFS_ERR_TOKEN;
 }

@@ -16,8 +16,9 @@ const struct auth_subject *rights_who(const struct auth *auth, const struct rpc_
 /* who: rights_who. TOKEN: he may not. Any thread. */
 enum gfs_err rights_check(struct token_ring *tokens, const struct auth_subject *who,
                           const struct rpc_request *request) GFS_MUST_CHECK;
-/* The chunk has this version by now: a token does for the one that it was made for, and a
- * chunkserver's for later ones too, since a chunk may be written while it is copied. TOKEN. */
+/* The replica has this version by now: a token does for the one that it was made for, and up to its
+ * version_over. A chunkserver's does for all later ones, since a chunk may be written while it is
+ * copied. TOKEN. */
 enum gfs_err rights_check_version(const struct auth_subject *who, const struct rpc_request *request,
                                   uint32_t version) GFS_MUST_CHECK;
 

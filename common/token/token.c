@@ -8,9 +8,11 @@
 #include <string.h>
 #include <uthash.h>
 
-#define TOKEN_MAC_BYTES  16u
+#define TOKEN_OVER_AT    8u
+#define TOKEN_MAC_AT     12u
+#define TOKEN_MAC_BYTES  (TOKEN_BYTES - TOKEN_MAC_AT)
 #define TOKEN_HOSTS_MAX  4096u /* whose keys are kept ready */
-#define TOKEN_HEAD_BYTES 14u   /* of what is signed, before the name */
+#define TOKEN_HEAD_BYTES 18u   /* of what is signed, before the name */
 
 /* ---- keys ------------------------------------------------------------------------------------ */
 
@@ -20,13 +22,18 @@ static void put_le(uint8_t *at, uint64_t value, size_t bytes)
         at[i] = (uint8_t)(value >> (8 * i));
 }
 
-static uint64_t get_id(const uint8_t *token)
+static uint64_t get_le(const uint8_t *at, size_t bytes)
 {
-    uint64_t id = 0;
+    uint64_t value = 0;
 
-    for (size_t i = 0; i < sizeof(id); i++)
-        id |= (uint64_t)token[i] << (8 * i);
-    return id;
+    for (size_t i = 0; i < bytes; i++)
+        value |= (uint64_t)at[i] << (8 * i);
+    return value;
+}
+
+uint32_t token_version_over(const uint8_t token[TOKEN_BYTES])
+{
+    return (uint32_t)get_le(token + TOKEN_OVER_AT, 4);
 }
 
 static enum gfs_err sign(const struct auth_hmac *keyed, const struct token_scope *scope,
@@ -39,6 +46,7 @@ static enum gfs_err sign(const struct auth_hmac *keyed, const struct token_scope
     text[1] = (uint8_t)scope->right;
     put_le(text + 2, scope->version, 4);
     put_le(text + 6, scope->handle, 8);
+    put_le(text + 14, scope->version_over, 4);
     memcpy(text + TOKEN_HEAD_BYTES, scope->who->name, name_bytes);
     if (!auth_hmac(keyed, text, TOKEN_HEAD_BYTES + name_bytes, mac))
         return GFS_ERR_NO_MEMORY;
@@ -204,7 +212,8 @@ enum gfs_err token_make(struct token_mint *mint, const char *host, const struct 
     if (err)
         return err;
     put_le(ret_token, key->id, sizeof(key->id));
-    memcpy(ret_token + sizeof(key->id), mac, sizeof(mac));
+    put_le(ret_token + TOKEN_OVER_AT, scope->version_over, 4);
+    memcpy(ret_token + TOKEN_MAC_AT, mac, sizeof(mac));
     return GFS_OK;
 }
 
@@ -309,19 +318,21 @@ enum gfs_err token_ring_check(struct token_ring *ring, const void *token, size_t
                               const struct token_scope *scope, uint64_t now_ms)
 {
     uint8_t mac[TOKEN_MAC_BYTES];
+    struct token_scope claimed = *scope;
     const struct ring_key *key;
     enum gfs_err err = GFS_ERR_TOKEN;
 
     if (token_bytes != TOKEN_BYTES)
         return GFS_ERR_TOKEN;
+    claimed.version_over = token_version_over(token);
     pthread_rwlock_rdlock(&ring->lock);
-    key = ring_find(ring, get_id(token));
+    key = ring_find(ring, get_le(token, sizeof(key->id)));
     if (key && now_ms < key->until_ms)
-        err = sign(key->keyed, scope, mac);
+        err = sign(key->keyed, &claimed, mac);
     pthread_rwlock_unlock(&ring->lock);
     if (err)
         return err;
-    return CRYPTO_memcmp(mac, (const uint8_t *)token + sizeof(key->id), sizeof(mac)) == 0
+    return CRYPTO_memcmp(mac, (const uint8_t *)token + TOKEN_MAC_AT, sizeof(mac)) == 0
                ? GFS_OK
                : GFS_ERR_TOKEN;
 }

@@ -5,8 +5,8 @@
  *   master: token_mint --CHUNKS, LEASE--> client --READ, WRITE, ...--> chunkserver: token_ring
  *               `---- its keys, with the answers to REGISTER and HEARTBEAT ----'
  *
- *   token = id of the key u64 | HMAC-SHA-256 of role, right, version, handle and name, cut to 128
- *           bits                                                                (little-endian)
+ *   token = id of the key u64 | version_over u32 | HMAC-SHA-256 of role, right, version, handle,
+ *           version_over and name, cut to 128 bits                              (little-endian)
  *
  * A token does for one user only, whom TLS has proven, for one right to one chunk at one version.
  * It ends with its key, after one to two lives of a key, so that no clocks need to agree: each side
@@ -31,7 +31,7 @@
 #include "common/auth/auth.h"
 #include "gfs_err.h"
 
-#define TOKEN_BYTES     24u
+#define TOKEN_BYTES     28u
 #define TOKEN_KEY_BYTES 32u
 #define TOKEN_KEYS_MAX  3u  /* of a mint at a time */
 #define TOKEN_RING_KEYS 32u /* of seven masters, and some that are gone */
@@ -47,6 +47,9 @@ struct token_scope {
     enum token_right right;
     uint64_t handle;
     uint32_t version;
+    /* Rounds that came to nothing may have left a replica at a higher version, up to this one, with
+     * the bytes of `version`. 0: none counts. A check takes it from the token. */
+    uint32_t version_over;
 };
 
 /* As its holder keeps one, from the master's answer to the chunkserver. */
@@ -92,5 +95,7 @@ size_t token_ring_ids(struct token_ring *ring, uint64_t now_ms, uint64_t ret_ids
 /* TOKEN: it is not for this, or its time is over. */
 enum gfs_err token_ring_check(struct token_ring *ring, const void *token, size_t token_bytes,
                               const struct token_scope *scope, uint64_t now_ms) GFS_MUST_CHECK;
+/* Of a token that has passed that check. */
+uint32_t token_version_over(const uint8_t token[TOKEN_BYTES]);
 
 #endif

@@ -102,6 +102,7 @@ static bool fill_replicas(struct op *op, const struct replica_list *list, Gfs__C
     if (pointers == NULL || replicas == NULL) {
         return false;
     }
+    uint32_t over = lease_version_over(op->service->leases, info->handle, info->version);
     for (uint32_t i = 0; i < list->count; i++) {
         struct registry_server *server = registry_get(&op->service->registry, list->slots[i]);
         gfs__replica__init(&replicas[i]);
@@ -109,8 +110,8 @@ static bool fill_replicas(struct op *op, const struct replica_list *list, Gfs__C
         replicas[i].addr = (char *)op_copy(op, server->addr, strlen(server->addr) + 1).data;
         replicas[i].rack = (char *)op_copy(op, server->rack, strlen(server->rack) + 1).data;
         replicas[i].state = list->states[i];
-        const struct token_wanted wanted = {op->request->conn, server, TOKEN_READ, info->handle,
-                                            info->version};
+        const struct token_wanted wanted = {op->request->conn, server,        TOKEN_READ,
+                                            info->handle,      info->version, over};
         uint8_t token[TOKEN_BYTES];
         if (token_fill_make(op->service->parts.mint, &wanted, token).len > 0) {
             replicas[i].token = op_copy(op, token, sizeof(token));

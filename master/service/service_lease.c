@@ -122,7 +122,8 @@ static void do_sync(struct service *service, const struct lease_effect *effect)
     msg.version = effect->grant.version;
     msg.source = source->addr;
     const struct registry_server *target = registry_get(&service->registry, effect->slot);
-    const struct token_wanted wanted = {target->link, source, TOKEN_READ, msg.handle, msg.version};
+    const struct token_wanted wanted = {target->link, source,      TOKEN_READ,
+                                        msg.handle,   msg.version, 0};
     uint8_t token[TOKEN_BYTES];
     msg.token = token_fill_make(service->parts.mint, &wanted, token);
     service_event(service, EVENT_REPLICA_SYNC, "handle=%016llx addr=%s version=%u source=%s",
@@ -189,8 +190,8 @@ static void do_grant(struct service *service, const struct lease_effect *effect)
         struct registry_server *server = registry_get(&service->registry, grant->members[i]);
         addrs[i - 1] = server->addr;
         ids[i - 1] = (ProtobufCBinaryData){.len = GFS_UUID_BYTES, .data = server->uuid};
-        const struct token_wanted wanted = {primary->link, server, TOKEN_ORDER, grant->handle,
-                                            grant->version};
+        const struct token_wanted wanted = {primary->link, server,         TOKEN_ORDER,
+                                            grant->handle, grant->version, 0};
         tokens[i - 1] = token_fill_make(service->parts.mint, &wanted, rooms[i]);
     }
     const struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), effect->grant.handle);
@@ -539,8 +540,8 @@ Gfs__Lease *op_make_lease(struct op *op, const struct lease_grant *grant)
     lease->remaining_ms = grant->remaining_ms;
     uint8_t token[TOKEN_BYTES];
     const struct registry_server *primary = registry_get(&op->service->registry, grant->members[0]);
-    const struct token_wanted wanted = {op->request->conn, primary, TOKEN_WRITE, grant->handle,
-                                        grant->version};
+    const struct token_wanted wanted = {op->request->conn, primary,        TOKEN_WRITE,
+                                        grant->handle,     grant->version, 0};
     if (token_fill_make(op->service->parts.mint, &wanted, token).len > 0) {
         lease->token = op_copy(op, token, sizeof(token));
     }

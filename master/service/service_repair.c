@@ -199,7 +199,8 @@ static void do_slice(struct service *service, const struct repair_effect *effect
     msg.source = (char *)source->addr;
     msg.max_bytes = effect->max_bytes;
     msg.family = chunk_family(map, chunk);
-    const struct token_wanted wanted = {target->link, source, TOKEN_READ, msg.handle, msg.version};
+    const struct token_wanted wanted = {target->link, source,      TOKEN_READ,
+                                        msg.handle,   msg.version, 0};
     uint8_t token[TOKEN_BYTES];
     msg.token = token_fill_make(service->parts.mint, &wanted, token);
     struct rpc_call_args args = {

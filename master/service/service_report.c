@@ -195,7 +195,7 @@ static enum report_verdict apply(struct service *service, uint16_t slot,
 }
 
 /* A round that did not get to its end, when the master died say, left the replica with a later
- * version than the chunk has. Tokens are for the chunk's: nobody could read it. */
+ * version than the chunk has. The tokens of a shadow, which knows no rounds, do not reach it. */
 static bool is_out_of_reach(const struct service *service, const Gfs__ChunkState *state)
 {
     const struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), state->handle);

@@ -134,8 +134,8 @@ static void add_replica(struct shadow_read *read, const struct chunk_location *l
         replica->addr = (char *)read_copy(read, server->addr, strlen(server->addr) + 1).data;
         replica->rack = (char *)read_copy(read, server->rack, strlen(server->rack) + 1).data;
         replica->state = state_of(server, location->state);
-        const struct token_wanted wanted = {read->request->conn, server, TOKEN_READ, info->handle,
-                                            info->version};
+        const struct token_wanted wanted = {read->request->conn, server,        TOKEN_READ,
+                                            info->handle,        info->version, 0};
         uint8_t token[TOKEN_BYTES];
         if (token_fill_make(read->shadow->parts.mint, &wanted, token).len > 0) {
             replica->token = read_copy(read, token, sizeof(token));

@@ -66,6 +66,7 @@ ProtobufCBinaryData token_fill_make(struct token_mint *mint, const struct token_
         .right = wanted->right,
         .handle = wanted->handle,
         .version = wanted->version,
+        .version_over = wanted->version_over,
     };
     bool is_made = scope.who != NULL &&
                    token_make(mint, wanted->at->host, &scope, loop_now_ms(), room) == GFS_OK;

@@ -27,6 +27,7 @@ struct token_wanted {
     enum token_right right;
     uint64_t handle;
     uint32_t version;
+    uint32_t version_over;
 };
 /* Points to `room`. Empty: he needs none, or there is no memory; then he asks again. */
 ProtobufCBinaryData token_fill_make(struct token_mint *mint, const struct token_wanted *wanted,

@@ -233,6 +233,26 @@ def test_rights_that_end_while_a_lease_is_granted_give_no_token(secure, bob, eve
     peer.close()
 
 
+def test_the_survivor_of_a_round_that_failed_is_read(secure, bob):
+    bob.ok("put", "-", "/home/bob/f", stdin=b"kept")
+    bob.ok("chmod", "600", "/home/bob/f")
+    wait_until(lambda: "event=lease_ended" in secure.master.log(100), "the put's lease has ended")
+    peer = wire.Peer(secure.master.port, wire.ROLE_CLIENT, bob.options[1])
+    dead = secure.servers[1:]
+    for server in dead:
+        server.signal(signal.SIGSTOP)
+    lease = wire.field(1, secure.json("stat", "/home/bob/f")["inode"])
+    peer.sock.sendall(wire.frame(wire.LEASE, lease, request=2) + wire.frame(wire.PING, request=3))
+    assert wire.read_frame(peer.sock)[0] == wire.PING
+    for server in dead:
+        server.kill()
+    assert wire.read_frame(peer.sock)[1] & wire.FLAG_ERROR  # the third is a version ahead now
+    peer.close()
+    assert bob.ok("--timeout", "10", "cat", "/home/bob/f").out == b"kept"
+    secure.master.restart()  # and so knows nothing of that round
+    assert bob.ok("--timeout", "20", "cat", "/home/bob/f").out == b"kept"
+
+
 def test_a_cluster_without_credentials_asks_nobody(make_cluster, monkeypatch):
     monkeypatch.setattr(Daemon, "credentials", {})
     monkeypatch.setenv("GFS_CREDENTIAL", "")

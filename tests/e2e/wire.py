@@ -89,8 +89,8 @@ def connect(port, role=ROLE_CLIENT, credential=None, host="127.0.0.1"):
 
 def token(key, holder, name, right, handle, version):
     """The field, as common/token/token.h says. key: the fields of a TokenKey."""
-    signed = struct.pack("<BBIQ", holder, right, version, handle) + name
-    return field(40, key[1] + hmac.digest(key[2], signed, "sha256")[:16])
+    signed = struct.pack("<BBIQI", holder, right, version, handle, 0) + name
+    return field(40, key[1] + bytes(4) + hmac.digest(key[2], signed, "sha256")[:16])
 
 
 def read_frame(sock):

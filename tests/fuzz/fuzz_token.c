@@ -16,7 +16,8 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len_bytes);
 
 static const struct auth_subject eve = {.role = AUTH_ROLE_USER, .name = "eve"};
-static const struct token_scope hers = {&eve, TOKEN_READ, 7, 3}, wanted = {&eve, TOKEN_READ, 8, 3};
+static const struct token_scope hers = {&eve, TOKEN_READ, 7, 3, 0},
+                                wanted = {&eve, TOKEN_READ, 8, 3, 0};
 
 static void make_ring(struct token_ring **ret_ring, uint8_t ret_token[TOKEN_BYTES])
 {

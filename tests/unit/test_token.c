@@ -22,7 +22,7 @@ static struct token_ring *ring;
 static const struct auth_subject ann = {.role = AUTH_ROLE_USER, .name = "ann"};
 static const struct auth_subject bob = {.role = AUTH_ROLE_USER, .name = "bob"};
 static const struct auth_subject node2 = {.role = AUTH_ROLE_CHUNKSERVER, .name = "node2"};
-static const struct token_scope scope = {&ann, TOKEN_READ, 7, 3};
+static const struct token_scope scope = {&ann, TOKEN_READ, 7, 3, 0};
 
 static int begin(void **state)
 {
@@ -63,11 +63,11 @@ static enum gfs_err check(const uint8_t token[TOKEN_BYTES], const struct token_s
 static void it_is_good_for_one_user_right_chunk_and_version(void **state)
 {
     const struct auth_subject gateway = {.role = AUTH_ROLE_GATEWAY, .name = "ann"};
-    const struct token_scope others[] = {{&bob, TOKEN_READ, 7, 3},
-                                         {&gateway, TOKEN_READ, 7, 3},
-                                         {&ann, TOKEN_WRITE, 7, 3},
-                                         {&ann, TOKEN_READ, 8, 3},
-                                         {&ann, TOKEN_READ, 7, 4}};
+    const struct token_scope others[] = {{&bob, TOKEN_READ, 7, 3, 0},
+                                         {&gateway, TOKEN_READ, 7, 3, 0},
+                                         {&ann, TOKEN_WRITE, 7, 3, 0},
+                                         {&ann, TOKEN_READ, 8, 3, 0},
+                                         {&ann, TOKEN_READ, 7, 4, 0}};
     uint8_t token[TOKEN_BYTES];
 
     tell(0);
@@ -188,11 +188,11 @@ static void only_its_token_does(enum gfs_msg type, const struct auth_subject *wh
                                               [GFS_RIGHT_WRITE] = TOKEN_WRITE,
                                               [GFS_RIGHT_ORDER] = TOKEN_ORDER};
     enum token_right right = rights[gfs_msg_right(type)];
-    const struct token_scope good = {who, right, 7, 3};
-    const struct token_scope wrong[] = {{&bob, right, 7, 3},
-                                        {who, right % 3 + 1, 7, 3},
-                                        {who, right, 8, 3},
-                                        {who, right, 7, 2}};
+    const struct token_scope good = {who, right, 7, 3, 0};
+    const struct token_scope wrong[] = {{&bob, right, 7, 3, 0},
+                                        {who, right % 3 + 1, 7, 3, 0},
+                                        {who, right, 8, 3, 0},
+                                        {who, right, 7, 2, 0}};
     uint64_t now_ms = loop_now_ms();
     uint8_t bytes[TOKEN_BYTES];
     const ProtobufCBinaryData token = {TOKEN_BYTES, bytes}, none = {0};
@@ -251,6 +251,28 @@ static void who_has_the_token_passes(void **state)
     assert_int_equal(ask(GFS_MSG_READ, &read, GFS_ROLE_CHUNKSERVER, &node2), GFS_ERR_TOKEN);
 }
 
+static void a_reader_gets_to_versions_that_were_asked_for_in_vain(void **state)
+{
+    struct token_scope wider = scope;
+    uint8_t token[TOKEN_BYTES];
+    const Gfs__ReadRequest read = {.handle = 7, .version = 3, .token = {TOKEN_BYTES, token}};
+    const struct rpc_request request = {.type = GFS_MSG_READ, .msg = (const void *)&read};
+
+    tell(0);
+    make(0, token);
+    assert_int_equal(rights_check_version(&ann, &request, 3), GFS_OK);
+    assert_int_equal(rights_check_version(&ann, &request, 4), GFS_ERR_TOKEN);
+    token[8] = 5; /* he widens it himself */
+    assert_int_equal(token_version_over(token), 5);
+    assert_int_equal(check(token, &scope, 0), GFS_ERR_TOKEN);
+    wider.version_over = 5;
+    assert_int_equal(token_make(mint, "node1", &wider, 0, token), GFS_OK);
+    assert_int_equal(check(token, &scope, 0), GFS_OK);
+    for (uint32_t version = 2; version <= 6; version++)
+        assert_int_equal(rights_check_version(&ann, &request, version),
+                         version >= 3 && version <= 5 ? GFS_OK : GFS_ERR_TOKEN);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
 int main(void)
@@ -264,6 +286,7 @@ int main(void)
         TEST(keys_of_several_masters_count),
         TEST(no_message_passes_without_its_token),
         TEST(who_has_the_token_passes),
+        TEST(a_reader_gets_to_versions_that_were_asked_for_in_vain),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
