@@ -2,7 +2,8 @@
 
 A folder below common/, master/, chunkserver/ or client/ is a room. One header of it is its door: its
 opening comment says so ("Door of master/lease"). From outside only the door is included; tests may
-include what they test. A room within a room (chunkserver/store/log) is open to the outer one only.
+include what they test. A room within a room (chunkserver/store/log) is open only to the outer one and
+to its other rooms; it may include the outer one's door, for the types that it works with.
 
 A module is a .c file with the header of its name. Modules never include each other in a circle, and
 neither do rooms. A room within a room counts as one of its own.
@@ -66,7 +67,7 @@ def check_doors(text):
             outer = os.path.dirname(room)
             if target != doors[room]:
                 findings.append(f"{path}:{number}: {target} is not the door of {room}")
-            elif outer in doors and folder != outer:
+            elif "/" in outer and outer not in (folder, os.path.dirname(folder)):
                 findings.append(f"{path}:{number}: {room} is open to {outer} only")
     return findings
 
@@ -113,6 +114,7 @@ def check_room_circles(text):
         room = os.path.dirname(path)
         if room in rooms:
             graph[room] |= {os.path.dirname(target) for _, target in includes(path, lines, text)}
+            graph[room].discard(os.path.dirname(room))
     return ["a circle of rooms: " + " ".join(part) for part in circles(graph)]
 
 

@@ -6,11 +6,11 @@
 #include <string.h>
 #include <time.h>
 
+#include "client/gfsctl/core/core.h"
 #include "common/base/base.h"
 #include "gfs_limits.h"
 #include "habits.h"
 #include "topics.h"
-#include "when.h"
 
 #define ARGS_TIMEOUT_MAX_S 86400u
 #define ARGS_FOR_MAX_MS    (365ull * 86400 * 1000)
@@ -112,51 +112,9 @@ struct args_cursor {
     int next;
 };
 
-static bool args_parse_u64(const char *text, char **ret_end, uint64_t *ret_value)
-{
-    if (*text < '0' || *text > '9')
-        return false;
-    errno = 0;
-    unsigned long long value = strtoull(text, ret_end, 10);
-    if (errno)
-        return false;
-    *ret_value = value;
-    return true;
-}
-
-bool args_parse_size(const char *text, uint64_t *ret_bytes)
-{
-    static const char suffixes[] = "KMGT";
-    char *end;
-    uint64_t value;
-    if (!args_parse_u64(text, &end, &value))
-        return false;
-    unsigned shift = 0;
-    if (*end) {
-        const char *suffix = strchr(suffixes, toupper((unsigned char)*end));
-        if (!suffix || end[1])
-            return false;
-        shift = 10 * (unsigned)(suffix - suffixes + 1);
-    }
-    if (value > UINT64_MAX >> shift)
-        return false;
-    *ret_bytes = value << shift;
-    return true;
-}
-
-bool args_parse_goal(const char *text, uint32_t *ret_goal)
-{
-    char *end;
-    uint64_t goal;
-    if (!args_parse_u64(text, &end, &goal) || *end || goal < 1 || goal > GFS_GOAL_MAX)
-        return false;
-    *ret_goal = (uint32_t)goal;
-    return true;
-}
-
 static enum ctl_exit args_set_goal(struct ctl *ctl, const char *text)
 {
-    if (!args_parse_goal(text, &ctl->goal))
+    if (!number_parse_goal(text, &ctl->goal))
         return ctl_usage(ctl, "--goal: '%s' is not a number from 1 to %u", text, GFS_GOAL_MAX);
     return CTL_OK;
 }
@@ -164,7 +122,7 @@ static enum ctl_exit args_set_goal(struct ctl *ctl, const char *text)
 static enum ctl_exit args_set_chunk_size(struct ctl *ctl, const char *text)
 {
     uint64_t bytes;
-    if (!args_parse_size(text, &bytes) || bytes < GFS_CHUNK_SIZE_MIN_BYTES ||
+    if (!number_parse_size(text, &bytes) || bytes < GFS_CHUNK_SIZE_MIN_BYTES ||
         bytes > GFS_CHUNK_SIZE_MAX_BYTES || (bytes & (bytes - 1)))
         return ctl_usage(ctl, "--chunk-size: '%s' is not a power of two from 1M to 1G", text);
     ctl->chunk_size_bytes = (uint32_t)bytes;
@@ -185,10 +143,11 @@ static enum ctl_exit args_set_number(struct ctl *ctl, enum ctl_option option, co
 {
     char *end;
     if (option == CTL_OPTION_BYTES)
-        return args_parse_size(text, &ctl->bytes)
+        return number_parse_size(text, &ctl->bytes)
                    ? CTL_OK
                    : ctl_usage(ctl, "-c: '%s' is not a number of bytes", text);
-    if (!args_parse_u64(text, &end, option == CTL_OPTION_DEPTH ? &ctl->depth : &ctl->last) || *end)
+    if (!number_parse_u64(text, &end, option == CTL_OPTION_DEPTH ? &ctl->depth : &ctl->last) ||
+        *end)
         return ctl_usage(ctl, "%s: '%s' is not a number",
                          option == CTL_OPTION_DEPTH ? "--max-depth" : "-n", text);
     return CTL_OK;
@@ -213,7 +172,7 @@ static enum ctl_exit args_set_for(struct ctl *ctl, const char *text)
     static const uint64_t unit_ms[] = {1000, 60000, 3600000, 86400000};
     char *end;
     uint64_t value;
-    if (args_parse_u64(text, &end, &value) && *end && strchr(units, *end) && !end[1]) {
+    if (number_parse_u64(text, &end, &value) && *end && strchr(units, *end) && !end[1]) {
         uint64_t ms = unit_ms[strchr(units, *end) - units];
         if (value > 0 && value <= ARGS_FOR_MAX_MS / ms) {
             ctl->for_ms = value * ms;

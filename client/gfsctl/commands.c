@@ -1,7 +1,13 @@
 /* commands: the one table; dispatch, --help and docs/gfsctl.md come from it. */
 #include <string.h>
 
-#include "groups.h"
+#include "client/gfsctl/cluster/cluster.h"
+#include "client/gfsctl/drill/drills.h"
+#include "client/gfsctl/files/files.h"
+#include "client/gfsctl/transfer/transfer.h"
+#include "client/gfsctl/users/users.h"
+#include "complete.h"
+#include "shell.h"
 
 /* The keys, out of their table. */
 #define POLICY(NAME, name, number, type, min, max, unit, help) " " #name " (" help ")"

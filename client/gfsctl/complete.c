@@ -5,9 +5,7 @@
 #include <string.h>
 
 #include "args.h"
-#include "connect.h"
-#include "groups.h"
-#include "profile.h"
+#include "client/gfsctl/core/core.h"
 #include "topics.h"
 
 #define COMPLETE_TIMEOUT_MS 2000

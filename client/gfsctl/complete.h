@@ -3,7 +3,7 @@
 #ifndef GFSCTL_COMPLETE_H
 #define GFSCTL_COMPLETE_H
 
-#include "ctl.h"
+#include "client/gfsctl/core/core.h"
 
 /* about: one line, or "". */
 typedef void complete_fn(void *arg, const char *word, const char *about);
@@ -13,5 +13,6 @@ typedef void complete_fn(void *arg, const char *word, const char *about);
  * disconnect. Calls fn for each candidate. Returns whether names of local files may stand there
  * too. */
 bool complete(struct ctl *ctl, const char *const *words, int count, complete_fn *fn, void *arg);
+enum ctl_exit complete_run(struct ctl *ctl);
 
 #endif

@@ -3,7 +3,7 @@
 #ifndef GFSCTL_HELP_H
 #define GFSCTL_HELP_H
 
-#include "ctl.h"
+#include "client/gfsctl/core/core.h"
 
 void help_program(void);
 void help_command(const struct ctl_command *command);

@@ -5,11 +5,9 @@
 #include <unistd.h>
 
 #include "args.h"
-#include "connect.h"
+#include "client/gfsctl/core/core.h"
 #include "help.h"
-#include "interrupt.h"
 #include "operands.h"
-#include "out.h"
 #include "trace.h"
 
 static enum ctl_exit main_run(struct ctl *ctl)

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "glob.h"
+#include "client/gfsctl/core/core.h"
 
 /* Each is held until the next one comes, or none: only then is known whether there are several. */
 struct operands {

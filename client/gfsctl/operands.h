@@ -3,7 +3,7 @@
 #ifndef GFSCTL_OPERANDS_H
 #define GFSCTL_OPERANDS_H
 
-#include "ctl.h"
+#include "client/gfsctl/core/core.h"
 
 /* Runs the command, by CTL_EACH for each operand, or by CTL_INTO for each but the last, which is
  * the directory that they go into if they are several; by CTL_GLOB for each path that matches one.

@@ -17,7 +17,7 @@
 
 #include "args.h"
 #include "complete.h"
-#include "groups.h"
+#include "shell.h"
 #include "shell_words.h"
 
 #define SHELL_PROMPT      "gfs> "

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "ctl.h"
+#include "client/gfsctl/core/core.h"
 
 #define SHELL_BLANKS " \t\r\n"
 

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/gfsctl/core/core.h"
 #include "gfs_limits.h"
-#include "out.h"
 
 #define TRACE_SHOWN 40u /* requests of ours; of more, the slowest ones of each kind: */
 #define TRACE_EACH  5u

@@ -2,7 +2,7 @@
 #ifndef GFSCTL_TRACE_H
 #define GFSCTL_TRACE_H
 
-#include "ctl.h"
+#include "client/gfsctl/core/core.h"
 
 /* After ctl->fs is connected. CTL_FAILED: the line was printed. */
 enum ctl_exit trace_begin(const struct ctl *ctl);

@@ -27,7 +27,7 @@
 #include "master/lease/lease.h"
 #include "master/namespace/tree.h"
 #include "master/servers/servers.h"
-#include "shadow.h"
+#include "master/service/shadow/shadow.h"
 
 struct master_options {
 #define OPT(name, type, default_text, min, max, unit, help) CONFIG_FIELD_##type name;

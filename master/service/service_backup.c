@@ -4,7 +4,7 @@
  * ORPHANS: chunks that no file has, kept after a loss until somebody says that they may go.
  */
 #include "rebuild.pb-c.h"
-#include "service_op.h"
+#include "service_impl.h"
 
 static void on_news(void *arg, const struct backup_news *news)
 {

@@ -5,7 +5,7 @@
 
 #include "common/process/process.h"
 #include "master/journal/journal.h"
-#include "service_op.h"
+#include "service_impl.h"
 
 /* ---- dispatch ------------------------------------------------------------------------------ */
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "common/process/process.h"
-#include "service_op.h"
+#include "service_impl.h"
 
 #define TICK_MS         100u
 #define TICKS_PER_S     (1000u / TICK_MS)

@@ -1,6 +1,6 @@
 /* service_masters: the only master, as one of a list of masters. */
 #include "group.pb-c.h"
-#include "service_op.h"
+#include "service_impl.h"
 
 void service_masters(struct service *service, struct rpc_request *take_request)
 {

@@ -1,7 +1,7 @@
 /* What the master tells monitoring: service_metrics.tbl. */
 #include "common/metrics/metrics.h"
 #include "master/repair/repair.h"
-#include "service_op.h"
+#include "service_impl.h"
 
 struct figures {
     const struct service *service;

@@ -12,7 +12,7 @@
 #include "common/audit/audit.h"
 #include "common/kv/kv.h"
 #include "common/process/process.h"
-#include "service_op.h"
+#include "service_impl.h"
 #include "store.pb-c.h"
 
 #define OPTIONS_NAME_MAX_BYTES 64u

@@ -8,7 +8,7 @@
 #include "chunkserver/chunkserver.h"
 #include "chunkserver/store/store.h"
 #include "master/repair/repair_impl.h"
-#include "master/service/service_op.h"
+#include "master/service/service_impl.h"
 #include "sim_disk.h"
 
 #define CHECK_EVERY        8u  /* events of a server */

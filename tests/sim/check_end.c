@@ -14,7 +14,7 @@
 #include "master/heat/heat.h"
 #include "master/journal/journal.h"
 #include "master/repair/repair_impl.h"
-#include "master/service/service_op.h"
+#include "master/service/service_impl.h"
 #include "sim_disk.h"
 #include "work.h"
 

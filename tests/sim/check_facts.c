@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "check.h"
-#include "master/service/service_op.h"
+#include "master/service/service_impl.h"
 #include "master/tell/telling.h"
 #include "sim_disk.h"
 

@@ -6,7 +6,7 @@
 #include "chunkserver/chunkserver.h"
 #include "chunkserver/store/store.h"
 #include "master/repair/repair_impl.h"
-#include "master/service/service_op.h"
+#include "master/service/service_impl.h"
 #include "sim_disk.h"
 
 #define HEAL_QUARANTINE_US (SIM_S / 2) /* less than the shortest one, on the fastest clock */

@@ -10,7 +10,7 @@
 #include "chunkserver/mutation/mutation_impl.h"
 #include "chunkserver/store/store.h"
 #include "master/lease/lease_impl.h"
-#include "master/service/service_op.h"
+#include "master/service/service_impl.h"
 #include "sim_disk.h"
 
 #define REMOVED_TICKS                                                           \

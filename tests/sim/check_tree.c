@@ -8,7 +8,7 @@
 #include "master/namespace/namespace.h"
 #include "master/namespace/opwindow.h"
 #include "master/namespace/policy.h"
-#include "master/service/service_op.h"
+#include "master/service/service_impl.h"
 
 #define TREE_PATH_BYTES 256u
 

@@ -5,7 +5,7 @@
  */
 #include <string.h>
 
-#include "master/service/service_op.h"
+#include "master/service/service_impl.h"
 #include "work.h"
 
 #define DUTY_PAUSE_US   (3 * SIM_S)

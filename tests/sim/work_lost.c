@@ -8,7 +8,7 @@
 
 #include "check.h"
 #include "common/base/base.h"
-#include "master/service/service_op.h"
+#include "master/service/service_impl.h"
 #include "sim_int.h"
 #include "work.h"
 

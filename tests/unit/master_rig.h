@@ -12,7 +12,7 @@
 #include <semaphore.h>
 
 #include "master/journal/journal.h"
-#include "master/service/service_op.h"
+#include "master/service/service_impl.h"
 #include "rpc.pb-c.h"
 
 #include "chunk.pb-c.h"

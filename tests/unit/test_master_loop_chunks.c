@@ -7,7 +7,7 @@
 #include "master_explain.h"
 
 #include "master/repair/repair.h"
-#include "master/service/service_explain.h"
+#include "master/service/explain/service_explain.h"
 
 #define CHUNKS_DEFAULT 200000u
 #define CHUNK_BYTES    ((uint64_t)GFS_CHUNK_SIZE_MIN_BYTES)

@@ -11,7 +11,7 @@
 #include <cmocka.h>
 
 #include "common/kv/kv.h"
-#include "master/service/tell_reader.h"
+#include "master/service/servers/tell_reader.h"
 #include "master/tell/tell.h"
 
 #define KEYS      5000u

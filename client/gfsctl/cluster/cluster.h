@@ -1,0 +1,35 @@
+/*
+ * cluster: commands of operators: servers, masters, options, repair, fsck, why, top, backup,
+ * rebuild. Door of client/gfsctl/cluster.
+ */
+#ifndef GFSCTL_CLUSTER_ROOM_H
+#define GFSCTL_CLUSTER_ROOM_H
+
+#include "client/gfsctl/core/core.h"
+
+enum ctl_exit rebuild_backup(struct ctl *ctl);
+enum ctl_exit rebuild_check_orphans(struct ctl *ctl);
+enum ctl_exit rebuild_check_run(struct ctl *ctl);
+enum ctl_exit rebuild_run(struct ctl *ctl);
+enum ctl_exit rebuild_orphans(struct ctl *ctl);
+enum ctl_exit cluster_df(struct ctl *ctl);
+enum ctl_exit masters_check(struct ctl *ctl);
+enum ctl_exit masters_run(struct ctl *ctl);
+enum ctl_exit servers_list(struct ctl *ctl);
+enum ctl_exit servers_drain(struct ctl *ctl);
+enum ctl_exit servers_undrain(struct ctl *ctl);
+enum ctl_exit servers_check_maintenance(struct ctl *ctl);
+enum ctl_exit servers_maintenance(struct ctl *ctl);
+enum ctl_exit servers_forget(struct ctl *ctl);
+enum ctl_exit admin_options(struct ctl *ctl);
+enum ctl_exit admin_set(struct ctl *ctl);
+enum ctl_exit admin_unset(struct ctl *ctl);
+enum ctl_exit admin_events(struct ctl *ctl);
+enum ctl_exit fsck_run(struct ctl *ctl);
+enum ctl_exit why_run(struct ctl *ctl);
+enum ctl_exit whatif_check(struct ctl *ctl);
+enum ctl_exit whatif_run(struct ctl *ctl);
+enum ctl_exit top_run(struct ctl *ctl);
+enum ctl_exit repair_run(struct ctl *ctl);
+
+#endif

@@ -1,0 +1,323 @@
+/*
+ * fsck: what is not as it should be, with the paths. Found chunks are kept until the end, by
+ * handle: one that snapshots share comes once for each file and is shown once, with all its paths.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <uthash.h>
+
+#include "client/gfsctl/core/core.h"
+#include "cluster.h"
+
+struct fsck_entry {
+    uint64_t handle;
+    struct gfs_checked_chunk chunk; /* its path does not count */
+    struct gfs_replica *replicas;
+    char **paths;
+    size_t path_count;
+    UT_hash_handle hh;
+};
+
+/* Of what the master counts, and how it is said. */
+struct fsck_miscount {
+    struct gfs_miscount is;
+    char *path;
+};
+
+struct fsck {
+    struct ctl *ctl;
+    struct gfs_check check;
+    struct fsck_entry *entries;
+    struct gfs_orphan *orphans;
+    size_t orphan_count;
+    struct fsck_miscount *miscounts;
+    size_t miscount_count;
+    struct gfs_policy *policy; /* whose faults are shown */
+};
+
+static const struct {
+    uint32_t bit;
+    const char *key;
+    const char *words;
+} FSCK_KINDS[] = {
+    {GFS_FOUND_UNDER, "under_replicated", "under-replicated"},
+    {GFS_FOUND_OVER, "over_replicated", "over-replicated"},
+    {GFS_FOUND_LOST, "lost", "lost"},
+    {GFS_FOUND_CORRUPT, "corrupt", "with corrupt replicas"},
+    {GFS_FOUND_MISPLACED, "misplaced", "misplaced"},
+};
+#define FSCK_KIND_COUNT (sizeof FSCK_KINDS / sizeof FSCK_KINDS[0])
+
+/* ---- collecting ---- */
+
+static void *fsck_grow(void *memory, size_t count, size_t size)
+{
+    void *grown = realloc(memory, count * size);
+    if (!grown) {
+        fputs("gfsctl: out of memory\n", stderr);
+        exit(CTL_FAILED);
+    }
+    return grown;
+}
+
+static void fsck_keep(struct fsck *fsck, const struct gfs_checked_chunk *chunk)
+{
+    struct fsck_entry *entry;
+    HASH_FIND(hh, fsck->entries, &chunk->handle, sizeof chunk->handle, entry);
+    if (!entry) {
+        size_t bytes = chunk->replica_count * sizeof *chunk->replicas;
+        entry = ctl_alloc(sizeof *entry);
+        memset(entry, 0, sizeof *entry);
+        entry->handle = chunk->handle;
+        entry->chunk = *chunk;
+        entry->replicas = ctl_alloc(bytes + 1);
+        memcpy(entry->replicas, chunk->replicas, bytes);
+        HASH_ADD(hh, fsck->entries, handle, sizeof entry->handle, entry);
+    }
+    entry->paths = fsck_grow(entry->paths, entry->path_count + 1, sizeof *entry->paths);
+    entry->paths[entry->path_count++] = ctl_escape(chunk->path, false);
+}
+
+static void fsck_keep_orphans(struct fsck *fsck, const struct gfs_found_page *page)
+{
+    size_t count = fsck->orphan_count + page->orphan_count;
+    fsck->orphans = fsck_grow(fsck->orphans, count + 1, sizeof *fsck->orphans);
+    memcpy(fsck->orphans + fsck->orphan_count, page->orphans,
+           page->orphan_count * sizeof *page->orphans);
+    fsck->orphan_count = count;
+}
+
+static void fsck_keep_miscounts(struct fsck *fsck, const struct gfs_found_page *page)
+{
+    size_t count = fsck->miscount_count + page->miscount_count;
+    fsck->miscounts = fsck_grow(fsck->miscounts, count + 1, sizeof *fsck->miscounts);
+    for (size_t i = 0; i < page->miscount_count; i++)
+        fsck->miscounts[fsck->miscount_count++] =
+            (struct fsck_miscount){page->miscounts[i], ctl_escape(page->miscounts[i].path, false)};
+}
+
+static enum ctl_exit fsck_collect(struct fsck *fsck, const char *path)
+{
+    while (!fsck->check.done) {
+        struct gfs_found_page page;
+        enum gfs_err err = gfs_fsck(fsck->ctl->fs, path, &fsck->check, &page);
+        if (err != GFS_OK)
+            return ctl_fail_gfs(fsck->ctl, err, NULL);
+        for (size_t i = 0; i < page.chunk_count; i++)
+            fsck_keep(fsck, &page.chunks[i]);
+        fsck_keep_orphans(fsck, &page);
+        fsck_keep_miscounts(fsck, &page);
+        gfs_free(page.chunks);
+    }
+    enum gfs_err err = gfs_policy_explain(fsck->ctl->fs, path, &fsck->policy);
+    return err == GFS_OK ? CTL_OK : ctl_fail_gfs(fsck->ctl, err, NULL);
+}
+
+static void fsck_release(struct fsck *fsck)
+{
+    struct fsck_entry *entry, *tmp;
+    HASH_ITER (hh, fsck->entries, entry, tmp) {
+        HASH_DEL(fsck->entries, entry);
+        for (size_t i = 0; i < entry->path_count; i++)
+            free(entry->paths[i]);
+        free(entry->paths);
+        free(entry->replicas);
+        free(entry);
+    }
+    for (size_t i = 0; i < fsck->miscount_count; i++)
+        free(fsck->miscounts[i].path);
+    free(fsck->miscounts);
+    free(fsck->orphans);
+    gfs_free(fsck->policy);
+}
+
+/* ---- printing ---- */
+
+static void fsck_add_handle(cJSON *object, uint64_t handle)
+{
+    char text[24];
+    snprintf(text, sizeof text, "%016" PRIx64, handle);
+    out_add(object, "handle", cJSON_CreateString(text));
+}
+
+static cJSON *fsck_entry_json(const struct fsck_entry *entry)
+{
+    cJSON *object = out_object(), *paths = out_array(), *replicas = out_array();
+    fsck_add_handle(object, entry->handle);
+    out_add_text(object, "path", entry->paths[0]);
+    for (size_t i = 0; i < entry->path_count; i++)
+        out_append_text(paths, entry->paths[i]);
+    out_add(object, "paths", paths);
+    out_add_u64(object, "index", entry->chunk.index);
+    out_add_u64(object, "version", entry->chunk.version);
+    out_add_u64(object, "length", entry->chunk.length_bytes);
+    out_add_u64(object, "goal", entry->chunk.goal);
+    out_add_u64(object, "good", entry->chunk.good);
+    out_add_u64(object, "racks", entry->chunk.racks);
+    for (uint32_t i = 0; i < entry->chunk.replica_count; i++) {
+        cJSON *replica = out_object();
+        out_add_text(replica, "server", entry->replicas[i].server);
+        out_add_text(replica, "addr", entry->replicas[i].addr);
+        out_add_text(replica, "state", out_replica_state(entry->replicas[i].state));
+        out_append(replicas, replica);
+    }
+    out_add(object, "replicas", replicas);
+    return object;
+}
+
+static const char *fsck_counted(enum gfs_miscount_kind kind)
+{
+    return kind == GFS_MISCOUNT_BYTES         ? "bytes"
+           : kind == GFS_MISCOUNT_FILES       ? "files"
+           : kind == GFS_MISCOUNT_DIRECTORIES ? "directories"
+                                              : "holders";
+}
+
+static cJSON *fsck_miscounts_json(const struct fsck *fsck)
+{
+    cJSON *array = out_array();
+    for (size_t i = 0; i < fsck->miscount_count; i++) {
+        const struct gfs_miscount *miscount = &fsck->miscounts[i].is;
+        cJSON *object = out_object();
+        out_add_text(object, "what", fsck_counted(miscount->kind));
+        if (miscount->kind == GFS_MISCOUNT_HOLDERS)
+            fsck_add_handle(object, miscount->handle);
+        else
+            out_add_text(object, "path", fsck->miscounts[i].path);
+        out_add_u64(object, "says", miscount->says);
+        out_add_u64(object, "is", miscount->is);
+        out_append(array, object);
+    }
+    return array;
+}
+
+static void fsck_miscounts_human(const struct fsck *fsck)
+{
+    for (size_t i = 0; i < fsck->miscount_count; i++) {
+        const struct gfs_miscount *miscount = &fsck->miscounts[i].is;
+        if (miscount->kind == GFS_MISCOUNT_HOLDERS)
+            printf("chunk %016" PRIx64, miscount->handle);
+        else
+            out_name(fsck->ctl, fsck->miscounts[i].path);
+        printf(": %" PRIu64 " %s are kept count of, and there are %" PRIu64 "\n", miscount->says,
+               fsck_counted(miscount->kind), miscount->is);
+    }
+}
+
+static void fsck_json(const struct fsck *fsck)
+{
+    cJSON *object = out_object();
+    out_add_u64(object, "files", fsck->check.files);
+    out_add_u64(object, "chunks", fsck->check.chunks);
+    for (size_t kind = 0; kind < FSCK_KIND_COUNT; kind++) {
+        cJSON *array = out_array();
+        for (const struct fsck_entry *entry = fsck->entries; entry; entry = entry->hh.next)
+            if (entry->chunk.found & FSCK_KINDS[kind].bit)
+                out_append(array, fsck_entry_json(entry));
+        out_add(object, FSCK_KINDS[kind].key, array);
+    }
+    cJSON *orphans = out_array();
+    for (size_t i = 0; i < fsck->orphan_count; i++) {
+        cJSON *orphan = out_object();
+        fsck_add_handle(orphan, fsck->orphans[i].handle);
+        out_add_text(orphan, "addr", fsck->orphans[i].addr);
+        out_add_u64(orphan, "age_ms", fsck->orphans[i].age_ms);
+        out_append(orphans, orphan);
+    }
+    out_add(object, "orphans", orphans);
+    out_add(object, "miscounted", fsck_miscounts_json(fsck));
+    cJSON *policies = out_array();
+    for (size_t i = 0; i < fsck->policy->fault_count; i++) {
+        cJSON *fault = out_object();
+        out_add_text(fault, "path", fsck->policy->faults[i].path);
+        out_add_text(fault, "unmet", fsck->policy->faults[i].text);
+        out_append(policies, fault);
+    }
+    out_add(object, "policies", policies);
+    out_json(object);
+}
+
+static void fsck_entry_human(const struct ctl *ctl, const struct fsck_entry *entry)
+{
+    const struct gfs_checked_chunk *chunk = &entry->chunk;
+    const char *gap = "";
+    for (size_t i = 0; i < entry->path_count; i++) {
+        out_name(ctl, entry->paths[i]);
+        fputs(i + 1 < entry->path_count ? ", " : ": ", stdout);
+    }
+    printf("chunk %u %016" PRIx64 ": ", chunk->index, entry->handle);
+    for (size_t kind = 0; kind < FSCK_KIND_COUNT; kind++) {
+        if (!(chunk->found & FSCK_KINDS[kind].bit))
+            continue;
+        printf("%s%s", gap, FSCK_KINDS[kind].words);
+        gap = ", ";
+    }
+    printf("; %u of %u good, on %u rack%s", chunk->good, chunk->goal, chunk->racks,
+           chunk->racks == 1 ? "" : "s");
+    gap = ";";
+    for (uint32_t i = 0; i < chunk->replica_count; i++) {
+        if (entry->replicas[i].state == GFS_REPLICA_OK)
+            continue;
+        printf("%s %s on %s", gap, out_replica_state(entry->replicas[i].state),
+               entry->replicas[i].addr);
+        gap = ",";
+    }
+    putchar('\n');
+}
+
+/* "3 under-replicated, 1 lost"; of all kinds when `all`. */
+static void fsck_counts(const struct fsck *fsck, bool all, char *ret_text, size_t text_bytes)
+{
+    size_t len = 0;
+    ret_text[0] = 0;
+    for (size_t kind = 0; kind < FSCK_KIND_COUNT; kind++) {
+        size_t count = 0;
+        for (const struct fsck_entry *entry = fsck->entries; entry; entry = entry->hh.next)
+            count += (entry->chunk.found & FSCK_KINDS[kind].bit) != 0;
+        if ((all || count > 0) && len < text_bytes)
+            len += (size_t)snprintf(ret_text + len, text_bytes - len, "%s%zu %s", len ? ", " : "",
+                                    count, FSCK_KINDS[kind].words);
+    }
+}
+
+static void fsck_human(const struct fsck *fsck)
+{
+    char counts[256];
+    for (const struct fsck_entry *entry = fsck->entries; entry; entry = entry->hh.next)
+        fsck_entry_human(fsck->ctl, entry);
+    for (size_t i = 0; i < fsck->policy->fault_count; i++) {
+        out_name(fsck->ctl, fsck->policy->faults[i].path);
+        printf(": its policy cannot be met: %s\n", fsck->policy->faults[i].text);
+    }
+    fsck_miscounts_human(fsck);
+    fsck_counts(fsck, true, counts, sizeof counts);
+    printf("%" PRIu64 " files with %" PRIu64 " chunks: %s; %zu orphans\n", fsck->check.files,
+           fsck->check.chunks, counts, fsck->orphan_count);
+}
+
+enum ctl_exit fsck_run(struct ctl *ctl)
+{
+    struct fsck fsck = {.ctl = ctl};
+    const char *path = ctl->arg_count > 0 ? ctl->args[0] : "/";
+    enum ctl_exit result = fsck_collect(&fsck, path);
+    if (result == CTL_OK && ctl->json)
+        fsck_json(&fsck);
+    else if (result == CTL_OK)
+        fsck_human(&fsck);
+    if (result == CTL_OK && fsck.entries) {
+        char counts[256];
+        fsck_counts(&fsck, false, counts, sizeof counts);
+        result = ctl_fail(ctl, "%s: not healthy: chunks %s; see gfsctl why", path, counts);
+    } else if (result == CTL_OK && fsck.policy->fault_count > 0) {
+        result =
+            ctl_fail(ctl, "%s: not healthy: %zu policies cannot be met; see gfsctl policy explain",
+                     path, fsck.policy->fault_count);
+    } else if (result == CTL_OK && fsck.miscount_count > 0) {
+        result = ctl_fail(ctl, "%s: not healthy: %zu counts of the master differ from its tree",
+                          path, fsck.miscount_count);
+    }
+    fsck_release(&fsck);
+    return result;
+}

@@ -1,0 +1,116 @@
+/* masters: who keeps the metadata. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include "client/gfsctl/core/core.h"
+#include "cluster.h"
+
+#define ID_TEXT_BYTES 17
+
+static void master_json(struct out_list *list, const struct gfs_master *master, const char *id)
+{
+    cJSON *object = out_object();
+    out_add_text(object, "id", id);
+    out_add_text(object, "addr", master->addr);
+    out_add_text(object, "role", master->role);
+    out_add_u64(object, "term", master->term);
+    out_add_u64(object, "index", master->index);
+    out_add_u64(object, "lag", master->lag);
+    out_add_u64(object, "age_ms", master->age_ms);
+    out_add_text(object, "state", master->state);
+    out_list_add(list, object);
+}
+
+static enum ctl_exit masters_list(struct ctl *ctl)
+{
+    struct gfs_master *masters;
+    size_t count;
+    struct out_list list = {0};
+    enum gfs_err err = gfs_masters(ctl->fs, &masters, &count);
+    if (err != GFS_OK)
+        return ctl_fail_gfs(ctl, err, NULL);
+    if (!ctl->json)
+        printf("%-16s %-22s %-9s %6s %12s %8s %7s %s\n", "ID", "ADDR", "ROLE", "TERM", "INDEX",
+               "LAG", "AGE_MS", "STATE");
+    for (size_t i = 0; i < count; i++) {
+        const struct gfs_master *master = &masters[i];
+        char id[ID_TEXT_BYTES] = "";
+        if (master->id != 0)
+            snprintf(id, sizeof(id), "%016" PRIx64, master->id);
+        if (ctl->json)
+            master_json(&list, master, id);
+        else
+            printf("%-16s %-22s %-9s %6" PRIu64 " %12" PRIu64 " %8" PRIu64 " %7" PRIu64 " %s\n",
+                   id[0] != '\0' ? id : "-", master->addr,
+                   master->role[0] != '\0' ? master->role : "-", master->term, master->index,
+                   master->lag, master->age_ms, master->state);
+    }
+    if (ctl->json)
+        out_list_end(&list);
+    gfs_free(masters);
+    return CTL_OK;
+}
+
+/* ---- changes ------------------------------------------------------------------------------- */
+enum ctl_exit masters_check(struct ctl *ctl)
+{
+    if (ctl->arg_count == 0) { /* any of them answers, so none has to lead */
+        ctl->shadow_ms = 1;
+        return CTL_OK;
+    }
+    if (ctl->arg_count == 1 && strcmp(ctl->args[0], "transfer") == 0)
+        return CTL_OK;
+    if (strcmp(ctl->args[0], "add") != 0 && strcmp(ctl->args[0], "remove") != 0 &&
+        strcmp(ctl->args[0], "transfer") != 0)
+        return ctl_usage(ctl, "\"%s\" is neither add, remove nor transfer", ctl->args[0]);
+    return ctl->arg_count == 2 ? CTL_OK : ctl_usage(ctl, "%s which master?", ctl->args[0]);
+}
+
+static bool masters_leads(struct gfs *fs, const char *master)
+{
+    struct gfs_master *masters;
+    size_t count;
+    bool leads = false;
+    if (gfs_masters(fs, &masters, &count) != GFS_OK)
+        return false;
+    for (size_t i = 0; i < count; i++) {
+        char id[ID_TEXT_BYTES];
+        snprintf(id, sizeof(id), "%016" PRIx64, masters[i].id);
+        leads |= strcmp(masters[i].role, "leader") == 0 &&
+                 (strcmp(masters[i].addr, master) == 0 || strcasecmp(id, master) == 0);
+    }
+    gfs_free(masters);
+    return leads;
+}
+
+/* INVAL of the one that leads: the others can do without it, when another one leads. */
+static enum gfs_err masters_remove(struct gfs *fs, const char *master)
+{
+    enum gfs_err err = gfs_master_remove(fs, master);
+    if (err != GFS_ERR_INVAL || !masters_leads(fs, master)) /* it may have been elected meanwhile */
+        return err;
+    err = gfs_master_transfer(fs, NULL);
+    return err == GFS_OK ? gfs_master_remove(fs, master) : err;
+}
+
+enum ctl_exit masters_run(struct ctl *ctl)
+{
+    enum gfs_err err;
+    const char *master = ctl->arg_count == 2 ? ctl->args[1] : NULL;
+    if (ctl->arg_count == 0)
+        return masters_list(ctl);
+    if (strcmp(ctl->args[0], "add") == 0)
+        err = gfs_master_add(ctl->fs, master);
+    else if (strcmp(ctl->args[0], "remove") == 0)
+        err = masters_remove(ctl->fs, master);
+    else
+        err = gfs_master_transfer(ctl->fs, master);
+    /* The usual hints for these are about files and policies. */
+    if (err == GFS_ERR_NOT_FOUND || err == GFS_ERR_EXISTS || err == GFS_ERR_CANNOT_MEET)
+        return ctl_fail_gfs(ctl, err, "see gfsctl masters");
+    if (err != GFS_OK)
+        return ctl_fail_gfs(ctl, err, NULL);
+    return ctl->json ? masters_list(ctl) : CTL_OK; /* as they are now */
+}

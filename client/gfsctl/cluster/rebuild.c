@@ -1,0 +1,216 @@
+/* rebuild: backup, and orphans: what is kept after the master's metadata was brought back. */
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "client/gfsctl/core/core.h"
+#include "cluster.h"
+#include "common/base/base.h"
+
+/* ---- backup -------------------------------------------------------------------------------- */
+
+/* The head of a backup, docs/disk-format-master.md: all that is needed of it here is a name. */
+#define HEAD_BYTES      64u
+#define HEAD_CLUSTER_AT 16u
+#define HEAD_MADE_MS_AT 32u
+
+static int64_t head_made_ms(const uint8_t *head)
+{
+    uint64_t value = 0;
+    for (size_t i = 8; i > 0; i--)
+        value = value << 8 | head[HEAD_MADE_MS_AT + i - 1];
+    return (int64_t)value;
+}
+
+/* As gfs-master --backup names it. */
+static void backup_name(const uint8_t *head, char ret_name[64])
+{
+    char at[32];
+    const uint8_t *id = head + HEAD_CLUSTER_AT;
+    time_t seconds = (time_t)(head_made_ms(head) / 1000);
+    struct tm parts;
+    gmtime_r(&seconds, &parts);
+    strftime(at, sizeof(at), "%Y%m%dT%H%M%S", &parts);
+    snprintf(ret_name, 64, "gfs-%02x%02x%02x%02x-%s.%03uZ.backup", id[0], id[1], id[2], id[3], at,
+             (unsigned)(head_made_ms(head) % 1000));
+}
+
+static enum ctl_exit backup_to_stdout(const struct ctl *ctl, struct gfs_backup *backup)
+{
+    for (;;) {
+        const void *data;
+        size_t len;
+        enum gfs_err err = gfs_backup_read(backup, &data, &len);
+        if (err != GFS_OK)
+            return ctl_fail_gfs(ctl, err, NULL);
+        if (len == 0)
+            return CTL_OK;
+        enum ctl_exit result = sink_write(ctl, &sink_stdout, data, len);
+        if (result != CTL_OK)
+            return result;
+    }
+}
+
+static enum ctl_exit backup_failed(const struct ctl *ctl, const char *dir)
+{
+    return ctl_fail(ctl, "%s: %s; the backup goes into a directory that exists", dir,
+                    strerror(errno));
+}
+
+static enum ctl_exit backup_parts(const struct ctl *ctl, struct gfs_backup *backup, const char *dir,
+                                  struct whole_file *file, uint64_t *ret_bytes)
+{
+    for (;;) {
+        const void *data;
+        size_t len;
+        enum gfs_err err = gfs_backup_read(backup, &data, &len);
+        if (err != GFS_OK)
+            return ctl_fail_gfs(ctl, err, NULL);
+        if (interrupt_pending())
+            return CTL_FAILED;
+        if (len == 0)
+            return CTL_OK;
+        char name[64];
+        if (file->fd < 0 && len < HEAD_BYTES)
+            return ctl_fail(ctl, "the master sent no backup");
+        if (file->fd < 0)
+            backup_name(data, name);
+        if ((file->fd < 0 && !whole_file_begin(file, dir, name)) ||
+            !whole_file_write(file, data, len))
+            return backup_failed(ctl, dir);
+        interrupt_set_temporary(0, file->temporary);
+        *ret_bytes += len;
+    }
+}
+
+static enum ctl_exit backup_to_dir(const struct ctl *ctl, struct gfs_backup *backup,
+                                   const char *dir)
+{
+    struct whole_file file = {.fd = -1};
+    uint64_t bytes = 0;
+    interrupt_install();
+    enum ctl_exit result = backup_parts(ctl, backup, dir, &file, &bytes);
+    if (result == CTL_OK && !whole_file_end(&file))
+        result = backup_failed(ctl, dir);
+    whole_file_abandon(&file);
+    interrupt_set_temporary(0, NULL);
+    if (result != CTL_OK)
+        return result;
+    if (ctl->json) {
+        cJSON *object = out_object();
+        out_add_text(object, "file", file.path);
+        out_add_u64(object, "bytes", bytes);
+        out_json(object);
+    } else {
+        printf("%s\n", file.path);
+    }
+    return CTL_OK;
+}
+
+enum ctl_exit rebuild_backup(struct ctl *ctl)
+{
+    struct gfs_backup *backup;
+    enum gfs_err err = gfs_backup_open(ctl->fs, &backup);
+    if (err != GFS_OK)
+        return ctl_fail_gfs(ctl, err, NULL);
+    enum ctl_exit result = strcmp(ctl->args[0], "-") == 0
+                               ? backup_to_stdout(ctl, backup)
+                               : backup_to_dir(ctl, backup, ctl->args[0]);
+    gfs_backup_close(backup);
+    return result;
+}
+
+/* ---- orphans ------------------------------------------------------------------------------- */
+
+enum ctl_exit rebuild_check_orphans(struct ctl *ctl)
+{
+    if (ctl->arg_count == 0 || strcmp(ctl->args[0], "give-up") == 0)
+        return CTL_OK;
+    return ctl_usage(ctl, "\"%s\" is not give-up", ctl->args[0]);
+}
+
+static const char *origin_text(uint32_t origin)
+{
+    switch (origin) {
+    case GFS_ORIGIN_BACKUP:
+        return "a backup";
+    case GFS_ORIGIN_CHUNKSERVERS:
+        return "chunkservers";
+    default:
+        return "its own past";
+    }
+}
+
+enum ctl_exit rebuild_orphans(struct ctl *ctl)
+{
+    struct gfs_orphans orphans;
+    enum gfs_err err = gfs_orphans(ctl->fs, ctl->arg_count > 0, &orphans);
+    if (err != GFS_OK)
+        return ctl_fail_gfs(ctl, err, NULL);
+    if (ctl->json) {
+        cJSON *object = out_object();
+        out_add(object, "kept", cJSON_CreateBool(orphans.kept));
+        out_add_u64(object, "replicas", orphans.replicas);
+        out_add(object, "namespace_from", cJSON_CreateString(origin_text(orphans.origin)));
+        if (orphans.origin != GFS_ORIGIN_OWN)
+            out_add_seconds(object, "namespace_as_of", orphans.as_of_ms);
+        out_json(object);
+        return CTL_OK;
+    }
+    printf("%" PRIu64 " replicas of chunks that no file has, %s\n", orphans.replicas,
+           orphans.kept ? "kept until gfsctl orphans give-up" : "deleted when they stay unknown");
+    if (orphans.origin != GFS_ORIGIN_OWN) {
+        char text[OUT_TIME_TEXT_BYTES];
+        out_time(orphans.as_of_ms, text);
+        printf("the namespace comes from %s of %s\n", origin_text(orphans.origin), text);
+    }
+    return CTL_OK;
+}
+
+/* ---- rebuild ------------------------------------------------------------------------------- */
+
+enum ctl_exit rebuild_check_run(struct ctl *ctl)
+{
+    if (ctl->arg_count == 0 || strcmp(ctl->args[0], "go") == 0)
+        return CTL_OK;
+    return ctl_usage(ctl, "\"%s\" is not go", ctl->args[0]);
+}
+
+static void rebuild_json(const struct gfs_rebuild *rebuild)
+{
+    cJSON *object = out_object();
+    out_add(object, "rebuilding", cJSON_CreateBool(rebuild->rebuilding));
+    if (rebuild->rebuilding) {
+        out_add_u64(object, "servers", rebuild->servers);
+        out_add_u64(object, "servers_done", rebuild->servers_done);
+        out_add_u64(object, "facts", rebuild->facts);
+        out_add_u64(object, "replicas", rebuild->replicas);
+    } else {
+        out_add_u64(object, "told", rebuild->told);
+        out_add_u64(object, "waiting", rebuild->waiting);
+        out_add(object, "telling_all", cJSON_CreateBool(rebuild->pass));
+    }
+    out_json(object);
+}
+
+enum ctl_exit rebuild_run(struct ctl *ctl)
+{
+    struct gfs_rebuild rebuild;
+    enum gfs_err err = gfs_rebuild(ctl->fs, ctl->arg_count > 0, &rebuild);
+    if (err != GFS_OK)
+        return ctl_fail_gfs(ctl, err, NULL);
+    if (ctl->arg_count > 0 && !rebuild.rebuilding)
+        return ctl_fail(ctl, "this master is not being rebuilt: there is nothing to begin");
+    if (ctl->json)
+        rebuild_json(&rebuild);
+    else if (rebuild.rebuilding)
+        printf("rebuilding: %u chunkservers, %u have told all: %" PRIu64 " records, %" PRIu64
+               " replicas\n",
+               rebuild.servers, rebuild.servers_done, rebuild.facts, rebuild.replicas);
+    else
+        printf("chunkservers were told %" PRIu64 " records, %" PRIu64 " wait%s\n", rebuild.told,
+               rebuild.waiting, rebuild.pass ? ", some are told all anew" : "");
+    return CTL_OK;
+}

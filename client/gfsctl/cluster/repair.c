@@ -1,0 +1,146 @@
+/* repair: what the cluster copies by itself. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "client/gfsctl/core/core.h"
+#include "cluster.h"
+
+static void repair_class_json(cJSON *array, const struct gfs_repair_class *from)
+{
+    cJSON *object = out_object();
+    out_add(object, "class", cJSON_CreateString(from->name));
+    out_add_u64(object, "chunks", from->chunks);
+    out_add_u64(object, "bytes", from->bytes);
+    out_add_u64(object, "queued", from->queued);
+    out_add_u64(object, "blocked", from->blocked);
+    out_append(array, object);
+}
+
+static void repair_copy_json(cJSON *array, const struct gfs_repair_copy *from)
+{
+    char handle[17];
+    cJSON *object = out_object();
+    snprintf(handle, sizeof(handle), "%016" PRIx64, from->handle);
+    out_add(object, "handle", cJSON_CreateString(handle));
+    out_add_text(object, "path", from->path);
+    out_add_text(object, "from", from->from);
+    out_add_text(object, "to", from->to);
+    out_add_text(object, "class", from->why);
+    out_add_text(object, "state", from->state);
+    out_add_u64(object, "bytes", from->bytes);
+    out_add_u64(object, "chunk_bytes", from->chunk_bytes);
+    out_add_u64(object, "blocks_done", from->blocks_done);
+    out_add_u64(object, "blocks", from->blocks_total);
+    out_add_u64(object, "age_ms", from->age_ms);
+    out_append(array, object);
+}
+
+static void repair_json(const struct gfs_repair *repair)
+{
+    cJSON *object = out_object();
+    cJSON *classes = cJSON_CreateArray();
+    cJSON *copies = cJSON_CreateArray();
+    for (size_t i = 0; i < repair->class_count; i++)
+        repair_class_json(classes, &repair->classes[i]);
+    for (size_t i = 0; i < repair->copy_count; i++)
+        repair_copy_json(copies, &repair->copies[i]);
+    out_add(object, "classes", classes);
+    out_add(object, "copies", copies);
+    out_add_u64(object, "awaited", repair->awaited);
+    out_add_u64(object, "lost", repair->lost);
+    out_add_u64(object, "rate", repair->rate);
+    out_add_u64(object, "left_bytes", repair->left_bytes);
+    out_add_u64(object, "left_chunks", repair->left_chunks);
+    if (repair->eta_known)
+        out_add_u64(object, "eta_s", repair->eta_s);
+    else
+        out_add(object, "eta_s", cJSON_CreateNull());
+    out_add_u64(object, "copies_done", repair->copies_done);
+    out_add_u64(object, "copies_failed", repair->copies_failed);
+    out_add_u64(object, "copies_dropped", repair->copies_dropped);
+    out_add_u64(object, "superfluous_removed", repair->superfluous_removed);
+    out_add_u64(object, "bytes_copied", repair->bytes_copied);
+    out_add_u64(object, "source_rate", repair->source_rate);
+    out_add_u64(object, "target_rate", repair->target_rate);
+    out_add_u64(object, "cluster_rate", repair->cluster_rate);
+    out_json(object);
+}
+
+/* "3 min 20 s" */
+static void repair_span(uint64_t seconds, char ret_text[48])
+{
+    if (seconds < 60)
+        snprintf(ret_text, 48, "%" PRIu64 " s", seconds);
+    else if (seconds < 3600)
+        snprintf(ret_text, 48, "%" PRIu64 " min %" PRIu64 " s", seconds / 60, seconds % 60);
+    else
+        snprintf(ret_text, 48, "%" PRIu64 " h %" PRIu64 " min", seconds / 3600, seconds / 60 % 60);
+}
+
+static void repair_left_human(const struct gfs_repair *repair)
+{
+    char left[OUT_SIZE_TEXT_BYTES], rate[OUT_SIZE_TEXT_BYTES], span[48] = "unknown";
+    if (repair->left_chunks == 0) {
+        printf("left     nothing to copy\n");
+        return;
+    }
+    out_size(repair->left_bytes, left);
+    out_size(repair->rate, rate);
+    if (repair->eta_known)
+        repair_span(repair->eta_s, span);
+    printf("left     %" PRIu64 " chunks, %s, at %s a second; time left: %s\n", repair->left_chunks,
+           left, rate, span);
+}
+
+static void repair_copy_human(const struct ctl *ctl, const struct gfs_repair_copy *copy)
+{
+    char done[OUT_SIZE_TEXT_BYTES], all[OUT_SIZE_TEXT_BYTES];
+    out_size(copy->bytes, done);
+    out_size(copy->chunk_bytes, all);
+    printf("%016" PRIx64 " %-9s %-10s ", copy->handle, copy->state, copy->why);
+    if (copy->from[0] != '\0')
+        printf("%s -> ", copy->from);
+    printf("%s  %s of %s  ", copy->to, done, all);
+    out_name(ctl, copy->path);
+    putchar('\n');
+}
+
+static void repair_human(const struct ctl *ctl, const struct gfs_repair *repair)
+{
+    char bytes[OUT_SIZE_TEXT_BYTES];
+    repair_left_human(repair);
+    out_size(repair->bytes_copied, bytes);
+    printf("done     %" PRIu64 " copies, %s; %" PRIu64 " failed, %" PRIu64
+           " not needed in the end; %" PRIu64 " superfluous replicas removed\n",
+           repair->copies_done, bytes, repair->copies_failed, repair->copies_dropped,
+           repair->superfluous_removed);
+    printf("waiting  %" PRIu64
+           " chunks, since a server went away or the master started lately; %" PRIu64
+           " chunks have no good replica\n",
+           repair->awaited, repair->lost);
+    printf("\n%-10s %10s %11s %10s %10s\n", "CLASS", "CHUNKS", "TO COPY", "QUEUED", "BLOCKED");
+    for (size_t i = 0; i < repair->class_count; i++) {
+        const struct gfs_repair_class *cls = &repair->classes[i];
+        out_size(cls->bytes, bytes);
+        printf("%-10s %10" PRIu64 " %11s %10" PRIu64 " %10" PRIu64 "\n", cls->name, cls->chunks,
+               bytes, cls->queued, cls->blocked);
+    }
+    if (repair->copy_count > 0)
+        putchar('\n');
+    for (size_t i = 0; i < repair->copy_count; i++)
+        repair_copy_human(ctl, &repair->copies[i]);
+}
+
+enum ctl_exit repair_run(struct ctl *ctl)
+{
+    struct gfs_repair *repair;
+    enum gfs_err err = gfs_repair_status(ctl->fs, &repair);
+    if (err != GFS_OK)
+        return ctl_fail_gfs(ctl, err, NULL);
+    if (ctl->json)
+        repair_json(repair);
+    else
+        repair_human(ctl, repair);
+    gfs_free(repair);
+    return CTL_OK;
+}

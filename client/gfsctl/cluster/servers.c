@@ -1,0 +1,261 @@
+/* servers: the list of chunkservers, and what an operator wants of one: drain, maintenance, forget.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "client/gfsctl/core/core.h"
+#include "cluster.h"
+
+#define SERVERS_POLL_US 200000
+
+/* ---- the list ------------------------------------------------------------------------------ */
+
+static const char *servers_duty(const struct gfs_server_info *server)
+{
+    switch (server->duty) {
+    case GFS_SERVER_DRAINING:
+        return "draining";
+    case GFS_SERVER_MAINTENANCE:
+        return "maintenance";
+    default:
+        return "in service";
+    }
+}
+
+static cJSON *servers_drain_json(const struct gfs_drain_info *drain)
+{
+    cJSON *object = out_object();
+    out_add(object, "drained", cJSON_CreateBool(drain->drained));
+    out_add_u64(object, "chunks", drain->chunks);
+    out_add_u64(object, "bytes", drain->bytes);
+    out_add_u64(object, "open_chunks", drain->open_chunks);
+    out_add_u64(object, "blocked_chunks", drain->blocked_chunks);
+    if (drain->eta_ms != UINT64_MAX)
+        out_add_u64(object, "eta_ms", drain->eta_ms);
+    return object;
+}
+
+static void servers_json(struct out_list *list, const struct gfs_server_info *server)
+{
+    cJSON *object = out_object();
+    out_add(object, "id", cJSON_CreateString(server->id));
+    out_add_text(object, "addr", server->addr);
+    out_add_text(object, "rack", server->rack);
+    out_add_text(object, "labels", server->labels);
+    out_add_text(object, "data_log", server->data_log);
+    out_add(object, "state", cJSON_CreateString(server->up ? "up" : "down"));
+    out_add(object, "duty", cJSON_CreateString(servers_duty(server)));
+    out_add_u64(object, "maintenance_left_ms", server->maintenance_left_ms);
+    out_add_u64(object, "capacity", server->capacity_bytes);
+    out_add_u64(object, "used", server->used_bytes);
+    out_add_u64(object, "chunks", server->chunks);
+    out_add(object, "read_only", cJSON_CreateBool(server->read_only));
+    out_add(object, "hangs", cJSON_CreateBool(server->hangs));
+    out_add_text(object, "failing", server->failing);
+    out_add(object, "slow", cJSON_CreateBool(server->slow));
+    out_add_u64(object, "read_us", server->read_us);
+    out_add_u64(object, "commit_us", server->commit_us);
+    out_add_u64(object, "heartbeat_age_ms", server->heartbeat_age_ms);
+    if (server->duty == GFS_SERVER_DRAINING && server->drain.counted)
+        out_add(object, "drain", servers_drain_json(&server->drain));
+    out_add_text(object, "why", server->why);
+    out_list_add(list, object);
+}
+
+/* One word or two: what counts most. `why` says more. */
+static const char *servers_state(const struct gfs_server_info *server)
+{
+    bool drains = server->duty == GFS_SERVER_DRAINING;
+    bool maintained = server->duty == GFS_SERVER_MAINTENANCE;
+    if (!server->up)
+        return drains ? "down, draining" : maintained ? "down, maint." : "down";
+    if (server->hangs || *server->failing)
+        return "failing: disk";
+    if (drains)
+        return server->drain.drained ? "drained" : "draining";
+    return maintained ? "maintenance" : server->slow ? "slow" : server->read_only ? "full" : "up";
+}
+
+static void servers_human(const struct ctl *ctl, const struct gfs_server_info *server)
+{
+    char capacity[OUT_SIZE_TEXT_BYTES], used[OUT_SIZE_TEXT_BYTES];
+    out_size(server->capacity_bytes, capacity);
+    out_size(server->used_bytes, used);
+    printf("%s %-21s %-14s %11s %11s %8" PRIu64 " %-7s ", server->id, server->addr,
+           servers_state(server), used, capacity, server->chunks,
+           *server->data_log ? server->data_log : "-");
+    out_name(ctl, server->rack);
+    if (*server->labels)
+        printf(" [%s]", server->labels);
+    putchar('\n');
+    if (*server->why) {
+        printf("  ");
+        out_name(ctl, server->why);
+        putchar('\n');
+    }
+}
+
+static enum ctl_exit servers_warn(struct ctl *ctl)
+{
+    char *text, *rest;
+    enum gfs_err err = gfs_server_warnings(ctl->fs, &text);
+    if (err != GFS_OK)
+        return ctl_fail_gfs(ctl, err, NULL);
+    fflush(stdout);
+    for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest))
+        fprintf(stderr, "gfsctl: warning: %s\n", line);
+    gfs_free(text);
+    connect_warn_of_end(ctl);
+    return CTL_OK;
+}
+
+enum ctl_exit servers_list(struct ctl *ctl)
+{
+    struct gfs_server_info *servers;
+    size_t count;
+    struct out_list list = {0};
+    enum gfs_err err = gfs_servers(ctl->fs, &servers, &count);
+    if (err != GFS_OK)
+        return ctl_fail_gfs(ctl, err, NULL);
+    if (!ctl->json)
+        printf("%-36s %-21s %-14s %11s %11s %8s %-7s %s\n", "ID", "ADDRESS", "STATE", "USED",
+               "CAPACITY", "CHUNKS", "MEDIUM", "RACK [LABELS]");
+    for (size_t i = 0; i < count; i++) {
+        if (ctl->json)
+            servers_json(&list, &servers[i]);
+        else
+            servers_human(ctl, &servers[i]);
+    }
+    if (ctl->json)
+        out_list_end(&list);
+    gfs_free(servers);
+    return ctl->json ? CTL_OK : servers_warn(ctl);
+}
+
+/* ---- duties -------------------------------------------------------------------------------- */
+
+/* What was done to which server, or why it was not. */
+static enum ctl_exit servers_done(const struct ctl *ctl, enum gfs_err err,
+                                  const struct gfs_server_ref *ref, const char *what)
+{
+    if (err != GFS_OK)
+        return ctl_fail_gfs(ctl, err, NULL);
+    if (ctl->json) {
+        cJSON *object = out_object();
+        out_add(object, "id", cJSON_CreateString(ref->id));
+        out_add_text(object, "addr", ref->addr);
+        out_add(object, "done", cJSON_CreateString(what));
+        out_json(object);
+    } else {
+        printf("%s at %s: %s\n", ref->id, *ref->addr ? ref->addr : "?", what);
+    }
+    return CTL_OK;
+}
+
+/* *ret_server is the one with that id; false: it is not in the list any more, or the call failed.
+ */
+static bool servers_find(const struct ctl *ctl, const char *id, struct gfs_server_info *ret_server,
+                         enum gfs_err *ret_err)
+{
+    struct gfs_server_info *servers;
+    size_t count;
+    bool found = false;
+    *ret_err = gfs_servers(ctl->fs, &servers, &count);
+    if (*ret_err != GFS_OK)
+        return false;
+    for (size_t i = 0; i < count && !found; i++) {
+        found = !strcmp(servers[i].id, id);
+        if (found)
+            *ret_server = servers[i];
+    }
+    gfs_free(servers);
+    return found;
+}
+
+/* On a terminal one line that is redrawn; else a line for each thing that is in the way. */
+static void servers_progress(const struct ctl *ctl, const struct gfs_server_info *server,
+                             char told[sizeof server->why])
+{
+    const struct gfs_drain_info *drain = &server->drain;
+    char size[OUT_SIZE_TEXT_BYTES], eta[48] = "";
+    bool blocked = drain->blocked_chunks > 0 || !server->up;
+    if (ctl->shows_progress && drain->counted && !blocked) {
+        out_size(drain->bytes, size);
+        if (drain->eta_ms != UINT64_MAX)
+            snprintf(eta, sizeof eta, ", about %" PRIu64 " s", drain->eta_ms / 1000 + 1);
+        fprintf(stderr, "\r%s: %" PRIu64 " chunks left, %s%s\033[K", server->addr, drain->chunks,
+                size, eta);
+    } else if (blocked && strcmp(told, server->why)) {
+        fprintf(stderr, "%s%s: %s\n", ctl->shows_progress ? "\r\033[K" : "", server->addr,
+                server->why);
+        snprintf(told, sizeof server->why, "%s", server->why);
+    }
+}
+
+static enum ctl_exit servers_wait_drained(struct ctl *ctl, const struct gfs_server_ref *ref)
+{
+    struct gfs_server_info server;
+    char told[sizeof server.why] = "";
+    enum gfs_err err;
+    while (servers_find(ctl, ref->id, &server, &err) && server.duty == GFS_SERVER_DRAINING) {
+        if (server.drain.drained) {
+            if (ctl->shows_progress)
+                fputs("\r\033[K", stderr);
+            return servers_done(ctl, GFS_OK, ref, "drained");
+        }
+        servers_progress(ctl, &server, told);
+        usleep(SERVERS_POLL_US);
+        if (interrupt_pending())
+            return ctl_fail(ctl, "interrupted; the drain of %s goes on", ref->addr);
+    }
+    return err != GFS_OK ? ctl_fail_gfs(ctl, err, NULL)
+                         : ctl_fail(ctl, "%s: its drain was ended by somebody else", ref->addr);
+}
+
+enum ctl_exit servers_drain(struct ctl *ctl)
+{
+    struct gfs_server_ref ref;
+    enum gfs_err err = gfs_drain(ctl->fs, ctl->args[0], &ref);
+    if (err == GFS_OK && ctl_has(ctl, CTL_OPTION_WAIT)) {
+        interrupt_install();
+        return servers_wait_drained(ctl, &ref);
+    }
+    return servers_done(ctl, err, &ref, "draining");
+}
+
+enum ctl_exit servers_undrain(struct ctl *ctl)
+{
+    struct gfs_server_ref ref;
+    enum gfs_err err = gfs_undrain(ctl->fs, ctl->args[0], &ref);
+    return servers_done(ctl, err, &ref, "in service");
+}
+
+enum ctl_exit servers_check_maintenance(struct ctl *ctl)
+{
+    bool has_for = ctl_has(ctl, CTL_OPTION_FOR), has_end = ctl_has(ctl, CTL_OPTION_END);
+    if (has_for == has_end)
+        return ctl_usage(ctl, "either --for TIME or --end is needed");
+    return CTL_OK;
+}
+
+enum ctl_exit servers_maintenance(struct ctl *ctl)
+{
+    struct gfs_server_ref ref;
+    if (ctl_has(ctl, CTL_OPTION_END)) {
+        enum gfs_err err = gfs_end_maintenance(ctl->fs, ctl->args[0], &ref);
+        return servers_done(ctl, err, &ref, "in service");
+    }
+    enum gfs_err err =
+        gfs_maintenance(ctl->fs, ctl->args[0], ctl->for_ms, ctl_has(ctl, CTL_OPTION_MISSED), &ref);
+    return servers_done(ctl, err, &ref, "in maintenance");
+}
+
+enum ctl_exit servers_forget(struct ctl *ctl)
+{
+    struct gfs_server_ref ref;
+    enum gfs_err err = gfs_forget(ctl->fs, ctl->args[0], ctl_has(ctl, CTL_OPTION_MISSED), &ref);
+    return servers_done(ctl, err, &ref, "forgotten");
+}

@@ -1,0 +1,251 @@
+/* why, whatif: explanations. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "admin.h"
+#include "client/gfsctl/core/core.h"
+#include "cluster.h"
+
+#define WHY_SHOWN_CHUNKS 10u
+
+/* ---- why ---- */
+
+static void why_handle(uint64_t handle, char ret_text[24])
+{
+    snprintf(ret_text, 24, "%016" PRIx64, handle);
+}
+
+static cJSON *why_chunk_json(const struct gfs_checked_chunk *chunk)
+{
+    char handle[24];
+    cJSON *object = out_object(), *replicas = out_array();
+    why_handle(chunk->handle, handle);
+    out_add_text(object, "handle", handle);
+    out_add_text(object, "path", chunk->path);
+    out_add_u64(object, "index", chunk->index);
+    out_add_u64(object, "version", chunk->version);
+    out_add_u64(object, "length", chunk->length_bytes);
+    out_add_u64(object, "goal", chunk->goal);
+    out_add_u64(object, "good", chunk->good);
+    out_add_u64(object, "racks", chunk->racks);
+    for (uint32_t i = 0; i < chunk->replica_count; i++) {
+        cJSON *replica = out_object();
+        out_add_text(replica, "server", chunk->replicas[i].server);
+        out_add_text(replica, "addr", chunk->replicas[i].addr);
+        out_add_text(replica, "state", out_replica_state(chunk->replicas[i].state));
+        out_append(replicas, replica);
+    }
+    out_add(object, "replicas", replicas);
+    return object;
+}
+
+static cJSON *why_lines_json(const char *const *lines, size_t count)
+{
+    cJSON *array = out_array();
+    for (size_t i = 0; i < count; i++)
+        out_append_text(array, lines[i]);
+    return array;
+}
+
+static void why_json(const struct gfs_why *why)
+{
+    cJSON *object = out_object(), *facts = out_object(), *chunks = out_array(),
+          *history = out_array();
+    out_add_text(object, "kind", why->kind);
+    out_add_text(object, "name", why->name);
+    out_add_text(object, "state", why->verdict);
+    for (size_t i = 0; i < why->fact_count; i++)
+        out_add_text(facts, why->facts[i].name, why->facts[i].value);
+    out_add(object, "facts", facts);
+    for (size_t i = 0; i < why->chunk_count; i++)
+        out_append(chunks, why_chunk_json(&why->chunks[i]));
+    out_add(object, "chunks", chunks);
+    out_add_u64(object, "bad_chunks", why->bad_chunks);
+    out_add(object, "planned", why_lines_json(why->planned, why->planned_count));
+    out_add(object, "blocked", why_lines_json(why->blocked, why->blocked_count));
+    for (size_t i = 0; i < why->history_count; i++)
+        out_append(history, admin_event_json(&why->history[i]));
+    out_add(object, "history", history);
+    out_json(object);
+}
+
+static void why_chunk_human(const struct ctl *ctl, const struct gfs_checked_chunk *chunk)
+{
+    printf("  chunk %016" PRIx64 ": %u of %u replicas good, on %u rack%s", chunk->handle,
+           chunk->good, chunk->goal, chunk->racks, chunk->racks == 1 ? "" : "s");
+    if (*chunk->path) {
+        printf(", of ");
+        out_name(ctl, chunk->path);
+    }
+    putchar('\n');
+    for (uint32_t i = 0; i < chunk->replica_count; i++)
+        printf("    %-7s %s %s\n", out_replica_state(chunk->replicas[i].state),
+               chunk->replicas[i].server, chunk->replicas[i].addr);
+}
+
+static void why_lines_human(const char *head, const char *const *lines, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        printf("  %s: %s\n", head, lines[i]);
+}
+
+static void why_human(const struct ctl *ctl, const struct gfs_why *why)
+{
+    printf("%s ", why->kind);
+    out_name(ctl, why->name);
+    printf(": %s\n", why->verdict);
+    for (size_t i = 0; i < why->fact_count; i++) {
+        printf("%s%s ", i == 0 ? "  " : ", ", why->facts[i].name);
+        out_name(ctl, why->facts[i].value);
+    }
+    if (why->fact_count)
+        putchar('\n');
+    for (size_t i = 0; i < why->chunk_count && i < WHY_SHOWN_CHUNKS; i++)
+        why_chunk_human(ctl, &why->chunks[i]);
+    if (why->bad_chunks > WHY_SHOWN_CHUNKS)
+        printf("  ... of %" PRIu64 " chunks that are not as they should be; see gfsctl fsck\n",
+               why->bad_chunks);
+    why_lines_human("planned", why->planned, why->planned_count);
+    why_lines_human("blocked", why->blocked, why->blocked_count);
+    if (why->history_count)
+        puts("  what happened lately:");
+    for (size_t i = 0; i < why->history_count; i++)
+        admin_event_human(ctl, &why->history[i], "    ");
+}
+
+enum ctl_exit why_run(struct ctl *ctl)
+{
+    struct gfs_why *why;
+    enum gfs_err err = gfs_why(ctl->fs, ctl->args[0], &why);
+    if (err != GFS_OK)
+        return ctl_fail_gfs(ctl, err, NULL);
+    if (ctl->json)
+        why_json(why);
+    else
+        why_human(ctl, why);
+    gfs_free(why);
+    return CTL_OK;
+}
+
+/* ---- whatif ---- */
+
+static const char *whatif_class(const struct gfs_whatif_chunk *example)
+{
+    return example->left == 0                              ? "lost"
+           : example->left == 1 && example->chunk.goal > 1 ? "endangered"
+                                                           : "unavailable";
+}
+
+/* Of what is left to copy at the configured rate; UINT64_MAX: it cannot be told. */
+static uint64_t whatif_seconds(const struct gfs_whatif *whatif)
+{
+    if (whatif->copy_bytes == 0)
+        return 0;
+    if (whatif->rate_bytes == 0 || whatif->servers_left == 0)
+        return UINT64_MAX;
+    return whatif->copy_bytes / whatif->rate_bytes + 1;
+}
+
+static void whatif_json(const struct gfs_whatif *whatif)
+{
+    cJSON *object = out_object(), *servers = out_array(), *chunks = out_array();
+    uint64_t seconds = whatif_seconds(whatif);
+    for (size_t i = 0; i < whatif->server_count; i++) {
+        cJSON *server = out_object();
+        out_add_text(server, "id", whatif->servers[i].server);
+        out_add_text(server, "addr", whatif->servers[i].addr);
+        out_append(servers, server);
+    }
+    out_add(object, "down", servers);
+    out_add_u64(object, "chunks", whatif->chunks);
+    out_add_u64(object, "affected", whatif->affected);
+    out_add_u64(object, "lost", whatif->lost);
+    out_add_u64(object, "unavailable", whatif->unavailable);
+    out_add_u64(object, "endangered", whatif->endangered);
+    out_add_u64(object, "lost_bytes", whatif->lost_bytes);
+    out_add_u64(object, "copy_bytes", whatif->copy_bytes);
+    out_add_u64(object, "rate", whatif->rate_bytes);
+    if (seconds == UINT64_MAX)
+        out_add(object, "repair_s", cJSON_CreateNull());
+    else
+        out_add_u64(object, "repair_s", seconds);
+    out_add_u64(object, "grace_s", whatif->grace_s);
+    out_add_u64(object, "servers_left", whatif->servers_left);
+    out_add_u64(object, "free", whatif->free_bytes);
+    for (size_t i = 0; i < whatif->example_count; i++) {
+        const struct gfs_whatif_chunk *example = &whatif->examples[i];
+        char handle[24];
+        cJSON *chunk = out_object();
+        why_handle(example->chunk.handle, handle);
+        out_add_text(chunk, "handle", handle);
+        out_add_text(chunk, "path", example->chunk.path);
+        out_add_text(chunk, "would_be", whatif_class(example));
+        out_add_u64(chunk, "goal", example->chunk.goal);
+        out_add_u64(chunk, "good", example->chunk.good);
+        out_add_u64(chunk, "left", example->left);
+        out_append(chunks, chunk);
+    }
+    out_add(object, "examples", chunks);
+    out_json(object);
+}
+
+static void whatif_repair_human(const struct gfs_whatif *whatif)
+{
+    char bytes[OUT_SIZE_TEXT_BYTES], rate[OUT_SIZE_TEXT_BYTES], space[OUT_SIZE_TEXT_BYTES];
+    uint64_t seconds = whatif_seconds(whatif);
+    out_size(whatif->copy_bytes, bytes);
+    out_size(whatif->rate_bytes, rate);
+    out_size(whatif->free_bytes, space);
+    printf("repair: %s to copy, to %u chunkservers with %s free", bytes, whatif->servers_left,
+           space);
+    if (whatif->copy_bytes > whatif->free_bytes)
+        printf(": TOO LITTLE");
+    if (seconds == UINT64_MAX)
+        puts(whatif->servers_left == 0 ? "" : "; no limit on its rate is set");
+    else if (seconds > 0)
+        printf("; about %" PRIu64 " s at %s/s, after %u s of waiting\n", seconds, rate,
+               whatif->grace_s);
+    else
+        putchar('\n');
+}
+
+static void whatif_human(const struct ctl *ctl, const struct gfs_whatif *whatif)
+{
+    printf("were down:");
+    for (size_t i = 0; i < whatif->server_count; i++)
+        printf(" %s%s", whatif->servers[i].addr,
+               whatif->servers[i].state == GFS_REPLICA_OK ? "" : " (is down already)");
+    printf("\n%" PRIu64 " of %" PRIu64 " chunks would have fewer replicas: %" PRIu64
+           " lost, %" PRIu64 " unavailable for writing, %" PRIu64 " with one copy left\n",
+           whatif->affected, whatif->chunks, whatif->lost, whatif->unavailable, whatif->endangered);
+    whatif_repair_human(whatif);
+    for (size_t i = 0; i < whatif->example_count; i++) {
+        const struct gfs_whatif_chunk *example = &whatif->examples[i];
+        printf("  %-11s %016" PRIx64 " %u of %u left ", whatif_class(example),
+               example->chunk.handle, example->left, example->chunk.goal);
+        out_name(ctl, *example->chunk.path ? example->chunk.path : "(shared by snapshots)");
+        putchar('\n');
+    }
+}
+
+enum ctl_exit whatif_check(struct ctl *ctl)
+{
+    return ctl_has(ctl, CTL_OPTION_DOWN) ? CTL_OK
+                                         : ctl_usage(ctl, "which servers? --down SERVER|rack:NAME");
+}
+
+enum ctl_exit whatif_run(struct ctl *ctl)
+{
+    struct gfs_whatif whatif;
+    enum gfs_err err = gfs_whatif(ctl->fs, ctl->down, ctl->down_count, &whatif);
+    if (err != GFS_OK)
+        return ctl_fail_gfs(ctl, err, "see gfsctl servers");
+    if (ctl->json)
+        whatif_json(&whatif);
+    else
+        whatif_human(ctl, &whatif);
+    gfs_whatif_release(&whatif);
+    return CTL_OK;
+}

@@ -1,0 +1,22 @@
+/*
+ * core: what all commands share: the context of a run, the connection, output, progress, patterns,
+ * Ctrl-C. Door of client/gfsctl/core.
+ */
+#ifndef GFSCTL_CORE_ROOM_H
+#define GFSCTL_CORE_ROOM_H
+
+#include "connect.h"
+#include "ctl.h"
+#include "format.h"
+#include "glob.h"
+#include "interrupt.h"
+#include "jobs.h"
+#include "links.h"
+#include "number.h"
+#include "out.h"
+#include "profile.h"
+#include "progress.h"
+#include "sink.h"
+#include "when.h"
+
+#endif

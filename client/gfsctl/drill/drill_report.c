@@ -1,0 +1,99 @@
+#include "drill_report.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "client/gfsctl/core/core.h"
+
+uint64_t drill_now_ms(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
+
+void drill_report_begin(struct drill_report *report, const char *name, const char *summary,
+                        bool json)
+{
+    *report = (struct drill_report){.quiet = json, .name = name, .began_ms = drill_now_ms()};
+    if (json)
+        report->steps = out_array();
+    else
+        printf("drill %s: %s\n", name, summary);
+    fflush(stdout);
+}
+
+/* verdict: "" for what was done. */
+static void report_line(struct drill_report *report, const char *verdict, const char *text)
+{
+    uint64_t at_ms = drill_now_ms() - report->began_ms;
+    if (!report->quiet) {
+        printf("%7.1f s  %-6s  %s\n", (double)at_ms / 1000, verdict, text);
+        fflush(stdout);
+        return;
+    }
+    cJSON *step = out_object();
+    out_add_u64(step, "at_ms", at_ms);
+    out_add_text(step, "text", text);
+    if (*verdict)
+        out_add(step, "held", cJSON_CreateBool(*verdict == 'o'));
+    out_append(report->steps, step);
+}
+
+static char *report_format(const char *fmt, va_list args)
+{
+    char *text = NULL;
+    if (vasprintf(&text, fmt, args) >= 0)
+        return text;
+    fputs("gfsctl: out of memory\n", stderr);
+    exit(CTL_FAILED);
+}
+
+void drill_did(struct drill_report *report, const char *fmt, ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    char *text = report_format(fmt, args);
+    va_end(args);
+    report_line(report, "", text);
+    free(text);
+}
+
+bool drill_expect(struct drill_report *report, bool held, const char *fmt, ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    char *text = report_format(fmt, args);
+    va_end(args);
+    report->expected++;
+    report->failed += !held;
+    report_line(report, held ? "ok" : "FAILED", text);
+    free(text);
+    return held;
+}
+
+bool drill_report_end(struct drill_report *report, cJSON **ret_object)
+{
+    uint64_t took_ms = drill_now_ms() - report->began_ms;
+    bool held = report->failed == 0 && report->expected > 0;
+    *ret_object = NULL;
+    if (!report->quiet) {
+        printf("%7.1f s  %s  %s: %" PRIu32 " of %" PRIu32 " expectations held\n\n",
+               (double)took_ms / 1000, held ? "HELD  " : "FAILED", report->name,
+               report->expected - report->failed, report->expected);
+        return held;
+    }
+    cJSON *object = out_object();
+    out_add_text(object, "drill", report->name);
+    out_add(object, "held", cJSON_CreateBool(held));
+    out_add_u64(object, "took_ms", took_ms);
+    out_add_u64(object, "expected", report->expected);
+    out_add_u64(object, "failed", report->failed);
+    out_add(object, "steps", report->steps);
+    report->steps = NULL;
+    *ret_object = object;
+    return held;
+}

@@ -1,0 +1,99 @@
+/* du: sizes of directories with all below them. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "client/gfsctl/core/core.h"
+#include "files.h"
+
+struct du_sum {
+    uint64_t size_bytes;
+    uint64_t stored_bytes; /* size times goal */
+    uint64_t files;
+    uint64_t directories;
+};
+
+static void du_tell(const struct ctl *ctl, const char *path, const struct du_sum *sum)
+{
+    char size[OUT_SIZE_TEXT_BYTES], stored[OUT_SIZE_TEXT_BYTES];
+    if (ctl->json) {
+        cJSON *object = out_object();
+        out_add_text(object, "path", path);
+        out_add_u64(object, "size", sum->size_bytes);
+        out_add_u64(object, "stored", sum->stored_bytes);
+        out_add_u64(object, "files", sum->files);
+        out_add_u64(object, "directories", sum->directories);
+        out_json(object);
+        return;
+    }
+    out_size(sum->size_bytes, size);
+    out_size(sum->stored_bytes, stored);
+    if (ctl_has(ctl, CTL_OPTION_HUMAN))
+        printf("%s\t", size);
+    else if (ctl_has(ctl, CTL_OPTION_SUM) || ctl_has(ctl, CTL_OPTION_DEPTH))
+        printf("%" PRIu64 "\t", sum->size_bytes);
+    else
+        printf("%s in %" PRIu64 " files and %" PRIu64 " directories, %s with all replicas\t", size,
+               sum->files, sum->directories, stored);
+    out_name(ctl, path);
+    putchar('\n');
+}
+
+/* Adds up what is at `path`. Directories that are at most `levels` further down get a line of their
+ * own, after those in them. The recursion is as deep as the longest path. */
+static enum ctl_exit du_visit(const struct ctl *ctl, const char *path, const struct gfs_attr *attr,
+                              int64_t levels, struct du_sum *ret_sum)
+{
+    struct gfs_dir *dir;
+    struct gfs_dirent entry;
+    struct du_sum sum = {0};
+    enum ctl_exit result = CTL_OK;
+    if (attr->type != GFS_TYPE_DIR) {
+        *ret_sum = (struct du_sum){attr->size_bytes, attr->size_bytes * attr->goal, 1, 0};
+        return CTL_OK;
+    }
+    enum gfs_err err = gfs_opendir(ctl->fs, path, &dir);
+    if (err != GFS_OK)
+        return ctl_fail_gfs(ctl, err, NULL);
+    sum.directories = 1;
+    while (result == CTL_OK && (err = gfs_readdir(dir, &entry)) == GFS_OK) {
+        struct du_sum below = {0};
+        char *name = entry.attr.type == GFS_TYPE_DIR ? ctl_join(path, entry.name) : NULL;
+        result = du_visit(ctl, name, &entry.attr, levels - 1, &below);
+        free(name);
+        sum.size_bytes += below.size_bytes;
+        sum.stored_bytes += below.stored_bytes;
+        sum.files += below.files;
+        sum.directories += below.directories;
+    }
+    if (result == CTL_OK && err != GFS_ERR_NOT_FOUND)
+        result = ctl_fail_gfs(ctl, err, NULL);
+    gfs_closedir(dir);
+    if (result == CTL_OK && levels >= 0)
+        du_tell(ctl, path, &sum);
+    *ret_sum = sum;
+    return result;
+}
+
+enum ctl_exit du_check(struct ctl *ctl)
+{
+    if (ctl->depth > INT32_MAX)
+        return ctl_usage(ctl, "--max-depth: there are no paths that long");
+    return ctl_has(ctl, CTL_OPTION_SUM) && ctl->depth > 0
+               ? ctl_usage(ctl, "-s is the same as --max-depth 0; give one of them")
+               : CTL_OK;
+}
+
+enum ctl_exit du_run(struct ctl *ctl)
+{
+    const char *path = ctl->arg_count > 0 ? ctl->args[0] : "/";
+    struct gfs_attr attr;
+    struct du_sum sum;
+    enum gfs_err err = gfs_stat(ctl->fs, path, &attr);
+    if (err != GFS_OK)
+        return ctl_fail_gfs(ctl, err, NULL);
+    enum ctl_exit result = du_visit(ctl, path, &attr, (int64_t)ctl->depth, &sum);
+    if (result == CTL_OK && attr.type != GFS_TYPE_DIR)
+        du_tell(ctl, path, &sum);
+    return result;
+}

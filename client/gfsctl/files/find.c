@@ -1,0 +1,120 @@
+/* find: the paths below a directory that are as wanted, as they are met. */
+#include <fnmatch.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/gfsctl/core/core.h"
+#include "files.h"
+
+struct find {
+    const struct ctl *ctl;
+    struct out_list *list; /* with --json */
+    uint64_t size_bytes;
+    char size_sign; /* + or -; 0: any size */
+    enum ctl_exit result;
+};
+
+static bool find_size(const struct ctl *ctl, struct find *ret_find)
+{
+    const char *text = ctl->size;
+    if (!text)
+        return true;
+    if (*text != '+' && *text != '-')
+        return false;
+    ret_find->size_sign = *text;
+    return number_parse_size(text + 1, &ret_find->size_bytes);
+}
+
+enum ctl_exit find_check(struct ctl *ctl)
+{
+    struct find find = {0};
+    if (!find_size(ctl, &find))
+        return ctl_usage(ctl, "--size: '%s' is not +SIZE or -SIZE", ctl->size);
+    if (ctl->type && (!ctl->type[0] || ctl->type[1] || !strchr("fdl", ctl->type[0])))
+        return ctl_usage(ctl, "--type: '%s' is none of f, d and l", ctl->type);
+    return CTL_OK;
+}
+
+static bool is_wanted(const struct find *find, const char *name, const struct gfs_attr *attr)
+{
+    const struct ctl *ctl = find->ctl;
+    bool is_dir = attr->type == GFS_TYPE_DIR;
+    if (ctl->type && *ctl->type != *out_type(attr))
+        return false;
+    if (find->size_sign == '+' && (is_dir || attr->size_bytes <= find->size_bytes))
+        return false;
+    if (find->size_sign == '-' && (is_dir || attr->size_bytes >= find->size_bytes))
+        return false;
+    if (ctl->newer_ms && attr->mtime_ms <= ctl->newer_ms)
+        return false;
+    return !ctl->name || fnmatch(ctl->name, name, 0) == 0;
+}
+
+static void tell(const struct find *find, const char *path, const struct gfs_attr *attr)
+{
+    if (find->list) {
+        cJSON *object = out_object();
+        out_add_text(object, "path", path);
+        out_add(object, "type", cJSON_CreateString(out_type(attr)));
+        out_add_u64(object, "size", attr->size_bytes);
+        out_add_seconds(object, "mtime", attr->mtime_ms);
+        out_list_add(find->list, object);
+    } else if (ctl_has(find->ctl, CTL_OPTION_PRINT0)) {
+        fwrite(path, 1, strlen(path) + 1, stdout);
+    } else {
+        out_name(find->ctl, path);
+        putchar('\n');
+    }
+}
+
+static bool is_over(const struct ctl *ctl)
+{
+    return ferror(stdout) || ctl_is_over(ctl);
+}
+
+static enum ctl_exit visit(const struct find *find, const char *path, const struct gfs_attr *attr)
+{
+    struct gfs_dir *dir;
+    struct gfs_dirent entry;
+    enum ctl_exit result = CTL_OK;
+    if (is_wanted(find, ctl_basename(path), attr))
+        tell(find, path, attr);
+    if (attr->type != GFS_TYPE_DIR)
+        return CTL_OK;
+    enum gfs_err err = gfs_opendir(find->ctl->fs, path, &dir);
+    if (err != GFS_OK)
+        return ctl_fail_gfs(find->ctl, err, NULL);
+    while (!is_over(find->ctl) && (err = gfs_readdir(dir, &entry)) == GFS_OK) {
+        char *below = ctl_join(path, entry.name);
+        if (visit(find, below, &entry.attr) != CTL_OK)
+            result = CTL_FAILED;
+        free(below);
+    }
+    if (err != GFS_OK && err != GFS_ERR_NOT_FOUND)
+        result = ctl_fail_gfs(find->ctl, err, NULL);
+    gfs_closedir(dir);
+    return result;
+}
+
+static enum ctl_exit begin(void *arg, const char *path, const struct gfs_attr *attr)
+{
+    struct find *find = arg;
+    if (visit(find, path, attr) != CTL_OK)
+        find->result = CTL_FAILED;
+    return is_over(find->ctl) ? CTL_FAILED : CTL_OK;
+}
+
+enum ctl_exit find_run(struct ctl *ctl)
+{
+    struct out_list list = {0};
+    struct find find = {.ctl = ctl, .list = ctl->json ? &list : NULL};
+    (void)find_size(ctl, &find); /* checked before */
+    ctl->go_on = "repeat the command";
+    for (int i = 0; (i < ctl->arg_count || i == 0) && !ctl_is_over(ctl); i++)
+        if (glob_each(ctl, ctl->arg_count ? ctl->args[i] : "/", begin, &find) != CTL_OK)
+            find.result = CTL_FAILED;
+    if (ctl->json && find.result == CTL_OK)
+        out_list_end(&list);
+    return find.result;
+}

@@ -1,0 +1,283 @@
+/*
+ * list: ls. Directories are listed as the cluster pages them, unless they are to be sorted; -R
+ * keeps only the names of the directories still to visit. Of several operands the files come first,
+ * then the directories, each below its name; patterns are expanded twice for it, since what they
+ * match may be more than fits into memory.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/gfsctl/core/core.h"
+#include "client/gfsctl/users/users.h"
+#include "files.h"
+
+/* What is to be sorted. */
+struct list_entry {
+    char *name;
+    struct gfs_attr attr;
+};
+struct list_sorted {
+    struct list_entry *entries;
+    size_t count, max;
+};
+
+struct list_pending {
+    struct list_pending *next;
+    char *path;
+};
+
+struct list {
+    const struct ctl *ctl;
+    struct out_list json;
+    struct list_sorted files; /* among the operands */
+    char *dir;                /* the first of them */
+    uint64_t dir_count, count;
+    bool has_headings, has_printed;
+    enum ctl_exit result;
+};
+
+static void list_target(const struct ctl *ctl, const char *dir, const char *name,
+                        const struct gfs_attr *attr)
+{
+    char *path = dir ? ctl_join(dir, name) : ctl_escape(name, false);
+    links_print(ctl, path, attr);
+    free(path);
+}
+
+static void list_entry_human(const struct ctl *ctl, const char *dir, const char *name,
+                             const struct gfs_attr *attr)
+{
+    if (ctl_has(ctl, CTL_OPTION_LONG)) {
+        char mtime[OUT_TIME_TEXT_BYTES], size[OUT_SIZE_TEXT_BYTES];
+        char mode[OWNER_MODE_TEXT_BYTES], user[OWNER_NAME_BYTES], group[OWNER_NAME_BYTES];
+        owner_mode_text(attr, mode);
+        owner_user(attr->uid, user);
+        owner_group(attr->gid, group);
+        out_time(attr->mtime_ms, mtime);
+        if (ctl_has(ctl, CTL_OPTION_HUMAN))
+            out_size(attr->size_bytes, size);
+        else
+            snprintf(size, sizeof size, "%" PRIu64, attr->size_bytes);
+        printf("%s %2u %-8s %-8s %14s %s ", mode, attr->goal, user, group, size, mtime);
+    }
+    bool is_dir = attr->type == GFS_TYPE_DIR, has_color = is_dir && out_has_color(ctl);
+    fputs(has_color ? OUT_COLOR_DIR : "", stdout);
+    out_name(ctl, name);
+    fputs(has_color ? OUT_COLOR_OFF : "", stdout);
+    if (is_dir && ctl->out_is_terminal)
+        putchar('/');
+    if (ctl_has(ctl, CTL_OPTION_LONG) && GFS_IS_LINK(attr->mode))
+        list_target(ctl, dir, name, attr);
+    putchar('\n');
+}
+
+static void list_entry_json(const struct ctl *ctl, struct out_list *list, const char *dir,
+                            const char *name, const struct gfs_attr *attr)
+{
+    cJSON *object = out_object();
+    char *path = dir ? ctl_join(dir, name) : ctl_escape(name, false);
+    out_add_text(object, "name", ctl_basename(name));
+    out_add_text(object, "path", path);
+    out_add(object, "type", cJSON_CreateString(out_type(attr)));
+    out_add_u64(object, "size", attr->size_bytes);
+    out_add_u64(object, "goal", attr->goal);
+    out_add_u64(object, "chunk_size", attr->chunk_size_bytes);
+    out_add_seconds(object, "mtime", attr->mtime_ms);
+    out_add_owner(object, attr);
+    out_add_changed(object, ctl, attr);
+    if (ctl_has(ctl, CTL_OPTION_LONG))
+        links_add(ctl, path, attr, object);
+    out_list_add(list, object);
+    free(path);
+}
+
+static void list_entry(const struct ctl *ctl, struct out_list *list, const char *dir,
+                       const char *name, const struct gfs_attr *attr)
+{
+    if (ctl->json)
+        list_entry_json(ctl, list, dir, name, attr);
+    else
+        list_entry_human(ctl, dir, name, attr);
+}
+
+/* ---- sorting ---- */
+
+#define LIST_FIRST 256u
+
+static bool list_is_sorted(const struct ctl *ctl)
+{
+    return ctl_has(ctl, CTL_OPTION_BY_TIME) || ctl_has(ctl, CTL_OPTION_BY_SIZE) ||
+           ctl_has(ctl, CTL_OPTION_REVERSE);
+}
+
+static void list_keep(struct list_sorted *sorted, const char *name, const struct gfs_attr *attr)
+{
+    if (sorted->count == sorted->max) {
+        size_t max = sorted->max ? 2 * sorted->max : LIST_FIRST;
+        struct list_entry *entries = ctl_alloc(max * sizeof *entries);
+        if (sorted->count)
+            memcpy(entries, sorted->entries, sorted->count * sizeof *entries);
+        free(sorted->entries);
+        sorted->entries = entries;
+        sorted->max = max;
+    }
+    sorted->entries[sorted->count++] = (struct list_entry){ctl_escape(name, false), *attr};
+}
+
+static int list_compare(const void *first, const void *second, void *arg)
+{
+    const struct list_entry *a = first, *b = second;
+    const struct ctl *ctl = arg;
+    int order = 0;
+    if (ctl_has(ctl, CTL_OPTION_BY_TIME))
+        order = (a->attr.mtime_ms < b->attr.mtime_ms) - (a->attr.mtime_ms > b->attr.mtime_ms);
+    else if (ctl_has(ctl, CTL_OPTION_BY_SIZE))
+        order =
+            (a->attr.size_bytes < b->attr.size_bytes) - (a->attr.size_bytes > b->attr.size_bytes);
+    if (order == 0)
+        order = strcmp(a->name, b->name);
+    return ctl_has(ctl, CTL_OPTION_REVERSE) ? -order : order;
+}
+
+static void list_print_sorted(const struct ctl *ctl, struct out_list *list, const char *dir,
+                              struct list_sorted *take_sorted)
+{
+    if (take_sorted->count)
+        qsort_r(take_sorted->entries, take_sorted->count, sizeof *take_sorted->entries,
+                list_compare, (void *)(uintptr_t)ctl);
+    for (size_t i = 0; i < take_sorted->count; i++) {
+        list_entry(ctl, list, dir, take_sorted->entries[i].name, &take_sorted->entries[i].attr);
+        free(take_sorted->entries[i].name);
+    }
+    free(take_sorted->entries);
+}
+
+/* ---- directories ---- */
+
+/* Lists one directory; subdirectories found are put, in order, at *tail. */
+static enum ctl_exit list_dir(const struct ctl *ctl, const char *path, struct out_list *list,
+                              struct list_pending **tail)
+{
+    struct gfs_dir *dir;
+    struct gfs_dirent entry;
+    struct list_sorted sorted = {0};
+    enum gfs_err err = gfs_opendir(ctl->fs, path, &dir);
+    if (err != GFS_OK)
+        return ctl_fail_gfs(ctl, err, NULL);
+    while (!ferror(stdout) && (err = gfs_readdir(dir, &entry)) == GFS_OK) {
+        if (list_is_sorted(ctl))
+            list_keep(&sorted, entry.name, &entry.attr);
+        else
+            list_entry(ctl, list, path, entry.name, &entry.attr);
+        if (entry.attr.type != GFS_TYPE_DIR || !ctl_has(ctl, CTL_OPTION_RECURSIVE))
+            continue;
+        struct list_pending *pending = ctl_alloc(sizeof *pending);
+        pending->path = ctl_join(path, entry.name);
+        pending->next = *tail;
+        *tail = pending;
+        tail = &pending->next;
+    }
+    enum ctl_exit result =
+        err == GFS_OK || err == GFS_ERR_NOT_FOUND ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
+    gfs_closedir(dir);
+    list_print_sorted(ctl, list, path, &sorted);
+    return result;
+}
+
+static enum ctl_exit list_tree(struct list *list, const char *path)
+{
+    const struct ctl *ctl = list->ctl;
+    bool has_headings = (list->has_headings || ctl_has(ctl, CTL_OPTION_RECURSIVE)) && !ctl->json;
+    struct list_pending *pending = ctl_alloc(sizeof *pending);
+    *pending = (struct list_pending){.path = ctl_escape(path, false)};
+    enum ctl_exit result = CTL_OK;
+    while (pending) {
+        struct list_pending *here = pending;
+        pending = here->next;
+        if (has_headings && result == CTL_OK) {
+            fputs(list->has_printed ? "\n" : "", stdout);
+            out_name(ctl, here->path);
+            puts(":");
+        }
+        list->has_printed = true;
+        if (result == CTL_OK)
+            result = list_dir(ctl, here->path, &list->json, &pending);
+        free(here->path);
+        free(here);
+    }
+    return result;
+}
+
+/* ---- operands ---- */
+
+static bool list_goes_into(const struct ctl *ctl, const struct gfs_attr *attr)
+{
+    return attr->type == GFS_TYPE_DIR && !ctl_has(ctl, CTL_OPTION_ITSELF);
+}
+
+static enum ctl_exit list_operand(void *arg, const char *path, const struct gfs_attr *attr)
+{
+    struct list *list = arg;
+    list->count++;
+    if (list_goes_into(list->ctl, attr)) {
+        list->dir_count++;
+        if (!list->dir)
+            list->dir = ctl_escape(path, false);
+        return CTL_OK;
+    }
+    if (list_is_sorted(list->ctl)) {
+        list_keep(&list->files, path, attr);
+    } else {
+        list_entry(list->ctl, &list->json, NULL, path, attr);
+        list->has_printed = true;
+    }
+    return ferror(stdout) ? CTL_FAILED : CTL_OK;
+}
+
+static enum ctl_exit list_operand_dir(void *arg, const char *path, const struct gfs_attr *attr)
+{
+    struct list *list = arg;
+    if (list_goes_into(list->ctl, attr) && list_tree(list, path) != CTL_OK)
+        list->result = CTL_FAILED;
+    return ferror(stdout) ? CTL_FAILED : CTL_OK;
+}
+
+static void list_dirs(struct list *list, const bool *has_dirs)
+{
+    const struct ctl *ctl = list->ctl;
+    if (list->dir_count == 1 && list_tree(list, list->dir) != CTL_OK)
+        list->result = CTL_FAILED;
+    for (int i = 0; i < ctl->arg_count && list->dir_count > 1; i++)
+        if (has_dirs[i] && glob_each(ctl, ctl->args[i], list_operand_dir, list) != CTL_OK)
+            list->result = CTL_FAILED;
+}
+
+enum ctl_exit list_run(struct ctl *ctl)
+{
+    static const char *const root[] = {"/"};
+    if (ctl->arg_count == 0) {
+        struct ctl of_root = *ctl;
+        of_root.args = (const char **)(uintptr_t)root;
+        of_root.arg_count = 1;
+        return list_run(&of_root);
+    }
+    struct list list = {.ctl = ctl};
+    bool *has_dirs = ctl_alloc((size_t)ctl->arg_count * sizeof *has_dirs);
+    for (int i = 0; i < ctl->arg_count; i++) {
+        uint64_t before = list.dir_count;
+        if (glob_each(ctl, ctl->args[i], list_operand, &list) != CTL_OK)
+            list.result = CTL_FAILED;
+        has_dirs[i] = list.dir_count > before;
+    }
+    list.has_printed |= list.files.count > 0;
+    list_print_sorted(ctl, &list.json, NULL, &list.files);
+    list.has_headings = list.count > 1 || ctl->arg_count > 1;
+    list_dirs(&list, has_dirs);
+    if (ctl->json && list.result == CTL_OK)
+        out_list_end(&list.json);
+    free(has_dirs);
+    free(list.dir);
+    return list.result;
+}

@@ -1,0 +1,122 @@
+/* names: the commands that change the namespace only. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "client/gfsctl/core/core.h"
+#include "client/gfsctl/users/users.h"
+#include "files.h"
+#include "gfs_limits.h"
+
+#define NAMES_ASK_ABOVE 3 /* as rm -I */
+
+enum ctl_exit names_mkdir(struct ctl *ctl)
+{
+    enum gfs_err err =
+        gfs_mkdir(ctl->fs, ctl->args[0], owner_new_mode(0777), ctl_has(ctl, CTL_OPTION_PARENTS));
+    if (err == GFS_OK)
+        return CTL_OK;
+    return ctl_fail_gfs(ctl, err,
+                        err == GFS_ERR_NOT_FOUND ? "make its parents too with gfsctl mkdir -p"
+                                                 : NULL);
+}
+
+/* Nobody is there to answer a script. */
+enum ctl_exit names_check_rm(struct ctl *ctl)
+{
+    bool is_tree = ctl_has(ctl, CTL_OPTION_TREE);
+    char answer[16];
+    if (!ctl_has(ctl, CTL_OPTION_ASK) || !isatty(STDIN_FILENO) ||
+        (!is_tree && ctl->arg_count <= NAMES_ASK_ABOVE))
+        return CTL_OK;
+    fprintf(stderr, "gfsctl: remove %d name%s%s? ", ctl->arg_count, ctl->arg_count == 1 ? "" : "s",
+            is_tree ? " with everything below" : "");
+    if (fgets(answer, sizeof answer, stdin) && (answer[0] == 'y' || answer[0] == 'Y'))
+        return CTL_OK;
+    return ctl_fail(ctl, "nothing was removed");
+}
+
+enum ctl_exit names_rm(struct ctl *ctl)
+{
+    static enum gfs_err (*const calls[2][2])(struct gfs *, const char *) = {
+        {gfs_unlink, gfs_unlink_now},
+        {gfs_remove_tree, gfs_remove_tree_now},
+    };
+    enum gfs_err err =
+        calls[ctl_has(ctl, CTL_OPTION_TREE)][ctl_has(ctl, CTL_OPTION_NOW)](ctl->fs, ctl->args[0]);
+    if (err == GFS_OK || (err == GFS_ERR_NOT_FOUND && ctl_has(ctl, CTL_OPTION_IGNORE)))
+        return CTL_OK;
+    return ctl_fail_gfs(ctl, err,
+                        err == GFS_ERR_IS_DIR ? "use gfsctl rm -r for it and all below it" : NULL);
+}
+
+enum ctl_exit names_mv(struct ctl *ctl)
+{
+    struct gfs_attr attr;
+    char *target;
+    enum ctl_exit result =
+        ctl_target(ctl, ctl->args[1], ctl_basename(ctl->args[0]), &target, &attr);
+    if (result != CTL_OK)
+        return result;
+    enum gfs_err err = gfs_rename(ctl->fs, ctl->args[0], target);
+    free(target);
+    return err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
+}
+
+enum ctl_exit names_touch(struct ctl *ctl)
+{
+    struct gfs_file *file;
+    const struct gfs_create_options options = {.mode = owner_new_mode(0666)};
+    enum gfs_err err = gfs_set_mtime(ctl->fs, ctl->args[0], 0);
+    if (err != GFS_ERR_NOT_FOUND)
+        return err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
+    err = gfs_open(ctl->fs, ctl->args[0], GFS_OPEN_WRITE | GFS_OPEN_CREATE, &options, &file);
+    if (err == GFS_OK)
+        err = gfs_close(file);
+    if (err == GFS_OK)
+        return CTL_OK;
+    return ctl_fail_gfs(ctl, err, err == GFS_ERR_NOT_FOUND ? CTL_HINT_NO_DIR : NULL);
+}
+
+enum ctl_exit names_check_size(struct ctl *ctl)
+{
+    uint64_t size;
+    return number_parse_size(ctl->args[0], &size)
+               ? CTL_OK
+               : ctl_usage(ctl, "'%s' is not a size in bytes", ctl->args[0]);
+}
+
+enum ctl_exit names_truncate(struct ctl *ctl)
+{
+    uint64_t size = 0;
+    (void)number_parse_size(ctl->args[0], &size); /* checked before */
+    enum gfs_err err = gfs_truncate(ctl->fs, ctl->args[1], size);
+    return err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
+}
+
+enum ctl_exit names_check_goal(struct ctl *ctl)
+{
+    return number_parse_goal(ctl->args[0], &ctl->goal)
+               ? CTL_OK
+               : ctl_usage(ctl, "'%s' is not a number of replicas from 1 to %u", ctl->args[0],
+                           GFS_GOAL_MAX);
+}
+
+enum ctl_exit names_setgoal(struct ctl *ctl)
+{
+    uint64_t changed = 0;
+    enum gfs_err err = gfs_set_goal(ctl->fs, ctl->args[1], ctl->goal,
+                                    ctl_has(ctl, CTL_OPTION_RECURSIVE), &changed);
+    if (err != GFS_OK)
+        return ctl_fail_gfs(ctl, err, NULL);
+    if (ctl->json) {
+        cJSON *object = out_object();
+        out_add_text(object, "path", ctl->args[1]);
+        out_add_u64(object, "goal", ctl->goal);
+        out_add_u64(object, "changed", changed);
+        out_json(object);
+    }
+    return CTL_OK;
+}

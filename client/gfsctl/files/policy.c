@@ -1,0 +1,287 @@
+/* policy: what directories say of the files in them. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/gfsctl/core/core.h"
+#include "common/base/base.h"
+#include "files.h"
+#include "gfs_limits.h"
+
+enum policy_type {
+    POLICY_COUNT,
+    POLICY_POWER,
+    POLICY_WORD,
+};
+
+struct policy_key {
+    const char *name;
+    enum policy_type type;
+    uint64_t min, max;
+    const char *unit;
+};
+
+static const struct policy_key policy_keys[] = {
+#define POLICY(NAME, name, number, type, min, max, unit, help) \
+    {#name, POLICY_##type, min, max, unit},
+#include "gfs_policy.tbl"
+#undef POLICY
+};
+
+#define POLICY_KEYS (sizeof policy_keys / sizeof *policy_keys)
+
+static const char policy_names[] =
+#define POLICY(NAME, name, number, type, min, max, unit, help) " " #name
+#include "gfs_policy.tbl"
+#undef POLICY
+    ;
+
+/* ---- the command line ---------------------------------------------------------------------- */
+static const struct policy_key *policy_find(const char *name, size_t len)
+{
+    for (size_t i = 0; i < POLICY_KEYS; i++)
+        if (strlen(policy_keys[i].name) == len && !memcmp(policy_keys[i].name, name, len))
+            return &policy_keys[i];
+    return NULL;
+}
+
+/* "goal=2", "goal=", "goal=inherit" */
+static enum ctl_exit policy_parse(struct ctl *ctl, const char *word,
+                                  struct gfs_policy_change *ret_change)
+{
+    const char *equals = strchr(word, '=');
+    if (!equals)
+        return ctl_usage(ctl, "'%s' is not KEY=VALUE; keys:%s", word, policy_names);
+    const struct policy_key *key = policy_find(word, (size_t)(equals - word));
+    if (!key)
+        return ctl_usage(ctl, "no key is named '%.*s'; keys:%s", (int)(equals - word), word,
+                         policy_names);
+    const char *text = equals + 1;
+    uint64_t value = 0;
+    bool unset = !*text || !strcmp(text, "inherit");
+    if (key->type == POLICY_WORD && !unset && !label_parse(text, strlen(text), &value))
+        return ctl_usage(ctl, "%s: '%s' is not 1 to %u of a-z, 0-9, - and _", key->name, text,
+                         LABEL_MAX_BYTES);
+    bool good = unset || key->type == POLICY_WORD ||
+                (number_parse_size(text, &value) && value >= key->min && value <= key->max &&
+                 (key->type != POLICY_POWER || !(value & (value - 1))));
+    if (!good)
+        return ctl_usage(ctl, "%s: '%s' is not a number from %" PRIu64 " to %" PRIu64 "%s%s",
+                         key->name, text, key->min, key->max, *key->unit ? " " : "", key->unit);
+    *ret_change = (struct gfs_policy_change){
+        .key = key->name,
+        .unset = unset,
+        .value = value,
+        .word = key->type == POLICY_WORD && !unset ? text : NULL,
+    };
+    return CTL_OK;
+}
+
+static void policy_add_value(cJSON *object, const char *member,
+                             const struct gfs_policy_value *value)
+{
+    const struct policy_key *key = policy_find(value->key, strlen(value->key));
+    if (key && key->type == POLICY_WORD)
+        out_add_text(object, member, value->word);
+    else
+        out_add_u64(object, member, value->value);
+}
+
+static void policy_print_value(const struct gfs_policy_value *value)
+{
+    const struct policy_key *key = policy_find(value->key, strlen(value->key));
+    if (key && key->type == POLICY_WORD)
+        printf("%s=%s", value->key, value->word);
+    else
+        printf("%s=%" PRIu64, value->key, value->value);
+}
+
+static bool policy_verb(const struct ctl *ctl, const char *verb)
+{
+    return !strcmp(ctl->args[0], verb);
+}
+
+enum ctl_exit policy_check(struct ctl *ctl)
+{
+    struct gfs_policy_change change;
+    enum ctl_exit result = CTL_OK;
+    if (policy_verb(ctl, "get") || policy_verb(ctl, "explain")) {
+        if (ctl->arg_count > 2 || ctl_has(ctl, CTL_OPTION_ANYWAY))
+            return ctl_usage(ctl, "%s takes a PATH only", ctl->args[0]);
+        return CTL_OK;
+    }
+    if (!policy_verb(ctl, "set"))
+        return ctl_usage(ctl, "'%s' is none of get, set and explain", ctl->args[0]);
+    if (ctl->arg_count < 3)
+        return ctl_usage(ctl, "set needs KEY=VALUE; keys:%s", policy_names);
+    for (int i = 2; i < ctl->arg_count && result == CTL_OK; i++)
+        result = policy_parse(ctl, ctl->args[i], &change);
+    return result;
+}
+
+/* ---- the three verbs ----------------------------------------------------------------------- */
+static enum ctl_exit policy_set(struct ctl *ctl)
+{
+    size_t count = (size_t)ctl->arg_count - 2;
+    struct gfs_policy_change *changes = ctl_alloc(count * sizeof *changes);
+    for (size_t i = 0; i < count; i++)
+        (void)policy_parse(ctl, ctl->args[i + 2], &changes[i]); /* checked before */
+    enum gfs_err err =
+        gfs_policy_set(ctl->fs, ctl->args[1], changes, count, ctl_has(ctl, CTL_OPTION_ANYWAY));
+    free(changes);
+    return err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
+}
+
+/* The path without slashes too many, as the service writes it. */
+static char *policy_plain_path(const char *path)
+{
+    char *plain = ctl_alloc(strlen(path) + 2);
+    size_t len = 0;
+    for (const char *s = path; *s; s++)
+        if (*s != '/' || (s[1] && s[1] != '/'))
+            plain[len++] = *s;
+    if (!len)
+        plain[len++] = '/';
+    plain[len] = 0;
+    return plain;
+}
+
+static bool policy_is_quota(const char *key)
+{
+    return !strncmp(key, "quota_", 6);
+}
+
+/* What the directory says itself. */
+static void policy_get(const struct ctl *ctl, const struct gfs_policy *policy, const char *path)
+{
+    cJSON *object = ctl->json ? out_object() : NULL;
+    for (size_t i = 0; i < policy->value_count; i++) {
+        const struct gfs_policy_value *value = &policy->values[i];
+        if (strcmp(value->from, path))
+            continue;
+        if (object) {
+            policy_add_value(object, value->key, value);
+        } else {
+            policy_print_value(value);
+            putchar('\n');
+        }
+    }
+    if (object)
+        out_json(object);
+}
+
+static void policy_explain_human(const struct ctl *ctl, const struct gfs_policy *policy)
+{
+    for (size_t i = 0; i < policy->value_count; i++) {
+        const struct gfs_policy_value *value = &policy->values[i];
+        if (policy_is_quota(value->key))
+            continue;
+        policy_print_value(value);
+        fputs(*value->from ? " from " : " by default", stdout);
+        out_name(ctl, value->from);
+        putchar('\n');
+    }
+    for (size_t i = 0; i < policy->quota_count; i++) {
+        const struct gfs_policy_quota *quota = &policy->quotas[i];
+        printf("%s=%" PRIu64 " from ", quota->key, quota->limit);
+        out_name(ctl, quota->from);
+        printf(", of which %" PRIu64 " are used%s\n", quota->used,
+               quota->used > quota->limit ? ": over quota" : "");
+    }
+    for (size_t i = 0; i < policy->unmet_count; i++)
+        printf("cannot be met now: %s\n", policy->unmet[i]);
+    for (size_t i = policy->unmet_count; i < policy->fault_count; i++) {
+        out_name(ctl, policy->faults[i].path);
+        printf(": cannot be met now: %s\n", policy->faults[i].text);
+    }
+    printf("below it: %" PRIu64 " bytes, %" PRIu64 " files and directories\n", policy->used_bytes,
+           policy->used_files);
+    if (policy->other_goal)
+        printf("%" PRIu64 " files have another goal: gfsctl setgoal changes that\n",
+               policy->other_goal);
+    if (policy->other_chunk_size)
+        printf("%" PRIu64 " files have another chunk size, which stays\n",
+               policy->other_chunk_size);
+    if (policy->too_few_racks)
+        printf("%" PRIu64 " chunks are on fewer racks\n", policy->too_few_racks);
+    if (!policy->counted)
+        puts("there was no time to look at all files: allow more with --timeout");
+}
+
+static void policy_add_from(cJSON *item, const char *from)
+{
+    if (*from)
+        out_add_text(item, "from", from);
+    else
+        out_add(item, "from", cJSON_CreateNull());
+}
+
+static void policy_explain_json(const struct gfs_policy *policy)
+{
+    cJSON *object = out_object();
+    for (size_t i = 0; i < policy->value_count; i++) {
+        const struct gfs_policy_value *value = &policy->values[i];
+        if (policy_is_quota(value->key))
+            continue;
+        cJSON *item = out_object();
+        policy_add_value(item, "value", value);
+        policy_add_from(item, value->from);
+        out_add(object, value->key, item);
+    }
+    cJSON *quotas = out_array();
+    for (size_t i = 0; i < policy->quota_count; i++) {
+        const struct gfs_policy_quota *quota = &policy->quotas[i];
+        cJSON *item = out_object();
+        out_add(item, "key", cJSON_CreateString(quota->key));
+        out_add_u64(item, "limit", quota->limit);
+        out_add_u64(item, "used", quota->used);
+        policy_add_from(item, quota->from);
+        out_append(quotas, item);
+    }
+    out_add(object, "quotas", quotas);
+    out_add_u64(object, "used_bytes", policy->used_bytes);
+    out_add_u64(object, "used_files", policy->used_files);
+    cJSON *unmet = out_array();
+    for (size_t i = 0; i < policy->unmet_count; i++)
+        out_append_text(unmet, policy->unmet[i]);
+    out_add(object, "unmet", unmet);
+    cJSON *faults = out_array();
+    for (size_t i = 0; i < policy->fault_count; i++) {
+        cJSON *fault = out_object();
+        out_add_text(fault, "path", policy->faults[i].path);
+        out_add_text(fault, "unmet", policy->faults[i].text);
+        out_append(faults, fault);
+    }
+    out_add(object, "faults", faults);
+    out_add(object, "counted", cJSON_CreateBool(policy->counted));
+    out_add_u64(object, "other_goal", policy->other_goal);
+    out_add_u64(object, "other_chunk_size", policy->other_chunk_size);
+    out_add_u64(object, "too_few_racks", policy->too_few_racks);
+    out_json(object);
+}
+
+static enum ctl_exit policy_show(struct ctl *ctl)
+{
+    struct gfs_policy *policy;
+    enum gfs_err err = policy_verb(ctl, "get") ? gfs_policy_get(ctl->fs, ctl->args[1], &policy)
+                                               : gfs_policy_explain(ctl->fs, ctl->args[1], &policy);
+    if (err != GFS_OK)
+        return ctl_fail_gfs(ctl, err, NULL);
+    if (policy_verb(ctl, "get")) {
+        char *path = policy_plain_path(ctl->args[1]);
+        policy_get(ctl, policy, path);
+        free(path);
+    } else if (ctl->json) {
+        policy_explain_json(policy);
+    } else {
+        policy_explain_human(ctl, policy);
+    }
+    gfs_free(policy);
+    return CTL_OK;
+}
+
+enum ctl_exit policy_run(struct ctl *ctl)
+{
+    return policy_verb(ctl, "set") ? policy_set(ctl) : policy_show(ctl);
+}

@@ -1,0 +1,49 @@
+/* test: a question whose answer is the exit status. */
+#include "client/gfsctl/core/core.h"
+#include "files.h"
+
+#define TEST_UNKNOWN CTL_USAGE /* as test(1) has it: 2 is neither yes nor no */
+
+struct test {
+    const struct ctl *ctl;
+    bool is_so;
+};
+
+enum ctl_exit test_check(struct ctl *ctl)
+{
+    int asked = ctl_has(ctl, CTL_OPTION_EXISTS) + ctl_has(ctl, CTL_OPTION_IS_DIR) +
+                ctl_has(ctl, CTL_OPTION_IS_FILE) + ctl_has(ctl, CTL_OPTION_IS_EMPTY);
+    return asked == 1 ? CTL_OK : ctl_usage(ctl, "one of -e, -d, -f and -z is needed");
+}
+
+static enum ctl_exit test_path(void *arg, const char *path, const struct gfs_attr *attr)
+{
+    struct test *test = arg;
+    bool is_dir = attr->type == GFS_TYPE_DIR;
+    if (ctl_has(test->ctl, CTL_OPTION_IS_DIR))
+        test->is_so = is_dir;
+    else if (ctl_has(test->ctl, CTL_OPTION_IS_FILE))
+        test->is_so = !is_dir;
+    else if (ctl_has(test->ctl, CTL_OPTION_IS_EMPTY))
+        test->is_so = !is_dir && attr->size_bytes == 0;
+    else
+        test->is_so = true;
+    return test->is_so ? CTL_FAILED : CTL_OK; /* one is enough */
+}
+
+enum ctl_exit test_run(struct ctl *ctl)
+{
+    struct test test = {.ctl = ctl};
+    enum ctl_exit result = CTL_OK;
+    if (connect_open(ctl) != CTL_OK)
+        return TEST_UNKNOWN;
+    enum gfs_err err = glob_find(ctl, ctl->args[0], test_path, &test);
+    if (err == GFS_OK || err == GFS_ERR_NOT_FOUND || err == GFS_ERR_NOT_DIR) {
+        result = test.is_so ? CTL_OK : CTL_FAILED;
+    } else {
+        ctl_fail_gfs(ctl, err, NULL);
+        result = TEST_UNKNOWN;
+    }
+    gfs_disconnect(ctl->fs);
+    return result;
+}

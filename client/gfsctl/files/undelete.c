@@ -1,0 +1,207 @@
+/*
+ * undelete: one entry of the trash, or with -r all that was removed at and below a path.
+ *
+ * A tree that was removed piece by piece is many entries. Each path gets its newest one,
+ * directories before what was in them, and nothing that has a name is ever replaced.
+ */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/gfsctl/core/core.h"
+#include "files.h"
+#include "gfs_limits.h"
+
+#define PIECES_FIRST 64u
+
+/* An entry of the trash. */
+struct piece {
+    char *path;
+    size_t order;
+    bool is_tree; /* a directory with files in it */
+};
+
+struct undelete {
+    struct ctl *ctl;
+    size_t depth;         /* of the path that was asked for */
+    struct piece *pieces; /* at and below it: the newest of each path, by path */
+    size_t count, cap;
+    size_t restored;
+    struct out_list list;
+    enum ctl_exit result;
+};
+
+static enum ctl_exit fail(const struct ctl *ctl, enum gfs_err err, const char *text)
+{
+    return ctl_fail_line(ctl, err, text,
+                         err == GFS_ERR_IS_DIR      ? "use gfsctl undelete -r for all below it"
+                         : err == GFS_ERR_EXISTS    ? "bring it back elsewhere with --to"
+                         : err == GFS_ERR_NOT_FOUND ? "see gfsctl trash ls"
+                                                    : NULL);
+}
+
+static size_t depth_of(const char *path)
+{
+    size_t depth = 0;
+    for (; *path != '\0'; path++)
+        depth += path[0] == '/' && path[1] != '/' && path[1] != '\0';
+    return depth;
+}
+
+/* What follows so many names of a path of the trash: "", or "/" and more. */
+static const char *behind(const char *path, size_t depth)
+{
+    for (; depth > 0; depth--)
+        path += 1 + strcspn(path + 1, "/");
+    return path;
+}
+
+/* ---- what there is ------------------------------------------------------------------------- */
+static bool add_piece(struct undelete *job, const struct gfs_trash_entry *entry)
+{
+    if (job->count == job->cap) {
+        size_t cap = job->cap == 0 ? PIECES_FIRST : 2 * job->cap;
+        struct piece *pieces = realloc(job->pieces, cap * sizeof(*pieces));
+        if (pieces == NULL)
+            return false;
+        job->pieces = pieces;
+        job->cap = cap;
+    }
+    struct piece *piece = &job->pieces[job->count];
+    piece->path = strdup(entry->path);
+    if (piece->path == NULL)
+        return false;
+    piece->is_tree = entry->attr.type == GFS_TYPE_DIR && entry->files > 0;
+    piece->order = job->count++;
+    return true;
+}
+
+static int compare_pieces(const void *a, const void *b)
+{
+    const struct piece *left = a, *right = b;
+    int order = strcmp(left->path, right->path);
+    return order != 0 ? order : (left->order < right->order) - (left->order > right->order);
+}
+
+static void keep_newest(struct undelete *job)
+{
+    size_t kept = 0;
+    if (job->count > 0)
+        qsort(job->pieces, job->count, sizeof(*job->pieces), compare_pieces);
+    for (size_t i = 0; i < job->count; i++) {
+        if (kept > 0 && !strcmp(job->pieces[kept - 1].path, job->pieces[i].path))
+            free(job->pieces[i].path);
+        else
+            job->pieces[kept++] = job->pieces[i];
+    }
+    job->count = kept;
+}
+
+static enum ctl_exit find_pieces(struct undelete *job)
+{
+    struct ctl *ctl = job->ctl;
+    struct gfs_trash *trash;
+    struct gfs_trash_entry entry;
+    enum gfs_err err = gfs_trash_open(ctl->fs, ctl->args[0], &trash);
+    if (err != GFS_OK)
+        return ctl_fail_gfs(ctl, err, NULL);
+    bool has_room = true;
+    while (has_room && (err = gfs_trash_next(trash, &entry)) == GFS_OK)
+        has_room = depth_of(entry.path) < job->depth || add_piece(job, &entry);
+    enum ctl_exit result = !has_room                  ? ctl_fail(ctl, "out of memory")
+                           : err == GFS_ERR_NOT_FOUND ? CTL_OK
+                                                      : ctl_fail_gfs(ctl, err, NULL);
+    gfs_trash_close(trash);
+    keep_newest(job);
+    return result;
+}
+
+/* ---- bringing it back ---------------------------------------------------------------------- */
+static void tell(struct undelete *job, const char *path, const char *to, bool restored)
+{
+    job->restored += restored;
+    if (job->ctl->json) {
+        cJSON *object = out_object();
+        out_add_text(object, "path", path);
+        out_add_text(object, "to", to);
+        out_add(object, "restored", cJSON_CreateBool(restored));
+        out_list_add(&job->list, object);
+        return;
+    }
+    fputs(restored ? "restored " : "left in the trash, the name is in use: ", stdout);
+    out_name(job->ctl, restored ? to : path);
+    putchar('\n');
+}
+
+/* False: the next ones would fail too. */
+static bool restore(struct undelete *job, const struct piece *piece)
+{
+    struct ctl *ctl = job->ctl;
+    char moved[2 * GFS_PATH_MAX_BYTES + 1];
+    const char *to = piece->path;
+    if (ctl->to != NULL) {
+        size_t bytes = strlen(ctl->to);
+        while (bytes > 0 && ctl->to[bytes - 1] == '/')
+            bytes--;
+        snprintf(moved, sizeof(moved), "%.*s%s", (int)bytes, ctl->to,
+                 behind(piece->path, job->depth));
+        to = moved;
+    }
+    enum gfs_err err = gfs_undelete(ctl->fs, piece->path, ctl->to != NULL ? to : NULL, true);
+    bool is_taken = err == GFS_ERR_EXISTS || err == GFS_ERR_NOT_DIR;
+    if (err == GFS_OK || is_taken)
+        tell(job, piece->path, to, err == GFS_OK);
+    /* An older version of a file is not missed; a tree may well be. */
+    if (err != GFS_OK && (!is_taken || piece->is_tree))
+        job->result = fail(ctl, err, gfs_last_error());
+    return err == GFS_OK || is_taken || err == GFS_ERR_NOT_FOUND || err == GFS_ERR_ACCESS ||
+           err == GFS_ERR_QUOTA;
+}
+
+static enum ctl_exit restore_all(struct undelete *job)
+{
+    struct ctl *ctl = job->ctl;
+    const char *path = ctl->args[0], *to = ctl->to != NULL ? ctl->to : path;
+    char why[2 * GFS_PATH_MAX_BYTES];
+    struct gfs_attr attr;
+    enum gfs_err err = gfs_undelete(ctl->fs, path, ctl->to, true);
+    snprintf(why, sizeof(why), "%s", err != GFS_OK ? gfs_last_error() : "");
+    if (err == GFS_OK)
+        tell(job, path, to, true);
+    else if (err != GFS_ERR_NOT_FOUND && (err != GFS_ERR_EXISTS || ctl->to != NULL))
+        return fail(ctl, err, why);
+    bool go_on = gfs_stat(ctl->fs, to, &attr) != GFS_OK || attr.type == GFS_TYPE_DIR;
+    if (go_on && find_pieces(job) != CTL_OK)
+        return CTL_FAILED;
+    bool is_missed = err == GFS_ERR_EXISTS; /* what had the path itself */
+    for (size_t i = 0; go_on && i < job->count && !ctl_is_over(ctl); i++) {
+        if (depth_of(job->pieces[i].path) == job->depth)
+            is_missed &= job->pieces[i].is_tree;
+        else
+            go_on = restore(job, &job->pieces[i]);
+    }
+    if (job->result != CTL_OK || ctl_is_over(ctl))
+        return CTL_FAILED;
+    if (is_missed || (job->restored == 0 && (err == GFS_ERR_EXISTS || job->count == 0)))
+        return fail(ctl, err, why);
+    if (job->restored == 0)
+        return ctl_fail(ctl, "%s: all the names are in use; bring them back elsewhere with --to",
+                        path);
+    return CTL_OK;
+}
+
+enum ctl_exit undelete_run(struct ctl *ctl)
+{
+    if (!ctl_has(ctl, CTL_OPTION_TREE)) {
+        enum gfs_err err = gfs_undelete(ctl->fs, ctl->args[0], ctl->to, false);
+        return err == GFS_OK ? CTL_OK : fail(ctl, err, gfs_last_error());
+    }
+    struct undelete job = {.ctl = ctl, .depth = depth_of(ctl->args[0])};
+    enum ctl_exit result = restore_all(&job);
+    if (job.list.begun)
+        out_list_end(&job.list);
+    for (size_t i = 0; i < job.count; i++)
+        free(job.pieces[i].path);
+    free(job.pieces);
+    return result;
+}

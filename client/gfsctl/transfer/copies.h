@@ -1,0 +1,64 @@
+/*
+ * copies: what put -r, get -r and mirror do with what merge.c finds: files are copied, and
+ * superfluous ones removed, many at once; what became of them is counted. Times of directories are
+ * set when nothing is put into them any more.
+ *
+ *   merge.c --copies_add, copies_remove--> jobs --> stored | unchanged | removed | failed
+ *           --copies_note_dir-->                                   copies_end: times, summary
+ */
+#ifndef GFSCTL_COPIES_H
+#define GFSCTL_COPIES_H
+
+#include <pthread.h>
+
+#include "client/gfsctl/core/core.h"
+#include "survey.h"
+
+struct copies_dir {
+    char *path;                    /* where it is made */
+    struct side_entry wanted, now; /* without their names */
+};
+
+struct copies {
+    /* set when made, then only read */
+    const struct ctl *ctl;
+    const struct side *from, *to;
+    bool replaces; /* what is there and differs */
+    bool deletes;  /* what is there and not in the source */
+    bool by_crc;   /* the same size and time are not enough */
+    bool is_dry;   /* only says what it would do */
+    struct jobs *jobs;
+
+    /* the walk's */
+    struct copies_dir *dirs;
+    size_t dir_count, dir_max;
+
+    pthread_mutex_t lock; /* of the rest */
+    struct progress progress;
+    struct progress_tree tree;
+    struct survey survey;
+    uint64_t stored, unchanged, removed, failed;
+    uint64_t bytes;
+};
+
+/* source: the tree; name: for the line of progress. Both are borrowed. */
+enum ctl_exit copies_begin(struct copies *copies, const char *source, const char *name);
+/* Copies the file, if it differs from what is there (SIDE_NOTHING: nothing). Takes from and to.
+ * Waits while enough are under way. */
+void copies_add(struct copies *copies, char *take_from, char *take_to,
+                const struct side_entry *file, const struct side_entry *there);
+/* Removes it with all below it. */
+void copies_remove(struct copies *copies, char *take_path);
+/* Returns its number in copies->dirs. */
+size_t copies_note_dir(struct copies *copies, const char *path, const struct side_entry *dir);
+void copies_say(const struct copies *copies, const char *what, const char *path);
+
+/* Any thread. */
+void copies_unchanged(struct copies *copies, uint64_t size_bytes);
+void copies_failed(struct copies *copies); /* its line was printed */
+
+/* Waits for all, and prints what became of them under the name `path`; CTL_FAILED when something
+ * did not come across. */
+enum ctl_exit copies_end(struct copies *copies, const char *path);
+
+#endif

@@ -1,0 +1,52 @@
+#include "put_tree.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "client/gfsctl/core/core.h"
+#include "merge.h"
+
+/* The tree `.`, `..` or `/` has no name, so what is in it goes into path itself. */
+static enum ctl_exit find_target(const struct ctl *ctl, const char *path, const char *name,
+                                 char **ret_target)
+{
+    struct gfs_attr attr;
+    if (*name && strcmp(name, ".") != 0 && strcmp(name, "..") != 0)
+        return ctl_target(ctl, path, name, ret_target, &attr);
+    *ret_target = ctl_escape(path, false);
+    return CTL_OK;
+}
+
+enum ctl_exit put_tree(struct ctl *ctl)
+{
+    char *local = ctl_escape(ctl->args[0], false);
+    size_t len = strlen(local);
+    struct stat st;
+    char *target = NULL;
+    enum ctl_exit result = CTL_OK;
+    while (len > 1 && local[len - 1] == '/')
+        local[--len] = '\0';
+    if (stat(local, &st) != 0)
+        result = ctl_fail(ctl, "%s: %s", local, strerror(errno));
+    else if (!S_ISDIR(st.st_mode))
+        result = ctl_fail(ctl, "%s: not a directory; leave out -r", local);
+    if (result == CTL_OK)
+        result = find_target(ctl, ctl->args[1], ctl_basename(local), &target);
+    if (result == CTL_OK) {
+        struct copies copies = {.ctl = ctl,
+                                .from = &side_local,
+                                .to = &side_cluster,
+                                .replaces = ctl_has(ctl, CTL_OPTION_FORCE)};
+        const struct merge merge = {.from = local, .to = target, .told = target, .copies = &copies};
+        char *go_on = merge_go_on(&merge);
+        ctl->go_on = ctl->number ? CTL_GO_ON_TREE : go_on;
+        interrupt_install();
+        result = merge_run(&merge);
+        free(go_on);
+    }
+    free(target);
+    free(local);
+    return result;
+}

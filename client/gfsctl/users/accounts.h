@@ -1,0 +1,21 @@
+/* accounts: users and groups by name and by number. Those of the cluster's roster come first: it is
+ * $GFS_NAMES, else ~/.gfs/names or /etc/gfs/names. Then come those of this machine. One thread. */
+#ifndef GFSCTL_ACCOUNTS_H
+#define GFSCTL_ACCOUNTS_H
+
+#include <stdbool.h>
+
+#include "client/gfsctl/core/core.h"
+#include "common/auth/auth.h"
+
+/* Of this machine alone. False: it knows no such user. Groups beyond AUTH_GIDS_MAX are left out. */
+bool accounts_find_local(const char *name, struct auth_ids *ret_ids);
+
+/* On failure the line was printed, with what to do. */
+enum ctl_exit accounts_find_user(const struct ctl *ctl, const char *name, struct auth_ids *ret_ids);
+enum ctl_exit accounts_find_group(const struct ctl *ctl, const char *name, uint32_t *ret_gid);
+/* NULL: it has none. Valid until the next call. */
+const char *accounts_user_name(uint32_t uid);
+const char *accounts_group_name(uint32_t gid);
+
+#endif

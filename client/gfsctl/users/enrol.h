@@ -1,0 +1,14 @@
+/* enrol: the numbers that an authority gives to a user and his groups, and keeps in its roster. */
+#ifndef GFSCTL_ENROL_H
+#define GFSCTL_ENROL_H
+
+#include "client/gfsctl/core/core.h"
+#include "common/auth/auth.h"
+
+/* Fills in subject->ids, by its name and groups and by --uid and --gids, has `issue` make the
+ * credential, and then records the names. */
+enum ctl_exit enrol_user(const struct ctl *ctl, const char *dir, struct auth_subject *subject,
+                         enum ctl_exit (*issue)(const struct ctl *ctl, const char *dir,
+                                                const struct auth_subject *subject));
+
+#endif

@@ -1,0 +1,286 @@
+/* owner: chmod and chown, and how permissions and owners are written. */
+#include "owner.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "accounts.h"
+#include "client/gfsctl/core/core.h"
+
+#define OWNER_ALL         0777u
+#define OWNER_UMASK_USUAL 022u
+
+/* ---- permissions ---- */
+
+/* The letters before the sign, as the bits that they mean; 0: there are none. */
+static uint32_t parse_who(const char **inout_at)
+{
+    uint32_t who = 0;
+    for (; **inout_at && strchr("ugoa", **inout_at); (*inout_at)++)
+        who |= **inout_at == 'u'   ? 04700
+               : **inout_at == 'g' ? 02070
+               : **inout_at == 'o' ? 01007
+                                   : 07777;
+    return who;
+}
+
+/* The letters behind the sign, as bits; x of X alone comes back shifted, see GFS_MODE_X. */
+static uint32_t parse_what(const char **inout_at, uint32_t who)
+{
+    uint32_t bits = 0;
+    for (; **inout_at && strchr("rwxXst", **inout_at); (*inout_at)++) {
+        switch (**inout_at) {
+        case 'r':
+            bits |= who & 0444;
+            break;
+        case 'w':
+            bits |= who & 0222;
+            break;
+        case 'x':
+            bits |= who & 0111;
+            break;
+        case 'X':
+            bits |= GFS_MODE_X(who & 0111);
+            break;
+        case 's':
+            bits |= who & 06000;
+            break;
+        default:
+            bits |= 01000;
+        }
+    }
+    return bits;
+}
+
+bool owner_parse_mode(const char *text, uint32_t umask, uint32_t *ret_mode, uint32_t *ret_keep)
+{
+    size_t len = strlen(text);
+    uint32_t mode = 0, keep = 07777;
+    if (len > 0 && len <= 4 && strspn(text, "01234567") == len) {
+        *ret_mode = (uint32_t)strtoul(text, NULL, 8);
+        *ret_keep = 0;
+        return true;
+    }
+    for (const char *at = text; at == text || *at++ == ',';) {
+        uint32_t said = parse_who(&at), who = said ? said : 07777 & ~umask;
+        if (!*at || !strchr("+-=", *at))
+            return false;
+        while (*at && strchr("+-=", *at)) {
+            char sign = *at++;
+            uint32_t bits = parse_what(&at, who);
+            uint32_t gone = sign != '=' ? bits : said ? said | bits : 07777;
+            keep &= ~gone;
+            mode = (mode & ~(gone | GFS_MODE_X(gone))) | (sign == '-' ? 0 : bits);
+        }
+        if (!*at) {
+            *ret_mode = mode;
+            *ret_keep = keep;
+            return true;
+        }
+    }
+    return false;
+}
+
+void owner_mode_text(const struct gfs_attr *attr, char ret_text[OWNER_MODE_TEXT_BYTES])
+{
+    static const char letters[] = "rwxrwxrwx";
+    ret_text[0] = attr->type == GFS_TYPE_DIR ? 'd' : GFS_IS_LINK(attr->mode) ? 'l' : '-';
+    for (unsigned i = 0; i < 9; i++)
+        ret_text[i + 1] = attr->mode & 0400u >> i ? letters[i] : '-';
+    for (unsigned i = 0; i < 3; i++)
+        if (attr->mode & 04000u >> i) {
+            bool has_x = ret_text[3 * i + 3] == 'x';
+            ret_text[3 * i + 3] = i < 2 ? (has_x ? 's' : 'S') : (has_x ? 't' : 'T');
+        }
+    ret_text[10] = '\0';
+}
+
+uint32_t owner_umask(void)
+{
+    mode_t mask = umask(0);
+    (void)umask(mask);
+    return mask & OWNER_ALL;
+}
+
+uint32_t owner_new_mode(uint32_t all)
+{
+    uint32_t mask = owner_umask();
+    return mask == OWNER_UMASK_USUAL ? 0 : all & ~mask;
+}
+
+enum ctl_exit owner_check_mode(struct ctl *ctl)
+{
+    uint32_t mode, keep;
+    return owner_parse_mode(ctl->args[0], 0, &mode, &keep)
+               ? CTL_OK
+               : ctl_usage(ctl, "'%s' are no permissions, such as 640 or u+x,go-w", ctl->args[0]);
+}
+
+struct owner_change {
+    uint32_t mode, keep, uid, gid;
+};
+
+enum ctl_exit owner_change_each(struct ctl *ctl,
+                                enum gfs_err (*make)(struct ctl *ctl, const void *change,
+                                                     const char *path, uint64_t *ret_changed),
+                                const void *change)
+{
+    struct out_list list = {0};
+    enum ctl_exit result = CTL_OK;
+    ctl->go_on = ctl->arg_count > 2 ? CTL_GO_ON_NAMES : NULL;
+    for (int i = 1; i < ctl->arg_count && !ctl_is_over(ctl); i++) {
+        uint64_t changed = 0;
+        enum gfs_err err = make(ctl, change, ctl->args[i], &changed);
+        if (err != GFS_OK) {
+            result = ctl_fail_gfs(ctl, err, NULL);
+        } else if (ctl->json) {
+            cJSON *object = out_object();
+            out_add_text(object, "path", ctl->args[i]);
+            out_add_u64(object, "changed", changed);
+            out_list_add(&list, object);
+        }
+    }
+    if (ctl->json && result == CTL_OK)
+        out_list_end(&list);
+    return result;
+}
+
+static enum gfs_err change_mode(struct ctl *ctl, const void *arg, const char *path,
+                                uint64_t *ret_changed)
+{
+    const struct owner_change *change = arg;
+    return gfs_change_mode(ctl->fs, path, change->mode, change->keep,
+                           ctl_has(ctl, CTL_OPTION_RECURSIVE), ret_changed);
+}
+
+enum ctl_exit owner_chmod(struct ctl *ctl)
+{
+    struct owner_change change = {0};
+    /* Checked before. */
+    (void)owner_parse_mode(ctl->args[0], owner_umask(), &change.mode, &change.keep);
+    return owner_change_each(ctl, change_mode, &change);
+}
+
+/* ---- owners ---- */
+
+static bool parse_number(const char *text, uint32_t *ret_number)
+{
+    char *end;
+    errno = 0;
+    unsigned long number = strtoul(text, &end, 10);
+    if (*text < '0' || *text > '9' || *end || errno || number >= GFS_OWNER_KEEP)
+        return false;
+    *ret_number = (uint32_t)number;
+    return true;
+}
+
+enum ctl_exit owner_find_user(const struct ctl *ctl, const char *text, uint32_t *ret_uid)
+{
+    if (parse_number(text, ret_uid))
+        return CTL_OK;
+    struct auth_ids ids;
+    enum ctl_exit result = accounts_find_user(ctl, text, &ids);
+    if (result == CTL_OK)
+        *ret_uid = ids.uid;
+    return result;
+}
+
+enum ctl_exit owner_find_group(const struct ctl *ctl, const char *text, uint32_t *ret_gid)
+{
+    return parse_number(text, ret_gid) ? CTL_OK : accounts_find_group(ctl, text, ret_gid);
+}
+
+/* By name, where there is one: two accounts may share a number. */
+static enum ctl_exit find_first_group(const struct ctl *ctl, const char *user, uint32_t *ret_gid)
+{
+    struct auth_ids ids = {0};
+    uint32_t uid;
+    const char *found = parse_number(user, &uid) ? accounts_user_name(uid) : user;
+    char *name = found ? ctl_escape(found, false) : NULL;
+    enum ctl_exit result = name ? accounts_find_user(ctl, name, &ids) : CTL_OK;
+    free(name);
+    if (result == CTL_OK && ids.gid_count == 0)
+        return ctl_usage(ctl, "this machine knows no group of user %s", user);
+    if (result == CTL_OK)
+        *ret_gid = ids.gids[0];
+    return result;
+}
+
+/* OWNER, OWNER:GROUP, :GROUP, or OWNER: for the group that he logs in with. */
+static enum ctl_exit parse_owner(const struct ctl *ctl, uint32_t *ret_uid, uint32_t *ret_gid)
+{
+    char *user = ctl_escape(ctl->args[0], false), *group = strchr(user, ':');
+    enum ctl_exit result = CTL_OK;
+    *ret_uid = *ret_gid = GFS_OWNER_KEEP;
+    if (group)
+        *group++ = '\0';
+    if (!*user && (!group || !*group))
+        result = ctl_usage(ctl, "'%s' is no OWNER, OWNER:GROUP or :GROUP", ctl->args[0]);
+    if (*user)
+        result = owner_find_user(ctl, user, ret_uid);
+    if (result == CTL_OK && group && *group)
+        result = owner_find_group(ctl, group, ret_gid);
+    if (result == CTL_OK && group && !*group)
+        result = find_first_group(ctl, user, ret_gid);
+    free(user);
+    return result;
+}
+
+enum ctl_exit owner_check(struct ctl *ctl)
+{
+    uint32_t uid, gid;
+    return parse_owner(ctl, &uid, &gid);
+}
+
+static enum gfs_err change_owner(struct ctl *ctl, const void *arg, const char *path,
+                                 uint64_t *ret_changed)
+{
+    const struct owner_change *change = arg;
+    return gfs_set_owner(ctl->fs, path, change->uid, change->gid,
+                         ctl_has(ctl, CTL_OPTION_RECURSIVE), ret_changed);
+}
+
+enum ctl_exit owner_chown(struct ctl *ctl)
+{
+    struct owner_change change = {0};
+    enum ctl_exit result = parse_owner(ctl, &change.uid, &change.gid);
+    return result == CTL_OK ? owner_change_each(ctl, change_owner, &change) : result;
+}
+
+/* A listing asks for the same ones again and again, and each may be a question to a directory
+ * service: the last one is kept. */
+struct owner_last {
+    bool known;
+    uint32_t id;
+    char name[OWNER_NAME_BYTES];
+};
+
+static void name_of(struct owner_last *last, uint32_t id, const char *(*find)(uint32_t id),
+                    char ret_name[OWNER_NAME_BYTES])
+{
+    if (!last->known || last->id != id) {
+        const char *found = find(id);
+        last->known = true;
+        last->id = id;
+        if (found && strlen(found) < OWNER_NAME_BYTES)
+            snprintf(last->name, OWNER_NAME_BYTES, "%s", found);
+        else
+            snprintf(last->name, OWNER_NAME_BYTES, "%u", id);
+    }
+    memcpy(ret_name, last->name, OWNER_NAME_BYTES);
+}
+
+void owner_user(uint32_t uid, char ret_name[OWNER_NAME_BYTES])
+{
+    static struct owner_last last;
+    name_of(&last, uid, accounts_user_name, ret_name);
+}
+
+void owner_group(uint32_t gid, char ret_name[OWNER_NAME_BYTES])
+{
+    static struct owner_last last;
+    name_of(&last, gid, accounts_group_name, ret_name);
+}

@@ -1,0 +1,38 @@
+/* owner: permissions and owners as people write and read them. */
+#ifndef GFSCTL_OWNER_H
+#define GFSCTL_OWNER_H
+
+#include "client/gfsctl/core/core.h"
+
+#define OWNER_MODE_TEXT_BYTES 11
+#define OWNER_NAME_BYTES      33
+
+/* Octal, or as chmod(1) takes it: u+x,go=rX. The bits of *ret_keep stay as they are; without a
+ * who, those of `umask` are left alone. */
+bool owner_parse_mode(const char *text, uint32_t umask, uint32_t *ret_mode, uint32_t *ret_keep);
+/* While there is one thread only. */
+uint32_t owner_umask(void);
+/* For something new that nobody said a mode for: `all` without the umask. With the usual umask 0,
+ * the cluster's own choice, since the directory may have one. */
+uint32_t owner_new_mode(uint32_t all);
+/* Calls `make` for each PATH behind the first operand, and tells what was changed. */
+enum ctl_exit owner_change_each(struct ctl *ctl,
+                                enum gfs_err (*make)(struct ctl *ctl, const void *change,
+                                                     const char *path, uint64_t *ret_changed),
+                                const void *change);
+/* A name that accounts.h knows, or a number. */
+enum ctl_exit owner_find_user(const struct ctl *ctl, const char *text, uint32_t *ret_uid);
+enum ctl_exit owner_find_group(const struct ctl *ctl, const char *text, uint32_t *ret_gid);
+/* "drwxr-xr-x" */
+void owner_mode_text(const struct gfs_attr *attr, char ret_text[OWNER_MODE_TEXT_BYTES]);
+/* What the number is called; the number itself when it has no name. */
+void owner_user(uint32_t uid, char ret_name[OWNER_NAME_BYTES]);
+void owner_group(uint32_t gid, char ret_name[OWNER_NAME_BYTES]);
+
+/* The commands chmod and chown. */
+enum ctl_exit owner_check_mode(struct ctl *ctl);
+enum ctl_exit owner_chmod(struct ctl *ctl);
+enum ctl_exit owner_check(struct ctl *ctl);
+enum ctl_exit owner_chown(struct ctl *ctl);
+
+#endif

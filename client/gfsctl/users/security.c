@@ -1,0 +1,226 @@
+/* security: the authority of a cluster and the credentials it gives out. Local files only. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "client/gfsctl/core/core.h"
+#include "common/auth/auth.h"
+#include "enrol.h"
+#include "roster.h"
+#include "users.h"
+
+#define DAY_S         86400
+#define VALID_S       (365 * DAY_S)
+#define SOON_S        (30 * DAY_S)
+#define EARLIER_S     3600 /* other clocks may be behind */
+#define CLUSTER_NAMED "gfs"
+
+struct security_verb {
+    const char *words[2]; /* of several, one after the other */
+    const char *needs;    /* what follows */
+    int args_min, args_max;
+    enum ctl_exit (*run)(struct ctl *ctl, const char **args, int count);
+};
+
+static int64_t now_s(void)
+{
+    return (int64_t)time(NULL);
+}
+
+static enum ctl_exit issue(const struct ctl *ctl, const char *dir,
+                           const struct auth_subject *subject)
+{
+    char path[AUTH_PATH_BYTES], detail[AUTH_DETAIL_BYTES];
+    int64_t for_s = ctl->for_ms ? (int64_t)(ctl->for_ms / 1000) : VALID_S;
+    if (auth_issue(dir, subject, now_s() - EARLIER_S, now_s() + for_s, path, detail) != GFS_OK)
+        return ctl_fail(ctl, "%s", detail);
+    puts(path);
+    return CTL_OK;
+}
+
+static enum ctl_exit check_names(const struct ctl *ctl, const char **names, int count)
+{
+    for (int i = 0; i < count; i++)
+        if (strlen(names[i]) >= AUTH_NAME_BYTES)
+            return ctl_usage(ctl, "'%s': a name has %d bytes at most", names[i],
+                             AUTH_NAME_BYTES - 1);
+    return CTL_OK;
+}
+
+/* ---- verbs --------------------------------------------------------------------------------- */
+
+static enum ctl_exit run_init(struct ctl *ctl, const char **args, int count)
+{
+    char detail[AUTH_DETAIL_BYTES];
+    if (auth_authority_make(args[0], count > 1 ? args[1] : CLUSTER_NAMED, detail) != GFS_OK)
+        return ctl_fail(ctl, "%s", detail);
+    printf("%s/authority.pem\n", args[0]);
+    return CTL_OK;
+}
+
+static enum ctl_exit run_issue(struct ctl *ctl, const char **args, int count)
+{
+    struct auth_subject subject = {0};
+    if (!ctl->role)
+        return ctl_usage(ctl, "issue: --role master, chunkserver or gateway is missing");
+    if (!auth_role_parse(ctl->role, &subject.role) || subject.role == AUTH_ROLE_USER)
+        return ctl_usage(ctl, "--role: '%s' is not master, chunkserver or gateway", ctl->role);
+    enum ctl_exit result = check_names(ctl, args + 1, count - 1);
+    for (int i = 1; i < count && result == CTL_OK; i++) {
+        snprintf(subject.name, sizeof subject.name, "%s", args[i]);
+        result = issue(ctl, args[0], &subject);
+    }
+    return result;
+}
+
+static enum ctl_exit run_user_add(struct ctl *ctl, const char **args, int count)
+{
+    struct auth_subject subject = {.role = AUTH_ROLE_USER};
+    enum ctl_exit result = check_names(ctl, args + 1, 1);
+    if (result != CTL_OK)
+        return result;
+    if (ctl->groups && strlen(ctl->groups) >= sizeof subject.groups)
+        return ctl_usage(ctl, "--groups: at most %zu bytes", sizeof subject.groups - 1);
+    snprintf(subject.name, sizeof subject.name, "%s", args[1]);
+    snprintf(subject.groups, sizeof subject.groups, "%s", ctl->groups ? ctl->groups : "");
+    return enrol_user(ctl, args[0], &subject, issue);
+}
+
+static const char *state_of(const struct auth_issued *issued)
+{
+    return issued->revoked_s                     ? "revoked"
+           : issued->until_s <= now_s()          ? "expired"
+           : issued->until_s <= now_s() + SOON_S ? "ends soon"
+                                                 : "ok";
+}
+
+static void print_issued(const struct ctl *ctl, const struct auth_issued *issued,
+                         struct out_list *list)
+{
+    const struct auth_subject *subject = &issued->subject;
+    char until[OUT_TIME_TEXT_BYTES], uid[16] = "-", gids[ROSTER_GIDS_TEXT_BYTES];
+    if (!ctl->json) {
+        out_time(issued->until_s * 1000, until);
+        if (subject->ids.has_uid)
+            snprintf(uid, sizeof uid, "%u", subject->ids.uid);
+        roster_gids_text(&subject->ids, gids);
+        printf("%-24s %-12s %-20s %-7s %-20s %s  %s\n", subject->name,
+               auth_role_name(subject->role), subject->groups[0] ? subject->groups : "-", uid, gids,
+               until, state_of(issued));
+        return;
+    }
+    cJSON *object = out_object();
+    out_add_text(object, "name", subject->name);
+    out_add_text(object, "role", auth_role_name(subject->role));
+    out_add_text(object, "groups", subject->groups);
+    if (subject->ids.has_uid) {
+        cJSON *array = out_array();
+        for (uint32_t i = 0; i < subject->ids.gid_count; i++)
+            out_append(array, cJSON_CreateNumber(subject->ids.gids[i]));
+        out_add_u64(object, "uid", subject->ids.uid);
+        out_add(object, "gids", array);
+    }
+    out_add_text(object, "cluster", subject->cluster);
+    out_add_text(object, "serial", issued->serial);
+    out_add_seconds(object, "until", issued->until_s * 1000);
+    out_add_text(object, "state", state_of(issued));
+    out_list_add(list, object);
+}
+
+static enum ctl_exit run_list(struct ctl *ctl, const char **args, int count)
+{
+    char detail[AUTH_DETAIL_BYTES];
+    struct auth_issued *issued;
+    struct out_list list = {0};
+    size_t issued_count;
+    if (auth_list(args[0], &issued, &issued_count, detail) != GFS_OK)
+        return ctl_fail(ctl, "%s", detail);
+    if (!ctl->json)
+        printf("%-24s %-12s %-20s %-7s %-20s %-19s  %s\n", "NAME", "ROLE", "GROUPS", "UID", "GIDS",
+               "UNTIL", "STATE");
+    for (size_t i = 0; i < issued_count; i++)
+        print_issued(ctl, &issued[i], &list);
+    if (ctl->json)
+        out_list_end(&list);
+    free(issued);
+    return CTL_OK;
+}
+
+static enum ctl_exit run_revoke(struct ctl *ctl, const char **args, int count)
+{
+    char detail[AUTH_DETAIL_BYTES];
+    size_t revoked;
+    if (auth_revoke(args[0], args[1], &revoked, detail) != GFS_OK)
+        return ctl_fail(ctl, "%s", detail);
+    fprintf(stderr,
+            "gfsctl: revoked: %zu; copy the credentials of masters and chunkservers in %s to them "
+            "again\n",
+            revoked, args[0]);
+    return CTL_OK;
+}
+
+static bool is_same(const struct auth_subject *a, const struct auth_subject *b)
+{
+    return a->role == b->role && strcmp(a->name, b->name) == 0;
+}
+
+/* Each name once: as it was issued last. */
+static bool is_to_renew(const struct auth_issued *list, size_t count, size_t i, const char *name)
+{
+    if (list[i].revoked_s || (name && strcmp(name, list[i].subject.name) != 0))
+        return false;
+    for (size_t later = i + 1; later < count; later++)
+        if (is_same(&list[later].subject, &list[i].subject))
+            return false;
+    return true;
+}
+
+static enum ctl_exit run_renew(struct ctl *ctl, const char **args, int count)
+{
+    const char *name = count > 1 ? args[1] : NULL;
+    char detail[AUTH_DETAIL_BYTES];
+    enum ctl_exit result = CTL_OK;
+    struct auth_issued *list;
+    size_t list_count, renewed = 0;
+    if (auth_list(args[0], &list, &list_count, detail) != GFS_OK)
+        return ctl_fail(ctl, "%s", detail);
+    for (size_t i = 0; i < list_count && result == CTL_OK; i++) {
+        if (!is_to_renew(list, list_count, i, name))
+            continue;
+        result = issue(ctl, args[0], &list[i].subject);
+        renewed++;
+    }
+    free(list);
+    if (result == CTL_OK && renewed == 0)
+        return ctl_fail(ctl, "%s: nothing to renew", name ? name : args[0]);
+    return result;
+}
+
+/* ---- the command line ---------------------------------------------------------------------- */
+
+static const struct security_verb verbs[] = {
+    {{"init"}, "DIR [CLUSTER]", 1, 2, run_init},
+    {{"issue"}, "DIR --role ROLE HOST...", 2, 64, run_issue},
+    {{"user", "add"}, "DIR NAME [--groups A,B] [--uid N] [--gids N,N]", 2, 2, run_user_add},
+    {{"list"}, "DIR", 1, 1, run_list},
+    {{"revoke"}, "DIR NAME", 2, 2, run_revoke},
+    {{"renew"}, "DIR [NAME]", 1, 2, run_renew},
+};
+
+enum ctl_exit security_run(struct ctl *ctl)
+{
+    for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++) {
+        const struct security_verb *verb = &verbs[i];
+        int words = verb->words[1] ? 2 : 1, count = ctl->arg_count - words;
+        if (strcmp(verb->words[0], ctl->args[0]) != 0)
+            continue;
+        if (count < verb->args_min || count > verb->args_max ||
+            (words == 2 && strcmp(verb->words[1], ctl->args[1]) != 0))
+            return ctl_usage(ctl, "usage: gfsctl security %s%s%s %s", verb->words[0],
+                             words == 2 ? " " : "", words == 2 ? verb->words[1] : "", verb->needs);
+        return verb->run(ctl, ctl->args + words, count);
+    }
+    return ctl_usage(ctl, "\"%s\" is neither init, issue, user, list, revoke nor renew",
+                     ctl->args[0]);
+}

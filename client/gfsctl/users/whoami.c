@@ -1,0 +1,106 @@
+/* whoami: whom the cluster takes us for, and what somebody may do with a path. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "accounts.h"
+#include "client/gfsctl/core/core.h"
+#include "users.h"
+
+static void print_json(const struct gfs_identity *identity)
+{
+    cJSON *object = out_object(), *gids = out_array();
+    out_add_text(object, "name", identity->name);
+    cJSON_AddBoolToObject(object, "proven", identity->is_proven);
+    cJSON_AddBoolToObject(object, "admin", identity->may_all);
+    cJSON_AddBoolToObject(object, "squashed", identity->is_squashed);
+    out_add_text(object, "groups", identity->groups);
+    out_add_u64(object, "uid", identity->uid);
+    for (uint32_t i = 0; i < identity->gid_count; i++)
+        out_append(gids, cJSON_CreateNumber(identity->gids[i]));
+    out_add(object, "gids", gids);
+    out_json(object);
+}
+
+enum ctl_exit whoami_run(struct ctl *ctl)
+{
+    struct gfs_identity identity;
+    enum gfs_err err = gfs_whoami(ctl->fs, &identity);
+    if (err != GFS_OK)
+        return ctl_fail_gfs(ctl, err, NULL);
+    if (ctl->json) {
+        print_json(&identity);
+        return CTL_OK;
+    }
+    if (!identity.is_proven) {
+        printf("%s (this cluster asks for no credential: everybody may do everything)\n",
+               identity.name);
+        return CTL_OK;
+    }
+    printf("%s uid=%u gids=", identity.name, identity.uid);
+    for (uint32_t i = 0; i < identity.gid_count; i++)
+        printf("%s%u", i ? "," : "", identity.gids[i]);
+    printf(" groups=%s%s\n", identity.groups,
+           identity.may_all       ? " (may do everything)"
+           : identity.is_squashed ? " (an administrator elsewhere, nobody from here: --root-squash)"
+                                  : "");
+    connect_warn_of_end(ctl);
+    return CTL_OK;
+}
+
+/* ---- access -------------------------------------------------------------------------------- */
+
+/* A name, or UID[:GID,GID]. */
+static enum ctl_exit find_user(const struct ctl *ctl, const char *text,
+                               struct gfs_identity *ret_who)
+{
+    struct auth_ids ids = {0};
+    char *copy = ctl_escape(text, false), *gids = strchr(copy, ':');
+    enum ctl_exit result = CTL_OK;
+    if (gids)
+        *gids++ = '\0';
+    if (!auth_uid_parse(copy, &ids))
+        result = accounts_find_user(ctl, text, &ids);
+    else if (gids && !auth_gids_parse(gids, &ids))
+        result = ctl_usage(ctl, "'%s' is no name, nor UID:GID,GID", text);
+    free(copy);
+    if (result != CTL_OK)
+        return result;
+    *ret_who = (struct gfs_identity){.uid = ids.uid, .gid_count = ids.gid_count};
+    memcpy(ret_who->gids, ids.gids, ids.gid_count * sizeof ids.gids[0]);
+    return CTL_OK;
+}
+
+static void print_right(const struct ctl *ctl, const struct gfs_right *right, struct out_list *list)
+{
+    if (!ctl->json) {
+        printf("%-7s %s%s\n", right->name, right->is_allowed ? "yes" : "no, ", right->why);
+        return;
+    }
+    cJSON *object = out_object();
+    out_add_text(object, "right", right->name);
+    cJSON_AddBoolToObject(object, "allowed", right->is_allowed);
+    out_add_text(object, "why", right->why);
+    out_list_add(list, object);
+}
+
+enum ctl_exit whoami_access(struct ctl *ctl)
+{
+    const char *user = ctl->arg_count > 1 ? ctl->args[1] : NULL;
+    struct gfs_identity who;
+    struct gfs_right *rights;
+    struct out_list list = {0};
+    size_t count;
+    enum ctl_exit result = user ? find_user(ctl, user, &who) : CTL_OK;
+    if (result != CTL_OK)
+        return result;
+    enum gfs_err err = gfs_access(ctl->fs, ctl->args[0], user ? &who : NULL, &rights, &count);
+    if (err != GFS_OK)
+        return ctl_fail_gfs(ctl, err, NULL);
+    for (size_t i = 0; i < count; i++)
+        print_right(ctl, &rights[i], &list);
+    if (ctl->json)
+        out_list_end(&list);
+    gfs_free(rights);
+    return CTL_OK;
+}

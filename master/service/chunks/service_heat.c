@@ -1,0 +1,142 @@
+/*
+ * Hot chunks: what chunkservers tell of their most read chunks goes to master/heat; master/repair
+ * asks it how many replicas a chunk is to have beyond its goal.
+ */
+#include "chunks.h"
+#include "common/kv/kv.h"
+#include "common/process/process.h"
+#include "master/heat/heat.h"
+#include "store.pb-c.h"
+
+#define TOLD_MAX 64u /* of one heartbeat */
+
+static void fill_limits(const struct service *service, struct heat_limits *ret_limits)
+{
+    const struct master_options *options = service->parts.options;
+    struct ns_counters counters;
+    ns_counters(service->parts.ns, &counters);
+    *ret_limits = (struct heat_limits){
+        .reads_s = (uint32_t)options->heat_reads_s,
+        .extra_max = (uint32_t)options->heat_replicas,
+        .cool_ms = options->heat_cool_s * 1000,
+        .chunk_count = counters.chunks,
+    };
+}
+
+/* ---- over a restart ------------------------------------------------------------------------ */
+
+/* One record: it is small, and changes rarely. */
+static void save(struct service *service)
+{
+    struct heat_kept kept[HEAT_CHUNKS_MAX];
+    uint64_t handles[HEAT_CHUNKS_MAX];
+    uint32_t extras[HEAT_CHUNKS_MAX];
+    const uint8_t key = RECORD_KIND_HEAT;
+    Gfs__HeatRecord record = GFS__HEAT_RECORD__INIT;
+    record.n_handles = record.n_replicas_more = heat_keep(service->heat, kept);
+    record.handles = handles;
+    record.replicas_more = extras;
+    for (size_t i = 0; i < record.n_handles; i++) {
+        handles[i] = kept[i].handle;
+        extras[i] = kept[i].extra;
+    }
+    size_t bytes = gfs__heat_record__get_packed_size(&record);
+    if (journal_full(service->parts.journal) ||
+        changes_reserve(&service->changes, sizeof(key) + bytes) != GFS_OK) {
+        return; /* the next tick tries again */
+    }
+    if (record.n_handles == 0) {
+        changes_delete(&service->changes, &key, sizeof(key));
+    } else {
+        gfs__heat_record__pack(&record, changes_put(&service->changes, &key, sizeof(key), bytes));
+    }
+    journal_append_aside(service->parts.journal, &service->changes, NULL);
+    service->heat_unsaved = false;
+}
+
+/* A damaged record is none: what is still hot is told again. */
+static void restore(struct service *service, const uint8_t *value, size_t value_bytes)
+{
+    Gfs__HeatRecord *record = gfs__heat_record__unpack(NULL, value_bytes, value);
+    if (record == NULL || record->n_handles != record->n_replicas_more) {
+        log_event(LOG_WARN, "heat_left_out", "why=\"its record is damaged\"");
+    } else {
+        for (size_t i = 0; i < record->n_handles; i++) {
+            const struct heat_kept kept = {.handle = record->handles[i],
+                                           .extra = record->replicas_more[i]};
+            if (chunkmap_find(ns_chunkmap(service->parts.ns), kept.handle) != NULL) {
+                heat_restore(service->heat, &kept);
+            }
+        }
+    }
+    gfs__heat_record__free_unpacked(record, NULL);
+}
+
+static enum gfs_err load(struct service *service)
+{
+    const uint8_t kind = RECORD_KIND_HEAT;
+    struct kv_iter *iter = kv_iter_new(service->parts.kv);
+    if (iter == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    kv_iter_seek(iter, &kind, 1);
+    if (kv_iter_valid(iter)) {
+        size_t key_bytes, value_bytes;
+        const uint8_t *key = kv_iter_key(iter, &key_bytes);
+        const uint8_t *value = kv_iter_value(iter, &value_bytes);
+        if (key_bytes == 1 && key[0] == kind) {
+            restore(service, value, value_bytes);
+        }
+    }
+    enum gfs_err err = kv_iter_err(iter);
+    kv_iter_free(iter);
+    return err;
+}
+
+enum gfs_err service_heat_init(struct service *service)
+{
+    enum gfs_err err = heat_new(&service->heat);
+    return err == GFS_OK && service->parts.kv != NULL ? load(service) : err;
+}
+
+/* ---- time ---------------------------------------------------------------------------------- */
+
+void service_heat_free(struct service *service)
+{
+    heat_free(service->heat);
+    service->heat = NULL;
+}
+
+void service_heat_told(struct service *service, uint16_t slot, const Gfs__HeartbeatRequest *msg)
+{
+    struct heat_limits limits;
+    if (msg->n_hot == 0) {
+        return;
+    }
+    fill_limits(service, &limits);
+    for (size_t i = 0; i < msg->n_hot && i < TOLD_MAX; i++) {
+        const Gfs__HotChunk *hot = msg->hot[i];
+        const struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), hot->handle);
+        if (chunk != NULL && !chunk_released(chunk)) {
+            heat_told(service->heat, &limits, slot, hot->handle, chunk->goal, hot->reads_per_s,
+                      loop_now_ms());
+        }
+    }
+}
+
+void service_heat_tick(struct service *service)
+{
+    struct heat_limits limits;
+    struct heat_change change;
+    fill_limits(service, &limits);
+    heat_tick(service->heat, &limits, loop_now_ms());
+    while (heat_next_change(service->heat, &change)) {
+        service_event(service, change.extra > change.before ? EVENT_CHUNK_HOT : EVENT_CHUNK_COOL,
+                      "handle=%016llx reads_s=%u replicas_more=%u",
+                      (unsigned long long)change.handle, change.reads_s, change.extra);
+        service->heat_unsaved = true;
+    }
+    if (service->heat_unsaved) {
+        save(service);
+    }
+}

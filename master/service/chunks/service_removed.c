@@ -1,0 +1,218 @@
+/*
+ * Leases that end before their time: the leases that are out are looked through, in slices, and
+ * some end by a round with a higher version.
+ *
+ * Of what is in the trash: what is kept there stays as it was, so who has it open may write it no
+ * more. Nor is any lease of it extended: one that the round does not reach, or that a master before
+ * this one gave out, is over in lease_ms.
+ *
+ * Of what has other rights now: with the version the tokens end that were given out for the chunk,
+ * so whoever writes has to ask again.
+ */
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "chunks.h"
+#include "common/process/process.h"
+
+#define REMOVED_LOOK         2000u /* leases in one tick */
+#define REMOVED_SETTLES_MAX  64u   /* rounds at once */
+#define REMOVED_FIRST_LEASES 256u
+#define REMOVED_CHANGED_MAX  128u
+
+struct service_removed {
+    uint64_t seen;     /* removals, when the leases were collected */
+    uint64_t *handles; /* of the leases that are looked through */
+    size_t count, next;
+    uint32_t settling;
+    bool again; /* not all could be ended */
+    /* Inodes whose rights, and those of what is below them, have changed. The first `covered` did
+     * before the leases were collected. */
+    uint64_t changed[REMOVED_CHANGED_MAX];
+    size_t changed_count, covered;
+};
+
+/* A round's waiter: an op without a request. */
+struct removed_lease {
+    struct op op;
+    struct service_removed *removed;
+    uint64_t handle;
+    const char *why;
+};
+
+static const struct inode *owner_of(const struct service *service, uint64_t handle)
+{
+    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), handle);
+    return chunk != NULL ? ns_chunk_owner(service->parts.ns, chunk) : NULL;
+}
+
+bool service_removed_extends(const struct service *service, uint64_t handle)
+{
+    const struct inode *owner = owner_of(service, handle);
+    return owner != NULL && !ns_is_removed(service->parts.ns, owner);
+}
+
+/* The leases that are out, as they are now. */
+static void collect(struct service *service, struct service_removed *removed)
+{
+    const void *cursor = NULL;
+    struct lease_grant grant;
+    size_t cap = 0;
+    free(removed->handles);
+    removed->handles = NULL;
+    removed->count = removed->next = 0;
+    while (lease_next_granted(service->leases, &cursor, &grant)) {
+        if (removed->count == cap) {
+            cap = cap == 0 ? REMOVED_FIRST_LEASES : 2 * cap;
+            uint64_t *handles = realloc(removed->handles, cap * sizeof(*handles));
+            if (handles == NULL) {
+                removed->again = true; /* the rest at the next tick */
+                return;
+            }
+            removed->handles = handles;
+        }
+        removed->handles[removed->count++] = grant.handle;
+    }
+}
+
+static void lease_ended(struct op *op, enum gfs_err err, const struct lease_grant *grant)
+{
+    struct removed_lease *ended =
+        (struct removed_lease *)((char *)op - offsetof(struct removed_lease, op));
+    ended->removed->settling--;
+    ended->removed->again |= err != GFS_OK;
+    log_event(LOG_INFO, "lease_ended", "handle=%016llx why=%s err=%s",
+              (unsigned long long)ended->handle, ended->why, gfs_err_name(err));
+    free(ended);
+}
+
+/* False: it could not be begun. */
+static bool end_lease(struct service *service, struct service_removed *removed,
+                      const struct chunk *chunk, const char *why)
+{
+    struct lease_chunk state;
+    struct removed_lease *ended = calloc(1, sizeof(*ended));
+    if (ended == NULL) {
+        return false;
+    }
+    service_lease_chunk(service, chunk, NULL, 0, &state);
+    ended->removed = removed;
+    ended->handle = chunk->handle;
+    ended->why = why;
+    ended->op.service = service;
+    ended->op.leased = lease_ended;
+    if (lease_settle(service->leases, &state, &ended->op.waiter) != GFS_OK) {
+        free(ended);
+        return false;
+    }
+    removed->settling++;
+    return true;
+}
+
+bool service_rights_full(const struct service *service)
+{
+    return service->removed->changed_count == REMOVED_CHANGED_MAX;
+}
+
+/* Of the file, or perhaps of one below the directory. */
+static bool has_leases(const struct service *service, const struct inode *inode)
+{
+    struct inode_attr attr;
+    uint32_t version;
+    uint16_t primary;
+    ns_attr(service->parts.ns, inode, &attr);
+    for (uint32_t i = 0; i < attr.chunk_count; i++) {
+        const struct chunk *chunk = ns_chunk_at(service->parts.ns, inode, i);
+        if (chunk != NULL && lease_holder(service->leases, chunk->handle, &version, &primary)) {
+            return true;
+        }
+    }
+    return ns_is_populated(inode);
+}
+
+void service_rights_changed(struct service *service, const struct inode *inode)
+{
+    struct service_removed *removed = service->removed;
+    if (service->parts.mint != NULL && has_leases(service, inode)) { /* else nobody has tokens */
+        assert(!service_rights_full(service));
+        removed->changed[removed->changed_count++] = inode_id(inode);
+    }
+}
+
+/* Why the lease of a chunk of this file has to end, or NULL. */
+static const char *why_over(const struct service *service, const struct inode *owner)
+{
+    const struct service_removed *removed = service->removed;
+    if (ns_is_kept(service->parts.ns, owner)) {
+        return "removed";
+    }
+    for (size_t i = 0; i < removed->covered; i++) {
+        if (ns_is_below(service->parts.ns, owner, removed->changed[i])) {
+            return "rights";
+        }
+    }
+    return NULL;
+}
+
+/* The last look is over: another one, if there is reason to. */
+static void look_again(struct service *service, struct service_removed *removed)
+{
+    uint64_t removals = ns_removals(service->parts.ns);
+    if (!removed->again) {
+        removed->changed_count -= removed->covered;
+        memmove(removed->changed, removed->changed + removed->covered,
+                removed->changed_count * sizeof(removed->changed[0]));
+        removed->covered = 0;
+    }
+    if (removed->again || removed->seen != removals || removed->changed_count > 0) {
+        removed->again = false;
+        removed->seen = removals;
+        removed->covered = removed->changed_count;
+        collect(service, removed);
+    }
+}
+
+void service_removed_look_again(struct service *service)
+{
+    service->removed->again = true;
+}
+
+void service_removed_tick(struct service *service)
+{
+    struct service_removed *removed = service->removed;
+    /* What was removed since does not wait for rounds that ask a dead server. Other rights do: only
+     * when every round has ended is it known that all tokens from before are over. */
+    if (removed->next == removed->count && (removed->settling == 0 || removed->covered == 0)) {
+        look_again(service, removed);
+    }
+    for (uint32_t i = 0;
+         i < REMOVED_LOOK && removed->next < removed->count &&
+         removed->settling < REMOVED_SETTLES_MAX && !journal_full(service->parts.journal);
+         i++) {
+        uint64_t handle = removed->handles[removed->next++];
+        const struct inode *owner = owner_of(service, handle);
+        const char *why = owner != NULL ? why_over(service, owner) : NULL;
+        uint32_t version;
+        uint16_t primary;
+        if (why != NULL && lease_holder(service->leases, handle, &version, &primary)) {
+            const struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), handle);
+            removed->again |= !end_lease(service, removed, chunk, why);
+        }
+    }
+    service_run_effects(service);
+}
+
+enum gfs_err service_removed_init(struct service *service)
+{
+    service->removed = calloc(1, sizeof(*service->removed));
+    return service->removed != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
+}
+
+void service_removed_free(struct service *service)
+{
+    if (service->removed != NULL) {
+        free(service->removed->handles);
+        free(service->removed);
+    }
+}

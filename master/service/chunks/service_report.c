@@ -1,0 +1,436 @@
+/*
+ * Chunk reports: what chunkservers say they hold, against what the master thinks.
+ *
+ * A report of a range also says what is not there. Where the server has more locations in a stripe
+ * of handles than the report lists (master/chunks/tally.h), every handle of the stripe is looked
+ * at. That is done in slices between other work; the reply waits for it, which paces the server.
+ */
+#include <stdlib.h>
+#include <string.h>
+#include <utlist.h>
+
+#include "chunks.h"
+#include "common/process/process.h"
+#include "master/servers/servers.h"
+
+#define SWEEP_SLICE 5000u
+#define SWEEPS_MAX  256u
+#define UNKNOWN_MAX 10000u /* told in one reply */
+
+struct service_sweep {
+    struct rpc_request *request;
+    uint16_t slot;
+    bool by_walk; /* over all chunks: there are fewer of them than handles in the spans */
+    uint32_t walk_at;
+    bool all_located; /* that the report lists, as is usual: none is looked up again */
+    bool ends_pass;   /* the range reaches the end of all handles */
+    struct service_sweep *prev, *next;
+    uint32_t span_count;
+    struct tally_span spans[]; /* still to be looked at, the last one first */
+};
+
+/* ---- one replica --------------------------------------------------------------------------- */
+
+static void set_location(struct service *service, struct chunk *chunk, uint16_t slot,
+                         enum chunk_location_state state)
+{
+    /* Full or out of memory: it is not handed out, and reported again. */
+    enum gfs_err err = chunk_add_location(ns_chunkmap(service->parts.ns), chunk, slot, state);
+    (void)err;
+}
+
+static void believe(struct service *service, struct chunk *chunk, uint16_t slot, uint32_t version)
+{
+    struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    if (lease_is_moving(service->leases, chunk->handle) || journal_full(service->parts.journal)) {
+        return; /* it is reported again */
+    }
+    enum gfs_err err =
+        ns_chunk_set_version(service->parts.ns, chunk, version, 0, &service->changes);
+    if (err != GFS_OK) {
+        changes_clear(&service->changes);
+        return;
+    }
+    journal_append(service->parts.journal, &service->changes, NULL);
+    service_event(service, EVENT_LATER_VERSION_BELIEVED, "handle=%016llx version=%u",
+                  (unsigned long long)chunk->handle, version);
+    for (uint32_t i = 0; i < chunk->location_count; i++) {
+        struct chunk_location location = chunk_location(map, chunk, i);
+        if (location.state == CHUNK_LOCATION_OK) {
+            set_location(service, chunk, location.server, CHUNK_LOCATION_STALE);
+        }
+    }
+    set_location(service, chunk, slot, CHUNK_LOCATION_OK);
+}
+
+void service_delete_replica(struct service *service, struct chunk *chunk, uint16_t slot)
+{
+    if (ns_origin(service->parts.ns)->keeps_unknown) {
+        return;
+    }
+    /* A round that failed may have left it with a later version than the chunk's. */
+    uint32_t version = lease_version_over(service->leases, chunk->handle, chunk->version);
+    /* When the server's list is full it is reported again. */
+    enum gfs_err err = collect_add(service->collect, slot, chunk->handle, version);
+    if (err == GFS_OK) {
+        (void)chunk_remove_location(ns_chunkmap(service->parts.ns), chunk, slot);
+    }
+}
+
+/* A stale replica is of no use once there are as many good ones as there should be. */
+static void judge_stale(struct service *service, struct chunk *chunk, uint16_t slot)
+{
+    if (service_good_replicas(service, chunk, slot) >= chunk->goal && !service->saw_impossible &&
+        !ns_origin(service->parts.ns)->keeps_unknown &&
+        !lease_is_live(service->leases, chunk->handle)) {
+        service_delete_replica(service, chunk, slot);
+    } else {
+        set_location(service, chunk, slot, CHUNK_LOCATION_STALE);
+    }
+}
+
+static void tell_corrupt(struct service *service, const struct chunk *chunk, uint16_t slot)
+{
+    enum chunk_location_state state;
+    if (chunk_find_location(ns_chunkmap(service->parts.ns), chunk, slot, &state) &&
+        state == CHUNK_LOCATION_CORRUPT) {
+        return; /* told before */
+    }
+    service_event(service, EVENT_REPLICA_BAD, "handle=%016llx addr=%s err=CORRUPT",
+                  (unsigned long long)chunk->handle, registry_get(&service->registry, slot)->addr);
+}
+
+/* Whose history is the wrong one the master cannot know: nothing is deleted any more until it is
+ * started again. */
+static void tell_impossible(struct service *service, struct registry_server *server,
+                            const Gfs__ChunkState *state)
+{
+    service->saw_impossible = true;
+    collect_hold(service->collect, true);
+    if (server->impossible_handle == 0) {
+        server->impossible_handle = state->handle;
+        server->impossible_version = state->version;
+        service_event(
+            service, EVENT_IMPOSSIBLE_CHUNK,
+            "handle=%016llx version=%u epoch=%u addr=%s hint=\"the master's directory is an "
+            "old copy, or the chunkserver's is of another cluster; nothing is deleted\"",
+            (unsigned long long)state->handle, state->version, service->parts.epoch, server->addr);
+    }
+}
+
+/*
+ * Who was not given the chunk's version has a stale replica at best, whatever he says: else he
+ * would be read from, be made primary, or be sent the chunk as a repair. He may be joining in the
+ * round under way. After a restore the records are older than the truth.
+ */
+static enum report_verdict distrust(const struct service *service, uint16_t slot, uint64_t handle,
+                                    enum report_verdict verdict)
+{
+    bool counts = verdict == REPORT_OK || verdict == REPORT_CORRUPT || verdict == REPORT_BELIEVE;
+    if (service->parts.mint == NULL || !counts || ns_origin(service->parts.ns)->keeps_unknown ||
+        !keepers_exclude(&ns_chunkmap(service->parts.ns)->keepers, handle,
+                         registry_get(&service->registry, slot)->keeper)) {
+        return verdict;
+    }
+    return lease_is_moving(service->leases, handle) ? REPORT_EARLY : REPORT_STALE;
+}
+
+static enum report_verdict apply(struct service *service, uint16_t slot,
+                                 const Gfs__ChunkState *state)
+{
+    struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), state->handle);
+    struct report_chunk known = {
+        .known = chunk != NULL,
+        .never_given = chunk == NULL && state->handle >= ns_handle_limit(service->parts.ns),
+    };
+    if (chunk != NULL) {
+        known.released = chunk_released(chunk);
+        known.version = chunk->version;
+        known.length_bytes = known.released ? 0 : chunk->length_bytes;
+        known.lost_epoch = ns_origin(service->parts.ns)->epoch;
+        known.leased = lease_is_live(service->leases, chunk->handle);
+    }
+    struct report_replica replica = {
+        .version = state->version,
+        .length_bytes = state->length,
+        .corrupt = state->corrupt,
+        .incoming = state->incoming,
+    };
+    enum report_verdict verdict = report_judge(&known, &replica, service->parts.epoch);
+    verdict = distrust(service, slot, state->handle, verdict);
+    switch (verdict) {
+    case REPORT_OK:
+        set_location(service, chunk, slot, CHUNK_LOCATION_OK);
+        service_keepers_adopt(service, chunk);
+        break;
+    case REPORT_STALE:
+        judge_stale(service, chunk, slot);
+        break;
+    case REPORT_CORRUPT:
+        tell_corrupt(service, chunk, slot);
+        set_location(service, chunk, slot, CHUNK_LOCATION_CORRUPT);
+        break;
+    case REPORT_INCOMING:
+        set_location(service, chunk, slot, CHUNK_LOCATION_INCOMING);
+        break;
+    case REPORT_BELIEVE:
+        believe(service, chunk, slot, state->version);
+        break;
+    case REPORT_RELEASED:
+        set_location(service, chunk, slot, CHUNK_LOCATION_OK);
+        break;
+    case REPORT_UNKNOWN:
+        if (!service_cow_makes(service, state->handle)) {
+            collect_unknown(service->collect, slot, state->handle, loop_now_ms());
+        }
+        break;
+    case REPORT_IMPOSSIBLE:
+        tell_impossible(service, registry_get(&service->registry, slot), state);
+        break;
+    case REPORT_EARLY:
+        break;
+    }
+    return verdict;
+}
+
+/* A round that did not get to its end, when the master died say, left the replica with a later
+ * version than the chunk has. The tokens of a shadow, which knows no rounds, do not reach it. */
+static bool is_out_of_reach(const struct service *service, const Gfs__ChunkState *state)
+{
+    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), state->handle);
+    return service->parts.mint != NULL && chunk != NULL && state->version > chunk->version &&
+           !lease_is_live(service->leases, state->handle) &&
+           !lease_is_moving(service->leases, state->handle);
+}
+
+/* A replica that is not sure of its bytes, or has bad ones, makes a round necessary. */
+static void apply_and_settle(struct service *service, uint16_t slot, const Gfs__ChunkState *state)
+{
+    enum report_verdict verdict = apply(service, slot, state);
+    if (verdict == REPORT_CORRUPT ||
+        (verdict == REPORT_OK && (state->unsettled || is_out_of_reach(service, state)))) {
+        service_settle_want(service, state->handle);
+    }
+}
+
+void service_apply_report(struct service *service, uint16_t slot, const Gfs__ChunkState *state)
+{
+    apply_and_settle(service, slot, state);
+}
+
+/* ---- a range of them ----------------------------------------------------------------------- */
+
+static int compare_handle(const void *key, const void *element)
+{
+    uint64_t handle = *(const uint64_t *)key;
+    const Gfs__ChunkState *state = *(Gfs__ChunkState *const *)element;
+    return handle < state->handle ? -1 : handle > state->handle;
+}
+
+static void end_sweep(struct service *service, struct service_sweep *take_sweep)
+{
+    DL_DELETE(service->sweeps, take_sweep);
+    struct registry_server *server = registry_get(&service->registry, take_sweep->slot);
+    if (take_sweep->ends_pass && !server->reported) {
+        server->reported = true;
+        server->known = true;
+        service->unheard[server->slot] = false;
+        service_event(service, EVENT_CHUNKSERVER_REPORTED, "addr=%s", server->addr);
+    }
+    const Gfs__ChunkReportRequest *msg = (const void *)take_sweep->request->msg;
+    Gfs__ChunkReportReply reply = GFS__CHUNK_REPORT_REPLY__INIT;
+    uint64_t *unknown = take_sweep->all_located ? NULL : malloc(UNKNOWN_MAX * sizeof(*unknown));
+    for (size_t i = 0; unknown != NULL && i < msg->n_chunks; i++) {
+        uint64_t handle = msg->chunks[i]->handle;
+        if (reply.n_unknown < UNKNOWN_MAX &&
+            chunkmap_find(ns_chunkmap(service->parts.ns), handle) == NULL) {
+            unknown[reply.n_unknown++] = handle;
+        }
+    }
+    reply.unknown = unknown;
+    rpc_reply(take_sweep->request, &reply.base, NULL);
+    free(unknown);
+    free(take_sweep);
+}
+
+/* The next chunk of the range; false: there is none. *ret_chunk may be NULL, or out of the range.
+ */
+static bool next_chunk(const struct chunkmap *map, struct service_sweep *sweep,
+                       struct chunk **ret_chunk)
+{
+    if (sweep->by_walk) {
+        *ret_chunk = chunkmap_walk(map, &sweep->walk_at);
+        return *ret_chunk != NULL;
+    }
+    if (sweep->span_count == 0) {
+        return false;
+    }
+    struct tally_span *span = &sweep->spans[sweep->span_count - 1];
+    sweep->span_count -= span->first == span->last;
+    *ret_chunk = chunkmap_find(map, span->first++);
+    return true;
+}
+
+static bool report_lists(const Gfs__ChunkReportRequest *msg, uint64_t handle)
+{
+    return msg->n_chunks > 0 && bsearch(&handle, msg->chunks, msg->n_chunks, sizeof(*msg->chunks),
+                                        compare_handle) != NULL;
+}
+
+/* One slice. A chunk with a lease out may not have been written yet, or only since the report. */
+static bool sweep_slice(struct service *service, struct service_sweep *sweep)
+{
+    const Gfs__ChunkReportRequest *msg = (const void *)sweep->request->msg;
+    struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    for (uint32_t i = 0; i < SWEEP_SLICE; i++) {
+        struct chunk *chunk;
+        enum chunk_location_state state;
+        if (!next_chunk(map, sweep, &chunk)) {
+            return true;
+        }
+        if (chunk != NULL && chunk->handle >= msg->first && chunk->handle <= msg->last &&
+            chunk_find_location(map, chunk, sweep->slot, &state) &&
+            !report_lists(msg, chunk->handle) && !lease_is_live(service->leases, chunk->handle)) {
+            (void)chunk_remove_location(map, chunk, sweep->slot);
+        }
+    }
+    return false;
+}
+
+static void post_sweep(struct service *service)
+{
+    if (service->sweeps != NULL && !service->sweep_posted) {
+        service->sweep_posted = true;
+        loop_post(service->parts.loop, &service->sweep_task);
+    }
+}
+
+static void run_sweeps(struct loop_task *task)
+{
+    struct service *service =
+        (struct service *)((char *)task - offsetof(struct service, sweep_task));
+    service->sweep_posted = false;
+    struct service_sweep *sweep = service->sweeps;
+    if (sweep == NULL) {
+        return;
+    }
+    if (sweep_slice(service, sweep)) {
+        end_sweep(service, sweep);
+    } else { /* turns */
+        DL_DELETE(service->sweeps, sweep);
+        DL_APPEND(service->sweeps, sweep);
+    }
+    post_sweep(service);
+}
+
+void service_sweep_drop(struct service *service, uint16_t slot)
+{
+    struct service_sweep *sweep, *tmp;
+    DL_FOREACH_SAFE (service->sweeps, sweep, tmp) {
+        if (sweep->slot == slot) {
+            DL_DELETE(service->sweeps, sweep);
+            service_refuse(sweep->request, GFS_ERR_UNKNOWN_SERVER, "register first");
+            free(sweep);
+        }
+    }
+}
+
+static const char *report_fault(const Gfs__ChunkReportRequest *msg)
+{
+    if (msg->first > msg->last) {
+        return "the range ends before it begins";
+    }
+    uint64_t least = msg->first;
+    for (size_t i = 0; i < msg->n_chunks; i++) {
+        uint64_t handle = msg->chunks[i]->handle;
+        if (handle < least || handle > msg->last || (i > 0 && handle == least)) {
+            return "the chunks are not in order, or outside of the range";
+        }
+        least = handle;
+    }
+    return NULL;
+}
+
+static bool is_located(const struct chunkmap *map, uint64_t handle, uint16_t slot)
+{
+    const struct chunk *chunk = chunkmap_find(map, handle);
+    enum chunk_location_state state;
+    return chunk != NULL && chunk_find_location(map, chunk, slot, &state);
+}
+
+/* A server's chunks are far apart in memory, so they are fetched in groups. True: each has its
+ * location there now. */
+static bool apply_all(struct service *service, uint16_t slot, const Gfs__ChunkReportRequest *msg)
+{
+    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    uint64_t handles[INDEX_PREFETCH_MAX] = {0};
+    bool all_located = true;
+    for (size_t at = 0; at < msg->n_chunks; at += INDEX_PREFETCH_MAX) {
+        size_t count = 0;
+        for (; count < INDEX_PREFETCH_MAX && at + count < msg->n_chunks; count++) {
+            handles[count] = msg->chunks[at + count]->handle;
+        }
+        chunkmap_prefetch_all(map, handles, count);
+        for (size_t i = 0; i < count; i++) {
+            apply_and_settle(service, slot, msg->chunks[at + i]);
+            all_located = all_located && is_located(map, handles[i], slot);
+        }
+    }
+    return all_located;
+}
+
+/* After the report was applied: where may the server have locations that it does not list? */
+static void plan_sweep(const struct chunkmap *map, struct service_sweep *sweep)
+{
+    const Gfs__ChunkReportRequest *msg = (const void *)sweep->request->msg;
+    uint32_t last = tally_stripe_of(&map->tally, msg->last);
+    uint64_t handles = 0;
+    size_t at = 0;
+    for (uint32_t stripe = tally_stripe_of(&map->tally, msg->first); stripe <= last; stripe++) {
+        struct tally_span span = map->tally.stripes[stripe];
+        uint32_t listed = 0;
+        for (; at < msg->n_chunks && msg->chunks[at]->handle <= span.last; at++) {
+            listed += sweep->all_located || is_located(map, msg->chunks[at]->handle, sweep->slot);
+        }
+        span.first = span.first > msg->first ? span.first : msg->first;
+        span.last = span.last < msg->last ? span.last : msg->last;
+        if (span.first <= span.last && !tally_is(&map->tally, sweep->slot, stripe, listed)) {
+            sweep->spans[sweep->span_count++] = span;
+            handles += span.last - span.first;
+        }
+    }
+    sweep->by_walk = handles > map->live_count;
+}
+
+void service_chunk_report(struct service *service, struct rpc_request *take_request)
+{
+    const Gfs__ChunkReportRequest *msg = (const void *)take_request->msg;
+    const char *fault = report_fault(msg);
+    if (fault != NULL) {
+        service_refuse(take_request, GFS_ERR_INVAL, fault);
+        return;
+    }
+    const struct registry_server *server = registry_find(&service->registry, take_request->peer_id);
+    if (server == NULL || !server->up || server->link != take_request->conn) {
+        service_refuse(take_request, GFS_ERR_UNKNOWN_SERVER, "register first");
+        return;
+    }
+    size_t waiting;
+    struct service_sweep *sweep;
+    DL_COUNT(service->sweeps, sweep, waiting);
+    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    size_t bytes = sizeof(*sweep) + map->tally.stripe_count * sizeof(sweep->spans[0]);
+    sweep = waiting < SWEEPS_MAX ? calloc(1, bytes) : NULL;
+    if (sweep == NULL) {
+        service_refuse(take_request, GFS_ERR_BUSY, "too many reports at once");
+        return;
+    }
+    sweep->all_located = apply_all(service, server->slot, msg);
+    sweep->request = take_request;
+    sweep->slot = server->slot;
+    plan_sweep(map, sweep);
+    sweep->ends_pass = msg->last == UINT64_MAX;
+    DL_APPEND(service->sweeps, sweep);
+    service->sweep_task.fn = run_sweeps;
+    post_sweep(service);
+}

@@ -1,0 +1,31 @@
+/*
+ * explain: requests that ask how the cluster does: fsck, why, whatif, top. Door of
+ * master/service/explain. Floor 6.
+ */
+#ifndef MASTER_SERVICE_EXPLAIN_ROOM_H
+#define MASTER_SERVICE_EXPLAIN_ROOM_H
+
+#include "master/service/op/op.h"
+
+/* ---- service_top.c ---- */
+enum gfs_err service_top_init(struct service *service) GFS_MUST_CHECK;
+void service_top_free(struct service *service);
+/* After a request's handler, which began then (clock_now_us). */
+void service_top_end(struct service *service, uint32_t type, uint64_t began_us);
+
+/* ---- service_recount.c ---- */
+/* A count that nobody drives on is let go. */
+void service_recount_tick(struct service *service);
+void service_recount_free(struct service *service);
+
+/* ---- handlers, by file ---- */
+/* service_fsck.c */
+service_handler_fn service_fsck;
+/* service_top.c */
+service_handler_fn service_top;
+/* service_whatif.c */
+service_handler_fn service_whatif;
+/* service_why.c */
+service_handler_fn service_why;
+
+#endif

@@ -1,0 +1,143 @@
+/*
+ * fsck: every chunk that is not as it should be, with the path of its file; at last, of everything,
+ * the counts that are kept (service_recount.c). A request looks at a slice; the place to go on is
+ * the caller's to keep, so nothing waits here for one who has gone.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "master/service/chunks/chunks.h"
+#include "service_explain.h"
+
+#define FSCK_SLICE         20000u
+#define FSCK_FOUND_MAX     200u         /* in a reply */
+#define FSCK_REPLY_BYTES   (256u << 10) /* about, of what was found */
+#define FSCK_REPLICA_BYTES 200u
+#define FSCK_ORPHANS_PAGE  1000u
+#define FSCK_ORPHANS_MAX   100000u /* more are not listed */
+
+struct fsck {
+    struct op *op;
+    const struct inode *top;
+    Gfs__FsckReply *reply;
+    struct repair_view view;
+    size_t bytes;
+};
+
+static bool fsck_chunk(void *arg, const struct inode *file, uint32_t index,
+                       const struct chunk *chunk)
+{
+    struct fsck *fsck = arg;
+    struct explain_health health;
+    const struct ns_user user = service_user(fsck->op->request);
+    if (!ns_may_list(fsck->op->service->parts.ns, &user, fsck->top, file)) {
+        return true;
+    }
+    explain_health(fsck->op->service, chunk, &fsck->view, &health);
+    if (health.found == 0) {
+        return true;
+    }
+    if (fsck->reply->n_found == FSCK_FOUND_MAX || fsck->bytes > FSCK_REPLY_BYTES) {
+        return false;
+    }
+    Gfs__CheckedChunk *checked = explain_chunk(fsck->op, file, index, chunk, &health);
+    if (checked == NULL) {
+        return false;
+    }
+    fsck->reply->found[fsck->reply->n_found++] = checked;
+    fsck->bytes += checked->path.len + (checked->n_replicas + 1) * FSCK_REPLICA_BYTES;
+    return true;
+}
+
+/* True: all files were seen. */
+static bool fsck_files(struct fsck *fsck, const Gfs__CheckPlace *from)
+{
+    struct op *op = fsck->op;
+    struct ns_check place = {.inode = from->inode, .chunk = from->chunk};
+    fsck->reply->found = op_alloc(op, FSCK_FOUND_MAX, sizeof(Gfs__CheckedChunk *));
+    if (fsck->reply->found == NULL) {
+        return false;
+    }
+    bool more =
+        ns_check_run(op->service->parts.ns, &place, fsck->top, FSCK_SLICE, fsck_chunk, fsck);
+    fsck->reply->files = place.files;
+    fsck->reply->chunks = place.chunks;
+    fsck->reply->next->inode = place.inode;
+    fsck->reply->next->chunk = place.chunk;
+    return !more;
+}
+
+/* True: all were listed. */
+static bool fsck_orphans(struct fsck *fsck, uint64_t from)
+{
+    struct op *op = fsck->op;
+    struct service *service = op->service;
+    struct collect_orphan *list = op_alloc(op, FSCK_ORPHANS_PAGE, sizeof(*list));
+    Gfs__Orphan **pointers = op_alloc(op, FSCK_ORPHANS_PAGE, sizeof(*pointers));
+    Gfs__Orphan *orphans = op_alloc(op, FSCK_ORPHANS_PAGE, sizeof(*orphans));
+    if (list == NULL || pointers == NULL || orphans == NULL || from >= FSCK_ORPHANS_MAX) {
+        return true;
+    }
+    uint64_t at = from, now_ms = loop_now_ms();
+    size_t count = collect_orphans(service->collect, &at, list, FSCK_ORPHANS_PAGE);
+    for (size_t i = 0; i < count; i++) {
+        const struct registry_server *server = registry_get(&service->registry, list[i].slot);
+        gfs__orphan__init(&orphans[i]);
+        orphans[i].handle = list[i].handle;
+        orphans[i].addr = (char *)op_copy(op, server->addr, strlen(server->addr) + 1).data;
+        orphans[i].age_ms = now_ms - list[i].first_ms;
+        pointers[i] = &orphans[i];
+    }
+    fsck->reply->orphans = pointers;
+    fsck->reply->n_orphans = count;
+    fsck->reply->next->orphan = at;
+    return count < FSCK_ORPHANS_PAGE;
+}
+
+static void fsck_run(struct op *op, const struct inode *top, const Gfs__CheckPlace *from)
+{
+    struct fsck fsck = {.op = op, .top = top};
+    service_repair_view(op->service, &fsck.view);
+    fsck.reply = op_alloc(op, 1, sizeof(*fsck.reply));
+    Gfs__CheckPlace *next = op_alloc(op, 1, sizeof(*next));
+    if (fsck.reply == NULL || next == NULL) {
+        op_finish(op);
+        return;
+    }
+    gfs__fsck_reply__init(fsck.reply);
+    gfs__check_place__init(next);
+    fsck.reply->next = next;
+    if (!from->files_done) {
+        next->files_done = fsck_files(&fsck, from);
+    } else if (!from->orphans_done) {
+        next->files_done = true;
+        next->orphans_done = fsck_orphans(&fsck, from->orphan);
+        next->done = next->orphans_done && inode_id(top) != NS_ROOT_INODE;
+    } else {
+        next->files_done = next->orphans_done = true;
+        /* The place is the caller's word, and the count names any directory. */
+        next->done = service_user(op->request).ids != NULL ||
+                     service_recount_run(op, from->recount, fsck.reply);
+    }
+    op->reply = &fsck.reply->base;
+    op_finish(op);
+}
+
+void service_fsck(struct service *service, struct rpc_request *take_request)
+{
+    static const Gfs__CheckPlace beginning = GFS__CHECK_PLACE__INIT;
+    const Gfs__FsckRequest *msg = (const void *)take_request->msg;
+    struct op *op = op_new(service, take_request);
+    if (op == NULL) {
+        return;
+    }
+    struct inode *top;
+    enum gfs_err err = explain_is_early(service)
+                           ? GFS_ERR_STARTING
+                           : ns_lookup(service->parts.ns, msg->path.data, msg->path.len, &top);
+    if (err != GFS_OK) {
+        op_fail(op, err, 0, err == GFS_ERR_STARTING ? "chunkservers are still to report" : NULL);
+        return;
+    }
+    fsck_run(op, top, msg->place != NULL ? msg->place : &beginning);
+}

@@ -1,0 +1,406 @@
+/*
+ * why: how one chunk, file, directory or chunkserver does, what is planned for it, what blocks
+ * that, and what has happened to it lately, as far as the kept events tell.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/process/process.h"
+#include "master/service/chunks/chunks.h"
+#include "service_explain.h"
+#include "service_why_lines.h"
+
+#define WHY_LOOKS_MAX    20000u /* chunks of a file, and events */
+#define WHY_HANDLE_CHARS 16u
+
+/* ---- history -------------------------------------------------------------------------------- */
+
+/* The value of key= in the text, up to the next space. */
+static bool value_of(const char *text, const char *key, char *ret_value, size_t value_bytes)
+{
+    size_t key_len = strlen(key);
+    for (const char *at = strstr(text, key); at != NULL; at = strstr(at + 1, key)) {
+        if ((at == text || at[-1] == ' ') && at[key_len] == '=') {
+            size_t len = strcspn(at + key_len + 1, " ");
+            snprintf(ret_value, value_bytes, "%.*s", (int)len, at + key_len + 1);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* One of those that hold, or held, the chunk. */
+static bool holds(const struct why *why, const char *addr)
+{
+    const struct service *service = why->op->service;
+    for (uint32_t i = 0; i < why->chunk->location_count; i++) {
+        struct chunk_location location =
+            chunk_location(ns_chunkmap(service->parts.ns), why->chunk, i);
+        if (strcmp(registry_get(&service->registry, location.server)->addr, addr) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_about(const struct why *why, const struct event *event)
+{
+    const struct service *service = why->op->service;
+    char value[REGISTRY_ADDR_MAX_BYTES], uuid[37];
+    bool has_handle = value_of(event->text, "handle", value, sizeof(value));
+    uint64_t handle = has_handle ? strtoull(value, NULL, 16) : 0;
+    if (why->file != NULL) {
+        const struct chunk *chunk =
+            handle != 0 ? chunkmap_find(ns_chunkmap(service->parts.ns), handle) : NULL;
+        return chunk != NULL && !chunk_released(chunk) &&
+               ns_chunk_owner(service->parts.ns, chunk) == why->file;
+    }
+    if (why->handle != 0 && has_handle) {
+        return handle == why->handle;
+    }
+    if (why->chunk != NULL) { /* what became of its servers */
+        return value_of(event->text, "addr", value, sizeof(value)) &&
+               (event->kind == EVENT_CHUNKSERVER_UP || event->kind == EVENT_CHUNKSERVER_DOWN ||
+                event->kind == EVENT_DISK_HANGS || event->kind == EVENT_DISK_MOVES) &&
+               holds(why, value);
+    }
+    if (why->server == NULL) {
+        return false;
+    }
+    uuid_format(why->server->uuid, uuid);
+    return (value_of(event->text, "server", value, sizeof(value)) && strcmp(value, uuid) == 0) ||
+           (value_of(event->text, "addr", value, sizeof(value)) &&
+            strcmp(value, why->server->addr) == 0);
+}
+
+static void fill_history(struct why *why)
+{
+    const struct events *events = why->op->service->events;
+    uint64_t found[WHY_HISTORY_MAX], count = 0;
+    struct event event;
+    for (uint64_t at = events_last(events, WHY_LOOKS_MAX); events_find(events, at, &event);
+         at = event.sequence + 1) {
+        if (is_about(why, &event)) {
+            found[count++ % WHY_HISTORY_MAX] = event.sequence;
+        }
+    }
+    uint64_t first = count > WHY_HISTORY_MAX ? count - WHY_HISTORY_MAX : 0;
+    for (uint64_t i = first; i < count; i++) {
+        Gfs__Event *shown = op_alloc(why->op, 1, sizeof(*shown));
+        if (shown == NULL || !events_find(events, found[i % WHY_HISTORY_MAX], &event)) {
+            return;
+        }
+        service_events_fill(why->op, &event, shown);
+        why->reply->history[why->reply->n_history++] = shown;
+    }
+}
+
+/* ---- a chunk -------------------------------------------------------------------------------- */
+
+static void chunk_verdict(struct why *why, const struct chunk *chunk,
+                          const struct explain_health *health)
+{
+    uint32_t found = health->found;
+    if (chunk->length_bytes == 0) {
+        why_verdict(why, "nothing was committed to it: there is nothing to lose");
+    } else if (found & 1u << GFS__CHECK_FOUND__FOUND_LOST) {
+        why_verdict(why,
+                    "lost while its servers are away: no replica is good on a server that is up");
+    } else if (found & 1u << GFS__CHECK_FOUND__FOUND_UNDER) {
+        why_verdict(why, "under-replicated: %u of %u replicas are good", health->good, chunk->goal);
+    } else if (found & 1u << GFS__CHECK_FOUND__FOUND_CORRUPT) {
+        why_verdict(why, "a replica is corrupt; %u of %u are good", health->good, chunk->goal);
+    } else if (found & 1u << GFS__CHECK_FOUND__FOUND_OVER) {
+        why_verdict(why, "over-replicated: %u good replicas, %u are wanted", health->good,
+                    chunk->goal);
+    } else if (health->off_label) {
+        why_verdict(why, "replicas are on chunkservers without its label, %s",
+                    service_chunk_label_word(why->op->service->parts.ns, chunk));
+    } else if (found & 1u << GFS__CHECK_FOUND__FOUND_MISPLACED) {
+        why_verdict(why, "its replicas are on fewer racks (%u) than they could be", health->racks);
+    } else {
+        why_verdict(why, "as it should be: %u of %u replicas are good", health->good, chunk->goal);
+    }
+}
+
+static void chunk_facts(struct why *why, const struct chunk *chunk)
+{
+    struct service *service = why->op->service;
+    uint32_t version;
+    uint16_t primary;
+    why_fact(why, "version", "%u", chunk->version);
+    why_fact(why, "length", "%u", chunk->length_bytes);
+    why_fact(why, "goal", "%u", chunk->goal);
+    why_fact(why, "files", "%u", chunk->references);
+    if (lease_holder(service->leases, chunk->handle, &version, &primary)) {
+        why_fact(why, "lease", "version %u, its primary is %s", version,
+                 registry_get(&service->registry, primary)->addr);
+    } else {
+        why_fact(why, "lease", "%s",
+                 lease_is_moving(service->leases, chunk->handle) ? "a round is under way" : "none");
+    }
+    if (service_settle_is_wanted(service, chunk->handle)) {
+        why_planned(why,
+                    "its replicas are to be compared, and those that differ brought up to date");
+    }
+}
+
+static void why_chunk(struct why *why, const struct chunk *chunk)
+{
+    struct op *op = why->op;
+    const struct inode *file = ns_chunk_owner(op->service->parts.ns, chunk);
+    char name[WHY_HANDLE_CHARS + 1];
+    snprintf(name, sizeof(name), "%016" PRIx64, chunk->handle);
+    why->handle = chunk->handle;
+    why->chunk = chunk;
+    why->reply->kind = (char *)(uintptr_t) "chunk";
+    why->reply->name = op_copy(op, name, WHY_HANDLE_CHARS);
+    if (chunk_released(chunk)) {
+        why_verdict(why, "no file has it any more");
+        why_planned(why, "deletion of its replicas, %" PRIu64 " s after the file's removal",
+                    chunk->released_s != 0 ? op->service->parts.options->collect_delay_s : 0);
+        return;
+    }
+    struct explain_health health;
+    struct repair_view view;
+    service_repair_view(op->service, &view);
+    explain_health(op->service, chunk, &view, &health);
+    Gfs__CheckedChunk *checked = explain_chunk(op, file, 0, chunk, &health);
+    if (checked != NULL) {
+        why->reply->chunks[why->reply->n_chunks++] = checked;
+    }
+    chunk_verdict(why, chunk, &health);
+    chunk_facts(why, chunk);
+    explain_repair(why->op->service, chunk, why);
+}
+
+/* ---- a path --------------------------------------------------------------------------------- */
+
+static void file_chunks(struct why *why, const struct inode *file, uint32_t count)
+{
+    struct op *op = why->op;
+    uint32_t looks = count < WHY_LOOKS_MAX ? count : WHY_LOOKS_MAX;
+    struct repair_view view;
+    service_repair_view(op->service, &view);
+    for (uint32_t i = 0; i < looks; i++) {
+        const struct chunk *chunk = ns_chunk_at(op->service->parts.ns, file, i);
+        struct explain_health health;
+        if (chunk == NULL) {
+            continue;
+        }
+        explain_health(op->service, chunk, &view, &health);
+        if (health.found == 0) {
+            continue;
+        }
+        why->reply->bad_chunks++;
+        if (why->reply->n_chunks == WHY_CHUNKS_MAX) {
+            continue;
+        }
+        Gfs__CheckedChunk *checked = explain_chunk(op, file, i, chunk, &health);
+        if (checked == NULL) {
+            return;
+        }
+        if (why->reply->n_chunks == 0) {
+            chunk_verdict(why, chunk, &health);
+            explain_repair(why->op->service, chunk, why);
+        }
+        why->reply->chunks[why->reply->n_chunks++] = checked;
+    }
+}
+
+static void why_path(struct why *why, const struct inode *inode)
+{
+    struct inode_attr attr;
+    ns_attr(why->op->service->parts.ns, inode, &attr);
+    why->reply->name = explain_path(why->op, inode);
+    why_fact(why, "inode", "%" PRIu64, attr.inode);
+    why_fact(why, "goal", "%u", attr.goal);
+    if (attr.type == INODE_DIR) {
+        why->reply->kind = (char *)(uintptr_t) "directory";
+        why_fact(why, "entries", "%u", attr.entry_count);
+        why_verdict(why, "a directory: gfsctl fsck tells of all below it");
+        return;
+    }
+    why->reply->kind = (char *)(uintptr_t) "file";
+    why->file = inode;
+    why_fact(why, "size", "%" PRIu64, attr.length_bytes);
+    why_fact(why, "chunks", "%u", attr.chunk_count);
+    file_chunks(why, inode, attr.chunk_count);
+    if (why->reply->bad_chunks == 0) {
+        why_verdict(why, "as it should be: every chunk has its replicas");
+    } else if (why->reply->bad_chunks > 1) {
+        why_verdict(why, "%" PRIu64 " of %u chunks are not as they should be",
+                    why->reply->bad_chunks, attr.chunk_count);
+    }
+}
+
+/* ---- a chunkserver -------------------------------------------------------------------------- */
+
+static void server_facts(struct why *why, const struct registry_server *server)
+{
+    uint64_t now_ms = loop_now_ms();
+    const struct registry_load *load = &server->load;
+    why_fact(why, "addr", "%s", server->addr);
+    why_fact(why, "rack", "%s", server->rack);
+    why_fact(why, "labels", "%s", server->label_count > 0 ? server->label_text : "none");
+    why_fact(why, "version", "%s", server->version);
+    why_fact(why, "chunks", "%" PRIu64, load->chunk_count);
+    why_fact(why, "used", "%" PRIu64, load->used_bytes);
+    why_fact(why, "capacity", "%" PRIu64, load->capacity_bytes);
+    why_fact(why, "requests", "%u", load->requests);
+    if (server->heard_ms > 0 && now_ms >= server->heard_ms) {
+        why_fact(why, "heard_s_ago", "%" PRIu64, (now_ms - server->heard_ms) / 1000);
+    }
+    why_fact(why, "reported", "%s", server->reported ? "yes" : "no");
+    why_fact(why, "to_delete", "%zu", collect_due_count(why->op->service->collect, server->slot));
+}
+
+static void drain_reasons(struct why *why, const struct drain *drain)
+{
+    if (drain->drained) {
+        why_planned(why, "nothing: it is drained and can be stopped; gfsctl undrain takes it back");
+        return;
+    }
+    why_planned(why, "its replicas go to other chunkservers; gfsctl undrain takes it back");
+    if (drain->left.blocked > 0) {
+        why_blocked(why,
+                    "%" PRIu64 " of %" PRIu64
+                    " chunks have nowhere to go: add a server, or lower goals",
+                    drain->left.blocked, drain->left.chunks);
+    } else if (drain->left.chunks > 0 && drain_eta_ms(drain) != DRAIN_ETA_UNKNOWN) {
+        why_planned(why, "%" PRIu64 " chunks are left, about %" PRIu64 " s", drain->left.chunks,
+                    (drain_eta_ms(drain) + 999) / 1000);
+    }
+    if (drain->left.open > 0) {
+        why_blocked(why, "%" PRIu64 " chunks are being written there", drain->left.open);
+    }
+}
+
+static void server_reasons(struct why *why, const struct registry_server *server)
+{
+    uint64_t now_ms = loop_now_ms();
+    if (!server->up) {
+        why_blocked(why,
+                    "it is down: start it again, or gfsctl forget it if it will not come back");
+    }
+    if (server->up && !server->reported) {
+        why_blocked(why, "its first full report has not ended: what it holds is not known yet");
+    }
+    if (server->load.hangs) {
+        why_blocked(why, "its disk answers nothing: no new chunks, and no leases");
+    } else if (server->up && registry_is_failing(server)) {
+        why_blocked(why, "its disk fails: no new chunks, and no leases: %s", server->load.failing);
+        why_planned(why, "what it has is copied to other chunkservers, from others where they have "
+                         "it; replace the disk");
+    }
+    if (server->displaced) {
+        why_blocked(why, "an empty server at its address was refused: is its disk not mounted? If "
+                         "it is lost for good: gfsctl forget");
+    }
+    if (server->load.read_only) {
+        why_blocked(why, "its disk is nearly full: no new chunks");
+    }
+    if (server->slow) {
+        why_blocked(why, "it is slow for long: no new chunks, and it is no primary");
+    }
+    if (server->duty == REGISTRY_DRAINING) {
+        drain_reasons(why, &server->drain);
+    }
+    if (server->duty == REGISTRY_MAINTENANCE && server->maintenance_until_ms > now_ms) {
+        why_planned(why, "maintenance for another %" PRIu64 " s: its replicas are waited for",
+                    (server->maintenance_until_ms - now_ms) / 1000);
+    }
+}
+
+static void why_server(struct why *why, const struct registry_server *server)
+{
+    char uuid[37];
+    uuid_format(server->uuid, uuid);
+    why->server = server;
+    why->reply->kind = (char *)(uintptr_t) "server";
+    why->reply->name = op_copy(why->op, uuid, strlen(uuid));
+    server_facts(why, server);
+    server_reasons(why, server);
+    if (!server->up) {
+        why_verdict(why, "down for %" PRIu64 " s",
+                    loop_now_ms() > server->down_since_ms
+                        ? (loop_now_ms() - server->down_since_ms) / 1000
+                        : 0);
+    } else {
+        why_verdict(why, "up%s%s%s%s", server->duty == REGISTRY_DRAINING ? ", draining" : "",
+                    server->duty == REGISTRY_MAINTENANCE ? ", in maintenance" : "",
+                    registry_is_failing(server) ? ", failing: disk" : "",
+                    server->slow ? ", slow" : "");
+    }
+}
+
+/* ---- the request ---------------------------------------------------------------------------- */
+
+static bool parse_handle(const char *text, uint64_t *ret_handle)
+{
+    if (strlen(text) != WHY_HANDLE_CHARS ||
+        strspn(text, "0123456789abcdefABCDEF") != WHY_HANDLE_CHARS) {
+        return false;
+    }
+    *ret_handle = strtoull(text, NULL, 16);
+    return true;
+}
+
+/* A path begins with a slash; a handle is 16 hex digits; all else names a server. */
+static enum gfs_err explain_what(struct why *why, const Gfs__WhyRequest *msg)
+{
+    struct op *op = why->op;
+    struct service *service = op->service;
+    char name[REGISTRY_ADDR_MAX_BYTES];
+    uint64_t handle;
+    snprintf(name, sizeof(name), "%.*s", (int)(msg->what.len < 63 ? msg->what.len : 63),
+             (const char *)msg->what.data);
+    if (msg->what.len > 0 && msg->what.data[0] == '/') {
+        struct inode *inode;
+        enum gfs_err err = ns_lookup(service->parts.ns, msg->what.data, msg->what.len, &inode);
+        if (err == GFS_OK) {
+            why_path(why, inode);
+        }
+        return err;
+    }
+    const struct chunk *chunk =
+        parse_handle(name, &handle) ? chunkmap_find(ns_chunkmap(service->parts.ns), handle) : NULL;
+    if (chunk != NULL) {
+        why_chunk(why, chunk);
+        return GFS_OK;
+    }
+    struct registry_server *server;
+    enum gfs_err err = registry_by_name(&service->registry, name, &server, op->detail);
+    if (err == GFS_OK) {
+        why_server(why, server);
+    } else if (err == GFS_ERR_NO_SUCH_SERVER) {
+        snprintf(op->detail, sizeof(op->detail),
+                 "\"%.40s\" is no path, no chunk's handle and no chunkserver", name);
+    }
+    return err;
+}
+
+void service_why(struct service *service, struct rpc_request *take_request)
+{
+    const Gfs__WhyRequest *msg = (const void *)take_request->msg;
+    struct op *op = op_new(service, take_request);
+    if (op == NULL) {
+        return;
+    }
+    service_events_save(service);
+    struct why why;
+    if (!why_init(&why, op)) {
+        op_finish(op);
+        return;
+    }
+    enum gfs_err err = explain_is_early(service) ? GFS_ERR_STARTING : explain_what(&why, msg);
+    if (err != GFS_OK) {
+        op_fail(op, err, 0, op->detail);
+        return;
+    }
+    fill_history(&why);
+    op->reply = &why.reply->base;
+    op_finish(op);
+}

@@ -1,0 +1,136 @@
+/* What repair says of a chunk, in words: for why and whatif. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "master/service/chunks/chunks.h"
+#include "service_explain.h"
+#include "service_why_lines.h"
+
+static const char *addr_of(const struct service *service, uint16_t slot)
+{
+    const struct registry_server *server = registry_get(&service->registry, slot);
+    return server != NULL ? server->addr : "?";
+}
+
+static void say_copy(const struct service *service, const struct repair_copy *copy, struct why *why)
+{
+    unsigned percent = copy->blocks_total > 0
+                           ? (unsigned)((uint64_t)copy->blocks_done * 100 / copy->blocks_total)
+                           : 0;
+    switch ((enum repair_state)copy->state) {
+    case REPAIR_COPYING:
+        why_planned(why, "a copy from %s to %s is under way: %u %%, for %" PRIu64 " s",
+                    addr_of(service, copy->source), addr_of(service, copy->target), percent,
+                    (loop_now_ms() - copy->began_ms) / 1000);
+        break;
+    case REPAIR_JOINING:
+        why_planned(why, "the copy on %s is complete; a round of all replicas makes it good",
+                    addr_of(service, copy->target));
+        break;
+    case REPAIR_TRIMMING:
+        why_planned(why, "the replica on %s is one too many; a round without it is under way",
+                    addr_of(service, copy->target));
+        break;
+    }
+}
+
+/* Servers that could take another replica. */
+static uint32_t count_targets(const struct service *service, const struct chunk *chunk)
+{
+    uint64_t label = service_chunk_label(service->parts.ns, chunk);
+    uint32_t count = 0;
+    for (size_t i = 0; i < service->registry.count; i++) {
+        const struct registry_server *server = service->registry.servers[i];
+        enum chunk_location_state state;
+        bool holds =
+            chunk_find_location(ns_chunkmap(service->parts.ns), chunk, (uint16_t)i, &state) &&
+            state == CHUNK_LOCATION_OK;
+        count += registry_takes_chunks(server) && registry_may_hold(server, label) && !holds;
+    }
+    return count;
+}
+
+static void say_awaited(const struct service *service, const struct repair_view *view,
+                        const struct chunk *chunk, struct why *why)
+{
+    if (view->now_ms < view->limits.others_from_ms) {
+        why_blocked(why, "the master started lately: copies begin in %" PRIu64 " s",
+                    (view->limits.others_from_ms - view->now_ms) / 1000 + 1);
+    }
+    for (uint32_t i = 0; i < chunk->location_count; i++) {
+        struct chunk_location location = chunk_location(view->map, chunk, i);
+        const struct registry_server *server = registry_get(&service->registry, location.server);
+        uint64_t until_ms = server->down_since_ms + view->limits.grace_ms;
+        if (server->up) {
+            continue;
+        }
+        if (server->duty == REGISTRY_MAINTENANCE && view->now_ms < server->maintenance_until_ms) {
+            why_blocked(why, "%s is in maintenance for another %" PRIu64 " s and is waited for",
+                        server->addr, (server->maintenance_until_ms - view->now_ms) / 1000);
+        } else if (view->now_ms < until_ms) {
+            why_blocked(why, "%s went away lately and is waited for, another %" PRIu64 " s",
+                        server->addr, (until_ms - view->now_ms) / 1000 + 1);
+        }
+    }
+}
+
+static void say_class(const struct service *service, const struct repair_view *view,
+                      const struct chunk *chunk, const struct repair_verdict *verdict,
+                      struct why *why)
+{
+    switch (verdict->cls) {
+    case REPAIR_WHOLE:
+        break;
+    case REPAIR_LOST:
+        why_blocked(why,
+                    "there is nothing to copy from until a server with a good replica is back");
+        break;
+    case REPAIR_AWAITED:
+        why_planned(why, "another replica, if they do not come back");
+        say_awaited(service, view, chunk, why);
+        break;
+    case REPAIR_SURPLUS:
+        why_planned(why, "one replica is to go: class %s", repair_class_name(verdict->cls));
+        break;
+    default:
+        why_planned(why, "another replica is to be made: class %s",
+                    repair_class_name(verdict->cls));
+        if (count_targets(service, chunk) == 0) {
+            why_blocked(why, "no chunkserver can take it: all that are up hold it, are full, "
+                             "drained or failing");
+        } else if (view->now_ms < view->limits.last_from_ms) {
+            why_blocked(why, "the master started lately: copies begin in %" PRIu64 " s",
+                        (view->limits.last_from_ms - view->now_ms) / 1000 + 1);
+        }
+    }
+}
+
+void explain_repair(const struct service *service, const struct chunk *chunk, struct why *why)
+{
+    const struct repair_copy *copy = service_repair_copy(service, chunk->handle);
+    if (copy != NULL) {
+        say_copy(service, copy, why);
+        return;
+    }
+    struct repair_view view;
+    struct repair_verdict verdict;
+    service_repair_view(service, &view);
+    repair_judge(&view, chunk, &verdict);
+    if (chunk->length_bytes > 0) {
+        say_class(service, &view, chunk, &verdict, why);
+    }
+}
+
+static uint64_t lower_rate(uint64_t one, uint64_t other)
+{
+    return one == 0 ? other : other == 0 || one < other ? one : other;
+}
+
+void explain_rate(const struct service *service, uint32_t servers, uint64_t *ret_bytes,
+                  uint32_t *ret_grace_s)
+{
+    const struct master_options *options = service->parts.options;
+    uint64_t of_one = lower_rate(options->repair_source_rate, options->repair_target_rate);
+    *ret_bytes = lower_rate(options->repair_cluster_rate, of_one * servers);
+    *ret_grace_s = (uint32_t)options->repair_grace_s;
+}

@@ -1,0 +1,196 @@
+/* Requests about names: lookup, listing, directories, removal, renaming. */
+#include "master/service/chunks/chunks.h"
+#include "names.h"
+
+#define LIST_PAGE_MAX 256u /* entries in one reply: a millisecond or two with cold caches */
+
+/* An error found by looking at the state: true to the caller only once that state is durable. */
+static void fail_op(struct service *service, struct rpc_request *take_request, enum gfs_err err)
+{
+    struct op *op = op_new(service, take_request);
+    if (op != NULL) {
+        op_fail(op, err, 0, NULL);
+    }
+}
+
+void service_lookup(struct service *service, struct rpc_request *take_request)
+{
+    const Gfs__LookupRequest *msg = (const void *)take_request->msg;
+    struct inode *inode;
+    if (msg->at_ms != 0) {
+        service_lookup_at(service, take_request);
+        return;
+    }
+    enum gfs_err err = ns_lookup(service->parts.ns, msg->path.data, msg->path.len, &inode);
+    if (err != GFS_OK) {
+        fail_op(service, take_request, err);
+        return;
+    }
+    struct op *op = op_new(service, take_request);
+    if (op == NULL) {
+        return;
+    }
+    op_make_lookup(op, inode);
+    if (op->reply != NULL) {
+        ns_anonymous_touch(service->parts.ns, inode, service_steady_ms(service));
+    }
+    op_finish(op);
+}
+
+void service_readdir(struct service *service, struct rpc_request *take_request)
+{
+    const Gfs__ReaddirRequest *msg = (const void *)take_request->msg;
+    struct inode *dir;
+    if (msg->at_ms != 0) {
+        service_readdir_at(service, take_request);
+        return;
+    }
+    enum gfs_err err = ns_lookup(service->parts.ns, msg->path.data, msg->path.len, &dir);
+    if (err == GFS_OK && msg->after.len > GFS_NAME_MAX_BYTES) {
+        err = GFS_ERR_NAME_TOO_LONG;
+    }
+    struct ns_entry entries[LIST_PAGE_MAX];
+    size_t max = msg->limit == 0 || msg->limit > LIST_PAGE_MAX ? LIST_PAGE_MAX : msg->limit;
+    size_t count = 0;
+    bool more = false;
+    if (err == GFS_OK) {
+        err = ns_list(service->parts.ns, dir, msg->after.data, msg->after.len, entries, max, &count,
+                      &more);
+    }
+    if (err != GFS_OK) {
+        fail_op(service, take_request, err);
+        return;
+    }
+    struct op *op = op_new(service, take_request);
+    if (op != NULL) {
+        (void)op_make_listing(op, entries, count, more);
+        op_finish(op);
+    }
+}
+
+/* A retry of an operation that was done: its first answer, without doing it again. */
+static bool was_done(const struct service *service, ProtobufCBinaryData id, enum gfs_msg kind)
+{
+    struct opwindow_result result;
+    return opwindow_find(service->parts.window, id.data, id.len, kind, &result);
+}
+
+static void record(struct service *service, ProtobufCBinaryData id, enum gfs_msg kind)
+{
+    struct opwindow_result result = {.kind = kind};
+    opwindow_record(service->parts.window, id.data, id.len, &result, &service->changes);
+}
+
+/* Ends an operation whose reply is empty: `err` is what the namespace said. */
+static void end_change(struct op *op, enum gfs_err err, ProtobufCBinaryData id)
+{
+    if (err != GFS_OK) {
+        changes_clear(&op->service->changes);
+        op_fail(op, err, 0, NULL);
+        return;
+    }
+    struct service *service = op->service;
+    record(service, id, op->request->type);
+    op_answer_empty(op);
+    op_commit(op);
+    service_wait_check(service);
+}
+
+/* What every change begins with. NULL: the request has been answered. */
+static struct op *begin_change(struct service *service, struct rpc_request *take_request,
+                               ProtobufCBinaryData id)
+{
+    if (service_is_full(service, take_request)) {
+        return NULL;
+    }
+    enum gfs_msg kind = take_request->type;
+    struct op *op = op_new(service, take_request);
+    if (op == NULL) {
+        return NULL;
+    }
+    if (was_done(service, id, kind)) {
+        op_answer_empty(op);
+        op_finish(op);
+        return NULL;
+    }
+    enum gfs_err err = opwindow_reserve(&service->changes);
+    if (err != GFS_OK) {
+        op_fail(op, err, 0, NULL);
+        return NULL;
+    }
+    return op;
+}
+
+void service_mkdir(struct service *service, struct rpc_request *take_request)
+{
+    const Gfs__MkdirRequest *msg = (const void *)take_request->msg;
+    struct op *op = begin_change(service, take_request, msg->op_id);
+    if (op == NULL) {
+        return;
+    }
+    struct ns_mkdir_args args = {
+        .path = msg->path.data,
+        .path_bytes = msg->path.len,
+        .mode = msg->mode,
+        .uid = msg->uid,
+        .gid = msg->gid,
+        .parents = msg->parents,
+    };
+    const struct ns_user user = service_user(take_request);
+    ns_new_owner(service->parts.ns, &user, args.path, args.path_bytes, &args.uid, &args.gid);
+    struct inode *inode;
+    size_t new_bytes;
+    enum gfs_err err = service_snapshot_touch_name(service, msg->path, &new_bytes);
+    if (err == GFS_OK) {
+        err = ns_mkdir(service->parts.ns, &args, service_wall_ms(), &service->changes, &inode);
+    }
+    if (err == GFS_OK && !changes_empty(&service->changes)) {
+        service_snapshot_entered(service, msg->path, new_bytes);
+    }
+    end_change(op, err, msg->op_id);
+}
+
+void service_remove(struct service *service, struct rpc_request *take_request)
+{
+    const Gfs__RemoveRequest *msg = (const void *)take_request->msg;
+    struct op *op = begin_change(service, take_request, msg->op_id);
+    if (op == NULL) {
+        return;
+    }
+    size_t new_bytes;
+    struct service_bin store;
+    const struct ns_bin *bin =
+        msg->now ? NULL : service_bin(service, take_request, msg->path, &store);
+    enum gfs_err err = service_snapshot_touch_name(service, msg->path, &new_bytes);
+    if (err == GFS_OK) {
+        err = ns_remove(service->parts.ns, msg->path.data, msg->path.len, msg->directory,
+                        msg->recursive, bin, service_wall_ms(), &service->changes);
+    }
+    end_change(op, err, msg->op_id);
+}
+
+void service_rename(struct service *service, struct rpc_request *take_request)
+{
+    const Gfs__RenameRequest *msg = (const void *)take_request->msg;
+    struct op *op = begin_change(service, take_request, msg->op_id);
+    if (op == NULL) {
+        return;
+    }
+    size_t new_bytes;
+    struct service_bin from_store, to_store;
+    const struct ns_bin *from_bin =
+        service_bin_moved(service, take_request, msg->from, &from_store);
+    const struct ns_bin *to_bin = service_bin(service, take_request, msg->to, &to_store);
+    enum gfs_err err = service_snapshot_touch_name(service, msg->from, &new_bytes);
+    if (err == GFS_OK) {
+        err = service_snapshot_touch_name(service, msg->to, &new_bytes);
+    }
+    if (err == GFS_OK) {
+        err = ns_rename(service->parts.ns, msg->from.data, msg->from.len, msg->to.data, msg->to.len,
+                        msg->no_replace, from_bin, to_bin, service_wall_ms(), &service->changes);
+    }
+    if (err == GFS_OK && !changes_empty(&service->changes)) {
+        service_snapshot_entered(service, msg->to, new_bytes);
+    }
+    end_change(op, err, msg->op_id);
+}

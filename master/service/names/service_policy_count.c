@@ -1,0 +1,149 @@
+/* What below a directory is not as its policy says now: counted in slices, for those who ask why.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "names.h"
+#include "policy.pb-c.h"
+
+#define COUNT_SLICE    500u
+#define COUNT_CHUNKS   2000u /* looked at in a slice */
+#define COUNT_FAULTS   200u  /* told */
+#define COUNT_LEAST_MS 500u  /* of a request's time are left for its answer */
+
+struct policy_count {
+    struct service_work work;
+    struct op *op;
+    Gfs__PolicyGetReply *reply;
+    struct ns_walk walk;
+    uint64_t at;    /* a file whose chunks were not all looked at... */
+    uint32_t chunk; /* ...from here on */
+    uint32_t chunks_left;
+};
+
+static void count_end(struct policy_count *take_count, enum gfs_err err)
+{
+    struct op *op = take_count->op;
+    service_work_end(op->service, &take_count->work);
+    ns_walk_release(&take_count->walk);
+    free(take_count);
+    if (err != GFS_OK) {
+        op_fail(op, err, 0, NULL);
+    } else {
+        op_finish(op);
+    }
+}
+
+/* false: not all of its chunks yet. */
+static bool count_racks(struct policy_count *count, const struct inode *file, uint64_t racks)
+{
+    const struct service *service = count->op->service;
+    struct inode_attr attr;
+    ns_attr(service->parts.ns, file, &attr);
+    for (; count->chunk < attr.chunk_count; count->chunk++) {
+        if (count->chunks_left == 0) {
+            return false;
+        }
+        count->chunks_left--;
+        const struct chunk *chunk = ns_chunk_at(service->parts.ns, file, count->chunk);
+        count->reply->too_few_racks +=
+            chunk != NULL && chunk->length_bytes > 0 && service_chunk_racks(service, chunk) < racks;
+    }
+    return true;
+}
+
+/* What a directory says itself and cannot be met. */
+static void count_faults(struct policy_count *count, const struct inode *dir)
+{
+    struct op *op = count->op;
+    Gfs__PolicyGetReply *reply = count->reply;
+    for (uint32_t key = 0; key < POLICY_KEYS && reply->n_faults < COUNT_FAULTS; key++) {
+        char text[160];
+        if (!service_policy_fault(op->service, dir, key, text, sizeof(text))) {
+            continue;
+        }
+        Gfs__PolicyFault *fault = op_alloc(op, 1, sizeof(*fault));
+        if (fault == NULL) {
+            return;
+        }
+        gfs__policy_fault__init(fault);
+        fault->path = service_policy_path(op, dir);
+        fault->text = (char *)op_copy(op, text, strlen(text) + 1).data;
+        if (fault->text != NULL) {
+            reply->faults[reply->n_faults++] = fault;
+        }
+    }
+}
+
+static enum ns_visit count_visit(void *arg, struct inode *inode)
+{
+    struct policy_count *count = arg;
+    const struct namespace *ns = count->op->service->parts.ns;
+    struct inode_attr attr;
+    struct policy_value value;
+    ns_attr(ns, inode, &attr);
+    const struct ns_user user = service_user(count->op->request);
+    if (attr.type == INODE_DIR) {
+        if (ns_access_file(ns, &user, attr.inode, false) != GFS_OK) {
+            return NS_VISIT_OVER;
+        }
+        count_faults(count, inode);
+        return NS_VISIT_ON;
+    }
+    if (count->at != attr.inode) {
+        count->at = attr.inode;
+        count->chunk = 0;
+        count->reply->other_goal +=
+            ns_policy(ns, inode, POLICY_GOAL, &value) && value.value != attr.goal;
+        count->reply->other_chunk_size +=
+            ns_policy(ns, inode, POLICY_CHUNK_SIZE, &value) && value.value != attr.chunk_size_bytes;
+    }
+    if (ns_policy(ns, inode, POLICY_RACKS, &value) && !count_racks(count, inode, value.value)) {
+        return NS_VISIT_STOP;
+    }
+    count->at = 0;
+    return NS_VISIT_OVER;
+}
+
+static void count_slice(struct service_work *work)
+{
+    struct policy_count *count = (struct policy_count *)work;
+    if (count->op->request->deadline_ms <= loop_now_ms() + COUNT_LEAST_MS) {
+        count_end(count, GFS_OK); /* what is known */
+        return;
+    }
+    bool more = false;
+    count->chunks_left = COUNT_CHUNKS;
+    enum gfs_err err = ns_walk_run(count->op->service->parts.ns, &count->walk, COUNT_SLICE,
+                                   count_visit, count, &more);
+    if (err != GFS_OK || !more) {
+        count->reply->counted = true;
+        count_end(count, err == GFS_ERR_STALE_HANDLE ? GFS_ERR_NOT_FOUND : err);
+    }
+}
+
+static void count_stop(struct service_work *work)
+{
+    count_end((struct policy_count *)work, GFS_ERR_STOPPING);
+}
+
+void service_policy_count(struct op *op, uint64_t inode)
+{
+    struct policy_count *count = calloc(1, sizeof(*count));
+    if (count == NULL) {
+        op_fail(op, GFS_ERR_NO_MEMORY, 0, NULL);
+        return;
+    }
+    count->work.slice = count_slice;
+    count->work.stop = count_stop;
+    count->op = op;
+    count->reply = (Gfs__PolicyGetReply *)op->reply;
+    count->reply->faults = op_alloc(op, COUNT_FAULTS, sizeof(Gfs__PolicyFault *));
+    if (count->reply->faults == NULL) {
+        free(count);
+        op_finish(op);
+        return;
+    }
+    ns_walk_init(&count->walk, inode);
+    service_work_begin(op->service, &count->work);
+}

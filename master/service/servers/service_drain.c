@@ -1,0 +1,259 @@
+/*
+ * Drains, counted: what each has left, in slices of a walk over all chunks. The moves are those of
+ * repair, for which a replica on a server that is drained does not count. And leases, moved: those
+ * with members that do not fit get a round that leaves these out, or behind.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "common/process/process.h"
+#include "master/service/chunks/chunks.h"
+#include "servers.h"
+
+#define DRAIN_SLICE       10000u
+#define DRAIN_LEASES_LOOK 20000u /* at most, in one tick */
+#define DRAIN_MOVES_MAX   16u    /* likewise */
+#define DRAIN_LEAVING_MS  10000u /* that a server's leases may take to move */
+
+/* ---- leases -------------------------------------------------------------------------------- */
+
+/* Would a round now have other members, or another primary? */
+static bool is_to_move(const struct service *service, const struct lease_grant *grant,
+                       const struct lease_chunk *state)
+{
+    uint32_t least = (uint32_t)service->parts.options->min_replicas;
+    if (state->count == 0 || state->count < (least < state->goal ? least : state->goal)) {
+        return false;
+    }
+    if (state->replicas[0] != grant->members[0] &&
+        service_lease_shuns(registry_get(&service->registry, grant->members[0]))) {
+        return true;
+    }
+    for (uint8_t i = 0; i < grant->count; i++) {
+        bool stays = false;
+        for (uint8_t j = 0; j < state->count; j++) {
+            stays = stays || state->replicas[j] == grant->members[i];
+        }
+        const struct registry_server *member = registry_get(&service->registry, grant->members[i]);
+        if (!stays && member->up && service_lease_shuns(member)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The holder's version is fenced off by the round; its client asks again, and is sent elsewhere. */
+static void move_lease(struct service *service, uint64_t handle)
+{
+    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), handle);
+    struct lease_chunk state;
+    if (chunk == NULL || chunk_released(chunk)) {
+        return;
+    }
+    service_lease_chunk(service, chunk, NULL, 0, &state);
+    enum gfs_err err = lease_ask(service->leases, &state, chunk->version, NULL, loop_now_ms());
+    log_event(LOG_INFO, "lease_moved", "handle=%016llx version=%u err=%s",
+              (unsigned long long)handle, chunk->version, gfs_err_name(err));
+    service_run_effects(service);
+}
+
+static void count_open(struct service *service, const struct lease_grant *grant)
+{
+    for (uint8_t i = 0; i < grant->count; i++) {
+        struct registry_server *server = registry_get(&service->registry, grant->members[i]);
+        server->drain_open += server->duty == REGISTRY_DRAINING;
+    }
+}
+
+static void look_at_leases(struct service *service)
+{
+    uint64_t moves[DRAIN_MOVES_MAX];
+    size_t move_count = 0;
+    const void *cursor = NULL;
+    struct lease_grant grant;
+    for (size_t i = 0; i < service->registry.count; i++) {
+        service->registry.servers[i]->drain_open = 0;
+        service->registry.servers[i]->leases_to_move = 0;
+    }
+    for (uint32_t i = 0; i < DRAIN_LEASES_LOOK; i++) {
+        if (!lease_next_granted(service->leases, &cursor, &grant)) {
+            break;
+        }
+        const struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), grant.handle);
+        if (chunk == NULL || chunk_released(chunk)) {
+            continue;
+        }
+        count_open(service, &grant);
+        bool shunned = false;
+        for (uint8_t j = 0; j < grant.count; j++) {
+            shunned =
+                shunned || service_lease_shuns(registry_get(&service->registry, grant.members[j]));
+        }
+        struct lease_chunk state;
+        if (shunned) {
+            service_lease_chunk(service, chunk, NULL, 0, &state);
+        }
+        if (!shunned || !is_to_move(service, &grant, &state)) {
+            continue;
+        }
+        registry_get(&service->registry, grant.members[0])->leases_to_move++;
+        if (move_count < DRAIN_MOVES_MAX) {
+            moves[move_count++] = grant.handle;
+        }
+    }
+    for (size_t i = 0; i < move_count; i++) {
+        move_lease(service, moves[i]);
+    }
+}
+
+/* ---- maintenance ---------------------------------------------------------------------------- */
+
+void service_leaving_add(struct op *take_op)
+{
+    take_op->wait_until_ms = loop_now_ms() + DRAIN_LEAVING_MS;
+    take_op->leaving_next = take_op->service->leaving;
+    take_op->service->leaving = take_op;
+}
+
+static bool can_go(const struct service *service, const struct op *op)
+{
+    const struct registry_server *server = registry_get(&service->registry, op->server);
+    return !server->up || loop_now_ms() >= op->wait_until_ms ||
+           (server->leases_to_move == 0 &&
+            !lease_moves_with(service->leases, server->slot, DRAIN_LEASES_LOOK));
+}
+
+/* After a look at the leases. */
+static void answer_leaving(struct service *service)
+{
+    struct op **at = &service->leaving;
+    while (*at != NULL) {
+        struct op *op = *at;
+        if (can_go(service, op)) {
+            *at = op->leaving_next;
+            op_finish(op);
+        } else {
+            at = &op->leaving_next;
+        }
+    }
+}
+
+void service_leaving_stop(struct service *service)
+{
+    while (service->leaving != NULL) {
+        struct op *op = service->leaving;
+        service->leaving = op->leaving_next;
+        op_fail(op, GFS_ERR_STOPPING, 0, NULL);
+    }
+}
+
+/* ---- counting ------------------------------------------------------------------------------ */
+
+static size_t taking_count(const struct service *service, uint64_t label)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < service->registry.count; i++) {
+        const struct registry_server *server = service->registry.servers[i];
+        count += registry_takes_chunks(server) && registry_may_hold(server, label);
+    }
+    return count;
+}
+
+/* Every server that takes chunks has a replica of it, good or not, and the goal is not met. */
+static bool is_blocked(const struct service *service, const struct chunk *chunk, size_t taking)
+{
+    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    uint64_t label = service_chunk_label(service->parts.ns, chunk);
+    size_t holders = 0;
+    uint32_t good = 0;
+    for (uint32_t i = 0; i < chunk->location_count; i++) {
+        struct chunk_location location = chunk_location(map, chunk, i);
+        const struct registry_server *server = registry_get(&service->registry, location.server);
+        bool ok = location.state == CHUNK_LOCATION_OK;
+        holders += ok && registry_takes_chunks(server) && registry_may_hold(server, label);
+        good += ok && server->up && server->duty != REGISTRY_DRAINING;
+    }
+    return good < chunk->goal &&
+           holders >= (label == LABEL_ENCRYPTED ? taking_count(service, label) : taking);
+}
+
+static void count_chunk(struct service *service, const struct chunk *chunk, size_t taking)
+{
+    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    if (chunk_released(chunk) || chunk->length_bytes == 0) {
+        return;
+    }
+    for (uint32_t i = 0; i < chunk->location_count; i++) {
+        struct chunk_location location = chunk_location(map, chunk, i);
+        struct registry_server *server = registry_get(&service->registry, location.server);
+        if (server->duty == REGISTRY_DRAINING && location.state == CHUNK_LOCATION_OK) {
+            server->counting.chunks++;
+            server->counting.bytes += chunk->length_bytes;
+            server->counting.blocked += is_blocked(service, chunk, taking);
+        }
+    }
+}
+
+static void end_count(struct service *service)
+{
+    bool starting = service_is_starting(service);
+    for (size_t i = 0; i < service->registry.count; i++) {
+        struct registry_server *server = service->registry.servers[i];
+        if (server->duty != REGISTRY_DRAINING || !server->drain_counting) {
+            continue;
+        }
+        server->counting.open = server->drain_open;
+        bool all_known = server->known && !starting && (server->reported || !server->up);
+        if (drain_counted(&server->drain, &server->counting, all_known, loop_now_ms())) {
+            char text[37];
+            uuid_format(server->uuid, text);
+            service_event(service, EVENT_SERVER_DRAINED, "server=%s addr=%s", text, server->addr);
+        }
+    }
+}
+
+/* Servers whose drain begins in the middle of a count are in the next one. */
+static void begin_count(struct service *service)
+{
+    for (size_t i = 0; i < service->registry.count; i++) {
+        struct registry_server *server = service->registry.servers[i];
+        server->drain_counting = server->duty == REGISTRY_DRAINING;
+        service->drain_counting = service->drain_counting || server->drain_counting;
+        memset(&server->counting, 0, sizeof(server->counting));
+    }
+    service->drain_at = 0;
+}
+
+static void count_slice(struct service *service)
+{
+    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    size_t taking = taking_count(service, 0);
+    for (uint32_t i = 0; i < DRAIN_SLICE; i++) {
+        const struct chunk *chunk = chunkmap_walk(map, &service->drain_at);
+        if (chunk == NULL) {
+            end_count(service);
+            service->drain_counting = false;
+            return;
+        }
+        count_chunk(service, chunk, taking);
+    }
+}
+
+void service_drain_tick(struct service *service)
+{
+    bool shuns = false;
+    for (size_t i = 0; i < service->registry.count; i++) {
+        const struct registry_server *server = service->registry.servers[i];
+        shuns = shuns || (server->up && service_lease_shuns(server));
+    }
+    if (shuns) {
+        look_at_leases(service);
+    }
+    answer_leaving(service);
+    if (!service->drain_counting) {
+        begin_count(service);
+    }
+    if (service->drain_counting) {
+        count_slice(service);
+    }
+}

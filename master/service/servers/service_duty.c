@@ -1,0 +1,268 @@
+/* What operators want of chunkservers: drain, undrain, maintenance, forget. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/process/process.h"
+#include "servers.h"
+#include "servers.pb-c.h"
+
+#define DUTY_FORGET_SLICE 5000u
+
+/* ---- requests ------------------------------------------------------------------------------ */
+
+/* The request's op, for the server that it names; NULL: it was answered. */
+static struct op *begin(struct service *service, struct rpc_request *take_request, const char *name,
+                        struct registry_server **ret_server)
+{
+    char detail[REGISTRY_NAME_DETAIL_BYTES];
+    struct op *op = service_is_full(service, take_request) ? NULL : op_new(service, take_request);
+    if (op == NULL) {
+        return NULL;
+    }
+    enum gfs_err err = registry_by_name(&service->registry, name, ret_server, detail);
+    if (err != GFS_OK) {
+        op_fail(op, err, 0, detail);
+        return NULL;
+    }
+    op->server = (*ret_server)->slot;
+    return op;
+}
+
+static void fill_reply(struct op *op, const struct registry_server *server)
+{
+    Gfs__ServerReply *reply = op_alloc(op, 1, sizeof(*reply));
+    if (reply != NULL) {
+        gfs__server_reply__init(reply);
+        reply->id = op_copy(op, server->uuid, GFS_UUID_BYTES);
+        reply->addr = (char *)op_copy(op, server->addr, strlen(server->addr) + 1).data;
+        op->reply = &reply->base;
+    }
+}
+
+/* The step was taken: its record, if it was not taken before. */
+static void keep(struct service *service, struct registry_server *server)
+{
+    if (!server->unsaved) {
+        return;
+    }
+    char text[37];
+    uuid_format(server->uuid, text);
+    service_event(service, EVENT_SERVER_DUTY, "server=%s addr=%s duty=\"%s\"", text, server->addr,
+                  duty_text(server->duty));
+    service_records_put(service, server);
+    journal_append(service->parts.journal, &service->changes, NULL);
+}
+
+/* Taken, or not (err): the record, then the answer. */
+static void finish(struct op *op, struct registry_server *server, enum gfs_err err, const char *why)
+{
+    if (err != GFS_OK) {
+        op_fail(op, err, 0, why);
+        return;
+    }
+    fill_reply(op, server);
+    keep(op->service, server);
+    op_finish(op);
+}
+
+/* Room for the record comes first, so that what was done is also kept. False: op was answered. */
+static bool reserve(struct op *op)
+{
+    enum gfs_err err = service_records_reserve(op->service);
+    if (err != GFS_OK) {
+        op_fail(op, err, 0, NULL);
+    }
+    return err == GFS_OK;
+}
+
+void service_drain(struct service *service, struct rpc_request *take_request)
+{
+    const Gfs__DrainRequest *msg = (const void *)take_request->msg;
+    struct registry_server *server;
+    struct op *op = begin(service, take_request, msg->server, &server);
+    if (op != NULL && reserve(op)) {
+        duty_drain(server);
+        finish(op, server, GFS_OK, NULL);
+    }
+}
+
+void service_undrain(struct service *service, struct rpc_request *take_request)
+{
+    const Gfs__UndrainRequest *msg = (const void *)take_request->msg;
+    struct registry_server *server;
+    struct op *op = begin(service, take_request, msg->server, &server);
+    const char *why = NULL;
+    if (op != NULL && reserve(op)) {
+        enum gfs_err err = duty_undrain(server, &why);
+        finish(op, server, err, why);
+    }
+}
+
+/* ---- maintenance --------------------------------------------------------------------------- */
+
+static void maintain(struct op *op)
+{
+    struct registry_server *server = registry_get(&op->service->registry, op->server);
+    const char *why = NULL;
+    if (reserve(op)) {
+        enum gfs_err err = duty_maintain(server, loop_now_ms() + op->for_ms, &why);
+        if (err != GFS_OK) {
+            op_fail(op, err, 0, why);
+            return;
+        }
+        fill_reply(op, server);
+        keep(op->service, server);
+        service_leaving_add(op); /* whoever asked will stop it as soon as he is answered */
+    }
+}
+
+static bool keeps_during_maintenance(const struct registry_server *server)
+{
+    return server->up && !server->load.hangs && server->duty != REGISTRY_MAINTENANCE;
+}
+
+void service_maintenance(struct service *service, struct rpc_request *take_request)
+{
+    const Gfs__MaintenanceRequest *msg = (const void *)take_request->msg;
+    struct registry_server *server;
+    struct op *op = begin(service, take_request, msg->server, &server);
+    if (op == NULL) {
+        return;
+    }
+    if (msg->for_ms == 0 || msg->for_ms > SERVICE_MAINTENANCE_MAX_MS) {
+        op_fail(op, GFS_ERR_INVAL, 0, "a maintenance is from 1 ms to 365 days long");
+        return;
+    }
+    op->for_ms = msg->for_ms;
+    if (msg->force || server->duty != REGISTRY_IN_SERVICE) {
+        maintain(op);
+    } else {
+        service_last_begin(op, server->slot, keeps_during_maintenance, maintain);
+    }
+}
+
+void service_end_maintenance(struct service *service, struct rpc_request *take_request)
+{
+    const Gfs__EndMaintenanceRequest *msg = (const void *)take_request->msg;
+    struct registry_server *server;
+    struct op *op = begin(service, take_request, msg->server, &server);
+    const char *why = NULL;
+    if (op != NULL && reserve(op)) {
+        enum gfs_err err = duty_end_maintenance(server, &why);
+        finish(op, server, err, why);
+    }
+}
+
+/* ---- forgetting ---------------------------------------------------------------------------- */
+
+/* Drops what is known of the replicas of a server that was forgotten. */
+struct service_forget {
+    struct service_work work;
+    struct service *service;
+    uint16_t slot;
+    uint32_t at;
+};
+
+static void forget_end(struct service_work *work)
+{
+    struct service_forget *forget = (struct service_forget *)work;
+    service_work_end(forget->service, work);
+    free(forget);
+}
+
+static void forget_slice(struct service_work *work)
+{
+    struct service_forget *forget = (struct service_forget *)work;
+    struct chunkmap *map = ns_chunkmap(forget->service->parts.ns);
+    for (uint32_t i = 0; i < DUTY_FORGET_SLICE; i++) {
+        struct chunk *chunk = chunkmap_walk(map, &forget->at);
+        if (chunk == NULL || !registry_get(&forget->service->registry, forget->slot)->forgotten) {
+            forget_end(work); /* it is back: its reports say what it has */
+            return;
+        }
+        (void)chunk_remove_location(map, chunk, forget->slot);
+    }
+}
+
+static void do_forget(struct op *op)
+{
+    struct service *service = op->service;
+    struct registry_server *server = registry_get(&service->registry, op->server);
+    struct service_forget *forget = calloc(1, sizeof(*forget));
+    const char *why = NULL;
+    enum gfs_err err = forget == NULL ? GFS_ERR_NO_MEMORY : duty_forget(server, &why);
+    if (err != GFS_OK || !reserve(op)) {
+        free(forget);
+        if (err != GFS_OK) {
+            op_fail(op, err, 0, why);
+        }
+        return;
+    }
+    char text[37];
+    uuid_format(server->uuid, text);
+    service_event(service, EVENT_SERVER_FORGOTTEN, "server=%s addr=%s", text, server->addr);
+    fill_reply(op, server);
+    registry_forget(&service->registry, server);
+    if (service->registry.forgotten_count <= REGISTRY_FORGOTTEN_MAX) {
+        service_records_put(service,
+                            server); /* so that it is told when it comes back all the same */
+    } else {
+        service_records_delete(service, server);
+    }
+    forget->work.slice = forget_slice;
+    forget->work.stop = forget_end;
+    forget->service = service;
+    forget->slot = server->slot;
+    service_work_begin(service, &forget->work);
+    op_commit(op);
+}
+
+/* Down, too: it may come back. */
+static bool keeps_without(const struct registry_server *server)
+{
+    return !server->forgotten;
+}
+
+void service_forget(struct service *service, struct rpc_request *take_request)
+{
+    const Gfs__ForgetRequest *msg = (const void *)take_request->msg;
+    struct registry_server *server;
+    struct op *op = begin(service, take_request, msg->server, &server);
+    if (op == NULL) {
+        return;
+    }
+    const char *why = NULL;
+    enum gfs_err err = duty_forget(server, &why);
+    if (err != GFS_OK) {
+        op_fail(op, err, 0, why);
+    } else if (msg->force) {
+        do_forget(op);
+    } else if (!server->known && service->lost > 0) {
+        char detail[sizeof(op->detail)];
+        snprintf(detail, sizeof(detail),
+                 "%llu chunks have no replica now, and it may have some: it was not here since the "
+                 "master started; --force does it all the same",
+                 (unsigned long long)service->lost);
+        op_fail(op, GFS_ERR_UNSAFE, 0, detail);
+    } else {
+        service_last_begin(op, server->slot, keeps_without, do_forget);
+    }
+}
+
+/* ---- time ---------------------------------------------------------------------------------- */
+
+void service_duty_tick(struct service *service)
+{
+    uint64_t now_ms = loop_now_ms();
+    for (size_t i = 0; i < service->registry.count; i++) {
+        struct registry_server *server = service->registry.servers[i];
+        if (duty_tick(server, now_ms)) {
+            char text[37];
+            uuid_format(server->uuid, text);
+            service_event(service, EVENT_MAINTENANCE_OVER, "server=%s addr=%s state=%s", text,
+                          server->addr, server->up ? "up" : "down");
+        }
+    }
+    service_records_save(service);
+}

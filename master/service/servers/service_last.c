@@ -1,0 +1,121 @@
+/*
+ * Which chunks would be missed without a server: a walk over all chunks in slices, before what
+ * takes a server away is done. One at a time, so that two cannot each take away what the other
+ * counts on.
+ */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "master/service/chunks/chunks.h"
+#include "servers.h"
+
+#define LAST_SLICE 5000u
+#define LAST_NAMED 3u
+
+struct service_last {
+    struct service_work work;
+    struct op *op;
+    uint16_t slot;
+    service_last_keeps_fn *keeps;
+    service_last_done_fn *done;
+    uint32_t at;
+    uint64_t count;
+    uint64_t named[LAST_NAMED];
+};
+
+static bool is_missed(const struct service_last *last, const struct chunk *chunk)
+{
+    const struct service *service = last->op->service;
+    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    enum chunk_location_state state;
+    if (chunk_released(chunk) || chunk->length_bytes == 0 ||
+        !chunk_find_location(map, chunk, last->slot, &state) || state != CHUNK_LOCATION_OK) {
+        return false;
+    }
+    for (uint32_t i = 0; i < chunk->location_count; i++) {
+        struct chunk_location location = chunk_location(map, chunk, i);
+        if (location.server != last->slot && location.state == CHUNK_LOCATION_OK &&
+            last->keeps(registry_get(&service->registry, location.server))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void refuse(struct op *op, const struct service_last *last)
+{
+    char text[sizeof(op->detail)];
+    size_t used = (size_t)snprintf(text, sizeof(text), "it has the last replica of %llu chunk%s:",
+                                   (unsigned long long)last->count, last->count == 1 ? "" : "s");
+    for (size_t i = 0; i < LAST_NAMED && i < last->count; i++) {
+        used += (size_t)snprintf(text + used, sizeof(text) - used, " %016llx",
+                                 (unsigned long long)last->named[i]);
+    }
+    snprintf(text + used, sizeof(text) - used, "%s; --force does it all the same",
+             last->count > LAST_NAMED ? " ..." : "");
+    op_fail(op, GFS_ERR_UNSAFE, 0, text);
+}
+
+static void end(struct service_last *take_last, enum gfs_err err)
+{
+    struct service *service = take_last->op->service;
+    service_work_end(service, &take_last->work);
+    service->last = NULL;
+    if (err != GFS_OK) {
+        op_fail(take_last->op, err, 0, NULL);
+    } else if (take_last->count > 0) {
+        refuse(take_last->op, take_last);
+    } else {
+        take_last->done(take_last->op);
+    }
+    free(take_last);
+}
+
+static void slice(struct service_work *work)
+{
+    struct service_last *last = (struct service_last *)work;
+    const struct chunkmap *map = ns_chunkmap(last->op->service->parts.ns);
+    for (uint32_t i = 0; i < LAST_SLICE; i++) {
+        const struct chunk *chunk = chunkmap_walk(map, &last->at);
+        if (chunk == NULL) {
+            end(last, GFS_OK);
+            return;
+        }
+        if (!is_missed(last, chunk)) {
+            continue;
+        }
+        if (last->count < LAST_NAMED) {
+            last->named[last->count] = chunk->handle;
+        }
+        last->count++;
+    }
+}
+
+static void stop(struct service_work *work)
+{
+    end((struct service_last *)work, GFS_ERR_STOPPING);
+}
+
+void service_last_begin(struct op *take_op, uint16_t slot, service_last_keeps_fn *keeps,
+                        service_last_done_fn *done)
+{
+    struct service *service = take_op->service;
+    if (service->last != NULL || service_is_starting(service)) {
+        op_fail(take_op, service->last != NULL ? GFS_ERR_BUSY : GFS_ERR_STARTING, 0,
+                service->last != NULL ? "another server is being looked at" : NULL);
+        return;
+    }
+    struct service_last *last = calloc(1, sizeof(*last));
+    if (last == NULL) {
+        op_fail(take_op, GFS_ERR_NO_MEMORY, 0, NULL);
+        return;
+    }
+    last->work.slice = slice;
+    last->work.stop = stop;
+    last->op = take_op;
+    last->slot = slot;
+    last->keeps = keeps;
+    last->done = done;
+    service->last = last;
+    service_work_begin(service, &last->work);
+}

@@ -1,0 +1,459 @@
+/* Chunkservers: registration, heartbeats, connections that end; what clients ask about them. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/process/process.h"
+#include "master/service/chunks/chunks.h"
+#include "servers.h"
+
+/* Enough to be told by a heartbeat; a server with more leases is answered in part. */
+#define EXTEND_MAX       65536u
+#define REFUSED_RETRY_MS 1000u
+#define PEERS_TOLD_MAX   32u /* of one heartbeat */
+
+/* ---- registration -------------------------------------------------------------------------- */
+
+static bool text_fits(const char *text, size_t max_bytes)
+{
+    return text != NULL && strnlen(text, max_bytes) < max_bytes;
+}
+
+const char *service_register_fault(const struct master_options *options,
+                                   const struct rpc_request *request,
+                                   const Gfs__RegisterRequest *msg)
+{
+    if (msg->server_id.len != GFS_UUID_BYTES || uuid_is_zero(msg->server_id.data)) {
+        return "the server id is not a UUID";
+    }
+    if (memcmp(msg->server_id.data, request->peer_id, GFS_UUID_BYTES) != 0) {
+        return "the server id is not the one of the hello";
+    }
+    if (!text_fits(msg->addr, REGISTRY_ADDR_MAX_BYTES) || msg->addr[0] == '\0') {
+        return "the address is missing or too long";
+    }
+    if (!text_fits(msg->rack, REGISTRY_RACK_MAX_BYTES)) {
+        return "the rack's name is too long";
+    }
+    uint64_t labels[LABEL_LIST_MAX];
+    size_t label_count;
+    if (!text_fits(msg->labels, LABEL_LIST_BYTES) ||
+        !label_parse_list(msg->labels, labels, &label_count)) {
+        return "the labels are no list of at most 8 words of 1 to 31 of a-z, 0-9, - and _";
+    }
+    if (options->require_encryption && !label_list_has(msg->labels, LABEL_ENCRYPTED)) {
+        return "this cluster requires encryption: start with an empty directory and --data-key";
+    }
+    if (!text_fits(msg->version, REGISTRY_VERSION_MAX_BYTES)) {
+        return "the version is too long";
+    }
+    return NULL;
+}
+
+struct registry_claim service_register_claim(const struct rpc_request *request)
+{
+    const Gfs__RegisterRequest *msg = (const void *)request->msg;
+    return (struct registry_claim){
+        .uuid = msg->server_id.data,
+        .host = token_fill_host(request),
+        .addr = msg->addr,
+        .rack = msg->rack,
+        .data_log = msg->data_log,
+        .labels = msg->labels,
+        .version = msg->version,
+        .load = {.capacity_bytes = msg->capacity_bytes,
+                 .used_bytes = msg->used_bytes,
+                 .chunk_count = msg->chunk_count},
+        .rejoin = msg->rejoin,
+        .link = request->conn,
+    };
+}
+
+/* holder: who has the id or the address, if anybody has. */
+static void refuse_registration(struct rpc_request *take_request,
+                                const struct registry_server *holder, enum gfs_err err)
+{
+    const Gfs__RegisterRequest *msg = (const void *)take_request->msg;
+    char text[37], detail[240] = "";
+    if (holder != NULL) {
+        uuid_format(holder->uuid, text);
+    }
+    if (err == GFS_ERR_DUPLICATE_SERVER && holder != NULL) {
+        snprintf(detail, sizeof(detail), "%s is at %s, this one is at %s; a copied --data?", text,
+                 holder->addr, msg->addr);
+    } else if (err == GFS_ERR_CREDENTIAL && holder != NULL) {
+        snprintf(
+            detail, sizeof(detail),
+            "%s is a chunkserver of %s: its directory serves only with a credential of that name",
+            text, holder->host);
+    } else if (err == GFS_ERR_ADDRESS_HELD && holder != NULL) {
+        snprintf(detail, sizeof(detail),
+                 "%s is known at %s, with chunks, and this one is new and empty: is its disk not "
+                 "mounted? If it is lost for good: gfsctl forget %s, then start again",
+                 text, msg->addr, text);
+    }
+    rpc_reply_error(take_request, err, REFUSED_RETRY_MS, detail);
+}
+
+static void tell_refused(struct service *service, const struct registry_claim *claim,
+                         const struct registry_server *holder, enum gfs_err err)
+{
+    char text[37], holder_text[37] = "";
+    uuid_format(claim->uuid, text);
+    if (holder != NULL) {
+        uuid_format(holder->uuid, holder_text);
+    }
+    service_event(service, EVENT_CHUNKSERVER_REFUSED,
+                  "server=%s addr=%s holder=%s holder_server=%s err=%s", text, claim->addr,
+                  holder != NULL ? holder->addr : "", holder_text, gfs_err_name(err));
+}
+
+static void reply_registered(struct service *service, struct rpc_request *take_request)
+{
+    Gfs__RegisterReply reply = GFS__REGISTER_REPLY__INIT;
+    reply.cluster_id.data = service->parts.cluster_id;
+    reply.cluster_id.len = GFS_UUID_BYTES;
+    reply.heartbeat_ms = (uint32_t)service->parts.options->heartbeat_ms;
+    reply.lease_ms = (uint32_t)service->parts.options->lease_ms;
+    struct token_fill tokens;
+    token_fill_keys(service->parts.mint, take_request, &tokens);
+    reply.token_keys = tokens.list;
+    reply.n_token_keys = tokens.count;
+    rpc_reply(take_request, &reply.base, NULL);
+}
+
+/* Whether the server knows of another term of the masters than ours; answered then. */
+static bool is_of_other_term(struct rpc_request *take_request, uint32_t theirs)
+{
+    uint32_t ours = rpc_conn_term(take_request->conn);
+    char detail[160];
+    if (theirs == ours)
+        return false;
+    if (theirs < ours) { /* it keeps ours, from the head of this reply, and comes again */
+        service_refuse(take_request, GFS_ERR_OLD_TERM, NULL);
+        return true;
+    }
+    snprintf(
+        detail, sizeof(detail),
+        "the chunkserver has obeyed masters of term %u, this one has %u; where no later one is "
+        "left, start it with --term %u",
+        theirs, ours, theirs);
+    rpc_reply_not_leader(take_request, NULL, detail);
+    return true;
+}
+
+/* Of the only master: in a group the next leader is there already. */
+static void tell_term(struct service *service, const struct rpc_request *request, uint32_t theirs)
+{
+    uint32_t ours = rpc_conn_term(request->conn);
+    if (service->parts.group.leads != NULL || theirs <= ours || theirs <= service->term_told) {
+        return;
+    }
+    service->term_told = theirs;
+    log_event(LOG_WARN, "term_too_low",
+              "term=%u servers_obeyed=%u hint=\"chunkservers stay down: where no later master is "
+              "left, start this one with --term %u\"",
+              ours, theirs, theirs);
+}
+
+void service_register(struct service *service, struct rpc_request *take_request)
+{
+    const Gfs__RegisterRequest *msg = (const void *)take_request->msg;
+    tell_term(service, take_request, msg->term);
+    const char *fault = msg->shadow
+                            ? "this master leads"
+                            : service_register_fault(service->parts.options, take_request, msg);
+    if (fault != NULL) {
+        service_refuse(take_request, GFS_ERR_INVAL, fault);
+        return;
+    }
+    if (is_of_other_term(take_request, msg->term))
+        return;
+    struct registry_claim claim = service_register_claim(take_request);
+    char text[37];
+    uuid_format(msg->server_id.data, text);
+    struct registry_server *server;
+    void *old;
+    const struct registry_server *known = registry_find(&service->registry, claim.uuid);
+    bool same_link = known != NULL && known->link == claim.link;
+    bool was_forgotten = known != NULL && known->forgotten;
+    const struct registry_server *holder = registry_holder(&service->registry, &claim);
+    bool is_told = holder != NULL ? holder->displaced
+                                  : known != NULL && registry_has_rival(known, loop_now_ms()) &&
+                                        strcmp(known->rival, claim.addr) == 0;
+    enum gfs_err err = registry_register(&service->registry, &claim, loop_now_ms(), &server, &old);
+    if (err != GFS_OK) {
+        holder = holder != NULL ? holder : known;
+        if (!is_told) {
+            tell_refused(service, &claim, holder, err);
+        }
+        refuse_registration(take_request, holder, err);
+        return;
+    }
+    if (!same_link) {
+        service->came_back_ms = loop_now_ms();
+        rpc_conn_ref(claim.link);
+        service_snapshot_server_down(service, server);
+        lease_server_down(service->leases, server->slot);
+        /* What was sent to it on the old connection gets no answer that counts. */
+        collect_server_down(service->collect, server->slot);
+        service_sweep_drop(service, server->slot);
+    }
+    if (old != NULL) {
+        rpc_conn_close(old);
+        rpc_conn_unref(old);
+    }
+    if (was_forgotten) {
+        service_event(service, EVENT_FORGOTTEN_SERVER_BACK, "server=%s addr=%s", text,
+                      server->addr);
+    }
+    service_event(service, EVENT_CHUNKSERVER_UP, "server=%s addr=%s rack=\"%s\" chunks=%llu", text,
+                  server->addr, server->rack, (unsigned long long)msg->chunk_count);
+    service_tell_server_up(service, server->slot);
+    service_records_save(service); /* before any chunk on it: the next leader is to know of it */
+    reply_registered(service, take_request);
+}
+
+static void server_is_down(struct service *service, const struct registry_server *server,
+                           const char *why)
+{
+    char text[37];
+    uuid_format(server->uuid, text);
+    service_event(service, EVENT_CHUNKSERVER_DOWN, "server=%s addr=%s why=\"%s\"", text,
+                  server->addr, why);
+    service_snapshot_server_down(service, server);
+    lease_server_down(service->leases, server->slot);
+    collect_server_down(service->collect, server->slot);
+    service_sweep_drop(service, server->slot);
+}
+
+void service_forget_link(struct service *service, struct rpc_conn *conn)
+{
+    const struct registry_server *server =
+        registry_disconnect(&service->registry, conn, loop_now_ms());
+    if (server != NULL) {
+        server_is_down(service, server, "connection closed");
+        rpc_conn_unref(conn);
+    }
+}
+
+void service_drop_silent(struct service *service)
+{
+    uint64_t now_ms = loop_now_ms();
+    size_t cursor = 0;
+    struct registry_server *server;
+    while ((server = registry_next_silent(&service->registry, now_ms, &cursor)) != NULL) {
+        struct rpc_conn *conn = server->link;
+        (void)registry_disconnect(&service->registry, conn, now_ms);
+        server_is_down(service, server, "silent");
+        rpc_conn_close(conn);
+        rpc_conn_unref(conn);
+    }
+    uint64_t late_ms = 3 * service->parts.options->heartbeat_ms;
+    for (size_t i = 0; i < service->registry.count; i++) {
+        server = service->registry.servers[i];
+        if (server->up && now_ms > server->heard_ms && now_ms - server->heard_ms > late_ms) {
+            registry_doubt(&service->registry, server->slot);
+        }
+    }
+}
+
+/* ---- heartbeats ---------------------------------------------------------------------------- */
+
+static void reply_heartbeat(struct service *service, struct rpc_request *take_request,
+                            uint16_t slot)
+{
+    const Gfs__HeartbeatRequest *msg = (const void *)take_request->msg;
+    size_t count = msg->n_extend < EXTEND_MAX ? msg->n_extend : EXTEND_MAX;
+    uint64_t *extended = malloc((count + 1) * sizeof(*extended));
+    Gfs__HeartbeatReply reply = GFS__HEARTBEAT_REPLY__INIT;
+    uint64_t now_ms = loop_now_ms();
+    for (size_t i = 0; extended != NULL && i < count; i++) {
+        if (service_removed_extends(service, msg->extend[i]) &&
+            lease_extend(service->leases, msg->extend[i], slot, now_ms)) {
+            extended[reply.n_extended++] = msg->extend[i];
+        }
+    }
+    reply.extended = extended;
+    reply.lease_ms = (uint32_t)service->parts.options->lease_ms;
+    reply.margin_ms = service_margin_ms(service);
+    struct token_fill tokens;
+    token_fill_keys(service->parts.mint, take_request, &tokens);
+    reply.token_keys = tokens.list;
+    reply.n_token_keys = tokens.count;
+    rpc_reply(take_request, &reply.base, NULL);
+    free(extended);
+}
+
+static void tell_disk(struct service *service, const struct registry_server *server,
+                      const struct registry_load *before)
+{
+    if (server->load.hangs != before->hangs) {
+        service_event(service, before->hangs ? EVENT_DISK_MOVES : EVENT_DISK_HANGS, "addr=%s",
+                      server->addr);
+    }
+    if (before->failing[0] == '\0' && server->load.failing[0] != '\0') {
+        service_event(service, EVENT_DISK_FAILING, "addr=%s why=\"%s\"", server->addr,
+                      server->load.failing);
+    }
+    if (server->load.read_only != before->read_only) {
+        service_event(service, before->read_only ? EVENT_DISK_HAS_SPACE : EVENT_DISK_FULL,
+                      "addr=%s used=%llu capacity=%llu", server->addr,
+                      (unsigned long long)server->load.used_bytes,
+                      (unsigned long long)server->load.capacity_bytes);
+    }
+}
+
+static void look_whether_slow(struct service *service, struct registry_server *server)
+{
+    const struct master_options *options = service->parts.options;
+    struct slow_limits limits = {
+        .slow_ms = (uint32_t)options->slow_ms,
+        .slow_after_ms = options->slow_after_s * 1000,
+    };
+    if (slow_look(&service->registry, server, &limits, loop_now_ms())) {
+        char text[37];
+        uuid_format(server->uuid, text);
+        service_event(service, server->slow ? EVENT_SERVER_SLOW : EVENT_SERVER_QUICK,
+                      "server=%s addr=%s read_us=%u commit_us=%u answer_ms=%u", text, server->addr,
+                      server->load.read_us, server->load.commit_us,
+                      registry_answer_ms(server, loop_now_ms()));
+    }
+}
+
+void service_heartbeat(struct service *service, struct rpc_request *take_request)
+{
+    const Gfs__HeartbeatRequest *msg = (const void *)take_request->msg;
+    struct registry_load load = {
+        .capacity_bytes = msg->capacity_bytes,
+        .used_bytes = msg->used_bytes,
+        .chunk_count = msg->chunk_count,
+        .requests = msg->load,
+        .read_only = msg->read_only,
+        .hangs = msg->hangs,
+        .read_us = msg->read_us,
+        .commit_us = msg->commit_us,
+        .is_open = msg->is_open,
+        .credential_until_s = msg->credential_until_s,
+        .counts = true,
+        .read_bytes = msg->read_bytes,
+        .written_bytes = msg->written_bytes,
+    };
+    snprintf(load.failing, sizeof(load.failing), "%s", msg->failing);
+    struct registry_server *server = registry_find(&service->registry, take_request->peer_id);
+    struct registry_load before = server != NULL ? server->load : load;
+    enum gfs_err err = registry_heartbeat(&service->registry, take_request->peer_id,
+                                          take_request->conn, &load, loop_now_ms(), &server);
+    if (err != GFS_OK) {
+        service_refuse(take_request, err, "register first");
+        return;
+    }
+    tell_disk(service, server, &before);
+    service_history_heard(service, &before, &server->load);
+    for (size_t i = 0; i < msg->n_peers && i < PEERS_TOLD_MAX; i++) {
+        registry_view(&service->registry, server, msg->peers[i]->addr, msg->peers[i]->answer_ms,
+                      loop_now_ms());
+    }
+    look_whether_slow(service, server);
+    service_heat_told(service, server->slot, msg);
+    struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    for (size_t i = 0; i < msg->n_gone; i++) {
+        struct chunk *chunk = chunkmap_find(map, msg->gone[i]);
+        if (chunk != NULL) {
+            (void)chunk_remove_location(map, chunk, server->slot);
+        }
+    }
+    for (size_t i = 0; i < msg->n_changed; i++) {
+        service_apply_report(service, server->slot, msg->changed[i]);
+    }
+    reply_heartbeat(service, take_request, server->slot);
+}
+
+/* ---- what clients ask ---------------------------------------------------------------------- */
+
+void service_statfs(struct service *service, struct rpc_request *take_request)
+{
+    struct op *op = op_new(service, take_request);
+    if (op == NULL) {
+        return;
+    }
+    Gfs__StatfsReply *reply = op_alloc(op, 1, sizeof(*reply));
+    if (reply != NULL) {
+        struct ns_counters counters;
+        service_count_replicas(service);
+        ns_counters(service->parts.ns, &counters);
+        gfs__statfs_reply__init(reply);
+        registry_space(&service->registry, &reply->capacity_bytes, &reply->used_bytes);
+        reply->files = counters.files - counters.kept_files;
+        reply->directories = counters.directories - counters.kept_directories;
+        reply->trash_entries = counters.kept_entries;
+        reply->trash_files = counters.kept_files;
+        reply->trash_directories = counters.kept_directories;
+        reply->trash_bytes = counters.kept_bytes;
+        reply->chunks = counters.chunks;
+        reply->servers_up = (uint32_t)service->registry.up_count;
+        reply->servers_down =
+            (uint32_t)(registry_known_count(&service->registry) - service->registry.up_count);
+        reply->under_replicated = service->under_replicated;
+        reply->lost = service->lost;
+        reply->memory_bytes = counters.memory_bytes;
+        op->reply = &reply->base;
+    }
+    op_finish(op);
+}
+
+static int by_state(const void *a, const void *b)
+{
+    const struct registry_server *one = *(const struct registry_server *const *)a;
+    const struct registry_server *other = *(const struct registry_server *const *)b;
+    int order = (int)service_state_of(one) - (int)service_state_of(other);
+    return order != 0 ? order : strcmp(one->addr, other->addr);
+}
+
+/* Those of which anybody is told: all by slot, or the first `limit` by state. */
+static size_t choose_servers(const struct registry *registry, uint32_t limit,
+                             const struct registry_server **ret_servers, uint32_t *ret_left_off)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < registry->count; i++) {
+        if (!registry->servers[i]->forgotten) {
+            ret_servers[count++] = registry->servers[i];
+        }
+    }
+    size_t shown = limit != 0 && limit < count ? limit : count;
+    if (limit != 0) {
+        qsort(ret_servers, count, sizeof(struct registry_server *), by_state);
+    }
+    *ret_left_off = (uint32_t)(count - shown);
+    return shown;
+}
+
+void service_servers(struct service *service, struct rpc_request *take_request)
+{
+    struct op *op = op_new(service, take_request);
+    if (op == NULL) {
+        return;
+    }
+    const Gfs__ServersRequest *msg = (const void *)take_request->msg;
+    const struct registry *registry = &service->registry;
+    const struct registry_server **servers = op_alloc(op, registry->count, sizeof(*servers));
+    Gfs__ServersReply *reply = op_alloc(op, 1, sizeof(*reply));
+    size_t count = 0;
+    if (reply != NULL && servers != NULL) {
+        gfs__servers_reply__init(reply);
+        count = choose_servers(registry, msg->limit, servers, &reply->left_off);
+    }
+    Gfs__ServerInfo **pointers = op_alloc(op, count, sizeof(*pointers));
+    Gfs__ServerInfo *infos = op_alloc(op, count, sizeof(*infos));
+    if (reply != NULL && servers != NULL && pointers != NULL && infos != NULL) {
+        for (size_t i = 0; i < count; i++) {
+            service_fill_server(op, servers[i], &infos[i]);
+            pointers[i] = &infos[i];
+        }
+        reply->warnings = service_warnings(op);
+        reply->servers = pointers;
+        reply->n_servers = count;
+        op->reply = &reply->base;
+    }
+    op_finish(op);
+}

@@ -1,0 +1,573 @@
+/*
+ * Chunkservers are told, in the background, of what the journal has made durable (master/tell): the
+ * keys wait for their servers, a thread reads their records, one TELL at a time a server carries
+ * them. A pass tells all records to the servers of which nothing is known.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/process/process.h"
+#include "master/tell/telling.h"
+#include "rebuild.pb-c.h"
+#include "servers.h"
+#include "tell_reader.h"
+
+#define TELL_TICK_MS  50u
+#define TELL_GAP_MS   200u  /* between two tellings to a server: keys that change often gather */
+#define TELL_QUIET_MS 1000u /* without a new server, before a pass begins */
+#define TELL_AGAIN_MS 5000u /* after a failure */
+/* A server that is away for so long has no share any more: its records go to others. */
+#define TELL_AWAY_MS     600000u
+#define TELL_NOTE_SLICE  2000u
+#define TELL_CALL_MS     60000u
+#define TELL_EPOCH_SHIFT 40
+#define TELL_PASS_CALLS  200u /* at once: the loop has others to serve */
+
+struct service_tell {
+    struct tell_job *spare;  /* for the next server that is told something; may be NULL */
+    struct tell_name *taken; /* TELL_BATCH_MAX, likewise */
+    struct service *service;
+    struct tell *tell;
+    struct tell_reader *reader;
+    struct loop_timer timer;
+    struct tell_mail mail; /* being noted */
+    bool has_mail;
+    bool job_under_way;
+    uint64_t stamp; /* the last that was given out */
+    uint64_t told;  /* facts, since the start */
+    uint16_t turn;  /* the slot whose turn it is */
+    uint64_t quiet_since_ms;
+    uint64_t next_pass_ms;
+    bool calling[TELL_SERVERS_MAX];
+    bool check[TELL_SERVERS_MAX]; /* it has registered: does it have what we think it has? */
+    uint64_t next_ms[TELL_SERVERS_MAX];
+    /* the pass */
+    struct tell_name cursor;
+    struct tell_job *scan; /* what is being told; NULL: the next is to be read */
+    uint16_t scan_slot;    /* whose turn it is */
+    bool scanned;
+    bool ending;
+    uint32_t pass_calls; /* under way */
+    uint64_t pass_next_ms;
+};
+
+enum call_kind {
+    CALL_KEYS,
+    CALL_PASS,
+    CALL_END,
+};
+
+struct tell_call {
+    struct service_tell *tell;
+    enum call_kind kind;
+    uint16_t slot;
+    uint64_t pass; /* the server's, as we knew it then */
+    size_t count;
+    enum gfs_err err;
+    uint64_t reply_pass;
+    uint8_t at[1024];
+    size_t at_bytes;
+    struct loop_task task;
+};
+
+static void step(struct service_tell *tell);
+
+/* ---- calls --------------------------------------------------------------------------------- */
+
+static void send_end(struct service_tell *tell, uint16_t slot, const uint8_t *at, size_t at_bytes);
+
+static void set_behind(struct service_tell *tell, uint16_t slot, bool behind)
+{
+    struct registry_server *server = registry_get(&tell->service->registry, slot);
+    server->unsaved = server->unsaved || server->behind != behind;
+    server->behind = behind;
+}
+
+static void end_arrived(struct service_tell *tell, const struct tell_call *call)
+{
+    tell->pass_calls--;
+    if (call->err != GFS_OK) {
+        tell_pass_drop(tell->tell, call->slot);
+    } else if (call->at_bytes > 0 && !tell->service->stopping) {
+        send_end(tell, call->slot, call->at, call->at_bytes);
+    } else {
+        tell_pass_ended(tell->tell, call->slot);
+        set_behind(tell, call->slot, false);
+    }
+}
+
+static void call_arrived(struct loop_task *task)
+{
+    struct tell_call *call = (struct tell_call *)((char *)task - offsetof(struct tell_call, task));
+    struct service_tell *tell = call->tell;
+    bool told = call->err == GFS_OK;
+    tell->told += told ? call->count : 0;
+    switch (call->kind) {
+    case CALL_KEYS:
+        tell->calling[call->slot] = false;
+        tell->next_ms[call->slot] = loop_now_ms() + (told ? TELL_GAP_MS : TELL_AGAIN_MS);
+        tell_done(tell->tell, call->slot, told);
+        if (told && call->pass == tell_pass_of(tell->tell, call->slot)) {
+            tell_check_pass(tell->tell, call->slot, call->reply_pass);
+        }
+        break;
+    case CALL_PASS:
+        tell->pass_calls--;
+        if (!told) {
+            tell_pass_drop(tell->tell, call->slot);
+        }
+        break;
+    case CALL_END:
+        end_arrived(tell, call);
+        break;
+    }
+    /* Of a pass, which has a call for every server, the last answer leads on. */
+    bool leads_on = call->kind == CALL_KEYS || tell->pass_calls == 0;
+    free(call);
+    if (leads_on) {
+        step(tell);
+    }
+}
+
+static void call_done(void *arg, const struct rpc_answer *answer)
+{
+    struct tell_call *call = arg;
+    call->err = answer->err;
+    call->at_bytes = 0;
+    if (answer->err == GFS_OK) {
+        const Gfs__TellReply *reply = (const void *)answer->msg;
+        call->reply_pass = reply->pass;
+        if (reply->at.len > 0 && reply->at.len <= sizeof(call->at)) {
+            call->at_bytes = reply->at.len;
+            memcpy(call->at, reply->at.data, reply->at.len);
+        }
+    }
+    call->task.fn = call_arrived;
+    loop_post(call->tell->service->parts.loop, &call->task);
+}
+
+/* False: the server is not there. */
+static bool send(struct service_tell *tell, enum call_kind kind, uint16_t slot,
+                 const Gfs__TellRequest *msg)
+{
+    const struct registry_server *server = registry_get(&tell->service->registry, slot);
+    struct tell_call *call = server->up ? calloc(1, sizeof(*call)) : NULL;
+    if (call == NULL) {
+        return false;
+    }
+    call->tell = tell;
+    call->kind = kind;
+    call->slot = slot;
+    call->pass = tell_pass_of(tell->tell, slot);
+    call->count = msg->n_facts;
+    struct rpc_call_args args = {
+        .type = GFS_MSG_TELL,
+        .msg = &msg->base,
+        .timeout_ms = TELL_CALL_MS,
+        .done = call_done,
+        .arg = call,
+    };
+    rpc_call(server->link, &args);
+    return true;
+}
+
+static void send_end(struct service_tell *tell, uint16_t slot, const uint8_t *at, size_t at_bytes)
+{
+    Gfs__TellRequest msg = GFS__TELL_REQUEST__INIT;
+    msg.ends_pass = true;
+    msg.pass = tell_pass_stamp(tell->tell);
+    /* After a loss what chunkservers know may be more than what this master does. */
+    msg.drops = !ns_origin(tell->service->parts.ns)->keeps_unknown;
+    msg.at.data = (uint8_t *)(uintptr_t)at;
+    msg.at.len = at_bytes;
+    if (send(tell, CALL_END, slot, &msg)) {
+        tell->pass_calls++;
+    } else {
+        tell_pass_drop(tell->tell, slot);
+    }
+}
+
+/* ---- records that were read ---------------------------------------------------------------- */
+
+static void send_names(struct service_tell *tell, struct tell_job *job)
+{
+    Gfs__TellRequest msg = GFS__TELL_REQUEST__INIT;
+    Gfs__Fact *facts[TELL_BATCH_MAX];
+    for (size_t i = 0; i < job->fact_count; i++) {
+        facts[i] = &job->facts[i];
+    }
+    msg.facts = facts;
+    msg.n_facts = job->fact_count;
+    if (job->err != GFS_OK || !send(tell, CALL_KEYS, job->slot, &msg)) {
+        tell->calling[job->slot] = false;
+        tell->next_ms[job->slot] = loop_now_ms() + TELL_AGAIN_MS;
+        tell_done(tell->tell, job->slot, false);
+    }
+}
+
+static void send_share(struct service_tell *tell, uint16_t slot)
+{
+    const struct tell_job *scan = tell->scan;
+    Gfs__TellRequest msg = GFS__TELL_REQUEST__INIT;
+    msg.facts = scan->shares + scan->first[slot];
+    msg.n_facts = scan->first[slot + 1] - scan->first[slot];
+    if (msg.n_facts == 0 || !tell_pass_has(tell->tell, slot)) {
+        return;
+    }
+    if (send(tell, CALL_PASS, slot, &msg)) {
+        tell->pass_calls++;
+    } else {
+        tell_pass_drop(tell->tell, slot);
+    }
+}
+
+/* To some servers; the others' turn is when those have answered. */
+static void send_scanned(struct service_tell *tell)
+{
+    struct tell_job *scan = tell->scan;
+    for (; tell->scan_slot < scan->ring->slot_count && tell->pass_calls < TELL_PASS_CALLS;
+         tell->scan_slot++) {
+        send_share(tell, tell->scan_slot);
+    }
+    if (tell->scan_slot < scan->ring->slot_count) {
+        return;
+    }
+    if (scan->fact_count > 0) {
+        tell->cursor = scan->last;
+    }
+    tell->scanned = !scan->more;
+    tell->scan = NULL;
+    tell_job_free(scan);
+}
+
+static void job_arrived(struct loop_task *task)
+{
+    struct tell_job *job = (struct tell_job *)((char *)task - offsetof(struct tell_job, done));
+    struct service_tell *tell = job->service_tell;
+    tell->job_under_way = false;
+    if (job->ring != NULL && job->err == GFS_OK) {
+        tell->scan = job;
+        tell->scan_slot = 0;
+    } else {
+        if (job->ring == NULL && !tell->service->stopping) {
+            send_names(tell, job);
+        }
+        tell_job_free(job); /* a scan that failed: the same again */
+    }
+    step(tell);
+}
+
+/* ---- what comes next ----------------------------------------------------------------------- */
+
+static struct tell_job *new_job(struct service_tell *tell)
+{
+    struct tell_job *job = calloc(1, sizeof(*job));
+    if (job != NULL) {
+        job->done.fn = job_arrived;
+        job->service_tell = tell;
+        job->stamp = ++tell->stamp;
+    }
+    return job;
+}
+
+static void give(struct service_tell *tell, struct tell_job *job)
+{
+    tell->job_under_way = true;
+    tell_reader_give(tell->reader, job);
+}
+
+/* False: this server has nothing to be told now. */
+static bool tell_one(struct service_tell *tell, uint16_t slot, uint64_t now_ms)
+{
+    if (tell->calling[slot] || now_ms < tell->next_ms[slot] ||
+        !registry_is_up(&tell->service->registry, slot)) {
+        return false;
+    }
+    /* Most have nothing, and there may be a thousand: the job is made for those that have. */
+    if (tell->taken == NULL) {
+        tell->taken = malloc(TELL_BATCH_MAX * sizeof(*tell->taken));
+    }
+    struct tell_job *job = tell->spare != NULL ? tell->spare : new_job(tell);
+    tell->spare = job;
+    if (job == NULL || tell->taken == NULL) {
+        return false;
+    }
+    size_t count = tell_take(tell->tell, slot, tell->taken, TELL_BATCH_MAX);
+    if (count == 0 && !tell->check[slot]) {
+        return false;
+    }
+    job->stamp = ++tell->stamp;
+    job->slot = slot;
+    job->names = tell->taken;
+    job->name_count = count;
+    tell->taken = NULL;
+    tell->spare = NULL;
+    tell->check[slot] = false;
+    tell->calling[slot] = true;
+    give(tell, job);
+    return true;
+}
+
+static bool tell_somebody(struct service_tell *tell, uint64_t now_ms)
+{
+    size_t count = tell->service->registry.count;
+    for (size_t i = 0; i < count; i++) {
+        uint16_t slot = (uint16_t)(tell->turn++ % count);
+        if (tell_one(tell, slot, now_ms)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The others are to forget what is gone: whoever is not told that, and comes back after the master
+ * is lost, would bring it back. */
+static void mark_behind(struct service_tell *tell)
+{
+    for (uint16_t slot = 0; slot < tell->service->registry.count; slot++) {
+        if (!registry_get(&tell->service->registry, slot)->forgotten &&
+            !tell_pass_has(tell->tell, slot) && tell_pass_of(tell->tell, slot) == 0) {
+            set_behind(tell, slot, true);
+        }
+    }
+    service_records_save(tell->service);
+}
+
+static void begin_pass(struct service_tell *tell)
+{
+    bool up[TELL_SERVERS_MAX] = {false};
+    for (uint16_t slot = 0; slot < tell->service->registry.count; slot++) {
+        up[slot] = registry_is_up(&tell->service->registry, slot);
+    }
+    memset(&tell->cursor, 0, sizeof(tell->cursor));
+    tell->scanned = false;
+    tell->ending = false;
+    tell_pass_begin(tell->tell, ++tell->stamp, up);
+    mark_behind(tell);
+}
+
+static bool some_up_wants(const struct service_tell *tell)
+{
+    for (uint16_t slot = 0; slot < tell->service->registry.count; slot++) {
+        if (registry_is_up(&tell->service->registry, slot) && tell_knows_server(tell->tell, slot) &&
+            tell_pass_of(tell->tell, slot) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Also when the next tick is to find that out: a server has come that nothing is known of. */
+static bool some_want_all(const struct service_tell *tell)
+{
+    for (uint16_t slot = 0; slot < tell->service->registry.count; slot++) {
+        if (registry_is_up(&tell->service->registry, slot) &&
+            (!tell_knows_server(tell->tell, slot) || tell_pass_of(tell->tell, slot) == 0)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void scan_more(struct service_tell *tell)
+{
+    struct tell_job *job = new_job(tell);
+    struct tell_ring *ring = malloc(sizeof(*ring));
+    if (job == NULL || ring == NULL) {
+        free(ring);
+        tell_job_free(job);
+        return; /* the next tick tries again */
+    }
+    *ring = *tell_ring(tell->tell);
+    job->ring = ring;
+    job->after = tell->cursor;
+    give(tell, job);
+}
+
+static void go_on_with_pass(struct service_tell *tell, uint64_t now_ms)
+{
+    if (tell->pass_calls > 0 || now_ms < tell->pass_next_ms) {
+        return;
+    }
+    if (tell->scan != NULL) {
+        send_scanned(tell);
+        return;
+    }
+    if (!tell->scanned) {
+        tell->pass_next_ms = now_ms + TELL_TICK_MS;
+        scan_more(tell);
+        return;
+    }
+    if (!tell->ending) {
+        tell->ending = true;
+        for (uint16_t slot = 0; slot < tell->service->registry.count; slot++) {
+            if (tell_pass_has(tell->tell, slot)) {
+                send_end(tell, slot, NULL, 0);
+            }
+        }
+        if (tell->pass_calls > 0) {
+            return;
+        }
+    }
+    tell_pass_end(tell->tell);
+    tell->next_pass_ms = now_ms + (some_up_wants(tell) ? TELL_AGAIN_MS : 0);
+    service_event(tell->service, EVENT_NAMESPACE_TOLD, "facts=%llu",
+                  (unsigned long long)tell->told);
+}
+
+static void note(struct service_tell *tell)
+{
+    const uint8_t *key;
+    size_t key_bytes;
+    if (!tell->has_mail) {
+        tell->has_mail = tell_inbox_take(tell->service->parts.inbox, &tell->mail);
+    }
+    for (unsigned i = 0; tell->has_mail && i < TELL_NOTE_SLICE; i++) {
+        if (!tell_mail_next(&tell->mail, &key, &key_bytes)) {
+            if (tell->mail.lost) {
+                tell_lost(tell->tell);
+            }
+            tell_mail_release(&tell->mail);
+            tell->has_mail = false;
+            return;
+        }
+        tell_note(tell->tell, key, key_bytes);
+    }
+}
+
+static void look_at_servers(struct service_tell *tell, uint64_t now_ms)
+{
+    for (uint16_t slot = 0; slot < tell->service->registry.count; slot++) {
+        const struct registry_server *server = registry_get(&tell->service->registry, slot);
+        bool known = tell_knows_server(tell->tell, slot);
+        bool gone =
+            server->forgotten || (!server->up && now_ms - server->down_since_ms >= TELL_AWAY_MS);
+        if (known && gone) {
+            tell_remove_server(tell->tell, slot);
+        } else if (!known && !gone) {
+            tell_add_server(tell->tell, slot, server->uuid);
+            tell->quiet_since_ms = now_ms;
+        }
+    }
+}
+
+static void step(struct service_tell *tell)
+{
+    uint64_t now_ms = loop_now_ms();
+    if (tell->service->stopping || tell->job_under_way) {
+        return;
+    }
+    if (tell_somebody(tell, now_ms)) {
+        return;
+    }
+    if (tell_pass_runs(tell->tell)) {
+        go_on_with_pass(tell, now_ms);
+    } else if (now_ms - tell->quiet_since_ms >= TELL_QUIET_MS && now_ms >= tell->next_pass_ms &&
+               some_up_wants(tell)) {
+        begin_pass(tell);
+        go_on_with_pass(tell, now_ms);
+    }
+}
+
+static void on_timer(struct loop_timer *timer)
+{
+    struct service_tell *tell =
+        (struct service_tell *)((char *)timer - offsetof(struct service_tell, timer));
+    look_at_servers(tell, loop_now_ms());
+    note(tell);
+    step(tell);
+    loop_timer_arm(timer, tell->has_mail ? 1 : TELL_TICK_MS);
+}
+
+/* ---- life ---------------------------------------------------------------------------------- */
+
+enum gfs_err service_tell_init(struct service *service)
+{
+    if (service->parts.inbox == NULL) {
+        return GFS_OK;
+    }
+    struct service_tell *tell = calloc(1, sizeof(*tell));
+    if (tell == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    service->tell = tell;
+    tell->service = service;
+    tell->stamp = (uint64_t)service->parts.epoch << TELL_EPOCH_SHIFT;
+    enum gfs_err err = tell_new(&tell->tell);
+    if (err == GFS_OK) {
+        err = tell_reader_new(service->parts.loop, service->parts.kv, service->parts.options->auth,
+                              &tell->reader);
+    }
+    if (err == GFS_OK) {
+        err = loop_timer_init(&tell->timer, service->parts.loop, on_timer);
+    }
+    if (err == GFS_OK) {
+        loop_timer_arm(&tell->timer, TELL_TICK_MS);
+    }
+    return err;
+}
+
+void service_tell_stop(struct service *service)
+{
+    if (service->tell != NULL) {
+        loop_timer_release(&service->tell->timer);
+    }
+}
+
+void service_tell_join(struct service *service)
+{
+    if (service->tell != NULL) {
+        tell_reader_free(service->tell->reader);
+        service->tell->reader = NULL;
+    }
+}
+
+void service_tell_free(struct service *service)
+{
+    if (service->tell != NULL) {
+        tell_reader_free(service->tell->reader);
+        tell_mail_release(&service->tell->mail);
+        tell_free(service->tell->tell);
+        tell_job_free(service->tell->spare);
+        tell_job_free(service->tell->scan);
+        free(service->tell->taken);
+        free(service->tell);
+    }
+}
+
+void service_tell_server_up(struct service *service, uint16_t slot)
+{
+    if (service->tell != NULL) {
+        service->tell->check[slot] = true;
+        service->tell->next_ms[slot] = 0;
+    }
+}
+
+bool service_tell_is_done(const struct service *service)
+{
+    const struct service_tell *tell = service->tell;
+    return tell_waiting(tell->tell) == 0 && !tell->has_mail &&
+           !tell_inbox_has(service->parts.inbox) && !tell_pass_runs(tell->tell) &&
+           !some_want_all(tell);
+}
+
+void service_rebuild(struct service *service, struct rpc_request *take_request)
+{
+    struct op *op = op_new(service, take_request);
+    if (op == NULL) {
+        return;
+    }
+    const struct service_tell *tell = service->tell;
+    Gfs__RebuildReply *reply = op_alloc(op, 1, sizeof(*reply));
+    if (reply != NULL) {
+        gfs__rebuild_reply__init(reply);
+        if (tell != NULL) {
+            reply->told = tell->told;
+            reply->waiting =
+                tell_waiting(tell->tell) + (tell->has_mail || tell_inbox_has(service->parts.inbox));
+            reply->pass = tell_pass_runs(tell->tell) || some_want_all(tell);
+        }
+        op->reply = &reply->base;
+    }
+    op_finish(op);
+}

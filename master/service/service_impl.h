@@ -1,0 +1,32 @@
+/*
+ * service_impl: the rooms within master/service, and what the files beside them share. Floor 6.
+ */
+#ifndef MASTER_SERVICE_SERVICE_IMPL_H
+#define MASTER_SERVICE_SERVICE_IMPL_H
+
+#include "master/service/chunks/chunks.h"
+#include "master/service/explain/explain.h"
+#include "master/service/names/names.h"
+#include "master/service/op/op.h"
+#include "master/service/servers/servers.h"
+
+/* ---- service_options.c ---- */
+/* Takes over what was set in an earlier run. */
+enum gfs_err service_options_init(struct service *service) GFS_MUST_CHECK;
+void service_options_free(struct service *service);
+
+/* ---- service_backup.c ---- */
+void service_backup_init(struct service *service);
+
+/* ---- service_maintain.c ---- */
+enum gfs_err service_maintain_init(struct service *service) GFS_MUST_CHECK;
+
+/* ---- handlers, by file ---- */
+/* service_backup.c */
+service_handler_fn service_backup, service_orphans;
+/* service_masters.c */
+service_handler_fn service_masters, service_masters_change;
+/* service_options.c */
+service_handler_fn service_set_option, service_options;
+
+#endif

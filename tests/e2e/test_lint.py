@@ -1,0 +1,45 @@
+"""The checks of the rooms find what they are for."""
+
+import os
+import sys
+
+import pytest
+
+from daemon import ROOT
+
+sys.path.insert(0, os.path.join(ROOT, "tools"))
+
+import rooms  # noqa: E402
+
+DOORS = ["master/a/a.h", "master/b/b.h", "master/a/one/one.h", "master/a/two/two.h"]
+OTHERS = ["master/a/inside.h", "master/a/a.c", "master/b/work.c", "master/a/one/work.c",
+          "master/a/two/work.c", "master/a/two/inside.h"]
+
+
+def findings(folder, includes):
+    for path in DOORS + OTHERS:
+        os.makedirs(os.path.join(folder, os.path.dirname(path)), exist_ok=True)
+        with open(os.path.join(folder, path), "w") as out:
+            out.write(f"/* Door of {os.path.dirname(path)}. */\n" if path in DOORS else "")
+            out.writelines(f'#include "master/{target}"\n' for source, target in includes
+                           if path == f"master/{source}")
+    return rooms.check(folder, DOORS + OTHERS)
+
+
+def test_doors_may_be_used(folder):
+    assert findings(folder, [("b/work.c", "a/a.h"), ("a/a.c", "a/one/one.h"),
+                             ("a/one/work.c", "a/two/two.h"), ("a/two/work.c", "a/a.h")]) == []
+
+
+@pytest.mark.parametrize("includes, words", [
+    ([("b/work.c", "a/inside.h")], "is not the door"),
+    ([("a/one/work.c", "a/two/inside.h")], "is not the door"),
+    ([("a/one/work.c", "a/inside.h")], "is not the door"),
+    ([("b/work.c", "a/one/one.h")], "is open to master/a only"),
+    ([("b/work.c", "a/a.h"), ("a/a.c", "b/b.h")], "a circle of rooms"),
+    ([("a/one/work.c", "a/two/two.h"), ("a/two/work.c", "a/one/one.h")], "a circle of rooms"),
+    ([("a/a.c", "a/inside.h"), ("a/inside.h", "a/a.h")], "a circle of includes"),
+])
+def test_what_is_forbidden_is_found(folder, includes, words):
+    found = findings(folder, includes)
+    assert len(found) == 1 and words in found[0]
