@@ -78,6 +78,7 @@ CLIENT_O  := $(call obj,$(filter-out client/gfsctl/% client/examples/%,$(call ro
 GFSCTL_O  := $(call obj,$(wildcard client/gfsctl/*.c client/gfsctl/*/*.c))
 BENCH_O   := $(call obj,$(wildcard bench/*.c))
 LOAD_O    := $(call obj,$(wildcard bench/load/*.c))
+CONNECT_O := $(call obj,$(wildcard bench/connect/*.c))
 GROW_O    := $(call obj,$(wildcard bench/grow/*.c) $(addprefix bench/,bench.c bench_clients.c bench_report.c))
 
 COMMON_A := $(BUILD)/lib/libcommon.a
@@ -93,7 +94,7 @@ SHARED := $(BUILD)/shared
 SHARED_PROGS := $(SHARED)/gfs-master $(SHARED)/gfs-chunkserver
 
 .PHONY: all
-all: $(PROGS) $(SHARED_PROGS) $(BIN)/gfs-load $(BIN)/gfs-grow \
+all: $(PROGS) $(SHARED_PROGS) $(BIN)/gfs-load $(BIN)/gfs-connect $(BIN)/gfs-grow \
      $(LIBGFS_A) $(LIBGFS_SO) $(BUILD)/lib/pkgconfig/gfs.pc
 
 .DELETE_ON_ERROR:
@@ -158,9 +159,10 @@ $(BIN)/gfs-master $(BIN)/gfs-chunkserver $(SHARED_PROGS): $(READDIR_O)
 $(BIN)/gfsctl: $(GFSCTL_O) $(LIBGFS_A)
 $(BIN)/gfs-bench: $(BENCH_O) $(CS_A) $(LIBGFS_A)
 $(BIN)/gfs-load: $(LOAD_O) $(LIBGFS_A)
+$(BIN)/gfs-connect: $(CONNECT_O) $(COMMON_A)
 $(BIN)/gfs-grow: $(GROW_O) $(MASTER_A) $(CS_A) $(LIBGFS_A)
 $(BIN)/gfs-master $(BIN)/gfs-chunkserver $(BIN)/gfs-bench: PROG_LIBS = $(LEVELDB_STATIC)
-$(PROGS) $(SHARED_PROGS) $(BIN)/gfs-load $(BIN)/gfs-grow:
+$(PROGS) $(SHARED_PROGS) $(BIN)/gfs-load $(BIN)/gfs-connect $(BIN)/gfs-grow:
 	@mkdir -p $(@D)
 	$(call say,LINK)
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(or $(PROG_LIBS),$(PKG_LIBS)) \
