@@ -12,6 +12,7 @@ enum gfs_err cs_store_open(const struct cs_options *options, const char *dir,
                            struct store **ret_store, char *ret_detail)
 {
     const bool convert = options->convert[0] != '\0';
+    struct store_missing missing = {0};
     const struct store_options store_options = {
         /* What the push buffer let in, the queue takes: a write in turn is never refused. */
         .queue_max_bytes = options->push_buffer_bytes + CS_QUEUE_MARGIN,
@@ -25,13 +26,19 @@ enum gfs_err cs_store_open(const struct cs_options *options, const char *dir,
         .unsettled_ms = options->apply_timeout_ms + CS_UNSETTLED_EXTRA_MS + CS_UNSETTLED_KEPT_MS,
         .sync = !options->debug_no_sync,
         .convert = convert,
+        .ret_missing = &missing,
     };
     char path[4096 + 8];
     enum gfs_err err;
 
     snprintf(path, sizeof path, "%s/store", dir);
     err = store_open(path, &store_options, ret_store);
-    if (err != GFS_OK)
+    if (missing.databases > 0)
+        snprintf(ret_detail, CS_STORE_DETAIL_BYTES,
+                 "%s is missing (%u in all): mount it or put it back; if it is lost for good, "
+                 "create the file " STORE_ACCEPT_LOSS_NAME " in %.120s",
+                 missing.name, (unsigned)missing.databases, path);
+    else if (err != GFS_OK)
         snprintf(ret_detail, CS_STORE_DETAIL_BYTES, "cannot open the store in %.180s: %s", path,
                  gfs_err_text(err));
     return err;

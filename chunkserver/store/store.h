@@ -27,8 +27,16 @@
 
 /* The file that a store has from its first open on. */
 #define STORE_FORMAT_NAME "FORMAT"
+/* An operator's file: the next open gives up missing data databases, and removes it. */
+#define STORE_ACCEPT_LOSS_NAME "accept-loss"
 
 struct store;
+
+/* Data databases that an open needs and does not find. */
+struct store_missing {
+    size_t databases;
+    char name[24]; /* of the first one */
+};
 
 struct store_options {
     const char *data_log;       /* what new data databases are kept on. NULL, "": as the last one */
@@ -46,6 +54,7 @@ struct store_options {
     /* From the open on, all data on another medium than data_log is moved there: see
      * store_conversion. Nothing may be submitted. */
     bool convert;
+    struct store_missing *ret_missing; /* may be NULL; see store_open */
 };
 
 /* "leveldb", "segment". */
@@ -179,7 +188,8 @@ struct store_mutation {
 };
 
 /* Opens (or makes) the store in directory `path`, replays the tail of its log, starts its thread.
- * opts may be NULL. */
+ * opts may be NULL. NOT_FOUND: data databases are missing, opts->ret_missing says which; nothing
+ * was changed. */
 enum gfs_err store_open(const char *path, const struct store_options *opts,
                         struct store **ret_store) GFS_MUST_CHECK;
 /* Completes what is queued, stops the thread, closes. NULL is fine. */

@@ -175,6 +175,8 @@ static enum gfs_err batch_show(struct store *store)
 
 static enum gfs_err batch_apply(struct store *store)
 {
+    /* The index names also a database without data, so that a start can miss it. */
+    store_delta_touch(&store->delta, store->log.active);
     for (size_t i = 0; i < store->record_count; i++) {
         enum gfs_err err = store_delta_blocks(&store->delta, &store->records[i]);
         if (err != GFS_OK) {

@@ -360,7 +360,7 @@ enum gfs_err store_index_forget_db(struct store_index *index, uint64_t first_seq
     if (batch == NULL)
         return GFS_ERR_NO_MEMORY;
     kv_batch_delete(batch, key, sizeof(key));
-    enum gfs_err err = index_write(index, batch, false);
+    enum gfs_err err = index_write(index, batch, true);
     kv_batch_free(batch);
     return err;
 }

@@ -65,6 +65,7 @@ enum gfs_err store_index_load_db(struct store_index *index, struct store_db *db)
 /* The first sequence, from from_seq on, of a database that has counters. NOT_FOUND: no more. */
 enum gfs_err store_index_next_db(struct store_index *index, uint64_t from_seq,
                                  uint64_t *ret_seq) GFS_MUST_CHECK;
+/* Synced: a start must not miss a database that was removed on purpose. */
 enum gfs_err store_index_forget_db(struct store_index *index, uint64_t first_seq) GFS_MUST_CHECK;
 
 /* Steps over the blocks of a chunk, or of all; an iterator sees one moment. */

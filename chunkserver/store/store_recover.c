@@ -11,6 +11,9 @@
  *
  * A corrupt chunk is not served; the master learns of it and has it repaired from other replicas.
  * An index that is damaged is thrown away and made again from the whole log.
+ *
+ * A database that is missing is no damage: it may come back. If it is needed, the open fails before
+ * it changes anything, until the database is there or an operator accepts the loss.
  */
 #include "store_replay.h"
 
@@ -111,16 +114,10 @@ static void claims_judge(struct store_replay *replay)
     }
 }
 
-/* Chunks with bytes in a database that has just been set aside. */
-static enum gfs_err aside_judge(struct store_replay *replay)
+/* For every extent of a chunk; db is NULL where it was destroyed. */
+static enum gfs_err extents_visit(struct store *store,
+                                  void (*visit)(struct store_entry *entry, struct store_db *db))
 {
-    struct store *store = replay->store;
-    const struct store_set *set = store->log.set;
-    bool any = false;
-    for (size_t i = 0; i < set->count; i++)
-        any = any || (!store_db_is_usable(set->dbs[i]) && !set->dbs[i]->bad_before);
-    if (!any)
-        return GFS_OK;
     struct store_block_iter iter;
     enum gfs_err err = store_block_iter_start(store->index, &iter);
     if (err != GFS_OK)
@@ -132,14 +129,27 @@ static enum gfs_err aside_judge(struct store_replay *replay)
     store_block_iter_seek(&iter, 0, 0);
     while ((err = store_block_iter_next(&iter, &handle, &block, extents, &count)) == GFS_OK) {
         struct store_entry *entry = store_table_find(&store->table, handle);
-        for (size_t i = 0; i < count && entry != NULL; i++) {
-            const struct store_db *db = store_set_find(set, extents[i].seq);
-            if (db == NULL || !store_db_is_usable(db))
-                entry->flags |= STORE_ENTRY_CORRUPT;
-        }
+        for (size_t i = 0; i < count && entry != NULL; i++)
+            visit(entry, store_set_find(store->log.set, extents[i].seq));
     }
     store_block_iter_release(&iter);
     return err == GFS_ERR_NOT_FOUND ? GFS_OK : err;
+}
+
+static void mark_if_lost(struct store_entry *entry, struct store_db *db)
+{
+    if (db == NULL || !store_db_is_usable(db))
+        entry->flags |= STORE_ENTRY_CORRUPT;
+}
+
+/* Chunks with bytes in a database that has just been set aside. */
+static enum gfs_err aside_judge(struct store_replay *replay)
+{
+    const struct store_set *set = replay->store->log.set;
+    bool any = false;
+    for (size_t i = 0; i < set->count; i++)
+        any = any || (!store_db_is_usable(set->dbs[i]) && !set->dbs[i]->bad_before);
+    return any ? extents_visit(replay->store, mark_if_lost) : GFS_OK;
 }
 
 /* Marks go to the index now and, once the threads run, to the log. */
@@ -197,8 +207,7 @@ static enum gfs_err doubts_collect(struct store *store, uint64_t settled_seq)
 
 /* ---- all of it ------------------------------------------------------------------------------- */
 
-/* Databases that are in the index and not in the directory. One may have been dropped before a
- * crash: then no chunk has anything in it. */
+/* Databases that are in the index and not in the directory. */
 static enum gfs_err gone_find(struct store *store, struct store_replay *replay)
 {
     uint64_t seq = 0;
@@ -214,6 +223,49 @@ static enum gfs_err gone_find(struct store *store, struct store_replay *replay)
         seq++;
     }
     return err == GFS_ERR_NOT_FOUND ? GFS_OK : err;
+}
+
+static void note_if_needed(struct store_entry *entry, struct store_db *db)
+{
+    if (db != NULL && !(entry->flags & STORE_ENTRY_CORRUPT))
+        db->is_needed = true;
+}
+
+/* NOT_FOUND: one that is gone has bytes of a good chunk, or may have records to be replayed. One
+ * that was set aside, and deleted since, has neither. */
+static enum gfs_err gone_check(struct store *store, uint64_t watermark_seq)
+{
+    const struct store_set *set = store->log.set;
+    char marker[STORE_PATH_MAX + 16];
+    path_in(store, STORE_ACCEPT_LOSS_NAME, marker);
+    bool any = false;
+    for (size_t i = 0; i < set->count; i++)
+        any = any || set->dbs[i]->is_gone;
+    if (!any || access(marker, F_OK) == 0)
+        return GFS_OK;
+    enum gfs_err err = extents_visit(store, note_if_needed);
+    if (err != GFS_OK)
+        return err;
+    struct store_missing missing = {0};
+    for (size_t i = 0; i < set->count; i++) {
+        const struct store_db *db = set->dbs[i];
+        if (db->is_gone && (db->is_needed || db->upto_seq > watermark_seq) &&
+            missing.databases++ == 0)
+            snprintf(missing.name, sizeof(missing.name), "%s", strrchr(db->path, '/') + 1);
+    }
+    if (store->opts.ret_missing != NULL)
+        *store->opts.ret_missing = missing;
+    return missing.databases > 0 ? GFS_ERR_NOT_FOUND : GFS_OK;
+}
+
+/* It holds for one start: a power cut must not bring it back. */
+static enum gfs_err accept_loss_end(const struct store *store)
+{
+    char marker[STORE_PATH_MAX + 16];
+    path_in(store, STORE_ACCEPT_LOSS_NAME, marker);
+    if (unlink(marker) != 0)
+        return errno == ENOENT ? GFS_OK : GFS_ERR_LOCAL;
+    return store_dir_sync(store->path);
 }
 
 static enum gfs_err gone_forget(const struct store *store)
@@ -244,8 +296,13 @@ static enum gfs_err log_open(struct store *store, struct store_replay *replay)
             err = store_index_load_db(store->index, db);
     }
     replay->aside = store->damage.databases > 0;
-    if (err == GFS_OK && !replay->rebuild)
+    /* Also with watermark 0: a database that the index names did exist. */
+    if (err == GFS_OK)
         err = gone_find(store, replay);
+    if (err == GFS_OK)
+        err = gone_check(store, replay->marks.watermark_seq);
+    if (err == GFS_OK)
+        err = store_log_remove_empty(&store->log);
     return err;
 }
 
@@ -320,7 +377,7 @@ static enum gfs_err recover_finish(struct store *store, struct store_replay *rep
     if (unlink(marker) != 0 && errno != ENOENT)
         return GFS_ERR_LOCAL;
     store_counters_refresh(store, 0);
-    return GFS_OK;
+    return accept_loss_end(store);
 }
 
 static enum gfs_err recover_once(struct store *store, bool fresh)

@@ -10,6 +10,10 @@ from cluster import BLOCK, MIB, random_bytes
 from waiting import wait_until
 
 SAMPLE_BYTES = 48
+FIRST_DB = "data-0000000000000001"
+each_medium = pytest.mark.parametrize(
+    "medium,part", [("leveldb", FIRST_DB), ("segment", FIRST_DB + "/segment")],
+    ids=["leveldb", "segment"])
 
 
 def flip_bit(path, position):
@@ -106,19 +110,58 @@ def test_a_corrupt_replica_is_made_good_from_another(make_cluster):
     assert result.code == 0 and result.out == data
 
 
-@pytest.mark.parametrize("lost,event", [
-    ("index", "level=warn event=index_rebuilt"),
-    ("data-", "level=error event=data_damaged databases=0 chunks=[1-9]")])
-def test_what_a_server_lost_is_logged_when_it_starts(make_cluster, lost, event):
-    cluster = make_cluster(servers=2, server_options=["--data-db-max-bytes", "16M"])
-    for number in range(3):
-        cluster.put_bytes(random_bytes(8 * MIB, number), f"/f{number}", "--chunk-size", "1M")
+def test_a_lost_index_is_logged_when_the_server_starts(make_cluster):
+    cluster = make_cluster(servers=2)
+    cluster.put_bytes(random_bytes(MIB), "/f")
     bad = cluster.servers[1]
     assert bad.terminate() == 0
-    store = os.path.join(bad.data, "store")
-    shutil.rmtree(os.path.join(store, min(n for n in os.listdir(store) if n.startswith(lost))))
+    shutil.rmtree(os.path.join(bad.data, "store", "index"))
     bad.start()
-    assert re.search(event, bad.log(100)), bad.log(100)
+    assert "level=warn event=index_rebuilt" in bad.log(100), bad.log(100)
+
+
+def expect_refusal(server):
+    with pytest.raises(AssertionError, match="ended with 1"):
+        server.start()
+    assert re.search(f"{FIRST_DB} is missing .* accept-loss in /", server.log(3)), server.log()
+
+
+@each_medium
+def test_a_database_that_was_away_on_all_servers_has_lost_nothing(make_cluster, medium, part):
+    cluster = make_cluster(servers=2, server_options=["--data-log", medium])
+    data = random_bytes(2 * MIB)
+    cluster.put_bytes(data, "/f", "--chunk-size", "1M")
+    # Killed: the watermark has never moved.
+    for server in cluster.servers:
+        server.kill()
+    for server in cluster.servers:
+        place, away = os.path.join(server.data, "store", part), server.data + ".away"
+        os.rename(place, away)
+        expect_refusal(server)
+        os.rename(away, place)
+    for server in cluster.servers:
+        server.start()
+    cluster.wait_replicas_ok("/f", 2)
+    assert cluster.get_bytes("/f") == data
+
+
+@each_medium
+def test_a_database_whose_loss_is_accepted_is_repaired(make_cluster, medium, part):
+    cluster = make_cluster(servers=2, server_options=["--data-log", medium])
+    data = random_bytes(2 * MIB)
+    cluster.put_bytes(data, "/f", "--chunk-size", "1M")
+    good, bad = cluster.servers
+    assert bad.terminate() == 0
+    os.rename(os.path.join(bad.data, "store", part), bad.data + ".away")
+    expect_refusal(bad)
+    with open(os.path.join(bad.data, "store", "accept-loss"), "wb"):
+        pass
+    bad.start()
+    assert "level=error event=data_damaged databases=0 chunks=2" in bad.log(100), bad.log(100)
+    wait_until(lambda: cluster.master.log(1000).count("event=replica_bad") >= 2, "it is reported")
+    cluster.wait_replicas_ok("/f", 2)
+    good.kill()
+    assert cluster.get_bytes("/f") == data
 
 
 def test_a_truncated_database_file_is_never_served(cluster):

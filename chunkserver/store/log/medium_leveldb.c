@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "common/base/base.h"
 #include "common/kv/kv.h"
@@ -89,6 +90,13 @@ static bool dir_lacks_current(const char *path)
     struct stat info;
     snprintf(name, sizeof(name), "%s/CURRENT", path);
     return stat(path, &info) == 0 && stat(name, &info) != 0 && errno == ENOENT;
+}
+
+static bool leveldb_is_absent(const char *path)
+{
+    if (access(path, F_OK) != 0)
+        return errno == ENOENT;
+    return dir_lacks_current(path) && !dir_holds_data(path);
 }
 
 /*
@@ -315,6 +323,7 @@ static void leveldb_scan_release(struct store_scan *scan)
 const struct store_medium store_medium_leveldb = {
     .name = "leveldb",
     .owns = leveldb_owns,
+    .is_absent = leveldb_is_absent,
     .make = leveldb_make,
     .open = leveldb_open,
     .close = leveldb_close,

@@ -19,6 +19,11 @@ static bool is_last(const struct store_db *db)
     return __atomic_load_n(&db->upto_seq, __ATOMIC_ACQUIRE) == UINT64_MAX;
 }
 
+static bool segment_medium_is_absent(const char *path)
+{
+    return !segment_file_is_in(path);
+}
+
 static enum gfs_err segment_medium_make(struct store_db *db, const struct store_log_options *opts,
                                         const struct store_record *head)
 {
@@ -219,6 +224,7 @@ static void segment_medium_scan_release(struct store_scan *scan)
 const struct store_medium store_medium_segment = {
     .name = "segment",
     .owns = segment_file_is_in,
+    .is_absent = segment_medium_is_absent,
     .make = segment_medium_make,
     .open = segment_medium_open,
     .close = segment_medium_close,

@@ -102,17 +102,30 @@ enum gfs_err store_log_open(struct store_log *log, const char *path,
 void store_log_release(struct store_log *log)
 {
     store_set_unref(log->set);
+    store_set_unref(log->empty);
     kv_batch_free(log->batch.kv);
     segment_batch_free(log->batch.segment);
     store_shelf_unref(log->shelf);
     log->shelf = NULL;
-    log->set = NULL;
+    log->set = log->empty = NULL;
     log->batch = (struct store_batch){0};
 }
 
 enum gfs_err store_log_add_gone(struct store_log *log, uint64_t first_seq)
 {
     return store_log_dir_add_gone(log, first_seq);
+}
+
+enum gfs_err store_log_remove_empty(struct store_log *log)
+{
+    enum gfs_err err = GFS_OK;
+    for (size_t i = 0; err == GFS_OK && i < log->empty->count; i++) {
+        const char *path = log->empty->dbs[i]->path;
+        err = store_medium_of(path)->destroy(path);
+    }
+    store_set_unref(log->empty);
+    log->empty = NULL;
+    return err;
 }
 
 void store_log_set_aside(const struct store_log *log)

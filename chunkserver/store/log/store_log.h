@@ -31,13 +31,16 @@ const struct store_medium *store_log_medium(const char *name);
 const char *store_log_medium_name(const struct store_log *log); /* of its new databases */
 
 /* Finds the databases in path and opens the newest; the others are opened by who reads them
- * (store_shelf.h). Damaged ones stay in the set. */
+ * (store_shelf.h). Damaged ones stay in the set; directories that hold nothing are not in it. */
 enum gfs_err store_log_open(struct store_log *log, const char *path,
                             const struct store_log_options *opts) GFS_MUST_CHECK;
 void store_log_release(struct store_log *log);
 /* The log once had a database that begins at first_seq, and its directory is gone: it is as one
  * that did not open. Before store_log_start. */
 enum gfs_err store_log_add_gone(struct store_log *log, uint64_t first_seq) GFS_MUST_CHECK;
+/* Removes the directories that held nothing: a crash cut off their making, or what was in them is
+ * given up. Once, before store_log_start. */
+enum gfs_err store_log_remove_empty(struct store_log *log) GFS_MUST_CHECK;
 /* store_db_set_aside of all that did not open. Before the threads start. */
 void store_log_set_aside(const struct store_log *log);
 /* Closes databases that are too many, and tries one that was never open. Blocks; the keeper's. */

@@ -82,17 +82,13 @@ static bool name_is_data(const char *name, uint64_t *ret_seq, const char **ret_s
  * Only a database whose bytes were read and are wrong, or whose first file is gone, is set aside.
  * Lacking a descriptor, memory, permission or the disk proves nothing about it: open fails, and the
  * next one finds everything as it was.
- * NOT_FOUND: a crash cut off its making, and it was removed.
+ * NOT_FOUND: it holds nothing.
  */
 static enum gfs_err db_load(struct store_db *db)
 {
     enum gfs_err err = store_shelf_enter(db);
     if (err == GFS_OK)
         store_shelf_leave(db);
-    if (err == GFS_ERR_NOT_FOUND) {
-        err = db->medium->destroy(db->path);
-        return err != GFS_OK ? err : GFS_ERR_NOT_FOUND;
-    }
     return err == GFS_ERR_CORRUPT ? GFS_OK : err;
 }
 
@@ -163,15 +159,17 @@ static enum gfs_err entry_load(struct store_log *log, const char *name, struct s
     return set_add(log, set, db);
 }
 
-/* The newest first: when one is removed, the one before it reaches as far as it did. */
-static enum gfs_err set_open(const struct store_log *log, struct store_set *set)
+/* The newest first: when one is empty, the one before it reaches as far as it did. */
+static enum gfs_err set_open(struct store_log *log, struct store_set *set)
 {
     size_t newest = log->opts.open_max < STORE_OPEN_NEWEST ? log->opts.open_max : STORE_OPEN_NEWEST;
     for (size_t i = set->count; i-- > 0;) {
         struct store_db *db = set->dbs[i];
-        if (set->count - i > newest && db->upto_seq < log->opts.needed_seq)
-            break;
-        enum gfs_err err = db_load(db);
+        enum gfs_err err = GFS_OK;
+        if (!db->bad_before && store_medium_of(db->path)->is_absent(db->path))
+            err = GFS_ERR_NOT_FOUND;
+        else if (set->count - i <= newest || db->upto_seq >= log->opts.needed_seq)
+            err = db_load(db);
         if (err == GFS_OK)
             continue;
         if (err != GFS_ERR_NOT_FOUND)
@@ -180,7 +178,9 @@ static enum gfs_err set_open(const struct store_log *log, struct store_set *set)
             set->dbs[i - 1]->upto_seq = db->upto_seq;
         set->count--;
         memmove(&set->dbs[i], &set->dbs[i + 1], (set->count - i) * sizeof(set->dbs[0]));
-        store_db_unref(db);
+        err = set_add(log, &log->empty, db);
+        if (err != GFS_OK)
+            return err;
     }
     return GFS_OK;
 }
@@ -190,8 +190,11 @@ enum gfs_err store_log_dir_load(struct store_log *log)
     struct store_set *set = calloc(1, sizeof(*set));
     DIR *dir = opendir(log->path);
     enum gfs_err err = GFS_OK;
-    if (set == NULL || dir == NULL) {
-        err = set == NULL ? GFS_ERR_NO_MEMORY : GFS_ERR_LOCAL;
+    log->empty = calloc(1, sizeof(*log->empty));
+    if (log->empty != NULL)
+        log->empty->refs = 1;
+    if (set == NULL || log->empty == NULL || dir == NULL) {
+        err = dir == NULL ? GFS_ERR_LOCAL : GFS_ERR_NO_MEMORY;
         goto out;
     }
     set->refs = 1;

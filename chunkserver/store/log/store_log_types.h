@@ -41,6 +41,7 @@ struct store_db {
     bool touched;            /* committer; counters changed since they were last written */
     bool bad_before;         /* aside, and what went with it is written down */
     bool is_gone;            /* the index knows of it, the directory does not */
+    bool is_needed;          /* a good chunk has bytes in it; only known when one is gone */
     bool suspect;            /* its log was damaged when it was opened */
     uint64_t rests_until_us; /* keeper; it is not to be emptied before */
     char path[STORE_PATH_MAX];
@@ -74,7 +75,8 @@ struct store_batch {
 struct store_log {
     char path[STORE_PATH_MAX]; /* the store's directory */
     struct store_log_options opts;
-    struct store_set *set; /* swapped by the committer under the caller's publish lock */
+    struct store_set *set;   /* swapped by the committer under the caller's publish lock */
+    struct store_set *empty; /* directories that held nothing at the open; NULL: removed */
     struct store_shelf *shelf;
     uint64_t tried_seq; /* keeper; databases from here on have had their turn to be opened */
     /* the committer's */

@@ -15,6 +15,8 @@ struct store_medium {
 
     /* Is the directory, or what a crash left of it, of this medium? */
     bool (*owns)(const char *path);
+    /* Is it certain that the directory is not there, or has nothing of a database in it? */
+    bool (*is_absent)(const char *path);
     /* A new one in db->path, where nothing is, with its first record; durable, but for the
      * directory's own name. */
     enum gfs_err (*make)(struct store_db *db, const struct store_log_options *opts,

@@ -77,7 +77,9 @@ static enum gfs_err db_open(struct store_db *db)
     move_begin(db);
     if (!db->was_open)
         db->medium = store_medium_of(db->path);
-    enum gfs_err err = db->medium->open(db, &db->shelf->opts);
+    /* What is away may come back. LevelDB would make a directory in its place. */
+    enum gfs_err err =
+        db->medium->is_absent(db->path) ? GFS_ERR_IO : db->medium->open(db, &db->shelf->opts);
     move_end(db);
     if (err == GFS_OK)
         db_opened(db);
