@@ -53,12 +53,45 @@ static void readers_cannot_condemn_the_last_good_replica(void **state)
     assert_int_equal(count_corrupt(file), 2);
 }
 
+static void server_says(const struct written *chunk, size_t server, bool corrupt)
+{
+    Gfs__ChunkReportRequest msg = GFS__CHUNK_REPORT_REQUEST__INIT;
+    Gfs__ChunkState replica = GFS__CHUNK_STATE__INIT;
+    Gfs__ChunkState *replicas[] = {&replica};
+    struct rig_answer answer;
+    replica.handle = chunk->handle;
+    replica.version = chunk->version;
+    replica.length = 1000;
+    replica.corrupt = corrupt;
+    msg.last = UINT64_MAX;
+    msg.chunks = replicas;
+    msg.n_chunks = 1;
+    rig_begin(rig.servers[server].rpc, GFS_MSG_CHUNK_REPORT, &msg, &answer);
+    assert_int_equal(rig_end(&answer), GFS_OK);
+    rig_free_msg(&answer);
+}
+
+static void false_reports_of_all_servers_are_taken_back(void **state)
+{
+    uint64_t file = make_file("/f");
+    struct written chunk = write_file(file, 1000);
+    rig_hold_raises(true); /* a round between two reports would repair the first */
+    for (size_t i = 0; i < RIG_SERVERS; i++)
+        server_says(&chunk, i, true);
+    assert_int_equal(count_corrupt(file), RIG_SERVERS);
+    for (size_t i = 0; i < RIG_SERVERS; i++)
+        server_says(&chunk, i, false);
+    assert_int_equal(count_corrupt(file), 0);
+    rig_hold_raises(false);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, rig_setup, rig_teardown)
     const struct CMUnitTest tests[] = {
         TEST(what_a_server_lacks_says_nothing_about_its_replica),
         TEST(readers_cannot_condemn_the_last_good_replica),
+        TEST(false_reports_of_all_servers_are_taken_back),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
