@@ -70,10 +70,11 @@ static enum gfs_err group_propose(struct group *group, const uint8_t *data, size
 {
     for (;;) {
         enum gfs_err err = propose_once(group, data, len_bytes);
-        if (err != GFS_ERR_BUSY) {
-            if (err == GFS_OK) {
-                return GFS_OK;
-            }
+        if (err == GFS_OK) {
+            return GFS_OK;
+        }
+        bool is_refused = err == GFS_ERR_BUSY || err == GFS_ERR_NO_MEMORY; /* not in the log */
+        if (!is_refused || atomic_load(&group->stopping)) {
             break;
         }
         clock_sleep_us(JOURNAL_BUSY_US);

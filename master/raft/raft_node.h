@@ -92,7 +92,8 @@ void raft_node_join(struct raft_node *node, uint64_t group_id, raft_node_done *d
  * know or malformed is dropped and counted. */
 void raft_node_receive(struct raft_node *node, const void *bytes, size_t len_bytes);
 
-/* Copies data. done is never called from within. */
+/* Copies data. done is never called from within. BUSY, NO_MEMORY: it is not in the log, and may be
+ * proposed again. */
 void raft_node_propose(struct raft_node *node, const void *data, size_t size_bytes,
                        struct raft_node_proposal *proposal);
 void raft_node_applied(struct raft_node *node, uint64_t index);
