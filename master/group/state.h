@@ -62,7 +62,7 @@ enum gfs_err state_copy_new(const struct state_copy_options *options,
 void state_copy_decide(struct state_copy *copy, uint64_t whole);
 /* What is not copied yet will not be: done comes soon, with CANCELLED. */
 void state_copy_give_up(struct state_copy *copy);
-/* Gives up what is not done, and waits for that. NULL is fine. */
+/* On the loop. Gives up what is not done, and waits for that; no callback follows. NULL is fine. */
 void state_copy_free(struct state_copy *copy);
 
 #endif

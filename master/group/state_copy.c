@@ -24,6 +24,8 @@ struct state_copy {
     struct loop_task copied;
     struct loop_task decide;
     struct loop_task end;
+    struct loop_task release;
+    bool freed; /* by its owner, who is told nothing more */
     atomic_bool stopping;
     enum gfs_err err;
     char words[BACKUP_DETAIL_BYTES];
@@ -65,7 +67,9 @@ static void state_on_copied(struct loop_task *task)
 {
     struct state_copy *copy =
         (struct state_copy *)((char *)task - offsetof(struct state_copy, copied));
-    copy->options.copied(copy->options.arg);
+    if (!copy->freed) {
+        copy->options.copied(copy->options.arg);
+    }
 }
 
 static void state_on_decide(struct loop_task *task)
@@ -87,7 +91,14 @@ static void state_on_end(struct loop_task *task)
 {
     struct state_copy *copy =
         (struct state_copy *)((char *)task - offsetof(struct state_copy, end));
-    copy->options.done(copy->options.arg, copy->err, copy->words);
+    if (!copy->freed) {
+        copy->options.done(copy->options.arg, copy->err, copy->words);
+    }
+}
+
+static void state_on_release(struct loop_task *task)
+{
+    free((char *)task - offsetof(struct state_copy, release));
 }
 
 enum gfs_err state_copy_new(const struct state_copy_options *options,
@@ -105,6 +116,7 @@ enum gfs_err state_copy_new(const struct state_copy_options *options,
     copy->copied.fn = state_on_copied;
     copy->decide.fn = state_on_decide;
     copy->end.fn = state_on_end;
+    copy->release.fn = state_on_release;
     snprintf(copy->addr, sizeof(copy->addr), "%s", options->addr);
     snprintf(copy->path, sizeof(copy->path), "%.4000s/meta.next", options->data_dir);
     enum gfs_err err = loop_new("copy", &copy->work);
@@ -126,6 +138,7 @@ void state_copy_free(struct state_copy *copy)
         atomic_store(&copy->stopping, true);
         loop_free(copy->work);
         raft_point_release(&copy->point.log);
-        free(copy);
+        copy->freed = true;
+        loop_post(copy->options.loop, &copy->release); /* behind what its thread has posted */
     }
 }

@@ -12,6 +12,7 @@
 #include <cmocka.h>
 
 #include "common/kv/kv.h"
+#include "common/loop/loop.h"
 #include "master/group/group.h"
 #include "master/group/saved.h"
 #include "master/group/state.h"
@@ -219,6 +220,37 @@ static void test_an_address_that_others_cannot_use_makes_no_group(void **state)
     assert_false(group_was_here(fixture->dir));
 }
 
+static void count_copied(void *arg)
+{
+    ++*(int *)arg;
+}
+
+static void count_done(void *arg, enum gfs_err err, const char *words)
+{
+    ++*(int *)arg;
+}
+
+/* Its thread always ends by posting to the loop, which runs only afterwards here. */
+static void test_a_copy_that_is_freed_under_way_tells_nothing(void **state)
+{
+    struct fixture *fixture = *state;
+    struct state_point point = {.group = GROUP};
+    struct state_copy *copy;
+    int told = 0;
+    struct state_copy_options options = {
+        .data_dir = fixture->dir,
+        .addr = "127.0.0.1:1",
+        .copied = count_copied,
+        .done = count_done,
+        .arg = &told,
+    };
+    assert_int_equal(loop_new("test", &options.loop), GFS_OK);
+    assert_int_equal(state_copy_new(&options, &point, &copy), GFS_OK);
+    state_copy_free(copy);
+    loop_free(options.loop);
+    assert_int_equal(told, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -232,6 +264,8 @@ int main(void)
             test_a_single_master_has_a_log_that_begins_behind_its_database, setup, teardown),
         cmocka_unit_test_setup_teardown(test_an_address_that_others_cannot_use_makes_no_group,
                                         setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_copy_that_is_freed_under_way_tells_nothing, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
