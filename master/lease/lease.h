@@ -171,8 +171,10 @@ void lease_server_down(struct lease_table *table, uint16_t slot);
 const struct lease_waiter *lease_waiter_of(const struct lease_table *table, uint64_t handle);
 /* The chunk is gone: waiters get `err`. */
 void lease_drop(struct lease_table *table, uint64_t handle, enum gfs_err err);
-/* The master stops: every waiter gets `err`. */
+/* Every waiter gets `err`. */
 void lease_drop_all(struct lease_table *table, enum gfs_err err);
+/* The master stops: every waiter gets STOPPING, and no round begins any more: BUSY. */
+void lease_table_close(struct lease_table *table);
 /* Forgets leases that ran out. */
 void lease_tick(struct lease_table *table, uint64_t now_ms);
 

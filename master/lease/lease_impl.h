@@ -60,6 +60,7 @@ struct lease_table {
     struct lease *granted;
     uint32_t waiter_count;
     bool epoch_wanted;
+    bool closed;
     struct lease_effect *effects; /* a ring */
     size_t effect_first, effect_count, effect_cap;
 };
@@ -68,7 +69,7 @@ struct lease_table {
 struct lease_effect *lease_push_effect(struct lease_table *table, const struct lease *lease,
                                        enum lease_effect_kind kind);
 struct lease *lease_find(const struct lease_table *table, uint64_t handle);
-/* NULL: the table is full. */
+/* NULL: the table is full, or closed. */
 struct lease *lease_find_or_add(struct lease_table *table, uint64_t handle);
 /* Nobody may wait for it. */
 void lease_forget(struct lease_table *table, struct lease *lease);

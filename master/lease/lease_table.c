@@ -95,7 +95,7 @@ struct lease *lease_find_or_add(struct lease_table *table, uint64_t handle)
     if (lease != NULL) {
         return lease;
     }
-    if (HASH_COUNT(table->by_handle) >= LEASE_TABLE_MAX) {
+    if (table->closed || HASH_COUNT(table->by_handle) >= LEASE_TABLE_MAX) {
         return NULL;
     }
     lease = calloc(1, sizeof(*lease));
@@ -213,6 +213,12 @@ void lease_drop_all(struct lease_table *table, enum gfs_err err)
         lease_answer_all(table, lease, err);
         lease_forget(table, lease);
     }
+}
+
+void lease_table_close(struct lease_table *table)
+{
+    table->closed = true;
+    lease_drop_all(table, GFS_ERR_STOPPING);
 }
 
 void lease_tick(struct lease_table *table, uint64_t now_ms)

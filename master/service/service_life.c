@@ -287,7 +287,7 @@ void service_stop(struct service *service)
     service_snapshot_stop(service);
     service_cow_stop(service);
     service_leaving_stop(service);
-    lease_drop_all(service->leases, GFS_ERR_STOPPING);
+    lease_table_close(service->leases);
     service_run_effects(service);
     service_events_save(service);
 }

@@ -177,6 +177,18 @@ static void cut_that_a_round_does_not_do_is_not_waited_for(void **state)
     assert_int_equal(lease_ask(table, &chunk, 0, &third, 0), GFS_OK);
 }
 
+static void closed_table_begins_no_round(void **state)
+{
+    struct lease_waiter waiter;
+    struct lease_chunk chunk = chunk_of(1);
+    lease_table_close(table);
+    assert_int_equal(lease_ask(table, &chunk, 0, &waiter, 0), GFS_ERR_BUSY);
+    assert_int_equal(lease_cut(table, &chunk, &waiter), GFS_ERR_BUSY);
+    assert_int_equal(lease_settle(table, &chunk, &waiter), GFS_ERR_BUSY);
+    assert_int_equal(lease_fresh(table, HANDLE, chunk.replicas, 1, &waiter), GFS_ERR_BUSY);
+    expect_nothing();
+}
+
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -186,6 +198,7 @@ int main(void)
         T(replica_of_a_round_that_is_over_can_be_named),
         T(replica_that_cannot_join_holds_up_nobody),
         T(round_that_ends_with_fewer_than_its_least_changes_nothing),
+        T(closed_table_begins_no_round),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
