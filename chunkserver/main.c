@@ -303,6 +303,7 @@ static int run(struct main_state *state)
         daemon_http(http_addr(state->http));
     daemon_let_signals();
     loop_run(state->signals);
+    daemon_hold_signals(); /* their handlers go with the loop */
     exit_code = chunkserver_exit_code(state->cs);
     if (atomic_load(&state->cs->in_service) > 0 || atomic_load(&state->cs->hangs)) {
         /* Time is up and something hangs. Nothing durable depends on an orderly end. */

@@ -293,8 +293,6 @@ static void register_failed(struct chunkserver *cs, const char *addr,
 {
     struct cs_master *master = &cs->master;
 
-    if (cs->closed)
-        return;
     if (err == GFS_ERR_OTHER_CLUSTER && cs->masters.list.count == 1) {
         other_cluster(cs);
         return;
@@ -345,6 +343,10 @@ static void register_done(void *arg, const struct rpc_answer *answer)
     bool is_ours = strcmp(call->addr, cs->master_addr) == 0; /* still */
     enum gfs_err err = answer->err;
 
+    if (cs->closed) { /* the server and the other clients may be freed already */
+        free(call);
+        return;
+    }
     if (err == GFS_OK && answer->term < cs->dir->term)
         err = GFS_ERR_NOT_LEADER;
     if (err == GFS_OK && is_other_cluster(cs, reply))
