@@ -211,6 +211,9 @@ static void on_credential_read(void *arg, enum gfs_err err, const char *why)
 static void on_reload(int signo, void *arg)
 {
     struct program *program = arg;
+    if (program->master.leave.begun) {
+        return;
+    }
     reload_run(&program->reload);
     credential_renew(&program->watch);
 }
@@ -364,6 +367,7 @@ static bool run(struct program *program)
     }
     daemon_let_signals();
     loop_run(master->loop);
+    daemon_hold_signals(); /* their handlers go with the loop */
     return !program->failed;
 }
 

@@ -1,4 +1,4 @@
-/* master: how it starts, alone or in a group, and ends. See master.h. */
+/* master: how it starts, alone or in a group. See master.h. */
 #include "master.h"
 
 #include <errno.h>
@@ -12,10 +12,6 @@
 #include "common/token/token.h"
 #include "gfs_facts.h"
 #include "master/tell/telling.h"
-
-#define LEAVE_MAX_MS       3000u
-#define LEAVE_HAND_OVER_MS 1000u
-#define LEAVE_STEP_MS      10u
 
 bool master_complain(const char *what, enum gfs_err err, const char *detail)
 {
@@ -369,7 +365,7 @@ static void on_standing(void *arg, const struct rpc_standing *standing)
 static void on_cluster(void *arg, const uint8_t cluster_id[GFS_UUID_BYTES])
 {
     struct master *master = arg;
-    if (!uuid_is_zero(master->dir.cluster_id)) {
+    if (master->stopping || !uuid_is_zero(master->dir.cluster_id)) {
         return;
     }
     memcpy(master->dir.cluster_id, cluster_id, GFS_UUID_BYTES);
@@ -524,75 +520,4 @@ bool master_open(struct master *master)
 bool master_serve(struct master *master)
 {
     return start_net(master) && (master->group == NULL || start_group(master));
-}
-
-static void stop(struct master *master)
-{
-    master->stopping = true;
-    shadow_stop(master->shadow);
-    if (master->service != NULL) {
-        service_stop(master->service);
-    }
-}
-
-static void on_leave(struct loop_timer *timer)
-{
-    struct master *master = (struct master *)((char *)timer - offsetof(struct master, leave.step));
-    struct master_leave *leave = &master->leave;
-    uint64_t now_ms = loop_now_ms();
-    if (!leave->stopped &&
-        (!group_hands_over(master->group) || now_ms >= leave->hand_over_until_ms)) {
-        leave->stopped = true;
-        stop(master); /* requests are answered STOPPING from now on */
-    }
-    bool is_idle = master->service == NULL || service_is_idle(master->service);
-    if ((leave->stopped && is_idle) || now_ms >= leave->until_ms) {
-        master->events.on_left(master->events.arg);
-        return;
-    }
-    loop_timer_arm(timer, LEAVE_STEP_MS);
-}
-
-enum gfs_err master_leave(struct master *master)
-{
-    struct master_leave *leave = &master->leave;
-    if (leave->begun) {
-        return GFS_OK;
-    }
-    enum gfs_err err = loop_timer_init(&leave->step, master->loop, on_leave);
-    if (err == GFS_OK) {
-        leave->begun = true;
-        leave->until_ms = loop_now_ms() + LEAVE_MAX_MS;
-        leave->hand_over_until_ms = loop_now_ms() + LEAVE_HAND_OVER_MS;
-        group_hand_over(master->group);
-        loop_timer_arm(&leave->step, 0);
-    }
-    return err;
-}
-
-/* The journal answers what waits for it; then connections end; then the metadata loop does what is
- * left in its mailbox, with the service still there; then nothing refers to anything. */
-void master_release(struct master *master)
-{
-    loop_timer_release(&master->leave.step);
-    stop(master);
-    group_stop(master->group);
-    journal_free(master->journal);
-    group_end(master->group);
-    grow_end(&master->grow);
-    service_join(master->service);
-    if (master->server != NULL) {
-        rpc_server_free(master->server);
-    }
-    loop_free(master->loop);
-    service_free(master->service);
-    shadow_free(master->shadow);
-    for (size_t i = 0; i < master->net_count; i++) {
-        loop_free(master->net[i]);
-    }
-    group_free(master->group);
-    tell_inbox_free(master->inbox);
-    metadata_release(&master->metadata);
-    token_mint_free(master->mint);
-    kv_close(master->kv);
 }

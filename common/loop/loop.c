@@ -129,21 +129,30 @@ enum gfs_err loop_new(const char *name, struct loop **ret_loop)
     return GFS_OK;
 }
 
-void loop_free(struct loop *loop)
+bool loop_drain(struct loop *loop)
 {
     const struct loop *before; /* another loop's thread may end this one */
 
-    if (!loop)
-        return;
+    if (!loop || (!loop->started && !atomic_load(&loop->mailbox)))
+        return false;
     if (loop->started) {
         loop_stop(loop);
         pthread_join(loop->thread, NULL);
+        loop->started = false;
     }
     before = loop_of_this_thread != loop ? loop_of_this_thread : NULL;
     loop_of_this_thread = loop;
     while (atomic_load(&loop->mailbox))
         loop_run_tasks(loop);
     loop_of_this_thread = before;
+    return true;
+}
+
+void loop_free(struct loop *loop)
+{
+    if (!loop)
+        return;
+    loop_drain(loop);
     while (loop->signals) {
         struct loop_signal *sig = loop->signals;
 

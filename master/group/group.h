@@ -86,6 +86,8 @@ struct loop *group_loop(struct group *group);
 void group_stop(struct group *group);
 /* Takes no part in the group any more; what was asked of others is answered. Commits have ended. */
 void group_end(struct group *group);
+/* After group_end: loop_drain, of its loops. */
+bool group_drain(struct group *group);
 /* After what is on its loop, and the loop of the metadata, have ended. */
 void group_free(struct group *group);
 

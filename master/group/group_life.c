@@ -158,11 +158,11 @@ static void on_tick(struct loop_timer *timer)
         return;
     }
     /* Likewise: what is committed may wait for space to be applied. */
-    if (atomic_load(&group->lost)) {
+    if (atomic_load(&group->lost) || atomic_load(&group->stopping)) {
         raft_node_give_up(group->node);
-        if (now_ms >= group->anew_at_ms) {
-            group_tell_anew(group);
-        }
+    }
+    if (atomic_load(&group->lost) && now_ms >= group->anew_at_ms) {
+        group_tell_anew(group);
     }
     bool moved = group_peers_tick(group, now_ms);
     group_hello_tick(group, now_ms);
@@ -416,17 +416,25 @@ void group_end(struct group *group)
     group->client = NULL;
 }
 
+bool group_drain(struct group *group)
+{
+    if (group == NULL || !group->started) {
+        return false;
+    }
+    bool moved = loop_drain(group->names);
+    return loop_drain(group->loop) || moved;
+}
+
 void group_free(struct group *group)
 {
     if (group == NULL) {
         return;
     }
     rpc_client_free(group->client);
-    if (group->node != NULL) { /* it was never started */
-        loop_timer_release(&group->tick);
-        raft_node_free(group->node);
-    }
+    loop_timer_release(&group->tick); /* these three: of one that was never started */
     replica_stop(group->replica);
+    raft_node_free(group->node);
+    group->node = NULL;
     loop_free(group->names); /* it posts to the other one */
     loop_free(group->loop);
     group_peers_release(group);

@@ -58,6 +58,7 @@ struct journal {
     uint64_t bytes;
     bool failed;
     bool failed_told;
+    bool stopped; /* its thread has ended */
 
     struct metrics_times times; /* of commits; any thread */
     void (*on_failed)(void *arg);
@@ -248,6 +249,9 @@ static void journal_on_wake(struct loop_task *task)
     journal->durable = journal->committed;
     bool failed = journal->error != GFS_OK;
     pthread_mutex_unlock(&journal->lock);
+    if (journal->stopped) {
+        return; /* a commit that was given up for the stop is no failure */
+    }
     journal->failed |= failed;
     journal_tell_failed(journal);
     journal_complete(journal, failed ? GFS_ERR_IO : GFS_OK);
@@ -310,9 +314,9 @@ out:
     return GFS_ERR_NO_MEMORY;
 }
 
-void journal_free(struct journal *journal)
+void journal_stop(struct journal *journal)
 {
-    if (journal == NULL) {
+    if (journal == NULL || journal->stopped) {
         return;
     }
     pthread_mutex_lock(&journal->lock);
@@ -322,6 +326,15 @@ void journal_free(struct journal *journal)
     pthread_join(journal->thread, NULL);
     journal->durable = journal->committed;
     journal_complete(journal, journal->error != GFS_OK ? GFS_ERR_IO : GFS_ERR_CANCELLED);
+    journal->stopped = true;
+}
+
+void journal_free(struct journal *journal)
+{
+    if (journal == NULL) {
+        return;
+    }
+    journal_stop(journal);
     journal_free_entries(journal->first);
     if (journal->wake_posted) {
         journal->wake->journal = NULL; /* its turn on the loop frees it */
@@ -357,6 +370,10 @@ static void journal_wait_add(struct journal *journal, struct journal_wait *wait)
 {
     wait->sequence = journal->appended;
     wait->next = NULL;
+    if (journal->stopped) {
+        wait->done(wait, GFS_ERR_CANCELLED);
+        return;
+    }
     if (journal->wait_last != NULL) {
         journal->wait_last->next = wait;
     } else {

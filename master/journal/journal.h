@@ -56,7 +56,10 @@ enum gfs_err journal_new(struct loop *loop, const struct journal_backend *backen
                          const struct journal_options *options, void (*on_failed)(void *arg),
                          void *arg, struct journal **ret_journal) GFS_MUST_CHECK;
 /* Commits what is queued, then stops the thread. Waits still pending end with CANCELLED when they
- * cannot be known durable. Call on the loop's thread or after the loop has ended. NULL is fine. */
+ * cannot be known durable. It may still be used: nothing more becomes durable, and who would wait
+ * gets CANCELLED at once. Call on the loop's thread or after the loop has ended. NULL is fine. */
+void journal_stop(struct journal *journal);
+/* Stops it, unless that was done. */
 void journal_free(struct journal *journal);
 
 /* All below: the loop's thread. */

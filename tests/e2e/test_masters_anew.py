@@ -9,7 +9,7 @@ import pytest
 
 from cluster import MIB, random_bytes
 from daemon import BIN, Daemon
-from masters import GroupCluster, in_use, manual
+from masters import GroupCluster, in_use, manual, new_addr
 from waiting import SLOW, wait_until
 
 DATA = random_bytes(3 * MIB)
@@ -111,6 +111,28 @@ def test_a_leader_that_loses_while_its_disk_is_full_waits_for_space(folder, smal
         assert leader.is_alive()
         os.remove(filler)
         running.wait_whole()
+
+
+@pytest.mark.root
+def test_a_leader_whose_change_waits_for_space_ends_on_sigterm(folder, small_disk):
+    group = GroupCluster(os.path.join(folder, "full"), count=1, servers=0)
+    master = group.masters[0]
+    master.data = os.path.join(small_disk("48m"), "data")
+    for running in in_use(group):
+        def is_group():  # of one, since nobody is at that address: it cannot hand over
+            running.ctl("--timeout", "1", "masters", "add", new_addr())
+            return "event=leads " in master.log(50)
+        wait_until(is_group, "a group of one")
+        filler = os.path.join(os.path.dirname(master.data), "filler")
+        with open(filler, "wb") as out, pytest.raises(OSError):
+            while True:
+                os.write(out.fileno(), bytes(4096))
+
+        def waits():
+            running.ctl("--timeout", "1", "mkdir", "/" + os.urandom(120).hex())
+            return "_waits error=NO_SPACE" in master.log(50)
+        wait_until(waits, "a change that waits")
+        assert master.terminate() == 0
 
 
 def test_a_majority_lost_for_good_as_the_manual_says(folder):

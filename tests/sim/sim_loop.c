@@ -112,12 +112,20 @@ enum gfs_err loop_new(const char *name, struct loop **ret_loop)
     return GFS_OK;
 }
 
+bool loop_drain(struct loop *loop)
+{
+    if (!loop || !loop->first)
+        return false;
+    while (loop->first)
+        run_tasks(loop);
+    return true;
+}
+
 void loop_free(struct loop *loop)
 {
     if (!loop)
         return;
-    while (loop->first)
-        run_tasks(loop);
+    loop_drain(loop);
     sim_cancel(&loop->wake);
     free(loop);
 }

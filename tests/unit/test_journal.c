@@ -261,6 +261,28 @@ static void test_free_commits_what_is_queued(void **state)
     loop_free(fixture.loop);
 }
 
+static void test_who_comes_after_the_stop_is_told_at_once(void **state)
+{
+    struct disk disk;
+    disk_init(&disk, false);
+    struct journal_backend backend = {disk_commit, &disk};
+    struct fixture fixture;
+    open_journal(&fixture, &backend, NULL);
+    struct waiter waiters[2];
+    append(&fixture, &waiters[0], 1);
+    journal_stop(fixture.journal);
+    assert_int_equal(fixture.failed, 0);
+    append(&fixture, &waiters[1], 2);
+    assert_int_equal(fixture.failed, 1);
+    journal_barrier(fixture.journal, &waiters[1].wait);
+    assert_int_equal(fixture.failed, 2);
+    loop_free(fixture.loop);
+    assert_false(journal_failed(fixture.journal));
+    journal_free(fixture.journal);
+    assert_int_equal(disk.last_key, 1);
+    assert_int_equal(fixture.done, 3);
+}
+
 /* ---- kill -9 ------------------------------------------------------------------------------- */
 struct killed_child {
     struct fixture fixture;
@@ -411,6 +433,7 @@ int main(void)
         cmocka_unit_test(test_full_queue_is_told),
         cmocka_unit_test(test_failed_commit_fails_the_journal_for_good),
         cmocka_unit_test(test_free_commits_what_is_queued),
+        cmocka_unit_test(test_who_comes_after_the_stop_is_told_at_once),
         cmocka_unit_test(test_a_full_disk_is_waited_for),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -235,6 +235,22 @@ static void a_turn_leaves_a_started_loop_to_its_thread(void **state)
     }
 }
 
+static void a_drained_loop_may_still_be_posted_to(void **state)
+{
+    struct loop_task task = {.fn = on_chained};
+
+    chained = 999;
+    assert_int_equal(loop_new("test", &loop), GFS_OK);
+    assert_int_equal(loop_start(loop), GFS_OK);
+    assert_true(loop_drain(loop)); /* its thread may have posted to others */
+    assert_false(loop_drain(loop));
+    loop_post(loop, &task);
+    assert_true(loop_drain(loop));
+    assert_int_equal(chained, 1000);
+    assert_false(loop_drain(loop));
+    loop_free(loop);
+}
+
 int main(void)
 {
     event_set_mem_functions(malloc, memory_resize, free);
@@ -247,6 +263,7 @@ int main(void)
         cmocka_unit_test(loop_threads_leave_signals_to_the_program),
         cmocka_unit_test(a_turn_runs_a_loop_that_nobody_runs),
         cmocka_unit_test(a_turn_leaves_a_started_loop_to_its_thread),
+        cmocka_unit_test(a_drained_loop_may_still_be_posted_to),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
