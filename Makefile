@@ -298,8 +298,8 @@ ASAN_ONLY ?=
 TSAN_ONLY = server_faults integrity records repair rebuild reclaim slow_server disk_hangs \
             masters masters_failover masters_grow
 # Of one thread, or about how long things take: nothing to be found there, slowly.
-TSAN_SKIPS = image master_loop master_loop_chunks master_scale namespace_random trash_random follow \
-             snapshot_random snapshot_tree quota repair repair_pace raft_sim trash chunkmap
+TSAN_SKIPS = image master_loop master_loop_chunks master_loop_walks master_scale namespace_random \
+             trash_random follow snapshot_random snapshot_tree quota repair repair_pace raft_sim trash chunkmap
 TSAN_FLAGS = BUILD=$(BUILD)/tsan SANITIZE=thread OPT="-O1 -g1" WERROR=-Werror
 FUZZ_FLAGS = BUILD=$(BUILD)/fuzz CC=clang SANITIZE=address,undefined,fuzzer-no-link OPT="-O1 -g1"
 AFL_FLAGS = BUILD=$(BUILD)/afl CC=afl-clang-fast SANITIZE=address,undefined OPT="-O1 -g1"
@@ -315,7 +315,7 @@ MASTERS ?= 1
 RUN_TESTS = $(PYTHON) tools/run_tests.py
 
 .PHONY: test test-unit test-e2e test-secure test-python test-upgrade test-asan test-tsan fresh fuzz powercut \
-        fuzz-afl chaos sweep sim sim-run sim-mutants raft-sim
+        test-stalls fuzz-afl chaos sweep sim sim-run sim-mutants raft-sim
 test: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) tests $(BUILD)/tests/sim
 	@BUILD=$(BUILD) $(RUN_TESTS) --name test unit replay sim e2e $(APART:%=--skip %)
@@ -338,6 +338,12 @@ test-upgrade: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all
 	@BUILD=$(BUILD) tools/before.sh
 	@BUILD=$(BUILD) $(RUN_TESTS) --name test-upgrade e2e --only rolling_upgrade
+# Not in CI, which has a tenth of the files.
+FILES ?= 2000000
+STALL_TESTS = $(BUILD)/tests/test_master_loop $(BUILD)/tests/test_master_loop_walks
+test-stalls: $(BUILD)/.deps-build $(BUILD)/.deps-test
+	@$(submake) $(STALL_TESTS)
+	@code=0; for test in $(STALL_TESTS); do FILES=$(FILES) $$test || code=1; done; exit $$code
 # What the next two need, without running it.
 .PHONY: sanitized
 sanitized:
@@ -508,6 +514,7 @@ help:
 	@echo "make test-secure   the end-to-end tests with credentials everywhere; DATA_LOG=segment: on segments"
 	@echo "make test-python   pandas, dask and zarr on the cluster, MapReduce on workers; installs them"
 	@echo "make test-upgrade  a cluster goes from the release before to this one under load, in every order"
+	@echo "make test-stalls   nothing holds the master's loop for 20 ms, with FILES=2000000"
 	@echo "make fresh         the README's commands in a minimal Debian 12 (root; tools/fresh.sh --full: all tests)"
 	@echo "make test-asan     the same under AddressSanitizer and UBSan; test-tsan: ThreadSanitizer"
 	@echo "make fuzz          every fuzz target, FUZZ_SECONDS=60 in all, ONLY=\"hello token\"; fuzz-afl: with AFL++"

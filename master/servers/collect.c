@@ -3,22 +3,20 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
-#include <uthash.h>
 
+#include "master/tables/tables.h"
 #include "registry.h"
 
 /* A chunkserver's full report may take this many quarantines to come round. */
 #define FORGET_FACTOR 100u
-
-struct suspect_key {
-    uint64_t handle;
-    uint64_t slot; /* wide, so that the key has no padding */
-};
+#define FORGET_SLICE  10000u /* at one tick */
 
 struct suspect {
-    struct suspect_key key;
+    uint64_t handle;
     uint64_t first_ms;
-    UT_hash_handle hh;
+    uint32_t index_next;
+    uint32_t older, newer;
+    uint16_t slot;
 };
 
 struct due_chunk {
@@ -34,9 +32,22 @@ struct due {
 struct collect {
     uint64_t quarantine_ms;
     bool held;
-    struct suspect *suspects; /* in order of first_ms */
+    struct slab suspects;
+    struct index index; /* of them; it grows without a pause, however many there are */
+    uint32_t oldest, newest;
     struct due due[REGISTRY_SERVERS_MAX];
 };
+
+static uint64_t hash_of(uint16_t slot, uint64_t handle)
+{
+    return index_mix_number(index_mix(slot), handle);
+}
+
+static uint64_t hash_suspect(const void *arg, const void *item)
+{
+    const struct suspect *suspect = item;
+    return hash_of(suspect->slot, suspect->handle);
+}
 
 enum gfs_err collect_new(uint64_t quarantine_ms, struct collect **ret_collect)
 {
@@ -45,6 +56,9 @@ enum gfs_err collect_new(uint64_t quarantine_ms, struct collect **ret_collect)
         return GFS_ERR_NO_MEMORY;
     }
     collect->quarantine_ms = quarantine_ms;
+    slab_init(&collect->suspects, sizeof(struct suspect));
+    index_init(&collect->index, &collect->suspects, offsetof(struct suspect, index_next),
+               hash_suspect, NULL);
     *ret_collect = collect;
     return GFS_OK;
 }
@@ -54,10 +68,57 @@ void collect_set_quarantine(struct collect *collect, uint64_t quarantine_ms)
     collect->quarantine_ms = quarantine_ms;
 }
 
-static void drop_suspect(struct collect *collect, struct suspect *suspect)
+static struct suspect *suspect_at(const struct collect *collect, uint32_t ref)
 {
-    HASH_DEL(collect->suspects, suspect);
-    free(suspect);
+    return slab_at(&collect->suspects, ref);
+}
+
+static uint32_t find_suspect(const struct collect *collect, uint16_t slot, uint64_t handle)
+{
+    uint32_t ref = index_first(&collect->index, hash_of(slot, handle));
+    while (ref != 0 &&
+           (suspect_at(collect, ref)->handle != handle || suspect_at(collect, ref)->slot != slot)) {
+        ref = index_next(&collect->index, ref);
+    }
+    return ref;
+}
+
+static void add_suspect(struct collect *collect, uint16_t slot, uint64_t handle, uint64_t now_ms)
+{
+    if (collect->index.count >= COLLECT_QUARANTINE_MAX ||
+        slab_reserve(&collect->suspects, 1) != GFS_OK ||
+        index_reserve(&collect->index, 1) != GFS_OK) {
+        return; /* it is reported again */
+    }
+    uint32_t ref = slab_alloc(&collect->suspects);
+    *suspect_at(collect, ref) = (struct suspect){.handle = handle,
+                                                 .first_ms = now_ms,
+                                                 .older = collect->newest,
+                                                 .slot = slot};
+    index_insert(&collect->index, hash_of(slot, handle), ref);
+    if (collect->newest != 0) {
+        suspect_at(collect, collect->newest)->newer = ref;
+    } else {
+        collect->oldest = ref;
+    }
+    collect->newest = ref;
+}
+
+static void drop_suspect(struct collect *collect, uint32_t ref)
+{
+    const struct suspect *suspect = suspect_at(collect, ref);
+    if (suspect->older != 0) {
+        suspect_at(collect, suspect->older)->newer = suspect->newer;
+    } else {
+        collect->oldest = suspect->newer;
+    }
+    if (suspect->newer != 0) {
+        suspect_at(collect, suspect->newer)->older = suspect->older;
+    } else {
+        collect->newest = suspect->older;
+    }
+    index_remove(&collect->index, hash_of(suspect->slot, suspect->handle), ref);
+    slab_free(&collect->suspects, ref);
 }
 
 void collect_free(struct collect *collect)
@@ -65,9 +126,8 @@ void collect_free(struct collect *collect)
     if (collect == NULL) {
         return;
     }
-    while (collect->suspects != NULL) {
-        drop_suspect(collect, collect->suspects);
-    }
+    index_release(&collect->index);
+    slab_release(&collect->suspects);
     for (size_t i = 0; i < REGISTRY_SERVERS_MAX; i++) {
         free(collect->due[i].chunks);
     }
@@ -81,24 +141,13 @@ void collect_hold(struct collect *collect, bool held)
 
 void collect_unknown(struct collect *collect, uint16_t slot, uint64_t handle, uint64_t now_ms)
 {
-    struct suspect_key key = {.handle = handle, .slot = slot};
-    struct suspect *suspect;
-    HASH_FIND(hh, collect->suspects, &key, sizeof(key), suspect);
-    if (suspect != NULL) {
-        if (!collect->held && now_ms - suspect->first_ms >= collect->quarantine_ms &&
-            collect_add(collect, slot, handle, COLLECT_ANY_VERSION) == GFS_OK) {
-            drop_suspect(collect, suspect);
-        }
-        return;
-    }
-    if (HASH_COUNT(collect->suspects) >= COLLECT_QUARANTINE_MAX) {
-        return;
-    }
-    suspect = calloc(1, sizeof(*suspect));
-    if (suspect != NULL) {
-        suspect->key = key;
-        suspect->first_ms = now_ms;
-        HASH_ADD(hh, collect->suspects, key, sizeof(suspect->key), suspect);
+    uint32_t ref = find_suspect(collect, slot, handle);
+    if (ref == 0) {
+        add_suspect(collect, slot, handle, now_ms);
+    } else if (!collect->held &&
+               now_ms - suspect_at(collect, ref)->first_ms >= collect->quarantine_ms &&
+               collect_add(collect, slot, handle, COLLECT_ANY_VERSION) == GFS_OK) {
+        drop_suspect(collect, ref);
     }
 }
 
@@ -159,10 +208,12 @@ void collect_server_down(struct collect *collect, uint16_t slot)
 
 void collect_tick(struct collect *collect, uint64_t now_ms)
 {
-    /* uthash keeps the order of insertion: the first is the oldest. */
-    while (collect->suspects != NULL &&
-           now_ms - collect->suspects->first_ms > FORGET_FACTOR * collect->quarantine_ms) {
-        drop_suspect(collect, collect->suspects);
+    for (uint32_t i = 0; i < FORGET_SLICE && collect->oldest != 0; i++) {
+        uint64_t age_ms = now_ms - suspect_at(collect, collect->oldest)->first_ms;
+        if (age_ms <= FORGET_FACTOR * collect->quarantine_ms) {
+            break;
+        }
+        drop_suspect(collect, collect->oldest);
     }
 }
 
@@ -173,21 +224,22 @@ size_t collect_due_count(const struct collect *collect, uint16_t slot)
 
 size_t collect_quarantined(const struct collect *collect)
 {
-    return HASH_COUNT(collect->suspects);
+    return collect->index.count;
 }
 
 size_t collect_orphans(const struct collect *collect, uint64_t *at, struct collect_orphan *ret_list,
                        size_t max)
 {
-    const struct suspect *suspect = collect->suspects;
-    for (uint64_t i = 0; i < *at && suspect != NULL; i++) {
-        suspect = suspect->hh.next;
+    uint32_t ref = collect->oldest;
+    for (uint64_t i = 0; i < *at && ref != 0; i++) {
+        ref = suspect_at(collect, ref)->newer;
     }
     size_t count = 0;
-    for (; suspect != NULL && count < max; suspect = suspect->hh.next) {
+    for (; ref != 0 && count < max; ref = suspect_at(collect, ref)->newer) {
+        const struct suspect *suspect = suspect_at(collect, ref);
         ret_list[count++] = (struct collect_orphan){
-            .handle = suspect->key.handle,
-            .slot = (uint16_t)suspect->key.slot,
+            .handle = suspect->handle,
+            .slot = suspect->slot,
             .first_ms = suspect->first_ms,
         };
     }

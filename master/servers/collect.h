@@ -46,7 +46,7 @@ size_t collect_take(struct collect *collect, uint16_t slot, uint64_t ret_handles
 void collect_done(struct collect *collect, uint16_t slot, bool deleted);
 /* The server is gone: all of it is forgotten. */
 void collect_server_down(struct collect *collect, uint16_t slot);
-/* Forgets what has been in quarantine for so long that no report can still mean it. */
+/* Forgets a slice of what has been in quarantine for so long that no report can still mean it. */
 void collect_tick(struct collect *collect, uint64_t now_ms);
 
 size_t collect_due_count(const struct collect *collect, uint16_t slot);

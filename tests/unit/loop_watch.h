@@ -5,6 +5,7 @@
 #ifndef TESTS_UNIT_LOOP_WATCH_H
 #define TESTS_UNIT_LOOP_WATCH_H
 
+#define RIG_CALL_MS 300000 /* one call may be about millions of files, on a busy machine */
 #include "master_rig.h"
 
 #include <time.h>

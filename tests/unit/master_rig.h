@@ -22,6 +22,9 @@
 #define RIG_SERVERS 3
 #define RIG_CHUNKS  64
 #define RIG_AGE_MS  600000u /* of the service: leases from before its start are over */
+#ifndef RIG_CALL_MS
+#define RIG_CALL_MS 15000
+#endif
 
 struct rig_chunk {
     uint64_t handle; /* 0: free */
@@ -89,7 +92,7 @@ static void rig_begin(struct rpc_client *from, enum gfs_msg type, const void *ms
     *answer = (struct rig_answer){.err = GFS_OK};
     sem_init(&answer->done, 0, 0);
     struct rpc_call_args args = {
-        .type = type, .msg = msg, .timeout_ms = 15000, .done = rig_answered, .arg = answer};
+        .type = type, .msg = msg, .timeout_ms = RIG_CALL_MS, .done = rig_answered, .arg = answer};
     rpc_client_call(from, rpc_server_addr(rig.net), &args);
 }
 

@@ -1,9 +1,9 @@
 /*
  * Nothing that a user asks for holds the master's loop for long, with many files. Counted is the
  * processor's time of one turn of the loop: how long others wait, whatever else runs on this
- * machine. FILES=2000000 for the figures in the documentation.
+ * machine. `make test-stalls` runs it with the 2,000,000 files of the documentation.
  */
-#include "loop_watch.h"
+#include "many_files.h"
 #include "master_calls.h"
 #include "master_explain.h"
 
@@ -11,84 +11,7 @@
 #include "rebuild.pb-c.h"
 #include "trash.pb-c.h"
 
-#define FILES_DEFAULT 200000u
-#define PER_DIR       1000u
-#define REAPED        20000u /* a few slices of what is removed */
-
-static uint32_t file_count(void)
-{
-    const char *text = getenv("FILES");
-    return text != NULL ? (uint32_t)strtoul(text, NULL, 10) : FILES_DEFAULT;
-}
-
-/* ---- many files ----------------------------------------------------------------------------- */
-
-static void add_file(struct fixture *fx, const char *path)
-{
-    struct inode *inode;
-    struct chunk *chunk;
-    assert_int_equal(fixture_create(fx, path, true, false, &inode), GFS_OK);
-    assert_int_equal(ns_chunk_create(fx->ns, inode, 0, &fx->changes, &chunk), GFS_OK);
-    for (uint16_t slot = 0; slot < RIG_SERVERS; slot++) {
-        assert_int_equal(chunk_add_location(ns_chunkmap(fx->ns), chunk, slot, CHUNK_LOCATION_OK),
-                         GFS_OK);
-    }
-    struct ns_commit_chunk commit = {0, chunk->handle, 1, 4096};
-    assert_int_equal(ns_commit(fx->ns, inode, 4096, &commit, 1, fx->now_ms, &fx->changes), GFS_OK);
-}
-
-/* Half of them in one directory, half in many. */
-static void make_one_of_many(uint32_t i)
-{
-    char path[64];
-    if (i % 2 == 0) {
-        sprintf(path, "/d/flat/f%07u", i);
-    } else {
-        sprintf(path, "/d/s%04u", i / PER_DIR);
-        assert_int_equal(fixture_mkdir(&rig.fx, path, true), GFS_OK);
-        sprintf(path, "/d/s%04u/f%07u", i / PER_DIR, i);
-    }
-    add_file(&rig.fx, path);
-}
-
-static void add_one_of_many(uint32_t i)
-{
-    make_one_of_many(i);
-    changes_clear(&rig.fx.changes);
-}
-
-static void save_one_of_many(uint32_t i)
-{
-    make_one_of_many(i);
-    if (i % FILL_TURN == FILL_TURN - 1 || i == file_count() - 1) {
-        fixture_save(&rig.fx);
-    }
-}
-
-static void add_flat(void)
-{
-    assert_int_equal(fixture_mkdir(&rig.fx, "/d/flat", true), GFS_OK);
-}
-
-/* A rig with that many files; its journal keeps nothing, so that no disk is measured. */
-static int setup(void **state)
-{
-    rig_setup(state);
-    watch_only_the_loop();
-    rig_on_loop(add_flat);
-    fill_on_loop(file_count(), add_one_of_many);
-    return 0;
-}
-
-/* The same, and its database has the files too. */
-static int setup_saved(void **state)
-{
-    rig_setup(state);
-    watch_only_the_loop();
-    rig_on_loop(add_flat);
-    fill_on_loop(file_count(), save_one_of_many);
-    return 0;
-}
+#define REAPED 20000u /* a few slices of what is removed */
 
 /* ---- what users do -------------------------------------------------------------------------- */
 
@@ -403,6 +326,24 @@ static uint32_t list_before(const char *path, bool past)
     return count;
 }
 
+static uint32_t list_trash(const char *path)
+{
+    Gfs__TrashRequest msg = GFS__TRASH_REQUEST__INIT;
+    uint32_t count = 0;
+    msg.path = rig_bytes(path);
+    for (bool more = true; more;) {
+        struct rig_answer answer;
+        assert_int_equal(rig_call(GFS_MSG_TRASH, &msg, &answer), GFS_OK);
+        const Gfs__TrashReply *reply = (const void *)answer.msg;
+        msg.seq = reply->seq;
+        msg.ref = reply->ref;
+        count += (uint32_t)reply->n_entries;
+        more = reply->more;
+        rig_free_msg(&answer);
+    }
+    return count;
+}
+
 static void undelete(const char *path)
 {
     Gfs__UndeleteRequest msg = GFS__UNDELETE_REQUEST__INIT;
@@ -448,6 +389,11 @@ static void test_nothing_about_the_trash_holds_the_loop(void **state)
     assert_int_equal(list_before("/d/flat", true), singly);
     assert_int_equal(list_before("/d/s0000", true), 0);
     watch_end("ls --at");
+
+    watch_begin();
+    assert_int_equal(list_trash("/"), singly);
+    assert_int_equal(list_trash("/d/s0000"), 0);
+    watch_end("trash ls");
 
     watch_begin();
     assert_int_equal(purge("/d/flat"), singly);
