@@ -113,6 +113,44 @@ def test_a_chunkserver_frozen_in_the_middle_of_put(cluster):
     assert cluster.get_bytes("/f") == data
 
 
+def chunks_missed_by(cluster, server, paths):
+    """Those that were made without it, or went on without it under a new version."""
+    chunks = [chunk for path in paths for chunk in cluster.json("stat", path)["chunks"]]
+    first_version = min(chunk["version"] for chunk in chunks)
+    return {chunk["handle"] for chunk in chunks if chunk["version"] > first_version or
+            server.addr not in [replica["addr"] for replica in chunk["replicas"]]}
+
+
+@pytest.mark.parametrize("dead_missed, up", [(1000, 3), (8, 2)], ids=["by peers", "by the master too"])
+def test_a_chunkserver_cut_out_by_mistake_is_back_at_once_with_few_copies(make_cluster, dead_missed, up):
+    cluster = make_cluster(master_options=["--dead-missed", dead_missed])
+    victim = cluster.servers[1]
+    data = random_bytes(10 * MIB)
+    # A master that starts without knowing any chunkserver waits repair_grace_s for those that may come.
+    assert cluster.master.terminate() == 0
+    cluster.master.start()
+    cluster.wait_servers_up(3)
+    put = begin_put(cluster, data, 6 * MIB + MIB // 2)
+    cluster.put_bytes(data[:8 * MIB], "/whole", "--chunk-size", "1M")
+    victim.signal(signal.SIGSTOP)
+    try:
+        finish_put(put, data, 6 * MIB + MIB // 2)
+        missed = chunks_missed_by(cluster, victim, ("/f", "/whole"))
+        cluster.wait_servers_up(up)
+    finally:
+        victim.signal(signal.SIGCONT)
+    assert 0 < len(missed) <= 10  # of 18
+    # Half of repair_grace_s, and of a lease: it waits for neither.
+    wait_until(lambda: all(len(ok) == 3 for path in ("/f", "/whole") for ok in cluster.replicas(path)),
+               "three good replicas of everything", timeout_s=30 / SLOW)
+    wait_until(lambda: not cluster.json("repair")["copies"], "no copy under way")
+    copied = re.findall(r"event=replica_joined handle=(\w+)", cluster.master.log(10000))
+    assert copied and set(copied) <= missed and len(copied) == len(set(copied))
+    for other in (cluster.servers[0], cluster.servers[2]):
+        other.kill()
+    assert cluster.get_bytes("/f") == data
+
+
 @pytest.mark.parametrize("victim", [0, 1, 2])
 def test_a_chunkserver_killed_in_the_middle_of_get(cluster, victim):
     data = random_bytes(48 * MIB + 3)
