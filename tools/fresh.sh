@@ -60,8 +60,10 @@ is_told_packages() { # TARGET PACKAGE
     cat "$WORK/told"
     grep -q "^    apt-get update && apt-get install .* $2\b" "$WORK/told"
 }
-install_what_was_told() { # TARGET
-    as root "$(sed -n 's/^    \(apt-get update && apt-get install .*\)/\1/p' "$WORK/told")"
+# Root's tests are to install the packages themselves, so the command is only tried out.
+try_what_was_told() {
+    told=$(sed -n 's/^    \(apt-get update && apt-get install .*\)/\1/p' "$WORK/told")
+    [ -n "$told" ] && as root "$told --simulate"
 }
 
 run_tests() { # USER SHORT
@@ -77,8 +79,8 @@ run_checks() {
     check "a user without packages is told which" is_told_packages demo libleveldb-dev || true
     check "root: make demo" as root "make demo" || return 0
     check "a user is told the packages of tests" is_told_packages test python3-pytest || true
-    check "... and the command given installs them" install_what_was_told || return 0
-    check "root: tests right after it" run_tests root "make test-e2e ONLY='$ONLY'" || true
+    check "... and apt takes the command given" try_what_was_told || true
+    check "root: tests right after it, which install them" run_tests root "make test-e2e ONLY='$ONLY'" || true
     check "a user: make demo" as tester "make demo" || true
     check "a user: tests" run_tests tester "make test-e2e ONLY='$ONLY'" || true
 }
