@@ -166,7 +166,7 @@ static enum gfs_err set_open(struct store_log *log, struct store_set *set)
     for (size_t i = set->count; i-- > 0;) {
         struct store_db *db = set->dbs[i];
         enum gfs_err err = GFS_OK;
-        if (!db->bad_before && store_medium_of(db->path)->is_absent(db->path))
+        if (!db->bad_before && store_medium_is_absent(db->path))
             err = GFS_ERR_NOT_FOUND;
         else if (set->count - i <= newest || db->upto_seq >= log->opts.needed_seq)
             err = db_load(db);

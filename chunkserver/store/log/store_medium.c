@@ -12,6 +12,16 @@ const struct store_medium *store_medium_of(const char *path)
     return MEDIA[i];
 }
 
+/* Each one is asked: a failed look may have told the wrong medium, whose files are not there. */
+bool store_medium_is_absent(const char *path)
+{
+    for (size_t i = 0; i < sizeof(MEDIA) / sizeof(MEDIA[0]); i++) {
+        if (!MEDIA[i]->is_absent(path))
+            return false;
+    }
+    return true;
+}
+
 const struct store_medium *store_medium_named(const char *name)
 {
     for (size_t i = 0; i < sizeof(MEDIA) / sizeof(MEDIA[0]); i++) {

@@ -53,5 +53,7 @@ extern const struct store_medium store_medium_segment;
 const struct store_medium *store_medium_named(const char *name);
 /* Of what the directory holds; LevelDB when that is nothing. */
 const struct store_medium *store_medium_of(const char *path);
+/* Is it certain that the directory holds a database of no medium? */
+bool store_medium_is_absent(const char *path);
 
 #endif
