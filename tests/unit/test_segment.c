@@ -209,6 +209,17 @@ static void test_a_last_commit_that_tells_of_an_append_is_whole(void **state)
     assert_int_equal(segment_next_seq(fixture->segment), 3);
 }
 
+static void test_a_commit_whose_first_record_got_no_memory_fails(void **state)
+{
+    struct fixture *fixture = *state;
+    uint8_t key[STORE_RECORD_KEY_BYTES] = {0};
+    struct segment_batch *batch = segment_batch_new();
+    segment_batch_add(batch, key, "", SEGMENT_RECORDS_MAX); /* refused before it is read */
+    assert_int_equal(segment_append(fixture->segment, batch, true), GFS_ERR_NO_MEMORY);
+    segment_batch_free(batch);
+    assert_int_equal(append(fixture, 2, 'a'), GFS_OK);
+}
+
 static void test_a_failed_append_leaves_nothing(void **state)
 {
     struct fixture *fixture = *state;
@@ -329,7 +340,6 @@ static void test_bad_sectors_in_the_last_segment_or_many_are_an_error(void **sta
     expect(fixture, 2, 'a');
 }
 
-/* As when the disk does not give its inode: not to be taken for a directory with nothing in it. */
 static void test_a_segment_ends_at_its_size_and_takes_no_more(void **state)
 {
     struct fixture *fixture = *state;
@@ -348,6 +358,7 @@ static void test_a_segment_ends_at_its_size_and_takes_no_more(void **state)
     assert_true((uint64_t)info.st_blocks * 512 < size_of(fixture) + (1u << 20));
 }
 
+/* As when the disk does not give its inode: not to be taken for a directory with nothing in it. */
 static void test_a_file_that_cannot_be_looked_at_is_there(void **state)
 {
     struct fixture *fixture = *state;
@@ -367,6 +378,7 @@ int main(void)
         SEGMENT_TEST(test_what_a_torn_commit_left_does_not_come_back),
         SEGMENT_TEST(test_a_commit_of_which_pages_are_missing_is_dropped_whole),
         SEGMENT_TEST(test_a_last_commit_that_tells_of_an_append_is_whole),
+        SEGMENT_TEST(test_a_commit_whose_first_record_got_no_memory_fails),
         SEGMENT_TEST(test_a_failed_append_leaves_nothing),
         SEGMENT_TEST(test_a_head_far_beyond_the_others_is_none),
         SEGMENT_TEST(test_a_bad_sector_in_a_head_costs_its_commit),

@@ -406,14 +406,16 @@ enum gfs_err segment_append(struct segment *segment, struct segment_batch *batch
 {
     const uint8_t *pages;
     size_t len;
-    uint64_t first = segment_batch_first_seq(batch) - segment->first_seq;
+    uint64_t first = 0;
     uint32_t count = segment_batch_count(batch);
     enum gfs_err err = segment_learn(segment, true);
     uint64_t at = segment->end_bytes;
     if (err == GFS_OK)
-        err = places_reserve(segment, segment->count, first + count);
-    if (err == GFS_OK)
         err = segment_batch_end(batch, segment->salt, &pages, &len);
+    if (err == GFS_OK) {
+        first = segment_batch_first_seq(batch) - segment->first_seq;
+        err = places_reserve(segment, segment->count, first + count);
+    }
     if (err == GFS_OK)
         err = segment_file_write(segment->file, at, pages, len, sync);
     if (err != GFS_OK) {

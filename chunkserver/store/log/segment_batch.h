@@ -52,6 +52,7 @@ enum gfs_err segment_head_decode(const uint8_t *bytes, uint64_t salt,
 uint32_t segment_batch_count(const struct segment_batch *batch);
 /* Where record i begins, from the commit's begin on. */
 uint32_t segment_batch_place(const struct segment_batch *batch, uint32_t i);
+/* Of one that has ended well. */
 uint64_t segment_batch_first_seq(const struct segment_batch *batch);
 
 #endif
