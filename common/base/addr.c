@@ -153,7 +153,7 @@ bool addr_is_loopback(const char *addr)
     return strncmp(addr, "127.", 4) == 0 || strncmp(addr, "[::1]:", 6) == 0;
 }
 
-void addr_of_socket(int fd, bool of_peer, char ret_addr[ADDR_TEXT_MAX_BYTES])
+bool addr_of_socket(int fd, bool of_peer, char ret_addr[ADDR_TEXT_MAX_BYTES])
 {
     struct sockaddr_storage storage;
     socklen_t len = sizeof(storage);
@@ -172,6 +172,7 @@ void addr_of_socket(int fd, bool of_peer, char ret_addr[ADDR_TEXT_MAX_BYTES])
         inet_ntop(AF_INET, &v4->sin_addr, text, sizeof(text));
         snprintf(ret_addr, ADDR_TEXT_MAX_BYTES, "%s:%d", text, ntohs(v4->sin_port));
     }
+    return rc == 0;
 }
 
 /* text: as addr_resolve writes it. */
@@ -203,16 +204,15 @@ enum gfs_err addr_listen(const char *text, int backlog, int *ret_fd,
         return err;
     fd = socket(info->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one)) < 0 ||
-        bind(fd, info->ai_addr, info->ai_addrlen) < 0 || listen(fd, backlog) < 0)
+        bind(fd, info->ai_addr, info->ai_addrlen) < 0 || listen(fd, backlog) < 0 ||
+        !addr_of_socket(fd, false, ret_addr))
         err = GFS_ERR_LOCAL;
     saved_errno = errno;
     freeaddrinfo(info);
-    if (!err) {
-        addr_of_socket(fd, false, ret_addr);
+    if (!err)
         *ret_fd = fd;
-    } else if (fd >= 0) {
+    else if (fd >= 0)
         close(fd);
-    }
     errno = saved_errno;
     return err;
 }

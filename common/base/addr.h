@@ -30,7 +30,7 @@ enum gfs_err addr_listen(const char *text, int backlog, int *ret_fd,
 /* Whether only this machine reaches it. addr: numeric. */
 bool addr_is_loopback(const char *addr);
 
-/* "ip:port" of either end of a socket; "?" when there is none. */
-void addr_of_socket(int fd, bool of_peer, char ret_addr[ADDR_TEXT_MAX_BYTES]);
+/* "ip:port" of either end of a socket; "?" and false when there is none. */
+bool addr_of_socket(int fd, bool of_peer, char ret_addr[ADDR_TEXT_MAX_BYTES]);
 
 #endif

@@ -1,14 +1,18 @@
 #include "uuid.h"
 
 #include <assert.h>
+#include <errno.h>
 #include <string.h>
 #include <sys/random.h>
 
 void uuid_make(uint8_t ret_uuid[GFS_UUID_BYTES])
 {
-    ssize_t got = getrandom(ret_uuid, GFS_UUID_BYTES, 0);
+    ssize_t got;
 
-    assert(got == GFS_UUID_BYTES); /* so few bytes are always given, at once and whole */
+    do /* it waits, and may be interrupted, only while a machine boots */
+        got = getrandom(ret_uuid, GFS_UUID_BYTES, 0);
+    while (got < 0 && errno == EINTR);
+    assert(got == GFS_UUID_BYTES); /* so few bytes are always given whole */
     ret_uuid[6] = (uint8_t)((ret_uuid[6] & 0x0f) | 0x40);
     ret_uuid[8] = (uint8_t)((ret_uuid[8] & 0x3f) | 0x80);
 }

@@ -191,15 +191,30 @@ static bool rpc_io_drain_inbox(struct rpc_conn *conn)
     return true;
 }
 
-static void rpc_io_set_event(struct event *event, bool want, bool *is_added)
+static bool rpc_io_set_event(struct event *event, bool want, bool *is_added)
 {
     if (!event || want == *is_added)
-        return;
-    if (want)
-        event_add(event, NULL);
-    else
+        return true;
+    if (!want)
         event_del(event);
+    else if (event_add(event, NULL) < 0)
+        return false;
     *is_added = want;
+    return true;
+}
+
+/* A connection that the kernel has no room to watch would stay open and hear nothing. */
+static enum gfs_err rpc_io_set_events(struct rpc_conn *conn)
+{
+    bool reads = rpc_io_has_socket(conn) && !conn->is_paused;
+    bool writes =
+        conn->state == RPC_CONN_CONNECTING || conn->out.first || rpc_secure_unsent(conn) > 0;
+
+    if (rpc_io_set_event(conn->read_event, reads, &conn->is_reading) &&
+        rpc_io_set_event(conn->write_event, writes, &conn->is_writing))
+        return GFS_OK;
+    rpc_conn_fail(conn, GFS_ERR_CONN, "%s: cannot watch the socket", conn->peer_addr);
+    return GFS_ERR_CONN;
 }
 
 static uint64_t rpc_io_sooner(uint64_t a_ms, uint64_t b_ms)
@@ -268,14 +283,10 @@ static enum gfs_err rpc_io_work(struct rpc_conn *conn)
             return err;
     }
     rpc_in_trim(&conn->in);
-    rpc_io_set_event(conn->read_event, rpc_io_has_socket(conn) && !conn->is_paused,
-                     &conn->is_reading);
-    rpc_io_set_event(conn->write_event,
-                     conn->state == RPC_CONN_CONNECTING || conn->out.first ||
-                         rpc_secure_unsent(conn) > 0,
-                     &conn->is_writing);
-    rpc_io_set_timer(conn, now_ms);
-    return GFS_OK;
+    err = rpc_io_set_events(conn);
+    if (!err)
+        rpc_io_set_timer(conn, now_ms);
+    return err;
 }
 
 /* Nothing of the connection moves after this; see the invariants in rpc_conn.h. */

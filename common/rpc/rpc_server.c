@@ -148,12 +148,19 @@ static void rpc_server_on_accept(evutil_socket_t listen_fd, short what, void *ar
     }
 }
 
+/* The kernel may have no room for one more watch. */
+static void rpc_server_watch(struct rpc_server *server)
+{
+    if (event_add(server->accept_event, NULL) < 0)
+        loop_timer_arm(&server->rest_timer, RPC_SERVER_REST_MS);
+}
+
 static void rpc_server_on_rested(struct loop_timer *timer)
 {
     struct rpc_server *server =
         (struct rpc_server *)((char *)timer - offsetof(struct rpc_server, rest_timer));
 
-    event_add(server->accept_event, NULL);
+    rpc_server_watch(server);
 }
 
 static void rpc_server_on_start(struct loop_task *task)
@@ -163,7 +170,7 @@ static void rpc_server_on_start(struct loop_task *task)
 
     if (server->door)
         thread_background();
-    event_add(server->accept_event, NULL);
+    rpc_server_watch(server);
 }
 
 static void rpc_server_on_stop(struct loop_task *task)
