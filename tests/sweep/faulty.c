@@ -5,8 +5,11 @@
  * in the modules. GFS_FAULT_RECORD=FILE writes every place once that the program comes by;
  * GFS_FAULT=PLACE,PLACE:once fails the first call from each, PLACE:always also every later call of
  * the same class, from anywhere: memory is used up, the disk is full. GFS_FAULT_HIT=FILE gets a
- * line with the place when it happens. Failing by place and not by number reaches each line of code
- * once, in any order of the threads.
+ * line with the place and the error when it happens. Failing by place and not by number reaches
+ * each line of code once, in any order of the threads.
+ *
+ * A function has a list of errors. Once, it gives the one that the place's hash picks; for good,
+ * the first. Decision 51 says which calls are left alone.
  *
  * sweep.py records, then fails every place in turn.
  */
@@ -16,6 +19,7 @@
 #include <execinfo.h>
 #include <fcntl.h>
 #include <link.h>
+#include <netdb.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -25,7 +29,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/epoll.h>
+#include <sys/eventfd.h>
+#include <sys/file.h>
 #include <sys/mman.h>
+#include <sys/random.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -38,6 +46,7 @@
 #define FAULTY_TARGETS_MAX 64
 #define FAULTY_MODULES_MAX 64
 #define FAULTY_LINE_BYTES  2048
+#define FAULTY_SITE_MASK   0xffff000000000000u /* of a place: what is known without the stack */
 
 enum faulty_class {
     FAULTY_MEMORY,
@@ -50,9 +59,11 @@ enum faulty_class {
     FAULTY_NET,
     FAULTY_THREAD,
     FAULTY_DB,
+    FAULTY_WATCH,
+    FAULTY_SIGNAL, /* EINTR is all that these give: never for good */
 };
-static const char *const class_names[] = {"memory", "open", "read", "write",  "sync",
-                                          "map",    "name", "net",  "thread", "db"};
+static const char *const class_names[] = {"memory", "open", "read",   "write", "sync",  "map",
+                                          "name",   "net",  "thread", "db",    "watch", "signal"};
 
 struct faulty_module {
     uintptr_t begin;
@@ -202,7 +213,7 @@ static void place_record(uint64_t place, enum faulty_class class, const char *fu
 }
 
 /* Each target fails the first call that comes by, whichever thread makes it. */
-static bool target_meet(uint64_t place, enum faulty_class class)
+static bool target_meet(uint64_t place, enum faulty_class class, int error)
 {
     for (size_t i = 0; i < faulty.target_count; i++) {
         struct faulty_target *target = &faulty.targets[i];
@@ -212,7 +223,7 @@ static bool target_meet(uint64_t place, enum faulty_class class)
             atomic_store(&faulty.failing_class, (int)class);
         atomic_fetch_sub(&faulty.targets_left, 1);
         int fd = file_append(getenv("GFS_FAULT_HIT"));
-        if (dprintf(fd, "%016llx\n", (unsigned long long)place) < 0)
+        if (dprintf(fd, "%016llx %s\n", (unsigned long long)place, strerrorname_np(error)) < 0)
             _exit(98);
         close(fd);
         return true;
@@ -220,42 +231,87 @@ static bool target_meet(uint64_t place, enum faulty_class class)
     return false;
 }
 
-/* Is this call to fail? Noted as a place when recording. */
-static bool __attribute__((noinline)) fails(enum faulty_class class, const char *function)
+/* The function and, if that is the daemon's own, the instruction that calls it. */
+static uint64_t site_of(const char *function, uintptr_t caller)
 {
-    if (!faulty.ready || inside)
-        return false;
-    if (atomic_load(&faulty.failing_class) == (int)class)
-        return true;
-    if (faulty.record_fd < 0 && atomic_load(&faulty.targets_left) == 0)
-        return false;
-    inside = true;
-    void *frames[FAULTY_DEPTH];
-    int count = backtrace(frames, FAULTY_DEPTH);
-    uint64_t place = hash_add(0xcbf29ce484222325u, (uint64_t) class);
+    const struct faulty_module *ours = &faulty.modules[0];
+    uint64_t hash = 0xcbf29ce484222325u;
     for (const char *c = function; *c != '\0'; c++)
-        place = hash_add(place, (uint64_t)*c);
+        hash = (hash ^ (uint64_t)*c) * 0x100000001b3u;
+    return hash_add(hash, caller >= ours->begin && caller < ours->end ? caller - ours->base : 0);
+}
+
+/* Unwinding costs a hundred times an allocation: only calls that may be a target pay for it. */
+static bool site_is_wanted(uint64_t site)
+{
+    for (size_t i = 0; i < faulty.target_count; i++) {
+        const struct faulty_target *target = &faulty.targets[i];
+        if (((target->place ^ site) & FAULTY_SITE_MASK) == 0 && !atomic_load(&target->was_hit))
+            return true;
+    }
+    return faulty.record_fd >= 0;
+}
+
+static uint64_t place_of(uint64_t site, enum faulty_class class, void *const *frames, int count)
+{
     /* Which of a library's many allocations under one call of ours fails makes no difference. */
     const struct faulty_module *ours = &faulty.modules[0];
     bool is_ours = false;
-    for (int i = FAULTY_SKIP; i < count && class == FAULTY_MEMORY; i++)
+    for (int i = 0; i < count && class == FAULTY_MEMORY; i++)
         is_ours = is_ours || module_find((uintptr_t)frames[i]) == ours;
-    for (int i = FAULTY_SKIP; i < count; i++) {
+    uint64_t place = site;
+    for (int i = 0; i < count; i++) {
         const struct faulty_module *module = module_find((uintptr_t)frames[i]);
         if (module != NULL && (module == ours || !is_ours))
             place = hash_add(place, (uintptr_t)frames[i] - module->base);
     }
+    return (site & FAULTY_SITE_MASK) | (place & ~FAULTY_SITE_MASK);
+}
+
+/* Is this call to fail? Then errno is one of the errors. Noted as a place when recording. */
+static bool __attribute__((noinline))
+call_fails(enum faulty_class class, const char *function, void *caller, const int *errors,
+           size_t error_count)
+{
+    if (!faulty.ready || inside)
+        return false;
+    if (atomic_load(&faulty.failing_class) == (int)class) {
+        errno = errors[0];
+        return true;
+    }
+    if (faulty.record_fd < 0 && atomic_load(&faulty.targets_left) == 0)
+        return false;
+    uint64_t site = site_of(function, (uintptr_t)caller);
+    if (!site_is_wanted(site))
+        return false;
+    inside = true;
+    void *frames[FAULTY_DEPTH];
+    int count = backtrace(frames, FAULTY_DEPTH) - FAULTY_SKIP;
+    uint64_t place = place_of(site, class, frames + FAULTY_SKIP, count);
     if (faulty.record_fd >= 0 && place_is_new(place))
-        place_record(place, class, function, frames + FAULTY_SKIP, count - FAULTY_SKIP);
-    bool hit = target_meet(place, class);
+        place_record(place, class, function, frames + FAULTY_SKIP, count);
+    int error = errors[faulty.always ? 0 : (place >> 16) % error_count];
+    bool hit = target_meet(place, class, error);
+    if (hit)
+        errno = error;
     inside = false;
     return hit;
 }
 
+/* In a hook, with the errors that its function can give. */
+#define FAILS(class, ...)                                                                \
+    call_fails(class, __func__, __builtin_return_address(0), (const int[]){__VA_ARGS__}, \
+               sizeof((const int[]){__VA_ARGS__}) / sizeof(int))
+
 static bool is_file(int fd)
 {
+    if (fd <= STDERR_FILENO || inside)
+        return false;
     struct stat info;
-    return fd > STDERR_FILENO && !inside && fstat(fd, &info) == 0 && S_ISREG(info.st_mode);
+    inside = true;
+    bool is_regular = fstat(fd, &info) == 0 && S_ISREG(info.st_mode);
+    inside = false;
+    return is_regular;
 }
 
 /* The function of the same name in the library behind this one. */
@@ -268,49 +324,38 @@ static bool is_file(int fd)
         inside = before;                                  \
     }
 
-#define HOOK(type, name, params, args, when, class, error, failed) \
-    type name params                                               \
-    {                                                              \
-        REAL(name)                                                 \
-        if ((when) && fails(class, #name)) {                       \
-            errno = error;                                         \
-            return failed;                                         \
-        }                                                          \
-        return real args;                                          \
+#define HOOK(type, name, params, args, when, failed, class, ...)         \
+    type name params                                                     \
+    {                                                                    \
+        REAL(name)                                                       \
+        return (when) && FAILS(class, __VA_ARGS__) ? failed : real args; \
     }
 
 /* ---- memory ---------------------------------------------------------------------------------- */
 
 void *malloc(size_t size)
 {
-    if (fails(FAULTY_MEMORY, "malloc")) {
-        errno = ENOMEM;
-        return NULL;
-    }
-    return __libc_malloc(size);
+    return FAILS(FAULTY_MEMORY, ENOMEM) ? NULL : __libc_malloc(size);
 }
 
 void *calloc(size_t count, size_t size)
 {
-    if (fails(FAULTY_MEMORY, "calloc")) {
-        errno = ENOMEM;
-        return NULL;
-    }
-    return __libc_calloc(count, size);
+    return FAILS(FAULTY_MEMORY, ENOMEM) ? NULL : __libc_calloc(count, size);
 }
 
 void *realloc(void *old, size_t size)
 {
-    if (size > 0 && fails(FAULTY_MEMORY, "realloc")) {
-        errno = ENOMEM;
-        return NULL;
-    }
-    return __libc_realloc(old, size);
+    return size > 0 && FAILS(FAULTY_MEMORY, ENOMEM) ? NULL : __libc_realloc(old, size);
+}
+
+void *aligned_alloc(size_t alignment, size_t size)
+{
+    return FAILS(FAULTY_MEMORY, ENOMEM) ? NULL : __libc_memalign(alignment, size);
 }
 
 int posix_memalign(void **ret, size_t alignment, size_t size)
 {
-    void *memory = fails(FAULTY_MEMORY, "posix_memalign") ? NULL : __libc_memalign(alignment, size);
+    void *memory = FAILS(FAULTY_MEMORY, ENOMEM) ? NULL : __libc_memalign(alignment, size);
     if (memory == NULL)
         return ENOMEM;
     *ret = memory;
@@ -320,80 +365,157 @@ int posix_memalign(void **ret, size_t alignment, size_t size)
 char *strdup(const char *text)
 {
     size_t bytes = strlen(text) + 1;
-    char *copy = fails(FAULTY_MEMORY, "strdup") ? NULL : __libc_malloc(bytes);
-    if (copy == NULL) {
-        errno = ENOMEM;
-        return NULL;
-    }
-    return memcpy(copy, text, bytes);
+    char *copy = FAILS(FAULTY_MEMORY, ENOMEM) ? NULL : __libc_malloc(bytes);
+    return copy == NULL ? NULL : memcpy(copy, text, bytes);
 }
 
 /* ---- files ----------------------------------------------------------------------------------- */
+
+#define NO_DESCRIPTOR EMFILE, ENFILE, ENOMEM
+#define NOT_OPENED    NO_DESCRIPTOR, EACCES, EIO, EINTR
+#define NOT_WRITTEN   ENOSPC, EDQUOT, EIO, EINTR
 
 int open(const char *path, int flags, ...)
 {
     REAL(open)
     va_list args;
     va_start(args, flags);
-    mode_t mode = (flags & (O_CREAT | O_TMPFILE)) != 0 ? va_arg(args, mode_t) : 0;
+    bool creates = (flags & O_CREAT) != 0 || (flags & O_TMPFILE) == O_TMPFILE;
+    mode_t mode = creates ? va_arg(args, mode_t) : 0;
     va_end(args);
-    if (fails(FAULTY_OPEN, "open")) {
-        errno = EMFILE;
+    if (creates ? FAILS(FAULTY_OPEN, NOT_OPENED, ENOSPC) : FAILS(FAULTY_OPEN, NOT_OPENED))
         return -1;
-    }
     return real(path, flags, mode);
 }
 
-HOOK(FILE *, fopen, (const char *path, const char *mode), (path, mode), true, FAULTY_OPEN, EMFILE,
-     NULL)
-HOOK(FILE *, fdopen, (int fd, const char *mode), (fd, mode), true, FAULTY_MEMORY, ENOMEM, NULL)
-HOOK(DIR *, opendir, (const char *path), (path), true, FAULTY_OPEN, EMFILE, NULL)
-HOOK(ssize_t, read, (int fd, void *buf, size_t count), (fd, buf, count), is_file(fd), FAULTY_READ,
-     EIO, -1)
+/* It tells of a write that failed late, and the descriptor is gone all the same. */
+int close(int fd)
+{
+    REAL(close)
+    bool was_written = is_file(fd) && (fcntl(fd, F_GETFL) & O_ACCMODE) != O_RDONLY;
+    int result = real(fd);
+    return was_written && FAILS(FAULTY_SYNC, EIO, ENOSPC) ? -1 : result;
+}
+
+int fcntl(int fd, int command, ...)
+{
+    REAL(fcntl)
+    va_list args;
+    va_start(args, command);
+    void *arg = va_arg(args, void *);
+    va_end(args);
+    bool locks = command == F_SETLK && ((const struct flock *)arg)->l_type != F_UNLCK;
+    return locks && FAILS(FAULTY_NAME, ENOLCK) ? -1 : real(fd, command, arg);
+}
+
+/* The C library's own calls of read do not come by here. */
+char *fgets(char *line, int size, FILE *file)
+{
+    REAL(fgets)
+    if (!FAILS(FAULTY_READ, EIO))
+        return real(line, size, file);
+    file->_flags |= _IO_ERR_SEEN;
+    return NULL;
+}
+
+size_t fread(void *buf, size_t size, size_t count, FILE *file)
+{
+    REAL(fread)
+    if (!FAILS(FAULTY_READ, EIO))
+        return real(buf, size, count, file);
+    file->_flags |= _IO_ERR_SEEN;
+    return 0;
+}
+
+HOOK(FILE *, fopen, (const char *path, const char *mode), (path, mode), true, NULL, FAULTY_OPEN,
+     NOT_OPENED)
+HOOK(FILE *, fopen64, (const char *path, const char *mode), (path, mode), true, NULL, FAULTY_OPEN,
+     NOT_OPENED)
+HOOK(FILE *, fdopen, (int fd, const char *mode), (fd, mode), true, NULL, FAULTY_MEMORY, ENOMEM)
+HOOK(DIR *, opendir, (const char *path), (path), true, NULL, FAULTY_OPEN, NOT_OPENED)
+HOOK(int, dup, (int fd), (fd), true, -1, FAULTY_OPEN, EMFILE)
+HOOK(ssize_t, read, (int fd, void *buf, size_t count), (fd, buf, count), is_file(fd), -1,
+     FAULTY_READ, EIO, ENOMEM, EINTR)
 HOOK(ssize_t, pread, (int fd, void *buf, size_t count, off_t offset), (fd, buf, count, offset),
-     is_file(fd), FAULTY_READ, EIO, -1)
-HOOK(ssize_t, write, (int fd, const void *buf, size_t count), (fd, buf, count), is_file(fd),
-     FAULTY_WRITE, ENOSPC, -1)
+     is_file(fd), -1, FAULTY_READ, EIO, ENOMEM, EINTR)
+HOOK(ssize_t, write, (int fd, const void *buf, size_t count), (fd, buf, count), is_file(fd), -1,
+     FAULTY_WRITE, NOT_WRITTEN)
 HOOK(ssize_t, pwrite, (int fd, const void *buf, size_t count, off_t offset),
-     (fd, buf, count, offset), is_file(fd), FAULTY_WRITE, ENOSPC, -1)
-HOOK(int, ftruncate, (int fd, off_t length), (fd, length), true, FAULTY_WRITE, EIO, -1)
+     (fd, buf, count, offset), is_file(fd), -1, FAULTY_WRITE, NOT_WRITTEN)
+HOOK(int, ftruncate, (int fd, off_t length), (fd, length), true, -1, FAULTY_WRITE, EIO, EINTR)
 HOOK(int, fallocate, (int fd, int mode, off_t offset, off_t length), (fd, mode, offset, length),
-     true, FAULTY_WRITE, ENOSPC, -1)
-HOOK(int, fsync, (int fd), (fd), true, FAULTY_SYNC, EIO, -1)
-HOOK(int, fdatasync, (int fd), (fd), true, FAULTY_SYNC, EIO, -1)
+     true, -1, FAULTY_WRITE, NOT_WRITTEN)
+HOOK(int, fsync, (int fd), (fd), true, -1, FAULTY_SYNC, EIO, ENOSPC)
+HOOK(int, fdatasync, (int fd), (fd), true, -1, FAULTY_SYNC, EIO, ENOSPC)
 HOOK(void *, mmap, (void *at, size_t length, int prot, int flags, int fd, off_t offset),
-     (at, length, prot, flags, fd, offset), fd >= 0, FAULTY_MAP, ENOMEM, MAP_FAILED)
-HOOK(int, rename, (const char *from, const char *to), (from, to), true, FAULTY_NAME, EIO, -1)
-HOOK(int, unlink, (const char *path), (path), true, FAULTY_NAME, EIO, -1)
-HOOK(int, mkdir, (const char *path, mode_t mode), (path, mode), true, FAULTY_NAME, EACCES, -1)
-HOOK(int, access, (const char *path, int mode), (path, mode), true, FAULTY_NAME, EACCES, -1)
-HOOK(int, stat, (const char *path, struct stat *ret), (path, ret), true, FAULTY_NAME, EIO, -1)
+     (at, length, prot, flags, fd, offset), fd >= 0, MAP_FAILED, FAULTY_MAP, ENOMEM)
+HOOK(int, rename, (const char *from, const char *to), (from, to), true, -1, FAULTY_NAME, EIO,
+     EACCES, ENOSPC)
+HOOK(int, link, (const char *from, const char *to), (from, to), true, -1, FAULTY_NAME, EIO, EACCES,
+     ENOSPC)
+HOOK(int, unlink, (const char *path), (path), true, -1, FAULTY_NAME, EIO, EACCES)
+HOOK(int, rmdir, (const char *path), (path), true, -1, FAULTY_NAME, EIO, EACCES)
+HOOK(int, mkdir, (const char *path, mode_t mode), (path, mode), true, -1, FAULTY_NAME, EACCES, EIO,
+     ENOSPC)
+HOOK(int, fchmod, (int fd, mode_t mode), (fd, mode), true, -1, FAULTY_NAME, EIO, EPERM)
+HOOK(int, access, (const char *path, int mode), (path, mode), true, -1, FAULTY_NAME, EACCES, EIO,
+     ENOMEM)
+HOOK(int, stat, (const char *path, struct stat *ret), (path, ret), true, -1, FAULTY_NAME, EIO,
+     EACCES, ENOMEM)
+HOOK(int, fstat, (int fd, struct stat *ret), (fd, ret), true, -1, FAULTY_NAME, EIO, ENOMEM)
 HOOK(int, fstatat, (int dir, const char *path, struct stat *ret, int flags),
-     (dir, path, ret, flags), true, FAULTY_NAME, EIO, -1)
-HOOK(int, statvfs, (const char *path, struct statvfs *ret), (path, ret), true, FAULTY_NAME, EIO, -1)
-HOOK(int, link, (const char *from, const char *to), (from, to), true, FAULTY_NAME, EIO, -1)
-HOOK(struct dirent *, readdir, (DIR * dir), (dir), true, FAULTY_READ, EIO, NULL)
-HOOK(int, flock, (int fd, int operation), (fd, operation), true, FAULTY_NAME, ENOLCK, -1)
+     (dir, path, ret, flags), true, -1, FAULTY_NAME, EIO, EACCES, ENOMEM)
+HOOK(int, statvfs, (const char *path, struct statvfs *ret), (path, ret), true, -1, FAULTY_NAME, EIO,
+     EACCES, EINTR)
+HOOK(int, fstatvfs, (int fd, struct statvfs *ret), (fd, ret), true, -1, FAULTY_NAME, EIO, EINTR)
+HOOK(struct dirent *, readdir, (DIR * dir), (dir), true, NULL, FAULTY_READ, EIO)
+HOOK(int, flock, (int fd, int operation), (fd, operation), true, -1, FAULTY_NAME, ENOLCK)
 
-/* ---- network, threads ------------------------------------------------------------------------ */
+/* ---- network, events, threads ---------------------------------------------------------------- */
 
-HOOK(int, socket, (int domain, int type, int protocol), (domain, type, protocol), true, FAULTY_OPEN,
-     EMFILE, -1)
+HOOK(int, socket, (int domain, int type, int protocol), (domain, type, protocol), true, -1,
+     FAULTY_OPEN, NO_DESCRIPTOR, ENOBUFS)
 HOOK(int, accept4, (int fd, struct sockaddr *addr, socklen_t *len, int flags),
-     (fd, addr, len, flags), true, FAULTY_OPEN, EMFILE, -1)
-HOOK(int, connect, (int fd, const struct sockaddr *addr, socklen_t len), (fd, addr, len), true,
-     FAULTY_NET, ENETUNREACH, -1)
+     (fd, addr, len, flags), true, -1, FAULTY_OPEN, NO_DESCRIPTOR, ECONNABORTED, EINTR)
+HOOK(int, bind, (int fd, const struct sockaddr *addr, socklen_t len), (fd, addr, len), true, -1,
+     FAULTY_NET, EADDRINUSE, EADDRNOTAVAIL, EACCES)
+HOOK(int, listen, (int fd, int backlog), (fd, backlog), true, -1, FAULTY_NET, EADDRINUSE)
+HOOK(int, connect, (int fd, const struct sockaddr *addr, socklen_t len), (fd, addr, len), true, -1,
+     FAULTY_NET, ENETUNREACH, EADDRNOTAVAIL, ECONNREFUSED)
+HOOK(int, setsockopt, (int fd, int level, int name, const void *value, socklen_t len),
+     (fd, level, name, value, len), true, -1, FAULTY_NET, ENOMEM, ENOPROTOOPT)
+HOOK(int, getsockname, (int fd, struct sockaddr *addr, socklen_t *len), (fd, addr, len), true, -1,
+     FAULTY_NET, ENOBUFS)
+HOOK(int, getpeername, (int fd, struct sockaddr *addr, socklen_t *len), (fd, addr, len), true, -1,
+     FAULTY_NET, ENOTCONN)
+HOOK(int, getaddrinfo,
+     (const char *host, const char *port, const struct addrinfo *hints, struct addrinfo **ret),
+     (host, port, hints, ret), true, EAI_SYSTEM, FAULTY_NET, NO_DESCRIPTOR)
+HOOK(ssize_t, send, (int fd, const void *buf, size_t len, int flags), (fd, buf, len, flags), true,
+     -1, FAULTY_NET, ENOBUFS, ECONNRESET, EINTR)
 HOOK(ssize_t, sendmsg, (int fd, const struct msghdr *message, int flags), (fd, message, flags),
-     true, FAULTY_NET, ENOBUFS, -1)
-HOOK(ssize_t, recv, (int fd, void *buf, size_t len, int flags), (fd, buf, len, flags), true,
-     FAULTY_NET, ENOMEM, -1)
-HOOK(ssize_t, readv, (int fd, const struct iovec *parts, int count), (fd, parts, count), true,
-     FAULTY_NET, ENOMEM, -1)
+     true, -1, FAULTY_NET, ENOBUFS, ECONNRESET, EINTR)
+HOOK(ssize_t, recv, (int fd, void *buf, size_t len, int flags), (fd, buf, len, flags), true, -1,
+     FAULTY_NET, ENOMEM, ECONNRESET, EINTR)
+HOOK(ssize_t, readv, (int fd, const struct iovec *parts, int count), (fd, parts, count), true, -1,
+     FAULTY_NET, ENOMEM, ECONNRESET, EINTR)
+HOOK(int, eventfd, (unsigned count, int flags), (count, flags), true, -1, FAULTY_OPEN,
+     NO_DESCRIPTOR)
+HOOK(int, pipe2, (int fds[2], int flags), (fds, flags), true, -1, FAULTY_OPEN, EMFILE, ENFILE)
+HOOK(int, pipe, (int fds[2]), (fds), true, -1, FAULTY_OPEN, EMFILE, ENFILE)
+HOOK(int, epoll_create1, (int flags), (flags), true, -1, FAULTY_OPEN, NO_DESCRIPTOR)
+HOOK(int, epoll_create, (int size), (size), true, -1, FAULTY_OPEN, NO_DESCRIPTOR)
+HOOK(int, epoll_ctl, (int epoll, int op, int fd, struct epoll_event *event), (epoll, op, fd, event),
+     op == EPOLL_CTL_ADD, -1, FAULTY_WATCH, ENOSPC, ENOMEM)
+HOOK(int, epoll_wait, (int epoll, struct epoll_event *events, int count, int timeout_ms),
+     (epoll, events, count, timeout_ms), true, -1, FAULTY_SIGNAL, EINTR)
+HOOK(ssize_t, getrandom, (void *buf, size_t len, unsigned flags), (buf, len, flags), true, -1,
+     FAULTY_SIGNAL, EINTR)
 
 int pthread_create(pthread_t *ret, const pthread_attr_t *attr, void *(*run)(void *), void *arg)
 {
     REAL(pthread_create)
-    return fails(FAULTY_THREAD, "pthread_create") ? EAGAIN : real(ret, attr, run, arg);
+    return FAILS(FAULTY_THREAD, EAGAIN) ? EAGAIN : real(ret, attr, run, arg);
 }
 
 /* ---- LevelDB: an error that came from below -------------------------------------------------- */
@@ -418,7 +540,7 @@ void leveldb_destroy_db(const void *options, const char *name, char **errptr);
 void *leveldb_open(const void *options, const char *name, char **errptr)
 {
     REAL(leveldb_open)
-    if (!fails(FAULTY_DB, "leveldb_open"))
+    if (!FAILS(FAULTY_DB, EIO))
         return real(options, name, errptr);
     db_error(errptr);
     return NULL;
@@ -428,7 +550,7 @@ char *leveldb_get(void *db, const void *options, const char *key, size_t key_len
                   char **errptr)
 {
     REAL(leveldb_get)
-    if (!fails(FAULTY_DB, "leveldb_get"))
+    if (!FAILS(FAULTY_DB, EIO))
         return real(db, options, key, key_len, ret_len, errptr);
     db_error(errptr);
     *ret_len = 0;
@@ -439,7 +561,7 @@ void leveldb_put(void *db, const void *options, const char *key, size_t key_len,
                  size_t value_len, char **errptr)
 {
     REAL(leveldb_put)
-    if (fails(FAULTY_DB, "leveldb_put"))
+    if (FAILS(FAULTY_DB, EIO))
         db_error(errptr);
     else
         real(db, options, key, key_len, value, value_len, errptr);
@@ -448,7 +570,7 @@ void leveldb_put(void *db, const void *options, const char *key, size_t key_len,
 void leveldb_write(void *db, const void *options, void *batch, char **errptr)
 {
     REAL(leveldb_write)
-    if (fails(FAULTY_DB, "leveldb_write"))
+    if (FAILS(FAULTY_DB, EIO))
         db_error(errptr);
     else
         real(db, options, batch, errptr);
@@ -457,7 +579,7 @@ void leveldb_write(void *db, const void *options, void *batch, char **errptr)
 void leveldb_iter_get_error(const void *iter, char **errptr)
 {
     REAL(leveldb_iter_get_error)
-    if (fails(FAULTY_DB, "leveldb_iter_get_error"))
+    if (FAILS(FAULTY_DB, EIO))
         db_error(errptr);
     else
         real(iter, errptr);
@@ -466,7 +588,7 @@ void leveldb_iter_get_error(const void *iter, char **errptr)
 void leveldb_destroy_db(const void *options, const char *name, char **errptr)
 {
     REAL(leveldb_destroy_db)
-    if (fails(FAULTY_DB, "leveldb_destroy_db"))
+    if (FAILS(FAULTY_DB, EIO))
         db_error(errptr);
     else
         real(options, name, errptr);

@@ -117,7 +117,7 @@ class Run:
         """The places that have failed."""
         try:
             with open(self.variables.get("GFS_FAULT_HIT", "/nonexistent")) as lines:
-                return set(lines.read().split())
+                return {line.split()[0] for line in lines}
         except FileNotFoundError:
             return set()
 

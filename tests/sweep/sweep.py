@@ -13,7 +13,11 @@ setups.py lists the clusters. What was acknowledged is then read, after a restar
 all of it must be there, no replica may be called corrupt, no database set aside. A daemon that dies
 of anything but memory or threads that LevelDB cannot have is a finding too.
 
-Faults that come once share a run, and are tried alone when something went wrong in it.
+Faults that come once share a run, and are tried alone when something went wrong in it. A place
+that its run does not come by again has shown nothing: it is "not met", neither passed nor failed.
+
+Most of a try is waiting, so --jobs may be several times the cores. TMPDIR=/dev/shm saves a quarter
+of the work; the writes of segments are then not checked for the alignment that O_DIRECT needs.
 """
 
 import argparse
@@ -148,14 +152,14 @@ class State:
     def __init__(self, path):
         self.path = path
         self.places = []
-        self.ended = {}
+        self.ended = {}  # by key: "passed", "failed" or "not met"
         if path and os.path.exists(path):
             with open(path) as lines:
                 for line in map(json.loads, lines):
                     if "place" in line:
                         self.places.append(Place(line["place"], line["setup"], line["phase"]))
                     else:
-                        self.ended[tuple(line["try"])] = line["wrong"]
+                        self.ended[tuple(line["try"])] = line["result"]
 
     def write(self, lines):
         if self.path:
@@ -171,9 +175,18 @@ class State:
     def key(place, how):
         return place.setup, place.phase, place.ident, how
 
-    def end(self, place, how, wrong):
-        self.ended[self.key(place, how)] = wrong
-        self.write([{"try": self.key(place, how), "wrong": wrong}])
+    def end(self, place, how, wrong, met):
+        result = "failed" if wrong else "passed" if met else "not met"
+        self.ended[self.key(place, how)] = result
+        self.write([{"try": self.key(place, how), "result": result, "wrong": wrong}])
+
+    def count(self, tries):
+        """By result, with what earlier calls have tried."""
+        return collections.Counter(self.ended.get(self.key(*t), "to go") for t in tries)
+
+
+def summary(counts):
+    return ", ".join(f"{counts[what]} {what}" for what in ("passed", "failed", "not met", "to go"))
 
 
 def arguments():
@@ -183,6 +196,7 @@ def arguments():
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--setup", choices=SETUPS, action="append")
     parser.add_argument("--kind", action="append", help="classes of calls, as in faulty.c")
+    parser.add_argument("--function", action="append", help="only calls of this one")
     parser.add_argument("--place", help="only this one")
     parser.add_argument("--jobs", type=int, default=(os.cpu_count() or 2) + 1)
     parser.add_argument("--results", help="where the counts go, as JSON")
@@ -195,11 +209,13 @@ def choose(places, args):
     """Each place once; each call for good, or where the program ends with it, by one way. With a
     limit, an equal share of every class of calls."""
     places = [p for p in places if not args.kind or p.kind in args.kind]
+    places = [p for p in places if not args.function or p.function in args.function]
     if args.place:
         places = [p for p in places if p.ident == args.place]
     one_way = {p.call: p for p in reversed(places)}.values()
     tries = [(p, "once") for p in places if not p.ends_the_program()]
-    tries += [(p, "once" if p.ends_the_program() else "always") for p in one_way]
+    tries += [(p, "once" if p.ends_the_program() else "always") for p in one_way
+              if p.kind != "signal"]
     rng = random.Random(args.seed)
     rng.shuffle(tries)
     if args.limit:
@@ -242,28 +258,25 @@ def share_runs(tries):
     return runs
 
 
-def run_tries(folder, tries, args, state):
-    """How many failed, and how many were run; the time may end before they do."""
+def run_tries(folder, every, args, state):
+    """Those that have not ended yet; the time may end before they do."""
+    tries = calls_first(every, state)
     until = time.monotonic() + 60 * args.minutes if args.minutes else float("inf")
 
     def run_one(places, how):
         ended = try_places(folder, places, how) if time.monotonic() < until else []
         return [(place, how, wrong, met) for place, wrong, met in ended]
 
-    failed = unmet = ran = 0
+    ran = 0
     with ThreadPoolExecutor(max_workers=args.jobs) as pool:
         for ended in pool.map(lambda run: run_one(*run), share_runs(tries)):
             for place, how, wrong, met in ended:
-                state.end(place, how, wrong)
+                state.end(place, how, wrong, met)
                 if wrong:
                     print(f"{place} {wrong}", flush=True)
                 ran += 1
-                failed += wrong is not None
-                unmet += not met
                 if ran % 100 == 0:
-                    print(f"{ran} tried, {failed} failed, {unmet} not met", flush=True)
-    print(f"{unmet} places were not met again")
-    return failed, ran
+                    print(summary(state.count(every)), flush=True)
 
 
 def main():
@@ -273,15 +286,17 @@ def main():
     if not state.places:
         state.keep_places(record_all(folder, args.setup or SETUPS))
     every = choose(state.places, args)
-    tries = calls_first(every, state)
-    failed, ran = run_tries(folder, tries, args, state)
-    if not failed:
+    failed_before = state.count(every)["failed"]
+    run_tries(folder, every, args, state)
+    counts = state.count(every)
+    if counts["failed"] == failed_before:
         shutil.rmtree(folder)
     if args.results:
         with open(args.results, "w") as out:
-            json.dump({"passed": ran - failed, "failed": failed}, out)
-    print(f"{ran - failed} passed, {failed} failed, {len(tries) - ran} to go")
-    return 1 if any(state.ended.values()) or not every else 0
+            json.dump({"passed": counts["passed"], "failed": counts["failed"],
+                       "not_met": counts["not met"]}, out)
+    print(summary(counts))
+    return 1 if "failed" in state.ended.values() or not every else 0
 
 
 if __name__ == "__main__":
