@@ -126,6 +126,8 @@ class Run:
         if self.victim is None and daemon.program == self.setup.program:
             self.victim = daemon
             daemon.bin = SHARED_BIN
+            if self.setup.masters > 1:  # it leads in the first phase, and follows in the second
+                daemon.args += ["--election-ms", "140"]
             self.arm(PHASES[0])
             self.start_victim()
         else:
