@@ -115,7 +115,8 @@ struct group {
     uint64_t hello_at_ms;
     bool led;
     uint32_t lead_term;
-    uint64_t anew_at_ms; /* once it is lost: on_anew comes then at the latest */
+    uint64_t anew_at_ms;    /* once it is lost: on_anew comes then at the latest */
+    uint64_t load_until_ms; /* the metadata loop waits for an entry, so long at most; 0: does not */
     bool told_anew;
     bool started;
     bool forming;

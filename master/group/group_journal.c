@@ -7,6 +7,7 @@
 #include "group_int.h"
 
 #define JOURNAL_BUSY_US 5000u
+#define JOURNAL_LOAD_MS 10000u
 
 /* An entry on its way through the group; its thread waits. */
 struct proposed {
@@ -15,6 +16,7 @@ struct proposed {
     struct group *group;
     const uint8_t *data;
     size_t len_bytes;
+    bool is_loading; /* the thread is the metadata loop, which hears no signal meanwhile */
     pthread_mutex_t lock;
     pthread_cond_t ended;
     bool is_ended;
@@ -24,6 +26,7 @@ struct proposed {
 static void proposed_end(struct raft_node_proposal *inner, enum gfs_err err)
 {
     struct proposed *proposed = (struct proposed *)inner;
+    proposed->group->load_until_ms = 0;
     pthread_mutex_lock(&proposed->lock);
     proposed->err = err;
     proposed->is_ended = true;
@@ -40,6 +43,7 @@ static void proposed_begin(struct loop_task *task)
         return;
     }
     proposed->inner.done = proposed_end;
+    group->load_until_ms = proposed->is_loading ? loop_now_ms() + JOURNAL_LOAD_MS : 0;
     raft_node_propose(group->node, proposed->data, proposed->len_bytes, &proposed->inner);
 }
 
@@ -50,6 +54,7 @@ static enum gfs_err propose_once(struct group *group, const uint8_t *data, size_
         .group = group,
         .data = data,
         .len_bytes = len_bytes,
+        .is_loading = loop_is_current(group->options.loop),
     };
     pthread_mutex_init(&proposed.lock, NULL);
     pthread_cond_init(&proposed.ended, NULL);

@@ -157,6 +157,11 @@ static void on_tick(struct loop_timer *timer)
         raft_node_give_up(group->node); /* whoever waits is to see the end */
         return;
     }
+    if (group->load_until_ms != 0 && now_ms >= group->load_until_ms) {
+        log_event(LOG_WARN, "load_waits", "hint=\"is its disk full?\" action=\"begins anew\"");
+        group->load_until_ms = 0;
+        lose(group); /* it leads and serves nothing: another one may do better */
+    }
     /* Likewise: what is committed may wait for space to be applied. */
     if (atomic_load(&group->lost) || atomic_load(&group->stopping)) {
         raft_node_give_up(group->node);
