@@ -12,6 +12,7 @@
 #include "buf.h"
 #include "crc.h"
 #include "dir_next.h"
+#include "errno_to.h"
 #include "json_text.h"
 #include "label.h"
 #include "nearest.h"

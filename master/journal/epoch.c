@@ -17,15 +17,16 @@ static enum gfs_err read_epoch(const char *path, uint32_t *ret_epoch)
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
         if (errno != ENOENT) {
-            return GFS_ERR_IO;
+            return errno_to_err(errno);
         }
         *ret_epoch = 0;
         return GFS_OK;
     }
     ssize_t len = read(fd, text, sizeof(text) - 1);
+    int number = errno;
     close(fd);
     if (len < 0) {
-        return GFS_ERR_IO;
+        return errno_to_err(number);
     }
     char *end;
     unsigned long epoch = strtoul(text, &end, 10);
@@ -40,7 +41,7 @@ static enum gfs_err write_epoch(const char *path, uint32_t epoch)
 {
     char text[32];
     int len = snprintf(text, sizeof(text), "%u\n", epoch);
-    return whole_file_replace(path, 0644, text, (size_t)len) ? GFS_OK : GFS_ERR_IO;
+    return whole_file_replace(path, 0644, text, (size_t)len) ? GFS_OK : errno_to_err(errno);
 }
 
 static enum gfs_err epoch_path(const char *dir, char ret_path[PATH_BYTES])

@@ -15,7 +15,7 @@
 /* The number kept, or `least` if that is higher, plus one; it is on stable storage when this
  * returns. CORRUPT: the file is not one of ours. TOO_LARGE: there are none left. */
 enum gfs_err epoch_next(const char *dir, uint32_t least, uint32_t *ret_epoch) GFS_MUST_CHECK;
-/* The number kept, 0 if there is none. IO, CORRUPT, NAME_TOO_LONG. */
+/* The number kept, 0 if there is none. CORRUPT, NAME_TOO_LONG, errno_to_err. */
 enum gfs_err epoch_read(const char *dir, uint32_t *ret_epoch) GFS_MUST_CHECK;
 
 #endif

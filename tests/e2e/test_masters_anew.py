@@ -114,6 +114,25 @@ def test_a_leader_that_loses_while_its_disk_is_full_waits_for_space(folder, smal
 
 
 @pytest.mark.root
+def test_a_new_leader_whose_disk_is_full_makes_way(folder, small_disk):
+    group = GroupCluster(os.path.join(folder, "full"), servers=0)
+    for master in group.masters:
+        master.data = os.path.join(small_disk("32m"), "data")
+    for running in in_use(group):
+        running.ok("mkdir", "/before")
+        running.wait_whole()
+        full = running.follower()
+        filler = os.path.join(os.path.dirname(full.data), "filler")
+        with open(filler, "wb") as out, pytest.raises(OSError):
+            while True:
+                os.write(out.fileno(), bytes(4096))
+        running.ctl("--timeout", "2", "masters", "transfer", full.addr)
+        running.ok("--timeout", "40", "mkdir", "/meanwhile")
+        os.remove(filler)
+        running.wait_whole()
+
+
+@pytest.mark.root
 def test_a_leader_whose_change_waits_for_space_ends_on_sigterm(folder, small_disk):
     group = GroupCluster(os.path.join(folder, "full"), count=1, servers=0)
     master = group.masters[0]

@@ -10,6 +10,8 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "common/base/base.h"
+
 #define SEGMENT_PATH_MAX     4352
 #define SEGMENT_FILE_NAME    "segment"
 #define SEGMENT_NOTE_NAME    "places"
@@ -26,24 +28,6 @@ struct segment_file {
     char path[SEGMENT_PATH_MAX];
     char note[SEGMENT_PATH_MAX];
 };
-
-static enum gfs_err err_of_errno(void)
-{
-    switch (errno) {
-    case ENOSPC:
-    case EDQUOT:
-        return GFS_ERR_NO_SPACE;
-    case EMFILE:
-    case ENFILE:
-        return GFS_ERR_NO_FILES;
-    case ENOMEM:
-        return GFS_ERR_NO_MEMORY;
-    case EIO:
-        return GFS_ERR_IO;
-    default:
-        return GFS_ERR_LOCAL;
-    }
-}
 
 static void path_of(const char *dir, char ret_path[SEGMENT_PATH_MAX])
 {
@@ -65,13 +49,13 @@ enum gfs_err segment_file_open(const char *dir, bool make, struct segment_file *
     path_of(dir, file->path);
     note_path_of(dir, file->note);
     if (make && mkdir(dir, 0755) != 0) {
-        enum gfs_err err = err_of_errno();
+        enum gfs_err err = errno_to_err(errno);
         free(file);
         return err;
     }
     file->fd = open(file->path, O_RDWR | O_CLOEXEC | (make ? O_CREAT | O_EXCL : 0), 0644);
     if (file->fd < 0 || fstat(file->fd, &info) != 0) {
-        enum gfs_err err = err_of_errno();
+        enum gfs_err err = errno_to_err(errno);
         segment_file_close(file);
         return err;
     }
@@ -104,10 +88,10 @@ enum gfs_err segment_file_remove(const char *dir)
     char path[SEGMENT_PATH_MAX];
     note_path_of(dir, path);
     if (unlink(path) != 0 && errno != ENOENT)
-        return err_of_errno();
+        return errno_to_err(errno);
     path_of(dir, path);
     if ((unlink(path) != 0 && errno != ENOENT) || (rmdir(dir) != 0 && errno != ENOENT))
-        return err_of_errno();
+        return errno_to_err(errno);
     return GFS_OK;
 }
 
@@ -125,7 +109,7 @@ static enum gfs_err writer_open(struct segment_file *file)
         file->writes = open(file->path, O_WRONLY | O_DIRECT | O_CLOEXEC);
     if (file->writes < 0 && errno == EINVAL) /* tmpfs, for one */
         file->writes = open(file->path, O_WRONLY | O_CLOEXEC);
-    return file->writes < 0 ? err_of_errno() : GFS_OK;
+    return file->writes < 0 ? errno_to_err(errno) : GFS_OK;
 }
 
 /* Best effort: without it the write itself takes the blocks, and says so when there are none. */
@@ -157,7 +141,7 @@ enum gfs_err segment_file_write(struct segment_file *file, uint64_t at, const vo
         if (wrote < 0 && errno == EINTR)
             continue;
         if (wrote <= 0)
-            return wrote == 0 ? GFS_ERR_IO : err_of_errno();
+            return wrote == 0 ? GFS_ERR_IO : errno_to_err(errno);
         done += (size_t)wrote;
     }
     if (sync && fdatasync(file->writes) != 0)
@@ -171,7 +155,7 @@ enum gfs_err segment_file_cut(struct segment_file *file, uint64_t size_bytes)
 {
     if (segment_file_size(file) > size_bytes) {
         if (ftruncate(file->fd, (off_t)size_bytes) != 0)
-            return err_of_errno();
+            return errno_to_err(errno);
         atomic_store(&file->size_bytes, size_bytes);
     }
     return fsync(file->fd) == 0 ? GFS_OK : GFS_ERR_IO;
@@ -231,7 +215,7 @@ enum gfs_err segment_file_read(const struct segment_file *file, uint64_t at, voi
         if (got < 0 && errno == EINTR)
             continue;
         if (got < 0)
-            return err_of_errno();
+            return errno_to_err(errno);
         if (got == 0)
             break;
         done += (size_t)got;
