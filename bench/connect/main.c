@@ -138,7 +138,7 @@ int main(int argc, char **argv)
     resumes = strcmp(argv[3], "resumed") == 0;
     c.frames_bytes = fread(c.frames, 1, sizeof(c.frames), stdin);
     until_us = clock_now_us() + (uint64_t)(atof(argv[4]) * 1e6);
-    for (; clock_now_us() < until_us; count++)
+    for (; count < 2 || clock_now_us() < until_us; count++) /* the second is the first to resume */
         connect_once(&c, resumes && count > 0);
     printf("%u\n", count);
     auth_free(c.auth);

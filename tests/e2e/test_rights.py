@@ -238,10 +238,10 @@ def test_the_survivor_of_a_round_that_failed_is_read(secure, bob):
     bob.ok("chmod", "600", "/home/bob/f")
     wait_until(lambda: "event=lease_ended" in secure.master.log(100), "the put's lease has ended")
     peer = wire.Peer(secure.master.port, wire.ROLE_CLIENT, bob.options[1])
+    lease = wire.field(1, secure.json("stat", "/home/bob/f")["inode"])
     dead = secure.servers[1:]
     for server in dead:
         server.signal(signal.SIGSTOP)
-    lease = wire.field(1, secure.json("stat", "/home/bob/f")["inode"])
     peer.sock.sendall(wire.frame(wire.LEASE, lease, request=2) + wire.frame(wire.PING, request=3))
     assert wire.read_frame(peer.sock)[0] == wire.PING
     for server in dead:

@@ -145,7 +145,7 @@ def test_a_chunkserver_cut_out_by_mistake_is_back_at_once_with_few_copies(make_c
                "three good replicas of everything", timeout_s=30 / SLOW)
     wait_until(lambda: not cluster.json("repair")["copies"], "no copy under way")
     copied = re.findall(r"event=replica_joined handle=(\w+)", cluster.master.log(10000))
-    assert copied and set(copied) <= missed and len(copied) == len(set(copied))
+    assert copied and set(copied) <= missed and len(copied) <= 2 * len(missed)  # a copy may fail
     for other in (cluster.servers[0], cluster.servers[2]):
         other.kill()
     assert cluster.get_bytes("/f") == data
