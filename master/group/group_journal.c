@@ -16,7 +16,7 @@ struct proposed {
     struct group *group;
     const uint8_t *data;
     size_t len_bytes;
-    bool is_loading; /* the thread is the metadata loop, which hears no signal meanwhile */
+    uint64_t until_ms; /* if the thread is the metadata loop, which hears no signal meanwhile */
     pthread_mutex_t lock;
     pthread_cond_t ended;
     bool is_ended;
@@ -26,7 +26,9 @@ struct proposed {
 static void proposed_end(struct raft_node_proposal *inner, enum gfs_err err)
 {
     struct proposed *proposed = (struct proposed *)inner;
-    proposed->group->load_until_ms = 0;
+    if (err == GFS_OK) {
+        proposed->group->load_until_ms = 0;
+    }
     pthread_mutex_lock(&proposed->lock);
     proposed->err = err;
     proposed->is_ended = true;
@@ -43,18 +45,19 @@ static void proposed_begin(struct loop_task *task)
         return;
     }
     proposed->inner.done = proposed_end;
-    group->load_until_ms = proposed->is_loading ? loop_now_ms() + JOURNAL_LOAD_MS : 0;
+    group->load_until_ms = proposed->until_ms;
     raft_node_propose(group->node, proposed->data, proposed->len_bytes, &proposed->inner);
 }
 
-static enum gfs_err propose_once(struct group *group, const uint8_t *data, size_t len_bytes)
+static enum gfs_err propose_once(struct group *group, const uint8_t *data, size_t len_bytes,
+                                 uint64_t until_ms)
 {
     struct proposed proposed = {
         .task.fn = proposed_begin,
         .group = group,
         .data = data,
         .len_bytes = len_bytes,
-        .is_loading = loop_is_current(group->options.loop),
+        .until_ms = until_ms,
     };
     pthread_mutex_init(&proposed.lock, NULL);
     pthread_cond_init(&proposed.ended, NULL);
@@ -73,18 +76,19 @@ static enum gfs_err propose_once(struct group *group, const uint8_t *data, size_
  * anew (on_anew), and until then, or until it stops, there is nothing to say. Only a load ends. */
 static enum gfs_err group_propose(struct group *group, const uint8_t *data, size_t len_bytes)
 {
+    bool is_loading = loop_is_current(group->options.loop);
+    uint64_t until_ms = is_loading ? loop_now_ms() + JOURNAL_LOAD_MS : 0;
     for (;;) {
-        enum gfs_err err = propose_once(group, data, len_bytes);
+        enum gfs_err err = propose_once(group, data, len_bytes, until_ms);
         if (err == GFS_OK) {
             return GFS_OK;
         }
         bool is_refused = err == GFS_ERR_BUSY || err == GFS_ERR_NO_MEMORY; /* not in the log */
-        if (!is_refused || atomic_load(&group->stopping)) {
+        if (!is_refused || atomic_load(&group->stopping) || atomic_load(&group->lost)) {
             break;
         }
         clock_sleep_us(JOURNAL_BUSY_US);
     }
-    bool is_loading = loop_is_current(group->options.loop);
     pthread_mutex_lock(&group->lock);
     while (!atomic_load(&group->stopping) && !atomic_load(&group->failed) &&
            !(is_loading && atomic_load(&group->lost))) {
