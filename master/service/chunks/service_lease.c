@@ -168,8 +168,10 @@ static void do_set_version(struct service *service, const struct lease_effect *e
         return;
     }
     struct cut_wait *cut = malloc(sizeof(*cut));
-    if (cut == NULL) {
-        lease_drop(service->leases, effect->grant.handle, GFS_ERR_NO_MEMORY);
+    if (cut == NULL) { /* the round fails, and its version is remembered as tried */
+        const struct lease_answer busy = {.err = GFS_ERR_BUSY};
+        lease_raised(service->leases, effect->grant.handle, effect->grant.version, effect->slot,
+                     &busy);
         return;
     }
     *cut = (struct cut_wait){service, *effect, {.done = cut_durable}};
