@@ -303,6 +303,9 @@ static enum gfs_err log_open(struct store *store, struct store_replay *replay)
         err = gone_check(store, replay->marks.watermark_seq);
     if (err == GFS_OK)
         err = store_log_remove_empty(&store->log);
+    /* The last life may have been killed before the name of its newest database was durable. */
+    if (err == GFS_OK)
+        err = store_dir_sync(store->path);
     return err;
 }
 
