@@ -156,15 +156,23 @@ void rpc_call_fail(struct rpc_conn *conn, struct rpc_call *take_call)
     rpc_call_finish_error(take_call, conn->fail_err, 0, conn->fail_detail);
 }
 
-/* False: it has proven to be somebody who is not to be asked that, and the connection ends. */
+static bool rpc_call_may_ask(struct rpc_conn *conn, const struct rpc_type *type)
+{
+    if (conn->secure && !rpc_table_serves(type, conn->peer_role)) {
+        rpc_conn_fail(conn, GFS_ERR_CREDENTIAL, "%s is %s %s, which is not to be asked for %s",
+                      conn->peer_addr, auth_role_name(conn->secure->subject.role),
+                      conn->secure->subject.name, type->name);
+        return false;
+    }
+    return rpc_secure_check_again(conn) == GFS_OK; /* a revoked one need not answer to listen */
+}
+
+/* False: it is somebody who is not to be asked that, and the connection ends. */
 static bool rpc_call_send(struct rpc_conn *conn, struct rpc_call *call)
 {
     uint64_t now_ms = loop_now_ms();
 
-    if (conn->secure && !rpc_table_serves(call->type, conn->peer_role)) {
-        rpc_conn_fail(conn, GFS_ERR_CREDENTIAL, "%s is %s %s, which is not to be asked for %s",
-                      conn->peer_addr, auth_role_name(conn->secure->subject.role),
-                      conn->secure->subject.name, call->type->name);
+    if (!rpc_call_may_ask(conn, call->type)) {
         rpc_out_push(&conn->held, &call->out);
         rpc_conn_close(conn);
         return false;
@@ -320,8 +328,10 @@ enum gfs_err rpc_call_on_head(struct rpc_conn *conn)
 {
     const struct frame_header *head = &conn->in.head;
     struct rpc_call *call = conn->calls ? rpc_calls_find(conn->calls, head->id) : NULL;
-    enum gfs_err err;
+    enum gfs_err err = rpc_secure_check_again(conn);
 
+    if (err)
+        return err;
     if (!call) { /* timed out meanwhile, or a pong that nobody asked for */
         if (head->id == RPC_NO_CALL_ID && head->type == GFS_MSG_PING)
             rpc_call_on_told(conn);

@@ -252,7 +252,8 @@ enum gfs_err rpc_secure_check(const struct rpc_conn *conn, enum gfs_role said,
 /* Tells the owner's on_denied, and its audit if that will not hear of the answer. */
 void rpc_secure_denied(const struct rpc_conn *conn, const char *what, const char *why,
                        bool is_answered);
-/* At each request. CREDENTIAL: since hello, the peer has lost what it had proven. */
+/* At each request, in or out, and each reply that comes in. CREDENTIAL: since hello, the peer has
+ * lost what it had proven; the connection's calls end with CONN. */
 enum gfs_err rpc_secure_check_again(struct rpc_conn *conn) GFS_MUST_CHECK;
 /* After hello: whether it may send such a request. */
 bool rpc_secure_may(const struct rpc_conn *conn, const struct rpc_type *type);

@@ -165,8 +165,10 @@ enum gfs_err rpc_secure_check_again(struct rpc_conn *conn)
 
     if (!conn->secure || auth_tls_still_counts(conn->secure->tls, detail))
         return GFS_OK;
-    rpc_secure_denied(conn, "HELLO", detail, false);
-    rpc_conn_fail(conn, GFS_ERR_CREDENTIAL, "%s: %s", conn->peer_addr, detail);
+    if (!conn->fail_detail[0]) /* once, however many calls wait */
+        rpc_secure_denied(conn, "HELLO", detail, false);
+    /* Calls are to be tried again: on a new connection the peer may show a renewed certificate. */
+    rpc_conn_fail(conn, GFS_ERR_CONN, "%s: %s", conn->peer_addr, detail);
     return GFS_ERR_CREDENTIAL;
 }
 

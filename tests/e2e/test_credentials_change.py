@@ -3,6 +3,7 @@
 import concurrent.futures
 import os
 import re
+import signal
 import socket
 import sys
 import threading
@@ -114,6 +115,17 @@ def test_the_end_is_warned_of_until_the_file_changes(authority, make_cluster):
     authority.run("renew", authority.path, "node")
     wait_until(lambda: not cluster.ok("servers").err, "no warning")
     assert [days_left(daemon) for daemon in cluster.daemons()] == [365, 365]
+
+
+def test_a_chunkserver_leaves_a_revoked_master(authority, make_cluster):
+    cluster = make_cluster(servers=1, master_options=["--credential", authority.issue("master", "a")],
+                           server_options=["--credential", authority.issue("chunkserver", "b")])
+    # From then on the master only answers.
+    wait_until(lambda: "event=namespace_told" in cluster.master.log(100), "its last request")
+    authority.revoke("a")
+    cluster.servers[0].signal(signal.SIGHUP)
+    wait_until(lambda: "master a was revoked" in cluster.servers[0].log(100), "its line")
+    wait_until(lambda: cluster.count_up() == 0, "it has left")
 
 
 def test_a_connection_ends_with_its_credential(authority, make_cluster):

@@ -250,6 +250,57 @@ static void a_revoked_user_loses_the_connection_he_has(void **state)
     assert_int_equal(atomic_load(&t.served), 2);
 }
 
+static void revoke_the_server(void)
+{
+    char detail[AUTH_DETAIL_BYTES];
+    size_t count;
+
+    if (auth_revoke(authority_dir, "node1", &count, detail) || auth_reload(client_auth, detail))
+        abort(); /* not always on the test's thread */
+}
+
+static void answer_when_revoked(void *arg, struct rpc_request *request)
+{
+    revoke_the_server();
+    tell_user(arg, request);
+}
+
+static void ask_a_master(void (*handler)(void *arg, struct rpc_request *request))
+{
+    server_auth = load(issue(AUTH_ROLE_MASTER, "node1", ""));
+    client_auth = load(issue(AUTH_ROLE_CHUNKSERVER, "node2", ""));
+    serve_as(GFS_ROLE_MASTER, server_auth, NULL, handler);
+    call_as(GFS_ROLE_CHUNKSERVER, client_auth);
+}
+
+static void heartbeat_ends(enum gfs_err err, const char *why)
+{
+    static const Gfs__HeartbeatRequest msg = GFS__HEARTBEAT_REQUEST__INIT;
+    struct rpc_call_args args = {.type = GFS_MSG_HEARTBEAT, .msg = &msg.base, .timeout_ms = 10000};
+    struct result result;
+
+    assert_int_equal(call(&result, &args), err);
+    assert_non_null(strstr(result.detail, why));
+}
+
+static void the_answer_of_a_revoked_server_is_not_taken(void **state)
+{
+    ask_a_master(answer_when_revoked);
+    heartbeat_ends(GFS_ERR_CONN, "master node1 was revoked");
+    WAIT_FOR(atomic_load(&t.closes) == 1);
+}
+
+static void a_revoked_server_is_sent_nothing_more(void **state)
+{
+    ask_a_master(tell_user);
+    heartbeat_ends(GFS_ERR_NOT_FOUND, "");
+    revoke_the_server();
+    heartbeat_ends(GFS_ERR_CONN, "master node1 was revoked");
+    WAIT_FOR(atomic_load(&t.closes) == 1);
+    heartbeat_ends(GFS_ERR_CREDENTIAL, "master node1 was revoked");
+    assert_int_equal(atomic_load(&t.served), 1);
+}
+
 static void no_user_as_a_chunkserver(void **state)
 {
     server_auth = load(issue(AUTH_ROLE_MASTER, "node1", ""));
@@ -473,6 +524,8 @@ int main(void)
         SECURE_TEST(nobody_whose_time_is_over),
         SECURE_TEST(nobody_who_was_revoked),
         SECURE_TEST(a_revoked_user_loses_the_connection_he_has),
+        SECURE_TEST(the_answer_of_a_revoked_server_is_not_taken),
+        SECURE_TEST(a_revoked_server_is_sent_nothing_more),
         SECURE_TEST(no_user_as_a_chunkserver),
         SECURE_TEST(no_user_as_a_master),
         SECURE_TEST(no_chunkserver_as_a_master),
