@@ -141,8 +141,10 @@ void auth_leave_data_clear(struct auth *auth);
 /* The secret that all masters' credentials of one authority have, and no others. False: this one
  * has none. */
 bool auth_masters_key(struct auth *auth, uint8_t ret_key[AUTH_MASTERS_KEY_BYTES]);
-/* Seconds since the epoch at which it ends. */
+/* Seconds since the epoch at which the first of its parts ends, and which that is. */
 int64_t auth_until_s(struct auth *auth);
+enum auth_part { AUTH_PART_CERTIFICATE, AUTH_PART_AUTHORITY, AUTH_PART_LIST };
+enum auth_part auth_ends_first(struct auth *auth);
 
 /* ---- a connection -----------------------------------------------------------------------------
  * One thread. The socket does not block, and stays the caller's. */

@@ -23,6 +23,49 @@ static void format_time(int64_t at_s, char ret_text[32])
         strcpy(ret_text, "?");
 }
 
+/* Of what the certificate depends on. False: that is not a matter of time. */
+static bool explain_above(X509_STORE_CTX *context, const char *whose, char *ret_detail)
+{
+    const X509_CRL *list = X509_STORE_CTX_get_app_data(context);
+    const X509 *cert = X509_STORE_CTX_get_current_cert(context);
+    bool is_above = cert && X509_STORE_CTX_get_error_depth(context) > 0;
+    int error = X509_STORE_CTX_get_error(context);
+    const ASN1_TIME *limit;
+    char at[32], now[32];
+    const char *what;
+
+    if (is_above && error == X509_V_ERR_CERT_HAS_EXPIRED) {
+        what = "authority expired at";
+        limit = X509_get0_notAfter(cert);
+    } else if (is_above && error == X509_V_ERR_CERT_NOT_YET_VALID) {
+        what = "authority begins at";
+        limit = X509_get0_notBefore(cert);
+    } else if (list && error == X509_V_ERR_CRL_HAS_EXPIRED) {
+        what = "revocation list expired at";
+        limit = X509_CRL_get0_nextUpdate(list);
+    } else if (list && error == X509_V_ERR_CRL_NOT_YET_VALID) {
+        what = "revocation list begins at";
+        limit = X509_CRL_get0_lastUpdate(list);
+    } else {
+        return false;
+    }
+    format_time(auth_time_s(limit), at);
+    format_time((int64_t)time(NULL), now);
+    snprintf(ret_detail, AUTH_DETAIL_BYTES,
+             "%s cannot be checked: its %s %s, and it is %s here: put a valid one into the "
+             "credential here, or set the clock",
+             whose, what, at, now);
+    return true;
+}
+
+/* libcrypto forgets the list that it failed at before it returns. The store keeps it alive. */
+static int note_list(int is_fine, X509_STORE_CTX *context)
+{
+    if (!is_fine)
+        X509_STORE_CTX_set_app_data(context, X509_STORE_CTX_get0_current_crl(context));
+    return is_fine;
+}
+
 static void explain(int error, const X509 *cert, const char *whose, char *ret_detail)
 {
     char at[32], now[32];
@@ -66,8 +109,9 @@ enum gfs_err auth_check(X509_STORE *store, X509 *cert, int purpose, const char *
 
     if (context && X509_STORE_CTX_init(context, store, cert, NULL) == 1 &&
         X509_STORE_CTX_set_purpose(context, purpose) == 1) {
+        X509_STORE_CTX_set_verify_cb(context, note_list);
         err = X509_verify_cert(context) == 1 ? GFS_OK : GFS_ERR_CREDENTIAL;
-        if (err)
+        if (err && !explain_above(context, whose, ret_detail))
             explain(X509_STORE_CTX_get_error(context), cert, whose, ret_detail);
     } else {
         snprintf(ret_detail, AUTH_DETAIL_BYTES, "out of memory");

@@ -95,6 +95,28 @@ static SSL_CTX *make_context(const struct auth_pem *pem, struct auth_tickets *ti
     return NULL;
 }
 
+/* What has ended already is left over in the file: a credential that needs it is not loaded. */
+static void end_with(struct auth_loaded *loaded, const ASN1_TIME *end, enum auth_part part)
+{
+    int64_t end_s = end ? auth_time_s(end) : 0; /* our own lists have no end */
+
+    if (end_s >= (int64_t)time(NULL) && end_s < loaded->until_s) {
+        loaded->until_s = end_s;
+        loaded->ends_first = part;
+    }
+}
+
+static void find_end(const struct auth_pem *pem, struct auth_loaded *loaded)
+{
+    loaded->until_s = auth_time_s(X509_get0_notAfter(pem->cert));
+    loaded->ends_first = AUTH_PART_CERTIFICATE;
+    for (int i = 0; i < sk_X509_num(pem->authority); i++)
+        end_with(loaded, X509_get0_notAfter(sk_X509_value(pem->authority, i)), AUTH_PART_AUTHORITY);
+    for (int i = 0; i < sk_X509_CRL_num(pem->revoked); i++)
+        end_with(loaded, X509_CRL_get0_nextUpdate(sk_X509_CRL_value(pem->revoked, i)),
+                 AUTH_PART_LIST);
+}
+
 static enum gfs_err check_own(const char *path, const struct auth_pem *pem,
                               struct auth_loaded *loaded, char *ret_detail)
 {
@@ -105,7 +127,7 @@ static enum gfs_err check_own(const char *path, const struct auth_pem *pem,
         return err;
     snprintf(whose, sizeof(whose), "%.120s: the certificate of %s %.40s", path,
              auth_role_name(loaded->subject.role), loaded->subject.name);
-    loaded->until_s = auth_time_s(X509_get0_notAfter(pem->cert));
+    find_end(pem, loaded);
     return auth_check(SSL_CTX_get_cert_store(loaded->context), pem->cert, X509_PURPOSE_SSL_CLIENT,
                       whose, ret_detail);
 }
@@ -289,4 +311,14 @@ int64_t auth_until_s(struct auth *auth)
     until_s = auth->loaded->until_s;
     pthread_mutex_unlock(&auth->lock);
     return until_s;
+}
+
+enum auth_part auth_ends_first(struct auth *auth)
+{
+    enum auth_part part;
+
+    pthread_mutex_lock(&auth->lock);
+    part = auth->loaded->ends_first;
+    pthread_mutex_unlock(&auth->lock);
+    return part;
 }

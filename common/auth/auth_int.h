@@ -99,6 +99,7 @@ struct auth_loaded {
     struct auth_verdicts verdicts;
     struct auth_subject subject;
     int64_t until_s;
+    enum auth_part ends_first;
     uint8_t *masters_key; /* as in auth_pem */
 };
 struct auth_loaded *auth_get_loaded(struct auth *auth); /* a reference */

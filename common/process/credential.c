@@ -12,11 +12,17 @@
 
 static void warn_of_end(struct auth *auth)
 {
+    static const char *const parts[] = {[AUTH_PART_CERTIFICATE] = "certificate",
+                                        [AUTH_PART_AUTHORITY] = "authority",
+                                        [AUTH_PART_LIST] = "revocation list"};
+    enum auth_part part = auth_ends_first(auth);
     int64_t left_days = (auth_until_s(auth) - (int64_t)time(NULL)) / 86400;
 
     if (left_days < CREDENTIAL_WARN_DAYS)
-        log_event(LOG_WARN, "credential_ends", "days=%lld hint=\"gfsctl security renew\"",
-                  (long long)left_days);
+        log_event(LOG_WARN, "credential_ends", "days=%lld what=\"%s\" hint=\"%s\"",
+                  (long long)left_days, parts[part],
+                  part == AUTH_PART_CERTIFICATE ? "gfsctl security renew"
+                                                : "put a newer one into all credentials");
 }
 
 static bool is_reachable(const char *listen)

@@ -1,5 +1,6 @@
 """One gfs-master or gfs-chunkserver process under test."""
 
+import glob
 import itertools
 import os
 import re
@@ -43,6 +44,12 @@ def stacks(pid):
     except (FileNotFoundError, subprocess.TimeoutExpired):
         return ""
     return "\n".join(line for line in done.stdout.splitlines() if line.startswith(("#", "Thread")))
+
+
+def with_clock(offset):
+    """The environment for a program without sanitizers whose clock is off by "+1d", say."""
+    return dict(os.environ, FAKETIME=offset, FAKETIME_DONT_FAKE_MONOTONIC="1",
+                LD_PRELOAD=glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[0])
 
 
 class Daemon:

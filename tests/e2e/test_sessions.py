@@ -1,7 +1,6 @@
 """Sessions that are played again, cut short or mixed with each other: nothing of them is done."""
 
 import contextlib
-import glob
 import os
 import socket
 import ssl
@@ -12,6 +11,7 @@ import pytest
 import wire
 from authority import credentials
 from cluster import BIN, PLAIN_BIN
+from daemon import with_clock
 
 MKDIR = 105
 
@@ -78,8 +78,7 @@ def test_replayed_truncated_and_interleaved(lone):
 
 
 def test_a_clock_that_is_wrong_by_a_day_is_named(lone):
-    env = dict(os.environ, FAKETIME="-1d",
-               LD_PRELOAD=glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[0])
+    env = with_clock("-1d")
     argv = [os.path.join(PLAIN_BIN or BIN, "gfsctl")] + lone.ctl_argv("mkdir", "/d")[1:]
     done = subprocess.run(argv, env=env, capture_output=True, text=True, timeout=60)
     assert done.returncode == 1 and done.stderr.count("\n") == 1 and "clock" in done.stderr
