@@ -12,6 +12,7 @@ import wire
 from authority import credentials
 from cluster import BIN, PLAIN_BIN
 from daemon import with_clock
+from waiting import wait_until
 
 MKDIR = 105
 
@@ -75,6 +76,29 @@ def test_replayed_truncated_and_interleaved(lone):
     is_ended_by(other.sock, one.mkdir(b"/elsewhere"))
     is_ended_by(one.sock, one.mkdir(b"/out-of-turn"))
     assert lone.json("ls", "/") == []
+
+
+def test_a_certificate_that_signs_itself_is_refused(lone, folder):
+    own = os.path.join(folder, "own.cred")
+    with open(own, "w") as file:
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
+                        "ec_paramgen_curve:P-256", "-nodes", "-keyout", "-", "-subj",
+                        "/O=films/OU=user/OU=group:admin/CN=ann"], stdout=file, check=True)
+    with wire.connect(lone.master.port, credential=own) as sock:
+        sock.sendall(wire.hello() + wire.frame(MKDIR, wire.field(1, b"/d")))
+        _, flags, message, _ = wire.read_frame(sock)
+        assert flags & wire.FLAG_ERROR and b"ann is not of this cluster's authority" in message
+        assert wire.read_frame(sock) is None
+    assert not lone.exists("/d")
+
+
+def test_tls_1_2_is_refused(lone):
+    context = wire.tls_context(os.environ["GFS_CREDENTIAL"])
+    context.minimum_version = context.maximum_version = ssl.TLSVersion.TLSv1_2
+    with socket.create_connection(("127.0.0.1", lone.master.port), 20) as sock:
+        with pytest.raises(ssl.SSLError, match="ALERT_PROTOCOL_VERSION"):
+            context.wrap_socket(sock)
+    lone.ok("ls", "/")
 
 
 def test_a_clock_that_is_wrong_by_a_day_is_named(lone):
