@@ -483,7 +483,8 @@ GFS_API enum gfs_err gfs_chunks(struct gfs *fs, const char *path,
 GFS_API enum gfs_err gfs_servers(struct gfs *fs, struct gfs_server_info **ret_servers,
                                  size_t *ret_count) GFS_MUST_CHECK;
 /* For people: a line for the master and each chunkserver that serves peers without a credential, or
- * whose own ends within 30 days; "": none does. Free *ret_text with gfs_free. */
+ * whose own ends within 30 days, and for each chunkserver whose clock is more than an hour off the
+ * master's; "": there is none. Free *ret_text with gfs_free. */
 GFS_API enum gfs_err gfs_server_warnings(struct gfs *fs, char **ret_text) GFS_MUST_CHECK;
 
 /* ---- what this program has asked for ---- */

@@ -1,5 +1,6 @@
 /* cs_words: what any master is told of this server, whether it leads or not. Control thread. */
 #include <stdlib.h>
+#include <time.h>
 
 #include "common/process/process.h"
 #include "control_inner.h"
@@ -78,6 +79,7 @@ void cs_heartbeat_fill(struct chunkserver *cs, struct delta *delta, struct cs_ch
     msg->read_only = atomic_load(&cs->read_only);
     msg->is_open = credential.is_open;
     msg->credential_until_s = credential.until_s;
+    msg->clock_s = (uint32_t)time(NULL);
     msg->hangs = atomic_load(&cs->hangs);
 }
 

@@ -107,3 +107,15 @@ def test_a_clock_that_is_wrong_by_a_day_is_named(lone):
     done = subprocess.run(argv, env=env, capture_output=True, text=True, timeout=60)
     assert done.returncode == 1 and done.stderr.count("\n") == 1 and "clock" in done.stderr
     assert not lone.exists("/d")
+
+
+def test_so_is_that_of_a_chunkserver(authority, make_cluster):
+    cluster = make_cluster(servers=1, **credentials(authority))
+    server = cluster.servers[0]
+    assert "clock" not in cluster.ok("servers").err
+    server.kill()
+    server.bin, server.env = PLAIN_BIN or BIN, with_clock("+1d")
+    server.start()
+    line = f"the clock of {server.addr} is 24 hours ahead of the master's"
+    wait_until(lambda: line in cluster.ok("servers").err, "the warning")
+    wait_until(lambda: "event=clock_differs" in cluster.master.log(100), "the master's line")

@@ -1,6 +1,7 @@
 /* What is told of one chunkserver: how it does, what is wanted of it, what is in the way. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/process/process.h"
@@ -118,6 +119,17 @@ static void warn_of(struct warnings *warnings, const char *who, struct credentia
     }
 }
 
+static void warn_of_clock(struct warnings *warnings, const struct registry_server *server)
+{
+    int ahead_h = server->load.clock_ahead_h;
+    if (ahead_h != 0 && warnings->count++ < WARNINGS_MAX) {
+        snprintf(strchr(warnings->text, '\0'), WARNING_BYTES,
+                 "the clock of %.63s is %d hour%s %s the master's: set the one that is wrong\n",
+                 server->addr, abs(ahead_h), abs(ahead_h) == 1 ? "" : "s",
+                 ahead_h > 0 ? "ahead of" : "behind");
+    }
+}
+
 char *service_warnings(struct op *op)
 {
     const struct master_options *options = op->service->parts.options;
@@ -129,6 +141,7 @@ char *service_warnings(struct op *op)
                                                server->load.credential_until_s};
         if (server->up) {
             warn_of(&warnings, server->addr, state);
+            warn_of_clock(&warnings, server);
         }
     }
     if (warnings.count > WARNINGS_MAX) {

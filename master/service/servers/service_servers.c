@@ -11,6 +11,7 @@
 #define EXTEND_MAX       65536u
 #define REFUSED_RETRY_MS 1000u
 #define PEERS_TOLD_MAX   32u /* of one heartbeat */
+#define HOUR_S           3600
 
 /* ---- registration -------------------------------------------------------------------------- */
 
@@ -304,6 +305,26 @@ static void tell_disk(struct service *service, const struct registry_server *ser
     }
 }
 
+static int32_t clock_ahead_h(uint32_t clock_s)
+{
+    int64_t ahead_s = (int64_t)clock_s - service_wall_ms() / 1000;
+    if (clock_s == 0 || llabs(ahead_s) <= HOUR_S) {
+        return 0;
+    }
+    return (int32_t)((ahead_s + (ahead_s > 0 ? HOUR_S : -HOUR_S) / 2) / HOUR_S);
+}
+
+/* Once for each registration: a clock that is just an hour off would be told again and again. */
+static void tell_clock(struct registry_server *server, const struct registry_load *before)
+{
+    server->load.clock_was_told = before->clock_was_told || server->load.clock_ahead_h != 0;
+    if (server->load.clock_was_told && !before->clock_was_told) {
+        log_event(LOG_WARN, "clock_differs",
+                  "addr=%s ahead_hours=%d hint=\"set the clock there or here\"", server->addr,
+                  (int)server->load.clock_ahead_h);
+    }
+}
+
 static void look_whether_slow(struct service *service, struct registry_server *server)
 {
     const struct master_options *options = service->parts.options;
@@ -335,6 +356,7 @@ void service_heartbeat(struct service *service, struct rpc_request *take_request
         .commit_us = msg->commit_us,
         .is_open = msg->is_open,
         .credential_until_s = msg->credential_until_s,
+        .clock_ahead_h = clock_ahead_h(msg->clock_s),
         .counts = true,
         .read_bytes = msg->read_bytes,
         .written_bytes = msg->written_bytes,
@@ -349,6 +371,7 @@ void service_heartbeat(struct service *service, struct rpc_request *take_request
         return;
     }
     tell_disk(service, server, &before);
+    tell_clock(server, &before);
     service_history_heard(service, &before, &server->load);
     for (size_t i = 0; i < msg->n_peers && i < PEERS_TOLD_MAX; i++) {
         registry_view(&service->registry, server, msg->peers[i]->addr, msg->peers[i]->answer_ms,
