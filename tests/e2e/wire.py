@@ -151,8 +151,8 @@ class Refused(Exception):
 class Peer:
     """A connection to a daemon, as a peer of that role."""
 
-    def __init__(self, port, role, credential=None, peer_id=PEER_ID):
-        self.sock = connect(port, role, credential)
+    def __init__(self, port, role, credential=None, peer_id=PEER_ID, host="127.0.0.1"):
+        self.sock = connect(port, role, credential, host)
         self.sock.settimeout(30)
         self.id = peer_id
         self.asked = []  # (number, type, message) of the daemon's own requests, not answered
