@@ -174,11 +174,7 @@ enum gfs_err rpc_secure_check_again(struct rpc_conn *conn)
 
 bool rpc_secure_may(const struct rpc_conn *conn, const struct rpc_type *type)
 {
-    const struct rpc_secure *secure = conn->secure;
-
-    return !secure || conn->peer_role != GFS_ROLE_CLIENT || !rpc_table_needs_admin(type) ||
-           secure->subject.role == AUTH_ROLE_MASTER ||
-           auth_is_in_group(&secure->subject, AUTH_GROUP_ADMIN);
+    return rpc_table_admits(type, conn->peer_role, conn->secure ? &conn->secure->subject : NULL);
 }
 
 /* ---- data ------------------------------------------------------------------------------------ */

@@ -162,6 +162,13 @@ bool rpc_table_needs_admin(const struct rpc_type *type)
     return strchr(type->from, 'A') != NULL;
 }
 
+bool rpc_table_admits(const struct rpc_type *type, enum gfs_role role,
+                      const struct auth_subject *who)
+{
+    return !who || role != GFS_ROLE_CLIENT || !rpc_table_needs_admin(type) ||
+           who->role == AUTH_ROLE_MASTER || auth_is_in_group(who, AUTH_GROUP_ADMIN);
+}
+
 static bool has_role(const char *letters, enum gfs_role role)
 {
     switch (role) {

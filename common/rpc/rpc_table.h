@@ -6,6 +6,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "common/auth/auth.h"
 #include "gfs_msg.h"
 
 struct rpc_type {
@@ -24,6 +25,9 @@ const struct rpc_type *rpc_table_find(unsigned number);
 bool rpc_table_allows(const struct rpc_type *type, enum gfs_role role);
 /* Of clients, only those that may administrate. */
 bool rpc_table_needs_admin(const struct rpc_type *type);
+/* Of a role that is allowed: whether he is an administrator, if need be. NULL: no credentials. */
+bool rpc_table_admits(const struct rpc_type *type, enum gfs_role role,
+                      const struct auth_subject *who);
 /* Whether such a request is for one of that role, which is valid. */
 bool rpc_table_serves(const struct rpc_type *type, enum gfs_role role);
 

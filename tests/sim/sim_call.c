@@ -438,7 +438,9 @@ void sim_call_on_request(struct rpc_conn *conn, struct sim_frame *frame)
         sim_fail("%s may not send %s to %s", conn->peer_addr, type ? type->name : "?",
                  conn->owner->node->name);
     served = served_new(conn, frame, type);
-    if (type->type == GFS_MSG_PING)
+    if (!rpc_table_admits(type, conn->with.role, rpc_conn_subject(conn)))
+        rpc_reply_error(&served->request, GFS_ERR_ACCESS, 0, NULL);
+    else if (type->type == GFS_MSG_PING)
         answer_ping(conn->owner, served);
     else
         conn->owner->events.on_request(conn->owner->events.arg, &served->request);

@@ -1,12 +1,13 @@
 /*
  * A client of which somebody else takes hold, with all that it knows of a file: where its chunks
  * are, the tokens for them, a lease. To chunkservers and masters he is who he is, and may nothing:
- * he reads nothing of the file, and changes nothing. See work.h.
+ * he reads nothing of the file, changes nothing, and does not administrate. See work.h.
  */
 #include <stdio.h>
 #include <string.h>
 
 #include "client/session/session.h"
+#include "gfs_admin.h"
 #include "work.h"
 
 #define THEFT_PAUSE_US  (2 * SIM_S)
@@ -58,6 +59,23 @@ static void steal(struct gfs_file *file, const char *path)
         sim_fail("%s: who may not write to it was told that he has", path);
 }
 
+static void check_refused(struct worker *worker, enum gfs_err err, const char *what,
+                          const char *path)
+{
+    sim_trace("%s %s: %s", what, path, gfs_err_name(err));
+    if (err == GFS_OK)
+        sim_fail("%s %s was not refused", what, path);
+    if (err != GFS_ERR_ACCESS)
+        work_judge(worker, err, what, path);
+}
+
+/* Neither does harm if it arrives so late that another client is the thief, and this one is not. */
+static void usurp(struct worker *worker, struct gfs *fs, const char *path)
+{
+    check_refused(worker, gfs_set_option(fs, "audit", "off", NULL), "a thief's setting", "audit");
+    check_refused(worker, gfs_unlink(fs, path), "a thief's removal", path);
+}
+
 static void check_whole(struct worker *worker, const char *path)
 {
     struct gfs_file *file = work_open(worker, path, GFS_OPEN_READ);
@@ -87,6 +105,7 @@ void work_theft_run(struct worker *worker)
             sim_user_take_over(fs->client_id);
             steal(file, path);
             gfs_abandon(file);
+            usurp(worker, fs, path);
             check_whole(worker, path);
         }
         gfs_disconnect(fs);
