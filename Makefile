@@ -325,7 +325,8 @@ test-unit: $(BUILD)/.deps-build $(BUILD)/.deps-test
 test-e2e: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all
 	@BUILD=$(BUILD) $(RUN_TESTS) --name test-e2e e2e $(ONLY:%=--only %) $(APART:%=--skip %)
-# Every cluster with credentials, but for the benches of growth, which speak in the clear.
+# Every cluster with credentials, but in tests that ask for `no_credentials`. Skipped: the benches of growth, which
+# speak in the clear, and APART: python_data, mapreduce_dask, web_page, prometheus and rolling_upgrade.
 SECURE_SKIPS = growth
 test-secure: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all

@@ -40,7 +40,7 @@
 
 enum auth_role {
     AUTH_ROLE_USER,
-    AUTH_ROLE_GATEWAY, /* a user for whom others ask */
+    AUTH_ROLE_GATEWAY, /* as a user; issued without a uid, so nobody. It asks for no other */
     AUTH_ROLE_CHUNKSERVER,
     AUTH_ROLE_MASTER,
 };
