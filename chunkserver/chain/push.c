@@ -67,6 +67,11 @@ static void push_forward(struct chunkserver *cs, struct rpc_request *request,
     strcpy(forward->next_addr, msg->chain[0]);
     next.chain = msg->chain + 1;
     next.n_chain = msg->n_chain - 1;
+    if (msg->n_chain_hosts > 0) {
+        args.host = msg->chain_hosts[0];
+        next.chain_hosts = msg->chain_hosts + 1;
+        next.n_chain_hosts = msg->n_chain_hosts - 1;
+    }
     payload.arg = buf_ref(request->payload);
     args.timeout_ms = cs_time_left_ms(request);
     args.is_named_by_peer = true;

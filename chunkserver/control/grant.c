@@ -3,6 +3,7 @@
  * loaded by a storage thread before the grant counts.
  */
 #include <stddef.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -20,17 +21,19 @@ struct grant {
 };
 
 /* False: there is not one for each secondary. */
-static bool tokens_take(const Gfs__GrantLeaseRequest *msg,
-                        struct token_held ret_tokens[MUTATION_SECONDARIES_MAX])
+static bool passes_take(const Gfs__GrantLeaseRequest *msg,
+                        struct token_pass ret_passes[MUTATION_SECONDARIES_MAX])
 {
     if (msg->n_tokens != msg->n_secondaries || msg->n_tokens > MUTATION_SECONDARIES_MAX)
         return false;
     for (size_t i = 0; i < msg->n_tokens; i++) {
         size_t len_bytes = msg->tokens[i].len <= TOKEN_HELD_MAX_BYTES ? msg->tokens[i].len : 0;
 
-        ret_tokens[i].len_bytes = (uint8_t)len_bytes;
+        ret_passes[i].token.len_bytes = (uint8_t)len_bytes;
         if (len_bytes > 0)
-            memcpy(ret_tokens[i].data, msg->tokens[i].data, len_bytes);
+            memcpy(ret_passes[i].token.data, msg->tokens[i].data, len_bytes);
+        snprintf(ret_passes[i].host, sizeof ret_passes[i].host, "%s",
+                 i < msg->n_secondary_hosts ? msg->secondary_hosts[i] : "");
     }
     return true;
 }
@@ -41,7 +44,7 @@ static void grant_end(struct grant *take_grant, struct window *take_window)
     const Gfs__GrantLeaseRequest *msg = (const Gfs__GrantLeaseRequest *)take_grant->request->msg;
     struct mutation_have have = {0};
     struct store_chunk chunk;
-    struct token_held tokens[MUTATION_SECONDARIES_MAX];
+    struct token_pass passes[MUTATION_SECONDARIES_MAX];
     struct mutation_lease lease = {
         .handle = msg->handle,
         .version = msg->version,
@@ -49,7 +52,7 @@ static void grant_end(struct grant *take_grant, struct window *take_window)
         .chunk_size_bytes = msg->chunk_size,
         .expires_ms = cs_lease_expiry_ms(take_grant->received_ms, msg->lease_ms, msg->margin_ms),
         .secondaries = (const char *const *)msg->secondaries,
-        .tokens = tokens_take(msg, tokens) ? tokens : NULL,
+        .passes = passes_take(msg, passes) ? passes : NULL,
         .secondary_count = msg->n_secondaries,
     };
     enum gfs_err err = take_grant->err;

@@ -61,7 +61,7 @@ struct mutation_group {
     uint32_t refs;
     uint32_t count;
     char addrs[MUTATION_SECONDARIES_MAX][MUTATION_ADDR_MAX_BYTES];
-    struct token_held tokens[]; /* to be shown to each */
+    struct token_pass passes[]; /* for each */
 };
 
 struct mutation_lease {
@@ -71,7 +71,7 @@ struct mutation_lease {
     uint32_t chunk_size_bytes;
     uint64_t expires_ms;
     const char *const *secondaries;
-    const struct token_held *tokens; /* one for each; NULL: none */
+    const struct token_pass *passes; /* one for each; NULL: none */
     size_t secondary_count;
 };
 

@@ -376,7 +376,7 @@ bool mutation_is_fresh(uint32_t version, const struct mutation_have *have)
 static struct mutation_group *group_make(const struct mutation_lease *lease)
 {
     struct mutation_group *group =
-        calloc(1, sizeof *group + lease->secondary_count * sizeof group->tokens[0]);
+        calloc(1, sizeof *group + lease->secondary_count * sizeof group->passes[0]);
 
     if (!group)
         return NULL;
@@ -384,8 +384,8 @@ static struct mutation_group *group_make(const struct mutation_lease *lease)
     group->count = (uint32_t)lease->secondary_count;
     for (size_t i = 0; i < lease->secondary_count; i++)
         strcpy(group->addrs[i], lease->secondaries[i]);
-    if (lease->tokens)
-        memcpy(group->tokens, lease->tokens, group->count * sizeof group->tokens[0]);
+    if (lease->passes)
+        memcpy(group->passes, lease->passes, group->count * sizeof group->passes[0]);
     return group;
 }
 

@@ -25,6 +25,7 @@
 struct settle_call {
     struct chunkserver *cs;
     char addr[MUTATION_ADDR_MAX_BYTES];
+    char host[AUTH_NAME_BYTES];
     size_t count;
     struct settle_call *next;
     Gfs__SettledChunk chunks[];
@@ -48,18 +49,19 @@ static void settle_done(void *arg, const struct rpc_answer *answer)
 }
 
 static struct settle_call *call_for(struct chunkserver *cs, struct settle_call **calls,
-                                    const char *addr)
+                                    const char *addr, const char *host)
 {
     struct settle_call *call;
 
     for (call = *calls; call; call = call->next)
-        if (strcmp(call->addr, addr) == 0)
+        if (strcmp(call->addr, addr) == 0 && strcmp(call->host, host) == 0)
             return call;
     call = calloc(1, sizeof *call + SETTLE_NEWS_MAX * sizeof call->chunks[0]);
     if (!call)
         return NULL;
     call->cs = cs;
     strcpy(call->addr, addr);
+    strcpy(call->host, host);
     call->next = *calls;
     *calls = call;
     return call;
@@ -78,6 +80,7 @@ static void call_send(struct settle_call *take_call)
                     &(struct rpc_call_args){.type = GFS_MSG_SETTLE,
                                             .msg = &msg.base,
                                             .timeout_ms = SETTLE_TIMEOUT_MS,
+                                            .host = take_call->host,
                                             .done = settle_done,
                                             .arg = take_call});
 }
@@ -86,7 +89,8 @@ static void news_add(struct chunkserver *cs, struct settle_call **calls,
                      const struct mutation_news *news)
 {
     for (uint32_t i = 0; i < news->group->count; i++) {
-        struct settle_call *call = call_for(cs, calls, news->group->addrs[i]);
+        struct settle_call *call =
+            call_for(cs, calls, news->group->addrs[i], news->group->passes[i].host);
         Gfs__SettledChunk *chunk;
 
         if (!call) {
@@ -98,8 +102,8 @@ static void news_add(struct chunkserver *cs, struct settle_call **calls,
         chunk->handle = news->handle;
         chunk->version = news->version;
         chunk->serial = news->serial;
-        chunk->token.data = news->group->tokens[i].data;
-        chunk->token.len = news->group->tokens[i].len_bytes;
+        chunk->token.data = news->group->passes[i].token.data;
+        chunk->token.len = news->group->passes[i].token.len_bytes;
     }
 }
 

@@ -257,6 +257,7 @@ static void range_ask(struct clone *clone)
     msg.background = true;
     rpc_client_call(clone->cs->control.client, clone->pull.source,
                     &(struct rpc_call_args){.type = GFS_MSG_DIGEST,
+                                            .host = clone->pull.source_host,
                                             .msg = &msg.base,
                                             .timeout_ms = PULL_CALL_MS,
                                             .is_named_by_peer = true,
@@ -365,6 +366,7 @@ void clone_serve(struct chunkserver *cs, struct rpc_request *take_request)
                                 .handle = msg->handle,
                                 .version = msg->version,
                                 .source = msg->source,
+                                .source_host = msg->source_host,
                                 .token = msg->token,
                                 .deadline_ms = take_request->deadline_ms,
                                 .budget_bytes = msg->max_bytes ? msg->max_bytes : CLONE_SLICE_BYTES,

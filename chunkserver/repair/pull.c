@@ -151,6 +151,7 @@ static void run_fetch(struct pull *pull)
     }
     rpc_client_call(pull->cs->control.client, pull->source,
                     &(struct rpc_call_args){.type = GFS_MSG_READ,
+                                            .host = pull->source_host,
                                             .msg = &msg.base,
                                             .timeout_ms = PULL_CALL_MS,
                                             .is_named_by_peer = true,

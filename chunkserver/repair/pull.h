@@ -26,6 +26,7 @@ struct pull {
     uint64_t handle;
     uint32_t version; /* the least that the source must have */
     const char *source;
+    const char *source_host;
     ProtobufCBinaryData token; /* for the source */
     uint64_t deadline_ms;
     uint64_t budget_bytes; /* one block is fetched at least */

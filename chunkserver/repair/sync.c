@@ -313,6 +313,7 @@ void sync_serve(struct chunkserver *cs, struct rpc_request *take_request)
                                .handle = in->handle,
                                .version = in->version,
                                .source = in->source,
+                               .source_host = in->source_host,
                                .token = in->token,
                                .deadline_ms = take_request->deadline_ms,
                                .budget_bytes = UINT64_MAX,
@@ -326,6 +327,7 @@ void sync_serve(struct chunkserver *cs, struct rpc_request *take_request)
     msg.holes = true;
     rpc_client_call(cs->control.client, in->source,
                     &(struct rpc_call_args){.type = GFS_MSG_DIGEST,
+                                            .host = in->source_host,
                                             .msg = &msg.base,
                                             .timeout_ms = PULL_CALL_MS,
                                             .is_named_by_peer = true,

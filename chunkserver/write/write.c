@@ -197,13 +197,14 @@ static void write_send(struct chunkserver *cs, struct write_op *write)
             with.arg = buf_ref(payload);
             args.payload = &with;
         }
-        msg.token.data = (uint8_t *)group->tokens[i].data;
-        msg.token.len = group->tokens[i].len_bytes;
+        msg.token.data = (uint8_t *)group->passes[i].token.data;
+        msg.token.len = group->passes[i].token.len_bytes;
         write->sends[i].write = write;
         write->sends[i].index = i;
         write->sends[i].sent_ms = loop_now_ms();
         args.timeout_ms = timeout_ms;
         args.trace = write->request->trace;
+        args.host = group->passes[i].host;
         args.done = write_acked;
         args.arg = &write->sends[i];
         rpc_client_call(cs->control.client, group->addrs[i], &args);

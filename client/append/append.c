@@ -187,8 +187,7 @@ static void send_push(struct gfs *fs, struct item *item)
     msg.data_id = (ProtobufCBinaryData){.len = FS_ID_BYTES, .data = item->data_id};
     msg.total_length = length_bytes;
     msg.first_block_bytes = first_block_bytes(item);
-    msg.chain = chain.rest;
-    msg.n_chain = chain.rest_count;
+    push_chain_tell(&chain, &msg);
     while (msg.offset < length_bytes) {
         uint32_t left = length_bytes - msg.offset;
         uint32_t part = left < part_bytes ? left : part_bytes;
@@ -201,6 +200,7 @@ static void send_push(struct gfs *fs, struct item *item)
         msg.n_crcs = block_crc_count(0, part);
         rpc_client_call(fs->rpc, lease->replicas[chain.first].addr,
                         &(struct rpc_call_args){.type = GFS_MSG_PUSH,
+                                                .host = lease->replicas[chain.first].host,
                                                 .msg = &msg.base,
                                                 .payload = &payload,
                                                 .timeout_ms = fs->opts.server_timeout_ms,
@@ -220,6 +220,7 @@ static void send_order(struct gfs *fs, struct item *item, bool room, rpc_done_fn
     struct rpc_piece piece = {.data = item->frame->data, .len_bytes = item->frame->len_bytes};
     struct rpc_payload payload = {.pieces = &piece, .piece_count = 1, .release = frame_release};
     struct rpc_call_args args = {.type = GFS_MSG_APPEND,
+                                 .host = lease->replicas[0].host,
                                  .msg = &msg.base,
                                  .timeout_ms = fs->opts.server_timeout_ms,
                                  .done = done,

@@ -15,7 +15,7 @@
 /* Grown page by page; replicas as an index until all are in, since the array moves. */
 struct chunks_list {
     struct gfs_chunk_info *chunks;
-    struct token_held *tokens;
+    struct token_pass *passes;
     size_t count;
     size_t *first_replica;
     struct gfs_replica *replicas;
@@ -34,10 +34,10 @@ static enum gfs_err chunks_grow(struct chunks_list *list, const Gfs__ChunksReply
     if (grown == NULL)
         return GFS_ERR_NO_MEMORY;
     list->chunks = grown;
-    grown = realloc(list->tokens, (replicas + 1) * sizeof(list->tokens[0]));
+    grown = realloc(list->passes, (replicas + 1) * sizeof(list->passes[0]));
     if (grown == NULL)
         return GFS_ERR_NO_MEMORY;
-    list->tokens = grown;
+    list->passes = grown;
     grown = realloc(list->first_replica, (chunks + 1) * sizeof(list->first_replica[0]));
     if (grown == NULL)
         return GFS_ERR_NO_MEMORY;
@@ -88,7 +88,7 @@ static enum gfs_err chunks_take(void *arg, const ProtobufCMessage *msg)
             .replica_count = (uint32_t)chunk->n_replicas,
         };
         for (size_t k = 0; k < chunk->n_replicas; k++) {
-            attr_take_token(&chunk->replicas[k]->token, &list->tokens[list->replica_count]);
+            attr_take_pass(chunk->replicas[k], &list->passes[list->replica_count]);
             replica_take(chunk->replicas[k], &list->replicas[list->replica_count++]);
         }
     }
@@ -139,7 +139,7 @@ static enum gfs_err chunks_fetch(struct gfs *fs, const char *path, uint64_t inod
 }
 
 enum gfs_err file_chunks(struct gfs *fs, const char *path, uint64_t inode,
-                         struct gfs_chunk_info **ret_chunks, struct token_held **ret_tokens,
+                         struct gfs_chunk_info **ret_chunks, struct token_pass **ret_passes,
                          size_t *ret_count)
 {
     struct chunks_list list = {0};
@@ -151,21 +151,21 @@ enum gfs_err file_chunks(struct gfs *fs, const char *path, uint64_t inode,
         } else {
             *ret_chunks = chunks;
             *ret_count = list.count;
-            if (ret_tokens != NULL) {
-                *ret_tokens = list.tokens;
-                list.tokens = NULL;
+            if (ret_passes != NULL) {
+                *ret_passes = list.passes;
+                list.passes = NULL;
             }
         }
     }
     free(list.chunks);
-    free(list.tokens);
+    free(list.passes);
     free(list.first_replica);
     free(list.replicas);
     return err;
 }
 
 enum gfs_err file_chunks_at(struct gfs *fs, const char *path, struct gfs_chunk_info **ret_chunks,
-                            struct token_held **ret_tokens, size_t *ret_count)
+                            struct token_pass **ret_passes, size_t *ret_count)
 {
     struct gfs_attr attr;
     enum gfs_err err = gfs_stat(fs, path, &attr);
@@ -173,7 +173,7 @@ enum gfs_err file_chunks_at(struct gfs *fs, const char *path, struct gfs_chunk_i
         return err;
     if (attr.type != GFS_TYPE_FILE)
         return call_failed(fs, "chunks of", path, GFS_ERR_IS_DIR, "");
-    return file_chunks(fs, path, attr.inode, ret_chunks, ret_tokens, ret_count);
+    return file_chunks(fs, path, attr.inode, ret_chunks, ret_passes, ret_count);
 }
 
 enum gfs_err gfs_chunks(struct gfs *fs, const char *path, struct gfs_chunk_info **ret_chunks,

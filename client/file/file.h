@@ -40,13 +40,13 @@ struct gfs_file {
 };
 
 /* chunks.c: as gfs_chunks, of the file that was found under this path, whatever has it now. With a
- * token for each replica, chunk after chunk, malloc'd; NULL: not wanted. */
+ * pass for each replica, chunk after chunk, malloc'd; NULL: not wanted. */
 enum gfs_err file_chunks(struct gfs *fs, const char *path, uint64_t inode,
-                         struct gfs_chunk_info **ret_chunks, struct token_held **ret_tokens,
+                         struct gfs_chunk_info **ret_chunks, struct token_pass **ret_passes,
                          size_t *ret_count) GFS_MUST_CHECK;
 /* Of the file that has the path now. */
 enum gfs_err file_chunks_at(struct gfs *fs, const char *path, struct gfs_chunk_info **ret_chunks,
-                            struct token_held **ret_tokens, size_t *ret_count) GFS_MUST_CHECK;
+                            struct token_pass **ret_passes, size_t *ret_count) GFS_MUST_CHECK;
 /* meta.c: likewise. Sets the error text. */
 enum gfs_err file_truncate(struct gfs *fs, const char *path, uint64_t inode,
                            uint64_t size_bytes) GFS_MUST_CHECK;

@@ -39,8 +39,9 @@ static void server_done(void *arg, const struct rpc_answer *answer)
     pthread_mutex_unlock(&wait->lock);
 }
 
-static enum gfs_err call_server(struct gfs *fs, const char *addr, enum gfs_msg type,
-                                const ProtobufCMessage *msg, struct server_wait *wait)
+static enum gfs_err call_server(struct gfs *fs, const char *addr, const char *host,
+                                enum gfs_msg type, const ProtobufCMessage *msg,
+                                struct server_wait *wait)
 {
     pthread_mutex_init(&wait->lock, NULL);
     pthread_cond_init(&wait->changed, NULL);
@@ -49,6 +50,7 @@ static enum gfs_err call_server(struct gfs *fs, const char *addr, enum gfs_msg t
                     &(struct rpc_call_args){.type = type,
                                             .msg = msg,
                                             .timeout_ms = INTEGRITY_TIMEOUT_MS,
+                                            .host = host,
                                             .done = server_done,
                                             .arg = wait});
     pthread_mutex_lock(&wait->lock);
@@ -61,10 +63,10 @@ static enum gfs_err call_server(struct gfs *fs, const char *addr, enum gfs_msg t
 }
 
 /* Those of one chunk's replicas, among all that file_chunks gave. */
-static const struct token_held *tokens_of(const struct gfs_chunk_info *chunks, size_t index,
-                                          const struct token_held *tokens)
+static const struct token_pass *passes_of(const struct gfs_chunk_info *chunks, size_t index,
+                                          const struct token_pass *passes)
 {
-    return tokens + (chunks[index].replicas - chunks[0].replicas);
+    return passes + (chunks[index].replicas - chunks[0].replicas);
 }
 
 /* ---- checksums ---------------------------------------------------------------------------------
@@ -97,7 +99,7 @@ static enum gfs_err digest_take(void *arg, const ProtobufCMessage *msg)
  * may be good. */
 static enum gfs_err chunk_digest(struct gfs *fs, const char *path,
                                  const struct gfs_chunk_info *chunk,
-                                 const struct token_held *tokens, struct digest *ret_digest)
+                                 const struct token_pass *passes, struct digest *ret_digest)
 {
     struct server_wait wait = {.take = digest_take, .arg = ret_digest};
     enum gfs_err err = GFS_ERR_NO_REPLICA;
@@ -109,8 +111,9 @@ static enum gfs_err chunk_digest(struct gfs *fs, const char *path,
         msg.handle = chunk->handle;
         msg.version = chunk->version;
         msg.verify = true;
-        msg.token = attr_give_token(&tokens[i]);
-        err = call_server(fs, chunk->replicas[i].addr, GFS_MSG_DIGEST, &msg.base, &wait);
+        msg.token = attr_give_token(&passes[i].token);
+        err = call_server(fs, chunk->replicas[i].addr, passes[i].host, GFS_MSG_DIGEST, &msg.base,
+                          &wait);
         if (err == GFS_OK)
             return GFS_OK;
         bad += err == GFS_ERR_CORRUPT;
@@ -177,12 +180,12 @@ static enum gfs_err sum_block_bytes(struct sum *sum, uint32_t len_bytes)
 
 /* `committed` bytes of the chunk, zeros up to `span`. */
 static enum gfs_err sum_chunk(struct sum *sum, const struct gfs_chunk_info *chunk,
-                              const struct token_held *tokens, uint32_t committed, uint64_t span)
+                              const struct token_pass *passes, uint32_t committed, uint64_t span)
 {
     struct digest digest = {0};
     enum gfs_err err = GFS_OK;
     if (committed > 0)
-        err = chunk_digest(sum->fs, sum->path, chunk, tokens, &digest);
+        err = chunk_digest(sum->fs, sum->path, chunk, passes, &digest);
     if (err == GFS_OK && digest.length_bytes < committed)
         err = failure_set(GFS_ERR_SHORT, "checksum %s: chunk %u is short", sum->path, chunk->index);
     for (uint32_t at = 0; at < committed && err == GFS_OK; at += GFS_BLOCK_SIZE_BYTES) {
@@ -201,7 +204,7 @@ static enum gfs_err sum_chunk(struct sum *sum, const struct gfs_chunk_info *chun
 }
 
 static enum gfs_err sum_file(struct sum *sum, const struct gfs_attr *attr,
-                             const struct gfs_chunk_info *chunks, const struct token_held *tokens,
+                             const struct gfs_chunk_info *chunks, const struct token_pass *passes,
                              size_t count)
 {
     enum gfs_err err = GFS_OK;
@@ -216,7 +219,7 @@ static enum gfs_err sum_file(struct sum *sum, const struct gfs_attr *attr,
             span = attr->chunk_size_bytes;
         if (committed > span)
             committed = (uint32_t)span;
-        err = sum_chunk(sum, chunk, index < count ? tokens_of(chunks, index, tokens) : NULL,
+        err = sum_chunk(sum, chunk, index < count ? passes_of(chunks, index, passes) : NULL,
                         committed, span);
     }
     return err;
@@ -226,7 +229,7 @@ static enum gfs_err sum_once(struct gfs *fs, const char *path, void *out)
 {
     struct sum sum = {.fs = fs, .path = path}, *ret_sum = out;
     struct gfs_chunk_info *chunks = NULL;
-    struct token_held *tokens = NULL;
+    struct token_pass *passes = NULL;
     struct gfs_attr attr;
     size_t count = 0;
     enum gfs_err err = gfs_open(fs, path, GFS_OPEN_READ, NULL, &sum.file);
@@ -234,11 +237,11 @@ static enum gfs_err sum_once(struct gfs *fs, const char *path, void *out)
         return err;
     err = gfs_fstat(sum.file, &attr);
     if (err == GFS_OK)
-        err = file_chunks(fs, path, sum.file->inode, &chunks, &tokens, &count);
+        err = file_chunks(fs, path, sum.file->inode, &chunks, &passes, &count);
     if (err == GFS_OK)
-        err = sum_file(&sum, &attr, chunks, tokens, count);
+        err = sum_file(&sum, &attr, chunks, passes, count);
     gfs_free(chunks);
-    free(tokens);
+    free(passes);
     gfs_abandon(sum.file);
     if (err == GFS_OK)
         *ret_sum = (struct sum){.crc = sum.crc, .len_bytes = attr.size_bytes};
@@ -266,7 +269,7 @@ static enum gfs_err nothing_take(void *arg, const ProtobufCMessage *msg)
 }
 
 static enum gfs_err scrub_chunk(struct gfs *fs, const char *path,
-                                const struct gfs_chunk_info *chunk, const struct token_held *tokens,
+                                const struct gfs_chunk_info *chunk, const struct token_pass *passes,
                                 uint64_t *replicas, uint64_t *bad)
 {
     for (uint32_t i = 0; i < chunk->replica_count; i++) {
@@ -283,8 +286,9 @@ static enum gfs_err scrub_chunk(struct gfs *fs, const char *path,
         msg.handle = chunk->handle;
         msg.version = chunk->version;
         msg.verify = true;
-        msg.token = attr_give_token(&tokens[i]);
-        enum gfs_err err = call_server(fs, replica->addr, GFS_MSG_DIGEST, &msg.base, &wait);
+        msg.token = attr_give_token(&passes[i].token);
+        enum gfs_err err =
+            call_server(fs, replica->addr, passes[i].host, GFS_MSG_DIGEST, &msg.base, &wait);
         if (err == GFS_ERR_NO_CHUNK && chunk->length_bytes == 0)
             continue; /* placed there, and nobody has written to it yet */
         if (err == GFS_ERR_CORRUPT) {
@@ -309,16 +313,16 @@ static enum gfs_err scrub_once(struct gfs *fs, const char *path, void *out)
 {
     struct scrubbed *scrubbed = out;
     struct gfs_chunk_info *chunks = NULL;
-    struct token_held *tokens = NULL;
+    struct token_pass *passes = NULL;
     size_t count = 0;
     *scrubbed = (struct scrubbed){0};
-    enum gfs_err err = file_chunks_at(fs, path, &chunks, &tokens, &count);
+    enum gfs_err err = file_chunks_at(fs, path, &chunks, &passes, &count);
     for (size_t i = 0; i < count && err == GFS_OK; i++)
         if (chunks[i].handle != 0)
-            err = scrub_chunk(fs, path, &chunks[i], tokens_of(chunks, i, tokens),
+            err = scrub_chunk(fs, path, &chunks[i], passes_of(chunks, i, passes),
                               &scrubbed->replicas, &scrubbed->bad);
     gfs_free(chunks);
-    free(tokens);
+    free(passes);
     return err;
 }
 
@@ -360,7 +364,7 @@ enum gfs_err gfs_scrub_server(struct gfs *fs, const char *server, bool start,
     if (err != GFS_OK)
         return failure_set(err, "scrub %s: not an address of a chunkserver", server);
     msg.start = start;
-    err = call_server(fs, addr, GFS_MSG_SCRUB, &msg.base, &wait);
+    err = call_server(fs, addr, NULL, GFS_MSG_SCRUB, &msg.base, &wait);
     if (err != GFS_OK)
         return failure_set(err, "scrub %s: %s%s%s; see `gfsctl servers`", server, gfs_err_text(err),
                            wait.detail[0] != '\0' ? ": " : "", wait.detail);

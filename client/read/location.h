@@ -21,7 +21,7 @@
 struct location_replica {
     uint8_t server[GFS_UUID_BYTES];
     char addr[ADDR_TEXT_MAX_BYTES];
-    struct token_held token;
+    struct token_pass pass;
     bool near;    /* on this host */
     bool in_rack; /* in that of this host */
 };

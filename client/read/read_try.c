@@ -115,13 +115,14 @@ struct read_try *read_try_begin(struct gfs *fs, struct read_group *group,
     msg.offset = ask->chunk_offset;
     msg.length = ask->bytes;
     msg.unsettled = ask->unsettled;
-    msg.token = attr_give_token(&replica->token);
+    msg.token = attr_give_token(&replica->pass.token);
     struct rpc_call_args args = {
         .type = GFS_MSG_READ,
         .msg = &msg.base,
         .timeout_ms = fs->opts.server_timeout_ms,
         .dest = try->dest,
         .dest_bytes = ask->bytes,
+        .host = replica->pass.host,
         .done = try_done,
         .arg = try,
     };

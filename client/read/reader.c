@@ -85,7 +85,7 @@ static enum gfs_err location_take(struct locations_reply *out, const Gfs__ChunkI
         if (from->server.len == GFS_UUID_BYTES)
             memcpy(to->server, from->server.data, GFS_UUID_BYTES);
         snprintf(to->addr, sizeof(to->addr), "%s", from->addr);
-        attr_take_token(&from->token, &to->token);
+        attr_take_pass(from, &to->pass);
         to->near = fs_is_near(out->fs, to->addr);
         to->in_rack = fs_is_in_rack(out->fs, from->rack);
     }

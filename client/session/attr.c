@@ -1,5 +1,6 @@
 #include "attr.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "gfs_limits.h"
@@ -37,6 +38,12 @@ void attr_take_token(const ProtobufCBinaryData *token, struct token_held *ret_to
     ret_token->len_bytes = token->len <= TOKEN_HELD_MAX_BYTES ? (uint8_t)token->len : 0;
     if (ret_token->len_bytes > 0)
         memcpy(ret_token->data, token->data, token->len);
+}
+
+void attr_take_pass(const Gfs__Replica *replica, struct token_pass *ret_pass)
+{
+    attr_take_token(&replica->token, &ret_pass->token);
+    snprintf(ret_pass->host, sizeof(ret_pass->host), "%s", replica->host);
 }
 
 ProtobufCBinaryData attr_give_token(const struct token_held *token)

@@ -13,7 +13,18 @@ void push_chain_choose(const struct gfs *fs, const struct write_lease *lease, ui
         }
     }
     *ret_chain = (struct push_chain){.first = first};
-    for (uint32_t i = 1; i < count; i++)
-        ret_chain->rest[ret_chain->rest_count++] =
-            (char *)lease->replicas[(first + i) % count].addr;
+    for (uint32_t i = 1; i < count; i++) {
+        const struct write_replica *replica = &lease->replicas[(first + i) % count];
+        ret_chain->rest[ret_chain->rest_count] = (char *)replica->addr;
+        ret_chain->rest_hosts[ret_chain->rest_count++] = (char *)replica->host;
+        ret_chain->has_hosts |= replica->host[0] != '\0';
+    }
+}
+
+void push_chain_tell(struct push_chain *chain, Gfs__PushRequest *msg)
+{
+    msg->chain = chain->rest;
+    msg->n_chain = chain->rest_count;
+    msg->chain_hosts = chain->rest_hosts;
+    msg->n_chain_hosts = chain->has_hosts ? chain->rest_count : 0;
 }

@@ -9,13 +9,16 @@
 #ifndef CLIENT_PUSH_CHAIN_H
 #define CLIENT_PUSH_CHAIN_H
 
+#include "chunk.pb-c.h"
 #include "client/session/session.h"
 #include "write_window.h"
 
 struct push_chain {
     uint32_t first;           /* of the lease's replicas: who gets the push from us */
     char *rest[GFS_GOAL_MAX]; /* the addresses after it, which are the lease's */
+    char *rest_hosts[GFS_GOAL_MAX];
     size_t rest_count;
+    bool has_hosts; /* one of the rest at least */
 };
 
 /*
@@ -24,5 +27,7 @@ struct push_chain {
  */
 void push_chain_choose(const struct gfs *fs, const struct write_lease *lease, uint32_t turn,
                        struct push_chain *ret_chain);
+/* The message then points into the chain. */
+void push_chain_tell(struct push_chain *chain, Gfs__PushRequest *msg);
 
 #endif

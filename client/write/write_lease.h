@@ -16,6 +16,7 @@
 struct write_replica {
     uint8_t server[GFS_UUID_BYTES];
     char addr[ADDR_TEXT_MAX_BYTES];
+    char host[AUTH_NAME_BYTES]; /* whom to expect there; "": anybody */
 };
 
 struct write_lease {

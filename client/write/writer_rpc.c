@@ -93,6 +93,7 @@ struct mutation_op {
     struct write_result result; /* the first failure */
     uint32_t asked;             /* of the lease's replicas */
     char addr[ADDR_TEXT_MAX_BYTES];
+    char host[AUTH_NAME_BYTES];
 };
 
 static struct mutation_op *op_new(struct writer *writer, struct writer_mutation *mutation,
@@ -106,6 +107,7 @@ static struct mutation_op *op_new(struct writer *writer, struct writer_mutation 
     op->attempt = mutation->core.attempt;
     op->asked = asked;
     memcpy(op->addr, mutation->core.chunk->lease.replicas[asked].addr, sizeof(op->addr));
+    memcpy(op->host, mutation->core.chunk->lease.replicas[asked].host, sizeof(op->host));
     writer_ref(writer);
     mutation->refs++;
     return op;
@@ -168,6 +170,7 @@ static void push_part(struct mutation_op *op, Gfs__PushRequest *msg, uint32_t pa
                                   .arg = buf_ref(mutation->data)};
     struct rpc_call_args args = {
         .type = GFS_MSG_PUSH,
+        .host = op->host,
         .msg = &msg->base,
         .payload = &payload,
         .timeout_ms = op->writer->fs->opts.server_timeout_ms,
@@ -226,8 +229,7 @@ void writer_send_push(struct writer *writer, struct writer_mutation *mutation)
     msg.total_length = mutation->core.length_bytes;
     msg.first_block_bytes =
         GFS_BLOCK_SIZE_BYTES - mutation->core.offset_bytes % GFS_BLOCK_SIZE_BYTES;
-    msg.chain = chain.rest;
-    msg.n_chain = chain.rest_count;
+    push_chain_tell(&chain, &msg);
     uint32_t length_bytes = mutation->core.length_bytes;
     uint32_t offset_bytes = mutation->core.offset_bytes;
     uint32_t max_bytes = push_pace_part_bytes(&writer->pace);
@@ -301,6 +303,7 @@ void writer_send_write(struct writer *writer, struct writer_mutation *mutation)
     struct rpc_payload payload = {.pieces = &piece, .piece_count = 1, .release = push_release};
     struct rpc_call_args args = {
         .type = GFS_MSG_WRITE,
+        .host = op->host,
         .msg = &msg.base,
         .timeout_ms = writer->fs->opts.server_timeout_ms,
         .done = write_done,
@@ -330,6 +333,7 @@ enum gfs_err writer_take_replicas(Gfs__Replica *const *msgs, size_t count,
     for (size_t i = 0; i < count; i++) {
         memcpy(ret_lease->replicas[i].server, msgs[i]->server.data, GFS_UUID_BYTES);
         snprintf(ret_lease->replicas[i].addr, ADDR_TEXT_MAX_BYTES, "%s", msgs[i]->addr);
+        snprintf(ret_lease->replicas[i].host, AUTH_NAME_BYTES, "%s", msgs[i]->host);
     }
     return GFS_OK;
 }
@@ -459,6 +463,7 @@ void writer_send_probe(struct writer *writer, struct write_chunk *chunk)
         op->calls[i] = (struct probe_call){.op = op, .replica = i};
         struct rpc_call_args args = {
             .type = GFS_MSG_PING,
+            .host = chunk->lease.replicas[i].host,
             .msg = &ping.base,
             .timeout_ms = PROBE_TIMEOUT_MS,
             .done = probe_done,

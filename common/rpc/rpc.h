@@ -146,6 +146,9 @@ struct rpc_call_args {
     const char *traced_as;   /* the peer, in traces; NULL: by the address of the connection */
     /* The address is one that a peer named: a connection made for it stays below conn_below. */
     bool is_named_by_peer;
+    /* A peer that has proven another name is sent nothing: the call ends in CONN, as if nobody were
+     * there. NULL or "": anybody will do. */
+    const char *host;
 };
 /* `dest` is not touched after done. A call timed out locally whose reply is just being received
  * into dest first ends the connection. */

@@ -2,6 +2,7 @@
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "rpc.pb-c.h"
 #include "rpc_conn.h"
@@ -69,6 +70,9 @@ struct rpc_call *rpc_call_new(struct rpc_owner *owner, const char *addr,
     call->dest_bytes = args->dest_bytes;
     call->done = args->done;
     call->arg = args->arg;
+    call->host[0] = '\0';
+    if (args->host && args->host[0])
+        snprintf(call->host, sizeof(call->host), "%s", args->host);
     call->is_detached = false;
     call->is_waiting = true;
     call->is_queued = false;
@@ -156,6 +160,22 @@ void rpc_call_fail(struct rpc_conn *conn, struct rpc_call *take_call)
     rpc_call_finish_error(take_call, conn->fail_err, 0, conn->fail_detail);
 }
 
+/* Only this call fails: any user can name a host in a PUSH, and others share the connection. That
+ * goes when it has no calls, since the right host may be back at its address. */
+static void rpc_call_refuse_host(struct rpc_conn *conn, struct rpc_call *take_call)
+{
+    char detail[RPC_FAIL_DETAIL_BYTES];
+
+    snprintf(detail, sizeof(detail), "%s has the credential of %s, not of %s", conn->peer_addr,
+             conn->secure->subject.name, take_call->host);
+    if (!conn->leave_at_ms)
+        conn->leave_at_ms = loop_now_ms() + RPC_CALLS_TICK_MS;
+    rpc_calls_remove(conn->calls, take_call);
+    rpc_out_release(&take_call->out);
+    rpc_call_on_gone(&take_call->out, conn);
+    rpc_call_finish_error(take_call, GFS_ERR_CONN, 0, detail);
+}
+
 static bool rpc_call_may_ask(struct rpc_conn *conn, const struct rpc_type *type)
 {
     if (conn->secure && !rpc_table_serves(type, conn->peer_role)) {
@@ -176,6 +196,10 @@ static bool rpc_call_send(struct rpc_conn *conn, struct rpc_call *call)
         rpc_out_push(&conn->held, &call->out);
         rpc_conn_close(conn);
         return false;
+    }
+    if (conn->secure && call->host[0] && strcmp(call->host, conn->secure->subject.name) != 0) {
+        rpc_call_refuse_host(conn, call);
+        return true;
     }
     call->out.header.timeout_ms =
         call->deadline_ms > now_ms ? (uint32_t)(call->deadline_ms - now_ms) : 1;

@@ -12,6 +12,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "common/auth/auth.h"
 #include "rpc_out.h"
 #include "rpc_table.h"
 
@@ -49,6 +50,8 @@ struct rpc_call {
 
     struct loop_task task; /* to fail from another thread */
     enum gfs_err fail_err;
+
+    char host[AUTH_NAME_BYTES]; /* as in rpc_call_args */
 };
 
 struct rpc_calls {

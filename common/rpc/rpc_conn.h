@@ -159,6 +159,7 @@ struct rpc_conn {
     struct auth_subject *subject; /* whom a peer that connected to us has proven to be; NULL: we
                                      have no credentials. As long as the connection is referenced */
     struct rpc_secure *secure;    /* NULL: without TLS */
+    uint64_t leave_at_ms; /* loop thread: then it ends if it has no calls; 0: only when idle */
 
     /* loop thread: input */
     struct rpc_in in;

@@ -191,6 +191,12 @@ static bool rpc_io_drain_inbox(struct rpc_conn *conn)
     return true;
 }
 
+static uint64_t rpc_io_idle_at_ms(const struct rpc_conn *conn)
+{
+    return conn->leave_at_ms ? conn->leave_at_ms
+                             : conn->active_ms + conn->owner->limits.idle_timeout_ms;
+}
+
 static bool rpc_io_set_event(struct event *event, bool want, bool *is_added)
 {
     if (!event || want == *is_added)
@@ -233,7 +239,7 @@ static uint64_t rpc_io_next_ms(const struct rpc_conn *conn, uint64_t now_ms)
     if (conn->state != RPC_CONN_OPEN)
         next_ms = conn->state == RPC_CONN_WAITING ? conn->start_at_ms : conn->state_until_ms;
     else if (conn->is_outgoing)
-        next_ms = conn->active_ms + conn->owner->limits.idle_timeout_ms;
+        next_ms = rpc_io_idle_at_ms(conn);
     if (conn->frame_since_ms)
         next_ms = rpc_io_sooner(next_ms, conn->frame_since_ms + frame_ms);
     if (conn->stalled_since_ms)
@@ -502,8 +508,8 @@ static enum gfs_err rpc_io_expire(struct rpc_conn *conn, uint64_t now_ms)
         rpc_conn_fail(conn, GFS_ERR_CONN, "%s stopped in the middle of a frame", conn->peer_addr);
         return GFS_ERR_TIMEOUT;
     }
-    if (conn->state == RPC_CONN_OPEN && conn->is_outgoing &&
-        now_ms >= conn->active_ms + conn->owner->limits.idle_timeout_ms) {
+    if (conn->state == RPC_CONN_OPEN && conn->is_outgoing && now_ms >= rpc_io_idle_at_ms(conn)) {
+        conn->leave_at_ms = 0;
         if (conn->requests == 0 && (!conn->calls || conn->calls->count == 0) &&
             conn->owner->on_idle(conn->owner, conn)) {
             rpc_conn_fail(conn, GFS_ERR_CONN, "%s: idle", conn->peer_addr);

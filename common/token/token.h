@@ -58,6 +58,11 @@ struct token_held {
     uint8_t len_bytes; /* 0: it needs none */
     uint8_t data[TOKEN_HELD_MAX_BYTES];
 };
+/* What the master gives with a chunkserver's address: what to show there, and whom to expect. */
+struct token_pass {
+    struct token_held token;
+    char host[AUTH_NAME_BYTES]; /* "": anybody */
+};
 
 struct token_key {
     uint64_t id;

@@ -1,7 +1,11 @@
 """The test has the valid credential of one chunkserver, and goes for what the others store."""
 
+import contextlib
 import os
+import socket
+import ssl
 import struct
+import threading
 import uuid
 
 import pytest
@@ -10,9 +14,10 @@ import wire
 from authority import credentials
 from cluster import BLOCK, random_bytes
 from test_rebuild import begin_rebuild, lose_master, tree_of, wait_serving, wait_told
+from waiting import wait_until
 from wire import field
 
-TOKEN, CREDENTIAL = 55, 69
+REPLICA_FAILED, TOKEN, CREDENTIAL = 49, 55, 69
 NAME = b"salaries-of-the-board"
 PATH = "/" + NAME.decode()
 DATA = random_bytes(1000)
@@ -46,6 +51,46 @@ class Thief:
                         if replica["addr"] == "127.0.0.1:1"} <= {"stale"}
         assert {kind for _, kind, _ in master.asked} <= {wire.TELL, wire.DELETE_CHUNKS}
         master.close()
+
+
+class Squatter:
+    """Listens at a port as a chunkserver, and notes the types of what it is asked."""
+
+    def __init__(self, port, credential):
+        self.context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        self.context.load_cert_chain(credential)
+        self.asked, self.callers = [], set()
+        self.listener = wait_until(lambda: self.listen(port), "the port free")
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    @staticmethod
+    def listen(port):
+        try:
+            return socket.create_server(("127.0.0.1", port))
+        except OSError:  # it is the near end of another test's connection
+            return None
+
+    def accept(self):
+        with contextlib.suppress(OSError):
+            while True:
+                sock = self.listener.accept()[0]
+                threading.Thread(target=self.serve, args=(sock,), daemon=True).start()
+
+    def serve(self, plain):
+        self.callers.add(plain)
+        ok = field(1, wire.VERSION) + field(4, wire.ROLE_CHUNKSERVER) + field(5, wire.PEER_ID)
+        with contextlib.suppress(OSError), self.context.wrap_socket(plain, True) as sock:
+            while got := wire.read_numbered(sock):
+                number, kind = got[:2]
+                if kind not in (wire.HELLO, wire.PING):
+                    self.asked.append(kind)
+                sock.sendall(wire.frame(kind, ok if kind == wire.HELLO else b"",
+                                        flags=wire.FLAG_REPLY, request=number))
+        self.callers.remove(plain)
+
+    def close(self):
+        self.listener.shutdown(socket.SHUT_RDWR)
+        self.listener.close()
 
 
 @pytest.fixture
@@ -112,6 +157,45 @@ def test_it_passes_for_no_other_server_and_no_holder_of_the_chunk(thief):
     attack()  # as the first that this master hears
     for server in cluster.servers:
         server.start()
+
+
+def test_at_the_address_of_another_server_it_is_asked_nothing(thief, authority):
+    cluster = thief.cluster
+    large = random_bytes(4 * BLOCK)
+    cluster.put_bytes(DATA, "/only", "--goal", "1")
+    victim = cluster.replicas("/only")[0][0]
+    other = next(server for server in cluster.servers if server is not victim)
+    addr, host = victim.addr, f"node{cluster.servers.index(victim) + 1}"
+    line = f"{addr} has the credential of stolen, not of {host}"
+    victim.kill()
+    with contextlib.closing(Squatter(victim.port, thief.credential)) as squatter:
+        # As after forged ARP: the master hears the server, and the others reach the thief.
+        victim.addr, victim.args = None, victim.args + ["--advertise", addr]
+        victim.start()
+        wait_until(lambda: line in cluster.ctl("scrub", PATH).err or squatter.asked, "a refusal")
+        assert cluster.get_bytes(PATH) == DATA
+        assert line in cluster.fails("--timeout", "1", "get", "/only", "-").err
+        cluster.fails("--timeout", "1", "append", "/only", stdin=large)
+        for i, data in enumerate([DATA] * 4 + [large] * 4):  # for primaries that differ
+            cluster.put_bytes(data, f"/new{i}")
+            assert cluster.get_bytes(f"/new{i}") == data
+
+        user = wire.Peer(other.port, wire.ROLE_CLIENT, authority.user("eve"))
+
+        def push(to):
+            user.call(wire.PUSH, field(1, os.urandom(16)) + field(3, len(DATA)) + field(4, BLOCK) +
+                      field(5, struct.pack("<I", wire.crc32c(DATA))) + field(6, addr.encode()) +
+                      field(41, to.encode()), DATA)
+
+        with pytest.raises(wire.Refused, match=f"{REPLICA_FAILED}: .*{line}"):
+            push(host)
+        assert squatter.asked == []
+        wait_until(lambda: not squatter.callers, "nobody staying with the thief")
+        push("stolen")  # it would have noticed
+        assert squatter.asked == [wire.PUSH]
+    victim.kill()
+    victim.addr = addr
+    victim.start()
 
 
 def test_it_neither_sees_nor_changes_the_namespace(thief):

@@ -107,6 +107,7 @@ static bool fill_replicas(struct op *op, const struct replica_list *list, Gfs__C
         gfs__replica__init(&replicas[i]);
         replicas[i].server = op_copy(op, server->uuid, GFS_UUID_BYTES);
         replicas[i].addr = (char *)op_copy(op, server->addr, strlen(server->addr) + 1).data;
+        replicas[i].host = (char *)op_copy(op, server->host, strlen(server->host) + 1).data;
         replicas[i].rack = (char *)op_copy(op, server->rack, strlen(server->rack) + 1).data;
         replicas[i].state = list->states[i];
         const struct token_wanted wanted = {op->request->conn, server,        TOKEN_READ,

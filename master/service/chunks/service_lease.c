@@ -119,6 +119,7 @@ static void do_sync(struct service *service, const struct lease_effect *effect)
     msg.handle = effect->grant.handle;
     msg.version = effect->grant.version;
     msg.source = source->addr;
+    msg.source_host = source->host;
     const struct registry_server *target = registry_get(&service->registry, effect->slot);
     const struct token_wanted wanted = {target->link, source,      TOKEN_READ,
                                         msg.handle,   msg.version, 0};
@@ -181,7 +182,7 @@ static void do_set_version(struct service *service, const struct lease_effect *e
 static void do_grant(struct service *service, const struct lease_effect *effect)
 {
     Gfs__GrantLeaseRequest msg = GFS__GRANT_LEASE_REQUEST__INIT;
-    char *addrs[GFS_GOAL_MAX];
+    char *addrs[GFS_GOAL_MAX], *hosts[GFS_GOAL_MAX];
     ProtobufCBinaryData ids[GFS_GOAL_MAX], tokens[GFS_GOAL_MAX];
     uint8_t rooms[GFS_GOAL_MAX][TOKEN_BYTES];
     const struct registry_server *primary = registry_get(&service->registry, effect->slot);
@@ -189,6 +190,7 @@ static void do_grant(struct service *service, const struct lease_effect *effect)
     for (uint8_t i = 1; i < grant->count; i++) {
         struct registry_server *server = registry_get(&service->registry, grant->members[i]);
         addrs[i - 1] = server->addr;
+        hosts[i - 1] = server->host;
         ids[i - 1] = (ProtobufCBinaryData){.len = GFS_UUID_BYTES, .data = server->uuid};
         const struct token_wanted wanted = {primary->link, server,         TOKEN_ORDER,
                                             grant->handle, grant->version, 0};
@@ -211,6 +213,8 @@ static void do_grant(struct service *service, const struct lease_effect *effect)
     msg.n_secondary_ids = grant->count - 1u;
     msg.tokens = tokens;
     msg.n_tokens = service->parts.mint != NULL ? msg.n_secondaries : 0;
+    msg.secondary_hosts = hosts;
+    msg.n_secondary_hosts = msg.n_tokens;
     call_server(service, effect, GFS_MSG_GRANT_LEASE, &msg.base);
 }
 
@@ -551,6 +555,7 @@ Gfs__Lease *op_make_lease(struct op *op, const struct lease_grant *grant)
         /* Copied: the reply may wait for the journal while the server registers again. */
         replicas[i].server = op_copy(op, server->uuid, GFS_UUID_BYTES);
         replicas[i].addr = (char *)op_copy(op, server->addr, strlen(server->addr) + 1).data;
+        replicas[i].host = (char *)op_copy(op, server->host, strlen(server->host) + 1).data;
         replicas[i].rack = (char *)op_copy(op, server->rack, strlen(server->rack) + 1).data;
         list[i] = &replicas[i];
     }

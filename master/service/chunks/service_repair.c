@@ -196,6 +196,7 @@ static void do_slice(struct service *service, const struct repair_effect *effect
     msg.handle = effect->handle;
     msg.version = chunk->version;
     msg.source = (char *)source->addr;
+    msg.source_host = (char *)source->host;
     msg.max_bytes = effect->max_bytes;
     msg.family = chunk_family(map, chunk);
     const struct token_wanted wanted = {target->link, source,      TOKEN_READ,

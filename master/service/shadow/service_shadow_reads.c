@@ -132,6 +132,7 @@ static void add_replica(struct shadow_read *read, const struct chunk_location *l
         gfs__replica__init(replica);
         replica->server = read_copy(read, server->uuid, GFS_UUID_BYTES);
         replica->addr = (char *)read_copy(read, server->addr, strlen(server->addr) + 1).data;
+        replica->host = (char *)read_copy(read, server->host, strlen(server->host) + 1).data;
         replica->rack = (char *)read_copy(read, server->rack, strlen(server->rack) + 1).data;
         replica->state = state_of(server, location->state);
         const struct token_wanted wanted = {read->request->conn, server,        TOKEN_READ,
