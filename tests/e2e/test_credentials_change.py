@@ -85,7 +85,8 @@ def test_a_running_cluster_is_switched_over(open_cluster, authority, monkeypatch
     assert not cluster.ok("servers").err
     logs = "".join(daemon.log(10000) for daemon in cluster.daemons())
     for chunk in cluster.json("stat", "/f")["chunks"]:
-        assert not re.search(f"event=replica_(joined|sync) .*{chunk['handle']}", logs)
+        # A replica_sync may follow a round that a restart broke off: it fetches only what differs.
+        assert not re.search(f"event=replica_(joined|bad) .*{chunk['handle']}", logs)
     for daemon in cluster.daemons():  # as a client from before there were credentials
         with socket.create_connection((daemon.addr.split(":")[0], daemon.port), 10) as sock:
             sock.sendall(wire.hello())

@@ -14,8 +14,9 @@ def hot(cool_s):
 
 @contextmanager
 def reading(cluster, path):
+    paths = " ".join([path] * 10)  # on a loaded machine a start takes longer than the reads
     reader = subprocess.Popen(
-        ["sh", "-c", f"while :; do '{cluster.ctl_argv()[0]}' --master {cluster.master.addr} get {path} - "
+        ["sh", "-c", f"while :; do '{cluster.ctl_argv()[0]}' --master {cluster.master.addr} cat {paths} "
          ">/dev/null; done"], start_new_session=True)
     try:
         yield
