@@ -65,7 +65,7 @@ static void grant_end(struct grant *take_grant, struct window *take_window)
     }
     if (err == GFS_OK)
         err = mutation_grant(cs->mutations, &lease, &have, take_window, loop_now_ms());
-    else
+    if (err != GFS_OK)
         window_free(take_window);
     if (err == GFS_OK)
         err = cs_append_granted(cs, msg->handle, msg->version, msg->inode, msg->index);
@@ -129,8 +129,9 @@ void grant_serve(struct chunkserver *cs, struct rpc_request *take_request)
     grant->cs = cs;
     grant->request = take_request;
     grant->received_ms = loop_now_ms();
+    /* Only a repeated grant keeps its window: that of an older version goes with its session. */
     if (store_chunk_get(cs->store, msg->handle, &chunk) != GFS_OK || !chunk.appended ||
-        mutation_is_leased(cs->mutations, msg->handle, grant->received_ms)) {
+        mutation_leads(cs->mutations, msg->handle, msg->version, grant->received_ms)) {
         grant_end(grant, NULL);
         return;
     }

@@ -39,6 +39,9 @@ MUTANTS = [
      "start_write(table, lease);\n    }",
      "    if (any) {\n        lease->state = LEASE_RECONCILING;\n    } else {\n        "
      "start_write(table, lease);\n        start_grant(table, lease);\n    }"),
+    ("a grant behind a late one of an older version knows no appends", "chunkserver/control/grant.c",
+     "mutation_leads(cs->mutations, msg->handle, msg->version,",
+     "mutation_is_leased(cs->mutations, msg->handle,"),
     ("a term is not checked by a chunkserver", "chunkserver/chunkserver.c",
      "request->term != atomic_load(&cs->term)", "false"),
     ("tokens are not looked at by chunkservers", "chunkserver/chunkserver.c",
