@@ -210,7 +210,7 @@ $(BUILD)/tests/check_history $(BUILD)/tests/chaos_client: $(LIBGFS_A)
 # The simulator of a group of masters, see tests/raft/raft_sim.h: the core alone.
 RAFT_SIM_O := $(call obj,$(wildcard tests/raft/raft_sim*.c))
 RAFT_CORE_O := $(call obj,$(wildcard master/raft/raft_co*.c) master/raft/raft_wire.c) \
-               $(BUILD)/proto/raft.pb-c.o $(BUILD)/obj/common/base/err.o
+               $(BUILD)/proto/raft.pb-c.o $(call obj,common/base/err.c common/base/need.c)
 raft_sim_link = $(CC) $(CFLAGS) $(LDFLAGS) -o $(1) $(2) $(PKG_LIBS) $(RAFT_LIBS)
 $(BUILD)/tests/test_raft_sim: $(RAFT_SIM_O)
 $(BUILD)/tests/raft_sim: $(call obj,tests/raft/main.c) $(RAFT_SIM_O) $(RAFT_CORE_O)

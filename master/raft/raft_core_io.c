@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/base.h"
 #include "raft_conf.h"
 #include "raft_core_impl.h"
 
@@ -244,10 +245,7 @@ static int io_send(struct raft_io *io, struct raft_io_send *req, const struct ra
                    raft_io_send_cb cb)
 {
     struct raft_core *core = core_of(io);
-    struct raft_core_sent *sent = malloc(sizeof(*sent));
-    if (sent == NULL) {
-        return RAFT_NOMEM;
-    }
+    struct raft_core_sent *sent = need_memory(sizeof(*sent)); /* see raft_heap.c */
     *sent = (struct raft_core_sent){.next = core->sent, .req = req, .cb = cb};
     core->sent = sent;
     struct raft_message limited = *message;

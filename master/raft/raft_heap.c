@@ -2,9 +2,17 @@
 
 #include <raft.h>
 #include <stdlib.h>
+#include <string.h>
 
+#include "common/base/base.h"
+
+/* An answer must get its memory: when libraft cannot send one, it frees the entries of the message
+ * that it answers twice. */
 static void *heap_malloc(void *data, size_t size)
 {
+    if (size == sizeof(struct raft_io_send)) {
+        return memset(need_memory(size), 0, size);
+    }
     return calloc(1, size);
 }
 
