@@ -338,6 +338,20 @@ bool check_fades(void)
                        (service_repair_core(service)->copy_count > 0 && !was_damaged()));
 }
 
+bool check_holds_pushes(void)
+{
+    for (uint32_t i = 0; i < sim->server_count; i++) {
+        const struct chunkserver *cs = sim_server(i)->up ? sim_chunkserver_of(sim_server(i)) : NULL;
+        struct pushbuf_stat pushed = {0};
+
+        if (cs)
+            pushbuf_stat(cs->pushbuf, &pushed);
+        if (pushed.entries)
+            return true;
+    }
+    return false;
+}
+
 void check_at_end(void)
 {
     if (!sim_master()->up || !sim_service_of(sim_master()))

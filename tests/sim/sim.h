@@ -253,6 +253,8 @@ void check_after_event(void);
 /* What takes a while to fade is there yet: a hot chunk, a server that was slow, or a copy that
  * waits for its time-out. */
 bool check_fades(void);
+/* Some chunkserver has pushed data. */
+bool check_holds_pushes(void);
 void check_at_end(void);
 /* What collection or balancing has still to do, in words; NULL: nothing. */
 const char *check_untidy(void);

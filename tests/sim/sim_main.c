@@ -103,6 +103,8 @@ static void run_seed(struct sim_result *result)
             run_until(sim->now_us + MAIN_POLL_US);
         run_until(sim->now_us + MAIN_QUIET_US / 2);
     } while (check_fades() && sim->now_us < until_us);
+    if (check_holds_pushes()) /* one that stood still beyond the workload got them only then */
+        run_until(sim->now_us + MAIN_QUIET_US / 2);
     check_at_end();
     until_us = sim->now_us + MAIN_TIDY_US;
     while (check_untidy() && sim->now_us < until_us)
