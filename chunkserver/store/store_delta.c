@@ -50,6 +50,7 @@ void store_delta_clear(struct store_delta *delta, const struct store_set *set)
     kv_batch_clear(delta->batch);
     delta->set = set;
     delta->touched_seq = UINT64_MAX;
+    delta->copies_window = false;
 }
 
 void store_delta_release(struct store_delta *delta)
@@ -448,12 +449,13 @@ enum gfs_err store_delta_write(struct store_delta *delta, uint64_t applied_seq)
         db->touched = false;
     }
     store_index_put_applied(delta->batch, applied_seq);
-    return store_index_write(delta->index, delta->batch);
+    return store_delta_write_again(delta);
 }
 
 enum gfs_err store_delta_write_again(struct store_delta *delta)
 {
-    return store_index_write(delta->index, delta->batch);
+    return delta->copies_window ? store_index_write_synced(delta->index, delta->batch)
+                                : store_index_write(delta->index, delta->batch);
 }
 
 enum gfs_err store_delta_publish(struct store_delta *delta, struct store_table *table)

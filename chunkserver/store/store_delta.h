@@ -44,6 +44,7 @@ struct store_delta {
     struct store_delta_append *appends; /* hash; store_window.c */
     struct kv_batch *batch;
     uint64_t touched_seq; /* no counter has changed of a database that begins before it */
+    bool copies_window;   /* which a replay could not do again: its write is synced */
     bool replay;          /* the index may be ahead of the records: always look */
 };
 

@@ -91,6 +91,7 @@ static enum gfs_err append_copied(void *arg, const struct store_index_append *ap
     enum gfs_err err = delta_append(each->delta, &key, &newer);
     if (err != GFS_OK)
         return err;
+    each->delta->copies_window = true;
     newer->offset_bytes = copy.offset_bytes;
     newer->length_bytes = copy.length_bytes;
     return GFS_OK;
@@ -145,6 +146,7 @@ static enum gfs_err window_copy(struct store_delta *delta, const struct store_re
         err = delta_append(delta, &key, &copy);
         if (err != GFS_OK)
             return err;
+        delta->copies_window = true;
         copy->offset_bytes = append->offset_bytes;
         copy->length_bytes = append->length_bytes;
     }

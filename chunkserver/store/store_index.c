@@ -584,3 +584,8 @@ enum gfs_err store_index_write(struct store_index *index, struct kv_batch *batch
 {
     return index_write(index, batch, false);
 }
+
+enum gfs_err store_index_write_synced(struct store_index *index, struct kv_batch *batch)
+{
+    return index_write(index, batch, true);
+}

@@ -123,5 +123,7 @@ enum gfs_err store_index_each_append(struct store_index *index, uint64_t handle,
 void store_index_put_applied(struct kv_batch *batch, uint64_t seq);
 void store_index_put_replayed(struct kv_batch *batch, uint64_t seq); /* 0: it has come to its end */
 enum gfs_err store_index_write(struct store_index *index, struct kv_batch *batch) GFS_MUST_CHECK;
+enum gfs_err store_index_write_synced(struct store_index *index,
+                                      struct kv_batch *batch) GFS_MUST_CHECK;
 
 #endif

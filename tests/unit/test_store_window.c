@@ -112,6 +112,25 @@ static void a_copy_knows_what_its_source_knew(void **state)
     rig_release(&rig);
 }
 
+/* As after a kill: the copy is replayed, and the index has the cut already. */
+static void a_copy_knows_what_was_cut_from_its_source_since(void **state)
+{
+    struct rig rig;
+    rig_init(&rig);
+    for (uint64_t i = 1; i <= 3; i++)
+        append(&rig, HANDLE, i, false);
+    rig_reopen(&rig);
+    assert_int_equal(rig_copy(&rig, HANDLE, COPY, 1), GFS_OK);
+    assert_int_equal(rig_truncate(&rig, HANDLE, 1, RECORD), GFS_OK);
+    rig_run("cp -a %s/index %s/ahead", rig.path, rig.path);
+    store_close(rig.store);
+    rig_run("cd %s && rm -r index && mv ahead index", rig.path, NULL);
+    rig_open(&rig);
+    knows(&rig, HANDLE, 1, 1);
+    always_knows(&rig, COPY, 1, 3);
+    rig_release(&rig);
+}
+
 static void a_chunk_made_again_knows_nothing(void **state)
 {
     struct rig rig;
@@ -132,6 +151,7 @@ int main(void)
         cmocka_unit_test(of_a_producer_the_last_ones_are_known),
         cmocka_unit_test(what_a_cut_took_bytes_from_is_not_known),
         cmocka_unit_test(a_copy_knows_what_its_source_knew),
+        cmocka_unit_test(a_copy_knows_what_was_cut_from_its_source_since),
         cmocka_unit_test(a_chunk_made_again_knows_nothing),
     };
     return rig_run_tests(tests);
