@@ -60,6 +60,7 @@ machine_make() { # PACKAGE,...
         return 1
     apt-config dump | grep -E '^Acquire::(Check|http|Retries)' \
         >"$MACHINE/etc/apt/apt.conf.d/90host" || true
+    mount --bind "$MACHINE" "$MACHINE" # ip netns wants / to be a mount point
     mount -t proc proc "$MACHINE/proc"
     mount -t sysfs -o ro sysfs "$MACHINE/sys"
     mount --rbind /dev "$MACHINE/dev"

@@ -71,7 +71,7 @@ def test_a_drill_that_does_not_hold_says_so(folder):
     script = os.path.join(programs, "gfs-chunkserver")
     with open(script, "w") as file:
         file.write(f'#!/bin/sh\n[ ! -e "$2" ] || {{ echo "no second time" >&2; exit 1; }}\n'
-                   f'exec {BIN}/gfs-chunkserver "$@"\n')
+                   f'exec "{BIN}/gfs-chunkserver" "$@"\n')
     os.chmod(script, stat.S_IRWXU)
     code, out, err = finish(begin(folder, "--json", "drill", "--bin", programs, "kill-server"))
     (told,) = json.loads(out)
