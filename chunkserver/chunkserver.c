@@ -358,8 +358,8 @@ static void choose_congestion(struct chunkserver *cs)
     cs->congestion = name;
     if (!rpc_has_congestion(name))
         log_event(LOG_WARN, "tcp_congestion",
-                  "name=%s hint=\"the kernel does not offer it: the system's is used; see "
-                  "net.ipv4.tcp_allowed_congestion_control\"",
+                  "name=%s hint=\"the kernel does not offer it to this user, so the system's is "
+                  "used; add it to net.ipv4.tcp_allowed_congestion_control\"",
                   name);
 }
 

@@ -1,7 +1,9 @@
 """How long data takes to three replicas over slow links: B/T and a little, not B/T for each."""
 
+import contextlib
 import json
 import os
+import socket
 import subprocess
 
 import pytest
@@ -23,6 +25,15 @@ def congestion_controls(server):
             for name in line.split() if name in ("bbr", "cubic", "reno")}
 
 
+def control_given_for(name):
+    """What this user gets who asks for it: only root may choose among all that the kernel has."""
+    with socket.socket() as probe:
+        with contextlib.suppress(OSError):
+            probe.setsockopt(socket.IPPROTO_TCP, socket.TCP_CONGESTION, name.encode())
+        given = probe.getsockopt(socket.IPPROTO_TCP, socket.TCP_CONGESTION, 16)
+    return given.rstrip(b"\0").decode()
+
+
 def test_the_congestion_control_that_is_asked_for_is_used(folder):
     """One that counts how long answers take would be slow where these wait behind full queues."""
     cluster = Cluster(os.path.join(folder, "c"), servers=2).start()
@@ -30,7 +41,10 @@ def test_the_congestion_control_that_is_asked_for_is_used(folder):
     other = cluster.add_server("--tcp-congestion", "no-such-one")
     cluster.wait_servers_up(4)
     cluster.put_bytes(random_bytes(4 * MIB), "/f", "--chunk-size", "1M")
-    assert congestion_controls(cluster.servers[0]) == {"cubic"}
+    default = control_given_for("cubic")
+    assert congestion_controls(cluster.servers[0]) == {default}
+    with open(cluster.servers[0].log_path) as log:
+        assert ("event=tcp_congestion name=cubic" in log.read()) == (default != "cubic")
     assert congestion_controls(reno) == {"reno"}
     with open(other.log_path) as log:
         assert "event=tcp_congestion name=no-such-one" in log.read()
