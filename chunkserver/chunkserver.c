@@ -164,9 +164,8 @@ static void watch_store(struct chunkserver *cs)
     atomic_store(&cs->read_only, stat.read_only || stat.failed);
     if (stat.failed && !master->was_failed)
         log_event(LOG_ERROR, "store_failed",
-                  "dir=\"%s\" hint=\"the disk refused a write; reads go "
-                  "on\"",
-                  cs->dir->path);
+                  "dir=\"%s\" err=%s hint=\"the disk refused a write; reads go on\"", cs->dir->path,
+                  gfs_err_name(stat.failure));
     else if (stat.read_only != master->was_read_only)
         log_event(LOG_WARN, stat.read_only ? "read_only" : "writable",
                   "free_bytes=%llu free_min=%llu", (unsigned long long)stat.free_bytes,

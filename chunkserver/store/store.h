@@ -88,7 +88,8 @@ struct store_stat {
     uint64_t completed;  /* of them */
     bool read_only;      /* free space is below the watermark, or the store has failed */
     bool failed;
-    uint64_t lost_pages; /* of tables, by this process; see kv_fault.h */
+    enum gfs_err failure; /* what made it fail */
+    uint64_t lost_pages;  /* of tables, by this process; see kv_fault.h */
     uint64_t open_databases;
     uint64_t late_databases; /* found damaged and set aside since the open */
     uint64_t late_chunks;    /* marked for that, beside those that readers found */

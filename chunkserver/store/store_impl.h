@@ -173,6 +173,7 @@ struct store {
     /* any thread */
     _Atomic bool settled_held;
     _Atomic bool failed;
+    _Atomic enum gfs_err failure; /* what made it fail */
     _Atomic bool full; /* below the watermark of free space, or a commit met the end of it */
     _Atomic uint64_t applied_seq;
     _Atomic uint64_t copies; /* made so far; changes when they can be seen, under publish */

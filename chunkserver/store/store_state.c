@@ -28,8 +28,10 @@ void store_chunk_from_entry(const struct store_entry *entry, struct store_chunk 
 
 void store_fail(struct store *store, enum gfs_err err)
 {
-    if (err != GFS_OK)
-        store->failed = true;
+    if (err == GFS_OK || store->failed)
+        return;
+    store->failure = err;
+    store->failed = true;
 }
 
 bool store_err_passes(enum gfs_err err)
@@ -330,6 +332,7 @@ void store_stat(struct store *store, struct store_stat *ret_stat)
         .completed = completed,
         .read_only = failed || store->full,
         .failed = failed,
+        .failure = store->failure,
         .lost_pages = kv_fault_count(),
         .open_databases = store_log_open_count(&store->log),
         .late_databases = store->late_databases,
