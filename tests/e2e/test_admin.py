@@ -156,10 +156,16 @@ def test_old_events_go(make_cluster):
         if number == 60:
             restart_master(cluster)  # and no burst is cut
         cluster.ok("set", "collect_delay_s", number)
-    kept = events(cluster)
-    assert len(kept) == 100 and kept[-1]["fields"]["value"] == "119"
-    restart_master(cluster)
-    assert len(events(cluster)) == 100
+
+    def kept():
+        """A listing also has the events that happen while it is read."""
+        listed = events(cluster)
+        return listed if len(listed) == 100 else None
+
+    for _ in range(2):
+        sets = [event for event in wait_until(kept, "100 events") if event["event"] == "option_set"]
+        assert sets[-1]["fields"]["value"] == "119"
+        restart_master(cluster)
 
 
 def test_each_kind_of_event_is_documented():

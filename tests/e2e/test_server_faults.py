@@ -268,7 +268,8 @@ def test_a_chunkserver_whose_disk_fills_is_left_for_another(make_cluster, small_
     assert tight in good[0] and tight not in good[-1]
     assert all(len(replicas) >= 2 for replicas in good)
     # At its watermark it says so; of the last byte the master may hear before it is used.
-    assert "event=read_only" in tight.log(200) or free_min == "1"
+    if free_min != "1":
+        wait_until(lambda: "event=read_only" in tight.log(200), "it says that it is full")
     # What it holds it still gives.
     assert tight in cluster.replicas("/f")[0]
     # Another is chosen as soon as there is one.
