@@ -7,6 +7,7 @@
 #include "master_explain.h"
 
 #include "master/repair/repair.h"
+#include "master/service/chunks/chunks.h"
 #include "master/service/explain/service_explain.h"
 
 #define CHUNKS_DEFAULT 200000u
@@ -94,6 +95,17 @@ static void snapshot(const char *from, const char *to)
     assert_int_equal(rig_do(GFS_MSG_SNAPSHOT, &msg), GFS_OK);
 }
 
+/* Only a master that gives out tokens ends leases when permissions change. */
+static void change_rights(void)
+{
+    struct token_mint *mint;
+    assert_int_equal(token_mint_new(0, 60000, 1000, &mint), GFS_OK);
+    rig.service->parts.mint = mint;
+    service_rights_changed(rig.service, file);
+    rig.service->parts.mint = NULL;
+    token_mint_free(mint);
+}
+
 /* ---- what operators ask --------------------------------------------------------------------- */
 
 static void top(void)
@@ -121,6 +133,10 @@ static void test_nothing_about_many_chunks_holds_the_loop(void **state)
     watch_begin();
     top();
     watch_end("top");
+
+    watch_begin();
+    rig_on_loop(change_rights);
+    watch_end("chmod");
 
     watch_begin();
     set_goal("/d/f", RIG_SERVERS + 1);
@@ -192,12 +208,48 @@ static void test_what_a_dead_server_had_is_planned_in_short_turns(void **state)
     rpc_client_free(empty.rpc);
 }
 
+/* ---- many chunks in doubt ------------------------------------------------------------------- */
+
+static void doubt_chunk(uint32_t i)
+{
+    service_settle_want(rig.service, ns_chunk_at(rig.fx.ns, file, i)->handle);
+}
+
+static uint64_t ticks;
+
+static void look_at_ticks(void)
+{
+    ticks = rig.service->tick_count;
+}
+
+static void wait_ticks(uint64_t count)
+{
+    rig_on_loop(look_at_ticks);
+    for (uint64_t until = ticks + count; ticks < until;) {
+        rig_on_loop(look_at_ticks);
+    }
+}
+
+/* No round begins, since the server may come back; every chunk is tried again and again. */
+static void test_chunks_that_wait_for_a_server_are_tried_in_short_turns(void **state)
+{
+    rpc_client_free(rig.servers[0].rpc);
+    rig.servers[0].rpc = NULL;
+    wait_ticks(1);
+    fill_on_loop(chunk_count(), doubt_chunk);
+    watch_begin();
+    wait_ticks(10);
+    watch_end("chunks in doubt");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_nothing_about_many_chunks_holds_the_loop, setup,
                                         watch_teardown),
         cmocka_unit_test_setup_teardown(test_what_a_dead_server_had_is_planned_in_short_turns,
+                                        setup, watch_teardown),
+        cmocka_unit_test_setup_teardown(test_chunks_that_wait_for_a_server_are_tried_in_short_turns,
                                         setup, watch_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

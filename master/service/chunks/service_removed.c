@@ -2,12 +2,12 @@
  * Leases that end before their time: the leases that are out are looked through, in slices, and
  * some end by a round with a higher version.
  *
- * Of what is in the trash: what is kept there stays as it was, so who has it open may write it no
- * more. Nor is any lease of it extended: one that the round does not reach, or that a master before
- * this one gave out, is over in lease_ms.
+ * Files in the trash: they must not change, so a client that has one open may write no more. Their
+ * leases are not extended either: a lease that the round does not reach, or that an earlier master
+ * granted, expires within lease_ms.
  *
- * Of what has other rights now: with the version the tokens end that were given out for the chunk,
- * so whoever writes has to ask again.
+ * Files whose permissions changed: the new version invalidates the chunk's tokens, so every writer
+ * has to ask again.
  */
 #include <assert.h>
 #include <stdlib.h>
@@ -27,8 +27,8 @@ struct service_removed {
     size_t count, next;
     uint32_t settling;
     bool again; /* not all could be ended */
-    /* Inodes whose rights, and those of what is below them, have changed. The first `covered` did
-     * before the leases were collected. */
+    /* Roots of trees whose permissions changed. The first `covered` changed before the leases were
+     * collected. */
     uint64_t changed[REMOVED_CHANGED_MAX];
     size_t changed_count, covered;
 };
@@ -115,13 +115,17 @@ bool service_rights_full(const struct service *service)
     return service->removed->changed_count == REMOVED_CHANGED_MAX;
 }
 
-/* Of the file, or perhaps of one below the directory. */
-static bool has_leases(const struct service *service, const struct inode *inode)
+/* True of a file with a lease, and where it would take too long to find out: of a very large file,
+ * and of a directory that is not empty. */
+static bool may_have_leases(const struct service *service, const struct inode *inode)
 {
     struct inode_attr attr;
     uint32_t version;
     uint16_t primary;
     ns_attr(service->parts.ns, inode, &attr);
+    if (attr.chunk_count > REMOVED_LOOK) {
+        return true;
+    }
     for (uint32_t i = 0; i < attr.chunk_count; i++) {
         const struct chunk *chunk = ns_chunk_at(service->parts.ns, inode, i);
         if (chunk != NULL && lease_holder(service->leases, chunk->handle, &version, &primary)) {
@@ -134,7 +138,8 @@ static bool has_leases(const struct service *service, const struct inode *inode)
 void service_rights_changed(struct service *service, const struct inode *inode)
 {
     struct service_removed *removed = service->removed;
-    if (service->parts.mint != NULL && has_leases(service, inode)) { /* else nobody has tokens */
+    /* Without a mint nobody has tokens. */
+    if (service->parts.mint != NULL && may_have_leases(service, inode)) {
         assert(!service_rights_full(service));
         removed->changed[removed->changed_count++] = inode_id(inode);
     }
@@ -155,7 +160,7 @@ static const char *why_over(const struct service *service, const struct inode *o
     return NULL;
 }
 
-/* The last look is over: another one, if there is reason to. */
+/* Starts another pass over the leases, if one is needed. */
 static void look_again(struct service *service, struct service_removed *removed)
 {
     uint64_t removals = ns_removals(service->parts.ns);
@@ -181,8 +186,8 @@ void service_removed_look_again(struct service *service)
 void service_removed_tick(struct service *service)
 {
     struct service_removed *removed = service->removed;
-    /* What was removed since does not wait for rounds that ask a dead server. Other rights do: only
-     * when every round has ended is it known that all tokens from before are over. */
+    /* New removals do not wait for rounds that ask a dead server. Permission changes do: the old
+     * tokens are known to be invalid only when every round has ended. */
     if (removed->next == removed->count && (removed->settling == 0 || removed->covered == 0)) {
         look_again(service, removed);
     }

@@ -4,7 +4,8 @@
  * replicas alike (a corrupt one from a good one) and grants, so that the primary tells the others
  * that all is settled.
  *
- * Rounds are paced. One that fails is asked for again by the server's next report.
+ * Rounds are paced, and a long list takes several ticks. A round that fails is asked for again by
+ * the server's next report.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -15,16 +16,16 @@
 
 #define SETTLE_MAX      100000u
 #define SETTLE_AT_ONCE  64u   /* begun in one tick */
+#define SETTLE_LOOK     5000u /* chunks in one tick */
 #define SETTLE_AGAIN_MS 2000u /* between two rounds of one chunk */
-/* A server that has just gone away often comes back; a round without it makes its replicas stale.
- */
+/* A server that has just left often returns; a round without it makes its replicas stale. */
 #define SETTLE_PATIENCE_MS 5000u
 #define SETTLE_LIKELY_MS   15000u
 
 struct service_settle {
     uint64_t handle;
     uint64_t due_ms;
-    uint64_t since_ms; /* of the first want */
+    uint64_t since_ms; /* when it was first wanted */
     bool wanted;       /* false: a round was begun; kept to hold back the next one */
     UT_hash_handle hh;
 };
@@ -90,7 +91,7 @@ static void fill_chunk(const struct service *service, const struct chunk *chunk,
     }
 }
 
-/* A good replica's server went away, or (awaited) may not have told this master of it yet. */
+/* The server of a good replica has left, or (awaited) may not have reported to this master yet. */
 static bool misses_somebody(const struct service *service, const struct chunk *chunk, bool awaited)
 {
     const struct chunkmap *map = ns_chunkmap(service->parts.ns);
@@ -109,7 +110,7 @@ static bool misses_somebody(const struct service *service, const struct chunk *c
     return false;
 }
 
-/* Where one has just come back the next one may be on its way. */
+/* When one server has just returned, others may follow. */
 static bool is_early(const struct service *service, const struct service_settle *settle)
 {
     uint64_t now_ms = loop_now_ms();
@@ -151,11 +152,15 @@ static bool settle_chunk(struct service *service, const struct service_settle *s
 
 void service_settle_tick(struct service *service)
 {
-    struct service_settle *settle, *next;
     uint64_t now_ms = loop_now_ms();
     uint32_t begun = 0;
     bool awaited = service_awaits_reports(service);
-    HASH_ITER (hh, service->settles, settle, next) {
+    if (service->settle_next == NULL) {
+        service->settle_next = service->settles;
+    }
+    for (uint32_t i = 0; i < SETTLE_LOOK && service->settle_next != NULL; i++) {
+        struct service_settle *settle = service->settle_next;
+        service->settle_next = settle->hh.next;
         if (now_ms < settle->due_ms || begun >= SETTLE_AT_ONCE) {
             continue;
         }
@@ -174,6 +179,7 @@ void service_settle_tick(struct service *service)
 void service_settle_free(struct service *service)
 {
     struct service_settle *settle, *next;
+    service->settle_next = NULL;
     HASH_ITER (hh, service->settles, settle, next) {
         forget(service, settle);
     }

@@ -95,8 +95,9 @@ struct service {
     bool saw_impossible;       /* a chunkserver reported what cannot be: REPORT_IMPOSSIBLE */
     struct service_last *last; /* the one walk of service_last.c */
     struct service_tell *tell;
-    struct service_recount *recount; /* NULL: never asked for */
-    struct service_settle *settles;  /* chunks to be reconciled */
+    struct service_recount *recount;    /* NULL: never asked for */
+    struct service_settle *settles;     /* chunks to be reconciled */
+    struct service_settle *settle_next; /* where the next tick continues; NULL: at the first */
     uint32_t settle_count;
     struct service_removed *removed;
     struct service_repair *repair;
