@@ -3,6 +3,7 @@ living server is cut out for it."""
 
 import os
 import subprocess
+import tempfile
 import time
 
 import pytest
@@ -39,10 +40,10 @@ def on_hosts(folder):
     assert not wrong, "\n".join(wrong)
 
 
-def begin(cluster, host, *args):
+def begin(cluster, host, *args, stdin=subprocess.DEVNULL):
     """gfsctl on that host."""
     argv = super(HostCluster, cluster).ctl_argv(*args)
-    return subprocess.Popen(host.wrap(argv), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+    return subprocess.Popen(host.wrap(argv), stdin=stdin, stdout=subprocess.PIPE,
                             stderr=subprocess.PIPE)
 
 
@@ -80,6 +81,19 @@ def test_clients_fill_all_links_and_nobody_fails(on_hosts, folder):
     gets = [begin(cluster, host, "get", "/f0", "-") for host in clients]
     for get in gets:
         assert finish(get) == random_bytes(4 * MIB)
+
+    cluster.ok("touch", "/log")
+    records = [bytes([ord("a") + i]) * MIB for i in range(len(clients))]
+    appends = []
+    for host, record in zip(clients, records):
+        with tempfile.TemporaryFile(dir=folder) as file:
+            file.write(record)
+            file.seek(0)
+            appends.append(begin(cluster, host, "append", "/log", stdin=file))
+    for append in appends:
+        finish(append)
+    assert_nobody_was_cut_out(cluster, "/log")
+    assert sorted(cluster.ok("cat", "--records", "/log").out.split()) == records
 
 
 @pytest.mark.parametrize("mbit, size", [(1, MIB), (4, 4 * MIB)])

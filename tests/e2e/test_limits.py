@@ -90,6 +90,21 @@ def test_a_crowd_of_strangers_costs_no_data_and_no_service(make_cluster, many_fi
         assert not any(cluster.replicas(path, "corrupt")), cluster.json("stat", path)
 
 
+def test_a_crowd_of_strangers_does_not_starve_the_master(make_cluster, many_files):
+    cluster = make_cluster(servers=1)
+    cluster.master.terminate()
+    limited(cluster.master, 1024, 1024).start()
+    cluster.wait_servers_up(1)
+
+    socks = crowd([cluster.master])
+    assert descriptors(cluster.master) < 1024 - 1024 // 5
+    cluster.put_bytes(b"among strangers", "/f", "--goal", "1")
+    wait_until(lambda: all(is_ended(sock) for sock in socks), "all strangers ended", 2 * HELLO_S)
+    for sock in socks:
+        sock.close()
+    assert cluster.get_bytes("/f") == b"among strangers"
+
+
 def test_connections_beyond_the_limit_are_refused_and_counted(make_cluster):
     cluster = make_cluster(servers=1, server_options=["--conn-max", "4"])
     server = cluster.servers[0]
