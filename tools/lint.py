@@ -67,7 +67,7 @@ def check_floors():
 
 def check_rooms():
     """Rooms are entered by their doors, and nothing includes in a circle."""
-    return rooms.check(ROOT, tracked(".c", ".h"))
+    return rooms.check(ROOT, tracked(".c", ".h", ".tbl"))
 
 
 def functions(lines):
@@ -92,11 +92,13 @@ def check_calls():
 def check_sizes():
     """Files and functions stay short."""
     findings = []
-    for path in tracked(".c", ".h", ".py", ".sh"):
+    scripts = [path for path in tracked("") if "." not in os.path.basename(path) and
+               os.access(os.path.join(ROOT, path), os.X_OK)]
+    for path in tracked(".c", ".h", ".py", ".sh") + scripts:
         lines = lines_of(path)
         if len(lines) > FILE_LINES_MAX:
             findings.append(f"{path}: {len(lines)} lines, at most {FILE_LINES_MAX}")
-        if not path.endswith(".c"):
+        if not path.endswith((".c", ".h")):
             continue
         for number, name, length in functions(lines):
             if length > FUNCTION_LINES_MAX:

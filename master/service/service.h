@@ -31,7 +31,7 @@
 
 struct master_options {
 #define OPT(name, type, default_text, min, max, unit, help) CONFIG_FIELD_##type name;
-#include "master/master_options.tbl"
+#include "master_options.tbl"
 #undef OPT
     struct auth *auth; /* what --credential names; NULL: none */
 };

@@ -25,7 +25,7 @@ static const struct config_option OPTIONS[] = {
 #define OPT_LIVE(name, type, default_text, min, max, unit, help)                                \
     {#name, CONFIG_##type, offsetof(struct master_options, name), default_text, min, max, unit, \
      help,  true},
-#include "master/master_options.tbl"
+#include "master_options.tbl"
 #undef OPT
 };
 #define OPTIONS_COUNT (sizeof(OPTIONS) / sizeof(OPTIONS[0]))
