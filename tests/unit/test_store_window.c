@@ -1,4 +1,6 @@
 /* store: which writes and appends a chunk knows, now, after a stop, and from the log alone. */
+#include <sys/syscall.h>
+
 #include "gfs_limits.h"
 #include "store_rig.h"
 
@@ -6,6 +8,20 @@
 #define COPY     8u
 #define PRODUCER 0x1122334455667788u
 #define RECORD   1000u
+
+static _Atomic unsigned index_syncs;
+
+/* In the place of the C library's: LevelDB syncs its log with it. */
+__attribute__((visibility("default"))) int fdatasync(int fd)
+{
+    char link[64];
+    char path[256] = "";
+    snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
+    if (readlink(link, path, sizeof(path) - 1) > 0 && strstr(path, "/index/") != NULL &&
+        strstr(path, ".log") != NULL)
+        index_syncs++;
+    return (int)syscall(SYS_fdatasync, fd);
+}
 
 /* Record `sequence` of PRODUCER, at the end that the records before it left. */
 static void append(struct rig *rig, uint64_t handle, uint64_t sequence, bool once)
@@ -131,6 +147,18 @@ static void a_copy_knows_what_was_cut_from_its_source_since(void **state)
     rig_release(&rig);
 }
 
+/* Else a power cut may take it and leave a later cut of the source, which a replay would copy. */
+static void the_window_of_a_copy_is_synced_before_the_answer(void **state)
+{
+    struct rig rig;
+    rig_init(&rig);
+    append(&rig, HANDLE, 1, false);
+    unsigned before = index_syncs;
+    assert_int_equal(rig_copy(&rig, HANDLE, COPY, 1), GFS_OK);
+    assert_true(index_syncs > before);
+    rig_release(&rig);
+}
+
 static void a_chunk_made_again_knows_nothing(void **state)
 {
     struct rig rig;
@@ -152,6 +180,7 @@ int main(void)
         cmocka_unit_test(what_a_cut_took_bytes_from_is_not_known),
         cmocka_unit_test(a_copy_knows_what_its_source_knew),
         cmocka_unit_test(a_copy_knows_what_was_cut_from_its_source_since),
+        cmocka_unit_test(the_window_of_a_copy_is_synced_before_the_answer),
         cmocka_unit_test(a_chunk_made_again_knows_nothing),
     };
     return rig_run_tests(tests);
