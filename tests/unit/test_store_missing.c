@@ -1,4 +1,5 @@
 /* store: a data database that is away is no damage, until an operator says that it is lost. */
+#include "common/kv/kv.h"
 #include "store_rig.h"
 
 #define CHUNKS      24u /* two in a database: a start does not open the first ones */
@@ -137,6 +138,33 @@ static void one_that_was_set_aside_may_be_deleted(void **state)
     expect_from(rig, 3);
 }
 
+/* As a kill leaves it: a LevelDB without its first record. */
+static void one_whose_making_was_cut_off_is_made_again(void **state)
+{
+    struct rig *rig = *state;
+    char last[300];
+    char path[400];
+    struct kv *kv;
+    stop(rig);
+    rig_run("cp -a %s %s.before", rig->path, rig->path);
+    rig_open(rig);
+    assert_int_equal(rig_set_version(rig, 1, 1, 2), GFS_OK);
+    assert_int_equal(rig_databases(rig, last), CHUNKS / 2 + 1);
+    stop(rig);
+    rig_run("rm -r %s", rig->path, NULL);
+    rig_run("mv %s.before %s", rig->path, rig->path);
+    snprintf(path, sizeof(path), "%s/%s", rig->path, last);
+    assert_int_equal(kv_open(path, &(struct kv_options){.create = true}, &kv, NULL), GFS_OK);
+    kv_close(kv);
+    rig->opts.data_log = "segment";
+    rig_open(rig);
+    assert_int_equal(rig_set_version(rig, 1, 1, 2), GFS_OK);
+    stop(rig);
+    rig_run("rm -r %s/index", rig->path, NULL);
+    rig_open(rig);
+    expect_from(rig, 1);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown)
@@ -147,6 +175,7 @@ int main(void)
         TEST(one_that_leaves_a_running_store_is_an_io_error),
         TEST(a_loss_is_accepted_for_one_start),
         TEST(one_that_was_set_aside_may_be_deleted),
+        TEST(one_whose_making_was_cut_off_is_made_again),
     };
     return rig_run_tests(tests);
 }

@@ -159,6 +159,23 @@ static enum gfs_err entry_load(struct store_log *log, const char *name, struct s
     return set_add(log, set, db);
 }
 
+/*
+ * NOT_FOUND: it opens, but its making was cut off before HEAD. It must not stay: the next database
+ * would get its name.
+ */
+static enum gfs_err last_check(const struct store_log *log, struct store_db *db)
+{
+    if (db->upto_seq != UINT64_MAX || db->first_seq < log->opts.needed_seq || db->body == NULL ||
+        db->suspect)
+        return GFS_OK;
+    uint64_t last;
+    enum gfs_err err = db->medium->last_seq(db, &last);
+    if (err != GFS_OK || last >= db->first_seq)
+        return err;
+    store_shelf_remove(db);
+    return GFS_ERR_NOT_FOUND;
+}
+
 /* The newest first: when one is empty, the one before it reaches as far as it did. */
 static enum gfs_err set_open(struct store_log *log, struct store_set *set)
 {
@@ -170,6 +187,8 @@ static enum gfs_err set_open(struct store_log *log, struct store_set *set)
             err = GFS_ERR_NOT_FOUND;
         else if (set->count - i <= newest || db->upto_seq >= log->opts.needed_seq)
             err = db_load(db);
+        if (err == GFS_OK)
+            err = last_check(log, db);
         if (err == GFS_OK)
             continue;
         if (err != GFS_ERR_NOT_FOUND)
