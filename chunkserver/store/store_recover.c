@@ -207,11 +207,15 @@ static enum gfs_err doubts_collect(struct store *store, uint64_t settled_seq)
 
 /* ---- all of it ------------------------------------------------------------------------------- */
 
-/* Databases that are in the index and not in the directory. */
+/* Databases that are in the index, or listed where there is none, and not in the directory. */
 static enum gfs_err gone_find(struct store *store, struct store_replay *replay)
 {
+    size_t count = store->log.set->count;
+    enum gfs_err err = replay->rebuild ? store_log_add_listed(&store->log) : GFS_OK;
+    if (err != GFS_OK)
+        return err;
+    replay->aside = replay->aside || store->log.set->count > count;
     uint64_t seq = 0;
-    enum gfs_err err = GFS_OK;
     while ((err = store_index_next_db(store->index, seq, &seq)) == GFS_OK) {
         const struct store_db *db = store_set_find(store->log.set, seq);
         if (db == NULL || db->first_seq != seq) {
@@ -375,6 +379,9 @@ static enum gfs_err recover_finish(struct store *store, struct store_replay *rep
     store->damage.chunks = store->recovered_count;
     store->damage.index_rebuilt = replay->rebuild && set->count > 0;
     store_log_set_aside(&store->log);
+    err = store_log_relist(&store->log);
+    if (err != GFS_OK)
+        return err;
     char marker[STORE_PATH_MAX + 16];
     path_in(store, STORE_REBUILD_NAME, marker);
     if (unlink(marker) != 0 && errno != ENOENT)

@@ -18,8 +18,8 @@
 #include "sim_disk.h"
 
 #define FILES_FD_FIRST    1000000
-#define FILES_FDS_MAX     4096
-#define FILES_DIR_ENTRIES 256
+#define FILES_FDS_MAX     8192
+#define FILES_DIR_ENTRIES 512
 #define FILES_SYNC_MAX_US 2000u
 #define FILES_BLOCK_BYTES 4096u
 

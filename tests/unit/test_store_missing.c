@@ -138,6 +138,48 @@ static void one_that_was_set_aside_may_be_deleted(void **state)
     expect_from(rig, 3);
 }
 
+static void one_is_missed_without_an_index_too(void **state)
+{
+    struct rig *rig = *state;
+    char last[300];
+    rig_databases(rig, last);
+    stop(rig);
+    rig_run("rm -r %s/index", rig->path, NULL);
+    away_and_back(rig, last);
+    stop(rig);
+    rig_run("touch %s/rebuild", rig->path, NULL);
+    away_and_back(rig, FIRST_DB);
+}
+
+/* Its first bytes must not be read as zeros. */
+static void a_loss_that_is_accepted_without_an_index_leaves_no_hole(void **state)
+{
+    struct rig *rig = *state;
+    assert_int_equal(rig_write(rig, 1, CHUNK_BYTES, "more", 4), GFS_OK);
+    assert_int_equal(rig_write(rig, 3, CHUNK_BYTES, "more", 4), GFS_OK);
+    stop(rig);
+    rig_run("cd %s && rm -r index %s && touch " STORE_ACCEPT_LOSS_NAME, rig->path, FIRST_DB);
+    for (int i = 0; i < 2; i++) {
+        rig_open(rig);
+        assert_true(rig_is_corrupt(rig, 1));
+        expect_from(rig, 3);
+        stop(rig);
+        rig_run("rm -r %s/index", rig->path, NULL);
+    }
+}
+
+/* As an older version leaves them: none for what it made, one for what it compacted. */
+static void a_start_puts_the_listings_right(void **state)
+{
+    struct rig *rig = *state;
+    stop(rig);
+    rig_run("cd %s && rm -f has-* && touch has-0000000000000002", rig->path, NULL);
+    rig_open(rig);
+    stop(rig);
+    rig_run("rm -r %s/index", rig->path, NULL);
+    away_and_back(rig, FIRST_DB);
+}
+
 /* As a kill leaves it: a LevelDB without its first record. */
 static void one_whose_making_was_cut_off_is_made_again(void **state)
 {
@@ -175,6 +217,9 @@ int main(void)
         TEST(one_that_leaves_a_running_store_is_an_io_error),
         TEST(a_loss_is_accepted_for_one_start),
         TEST(one_that_was_set_aside_may_be_deleted),
+        TEST(one_is_missed_without_an_index_too),
+        TEST(a_loss_that_is_accepted_without_an_index_leaves_no_hole),
+        TEST(a_start_puts_the_listings_right),
         TEST(one_whose_making_was_cut_off_is_made_again),
     };
     return rig_run_tests(tests);

@@ -59,22 +59,6 @@ struct store_set *store_log_without(struct store_log *log, const struct store_db
     return set_copy(log->set, db);
 }
 
-struct store_db *store_set_find(const struct store_set *set, uint64_t seq)
-{
-    size_t low = 0;
-    size_t high = set->count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (set->dbs[middle]->first_seq <= seq)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    if (low == 0 || seq > __atomic_load_n(&set->dbs[low - 1]->upto_seq, __ATOMIC_ACQUIRE))
-        return NULL;
-    return set->dbs[low - 1];
-}
-
 bool store_set_has_older(const struct store_set *set, uint64_t seq)
 {
     return set->count > 0 && __atomic_load_n(&set->dbs[0]->upto_seq, __ATOMIC_ACQUIRE) < seq;
@@ -114,6 +98,16 @@ void store_log_release(struct store_log *log)
 enum gfs_err store_log_add_gone(struct store_log *log, uint64_t first_seq)
 {
     return store_log_dir_add_gone(log, first_seq);
+}
+
+enum gfs_err store_log_add_listed(struct store_log *log)
+{
+    return store_log_dir_add_listed(log);
+}
+
+enum gfs_err store_log_relist(struct store_log *log)
+{
+    return store_log_dir_relist(log);
 }
 
 enum gfs_err store_log_remove_empty(struct store_log *log)

@@ -38,6 +38,11 @@ void store_log_release(struct store_log *log);
 /* The log once had a database that begins at first_seq, and its directory is gone: it is as one
  * that did not open. Before store_log_start. */
 enum gfs_err store_log_add_gone(struct store_log *log, uint64_t first_seq) GFS_MUST_CHECK;
+/* store_log_add_gone of all that are listed (store_db_list) and not there. */
+enum gfs_err store_log_add_listed(struct store_log *log) GFS_MUST_CHECK;
+/* Lists the usable databases and no others, which older versions did not. Before the threads start.
+ */
+enum gfs_err store_log_relist(struct store_log *log) GFS_MUST_CHECK;
 /* Removes the directories that held nothing: a crash cut off their making, or what was in them is
  * given up. Once, before store_log_start. */
 enum gfs_err store_log_remove_empty(struct store_log *log) GFS_MUST_CHECK;
@@ -67,8 +72,6 @@ void store_log_publish(struct store_log *log, struct store_set *take_set);
 
 /* Under the publish lock (shared is enough). */
 struct store_set *store_log_pin(struct store_log *log);
-/* The database that holds, or held, seq; NULL when it was destroyed. */
-struct store_db *store_set_find(const struct store_set *set, uint64_t seq);
 /* Is any database in the set older than seq's? */
 bool store_set_has_older(const struct store_set *set, uint64_t seq);
 

@@ -11,9 +11,7 @@
 #include "store_medium.h"
 #include "store_shelf.h"
 
-#define STORE_DATA_PREFIX_BYTES (sizeof(STORE_DATA_PREFIX) - 1)
-#define STORE_DATA_NAME_BYTES   (STORE_DATA_PREFIX_BYTES + 16)
-#define STORE_OPEN_NEWEST       8u /* opened at a start, needed or not: they are read most */
+#define STORE_OPEN_NEWEST 8u /* opened at a start, needed or not: they are read most */
 
 static struct store_db *db_new(const struct store_log *log, uint64_t first_seq, const char *suffix)
 {
@@ -46,10 +44,17 @@ enum gfs_err store_log_dir_make(struct store_log *log, uint64_t first_seq, struc
         .data_crc = crc32c(0, "", 0),
     };
     /* What an attempt that failed (or a crash in it) left under the name holds nothing. */
-    enum gfs_err err = store_medium_of(db->path)->destroy(db->path);
+    enum gfs_err err = store_db_unlist(db);
+    if (err == GFS_OK)
+        err = store_medium_of(db->path)->destroy(db->path);
     if (err == GFS_OK)
         err = db->medium->make(db, &log->opts, &head);
     store_shelf_add(log->shelf, db);
+    if (err == GFS_OK)
+        err = store_dir_sync(log->path);
+    /* Only now: a power cut must not leave the listing without the database. */
+    if (err == GFS_OK)
+        err = store_db_list(db);
     if (err == GFS_OK)
         err = store_dir_sync(log->path);
     if (err != GFS_OK) {
@@ -61,20 +66,21 @@ enum gfs_err store_log_dir_make(struct store_log *log, uint64_t first_seq, struc
     return GFS_OK;
 }
 
-static bool name_is_data(const char *name, uint64_t *ret_seq, const char **ret_suffix)
+static bool name_parse(const char *name, const char *prefix, uint64_t *ret_seq,
+                       const char **ret_suffix)
 {
-    if (strncmp(name, STORE_DATA_PREFIX, STORE_DATA_PREFIX_BYTES) != 0 ||
-        strlen(name) < STORE_DATA_NAME_BYTES)
+    size_t prefix_bytes = strlen(prefix);
+    if (strncmp(name, prefix, prefix_bytes) != 0 || strlen(name) < prefix_bytes + 16)
         return false;
     char *end;
     char digits[17];
-    memcpy(digits, name + STORE_DATA_PREFIX_BYTES, 16);
+    memcpy(digits, name + prefix_bytes, 16);
     digits[16] = '\0';
     unsigned long long seq = strtoull(digits, &end, 16);
     if (*end != '\0' || seq == 0)
         return false;
     *ret_seq = seq;
-    *ret_suffix = name + STORE_DATA_NAME_BYTES;
+    *ret_suffix = name + prefix_bytes + 16;
     return true;
 }
 
@@ -134,11 +140,60 @@ enum gfs_err store_log_dir_add_gone(struct store_log *log, uint64_t first_seq)
     return err;
 }
 
+/* For every database that is listed and not in the set. */
+static enum gfs_err absent_each(struct store_log *log,
+                                enum gfs_err (*each)(struct store_log *log, uint64_t first_seq))
+{
+    DIR *dir = opendir(log->path);
+    if (dir == NULL)
+        return GFS_ERR_LOCAL;
+    enum gfs_err err = GFS_OK;
+    const char *name;
+    while (err == GFS_OK && (err = dir_next(dir, &name)) == GFS_OK && name != NULL) {
+        uint64_t seq;
+        const char *suffix;
+        if (!name_parse(name, STORE_HAS_PREFIX, &seq, &suffix) || *suffix != '\0')
+            continue;
+        const struct store_db *db = store_set_find(log->set, seq);
+        if (db == NULL || db->first_seq != seq)
+            err = each(log, seq);
+    }
+    closedir(dir);
+    return err;
+}
+
+enum gfs_err store_log_dir_add_listed(struct store_log *log)
+{
+    return absent_each(log, store_log_dir_add_gone);
+}
+
+static enum gfs_err absent_unlist(struct store_log *log, uint64_t first_seq)
+{
+    struct store_db *db = db_new(log, first_seq, "");
+    if (db == NULL)
+        return GFS_ERR_NO_MEMORY;
+    enum gfs_err err = store_db_unlist(db);
+    store_db_unref(db);
+    return err;
+}
+
+enum gfs_err store_log_dir_relist(struct store_log *log)
+{
+    enum gfs_err err = absent_each(log, absent_unlist);
+    for (size_t i = 0; err == GFS_OK && i < log->set->count; i++) {
+        const struct store_db *db = log->set->dbs[i];
+        err = store_db_is_usable(db) ? store_db_list(db) : store_db_unlist(db);
+        /* A full disk is still read from; the next start tries again. */
+        err = err == GFS_ERR_NO_SPACE ? GFS_OK : err;
+    }
+    return err == GFS_OK ? store_dir_sync(log->path) : err;
+}
+
 static enum gfs_err entry_load(struct store_log *log, const char *name, struct store_set **set)
 {
     uint64_t seq;
     const char *suffix;
-    if (!name_is_data(name, &seq, &suffix))
+    if (!name_parse(name, STORE_DATA_PREFIX, &seq, &suffix))
         return GFS_OK;
     struct store_db *db = db_new(log, seq, suffix);
     if (db == NULL)

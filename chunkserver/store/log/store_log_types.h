@@ -15,6 +15,7 @@
 #define STORE_GONE_SUFFIX ".gone"
 #define STORE_BAD_SUFFIX  ".bad" /* did not open: kept for inspection, out of the way */
 #define STORE_DATA_PREFIX "data-"
+#define STORE_HAS_PREFIX  "has-"
 
 struct store_medium;
 struct store_shelf;
