@@ -43,7 +43,7 @@ CUTS_PER_CLUSTER = 25  # then a new one, so that the images do not fill
 CONTROL_CUTS = 5
 ACKS_BEFORE_CUT = 8
 MOMENT_S = 0.3
-CONVERT_S = 1  # most conversions take longer
+CONVERT_S = 1  # the latest cut of a conversion
 SIZE_MAX_BYTES = 300_000
 OLDER_SAMPLE = 15
 SERVER_OPTIONS = ["--free-min", "1M", "--write-buffer", "1M", "--data-db-max-bytes", "16M",
@@ -228,7 +228,7 @@ class Rig:
         with subprocess.Popen([os.path.join(BIN, "gfs-chunkserver"), "--data",
                                self.cluster.servers[0].data, "--convert", medium, *SERVER_OPTIONS],
                               stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as converts:
-            pause(self.random.random() * CONVERT_S)
+            pause(self.random.random() ** 3 * CONVERT_S)  # mostly early, while databases are made
             disk.cut()
             converts.kill()
         disk.unmount()
