@@ -8,12 +8,12 @@
 enum gfs_err chain_failure(const char *next_addr, enum gfs_err err, const char *detail,
                            char *ret_detail, size_t detail_bytes)
 {
-    /* It is only passing on what one behind it said. */
+    /* The next server is passing on a failure from further down the chain. */
     if (err == GFS_ERR_REPLICA_FAILED) {
         snprintf(ret_detail, detail_bytes, "%s", detail);
         return err;
     }
-    /* Full for a moment, there or further down: then its detail names who already. */
+    /* Temporarily full, there or further down; a detail, if any, already names the server. */
     if (err == GFS_ERR_BUSY) {
         if (detail[0])
             snprintf(ret_detail, detail_bytes, "%s", detail);

@@ -1,6 +1,6 @@
 /*
- * chain: what a server in the middle of a push chain tells the one before it. Floor 5, pure.
- * The failing server's address must reach the client unchanged from however deep.
+ * chain: errors and timeouts along a push chain. Floor 5, pure. The failing server's address must
+ * reach the client unchanged from any depth.
  */
 #ifndef CHUNKSERVER_CHAIN_H
 #define CHUNKSERVER_CHAIN_H
@@ -10,10 +10,10 @@
 
 #include "gfs_err.h"
 
-/* The next server answered err with detail: what we answer. detail_bytes: of ret_detail. */
+/* Maps the next server's err and detail to our own reply. detail_bytes: size of ret_detail. */
 enum gfs_err chain_failure(const char *next_addr, enum gfs_err err, const char *detail,
                            char *ret_detail, size_t detail_bytes) GFS_MUST_CHECK;
-/* Time for the next server, so that it answers before we are given up ourselves. */
+/* Timeout for the next server, short enough that it answers before our caller gives up on us. */
 uint32_t chain_timeout_ms(uint64_t now_ms, uint64_t deadline_ms);
 
 #endif

@@ -2,7 +2,8 @@
  * push: data on its way along the chain. Net threads.
  *
  * A part is checked and kept, then at once sent on to the next server of the chain from the same
- * buffer, while the client's next parts come in. The answer leaves when those behind have answered.
+ * buffer, while the client's next parts come in. The answer leaves when the rest of the chain has
+ * answered.
  */
 #include "push.h"
 
@@ -118,7 +119,7 @@ static void push_serve(struct chunkserver *cs, struct rpc_request *take_request)
     if (err == GFS_ERR_BUSY) {
         char detail[RPC_DETAIL_MAX_BYTES];
 
-        /* A client that sees it at the end of a chain must know who it was. */
+        /* Name this server: the client cannot tell where in the chain the error arose. */
         snprintf(detail, sizeof detail, "%s: push buffer full", cs->advertise);
         cs_reply_error(cs, take_request, err, detail);
     } else if (err != GFS_OK) {

@@ -12,7 +12,7 @@
 /* PUSH. */
 extern const struct cs_part chain_part;
 
-/* What is left of the request's time, less a share for those behind us; at least 1. */
+/* The request's remaining time, less a margin for our own reply; at least 1. */
 uint32_t cs_time_left_ms(const struct rpc_request *request);
 
 #endif

@@ -27,7 +27,7 @@ struct pushbuf_data {
 
 #define PUSHBUF_REFUSED_MAX 256u
 
-/* A part that found no room. Those behind it are refused too. */
+/* A part refused for lack of room. Later parts of the same push are refused too. */
 struct pushbuf_refused {
     uint8_t id[PUSHBUF_ID_BYTES];
     uint32_t offset_bytes;
@@ -146,7 +146,7 @@ static enum gfs_err part_verify(const struct pushbuf_part *part, size_t first)
     return GFS_OK;
 }
 
-/* The caller read its clock before it had the lock: the entry may be of a later time. */
+/* The caller read the clock before taking the lock, so used_ms may be later than now_ms. */
 static uint64_t idle_ms(const struct pushbuf_data *entry, uint64_t now_ms)
 {
     return now_ms > entry->used_ms ? now_ms - entry->used_ms : 0;
@@ -408,7 +408,7 @@ struct store_piece *pushbuf_data_cut(const struct pushbuf_data *data, uint32_t c
             at += len;
         }
     }
-    /* The bytes were checked when they came: a CRC of a part of them is as good as the whole's. */
+    /* The bytes were verified on arrival, so it is safe to compute new CRCs from them. */
     for (size_t i = 0; i < count; i++)
         cut[i].crc = crc32c(0, cut[i].data, cut[i].length_bytes);
     *ret_count = count;

@@ -5,10 +5,10 @@
  *   PUSH frame -> CRCs checked -> pieces of the entry point into the frame's buffer (a reference)
  *   WRITE/APPLY -> pushbuf_pin: the store and the network use the pieces in place -> pushbuf_unpin
  *
- * An entry is a row of block pieces; a part fills some of them, in any order, twice is harmless.
- * Room for the whole mutation is taken with its first part, so that what was let in can be
- * finished. Full: entries not used for evict_ms give way, oldest first; else BUSY. After expire_ms
- * unused an entry goes in any case. Pinned ones stay.
+ * An entry is an array of block pieces. Parts fill them in any order; a duplicate is harmless. The
+ * first part reserves room for the whole mutation, so an accepted push can always finish. When the
+ * buffer is full, entries unused for evict_ms are evicted, oldest first; if there are none, BUSY.
+ * An entry unused for expire_ms is always dropped. Pinned entries stay.
  */
 #ifndef CHUNKSERVER_PUSHBUF_H
 #define CHUNKSERVER_PUSHBUF_H
@@ -58,9 +58,9 @@ void pushbuf_free(struct pushbuf *pushbuf);
 /* Checks and takes in one part. INVAL: sizes that do not fit; CORRUPT: a CRC; BUSY: full. */
 enum gfs_err pushbuf_add(struct pushbuf *pushbuf, const struct pushbuf_part *part,
                          uint64_t now_ms) GFS_MUST_CHECK;
-/* The push failed further on: it will come again, or not at all. Pinned data stays. */
+/* The push failed further down the chain: the client resends it or gives up. Pinned data stays. */
 void pushbuf_drop(struct pushbuf *pushbuf, const uint8_t id[PUSHBUF_ID_BYTES]);
-/* NO_DATA when it is not here, or not all of it. Until pushbuf_unpin the pieces stay. */
+/* NO_DATA if the data is missing or incomplete. The pieces stay valid until pushbuf_unpin. */
 enum gfs_err pushbuf_pin(struct pushbuf *pushbuf, const uint8_t id[PUSHBUF_ID_BYTES],
                          uint64_t now_ms, struct pushbuf_data **ret_data) GFS_MUST_CHECK;
 void pushbuf_unpin(struct pushbuf *pushbuf, struct pushbuf_data *take_data, uint64_t now_ms);
@@ -71,8 +71,8 @@ uint32_t pushbuf_data_bytes(const struct pushbuf_data *data);
 const struct store_piece *pushbuf_data_pieces(const struct pushbuf_data *data, size_t *ret_count);
 /* Do the block boundaries of the data fall right for a write at this chunk offset? */
 bool pushbuf_data_fits(const struct pushbuf_data *data, uint32_t chunk_offset_bytes);
-/* The data cut at the blocks of the chunk as it lies at this offset: a piece a block, and one more
- * where a part of the push ended within it. malloc'd; NULL: no memory. */
+/* Splits the data at the chunk's block boundaries for a write at this offset: one piece per block,
+ * plus one where a pushed part ended inside a block. malloc'd; NULL: no memory. */
 struct store_piece *pushbuf_data_cut(const struct pushbuf_data *data, uint32_t chunk_offset_bytes,
                                      size_t *ret_count);
 
