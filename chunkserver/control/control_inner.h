@@ -12,16 +12,16 @@
 enum gfs_err cs_master_init(struct chunkserver *cs) GFS_MUST_CHECK;
 void cs_master_go(struct chunkserver *cs);
 void cs_master_release(struct chunkserver *cs);
-/* cs_stamp.c: writes it, by a storage thread, and goes on with `then`; false: not now. It ends the
- * process when the disk refuses. */
+/* cs_stamp.c: writes the STAMP file on a storage thread, then calls `then`. False: try later. A
+ * failed write ends the process. */
 bool cs_stamp_begin(struct chunkserver *cs, void (*then)(struct chunkserver *cs)) GFS_MUST_CHECK;
 /* cs_masters.c */
 enum gfs_err cs_masters_init(struct chunkserver *cs,
                              const struct cs_masters_events *events) GFS_MUST_CHECK;
-/* True: there is one master only, it may be called. */
+/* True: there is only one master, so the caller may register at once. */
 bool cs_masters_go(struct chunkserver *cs);
 void cs_masters_release(struct chunkserver *cs);
-/* Pings those that we are not with, now and from now on. */
+/* Pings the masters that we are not registered with, now and periodically. */
 void cs_masters_look(struct chunkserver *cs);
 /* A call to the master at addr ended in err. */
 void cs_masters_failed(struct chunkserver *cs, const char *addr, const struct rpc_answer *answer,
@@ -29,12 +29,12 @@ void cs_masters_failed(struct chunkserver *cs, const char *addr, const struct rp
 /* cs_names.c */
 enum gfs_err cs_names_init(struct chunkserver *cs) GFS_MUST_CHECK;
 void cs_names_release(struct chunkserver *cs);
-/* A master is not reached where its name led to: it may have moved. changed: then the list has; it
- * was_one before. */
+/* Resolves the masters' names again: an unreachable one may have moved. Calls `changed` if the list
+ * changed; was_one: it had a single entry before. */
 void cs_names_look_up(struct chunkserver *cs,
                       void (*changed)(struct chunkserver *cs, bool was_one));
-/* cs_words.c: what any master is told. Messages are those of gfs__..._init, and live as long as
- * what they are filled with. */
+/* cs_words.c: fills messages for any master. They must be initialized (gfs__..._init), and are
+ * valid only as long as the data they point to. */
 void cs_register_fill(struct chunkserver *cs, Gfs__RegisterRequest *msg);
 struct cs_changes {
     uint64_t marked[CS_HEARTBEAT_CHANGES_MAX];
@@ -43,7 +43,7 @@ struct cs_changes {
     Gfs__ChunkState *changed[CS_HEARTBEAT_CHANGES_MAX];
     uint64_t key_ids[TOKEN_RING_KEYS];
 };
-/* What is marked, taken out of the delta, and how full the server is. */
+/* Fills in the changed chunks, taken from the delta, and the server's disk usage. */
 void cs_heartbeat_fill(struct chunkserver *cs, struct delta *delta, struct cs_changes *changes,
                        Gfs__HeartbeatRequest *msg);
 struct cs_report {
@@ -51,12 +51,12 @@ struct cs_report {
     Gfs__ChunkState *states;
     Gfs__ChunkState **pointers;
 };
-/* A part of all that is there, from this handle on. False: no memory. */
+/* One part of the full chunk report, starting at handle `from`. False: no memory. */
 bool cs_report_init(struct chunkserver *cs, uint64_t from, struct cs_report *ret_report);
 void cs_report_release(struct cs_report *report);
-/* cs_keys.c: of any master that it knows. */
+/* cs_keys.c: stores the token keys that any known master sent. */
 void cs_keys_take(struct chunkserver *cs, Gfs__TokenKey *const *keys, size_t count);
-/* Where they are to be sent. Empty without a credential. */
+/* The address that masters encrypt token keys to. Empty without a credential. */
 ProtobufCBinaryData cs_keys_box(const struct chunkserver *cs);
 /* cs_shadow.c */
 enum gfs_err cs_shadow_init(struct chunkserver *cs) GFS_MUST_CHECK;

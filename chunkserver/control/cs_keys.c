@@ -1,4 +1,4 @@
-/* cs_keys: what masters tell of the keys of their tokens. Control thread. */
+/* cs_keys: token keys received from masters. Control thread. */
 #include <string.h>
 
 #include "common/process/process.h"

@@ -1,5 +1,5 @@
 /*
- * cs_master: how this server stands with its master. Control thread.
+ * cs_master: registration, heartbeats and chunk reports. Control thread.
  *
  *   [away] --REGISTER ok--> [registered]: full report part after part, heartbeats with the changes
  *      ^                         |         since the last one, then the report again, slowly
@@ -43,9 +43,9 @@ static uint32_t retry_ms(const struct cs_master *master)
     return delay_ms < CS_MASTER_RETRY_MAX_MS ? delay_ms : CS_MASTER_RETRY_MAX_MS;
 }
 
-/* Who was elected says so before it serves, and refuses us until then. It is asked again after
- * pauses that grow with the time it takes, so that they delay little; a later term's leader is
- * asked at once. The server's id is random: it spreads the servers. */
+/* A new leader announces itself before it serves, and refuses us until then. Retry with exponential
+ * backoff, so that the added delay stays small; a later term's leader is asked at once. The
+ * server's random id provides the jitter. */
 static void note_refusal(struct chunkserver *cs)
 {
     struct cs_master *master = &cs->master;
@@ -238,8 +238,8 @@ static void cluster_join(struct chunkserver *cs, const uint8_t cluster_id[GFS_UU
 
 static void register_send(struct chunkserver *cs);
 
-/* The master's term is later than ours: from now on only its orders count, and nothing else before
- * the disk knows it. */
+/* The master's term is later than ours: from now on only its orders count. Registering waits until
+ * the term is on disk. */
 static void term_raise(struct chunkserver *cs, uint32_t term)
 {
     uint32_t before = cs->dir->term;
@@ -253,7 +253,7 @@ static void term_raise(struct chunkserver *cs, uint32_t term)
     loop_timer_arm(&cs->master.timer, CS_MASTER_RETRY_MAX_MS);
 }
 
-/* The directory belongs to another cluster than every master given: the end. */
+/* No given master is of this directory's cluster: stop the server. */
 static void other_cluster(struct chunkserver *cs)
 {
     char ours[37];
@@ -282,7 +282,7 @@ static void forgotten(struct chunkserver *cs)
     cs_give_up(cs);
 }
 
-/* The master asked is about to lead: until it has us, nothing can be written. */
+/* The master is about to lead, and nothing can be written until we are registered with it. */
 static bool is_elected(const struct chunkserver *cs, enum gfs_err err)
 {
     return cs->masters.list.count > 1 && (err == GFS_ERR_STARTING || err == GFS_ERR_NOT_LEADER);
@@ -423,7 +423,7 @@ struct heartbeat_lists {
     struct cs_changes changes;
 };
 
-/* Chunks with mutations that wait are told with every heartbeat until a round has settled them. */
+/* Chunks with stuck mutations are reported in every heartbeat until a round settles them. */
 static void mark_stuck(struct chunkserver *cs)
 {
     uint64_t stuck[CS_HEARTBEAT_STUCK_MAX];
@@ -457,7 +457,7 @@ static void heartbeat_peers(struct chunkserver *cs, struct heartbeat_vitals *vit
     }
 }
 
-/* How the disk does, and what is read most. */
+/* Disk health and the most-read chunks. */
 static void heartbeat_vitals(struct chunkserver *cs, struct heartbeat_vitals *vitals,
                              Gfs__HeartbeatRequest *msg)
 {

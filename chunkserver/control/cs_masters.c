@@ -1,12 +1,12 @@
 /*
- * cs_masters: which of the masters given this server belongs to, where there are several. Control
- * thread. All but the one it is registered with are pinged, four times between heartbeats and ten
- * times a second while it has none; the first word of a leader with a later term turns it over to
- * that one at once, whatever the old one still says or owes. Who was given one address asks that
- * master which others there are.
+ * cs_masters: finds the leader among several masters. Control thread. All but the one it is
+ * registered with are pinged, four times between heartbeats and ten times a second while it has
+ * none; on hearing from a leader with a later term the server switches to it at once, ignoring the
+ * old one's messages and pending replies. A server given one address asks that master for the
+ * others.
  *
- * The term is what tells an order of the leader from a late one of a leader of the past. It is on
- * the disk (STAMP) before this server registers under it, so that a restart forgets nothing.
+ * The term tells the leader's orders from late orders of a former leader. It is on the disk (STAMP)
+ * before this server registers under it, so that a restart forgets nothing.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -25,7 +25,7 @@ struct master_ping {
     char addr[ADDR_TEXT_MAX_BYTES];
 };
 
-/* Tells once of each address that it is of another cluster, and ends when all are. */
+/* Logs each master of another cluster once, and stops the server if all are. */
 static void tell_foreign(struct chunkserver *cs)
 {
     const struct masters *list = &cs->masters.list;
@@ -43,7 +43,7 @@ static void tell_foreign(struct chunkserver *cs)
         cs->masters.events->all_foreign(cs);
 }
 
-/* Once, until somebody leads: of several masters, none but a restored one may be left. */
+/* Warns once until a leader is known: the only master left may be one restored from a backup. */
 static void tell_old(struct chunkserver *cs)
 {
     const struct masters *list = &cs->masters.list;
@@ -61,7 +61,7 @@ static void tell_old(struct chunkserver *cs)
     }
 }
 
-/* After something was learnt. */
+/* Acts on new information about the masters. */
 static void follow(struct chunkserver *cs)
 {
     struct masters *list = &cs->masters.list;
@@ -81,7 +81,7 @@ static void follow(struct chunkserver *cs)
         cs->masters.events->leads(cs, masters_now(list));
 }
 
-/* There are several now. */
+/* The list has grown from one master to several. */
 static void learnt(struct chunkserver *cs)
 {
     log_event(LOG_INFO, "masters_learnt", "from=%s masters=%u", cs->master_addr,

@@ -1,6 +1,6 @@
 /*
- * cs_names: a master that moves takes its name along. As long as one is not reached, the names in
- * --master are looked up again, on a loop of their own since the resolver makes its caller wait.
+ * cs_names: a master keeps its name when it moves. While one is unreachable, the names in --master
+ * are resolved again, on a separate loop because the resolver blocks.
  */
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 /*
- * cs_shadow: the masters that follow are told what the leader is told, so that each knows where
- * chunks are when it is its turn, and can answer reads. Control thread.
+ * cs_shadow: shadow masters get the same reports as the leader, so that each knows the chunk
+ * locations when it takes over, and can answer reads. Control thread.
  *
  *   [not told] --REGISTER--> report part after part --> heartbeats with the changes since
  *       ^-------- any error: all of it again, after a pause -------------/
@@ -160,7 +160,7 @@ static void on_timer(struct loop_timer *timer)
 
         if (shadow->calling)
             continue;
-        /* One of an earlier term that believes it leads refuses, and learns of ours. */
+        /* A stale leader is called too: it refuses, but learns our term. */
         if (!masters_is_old(masters, i) && (!follows || strcmp(one->addr, cs->master_addr) == 0))
             begin_anew(shadow);
         else if (loop_now_ms() >= shadow->next_ms)

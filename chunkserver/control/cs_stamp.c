@@ -1,4 +1,4 @@
-/* cs_stamp: what the data directory says of itself, its cluster and term, made durable. */
+/* cs_stamp: makes the data directory's cluster id and term durable. */
 #include <stddef.h>
 #include <stdlib.h>
 

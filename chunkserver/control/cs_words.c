@@ -1,4 +1,4 @@
-/* cs_words: what any master is told of this server, whether it leads or not. Control thread. */
+/* cs_words: builds the messages for any master, leader or shadow. Control thread. */
 #include <stdlib.h>
 #include <time.h>
 
@@ -17,7 +17,7 @@ static void state_fill(const struct chunkserver *cs, Gfs__ChunkState *ret_state,
     ret_state->unsettled = mutation_is_stuck(cs->mutations, chunk->handle, loop_now_ms());
 }
 
-/* What this server could hold: other files of the file system are not its own. */
+/* This server's capacity, excluding space taken by other files on the file system. */
 static uint64_t capacity_bytes(const struct store_stat *stat)
 {
     return stat->used_bytes + stat->free_bytes;

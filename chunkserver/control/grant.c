@@ -20,7 +20,7 @@ struct grant {
     enum gfs_err err;
 };
 
-/* False: there is not one for each secondary. */
+/* False unless there is one token per secondary. */
 static bool passes_take(const Gfs__GrantLeaseRequest *msg,
                         struct token_pass ret_passes[MUTATION_SECONDARIES_MAX])
 {

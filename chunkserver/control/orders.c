@@ -66,7 +66,7 @@ static void set_version_done(struct loop_task *task)
     free(order);
 }
 
-/* Which version the store is to find; see control.proto for what is accepted. */
+/* Picks the version that the store must find; see control.proto for what is accepted. */
 static enum gfs_err set_version_check(struct chunkserver *cs, const Gfs__SetVersionRequest *msg,
                                       uint32_t *ret_from_version, bool *ret_join)
 {
@@ -148,7 +148,7 @@ static void delete_run_end(struct delete_run *run)
     free(run);
 }
 
-/* One more chunk, by this slot, until the list is at its end. */
+/* Submits the next delete, if any, in this slot. */
 static void delete_next(struct delete_run *run, struct order *order)
 {
     struct chunkserver *cs = run->cs;
