@@ -1,10 +1,11 @@
 /*
- * facts: what this server keeps of the master's namespace, for the day that the master's directory
- * is lost. Door of chunkserver/facts. Floor 6.
+ * facts: this server's share of the master's namespace, kept in case the master's directory is
+ * lost. Door of chunkserver/facts. Floor 6.
  *
- * A LevelDB of its own, DIR/facts, since it has nothing to do with chunks: it may be lost, and is
- * told again then. Key: the record's; value: stamp 8, gone 1, the record's value. The key 00 is the
- * last pass that ended, 8 bytes. Jobs of the storage threads, one after the other.
+ * Facts have nothing to do with chunks, so they have their own LevelDB, DIR/facts. If it is lost,
+ * the master sends them again. Key: the record's key; value: stamp (8 bytes), gone (1), the
+ * record's value. Key 00 holds the last completed pass (8 bytes). Jobs run on storage threads, one
+ * at a time.
  */
 #ifndef CHUNKSERVER_FACTS_H
 #define CHUNKSERVER_FACTS_H

@@ -11,7 +11,7 @@
 #define WRITE_BUFFER (2u << 20)
 #define STAMP_BYTES  8u
 
-/* Keys of facts are never this one: no key of the master's begins with a zero. */
+/* Cannot collide with a fact: no key of the master's begins with a zero. */
 static const uint8_t PASS_KEY[1] = {0};
 
 struct facts_db {

@@ -17,7 +17,7 @@
 
 struct facts_db;
 
-/* A database that is damaged is made anew, empty: its facts are told again. */
+/* A damaged database is recreated empty: the master sends its facts again. */
 enum gfs_err facts_db_open(const char *path, struct facts_db **ret_db) GFS_MUST_CHECK;
 void facts_db_close(struct facts_db *db);
 /* After a call that failed, nothing else may be called before this has succeeded: the disk may have
@@ -25,19 +25,19 @@ void facts_db_close(struct facts_db *db);
 enum gfs_err facts_db_mend(struct facts_db *db) GFS_MUST_CHECK;
 /* The stamp under which the last pass ended, 0: none. */
 uint64_t facts_db_pass(const struct facts_db *db);
-/* Those that are not older than what is known of their keys; durable when it returns. INVAL. */
+/* Stores each fact unless a newer one has its key; durable on return. INVAL. */
 enum gfs_err facts_db_put(struct facts_db *db, Gfs__Fact *const *facts,
                           size_t count) GFS_MUST_CHECK;
 enum gfs_err facts_db_end_pass(struct facts_db *db, uint64_t pass) GFS_MUST_CHECK;
-/* Removes facts of older stamps than `pass`, some of them: from the key on that *at is, which
- * becomes the next one to begin with, empty at the end. */
+/* Removes one batch of facts with stamps older than `pass`, starting after the key *at. Sets *at to
+ * where the next call resumes; empty at the end. */
 struct facts_key {
     uint8_t data[FACTS_KEY_MAX_BYTES];
     size_t len_bytes;
 };
 enum gfs_err facts_db_drop(struct facts_db *db, uint64_t pass, struct facts_key *at) GFS_MUST_CHECK;
 
-/* A page of facts behind the key, in one allocation with what they point to. */
+/* A page of the facts after a key, in one allocation with their data. */
 struct facts_page {
     Gfs__Fact **facts;
     size_t count;
