@@ -1,10 +1,10 @@
 /*
- * append_room: room at the end of a chunk that is kept for records under way. Floor 5, pure.
+ * append_room: reserves space at the end of a chunk for records being pushed. Floor 5, pure.
  *
- * Where many append, what is pushed when a chunk becomes full was pushed in vain: 16 MiB of every
- * 64 with 16 clients. So near the end a client asks for room before it pushes. Room is kept for a
- * time; one that never comes, since it was lost or its client died, delays the seal for so long.
- * An append that did not ask takes what there is: who had asked is then told that the chunk is
+ * With many appenders, data in flight when a chunk fills up is wasted: 16 MiB of every 64 with 16
+ * clients. So near the end a client reserves room before it pushes. Reservations expire; if the
+ * record is lost or its client dies, the seal is delayed until then. An append without a
+ * reservation may take reserved room; the client that reserved it is then told that the chunk is
  * full.
  */
 #ifndef CHUNKSERVER_APPEND_ROOM_H
@@ -23,12 +23,12 @@ struct append_rooms {
     } rooms[APPEND_ROOMS_MAX];
 };
 
-/* Kept for others than this producer. */
+/* Bytes reserved for other producers. */
 uint64_t append_rooms_bytes(const struct append_rooms *rooms, uint64_t producer, uint64_t now_ms);
-/* Keeps room; the same one again renews it. */
+/* Reserves room; repeating the call renews the reservation. */
 void append_rooms_keep(struct append_rooms *rooms, uint64_t producer, uint64_t sequence,
                        uint32_t length_bytes, uint64_t now_ms);
-/* It has come. */
+/* The record has arrived: ends its reservation. */
 void append_rooms_drop(struct append_rooms *rooms, uint64_t producer, uint64_t sequence);
 
 #endif

@@ -1,5 +1,5 @@
 /*
- * mutation: the order of writes, appends and seals of chunks, and what of them may be read. Door of
+ * mutation: orders the writes, appends and seals of chunks, and decides which may be read. Door of
  * chunkserver/mutation. Floor 5: no I/O, no clock, no locks; one thread.
  *
  *   primary                                       secondary
@@ -15,19 +15,19 @@
  * the next: the store keeps the order of submission per chunk, and so does the connection to each
  * secondary. A secondary that sees a later serial first holds it for a while.
  *
- * Serial = version << 32 | n with n from 1: it grows over the life of a chunk, and needs nothing
- * but the chunk's record to go on after a restart.
+ * Serial = version << 32 | n with n from 1: it grows over the life of a chunk, and can be resumed
+ * after a restart from the chunk's record alone.
  *
  * Invariants:
  * - Local writes of a chunk are submitted in serial order without a gap, on every replica. A
- * mutation that had a serial and failed anywhere breaks the chunk's session: nothing more is
- * ordered under that version. A higher version (mutation_fence) ends the session of a lower one.
+ *   mutation that had a serial and failed anywhere breaks the chunk's session: nothing more is
+ *   ordered under that version. A higher version (mutation_fence) ends the session of a lower one.
  * - A mutation is unsettled from before its local write until it is known to be on every replica
- *   (decision 10). What is unsettled outlives its session: it ends when a later version is granted,
+ *   (decision 10). It stays unsettled after its session ends, until a later version is granted,
  *   which happens after the replicas were reconciled. mutation_can_read tells what may be shown.
- * - An append is in the window from its serial on. The same (producer, sequence) again waits for
- * the first, or gets its offset. CHUNK_FULL is answered by a sealed chunk only, whose window does
- * not have the append (decision 12).
+ * - An append is in the window from its serial on. A repeated (producer, sequence) waits for
+ *   the first, or gets its offset. CHUNK_FULL is answered by a sealed chunk only, whose window does
+ *   not have the append (decision 12).
  */
 #ifndef CHUNKSERVER_MUTATION_H
 #define CHUNKSERVER_MUTATION_H
@@ -51,9 +51,9 @@ struct mutation_limits {
     uint32_t chunks_max;   /* sessions */
     uint32_t window_max;   /* mutations in flight per chunk */
     uint32_t hold_max;     /* orders that came early, per chunk */
-    uint32_t gap_ms;       /* how long an early one waits for those before it */
+    uint32_t gap_ms;       /* how long an early order waits for earlier ones */
     uint32_t idle_ms;      /* a session unused so long is forgotten */
-    uint32_t unsettled_ms; /* unsettled for so long: the master is to reconcile */
+    uint32_t unsettled_ms; /* unsettled for longer: the master must reconcile */
 };
 
 /* The other members of a lease; shared by the mutations made under it. */
@@ -95,7 +95,7 @@ struct mutation_op {
     uint64_t handle;
     uint32_t version;
     uint64_t serial;       /* the primary's core gives it */
-    uint32_t offset_bytes; /* likewise of an append */
+    uint32_t offset_bytes; /* likewise, for an append */
     uint32_t length_bytes;
     uint64_t producer; /* of an append, else 0 */
     uint64_t sequence;
@@ -108,7 +108,7 @@ struct mutation_op {
     bool full;                    /* with FINISH and OK: an append that found the chunk sealed */
     bool repeated;                /* likewise: offset_bytes is that of the first try */
     struct mutation_group *group; /* primary: the secondaries */
-    uint64_t settled_serial;      /* with SEND: to be told along */
+    uint64_t settled_serial;      /* with SEND: passed on to the secondaries */
     uint32_t failed;              /* bit i: secondary i failed */
     enum gfs_err failed_err;      /* what the first of them said */
     enum gfs_err err;             /* with FINISH */
@@ -132,8 +132,9 @@ struct mutation_core *mutation_new(const struct mutation_limits *limits);
 void mutation_free(struct mutation_core *core);
 
 /* ---- sessions ---- */
-/* We are primary. A repeated grant prolongs. The window is taken when the grant is, NULL: the chunk
- * knows no appends; a repeated grant keeps the one it has. BUSY, INVAL, NO_CHUNK, STALE_VERSION. */
+/* Makes us primary; a repeated grant extends the lease. Takes ownership of the window on success
+ * (NULL: the chunk has no appends); a repeated grant keeps its existing window. BUSY, INVAL,
+ * NO_CHUNK, STALE_VERSION. */
 enum gfs_err mutation_grant(struct mutation_core *core, const struct mutation_lease *lease,
                             const struct mutation_have *have, struct window *take_window,
                             uint64_t now_ms) GFS_MUST_CHECK;
@@ -145,14 +146,14 @@ bool mutation_is_leased(const struct mutation_core *core, uint64_t handle, uint6
 /* The same, at this version. */
 bool mutation_leads(const struct mutation_core *core, uint64_t handle, uint32_t version,
                     uint64_t now_ms);
-/* Mutations of it are under way. */
+/* The chunk has mutations in flight or unsettled. */
 bool mutation_is_busy(const struct mutation_core *core, uint64_t handle);
 /* Handles of held leases used at or after since_ms, up to max. */
 size_t mutation_leases_used(const struct mutation_core *core, uint64_t since_ms, uint64_t now_ms,
                             uint64_t *ret_handles, size_t max);
 /* The chunk goes to a higher version (about to be submitted): lower sessions end. */
 void mutation_fence(struct mutation_core *core, uint64_t handle, uint32_t version);
-/* The primary cannot go on: what it was told by the master says so. */
+/* Breaks the session: the master's reply shows that this primary cannot go on. */
 void mutation_break(struct mutation_core *core, uint64_t handle, uint32_t version,
                     enum gfs_err err);
 /* The chunk is being deleted. */
@@ -162,8 +163,8 @@ void mutation_tick(struct mutation_core *core, uint64_t now_ms);
 size_t mutation_sessions(const struct mutation_core *core);
 
 /* ---- mutations ---- */
-/* A client's write to us as primary. secondaries: whom the client believes in. On an error the op
- * was not taken: NO_LEASE, STALE_VERSION, INVAL (beyond the chunk), BUSY (window). */
+/* A client's write to us as primary. secondaries: the client's view of them. On an error the op was
+ * not taken: NO_LEASE, STALE_VERSION, INVAL (beyond the chunk), BUSY (window). */
 enum gfs_err mutation_write(struct mutation_core *core, struct mutation_op *op,
                             char *const *secondaries, size_t secondary_count,
                             uint64_t now_ms) GFS_MUST_CHECK;
@@ -171,9 +172,9 @@ enum gfs_err mutation_write(struct mutation_core *core, struct mutation_op *op,
 enum gfs_err mutation_append(struct mutation_core *core, struct mutation_op *op,
                              char *const *secondaries, size_t secondary_count,
                              uint64_t now_ms) GFS_MUST_CHECK;
-/* A primary's order to us. settled: what it says of others. On an error the op was not taken:
- * STALE_VERSION (ours is higher), NO_CHUNK (ours is lower or missing), BUSY (held too many, or it
- * is here already), or what broke the session. */
+/* A primary's order to us. settled: the highest serial it knows to be on all replicas. On an error
+ * the op was not taken: STALE_VERSION (ours is higher), NO_CHUNK (ours is lower or missing), BUSY
+ * (held too many, or it is here already), or what broke the session. */
 enum gfs_err mutation_apply(struct mutation_core *core, struct mutation_op *op,
                             const struct mutation_have *have, uint64_t settled,
                             uint64_t now_ms) GFS_MUST_CHECK;
@@ -189,8 +190,8 @@ enum mutation_effect mutation_next(struct mutation_core *core, struct mutation_o
 void mutation_op_release(struct mutation_op *op);
 
 /* ---- what is settled ---- */
-/* What primaries have to tell their secondaries, one after the other, each once. The group is
- * referenced for the caller: mutation_group_unref. */
+/* A newly settled serial that a primary must send to its secondaries; each is returned once. The
+ * caller gets a reference to the group: mutation_group_unref. */
 struct mutation_news {
     uint64_t handle;
     uint32_t version;
@@ -199,20 +200,20 @@ struct mutation_news {
 };
 bool mutation_next_news(struct mutation_core *core, struct mutation_news *ret_news);
 bool mutation_has_news(const struct mutation_core *core);
-/* It did not reach everybody: it is news again. */
+/* Not all secondaries got the news: queues it again. */
 void mutation_news_failed(struct mutation_core *core, uint64_t handle, uint32_t version);
 void mutation_group_unref(struct mutation_group *group);
-/* Our primary says: up to this serial everything is everywhere. */
+/* The primary reports that all replicas have every mutation up to this serial. */
 void mutation_settle(struct mutation_core *core, uint64_t handle, uint32_t version, uint64_t serial,
                      const struct mutation_have *have, uint64_t now_ms);
 /* At start: the last mutations of the chunk may not be on every replica. BUSY. */
 enum gfs_err mutation_doubt(struct mutation_core *core, uint64_t handle,
                             const struct mutation_have *have, uint64_t now_ms) GFS_MUST_CHECK;
-/* The replica is about to take over what another one has, under the version that it has now:
- * nothing of it is shown until that version, or a later one, is granted. BUSY, NO_MEMORY. */
+/* The replica is about to copy another one's data at its current version: none of it may be read
+ * until that version, or a later one, is granted. BUSY, NO_MEMORY. */
 enum gfs_err mutation_mixed(struct mutation_core *core, uint64_t handle,
                             const struct mutation_have *have, uint64_t now_ms) GFS_MUST_CHECK;
-/* False: what is there may still vanish, or is not everywhere yet. */
+/* False: the range has data that is not on every replica yet, and may still be lost. */
 bool mutation_can_read(const struct mutation_core *core, uint64_t handle, uint32_t offset_bytes,
                        uint32_t length_bytes);
 /* How many chunks have something unsettled. */

@@ -46,7 +46,7 @@ struct mutation_core {
     struct mutation_chunk *by_handle;
     struct mutation_chunk *by_use;  /* least recently used first */
     struct mutation_chunk *to_tell; /* primaries with news for their secondaries */
-    /* Few among many, when small files are written: a tick looks at these only. */
+    /* Short lists, even when many small files are written: a tick scans only these. */
     struct mutation_chunk *unsettled, *holding;
     struct mutation_op *effects; /* in order */
     uint32_t unsettled_chunks;
@@ -68,15 +68,15 @@ void mutation_session_begin(struct mutation_core *core, struct mutation_chunk *c
 /* An effect for mutation_next. */
 void mutation_effect_add(struct mutation_core *core, struct mutation_op *op,
                          enum mutation_effect effect);
-/* Unlinks the first of what is held. */
+/* Unlinks the first held op. */
 struct mutation_op *mutation_held_take(struct mutation_core *core, struct mutation_chunk *chunk);
-/* Ends what is held. */
+/* Fails all held ops with err. */
 void mutation_held_end(struct mutation_core *core, struct mutation_chunk *chunk, enum gfs_err err);
 /* The session of the op's version is broken. */
 void mutation_session_break(struct mutation_core *core, struct mutation_op *op, enum gfs_err err);
 bool mutation_is_fresh(uint32_t version, const struct mutation_have *have);
 
-/* Changes of what is unsettled; they keep the core's count and the primary's news. */
+/* These change the unsettled list, and update the core's count and the primary's news. */
 enum gfs_err mutation_unsettled_add(struct mutation_core *core, struct mutation_chunk *chunk,
                                     uint64_t serial, uint32_t from_bytes, uint32_t to_bytes,
                                     uint64_t now_ms) GFS_MUST_CHECK;

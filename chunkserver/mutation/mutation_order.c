@@ -1,4 +1,4 @@
-/* One mutation's way. See mutation.h; mutation_session.c has the sessions. */
+/* The life of one mutation. See mutation.h; mutation_session.c has the sessions. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -6,12 +6,12 @@
 
 #include "mutation_impl.h"
 
-/* What an append that waited gets from the op it waited for. */
+/* Gives a waiting append the result of the op that it waited for. */
 static void joiner_finish(struct mutation_core *core, const struct mutation_op *leader,
                           struct mutation_op *op)
 {
     op->err = leader->err;
-    op->failed = 0; /* who failed is the leader's to tell */
+    op->failed = 0; /* only the op it waited for reports failed replicas */
     if (op->err == GFS_ERR_REPLICA_FAILED)
         op->err = GFS_ERR_NO_LEASE;
     op->serial = leader->serial;
@@ -94,7 +94,7 @@ static enum gfs_err op_begin(struct mutation_core *core, struct mutation_chunk *
     enum gfs_err err;
 
     assert(op->serial == chunk->next_serial);
-    /* Before the store can show it to anybody. */
+    /* Mark it unsettled before readers can see it in the store. */
     err = mutation_unsettled_add(core, chunk, op->serial, op->offset_bytes, end_bytes, now_ms);
     if (err != GFS_OK)
         return err;
@@ -190,7 +190,7 @@ static enum gfs_err append_full(struct mutation_core *core, struct mutation_chun
         return GFS_OK;
     }
     if (chunk->end_bytes >= chunk->chunk_size_bytes) {
-        /* What filled it may still be under way, and fail. */
+        /* The mutation that filled the chunk may still be in flight, and may fail. */
         if (chunk->unsettled.count > 0)
             return GFS_ERR_BUSY;
         op_reset(op, true);
@@ -234,8 +234,8 @@ static enum gfs_err append_new(struct mutation_core *core, struct mutation_chunk
     return err;
 }
 
-/* NO_DATA: room is kept, push. BUSY: what is left is kept for others. GFS_OK: the op ends as FULL.
- */
+/* NO_DATA: room is reserved, the client may push. BUSY: the rest is reserved for others. GFS_OK:
+ * the op ends as FULL. */
 static enum gfs_err append_ask(struct mutation_core *core, struct mutation_chunk *chunk,
                                struct mutation_op *op, uint64_t now_ms)
 {
@@ -352,7 +352,7 @@ static enum gfs_err apply_check(const struct mutation_op *op, uint64_t settled)
     return GFS_OK;
 }
 
-/* Those that waited for the one just begun. */
+/* Begins the held ops whose turn has come. */
 static void held_begin(struct mutation_core *core, struct mutation_chunk *chunk, uint64_t now_ms)
 {
     while (chunk->held && chunk->held->serial == chunk->next_serial) {
@@ -362,7 +362,7 @@ static void held_begin(struct mutation_core *core, struct mutation_chunk *chunk,
         if (held->err != GFS_OK) {
             held->chunk = NULL;
             mutation_effect_add(core, held, MUTATION_FINISH);
-            return; /* those behind it time out */
+            return; /* later ones time out */
         }
     }
 }
@@ -442,9 +442,9 @@ void mutation_local_done(struct mutation_core *core, struct mutation_op *op, enu
         op_finish(core, op, now_ms);
 }
 
-/* The master went on to a higher version; or the secondary is whole and had no room, or no data
- * any more; or the lease has outlived its tokens: the next version, of the same members, begins
- * anew. */
+/* Errors that do not blame the secondary: the master raised the version, the secondary is healthy
+ * but had no room or no longer had the data, or the lease outlived its tokens. The next version
+ * starts over with the same members. */
 static bool is_nobodys_fault(enum gfs_err err)
 {
     return err == GFS_ERR_STALE_VERSION || err == GFS_ERR_BUSY || err == GFS_ERR_NO_DATA ||

@@ -149,7 +149,7 @@ uint64_t mutation_settled_serial(const struct mutation_chunk *chunk)
     return first ? first - 1 : chunk->next_serial - 1;
 }
 
-/* A primary whose secondaries should hear of it. */
+/* Queues the chunk if we are primary and the secondaries lack its settled serial. */
 static void tell_check(struct mutation_core *core, struct mutation_chunk *chunk)
 {
     bool news = chunk->group && chunk->group->count > 0 &&
@@ -163,7 +163,7 @@ static void tell_check(struct mutation_core *core, struct mutation_chunk *chunk)
     }
 }
 
-/* After a change: `was` entries before it. */
+/* Call after a change; `was` is the number of entries before it. */
 static void unsettled_changed(struct mutation_core *core, struct mutation_chunk *chunk,
                               uint32_t was, uint64_t now_ms)
 {
@@ -253,7 +253,7 @@ void mutation_settle(struct mutation_core *core, uint64_t handle, uint32_t versi
     struct mutation_chunk *chunk = mutation_chunk_find(core, handle);
     uint64_t all_before = (uint64_t)version << 32;
 
-    /* A later version is being made, or we are not of this one. */
+    /* Ignore it if a later version is under way, or our replica has another version. */
     if (!chunk || chunk->version > version || !have->exists || have->version != version)
         return;
     if (serial >> 32 > version)
@@ -266,13 +266,13 @@ enum gfs_err mutation_doubt(struct mutation_core *core, uint64_t handle,
 {
     struct mutation_chunk *chunk = mutation_chunk_find(core, handle);
 
-    if (chunk) /* it has a session since: it knows better */
+    if (chunk) /* a session has begun since, with newer information */
         return GFS_OK;
     chunk = mutation_chunk_make(core, handle, now_ms);
     if (!chunk)
         return GFS_ERR_BUSY;
     mutation_session_begin(core, chunk, have->version, have);
-    chunk->broken = GFS_ERR_STALE_VERSION; /* only a later version can tell */
+    chunk->broken = GFS_ERR_STALE_VERSION; /* only a later version can settle it */
     return mutation_unsettled_add(core, chunk, have->serial, 0, UINT32_MAX, now_ms);
 }
 
@@ -281,7 +281,7 @@ enum gfs_err mutation_mixed(struct mutation_core *core, uint64_t handle,
 {
     struct mutation_chunk *chunk = mutation_chunk_find(core, handle);
     uint64_t serial = (uint64_t)have->version
-                      << 32; /* of this version's eve: any grant settles it */
+                      << 32; /* just before this version: any grant settles it */
     const struct unsettled *before = chunk ? &chunk->unsettled : NULL;
 
     if (before && before->count > 0 && before->entries[before->count - 1].serial >= serial)
@@ -426,7 +426,7 @@ enum gfs_err mutation_grant(struct mutation_core *core, const struct mutation_le
     }
     if (chunk->version != lease->version)
         mutation_session_begin(core, chunk, lease->version, have);
-    /* When a fence began the session, what was before it was not all on our disk yet. */
+    /* If a fence began the session, earlier writes may not have been on our disk then. */
     if (!chunk->group && chunk->end_bytes < have->length_bytes)
         chunk->end_bytes = have->length_bytes;
     if (!chunk->group && chunk->fresh)
@@ -440,7 +440,7 @@ enum gfs_err mutation_grant(struct mutation_core *core, const struct mutation_le
     chunk->chunk_size_bytes = lease->chunk_size_bytes;
     chunk->lease_expires_ms = lease->expires_ms;
     mutation_chunk_touch(core, chunk, now_ms);
-    /* The replicas were reconciled before: whatever older versions left open is settled. */
+    /* The replicas were reconciled before: all mutations of older versions are settled. */
     mutation_unsettled_upto(core, chunk, (uint64_t)lease->version << 32, now_ms);
     return GFS_OK;
 }

@@ -65,7 +65,7 @@ void unsettled_take_back(struct unsettled *unsettled, uint64_t serial)
     if (i == unsettled->count)
         return;
     if (unsettled_is_full(unsettled) && i == unsettled->count - 1) {
-        unsettled->entries[i].serial--; /* it may stand for others as well: they stay */
+        unsettled->entries[i].serial--; /* it may cover merged mutations: keep those */
         return;
     }
     memmove(unsettled->entries + i, unsettled->entries + i + 1,

@@ -1,12 +1,12 @@
 /*
- * unsettled: the mutations of one replica of which it is not known that every replica has them.
- * Floor 5, pure. Ordered by serial, which grows over versions too, so that one number settles:
+ * unsettled: a replica's mutations that are not yet known to be on every replica. Floor 5, pure.
+ * Ordered by serial, which grows over versions too, so one number marks all that are settled:
  *
  *    settled |  n+1     n+2     n+3   ...   the last one taken
  *            | [from,to) each; done: on every replica, but one before it is not
  *
- * A bounded row: when it is full on a secondary, what comes is joined to the last entry, which then
- * covers more bytes than need be for a while. Memory is held only while there is something.
+ * The array is bounded: when it is full on a secondary, new mutations are merged into the last
+ * entry, which then covers more bytes than needed for a while. An empty array holds no memory.
  */
 #ifndef CHUNKSERVER_UNSETTLED_H
 #define CHUNKSERVER_UNSETTLED_H
@@ -34,14 +34,14 @@ struct unsettled {
 
 void unsettled_release(struct unsettled *unsettled);
 bool unsettled_is_full(const struct unsettled *unsettled);
-/* serial: above all before it. NO_MEMORY. */
+/* serial must exceed all earlier ones. NO_MEMORY. */
 enum gfs_err unsettled_add(struct unsettled *unsettled, uint64_t serial, uint32_t from_bytes,
                            uint32_t to_bytes) GFS_MUST_CHECK;
 /* It will not be applied after all. */
 void unsettled_take_back(struct unsettled *unsettled, uint64_t serial);
 /* This one is on every replica. */
 void unsettled_done(struct unsettled *unsettled, uint64_t serial);
-/* All up to it are. */
+/* All mutations up to this serial are on every replica. */
 void unsettled_settle(struct unsettled *unsettled, uint64_t serial);
 bool unsettled_overlaps(const struct unsettled *unsettled, uint32_t from_bytes, uint32_t to_bytes);
 /* The first serial that is not settled; 0: there is none. */

@@ -1,11 +1,11 @@
 /*
- * window: the appends that a chunk knows, so that a retry gets its first try's offset and no record
- * is there twice (decision 12). Floor 5, pure. Held by the primary while it has the lease; the
- * store keeps the same on every replica, with the data.
+ * window: a chunk's recent appends, so that a retry gets its first try's offset and no record is
+ * there twice (decision 12). Floor 5, pure. Held by the primary while it has the lease; the store
+ * keeps the same on every replica, with the data.
  *
- * Of a producer the last GFS_APPEND_WINDOW sequences are kept. One that is older than those can not
- * be told from a new one: TOO_LATE. A producer never has more than that many unanswered, so only a
- * message that was on its way for very long meets it. Full: the chunk must be sealed.
+ * Each producer's last GFS_APPEND_WINDOW sequences are kept. An older one cannot be told from a new
+ * one: TOO_LATE. A producer never has more than that many unanswered, so this only hits a message
+ * that was delayed very long. When the window is full, the chunk must be sealed.
  */
 #ifndef CHUNKSERVER_WINDOW_H
 #define CHUNKSERVER_WINDOW_H
