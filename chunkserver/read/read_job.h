@@ -8,7 +8,7 @@
 #include "chunkserver/store/store.h"
 
 #define READ_PARKED_MAX        1024u
-#define READ_PARK_PRIMARY_MS   1000u /* until what is under way is everywhere */
+#define READ_PARK_PRIMARY_MS   1000u /* until writes in flight are on all replicas */
 #define READ_PARK_SECONDARY_MS 30u   /* until the primary has told us */
 
 struct read_job {

@@ -16,7 +16,7 @@ static void read_release(void *arg)
     store_read_release(arg);
 }
 
-/* Takes both. */
+/* Takes ownership of request and read. */
 static void read_answer(struct chunkserver *cs, struct rpc_request *request,
                         struct store_read *read)
 {
@@ -86,9 +86,9 @@ static void read_park(struct read_job *job)
 }
 
 /*
- * Control thread. What was read may hold bytes of mutations that are not on every replica. They
- * were unsettled before they could be read, so it is enough to look afterwards; what has settled
- * since may be shown.
+ * Control thread. The data read may include mutations that are not on every replica. They are
+ * marked unsettled before they become readable, so checking after the read is enough; those that
+ * have settled since may be returned.
  */
 static void read_gate(struct loop_task *task)
 {
@@ -100,7 +100,7 @@ static void read_gate(struct loop_task *task)
         read_park(job);
 }
 
-/* What one read tells of the disk, and of the chunk. */
+/* Updates the disk's and the chunk's read statistics. */
 static void read_note(struct read_job *job, enum gfs_err err, uint64_t took_us)
 {
     struct cs_reads *reads = &job->cs->reads;

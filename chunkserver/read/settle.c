@@ -36,7 +36,7 @@ static void settle_done(void *arg, const struct rpc_answer *answer)
     struct settle_call *call = arg;
     struct chunkserver *cs = call->cs;
 
-    /* A token that has ended stays so: the secondary asks the master for a round. */
+    /* An expired token is not worth a retry: the secondary asks the master for a round. */
     if (answer->err != GFS_OK && answer->err != GFS_ERR_TOKEN && !cs->closed) {
         for (size_t i = 0; i < call->count; i++)
             mutation_news_failed(cs->mutations, call->chunks[i].handle, call->chunks[i].version);
@@ -142,7 +142,7 @@ static void timer_fired(struct loop_timer *timer)
     cs_settled(cs);
 }
 
-/* end: all of them. */
+/* Answers parked reads that have settled or timed out; with `end`, all of them. */
 static void parked_check(struct chunkserver *cs, bool end)
 {
     struct read_job *job, *next;
@@ -219,7 +219,7 @@ void settle_doubt(struct chunkserver *cs)
             from = chunks[i].handle + 1;
             if (!chunks[i].unsettled)
                 continue;
-            /* Too many: the rest is as it was before there was this care. */
+            /* Out of sessions: the remaining chunks are served as if they were settled. */
             if (mutation_doubt(cs->mutations, chunks[i].handle, &have, loop_now_ms()) != GFS_OK)
                 count = 0;
         }
