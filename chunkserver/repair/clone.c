@@ -1,6 +1,6 @@
 /*
- * clone: a replica comes to be here, slice by slice, as the master asks for them. Control thread,
- * with jobs on storage threads.
+ * clone: builds a new replica here, one slice per request from the master. Control thread, with
+ * jobs on storage threads.
  *
  *   CLONE_CHUNK -> RECEIVE: our replica is incoming, made of a relative's blocks, if any   (store)
  *      -> DIGEST of some blocks of the source  (rpc)    <--+
@@ -9,12 +9,11 @@
  *      -> what is here is read again   (storage thread) ---+  has taken long
  *      -> answer
  *
- * The source goes on being written meanwhile, and blocks behind us may change: what is here at the
- * end is good enough only for a round's SYNC_CHUNK (sync.c), which finds what differs, and whose
- * ADOPT alone makes the replica good. So nothing has to be remembered: `places` only spares the
- * comparison of what was compared before, and after a restart we begin at the first block again,
- * fetching nothing twice. To be dropped at any moment: the master deletes the replica, or forgets
- * it.
+ * The source is still written meanwhile, so copied blocks may go stale. The result is only a base
+ * for a round's SYNC_CHUNK (sync.c), which fetches the differences; only its ADOPT makes the
+ * replica good. So no state has to be durable: `places` only avoids comparing blocks twice, and
+ * after a restart we begin at the first block again, fetching nothing twice. A clone may be
+ * abandoned at any time: the master deletes the replica, or forgets it.
  */
 #include <stddef.h>
 #include <stdlib.h>
@@ -65,7 +64,7 @@ static const Gfs__CloneChunkRequest *request_of(const struct clone *clone)
 
 /* ---- places ---- */
 
-/* NULL: a slice of the chunk, or of as many as may be, is under way. */
+/* NULL: this chunk already has a slice under way, or too many clones are running. */
 static struct clone_place *place_take(struct cs_clone *clones, uint64_t handle)
 {
     struct clone_place *best = NULL;
@@ -152,7 +151,7 @@ static void proved(struct loop_task *task)
         range_ask(clone);
 }
 
-/* Storage thread. The round compares what headers say: that the data is there is proved here. */
+/* Storage thread. The round compares only headers, so verify the data itself here. */
 static void prove(struct storepool_job *job)
 {
     struct clone *clone = (struct clone *)job;
@@ -235,7 +234,7 @@ static void range_told(void *arg, const struct rpc_answer *answer)
     on_storage_thread(clone, compare);
 }
 
-/* The source reads what it makes a digest of: not much more than there is budget for. */
+/* The source may read all blocks of a digest, so ask for little more than the budget allows. */
 static uint32_t range_blocks(const struct clone *clone)
 {
     uint64_t left = clone->pull.budget_bytes - clone->pull.fetched_bytes;

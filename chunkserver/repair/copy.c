@@ -51,7 +51,7 @@ void copy_serve(struct chunkserver *cs, struct rpc_request *take_request)
         cs_reply_error(cs, take_request, GFS_ERR_INVAL, NULL);
         return;
     }
-    /* What is being written has no fixed bytes to copy. */
+    /* A leased chunk may change during the copy. */
     if (mutation_is_leased(cs->mutations, msg->handle, loop_now_ms())) {
         cs_reply_error(cs, take_request, GFS_ERR_BUSY, "the chunk is leased");
         return;

@@ -20,8 +20,8 @@ static bool bit_is_set(const uint8_t *bits, uint32_t i)
     return bits && (bits[i / 8] & 1u << i % 8);
 }
 
-/* Never asked of a block behind the source's end. A bad block of ours has the CRC ~0, and so have
- * some good ones: they are fetched for nothing. */
+/* block must be within the source's length. Our bad blocks have the CRC ~0; a good one with that
+ * CRC is fetched needlessly. */
 static bool block_differs(const struct pull *pull, uint32_t block)
 {
     uint32_t i = block - pull->first_block;
@@ -87,8 +87,7 @@ static enum gfs_err run_store(struct pull *pull)
 
 /* ---- what the source sends ---- */
 
-/* The bytes must be those that the source gives the CRCs of: with this answer, and in its digest.
- */
+/* The bytes must match the CRCs in this reply and, with stands_still, in the digest. */
 static enum gfs_err run_take(struct pull *pull, const struct rpc_answer *answer)
 {
     const Gfs__ReadReply *reply = (const Gfs__ReadReply *)answer->msg;
@@ -222,10 +221,10 @@ enum gfs_err pull_take(struct pull *pull, uint32_t first_block, uint32_t count,
     return GFS_OK;
 }
 
-/* What cannot be read has the CRC ~0. */
+/* An unreadable block gets the CRC ~0. */
 enum gfs_err pull_compare(struct pull *pull)
 {
-    /* Of no blocks: 0 would be all of them. */
+    /* Ask for at least one block: a count of 0 means all. */
     return store_digest(pull->cs->store, pull->handle, 0, pull->first_block,
                         pull->count > 0 ? pull->count : 1, false, &pull->ours);
 }

@@ -7,8 +7,8 @@
  *   pull_run      READ from the source and REPAIR, run of blocks after run, until nothing differs
  * or budget_bytes are spent; then `done`                           (control thread)
  *
- * Holes of the source stay holes: of a block behind our end nothing is stored when the source has
- * nothing of it, either; ADOPT brings the length.
+ * Holes stay holes: a block past our end is not stored if it is a hole at the source; ADOPT sets
+ * the length.
  */
 #ifndef CHUNKSERVER_PULL_H
 #define CHUNKSERVER_PULL_H
@@ -24,7 +24,7 @@ struct pull {
     /* The caller's; handle, source and deadline_ms before pull_run. */
     struct chunkserver *cs;
     uint64_t handle;
-    uint32_t version; /* the least that the source must have */
+    uint32_t version; /* the source's minimum version */
     const char *source;
     const char *source_host;
     ProtobufCBinaryData token; /* for the source */
@@ -53,8 +53,8 @@ struct pull {
     enum gfs_err err;
 };
 
-/* A digest of the blocks from first_block on, `count` at most; 0: of all. PROTO; NO_MEMORY. What
- * was taken before is forgotten. */
+/* Takes the source's digest of up to `count` blocks (0: all) from first_block, replacing the
+ * previous one. PROTO, NO_MEMORY. */
 enum gfs_err pull_take(struct pull *pull, uint32_t first_block, uint32_t count,
                        const Gfs__DigestReply *reply) GFS_MUST_CHECK;
 enum gfs_err pull_compare(struct pull *pull) GFS_MUST_CHECK;

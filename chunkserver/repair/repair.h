@@ -1,7 +1,7 @@
 /*
- * repair: what makes a replica whole again or finds out that it is not: comparing (DIGEST), copying
- * from another replica (SYNC_CHUNK), new replicas (CLONE_CHUNK), copy on write (COPY_CHUNK), the
- * scrub. Door of chunkserver/repair. Floor 6.
+ * repair: finds and repairs damaged replicas: comparing (DIGEST), copying from another replica
+ * (SYNC_CHUNK), new replicas (CLONE_CHUNK), copy on write (COPY_CHUNK), the scrub.
+ * Door of chunkserver/repair. Floor 6.
  */
 #ifndef CHUNKSERVER_REPAIR_H
 #define CHUNKSERVER_REPAIR_H

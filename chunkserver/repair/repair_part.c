@@ -1,4 +1,4 @@
-/* The room's requests and its life, for chunkserver.c. */
+/* The room's request handlers and lifecycle hooks, for chunkserver.c. */
 #include "repair_inner.h"
 
 static const struct cs_handler handlers[] = {

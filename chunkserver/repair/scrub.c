@@ -4,7 +4,7 @@
 #include <string.h>
 
 #define SCRUB_SECOND_US 1000000u
-/* Time that was not used is made up for, but not more than so much. */
+/* Unused time is made up for, up to this much. */
 #define SCRUB_BURST_US 100000u
 
 void scrub_init(struct scrub *scrub, const struct scrub_options *options)
@@ -71,7 +71,7 @@ static void pass_pay(struct scrub *scrub, uint64_t bytes, uint64_t now_us)
 
 static void pass_next_chunk(struct scrub_pass *pass, uint64_t handle)
 {
-    pass->handle = handle + 1; /* of UINT64_MAX: no such handle is given out */
+    pass->handle = handle + 1; /* no overflow: handle UINT64_MAX is never given out */
     pass->block = 0;
     pass->chunks_done++;
     if (pass->chunks < pass->chunks_done)

@@ -11,7 +11,7 @@
 #include "scrub.h"
 
 #define SCRUB_ASKED_RATE   (256u << 20)
-#define SCRUB_BUSY_MS      100u /* the storage pool is full of what people wait for */
+#define SCRUB_BUSY_MS      100u /* retry delay while the storage pool is full */
 #define SCRUB_IDLE_MS      1000u
 #define SCRUB_SKIPS_MAX    256u /* in one step */
 #define SCRUB_MARKS_MAX    1024u
@@ -208,8 +208,8 @@ struct bad_task {
 };
 
 /*
- * The store marks a bad chunk with its next commit. The master is told when that is so, since what
- * it is told is the chunk's state then; or after a while, whatever it is.
+ * The store marks a bad chunk with its next commit. Reports carry the chunk's current state, so
+ * wait for the mark before telling the master, or until a timeout.
  */
 static void mark_add(struct chunkserver *cs, uint64_t handle)
 {
@@ -251,7 +251,7 @@ void cs_chunk_bad(struct chunkserver *cs, uint64_t handle)
     loop_post(cs->control.loop, &bad->task);
 }
 
-/* They are live. */
+/* The scrub options can change at run time. */
 static void take_options(struct cs_scrub *scrub)
 {
     const struct cs_options *options = scrub->cs->options;

@@ -11,9 +11,8 @@
  *
  * Nobody writes meanwhile: the version was raised and is not granted, and a lease would make us
  * refuse. Dying or failing anywhere leaves a replica that has some of the source's blocks and its
- * old serial: it is not made a member, and the next round compares again. What we take over may
- * vanish with the source, so nothing of the chunk is shown until the version, or a later one, is
- * granted.
+ * old serial: it is not made a member, and the next round compares again. The copied data may be
+ * lost with the source, so the chunk is not readable until the version, or a later one, is granted.
  */
 #include <stddef.h>
 #include <stdlib.h>
@@ -122,7 +121,7 @@ static void window_next(struct sync *sync)
     sync_submit(sync, STORE_OP_REPAIR);
 }
 
-/* The blocks are as the source's. */
+/* Runs once the blocks match the source's. */
 static void sync_step(struct sync *sync)
 {
     if (loop_now_ms() >= sync->request->deadline_ms || sync->cs->closed) {
@@ -175,7 +174,7 @@ static void compared(struct loop_task *task)
         pull_run(&sync->pull);
 }
 
-/* As store_window gives them. */
+/* The order in which store_window returns entries. */
 static int window_order(const void *a, const void *b)
 {
     const struct store_append *left = a, *right = b;
@@ -186,8 +185,8 @@ static int window_order(const void *a, const void *b)
 }
 
 /*
- * An append or write that only we know of was acknowledged to nobody, and its bytes will be others.
- * (We were ahead: then we are corrupt.) Length 0 says that it is not known.
+ * An append or write that only we have was never acknowledged, and its bytes will be replaced. (If
+ * we were ahead, we are corrupt.) Length 0 marks its entry as unknown.
  */
 static enum gfs_err window_unknow(struct sync *sync)
 {
@@ -211,7 +210,7 @@ static enum gfs_err window_unknow(struct sync *sync)
         free(entries);
         return extra ? GFS_ERR_NO_MEMORY : GFS_OK;
     }
-    /* The source's come behind them: what it knows counts. */
+    /* The source's entries come last, so they win. */
     if (sync->window_count > 0)
         memcpy(grown + extra, sync->window, sync->window_count * sizeof *grown);
     free(sync->window);
