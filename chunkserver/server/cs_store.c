@@ -14,7 +14,7 @@ enum gfs_err cs_store_open(const struct cs_options *options, const char *dir,
     const bool convert = options->convert[0] != '\0';
     struct store_missing missing = {0};
     const struct store_options store_options = {
-        /* What the push buffer let in, the queue takes: a write in turn is never refused. */
+        /* The queue holds all that the push buffer admits, so an ordered write is never refused. */
         .queue_max_bytes = options->push_buffer_bytes + CS_QUEUE_MARGIN,
         .data_log = convert ? options->convert : options->data_log,
         .data_db_max_bytes = options->data_db_max_bytes,

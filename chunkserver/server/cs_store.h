@@ -12,7 +12,7 @@ struct store;
 /* dir: the data directory, which the caller has locked. detail: at least CS_STORE_DETAIL_BYTES. */
 enum gfs_err cs_store_open(const struct cs_options *options, const char *dir,
                            struct store **ret_store, char *ret_detail) GFS_MUST_CHECK;
-/* Logs what the store has found. */
+/* Logs the damage that the store found. */
 void cs_store_tell_damage(size_t databases, size_t chunks);
 
 #endif

@@ -9,7 +9,7 @@
 struct delta_entry {
     uint64_t handle;
     bool taken;
-    bool again; /* marked while it was being told */
+    bool again; /* marked again while being reported */
     UT_hash_handle hh;
 };
 

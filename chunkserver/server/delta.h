@@ -1,8 +1,8 @@
 /*
- * delta: chunks that changed since the master last heard of them. Floor 5: pure, one thread.
- * One heartbeat is under way at a time: delta_take, then delta_acked or delta_failed. A chunk
- * marked again in between is told again. Too many: nothing is kept, and the caller begins a full
- * report (delta_overflowed).
+ * delta: chunks that changed since the master last heard of them. Floor 5: pure, one thread. One
+ * heartbeat is under way at a time: delta_take, then delta_acked or delta_failed. A chunk marked
+ * again in between is reported again. On overflow all marks are dropped, and the caller begins a
+ * full report (delta_overflowed).
  */
 #ifndef CHUNKSERVER_DELTA_H
 #define CHUNKSERVER_DELTA_H
@@ -27,7 +27,7 @@ void delta_mark(struct delta *delta, uint64_t handle);
 size_t delta_take(struct delta *delta, uint64_t *ret_handles, size_t max);
 void delta_acked(struct delta *delta);
 void delta_failed(struct delta *delta);
-/* A full report begins: what was marked before is in it. */
+/* A full report begins, which covers all earlier marks. */
 void delta_clear(struct delta *delta);
 bool delta_overflowed(const struct delta *delta);
 size_t delta_count(const struct delta *delta);

@@ -1,10 +1,9 @@
 /*
  * disk_watch: whether the disk still answers. Floor 5, pure: time is an argument.
  *
- * Three lanes: the committer, the storage threads, those of the background. A lane that has
- * something to do and has ended nothing for hang_ms hangs, and with it the disk. One slow read
- * beside others that end is no hang: it holds its thread and delays nobody. The disk is well again
- * when the lane moves.
+ * Three lanes: the committer, the storage threads, the background threads. If a lane has work and
+ * has finished nothing for hang_ms, the disk counts as hung. One slow read while others finish is
+ * not a hang: it blocks only its own thread. The hang ends when the lane makes progress.
  */
 #ifndef CHUNKSERVER_DISK_WATCH_H
 #define CHUNKSERVER_DISK_WATCH_H
@@ -23,7 +22,7 @@ struct disk_watch {
     uint64_t hang_ms;
     struct {
         uint64_t ended;    /* when last looked at */
-        uint64_t since_ms; /* the lane was idle, or moved, then */
+        uint64_t since_ms; /* when the lane was last idle or made progress */
     } lanes[DISK_WATCH_LANES];
 };
 

@@ -1,10 +1,9 @@
 /*
  * heat: which chunks are read most. Floor 5, pure: time is an argument; one thread, or a lock.
  *
- * A table of bounded size ("space saving"): a chunk that is not in it takes the place of the
- * coldest and begins with that one's score, since it may have been read as often unseen; so much of
- * its score is not sure, and is not told. Scores fade with HEAT_FADE_S, so what is told is an
- * average of about as long.
+ * A table of bounded size ("space saving"): a new chunk replaces the coldest one and inherits its
+ * score, since it may have been read that often unnoticed. The inherited part is uncertain and is
+ * not reported. Scores decay over HEAT_FADE_S, so reported rates are averages over about that time.
  */
 #ifndef CHUNKSERVER_HEAT_H
 #define CHUNKSERVER_HEAT_H

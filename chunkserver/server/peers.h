@@ -1,7 +1,7 @@
 /*
  * peers: how long other chunkservers take to answer, as a primary sees it: their disk, their link
- * and what lies between. Floor 5, pure: time is an argument. Bounded: who was not asked for longest
- * makes room. What is old fades within about ten seconds.
+ * and what lies between. Floor 5, pure: time is an argument. Bounded: the least recently used peer
+ * is evicted. Old samples decay within about ten seconds.
  */
 #ifndef CHUNKSERVER_PEERS_H
 #define CHUNKSERVER_PEERS_H
@@ -28,7 +28,7 @@ struct peer_told {
     uint32_t answer_ms;
 };
 
-/* An answer of it took so long, or did not come within that time. */
+/* Records how long the peer took to answer, or to time out. */
 void peers_note(struct peers *peers, const char *addr, uint64_t took_ms, uint64_t now_ms);
 /* Those that answered lately, at most max; returns how many. */
 size_t peers_tell(const struct peers *peers, uint64_t now_ms, struct peer_told *ret_told,

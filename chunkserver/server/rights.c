@@ -3,8 +3,7 @@
 #include "chunk.pb-c.h"
 #include "common/loop/loop.h"
 
-/* What the request names, and the token that came with it. False: it is none that could have one.
- */
+/* Extracts the request's chunk, version and token. False: this type carries no token. */
 static bool take_claim(const struct rpc_request *request, struct token_scope *ret_scope,
                        ProtobufCBinaryData *ret_token)
 {

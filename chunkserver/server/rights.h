@@ -10,15 +10,15 @@
 #include "common/rpc/rpc.h"
 #include "common/token/token.h"
 
-/* Whose tokens are to be checked. NULL: nobody's, without credentials (auth NULL) or while the
- * cluster is switching to them, when a master may have given none. */
+/* The subject whose tokens must be checked. NULL, no check: without credentials (auth NULL), or
+ * while the cluster is switching to them, when a master may not have issued tokens. */
 const struct auth_subject *rights_who(const struct auth *auth, const struct rpc_request *request);
-/* who: rights_who. TOKEN: he may not. Any thread. */
+/* who: from rights_who. TOKEN: not allowed. Any thread. */
 enum gfs_err rights_check(struct token_ring *tokens, const struct auth_subject *who,
                           const struct rpc_request *request) GFS_MUST_CHECK;
-/* The replica has this version by now: a token does for the one that it was made for, and up to its
- * version_over. A chunkserver's does for all later ones, since a chunk may be written while it is
- * copied. TOKEN. */
+/* Checks the token against the replica's current version. A token is valid from the version it was
+ * issued for up to its version_over. A chunkserver's token is valid for all later versions, since a
+ * chunk may be written while it is copied. TOKEN. */
 enum gfs_err rights_check_version(const struct auth_subject *who, const struct rpc_request *request,
                                   uint32_t version) GFS_MUST_CHECK;
 

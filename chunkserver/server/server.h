@@ -58,7 +58,7 @@ struct cs_net {
     struct rpc_client *client;
 };
 
-/* How we stand with the master. Control thread only, but for the first. */
+/* Our registration with the master. Control thread only, except for the first field. */
 struct cs_master {
     atomic_bool registered; /* any thread may look */
     bool calling;           /* a REGISTER or HEARTBEAT is under way */
@@ -68,7 +68,7 @@ struct cs_master {
     uint32_t failures;   /* since the last good answer */
     uint32_t refusals;   /* of REGISTERs, by leaders of refused_term */
     uint32_t refused_term;
-    uint64_t refused_until_ms; /* none in that term before */
+    uint64_t refused_until_ms; /* no REGISTER in that term before this time */
     uint32_t heartbeat_ms;
     uint32_t lease_ms;
     uint64_t beat_sent_ms;
@@ -85,7 +85,7 @@ struct cs_master {
 
 struct chunkserver;
 
-/* What follows from what masters say: cs_master.c. */
+/* Callbacks for the masters' replies: cs_master.c. */
 struct cs_masters_events {
     void (*leads)(struct chunkserver *cs, const char *addr);
     void (*all_foreign)(struct chunkserver *cs); /* this directory is of another cluster */
@@ -96,20 +96,20 @@ struct cs_masters {
     const struct cs_masters_events *events;
     struct masters list;
     bool pinged[MASTERS_MAX];
-    bool told[MASTERS_MAX]; /* that it is of another cluster */
-    bool was_known;         /* who leads */
-    bool told_old;          /* that there is only one of an earlier term */
+    bool told[MASTERS_MAX]; /* logged as belonging to another cluster */
+    bool was_known;         /* the leader was known */
+    bool told_old;          /* logged that a master has an old term */
     struct loop_timer timer;
-    struct loop *names; /* looks up those of --master; NULL: there are none */
+    struct loop *names; /* resolves the names in --master; NULL: there are none */
     bool naming;
     uint64_t named_ms;
 };
 
-/* What a master that follows was told. Control thread only. cs_shadow.c. */
+/* What a shadow master has been sent. Control thread only. cs_shadow.c. */
 struct cs_shadow {
     bool calling;
     bool registered;
-    bool reported; /* all that there was */
+    bool reported; /* the full report is sent */
     uint32_t heartbeat_ms;
     uint64_t next_ms;
     uint64_t report_from;
@@ -138,7 +138,7 @@ struct cs_settle {
     uint32_t parked_count;
 };
 
-/* What readers leave behind of each read. Any thread. */
+/* Statistics of reads. Any thread. */
 struct cs_reads {
     atomic_ullong count;
     atomic_ullong took_us;
@@ -165,9 +165,9 @@ struct chunkserver {
     struct rpc_stats *stats;       /* any thread: requests; NULL: nobody counts */
     struct rpc_slow slow;          /* any thread */
     struct audit *audit;           /* any thread; the program's; NULL: nothing is recorded */
-    char labels[LABEL_LIST_BYTES]; /* constant: those that masters are told */
-    struct token_ring *tokens;     /* any thread: by which clients' tokens are checked */
-    struct seal_box *key_box;      /* in which their keys come; NULL without a credential */
+    char labels[LABEL_LIST_BYTES]; /* constant: as reported to masters */
+    struct token_ring *tokens;     /* any thread: keys to check clients' tokens */
+    struct seal_box *key_box;      /* decrypts those keys; NULL without a credential */
     uint32_t conn_below;           /* see descriptors.h; 0: not limited */
     const char *congestion;        /* of TCP; NULL: the system's */
     char advertise[ADDR_TEXT_MAX_BYTES];
@@ -204,7 +204,7 @@ struct chunkserver {
     uint32_t sync_count;    /* SYNC_CHUNKs under way */
     struct loop_timer tick;
     uint64_t drain_until_ms; /* 0: not draining */
-    bool closed;             /* `stopped` was told: nothing is begun any more */
+    bool closed;             /* `stopped` was called: no new work starts */
 };
 
 /* One kind of request and who serves it. */
@@ -238,16 +238,16 @@ void cs_reply(struct chunkserver *cs, struct rpc_request *take_request,
 void cs_reply_empty(struct chunkserver *cs, struct rpc_request *take_request);
 void cs_reply_error(struct chunkserver *cs, struct rpc_request *take_request, enum gfs_err err,
                     const char *detail);
-/* What a master's answer means: that of a leader of the past is none. */
+/* The error of a master's answer; a success from another term becomes NOT_LEADER. */
 enum gfs_err cs_answer_err(const struct chunkserver *cs, const struct rpc_answer *answer);
-/* The loop of ours that this is, and what leaves from it. */
+/* The cs_net that owns this loop. */
 struct cs_net *cs_net_of(struct chunkserver *cs, const struct loop *loop);
 /* Control thread. Before a mutation is given to the store: readers must be able to see that it is
  * unsettled. */
 void cs_unsettled_note(struct chunkserver *cs);
 /* Any thread: tell the master about this chunk with the next heartbeat. */
 void cs_chunk_changed(struct chunkserver *cs, uint64_t handle);
-/* Control thread: nothing is begun any more, `stopped` is told. */
+/* Control thread: starts no new work and calls `stopped`. */
 void cs_stop(struct chunkserver *cs);
 /* Control thread: stop the process, it cannot go on. */
 void cs_give_up(struct chunkserver *cs);

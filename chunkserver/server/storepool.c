@@ -72,7 +72,8 @@ static struct storepool_job *ahead_take(struct storepool *pool)
 
 /*
  * Waking a thread costs as much as a read from memory. So one is woken at a time, and wakes the
- * next before it begins a job that may block. The lock is let go first, or it would wait for that.
+ * next before it begins a job that may block. Unlock first, or the woken thread would block on the
+ * lock.
  */
 static void unlock_and_wake(struct storepool *pool)
 {

@@ -5,9 +5,9 @@
  * threads (at least one): a chunk whose disk is slow does not make the others wait. With one thread
  * it is the sequential server.
  *
- * Jobs of the background (copies for other servers, the scrub) have threads of their own, a quarter
- * as many and at least one, which get the processor when the others leave it: they take no thread
- * away, and go on however many others there are.
+ * Background jobs (copies for other servers, the scrub) have their own low-priority threads, a
+ * quarter as many and at least one: they never occupy a foreground thread, and make progress under
+ * any load.
  */
 #ifndef CHUNKSERVER_STOREPOOL_H
 #define CHUNKSERVER_STOREPOOL_H
@@ -26,7 +26,7 @@ struct storepool;
 
 struct storepool_job {
     void (*fn)(struct storepool_job *job); /* on a pool thread; the job is the caller's again */
-    void (*dropped)(struct storepool_job *job); /* see storepool_drop; NULL: it waits on */
+    void (*dropped)(struct storepool_job *job); /* see storepool_drop; NULL: stays queued */
     uint64_t key;                               /* 0: none */
     bool background;
     struct storepool_job *next; /* the pool's */
@@ -36,9 +36,9 @@ enum gfs_err storepool_new(size_t thread_count, size_t queue_max,
                            struct storepool **ret_pool) GFS_MUST_CHECK;
 /* Runs what is queued, joins the threads. NULL is fine. */
 void storepool_free(struct storepool *pool);
-/* Those that no thread has begun get `dropped` instead of fn, on this thread. */
+/* Queued jobs get `dropped` called instead of fn, on this thread. */
 void storepool_drop(struct storepool *pool);
-/* Jobs submitted and ended; those of the background by themselves, so that they hide no hang. */
+/* Jobs submitted and finished; background jobs count separately, so they cannot mask a hang. */
 #define STOREPOOL_LANES 2u
 void storepool_progress(struct storepool *pool, struct disk_lane ret_lanes[STOREPOOL_LANES]);
 /* BUSY: the queue is full; fn will not be called. */

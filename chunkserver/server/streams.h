@@ -4,7 +4,7 @@
  *
  * Requests of one reader overtake each other, so order is judged by density: most of what lies
  * between the first and the last byte of a run has been read. A client that spreads its requests
- * over the replicas makes no such run, and nobody reads ahead what another server will send.
+ * over the replicas makes no such run, so we do not read ahead data that another server will send.
  */
 #ifndef CHUNKSERVER_STREAMS_H
 #define CHUNKSERVER_STREAMS_H
@@ -28,7 +28,7 @@ struct streams {
     struct streams_run runs[STREAMS_MAX];
 };
 
-/* Notes a read within a chunk. Returns how many bytes behind it are worth reading ahead now. */
+/* Notes a read within a chunk. Returns how many bytes after it are worth reading ahead now. */
 uint32_t streams_note(struct streams *streams, uint64_t handle, uint32_t offset_bytes,
                       uint32_t length_bytes, uint32_t chunk_length_bytes);
 

@@ -1,4 +1,4 @@
-/* How the disk does. See the header. */
+/* Disk health. See the header. */
 #include "vitals.h"
 
 #include <stdio.h>
@@ -35,11 +35,12 @@ void vitals_see(struct vitals *vitals, const struct vitals_sums *sums, uint64_t 
     add(&vitals->commits, left, last->commits, sums->commits);
     add(&vitals->commits_us, left, last->commits_us, sums->commits_us);
     add(&vitals->errors, left_of(passed_ms, VITALS_ERRORS_FADE_MS), last->errors, sums->errors);
-    /* A little fades between three that follow each other. */
+    /* The 0.5 allows for the decay between three errors in a row. */
     vitals->bad = vitals->errors > (vitals->bad ? VITALS_ERRORS_FEW : VITALS_ERRORS_MANY - 0.5);
     vitals->read_ms = sums->reads > last->reads ? now_ms : vitals->read_ms;
     vitals->commit_ms = sums->commits > last->commits ? now_ms : vitals->commit_ms;
-    /* While nothing comes an average stays as it was: an idle disk is not slow for its past. */
+    /* Without samples an average never changes: reset it, so that an idle disk does not look
+     * slow. */
     if (now_ms - vitals->read_ms >= VITALS_IDLE_MS)
         vitals->reads = vitals->reads_us = 0;
     if (now_ms - vitals->commit_ms >= VITALS_IDLE_MS)

@@ -1,10 +1,10 @@
 /*
- * vitals: how the disk does: what reads and commits take, whether it is failing, and why. Floor 5,
+ * vitals: disk health: read and commit latency, whether the disk is failing, and why. Floor 5,
  * pure: time is an argument.
  *
- * Failing is a disk that hangs, one whose writes or syncs have failed (the store never tries
- * again), and one of which VITALS_ERRORS_MANY reads failed within about a minute. One that could be
- * read again since is well again when these have faded.
+ * A disk is failing if it hangs, if a write or sync has failed (the store never retries), or if
+ * VITALS_ERRORS_MANY reads failed within about a minute. In the last case it counts as healthy
+ * again once the error count has decayed.
  */
 #ifndef CHUNKSERVER_VITALS_H
 #define CHUNKSERVER_VITALS_H
@@ -17,7 +17,7 @@
 #define VITALS_ERRORS_MANY  3u
 #define VITALS_ERRORS_FEW   1u
 
-/* All but the last two: in all, so far. */
+/* Running totals, except for the last two fields. */
 struct vitals_sums {
     uint64_t reads, reads_us;
     uint64_t commits, commits_us;
