@@ -1,18 +1,19 @@
 /*
- * store: replicated chunks on one disk, in LevelDB. Door of chunkserver/store.
+ * store: replicated chunks on one disk: the data in a log of LevelDBs or segment files, the index
+ * in LevelDB. Door of chunkserver/store.
  *
  *        writers (any thread)                    readers (storage threads)
  *              | store_submit                        | store_read
  *        [ commit queue, bounded ]              index: (handle, block) -> data key
  *              | one committer thread               |
- *        data log: append-only LevelDBs, sync=1 <----+ pinned iterator values
+ *        data log: LevelDBs or segments, sync=1 <----+ pinned records
  *              | after each commit
- *        index LevelDB, unsynced; rebuilt from the data log behind its watermark
+ *        index LevelDB, unsynced; rebuilt from the log records after its watermark
  *
- * Ordering: mutations of one chunk become durable and visible in the order of store_submit.
- * Every completed submit is on stable storage. After an IO error of a sync the store fails for
- * good: every later submit gets GFS_ERR_IO. What lacks space, descriptors or memory gets that error
- * (in doubt: it may come true later, before anything submitted later), and the store goes on.
+ * Ordering: mutations of one chunk become durable and visible in the order of store_submit. Every
+ * completed submit is on stable storage. After an IO error of a sync the store fails for good:
+ * every later submit gets GFS_ERR_IO. A mutation that runs out of space, descriptors or memory gets
+ * that error, and the store goes on; it may still take effect later, before any later submit.
  * Thread-safe throughout unless said otherwise.
  */
 #ifndef CHUNKSERVER_STORE_H
@@ -27,7 +28,8 @@
 
 /* The file that a store has from its first open on. */
 #define STORE_FORMAT_NAME "FORMAT"
-/* An operator's file: the next open gives up missing data databases, and removes it. */
+/* Created by an operator: the next open accepts the loss of missing data databases, and removes
+ * this file. */
 #define STORE_ACCEPT_LOSS_NAME "accept-loss"
 
 struct store;
@@ -39,16 +41,16 @@ struct store_missing {
 };
 
 struct store_options {
-    const char *data_log;       /* what new data databases are kept on. NULL, "": as the last one */
-    uint64_t queue_max_bytes;   /* commit queue; full means BUSY. 0: 64 MiB */
-    uint64_t batch_bytes;       /* aim of one commit. 0: 1 MiB */
-    uint64_t data_db_max_bytes; /* a data database is sealed at this size. 0: 4 GiB */
-    uint64_t data_dbs_open;     /* at most, but for those in use. 0: by the limit on open files */
+    const char *data_log;        /* medium of new data databases. NULL, "": same as the last one */
+    uint64_t queue_max_bytes;    /* commit queue; full means BUSY. 0: 64 MiB */
+    uint64_t batch_bytes;        /* aim of one commit. 0: 1 MiB */
+    uint64_t data_db_max_bytes;  /* a data database is sealed at this size. 0: 4 GiB */
+    uint64_t data_dbs_open;      /* at most, but for those in use. 0: by the limit on open files */
     uint64_t write_buffer_bytes; /* LevelDB's, of a data database. 0: 64 MiB */
     uint64_t free_min_bytes;     /* below this much free space the store is read-only. 0: 1 GiB */
     uint64_t unsettled_ms;       /* see store_chunk. 0: 10 s */
-    /* The watermark moves after so much: replay at the next open is bounded by it, and so are the
-     * data logs' gaps to be explained. 0: 256 MiB */
+    /* The watermark advances after this many bytes, which bounds the replay at the next open and
+     * the gaps in the log that recovery must explain. 0: 256 MiB */
     uint64_t replay_max_bytes;
     bool sync; /* false only in the power-cut rig, to show what is lost */
     /* From the open on, all data on another medium than data_log is moved there: see
@@ -69,7 +71,7 @@ struct store_chunk {
     uint64_t serial; /* of the last mutation */
     bool corrupt;    /* a record of it is known to be gone or bad */
     bool appended;   /* it has an append window */
-    bool incoming;   /* a copy in the making: neither read nor written until ADOPT */
+    bool incoming;   /* an incomplete copy: neither read nor written until ADOPT */
     /* Touched within unsettled_ms before the crash or stop, and no version set since the open:
      * whether every replica has its last mutations is not known. */
     bool unsettled;
@@ -92,7 +94,7 @@ struct store_stat {
     uint64_t lost_pages;  /* of tables, by this process; see kv_fault.h */
     uint64_t open_databases;
     uint64_t late_databases; /* found damaged and set aside since the open */
-    uint64_t late_chunks;    /* marked for that, beside those that readers found */
+    uint64_t late_chunks;    /* marked corrupt for that, besides those readers found */
 };
 
 /* What opening found; from then on it does not change. */
@@ -104,8 +106,8 @@ struct store_damage {
 
 struct store_conversion {
     bool ended;
-    /* Of the end. NO_SPACE: the disk has less than need_bytes, or became full. CORRUPT: what could
-     * be read was moved, and databases that are damaged are left. IO: the store has failed. */
+    /* The result. NO_SPACE: the disk has less than need_bytes, or filled up. CORRUPT: readable data
+     * was moved, damaged databases remain. IO: the store has failed. */
     enum gfs_err err;
     size_t databases;    /* that were on another medium */
     size_t moved;        /* of them */
@@ -122,16 +124,16 @@ enum store_op {
     STORE_OP_SEAL,   /* length_bytes becomes the chunk's length, the new bytes are zeros; serial */
     STORE_OP_REPAIR, /* whole blocks (the last may be short) are replaced; the rest stays as it is
                       */
-    /* Ends a repair: serial and length_bytes (what is behind it is cut) are taken over, and the
-     * chunk is neither corrupt nor incoming any more. */
+    /* Ends a repair: sets serial and length_bytes (truncating the rest), and clears corrupt and
+     * incoming. */
     STORE_OP_ADOPT,
-    /* Makes the chunk at `version` of all of `source`, which must be at from_version: index entries
-     * and append window, no data. There already, copied from it, at `version`: OK. result.serial is
-     * the source's. */
+    /* Creates the chunk at `version` as a copy of `source`, which must be at from_version. Copies
+     * index entries and the append window, no data. OK if that copy already exists at `version`.
+     * result.serial is the source's. */
     STORE_OP_COPY,
-    /* The chunk becomes incoming: REPAIRs and an ADOPT are to make it whole. A missing one is made
-     * at `version`, empty, or of the blocks of `source` if that is not 0; BUSY: that is too much
-     * for one copy. EXISTS: it is good, and not older than `version`. */
+    /* Marks the chunk incoming, for REPAIRs and an ADOPT to complete. A missing chunk is created at
+     * `version`: empty, or from the blocks of `source` if that is not 0 (BUSY: too many extents for
+     * one copy). EXISTS: the chunk is good and not older than `version`. */
     STORE_OP_RECEIVE,
 };
 
@@ -167,7 +169,7 @@ struct store_mutation {
     uint64_t
         producer; /* WRITE: of an append, 0: none. Kept in the chunk's append window with the */
     uint64_t sequence; /* data, in one commit; of a producer the last GFS_APPEND_WINDOW are kept */
-    bool once;         /* WRITE with a producer: no append, only to be known in a retry */
+    bool once;         /* WRITE with a producer: not an append, only detects retries */
     uint64_t source;   /* COPY, RECEIVE: the handle it is made of */
     uint64_t family;   /* RECEIVE of a missing chunk, not made of `source`: see store_relative */
     const struct store_append *window; /* REPAIR, which then may have no pieces, and ADOPT */
@@ -184,8 +186,8 @@ struct store_mutation {
     void *arg;
     struct store_mutation *next; /* the store's, while submitted */
     struct store_chunk result;   /* the chunk after it, on success */
-    uint32_t commit_us;          /* how long its batch took, from its begin on, and of that... */
-    uint32_t sync_us;            /* ...to be durable */
+    uint32_t commit_us;          /* total time of its batch */
+    uint32_t sync_us;            /* the part of that spent on the sync */
 };
 
 /* Opens (or makes) the store in directory `path`, replays the tail of its log, starts its thread.
@@ -202,7 +204,7 @@ enum gfs_err store_submit(struct store *store, struct store_mutation *mutation) 
 
 /*
  * A read result: pieces in order, each within one block, pointing at memory that stays valid
- * (pinned LevelDB values, or a static zero block for holes) until store_read_release.
+ * (pinned records, merge buffers, or a static zero block for holes) until store_read_release.
  */
 struct store_read;
 struct store_read_info {
@@ -229,21 +231,21 @@ void store_read_release(struct store_read *read);
 /* State of one chunk, from memory: never blocks. NO_CHUNK. */
 enum gfs_err store_chunk_get(struct store *store, uint64_t handle,
                              struct store_chunk *ret_chunk) GFS_MUST_CHECK;
-/* Chunks that were copied from each other, on whatever server, have one family: the handle of the
- * first of them. One of it that is here and good, for `handle` to be made of: the last that was
- * made before it, else the first after it; 0: there is none. Never blocks. */
+/* Chunks copied from each other, on any server, form a family, named by the first one's handle.
+ * Returns a good local member to build `handle` from: the nearest older one, else the nearest newer
+ * one; 0: none. Never blocks. */
 uint64_t store_relative(struct store *store, uint64_t family, uint64_t handle);
 /* Up to max chunks with a handle >= from, in order. Returns how many. Never blocks. */
 size_t store_list(struct store *store, uint64_t from, struct store_chunk *ret_chunks, size_t max);
 /* From memory (free space is refreshed about once a second): never blocks. */
 void store_stat(struct store *store, struct store_stat *ret_stat);
 struct store_damage store_damage(const struct store *store);
-/* With `convert`: how far that is. Whatever ends it, nothing is lost, and the next one goes on. */
+/* With `convert`: the progress. An interruption loses nothing, and the next run resumes. */
 struct store_conversion store_conversion(struct store *store);
-/* Of the data log's synced commits. */
+/* Latencies of the data log's synced commits. */
 const struct metrics_times *store_commit_times(const struct store *store);
-/* While held, all that has been written since is in doubt after a crash, however long ago: there
- * are mutations of which the caller does not know whether every replica has them. Never blocks. */
+/* While held, everything written since counts as unsettled after a crash, however old. For when the
+ * caller has mutations that may not be on every replica. Never blocks. */
 void store_hold_settled(struct store *store, bool hold);
 /* Waits until everything submitted before is durable. Blocks. */
 enum gfs_err store_sync(struct store *store) GFS_MUST_CHECK;
@@ -262,11 +264,11 @@ struct store_digest {
 };
 /*
  * CRC-32C of each block from first_block, at most count (0: all), of a chunk of at least
- * min_version. From the headers of the records where a block is stored whole, else read; of a
- * corrupt chunk all are read. verify: every byte is read and checked. CORRUPT: a block's record is
- * gone or bad; the chunk is then marked corrupt and ret_digest->bad_block set, crcs NULL. Without
- * verify a bad block that was read gets the CRC ~0 and is no error. BUSY: it is cut again and again
- * meanwhile. Blocks: storage threads only.
+ * min_version. The CRC comes from the record's header if one record holds the whole block; other
+ * blocks, and all blocks of a corrupt chunk, are read. verify: every byte is read and checked.
+ * CORRUPT: a block's record is gone or bad; the chunk is then marked corrupt and
+ * ret_digest->bad_block set, crcs NULL. Without verify a bad block that was read gets the CRC ~0
+ * and is no error. BUSY: the chunk kept being truncated meanwhile. Blocks: storage threads only.
  */
 enum gfs_err store_digest(struct store *store, uint64_t handle, uint32_t min_version,
                           uint32_t first_block, uint32_t count, bool verify,

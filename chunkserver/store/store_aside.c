@@ -1,7 +1,7 @@
 /*
  * Databases that the start did not open. The keeper opens one a second, so that damage is found
- * without a reader. Whoever finds it, the rest is as in recovery: every chunk with bytes in the
- * database is marked, and only when that is durable the database gets its other name.
+ * without a reader. Damage is then handled as in recovery: every chunk with bytes in the database
+ * is marked corrupt, and the database is renamed only once the marks are durable.
  */
 #include "store_impl.h"
 
@@ -65,7 +65,7 @@ static bool step_mark(struct store *store, const struct aside_walk *walk)
     return marked == walk->found_count;
 }
 
-/* What is broken off begins again at the next look, or after the next start. */
+/* If interrupted, this starts over at the keeper's next check, or after a restart. */
 static void db_give_up(struct store *store, struct store_db *db)
 {
     struct aside_walk walk = {.db = db};

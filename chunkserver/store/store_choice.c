@@ -1,6 +1,6 @@
 #include "store_choice.h"
 
-#define STORE_SHARE_EASY 0.5 /* of it lives: worth the rewrite at any time */
+#define STORE_SHARE_EASY 0.5 /* live share up to which a rewrite always pays */
 #define STORE_SHARE_HARD 0.9 /* worth it when space is short, or nobody is kept waiting */
 
 uint64_t store_choice_live(const struct store_choice_db *db)

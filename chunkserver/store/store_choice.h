@@ -1,10 +1,10 @@
 /*
  * store_choice: which database to empty, if any. Pure. Floor 5.
  *
- * Emptying one costs a rewrite of what lives in it, and gives the rest. So it is done when at most
- * half lives; when space is short, or when nobody writes and the whole takes a fifth more than what
- * lives, also for less. Then the database that is appended to is no exception: it is closed first.
- * What lives must fit into the free space, or the work would not come to its end.
+ * Emptying a database means rewriting its live data, and frees the rest. So it is done when at most
+ * half is live. A fuller one also qualifies when space is short, or when nobody writes and the
+ * total exceeds the live data by a fifth; then so does the active database, which is closed first.
+ * The live data must fit into the free space, or the work could not finish.
  *
  *   at rest:  total <= 1.2 * live + STORE_CHOICE_SLACK_BYTES
  */

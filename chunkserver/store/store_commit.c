@@ -1,13 +1,14 @@
 /*
- * The committer: one thread that turns what waits into one synced batch after another.
+ * The committer: one thread that turns queued work into one synced batch after another.
  *
  *      gather -> stage (judge, write records) -> commit (sync) -> apply to the delta
  *             -> publish (index, table; under the publish lock) -> done callbacks
  *
  * Nothing is visible to readers before it is durable. When a commit fails nothing of it was
- * published, and its records are cut off by the name of the next database. When the index fails the
- * records are durable but unseen: recovery would bring them in, and so does the committer when it
- * was only space or descriptors that lacked. Until then it takes nothing on, and reads go on.
+ * published, and its records are cut off by the name of the next database. When the index write
+ * fails the records are durable but not visible. Recovery would apply them, and so does the
+ * committer if the error was only a lack of space or descriptors. Until then it refuses new work,
+ * and reads go on.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -17,12 +18,12 @@
 
 /* A delete of 64 MiB counts as a write of 256 KiB. */
 #define STORE_DELETE_WEIGHT 256
-/* What a record counts for the watermark beside its data, so that replay is bounded in records. */
+/* Each record adds this to the watermark's byte count, so replay is bounded in records too. */
 #define STORE_RECORD_WEIGHT_BYTES 1024
-/* After a small batch that was not alone the next one waits a moment for company: fewer syncs. */
+/* After a small batch of several mutations, wait briefly for more: fewer syncs. */
 #define STORE_GATHER_US    500u
 #define STORE_GATHER_BYTES (128u << 10)
-/* What opening the index again may take: its log goes into tables. */
+/* Free space needed to reopen the index, which turns its log into tables. */
 #define STORE_MEND_BYTES (24u << 20)
 
 static bool batch_has_room(const struct store *store, uint64_t bytes)
@@ -47,7 +48,7 @@ static bool has_to_be_first(const struct store *store, const struct store_mutati
 }
 
 /*
- * The next thing to stage: tasks first, they are few. None behind a mutation of the same batch: a
+ * The next thing to stage: tasks first, they are few. Never after a mutation of the same batch: a
  * rewrite compares extents, which change only when the batch is applied. False when nothing waits.
  */
 static bool queue_take(struct store *store, struct store_item *ret_item, uint64_t *bytes)
@@ -175,7 +176,7 @@ static enum gfs_err batch_show(struct store *store)
 
 static enum gfs_err batch_apply(struct store *store)
 {
-    /* The index names also a database without data, so that a start can miss it. */
+    /* List even an empty database in the index, so that a start notices if it is missing. */
     store_delta_touch(&store->delta, store->log.active);
     for (size_t i = 0; i < store->record_count; i++) {
         enum gfs_err err = store_delta_blocks(&store->delta, &store->records[i]);
@@ -306,14 +307,14 @@ static void batch_done(struct store *store, enum gfs_err err)
     pthread_mutex_unlock(&store->queue_lock);
 }
 
-/* Answers what waits, without a look at it. */
+/* Fails queued items with err, without staging them. */
 static void batch_refuse(struct store *store, enum gfs_err err)
 {
     uint64_t bytes = 0;
     struct store_item item;
     while (store->item_count < STORE_BATCH_ITEMS_MAX && queue_take(store, &item, &bytes))
         store->items[store->item_count++] = item;
-    store->crowded_count = 0; /* found again by those who write there */
+    store->crowded_count = 0; /* later writes to these blocks find them again */
     batch_done(store, err);
 }
 

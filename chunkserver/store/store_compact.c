@@ -11,8 +11,8 @@
  *   4 the committer takes it out of the set; when the last reader has let go it is removed
  *
  * A crash anywhere leaves the database, or nothing that is needed. No new reference to it can
- * arise: writes refer to new records, and a copy only to what its source refers to; copies made
- * during a pass make it count as not clean.
+ * arise: writes refer to new records, and a copy only to its source's records; a copy made during a
+ * pass forces another pass.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -24,11 +24,11 @@
 #define STORE_COMPACT_PASSES     16
 #define STORE_COMPACT_WINDOW     4  /* rewrites in flight: paced by the commits they wait for */
 #define STORE_COMPACT_WINDOW_LOW 16 /* when space is short */
-#define STORE_COMPACT_WINDOW_ALL 64 /* when that is all there is to do */
-/* One that could not be emptied, for it is damaged, say, is not tried again for so long: others
- * have space to give, too. */
+#define STORE_COMPACT_WINDOW_ALL 64 /* during a conversion */
+/* A database that could not be emptied (damaged, say) is skipped for this long, so that others get
+ * their turn. */
 #define STORE_COMPACT_REST_US 10000000u
-/* Beside readers and writers, unless space is short. */
+/* Rate limit while there are readers or writers, unless space is short. */
 #define STORE_COMPACT_BUSY_BYTES_S (16u << 20)
 
 struct store_compact {
@@ -89,7 +89,7 @@ static void inflight_wait(struct store_compact *compact, unsigned below)
     pthread_mutex_unlock(&compact->lock);
 }
 
-/* Others go first: when they were at work since the last rewrite, this one waits its time. */
+/* Throttles the rewrite if there were reads or writes since the last one. */
 static void others_first(struct store_compact *compact, uint32_t bytes)
 {
     struct store *store = compact->store;
@@ -129,8 +129,8 @@ static bool in_db(const struct store_compact *compact, uint64_t seq)
     return seq >= compact->db->first_seq && seq <= compact->db->upto_seq;
 }
 
-/* A corrupt chunk is not worth moving: it is repaired from elsewhere. But where all chunks move,
- * the good blocks of this one may be the last of their kind. */
+/* A corrupt chunk is not worth moving: it is repaired from elsewhere. But a conversion moves it
+ * too: its good blocks may be the last copies. */
 static bool is_worth_moving(const struct store *store, const struct store_entry *entry)
 {
     return !(entry->flags & STORE_ENTRY_CORRUPT) || store->opts.convert;
@@ -183,7 +183,7 @@ static enum gfs_err block_move(struct store_compact *compact, uint64_t handle, u
     return GFS_OK;
 }
 
-/* The record moves once for all of these that refer to it. */
+/* Moves the record once for all of these chunks that refer to it. */
 static enum gfs_err handles_move(struct store_compact *compact, const struct store_record *record,
                                  const uint64_t *handles, size_t count)
 {
@@ -191,7 +191,7 @@ static enum gfs_err handles_move(struct store_compact *compact, const struct sto
     bool alike = true;
     enum gfs_err err = store_share_make(compact->store, record, handles, count, &alike, &task);
     if (err == GFS_OK && task != NULL && !alike) {
-        /* What the blocks have beside it may be on its way. */
+        /* Moves of the blocks' other records may be in flight: wait, then look again. */
         store_share_free(task);
         task = NULL;
         inflight_wait(compact, 1);
@@ -245,7 +245,7 @@ static enum gfs_err scan_each(struct store_compact *compact, store_compact_each 
         return err;
     while ((err = store_scan_next(&scan, &record)) == GFS_OK || err == GFS_ERR_CORRUPT) {
         if (err == GFS_ERR_CORRUPT)
-            continue; /* its block fails to be read, if it lives */
+            continue; /* if its block is live, reading it will fail */
         compact->store->glance(compact->store);
         err = each(compact, &record);
         if (err == GFS_OK && compact_stopped(compact))
@@ -265,7 +265,7 @@ static enum gfs_err write_each(struct store_compact *compact, const struct store
     return record->kind == STORE_RECORD_WRITE ? record_move(compact, record) : GFS_OK;
 }
 
-/* One that is being made is seen with its source, wholly or not at all. */
+/* Under the publish lock, so a copy in progress is seen entirely or not at all. */
 static uint64_t copies_seen(struct store *store)
 {
     pthread_rwlock_rdlock(&store->publish);
@@ -295,18 +295,18 @@ static enum gfs_err blocks_move(struct store_compact *compact)
 
 /* ---- what is not data ------------------------------------------------------------------------ */
 
-/* The data goes on elsewhere; what must outlive the database is that the append is known. */
+/* The data is moved separately; only the append's window entry must be carried on. */
 static void append_only(struct store_record *record)
 {
     if (record->kind == STORE_RECORD_WRITE)
         record->data_crc = record->chunk_length - record->offset_bytes;
     record->kind = STORE_RECORD_APPEND;
     record->length_bytes = 0;
-    /* What has made the chunk good since may not be carried on. */
+    /* Clear these: the later record that made the chunk good may not be carried on. */
     record->flags &= ~(uint32_t)(STORE_RECORD_CORRUPT | STORE_RECORD_INCOMING);
 }
 
-/* Of a producer only the last ones are known. */
+/* Only each producer's latest appends are in the window. */
 static bool is_known_append(struct store *store, const struct store_record *record)
 {
     const struct store_index_append append = {.handle = record->handle,
@@ -460,8 +460,7 @@ enum gfs_err store_compact_db(struct store *store, struct store_set *set, struct
 
 bool store_compact_step(struct store *store, bool quiet)
 {
-    /* A failure to destroy is no matter: the next open finds it with nothing alive in it, and tries
-     * again. */
+    /* A failed destroy is harmless: the next open finds no live data in it, and tries again. */
     if (store_compact_destroy(store) == GFS_ERR_BUSY)
         return false;
     pthread_rwlock_rdlock(&store->publish);

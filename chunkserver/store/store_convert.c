@@ -5,8 +5,8 @@
  *
  *   leveldb leveldb leveldb      leveldb leveldb segment      segment segment      segment
  *
- * The directory is a store as any other at every moment. So there is nothing to go on with after a
- * crash but this again, and it needs space for one database, not for all.
+ * The directory is a valid store at every moment. So after a crash the conversion is simply run
+ * again, and it needs free space for one database, not for all.
  */
 #include <stdlib.h>
 
@@ -48,7 +48,7 @@ static struct convert_rest rest_count(struct store *store, const struct store_se
             continue;
         store_db_count(set->dbs[i], &count);
         uint64_t live = store_choice_live(&count);
-        /* With what records, tables and the index take beside it. */
+        /* Plus the overhead of records, tables and the index. */
         uint64_t need = live + live / 16 + STORE_CONVERT_BUFFERS * store->opts.write_buffer_bytes;
         rest.databases++;
         rest.live_bytes += live;
@@ -110,9 +110,9 @@ static enum gfs_err restate(struct restating *restating, uint64_t handle)
     return GFS_OK;
 }
 
-/* What was moved looks as if it had been written just now, and what was written shortly before a
- * stop is in doubt. So the log is said to be settled up to here, and the chunks that were in doubt
- * at the open get a record behind that. */
+/* Moved data looks newly written, and data written shortly before a stop counts as unsettled. So
+ * mark the log as settled up to here, and give the chunks that were in doubt at the open a new
+ * record after that mark. */
 static enum gfs_err doubts_keep(struct store *store)
 {
     struct restating restating = {.store = store};
@@ -171,7 +171,7 @@ static enum gfs_err next_move(struct store *store, uint64_t *from_seq)
         at++;
     if (at + 1 == set->count) {
         err = store_compact_roll(store);
-        goto out; /* it is the next one once more, and not the last of the set */
+        goto out; /* the next call picks it again, no longer last in the set */
     }
     *from_seq = set->dbs[at]->first_seq + 1;
     err = store_compact_db(store, set, set->dbs[at]);
@@ -209,7 +209,7 @@ static enum gfs_err all_move(struct store *store)
             if (err == GFS_OK)
                 one_moved(store);
         }
-        /* Else it was never begun, and would be the next one for ever. */
+        /* Skip a database only if from_seq moved past it, or it would be retried forever. */
         if (from_seq != before_seq && is_its_own(store, err)) {
             left_err = GFS_ERR_CORRUPT;
             err = GFS_OK;

@@ -353,7 +353,7 @@ out:
     return err;
 }
 
-/* The blocks as the record has them. On replay: whatever the index says of a source by now. */
+/* Sets the blocks from the record's map; on replay the source may have changed in the index. */
 static enum gfs_err apply_map(struct store_delta *delta, const struct store_record *record)
 {
     struct store_map_reader reader;

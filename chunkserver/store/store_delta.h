@@ -31,7 +31,7 @@ struct store_delta_chunk {
     uint64_t handle; /* key */
     struct store_entry entry;
     bool exists;
-    uint32_t index_bytes; /* nothing of it is in the index at or behind this */
+    uint32_t index_bytes; /* the index has no data of the chunk from this offset on */
     UT_hash_handle hh;
 };
 
@@ -43,8 +43,8 @@ struct store_delta {
     struct store_delta_block *blocks;   /* hash */
     struct store_delta_append *appends; /* hash; store_window.c */
     struct kv_batch *batch;
-    uint64_t touched_seq; /* no counter has changed of a database that begins before it */
-    bool copies_window;   /* which a replay could not do again: its write is synced */
+    uint64_t touched_seq; /* databases that begin before it have unchanged counters */
+    bool copies_window;   /* replay cannot redo that, so the index write is synced */
     bool replay;          /* the index may be ahead of the records: always look */
 };
 

@@ -1,7 +1,7 @@
 /*
  * Append windows: which appends a chunk knows. Each is a small key of the index, made by the record
- * that holds the append's data, or by an APPEND record; of a producer the last GFS_APPEND_WINDOW
- * sequences are kept: each new one deletes the one so far behind it, unseen.
+ * that holds the append's data, or by an APPEND record; each producer's last GFS_APPEND_WINDOW
+ * sequences are kept: a new one deletes, without a lookup, the one that many before it.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -76,7 +76,7 @@ static enum gfs_err append_gone(void *arg, const struct store_index_append *appe
     return err;
 }
 
-/* Not what the delta knows better. */
+/* Skips entries for which the delta has a newer state. */
 static enum gfs_err append_copied(void *arg, const struct store_index_append *append)
 {
     struct each_append *each = arg;
@@ -115,7 +115,7 @@ static enum gfs_err append_cut(void *arg, const struct store_index_append *appen
     return append_gone(arg, append);
 }
 
-/* What has lost bytes is not known any more: a retry of it has to write them again. */
+/* Forgets appends that lost bytes to a truncation: a retry must write them again. */
 static enum gfs_err window_cut(struct store_delta *delta, uint64_t handle, uint32_t length_bytes)
 {
     struct each_append each = {.delta = delta, .upto_bytes = length_bytes};
@@ -168,7 +168,7 @@ enum gfs_err store_delta_window(struct store_delta *delta, const struct store_re
         .producer = record->source,
         .sequence = record->sequence,
         .offset_bytes = record->offset_bytes,
-        /* An append ends the chunk as it is after it. */
+        /* An append ends at the chunk's new length. */
         .length_bytes = record->kind == STORE_RECORD_APPEND ? record->data_crc
                         : record->flags & STORE_RECORD_ONCE
                             ? record->length_bytes

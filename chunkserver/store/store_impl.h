@@ -4,7 +4,8 @@
  * Locks, in the order in which they are taken:
  *   publish  read-write: the index, the table and the set of databases change together under it; a
  *            reader holds it just long enough to take a chunk's state, an index iterator and the
- * set table    the table, for look-ups that must never wait for the disk; only the committer writes
+ *            set
+ *   table    for look-ups that must never wait for the disk; only the committer writes the table
  *   queue    the commit queue and what wakes the threads; innermost, nothing is taken under it
  */
 #ifndef CHUNKSERVER_STORE_IMPL_H
@@ -21,10 +22,10 @@
 #include "store_index.h"
 #include "store_table.h"
 
-/* Its presence has the next open rebuild the index. */
+/* If this file exists, the next open rebuilds the index. */
 #define STORE_REBUILD_NAME "rebuild"
 
-/* Records of one mutation: 16 MiB, not aligned, that came in parts of a block. */
+/* Maximum records of one mutation: 16 MiB, unaligned, pushed in block-sized parts. */
 #define STORE_PIECES_MAX        514u
 #define STORE_BATCH_RECORDS_MAX 1536u /* of one commit */
 #define STORE_BATCH_ITEMS_MAX   1024u /* mutations and tasks of one commit */
@@ -32,7 +33,7 @@
 
 enum store_task_kind {
     STORE_TASK_REWRITE, /* a block's bytes again, as one record, unless the block has changed */
-    STORE_TASK_SHARE,   /* bytes that several chunks share again, once, and each refers to them */
+    STORE_TASK_SHARE,   /* rewrites shared bytes once, and points each holder at them */
     STORE_TASK_CARRY,   /* a record that must outlive its database */
     STORE_TASK_STATE,   /* a chunk's state again; with `corrupt` it is marked */
 };
@@ -48,10 +49,10 @@ struct store_holder {
     uint8_t *map_bytes; /* while its record is in a batch */
 };
 
-/* Of one SHARE: with a record each, and the data's, they fit into a batch that has room. */
+/* Per SHARE: one record each, plus the data record, must fit into a batch that has room. */
 #define STORE_HOLDERS_MAX 256u
 
-/* A mutation from inside. It belongs to its submitter until `done` is called on the committer. */
+/* An internal mutation. It belongs to its submitter until `done` is called on the committer. */
 struct store_task {
     enum store_task_kind kind;
     uint64_t handle;
@@ -159,15 +160,15 @@ struct store {
     _Atomic uint64_t settled_seq; /* as it is in the index */
     uint64_t lost_pages;          /* of the process, as far as they were looked at */
     uint64_t kept_ms;             /* when all this was looked after last */
-    /* Whatever takes the keeper long calls this at each step: free space, the watermark and what is
-     * settled are looked after every second all the same. */
+    /* Long keeper tasks call this at each step, so that free space, the watermark and the settled
+     * mark are still updated every second. */
     void (*glance)(struct store *store);
     uint64_t looked_ms; /* the keeper's last look at how much is written ... */
     uint64_t looked_bytes;
-    uint64_t busy_ms;        /* ... and when that was much */
-    uint64_t shared_seq;     /* applied when shared bytes were counted last */
-    size_t shared_copies;    /* there were so many */
-    uint64_t shared_next_ms; /* not before then again */
+    uint64_t busy_ms;        /* ... and when writes were last heavy */
+    uint64_t shared_seq;     /* applied_seq when shared bytes were last counted */
+    size_t shared_copies;    /* number of copies at that time */
+    uint64_t shared_next_ms; /* earliest time for the next count */
     uint64_t paced_ops;      /* seen by the last rewrite */
 
     /* any thread */
@@ -195,41 +196,42 @@ struct store {
 
 /* store_state.c */
 void store_chunk_from_entry(const struct store_entry *entry, struct store_chunk *ret_chunk);
-/* Space, descriptors, memory: what there may be again. */
+/* True for transient errors: out of space, descriptors or memory. */
 bool store_err_passes(enum gfs_err err);
-/* What comes of a failed write of the log: IO, and the store has failed, unless it will pass. */
+/* Handles a failed log write: returns a transient error as is; else fails the store, with IO. */
 enum gfs_err store_lack(struct store *store, enum gfs_err err) GFS_MUST_CHECK;
 /* The store serves no more. With the index at fault it is rebuilt at the next open. */
 void store_fail(struct store *store, enum gfs_err err);
 void store_fail_index(struct store *store, enum gfs_err err);
 void store_rebuild_mark(const struct store *store);
-/* After a failed read of the index: what to tell the caller. What will pass fails nothing else. */
+/* Handles a failed index read: returns a transient error as is; else fails the store, with IO. */
 enum gfs_err store_index_unread(struct store *store, enum gfs_err err) GFS_MUST_CHECK;
 void store_task_submit(struct store *store, struct store_task *task);
-/* Blocks until the committer has written the mark down, or cannot: who hears CORRUPT may have the
- * replica repaired at once, and that compares all blocks only of a chunk that is marked. */
+/* Blocks until the committer has stored the mark, or failed to. A caller that gets CORRUPT may
+ * start a repair at once, and a repair reads all blocks only if the chunk is marked. */
 void store_mark_corrupt(struct store *store, uint64_t handle);
-/* The same in shared commits. Without memory some are left out. */
+/* The same for many chunks, in shared commits. Skips some if memory is out. */
 void store_mark_all_corrupt(struct store *store, const uint64_t *handles, size_t count);
 /* Chunks that recovery found to have lost something are marked in the log too. */
 void store_marks_write_down(struct store *store);
-/* Has a block merged before the next batch. arg is the store. On the committer. */
+/* Queues a block to be merged before the next batch. arg is the store. On the committer. */
 void store_crowd_add(void *arg, uint64_t handle, uint32_t block);
 /* What the database's counters say just now. */
 void store_db_count(struct store_db *db, struct store_choice_db *ret_count);
-/* Copies the counters that store_stat gives; of the databases, which may be thousands, those that
- * begin at from_seq or later. Under publish, or before the threads start. */
+/* Refreshes the counters for store_stat. There may be thousands of databases, so it visits only
+ * those that begin at from_seq or later. Under publish, or before the threads start. */
 void store_counters_refresh(struct store *store, uint64_t from_seq);
-/* Replay begins behind what is applied now. */
+/* Moves the watermark, so that replay starts after the last applied record. */
 enum gfs_err store_watermark_advance(struct store *store) GFS_MUST_CHECK;
 enum gfs_err store_space_refresh(struct store *store) GFS_MUST_CHECK;
-/* What is written up to there is on every replica, or was in doubt at the open. The keeper's. */
+/* Records that all writes up to upto_seq are on every replica, or were in doubt at the open. Keeper
+ * only. */
 enum gfs_err store_settled_put(struct store *store, uint64_t upto_seq) GFS_MUST_CHECK;
 /* The keeper is to end, or can do nothing more. */
 bool store_is_stopping(struct store *store);
 
-/* store_stage.c: judges a mutation or a task and stages its records. What is returned is the
- * fault of the batch as a whole; the item's own is in item->err. */
+/* store_stage.c: validates a mutation or task and stages its records. A returned error fails the
+ * whole batch; the item's own error is in item->err. */
 enum gfs_err store_stage_item(struct store *store, struct store_item *item) GFS_MUST_CHECK;
 
 /* store_commit.c */
@@ -242,18 +244,18 @@ enum gfs_err store_block_assemble(const struct store_set *set, uint64_t family, 
                                   uint8_t **ret_data, uint32_t *ret_start, uint32_t *ret_length,
                                   uint32_t *ret_crc) GFS_MUST_CHECK;
 
-/* store_read.c: one moment of a chunk, read block by block. any: also of a corrupt or incoming
- * chunk. CORRUPT does not mark the chunk. */
+/* store_read.c: reads a snapshot of a chunk, block by block. any: even if it is corrupt or
+ * incoming. CORRUPT does not mark the chunk. */
 enum gfs_err store_read_any(struct store *store, uint64_t handle, uint32_t min_version, bool any,
                             uint32_t offset_bytes, uint32_t length_bytes,
                             struct store_read **ret_read) GFS_MUST_CHECK;
 
-/* The CRC of a block's first length_bytes as the header of their record has it; none of them is
- * read. NOT_FOUND: there is no record of just these, or it cannot be read. */
+/* The CRC of a block's first length_bytes, from their record's header; no data is read. NOT_FOUND:
+ * no record holds exactly these bytes, or it cannot be read. */
 enum gfs_err store_block_stored_crc(struct store *store, uint64_t handle, uint32_t block,
                                     uint32_t length_bytes, uint32_t *ret_crc) GFS_MUST_CHECK;
 
-/* Of a read of one moment: nothing was ever written to what piece i is of. */
+/* True if piece i of the read is a hole: its range was never written. */
 bool store_read_is_hole(const struct store_read *read, size_t i);
 
 /* A chunk that is a copy. */
@@ -265,12 +267,12 @@ struct store_member {
 enum gfs_err store_members_collect(struct store *store, struct store_member **ret_members,
                                    size_t *ret_count) GFS_MUST_CHECK;
 
-/* store_shared.c: has each database know how much is counted too often in it. Long. */
+/* store_shared.c: counts, per database, the live bytes counted more than once. Slow. */
 enum gfs_err store_shared_count(struct store *store) GFS_MUST_CHECK;
 
-/* store_share.c: a task that moves a record once for those of the chunks that refer to it; NULL
- * when none does. alike: their blocks are the same, and all of the block moves; else what each has
- * beside the record is as it was read. CORRUPT: it cannot be read, and the chunks are marked. */
+/* store_share.c: makes a task that moves a record once for all given chunks that refer to it; NULL
+ * if none does. alike: their blocks are identical, so the whole block moves; else each keeps its
+ * other extents as they were read. CORRUPT: unreadable; the chunks are marked. */
 enum gfs_err store_share_make(struct store *store, const struct store_record *record,
                               const uint64_t *handles, size_t count, bool *ret_alike,
                               struct store_task **ret_task) GFS_MUST_CHECK;
@@ -285,8 +287,8 @@ void store_aside_watch(struct store *store);
 /* store_keeper.c */
 void *store_keeper_main(void *arg);
 
-/* store_compact.c: one step of winning space back, if there is reason. True: something was done.
- * quiet: nobody writes. */
+/* store_compact.c: one step of compaction, if needed. True: something was done. quiet: nobody
+ * writes. */
 bool store_compact_step(struct store *store, bool quiet);
 /* Has the committer close the database that it appends to, and make another. */
 enum gfs_err store_compact_roll(struct store *store) GFS_MUST_CHECK;

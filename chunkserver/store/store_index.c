@@ -55,7 +55,7 @@ bool store_index_is_lost(const struct store_index *index)
     return index != NULL && kv_fault_in(index->name);
 }
 
-/* To be asked after every read: with a page lost even a good answer may be only half of one. */
+/* Call after every read: once a page is lost, even a successful result may be incomplete. */
 static enum gfs_err index_judge(const struct store_index *index, enum gfs_err err)
 {
     return store_index_is_lost(index) ? GFS_ERR_IO : err;
@@ -74,7 +74,7 @@ static enum gfs_err kv_start(struct store_index *index)
     return index_judge(index, kv_open(index->path, &opts, &index->kv, NULL));
 }
 
-/* Those that wait to reopen must not starve. */
+/* A thread that waits to reopen must not starve. */
 static void locks_init(struct store_index *index)
 {
     pthread_rwlockattr_t attr;
@@ -139,7 +139,7 @@ enum gfs_err store_index_reopen(struct store_index *index)
     return err;
 }
 
-/* To be left again when it succeeds. */
+/* On success the caller must call index_leave. */
 static enum gfs_err index_enter(struct store_index *index)
 {
     pthread_rwlock_rdlock(&index->use);
@@ -169,7 +169,7 @@ static enum gfs_err index_get(struct store_index *index, const void *key, size_t
     return err;
 }
 
-/* Nothing goes behind a write that failed. */
+/* After a failed write, all later ones fail until a reopen. */
 static enum gfs_err index_write(struct store_index *index, struct kv_batch *batch, bool sync)
 {
     enum gfs_err err = index_enter(index);
@@ -391,7 +391,7 @@ static enum gfs_err block_next(struct store_block_iter *iter, uint64_t *ret_hand
     size_t key_bytes;
     size_t value_bytes;
     const uint8_t *key = kv_iter_key(iter->iter, &key_bytes);
-    if (key_bytes == 0) /* no key of ours is */
+    if (key_bytes == 0) /* we write no empty keys */
         return kv_iter_judge(iter->iter, GFS_ERR_CORRUPT);
     if (key[0] != KEY_BLOCK)
         return GFS_ERR_NOT_FOUND;

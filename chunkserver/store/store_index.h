@@ -1,14 +1,14 @@
 /*
  * store_index: the index LevelDB: where the bytes of each block are, the chunks, the databases'
- * counters and the watermark. Never synced but behind the watermark; store_recover makes good what
- * a crash takes from it. docs/disk-format.md. Floor 6.
+ * counters and the watermark. Only guaranteed durable up to the watermark; store_recover restores
+ * what a crash loses. docs/disk-format.md. Floor 6.
  *
  * After a failed write nothing more is written until store_index_reopen: LevelDB would append
  * behind a torn record. Reads go on meanwhile. Thread-safe.
  *
  * A block is a list of extents, ordered and not overlapping; each names the record that holds its
- * bytes. What no extent covers is zeros. Invariant: no extent lies at or behind the chunk's length,
- * so a write behind it needs no look at the index.
+ * bytes. What no extent covers is zeros. Invariant: no extent lies at or past the chunk's length,
+ * so a write there needs no index lookup.
  */
 #ifndef CHUNKSERVER_STORE_INDEX_H
 #define CHUNKSERVER_STORE_INDEX_H
@@ -28,7 +28,7 @@ struct store_extent {
     uint32_t length_bytes;
 };
 
-/* More extents than a block can have bytes never occur; far fewer do, see store_commit. */
+/* An upper bound; blocks are merged long before they reach it, see store_commit. */
 #define STORE_EXTENTS_MAX  4096
 #define STORE_EXTENT_BYTES 16 /* in the index */
 
@@ -40,17 +40,17 @@ enum gfs_err store_index_open(const char *path, bool fresh,
 void store_index_close(struct store_index *index);
 /* Why nothing can be written, GFS_OK when it can. */
 enum gfs_err store_index_write_err(struct store_index *index);
-/* Waits for those that read, closes and opens: LevelDB replays its log. On failure it is closed and
- * every call fails so until another try. */
+/* Waits for readers, then closes and reopens: LevelDB replays its log. On failure the index stays
+ * closed, and every call returns that error until the next try. */
 enum gfs_err store_index_reopen(struct store_index *index) GFS_MUST_CHECK;
-/* A page of it was lost: what it does not hold proves nothing from then on, so all that reads it
- * fails with IO, and it has to be rebuilt. NULL: false. */
+/* A page of the index was unreadable, so a missing key proves nothing: all reads fail with IO, and
+ * the index must be rebuilt. False for NULL. */
 bool store_index_is_lost(const struct store_index *index);
 
 struct store_index_marks {
     uint64_t watermark_seq; /* complete up to this one, durably */
     uint64_t applied_seq;   /* the newest applied, as far as it survived */
-    uint64_t settled_seq;   /* what is up to it was no news when the server stopped */
+    uint64_t settled_seq;   /* records up to it were settled when the server stopped */
     uint64_t replayed_seq; /* not 0: a replay was cut off there, and has written over what the index
                             * knew of later records */
 };
@@ -65,7 +65,7 @@ enum gfs_err store_index_load_db(struct store_index *index, struct store_db *db)
 /* The first sequence, from from_seq on, of a database that has counters. NOT_FOUND: no more. */
 enum gfs_err store_index_next_db(struct store_index *index, uint64_t from_seq,
                                  uint64_t *ret_seq) GFS_MUST_CHECK;
-/* Synced: a start must not miss a database that was removed on purpose. */
+/* Synced: the next start must not report a deliberately removed database as missing. */
 enum gfs_err store_index_forget_db(struct store_index *index, uint64_t first_seq) GFS_MUST_CHECK;
 
 /* Steps over the blocks of a chunk, or of all; an iterator sees one moment. */
@@ -89,7 +89,7 @@ enum gfs_err store_index_block(struct store_index *index, uint64_t handle, uint3
 /* Puts [start, start + length) of record seq over what is there. Pure. Returns the new count, 0
  * when it would pass STORE_EXTENTS_MAX. */
 size_t store_extents_overlay(struct store_extent *extents, size_t count, struct store_extent add);
-/* What the index holds of a block; checks all that the users of extents rely on. CORRUPT. */
+/* Decodes a block's index value and checks the invariants of extents. CORRUPT. */
 enum gfs_err store_extents_decode(const uint8_t *at, size_t len_bytes,
                                   struct store_extent *ret_extents,
                                   size_t *ret_count) GFS_MUST_CHECK;
@@ -115,13 +115,13 @@ struct store_index_append {
 void store_index_put_append(struct kv_batch *batch, const struct store_index_append *append);
 void store_index_delete_append(struct kv_batch *batch, const struct store_index_append *append);
 bool store_index_has_append(struct store_index *index, const struct store_index_append *append);
-/* Those of a chunk, in order, by a moment of the index; each(arg, append). */
+/* Calls each(arg, append) for a chunk's appends, in order, from a snapshot of the index. */
 enum gfs_err store_index_each_append(struct store_index *index, uint64_t handle,
                                      enum gfs_err (*each)(void *arg,
                                                           const struct store_index_append *append),
                                      void *arg) GFS_MUST_CHECK;
 void store_index_put_applied(struct kv_batch *batch, uint64_t seq);
-void store_index_put_replayed(struct kv_batch *batch, uint64_t seq); /* 0: it has come to its end */
+void store_index_put_replayed(struct kv_batch *batch, uint64_t seq); /* 0: replay finished */
 enum gfs_err store_index_write(struct store_index *index, struct kv_batch *batch) GFS_MUST_CHECK;
 enum gfs_err store_index_write_synced(struct store_index *index,
                                       struct kv_batch *batch) GFS_MUST_CHECK;

@@ -12,7 +12,7 @@
 #define STORE_QUIET_MS         3000u
 #define STORE_QUIET_BYTES_S    (1u << 20)
 #define STORE_SHARED_PAUSE_MS  2000u
-#define STORE_SHARED_PAUSES    20u /* times what it takes */
+#define STORE_SHARED_PAUSES    20u /* times the duration of the last count */
 
 /* Waits for a second or until there is something to do. True when the thread is to end. */
 static bool keeper_wait(struct store *store)
@@ -41,8 +41,7 @@ static void sealed_rest(struct store *store)
     store_db_unref(db);
 }
 
-/* Notes how far the log had come unsettled_ms ago: after a crash, what lies behind it is in doubt.
- */
+/* Notes how far the log had come unsettled_ms ago: after a crash, later records are in doubt. */
 static enum gfs_err settled_note(struct store *store)
 {
     struct timespec now;
@@ -65,7 +64,7 @@ static enum gfs_err settled_note(struct store *store)
     return store_settled_put(store, settled_seq);
 }
 
-/* A disk that does not give what it took is written to no more. */
+/* Stop writing to a disk that cannot read back its data. */
 static void lost_pages_watch(struct store *store)
 {
     uint64_t lost = kv_fault_count();
@@ -95,7 +94,7 @@ static bool is_quiet(struct store *store)
     return now_ms - store->busy_ms >= STORE_QUIET_MS;
 }
 
-/* As long as there are copies; a small part of the time. */
+/* Recounts shared bytes while there are copies, using a small share of the time. */
 static void shared_watch(struct store *store)
 {
     uint64_t seq = store->applied_seq;
@@ -125,7 +124,7 @@ static void space_win(struct store *store)
     } while (store_compact_step(store, is_quiet(store)) && store_space_refresh(store) == GFS_OK);
 }
 
-/* Small records take their time by number. */
+/* Replay time depends on the number of records as well as their bytes. */
 static bool is_replay_long(const struct store *store)
 {
     return store->bytes_logged - store->watermark_bytes >= store->opts.replay_max_bytes ||

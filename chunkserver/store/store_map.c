@@ -65,7 +65,7 @@ enum gfs_err store_map_add(struct store_map *map, uint32_t block,
     size_t most = STORE_VARINT_MAX * (2 + 3 * count);
     if (map->len_bytes == 0)
         map->last_block = -1;
-    /* By the most it can take: a part may end a little early. */
+    /* Uses the worst-case size, so a part may end a little early. */
     if (map->len_bytes > part_start(map, map->part_count) &&
         map->len_bytes - part_start(map, map->part_count) + most > STORE_MAP_PART_BYTES) {
         if (map->part_count == STORE_MAP_PARTS_MAX - 1)

@@ -4,7 +4,7 @@
  * A copy on write is the one mutation that depends on another chunk. When it is replayed the index
  * may be ahead, and the source's entries those of later writes: so the record itself lists what the
  * copy is made of. Parts, each of at most STORE_MAP_PART_BYTES, are records of their own and
- * complete: a part says all there is of its blocks. Numbers are varints (7 bits a byte, low ones
+ * complete: a part lists all extents of its blocks. Numbers are varints (7 bits a byte, low ones
  * first):
  *
  *   part  = { block - block before (from -1), count, count * extent }

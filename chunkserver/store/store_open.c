@@ -8,7 +8,8 @@
 #include "common/process/process.h"
 #include "store_impl.h"
 
-/* A LevelDB takes four descriptors besides its tables: so all take an eighth of what there is. */
+/* A LevelDB takes four descriptors besides its tables: so together they use an eighth of the
+ * limit. */
 #define STORE_DESCRIPTORS_A_DB 32u
 #define STORE_DBS_OPEN_MIN     8u
 #define STORE_DBS_OPEN_MAX     8192u
@@ -149,7 +150,7 @@ void store_close(struct store *store)
     /* The keeper waits for its tasks: it ends while the committer still runs. */
     keeper_stop(store);
     committer_stop(store);
-    /* So that the next open has nothing to replay; when it fails, it has. */
+    /* Spares the next open a replay; a failure here only means that it replays. */
     if (!store->failed && store_watermark_advance(store) != GFS_OK)
         store_fail(store, GFS_ERR_IO);
     store_free(store);

@@ -1,7 +1,7 @@
 /*
- * Reads: extents of the blocks from a moment of the index, records pinned by iterators, CRCs
- * verified. A block that one record covers is returned where LevelDB has it; one with several
- * fragments, or with holes among them, is merged into a buffer.
+ * Reads: extents of the blocks from a snapshot of the index, records pinned, CRCs verified. A block
+ * that one record covers is returned in place; one with several fragments, or with holes among
+ * them, is merged into a buffer.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -10,7 +10,7 @@
 #include "common/loop/loop.h"
 #include "store_impl.h"
 
-/* Of one read: bounds its pins and buffers. */
+/* Limit for one read: bounds its pins and buffers. */
 #define STORE_READ_MAX_BYTES (64u << 20)
 /* After a block that took so long, the disk is asked for the rest of the read at once. Faster disks
  * do better with the kernel's own read-ahead. */
@@ -28,7 +28,7 @@ struct store_read {
     uint64_t family;
 };
 
-/* A record as an extent's holder: it must be what the index says. */
+/* Pins an extent's record, and checks that it matches the index. */
 static enum gfs_err extent_pin(const struct store_set *set, uint64_t family, uint32_t block,
                                const struct store_extent *extent, struct store_pin *ret_pin)
 {
@@ -62,7 +62,8 @@ static uint32_t pin_crc(const struct store_pin *pin, uint32_t from, uint32_t to)
     return crc32c(0, pin->data + (from - start), to - from);
 }
 
-/* Merges [from, to) of a block into buf. The CRC is made of the sources', before the copy. */
+/* Merges [from, to) of a block into buf. The CRC is combined from the sources' CRCs, not from the
+ * copy. */
 static enum gfs_err block_merge(const struct store_set *set, uint64_t family, uint32_t block,
                                 const struct store_extent *extents, size_t count, uint32_t from,
                                 uint32_t to, uint8_t *buf, uint32_t *ret_crc)
@@ -104,7 +105,7 @@ enum gfs_err store_block_assemble(const struct store_set *set, uint64_t family, 
         return GFS_ERR_NO_MEMORY;
     uint32_t crc;
     enum gfs_err err = block_merge(set, family, block, extents, count, from, to, data, &crc);
-    /* Zeros may have come between the check of a record and its copy, which is written down. */
+    /* A lost page may have become zeros between the CRC check and the copy: do not store that. */
     if (err == GFS_OK && kv_fault_count() != faults)
         err = GFS_ERR_IO;
     if (err != GFS_OK) {
@@ -247,7 +248,7 @@ static enum gfs_err state_check(const struct store_chunk *chunk, uint32_t min_ve
     return GFS_OK;
 }
 
-/* One moment: the chunk's state, its extents and the databases that hold them. */
+/* Takes a snapshot: the chunk's state, its extents and the databases that hold them. */
 static enum gfs_err moment_take(struct store *store, uint64_t handle, struct store_read *read,
                                 struct store_block_iter *ret_iter, struct store_chunk *ret_chunk)
 {

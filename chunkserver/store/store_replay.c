@@ -1,10 +1,10 @@
 /*
- * Replay: the records behind the watermark, in order, through the same delta as in service.
+ * Replay: the records after the watermark, in order, through the same delta as in service.
  *
  * The index may be ahead of the watermark, in parts: an unsynced change can survive a power cut
- * while an older one is gone. That does no harm: every record behind the watermark is applied again
- * in order, and what a record covers it covers wholly. It is of use, too: what the index says of a
- * chunk must come true by the end of the replay, else records have vanished.
+ * while an older one is gone. That does no harm: every record after the watermark is applied again
+ * in order, and fully overwrites its range. It also helps: the replay must reach the state that the
+ * index has for each chunk, or else records were lost.
  *
  * Missing records show in three ways: the sequence has a gap; a record names as its predecessor (of
  * the same chunk) one that was not met; the index knows of a newer record of the chunk than the
@@ -81,7 +81,7 @@ static enum gfs_err record_apply(struct store_replay *replay, const struct store
     return err;
 }
 
-/* A record whose database is gone acts where it once was, through the copy that was carried on. */
+/* Applies carried records at their original positions in the log, whose databases are gone. */
 static enum gfs_err carried_apply(struct store_replay *replay, uint64_t before_seq)
 {
     struct store_delta *delta = &replay->store->delta;
@@ -123,8 +123,7 @@ static bool scan_is_over(enum gfs_err err)
     return err == GFS_ERR_NOT_FOUND || err == GFS_ERR_SHORT;
 }
 
-/* Was the database behind this one the one made right after it? Then it says where this one ends.
- */
+/* Was the next database created right after this one? Then it shows where this one ends. */
 static enum gfs_err end_is_known(const struct store_replay *replay, size_t at, bool *ret_known)
 {
     const struct store_set *set = replay->store->log.set;
@@ -159,7 +158,7 @@ static enum gfs_err db_replay(struct store_replay *replay, size_t at)
         if (err != GFS_OK)
             return err;
         struct store_record record;
-        /* What a header that is damaged stood for is missing: the next good one shows the gap. */
+        /* A damaged header means a missing record: the next good one shows the gap. */
         while ((err = store_scan_next(&scan, &record)) == GFS_OK || err == GFS_ERR_CORRUPT) {
             if (err == GFS_ERR_CORRUPT)
                 continue;
@@ -181,13 +180,13 @@ static enum gfs_err db_replay(struct store_replay *replay, size_t at)
         if (err != GFS_OK)
             return err;
     }
-    /* Of a database that was set aside all is missing, wherever it ended. */
+    /* All records of a database that was set aside are missing, wherever it ended. */
     if (db->upto_seq != UINT64_MAX && known)
         gap_note(replay, next, db->upto_seq);
     else if (!store_db_is_usable(db))
         gap_note(replay, next, next);
     else if (db->upto_seq != UINT64_MAX)
-        db->upto_seq = next - 1; /* what came behind it went with a destroyed database */
+        db->upto_seq = next - 1; /* later records were in a destroyed database */
     return GFS_OK;
 }
 
@@ -257,7 +256,7 @@ enum gfs_err store_replay_run(struct store_replay *replay)
     if (err != GFS_OK)
         return err;
 
-    /* The end of the log is where the index has been, at least. */
+    /* The log must reach at least as far as the index has seen. */
     uint64_t known = replay->marks.applied_seq > replay->marks.watermark_seq
                          ? replay->marks.applied_seq
                          : replay->marks.watermark_seq;

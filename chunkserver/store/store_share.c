@@ -58,7 +58,7 @@ static enum gfs_err holder_add(struct store *store, struct store_task *task, uin
     return GFS_OK;
 }
 
-/* Brings those that refer to the record to the front. Returns how many they are. */
+/* Moves the holders that refer to the record to the front. Returns their number. */
 static size_t holders_sort(struct store_task *task, uint64_t seq)
 {
     size_t front = 0;
@@ -119,7 +119,7 @@ static void after_whole(struct store_task *task)
     }
 }
 
-/* Puts the record to come in the old one's place; returns what of that anyone needs. */
+/* Points the holders at the new record; returns the range of the old one that they need. */
 static struct store_extent after_replace(struct store_task *task, uint64_t seq)
 {
     uint32_t from = UINT32_MAX;

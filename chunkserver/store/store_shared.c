@@ -1,7 +1,7 @@
 /*
  * What copies share: the index counts the bytes of a record as alive once for each chunk that
- * refers to them. How much too often, database by database, is found here from time to time: family
- * by family, the extents of all its members side by side. On the keeper.
+ * refers to them. This file periodically computes the excess per database, by comparing the extents
+ * of each family's members. On the keeper.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -9,7 +9,7 @@
 #include "store_impl.h"
 
 #define STORE_SHARED_STEP_BLOCKS 4096u
-#define STORE_SHARED_EXTENTS_MAX (1u << 22) /* of one step; more are left as they are counted */
+#define STORE_SHARED_EXTENTS_MAX (1u << 22) /* per step; with more, the step is skipped */
 
 struct shared_count {
     struct store *store;
@@ -86,7 +86,7 @@ static void over_add(struct shared_count *shared, uint64_t seq, uint32_t bytes)
     }
 }
 
-/* Of each record: what is covered again by an extent that begins later. */
+/* Counts the bytes of each record that more than one extent covers. */
 static void extents_sweep(struct shared_count *shared)
 {
     uint64_t seq = 0;

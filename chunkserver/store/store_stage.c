@@ -1,5 +1,5 @@
-/* Stages: judges mutations and tasks against the chunks as the batch so far leaves them, and
- * writes their records. On the committer. */
+/* Staging: validates mutations and tasks against the chunks' state in the batch so far, and writes
+ * their records. On the committer. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -95,8 +95,8 @@ static enum gfs_err stage_write(struct store *store, struct store_item *item)
         record.offset_bytes = at;
         record.length_bytes = piece->length_bytes;
         record.data_crc = piece->crc;
-        /* Of an append the first record, whose offset it has; else the last one, which tells where
-         * the write ends. */
+        /* The producer goes into an append's first record, which has its offset, or into a write's
+         * last record, which shows where it ends. */
         if (i == (mutation->once ? mutation->piece_count - 1 : 0)) {
             record.source = mutation->producer;
             record.sequence = mutation->sequence;
@@ -232,7 +232,7 @@ static enum gfs_err stage_set_version(struct store *store, struct store_item *it
     if (item->err != GFS_OK)
         return GFS_OK;
     uint32_t length = mutation->truncate ? mutation->length_bytes : chunk->entry.length_bytes;
-    /* Nothing to do is done: what made it so is durable before this completes. */
+    /* A no-op needs no record: the earlier change is durable before this completes. */
     if (!chunk->exists || now != mutation->version || length != chunk->entry.length_bytes) {
         bool cut = length < chunk->entry.length_bytes;
         struct store_record record =
@@ -326,7 +326,7 @@ static enum gfs_err stage_map(struct store *store, const struct store_delta_chun
     return stage_record(store, &record, map.bytes);
 }
 
-/* After the data's record the block is as it should be. */
+/* True if the data record alone gives the holder the right block, so it needs no map. */
 static bool is_all_of(const struct store_holder *holder, const struct store_task *task)
 {
     return holder->after_count == 1 && holder->after[0].start_bytes == task->start_bytes &&
@@ -371,7 +371,7 @@ static enum gfs_err stage_carry(struct store *store, struct store_item *item)
     struct store_record record = item->task->record;
     if (!(record.flags & STORE_RECORD_CARRIED)) {
         record.as_of = record.seq;
-        /* It acts only when all is replayed, when the source is as it was. */
+        /* It is applied only in a full replay, where the source is in its state of that time. */
         record.flags &= ~(uint32_t)STORE_RECORD_MAPPED;
         if (record.kind == STORE_RECORD_COPY)
             record.length_bytes = record.data_crc = 0;
@@ -393,8 +393,8 @@ static enum gfs_err stage_state(struct store *store, struct store_item *item)
     return stage_record(store, &record, NULL);
 }
 
-/* Its own serials begin anew with its version: the source's, higher, would make a replica that has
- * none of them look the most advanced. */
+/* A copy's serials restart with its version. With the source's higher serial, a replica that missed
+ * all writes to the copy would look the most advanced. */
 static uint64_t copy_serial(const struct store_mutation *mutation)
 {
     return (uint64_t)mutation->version << 32;
@@ -468,7 +468,7 @@ static enum gfs_err stage_copy(struct store *store, struct store_item *item)
     return err;
 }
 
-/* A missing chunk that is to have what a relative of it has here. */
+/* Creates a missing chunk from the blocks of a local relative. */
 static enum gfs_err stage_receive_of(struct store *store, struct store_item *item,
                                      const struct store_delta_chunk *chunk)
 {

@@ -66,7 +66,7 @@ void store_rebuild_mark(const struct store *store)
     (void)err;
 }
 
-/* Of an index that lost a page LevelDB itself may have merged a part: it is made anew, too. */
+/* Also rebuild after a lost page: LevelDB may have compacted incomplete data. */
 void store_fail_index(struct store *store, enum gfs_err err)
 {
     store_fail(store, err);
@@ -84,7 +84,7 @@ enum gfs_err store_index_unread(struct store *store, enum gfs_err err)
 
 /* ---- queue ----------------------------------------------------------------------------------- */
 
-/* They come from another server; a record of them must be one that is read again. */
+/* Window entries come from another server: reject any whose record would not decode. */
 static bool window_is_sane(const struct store_mutation *mutation)
 {
     bool sane = mutation->window_count <= STORE_WINDOW_MAX;
@@ -123,8 +123,8 @@ static enum gfs_err mutation_check(const struct store_mutation *mutation)
     return at == end ? GFS_OK : GFS_ERR_INVAL;
 }
 
-/* Also between two looks at the free space: much is written in a second. The look comes first: what
- * is logged only grows. */
+/* Counts the bytes logged since the last check of free space: much is written in a second. Read
+ * looked_logged first: bytes_logged only grows, so the difference cannot underflow. */
 static bool is_full(const struct store *store)
 {
     uint64_t looked_bytes = store->looked_logged;
@@ -175,7 +175,7 @@ static void mark_done(struct store_task *task, enum gfs_err err)
     free(task);
 }
 
-/* One that somebody waits for. */
+/* A corruption mark that a caller waits for. */
 struct marking {
     struct store_task task;
     bool done;
@@ -205,7 +205,7 @@ void store_mark_corrupt(struct store *store, uint64_t handle)
     pthread_mutex_unlock(&store->queue_lock);
 }
 
-/* One that nobody waits for. */
+/* A corruption mark that nobody waits for. */
 static struct store_task *mark_new(uint64_t handle)
 {
     struct store_task *task = malloc(sizeof(*task));

@@ -15,7 +15,7 @@
 #include "store_db.h"
 #include "store_medium.h"
 
-/* A page of it was lost: what is missing or wrong in it proves nothing. */
+/* A page of the database was unreadable, so missing or wrong records do not prove damage. */
 static bool is_lost(const struct store_db *db)
 {
     return kv_fault_in(strrchr(db->path, '/') + 1);
@@ -64,7 +64,7 @@ static enum gfs_err leveldb_make(struct store_db *db, const struct store_log_opt
     return GFS_OK;
 }
 
-/* Has anything ever been appended? Even HEAD is only after all else is made. */
+/* Has anything ever been appended? Even HEAD is written only after creation is complete. */
 static bool dir_holds_data(const char *path)
 {
     DIR *dir = opendir(path);
@@ -83,7 +83,7 @@ static bool dir_holds_data(const char *path)
     return found || err != GFS_OK;
 }
 
-/* Is it certain that LevelDB's first file is not there? LevelDB itself says so of any failure. */
+/* Is CURRENT certainly missing? LevelDB reports it as missing on any failure. */
 static bool dir_lacks_current(const char *path)
 {
     char name[STORE_PATH_MAX + sizeof("/CURRENT")];
@@ -146,7 +146,7 @@ static enum gfs_err leveldb_destroy(const char *path)
     return kv_destroy(path, NULL);
 }
 
-/* Its write buffer is memory for nothing. */
+/* Frees the write buffer, which is no longer needed. */
 static void leveldb_seal(struct store_db *db)
 {
     kv_flush(db->body);
@@ -174,8 +174,7 @@ static enum gfs_err leveldb_append(struct store_db *db, const struct store_batch
 /* ---- reading -----------------------------------------------------------------------------------
  */
 
-/* Why the iterator could not read, unless it read and found damage: that shows by what is missing.
- */
+/* The iterator's error, except for damage, which shows up as missing records. */
 static enum gfs_err iter_shortage(const struct kv_iter *iter)
 {
     enum gfs_err err = kv_iter_err(iter);
@@ -184,7 +183,7 @@ static enum gfs_err iter_shortage(const struct kv_iter *iter)
     return err == GFS_ERR_NOT_FOUND || err == GFS_ERR_INVAL ? GFS_ERR_IO : err;
 }
 
-/* What could not be decrypted for lack of memory looks damaged. */
+/* A record that could not be decrypted for lack of memory looks damaged. */
 static enum gfs_err damage_or_shortage(const struct kv_iter *iter)
 {
     enum gfs_err err = iter_shortage(iter);
@@ -200,7 +199,7 @@ static enum gfs_err leveldb_read(struct store_db *db, uint64_t seq, struct store
     uint8_t from[STORE_RECORD_SEQ_BYTES];
     store_put_key64(from, seq);
     kv_iter_seek(iter, from, sizeof(from));
-    /* An iterator steps over a table that it cannot open: what it then stands on proves nothing. */
+    /* An iterator skips a table that it cannot open, so its position then proves nothing. */
     enum gfs_err err = iter_shortage(iter);
     if (err != GFS_OK)
         goto out;
@@ -259,7 +258,7 @@ static enum gfs_err leveldb_last_seq(const struct store_db *db, uint64_t *ret_se
     return err;
 }
 
-/* An iterator stands on the record given last, and before the first on the next one. */
+/* `stands`: the iterator is on the record returned last; else on the next one to return. */
 struct leveldb_scan {
     struct kv_iter *iter;
     bool stands;

@@ -1,7 +1,7 @@
 /*
  * medium_segment: a database of the data log as one file, see segment.h. Written once, where
- * LevelDB writes everything into its log and again into a table; read by pread, so that a page that
- * the disk does not give is an error of that read and nothing more.
+ * LevelDB writes everything into its log and again into a table; read by pread, so that an
+ * unreadable page fails only that read.
  */
 #include <stdlib.h>
 
@@ -12,7 +12,7 @@
 #include "store_medium.h"
 
 #define RECORD_MAX_BYTES (STORE_RECORD_KEY_BYTES + GFS_BLOCK_SIZE_BYTES)
-#define SCAN_BYTES       4096u /* of headers without data many fit */
+#define SCAN_BYTES       4096u /* fits many headers without data */
 
 static bool is_last(const struct store_db *db)
 {
@@ -90,13 +90,13 @@ static enum gfs_err segment_medium_append(struct store_db *db, const struct stor
 /* ---- reading -----------------------------------------------------------------------------------
  */
 
-/* Places are learnt from what the disk gives; that some are missing is found by who wants them. */
+/* Loads the places that are readable; a missing one is noticed when it is looked up. */
 static enum gfs_err learnt(const struct store_db *db)
 {
     return segment_learn(db->body, is_last(db));
 }
 
-/* For who concludes from a record that is not there that it is lost. */
+/* For callers that treat a missing record as lost: IO unless all heads were readable. */
 static enum gfs_err learnt_all(const struct store_db *db)
 {
     enum gfs_err err = learnt(db);
@@ -172,7 +172,7 @@ static enum gfs_err segment_medium_scan_start(struct store_scan *scan, uint64_t 
     return GFS_OK;
 }
 
-/* The value, while the caller's, is in place->map. */
+/* Reads the record's value into place->map, valid until the next call. */
 static enum gfs_err scan_map(const struct segment *segment, struct segment_scan *place,
                              struct store_record *record)
 {
@@ -190,7 +190,7 @@ static enum gfs_err segment_medium_scan_next(struct store_scan *scan,
 {
     const struct segment *segment = scan->db->body;
     struct segment_scan *place = scan->place;
-    /* What a failed append left behind that is no loss. */
+    /* Ignore records past upto_seq: a failed append left them, and they are no loss. */
     uint64_t upto = __atomic_load_n(&scan->db->upto_seq, __ATOMIC_ACQUIRE);
     uint8_t key[STORE_RECORD_KEY_BYTES];
     struct store_record record;

@@ -18,7 +18,7 @@
 #define SEGMENT_BLOCK      16384u /* places */
 #define SEGMENT_BLOCKS     1024u
 #define SEGMENT_PLACES_MAX ((uint64_t)SEGMENT_BLOCK * SEGMENT_BLOCKS)
-/* Pages that the disk may not give while places are learnt. With more it is the disk. */
+/* Unreadable pages tolerated while loading places. More mean that the disk is failing. */
 #define SEGMENT_UNREAD_MAX 16u
 
 struct segment {
@@ -122,7 +122,7 @@ enum gfs_err segment_open(const char *dir, uint64_t first_seq, struct segment **
         err = segment_file_read(segment->file, 0, pages, sizeof(pages), &len);
     if (err == GFS_OK) {
         struct segment_head head;
-        /* Its making wrote two whole pages. */
+        /* Creation writes two whole pages. */
         uint64_t size = segment_file_size(segment->file);
         bool is_made = size > sizeof(pages) || size % SEGMENT_PAGE_BYTES != 0;
         bool is_good = header_decode(segment, pages);
@@ -175,7 +175,7 @@ static uint64_t place_of(const struct segment *segment, uint64_t i)
 /* ---- noted places ------------------------------------------------------------------------------
  */
 
-/* Of a segment that grows no more: the next start need not read all heads, which takes long. */
+/* Caches a sealed segment's places, to spare the next start the slow read of all heads. */
 static void places_note(const struct segment *segment)
 {
     uint64_t count = segment->count;
@@ -206,7 +206,7 @@ static bool note_fits(const struct segment *segment, const uint8_t *bytes, size_
            store_get_u32(bytes + len - 4) == crc32c(0, bytes, len - 4);
 }
 
-/* False: there are none that fit to the file as it is. */
+/* False: no cached places match the file. */
 static bool places_recall(struct segment *segment)
 {
     uint8_t *bytes;
@@ -243,7 +243,7 @@ struct segment_step {
     uint64_t count_before;
 };
 
-/* May the learning go on behind what the disk did not give? */
+/* May loading continue past an unreadable page? */
 static bool unread_passes(struct segment *segment, enum gfs_err err, uint32_t most)
 {
     if (err != GFS_ERR_IO || segment->unread >= most)
@@ -252,14 +252,14 @@ static bool unread_passes(struct segment *segment, enum gfs_err err, uint32_t mo
     return true;
 }
 
-/* A sum that is right proves no number. */
+/* A valid CRC does not prove that the numbers are in range. */
 static bool head_fits(const struct segment *segment, const struct segment_head *head)
 {
     return head->first_seq >= segment->first_seq + segment->count &&
            head->first_seq - segment->first_seq <= SEGMENT_PLACES_MAX - head->count;
 }
 
-/* The next commit from `at` on: there, or behind something damaged. NOT_FOUND: none. */
+/* Finds the next commit at or after `at`, skipping damage. NOT_FOUND: none. */
 static enum gfs_err step_find(struct segment *segment, uint64_t at, uint32_t unread_max,
                               struct segment_step *ret_step)
 {
@@ -448,8 +448,7 @@ uint64_t segment_next_seq(const struct segment *segment)
     return segment->first_seq + atomic_load(&((struct segment *)segment)->count);
 }
 
-/* Of a record that does not open nothing is given: it is damaged like one whose CRC does not hold.
- */
+/* A record that fails to decrypt returns no bytes: it counts as damaged, as with a bad CRC. */
 static enum gfs_err read_sealed(const struct segment *segment, uint64_t at, uint64_t end,
                                 void *ret_bytes, size_t max_bytes, size_t *ret_len_bytes)
 {

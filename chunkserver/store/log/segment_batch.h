@@ -9,8 +9,8 @@
  *   places   where each record begins, from the commit's begin on, u32
  *   zeros
  *
- * The places behind them let a reader find every record though one of them is damaged. The salt is
- * the segment's, and random: no user's data can look like a head.
+ * The places let a reader find every record even if one is damaged. The salt is the segment's, and
+ * random: no user's data can look like a head.
  */
 #ifndef CHUNKSERVER_SEGMENT_BATCH_H
 #define CHUNKSERVER_SEGMENT_BATCH_H
@@ -32,10 +32,10 @@ struct segment_batch;
 struct segment_batch *segment_batch_new(void);
 void segment_batch_free(struct segment_batch *batch);
 void segment_batch_clear(struct segment_batch *batch);
-/* Lack of memory shows when it ends. */
+/* segment_batch_end reports any lack of memory. */
 void segment_batch_add(struct segment_batch *batch, const uint8_t key[STORE_RECORD_KEY_BYTES],
                        const void *value, size_t value_bytes);
-/* All of it, ready to be written at a page's begin; valid until clear. NO_MEMORY. */
+/* The whole commit, to be written at a page boundary; valid until clear. NO_MEMORY. */
 enum gfs_err segment_batch_end(struct segment_batch *batch, uint64_t salt,
                                const uint8_t **ret_pages, size_t *ret_len_bytes) GFS_MUST_CHECK;
 
@@ -50,9 +50,9 @@ size_t segment_head_pages_bytes(const struct segment_head *head); /* of the whol
 enum gfs_err segment_head_decode(const uint8_t *bytes, uint64_t salt,
                                  struct segment_head *ret_head) GFS_MUST_CHECK;
 uint32_t segment_batch_count(const struct segment_batch *batch);
-/* Where record i begins, from the commit's begin on. */
+/* The offset of record i within the commit. */
 uint32_t segment_batch_place(const struct segment_batch *batch, uint32_t i);
-/* Of one that has ended well. */
+/* Only after segment_batch_end has succeeded. */
 uint64_t segment_batch_first_seq(const struct segment_batch *batch);
 
 #endif

@@ -17,7 +17,7 @@
 #define SEGMENT_NOTE_NAME    "places"
 #define SEGMENT_AHEAD_BYTES  (8ull << 20)
 #define SEGMENT_AHEAD_SHARE  64           /* of the free space, at most */
-#define SEGMENT_ADVICE_BYTES (512u << 10) /* Linux reads only so much for one, on many disks */
+#define SEGMENT_ADVICE_BYTES (512u << 10) /* Linux's limit per advice, on many disks */
 
 struct segment_file {
     int fd; /* of readers */
@@ -112,7 +112,7 @@ static enum gfs_err writer_open(struct segment_file *file)
     return file->writes < 0 ? errno_to_err(errno) : GFS_OK;
 }
 
-/* Best effort: without it the write itself takes the blocks, and says so when there are none. */
+/* Best effort: otherwise the write allocates the blocks, and reports a full disk. */
 static void take_ahead(struct segment_file *file, uint64_t end)
 {
     struct statvfs space;
@@ -226,7 +226,7 @@ enum gfs_err segment_file_read(const struct segment_file *file, uint64_t at, voi
 
 void segment_file_read_ahead(const struct segment_file *file, uint64_t at, size_t len_bytes)
 {
-    uint64_t size = segment_file_size(file); /* behind it a direct write may be under way */
+    uint64_t size = segment_file_size(file); /* past it a direct write may be under way */
     uint64_t end = at + len_bytes < size ? at + len_bytes : size;
     for (; at < end; at += SEGMENT_ADVICE_BYTES) {
         uint64_t step = end - at < SEGMENT_ADVICE_BYTES ? end - at : SEGMENT_ADVICE_BYTES;

@@ -1,6 +1,5 @@
 /*
- * segment_sealed: records as they stand in segments where the program has a seal. segment's own.
- * Floor 5.
+ * segment_sealed: the format of segment records when the disk is encrypted. segment's own. Floor 5.
  *
  *   sequence number | the rest of the header, hidden | data, sealed, bound to all before it
  */
@@ -17,7 +16,7 @@
 enum gfs_err segment_sealed_put(struct seal *seal, const uint8_t key[STORE_RECORD_KEY_BYTES],
                                 const void *data, size_t data_bytes,
                                 uint8_t *ret_record) GFS_MUST_CHECK;
-/* The header, and if it has room the data. CORRUPT: it is not as it was written. */
+/* Decrypts the header, and the data if there is room. CORRUPT: the record was altered. */
 enum gfs_err segment_sealed_get(struct seal *seal, const uint8_t *stored, size_t stored_bytes,
                                 uint8_t *ret_record, size_t max_bytes,
                                 size_t *ret_len_bytes) GFS_MUST_CHECK;

@@ -96,7 +96,7 @@ void store_db_set_aside(struct store_db *db)
 {
     char to[STORE_PATH_MAX + sizeof(STORE_BAD_SUFFIX)];
     snprintf(to, sizeof(to), "%s" STORE_BAD_SUFFIX, db->path);
-    /* Where this fails it is judged again after the next start. */
+    /* If this fails, the database is checked again after the next start. */
     (void)(rename(db->path, to) != 0);
     (void)(store_db_unlist(db) != GFS_OK);
     db->bad_before = true;

@@ -9,19 +9,19 @@
 #include "gfs_err.h"
 #include "store_log_types.h"
 
-/* Open or not, it is not known to be damaged beyond opening. */
+/* The database, open or not, is not known to be too damaged to open. */
 static inline bool store_db_is_usable(const struct store_db *db)
 {
     return !db->aside;
 }
-/* One that is not usable gets another name, and is not looked at again: once it is durable what
- * went with it, not before. */
+/* Renames an unusable database so that it is never opened again. Call only after the loss of its
+ * data is durably recorded. */
 void store_db_set_aside(struct store_db *db);
-/* An empty file beside it, has-FIRSTSEQ, says that the log has it: without an index nothing else
- * tells one that is away from one that was compacted. Only unlisting syncs the directory. */
+/* Create and remove the empty file has-FIRSTSEQ. Without an index, only this file tells a missing
+ * database from a compacted one. Only store_db_unlist syncs the directory. */
 enum gfs_err store_db_list(const struct store_db *db) GFS_MUST_CHECK;
 enum gfs_err store_db_unlist(const struct store_db *db) GFS_MUST_CHECK;
-/* It is full or rolled, and will only be read: it may give back what it needs for appending. */
+/* The database is full or rolled, so read-only from now on: frees what appending needed. */
 void store_db_seal(struct store_db *db);
 /* The database that holds, or held, seq; NULL when it was destroyed. */
 struct store_db *store_set_find(const struct store_set *set, uint64_t seq);

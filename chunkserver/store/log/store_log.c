@@ -227,7 +227,7 @@ enum gfs_err store_log_prepare(struct store_log *log, struct store_set **ret_set
     return GFS_OK;
 }
 
-/* To a reader, one that turns out to be empty has lost what it held. */
+/* For a reader, a database that turns out to be empty has lost its data. */
 static enum gfs_err db_enter(struct store_db *db)
 {
     enum gfs_err err = store_shelf_enter(db);

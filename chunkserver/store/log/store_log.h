@@ -13,7 +13,7 @@
  *
  * What can fail: an append. What the disk holds after a failed one is unknown, so the database is
  * never appended to again: it keeps serving reads, and the next append starts a new one whose name
- * cuts off whatever the failed append left behind.
+ * cuts off any records that the failed append left.
  */
 #ifndef CHUNKSERVER_STORE_LOG_H
 #define CHUNKSERVER_STORE_LOG_H
@@ -30,25 +30,24 @@
 const struct store_medium *store_log_medium(const char *name);
 const char *store_log_medium_name(const struct store_log *log); /* of its new databases */
 
-/* Finds the databases in path and opens the newest; the others are opened by who reads them
+/* Finds the databases in path and opens the newest; the others are opened on first read
  * (store_shelf.h). Damaged ones stay in the set; directories that hold nothing are not in it. */
 enum gfs_err store_log_open(struct store_log *log, const char *path,
                             const struct store_log_options *opts) GFS_MUST_CHECK;
 void store_log_release(struct store_log *log);
-/* The log once had a database that begins at first_seq, and its directory is gone: it is as one
- * that did not open. Before store_log_start. */
+/* Adds a database that began at first_seq and whose directory is gone; it is treated like one that
+ * failed to open. Call before store_log_start. */
 enum gfs_err store_log_add_gone(struct store_log *log, uint64_t first_seq) GFS_MUST_CHECK;
-/* store_log_add_gone of all that are listed (store_db_list) and not there. */
+/* Calls store_log_add_gone for every database that is listed (store_db_list) but absent. */
 enum gfs_err store_log_add_listed(struct store_log *log) GFS_MUST_CHECK;
-/* Lists the usable databases and no others, which older versions did not. Before the threads start.
- */
+/* Lists exactly the usable databases; older versions listed none. Call before the threads start. */
 enum gfs_err store_log_relist(struct store_log *log) GFS_MUST_CHECK;
-/* Removes the directories that held nothing: a crash cut off their making, or what was in them is
- * given up. Once, before store_log_start. */
+/* Removes empty directories: a crash interrupted their creation, or their loss was accepted. Call
+ * once, before store_log_start. */
 enum gfs_err store_log_remove_empty(struct store_log *log) GFS_MUST_CHECK;
-/* store_db_set_aside of all that did not open. Before the threads start. */
+/* Sets aside every database that failed to open. Call before the threads start. */
 void store_log_set_aside(const struct store_log *log);
-/* Closes databases that are too many, and tries one that was never open. Blocks; the keeper's. */
+/* Closes excess databases, and tries to open one that was never open. Blocks; keeper only. */
 void store_log_tend(struct store_log *log, const struct store_set *set);
 size_t store_log_open_count(const struct store_log *log);
 /* To be called once, after recovery: appending starts at next_seq, in the last database or, with
@@ -58,12 +57,12 @@ void store_log_start(struct store_log *log, uint64_t next_seq, bool fresh);
 /* Stages a record and returns its sequence number. Data is copied. */
 uint64_t store_log_stage(struct store_log *log, struct store_record *record, const void *data);
 void store_log_unstage(struct store_log *log);
-/* Makes what is staged durable, as a whole or (on failure) as good as not at all. */
+/* Makes the staged records durable: all of them or, on failure, effectively none. */
 enum gfs_err store_log_commit(struct store_log *log) GFS_MUST_CHECK;
 /* The active database is to be closed: the next store_log_prepare makes another. */
 void store_log_roll(struct store_log *log);
-/* What has to happen before a stage: there is a database to append to. *ret_set is a new set to be
- * published with store_log_publish, or NULL when nothing changed. */
+/* Call before staging: ensures a database to append to. *ret_set is a new set to publish with
+ * store_log_publish, or NULL if nothing changed. */
 enum gfs_err store_log_prepare(struct store_log *log, struct store_set **ret_set) GFS_MUST_CHECK;
 /* A set without the database; NULL when memory is out. */
 struct store_set *store_log_without(struct store_log *log, const struct store_db *db);
@@ -75,26 +74,26 @@ struct store_set *store_log_pin(struct store_log *log);
 /* Is any database in the set older than seq's? */
 bool store_set_has_older(const struct store_set *set, uint64_t seq);
 
-/* Reads a record and verifies header and data CRC. CORRUPT when it was looked for and is not there
- * as it should be; IO, NO_FILES, NO_MEMORY, NO_SPACE when it could not be looked for. */
+/* Reads a record and verifies header and data CRC. CORRUPT: it is missing or damaged. IO, NO_FILES,
+ * NO_MEMORY, NO_SPACE: the lookup itself failed. */
 enum gfs_err store_log_read(const struct store_set *set, uint64_t seq,
                             struct store_pin *ret_pin) GFS_MUST_CHECK;
-/* Its header alone; of the data nothing is read. */
+/* Reads only the record's header. */
 enum gfs_err store_log_read_head(const struct store_set *set, uint64_t seq,
                                  struct store_record *ret_record) GFS_MUST_CHECK;
 /* A hint: so many bytes that were appended after this record will be read soon. */
 void store_pin_read_ahead(const struct store_pin *pin, size_t bytes);
 void store_pin_release(struct store_pin *pin);
 
-/* The newest sequence in the database that is not damaged, below its first when there is none. */
+/* The newest sequence in the database that is not damaged, or first_seq - 1 if there is none. */
 enum gfs_err store_db_last_seq(struct store_db *db, uint64_t *ret_seq) GFS_MUST_CHECK;
 
 /* Steps over the headers of a database from a sequence number on. */
 enum gfs_err store_scan_start(struct store_scan *scan, struct store_db *db,
                               uint64_t from_seq) GFS_MUST_CHECK;
-/* NOT_FOUND at the end; SHORT when damage is the end, or hid records before. A damaged header is
- * CORRUPT: the scan may go on behind it. Other errors say what was lacking, and nothing of the
- * records. A map is valid until the next call; one that is damaged is NULL. */
+/* NOT_FOUND at the end; SHORT instead if damage ended the scan or hid records. CORRUPT: a damaged
+ * header; the scan may continue. Other errors mean a lack of resources, not damage. A map is valid
+ * until the next call; a damaged map is NULL. */
 enum gfs_err store_scan_next(struct store_scan *scan,
                              struct store_record *ret_record) GFS_MUST_CHECK;
 void store_scan_release(struct store_scan *scan);

@@ -43,7 +43,7 @@ enum gfs_err store_log_dir_make(struct store_log *log, uint64_t first_seq, struc
         .as_of = set->count > 0 ? set->dbs[set->count - 1]->first_seq : 0,
         .data_crc = crc32c(0, "", 0),
     };
-    /* What an attempt that failed (or a crash in it) left under the name holds nothing. */
+    /* A failed or crashed attempt may have left this directory; it holds no data. */
     enum gfs_err err = store_db_unlist(db);
     if (err == GFS_OK)
         err = store_medium_of(db->path)->destroy(db->path);
@@ -215,8 +215,8 @@ static enum gfs_err entry_load(struct store_log *log, const char *name, struct s
 }
 
 /*
- * NOT_FOUND: it opens, but its making was cut off before HEAD. It must not stay: the next database
- * would get its name.
+ * NOT_FOUND: the last database opens, but a crash came before its HEAD record. It must be removed,
+ * because the next database would get the same name.
  */
 static enum gfs_err last_check(const struct store_log *log, struct store_db *db)
 {
@@ -231,7 +231,7 @@ static enum gfs_err last_check(const struct store_log *log, struct store_db *db)
     return GFS_ERR_NOT_FOUND;
 }
 
-/* The newest first: when one is empty, the one before it reaches as far as it did. */
+/* Newest first: an empty database passes its upto_seq on to the one before it. */
 static enum gfs_err set_open(struct store_log *log, struct store_set *set)
 {
     size_t newest = log->opts.open_max < STORE_OPEN_NEWEST ? log->opts.open_max : STORE_OPEN_NEWEST;

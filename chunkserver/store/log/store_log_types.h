@@ -35,16 +35,16 @@ struct store_db {
 
     int refs;                /* atomic */
     uint64_t live_bytes;     /* atomic; referenced by the index: a hint */
-    int64_t shared_bytes;    /* atomic; so much of it is counted again for copies: a hint */
+    int64_t shared_bytes;    /* atomic; live bytes counted again for copies: a hint */
     uint64_t total_bytes;    /* atomic; of data appended: a hint */
     uint64_t used_bytes;     /* publish lock; its part of the store's */
     uint64_t counted_seq;    /* committer; records up to it are in total_bytes */
     bool touched;            /* committer; counters changed since they were last written */
-    bool bad_before;         /* aside, and what went with it is written down */
+    bool bad_before;         /* aside, and its losses are recorded */
     bool is_gone;            /* the index knows of it, the directory does not */
     bool is_needed;          /* a good chunk has bytes in it; only known when one is gone */
     bool suspect;            /* its log was damaged when it was opened */
-    uint64_t rests_until_us; /* keeper; it is not to be emptied before */
+    uint64_t rests_until_us; /* keeper; no compaction before this time */
     char path[STORE_PATH_MAX];
 };
 
@@ -67,7 +67,7 @@ struct store_log_options {
 struct kv_batch;
 struct segment_batch;
 
-/* Staged records. Those of one commit are all in one of them: the active database's. */
+/* Staged records. A commit uses only the batch for the active database's medium. */
 struct store_batch {
     struct kv_batch *kv;
     struct segment_batch *segment;
@@ -79,7 +79,7 @@ struct store_log {
     struct store_set *set;   /* swapped by the committer under the caller's publish lock */
     struct store_set *empty; /* directories that held nothing at the open; NULL: removed */
     struct store_shelf *shelf;
-    uint64_t tried_seq; /* keeper; databases from here on have had their turn to be opened */
+    uint64_t tried_seq; /* keeper; it has tried to open the databases from here on */
     /* the committer's */
     struct store_db *active; /* NULL: the next append makes one */
     bool rolls;              /* likewise, the active one is closed */

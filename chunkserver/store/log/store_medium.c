@@ -12,7 +12,7 @@ const struct store_medium *store_medium_of(const char *path)
     return MEDIA[i];
 }
 
-/* Each one is asked: a failed look may have told the wrong medium, whose files are not there. */
+/* Ask every medium: after a failed stat, store_medium_of may pick the wrong one. */
 bool store_medium_is_absent(const char *path)
 {
     for (size_t i = 0; i < sizeof(MEDIA) / sizeof(MEDIA[0]); i++) {

@@ -3,7 +3,7 @@
  *
  * A database is a directory, DIR/data-FIRSTSEQ, and holds records in order of their sequence
  * numbers. Databases of different media may stand beside each other: the log reads each through its
- * own, and makes new ones on the one that it was told.
+ * own medium, and creates new ones on the configured medium.
  */
 #ifndef CHUNKSERVER_STORE_MEDIUM_H
 #define CHUNKSERVER_STORE_MEDIUM_H
@@ -17,19 +17,19 @@ struct store_medium {
     bool (*owns)(const char *path);
     /* Is it certain that the directory is not there, or has nothing of a database in it? */
     bool (*is_absent)(const char *path);
-    /* A new one in db->path, where nothing is, with its first record; durable, but for the
-     * directory's own name. */
+    /* Creates a database with its first record at db->path, which must not exist. Durable, except
+     * for the entry in the parent directory. */
     enum gfs_err (*make)(struct store_db *db, const struct store_log_options *opts,
                          const struct store_record *head);
-    /* NOT_FOUND: its making was cut off, it never held anything. CORRUPT: its bytes were read, and
-     * it cannot be used. Everything else says what was lacking, and nothing of the database. */
+    /* NOT_FOUND: its creation was interrupted, it never held data. CORRUPT: it was read and is
+     * unusable. Other errors mean a lack of resources, not damage. */
     enum gfs_err (*open)(struct store_db *db, const struct store_log_options *opts);
     void (*close)(struct store_db *db);
     enum gfs_err (*destroy)(const char *path); /* nobody has it open; OK when there is nothing */
     void (*seal)(struct store_db *db);
     bool (*is_full)(const struct store_db *db, uint64_t max_bytes);
 
-    /* Of the batch the medium's own part. The value is copied. */
+    /* Adds a record to this medium's part of the batch. The value is copied. */
     void (*stage)(struct store_batch *batch, const uint8_t key[STORE_RECORD_KEY_BYTES],
                   const void *value, size_t value_bytes);
     /* All of the batch or, after a crash, nothing. After a failure the database is not appended to
@@ -51,7 +51,7 @@ extern const struct store_medium store_medium_segment;
 
 /* "leveldb", "segment"; NULL for every other word. */
 const struct store_medium *store_medium_named(const char *name);
-/* Of what the directory holds; LevelDB when that is nothing. */
+/* The medium of the directory's contents; LevelDB if it is empty. */
 const struct store_medium *store_medium_of(const char *path);
 /* Is it certain that the directory holds a database of no medium? */
 bool store_medium_is_absent(const char *path);

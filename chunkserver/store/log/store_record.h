@@ -1,9 +1,10 @@
 /*
  * store_record: what one record of the data log looks like. Pure. docs/disk-format.md. Floor 5.
  *
- * A record is one LevelDB entry. Its header is the key (sequence number first, so that keys only
- * grow) and its data is the value, bare: building a batch then copies data once, a pinned value is
- * the data itself, and a scan of headers touches no data pages.
+ * On LevelDB a record is one entry (for segments see segment_batch.h). Its header is the key
+ * (sequence number first, so that keys only grow) and its data is the value, bare: building a batch
+ * then copies data once, a pinned value is the data itself, and a scan of headers touches no data
+ * pages.
  */
 #ifndef CHUNKSERVER_STORE_RECORD_H
 #define CHUNKSERVER_STORE_RECORD_H
@@ -33,11 +34,11 @@ enum {
     STORE_RECORD_MOVED = 1,   /* a rewrite of bytes already in the chunk */
     STORE_RECORD_CORRUPT = 2, /* state: the chunk has lost something */
     STORE_RECORD_WHOLE = 8,   /* state: what was lost has been repaired */
-    STORE_RECORD_ONCE = 16,   /* WRITE: not an append, but its retry is to be known */
+    STORE_RECORD_ONCE = 16,   /* WRITE: not an append, but retries are detected */
     STORE_RECORD_CARRIED = 4, /* stands for a record at as_of whose database was destroyed */
     STORE_RECORD_MAPPED =
         32, /* COPY, MAP: the value lists what the blocks are made of, store_map.h */
-    STORE_RECORD_INCOMING = 64, /* state: a copy in the making; WHOLE ends it */
+    STORE_RECORD_INCOMING = 64, /* state: an incomplete copy; WHOLE ends it */
 };
 
 struct store_record {
@@ -56,7 +57,7 @@ struct store_record {
     uint32_t offset_bytes; /* WRITE, APPEND: in the chunk */
     uint32_t length_bytes; /* WRITE: of the data */
     uint32_t data_crc;     /* APPEND: the length of what was appended */
-    const uint8_t *map;    /* not in the key. MAPPED: the value, while the caller's; or NULL */
+    const uint8_t *map;    /* not in the key. MAPPED: the value, borrowed; or NULL */
 };
 
 void store_record_encode(const struct store_record *record,
@@ -73,7 +74,7 @@ static inline size_t store_record_clear(const void *key, size_t key_bytes, size_
     return key_bytes < STORE_RECORD_SEQ_BYTES ? key_bytes : STORE_RECORD_SEQ_BYTES;
 }
 
-/* It tells of an append, which the chunk's window is to know. */
+/* The record describes an append that belongs in the chunk's window. */
 static inline bool store_record_is_append(const struct store_record *record)
 {
     return (record->kind == STORE_RECORD_WRITE || record->kind == STORE_RECORD_APPEND) &&

@@ -77,7 +77,7 @@ static enum gfs_err db_open(struct store_db *db)
     move_begin(db);
     if (!db->was_open)
         db->medium = store_medium_of(db->path);
-    /* What is away may come back. LevelDB would make a directory in its place. */
+    /* A missing directory may come back; LevelDB would create a new one in its place. */
     enum gfs_err err =
         db->medium->is_absent(db->path) ? GFS_ERR_IO : db->medium->open(db, &db->shelf->opts);
     move_end(db);
@@ -154,7 +154,7 @@ enum gfs_err store_shelf_enter(struct store_db *db)
         DL_APPEND(shelf->open, db);
     }
     pthread_mutex_unlock(&shelf->lock);
-    /* Not before: a disk that opens nothing any more keeps those that it has. */
+    /* Trim only after a successful open: if the disk can open nothing, keep what is open. */
     if (opens && err == GFS_OK)
         store_shelf_trim(shelf);
     return err;

@@ -1,8 +1,8 @@
 /*
  * store_shelf: which databases of a log are open. store_log's own. Floor 6.
  *
- * A disk has thousands, and each that is open takes descriptors and memory. So one is opened by who
- * needs it first, and beyond a maximum the one that was not used for longest is closed.
+ * A disk has thousands, and each that is open takes descriptors and memory. So they are opened on
+ * first use, and above a limit the least recently used one is closed.
  *
  *     closed --enter--> open, in use <--enter, leave--> open, idle --trim--> closed
  *        `--its bytes are wrong--> aside, for good
@@ -23,11 +23,11 @@ void store_shelf_add(struct store_shelf *shelf, struct store_db *db);
 /* Closes one that nobody uses any more. Fine if it is on no shelf. */
 void store_shelf_remove(struct store_db *db);
 
-/* db->body is there until store_shelf_leave. Errors are those of the medium's open: after CORRUPT
- * and NOT_FOUND it is aside, and from then on CORRUPT; after the others it is as before. */
+/* Keeps db->body open until store_shelf_leave. Errors are those of the medium's open. CORRUPT and
+ * NOT_FOUND set the database aside, so later calls give CORRUPT; others change nothing. */
 enum gfs_err store_shelf_enter(struct store_db *db) GFS_MUST_CHECK;
 void store_shelf_leave(struct store_db *db);
-/* Closes what is too many. Blocks. */
+/* Closes idle databases above the limit. Blocks. */
 void store_shelf_trim(struct store_shelf *shelf);
 size_t store_shelf_open_count(struct store_shelf *shelf);
 
