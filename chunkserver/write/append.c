@@ -5,8 +5,9 @@
  *                                                         ^  one call is under way; the next one
  *                                                         |  takes all that has come meanwhile
  *
- * An append is answered when the master has made the chunk's length durable (decision 12): so is a
- * retry that finds its first try, and CHUNK_FULL, since the client then asks for the next chunk.
+ * An append is answered when the master has made the chunk's length durable (decision 12): the same
+ * holds for a retry that finds its first try, and for CHUNK_FULL, since the client then asks for
+ * the next chunk.
  */
 #include <stddef.h>
 #include <stdlib.h>
@@ -23,7 +24,7 @@
 #define APPEND_MASTER_MS  5000u
 #define APPEND_TOLD_MAX   65536u
 
-/* What the master knows of the chunks we lead, and where they belong. */
+/* For a chunk that we lead: its place in its file, and the length that the master knows. */
 struct append_lease {
     uint64_t handle;
     uint32_t version;
@@ -98,7 +99,8 @@ static void answer(struct chunkserver *cs, struct write_op *write, enum gfs_err 
     write_free(write);
 }
 
-/* Answers what the master knows by now, and what it will not hear of. */
+/* Answers appends whose length the master now knows; fails those that lost the lease or timed
+ * out. */
 static void answer_ready(struct chunkserver *cs)
 {
     struct write_op *write, *next;

@@ -57,7 +57,7 @@ static void write_local_done(struct store_mutation *mutation, enum gfs_err err)
     loop_post(write->cs->control.loop, &write->local_task);
 }
 
-/* Its own part is done: it waited for its batch, and with that for the disk. */
+/* Records the local write's time: in the queue, in its batch, and in the sync. */
 static void write_spent_local(struct write_op *write)
 {
     const struct store_mutation *local = &write->local;
@@ -371,7 +371,7 @@ static void write_go(struct chunkserver *cs, struct write_op *write)
     cs_mutations_drain(cs);
 }
 
-/* What the storage thread found: the first try was done, or it never will be. */
+/* Continues a retry after the lookup: the first try either succeeded or never will. */
 static void retry_known(struct loop_task *task)
 {
     struct write_op *write =
@@ -480,7 +480,7 @@ void apply_serve(struct chunkserver *cs, struct rpc_request *take_request)
     write->op.seal = msg->seal;
     write->append = msg->append;
     write_have(cs, msg->handle, &have);
-    /* Before the first master, the lease means the server that had this address before. */
+    /* Before our first registration, the order is meant for the previous server at this address. */
     err = uuid_is_zero(cs->dir->cluster_id) ? GFS_ERR_NO_CHUNK : apply_data(write, msg);
     if (err == GFS_OK)
         err = mutation_apply(cs->mutations, &write->op, &have, msg->settled, loop_now_ms());

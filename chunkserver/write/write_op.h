@@ -27,7 +27,7 @@ struct write_op {
     struct store_piece *pieces; /* of an append: cut at the chunk's blocks; NULL: as pushed */
     size_t piece_count;
     bool append; /* the core chose the offset */
-    /* It came to its end on every replica, or failed: instead of the answer to a WRITE. */
+    /* If set, called instead of the WRITE reply once the op has succeeded on every replica. */
     void (*finish)(struct chunkserver *cs, struct write_op *take_write);
 
     /* A retry: looked up in the store's window. */
@@ -51,7 +51,7 @@ struct write_op {
 struct write_data {
     ProtobufCBinaryData id;
     uint32_t length_bytes;
-    uint32_t first_block_bytes; /* the rest: data that came along */
+    uint32_t first_block_bytes; /* this and the rest: for inlined data */
     const uint32_t *crcs;
     size_t crc_count;
     size_t hops_left;
@@ -59,15 +59,15 @@ struct write_data {
 
 /* NULL: the request was answered. */
 struct write_op *write_make(struct chunkserver *cs, struct rpc_request *take_request);
-/* Finds the data, or keeps what came along. */
+/* Pins the pushed data; inlined data is put into the push buffer first. */
 enum gfs_err write_find(struct write_op *write, const struct write_data *data) GFS_MUST_CHECK;
-/* Cuts the data at the blocks of the chunk as it lies at op.offset_bytes. */
+/* Splits the data at the chunk's block boundaries for op.offset_bytes. */
 enum gfs_err write_cut(struct write_op *write) GFS_MUST_CHECK;
 /* Answers with an error; the core does not have the op. */
 void write_refuse(struct write_op *take_write, enum gfs_err err, const char *detail);
-/* The op is done: data, group and memory go. The request was answered. */
+/* Frees the op. The request is answered, and its data and group are released, by now. */
 void write_free(struct write_op *take_write);
-/* Before the answer: its receiver may push the next data at once and must find the room. */
+/* Call before replying: the client may push more data at once, and needs the room. */
 void write_unpin(struct write_op *write, bool written);
 /* The chunk as the store has it. */
 void write_have(struct chunkserver *cs, uint64_t handle, struct mutation_have *ret_have);

@@ -1,4 +1,4 @@
-/* The room's requests and its life, for chunkserver.c. */
+/* The room's request handlers and lifecycle hooks, for chunkserver.c. */
 #include "write.h"
 #include "write_op.h"
 
@@ -12,7 +12,7 @@ static void write_tick(struct chunkserver *cs)
     cs_mutations_drain(cs);
 }
 
-/* What waits for other replicas is answered as failed. */
+/* Fails the ops that still wait for other replicas. */
 static void write_drop(struct chunkserver *cs)
 {
     if (!cs->mutations)
