@@ -115,7 +115,7 @@ static void on_control_close(void *arg, struct rpc_conn *conn)
 
 /* ---- tick and end ---- */
 
-/* What has been begun stays with its thread; what waits for one is answered now. */
+/* While the disk hangs, queued jobs fail at once; running ones stay with their threads. */
 static void watch_disk(struct chunkserver *cs, const struct store_stat *stat)
 {
     struct disk_lane lanes[DISK_WATCH_LANES] = {
@@ -347,7 +347,7 @@ static enum gfs_err net_init(struct chunkserver *cs, struct cs_net *net, const c
     return rpc_client_new(net->loop, &identity, &limits, &events, &net->client);
 }
 
-/* Without the one that is wanted it serves all the same, only slower on full links. */
+/* If the requested algorithm is missing, the server still works, only slower on busy links. */
 static void choose_congestion(struct chunkserver *cs)
 {
     const char *name = cs->options->tcp_congestion;
@@ -380,7 +380,7 @@ static enum gfs_err make_nets(struct chunkserver *cs)
     return err;
 }
 
-/* Known only now that the store has opened what it needs. */
+/* The descriptor limit is known only after the store has opened its files. */
 static void keep_reserve(struct chunkserver *cs)
 {
     if (cs->conn_below == 0)
@@ -473,7 +473,7 @@ enum gfs_err chunkserver_new(const struct cs_options *options, struct daemon_dir
     cs->dir = dir;
     cs->slow.tell = metrics_log_slow;
     take_options(cs);
-    atomic_store(&cs->unsettled, 1); /* reads ask the control thread, until that has counted */
+    atomic_store(&cs->unsettled, 1); /* reads ask the control thread until its first count */
     pthread_mutex_init(&cs->reads.lock, NULL);
     snprintf(ret_detail, CS_REASON_BYTES, "cannot start");
     err = init_parts(cs, ret_detail);
@@ -485,7 +485,7 @@ enum gfs_err chunkserver_new(const struct cs_options *options, struct daemon_dir
     return GFS_OK;
 }
 
-/* Before any request: what is in doubt is known then. */
+/* Runs before any request, so that unsettled chunks are known by then. */
 static void first_task(struct loop_task *task)
 {
     struct chunkserver *cs = ((struct control_job *)task)->cs;
@@ -552,7 +552,7 @@ static void control_free(struct chunkserver *cs)
     loop_free(cs->control.loop);
 }
 
-/* What is in the pool and in the store still ends, and posts to loops that live until the end. */
+/* Pending pool and store jobs still finish and post to the loops, so those are freed last. */
 void chunkserver_free(struct chunkserver *cs)
 {
     if (!cs)

@@ -21,11 +21,11 @@ enum gfs_err chunkserver_new(const struct cs_options *options, struct daemon_dir
 /* Starts serving and looking for the master. stopped(arg) is called once on the control thread. */
 enum gfs_err chunkserver_start(struct chunkserver *cs, void (*stopped)(void *arg), void *arg,
                                char *ret_detail) GFS_MUST_CHECK;
-/* Any thread: refuse what is new, finish what is not, then `stopped`. */
+/* Any thread: refuses new requests, finishes running ones, then calls `stopped`. */
 void chunkserver_drain(struct chunkserver *cs);
 /* Ends everything. Not from a thread of the server. NULL and half-built are fine. */
 void chunkserver_free(struct chunkserver *cs);
-/* Any thread: a live option, checked before, takes effect soon. options: those it was made with. */
+/* Any thread: applies a validated live option soon. options: as passed to chunkserver_new. */
 void chunkserver_set_option(struct chunkserver *cs, struct cs_options *options, const char *name,
                             const char *text);
 int chunkserver_exit_code(const struct chunkserver *cs);

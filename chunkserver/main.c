@@ -140,7 +140,8 @@ static enum gfs_err open_audit(struct main_state *state)
     return audit_new(&options, &state->audit);
 }
 
-/* Before the store is opened, so that it is not opened with too little; and then for good. */
+/* Descriptors are planned twice: before the store opens, to check that there are enough, and
+ * finally after it. */
 static enum gfs_err open_parts(struct main_state *state, char *ret_detail)
 {
     struct descriptors plan;
