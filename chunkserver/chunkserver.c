@@ -494,9 +494,15 @@ static void first_task(struct loop_task *task)
     if (cs->closed)
         return; /* it could not be started */
     watch_store(cs);
-    for (size_t i = 0; i < PARTS_COUNT; i++)
-        if (parts[i]->prepare)
-            parts[i]->prepare(cs);
+    for (size_t i = 0; i < PARTS_COUNT; i++) {
+        enum gfs_err err = parts[i]->prepare ? parts[i]->prepare(cs) : GFS_OK;
+
+        if (err != GFS_OK) {
+            log_event(LOG_ERROR, "start_failed", "error=%s", gfs_err_name(err));
+            cs_give_up(cs);
+            return;
+        }
+    }
     loop_timer_arm(&cs->tick, CS_TICK_MS);
     for (size_t i = 0; i < PARTS_COUNT; i++)
         if (parts[i]->go)

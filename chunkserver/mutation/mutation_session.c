@@ -270,7 +270,8 @@ enum gfs_err mutation_doubt(struct mutation_core *core, uint64_t handle,
         return GFS_OK;
     chunk = mutation_chunk_make(core, handle, now_ms);
     if (!chunk)
-        return GFS_ERR_BUSY;
+        return HASH_COUNT(core->by_handle) < core->limits.chunks_max ? GFS_ERR_NO_MEMORY
+                                                                     : GFS_ERR_BUSY;
     mutation_session_begin(core, chunk, have->version, have);
     chunk->broken = GFS_ERR_STALE_VERSION; /* only a later version can settle it */
     return mutation_unsettled_add(core, chunk, have->serial, 0, UINT32_MAX, now_ms);

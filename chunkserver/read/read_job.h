@@ -31,7 +31,7 @@ void settle_park(struct chunkserver *cs, struct read_job *take_job);
 void settle_serve(struct chunkserver *cs, struct rpc_request *take_request);
 enum gfs_err settle_init(struct chunkserver *cs) GFS_MUST_CHECK;
 /* Chunks that were being written when the server stopped. */
-void settle_doubt(struct chunkserver *cs);
+enum gfs_err settle_doubt(struct chunkserver *cs) GFS_MUST_CHECK;
 void settle_release(struct chunkserver *cs);
 void settle_drop(struct chunkserver *cs);
 

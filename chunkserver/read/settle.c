@@ -11,6 +11,7 @@
 
 #include "chunk.pb-c.h"
 #include "chunkserver/mutation/mutation.h"
+#include "common/process/process.h"
 #include "read.h"
 #include "read_job.h"
 
@@ -202,30 +203,35 @@ void settle_serve(struct chunkserver *cs, struct rpc_request *take_request)
     cs_settled(cs);
 }
 
-void settle_doubt(struct chunkserver *cs)
+enum gfs_err settle_doubt(struct chunkserver *cs)
 {
     struct store_chunk *chunks = calloc(SETTLE_STARTED_MAX, sizeof *chunks);
+    enum gfs_err err = chunks ? GFS_OK : GFS_ERR_NO_MEMORY;
     uint64_t from = 0;
     size_t count = SETTLE_STARTED_MAX;
 
-    while (chunks && count == SETTLE_STARTED_MAX) {
+    while (err == GFS_OK && count == SETTLE_STARTED_MAX) {
         count = store_list(cs->store, from, chunks, SETTLE_STARTED_MAX);
-        for (size_t i = 0; i < count; i++) {
+        for (size_t i = 0; err == GFS_OK && i < count; i++) {
             const struct mutation_have have = {.exists = true,
                                                .version = chunks[i].version,
                                                .length_bytes = chunks[i].length_bytes,
                                                .serial = chunks[i].serial};
 
             from = chunks[i].handle + 1;
-            if (!chunks[i].unsettled)
-                continue;
-            /* Out of sessions: the remaining chunks are served as if they were settled. */
-            if (mutation_doubt(cs->mutations, chunks[i].handle, &have, loop_now_ms()) != GFS_OK)
-                count = 0;
+            if (chunks[i].unsettled)
+                err = mutation_doubt(cs->mutations, chunks[i].handle, &have, loop_now_ms());
         }
     }
     free(chunks);
     cs_unsettled_note(cs);
+    if (err != GFS_ERR_BUSY)
+        return err;
+    /* Out of sessions. Every start would be, so refusing would keep the server down for ever. */
+    log_event(LOG_WARN, "too_many_unsettled",
+              "max=%u hint=\"the other chunks may show writes that were never acknowledged\"",
+              CS_SESSIONS_MAX);
+    return GFS_OK;
 }
 
 enum gfs_err settle_init(struct chunkserver *cs)

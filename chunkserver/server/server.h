@@ -223,7 +223,7 @@ struct cs_part {
     const struct cs_handler *handlers;
     size_t handler_count;
     enum gfs_err (*init)(struct chunkserver *cs);
-    void (*prepare)(struct chunkserver *cs); /* before anything is served or sent */
+    enum gfs_err (*prepare)(struct chunkserver *cs); /* before anything is served or sent */
     void (*go)(struct chunkserver *cs);
     void (*tick)(struct chunkserver *cs);
     void (*release)(struct chunkserver *cs); /* the timers */

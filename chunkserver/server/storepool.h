@@ -5,7 +5,7 @@
  * threads (at least one): a chunk whose disk is slow does not make the others wait. With one thread
  * it is the sequential server.
  *
- * Background jobs (copies for other servers, the scrub) have their own low-priority threads, a
+ * Background jobs (copies for other servers) have their own low-priority threads, a
  * quarter as many and at least one: they never occupy a foreground thread, and make progress under
  * any load.
  */
