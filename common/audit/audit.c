@@ -23,7 +23,7 @@ static bool is_denial(enum gfs_err err)
            err == GFS_ERR_CREDENTIAL;
 }
 
-/* One that was sent to the wrong master has changed nothing, and comes again to the right one. */
+/* A request sent to the wrong master changed nothing, and is sent again to the leader. */
 static bool is_wanted(const struct rpc_audit_one *one, enum audit_mode mode)
 {
     if (mode == AUDIT_OFF)
@@ -52,7 +52,7 @@ static void on_denied(struct rpc_audit *requests, const struct rpc_denied *denie
 {
     struct audit *audit = audit_of(requests);
     struct audit_line line;
-    uint32_t left_out; /* they are counted one by one */
+    uint32_t left_out; /* unused: the writer counts dropped lines */
 
     if (atomic_load(&audit->mode) == AUDIT_OFF)
         return;

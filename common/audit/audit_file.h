@@ -1,4 +1,4 @@
-/* audit_file: DIR/audit.log, and those before it. Floor 4. Blocks on the disk; one thread. */
+/* audit_file: DIR/audit.log, and its rotated files. Floor 4. Blocks on the disk; one thread. */
 #ifndef COMMON_AUDIT_FILE_H
 #define COMMON_AUDIT_FILE_H
 
@@ -20,14 +20,13 @@ struct audit_file {
     ino_t inode;
 };
 
-/* False: the path is too long. The rest is opened when there is something to write. */
+/* False: the path is too long. The file is opened only when there is something to write. */
 bool audit_file_init(struct audit_file *file, const char *dir, uint64_t max_bytes,
                      uint32_t old_max);
 void audit_file_release(struct audit_file *file);
-/* Opens the file of that name, which somebody may have moved away or removed. errno tells why not.
- */
+/* Opens the file, again if it was moved or removed. False: errno says why. */
 bool audit_file_open(struct audit_file *file);
-/* Of an open one: whole lines, all or none. A new file is begun when this one is full. */
+/* The file must be open. Writes all lines or none; rotates the file when it is full. */
 bool audit_file_write(struct audit_file *file, const void *lines, size_t len_bytes);
 
 #endif

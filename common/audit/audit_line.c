@@ -25,8 +25,8 @@ struct members {
     bool hides_paths, has_hidden;
 };
 
-/* Of requests, wherever they are, unless they are empty, 0 or false. No others are told: one that
- * is added may hold a secret. */
+/* Fields that are logged in any request, unless empty, 0 or false. Only these: a field that is
+ * added later may hold a secret. */
 static const struct {
     const char *name, *key;
 } fields[] = {
@@ -92,7 +92,7 @@ static void add_field(struct members *members, const char *key, ProtobufCType ty
     case PROTOBUF_C_TYPE_STRING:
         add_string(members, key, *(const char *const *)value);
         return;
-    case PROTOBUF_C_TYPE_BYTES: /* but for a server's id, any may be a path */
+    case PROTOBUF_C_TYPE_BYTES: /* any but a server id may be a path */
         if (strcmp(key, "server") != 0)
             add_path(members, key, bytes->data, bytes->len);
         else if (bytes->len > 0)

@@ -1,4 +1,4 @@
-/* audit_line: one line, but for its time. Floor 4. */
+/* audit_line: formats one line, except for the timestamp. Floor 4. */
 #ifndef COMMON_AUDIT_LINE_H
 #define COMMON_AUDIT_LINE_H
 
@@ -7,11 +7,11 @@
 
 #include "common/rpc/rpc.h"
 
-/* Of all texts in a line together: the rest is cut. Two paths fit. */
+/* Limit for all strings of a line together; the rest is cut. Two paths fit. */
 #define AUDIT_TEXTS_BYTES (2 * GFS_PATH_MAX_BYTES + 1024)
 
 #define AUDIT_MEMBERS_MAX 16u
-/* What a member takes besides its text: twice its key, quotes, a number. */
+/* Size of a member without its text: twice its key, quotes, a number. */
 #define AUDIT_MEMBER_BYTES 64u
 /* Each byte may be escaped, and shown in hex as well. */
 #define AUDIT_LINE_BYTES (8 * AUDIT_TEXTS_BYTES + AUDIT_MEMBERS_MAX * AUDIT_MEMBER_BYTES)

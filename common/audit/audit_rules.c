@@ -5,8 +5,8 @@
 
 struct audit_rule {
     bool is_change;
-    const char *only_with;    /* a flag of the request, without which it only asks; NULL: none */
-    const char *only_without; /* one with which it gives no name to anything; NULL: none */
+    const char *only_with;    /* a change only if this request flag is set; NULL: none */
+    const char *only_without; /* no change if this flag is set; NULL: none */
 };
 
 #define NO                \
@@ -29,7 +29,7 @@ struct audit_rule {
 /* clang-format off */
 #define RULE_HELLO NO
 #define RULE_PING NO
-/* Files: their names, owners and ends are changes; what is written into them is not told. */
+/* Files: changes of names, attributes and truncation are logged; writes are not. */
 #define RULE_LOOKUP NO
 #define RULE_READDIR NO
 #define RULE_CREATE WITHOUT(anonymous)
@@ -75,7 +75,7 @@ struct audit_rule {
 #define RULE_TOP NO
 #define RULE_MASTERS NO
 #define RULE_MASTERS_CHANGE CHANGE
-/* What servers do among themselves: where it matters, there is an event. */
+/* Requests between servers: the important ones are recorded as events. */
 #define RULE_REGISTER NO
 #define RULE_HEARTBEAT NO
 #define RULE_CHUNK_REPORT NO

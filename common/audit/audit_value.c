@@ -9,7 +9,7 @@
 #include "master.pb-c.h"
 #include "policy.pb-c.h"
 
-#define POLICY_CHANGES_MAX 32u /* of one request that are told */
+#define POLICY_CHANGES_MAX 32u /* logged per request */
 
 __attribute__((format(printf, 2, 3))) static void add_word(char *text, const char *format, ...)
 {

@@ -1,4 +1,4 @@
-/* audit_value: what attributes or a policy are set to, as text. Floor 4. */
+/* audit_value: the attributes or policy values that a request sets, as text. Floor 4. */
 #ifndef COMMON_AUDIT_VALUE_H
 #define COMMON_AUDIT_VALUE_H
 

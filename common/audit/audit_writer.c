@@ -1,7 +1,7 @@
 /*
- * There are two buffers: lines are added to one while the other is written. Who pushes never waits
- * for the disk: the lock is held to copy a line, or to exchange the buffers. The thread is woken by
- * the first line only, and lets others gather for a moment.
+ * There are two buffers: lines are added to one while the other is written. Callers never wait for
+ * the disk: the lock is held to copy a line, or to exchange the buffers. The thread is woken by the
+ * first line only, and then waits briefly for more.
  */
 #include "audit_writer.h"
 
@@ -25,8 +25,7 @@
 
 _Static_assert(OUT_BYTES > AUDIT_LINE_BYTES + FRAME_BYTES, "the longest line fits");
 
-/* Lines one after the other, each only as long as its text. Memory that was never used costs
- * nothing. */
+/* Lines packed back to back, each only as long as its text. Untouched memory costs nothing. */
 struct lines {
     char *data; /* AUDIT_QUEUE_BYTES */
     size_t bytes;
@@ -38,22 +37,22 @@ struct audit_writer {
 
     pthread_mutex_t lock;
     pthread_cond_t wake;          /* for the thread */
-    pthread_cond_t idle;          /* for who waits for it */
+    pthread_cond_t idle;          /* for audit_writer_flush */
     struct lines next;            /* lock */
     bool is_writing;              /* lock */
     bool is_hurried, is_stopping; /* lock */
-    bool is_left;                 /* lock; to its thread, which ends it */
+    bool is_left;                 /* lock; the thread must free the writer */
 
     /* The thread's. */
     struct lines now;
     struct audit_file file;
-    bool has_failed; /* which was logged */
+    bool has_failed; /* the failure is logged already */
     uint64_t out_lines, out_left_out;
     size_t out_bytes;
     char out[OUT_BYTES];
 };
 
-/* Of a line in a buffer, to where the next one begins. */
+/* Distance from a line in a buffer to the next one. */
 static size_t step_of(const struct audit_line *line)
 {
     return (offsetof(struct audit_line, text) + line->text_bytes + 7) & ~(size_t)7;
@@ -147,7 +146,7 @@ static void write_all(struct audit_writer *writer)
     put_out(writer);
 }
 
-/* Lock held. False: it is to end, and there are none. */
+/* Lock held. False: the writer is stopping and no lines are left. */
 static bool wait_for_lines(struct audit_writer *writer)
 {
     struct lines empty = {writer->now.data, 0};
