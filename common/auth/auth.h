@@ -4,17 +4,17 @@
  *
  * A credential is one PEM file that nobody but its owner may read: private key, certificate,
  * the authority's certificate, and what the authority has revoked. The subject of a certificate
- * says who has it:
+ * identifies its holder:
  *
  *   O = the cluster   CN = the host, or the user   OU = master, chunkserver, gateway or user
  *                                                  OU = group:NAME, as often as there are groups
- *                                                  OU = uid:N, gid:N: whose files are a user's
+ *                                                  OU = uid:N, gid:N: ids for file ownership
  *
  *   authority.pem --auth_issue--> ROLE-HOST.cred, NAME.cred --auth_new--> auth --> auth_tls
  *
- * Both ends of a connection show theirs. TLS proves that a peer has the key of what it shows; that
- * an authority of ours signed it, for this cluster and this time, is for auth_tls_check to say, in
- * words that can be sent to the peer. Nothing may be served before that.
+ * Both ends of a connection present a certificate. TLS proves that the peer has its private key.
+ * auth_tls_check then verifies that our authority signed it, for this cluster and the current time;
+ * its error text can be sent to the peer. Nothing may be served before that.
  *
  * Details are one line for people, without a full stop.
  */
@@ -29,7 +29,7 @@
 
 #include "gfs_err.h"
 
-#define AUTH_NAME_BYTES        65 /* of a name, with its end */
+#define AUTH_NAME_BYTES        65 /* including the NUL */
 #define AUTH_GROUPS_BYTES      256
 #define AUTH_PATH_BYTES        4096
 #define AUTH_DETAIL_BYTES      384
@@ -40,17 +40,17 @@
 
 enum auth_role {
     AUTH_ROLE_USER,
-    AUTH_ROLE_GATEWAY, /* as a user; issued without a uid, so nobody. It asks for no other */
+    AUTH_ROLE_GATEWAY, /* like a user, but issued without a uid; acts for no other user */
     AUTH_ROLE_CHUNKSERVER,
     AUTH_ROLE_MASTER,
 };
 
-/* The numbers by which files have an owner and a group. Zeroed: nobody's, AUTH_ID_NOBODY. */
+/* The ids for file ownership and permissions. Zeroed: the user nobody, AUTH_ID_NOBODY. */
 struct auth_ids {
     bool has_uid;
     uint32_t uid;
     uint32_t gid_count;
-    uint32_t gids[AUTH_GIDS_MAX]; /* the first is that of new files */
+    uint32_t gids[AUTH_GIDS_MAX]; /* new files get the first */
 };
 
 /* What a certificate says. Names have visible ASCII only. */
@@ -60,7 +60,7 @@ struct auth_subject {
     char name[AUTH_NAME_BYTES];
     char groups[AUTH_GROUPS_BYTES]; /* "a,b" */
     struct auth_ids ids;
-    bool is_squashed; /* he was an administrator or root, and is nobody: see auth_squash */
+    bool is_squashed; /* an administrator or root, mapped to nobody: see auth_squash */
 };
 
 const char *auth_role_name(enum auth_role role);
@@ -74,8 +74,8 @@ bool auth_uid_parse(const char *text, struct auth_ids *inout_ids);
 bool auth_gids_parse(const char *text, struct auth_ids *inout_ids);
 
 /* ---- root squash ------------------------------------------------------------------------------
- * Administrators, and who has uid 0, are nobody unless they come from where they are trusted, or
- * are trusted by name. */
+ * Administrators and uid 0 are mapped to the user nobody, unless they connect from a trusted
+ * network or are trusted by name. */
 #define AUTH_NETWORKS_MAX 32u
 struct auth_network {
     uint8_t addr[16];
@@ -91,12 +91,12 @@ struct auth_squash {
 #define AUTH_SQUASH_FORMAT "none, all, or networks and users as in 10.1.0.0/16,10.2.0.7,user:ann"
 /* "none", "all", or the networks and users trusted: "ADDR/BITS,ADDR,user:NAME". */
 bool auth_squash_parse(const char *text, struct auth_squash *ret_squash);
-/* peer: "ip:port" of where he comes from. */
+/* peer: the "ip:port" that the subject connects from. */
 void auth_squash(const struct auth_squash *squash, const char *peer,
                  struct auth_subject *inout_subject);
 
 /* ---- HMAC-SHA-256 -----------------------------------------------------------------------------
- * Any thread. Its key is sheltered as private keys are. NULL, false: out of memory. */
+ * Any thread. The key is in the secure heap, like private keys. NULL, false: out of memory. */
 #define AUTH_HMAC_BYTES 32u
 struct auth_hmac;
 struct auth_hmac *auth_hmac_new(const uint8_t secret[AUTH_HMAC_BYTES]);
@@ -107,41 +107,41 @@ bool auth_hmac(const struct auth_hmac *keyed, const void *text, size_t text_byte
 /* ---- a credential in use ----------------------------------------------------------------------
  * Any thread. */
 struct auth;
-/* Private keys that are read from now on are in memory of their own, which is neither in core dumps
- * nor, if the system allows it, swapped. For the whole process: not for a library to call. */
+/* Keeps private keys read from now on in a secure heap, which is left out of core dumps and, if the
+ * system allows it, never swapped. Affects the whole process: libraries must not call it. */
 void auth_shelter_keys(void);
-/* While it is on, what libcrypto allocates on this thread is where private keys are, as far as
- * there is room: for a cipher's context, which holds its key. */
+/* While on, libcrypto's allocations on this thread come from the secure heap, if there is room. For
+ * cipher contexts, which hold their key. */
 void auth_shelter_allocations(bool is_on);
-/* CREDENTIAL: the file does not do, LOCAL: it cannot be read; detail says why. */
+/* CREDENTIAL: the file is no valid credential; LOCAL: it cannot be read; detail says why. */
 enum gfs_err auth_new(const char *path, struct auth **ret_auth,
                       char ret_detail[AUTH_DETAIL_BYTES]) GFS_MUST_CHECK;
-/* Nothing uses it any more, connections included. NULL is fine. */
+/* After its last use, including by connections. NULL is fine. */
 void auth_free(struct auth *auth);
 /* Reads the file again, for connections from now on. On failure everything stays as it is. */
 enum gfs_err auth_reload(struct auth *auth, char ret_detail[AUTH_DETAIL_BYTES]) GFS_MUST_CHECK;
 /* Since it was last read, with success or not. */
 bool auth_file_has_changed(struct auth *auth);
-/* For programs in which nobody reloads: once the credential has expired, a new connection reads the
- * file again if that has changed. Before the first connection. */
+/* For programs that never call auth_reload: once the credential has expired, a new connection
+ * rereads the file if it has changed. Call before the first connection. */
 void auth_follow_file(struct auth *auth);
-/* The steps by which a running cluster gets credentials. In both, peers without one are served as
- * if we had none. In the order of the option's words. */
+/* The steps for switching a running cluster to credentials. In ACCEPT and CONNECT, peers without
+ * one are served as if we had none. In the order of the option's values. */
 enum auth_switching {
     AUTH_SWITCHING_NO,
-    AUTH_SWITCHING_ACCEPT,  /* the connections that we make are still without TLS */
-    AUTH_SWITCHING_CONNECT, /* they are with TLS */
+    AUTH_SWITCHING_ACCEPT,  /* outgoing connections do not use TLS yet */
+    AUTH_SWITCHING_CONNECT, /* outgoing connections use TLS */
 };
 void auth_set_switching(struct auth *auth, enum auth_switching switching); /* before connections */
 enum auth_switching auth_switching(const struct auth *auth);               /* NULL is fine */
 void auth_get_subject(struct auth *auth, struct auth_subject *ret_subject);
-/* Connections that are made to us from now on are not encrypted after the handshake: they can be
- * read on the way, not changed. Before the first of them. */
+/* Incoming connections are not encrypted after the handshake: they can be read in transit, but not
+ * changed. Call before the first connection. */
 void auth_leave_data_clear(struct auth *auth);
-/* The secret that all masters' credentials of one authority have, and no others. False: this one
- * has none. */
+/* The secret shared by all master credentials of one authority, and by no others. False: this
+ * credential has none. */
 bool auth_masters_key(struct auth *auth, uint8_t ret_key[AUTH_MASTERS_KEY_BYTES]);
-/* Seconds since the epoch at which the first of its parts ends, and which that is. */
+/* When the first part of the credential expires (seconds since the epoch), and which part. */
 int64_t auth_until_s(struct auth *auth);
 enum auth_part { AUTH_PART_CERTIFICATE, AUTH_PART_AUTHORITY, AUTH_PART_LIST };
 enum auth_part auth_ends_first(struct auth *auth);
@@ -152,22 +152,22 @@ struct auth_tls;
 enum gfs_err auth_tls_new(struct auth *auth, int fd, bool is_outgoing,
                           struct auth_tls **ret_tls) GFS_MUST_CHECK;
 void auth_tls_free(struct auth_tls *tls); /* NULL is fine */
-/* Goes on with the handshake as far as the socket lets it. CONN: it has failed. */
+/* Continues the handshake as far as it can without blocking. CONN: it failed. */
 enum gfs_err auth_tls_shake(struct auth_tls *tls, bool *ret_done,
                             char ret_detail[AUTH_DETAIL_BYTES]) GFS_MUST_CHECK;
-/* After the handshake: whom the peer has proven to be. CREDENTIAL: nobody of ours. */
+/* After the handshake: the peer's verified identity. CREDENTIAL: its certificate is refused. */
 enum gfs_err auth_tls_check(struct auth_tls *tls, struct auth_subject *ret_subject,
                             char ret_detail[AUTH_DETAIL_BYTES]) GFS_MUST_CHECK;
-/* After the handshake: it took up the session of an earlier connection. */
+/* After the handshake: whether it resumed the session of an earlier connection. */
 bool auth_tls_is_resumed(const struct auth_tls *tls);
-/* False: the peer's credential has expired since it was checked, or ours was read anew and says
- * that it is revoked. Quick where nothing has changed. */
+/* False: the peer's credential has expired since it was checked, or ours was reloaded and revokes
+ * it. Fast if nothing has changed. */
 bool auth_tls_still_counts(struct auth_tls *tls, char ret_detail[AUTH_DETAIL_BYTES]);
-/* As readv, but it fills all places unless the socket is empty: as long as they were filled, there
- * may be more that no event will tell of. */
+/* Like readv, but fills all buffers unless the socket is empty. If they were all filled, more data
+ * may be buffered that no event will announce. */
 ssize_t auth_tls_read(struct auth_tls *tls, const struct iovec *iov, int count);
-/* As writev. What was taken may not have left yet: see auth_tls_unsent, and call it again, if
- * need be with count 0, when the socket takes more. EAGAIN: nothing was taken. */
+/* Like writev. Accepted bytes may not be sent yet (see auth_tls_unsent): call again, with count 0
+ * if need be, when the socket is writable. EAGAIN: nothing was accepted. */
 ssize_t auth_tls_write(struct auth_tls *tls, const struct iovec *iov, int count);
 size_t auth_tls_unsent(const struct auth_tls *tls);
 
@@ -177,7 +177,7 @@ struct auth_issued {
     char serial[41];
     struct auth_subject subject;
     int64_t from_s, until_s;
-    int64_t revoked_s; /* 0: it is not */
+    int64_t revoked_s; /* 0: not revoked */
 };
 
 #define AUTH_AUTHORITY_DAYS 3650
@@ -185,13 +185,15 @@ struct auth_issued {
 /* Makes the directory if it is not there. EXISTS: it has an authority. */
 enum gfs_err auth_authority_make(const char *dir, const char *cluster,
                                  char ret_detail[AUTH_DETAIL_BYTES]) GFS_MUST_CHECK;
-/* Writes a new credential and tells its path; one of that name is replaced, and stays valid until
- * it ends. subject->cluster is the authority's. */
+/* Writes a new credential and returns its path. The file of an older one of that name is replaced,
+ * but that credential stays valid until it expires. subject->cluster is taken from the
+ * authority. */
 enum gfs_err auth_issue(const char *dir, const struct auth_subject *subject, int64_t from_s,
                         int64_t until_s, char ret_path[AUTH_PATH_BYTES],
                         char ret_detail[AUTH_DETAIL_BYTES]) GFS_MUST_CHECK;
-/* All of that name. The credentials of masters and chunkservers that are in the directory are told:
- * copies elsewhere are to be replaced by them. NOT_FOUND: there is none that counts. */
+/* Revokes all credentials of that name. The other credentials in the directory get the new
+ * revocation list: copy them to the masters and chunkservers. NOT_FOUND: the name has no valid
+ * credential. */
 enum gfs_err auth_revoke(const char *dir, const char *name, size_t *ret_count,
                          char ret_detail[AUTH_DETAIL_BYTES]) GFS_MUST_CHECK;
 /* What was issued, oldest first; malloc'd. */

@@ -1,12 +1,11 @@
 /*
  * auth_authority: the directory from which a cluster's credentials come. Floor 3.
  *
- *   authority.pem   its key and certificate: who has it can make himself anybody
- *   issued          what it signed, see auth_issued.c; written before what it tells of
+ *   authority.pem   its key and certificate: whoever has it can impersonate anybody
+ *   issued          what it signed, see auth_issued.c; written before the credential
  *   *.cred          credentials, to be copied to where they are used
  *
- * What was revoked is told to those who check, by their own credential files: there is no service
- * that would have to be there.
+ * Revocations reach a verifier in its own credential file, so no revocation service has to be up.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -182,7 +181,7 @@ static enum gfs_err check_subject(const struct auth_subject *subject, char *ret_
     return GFS_OK;
 }
 
-/* The authority, and what it revoked, go along with a credential. */
+/* Every credential includes the authority's certificate and revocation list. */
 static enum gfs_err add_trust(const struct authority *authority, struct auth_pem *pem,
                               char *ret_detail)
 {
@@ -200,7 +199,7 @@ static enum gfs_err add_trust(const struct authority *authority, struct auth_pem
     return GFS_OK;
 }
 
-/* Derived from the authority's key: it is the same again when all masters have been lost. */
+/* Derived from the authority's key: it can be recreated after all masters are lost. */
 static enum gfs_err add_masters_key(const struct authority *authority, struct auth_pem *pem,
                                     char *ret_detail)
 {
@@ -274,7 +273,7 @@ enum gfs_err auth_issue(const char *dir, const struct auth_subject *subject, int
 
 /* ---- revoking -------------------------------------------------------------------------------- */
 
-/* A credential that is still in the directory learns what was revoked; that of `name` goes. */
+/* Updates the revocation list of a credential in the directory; deletes that of `name`. */
 static enum gfs_err tell(const struct authority *authority, const struct auth_issued *issued,
                          const char *name, char *ret_detail)
 {

@@ -1,4 +1,4 @@
-/* auth_check: whether a certificate counts, and if not, why, in one line. Floor 3. */
+/* auth_check: whether a certificate is valid, and if not, why, in one line. Floor 3. */
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -23,7 +23,8 @@ static void format_time(int64_t at_s, char ret_text[32])
         strcpy(ret_text, "?");
 }
 
-/* Of what the certificate depends on. False: that is not a matter of time. */
+/* Explains a time error of the authority or its revocation list. False: the error is another
+ * one. */
 static bool explain_above(X509_STORE_CTX *context, const char *whose, char *ret_detail)
 {
     const X509_CRL *list = X509_STORE_CTX_get_app_data(context);
@@ -58,7 +59,8 @@ static bool explain_above(X509_STORE_CTX *context, const char *whose, char *ret_
     return true;
 }
 
-/* libcrypto forgets the list that it failed at before it returns. The store keeps it alive. */
+/* Saves the revocation list that failed: libcrypto forgets it before it returns. The store keeps it
+ * alive. */
 static int note_list(int is_fine, X509_STORE_CTX *context)
 {
     if (!is_fine)

@@ -1,11 +1,11 @@
 /*
- * auth_clear: a connection that TLS has opened and that goes on in the clear: everybody on the way
- * can read what it carries, and nobody can change it, put something in, or play it again. Floor 3.
+ * auth_clear: a connection that continues unencrypted after the TLS handshake: data can be read in
+ * transit, but not changed, injected or replayed. Floor 3.
  *
  *   length u32 | data, at most CLEAR_DATA_BYTES | tag, 16 bytes       a record; little-endian
  *
- *   read:   socket --> in --a whole record is checked--> the caller's places
- *   write:  length, the caller's pieces, tag --one sendmsg--> socket; what it leaves --> out
+ *   read:   socket --> in --a whole record is checked--> the caller's buffers
+ *   write:  length, the caller's pieces, tag --one sendmsg--> socket; the unsent rest --> out
  *
  * The tag is the one of ChaCha20-Poly1305 (RFC 8439) with length and data as its additional data
  * and nothing to encrypt. Its nonce is the number of the record, so that none can be left out,
@@ -37,9 +37,9 @@ struct clear_way {
 struct auth_clear {
     struct auth_out *out;
     struct clear_way way_in, way_out;
-    uint8_t *in; /* NULL: nothing came that was not taken */
+    uint8_t *in; /* NULL: no unread input */
     size_t in_begin, in_end;
-    size_t checked_bytes; /* of in, from in_begin on: a record's data. Its tag follows */
+    size_t checked_bytes; /* verified data at in_begin; the record's tag follows */
 };
 
 /* ---- life ------------------------------------------------------------------------------------ */
@@ -119,7 +119,7 @@ static bool tag_is_right(struct clear_way *way, const uint8_t *record, size_t by
 
 /* ---- read ------------------------------------------------------------------------------------ */
 
-/* As recv, after what is there. */
+/* Like recv; appends to the buffered input. */
 static ssize_t receive_more(struct auth_clear *clear)
 {
     size_t staged = clear->in_end - clear->in_begin;
@@ -139,7 +139,7 @@ static ssize_t receive_more(struct auth_clear *clear)
     return recv(clear->out->fd, clear->in + staged, CLEAR_IN_BYTES - staged, MSG_DONTWAIT);
 }
 
-/* Of the record at in_begin, once its head is there. */
+/* Data length of the record at in_begin, whose header must have arrived. */
 static uint32_t length_of(const struct auth_clear *clear)
 {
     uint32_t length;
@@ -148,7 +148,7 @@ static uint32_t length_of(const struct auth_clear *clear)
     return le32toh(length);
 }
 
-/* 1: there is one. Else as recv; EPROTO: it is not what the peer sent. */
+/* 1: a verified record is ready. Otherwise like recv; EPROTO: the record is damaged or forged. */
 static ssize_t next_record(struct auth_clear *clear)
 {
     for (;;) {
@@ -189,7 +189,7 @@ static void take(struct auth_clear *clear, void *place, size_t bytes)
         clear->in_begin += CLEAR_TAG_BYTES;
 }
 
-/* What came before the end, or before a wait, counts. */
+/* Bytes read before EOF or EAGAIN are returned first. */
 static ssize_t read_ended(struct auth_clear *clear, ssize_t ended, size_t total)
 {
     int saved_errno = errno;
@@ -229,7 +229,7 @@ ssize_t auth_clear_read(struct auth_clear *clear, const struct iovec *iov, int c
 
 /* ---- write ----------------------------------------------------------------------------------- */
 
-/* What the socket has not taken of a record. */
+/* Buffers the part of a record that the socket did not accept. */
 static bool keep_left(struct auth_out *out, const struct iovec *pieces, int count, size_t bytes,
                       size_t put)
 {
@@ -245,7 +245,7 @@ static bool keep_left(struct auth_out *out, const struct iovec *pieces, int coun
     return kept;
 }
 
-/* Of the caller's pieces, what fits in a record. */
+/* Takes as much of iov as fits in one record. */
 static int fill(const struct iovec *iov, int count, struct iovec *ret_pieces, size_t *ret_total)
 {
     int filled = 0;

@@ -19,7 +19,7 @@ struct auth {
     enum auth_switching switching; /* likewise */
     pthread_mutex_t lock;
     struct stat seen;           /* lock: the file before it was last read; zeros: there was none */
-    struct auth_loaded *loaded; /* lock; others may look which one it is, atomically */
+    struct auth_loaded *loaded; /* lock; the pointer may be compared atomically without it */
 };
 
 void auth_loaded_unref(struct auth_loaded *loaded)
@@ -49,7 +49,7 @@ bool auth_is_current(const struct auth *auth, const struct auth_loaded *loaded)
     return __atomic_load_n(&auth->loaded, __ATOMIC_RELAXED) == loaded;
 }
 
-/* Whoever it is: auth_tls_check judges, and can say why. */
+/* Accept any certificate here: auth_tls_check verifies it later, and can say why it fails. */
 static int let_through(X509_STORE_CTX *context, void *arg)
 {
     return 1;
@@ -95,7 +95,7 @@ static SSL_CTX *make_context(const struct auth_pem *pem, struct auth_tickets *ti
     return NULL;
 }
 
-/* What has ended already is left over in the file: a credential that needs it is not loaded. */
+/* Parts that have expired are leftovers in the file: a credential that needs one does not load. */
 static void end_with(struct auth_loaded *loaded, const ASN1_TIME *end, enum auth_part part)
 {
     int64_t end_s = end ? auth_time_s(end) : 0; /* our own lists have no end */

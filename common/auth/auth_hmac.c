@@ -14,7 +14,7 @@ struct auth_hmac *auth_hmac_new(const uint8_t secret[AUTH_HMAC_BYTES])
     bool is_done = keyed && EVP_MAC_CTX_set_params(keyed, params) == 1;
 
     EVP_MAC_free(mac);              /* the context has its own reference */
-    auth_shelter_allocations(true); /* the states of its digests are as good as the key */
+    auth_shelter_allocations(true); /* the digest states are as secret as the key */
     is_done = is_done && EVP_MAC_init(keyed, secret, AUTH_HMAC_BYTES, NULL) == 1;
     auth_shelter_allocations(false);
     if (is_done)

@@ -30,7 +30,7 @@ enum gfs_err auth_file_write(const char *path, const void *data, size_t bytes,
                              char ret_detail[AUTH_DETAIL_BYTES]) GFS_MUST_CHECK;
 
 /* ---- auth_shelter.c ---- */
-/* Between these the thread leaves nothing of what libcrypto had in memory. */
+/* Between these calls, memory that libcrypto frees on this thread is wiped. */
 void auth_shelter_begin(void);
 void auth_shelter_end(void);
 
@@ -44,8 +44,8 @@ X509_NAME *auth_subject_name(const struct auth_subject *subject);
 X509_NAME *auth_authority_name(const char *cluster);
 
 /* ---- auth_check.c ---- */
-/* Whether one of the authorities in store signed it, for now and for purpose, and has not revoked
- * it. whose: begins the detail, "the certificate". */
+/* Checks that an authority in store signed cert, that it is valid now and for purpose, and that it
+ * is not revoked. whose: the first words of the detail, e.g. "the certificate". */
 enum gfs_err auth_check(X509_STORE *store, X509 *cert, int purpose, const char *whose,
                         char ret_detail[AUTH_DETAIL_BYTES]) GFS_MUST_CHECK;
 /* Certificates that passed auth_check against one store. Any thread. */
@@ -58,8 +58,8 @@ struct auth_verdicts {
         int64_t purpose;
     } of[AUTH_VERDICTS];
 };
-/* auth_check, but once a second for a certificate that passes: nothing in it changes faster. The
- * workers of a job come with one certificate, and all at once after a failover. */
+/* Like auth_check, but caches a success for the current second, the resolution of certificate
+ * times. The workers of a job share one certificate, and all connect at once after a failover. */
 enum gfs_err auth_check_once(struct auth_verdicts *verdicts, X509_STORE *store, X509 *cert,
                              int purpose, const char *whose,
                              char ret_detail[AUTH_DETAIL_BYTES]) GFS_MUST_CHECK;
@@ -68,7 +68,7 @@ int64_t auth_time_s(const ASN1_TIME *time);
 /* ---- auth_make.c: all signed by the authority, whose key and certificate `by` has ---- */
 /* An authority signs itself: by is NULL. */
 X509 *auth_make_cert(const struct auth_issued *issued, EVP_PKEY *key, const struct auth_pem *by);
-/* Of those in the list that are revoked; NULL: out of memory. */
+/* The revocation list for the revoked entries of list; NULL: out of memory. */
 X509_CRL *auth_make_revoked(const struct auth_issued *list, size_t count,
                             const struct auth_pem *by);
 void auth_make_serial(char ret_serial[41]);
@@ -91,7 +91,7 @@ void auth_resume_offer(SSL *ssl); /* before an outgoing handshake */
 void auth_resume_keep(SSL *ssl);  /* before SSL_free: its session may be resumed */
 
 /* ---- auth_credential.c ---- */
-/* A credential as it was read; counted, since connections outlive a reload. */
+/* A loaded credential; reference-counted, since connections outlive a reload. */
 struct auth_loaded {
     int refs; /* atomic */
     SSL_CTX *context;
@@ -110,12 +110,13 @@ void auth_renew_if_ended(struct auth *auth);
 bool auth_data_is_clear(const struct auth *auth);
 
 /* ---- auth_tls.c ---- */
-/* For SSL_CTX_set_alpn_select_cb: whether a connection goes on in the clear. */
+/* For SSL_CTX_set_alpn_select_cb: decides whether a connection continues unencrypted. */
 int auth_tls_choose(SSL *ssl, const unsigned char **ret_chosen, unsigned char *ret_bytes,
                     const unsigned char *offered, unsigned offered_bytes, void *arg);
 
 /* ---- auth_out.c ---- */
-/* From begin to end, of room. Zero it first, but for fd; free data in the end. */
+/* Unsent bytes are data[begin, end); room is the capacity. Zero all but fd first; free data at the
+ * end. */
 struct auth_out {
     int fd;
     uint8_t *data;
@@ -135,7 +136,7 @@ enum gfs_err auth_clear_new(struct auth_out *out, const uint8_t keys[2 * AUTH_CL
                             bool is_outgoing, struct auth_clear **ret_clear) GFS_MUST_CHECK;
 void auth_clear_free(struct auth_clear *clear); /* NULL is fine */
 ssize_t auth_clear_read(struct auth_clear *clear, const struct iovec *iov, int count);
-/* When nothing of out is left. */
+/* Call only when out is empty. */
 ssize_t auth_clear_write(struct auth_clear *clear, const struct iovec *iov, int count);
 
 #endif

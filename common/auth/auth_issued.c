@@ -1,7 +1,7 @@
 /*
  * auth_issued: the authority's list. Floor 3. A line is
  *   SERIAL ROLE NAME GROUPS|- FROM UNTIL REVOKED UID|- GIDS|-
- * times in seconds since the epoch; 0: not
+ * times in seconds since the epoch; REVOKED is 0 if it is not revoked
  */
 #include <errno.h>
 #include <inttypes.h>

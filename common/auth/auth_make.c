@@ -1,4 +1,4 @@
-/* auth_make: certificates, and the list of those that count no more. Floor 3. */
+/* auth_make: certificates, and the revocation list. Floor 3. */
 #include <assert.h>
 #include <string.h>
 #include <time.h>
@@ -17,7 +17,7 @@ void auth_make_serial(char ret_serial[41])
     uint8_t bytes[SERIAL_BYTES];
     int done = RAND_bytes(bytes, sizeof(bytes));
 
-    assert(done == 1);                   /* the kernel has some at any time */
+    assert(done == 1);                   /* the kernel always has random bytes */
     bytes[0] = (bytes[0] & 0x3f) | 0x40; /* positive, and as long as all others */
     for (size_t i = 0; i < sizeof(bytes); i++) {
         ret_serial[2 * i] = digits[bytes[i] >> 4];
@@ -113,7 +113,7 @@ static bool add_revoked(X509_CRL *crl, const struct auth_issued *issued)
 X509_CRL *auth_make_revoked(const struct auth_issued *list, size_t count, const struct auth_pem *by)
 {
     X509_CRL *crl = X509_CRL_new();
-    /* It counts from when the authority does, on machines too whose clocks are behind. */
+    /* Valid from the same time as the authority, so also on machines whose clocks are behind. */
     bool done = crl && X509_CRL_set_version(crl, CRL_V2) == 1 &&
                 X509_CRL_set_issuer_name(crl, X509_get_subject_name(by->cert)) == 1 &&
                 X509_CRL_set1_lastUpdate(crl, X509_get0_notBefore(by->cert)) == 1;

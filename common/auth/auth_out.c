@@ -1,4 +1,4 @@
-/* auth_out: what a connection's socket has not taken yet. Floor 3. */
+/* auth_out: output that a connection's socket has not accepted yet. Floor 3. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>

@@ -13,7 +13,7 @@
 #include "auth_int.h"
 #include "common/base/base.h"
 
-#define PEM_MAX_BYTES    (4 << 20) /* mostly what was revoked */
+#define PEM_MAX_BYTES    (4 << 20) /* mostly the revocation list */
 #define PEM_MASTERS_KEY  "GFS MASTERS KEY"
 #define PEM_BUFFER_BYTES 4096
 
@@ -45,7 +45,7 @@ static enum gfs_err check_file(int fd, const char *path, char *ret_detail)
     return st.st_size <= PEM_MAX_BYTES ? GFS_OK : fail(ret_detail, path, "too large");
 }
 
-/* An encrypted key is asked for its word by nobody. */
+/* Never prompt for the password of an encrypted key. */
 static int no_password(char *buf, int size, int writing, void *arg)
 {
     return -1;
@@ -69,7 +69,7 @@ static bool take_info(const X509_INFO *info, struct auth_pem *pem)
     return true;
 }
 
-/* False: there is one, of another size. */
+/* False: the file has a masters' key of the wrong size. */
 static bool read_masters_key(FILE *file, struct auth_pem *pem)
 {
     BIO *bio = BIO_new_fp(file, BIO_NOCLOSE);

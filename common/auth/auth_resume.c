@@ -1,10 +1,9 @@
 /*
- * auth_resume: TLS sessions that are taken up again without signatures. Floor 3.
+ * auth_resume: TLS session resumption, which saves the signatures. Floor 3.
  *
- * A server keeps its sessions in libssl's cache, and a ticket is only their number; who connects
- * keeps the last ticket of each server. Both belong to one reading of the credential. A session
- * holds the peer's certificate, which auth_tls_check judges at each connection as if it had been
- * shown anew.
+ * A server keeps its sessions in libssl's cache, and a ticket is only a session id; a client keeps
+ * the last ticket of each server. Both are dropped when the credential is reloaded. A session holds
+ * the peer's certificate, which auth_tls_check verifies again for each connection.
  */
 #include <sys/socket.h>
 
@@ -14,7 +13,7 @@
 #define RESUME_SESSIONS_MAX 1024 /* of a server */
 #define RESUME_LIFE_S       7200
 
-/* Two servers may have the same place: a ticket of the other one costs a full handshake. */
+/* Two servers may share a slot: offering the other one's ticket only costs a full handshake. */
 static SSL_SESSION *exchange(SSL *ssl, SSL_SESSION *take_session)
 {
     struct auth_tickets *tickets = SSL_CTX_get_app_data(SSL_get_SSL_CTX(ssl));
@@ -63,8 +62,8 @@ void auth_resume_offer(SSL *ssl)
     SSL_SESSION_free(session);
 }
 
-/* libssl forgets the session of a connection that was not shut down. Our frames need no such end:
- * they say how long they are. */
+/* libssl drops the session of a connection that was not shut down. We need no TLS shutdown: our
+ * frames carry their length. */
 void auth_resume_keep(SSL *ssl)
 {
     SSL_set_shutdown(ssl, SSL_SENT_SHUTDOWN | SSL_RECEIVED_SHUTDOWN);

@@ -1,9 +1,9 @@
 /*
  * auth_shelter: private keys stay out of core dumps. Floor 3.
  *
- * libcrypto keeps the secret part of a key in its secure heap, if there is one. What it needs on
- * the way there, from PEM and DER, is in the ordinary heap, and freed as it is: while a credential
- * is read, that is cleared.
+ * libcrypto keeps the secret part of a key in its secure heap, if there is one. Its temporary PEM
+ * and DER buffers are in the ordinary heap and are freed without wiping, so we wipe them while a
+ * credential is read.
  */
 #include <malloc.h>
 #include <stdlib.h>
@@ -13,14 +13,14 @@
 
 #include "auth_int.h"
 
-/* Of 32 bytes a handshake needs one or two, for its own key. */
+/* A handshake needs one or two pieces of 32 bytes, for its ephemeral key. */
 #define SHELTER_BYTES       (4 << 20)
 #define SHELTER_PIECE_BYTES 32
 
 static _Thread_local bool clears, shelters;
 static void *landmark; /* in the secure heap; constant once there are threads */
 
-/* Asking libcrypto takes a lock: not for what is far from its heap. */
+/* Asking libcrypto takes a lock: skip that for addresses far from the secure heap. */
 static bool is_sheltered(const void *memory)
 {
     return landmark &&
@@ -30,7 +30,7 @@ static bool is_sheltered(const void *memory)
 
 static void *get(size_t bytes, const char *file, int line)
 {
-    /* Half of it stays for handshakes. */
+    /* Half of the secure heap is reserved for handshakes. */
     bool has_room = shelters && landmark && CRYPTO_secure_used() < SHELTER_BYTES / 2;
     void *memory = has_room ? OPENSSL_secure_malloc(bytes) : NULL;
 

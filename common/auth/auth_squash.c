@@ -1,15 +1,14 @@
-/* auth_squash: whose administrators are nobody, by where they come from and who they are. Floor 3.
- */
+/* auth_squash: root squash: maps administrators to nobody, by address and name. Floor 3. */
 #include <arpa/inet.h>
 #include <string.h>
 
 #include "auth_int.h"
 
 #define ADDR_BITS   128u
-#define MAPPED_BITS 96u /* of an IPv4 address written as one of IPv6 */
+#define MAPPED_BITS 96u /* prefix of an IPv4-mapped IPv6 address */
 #define USER_PREFIX "user:"
 
-/* IPv4 addresses become ::ffff:A.B.C.D, as a socket for both has them. */
+/* IPv4 addresses become ::ffff:A.B.C.D, as on a dual-stack socket. */
 static bool parse_addr(const char *text, uint8_t ret_addr[16], uint32_t *ret_before)
 {
     static const uint8_t mapped[12] = {[10] = 0xff, [11] = 0xff};

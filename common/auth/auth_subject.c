@@ -33,7 +33,7 @@ bool auth_role_parse(const char *name, enum auth_role *ret_role)
     return false;
 }
 
-/* They stand in logs, lists with commas, and names of files. */
+/* Names appear in logs, comma-separated lists and file names. */
 bool auth_name_is_valid(const char *name)
 {
     static const char allowed[] =
@@ -140,7 +140,7 @@ uint32_t auth_first_gid(const struct auth_ids *ids)
 
 /* ---- out of a certificate -------------------------------------------------------------------- */
 
-/* The field's text, if it is a valid name; what is longer than it says it is has a NUL in it. */
+/* The field's text, if it is a valid name. The length check rejects embedded NULs. */
 static bool get_text(const X509_NAME_ENTRY *entry, size_t skip, char ret_text[AUTH_NAME_BYTES])
 {
     unsigned char *text = NULL;
@@ -172,7 +172,7 @@ static bool add_group(struct auth_subject *subject, const char *name)
     return true;
 }
 
-/* Each field but groups is there once: of two, nobody could say which one counts. */
+/* Only groups and gids may repeat: any other field would be ambiguous. */
 static bool take_entry(const X509_NAME_ENTRY *entry, struct auth_subject *subject, char *role)
 {
     int nid = OBJ_obj2nid(X509_NAME_ENTRY_get_object(entry));

@@ -1,15 +1,15 @@
 /*
  * auth_tls: TLS on a socket that does not block. Floor 3.
  *
- *   read:   socket --64 KiB at once--> libssl --> the caller's places
+ *   read:   socket --64 KiB at once--> libssl --> the caller's buffers
  *   write:  the caller's pieces --> libssl, records of 16 KiB --> out --one send--> socket
  *
- * libssl writes to `out`, never to the socket: so it never blocks half-way through a record, which
- * it would want to be given again, when other frames have gone ahead.
+ * libssl writes to `out`, never to the socket: so it never blocks in the middle of a record. It
+ * would then need the same data again, but other frames may have moved ahead by that time.
  *
- * Who asks a server offers to go on in the clear after the handshake (ALPN, RFC 7301). Only a
- * server with auth_leave_data_clear takes that up, and nobody between the two can: then auth_clear
- * does the rest.
+ * A client offers to continue unencrypted after the handshake (ALPN, RFC 7301). Only a server with
+ * auth_leave_data_clear accepts, and a man in the middle cannot force it. Then auth_clear takes
+ * over.
  */
 #include <errno.h>
 #include <pthread.h>
@@ -34,9 +34,9 @@
 struct auth_tls {
     SSL *ssl;
     struct auth *auth;
-    struct auth_loaded *begun;  /* whose context ssl is of */
-    int64_t peer_until_s;       /* 0: it has proven nothing */
-    struct auth_loaded *loaded; /* by which the peer was checked */
+    struct auth_loaded *begun;  /* the credential that ssl was made from */
+    int64_t peer_until_s;       /* 0: the peer is not verified */
+    struct auth_loaded *loaded; /* the credential that the peer was checked against */
     bool is_outgoing;
     struct auth_out out;
     struct auth_clear *clear; /* NULL: it stays encrypted */
@@ -166,7 +166,7 @@ static void explain(int error, char *ret_detail)
     ERR_clear_error();
 }
 
-/* Up to here libssl has taken from the socket what the handshake needs, and nothing beyond. */
+/* So far libssl has read only the handshake from the socket, nothing beyond it. */
 static enum gfs_err go_on(struct auth_tls *tls)
 {
     uint8_t keys[2 * AUTH_CLEAR_KEY_BYTES];
@@ -285,7 +285,7 @@ static ssize_t read_failed(struct auth_tls *tls, int result)
     }
 }
 
-/* What came before the end, or before a wait, counts; of a stream that is damaged nothing does. */
+/* Bytes read before EOF or EAGAIN are returned first; after any other error they are dropped. */
 static ssize_t read_ended(struct auth_tls *tls, int result, size_t total)
 {
     ssize_t ended = read_failed(tls, result);
@@ -344,7 +344,7 @@ static bool take_piece(struct auth_tls *tls, struct gather *gather, const void *
     return true;
 }
 
-/* At once for all that is about to be taken: without, out would grow record by record. */
+/* Reserve for the whole write at once; otherwise out would grow record by record. */
 static bool reserve_for(struct auth_tls *tls, const struct iovec *iov, int count)
 {
     size_t bytes = 0;
