@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
-#define ACL_CLASS (ACL_USER | ACL_GROUP | ACL_NAMED_GROUP) /* whom the mask holds back */
+#define ACL_CLASS (ACL_USER | ACL_GROUP | ACL_NAMED_GROUP) /* the kinds that the mask limits */
 #define ACL_NAMED (ACL_USER | ACL_NAMED_GROUP)
 
 static const unsigned base_kinds[] = {ACL_OWNER, ACL_GROUP, ACL_OTHER};
@@ -35,7 +35,7 @@ static bool find(const struct acl *acl, unsigned kind, unsigned *ret_rights)
     return is_there;
 }
 
-/* There is room: of the unnamed kinds always, for the others see change_one. */
+/* There is always room for unnamed kinds; change_one checks the limit for named ones. */
 static void set(struct acl *acl, unsigned kind, uint32_t id, unsigned rights)
 {
     bool is_there;
@@ -58,7 +58,7 @@ static void drop(struct acl *acl, unsigned kind, uint32_t id)
     }
 }
 
-/* Of the file itself, or of DEFAULT. */
+/* part: 0 for the access ACL, or ACL_DEFAULT. */
 static void drop_part(struct acl *acl, unsigned part)
 {
     uint32_t kept = 0;
@@ -70,7 +70,7 @@ static void drop_part(struct acl *acl, unsigned part)
     acl->count = kept;
 }
 
-/* All that entries of these kinds may together. */
+/* The union of the rights of all entries of these kinds. */
 static unsigned united(const struct acl *acl, unsigned part, unsigned kinds, uint32_t *ret_count)
 {
     unsigned rights = 0;
@@ -137,7 +137,7 @@ enum gfs_err acl_take(const uint64_t *entries, size_t count, bool is_dir, struct
 }
 
 /* ---- changes --------------------------------------------------------------------------------
- * While they are made, all that the mode has is in the list too: OWNER, GROUP, MASK and OTHER. */
+ * During a change the list also holds the mode's entries: OWNER, GROUP, MASK and OTHER. */
 static void unfold(struct acl *acl, uint32_t mode)
 {
     unsigned group;
@@ -202,7 +202,7 @@ static enum gfs_err change_one(struct acl *acl, uint64_t change, bool is_dir)
     return GFS_OK;
 }
 
-/* The mask as it was set, or as the others need it; none where nobody has a name. */
+/* Keeps an explicit mask, else computes it. A list without named entries has no mask. */
 static void set_mask(struct acl *acl, unsigned part, bool is_set)
 {
     uint32_t named, all;
@@ -218,7 +218,7 @@ static void set_mask(struct acl *acl, unsigned part, bool is_set)
     }
 }
 
-/* What a list for new files lacks is as it is for the directory. */
+/* Missing base entries of the default ACL are copied from the directory's own. */
 static void complete_default(struct acl *acl)
 {
     for (size_t i = 0; i < 3 && acl_has_default(acl); i++) {

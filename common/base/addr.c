@@ -68,7 +68,7 @@ static enum gfs_err addr_split(const char *text, int default_port, char *ret_hos
     return GFS_OK;
 }
 
-/* The same, of a host that has the form of a name or a number. */
+/* Like addr_split, and checks that the host looks like a name or a numeric address. */
 static enum gfs_err addr_parse(const char *text, int default_port, char *ret_host, int *ret_port)
 {
     enum gfs_err err = addr_split(text, default_port, ret_host, ret_port);

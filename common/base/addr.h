@@ -9,7 +9,7 @@
 
 #define ADDR_TEXT_MAX_BYTES 64
 
-/* Whether it has the form of an address; asks nobody. */
+/* Whether it has the form of an address; no DNS lookup. */
 bool addr_is_valid(const char *text);
 
 /* Resolves "host:port" (host empty or missing: 127.0.0.1; port missing: default_port) to a numeric
@@ -17,13 +17,13 @@ bool addr_is_valid(const char *text);
 enum gfs_err addr_resolve(const char *text, int default_port,
                           char ret_addr[ADDR_TEXT_MAX_BYTES]) GFS_MUST_CHECK;
 
-/* The same of a name that may have several, each once, at most `max`, in the resolver's order. */
+/* The same, but returns up to `max` distinct addresses of the name, in the resolver's order. */
 enum gfs_err addr_resolve_all(const char *text, int default_port,
                               char (*ret_addrs)[ADDR_TEXT_MAX_BYTES], size_t max,
                               size_t *ret_count) GFS_MUST_CHECK;
 
-/* A TCP socket that listens there (port 0: any), does not block and is the caller's; and its name.
- * Blocks as addr_resolve does. LOCAL: it cannot listen there, errno says why. */
+/* Returns a non-blocking listening TCP socket (port 0: any), which the caller owns, and its
+ * address. Blocks as addr_resolve does. LOCAL: it cannot listen there, errno says why. */
 enum gfs_err addr_listen(const char *text, int backlog, int *ret_fd,
                          char ret_addr[ADDR_TEXT_MAX_BYTES]) GFS_MUST_CHECK;
 

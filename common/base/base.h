@@ -1,7 +1,7 @@
 /*
- * base: what every program needs and what knows nothing of the service: buffers, CRCs, addresses,
- * files, signals of threads, memory that must be there.
- * Door of common/base. Errors (err.c) are declared in include/gfs_err.h. Floor 2.
+ * base: general utilities that know nothing of the service: buffers, CRCs, addresses, files, signal
+ * masks of threads, allocation that cannot fail. Door of common/base. Errors (err.c) are declared
+ * in include/gfs_err.h. Floor 2.
  */
 #ifndef COMMON_BASE_H
 #define COMMON_BASE_H

@@ -11,12 +11,12 @@
 #include "gfs_err.h"
 #include "gfs_limits.h"
 
-/* Of a range as long as a request may be. */
+/* Number of CRCs for the longest request. */
 #define BLOCK_CRC_MAX (GFS_READ_MAX_BYTES / GFS_BLOCK_SIZE_BYTES + 1)
 
 /* Pieces of blocks in [chunk_offset, chunk_offset + length). */
 size_t block_crc_count(uint32_t chunk_offset, uint32_t length_bytes);
-/* CORRUPT when a CRC does not hold; PROTO when their number is wrong. */
+/* CORRUPT when a CRC does not match; PROTO when their number is wrong. */
 enum gfs_err block_crc_verify(const void *data, uint32_t chunk_offset, uint32_t length_bytes,
                               const uint32_t *crcs, size_t crc_count) GFS_MUST_CHECK;
 /* CRC of each block piece into ret_crcs; returns how many. */

@@ -1,4 +1,4 @@
-/* errno_to: why a call on a file failed, so that who lacks something can wait for it. Floor 1. */
+/* errno_to: maps errno of a file operation, so that callers can wait out a shortage. Floor 1. */
 #ifndef COMMON_ERRNO_TO_H
 #define COMMON_ERRNO_TO_H
 

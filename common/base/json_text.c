@@ -7,7 +7,7 @@
 
 #define REPLACEMENT "\xef\xbf\xbd" /* U+FFFD */
 
-/* utf8_len of a text that has an end, not a NUL. */
+/* utf8_len for a text that is bounded by `end`, not by a NUL. */
 static size_t len_before(const unsigned char *at, const unsigned char *end)
 {
     unsigned char last[4 + 1] = "";
@@ -23,7 +23,7 @@ static bool is_plain(unsigned char byte)
     return byte >= 0x20 && byte < 0x80 && byte != '"' && byte != '\\';
 }
 
-/* A byte that is not plain, with what belongs to it. */
+/* Writes one escaped character or UTF-8 sequence. */
 static char *put_odd(char *to, const unsigned char **at, const unsigned char *end, bool *is_exact)
 {
     size_t len = **at < 0x80 ? 1 : len_before(*at, end);

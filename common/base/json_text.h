@@ -1,15 +1,15 @@
-/* json_text: texts that come from others as strings of JSON. Floor 1, pure. */
+/* json_text: untrusted text as JSON strings. Floor 1, pure. */
 #ifndef COMMON_JSON_TEXT_H
 #define COMMON_JSON_TEXT_H
 
 #include <stdbool.h>
 #include <stddef.h>
 
-/* What json_text_put may write of a text of so many bytes. */
+/* Maximum output of json_text_put for a text of this length. */
 #define JSON_TEXT_BYTES(text_bytes) (6 * (text_bytes) + 2)
 
-/* With quotes, without an end. Any bytes: what is not UTF-8 becomes U+FFFD, and *ret_exact, which
- * may be NULL, says whether there was nothing of the kind. Returns where it ends. */
+/* Writes quotes, but no NUL. Invalid UTF-8 becomes U+FFFD; *ret_exact, which may be NULL, is true
+ * if nothing was replaced. Returns the end of the output. */
 char *json_text_put(char *to, const void *text, size_t text_bytes, bool *ret_exact);
 
 #endif

@@ -20,7 +20,7 @@ static size_t least(size_t a, size_t b)
     return a < b ? a : b;
 }
 
-/* Characters to be added, left out, changed or swapped with the next. */
+/* Edit distance: insertions, deletions, substitutions and swaps of neighbours. */
 static size_t changes_between(const char *a, size_t a_bytes, const char *b, size_t b_bytes)
 {
     size_t rows[3][NEAREST_BYTES_MAX + 1];

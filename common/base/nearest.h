@@ -1,4 +1,4 @@
-/* nearest: what was meant by a word that is not known. Floor 1, pure. */
+/* nearest: the known word closest to a misspelled one. Floor 1, pure. */
 #ifndef COMMON_NEAREST_H
 #define COMMON_NEAREST_H
 
@@ -12,7 +12,7 @@ struct nearest {
 };
 
 struct nearest nearest_to(const char *word, size_t word_bytes);
-/* A word that is known. Dashes and underscores are the same. */
+/* Tries one known word. Dashes and underscores are treated as equal. */
 void nearest_try(struct nearest *nearest, const char *known);
 
 #endif

@@ -1,4 +1,4 @@
-/* need: the few bytes without which nobody could be told that there are none. Floor 1. */
+/* need: small allocations whose failure could not be reported to anybody. Floor 1. */
 #ifndef COMMON_NEED_H
 #define COMMON_NEED_H
 

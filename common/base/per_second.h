@@ -1,4 +1,4 @@
-/* per_second: of what may come in any number, some a second are told. Any thread. Floor 1. */
+/* per_second: a rate limit for log messages and the like. Any thread. Floor 1. */
 #ifndef COMMON_PER_SECOND_H
 #define COMMON_PER_SECOND_H
 
@@ -11,8 +11,8 @@ struct per_second {
     _Atomic uint32_t told, left_out;
 };
 
-/* Whether this one is among the first `most` of its second. ret_left_out: how many were not, since
- * the last one that was. */
+/* Whether this event is among the first `most` of its second. ret_left_out: events dropped since
+ * the last one that passed. */
 bool per_second_take(struct per_second *limit, uint64_t now_s, uint32_t most,
                      uint32_t *ret_left_out);
 

@@ -4,8 +4,8 @@
 #ifndef COMMON_THREAD_BACKGROUND_H
 #define COMMON_THREAD_BACKGROUND_H
 
-/* The calling thread gives way to others from now on, and so do those that it starts. There is no
- * way back without privileges. */
+/* Lowers the priority of the calling thread, and of threads that it starts. This cannot be undone
+ * without privileges. */
 void thread_background(void);
 
 #endif

@@ -1,7 +1,7 @@
 /*
- * thread_signals: signals that are sent to the process are for the thread that asked for them; what
- * a thread's own fault raises (SIGBUS of a page that the disk does not give, see kv_fault.h) must
- * never be blocked in it: the kernel would end the process without asking its handler. Floor 2.
+ * thread_signals: signals sent to the process must go to the thread that handles them. Signals
+ * raised by a thread's own fault (SIGBUS for an unreadable page, see kv_fault.h) must never be
+ * blocked: the kernel would kill the process without calling the handler. Floor 2.
  */
 #ifndef COMMON_THREAD_SIGNALS_H
 #define COMMON_THREAD_SIGNALS_H

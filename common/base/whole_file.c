@@ -65,7 +65,7 @@ bool whole_file_end(struct whole_file *file)
     bool done = fsync(file->fd) == 0;
     done = close(file->fd) == 0 && done;
     file->fd = -1;
-    /* A link, not a rename: what somebody else has put there meanwhile stays. */
+    /* link, not rename: do not overwrite a file that somebody created meanwhile. */
     done = done && link(file->temporary, file->path) == 0;
     int error = errno;
     unlink(file->temporary);
@@ -92,7 +92,7 @@ bool whole_file_replace(const char *path, mode_t mode, const void *data, size_t 
         errno = ENAMETOOLONG;
         return false;
     }
-    unlink(temporary); /* of a crash, and maybe with another mode */
+    unlink(temporary); /* left by a crash, maybe with another mode */
     int fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
     if (fd < 0) {
         return false;

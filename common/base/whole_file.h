@@ -22,13 +22,13 @@ bool whole_file_begin(struct whole_file *file, const char *dir, const char *name
 bool whole_file_write(struct whole_file *file, const void *data, size_t len_bytes);
 /* Syncs it and gives it its name, durably. On failure nothing is left. */
 bool whole_file_end(struct whole_file *file);
-/* Removes what there is of it; after the end, or when there is none, does nothing. */
+/* Removes the unfinished file. Does nothing after whole_file_end, or if none was begun. */
 void whole_file_abandon(struct whole_file *file);
 
-/* Puts a file in the place of the one of that name, if there is one, durably: after a crash there
- * is one of the two, whole. One caller at a time; it uses the name PATH.tmp. */
+/* Creates or replaces the file, atomically and durably: a crash leaves the old or the new one,
+ * complete. One caller at a time; it uses the name PATH.tmp. */
 bool whole_file_replace(const char *path, mode_t mode, const void *data, size_t len_bytes);
-/* Makes the names durable in the directory that path is in. */
+/* Syncs the directory that contains path. */
 bool whole_file_sync_name(const char *path);
 
 #endif
