@@ -38,8 +38,8 @@ static int deny(scmp_filter_ctx filter, const char *const *names)
     return err;
 }
 
-/* In one of its own a process has all capabilities. A filter cannot see the flags of clone3:
- * ENOSYS makes libc use clone. */
+/* In a user namespace of its own a process has all capabilities. A filter cannot see the flags of
+ * clone3: ENOSYS makes libc use clone. */
 static int deny_user_namespaces(scmp_filter_ctx filter)
 {
     unsigned flags_at = seccomp_arch_native() == SCMP_ARCH_S390X ? 1 : 0;
