@@ -1,6 +1,6 @@
 /*
  * http: libmicrohttpd on one of our loops. It has an epoll of its own, which our loop watches like
- * any other descriptor; it runs when that is ready, or when the time is up that it names.
+ * any other descriptor; it runs when that is ready, or when its timeout expires.
  */
 #include "http.h"
 
@@ -27,7 +27,7 @@ struct http {
     char addr[ADDR_TEXT_MAX_BYTES];
 };
 
-/* One that takes time: its connection is suspended until it is answered. */
+/* A request for a slow page: its connection is suspended until it is answered. */
 struct http_request {
     struct http *http;
     struct MHD_Connection *conn;
@@ -240,7 +240,7 @@ void http_free(struct http *http)
     if (!http)
         return;
     if (http->daemon)
-        MHD_run(http->daemon); /* those that were resumed */
+        MHD_run(http->daemon); /* finish resumed requests */
     loop_timer_release(&http->timer);
     if (http->ready)
         event_free(http->ready);

@@ -24,8 +24,8 @@ struct http_request;
 struct http_page {
     const char *path; /* "/metrics" */
     const char *type; /* "text/plain" */
-    /* One of these. write returns one of the two above; what takes time is asked for, and
-     * http_answer is called later, once. */
+    /* Set one of these. write returns one of the two statuses above. ask is for slow pages: call
+     * http_answer later, once. */
     int (*write)(void *arg, FILE *out);
     void (*ask)(void *arg, struct http_request *take_request);
 };
@@ -39,17 +39,17 @@ struct http_options {
     void *arg;
 };
 
-/* Before the loop runs, or on its thread. Blocks for a name in `listen`. LOCAL: it cannot listen
- * there, errno says why. */
+/* Before the loop runs, or on its thread. Blocks to resolve a name in `listen`. LOCAL: it cannot
+ * listen there, errno says why. */
 enum gfs_err http_new(const struct http_options *options, struct http **ret_http) GFS_MUST_CHECK;
 const char *http_addr(const struct http *http); /* with the real port */
-/* On the loop's thread, or when it does not run any more. Everything that was asked for has been
- * answered. NULL is fine. */
+/* On the loop's thread, or when it does not run any more. All requests must have been answered.
+ * NULL is fine. */
 void http_free(struct http *http);
 
-/* Of a request that is not answered yet. Loop thread. */
+/* Only for a request that is not answered yet. Loop thread. */
 const char *http_path(const struct http_request *request);
-/* Of ?name=value, decoded; NULL: there is none. */
+/* The decoded value of ?name=value; NULL: there is none. */
 const char *http_query(const struct http_request *request, const char *name);
 /* text is malloc'd. */
 void http_answer(struct http_request *take_request, int status, char *take_text, size_t bytes);
