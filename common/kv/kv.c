@@ -32,7 +32,7 @@ struct kv {
     struct kv_text text;
     bool torn; /* a write has failed */
     uint32_t holds;
-    struct kv_totals told; /* in the process's sums, of this database */
+    struct kv_totals told; /* this database's share of the process's sums */
     time_t told_s;
 };
 
@@ -80,7 +80,7 @@ static void kv_options_apply(struct kv *kv, const struct kv_options *opts)
     leveldb_writeoptions_set_sync(kv->write_lazy, 0);
 }
 
-/* By who opens it or writes, and waits for the disk anyway. */
+/* Updates the totals. Called on open and write, which wait for the disk anyway. */
 static void kv_tell(struct kv *kv)
 {
     struct timespec now;
@@ -105,7 +105,7 @@ static void kv_tell(struct kv *kv)
     pthread_mutex_unlock(&kv->lock);
 }
 
-/* It is closed: what merging took stays in the sums. */
+/* On close: only the compaction counters stay in the sums. */
 static void kv_untell(struct kv *kv)
 {
     const struct kv_totals left = {.merge_seconds = kv->told.merge_seconds,
@@ -123,9 +123,9 @@ static enum gfs_err kv_look_err(int number)
                                                   : GFS_ERR_IO;
 }
 
-/* LevelDB takes any failure to look for its file CURRENT for an empty directory, makes a new
- * database there and deletes the files of the old one. So it is told what is there: OK: a database,
- * NOT_FOUND: none, CORRUPT: one that has lost its CURRENT, IO: who knows. */
+/* If LevelDB cannot check for its file CURRENT, it assumes an empty directory, creates a new
+ * database and deletes the files of the old one. So we look first. OK: a database, NOT_FOUND: none,
+ * CORRUPT: one that has lost its CURRENT, IO: unknown. */
 static enum gfs_err kv_look(const char *path)
 {
     DIR *dir = opendir(path);
@@ -343,7 +343,7 @@ bool kv_is_unwanted(struct kv *kv)
     return torn;
 }
 
-/* While it is torn nobody new takes hold of it. */
+/* kv_hold fails while it is torn, so no new holder can appear. */
 enum gfs_err kv_mend(struct kv *kv)
 {
     pthread_mutex_lock(&kv->lock);

@@ -4,7 +4,7 @@
  *
  * Thread-safe as LevelDB is: any thread may read and write; a batch or an iterator belongs to one
  * thread at a time. Every call may block on the disk: never on an event loop. Errors map to IO,
- * NO_SPACE, NO_FILES, NO_MEMORY, CORRUPT, LOCKED, NOT_FOUND, INVAL; the words are in struct
+ * NO_SPACE, NO_FILES, NO_MEMORY, CORRUPT, LOCKED, NOT_FOUND, INVAL; the message is in struct
  * kv_text.
  *
  * What was measured of LevelDB and must be kept in mind (DESIGN §6):
@@ -33,7 +33,7 @@ struct kv_iter;
 
 #define KV_TEXT_MAX_BYTES 256
 
-/* LevelDB's words for the last error, for messages. */
+/* LevelDB's message for the last error. */
 struct kv_text {
     char text[KV_TEXT_MAX_BYTES];
 };
@@ -50,10 +50,10 @@ struct kv_options {
     bool must_be_new;          /* INVAL when it exists */
     bool paranoid;             /* refuse to open a database with a damaged log */
     bool verify;               /* verify block checksums on every read */
-    /* Where the program has a seal (common/seal), values are sealed, and of each key what is behind
-     * its first clear() bytes is hidden: there the order is another one. NULL: all is clear. The
-     * answer is the same for a key whose end is hidden. *ret_handle_at: where keys have the handle
-     * (little-endian) of the chunk whose key seals their value; 0: nowhere. */
+    /* With a seal (common/seal), values are encrypted, and so is each key after its first clear()
+     * bytes; the encrypted part does not keep its sort order. NULL: keys stay in the clear. It must
+     * return the same length for the encrypted form of a key. *ret_handle_at: offset in the key of
+     * the chunk handle (little-endian) that selects the value's encryption key; 0: none. */
     size_t (*clear)(const void *key, size_t key_bytes, size_t *ret_handle_at);
 };
 
@@ -66,7 +66,7 @@ const char *kv_opening(void);
 void kv_close(struct kv *kv);
 /* Removes a database that nobody has open. */
 enum gfs_err kv_destroy(const char *path, struct kv_text *ret_text) GFS_MUST_CHECK;
-/* The words for the last failure of a call on kv, "" if there was none. */
+/* The message for the last failure of a call on kv, "" if there was none. */
 void kv_last_text(struct kv *kv, struct kv_text *ret_text);
 
 /* NULL when memory is out. */
@@ -86,12 +86,13 @@ enum gfs_err kv_put(struct kv *kv, const void *key, size_t key_bytes, const void
                     size_t value_bytes, bool sync) GFS_MUST_CHECK;
 
 /* After a failed write nothing more can be written: LevelDB would append behind a torn record. This
- * closes and opens, if it has to; LevelDB replays its log. No iterator and no other caller. When it
- * fails nothing but kv_close and another try is allowed. */
+ * reopens the database if a write has failed; LevelDB replays its log. There must be no open
+ * iterator and no concurrent call. When it fails nothing but kv_close and another try is
+ * allowed. */
 enum gfs_err kv_mend(struct kv *kv) GFS_MUST_CHECK;
-/* Somebody else than the writer keeps an iterator for long: when kv_mend has something to do it
- * fails with BUSY until they let go, as they are to do when kv_is_unwanted says so. False: it is so
- * now. */
+/* For long-lived iterators outside the writer: a kv_mend that must reopen fails with BUSY until all
+ * holders call kv_let_go, which they should do when kv_is_unwanted is true. False: not held, the
+ * database needs kv_mend already. */
 bool kv_hold(struct kv *kv) GFS_MUST_CHECK;
 void kv_let_go(struct kv *kv);
 bool kv_is_unwanted(struct kv *kv);
@@ -119,13 +120,13 @@ void kv_iter_prev(struct kv_iter *iter);
 bool kv_iter_valid(const struct kv_iter *iter);
 const void *kv_iter_key(const struct kv_iter *iter, size_t *ret_bytes);
 const void *kv_iter_value(const struct kv_iter *iter, size_t *ret_bytes);
-/* A hint: so many bytes behind its value will be read soon. Does not wait for them. */
+/* A hint: this many bytes after the current value will be read soon. Does not block. */
 void kv_iter_read_ahead(const struct kv_iter *iter, size_t bytes);
-/* Has it seen all there is? To be asked after every loop, however that ended: an iterator steps
- * over a table that it cannot open, and stays valid. */
+/* Whether the iterator missed anything. Check after every loop, however it ended: an iterator skips
+ * a table that it cannot open, and stays valid. */
 enum gfs_err kv_iter_err(const struct kv_iter *iter) GFS_MUST_CHECK;
-/* err is what was found of the entry that it stands on. CORRUPT may be a mistake: what could not be
- * decrypted for lack of memory is empty. Then why. */
+/* err is the caller's verdict on the current entry. CORRUPT may be wrong, since an entry that could
+ * not be decrypted for lack of memory looks empty: then returns the iterator's error. */
 static inline enum gfs_err kv_iter_judge(const struct kv_iter *iter, enum gfs_err err)
 {
     enum gfs_err lack = err == GFS_ERR_CORRUPT ? kv_iter_err(iter) : GFS_OK;
@@ -133,9 +134,9 @@ static inline enum gfs_err kv_iter_judge(const struct kv_iter *iter, enum gfs_er
 }
 
 /*
- * All of a database, in order, read ahead by a thread of its own (kv_scan.c). What LevelDB does for
- * a record takes about as long as what a loading program does with it. A scan sees the database as
- * it was when it was made; its functions are for one thread at a time.
+ * All of a database, in order, read ahead by a thread of its own (kv_scan.c). LevelDB spends about
+ * as long on a record as the program that loads it. A scan sees the database as it was when it was
+ * made; its functions are for one thread at a time.
  */
 struct kv_scan;
 struct kv_scan_record {
@@ -144,7 +145,7 @@ struct kv_scan_record {
     size_t key_bytes;
     size_t value_bytes;
 };
-/* NO_MEMORY. Without a thread to be had it reads in the caller's. */
+/* NO_MEMORY. If no thread can be started, it reads on the caller's thread. */
 enum gfs_err kv_scan_new(struct kv *kv, struct kv_scan **ret_scan) GFS_MUST_CHECK;
 /* May be called before the end. NULL is fine. */
 void kv_scan_free(struct kv_scan *scan);
@@ -159,7 +160,7 @@ enum gfs_err kv_delete_range(struct kv *kv, const void *from, size_t from_bytes,
                              size_t to_bytes) GFS_MUST_CHECK;
 /* Writes what is in memory into synced tables. Its failure shows at the next write. */
 void kv_flush(struct kv *kv);
-/* Merges [from, to); NULL is an end. Long. Its failure shows at the next write. */
+/* Compacts [from, to); NULL is an open end. Slow. Its failure shows at the next write. */
 void kv_compact(struct kv *kv, const void *from, size_t from_bytes, const void *to,
                 size_t to_bytes);
 /* Bytes of tables for [from, to), without what is in memory. */

@@ -11,7 +11,7 @@ bool kv_ends_with(const char *words, const char *end)
     return len >= end_len && strcmp(words + len - end_len, end) == 0;
 }
 
-/* Only the words tell the kinds of error apart in the C API. */
+/* Only the messages tell the kinds of error apart in the C API. */
 static enum gfs_err kv_error_kind(const char *words)
 {
     if (strncmp(words, "Corruption", 10) == 0)
@@ -28,7 +28,7 @@ static enum gfs_err kv_error_kind(const char *words)
         return GFS_ERR_NO_FILES;
     if (strstr(words, "Cannot allocate memory") != NULL)
         return GFS_ERR_NO_MEMORY;
-    /* What LevelDB says of a mapped table that is shorter than its own index says. */
+    /* LevelDB's message for a mapped table that is shorter than its index says. */
     if (kv_ends_with(words, ": Invalid argument"))
         return GFS_ERR_CORRUPT;
     return GFS_ERR_IO;

@@ -1,4 +1,4 @@
-/* kv_error: what LevelDB's words for an error mean. Of common/kv. Floor 4. */
+/* kv_error: maps LevelDB's error messages to error codes. Internal to common/kv. Floor 4. */
 #ifndef COMMON_KV_ERROR_H
 #define COMMON_KV_ERROR_H
 
@@ -8,7 +8,7 @@
 #include "gfs_err.h"
 
 bool kv_ends_with(const char *words, const char *end);
-/* take_words NULL: no error. ret_text NULL: the words are not wanted. */
+/* take_words NULL: no error. ret_text NULL: the message is not wanted. */
 enum gfs_err kv_error_take(char *take_words, char *ret_text, size_t text_bytes) GFS_MUST_CHECK;
 
 #endif

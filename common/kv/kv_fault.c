@@ -10,9 +10,9 @@
 
 #define KV_FAULT_MAPS       "/proc/self/maps"
 #define KV_FAULT_LINE_BYTES 8192
-/* Tables told apart; with more, every directory counts as concerned. */
+/* Tables tracked by name; with more, every directory counts as affected. */
 #define KV_FAULT_TABLES 64u
-/* Every page replaced makes mappings, of which a process has 65,530: behind this many a whole
+/* Each replaced page adds mappings, and a process may have 65,530: after this many faults a whole
  * mapping is replaced at once. */
 #define KV_FAULT_SINGLE_PAGES 1024u
 /* A table's footer, the trailer of its index block and the number of that block's restarts. */
@@ -23,14 +23,14 @@ struct kv_fault_table {
     char name[KV_FAULT_NAME_BYTES];
 };
 
-/* Of the mapping at an address. */
+/* The mapping that contains an address. */
 struct kv_fault_map {
     uintptr_t start;
     uintptr_t end;
     char name[KV_FAULT_NAME_BYTES]; /* directory/file */
 };
 
-/* Signal handlers are the process's, and take no argument: so is what they know. */
+/* Global, since signal handlers are process-wide and take no argument. */
 static struct {
     bool survives;
     int maps_fd; /* open from the start: a fault comes when there may be no descriptor left */
@@ -129,7 +129,7 @@ static bool map_find(uintptr_t address, struct kv_fault_map *ret_map)
 
 /* ---- the handler ----------------------------------------------------------------------------- */
 
-/* Before what stands for the page is there to be seen. */
+/* Must run before the filler page becomes visible. */
 static void fault_note(const char *name)
 {
     uint32_t taken = atomic_load(&fault.taken);
@@ -149,10 +149,10 @@ out:
 }
 
 /*
- * What LevelDB finds there must be an error to it, never an entry: it takes zeros for one with an
- * empty key, and asserts that there is none. 0xff ends no varint, and is more restarts than any
- * block has. But of the index block, the last before the footer, it asks their number again without
- * a look at what is possible: there zeros are an empty block.
+ * LevelDB must see an error in the filler, never an entry: it parses zeros as an entry with an
+ * empty key, and fails an assertion. 0xff ends no varint, and is an impossible restart count. But
+ * LevelDB rereads the restart count of the index block, the last before the footer, without
+ * checking it: there we put zeros, which mean an empty block.
  */
 static void filler_make(uint8_t *made, uintptr_t start, uintptr_t bytes,
                         const struct kv_fault_map *map)
@@ -174,7 +174,7 @@ static bool filler_put(uintptr_t address, const struct kv_fault_map *map)
         start = map->start;
         bytes = map->end - map->start;
     }
-    /* Made elsewhere: at its place other threads would see it half done. */
+    /* Fill it at another address first, or other threads could see it half done. */
     void *made = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (made == MAP_FAILED)
         return false;
@@ -209,7 +209,7 @@ static void on_bus(int signo, siginfo_t *info, void *context)
         say(map.name);
         say("\n");
     }
-    /* Comes again on return: from the same instruction, or from here. */
+    /* Die by the signal: the faulting instruction raises it again on return, or else we do. */
     signal(signo, SIG_DFL);
     if (info->si_code <= 0)
         raise(signo);
@@ -253,7 +253,7 @@ bool kv_fault_in(const char *directory)
         return true;
     for (uint32_t i = 0; i < taken; i++) {
         const struct kv_fault_table *table = &fault.tables[i];
-        /* One that is being written down is of a page that nobody has seen yet. */
+        /* An entry that is not ready yet is for a filler page that nobody has seen. */
         if (atomic_load(&table->ready) && strncmp(table->name, directory, len) == 0 &&
             table->name[len] == '/')
             return true;

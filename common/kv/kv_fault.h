@@ -1,18 +1,17 @@
 /*
- * kv_fault: what becomes of a process when the disk cannot give a page of a mapped table. Floor 2.
+ * kv_fault: handles unreadable pages of memory-mapped tables. Floor 2.
  *
- * LevelDB maps its tables, and its C API has no switch for that. A page that the disk refuses is no
- * error then but SIGBUS, which ends the process. With kv_fault_survive another page takes its
- * place, of bytes that are no entries to LevelDB, the read goes on, and fails or checksums tell.
- * What a table with such a page does not hold proves nothing: whoever finds something missing or
- * wrong there has to ask kv_fault_in before he calls it corrupt.
+ * LevelDB maps its tables, and its C API has no switch for that. So an unreadable page raises
+ * SIGBUS, which kills the process, instead of an error. With kv_fault_survive the page is replaced
+ * by filler that LevelDB cannot parse as entries; the read continues and fails, at the latest at a
+ * checksum. Data may then only seem missing or wrong: check kv_fault_in before calling it corrupt.
  *
- * Only shared, read-only mappings of LevelDB's tables are treated so. A page of the program, of its
- * libraries, of swapped memory, a memory error of the machine or a signal sent by somebody ends the
- * process as ever. So does a table of a process that only asked for kv_fault_tell.
+ * Only shared, read-only mappings of LevelDB's tables are handled. A fault in the program, its
+ * libraries or swapped memory, a hardware memory error or a SIGBUS sent by a process still kills
+ * the process. So does a fault in a table if only kv_fault_tell was called.
  *
- * What is known of faults is the process's, as its mappings and signals are. It is never forgotten:
- * the other page stays until LevelDB closes the table, and that is not seen here.
+ * The record of faults is process-wide, like mappings and signals. It is never cleared: the filler
+ * stays until LevelDB closes the table, which we cannot observe.
  */
 #ifndef COMMON_KV_FAULT_H
 #define COMMON_KV_FAULT_H
@@ -26,8 +25,8 @@
 
 /* Once, before other threads are made. LOCAL. */
 enum gfs_err kv_fault_survive(void) GFS_MUST_CHECK;
-/* The process ends, but says on stderr which table it was. For a database that has no other copy
- * and would be merged without what the page held. */
+/* A fault still kills the process, but the table is named on stderr. For a database that has no
+ * other copy, where a compaction would drop the page's data. */
 enum gfs_err kv_fault_tell(void) GFS_MUST_CHECK;
 
 /* Faults so far. */

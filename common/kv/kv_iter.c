@@ -1,6 +1,5 @@
 /*
- * kv_iter: LevelDB's iterator, and where the program has a seal what stands under it, opened when
- * it is asked for. Floor 4.
+ * kv_iter: LevelDB's iterator; with a seal it decrypts keys and values on demand. Floor 4.
  */
 #include <stdbool.h>
 #include <stdlib.h>
@@ -11,14 +10,14 @@
 #include "kv_error.h"
 #include "kv_sealed.h"
 
-#define KV_ITER_ADVICE_BYTES (512u << 10) /* Linux reads only so much for one, on many disks */
+#define KV_ITER_ADVICE_BYTES (512u << 10) /* Linux's limit for one madvise, on many disks */
 
 struct kv_iter {
     leveldb_iterator_t *inner;
     const struct kv_sealed *sealed;
     struct kv_bytes key, value;
-    bool has_key, has_value; /* of where it stands */
-    enum gfs_err err;        /* the first; there may be good ones behind it */
+    bool has_key, has_value; /* decrypted for the current entry */
+    enum gfs_err err;        /* the first error; later entries may be good */
 };
 
 struct kv_iter *kv_iter_make(leveldb_iterator_t *take_inner, const struct kv_sealed *sealed)
@@ -99,7 +98,8 @@ bool kv_iter_valid(const struct kv_iter *iter)
     return leveldb_iter_valid(iter->inner);
 }
 
-/* What does not open is empty, which no key and no value of ours is, and an error of the loop. */
+/* If decryption fails: returns an empty string, which no key or value of ours is, and keeps the
+ * error for kv_iter_err. */
 static const void *opened(struct kv_iter *iter, enum gfs_err err, const struct kv_bytes *bytes,
                           size_t *ret_bytes)
 {
@@ -111,7 +111,7 @@ static const void *opened(struct kv_iter *iter, enum gfs_err err, const struct k
 
 const void *kv_iter_key(const struct kv_iter *iter, size_t *ret_bytes)
 {
-    struct kv_iter *self = (struct kv_iter *)iter; /* opening changes nothing that others see */
+    struct kv_iter *self = (struct kv_iter *)iter; /* only the cache of decrypted data changes */
     size_t stored_bytes;
     const char *stored = leveldb_iter_key(iter->inner, &stored_bytes);
     enum gfs_err err = GFS_OK;

@@ -5,7 +5,7 @@
  * that it missed, and deletes them as obsolete. It cannot be told of the error, so the process ends
  * before anything is changed. That is rare: kv_open has just read the same directory.
  *
- * This readdir stands before libc's. It is linked into the daemons only, never into a library.
+ * This readdir overrides libc's. It is linked into the daemons only, never into a library.
  */
 #include <dirent.h>
 #include <dlfcn.h>

@@ -103,7 +103,7 @@ static void *scan_thread(void *arg)
         struct scan_batch *batch = &scan->batches[scan->filled % KV_SCAN_BATCHES];
         pthread_mutex_unlock(&scan->lock);
         enum gfs_err err;
-        /* On a copy: the caller reads the next slot, in the same cache line, all the time. */
+        /* Work on a copy: the caller keeps reading the next slot, in the same cache line. */
         struct scan_batch own = *batch;
         bool more = batch_fill(&own, scan->iter, &err);
         *batch = own;
@@ -202,7 +202,7 @@ size_t kv_scan_some(struct kv_scan *scan, struct kv_scan_record *ret_records, si
     while (count < max && kv_scan_next(scan, &ret_records[count])) {
         count++;
         if (scan->at_bytes == scan->batches[scan->taken % KV_SCAN_BATCHES].len_bytes)
-            break; /* the next one would give their batch back */
+            break; /* another call would release the batch that these records are in */
     }
     return count;
 }

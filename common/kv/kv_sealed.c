@@ -31,7 +31,7 @@ static size_t clear_bytes(const struct kv_sealed *sealed, const void *key, size_
     return clear < key_bytes ? clear : key_bytes;
 }
 
-/* 0: the key's value is of no chunk. */
+/* 0: the value belongs to no chunk. */
 static uint64_t handle_of(const struct kv_sealed *sealed, const void *key, size_t key_bytes)
 {
     uint64_t handle = 0;
@@ -43,7 +43,7 @@ static uint64_t handle_of(const struct kv_sealed *sealed, const void *key, size_
     return le64toh(handle);
 }
 
-/* What is hidden of a key is bound to what stands before it. */
+/* The encrypted part of a key is bound to its clear prefix. */
 enum gfs_err kv_sealed_key(const struct kv_sealed *sealed, const void *key, size_t key_bytes,
                            struct kv_bytes *ret_key)
 {

@@ -1,6 +1,4 @@
-/* kv_sealed: keys and values as they are on the disk, where the program has a seal. kv's own.
- * Floor 4.
- */
+/* kv_sealed: the encrypted form of keys and values. Internal to common/kv. Floor 4. */
 #ifndef COMMON_KV_SEALED_H
 #define COMMON_KV_SEALED_H
 
@@ -13,11 +11,11 @@
 struct seal;
 
 struct kv_sealed {
-    struct seal *seal; /* NULL: all is as it is given */
+    struct seal *seal; /* NULL: no encryption */
     size_t (*clear)(const void *key, size_t key_bytes, size_t *ret_handle_at);
 };
 
-/* Bytes that grow as they have to. */
+/* A growable buffer. */
 struct kv_bytes {
     uint8_t *data;
     size_t len_bytes;
@@ -25,16 +23,16 @@ struct kv_bytes {
 };
 void kv_bytes_release(struct kv_bytes *bytes);
 
-/* The key as it stands in the database, and back. */
+/* Convert a key to its stored form, and back. */
 enum gfs_err kv_sealed_key(const struct kv_sealed *sealed, const void *key, size_t key_bytes,
                            struct kv_bytes *ret_key) GFS_MUST_CHECK;
 enum gfs_err kv_sealed_show(const struct kv_sealed *sealed, const void *stored, size_t stored_bytes,
                             struct kv_bytes *ret_key) GFS_MUST_CHECK;
-/* The value that stands under that stored key. */
+/* Decrypts the value stored under that key. */
 enum gfs_err kv_sealed_open(const struct kv_sealed *sealed, const void *stored, size_t stored_bytes,
                             const void *value, size_t value_bytes,
                             struct kv_bytes *ret_value) GFS_MUST_CHECK;
-/* Likewise, for who has shown the key already. */
+/* Likewise, if the caller has decrypted the key already. */
 enum gfs_err kv_sealed_open_shown(const struct kv_sealed *sealed, const struct kv_bytes *key,
                                   const void *stored, size_t stored_bytes, const void *value,
                                   size_t value_bytes, struct kv_bytes *ret_value) GFS_MUST_CHECK;

@@ -1,7 +1,7 @@
 /*
- * kv_totals: what LevelDB says of the databases that are open, summed up for monitoring. Whoever
- * writes to one asks it now and then; so nobody else touches it, and to look at the sums costs
- * nothing. Floor 4.
+ * kv_totals: what LevelDB says of the databases that are open, summed up for monitoring. A
+ * database's writer polls it now and then, so no other thread touches it and reading the sums is
+ * cheap. Floor 4.
  */
 #include "kv_totals.h"
 

@@ -2,8 +2,8 @@
 #ifndef COMMON_KV_TOTALS_H
 #define COMMON_KV_TOTALS_H
 
-/* Of all open databases of the process, as of some seconds ago; those nobody writes to, as they
- * were then. Never blocks for long. */
+/* Sums over the process's open databases, some seconds old; a database's figures are refreshed only
+ * when it is written to. Never blocks for long. */
 struct kv_totals {
     double tables;
     double table_bytes;
@@ -15,7 +15,7 @@ void kv_totals_get(struct kv_totals *ret_totals);
 
 /* ---- for kv.c ---- */
 void kv_totals_parse(const char *stats, struct kv_totals *ret_of);
-/* Of one database: what was told of it before is told in this way now. */
+/* Replaces one database's share of the sums: `before` by `now`. */
 void kv_totals_change(const struct kv_totals *before, const struct kv_totals *now);
 
 #endif
