@@ -6,7 +6,7 @@
 
 /* Sleeps at least that long, signals or not. Never on a loop. */
 void clock_sleep_us(uint64_t us);
-/* Of a clock that only goes forward. Any thread. */
+/* Monotonic. Any thread. */
 uint64_t clock_now_us(void);
 
 #endif

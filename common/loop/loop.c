@@ -81,11 +81,11 @@ static void loop_on_wake(evutil_socket_t fd, short what, void *arg)
     struct loop *loop = arg;
     uint64_t count;
 
-    /* With edges each write wakes anew, and a count of 64 bits is never full: no need to read. */
+    /* Edge-triggered, each write wakes us, and the 64-bit count never fills: no need to read. */
     if ((what & EV_READ) && !(event_base_get_features(loop->base) & EV_FEATURE_ET)) {
         ssize_t got = read(fd, &count, sizeof(count));
 
-        (void)got; /* not ready: somebody activated us without it */
+        (void)got; /* may fail if event_active woke us */
     }
     loop_run_tasks(loop);
     if (atomic_load(&loop->stopping))
@@ -304,8 +304,8 @@ void loop_timer_arm(struct loop_timer *timer, uint64_t delay_ms)
     struct timeval delay = {.tv_sec = (time_t)(delay_ms / 1000),
                             .tv_usec = (suseconds_t)(delay_ms % 1000 * 1000)};
 
-    /* No memory for libevent's heap: now, then. Who is woken early looks at the clock and arms
-     * again, by when there may be some. */
+    /* No memory for libevent's heap: fire at once. The callback checks the clock and arms the timer
+     * again, and by then there may be memory. */
     if (event_add(timer->event, &delay) < 0)
         event_active(timer->event, EV_TIMEOUT, 0);
 }

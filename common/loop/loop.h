@@ -32,8 +32,9 @@ struct loop_timer {
 enum gfs_err loop_new(const char *name, struct loop **ret_loop) GFS_MUST_CHECK;
 /* Stops and joins the thread if one was started. Tasks still in the mailbox are run first. */
 void loop_free(struct loop *loop);
-/* The same, but it may still be posted to. False: it had no thread and no task. Loops that post to
- * each other are drained, all of them, until all say so; only then is one freed. NULL is fine. */
+/* The same, but does not free the loop, so posting is still allowed. False: it had no thread and no
+ * task. Drain loops that post to each other until all return false; only then free them. NULL is
+ * fine. */
 bool loop_drain(struct loop *loop);
 enum gfs_err loop_start(struct loop *loop) GFS_MUST_CHECK; /* in a thread of its own */
 void loop_run(struct loop *loop);                          /* on this thread, until loop_stop */
