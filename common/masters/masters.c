@@ -15,14 +15,14 @@ static uint32_t find(const struct masters *masters, const char *addr)
     return MASTERS_NOBODY;
 }
 
-/* Numeric, as calls go to: names are not looked up here. */
+/* Calls need numeric addresses, and names are not resolved here. */
 static bool is_numeric(const char *addr)
 {
     return strlen(addr) < ADDR_TEXT_MAX_BYTES && addr_is_valid(addr) &&
            strspn(addr, "0123456789abcdefABCDEF.:[]%") == strlen(addr);
 }
 
-/* A leader may be named that is not of the list: the group has grown. */
+/* The index of a named leader. It is added if it is not in the list: the group has grown. */
 static uint32_t named(struct masters *masters, const char *leader)
 {
     uint32_t i;
@@ -45,7 +45,7 @@ static void why_set(struct masters_one *one, const char *why)
 {
     const char *at = why;
 
-    /* The address stands before it already. */
+    /* Strip a leading address: it is printed before the reason anyway. */
     if (strncmp(at, one->addr, strlen(one->addr)) == 0) {
         at += strlen(one->addr);
         at += strspn(at, ": ");
@@ -53,8 +53,8 @@ static void why_set(struct masters_one *one, const char *why)
     snprintf(one->why, sizeof(one->why), "%s", at);
 }
 
-/* How much its word is worth: 0 nothing; then a follower's, its own, its own and we were with it.
- */
+/* Weight of master i's report. 0: none; 1: a follower names a leader; 2: it claims to lead; 3: it
+ * claims to lead and is the one we use. */
 static int worth(const struct masters *masters, uint32_t i)
 {
     const struct masters_one *one = &masters->list[i], *named_one;
@@ -69,7 +69,7 @@ static int worth(const struct masters *masters, uint32_t i)
     return named_one->foreign || (named_one->failed && named_one->failed_term >= one->term) ? 0 : 1;
 }
 
-/* Who leads, after something was learnt. */
+/* Chooses the leader again after new information. */
 static void choose(struct masters *masters)
 {
     uint32_t best = MASTERS_NOBODY;
@@ -80,8 +80,7 @@ static void choose(struct masters *masters)
     for (uint32_t i = 0; i < masters->count; i++) {
         const struct masters_one *one = &masters->list[i];
 
-        /* Of one that knows no leader it is a candidate's: perhaps nobody was ever elected in it.
-         */
+        /* A master that knows no leader may be a candidate: perhaps nobody won its term. */
         if (one->answered && !one->foreign && one->term > masters->term &&
             (one->leads || one->names != MASTERS_NOBODY))
             masters->term = one->term;
@@ -127,7 +126,7 @@ void masters_heard(struct masters *masters, const struct masters_word *word)
     choose(masters);
 }
 
-/* A group may have grown since the list was given, or only one of it was named. */
+/* The group may have grown since the list was given, or the list named only one member. */
 static void learn(struct masters *masters, const char *text)
 {
     char addr[ADDR_TEXT_MAX_BYTES];
@@ -220,7 +219,7 @@ void masters_failed(struct masters *masters, const char *addr, enum gfs_err err,
         return;
     names = named(masters, leader);
     one = &masters->list[i];
-    /* That there was no time left for another try tells less than why the one before failed. */
+    /* A timeout on a retry says less than the earlier failure: keep that reason. */
     if (err != GFS_ERR_TIMEOUT || !one->failed)
         why_set(one, detail[0] ? detail : gfs_err_text(err));
     one->foreign |= err == GFS_ERR_OTHER_CLUSTER && masters->count > 1;
@@ -295,7 +294,7 @@ void masters_settle(struct masters *masters)
     choose(masters);
 }
 
-/* Whose place a new address may take; a place of its own, if nobody's. */
+/* The slot for a new address: that of an obsolete one, or else a new slot. */
 static uint32_t place_for_new(struct masters *masters, const struct masters *fresh)
 {
     for (uint32_t i = 0; i < masters->count; i++) {

@@ -6,7 +6,7 @@
 
 #define ITEM_BYTES 300
 
-/* The next item of the list at *at, moved behind it; false: it is too long to be an address. */
+/* Copies the list item at *at and advances *at; false: it is too long to be an address. */
 static bool item_next(const char **at, char ret_item[ITEM_BYTES])
 {
     size_t len = strcspn(*at, ",");
@@ -61,7 +61,7 @@ static bool has(const struct masters *masters, const char *addr)
     return false;
 }
 
-/* All addresses of one name. INVAL: there is no room for them. */
+/* Adds all addresses of one name. TOO_LARGE: there is no room for them. */
 static enum gfs_err item_add(struct masters *masters, const char *item)
 {
     char addrs[MASTERS_MAX][ADDR_TEXT_MAX_BYTES];
