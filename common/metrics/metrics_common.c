@@ -153,7 +153,7 @@ void metrics_took(struct metrics_times *times, uint64_t took_us)
 
 void metrics_times(FILE *out, const char *name, const struct metrics_times *times)
 {
-    /* The count first: what is added meanwhile must not make a step larger than all. */
+    /* Read the count first: concurrent updates must not make a bucket exceed the total. */
     struct rpc_stat stat = {.answered = times->count, .took_us = times->sum_us};
     uint64_t left = stat.answered;
 
