@@ -9,8 +9,8 @@
  * # begins a comment. Command line wins over file wins over default. SIZE takes K, M, G, T suffixes
  * (1024); BOOL takes true/false/1/0/yes/no and, on the command line, nothing (= true).
  *
- * A value that can be told to be wrong without asking the machine is refused by config_parse, and
- * so alike in every program: one line on stderr, exit 2.
+ * config_parse refuses every value that is wrong on any machine, the same way in every program: one
+ * line on stderr, exit 2.
  */
 #ifndef COMMON_CONFIG_H
 #define COMMON_CONFIG_H
@@ -24,11 +24,11 @@
 
 enum config_type {
     CONFIG_STRING, /* any text; min and max: of its length in bytes */
-    CONFIG_SECRET, /* likewise; shown is only whether it is set */
+    CONFIG_SECRET, /* likewise; output shows only whether it is set */
     CONFIG_ADDR,   /* text as addr_resolve takes it; empty only where that is the default */
     CONFIG_ADDRS,  /* one or several of them, as masters_parse takes them; likewise */
     CONFIG_LEVEL,  /* of the log */
-    CONFIG_CHOICE, /* one of the words of `unit`, "a|b": its place there */
+    CONFIG_CHOICE, /* one of the words of `unit`, "a|b"; stored as its index */
     CONFIG_U64,
     CONFIG_SIZE,  /* bytes */
     CONFIG_POWER, /* bytes, a power of two */
@@ -66,14 +66,14 @@ struct config_program {
     const char *examples; /* lines for --help */
     const struct config_option *options;
     size_t option_count;
-    /* What the table cannot say of the values. False: ret_why tells, "--name: "value" is not ..."
-     * NULL: there is nothing. */
+    /* Checks that the table cannot express; may be NULL. False: ret_why says why, as in "--name:
+     * "value" is not ..." */
     bool (*check)(const void *values, char ret_why[CONFIG_WHY_BYTES]);
-    /* By --check-config alone: what only this machine can tell, and would keep the program from
-     * starting on it. NULL: there is nothing. */
+    /* Only for --check-config: finds what would keep the program from starting on this machine. May
+     * be NULL. */
     bool (*check_here)(const void *values, char ret_why[CONFIG_WHY_BYTES]);
-    /* Of files in sections, which begin with a line `[NAME]`: the one that counts, besides the
-     * lines before the first; "": none. NULL: its files have no sections. */
+    /* For files with `[NAME]` sections: the section to read, besides the lines before the first
+     * one; "": none. NULL: the program's files have no sections. */
     const char *section;
 };
 
@@ -92,7 +92,7 @@ void config_describe(const struct config_program *program, const void *values, c
                      size_t buf_bytes);
 
 /* ---- while the program runs ---- */
-/* The same again, for values of their own: files may have changed. INVAL: ret_why says what is
+/* Parses again, into a separate struct, since files may have changed. INVAL: ret_why says what is
  * wrong, and there is nothing to release. */
 enum gfs_err config_parse_again(const struct config_program *program, int argc, char **argv,
                                 void *values, char ret_why[CONFIG_WHY_BYTES]) GFS_MUST_CHECK;
@@ -107,8 +107,8 @@ void config_format(const struct config_option *option, const void *values,
                    char ret_text[CONFIG_VALUE_TEXT_BYTES]);
 /* "1 to 16", or "". */
 void config_range(const struct config_option *option, char ret_text[CONFIG_VALUE_TEXT_BYTES]);
-/* Sets an option marked live. NOT_FOUND: no such option; PERM: not a live one; INVAL: not a value
- * of it. ret_reason says so, to follow the name, or the value, and is set on failure only. */
+/* Sets an option marked live. NOT_FOUND: no such option; PERM: not a live one; INVAL: a bad value.
+ * ret_reason is set on failure only, and is worded to follow the name or the value. */
 enum gfs_err config_set_live(const struct config_program *program, void *values, const char *name,
                              const char *text, char ret_reason[CONFIG_REASON_BYTES]) GFS_MUST_CHECK;
 

@@ -7,7 +7,7 @@
 #include <stddef.h>
 
 bool config_is_text(const struct config_option *option);
-/* The word of a CHOICE at that place, and its length; NULL: there are fewer. */
+/* The word of a CHOICE at that index, and its length; NULL: out of range. */
 const char *config_word(const struct config_option *option, unsigned place, size_t *ret_len);
 bool config_is_size(const struct config_option *option);
 /* Sizes with the suffix that leaves a whole number. */

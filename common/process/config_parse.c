@@ -31,7 +31,7 @@ struct config_parse {
     void *values;
     char *ret_why; /* CONFIG_WHY_BYTES; NULL: standard error */
     bool given[CONFIG_OPTIONS_MAX];
-    bool is_elsewhere, has_section; /* of the file: in another section; the one wanted was met */
+    bool is_elsewhere, has_section; /* in another section; the wanted section was seen */
 };
 
 static void config_complain(const struct config_parse *parse, const char *fmt, ...)
@@ -467,7 +467,7 @@ static void config_zero(const struct config_program *program, void *values)
     }
 }
 
-/* The whole way from the texts to values that can be used. */
+/* Sets defaults, parses files and arguments, and checks the result. */
 static bool config_read(struct config_parse *parse, int argc, char **argv)
 {
     const struct config_program *program = parse->program;
@@ -488,7 +488,7 @@ static bool config_read(struct config_parse *parse, int argc, char **argv)
     return false;
 }
 
-/* --check-config, of values that could be read. */
+/* The rest of --check-config, after parsing succeeded. */
 static enum config_result config_check_here(const struct config_parse *parse)
 {
     const struct config_program *program = parse->program;
@@ -569,7 +569,7 @@ enum gfs_err config_set_live(const struct config_program *program, void *values,
         snprintf(ret_reason, CONFIG_REASON_BYTES, "is not an option of %s", program->name);
         return GFS_ERR_NOT_FOUND;
     }
-    /* A text's bytes are in use wherever they were read. */
+    /* Strings cannot be replaced: other code may still point to them. */
     if (!option->live || config_is_text(option)) {
         snprintf(ret_reason, CONFIG_REASON_BYTES, "is read at start only");
         return GFS_ERR_PERM;

@@ -29,7 +29,7 @@ static bool is_reachable(const char *listen)
 {
     char addr[ADDR_TEXT_MAX_BYTES];
 
-    /* What is no address is found out by who listens there. */
+    /* An invalid address is reported later, by the code that listens. */
     return listen[0] && addr_resolve(listen, 0, addr) == GFS_OK && !addr_is_loopback(addr);
 }
 

@@ -1,6 +1,6 @@
 /*
- * credential: what a daemon shows its peers, and whether it may do without. Floor 4. Only who can
- * reach nobody but this machine needs none: everything else is open to whoever can connect.
+ * credential: a daemon's credential, and whether it may run without one. Floor 4. Only a daemon
+ * that listens on loopback needs none: any other would be open to whoever can connect.
  */
 #ifndef COMMON_CREDENTIAL_H
 #define COMMON_CREDENTIAL_H
@@ -16,16 +16,16 @@
 struct credential_wanted {
     const char *file; /* "": none */
     enum auth_role role;
-    const char *listen; /* where it is going to; "": nowhere */
+    const char *listen; /* the address it will listen on; "": none */
     const char *http;   /* likewise for its pages */
-    bool insecure;      /* it may do without, wherever it listens */
+    bool insecure;      /* it may run without a credential on any address */
     enum auth_switching switching;
 };
 
-/* *ret_auth NULL: it does without. PERM: it may not. Asks the resolver. */
+/* *ret_auth NULL: it runs without a credential. PERM: it needs one. Blocks on the resolver. */
 enum gfs_err credential_open(const struct credential_wanted *wanted, struct auth **ret_auth,
                              char ret_detail[CREDENTIAL_DETAIL_BYTES]) GFS_MUST_CHECK;
-/* For --check-config: whether credential_open would do. */
+/* For --check-config: whether credential_open would succeed. */
 enum gfs_err credential_check(const struct credential_wanted *wanted,
                               char ret_detail[CREDENTIAL_DETAIL_BYTES]) GFS_MUST_CHECK;
 
@@ -36,10 +36,10 @@ struct credential_state {
 };
 struct credential_state credential_state(struct auth *auth, bool insecure);
 
-/* Reads the file again when it has changed, and warns once a day when the end is near. On the
- * loop's thread, or before it runs. auth may be NULL. */
+/* Reads the file again when it has changed, and warns once a day when expiry is near. On the loop's
+ * thread, or before it runs. auth may be NULL. */
 struct credential_watch {
-    /* Set by the owner. Hears of each reading; why: of one that failed, else "". */
+    /* Set by the owner. Called after each reload; why: the reason for a failure, else "". */
     void (*on_read)(void *arg, enum gfs_err err, const char *why);
     void *arg;
     struct auth *auth;

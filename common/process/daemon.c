@@ -209,8 +209,7 @@ static enum gfs_err daemon_read_stamp(struct daemon_dir *dir, const char *role, 
     daemon_path(dir, DAEMON_STAMP_NAME, path);
     fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0 && errno == ENOENT) {
-        /* Ours from now on: a start that fails or dies before it has a cluster can be tried again.
-         */
+        /* Stamp it now, so that a start that fails before it has a cluster can be retried. */
         uuid_make(dir->server_id);
         err = daemon_dir_stamp(dir, role);
         return err == GFS_OK ? err : daemon_fail(err, "cannot write", path, ret_detail);

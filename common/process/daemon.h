@@ -15,17 +15,17 @@
 #include "uuid.h"
 
 #define DAEMON_FORMAT_VERSION 1u
-#define DAEMON_KEY_NAME       "KEY" /* of the file that data_key.h tells of */
+#define DAEMON_KEY_NAME       "KEY" /* the key file, see data_key.h */
 
 struct daemon_dir {
     int lock_fd; /* -1 when not held */
     char path[4096];
     uint8_t cluster_id[GFS_UUID_BYTES]; /* zeros: not known yet */
     uint8_t server_id[GFS_UUID_BYTES];
-    uint32_t term; /* of the last leader of the masters that it obeyed; 0: a master alone */
+    uint32_t term; /* of the last leading master it obeyed; 0: a single master */
 };
 
-/* The directory itself, if it is missing, durably. LOCAL. detail: at least 256 bytes. */
+/* Creates the directory, durably, if it is missing. LOCAL. detail: at least 256 bytes. */
 enum gfs_err daemon_dir_make(const char *path, char *ret_detail) GFS_MUST_CHECK;
 /* Whether it is there, or could be made; makes nothing. LOCAL. detail: likewise. */
 enum gfs_err daemon_dir_look(const char *path, char *ret_detail) GFS_MUST_CHECK;
@@ -40,17 +40,17 @@ enum gfs_err daemon_dir_open(struct daemon_dir *dir, const char *path, const cha
  * name and lose its data. */
 enum gfs_err daemon_dir_check(const struct daemon_dir *dir, const char *path,
                               char *ret_detail) GFS_MUST_CHECK;
-/* By its stamp, if it has one. LOCAL: that cannot be read, errno says why. */
+/* According to its stamp, if it has one. LOCAL: the stamp cannot be read, errno says why. */
 enum gfs_err daemon_dir_is_encrypted(const char *path, bool *ret_is) GFS_MUST_CHECK;
 /* Writes the stamp with these ids, durably; also whether data is encrypted (seal_installed). */
 enum gfs_err daemon_dir_stamp(struct daemon_dir *dir, const char *role) GFS_MUST_CHECK;
 void daemon_dir_release(struct daemon_dir *dir);
 
-/* To the journal, if standard error is one. */
+/* Sends the log to the systemd journal, if standard error goes there. */
 void daemon_log(void);
 
-/* Signals are the main thread's alone: held back before any other thread is made, and let in when
- * the main loop is about to run. A library's thread (LevelDB's) inherits the block. */
+/* Only the main thread handles signals: block them before any other thread starts, and unblock them
+ * just before the main loop runs. A library's thread (LevelDB's) inherits the block. */
 void daemon_hold_signals(void);
 void daemon_let_signals(void);
 

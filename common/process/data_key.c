@@ -20,7 +20,7 @@
 #define WRAPPED_BYTES  (SEAL_KEY_BYTES + SEAL_EXTRA_BYTES)
 #define KEY_FILE_BYTES (2 * WRAPPED_BYTES + 32)
 #define KEY_FORMAT     "format=2\nkey="
-#define KEY_FORMAT_OLD "format=1\nkey=" /* of programs that know no keys of chunks */
+#define KEY_FORMAT_OLD "format=1\nkey=" /* of releases without per-chunk keys */
 
 static const struct seal_place key_place = {"gfs data key", 12};
 
@@ -218,7 +218,7 @@ enum gfs_err data_key_open(const struct data_key_wanted *wanted, struct seal **r
     *ret_seal = NULL;
     snprintf(path, sizeof(path), "%.4000s/" DAEMON_KEY_NAME, wanted->dir);
     is_there = access(path, F_OK) == 0;
-    /* What cannot be looked at may be there: another key in its place would lose all data. */
+    /* If the check fails the key may still exist: replacing it would lose all data. */
     if ((!is_there && errno != ENOENT) || daemon_dir_is_encrypted(wanted->dir, &is_encrypted))
         return fail(GFS_ERR_LOCAL, wanted->dir, strerror(errno), ret_detail);
     if (wanted->file[0] || wanted->command[0])

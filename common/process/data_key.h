@@ -3,9 +3,9 @@
  *
  *   wrapping key (a file, or what a command prints) --opens--> DATA/KEY --> the directory's own key
  *
- * The directory's key never changes, so another wrapping key rewrites one small file and no data.
- * Of several wrapping keys, one a line, the first closes and any opens: to change it, put the new
- * one above the old one, restart the daemons, and take the old one away.
+ * The directory's key never changes, so changing the wrapping key rewrites one small file and no
+ * data. With several wrapping keys, one per line, the first encrypts and any may decrypt. To
+ * rotate, put the new one above the old one, restart the daemons, and take the old one away.
  */
 #ifndef COMMON_DATA_KEY_H
 #define COMMON_DATA_KEY_H
@@ -18,14 +18,14 @@ struct seal;
 
 struct data_key_wanted {
     const char *dir;     /* the data directory */
-    const char *content; /* what stands in it as soon as it holds data: "store" */
+    const char *content; /* the entry that exists once it holds data: "store" */
     const char *file;    /* "": none */
     const char *command; /* "": none */
 };
 
 /* Before anything in the directory is opened; installs the seal, which is the caller's to free at
- * the end. *ret_seal NULL: it is in clear. LOCAL: a file cannot be read or written, or it holds
- * data in clear and is to be encrypted. CREDENTIAL: no key opens it. Blocks. */
+ * the end. *ret_seal NULL: it is not encrypted. LOCAL: a file cannot be read or written, or the
+ * directory holds unencrypted data and is to be encrypted. CREDENTIAL: no key opens it. Blocks. */
 enum gfs_err data_key_open(const struct data_key_wanted *wanted, struct seal **ret_seal,
                            char ret_detail[DATA_KEY_DETAIL_BYTES]) GFS_MUST_CHECK;
 

@@ -16,7 +16,7 @@ void descriptors_raise(void)
         limit.rlim_cur = limit.rlim_max;
         int rc = setrlimit(RLIMIT_NOFILE, &limit);
 
-        (void)rc; /* then the one we have is what there is */
+        (void)rc; /* on failure the current limit stays */
     }
 }
 

@@ -10,7 +10,7 @@
  * is one that would take from the reserve, whatever the store has opened since.
  *
  * The reserve is a fifth of the limit, which is what LevelDB takes for tables that it keeps open,
- * and 64 for logs, manifests, files of a moment and connections that we open.
+ * and 64 for logs, manifests, short-lived files and connections that we open.
  */
 #ifndef COMMON_DESCRIPTORS_H
 #define COMMON_DESCRIPTORS_H
@@ -31,7 +31,7 @@ struct descriptors {
 /* Raises the process's limit as far as it may. Before LevelDB is used, which looks at it once. */
 void descriptors_raise(void);
 uint32_t descriptors_limit(void);
-/* With what is open now. LOCAL: too few are left to serve with; detail says what to do. */
+/* Plans around the descriptors open now. LOCAL: too few are left; detail says what to do. */
 enum gfs_err descriptors_plan(uint64_t conn_max, struct descriptors *ret_plan,
                               char ret_detail[DESCRIPTORS_DETAIL_BYTES]) GFS_MUST_CHECK;
 

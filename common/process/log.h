@@ -1,5 +1,5 @@
 /*
- * log: key=value lines to stderr, one an event, by shells only; libraries do not log. Floor 1.
+ * log: key=value lines to stderr, one per event, by shells only; libraries do not log. Floor 1.
  *   2026-01-31T12:00:00.123Z level=info event=chunkserver_up server=... addr=...
  * or, for programs that collect logs,
  *   {"time":"2026-01-31T12:00:00.123Z","level":"info","event":"chunkserver_up","server":...}
@@ -14,8 +14,8 @@ enum log_level { LOG_DEBUG, LOG_INFO, LOG_WARN, LOG_ERROR };
 
 void log_set_level(enum log_level level);
 void log_set_json(bool json);
-/* Gets each line instead of stderr, unless it is to be JSON: "event=NAME key=value...". False: it
- * did not take it. */
+/* Gets each line ("event=NAME key=value...") instead of stderr, unless the format is JSON. False:
+ * the line goes to stderr after all. */
 typedef bool log_sink_fn(int level, const char *event, const char *text);
 void log_set_sink(log_sink_fn *sink);
 /* debug, info, warn or error. False: no such level. */

@@ -1,7 +1,7 @@
 /*
  * log_journal: lines of the log as journald's own records, so that it knows their level and event:
- * journalctl -p warning, journalctl GFS_EVENT=slow_request. Apart from log.c, whose users may do
- * without libsystemd; and <syslog.h> has names like those of log.h.
+ * journalctl -p warning, journalctl GFS_EVENT=slow_request. Separate from log.c, whose users need
+ * not link libsystemd, and because names in <syslog.h> clash with log.h.
  */
 #include "log_journal.h"
 

@@ -5,10 +5,10 @@
 
 #include "common/base/base.h"
 
-/* Of a key, in the texts that programs give. */
+/* The characters of a key in a log line. */
 #define KEY_CHARS "abcdefghijklmnopqrstuvwxyz_0123456789"
 
-/* The value's end is here: the line's, or another key. */
+/* Whether a value can end here: at the end of the line, or before another key. */
 static bool is_end(const char *at)
 {
     size_t key_bytes;
@@ -21,7 +21,7 @@ static bool is_end(const char *at)
     return key_bytes > 0 && at[1 + key_bytes] == '=';
 }
 
-/* Values are quoted, but quotes within them are not marked. */
+/* Values are quoted, but quotes within them are not escaped. */
 static const char *quoted_end(const char *value, char quote)
 {
     const char *at = strchr(value, quote);

@@ -1,7 +1,7 @@
 /*
  * reload: SIGHUP, for a program's options. Floor 4. The command line and the files that it names
- * are read again; what is live takes effect, and the log says of the rest that it needs a restart.
- * A mistake in a file changes nothing.
+ * are read again; live options take effect, and other changes are logged as needing a restart. A
+ * mistake in a file changes nothing.
  */
 #ifndef COMMON_RELOAD_H
 #define COMMON_RELOAD_H
@@ -21,7 +21,7 @@ struct reload {
 /* After config_parse, which has filled `values`. now and next: zeroed, of the same struct; they are
  * the caller's and outlive it. */
 enum gfs_err reload_init(struct reload *reload, const void *values) GFS_MUST_CHECK;
-/* Also of one that is zeroed. */
+/* A zeroed one is fine. */
 void reload_release(struct reload *reload);
 void reload_run(struct reload *reload);
 
