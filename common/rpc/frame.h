@@ -5,10 +5,10 @@
  *   20 message bytes u32 | 24 payload bytes u32 | 28 timeout ms u32 | 32 term u32
  *   36 CRC-32C u32 of bytes 0..35 and the message | 40 message | payload
  *
- * version: the sender's latest; what counts is what both agreed on in their hello.
- * term: of a master, see rpc_standing; else zero. Little-endian. Reserved fields are sent as zero
- * and not looked at. The layout up to here never changes: a peer of any version can be told, by an
- * error reply, that it is too old or too new.
+ * version: the sender's latest; the version in use is the one agreed in the hello. term: of a
+ * master, see rpc_standing; else zero. Little-endian. Reserved fields are sent as zero and not
+ * looked at. The layout up to here never changes: a peer of any version can be told, by an error
+ * reply, that it is too old or too new.
  */
 #ifndef COMMON_FRAME_H
 #define COMMON_FRAME_H

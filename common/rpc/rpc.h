@@ -15,11 +15,11 @@
  * may send, is answered with VERSION.
  *
  * With credentials (common/auth) there is a TLS handshake before the hello, and the role that a
- * peer claims must be that of its certificate. A server has a thread for those who have not come so
- * far, at low priority: handshakes take no time from requests.
+ * peer claims must be that of its certificate. A server handles connections before their hello on a
+ * separate, low-priority thread, so handshakes take no time from requests.
  *
  * Every connection has limits: requests being served, bytes of their payloads, bytes of replies not
- * yet sent. At a limit the connection is not read until it falls: back-pressure, not growth.
+ * yet sent. At a limit the connection is not read until usage drops: back-pressure, not growth.
  *
  * Threads: a connection lives on one loop at a time; its callbacks run there. rpc_reply,
  * rpc_reply_error, rpc_call, rpc_conn_ref/unref may be called from any thread.
@@ -93,16 +93,16 @@ struct rpc_request {
     uint64_t deadline_ms;        /* on loop_now_ms's clock */
     uint32_t term;               /* of a master that sent it */
     struct rpc_conn *conn;       /* referenced until the reply */
-    struct rpc_trace *trace;     /* NULL: it is not traced. For calls that are made for it */
+    struct rpc_trace *trace;     /* NULL: not traced. Pass it to calls made for this request */
     enum gfs_role peer_role;
     uint8_t peer_id[GFS_UUID_BYTES];
 
     struct loop_task task;              /* the dispatcher's, to hand the request to another loop */
     void *arg;                          /* the dispatcher's */
     uint32_t spent_us[RPC_SPENT_COUNT]; /* the dispatcher's, before it answers */
-    bool is_patient;          /* the dispatcher's: the peer asked it to wait, that is not slow */
+    bool is_patient;          /* the dispatcher's: a wait was requested, so it is not slow */
     struct rpc_request *next; /* the dispatcher's, for queues */
-    /* The dispatcher's, for the audit, until the reply: of what is asked for by its inode. */
+    /* The dispatcher's, until the reply: for the audit, the path of a file requested by inode. */
     ProtobufCBinaryData path;
 };
 
@@ -144,41 +144,41 @@ struct rpc_call_args {
     void *arg;
     struct rpc_trace *trace; /* of the request that the call is made for; may be NULL */
     const char *traced_as;   /* the peer, in traces; NULL: by the address of the connection */
-    /* The address is one that a peer named: a connection made for it stays below conn_below. */
+    /* The address came from a peer: a new connection to it must stay below conn_below. */
     bool is_named_by_peer;
-    /* A peer that has proven another name is sent nothing: the call ends in CONN, as if nobody were
-     * there. NULL or "": anybody will do. */
+    /* The name that the peer's certificate must have; otherwise nothing is sent and the call ends
+     * in CONN. NULL or "": any. */
     const char *host;
 };
-/* `dest` is not touched after done. A call timed out locally whose reply is just being received
- * into dest first ends the connection. */
+/* `dest` is not touched after done. If a call times out while its reply is being received into
+ * dest, the connection is closed. */
 void rpc_call(struct rpc_conn *conn, const struct rpc_call_args *args);
 
 struct rpc_conn *rpc_conn_ref(struct rpc_conn *conn);
 void rpc_conn_unref(struct rpc_conn *conn);
 void rpc_conn_close(struct rpc_conn *conn); /* any thread: soon; pending calls end in CONN */
 struct loop *rpc_conn_loop(struct rpc_conn *conn);
-/* Of those that a server accepted: a later one has a higher number. */
+/* Accepted connections are numbered in ascending order. */
 uint64_t rpc_conn_number(const struct rpc_conn *conn);
-/* Of a server with limits.moves_to: a connection that it accepted lives there soon, as if it had
- * from the beginning. Its present loop's thread. */
+/* Moves an accepted connection to the server's limits.moves_to loop, soon. Call on the thread of
+ * its current loop. */
 void rpc_conn_move(struct rpc_conn *conn);
 /* "host:port" of the peer, and our own address on this connection. */
 const char *rpc_conn_peer_addr(const struct rpc_conn *conn);
 const char *rpc_conn_local_addr(const struct rpc_conn *conn);
-/* Of a peer that connected to us: who runs it, by its certificate, or else as it says itself.
- * Printable; "": not said. */
+/* The user of an incoming connection: from its certificate, or else as it claims. Printable; "":
+ * unknown. */
 const char *rpc_conn_peer_user(const struct rpc_conn *conn);
-/* Likewise whom it has proven to be. NULL: we have no credentials, and everybody may all. */
+/* Likewise its verified identity. NULL: we have no credentials, and everything is allowed. */
 const struct auth_subject *rpc_conn_subject(const struct rpc_conn *conn);
 /* The dispatcher's pointer for this connection; loop thread. */
 void rpc_conn_set_user(struct rpc_conn *conn, void *user);
 void *rpc_conn_user(const struct rpc_conn *conn);
 
-/* With credentials: somebody was not let in, or asked for what he may not. */
+/* With credentials: a connection or a request was denied. */
 struct rpc_denied {
     const char *addr;
-    const char *who;  /* by his certificate, "user ann"; "": he has proven nothing */
+    const char *who;  /* from the certificate, "user ann"; "": not authenticated */
     const char *what; /* the message type */
     const char *why;
 };
@@ -188,26 +188,26 @@ struct rpc_events {
     void (*on_request)(void *arg, struct rpc_request *take_request);
     /* After the last callback of a connection that had passed hello. NULL: not wanted. */
     void (*on_close)(void *arg, struct rpc_conn *conn);
-    /* For conn_max or conn_below a server closed a new connection or a stranger: so many since its
-     * start. At most every 10 s, on the thread that accepts. NULL: not wanted. */
+    /* A server closed a new connection, or one without a hello yet, because of conn_max or
+     * conn_below; total counts since its start. At most every 10 s, on the accepting thread. NULL:
+     * not wanted. */
     void (*on_refused)(void *arg, uint64_t total);
-    /* Of a client whose limits have silence_ms: who is at addr owes a reply, or a hello, for a
-     * third of that, and does not answer a ping. Again and again while it is so. NULL: not wanted.
-     */
+    /* For a client with limits.silence_ms: the peer at addr has owed a reply or hello for a third
+     * of that time, and does not answer a ping. Repeats while that lasts. NULL: not wanted. */
     void (*on_silent)(void *arg, const char *addr);
-    /* Of a server; on the connection's loop. NULL: not wanted. */
+    /* Servers only; on the connection's loop. NULL: not wanted. */
     void (*on_denied)(void *arg, const struct rpc_denied *denied);
     void *arg;
 };
 
-/* When data that a program passes on last moved. Shared by its server, whose pongs tell it, and its
- * clients, which see it. */
+/* When data that this program forwards last made progress. Shared by its clients, which update it,
+ * and its server, which reports it in pongs. */
 struct rpc_moves {
     _Atomic uint64_t moved_ms;
 };
 
-/* What a program was asked, by message type. Shared by its server and its clients, and outlives
- * what they were asked. Any thread. */
+/* Request statistics, by message type. Shared by a program's server and clients; must outlive their
+ * requests. Any thread. */
 #define RPC_STAT_STEPS 11u
 struct rpc_stats;
 struct rpc_stat {
@@ -219,14 +219,14 @@ struct rpc_stat {
     uint64_t took[RPC_STAT_STEPS]; /* at most rpc_stat_steps_us[i], and more than the one before */
 };
 extern const uint32_t rpc_stat_steps_us[RPC_STAT_STEPS];
-/* Where in took[] it counts; RPC_STAT_STEPS: longer than all. */
+/* The index in took[] for this duration; RPC_STAT_STEPS: longer than all steps. */
 unsigned rpc_stat_step(uint64_t took_us);
 enum gfs_err rpc_stats_new(struct rpc_stats **ret_stats) GFS_MUST_CHECK;
 void rpc_stats_free(struct rpc_stats *stats);
 /* The first type from *type on of which there was a request; false: none. stats may be NULL. */
 bool rpc_stats_next(const struct rpc_stats *stats, unsigned *type, struct rpc_stat *ret_stat);
 
-/* Requests that took long, told when they are answered, on any thread: RPC_SLOW_PER_S at most.
+/* Reports slow requests when they are answered, on any thread, at most RPC_SLOW_PER_S a second.
  * Shared like rpc_stats; zero it first. */
 #define RPC_SLOW_PER_S 10u
 struct rpc_slow_one {
@@ -235,7 +235,7 @@ struct rpc_slow_one {
     enum gfs_err err;
     uint64_t took_us;
     uint64_t trace_id; /* 0: it is not traced */
-    uint32_t left_out; /* slow ones since the last that was told */
+    uint32_t left_out; /* slow requests not reported since the last report */
 };
 struct rpc_slow {
     _Atomic uint32_t least_ms; /* 0: none is slow */
@@ -243,7 +243,7 @@ struct rpc_slow {
     struct per_second limit; /* rpc's */
 };
 
-/* What becomes of each request, told on any thread. Shared like rpc_stats. */
+/* The outcome of each request, reported on any thread. Shared like rpc_stats. */
 struct rpc_audit_one {
     const struct rpc_request *request;
     const char *name; /* of the message type */
@@ -252,37 +252,37 @@ struct rpc_audit_one {
 };
 struct rpc_audit {
     void (*answered)(struct rpc_audit *audit, const struct rpc_audit_one *one);
-    /* With credentials: nobody answers, the connection ends. */
+    /* With credentials: a denial that closes the connection, so `answered` is not called. */
     void (*denied)(struct rpc_audit *audit, const struct rpc_denied *denied);
 };
 
 /*
  * Traces. A request that is traced carries an id, which goes along with the calls that are made for
- * it; each reply brings back what the servers behind it know of their part. It is a field that no
- * message declares (rpc.proto: Traced): without it nothing is sent, and a peer that does not know
- * it leaves it alone. Any thread.
+ * it; each reply brings back the timings of the servers involved. The id is a field that no message
+ * declares (rpc.proto: Traced): untraced requests send nothing extra, and a peer that does not know
+ * the field ignores it. Any thread.
  */
 struct rpc_span {
     const char *name;               /* of the message type */
     char addr[ADDR_TEXT_MAX_BYTES]; /* who was asked */
-    uint32_t depth;     /* 0: by who made the trace; else by the last one before it of depth - 1 */
+    uint32_t depth;     /* 0: our own call; else a child of the last span of depth - 1 */
     uint64_t began_us;  /* since the trace was made */
-    uint64_t took_us;   /* as who asked saw it */
-    uint64_t served_us; /* as who was asked did; 0: it did not tell */
+    uint64_t took_us;   /* as seen by the caller */
+    uint64_t served_us; /* as seen by the server; 0: not reported */
     uint32_t spent_us[RPC_SPENT_COUNT];
     enum gfs_err err;
 };
 enum gfs_err rpc_trace_new(size_t spans_max, struct rpc_trace **ret_trace) GFS_MUST_CHECK;
 void rpc_trace_unref(struct rpc_trace *trace);        /* NULL is fine */
 uint64_t rpc_trace_id(const struct rpc_trace *trace); /* never 0 */
-/* What has been answered, in that order, each followed by the calls made for it. *ret_spans is
- * malloc'd, NULL: none. *ret_left_out: there was no room for so many. */
+/* Takes the spans of finished calls, in order of completion, each followed by its children.
+ * *ret_spans is malloc'd, NULL: none. *ret_left_out: spans dropped for lack of room. */
 void rpc_trace_take(struct rpc_trace *trace, struct rpc_span **ret_spans, size_t *ret_count,
                     uint64_t *ret_left_out);
 
 struct rpc_limits {            /* 0: default */
     uint32_t conn_max;         /* connections of a server, default 4096; half before hello */
-    uint32_t conn_below;       /* descriptors of them are below this: the rest is others'. Any */
+    uint32_t conn_below;       /* their descriptors must be below this; default: any */
     uint32_t requests_max;     /* being served per connection, default 1024 */
     uint64_t request_bytes;    /* payload bytes of requests being served per connection, 32 MiB */
     uint64_t reply_bytes;      /* unsent per connection, 32 MiB */
@@ -290,21 +290,20 @@ struct rpc_limits {            /* 0: default */
     uint32_t frame_timeout_ms; /* a frame begun must end, 60000 */
     uint32_t idle_timeout_ms;  /* a client's connection that is not used is closed, 300000 */
     uint64_t total_bytes;      /* of requests being served by all connections, 256 MiB */
-    /* A chunkserver that owes replies and for so long says nothing, not even to a ping, is taken
-     * for dead: its calls end in CONN. On a link that is not idle it has several times that, see
-     * rpc_silence.c. 0: it is waited for, each call for its own time. */
+    /* A chunkserver that owes replies and is silent for this long, even to a ping, is considered
+     * dead: its calls end in CONN. On a busy link it gets several times as long, see rpc_silence.c.
+     * 0: only the calls' own timeouts apply. */
     uint32_t silence_ms;
-    bool judges_masters;     /* a master likewise: there are others; rpc_client_judge_masters */
-    struct rpc_moves *moves; /* NULL: it passes nothing on */
+    bool judges_masters;     /* also for masters, if several; see rpc_client_judge_masters */
+    struct rpc_moves *moves; /* NULL: the program forwards no data */
     struct loop *moves_to;   /* of a server: for rpc_conn_move; NULL: nothing moves */
     struct rpc_stats *stats; /* NULL: nobody counts */
-    struct rpc_stats *calls; /* likewise, of calls: received is what the answers brought */
-    struct rpc_slow *slow;   /* NULL: nobody wants to know */
+    struct rpc_stats *calls; /* likewise for outgoing calls; received counts replies */
+    struct rpc_slow *slow;   /* NULL: no reports */
     struct rpc_audit *audit; /* likewise */
-    /* Of a server: who is nobody to it, and outlives it. NULL: nobody is. */
+    /* A server's root squash rules; must outlive it. NULL: no squashing. */
     const struct auth_squash *squash;
-    /* TCP's congestion control; the text stays the caller's. NULL, or not to be had: the system's.
-     */
+    /* TCP congestion control; the caller owns the string. NULL or unavailable: the default. */
     const char *congestion;
 };
 
@@ -321,11 +320,11 @@ enum gfs_err rpc_server_new(const char *listen, struct loop *const *loops, size_
 const char *rpc_server_addr(const struct rpc_server *server); /* with the real port */
 /* A chunkserver learns its cluster when it registers. Any thread. */
 void rpc_server_set_cluster(struct rpc_server *server, const uint8_t cluster_id[GFS_UUID_BYTES]);
-/* Ends every connection there is now: they begin anew with what is told at hello. Any thread. */
+/* Closes all current connections, so that peers reconnect and repeat the hello. Any thread. */
 void rpc_server_begin_anew(struct rpc_server *server);
-/* How a master stands among the masters of its group. Zeroed: it is the only one. The term goes out
- * in the head of every frame; who has heard of a later one takes no notice of its orders and
- * answers. The rest is told with pongs. */
+/* A master's state in its group. Zeroed: it is the only master. The term is sent in every frame
+ * header; a peer that has seen a later term ignores its requests and replies. The rest is sent in
+ * pongs. */
 #define RPC_MASTERS_BYTES 640u
 struct rpc_standing {
     uint32_t term;
@@ -350,16 +349,16 @@ enum gfs_err rpc_client_new(struct loop *loop, const struct rpc_identity *identi
  * it ends in CONN at once. */
 void rpc_client_call(struct rpc_client *client, const char *addr, const struct rpc_call_args *args);
 void rpc_client_set_cluster(struct rpc_client *client, const uint8_t cluster_id[GFS_UUID_BYTES]);
-/* As by the limit of that name, from now on. Any thread. */
+/* Turns on limits.judges_masters. Any thread. */
 void rpc_client_judge_masters(struct rpc_client *client);
-/* As the limit conn_below, for calls that are is_named_by_peer. Before the first of them. */
+/* Sets limits.conn_below, for calls with is_named_by_peer. Call before the first of them. */
 void rpc_client_keep_below(struct rpc_client *client, uint32_t conn_below);
 /* cluster id the peer at addr told in its hello-ok; false: not connected. Loop thread. */
 bool rpc_client_peer_cluster(struct rpc_client *client, const char *addr,
                              uint8_t ret_cluster_id[GFS_UUID_BYTES]);
-/* The caller of the call to addr with that arg, which has a dest, wants it back: nothing more of
- * the reply is put there; done is called as ever. False: no such call is on the way, it may be
- * about to begin or to end. Loop thread. */
+/* Takes back `dest` from the call to addr with that arg: no more of the reply is written there;
+ * done is still called. False: no such call is in flight; it may be about to begin or end. Loop
+ * thread. */
 bool rpc_client_detach(struct rpc_client *client, const char *addr, const void *arg);
 /* All calls from now on belong to this trace, of which a reference is kept; NULL: to none. */
 void rpc_client_trace(struct rpc_client *client, struct rpc_trace *trace);

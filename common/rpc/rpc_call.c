@@ -147,7 +147,7 @@ void rpc_call_fail_later(struct rpc_call *take_call, struct loop *loop, enum gfs
 
 void rpc_call(struct rpc_conn *conn, const struct rpc_call_args *args)
 {
-    struct rpc_call *call = rpc_call_new(NULL, conn->peer_addr, args); /* it may be gone */
+    struct rpc_call *call = rpc_call_new(NULL, conn->peer_addr, args); /* the owner may be gone */
 
     if (call->fail_err || !rpc_conn_push(conn, &call->out))
         rpc_call_fail_later(call, conn->loop, GFS_ERR_CONN);
@@ -160,8 +160,8 @@ void rpc_call_fail(struct rpc_conn *conn, struct rpc_call *take_call)
     rpc_call_finish_error(take_call, conn->fail_err, 0, conn->fail_detail);
 }
 
-/* Only this call fails: any user can name a host in a PUSH, and others share the connection. That
- * goes when it has no calls, since the right host may be back at its address. */
+/* Only this call fails: any user can name a host in a PUSH, and others share the connection. The
+ * connection is closed once it has no calls, since the right host may be back at its address. */
 static void rpc_call_refuse_host(struct rpc_conn *conn, struct rpc_call *take_call)
 {
     char detail[RPC_FAIL_DETAIL_BYTES];
@@ -184,10 +184,10 @@ static bool rpc_call_may_ask(struct rpc_conn *conn, const struct rpc_type *type)
                       conn->secure->subject.name, type->name);
         return false;
     }
-    return rpc_secure_check_again(conn) == GFS_OK; /* a revoked one need not answer to listen */
+    return rpc_secure_check_again(conn) == GFS_OK; /* send nothing to a revoked peer */
 }
 
-/* False: it is somebody who is not to be asked that, and the connection ends. */
+/* False: this peer must not be sent the request, and the connection is closed. */
 static bool rpc_call_send(struct rpc_conn *conn, struct rpc_call *call)
 {
     uint64_t now_ms = loop_now_ms();
@@ -255,7 +255,7 @@ void rpc_call_on_open(struct rpc_conn *conn)
     }
 }
 
-/* Decodes the reply's message into answer. PROTO: it is none. */
+/* Decodes the reply's message into answer. PROTO: it is malformed. */
 static enum gfs_err rpc_call_decode(struct rpc_conn *conn, const struct rpc_call *call,
                                     struct msg_arena *arena, struct rpc_answer *ret_answer)
 {

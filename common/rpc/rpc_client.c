@@ -2,8 +2,9 @@
  * rpc_client: outgoing connections by address. Floor 4. A peer is remembered with the connection to
  * it, if there is one, and with the pause before the next try.
  *
- * The owner's lock covers finding a connection and pushing a call to it, and the connection leaves
- * its peer under the same lock before it closes: so no call is given to one that is on its way out.
+ * The owner's lock covers finding a connection and pushing a call to it, and a connection is
+ * unlinked from its peer under the same lock before it closes, so no call is pushed to a closing
+ * connection.
  */
 #include <assert.h>
 #include <stdlib.h>
@@ -20,7 +21,7 @@
 struct rpc_peer {
     UT_hash_handle hh;
     char addr[ADDR_TEXT_MAX_BYTES];
-    struct rpc_conn *conn; /* not referenced: it leaves before it closes */
+    struct rpc_conn *conn; /* no reference held: unlinked before it closes */
     uint32_t backoff_ms;   /* 0: the last try did not fail */
     uint64_t retry_at_ms;
     bool was_silent; /* and has not said hello since */

@@ -78,12 +78,12 @@ enum rpc_conn_state {
     RPC_CONN_CLOSED,
 };
 
-/* Of a connection with TLS. */
+/* The TLS state of a connection. */
 struct rpc_secure {
-    struct auth_tls *tls;        /* NULL: the peer speaks in the clear, and only hears why not */
-    bool is_tls;                 /* the peer's first byte says so */
-    struct auth_subject subject; /* whom it has proven to be, unless it is refused */
-    char refusal[AUTH_DETAIL_BYTES]; /* "": it is not */
+    struct auth_tls *tls;            /* NULL: the peer uses no TLS, and only gets a refusal */
+    bool is_tls;                     /* the peer's first byte says so */
+    struct auth_subject subject;     /* its verified identity, unless it is refused */
+    char refusal[AUTH_DETAIL_BYTES]; /* "": not refused */
 };
 
 /* A request being served, around the public part. */
@@ -94,23 +94,23 @@ struct rpc_served {
     uint64_t id;
     size_t memory_bytes;    /* of this struct */
     uint64_t charged_bytes; /* against limits.request_bytes */
-    uint16_t type_sent;     /* another than type's: one that is not known */
-    enum gfs_err refuse;    /* answer with this instead of dispatching; what it was answered */
+    uint16_t type_sent;     /* differs from type's if the type is unknown */
+    enum gfs_err refuse;    /* error to reply with instead of dispatching; later, the error sent */
     uint64_t began_us;
     struct rpc_stats *stats; /* the owner's, which a late reply may find gone; may be NULL */
     struct rpc_slow *slow;   /* likewise */
     struct rpc_audit *audit; /* likewise */
     struct msg_arena arena;
-    _Alignas(16) uint8_t memory[]; /* the arena's first */
+    _Alignas(16) uint8_t memory[]; /* the arena's first block */
 };
 
 struct rpc_conn {
     struct loop *loop; /* changes under lock, by its own thread: rpc_conn_leave */
     /* constant */
     struct rpc_owner *owner;
-    struct loop *home; /* where it is from hello on; a stranger may be elsewhere */
+    struct loop *home; /* its loop after hello; before that it may be on another */
     bool is_outgoing;
-    bool keeps_below;     /* limits.conn_below; of incoming ones the server sees to it */
+    bool keeps_below;     /* obeys limits.conn_below; the server checks incoming ones */
     uint64_t number;      /* incoming */
     uint64_t start_at_ms; /* outgoing: not before */
     uint32_t hello_ms;    /* for connecting, and for hello */
@@ -136,10 +136,10 @@ struct rpc_conn {
     /* loop thread */
     int fd;
     enum rpc_conn_state state;
-    bool was_open; /* passed hello, and came home */
+    bool was_open; /* passed hello and reached its home loop */
     bool in_turn;
     struct loop *moves_to;       /* at the end of a turn; NULL: it stays */
-    bool is_moving;              /* it has no events there yet */
+    bool is_moving;              /* its events are not yet set up on the new loop */
     bool is_paused;              /* reading, by a limit */
     bool is_blocked;             /* the socket takes no more: wait for it */
     bool is_reading, is_writing; /* events added */
@@ -156,14 +156,14 @@ struct rpc_conn {
     uint8_t peer_id[GFS_UUID_BYTES];
     char peer_user[RPC_USER_TEXT_BYTES];
     uint8_t peer_cluster[GFS_UUID_BYTES];
-    struct auth_subject *subject; /* whom a peer that connected to us has proven to be; NULL: we
-                                     have no credentials. As long as the connection is referenced */
+    struct auth_subject *subject; /* the verified identity of an incoming peer; NULL: we have no
+                                     credentials. Valid while the connection is referenced */
     struct rpc_secure *secure;    /* NULL: without TLS */
-    uint64_t leave_at_ms; /* loop thread: then it ends if it has no calls; 0: only when idle */
+    uint64_t leave_at_ms; /* loop thread: close then if it has no calls; 0: only when idle */
 
     /* loop thread: input */
     struct rpc_in in;
-    bool has_unread;              /* TLS may hold more, which is not to wait for the socket */
+    bool has_unread;              /* TLS may hold more input: do not wait for the socket */
     struct rpc_served *in_served; /* request whose payload is being received */
     struct rpc_call *in_call;     /* call whose reply's payload is being received */
     struct rpc_answer in_answer;  /* to that call, so far */
@@ -190,19 +190,19 @@ struct rpc_conn {
     uint64_t heard_ms;    /* when bytes last came in */
     uint64_t asked_ms;    /* when it was pinged for its silence; 0: not since */
     uint64_t patience_ms; /* how long from then on */
-    uint64_t pinged_ms;   /* likewise, for any reason */
+    uint64_t pinged_ms;   /* last ping, for any reason */
     uint64_t witness_ms;  /* when the others were pinged */
-    uint64_t told_ms;     /* when we last said that we live, though we do not read */
+    uint64_t told_ms;     /* when we last sent an unsolicited pong while paused */
     uint64_t lost_seen;   /* packets, in all */
-    uint64_t lossy_ms;    /* when some had been lost and it was heard of again; 0: never */
+    uint64_t lossy_ms;    /* when the peer was last heard after a loss; 0: never */
     bool is_losing;       /* some were lost since it was last heard of */
-    bool was_alone;       /* nobody was heard */
-    bool was_silent;      /* the connection ends for that */
+    bool was_alone;       /* no other peer answered either */
+    bool was_silent;      /* closed because the peer was silent */
 
     /* loop thread: what moves, see rpc_progress.c */
     uint64_t sent_bytes;     /* given to the socket, in all */
     uint64_t queued_bytes;   /* of them, not acknowledged by the peer's kernel when last seen */
-    uint64_t taken_bytes;    /* the others */
+    uint64_t taken_bytes;    /* of them, acknowledged */
     uint64_t received_bytes; /* in all */
     uint64_t out_moved_ms;   /* when data was last taken; 0: never */
     uint64_t in_moved_ms;    /* when data last came */
@@ -218,8 +218,8 @@ bool rpc_conn_push(struct rpc_conn *conn, struct rpc_out *take_out);
 /* A frame that belongs to no call. Loop thread; it leaves at the end of the turn. */
 enum gfs_err rpc_conn_send_control(struct rpc_conn *conn, enum gfs_msg type, uint16_t flags,
                                    const ProtobufCMessage *msg) GFS_MUST_CHECK;
-/* For moves_to, at the end of a turn: the rest of its life is there, and it is not to be touched
- * here any more. If its task is on the way to this loop, the turn of that ends here again. */
+/* Hands the connection to the loop moves_to, at the end of a turn; this thread must not touch it
+ * afterwards. If its task is still queued on this loop, the move waits for the end of that turn. */
 void rpc_conn_leave(struct rpc_conn *conn);
 void rpc_conn_fail(struct rpc_conn *conn, enum gfs_err err, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
@@ -242,7 +242,7 @@ void rpc_secure_end(struct rpc_conn *conn);
 /* As sendmsg. *ret_full: the socket takes no more. */
 ssize_t rpc_secure_write(struct rpc_conn *conn, struct iovec *iov, int count, bool *ret_full);
 ssize_t rpc_secure_read(struct rpc_conn *conn, const struct iovec *iov, int count);
-/* Encrypted, and not with the socket yet. */
+/* Bytes that are encrypted but not yet written to the socket. */
 static inline size_t rpc_secure_unsent(const struct rpc_conn *conn)
 {
     return conn->secure && conn->secure->tls ? auth_tls_unsent(conn->secure->tls) : 0;
@@ -250,11 +250,11 @@ static inline size_t rpc_secure_unsent(const struct rpc_conn *conn)
 /* At hello. CREDENTIAL: the peer has not proven to be what it says that it is. */
 enum gfs_err rpc_secure_check(const struct rpc_conn *conn, enum gfs_role said,
                               char ret_detail[AUTH_DETAIL_BYTES]) GFS_MUST_CHECK;
-/* Tells the owner's on_denied, and its audit if that will not hear of the answer. */
+/* Reports a denial to the owner's on_denied, and to its audit unless the reply will be audited. */
 void rpc_secure_denied(const struct rpc_conn *conn, const char *what, const char *why,
                        bool is_answered);
-/* At each request, in or out, and each reply that comes in. CREDENTIAL: since hello, the peer has
- * lost what it had proven; the connection's calls end with CONN. */
+/* At each request, in or out, and each reply that comes in. CREDENTIAL: the peer's certificate has
+ * expired or was revoked since hello; the connection's calls end with CONN. */
 enum gfs_err rpc_secure_check_again(struct rpc_conn *conn) GFS_MUST_CHECK;
 /* After hello: whether it may send such a request. */
 bool rpc_secure_may(const struct rpc_conn *conn, const struct rpc_type *type);
@@ -262,7 +262,7 @@ bool rpc_secure_may(const struct rpc_conn *conn, const struct rpc_type *type);
 /* rpc_hello.c. Errors end the connection. */
 enum gfs_err rpc_hello_send(struct rpc_conn *conn) GFS_MUST_CHECK;
 enum gfs_err rpc_hello_on_head(struct rpc_conn *conn) GFS_MUST_CHECK;
-/* What came instead of a hello begins a TLS handshake, and we have no credentials. */
+/* Whether the peer began a TLS handshake instead of a hello, while we have no credentials. */
 bool rpc_hello_is_tls(const struct rpc_conn *conn);
 enum gfs_err rpc_hello_refuse_tls(struct rpc_conn *conn) GFS_MUST_CHECK;
 
@@ -302,23 +302,23 @@ bool rpc_call_detach(struct rpc_conn *conn, const void *arg);
 void rpc_call_fail_all(struct rpc_conn *conn);
 void rpc_call_fail(struct rpc_conn *conn, struct rpc_call *take_call); /* never queued */
 
-/* rpc_progress.c. sample comes before what looks at it. */
+/* rpc_progress.c. Call sample before the functions that use its results. */
 void rpc_progress_sample(struct rpc_conn *conn, uint64_t now_ms);
 void rpc_progress_received(struct rpc_conn *conn, size_t bytes, uint64_t now_ms);
 void rpc_progress_told(struct rpc_conn *conn, const Gfs__Pong *pong, uint64_t now_ms);
 void rpc_progress_tell(const struct rpc_conn *conn, uint64_t now_ms, Gfs__Pong *pong);
 /* The new deadline of a call that is past its own; 0: it has failed. */
 uint64_t rpc_progress_until_ms(const struct rpc_conn *conn, struct rpc_call *call, uint64_t now_ms);
-/* When so much has been received in all, no reply asked for before now can still be in the way. */
+/* The value of received_bytes by which all replies requested so far have arrived. */
 uint64_t rpc_progress_due_bytes(const struct rpc_conn *conn);
 
 /* rpc_life.c: signs of life. */
 void rpc_life_begin(struct rpc_conn *conn, uint64_t now_ms); /* it owes us the first reply */
 void rpc_life_heard(struct rpc_conn *conn, uint64_t now_ms);
-void rpc_life_sign(struct rpc_conn *conn, uint64_t now_ms); /* of another kind than bytes */
-/* It owes us something, and its silence would mean something. */
+void rpc_life_sign(struct rpc_conn *conn, uint64_t now_ms); /* any sign but received bytes */
+/* Whether the peer owes us a reply and is subject to failure detection. */
 bool rpc_life_matters(const struct rpc_conn *conn);
-/* The peer says nothing, on a link that may be the reason. */
+/* Whether the peer is silent, but the network may be the cause. */
 bool rpc_life_is_doubted(const struct rpc_conn *conn, uint64_t now_ms);
 
 /* rpc_silence.c. CONN: the peer is taken for dead. */
@@ -341,7 +341,7 @@ void rpc_owner_set_standing(struct rpc_owner *owner, const struct rpc_standing *
 void rpc_owner_add(struct rpc_owner *owner, struct rpc_conn *conn);
 void rpc_owner_remove(struct rpc_owner *owner, struct rpc_conn *conn);
 void rpc_owner_add_stranger(struct rpc_owner *owner, struct rpc_conn *conn);
-void rpc_owner_know(struct rpc_owner *owner, struct rpc_conn *conn); /* not one any more */
+void rpc_owner_know(struct rpc_owner *owner, struct rpc_conn *conn); /* no longer a stranger */
 void rpc_owner_close_all(struct rpc_owner *owner);
 /* Waits, lock held, until *flag is false (NULL: not asked) and no connection is left. Runs loops
  * that no thread runs. */

@@ -111,7 +111,7 @@ static void rpc_hello_open(struct rpc_conn *conn)
     rpc_call_on_open(conn);
 }
 
-/* The connection's TLS ends before the last request that came over it. */
+/* Copy the subject: requests may outlive the connection's TLS state. */
 static enum gfs_err rpc_hello_keep_subject(struct rpc_conn *conn)
 {
     const struct auth_squash *squash = conn->owner->limits.squash;

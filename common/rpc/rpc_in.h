@@ -1,11 +1,11 @@
 /*
  * rpc_in: turns the byte stream of a connection into frames. Floor 4. Sans-I/O: the caller receives
- * into the places that rpc_in names, and is told what came.
+ * into the buffers that rpc_in provides, and is told what arrived.
  *
  *   recv --> staging [ header | message | header | mess          small frames: many from one recv
  *        \-> payload's own memory                                 large payloads: no copy
  *
- * rpc_in_room names up to two places: the payload being received, then staging. When a frame's
+ * rpc_in_room returns up to two buffers: the payload being received, then staging. When a frame's
  * header and message are there and their CRC is right, rpc_in_next says HEAD; the caller looks at
  * `head` and rpc_in_message, and either leaves it there (back-pressure: the next rpc_in_next says
  * HEAD again) or takes it with rpc_in_accept, naming where the payload goes. PAYLOAD follows when
@@ -51,7 +51,7 @@ void rpc_in_release(struct rpc_in *in);
 /* Where to receive; NO_MEMORY. Not while a HEAD waits to be accepted. */
 enum gfs_err rpc_in_room(struct rpc_in *in, struct iovec ret_room[RPC_IN_ROOM_MAX],
                          int *ret_count) GFS_MUST_CHECK;
-/* So many bytes were received into the places of the last rpc_in_room, in order. */
+/* Reports bytes received into the buffers of the last rpc_in_room, in order. */
 void rpc_in_filled(struct rpc_in *in, size_t bytes);
 /* PROTO: the peer breaks the rules. */
 enum gfs_err rpc_in_next(struct rpc_in *in, enum rpc_in_event *ret_event) GFS_MUST_CHECK;

@@ -14,7 +14,7 @@
 #include "rpc_conn.h"
 
 #define RPC_IO_IOV_MAX         256
-#define RPC_IO_BUDGET_BYTES    (1u << 20) /* each way a turn: others on the loop want theirs */
+#define RPC_IO_BUDGET_BYTES    (1u << 20) /* per direction and turn, to be fair to others */
 #define RPC_IO_HELLO_MAX_BYTES 4096u
 #define RPC_IO_CONNECT_MIN_MS  1500 /* a lost SYN is sent again after a second */
 
@@ -261,7 +261,7 @@ static void rpc_io_set_timer(struct rpc_conn *conn, uint64_t now_ms)
     }
     next_ms = rpc_io_next_ms(conn, now_ms);
     if (!next_ms || (conn->timer_at_ms && conn->timer_at_ms <= next_ms))
-        return; /* one that comes too soon looks again */
+        return; /* a timer that fires early is armed again */
     conn->timer_at_ms = next_ms;
     loop_timer_arm(&conn->timer, next_ms > now_ms ? next_ms - now_ms : 0);
 }

@@ -94,7 +94,7 @@ bool rpc_out_is_bulk(const struct rpc_out *out)
     return out->header.payload_bytes > GFS_WRITE_INLINE_MAX_BYTES;
 }
 
-/* After which of the queue `out` goes; NULL: it becomes the first. */
+/* The queued frame that `out` goes after; NULL: it becomes the first. */
 static struct rpc_out *rpc_out_place(struct rpc_out_queue *queue, const struct rpc_out *out)
 {
     struct rpc_out *after = queue->last_small;

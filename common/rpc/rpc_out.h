@@ -50,7 +50,7 @@ struct rpc_out {
 struct rpc_out_queue {
     struct rpc_out *first, *last;
     struct rpc_out *last_small; /* the last that is no bulk data; NULL: none waits */
-    size_t ahead_bytes;         /* that passed bulk data since the last that had to wait its turn */
+    size_t ahead_bytes;         /* that overtook bulk data since it last had a turn */
     size_t skip_bytes;          /* of the first, sent already */
     size_t bytes;               /* not yet sent */
 };
@@ -67,15 +67,15 @@ void rpc_out_seal(struct rpc_out *out);
 void rpc_out_release(struct rpc_out *out);
 
 bool rpc_out_is_bulk(const struct rpc_out *out);
-/* What has no payload, or a little one, goes ahead of bulk data at the next frame boundary: an
- * order, an answer or a ping does not wait behind data. Each kind keeps its order. Bulk data lets
- * RPC_OUT_AHEAD_MAX_BYTES pass at most, then it has a turn. */
+/* Frames with little or no payload overtake bulk data at the next frame boundary, so a request,
+ * reply or ping does not wait behind data. Each kind keeps its order. After RPC_OUT_AHEAD_MAX_BYTES
+ * have overtaken it, bulk data gets a turn. */
 void rpc_out_push(struct rpc_out_queue *queue, struct rpc_out *out);
-/* Unlinks the first, of which nothing has been sent, as it is; NULL: none. */
+/* Unlinks the first frame, which must be wholly unsent, without releasing it; NULL: none. */
 struct rpc_out *rpc_out_take(struct rpc_out_queue *queue);
 /* Up to max iovecs of what is to be sent next; 0: nothing is. Drops cancelled ones. */
 int rpc_out_iov(struct rpc_out_queue *queue, struct iovec *iov, int max, void *arg);
-/* How many of these iovecs may go when so many bytes may; the last is cut. */
+/* Trims the iovecs to at most `bytes`; returns how many remain. */
 int rpc_out_cut(struct iovec *iov, int count, size_t bytes);
 /* bytes of them were sent: what is finished leaves the queue. */
 void rpc_out_sent(struct rpc_out_queue *queue, size_t bytes, void *arg);

@@ -1,18 +1,17 @@
 /*
- * rpc_progress: what moves between us and the peer, and which calls it keeps waiting. Floor 4.
+ * rpc_progress: tracks data transfer with the peer, and extends the deadlines of calls. Floor 4.
  *
- * A call's time is for the peer to answer in, not for the network to carry it: data in front of a
- * request, or in front of its reply, takes as long as the link needs. So a call that is past its
- * deadline goes on while
- *   - its request is not with the peer yet, and the peer's kernel is taking bytes in;
- *   - its reply may stand behind others that we asked for before, and they are coming in;
- *   - the peer, which passes data on for us, tells that it moves (its pongs say how long ago);
- *   - nothing is heard of the peer, and rpc_silence.c has not made up its mind.
- * The first two end with the bytes there are to move, the third after some multiples of the time,
- * the last with the connection, or with a word of the peer.
- * None of them moves: the call ends its timeout later.
+ * A call's timeout is meant for the peer's work, not for the network: data ahead of a request or
+ * its reply takes as long as the link needs. So a call that is past its deadline continues while
+ *   - its request has not reached the peer yet, and the peer's kernel is accepting bytes;
+ *   - its reply may be queued behind earlier replies, and those are arriving;
+ *   - the peer, which forwards data for us, reports progress (its pongs say how long ago);
+ *   - the peer is silent, and rpc_silence.c has not decided yet.
+ * The first two end when the bytes are transferred, the third after a multiple of the timeout, the
+ * last when the connection closes or the peer is heard. Without progress, the call fails one
+ * timeout after the last progress.
  *
- * A pong tells an age, not "now": what goes round a circle of servers gets older, and ends.
+ * A pong reports an age, not "now", so a report that circles among servers ages and expires.
  */
 #include <linux/sockios.h>
 #include <sys/ioctl.h>
@@ -20,11 +19,11 @@
 #include "rpc.pb-c.h"
 #include "rpc_conn.h"
 
-#define RPC_PROGRESS_QUEUE_BYTES 4096u /* less is no transfer that needs time */
+#define RPC_PROGRESS_QUEUE_BYTES 4096u /* less does not count as a transfer */
 #define RPC_PROGRESS_SLACK_BYTES 65536u
 #define RPC_PROGRESS_AGE_MAX_MS  60000u
-#define RPC_PROGRESS_BULK_TIMES  12u /* how often a push may be prolonged by what the peer tells */
-#define RPC_PROGRESS_TIMES       4u  /* likewise what waits for little else than an answer */
+#define RPC_PROGRESS_BULK_TIMES  12u /* timeouts a push may last if the peer reports progress */
+#define RPC_PROGRESS_TIMES       4u  /* likewise for calls without bulk data */
 
 static void rpc_progress_share(const struct rpc_conn *conn, uint64_t moved_ms)
 {
@@ -102,7 +101,7 @@ uint64_t rpc_progress_until_ms(const struct rpc_conn *conn, struct rpc_call *cal
         moved_ms = conn->out_moved_ms;
     } else {
         if (!call->is_delivered)
-            moved_ms = conn->out_moved_ms; /* its time begins about then */
+            moved_ms = conn->out_moved_ms; /* its timeout starts at about that time */
         call->is_delivered = true;
         if (conn->received_bytes < call->due_bytes)
             moved_ms = rpc_progress_later(moved_ms, conn->in_moved_ms);

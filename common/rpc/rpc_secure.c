@@ -1,9 +1,9 @@
 /*
- * rpc_secure: the socket through TLS, for who has credentials. Floor 4.
+ * rpc_secure: socket I/O through TLS, for programs with credentials. Floor 4.
  *
- * A peer whose certificate does not do is let through the handshake, and refused at hello: so it
- * can read why. One that does not speak TLS at all shows that by its first byte, and is told in the
- * clear; while the cluster is switching to credentials it is served.
+ * A peer with a bad certificate passes the handshake and is refused at hello, so that it can read
+ * why. A peer without TLS is recognized by its first byte and refused in the clear, but is served
+ * while the cluster is switching to credentials.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -45,7 +45,7 @@ void rpc_secure_end(struct rpc_conn *conn)
 
 /* ---- handshake ------------------------------------------------------------------------------- */
 
-/* Whether the peer talks, and in the clear. */
+/* Whether the peer has sent something, and it is not TLS. */
 static bool is_in_clear(struct rpc_conn *conn)
 {
     uint8_t first;
@@ -98,7 +98,7 @@ enum gfs_err rpc_secure_shake(struct rpc_conn *conn, bool *ret_done)
         return GFS_OK;
     }
     if (!conn->is_outgoing)
-        return GFS_OK; /* it hears of it at hello */
+        return GFS_OK; /* the peer is refused at hello */
     rpc_conn_fail(conn, err, "%s: %s", conn->peer_addr, secure->refusal);
     return err;
 }
@@ -108,7 +108,7 @@ enum gfs_err rpc_secure_shake(struct rpc_conn *conn, bool *ret_done)
 static bool is_proven(enum auth_role role, enum gfs_role said)
 {
     switch (said) {
-    case GFS_ROLE_CLIENT: /* a master asks others, and itself for its web page */
+    case GFS_ROLE_CLIENT: /* a master calls other masters, and itself for its web page */
         return role == AUTH_ROLE_USER || role == AUTH_ROLE_GATEWAY || role == AUTH_ROLE_MASTER;
     case GFS_ROLE_CHUNKSERVER:
         return role == AUTH_ROLE_CHUNKSERVER;

@@ -28,7 +28,7 @@ bool rpc_serve_is_full(const struct rpc_conn *conn)
     const struct rpc_limits *limits = &conn->owner->limits;
 
     if (!conn->was_open)
-        return true; /* it is served at home */
+        return true; /* serve only on its home loop */
     if (atomic_load_explicit(&conn->owner->total_bytes, memory_order_relaxed) >=
         limits->total_bytes)
         return true;
@@ -90,8 +90,8 @@ void rpc_serve_drop(struct rpc_out *out)
     rpc_serve_free(rpc_serve_of_out(out));
 }
 
-/* A request counts for all connections only from when it is complete: a peer that announces much
- * and sends little takes nothing from others. */
+/* A request counts against the limit for all connections only once it is complete, so a peer that
+ * announces much and sends little takes nothing from others. */
 static void rpc_serve_charge(struct rpc_conn *conn, uint64_t bytes)
 {
     conn->total_bytes += bytes;
@@ -138,7 +138,7 @@ static const char *rpc_serve_why(const struct rpc_conn *conn, enum gfs_err refus
                : NULL;
 }
 
-/* The request is complete: what it takes to get here is not the server's time. */
+/* The request is complete. Its clock starts now: transfer time is not the server's time. */
 static void rpc_serve_dispatch(struct rpc_conn *conn, struct rpc_served *served)
 {
     uint32_t timeout_ms = conn->in.head.timeout_ms;
@@ -163,8 +163,9 @@ static void rpc_serve_dispatch(struct rpc_conn *conn, struct rpc_served *served)
     }
 }
 
-/* The one place where a peer's right to send a request is checked. A type that nobody knows is of a
- * later release: it is taken in as a ping, of which nothing is read, and refused by itself. */
+/* The one place where a peer's right to send a request is checked. An unknown type comes from a
+ * later release: it is decoded as a ping, whose fields are not used, and refused without closing
+ * the connection. */
 static enum gfs_err rpc_serve_check(struct rpc_conn *conn, const struct rpc_type **ret_type)
 {
     const struct rpc_type *type = rpc_table_find(conn->in.head.type);
@@ -244,7 +245,7 @@ void rpc_serve_on_payload(struct rpc_conn *conn)
     rpc_serve_dispatch(conn, served);
 }
 
-/* What an unsent reply costs: a short one is mostly the request around it. */
+/* The memory that an unsent reply holds: for a short one, mostly its rpc_served. */
 static uint64_t rpc_serve_reply_cost(const struct rpc_served *served)
 {
     return served->out.bytes + served->memory_bytes;
@@ -327,7 +328,7 @@ static enum gfs_err rpc_serve_build(struct rpc_served *served, uint16_t flags,
     err = rpc_out_build(&served->out, RPC_OUT_REPLY, &header, msg, told, payload);
     if (!told)
         return err;
-    if (err) /* it may be the one that is too much */
+    if (err) /* the trace may have made it too large */
         err = rpc_out_build(&served->out, RPC_OUT_REPLY, &header, msg, NULL, payload);
     rpc_trace_tail_release(&tail);
     return err;

@@ -2,8 +2,8 @@
  * rpc_server: listens on the first loop and spreads what it accepts over all of them. Floor 4.
  *
  * With credentials a handshake costs as much as dozens of requests, and anybody may ask for one. So
- * connections begin on a thread of their own, the door, which gives way to the others; with hello
- * they go to their loop. What the door has no time for waits in the kernel's queue.
+ * connections begin on a thread of their own, the door, at low priority; after hello they move to
+ * their loop. Connections that the door has no time for wait in the kernel's backlog.
  *
  * Out of descriptors: the listener rests for a while instead of spinning. At conn_max or
  * conn_below: a new connection is closed at once, so that its peer knows at once.
@@ -29,9 +29,9 @@ struct rpc_server {
     struct rpc_owner owner; /* first: the owner's callbacks get its address */
 
     /* constant */
-    struct loop **loops; /* limits.moves_to and the door behind them */
+    struct loop **loops; /* followed by limits.moves_to and the door */
     size_t loop_count;
-    size_t turned_count; /* with those */
+    size_t turned_count; /* including those two */
     struct loop *door;   /* NULL: without credentials */
     char addr[ADDR_TEXT_MAX_BYTES];
 
@@ -65,7 +65,7 @@ static bool rpc_server_has_room(const struct rpc_server *server, int fd)
 
 static bool rpc_server_is_same_host(const char *addr, const char *other)
 {
-    const char *port = strrchr(addr, ':'); /* NULL: it has gone already */
+    const char *port = strrchr(addr, ':'); /* NULL: the peer has disconnected */
 
     return strncmp(addr, other, port ? (size_t)(port - addr) + 1 : strlen(addr)) == 0;
 }

@@ -1,31 +1,31 @@
 /*
- * rpc_silence: is the chunkserver that owes us a reply alive? Floor 4. One that was killed ends its
- * connections; one that is frozen, or was cut off the network, only says nothing, as does one whose
- * disk is slow or whose link is full. But event loops never block, so one that lives answers a ping
- * at once, and a ping goes ahead of data:
+ * rpc_silence: is the chunkserver that owes us a reply alive? Floor 4. A killed one closes its
+ * connections. A frozen or partitioned one is just silent, as is one with a slow disk or a full
+ * link. But event loops never block, so a live peer answers a ping at once, and pings overtake
+ * data:
  *
  *      last life          a third of silence_ms        patience later
  *   ------+----------------------+----------------------------+------> time
  *         |   nothing comes      | ping                       | nothing came, others were heard:
  * the connection ends, its calls in CONN
  *
- * Life is: bytes that came in; data that the peer's kernel took in. A peer that has stopped
- * reading, for it has all the requests that it may have, does not see the ping: it says so by
- * itself, with replies to nothing.
+ * Signs of life are bytes received, and data that the peer's kernel accepted. A peer that has
+ * stopped reading because it is at its request limit does not see the ping, so it sends unsolicited
+ * pongs.
  *
  * Patience is the rest of silence_ms on an idle link, and RPC_SILENCE_STRAINED times silence_ms on
  * one that is not: packets were lost on it lately, the round trip is long, or data was under way
  * when the silence began. There TCP waits 0.2, 0.6, 1.4, 3 s before it sends a lost packet again.
  *
- * From the ping on the owner is told (on_silent): it may know of somebody else to ask.
+ * Once the ping is sent the owner is notified (on_silent): it may have another server to ask.
  *
- * Who hears nothing from anybody is cut off itself and judges nobody. Before a peer is given up,
- * the others we are connected to are pinged, and one of them must answer. After such a time of our
- * own the peer has as long again: TCP doubles its pauses, at both ends and for each connection by
- * itself, so one connection may still rest while another one works.
+ * If we hear from no peer at all, we are the ones cut off, and declare nobody dead. So before a
+ * peer is given up, our other peers are pinged, and one of them must answer. After an outage of our
+ * own the peer gets as long again as the outage lasted: TCP backs off exponentially, at both ends
+ * and per connection, so one connection may still be waiting while another works.
  *
- * What we did not read because we stood still ourselves is no silence: the ping is sent when we
- * look, and what waits in our socket counts.
+ * A stall of our own process is not the peer's silence: patience starts only when we send the ping,
+ * and unread bytes in our socket count as life.
  */
 #include <linux/sockios.h>
 #include <linux/tcp.h>
@@ -38,9 +38,9 @@
 #include "rpc.pb-c.h"
 #include "rpc_conn.h"
 
-#define RPC_SILENCE_TELL_MS     200u /* between two words of one that does not read */
+#define RPC_SILENCE_TELL_MS     200u /* between unsolicited pongs while not reading */
 #define RPC_SILENCE_STRAINED    5u
-#define RPC_SILENCE_LOSSY_MS    10000u  /* so long a link is known to lose packets */
+#define RPC_SILENCE_LOSSY_MS    10000u  /* a link counts as lossy for this long */
 #define RPC_SILENCE_RTT_US      100000u /* a longer round trip has queues in it */
 #define RPC_SILENCE_FLIGHT      4u      /* packets: more under way than pings and orders */
 #define RPC_SILENCE_WITNESS_MAX 8
@@ -55,8 +55,7 @@ static void rpc_silence_info(const struct rpc_conn *conn, struct tcp_info *ret_i
         memset(ret_info, 0, sizeof(*ret_info));
 }
 
-/* Notes lost packets; they count once the peer is heard of again: of one that is gone, all are
- * lost. */
+/* Notes lost packets. They count only once the peer is heard again: a dead peer loses them all. */
 static void rpc_silence_note_loss(struct rpc_conn *conn, const struct tcp_info *info)
 {
     uint64_t lost = (uint64_t)info->tcpi_total_retrans + info->tcpi_rcv_ooopack;
@@ -134,7 +133,7 @@ static bool rpc_silence_is_witnessed(struct rpc_conn *conn)
     return heard || !any;
 }
 
-/* The peer's patience is over: CONN, unless it is we who are cut off. */
+/* The wait for the peer is over: CONN, unless we are the ones cut off. */
 static enum gfs_err rpc_silence_judge(struct rpc_conn *conn, uint64_t now_ms)
 {
     uint32_t silence_ms = conn->owner->limits.silence_ms;
@@ -189,7 +188,7 @@ enum gfs_err rpc_silence_check(struct rpc_conn *conn, uint64_t now_ms)
 
         if (!is_quiet && now_ms < conn->pinged_ms + silence_ms)
             return GFS_OK;
-        conn->pinged_ms = now_ms; /* without a silence it asks whether data moves */
+        conn->pinged_ms = now_ms; /* if the peer is not silent, this polls its progress */
         rpc_silence_ping(conn, silence_ms);
         if (is_quiet) {
             conn->asked_ms = now_ms;
@@ -216,5 +215,5 @@ void rpc_silence_tell(struct rpc_conn *conn, uint64_t now_ms)
     conn->told_ms = now_ms;
     rpc_progress_tell(conn, now_ms, &pong);
     enum gfs_err err = rpc_conn_send_control(conn, GFS_MSG_PING, FRAME_FLAG_REPLY, &pong.base);
-    (void)err; /* the next one may have the memory */
+    (void)err; /* out of memory: the next pong may succeed */
 }

@@ -1,4 +1,4 @@
-/* rpc_slow: requests that took long are told, some a second. Floor 4. */
+/* rpc_slow: reports slow requests, a few per second. Floor 4. */
 #include <time.h>
 
 #include "rpc_conn.h"

@@ -1,4 +1,4 @@
-/* rpc_socket: where a socket goes, and what it is told. Floor 4. */
+/* rpc_socket: socket addresses and options. Floor 4. */
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -10,7 +10,7 @@
 #include "rpc_conn.h"
 
 #define RPC_SOCKET_USER_TIMEOUT_MS 20000
-#define RPC_SOCKET_UNSENT_BYTES    (128 << 10) /* what must go first waits behind it */
+#define RPC_SOCKET_UNSENT_BYTES    (128 << 10) /* urgent frames wait behind this much */
 
 bool rpc_has_congestion(const char *name)
 {

@@ -23,12 +23,13 @@ struct rpc_type {
 /* NULL when the number is unknown. */
 const struct rpc_type *rpc_table_find(unsigned number);
 bool rpc_table_allows(const struct rpc_type *type, enum gfs_role role);
-/* Of clients, only those that may administrate. */
+/* Whether a client must be an administrator to send it. */
 bool rpc_table_needs_admin(const struct rpc_type *type);
-/* Of a role that is allowed: whether he is an administrator, if need be. NULL: no credentials. */
+/* For an allowed role: checks that `who` is an administrator, if the type needs one. who NULL: no
+ * credentials. */
 bool rpc_table_admits(const struct rpc_type *type, enum gfs_role role,
                       const struct auth_subject *who);
-/* Whether such a request is for one of that role, which is valid. */
+/* Whether this type may be sent to a peer of that role, which must be valid. */
 bool rpc_table_serves(const struct rpc_type *type, enum gfs_role role);
 
 #endif

@@ -1,5 +1,5 @@
-/* rpc_trace: see rpc.h and rpc_trace.h. Times are of one clock each: a server's are laid into the
- * middle of its caller's, as if both ways took the same. */
+/* rpc_trace: see rpc.h and rpc_trace.h. Clocks are not shared: a server's span is centred in its
+ * caller's, as if both directions took equally long. */
 #include "rpc_trace.h"
 
 #include <assert.h>
@@ -200,7 +200,8 @@ static void take_addr(const char *addr, char ret_addr[ADDR_TEXT_MAX_BYTES])
     ret_addr[len] = '\0';
 }
 
-/* Lock held. A call that was made for ours, which began at shift_us there. */
+/* Lock held. Adds a call that the server made for ours; shift_us is when the server began, in our
+ * trace's time. */
 static void take_call(struct rpc_trace *trace, const Gfs__Span *told, uint64_t shift_us)
 {
     const struct rpc_type *type = rpc_table_find(told->type);

@@ -1,6 +1,5 @@
 /*
- * rpc_trace: what traces have to do with the messages of calls and requests. Floor 4. What they are
- * is told in rpc.h.
+ * rpc_trace: how traces are attached to requests and replies. Floor 4. rpc.h explains traces.
  */
 #ifndef COMMON_RPC_TRACE_H
 #define COMMON_RPC_TRACE_H
@@ -11,7 +10,7 @@
 #include "rpc.pb-c.h"
 #include "rpc_table.h"
 
-#define RPC_TRACE_SERVED_MAX 64u /* calls that one reply tells of */
+#define RPC_TRACE_SERVED_MAX 64u /* spans of calls in one reply */
 
 /* What comes at the end of a message. */
 struct rpc_trace_tail {
@@ -31,7 +30,7 @@ struct rpc_call_trace {
 struct rpc_trace *rpc_trace_ref(struct rpc_trace *trace);
 /* The trace at the end of a message, decoded with that allocator; NULL: there is none. */
 const Gfs__Trace *rpc_trace_of(const ProtobufCMessage *msg, ProtobufCAllocator *allocator);
-/* That of a request which has arrived; NULL: it is not traced. */
+/* The trace of an incoming request; NULL: it is not traced. */
 struct rpc_trace *rpc_trace_serve(const ProtobufCMessage *msg, ProtobufCAllocator *allocator);
 
 /* For a call. NULL: out of memory, then it is not traced. */
