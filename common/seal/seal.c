@@ -28,7 +28,7 @@
 _Static_assert(SEAL_EXTRA_BYTES == HEAD_BYTES + TAG_BYTES, "head and tag");
 _Static_assert(SEAL_HIDDEN_BYTES == TAG_BYTES, "a tag");
 
-/* The key of one start of a program, ready to be copied. */
+/* The keys of one run of a program, as contexts ready to be copied. */
 struct start_key {
     uint8_t salt[SALT_BYTES];
     EVP_CIPHER_CTX *seals, *opens;
@@ -135,8 +135,8 @@ static const struct start_key *find_start(struct seal *seal, const uint8_t salt[
     return start;
 }
 
-/* Only of values that have opened: damaged ones have any salt, and there are no more of the others
- * than there were starts. */
+/* Call only after a value has opened. That bounds the table by the number of runs; damaged values
+ * could have any salt. */
 static void keep_start(struct seal *seal, struct start_key *take_start)
 {
     struct start_key *known;
@@ -214,8 +214,8 @@ struct value_key {
     uint8_t key[SEAL_KEY_BYTES];
 };
 
-/* With a copy of the keyed context, which threads share. gcm: NULL for SIV. tag: written or, to
- * open, compared. */
+/* Works on a copy of the keyed context, which threads share. gcm: NULL for SIV. tag: written when
+ * encrypting, compared when decrypting. */
 static enum gfs_err run(const EVP_CIPHER_CTX *keyed, const struct value_key *gcm,
                         const struct seal_place *place, const void *from, size_t len_bytes,
                         uint8_t *to, uint8_t *tag)
@@ -333,7 +333,8 @@ static enum gfs_err show(const struct seal *seal, const struct seal_place *place
                tag);
 }
 
-/* OpenSSL does not say whether SIV found damage or lacked memory. With memory this works. */
+/* OpenSSL does not say whether SIV found damage or lacked memory. This known-good round trip fails
+ * only for lack of memory. */
 static bool may_show(const struct seal *seal)
 {
     static const uint8_t known[] = "known";

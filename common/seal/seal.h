@@ -1,5 +1,5 @@
 /*
- * seal: data at rest, encrypted and proven to be as it was written. Door of common/seal. Floor 3.
+ * seal: authenticated encryption of data at rest. Door of common/seal. Floor 3.
  *
  *   the directory's key --HKDF, salt--> a key for each start of the program
  *                                          | AES-256-GCM, nonces 1, 2, 3 ...
@@ -7,15 +7,15 @@
  *   sealed = salt 16 | nonce u64 | ciphertext | tag 16                          (little-endian)
  *
  * No nonce comes twice under one key, however long a program writes, and nothing has to be
- * remembered over a crash. What is sealed is bound to a place: opened as something else it is
- * CORRUPT.
+ * remembered over a crash. Sealed data is bound to a place (its associated data): opened for
+ * another place it is CORRUPT.
  *
  * What belongs to a chunk is sealed with a key of its own, derived from the salt and its handle.
  * The highest bit of the nonce says so.
  *
- * Keys of databases are hidden instead (AES-256-SIV): the same one always looks the same, so that
- * it can be found. Who reads the disk sees how long names are, and which are the same in the same
- * directory, which none are.
+ * Database keys are "hidden" instead, encrypted deterministically (AES-256-SIV), so that they can
+ * be looked up. The disk reveals the length of names, and equal names in one directory, of which
+ * there are none.
  *
  * A program has one seal for all that it stores, installed before anything is opened: so no
  * database can be forgotten.
@@ -30,11 +30,11 @@
 
 #define SEAL_KEY_BYTES    32u
 #define SEAL_EXTRA_BYTES  40u /* a sealed value is longer by so much */
-#define SEAL_HIDDEN_BYTES 16u /* likewise what is hidden */
+#define SEAL_HIDDEN_BYTES 16u /* likewise a hidden key */
 
 struct seal;
 
-/* NO_MEMORY, also without random bytes. The key is copied. */
+/* NO_MEMORY, also if no random bytes are available. The key is copied. */
 enum gfs_err seal_new(const uint8_t key[SEAL_KEY_BYTES], struct seal **ret_seal) GFS_MUST_CHECK;
 void seal_free(struct seal *seal); /* NULL is fine */
 
@@ -42,7 +42,7 @@ void seal_free(struct seal *seal); /* NULL is fine */
 void seal_install(struct seal *seal);
 struct seal *seal_installed(void);
 
-/* What a value belongs to: of the same length and bytes when it is opened. */
+/* The associated data of a value: must be identical when it is opened. */
 struct seal_place {
     const void *data;
     size_t len_bytes;
@@ -56,7 +56,7 @@ enum gfs_err seal_close(struct seal *seal, const struct seal_place *place, const
 enum gfs_err seal_open(struct seal *seal, const struct seal_place *place, const void *sealed,
                        size_t sealed_bytes, uint8_t *ret_data) GFS_MUST_CHECK;
 
-/* Likewise with the key of that chunk; handle 0: of none. What seal_close made opens too. */
+/* Likewise with the key of that chunk; handle 0: no chunk. Also opens values from seal_close. */
 enum gfs_err seal_close_chunk(struct seal *seal, uint64_t handle, const struct seal_place *place,
                               const void *data, size_t len_bytes,
                               uint8_t *ret_sealed) GFS_MUST_CHECK;
@@ -74,7 +74,7 @@ enum gfs_err seal_show(const struct seal *seal, const struct seal_place *place, 
  * TLS protects a key on its way, but leaves it in buffers at both ends, and so in core dumps. A box
  * is a pair of keys (X25519): anybody can seal a key for its address, the public one.
  *
- *   parcel = a public key that is used once 32 | the key, sealed with what the two agree on
+ *   parcel = ephemeral public key 32 | the key, sealed with the shared secret
  */
 #define SEAL_ADDRESS_BYTES 32u
 #define SEAL_PARCEL_BYTES  (SEAL_ADDRESS_BYTES + SEAL_KEY_BYTES + SEAL_EXTRA_BYTES)

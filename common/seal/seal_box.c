@@ -58,7 +58,7 @@ static enum gfs_err agree(const struct seal_box *box, const uint8_t address[SEAL
     OPENSSL_cleanse(shared, sizeof(shared));
     EVP_PKEY_CTX_free(ctx);
     EVP_PKEY_free(other);
-    ERR_clear_error(); /* TLS on this thread would take it for its own */
+    ERR_clear_error(); /* TLS on this thread would mistake the error for its own */
     return err;
 }
 
