@@ -66,8 +66,8 @@ struct mint_key {
     struct auth_hmac *keyed; /* NULL: there is none */
     uint64_t id;
     struct host_key *hosts; /* derived from it so far */
-    uint64_t from_ms;       /* it makes tokens */
-    uint64_t until_ms;      /* it counts */
+    uint64_t from_ms;       /* makes tokens from then on */
+    uint64_t until_ms;      /* accepted until then */
 };
 
 struct token_mint {
@@ -120,7 +120,7 @@ static void mint_key_release(struct mint_key *key)
     OPENSSL_cleanse(key, sizeof(*key));
 }
 
-/* Accepted for a life longer than it makes tokens, so that the last of them live as long. */
+/* A key is accepted for one more lifetime after its last token, so that token lasts as long. */
 static enum gfs_err mint_add(struct token_mint *mint, uint64_t from_ms)
 {
     struct mint_key key = {.from_ms = from_ms,
@@ -168,8 +168,9 @@ void token_mint_free(struct token_mint *mint)
     free(mint);
 }
 
-/* A key that cannot be made now is made later. None rests where the one before would not last so
- * long: no chunkserver has been there for long, and who comes is told. */
+/* Rotates keys; if that fails, a later call retries. A new key does not rest if the old one would
+ * expire first: then no chunkserver has asked for a long time, and each gets the new key when it
+ * does. */
 static void turn(struct token_mint *mint, uint64_t now_ms)
 {
     uint64_t rested_ms = now_ms + mint->rest_ms;
