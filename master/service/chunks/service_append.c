@@ -1,7 +1,6 @@
 /*
- * APPENDED: a primary tells of records that are on every replica (decision 12). The lengths are
- * made durable by one change of the journal for all of the message, then the primary answers its
- * clients.
+ * APPENDED: a primary reports records that have reached every replica (decision 12). One journal
+ * change makes all lengths in the message durable; then the primary answers its clients.
  */
 #include <stdlib.h>
 
@@ -9,7 +8,7 @@
 
 #define APPENDED_MAX 4096u
 
-/* Which chunk of its file is it? Mostly the last one: that is where records go. */
+/* Finds the chunk's index in its file. Searches from the end, where records are appended. */
 static bool find_index(const struct service *service, const struct inode *inode,
                        const struct inode_attr *attr, const struct chunk *chunk,
                        uint32_t *ret_index)

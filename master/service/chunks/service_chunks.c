@@ -50,9 +50,9 @@ static void list_all(const struct service *service, const struct chunk *chunk,
     }
 }
 
-/* Good replicas on servers that are up, those on slow or failing ones last. When there are none,
- * what may still give some of the bytes, which the reader checks anyway: corrupt ones, then those
- * on servers that are down. */
+/* Lists good replicas on servers that are up, slow or failing servers last. If there are none,
+ * lists replicas that may still yield some bytes, which the reader verifies anyway: corrupt ones,
+ * else those on servers that are down. */
 static void list_readable(struct service *service, const struct chunk *chunk,
                           struct replica_list *ret_list)
 {
@@ -61,7 +61,7 @@ static void list_readable(struct service *service, const struct chunk *chunk,
     uint32_t version;
     uint16_t primary = CHUNK_SERVER_MAX;
     enum chunk_location_state state;
-    /* What the others do not know to be everywhere, it does. */
+    /* List the primary first: only it knows which writes all replicas have. */
     if (lease_holder(service->leases, chunk->handle, &version, &primary) &&
         registry_is_up(&service->registry, primary) &&
         chunk_find_location(map, chunk, primary, &state) && state == CHUNK_LOCATION_OK) {
@@ -195,7 +195,7 @@ void service_chunks(struct service *service, struct rpc_request *take_request)
     ns_anonymous_touch(service->parts.ns, inode, service_steady_ms(service));
     fill_chunks(op, inode, msg);
     if (op->tells_moving) {
-        op_finish_whole(op); /* nobody hears of a version before it is durable */
+        op_finish_whole(op); /* never reveal a version before it is durable */
     } else {
         op_finish(op);
     }
@@ -205,7 +205,7 @@ void service_chunks(struct service *service, struct rpc_request *take_request)
 
 static void ask(struct op *op, uint32_t failed_version);
 
-/* The index has no chunk, or one that nothing is left of and nothing was committed to. */
+/* The index has no chunk, or one with no replicas and no committed bytes. */
 static void ask_fresh(struct op *op, struct inode *inode)
 {
     struct service *service = op->service;
@@ -239,7 +239,7 @@ static void fail_lease(struct op *op, enum gfs_err err)
     op_fail(op, err, 0, detail);
 }
 
-/* No replica carries on. Wait for reports, try those the caller gave up, or begin anew. */
+/* No usable replica: wait for reports, replace an empty chunk, or try the excluded servers. */
 static void ask_without_replicas(struct op *op, struct inode *inode, const struct chunk *chunk)
 {
     if (service_is_starting(op->service)) {
@@ -261,7 +261,7 @@ static uint64_t room_of(const struct service *service, const struct inode *inode
     return ns_room(service->parts.ns, inode, POLICY_QUOTA_BYTES, &room) ? room + 1 : 0;
 }
 
-/* One who is not known any more: nobody can reach it. */
+/* True if the lease includes a forgotten server, which nobody can reach. */
 static bool names_forgotten(const struct service *service, const struct lease_grant *grant)
 {
     for (uint8_t i = 0; i < grant->count; i++) {
@@ -276,8 +276,8 @@ static void lease_leased(struct op *op, enum gfs_err err, const struct lease_gra
 {
     struct service *service = op->service;
     struct inode *inode;
-    /* The file may have gone meanwhile, or the right to write it. Who ends leases for that saw only
-     * those that were out by then. */
+    /* The file, or the permission to write it, may be gone by now. The scan that ends such leases
+     * saw only those granted before it ran. */
     const struct ns_user user = service_user(op->request);
     enum gfs_err gone = ns_inode_live(service->parts.ns, op->inode, &inode);
     if (gone != GFS_OK) {
@@ -294,7 +294,7 @@ static void lease_leased(struct op *op, enum gfs_err err, const struct lease_gra
         ask_without_replicas(op, inode, chunk);
         return;
     }
-    /* Truncated away meanwhile, or another chunk took its place: the file is there. */
+    /* The chunk was truncated away or replaced meanwhile, but the file still exists: retry. */
     if (err == GFS_ERR_STALE_HANDLE ||
         (err == GFS_OK && (chunk == NULL || chunk->handle != grant->handle))) {
         err = GFS_ERR_BUSY;
@@ -324,7 +324,7 @@ static void lease_leased(struct op *op, enum gfs_err err, const struct lease_gra
     op_finish(op);
 }
 
-/* The chunk was shared with a snapshot; the file has one of its own now, or cannot get it. */
+/* Copy on write has ended: the file has its own chunk now, or err says why not. */
 static void lease_copied(struct op *op, enum gfs_err err)
 {
     struct inode *inode;
@@ -369,7 +369,7 @@ static void ask(struct op *op, uint32_t failed_version)
         return;
     }
     if (ns_chunk_claim(service->parts.ns, inode, chunk)) {
-        failed_version = chunk->version; /* a lease that is out names another file, or none */
+        failed_version = chunk->version; /* any live lease is for another file, or for none */
     }
     op->handle = chunk->handle;
     struct lease_chunk state;
@@ -390,7 +390,7 @@ static void ask(struct op *op, uint32_t failed_version)
     service_run_effects(service);
 }
 
-/* Where records go: the last chunk, or a new one behind it when it is sealed. */
+/* The chunk for record appends: the last one, or a new one if the last is sealed. */
 static uint32_t tail_index(const struct service *service, const struct inode *inode,
                            const struct inode_attr *attr)
 {
@@ -406,7 +406,7 @@ static uint32_t tail_index(const struct service *service, const struct inode *in
     return (uint32_t)last + full;
 }
 
-/* No lease for what could not be committed: records, or a chunk behind the end. */
+/* Grant no lease if the quota would refuse the commit: for records, or a chunk past the end. */
 static enum gfs_err check_room(struct service *service, struct inode *inode,
                                const struct inode_attr *attr, uint32_t index, uint64_t append_bytes)
 {
@@ -465,15 +465,15 @@ void service_lease(struct service *service, struct rpc_request *take_request)
 
 /* ---- a replica failed a reader ------------------------------------------------------------- */
 
-/* Not IO or a lack of something: those say nothing about the bytes. */
+/* IO errors and lack of resources say nothing about the replica's data. */
 static bool is_about_bytes(enum gfs_err err)
 {
     return err == GFS_ERR_CORRUPT || err == GFS_ERR_SHORT || err == GFS_ERR_NO_CHUNK;
 }
 
-/* The location is not handed out any more while there is a better one; it stays known, and a later
- * report of the server itself that the chunk is whole takes it back. One reader's word is not
- * enough against the last good replica. */
+/* Marks the replica corrupt, so it is not handed out while there is a better one. It stays known,
+ * and is good again if its server later reports it intact. One reader's report is not enough to
+ * condemn the last good replica. */
 void service_report_bad(struct service *service, struct rpc_request *take_request)
 {
     const Gfs__ReportBadRequest *msg = (const void *)take_request->msg;

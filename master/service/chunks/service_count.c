@@ -1,10 +1,10 @@
-/* How many chunks have too few replicas, or none: in rounds over all of them, a slice at a time. */
+/* Counts under-replicated and lost chunks, in repeated walks over all chunks, a slice at a time. */
 #include <string.h>
 
 #include "chunks.h"
 
 #define COUNT_SLICE       20000u
-#define COUNT_AT_ONCE_MAX 100000u /* so many chunks are counted while STATFS waits */
+#define COUNT_AT_ONCE_MAX 100000u /* most chunks to count while STATFS waits */
 
 uint32_t service_good_replicas(const struct service *service, const struct chunk *chunk,
                                uint16_t but_slot)
@@ -35,7 +35,7 @@ static void count_chunk(struct service *service, const struct chunk *chunk)
     service->counting_under += good < chunk->goal;
 }
 
-/* What a round of counting found, where it is news. While servers may still come nothing is. */
+/* Emits events for changed counts, but not during startup, when servers may still be coming. */
 static void tell_counts(struct service *service)
 {
     uint64_t under = service->counting_under, lost = service->counting_lost;
@@ -91,7 +91,7 @@ void service_count_slice(struct service *service)
 void service_count_replicas(struct service *service)
 {
     if (ns_chunkmap(service->parts.ns)->live_count > COUNT_AT_ONCE_MAX) {
-        return; /* the last round of ticks must do */
+        return; /* use the result of the last background count */
     }
     begin_round(service);
     while (!count_slice(service, UINT32_MAX)) {

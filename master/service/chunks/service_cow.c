@@ -6,15 +6,14 @@
  *       \-------------------^    up-to-date replicas
  *
  * Invariants:
- * - The source does not change while it is copied: it is shared, so no lease on it is told to
- *   anybody; the replicas that answered hold the same serial, and the version is the same after the
- *   copying as before it.
- * - The copy takes all that the source's version has. When a replica is away or does not answer,
- * the source is settled first, so that one which comes back with more is stale, for the snapshot
- * too.
- * - A handle is used for one try. Copies under the handle of a try that failed are unknown to the
- *   master, and collected.
- * What can fail: too few replicas (NO_REPLICA), a round under way (BUSY); nothing has changed then.
+ * - The source does not change while it is copied: it is shared, so no lease on it is handed out;
+ *   the replicas that answered hold the same serial, and the version is the same before and after.
+ * - The copy has all the data of the source's version. If a replica is down or does not answer, the
+ *   source is settled first, so a replica that returns with more data is stale, for the snapshot
+ *   too.
+ * - Each try uses a new handle. Copies from a failed try are unknown to the master, and are garbage
+ *   collected.
+ * Failures: too few replicas (NO_REPLICA), a round under way (BUSY); nothing has changed then.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,7 +25,7 @@
 #include "common/process/process.h"
 
 #define COWS_MAX      4096u
-#define COW_OPS_MAX   256u /* that wait for one of them */
+#define COW_OPS_MAX   256u /* ops waiting for one copy */
 #define COW_TRIES_MAX 3u
 
 struct cow_key {
@@ -112,7 +111,7 @@ static struct inode *find_file(const struct service_cow *cow)
     return err == GFS_OK ? inode : NULL;
 }
 
-/* The shared chunk, as long as it is the file's. */
+/* The file's chunk at this index if it is still shared, else NULL. */
 static struct chunk *find_chunk(const struct service_cow *cow, const struct inode *inode)
 {
     struct chunk *chunk =
@@ -136,7 +135,7 @@ static void replace(struct service_cow *cow, struct inode *inode)
     }
     for (uint8_t i = 0; i < cow->count; i++) {
         if (cow->replicas[i].err == GFS_OK) {
-            /* Without memory for it the location is learned from a report. */
+            /* If memory runs out, a later report supplies the location. */
             enum gfs_err added = chunk_add_location(ns_chunkmap(service->parts.ns), chunk,
                                                     cow->replicas[i].slot, CHUNK_LOCATION_OK);
             (void)added;
@@ -181,7 +180,7 @@ static void copies_ended(struct service_cow *cow)
         good += replica->err == GFS_OK;
     }
     if (chunk == NULL || chunk->handle != cow->handle || cow->ops == NULL) {
-        end_cow(cow, GFS_OK); /* it is another chunk by now, or its own */
+        end_cow(cow, GFS_OK); /* replaced, no longer shared, or nobody waits */
         return;
     }
     if (chunk->version != cow->version || !are_alike(cow) || (good < cow->count && !cow->settled)) {
@@ -274,7 +273,7 @@ static void copy_all(struct service_cow *cow, const struct lease_chunk *state)
     HASH_ADD(hh_copy, service->copies, to_handle, sizeof(cow->to_handle), cow);
     cow->version = state->version;
     cow->count = state->count;
-    cow->pending = 1; /* so that it does not end in between */
+    cow->pending = 1; /* keeps the copy from ending inside this loop */
     for (uint8_t i = 0; i < state->count; i++) {
         cow->replicas[i] = (struct cow_replica){.slot = state->replicas[i]};
         if (state->bad >> i & 1) {
@@ -300,8 +299,8 @@ static void source_settled(struct op *op, enum gfs_err err, const struct lease_g
     cow_try(cow);
 }
 
-/* Is there, or may there be, a replica of its version that would not be copied? A chunk of which
- * nothing was committed may not even exist yet. */
+/* True if a replica of this version might be left out of the copy. A chunk with no committed bytes
+ * may not even exist yet. */
 static bool wants_settling(const struct service *service, const struct chunk *chunk,
                            const struct lease_chunk *state)
 {
@@ -400,7 +399,7 @@ void service_cow_stop(struct service *service)
 {
     struct service_cow *cow, *tmp;
     HASH_ITER (hh, service->cows, cow, tmp) {
-        answer_ops(cow, GFS_ERR_STOPPING); /* it ends by itself with its calls */
+        answer_ops(cow, GFS_ERR_STOPPING); /* the cow itself ends when its calls return */
     }
 }
 

@@ -1,6 +1,6 @@
 /*
- * Hot chunks: what chunkservers tell of their most read chunks goes to master/heat; master/repair
- * asks it how many replicas a chunk is to have beyond its goal.
+ * Hot chunks: passes chunkservers' reports of their most read chunks to master/heat, which tells
+ * master/repair how many replicas a chunk needs beyond its goal.
  */
 #include "chunks.h"
 #include "common/kv/kv.h"
@@ -8,7 +8,7 @@
 #include "master/heat/heat.h"
 #include "store.pb-c.h"
 
-#define TOLD_MAX 64u /* of one heartbeat */
+#define TOLD_MAX 64u /* hot chunks taken from one heartbeat */
 
 static void fill_limits(const struct service *service, struct heat_limits *ret_limits)
 {
@@ -54,7 +54,7 @@ static void save(struct service *service)
     service->heat_unsaved = false;
 }
 
-/* A damaged record is none: what is still hot is told again. */
+/* A damaged record is ignored: chunks that are still hot will be reported again. */
 static void restore(struct service *service, const uint8_t *value, size_t value_bytes)
 {
     Gfs__HeatRecord *record = gfs__heat_record__unpack(NULL, value_bytes, value);

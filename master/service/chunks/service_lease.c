@@ -1,4 +1,4 @@
-/* Carries out what the lease machines ask for, and begins the life of fresh chunks. */
+/* Carries out the effects of the lease machines, and creates fresh chunks. */
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -69,8 +69,8 @@ static void call_done(void *arg, const struct rpc_answer *answer)
     loop_post(call->service->parts.loop, &call->task);
 }
 
-/* Of one that waits for the chunk; NULL: none is traced. Rounds that nobody asked for have waiters
- * too. */
+/* The trace of a request that waits for the chunk, or NULL. Waiters of internal rounds have no
+ * request. */
 static struct rpc_trace *trace_of(const struct service *service, uint64_t handle)
 {
     const struct lease_waiter *waiter = lease_waiter_of(service->leases, handle);
@@ -159,8 +159,8 @@ static void cut_durable(struct journal_wait *wait, enum gfs_err err)
     free(cut);
 }
 
-/* What a replica is cut by does not come back: not before it is durable that the chunk is shorter.
- * In a group it may never be, and the next leader has the old length. */
+/* Cutting a replica cannot be undone, so wait until the shorter length is durable. In a group it
+ * may never be, and the next leader would have the old length. */
 static void do_set_version(struct service *service, const struct lease_effect *effect)
 {
     struct journal *journal = service->parts.journal;
@@ -248,7 +248,7 @@ static bool is_member(const struct lease_grant *grant, uint16_t slot)
     return false;
 }
 
-/* The members hold the chunk at its new version; whoever else was up to date no longer is. */
+/* The members hold the new version; all other good replicas become stale. */
 static enum gfs_err set_locations(struct service *service, struct chunk *chunk,
                                   const struct lease_grant *grant)
 {
@@ -380,9 +380,9 @@ static bool is_listed(const uint16_t *slots, size_t count, uint16_t slot)
 /* How good a replica's server is as a member of a lease. */
 enum lease_fitness {
     LEASE_FIT,
-    LEASE_BEHIND,  /* not as the primary: it will be away soon */
-    LEASE_LEAVING, /* nor at all where there are enough others: slow, or drained */
-    LEASE_UNFIT,   /* only where the chunk could not be written otherwise: its disk is no good */
+    LEASE_BEHIND,  /* not as the primary: it will be down soon */
+    LEASE_LEAVING, /* no member if there are enough others: slow or draining */
+    LEASE_UNFIT,   /* only if the chunk cannot be written otherwise: failing disk */
 };
 
 static enum lease_fitness fitness_of(const struct registry_server *server)
@@ -418,7 +418,7 @@ void service_lease_chunk(const struct service *service, const struct chunk *chun
     ret_chunk->length_bytes = chunk->length_bytes;
     ret_chunk->cut = chunk->truncating;
     ret_chunk->goal = chunk->goal < GFS_GOAL_MAX ? (uint8_t)chunk->goal : GFS_GOAL_MAX;
-    /* The first is to be the primary. */
+    /* Best servers first: the first becomes the primary. */
     for (enum lease_fitness fitness = LEASE_FIT; fitness <= LEASE_UNFIT; fitness++) {
         uint32_t enough = fitness == LEASE_UNFIT     ? least_members(service, ret_chunk->goal)
                           : fitness == LEASE_LEAVING ? ret_chunk->goal
@@ -492,7 +492,7 @@ enum gfs_err service_fresh_prepare(struct service *service, struct inode *inode,
     }
     fresh->handle = chunk->handle;
     for (uint8_t i = 0; i < fresh->count; i++) {
-        /* Without memory for it the location is learned from a report. */
+        /* If memory runs out, a later report supplies the location. */
         enum gfs_err added = chunk_add_location(ns_chunkmap(service->parts.ns), chunk,
                                                 fresh->members[i], CHUNK_LOCATION_OK);
         (void)added;
@@ -570,7 +570,7 @@ bool service_is_starting(const struct service *service)
     return age_ms < service->parts.options->startup_wait_ms;
 }
 
-/* Before there were records of servers, or without them: as long as these may need to come. */
+/* True shortly after a start without server records: unknown servers may still register. */
 static bool knows_nobody(const struct service *service)
 {
     return service->known_at_start == 0 &&

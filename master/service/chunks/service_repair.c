@@ -1,7 +1,7 @@
 /*
- * Carries out what master/repair decides: shows it the chunks, sends CLONE_CHUNK, runs the rounds
- * by which copies become replicas and superfluous replicas go. Everything starts from one timer, so
- * that however many events come in, one turn of the loop has one turn of repair.
+ * Carries out master/repair's decisions: feeds it the chunks, sends CLONE_CHUNK, and runs the
+ * rounds that turn copies into replicas and drop surplus replicas. One timer drives it all, so
+ * repair runs at most once per turn of the loop, however many events arrive.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -15,7 +15,7 @@
 #define WALK_AGAIN_MS    100u
 #define EFFECTS_A_TURN   16u
 #define SLICE_TIMEOUT_MS 20000u
-#define START_WAIT_MS    5000u /* of servers, after a start of the master */
+#define START_WAIT_MS    5000u /* wait for servers after the master starts */
 
 struct service_repair {
     struct service *service;
@@ -27,7 +27,7 @@ struct service_repair {
 
 /* ---- what the core is shown ---------------------------------------------------------------- */
 
-/* A server that is up may still be about to say what it holds. */
+/* False if a server that is up has not finished its full report. */
 static bool all_reported(const struct service *service)
 {
     for (size_t i = 0; i < service->registry.count; i++) {
@@ -54,14 +54,14 @@ static uint64_t most(uint64_t one, uint64_t other)
     return one > other ? one : other;
 }
 
-/* Until when somebody may come back with replicas that this master does not know of: a server that
- * has not been here since its start. */
+/* Until when to wait for servers not heard from since this master started: they may return with
+ * replicas that it does not know of. */
 static uint64_t unknown_until_ms(const struct service *service, uint64_t grace_ms,
                                  uint64_t started_ms)
 {
     uint64_t until_ms = started_ms;
     if (service->known_at_start == 0) {
-        return started_ms + grace_ms; /* nobody is known who could be waited for */
+        return started_ms + grace_ms; /* no records, so any server may still come */
     }
     for (size_t i = 0; i < service->registry.count; i++) {
         const struct registry_server *server = service->registry.servers[i];
@@ -115,7 +115,7 @@ struct slice_call {
     struct loop_task task;
 };
 
-/* The replica in the making is known from now on: the next copy goes on there. */
+/* Records the partial replica, so that the next copy resumes there. */
 static void note_incoming(struct service *service, uint64_t handle, uint16_t target)
 {
     struct chunkmap *map = ns_chunkmap(service->parts.ns);
@@ -125,7 +125,7 @@ static void note_incoming(struct service *service, uint64_t handle, uint16_t tar
         (chunk_find_location(map, chunk, target, &state) && state == CHUNK_LOCATION_OK)) {
         return;
     }
-    /* Without memory for it, it is learned from a report. */
+    /* If memory runs out, a later report supplies the location. */
     enum gfs_err err = chunk_add_location(map, chunk, target, CHUNK_LOCATION_INCOMING);
     (void)err;
 }
@@ -219,7 +219,7 @@ static void do_slice(struct service *service, const struct repair_effect *effect
 struct repair_round {
     struct op op;
     uint64_t handle;
-    uint16_t slot; /* who joins, or goes */
+    uint16_t slot; /* the server that joins or is dropped */
 };
 
 static bool has_member(const struct lease_grant *grant, uint16_t slot)
@@ -313,7 +313,7 @@ static void tell_trimmed(struct service *service, uint64_t handle, enum gfs_err 
     repair_trimmed(service->repair->core, &view, handle, err);
 }
 
-/* Those that stay have the new version on their disks, the one that goes has an older one. */
+/* The remaining replicas have the new version on disk; the surplus one has an older version. */
 static void trimmed(struct op *op, enum gfs_err err, const struct lease_grant *grant)
 {
     struct repair_round *round = (struct repair_round *)op;
@@ -401,8 +401,8 @@ static void on_timer(struct loop_timer *timer)
     loop_timer_arm(&self->timer, due_ms > view.now_ms ? due_ms - view.now_ms : 1);
 }
 
-/* Replicas on servers that are up that nobody needs: stale, corrupt or half made, beside as many
- * good ones as are wanted. */
+/* Deletes stale, corrupt and partial replicas on servers that are up. Called for chunks that have
+ * enough good replicas. */
 static void clean(struct service *service, struct chunk *chunk)
 {
     const struct chunkmap *map = ns_chunkmap(service->parts.ns);
@@ -421,7 +421,7 @@ static void clean(struct service *service, struct chunk *chunk)
     }
 }
 
-/* A round of it that is under way, or about to begin, changes what there is to be done. */
+/* True if a round is running or about to start, which may change what the chunk needs. */
 static bool is_moving(const struct service *service, const struct chunk *chunk)
 {
     return (lease_count(service->leases) > 0 && lease_is_moving(service->leases, chunk->handle)) ||
@@ -499,7 +499,7 @@ void service_repair_free(struct service *service)
     }
 }
 
-/* ---- what is told of one chunk ------------------------------------------------------------- */
+/* ---- one chunk's status ---------------------------------------------------------------------- */
 
 const struct repair_copy *service_repair_copy(const struct service *service, uint64_t handle)
 {

@@ -1,9 +1,10 @@
 /*
- * Chunk reports: what chunkservers say they hold, against what the master thinks.
+ * Chunk reports: compares the replicas that chunkservers report with the master's locations.
  *
- * A report of a range also says what is not there. Where the server has more locations in a stripe
- * of handles than the report lists (master/chunks/tally.h), every handle of the stripe is looked
- * at. That is done in slices between other work; the reply waits for it, which paces the server.
+ * A report covers a range of handles, so it also shows which replicas are missing. If the master
+ * has more locations for the server in a stripe of handles than the report lists
+ * (master/chunks/tally.h), every handle of the stripe is checked. That runs in slices between other
+ * work; the reply waits for it, which paces the server.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -15,14 +16,14 @@
 
 #define SWEEP_SLICE 5000u
 #define SWEEPS_MAX  256u
-#define UNKNOWN_MAX 10000u /* told in one reply */
+#define UNKNOWN_MAX 10000u /* unknown handles in one reply */
 
 struct service_sweep {
     struct rpc_request *request;
     uint16_t slot;
-    bool by_walk; /* over all chunks: there are fewer of them than handles in the spans */
+    bool by_walk; /* walk all chunks: they are fewer than the handles in the spans */
     uint32_t walk_at;
-    bool all_located; /* that the report lists, as is usual: none is looked up again */
+    bool all_located; /* all listed chunks have a location (usual): no second lookup */
     bool ends_pass;   /* the range reaches the end of all handles */
     struct service_sweep *prev, *next;
     uint32_t span_count;
@@ -34,7 +35,7 @@ struct service_sweep {
 static void set_location(struct service *service, struct chunk *chunk, uint16_t slot,
                          enum chunk_location_state state)
 {
-    /* Full or out of memory: it is not handed out, and reported again. */
+    /* Full or out of memory: the replica stays unlisted until it is reported again. */
     enum gfs_err err = chunk_add_location(ns_chunkmap(service->parts.ns), chunk, slot, state);
     (void)err;
 }
@@ -68,9 +69,9 @@ void service_delete_replica(struct service *service, struct chunk *chunk, uint16
     if (ns_origin(service->parts.ns)->keeps_unknown) {
         return;
     }
-    /* A round that failed may have left it with a later version than the chunk's. */
+    /* A failed round may have left the replica with a later version than the chunk's. */
     uint32_t version = lease_version_over(service->leases, chunk->handle, chunk->version);
-    /* When the server's list is full it is reported again. */
+    /* If the server's delete list is full, a later report retries. */
     enum gfs_err err = collect_add(service->collect, slot, chunk->handle, version);
     if (err == GFS_OK) {
         (void)chunk_remove_location(ns_chunkmap(service->parts.ns), chunk, slot);
@@ -94,14 +95,14 @@ static void tell_corrupt(struct service *service, const struct chunk *chunk, uin
     enum chunk_location_state state;
     if (chunk_find_location(ns_chunkmap(service->parts.ns), chunk, slot, &state) &&
         state == CHUNK_LOCATION_CORRUPT) {
-        return; /* told before */
+        return; /* already logged */
     }
     service_event(service, EVENT_REPLICA_BAD, "handle=%016llx addr=%s err=CORRUPT",
                   (unsigned long long)chunk->handle, registry_get(&service->registry, slot)->addr);
 }
 
-/* Whose history is the wrong one the master cannot know: nothing is deleted any more until it is
- * started again. */
+/* The master cannot tell whether its own history or the server's is wrong, so it deletes nothing
+ * more until it restarts. */
 static void tell_impossible(struct service *service, struct registry_server *server,
                             const Gfs__ChunkState *state)
 {
@@ -119,9 +120,9 @@ static void tell_impossible(struct service *service, struct registry_server *ser
 }
 
 /*
- * Who was not given the chunk's version has a stale replica at best, whatever he says: else he
- * would be read from, be made primary, or be sent the chunk as a repair. He may be joining in the
- * round under way. After a restore the records are older than the truth.
+ * A server that was not given the chunk's version has at best a stale replica, whatever it reports.
+ * Otherwise it could be read from, made primary, or sent the chunk as a repair. Exceptions: it may
+ * be joining in the current round, and after a restore the keeper records are out of date.
  */
 static enum report_verdict distrust(const struct service *service, uint16_t slot, uint64_t handle,
                                     enum report_verdict verdict)
@@ -193,8 +194,8 @@ static enum report_verdict apply(struct service *service, uint16_t slot,
     return verdict;
 }
 
-/* A round that did not get to its end, when the master died say, left the replica with a later
- * version than the chunk has. The tokens of a shadow, which knows no rounds, do not reach it. */
+/* True if an unfinished round (say, the master died) left the replica with a later version than the
+ * chunk's. A shadow knows no rounds, so its tokens do not cover that version. */
 static bool is_out_of_reach(const struct service *service, const Gfs__ChunkState *state)
 {
     const struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), state->handle);
@@ -203,7 +204,7 @@ static bool is_out_of_reach(const struct service *service, const Gfs__ChunkState
            !lease_is_moving(service->leases, state->handle);
 }
 
-/* A replica that is not sure of its bytes, or has bad ones, makes a round necessary. */
+/* An unsettled or corrupt replica needs a settle round. */
 static void apply_and_settle(struct service *service, uint16_t slot, const Gfs__ChunkState *state)
 {
     enum report_verdict verdict = apply(service, slot, state);
@@ -218,7 +219,7 @@ void service_apply_report(struct service *service, uint16_t slot, const Gfs__Chu
     apply_and_settle(service, slot, state);
 }
 
-/* ---- a range of them ----------------------------------------------------------------------- */
+/* ---- a range of replicas --------------------------------------------------------------------- */
 
 static int compare_handle(const void *key, const void *element)
 {
@@ -277,7 +278,7 @@ static bool report_lists(const Gfs__ChunkReportRequest *msg, uint64_t handle)
                                         compare_handle) != NULL;
 }
 
-/* One slice. A chunk with a lease out may not have been written yet, or only since the report. */
+/* One slice; true when done. Skips leased chunks: they may not have existed at report time. */
 static bool sweep_slice(struct service *service, struct service_sweep *sweep)
 {
     const Gfs__ChunkReportRequest *msg = (const void *)sweep->request->msg;
@@ -316,7 +317,7 @@ static void run_sweeps(struct loop_task *task)
     }
     if (sweep_slice(service, sweep)) {
         end_sweep(service, sweep);
-    } else { /* turns */
+    } else { /* round-robin */
         DL_DELETE(service->sweeps, sweep);
         DL_APPEND(service->sweeps, sweep);
     }
@@ -358,8 +359,8 @@ static bool is_located(const struct chunkmap *map, uint64_t handle, uint16_t slo
     return chunk != NULL && chunk_find_location(map, chunk, slot, &state);
 }
 
-/* A server's chunks are far apart in memory, so they are fetched in groups. True: each has its
- * location there now. */
+/* A server's chunks are far apart in memory, so prefetch them in groups. True: every listed chunk
+ * now has a location on this server. */
 static bool apply_all(struct service *service, uint16_t slot, const Gfs__ChunkReportRequest *msg)
 {
     const struct chunkmap *map = ns_chunkmap(service->parts.ns);
@@ -379,7 +380,7 @@ static bool apply_all(struct service *service, uint16_t slot, const Gfs__ChunkRe
     return all_located;
 }
 
-/* After the report was applied: where may the server have locations that it does not list? */
+/* After applying the report, finds the stripes that may hold locations it did not list. */
 static void plan_sweep(const struct chunkmap *map, struct service_sweep *sweep)
 {
     const Gfs__ChunkReportRequest *msg = (const void *)sweep->request->msg;

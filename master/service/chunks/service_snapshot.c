@@ -1,24 +1,23 @@
 /*
- * SNAPSHOT: no lease is out below the source, then the namespace makes the copy in slices.
+ * SNAPSHOT: ends all leases below the source, then the namespace makes the copy in slices.
  *
  *   request --> HELD: look, in slices, for chunks that may have a lease; settle them --> COPYING,
  * in ^                                       |                              slices
  *                 +---------- look again -----------------+  servers came or went
  *
- * While a source is held, nobody gets a lease or a fresh chunk below it, and no truncation cuts one
- * there (service_snapshot_holds). Names, commits and lengths may change. What comes into the source
- * behind the look, or comes into doubt, is settled too (service_snapshot_entered, _doubts). When
- * all is settled copying begins, and what is there at that moment is in the snapshot: from then on
- * only what has not been copied is held, and files are copied when they are asked for
- * (service_snapshot_touch).
+ * While a source is held, no lease, fresh chunk or truncation of a chunk is allowed below it
+ * (service_snapshot_holds). Names, commits and lengths may change. Chunks that enter the source
+ * behind the scan, or come into doubt, are settled too (service_snapshot_entered, _doubts). When
+ * all are settled, copying begins, and the snapshot is the tree at that moment. From then on the
+ * hold is over, and a file not yet copied is copied before it changes (service_snapshot_touch).
  *
- * Invariant: when copying begins, no server accepts a mutation of what is going to be shared, at
- * the version that the chunk has. A lease may be out that the lease table does not show as live:
- * granted by the master before its start, by a server that went away since, or followed by a round
- * that failed. Chunks of which that may be so are settled too, and so are those of which a replica
- * may have what nobody acknowledged; those shared already have neither.
- * What can fail: a chunk without enough replicas (NO_REPLICA), time (BUSY), the source removed; the
- * copy goes to the trash then. A retry of the request takes over what its first try has begun.
+ * Invariant: when copying begins, no server accepts a mutation, at the current version, of a chunk
+ * that will be shared. A lease may be in use although the lease table does not show it as live: it
+ * was granted before this master started, its server has gone down since, or a failed round
+ * followed it. Chunks that may have such a lease are settled too, as are chunks whose replicas may
+ * hold unacknowledged writes. Chunks that are already shared have neither.
+ * Failures: a chunk with too few replicas (NO_REPLICA), timeout (BUSY), the source removed; the
+ * copy then goes to the trash. A retry of the request takes over the work of its first try.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -32,7 +31,7 @@
 #define SNAPSHOT_PAUSE_MS   50u
 #define SNAPSHOT_COPY_SLICE 500u
 
-/* Has the operation's first try been done? It may end while this one, a retry, is under way. */
+/* True if the operation is already done: the first try may finish while its retry is running. */
 static bool was_done(const struct op *op)
 {
     const Gfs__SnapshotRequest *msg = (const void *)op->request->msg;
@@ -47,7 +46,7 @@ static void answer_done(struct op *op)
     op_finish(op);
 }
 
-/* All is copied. False: later. */
+/* Publishes the finished copy. False: try again later. */
 static bool finish(struct service_snapshot *snapshot)
 {
     struct service *service = snapshot->service;
@@ -68,7 +67,7 @@ static bool finish(struct service_snapshot *snapshot)
     }
     err = service_snapshot_touch_name(service, msg->to, &new_bytes);
     if (err != GFS_OK) {
-        return false; /* it is inside of another one, which has too many latecomers */
+        return false; /* the target is in another snapshot, which has too many new entries */
     }
     err = opwindow_reserve(&service->changes);
     if (err == GFS_OK) {
@@ -95,8 +94,8 @@ static bool finish(struct service_snapshot *snapshot)
 
 /* ---- steps --------------------------------------------------------------------------------- */
 
-/* All is settled at this moment: what is below the source now is the snapshot. False: it has
- * failed, or has been done. */
+/* Everything is settled: the source as it is now becomes the snapshot. False: the snapshot failed
+ * or was already done. */
 static bool begin_copying(struct service_snapshot *snapshot)
 {
     const Gfs__SnapshotRequest *msg = (const void *)snapshot->op->request->msg;
@@ -107,7 +106,7 @@ static bool begin_copying(struct service_snapshot *snapshot)
     enum gfs_err err = ns_snapshot_begin(snapshot->service->parts.ns, msg->from.data, msg->from.len,
                                          msg->to.data, msg->to.len, &snapshot->copy);
     if (err == GFS_OK && snapshot->copy.walk.top != snapshot->root) {
-        err = GFS_ERR_BUSY; /* the name is another's by now */
+        err = GFS_ERR_BUSY; /* the path names another inode by now */
     }
     if (err != GFS_OK) {
         snapshot_fail(snapshot, err, snapshot_detail(err));
@@ -166,7 +165,7 @@ static bool step(struct service_snapshot *snapshot)
     return false;
 }
 
-/* Settles end while others are begun: they only leave a note then. */
+/* Reentrant: a settle round that ends during a step only sets `again`. */
 static void run(struct service_snapshot *snapshot)
 {
     snapshot->again = true;
@@ -244,7 +243,7 @@ static struct service_snapshot *add_snapshot(struct service *service, struct op 
     return snapshot;
 }
 
-/* The first try of the request, whose caller has gone. */
+/* Finds the running first try of a retried request. */
 static struct service_snapshot *find_first_try(const struct service *service,
                                                ProtobufCBinaryData id)
 {
@@ -303,6 +302,6 @@ void service_snapshot_stop(struct service *service)
     struct service_snapshot *snapshot, *tmp;
     DL_FOREACH_SAFE (service->snapshots, snapshot, tmp) {
         snapshot_fail(snapshot, GFS_ERR_STOPPING, NULL);
-        run(snapshot); /* its settles, if any, end with the lease table */
+        run(snapshot); /* its settle rounds, if any, end with the lease table */
     }
 }

@@ -1,4 +1,4 @@
-/* How a snapshot ends: what it held is free again. See service_snapshot.c. */
+/* Ends a snapshot and releases what it held. See service_snapshot.c. */
 #include <stdlib.h>
 #include <utlist.h>
 

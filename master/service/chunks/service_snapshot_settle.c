@@ -1,6 +1,6 @@
 /*
- * Before a snapshot is copied: looking, in slices, for chunks below its source that may have a
- * lease or be in doubt, and settling them. See service_snapshot.c.
+ * Before a snapshot is copied: scans its source in slices for chunks that may have a lease or be in
+ * doubt, and settles them. See service_snapshot.c.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,10 +11,10 @@
 #define SNAPSHOT_SETTLES_MAX 64u  /* at once */
 #define SNAPSHOT_BUSY_MAX    256u /* chunks found busy before the next pause */
 #define SNAPSHOT_LOOKS_MAX   16u
-#define SNAPSHOT_SLACK_MS    5000u /* longer than a lease lasts */
+#define SNAPSHOT_SLACK_MS    5000u /* added to the lease time for the deadline */
 #define SNAPSHOT_LOOK_SLICE  1000u
 #define SNAPSHOT_LOOK_CHUNKS 4096u /* of one slice */
-#define SNAPSHOT_ENTERS_MAX  1024u /* chunks of a file that comes in: more make it look again */
+#define SNAPSHOT_ENTERS_MAX  1024u /* a file moved in with more chunks forces a new scan */
 
 /* A settle round's waiter: an op without a request. */
 struct settle {
@@ -23,7 +23,7 @@ struct settle {
     uint64_t handle;
 };
 
-/* Leases of the master before may still be out. */
+/* True while leases from the previous master may still be live. */
 static bool is_young(const struct service *service)
 {
     return loop_now_ms() - service->started_ms < service->parts.options->lease_ms;
@@ -63,9 +63,9 @@ bool service_is_somebody_unheard(const struct service *service)
     return false;
 }
 
-/* Some replica may have more than the others, of a write that nobody acknowledged: the master was
- * told, or one may be missing that had its last lease from a master before, and is not here to
- * say. It must not become part of the snapshot later. */
+/* True if a replica may hold an unacknowledged write that the others lack: either the chunk is
+ * marked so, or its last lease came from a previous master and a replica may be on a server that
+ * has not reported. Such a write must not show up in the snapshot later. */
 static bool may_be_in_doubt(const struct service_snapshot *snapshot, const struct chunk *chunk)
 {
     const struct service *service = snapshot->service;
@@ -101,7 +101,7 @@ static void add_todo(struct service_snapshot *snapshot, uint64_t handle)
 
 /* ---- looking ------------------------------------------------------------------------------- */
 
-/* Looks at chunks of the file from *inout_index; false: at as many as one slice may. */
+/* Scans the file's chunks from *inout_index. False: the slice's budget ran out first. */
 static bool look_at_chunks(struct service_snapshot *snapshot, const struct inode *inode,
                            uint32_t *inout_index)
 {
@@ -222,7 +222,7 @@ static void note_settled(struct service_snapshot *snapshot, const struct chunk *
     if (settled == NULL) {
         settled = calloc(1, sizeof(*settled));
         if (settled == NULL) {
-            return; /* it is settled once more */
+            return; /* harmless: it is settled again */
         }
         settled->handle = chunk->handle;
         HASH_ADD(hh, snapshot->settled, handle, sizeof(settled->handle), settled);
@@ -230,14 +230,14 @@ static void note_settled(struct service_snapshot *snapshot, const struct chunk *
     settled->version = chunk->version;
 }
 
-/* Nothing of it was ever committed, and nothing can be once it is shared; the copy's file has it
- * cut before it writes there (ns_chunk_claim). */
+/* An empty chunk needs no settling: nothing can be committed to it once it is shared, and the
+ * copy's file cuts it before writing there (ns_chunk_claim). */
 static bool is_empty(const struct chunk *chunk)
 {
     return chunk->length_bytes == 0;
 }
 
-/* It gets on. */
+/* Extends the deadline; called on progress. */
 void snapshot_more_time(struct service_snapshot *snapshot)
 {
     snapshot->until_ms =
@@ -301,7 +301,7 @@ static enum gfs_err settle_one(struct service_snapshot *snapshot, uint64_t handl
         note_settled(snapshot, chunk);
         return GFS_OK;
     }
-    /* A lease that only a master before can have given ends by itself. */
+    /* Only a previous master can have granted this lease: wait for it to expire. */
     bool ends = err == GFS_ERR_NO_REPLICA && is_young(service) &&
                 !may_be_in_doubt(snapshot, chunk) && !lease_is_known(service->leases, handle);
     return ends ? GFS_ERR_BUSY : err;

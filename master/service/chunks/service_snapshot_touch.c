@@ -1,4 +1,4 @@
-/* What other requests ask about the snapshots under way: may I, and what must be copied before. */
+/* Hooks for other requests: whether a running snapshot blocks them or must copy something first. */
 #include <utlist.h>
 
 #include "service_snapshot.h"
@@ -31,7 +31,7 @@ enum gfs_err service_snapshot_touch(struct service *service, const struct inode 
     return err;
 }
 
-/* A name may appear, or what has it go away. */
+/* A name is about to be added, or its inode removed. */
 static enum gfs_err touch_entry(struct service *service, const struct ns_way *way)
 {
     bool is_populated = way->inode != NULL && ns_is_populated(way->inode);
@@ -54,7 +54,7 @@ enum gfs_err service_snapshot_touch_name(struct service *service, ProtobufCBinar
     *ret_new_bytes = 0;
     if ((service->snapshots == NULL && service->trees == NULL) ||
         ns_find_way(service->parts.ns, path.data, path.len, &way) != GFS_OK) {
-        return GFS_OK; /* what is wrong with it is found by the operation */
+        return GFS_OK; /* the operation itself reports a bad path */
     }
     *ret_new_bytes = (size_t)(way.name.data - path.data) + way.name.len_bytes;
     return touch_entry(service, &way);
