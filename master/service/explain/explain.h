@@ -1,5 +1,5 @@
 /*
- * explain: requests that ask how the cluster does: fsck, why, whatif, top. Door of
+ * explain: requests about the cluster's health: fsck, why, whatif, top. Door of
  * master/service/explain. Floor 6.
  */
 #ifndef MASTER_SERVICE_EXPLAIN_ROOM_H
@@ -10,11 +10,11 @@
 /* ---- service_top.c ---- */
 enum gfs_err service_top_init(struct service *service) GFS_MUST_CHECK;
 void service_top_free(struct service *service);
-/* After a request's handler, which began then (clock_now_us). */
+/* Call after a request's handler; began_us is its start by clock_now_us. */
 void service_top_end(struct service *service, uint32_t type, uint64_t began_us);
 
 /* ---- service_recount.c ---- */
-/* A count that nobody drives on is let go. */
+/* Drops a recount that no client is continuing. */
 void service_recount_tick(struct service *service);
 void service_recount_free(struct service *service);
 

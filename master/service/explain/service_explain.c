@@ -4,10 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* So long after its start the master waits for servers that are up and have not reported. */
+/* How long after startup to wait for servers that are up but have not reported. */
 #define EXPLAIN_EARLY_MS 60000u
 
-/* It has enough good replicas; could they be better placed? */
+/* For a chunk with enough good replicas: true if they could be placed better. */
 static bool is_misplaced(const struct repair_view *view, const struct chunk *chunk,
                          struct explain_health *health)
 {
@@ -28,7 +28,7 @@ void explain_health(const struct service *service, const struct chunk *chunk,
         health.corrupt += up && location.state == CHUNK_LOCATION_CORRUPT;
     }
     health.racks = service_chunk_racks(service, chunk);
-    /* Nothing was committed to it: there is nothing to lose, and perhaps no replica yet. */
+    /* A chunk with no committed bytes has nothing to lose, and perhaps no replica yet. */
     if (chunk->length_bytes > 0) {
         health.found |= (uint32_t)(health.good < chunk->goal) << GFS__CHECK_FOUND__FOUND_UNDER;
         uint32_t most = chunk->goal + heat_extra_lately(service->heat, chunk->handle);

@@ -1,7 +1,7 @@
 /*
- * fsck: every chunk that is not as it should be, with the path of its file; at last, of everything,
- * the counts that are kept (service_recount.c). A request looks at a slice; the place to go on is
- * the caller's to keep, so nothing waits here for one who has gone.
+ * fsck: lists every unhealthy chunk with its file's path. A check of the root ends by verifying the
+ * stored counts (service_recount.c). Each request checks one slice and the caller keeps the cursor,
+ * so a caller that goes away leaves no state here.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -11,7 +11,7 @@
 
 #define FSCK_SLICE         20000u
 #define FSCK_FOUND_MAX     200u         /* in a reply */
-#define FSCK_REPLY_BYTES   (256u << 10) /* about, of what was found */
+#define FSCK_REPLY_BYTES   (256u << 10) /* approximate limit on the findings */
 #define FSCK_REPLICA_BYTES 200u
 #define FSCK_ORPHANS_PAGE  1000u
 #define FSCK_ORPHANS_MAX   100000u /* more are not listed */
@@ -115,7 +115,7 @@ static void fsck_run(struct op *op, const struct inode *top, const Gfs__CheckPla
         next->done = next->orphans_done && inode_id(top) != NS_ROOT_INODE;
     } else {
         next->files_done = next->orphans_done = true;
-        /* The place is the caller's word, and the count names any directory. */
+        /* Admins only: the cursor can be forged, and the recount may name any directory. */
         next->done = service_user(op->request).ids != NULL ||
                      service_recount_run(op, from->recount, fsck.reply);
     }

@@ -1,6 +1,6 @@
 /*
- * The end of a check of everything: what the namespace keeps count of is counted anew. There is one
- * count at a time; whoever asks drives it on, and when it has ended all of them are told.
+ * The last step of a full fsck: recomputes the counts that the namespace keeps. One recount runs at
+ * a time; every caller advances it, and all get the result.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -8,13 +8,13 @@
 #include "service_explain.h"
 
 #define RECOUNT_SLICE   20000u
-#define RECOUNT_IDLE_MS 10000u /* nobody asks any more */
+#define RECOUNT_IDLE_MS 10000u /* dropped if nobody asks for this long */
 
 struct service_recount {
     uint64_t id;
     struct recount *recount; /* NULL: none is under way */
     uint64_t asked_ms;
-    uint64_t ended; /* id of the last that has ended, and what it found */
+    uint64_t ended; /* id of the last finished recount; its findings follow */
     struct recount_found found[RECOUNT_FOUND_MAX];
     size_t found_count;
 };

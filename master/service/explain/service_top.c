@@ -1,5 +1,5 @@
-/* top: what the master is asked, by whom, and how its chunkservers do. Counters are of one thread,
- * the metadata loop's. */
+/* top: the master's load by request type and client, and its chunkservers' load. Only the metadata
+ * loop touches the counters. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,7 +8,7 @@
 #include "service_explain.h"
 
 #define TOP_TYPES     512u
-#define TOP_CLIENT_MS 60000u /* one that was silent so long is not shown */
+#define TOP_CLIENT_MS 60000u /* clients silent for longer are not shown */
 #define TOP_SHOWN_MAX 200u
 #define TOP_HOT_MAX   20u
 
@@ -55,7 +55,7 @@ void service_top_end(struct service *service, uint32_t type, uint64_t began_us)
     }
 }
 
-/* ---- what is told --------------------------------------------------------------------------- */
+/* ---- the reply ------------------------------------------------------------------------------- */
 
 static void fill_ops(struct op *op, Gfs__TopReply *reply)
 {

@@ -1,6 +1,6 @@
 /*
- * whatif: what would be, were some chunkservers down: every chunk is looked at, in slices, with the
- * place kept by the caller. Nothing changes.
+ * whatif: predicts the effect of some chunkservers going down. Checks every chunk, in slices; the
+ * caller keeps the cursor. Changes nothing.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,7 +18,7 @@ struct whatif {
     bool down[REGISTRY_SERVERS_MAX];
 };
 
-/* ---- who is meant --------------------------------------------------------------------------- */
+/* ---- the servers named ----------------------------------------------------------------------- */
 
 static enum gfs_err mark_rack(struct whatif *whatif, const char *rack)
 {

@@ -1,6 +1,6 @@
 /*
- * why: how one chunk, file, directory or chunkserver does, what is planned for it, what blocks
- * that, and what has happened to it lately, as far as the kept events tell.
+ * why: the state of one chunk, file, directory or chunkserver: its health, what is planned for it,
+ * what blocks that, and its recent history from the stored events.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -31,7 +31,7 @@ static bool value_of(const char *text, const char *key, char *ret_value, size_t 
     return false;
 }
 
-/* One of those that hold, or held, the chunk. */
+/* True if the server at addr holds, or held, the chunk. */
 static bool holds(const struct why *why, const char *addr)
 {
     const struct service *service = why->op->service;
@@ -60,7 +60,7 @@ static bool is_about(const struct why *why, const struct event *event)
     if (why->handle != 0 && has_handle) {
         return handle == why->handle;
     }
-    if (why->chunk != NULL) { /* what became of its servers */
+    if (why->chunk != NULL) { /* events about its servers */
         return value_of(event->text, "addr", value, sizeof(value)) &&
                (event->kind == EVENT_CHUNKSERVER_UP || event->kind == EVENT_CHUNKSERVER_DOWN ||
                 event->kind == EVENT_DISK_HANGS || event->kind == EVENT_DISK_MOVES) &&

@@ -5,24 +5,24 @@
 #include "explain.h"
 #include "explain.pb-c.h"
 
-#define WHY_LINES_MAX   64u /* facts; things planned; things that block */
+#define WHY_LINES_MAX   64u /* each for facts, plans and blockers */
 #define WHY_CHUNKS_MAX  100u
 #define WHY_HISTORY_MAX 50u
 
-/* An answer in the making. */
+/* An answer being built. */
 struct why {
     struct op *op;
     Gfs__WhyReply *reply;
-    /* Whose events are wanted: of a chunk, of any chunk of a file, of a server. */
+    /* The subject whose events are shown: a chunk, all chunks of a file, or a server. */
     uint64_t handle;
     const struct inode *file;
     const struct registry_server *server;
     const struct chunk *chunk;
 };
 
-/* False: no memory, and the op's err says so. */
+/* False: out of memory, and op->err is set. */
 bool why_init(struct why *why, struct op *op);
-/* Lines beyond the most are left out. */
+/* Lines beyond WHY_LINES_MAX are dropped. */
 void why_fact(struct why *why, const char *name, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 void why_planned(struct why *why, const char *fmt, ...) __attribute__((format(printf, 2, 3)));

@@ -1,4 +1,4 @@
-/* What repair says of a chunk, in words: for why and whatif. */
+/* Repair's view of a chunk as text, for why and whatif. */
 #include <inttypes.h>
 #include <string.h>
 
