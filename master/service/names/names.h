@@ -8,7 +8,7 @@
 #include "master/service/op/op.h"
 
 /* ---- service_cut.c ---- */
-/* Goes on giving back what truncations cut off, if there is any. */
+/* Starts releasing the chunks that truncations cut off, if any are left. */
 void service_cut(struct service *service);
 
 /* ---- service_trash.c ---- */
@@ -16,18 +16,18 @@ struct service_bin {
     struct ns_bin bin;
     char by[128];
 };
-/* What is to become of what loses this name by this request. */
+/* How the trash keeps the file or directory that this request removes from `path`. */
 const struct ns_bin *service_bin(const struct service *service, const struct rpc_request *request,
                                  ProtobufCBinaryData path, struct service_bin *store);
-/* Of the name alone, when what has it is moved. */
+/* The same for the source of a rename: only the old name is remembered. */
 const struct ns_bin *service_bin_moved(const struct service *service,
                                        const struct rpc_request *request, ProtobufCBinaryData path,
                                        struct service_bin *store);
-/* Gives back what has been in the trash for long enough. */
+/* Frees trash entries that have expired. */
 void service_trash_tick(struct service *service);
 
 /* ---- service_policy_count.c ---- */
-/* Answers op->reply, a Gfs__PolicyGetReply, when all below is counted. */
+/* Counts the tree below the inode, then sends op->reply, a Gfs__PolicyGetReply. */
 void service_policy_count(struct op *op, uint64_t inode);
 
 /* ---- handlers, by file ---- */

@@ -5,8 +5,8 @@
 #include "names.h"
 
 #define AT_PAGE_MAX 256u   /* entries in one reply */
-#define AT_LOOK     10000u /* records of the past in one request */
-#define AT_AHEAD_MS 1000   /* of the caller's clock */
+#define AT_LOOK     10000u /* history records read per request */
+#define AT_AHEAD_MS 1000   /* allowed skew of the caller's clock */
 
 static void put_time(int64_t time_ms, char *ret_text, size_t text_bytes)
 {
@@ -18,8 +18,8 @@ static void put_time(int64_t time_ms, char *ret_text, size_t text_bytes)
     }
 }
 
-/* Is it known what names stood for then? op->detail says why not. is_proven: the answer does not
- * depend on what was forgotten. */
+/* Checks that the history covers at_ms; if not, op->detail says why. is_proven: the answer does not
+ * depend on expired history. */
 static enum gfs_err check_time(struct op *op, int64_t at_ms, bool is_proven)
 {
     const struct service *service = op->service;
@@ -47,7 +47,7 @@ static enum gfs_err check_time(struct op *op, int64_t at_ms, bool is_proven)
     return GFS_OK;
 }
 
-/* Likewise of a directory with a time of its own. */
+/* The same for a directory with its own retention time. */
 static enum gfs_err check_dir_time(struct op *op, int64_t at_ms, int64_t known_ms)
 {
     char text[40];
@@ -60,7 +60,7 @@ static enum gfs_err check_dir_time(struct op *op, int64_t at_ms, int64_t known_m
     return GFS_ERR_INVAL;
 }
 
-/* lists: all its names are needed too. */
+/* lists: the caller also needs all entries of the directory. */
 static enum gfs_err resolve(struct op *op, ProtobufCBinaryData path, int64_t at_ms, bool lists,
                             struct inode **ret_inode)
 {
@@ -92,7 +92,7 @@ void service_lookup_at(struct service *service, struct rpc_request *take_request
     op_finish(op);
 }
 
-/* A page of what is there, less what was not there then. */
+/* A page of the current entries, without those that did not exist at that time. */
 static void answer_present(struct op *op, const struct inode *dir, const Gfs__ReaddirRequest *msg)
 {
     const struct namespace *ns = op->service->parts.ns;

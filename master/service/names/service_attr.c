@@ -1,7 +1,7 @@
 /*
- * SETATTR. Owner, mode and time of one inode change at once; a goal, of one file of many chunks,
- * and whatever is meant for all below a directory, in slices: each is a change of its own, and
- * after a restart in the middle the client's retry does the rest.
+ * SETATTR. Owner, mode and time of one inode change at once. A new goal (a file may have many
+ * chunks) and all recursive changes run in slices. Each slice is a separate journal change; after a
+ * restart in the middle, the client's retry does the rest.
  */
 #include <stdlib.h>
 
@@ -56,7 +56,7 @@ static void goal_slice(struct service_work *work)
     struct service *service = goal->op->service;
     bool more = false;
     if (service_snapshot_overlaps(service, goal->change.walk.top) || service_rights_full(service)) {
-        return; /* it has its turns too */
+        return; /* retried on its next turn */
     }
     enum gfs_err err = goal->op->request->deadline_ms <= loop_now_ms()
                            ? GFS_ERR_TIMEOUT
@@ -76,7 +76,7 @@ static void goal_stop(struct service_work *work)
     goal_end((struct goal_work *)work, GFS_ERR_STOPPING);
 }
 
-/* attr: what the inode, and all below it, get besides. */
+/* attr: other attributes to set on the inode and all below it. */
 static void begin_goal(struct op *op, uint64_t inode, const Gfs__SetattrRequest *msg,
                        const struct ns_setattr_args *attr)
 {
@@ -97,7 +97,7 @@ static void begin_goal(struct op *op, uint64_t inode, const Gfs__SetattrRequest 
 }
 
 /* ---- the request --------------------------------------------------------------------------- */
-/* Only a directory has entries for what is made in it. */
+/* True if the request sets default ACL entries on a file; only directories have them. */
 static bool gives_file_defaults(const struct service *service, const struct inode *inode,
                                 const Gfs__SetattrRequest *msg)
 {

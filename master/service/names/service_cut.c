@@ -1,4 +1,4 @@
-/* The tails of long files that were truncated: given back in slices, also after a restart. */
+/* Releases the tails of long truncated files in slices; resumes after a restart. */
 #include "names.h"
 
 static void stop(struct service_work *work)
@@ -16,7 +16,7 @@ static void slice(struct service_work *work)
         journal_append(service->parts.journal, &service->changes, NULL);
     }
     if (err != GFS_OK || !ns_is_cutting(service->parts.ns)) {
-        stop(work); /* for want of memory: the next tick begins again */
+        stop(work); /* done, or out of memory: the next tick retries */
     }
 }
 

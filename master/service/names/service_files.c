@@ -6,7 +6,7 @@
 
 /* ---- create -------------------------------------------------------------------------------- */
 
-/* How long quotas let what is made become, + 1; 0: there are none. */
+/* The largest size that quotas allow the new file, plus 1; 0: no quota. */
 static uint64_t find_room(const struct service *service, ProtobufCBinaryData path)
 {
     struct ns_way way;
@@ -16,7 +16,7 @@ static uint64_t find_room(const struct service *service, ProtobufCBinaryData pat
         return 0;
     }
     struct inode_attr attr = {0};
-    if (way.inode != NULL) { /* which makes room */
+    if (way.inode != NULL) { /* replacing it frees its bytes */
         ns_attr(service->parts.ns, way.inode, &attr);
     }
     return room + attr.length_bytes + 1;
@@ -37,7 +37,7 @@ static void set_create_reply(struct op *op, struct inode *inode, bool created)
     }
 }
 
-/* The file stands, with or without its first lease: without, the client asks again by LEASE. */
+/* The file exists even if its first lease failed; the client then asks with LEASE. */
 static void create_leased(struct op *op, enum gfs_err err, const struct lease_grant *grant)
 {
     if (err == GFS_OK && op->err == GFS_OK) {
@@ -50,7 +50,7 @@ static void create_leased(struct op *op, enum gfs_err err, const struct lease_gr
     op_finish(op);
 }
 
-/* A retry whose first try was done: the file as it is now. */
+/* If this is a retry of a finished create, answers with the file as it is now. */
 static bool repeat_create(struct op *op, ProtobufCBinaryData id)
 {
     struct opwindow_result result;
@@ -184,7 +184,7 @@ void service_commit(struct service *service, struct rpc_request *take_request)
         return;
     }
     op_answer_empty(op);
-    uint64_t id = msg->inode; /* the request goes with the op */
+    uint64_t id = msg->inode; /* op_commit may free the request */
     op_commit(op);
     service_wait_wake(service, id);
 }
@@ -253,7 +253,7 @@ void service_publish(struct service *service, struct rpc_request *take_request)
         err = apply_publish(op, msg, inode);
     }
     if (err != GFS_OK) {
-        /* A commit that was done before a publish that then failed for memory stays done. */
+        /* If the commit succeeded and the publish then ran out of memory, the commit stays. */
         op_fail_in_part(op, err, NULL);
         return;
     }
@@ -266,7 +266,7 @@ void service_publish(struct service *service, struct rpc_request *take_request)
     uint64_t id = msg->inode;
     op_commit(op);
     service_wait_wake(service, id);
-    service_wait_check(service); /* of the file that it replaced */
+    service_wait_check(service); /* for waiters on the replaced file */
 }
 
 void service_abandon(struct service *service, struct rpc_request *take_request)
@@ -305,8 +305,8 @@ static void truncate_cut(struct op *op, enum gfs_err err, const struct lease_gra
     op_finish(op);
 }
 
-/* The cut waits for the change: done before, and lost with the master, it would have cut replicas
- * of a file that is still long. */
+/* Cut replicas only after the truncation is durable. Otherwise a master crash could leave a file at
+ * its old length with its replicas cut. */
 static void truncate_durable(struct journal_wait *wait, enum gfs_err err)
 {
     struct op *op = (struct op *)((char *)wait - offsetof(struct op, wait));
@@ -328,7 +328,7 @@ static void truncate_durable(struct journal_wait *wait, enum gfs_err err)
     service_run_effects(service);
 }
 
-/* The chunk in the middle of which this length lies; NULL: none. */
+/* The chunk that this length ends inside; NULL at a chunk boundary or if there is none. */
 static struct chunk *chunk_across(const struct namespace *ns, const struct inode *inode,
                                   uint64_t length_bytes)
 {
@@ -350,7 +350,7 @@ static struct chunk *find_cut(const struct namespace *ns, const struct inode *in
     return length_bytes < attr.length_bytes ? chunk_across(ns, inode, length_bytes) : NULL;
 }
 
-/* Nothing may change when the cut cannot be carried out. */
+/* Checks first that the replicas can be cut, so that a failure changes nothing. */
 static enum gfs_err check_truncate(struct op *op, const struct inode *inode, uint64_t length_bytes)
 {
     struct service *service = op->service;
@@ -376,8 +376,8 @@ static enum gfs_err check_truncate(struct op *op, const struct inode *inode, uin
 
 static void truncate_copied(struct op *op, enum gfs_err err);
 
-/* What was written to the chunk before the cut, and is not committed yet, stays: it is the file's.
- * Where another truncation or another file comes into it only committed bytes do. */
+/* Bytes of the last chunk to keep: uncommitted writes before the cut belong to the file and stay.
+ * Returns 0 (keep only committed bytes) if another truncation or another file is involved. */
 static uint32_t cut_keeps(const struct namespace *ns, const struct inode *inode,
                           uint64_t length_bytes)
 {
@@ -386,7 +386,7 @@ static uint32_t cut_keeps(const struct namespace *ns, const struct inode *inode,
     return is_own ? (uint32_t)(length_bytes % chunk_size_bytes(chunk)) : 0;
 }
 
-/* Cuts the file, whose last chunk is its own. */
+/* Truncates the file; the chunk to be cut must not be shared. */
 static void truncate_file(struct op *op, struct inode *inode, uint64_t length_bytes)
 {
     struct service *service = op->service;
@@ -419,8 +419,8 @@ static void truncate_file(struct op *op, struct inode *inode, uint64_t length_by
     service_wait_wake(service, id);
 }
 
-/* A retry whose first try has cut the file: perhaps not its replicas yet. What the file got since
- * stays. */
+/* Handles a retry whose first try truncated the file, but perhaps not yet its replicas. Data
+ * written since then stays. */
 static bool repeat_truncate(struct op *op, const struct inode *inode)
 {
     struct service *service = op->service;
@@ -489,7 +489,7 @@ static void truncate_copied(struct op *op, enum gfs_err err)
     truncate_try(op);
 }
 
-/* The message has only the inode. */
+/* Sets the request's path, since the message has only the inode. */
 static void name_file(struct op *op, uint64_t inode_id)
 {
     const struct namespace *ns = op->service->parts.ns;

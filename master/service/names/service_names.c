@@ -4,7 +4,7 @@
 
 #define LIST_PAGE_MAX 256u /* entries in one reply: a millisecond or two with cold caches */
 
-/* An error found by looking at the state: true to the caller only once that state is durable. */
+/* The error depends on the state, so it is sent only once that state is durable. */
 static void fail_op(struct service *service, struct rpc_request *take_request, enum gfs_err err)
 {
     struct op *op = op_new(service, take_request);
@@ -68,7 +68,7 @@ void service_readdir(struct service *service, struct rpc_request *take_request)
     }
 }
 
-/* A retry of an operation that was done: its first answer, without doing it again. */
+/* True if this is a retry of a finished operation, which must not run again. */
 static bool was_done(const struct service *service, ProtobufCBinaryData id, enum gfs_msg kind)
 {
     struct opwindow_result result;

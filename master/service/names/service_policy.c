@@ -1,5 +1,4 @@
-/* Policies of directories: asked for and set. A change that cannot be met now is refused, unless
- * the caller insists. */
+/* Gets and sets directory policies. A change that cannot be met now is refused unless forced. */
 #include <stdio.h>
 #include <string.h>
 
@@ -8,9 +7,9 @@
 #include "policy.pb-c.h"
 
 #define POLICY_CHANGES_MAX 64u
-#define POLICY_QUOTAS_MAX  256u /* told; the nearest ones */
+#define POLICY_QUOTAS_MAX  256u /* in a reply, the nearest first */
 
-/* ---- asked for ----------------------------------------------------------------------------- */
+/* ---- get ------------------------------------------------------------------------------------- */
 static Gfs__PolicyGetReply *fill_policy(struct op *op, const struct inode *inode)
 {
     Gfs__PolicyGetReply *reply = op_alloc(op, 1, sizeof(*reply));
@@ -46,7 +45,7 @@ static Gfs__PolicyGetReply *fill_policy(struct op *op, const struct inode *inode
     return reply;
 }
 
-/* The quotas of a directory, or of a file's, and of those above. */
+/* The quotas of the directory (for a file, its parent) and of all directories above. */
 static void fill_quotas(struct op *op, const struct inode *inode, Gfs__PolicyGetReply *reply)
 {
     static const enum policy_key keys[] = {POLICY_QUOTA_BYTES, POLICY_QUOTA_FILES};
@@ -75,7 +74,7 @@ static void fill_quotas(struct op *op, const struct inode *inode, Gfs__PolicyGet
     reply->quotas = list;
 }
 
-/* What the directory itself says and cannot be met. */
+/* Lists the policies set on this directory that cannot be met. */
 static void fill_unmet(struct op *op, const struct inode *inode, Gfs__PolicyGetReply *reply)
 {
     char **list = op_alloc(op, POLICY_KEYS, sizeof(*list));
@@ -116,7 +115,7 @@ void service_policy_get(struct service *service, struct rpc_request *take_reques
 }
 
 /* ---- set ----------------------------------------------------------------------------------- */
-/* What a key will be after the changes. false: nobody says it. */
+/* The key's value after the changes. False: no directory sets it. */
 static bool value_after(const struct service *service, const struct inode *dir,
                         const struct policy_change *list, size_t count, enum policy_key key,
                         uint64_t *ret_value)
@@ -152,7 +151,7 @@ static const char *label_after(const struct service *service, const struct inode
     return word;
 }
 
-/* Can it be met as things are? */
+/* Checks that the cluster can meet the new policy now. */
 static enum gfs_err check_met(struct op *op, const struct inode *dir,
                               const struct policy_change *list, size_t count)
 {

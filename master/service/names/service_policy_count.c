@@ -1,5 +1,4 @@
-/* What below a directory is not as its policy says now: counted in slices, for those who ask why.
- */
+/* Counts, in slices, the files and chunks below a directory that differ from its current policy. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,16 +7,16 @@
 
 #define COUNT_SLICE    500u
 #define COUNT_CHUNKS   2000u /* looked at in a slice */
-#define COUNT_FAULTS   200u  /* told */
-#define COUNT_LEAST_MS 500u  /* of a request's time are left for its answer */
+#define COUNT_FAULTS   200u  /* in a reply */
+#define COUNT_LEAST_MS 500u  /* reserved before the deadline for the reply */
 
 struct policy_count {
     struct service_work work;
     struct op *op;
     Gfs__PolicyGetReply *reply;
     struct ns_walk walk;
-    uint64_t at;    /* a file whose chunks were not all looked at... */
-    uint32_t chunk; /* ...from here on */
+    uint64_t at;    /* the file being scanned */
+    uint32_t chunk; /* its next chunk */
     uint32_t chunks_left;
 };
 
@@ -34,7 +33,7 @@ static void count_end(struct policy_count *take_count, enum gfs_err err)
     }
 }
 
-/* false: not all of its chunks yet. */
+/* False: the slice ended before the file's last chunk. */
 static bool count_racks(struct policy_count *count, const struct inode *file, uint64_t racks)
 {
     const struct service *service = count->op->service;
@@ -52,7 +51,7 @@ static bool count_racks(struct policy_count *count, const struct inode *file, ui
     return true;
 }
 
-/* What a directory says itself and cannot be met. */
+/* Lists the policies set on this directory that cannot be met. */
 static void count_faults(struct policy_count *count, const struct inode *dir)
 {
     struct op *op = count->op;
@@ -109,7 +108,7 @@ static void count_slice(struct service_work *work)
 {
     struct policy_count *count = (struct policy_count *)work;
     if (count->op->request->deadline_ms <= loop_now_ms() + COUNT_LEAST_MS) {
-        count_end(count, GFS_OK); /* what is known */
+        count_end(count, GFS_OK); /* reply with partial counts */
         return;
     }
     bool more = false;

@@ -1,5 +1,5 @@
 /*
- * The trash: what goes there, UNDELETE, TRASH, PURGE, and its end by the clock.
+ * The trash: how entries get there, UNDELETE, TRASH, PURGE, and expiry.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,20 +11,20 @@
 #include "trash.pb-c.h"
 
 #define TRASH_PAGE_MAX   256u    /* entries in one reply... */
-#define TRASH_PAGE_BYTES 400000u /* ...and of their paths */
+#define TRASH_PAGE_BYTES 400000u /* ...and bytes of their paths */
 #define TRASH_LOOK       10000u  /* records in one request */
 #define EXPIRE_LOOK      1000u   /* at one tick */
 #define PRESSURE_LOOK    1000u   /* records given back at once for lack of space */
 #define PRESSURE_TICKS   10u
-#define SETTLE_MS        60000u /* until a store has given back the space of chunks it deleted */
-#define TRIMMED_TELL_MS  10000u /* between two events, while it goes on */
+#define SETTLE_MS        60000u /* time for a store to free the space of deleted chunks */
+#define TRIMMED_TELL_MS  10000u /* least time between two trim events */
 #define PURGE_SLICE      500u
 #define PURGES_MAX       16u /* at once */
 
 /* ---- what goes there ----------------------------------------------------------------------- */
 
-/* Does a policy say how long this name is remembered? Else the option does. A tree that goes with
- * it is kept as a whole, so for as long as any directory of it asks. */
+/* Finds how long to keep this name. True: a policy sets it; false: the option does. A removed tree
+ * is kept as a whole, for the longest time that any of its directories asks for. */
 static bool find_keep_s(const struct service *service, ProtobufCBinaryData path, bool moves,
                         uint32_t *ret_keep_s)
 {
@@ -53,7 +53,7 @@ static const struct ns_bin *make_bin(const struct service *service,
         store->bin = (struct ns_bin){.forgets = true};
         return &store->bin;
     }
-    /* Who it was is the client's own word, where it came from is not. */
+    /* The user name may be just the client's claim; the address is not. */
     const char *user = rpc_conn_peer_user(request->conn);
     const char *addr = rpc_conn_peer_addr(request->conn);
     const char *port = strrchr(addr, ':');
@@ -141,7 +141,7 @@ void service_undelete(struct service *service, struct rpc_request *take_request)
     enum gfs_err err =
         repeated ? ns_inode(service->parts.ns, result.inode, &inode) : undelete(op, msg, &inode);
     if (err != GFS_OK) {
-        /* Directories that were made before it failed for memory stay made. */
+        /* Directories created before memory ran out stay. */
         op_fail_in_part(op, err, undelete_detail(err));
         return;
     }
@@ -193,7 +193,7 @@ static void fill_page(struct op *op, const Gfs__TrashRequest *msg, Gfs__TrashRep
         }
         look -= place.seq - before.seq < look ? (size_t)(place.seq - before.seq) : look;
         if (entry.inner != NULL) {
-            look -= msg->path.len / 2 < look ? msg->path.len / 2 : look; /* the steps down to it */
+            look -= msg->path.len / 2 < look ? msg->path.len / 2 : look; /* cost of the path walk */
         }
         if (!ns_owns(op->service->parts.ns, &user, entry.inode) ||
             (entry.inner != NULL && !ns_may_see(op->service->parts.ns, &user, entry.inner))) {
@@ -238,7 +238,7 @@ struct purge_work {
     struct ns_user user;
 };
 
-/* Who purges a path must not be left to think that it is gone. */
+/* The path is inside a tree that is still in the trash: fail, or it would seem purged. */
 static void fail_inside(struct op *op, const struct ns_purge *purge)
 {
     char others[64] = "";
@@ -324,7 +324,7 @@ void service_purge(struct service *service, struct rpc_request *take_request)
 
 /* ---- the clock ----------------------------------------------------------------------------- */
 
-/* Less space is free than there is to be: the oldest go before their time. */
+/* When free space is below the minimum, frees the oldest entries early. */
 static void make_space(struct service *service)
 {
     const struct master_options *options = service->parts.options;
@@ -353,7 +353,7 @@ static void make_space(struct service *service)
                   (unsigned long long)(before.kept_bytes - after.kept_bytes));
 }
 
-/* There are more removals and moves than can be remembered: likewise. Returns how many went. */
+/* Frees the oldest records early when there are too many removals and moves. Returns how many. */
 static uint32_t trim(struct service *service)
 {
     struct service_trimmed *sum = &service->trimmed;

@@ -1,4 +1,4 @@
-/* WHOAMI and ACCESS: who asks, and what somebody may do with a path, and why not. */
+/* WHOAMI and ACCESS: the caller's identity, what a user may do with a path, and why not more. */
 #include <string.h>
 
 #include "access.pb-c.h"
@@ -37,7 +37,7 @@ void service_whoami(struct service *service, struct rpc_request *take_request)
     op_finish(op);
 }
 
-/* Of whom the question is. */
+/* Finds the user that the request asks about. */
 static enum gfs_err take_user(struct op *op, struct auth_ids *ret_ids, struct ns_user *ret_user)
 {
     const Gfs__AccessRequest *msg = (const void *)op->request->msg;
@@ -57,7 +57,7 @@ static enum gfs_err take_user(struct op *op, struct auth_ids *ret_ids, struct ns
     if (msg->n_gids > 0) {
         memcpy(ret_ids->gids, msg->gids, msg->n_gids * sizeof(*msg->gids));
     }
-    if (ret_user->ids == NULL) { /* of himself he is told what is so, whatever he says of groups */
+    if (ret_user->ids == NULL) { /* admins only: others are judged by their real groups */
         ret_user->ids = ret_ids;
     }
     return GFS_OK;
