@@ -1,6 +1,5 @@
 /*
- * Whether who asks may do that with the files it is about: looked at before the handler is called,
- * for every message that gfs_msg.tbl marks FILE.
+ * Permission checks on files, run before the handler of every message that gfs_msg.tbl marks FILE.
  *
  *   request --gate--> ACCESS
  *              |----> what is below the path matters too: service_tree.c
@@ -19,14 +18,14 @@
 
 /* ---- one request --------------------------------------------------------------------------- */
 
-/* A request being looked at, and what is found. */
+/* A request being checked, and the result. */
 struct look {
     struct namespace *ns;
     struct ns_user user;
     const void *msg;
-    ProtobufCBinaryData path; /* that the denial is about */
+    ProtobufCBinaryData path; /* the path that the denial is about */
     struct ns_denial denial;
-    const char *why; /* of a denial that is about no one path */
+    const char *why; /* reason for a denial without a single path */
 };
 
 static enum gfs_err at(struct look *look, ProtobufCBinaryData path, enum ns_deed deed)
@@ -38,7 +37,7 @@ static enum gfs_err at(struct look *look, ProtobufCBinaryData path, enum ns_deed
 static enum gfs_err look_lookup(struct look *look)
 {
     const Gfs__LookupRequest *msg = look->msg;
-    return msg->at_ms != 0 ? GFS_OK : at(look, msg->path, NS_DEED_FIND); /* service_at.c looks */
+    return msg->at_ms != 0 ? GFS_OK : at(look, msg->path, NS_DEED_FIND); /* service_at.c checks */
 }
 
 static enum gfs_err look_readdir(struct look *look)
@@ -93,7 +92,7 @@ static enum gfs_err look_rename(struct look *look)
     return err;
 }
 
-/* A user gives nothing away, and to groups that he is in only. */
+/* A user cannot change the owner, and can set only a group that they belong to. */
 static enum gfs_err look_setattr(struct look *look)
 {
     const Gfs__SetattrRequest *msg = look->msg;
@@ -181,7 +180,7 @@ static enum gfs_err look_fsck(struct look *look)
     return at(look, msg->path, NS_DEED_OWN);
 }
 
-/* A server, or a chunk by its handle, is for administrators. */
+/* Only administrators may ask about a server, or a chunk by its handle. */
 static enum gfs_err look_why(struct look *look)
 {
     const Gfs__WhyRequest *msg = look->msg;
@@ -189,7 +188,7 @@ static enum gfs_err look_why(struct look *look)
     return is_path ? at(look, msg->what, NS_DEED_OWN) : GFS_ERR_ACCESS;
 }
 
-/* Who may not read the chunk can have found nothing wrong with it. */
+/* Only a user who may read the chunk can report it as bad. */
 static enum gfs_err look_report_bad(struct look *look)
 {
     const Gfs__ReportBadRequest *msg = look->msg;
@@ -198,7 +197,7 @@ static enum gfs_err look_report_bad(struct look *look)
     return owner == NULL ? GFS_OK : ns_access_file(look->ns, &look->user, inode_id(owner), false);
 }
 
-/* service_trash.c shows and purges what is the user's own. */
+/* service_trash.c itself limits listing and purging to the user's own entries. */
 static enum gfs_err look_trash(struct look *look)
 {
     return GFS_OK;

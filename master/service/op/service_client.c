@@ -1,6 +1,6 @@
 /*
- * Clients that have called, in a table of fixed size: a new one takes the place of that of its set
- * which has been silent longest. For top, and to know a request that a network has kept back.
+ * Recent clients, in a set-associative table of fixed size: a new client evicts the one in its set
+ * that has been silent longest. Used for top, and to detect requests delayed by the network.
  */
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-/* A new epoch while the master runs: its number is durable before a version has it. */
+/* A new epoch while the master runs: its number is durable before any version uses it. */
 #include <pthread.h>
 #include <stdlib.h>
 
@@ -74,5 +74,5 @@ void service_epoch_join(struct service *service)
 
 void service_epoch_free(struct service *service)
 {
-    free(service->epoch_under_way); /* of a loop that never ran */
+    free(service->epoch_under_way); /* left over if the loop never ran its task */
 }

@@ -53,7 +53,7 @@ void service_events_save(struct service *service)
 
 /* ---- start --------------------------------------------------------------------------------- */
 
-/* Events are told, not relied upon: one that is damaged is left out. */
+/* Events are only informational, so a damaged one is skipped. */
 static enum gfs_err restore(struct service *service)
 {
     const uint8_t kind = RECORD_KIND_EVENT;

@@ -1,6 +1,6 @@
 /*
- * What went through the cluster in the last hour: a sample every ten seconds, made of what
- * chunkservers count and tell with their heartbeats. The metadata loop.
+ * The cluster's load over the last hour: a sample every ten seconds, from the counters in
+ * chunkservers' heartbeats. Runs on the metadata loop.
  */
 #include <stdlib.h>
 
@@ -11,14 +11,14 @@
 #define SAMPLE_MS 10000u
 
 struct sample {
-    uint64_t read_bytes, written_bytes, requests; /* a second */
+    uint64_t read_bytes, written_bytes, requests; /* per second */
     uint32_t read_us, commit_us;
 };
 
 struct service_history {
     struct sample samples[SAMPLES]; /* a ring */
     uint32_t count, next;
-    struct sample sums; /* since began_ms, not by the second */
+    struct sample sums; /* totals since began_ms, not rates */
     uint64_t began_ms;
 };
 
@@ -47,13 +47,13 @@ void service_history_heard(struct service *service, const struct registry_load *
 {
     struct sample *sums = &service->history->sums;
     if (!before->counts) {
-        return; /* it counts from its own start on */
+        return; /* no baseline yet: its counters run from its own start */
     }
     sums->read_bytes += now->read_bytes - before->read_bytes;
     sums->written_bytes += now->written_bytes - before->written_bytes;
 }
 
-/* The mean of those that have done any. */
+/* The mean read or commit time of the servers that are up and report one. */
 static uint32_t mean_us(const struct registry *registry, bool of_commits)
 {
     uint64_t sum = 0, count = 0;

@@ -16,7 +16,7 @@ void service_keepers_set(struct service *service, struct chunk *chunk, const uin
     for (size_t i = 0; i < count; i++) {
         hosts[i] = registry_get(&service->registry, slots[i])->keeper;
         if (hosts[i] == 0) {
-            return; /* it has no name yet, and would be shut out once it has one */
+            return; /* this host has no name yet, and would be shut out once it has one */
         }
     }
     ns_chunk_set_keepers(service->parts.ns, chunk, hosts, count, &service->changes);

@@ -1,21 +1,22 @@
 /*
- * service_keepers: records to which hosts a chunk was given (master/chunks/keepers.h). Floor 6.
- * Without credentials nothing is done. Changes go to service->changes.
+ * service_keepers: records which hosts were given a chunk (master/chunks/keepers.h). Floor 6. Does
+ * nothing without credentials. Changes go to service->changes.
  */
 #ifndef MASTER_SERVICE_KEEPERS_H
 #define MASTER_SERVICE_KEEPERS_H
 
 #include "service_op.h"
 
-/* For service_keepers_set. False: out of memory. */
+/* Reserves room for service_keepers_set. False: out of memory. */
 bool service_keepers_reserve(struct service *service);
-/* These servers have the version that the chunk has just got. */
+/* Records these servers as the holders of the chunk's new version. */
 void service_keepers_set(struct service *service, struct chunk *chunk, const uint16_t *slots,
                          size_t count);
-/* Of a chunk that has none: those with a good replica. Without memory it is adopted later. */
+/* Sets a chunk's first keepers: the hosts with a good replica. If memory runs out,
+ * service_keepers_adopt does it later. */
 void service_keepers_begin(struct service *service, struct chunk *chunk);
-/* A good replica was reported. A chunk from before there were credentials, or from a rebuild, gets
- * its keepers as soon as it has its goal. Appends to the journal. */
+/* Call when a good replica is reported. A chunk without keepers (older than the credentials, or
+ * from a rebuild) gets them once it reaches its goal. Appends to the journal. */
 void service_keepers_adopt(struct service *service, struct chunk *chunk);
 
 #endif

@@ -84,7 +84,7 @@ ProtobufCBinaryData op_copy(struct op *op, const void *data, size_t len_bytes)
     return copy;
 }
 
-/* What was read may have been changed under another leader meanwhile. */
+/* False if another master may be leader by now, so that what the op read may be stale. */
 static bool op_may_tell(const struct op *op)
 {
     const struct service_group *group = &op->service->parts.group;
@@ -226,7 +226,7 @@ void service_fill_attr(const struct namespace *ns, const struct rpc_request *req
     }
     const struct ns_user user = service_user(request);
     if (user.ids != NULL) {
-        ret_attr->below_bytes = 0; /* it counts what he may not see, too */
+        ret_attr->below_bytes = 0; /* it includes files that the user may not see */
         if (ns_access_file(ns, &user, attr.inode, false) != GFS_OK) {
             ret_attr->entry_count = 0;
         }

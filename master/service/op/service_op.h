@@ -1,5 +1,5 @@
 /*
- * service_op: one request on its way through the master, and the service's insides. Floor 6.
+ * service_op: a request in progress at the master, and the service's internal state. Floor 6.
  * Part of op.h.
  */
 #ifndef MASTER_SERVICE_OP_H
@@ -19,7 +19,7 @@
 #define SERVICE_CHUNKS_MAX     256u /* in one reply, so that it fits a message */
 #define SERVICE_OP_FIRST_BYTES 512u
 #define SERVICE_COMES_BACK_MS  60000u /* a server that is down for longer is not waited for */
-#define SERVICE_STRANGERS_MS   10000u /* where no server was known at start */
+#define SERVICE_STRANGERS_MS   10000u /* wait for servers if none was known at start */
 
 #define SERVICE_MAINTENANCE_MAX_MS (365ull * 86400 * 1000)
 
@@ -39,7 +39,7 @@ struct heat;
 struct service_repair;
 struct service_tree;
 
-/* Work in slices (service_work.c). slice and stop end it with service_work_end when it is over. */
+/* Work in slices (service_work.c). slice and stop call service_work_end when it is over. */
 struct service_work {
     void (*slice)(struct service_work *work); /* a few milliseconds; the journal is not full */
     void (*stop)(struct service_work *work);  /* the master stops: ends it at once */
@@ -55,44 +55,44 @@ struct service {
     struct service_sweep *sweeps; /* full reports being compared */
     struct loop_task sweep_task;
     bool sweep_posted;
-    struct service_work *works; /* by turns */
+    struct service_work *works; /* run round-robin */
     struct loop_task work_task;
     bool work_posted;
     struct loop_timer work_timer;
-    struct service_work cut; /* of long files that were truncated; in the list while `cuts` */
+    struct service_work cut; /* frees tails of truncated files; in `works` while `cuts` */
     bool cuts;
     uint32_t goal_count;        /* SETATTR of goals under way */
     uint32_t purge_count;       /* PURGE under way */
-    struct service_tree *trees; /* being looked at */
+    struct service_tree *trees; /* permission checks under way */
     struct pressure pressure;
     struct service_trimmed {
-        uint64_t records, entries, files, bytes; /* of the trash, that no event has told of yet */
-        uint64_t tell_ms;                        /* not before */
+        uint64_t records, entries, files, bytes; /* trimmed from the trash, not yet in an event */
+        uint64_t tell_ms;                        /* earliest time for the next event */
     } trimmed;
-    struct changes changes; /* of the request at hand; empty between requests */
+    struct changes changes; /* of the current request; empty between requests */
     struct events *events;
-    struct changes event_changes; /* empty between turns: events come in the middle of requests */
+    struct changes event_changes; /* separate, since events occur in the middle of requests */
     struct service_set_options *set_options;
     struct service_top *top; /* counters */
     struct service_history *history;
     struct service_clients *clients;
     uint64_t random_state;
-    uint64_t request_us; /* when the handler at hand began */
+    uint64_t request_us; /* when the current handler began */
     uint64_t started_ms;
     int64_t started_wall_ms;
-    uint32_t first_epoch; /* of versions: those of earlier ones are of a master before */
+    uint32_t first_epoch; /* versions of earlier epochs came from a previous master */
     uint32_t op_count;
-    uint32_t term_told; /* that servers have obeyed masters of this later one */
+    uint32_t term_told; /* highest later term seen from a server and logged */
     bool stopping;
     struct service_epoch *epoch_under_way;
     struct service_cow *cows;           /* copies on write under way, by file and index */
-    struct service_cow *copies;         /* of them, by the handle of the chunk being made */
+    struct service_cow *copies;         /* the same, by the handle of the new chunk */
     struct service_snapshot *snapshots; /* under way */
     struct service_waits *waits;
     struct backup_giver backups;
-    uint32_t drain_at; /* the count of what drains have left */
+    uint32_t drain_at; /* cursor of the walk that counts chunks left to drain */
     bool drain_counting;
-    bool saw_impossible;       /* a chunkserver reported what cannot be: REPORT_IMPOSSIBLE */
+    bool saw_impossible;       /* a chunkserver's report was judged REPORT_IMPOSSIBLE */
     struct service_last *last; /* the one walk of service_last.c */
     struct service_tell *tell;
     struct service_recount *recount;    /* NULL: never asked for */
@@ -103,22 +103,22 @@ struct service {
     struct service_repair *repair;
     struct op *leaving; /* see service_leaving_add */
     struct heat *heat;
-    bool heat_unsaved;       /* what is hot has changed since it was written */
-    uint64_t server_changes; /* servers that came or went */
-    uint64_t came_back_ms;   /* when a server registered last */
-    uint32_t known_at_start; /* servers, from their records */
-    /* It may have what nobody acknowledged, without this master knowing of it. */
+    bool heat_unsaved;       /* the hot chunks changed since they were last saved */
+    uint64_t server_changes; /* counts servers coming and going */
+    uint64_t came_back_ms;   /* when a server last registered */
+    uint32_t known_at_start; /* number of servers loaded from records */
+    /* By slot: the server may hold unacknowledged writes that this master does not know of. */
     bool unheard[REGISTRY_SERVERS_MAX];
     struct loop_timer tick;
     uint64_t tick_count;
     struct journal_wait tick_wait;
     bool tick_waiting;
-    uint64_t tick_released[CHUNK_QUEUES]; /* so many chunks, before tick_wait began */
-    /* Counted by a walk in slices: what STATFS tells. */
+    uint64_t tick_released[CHUNK_QUEUES]; /* queue lengths when tick_wait began */
+    /* Replica counts for STATFS, from a walk in slices. */
     uint32_t count_at;
     uint64_t counting_under, counting_lost;
     uint64_t under_replicated, lost;
-    uint64_t told_under, told_lost; /* by events */
+    uint64_t told_under, told_lost; /* as last reported in events */
     uint64_t counting_replicas[CHUNK_LOCATION_STATES], replicas[CHUNK_LOCATION_STATES];
 };
 
@@ -128,9 +128,9 @@ struct op {
     struct rpc_request *request;
     struct journal_wait wait;
     struct lease_waiter waiter;
-    uint64_t since_us;             /* when it began to wait for what it waits for */
-    const ProtobufCMessage *reply; /* in arena, what it points at too */
-    enum gfs_err err;              /* else this, with... */
+    uint64_t since_us;             /* when the current wait began */
+    const ProtobufCMessage *reply; /* in the arena, as is all it points to */
+    enum gfs_err err;              /* if set, sent instead, with the next two */
     uint32_t retry_ms;
     char detail[256];
     /* LEASE, CREATE with a first chunk, TRUNCATE */
@@ -138,10 +138,10 @@ struct op {
     uint64_t handle;
     uint32_t index;
     uint32_t tries;
-    bool tells_moving;     /* of chunks in the middle of a round */
-    uint32_t cut_bytes;    /* TRUNCATE: of the last chunk, what is before the cut; 0: not known, */
-    uint32_t cuts;         /* ...nor when these are not the chunk's any more */
-    bool committed;        /* by this master as the leader: nobody needs to confirm that */
+    bool tells_moving;     /* the reply lists a chunk that is in a round */
+    uint32_t cut_bytes;    /* TRUNCATE: bytes of the last chunk to keep; 0: unknown */
+    uint32_t cuts;         /* cut_bytes is valid only while chunk->cuts equals this */
+    bool committed;        /* the commit proves leadership: no need to confirm it */
     uint8_t exclude_count; /* servers that failed the caller */
     uint16_t exclude[GFS_GOAL_MAX];
     /* DRAIN, MAINTENANCE, FORGET */
@@ -159,46 +159,46 @@ struct op {
 typedef void service_handler_fn(struct service *service, struct rpc_request *take_request);
 
 /* ---- service_op.c: how requests end ---- */
-/* NULL: answered BUSY. */
+/* NULL: the request was answered BUSY. */
 struct op *op_new(struct service *service, struct rpc_request *take_request);
-/* Zeroed memory that lives as long as the op; NULL: none, and the reply becomes NO_MEMORY. */
+/* Zeroed memory that lives as long as the op. NULL: out of memory; the reply becomes NO_MEMORY. */
 void *op_alloc(struct op *op, size_t count, size_t bytes);
-/* Answers op->reply, or op->err, once all is durable that answers tell of; frees the op. */
+/* Sends op->reply or op->err once all changes that replies can reveal are durable; frees the op. */
 void op_finish(struct op *op);
-/* Likewise, and what was appended aside, too: the answer tells of it. */
+/* Like op_finish, but also waits for journal_append_aside changes, which this reply reveals. */
 void op_finish_whole(struct op *op);
 void op_fail(struct op *op, enum gfs_err err, uint32_t retry_ms, const char *detail);
-/* As op_fail, of an operation that had done a part: what is in service->changes. */
+/* Like op_fail, but first commits the partial work in service->changes. */
 void op_fail_in_part(struct op *op, enum gfs_err err, const char *detail);
-/* What it waited for has come: the time since then was spent on that. */
+/* Call when a wait ends: charges the time waited to `spent`. */
 void op_spent(struct op *op, enum rpc_spent spent);
 /* Appends service->changes to the journal, then as op_finish. */
 void op_commit(struct op *op);
 void op_answer_empty(struct op *op);
-/* For requests that need no op: an error that depends on no state that is not durable. */
+/* Sends an error without an op or a wait. The error must not depend on state not yet durable. */
 void service_refuse(struct rpc_request *take_request, enum gfs_err err, const char *detail);
 /* True: the journal is full, and the request was answered BUSY. */
 bool service_is_full(struct service *service, struct rpc_request *take_request);
 void op_set_attr(struct op *op, const struct inode *inode, Gfs__Attr *ret_attr);
-/* op->reply: the attributes; none without memory. */
+/* Sets op->reply to the inode's attributes; leaves it unset if out of memory. */
 void op_make_lookup(struct op *op, const struct inode *inode);
 /* NULL: no memory. */
 Gfs__ReaddirReply *op_make_listing(struct op *op, const struct ns_entry *entries, size_t count,
                                    bool more);
-/* As much as who asks may know. */
+/* Fills in the attributes that the requester may see. */
 void service_fill_attr(const struct namespace *ns, const struct rpc_request *request,
                        const struct inode *inode, Gfs__Attr *ret_attr);
 int64_t service_wall_ms(void);
-/* Wall time as of the start, and on from there without steps: for how long a file is silent. */
+/* Wall time at startup plus monotonic time since, so it never jumps: for a file's idle time. */
 int64_t service_steady_ms(const struct service *service);
 ProtobufCBinaryData op_copy(struct op *op, const void *data, size_t len_bytes);
 
 /* ---- service_events.c ---- */
-/* One line in the log, and an event that is kept: see master/events/events.tbl. */
+/* Logs one line and stores it as an event: see master/events/events.tbl. */
 void service_event(struct service *service, enum event_kind kind, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 enum gfs_err service_events_init(struct service *service) GFS_MUST_CHECK;
-/* Hands the journal what is new. At each tick. */
+/* Appends new events to the journal. Called each tick. */
 void service_events_save(struct service *service);
 
 void service_events_fill(struct op *op, const struct event *event, Gfs__Event *ret_event);
@@ -206,8 +206,8 @@ void service_events_fill(struct op *op, const struct event *event, Gfs__Event *r
 /* ---- service_history.c ---- */
 enum gfs_err service_history_init(struct service *service) GFS_MUST_CHECK;
 void service_history_free(struct service *service);
-void service_history_request(struct service *service); /* one was answered */
-/* What a chunkserver told last, and now. */
+void service_history_request(struct service *service); /* counts one request */
+/* Adds the difference between a chunkserver's previous and current counters. */
 void service_history_heard(struct service *service, const struct registry_load *before,
                            const struct registry_load *now);
 void service_history_tick(struct service *service); /* each second */
@@ -223,10 +223,10 @@ struct service_client {
 };
 enum gfs_err service_clients_init(struct service *service) GFS_MUST_CHECK;
 void service_clients_free(struct service *service);
-/* False: the request came late. Its client has another connection, so it has given this one up, and
- * may have been told already what became of a later try. */
+/* False: the request is stale. Its client has given this connection up for a newer one, and may
+ * already have the answer to a retry. */
 bool service_client_heard(struct service *service, const struct rpc_request *request);
-/* One after the other, from *inout_at 0 on; NULL: that is all. */
+/* Iterates over the clients; start with *inout_at = 0. NULL at the end. */
 const struct service_client *service_client_next(const struct service *service, size_t *inout_at);
 
 /* ---- service_access.c ---- */
@@ -236,20 +236,20 @@ struct ns_user service_user(const struct rpc_request *request);
 #define SERVICE_SNAPSHOT_STAYS                                                                 \
     "a snapshot keeps owners and modes, so you could not remove this one: copy it, or ask an " \
     "administrator"
-/* "may not read /a". */
+/* Formats a denial, such as "may not read /a". */
 void service_denial_text(const struct ns_denial *denial, ProtobufCBinaryData path,
                          char ret_text[SERVICE_ACCESS_BYTES]);
-/* Adds why to a denial, if he who asks is nobody by the option root_squash. */
+/* Appends a note to a denial if root_squash mapped the requester to nobody. */
 void service_explain_squashed(const struct rpc_request *request,
                               char inout_text[SERVICE_ACCESS_BYTES]);
-/* False: who asks may not, and has been told. */
+/* Checks permissions. False: denied, and the request has been answered. */
 bool service_may(struct namespace *ns, struct rpc_request *take_request);
 
 /* ---- service_tree.c ---- */
-/* True: the request is for a whole tree, that is looked at first; then it is handled or refused. */
+/* True: takes the request, checks permissions on its whole tree, then handles or refuses it. */
 bool service_looks_at_tree(struct service *service, struct rpc_request *take_request,
                            service_handler_fn *handler);
-/* It came to its place, or its rights changed. */
+/* Call when an inode is created or moved, or its permissions change. */
 void service_tree_changed(struct service *service, struct inode *inode);
 
 /* ---- service_work.c ---- */
@@ -266,56 +266,56 @@ void service_wait_wake(struct service *service, uint64_t inode);
 void service_wait_check(struct service *service);
 void service_wait_forget(struct service *service, const struct rpc_conn *conn);
 enum gfs_err service_wait_init(struct service *service) GFS_MUST_CHECK;
-/* All that wait are answered STOPPING. */
+/* Answers all waiters with STOPPING. */
 void service_wait_stop(struct service *service);
 void service_wait_free(struct service *service);
 
 /* ---- service_records.c: what is kept of chunkservers ---- */
-/* Takes over the servers of earlier runs. CORRUPT. */
+/* Loads the servers known from earlier runs. May return CORRUPT. */
 enum gfs_err service_records_load(struct service *service) GFS_MUST_CHECK;
-/* Room in service->changes for one of the two below. */
+/* Reserves room in service->changes for one put or delete below. */
 enum gfs_err service_records_reserve(struct service *service) GFS_MUST_CHECK;
 void service_records_put(struct service *service, struct registry_server *server);
 void service_records_delete(struct service *service, const struct registry_server *server);
-/* Hands the journal the records that are not as the servers are now. */
+/* Appends the records of servers that have changed to the journal. */
 void service_records_save(struct service *service);
 
 /* ---- service_state.c ---- */
 #define SERVICE_WHY_BYTES 200u
 void service_fill_server(struct op *op, const struct registry_server *server,
                          Gfs__ServerInfo *info);
-/* Of daemons that are open to all, or whose credential ends soon: lines, in the op's memory. */
+/* Warning lines about insecure daemons, expiring credentials and wrong clocks, in op memory. */
 char *service_warnings(struct op *op);
-/* One word each, the gravest first. */
+/* Names of server states, the most severe first. */
 #define SERVICE_STATES 7u
 extern const char *const service_states[SERVICE_STATES];
-/* Which of them it is in: the gravest when several are right. */
+/* The server's index in service_states; the most severe state if several apply. */
 unsigned service_state_of(const struct registry_server *server);
 
 /* ---- service_epoch.c ---- */
-/* Has the next epoch written, off the loop, and then used. */
+/* Writes the next epoch on another thread, then switches to it. */
 void service_epoch_begin(struct service *service);
 /* Blocks until it is written. */
 void service_epoch_join(struct service *service);
 void service_epoch_free(struct service *service);
 
 /* ---- service_policy_met.c ---- */
-/* Can the value not be met by the chunkservers that are up, or by what is there? In words. */
+/* True if the servers that are up, or current usage, cannot meet the value; ret_text says why. */
 bool service_policy_unmet(const struct service *service, const struct inode *dir,
                           enum policy_key key, uint64_t value, char *ret_text, size_t text_bytes);
 bool service_label_unmet(const struct service *service, const char *word, uint64_t goal,
                          char *ret_text, size_t text_bytes);
-/* Does the directory itself say what cannot be met now? In words. */
+/* True if a policy set on this very directory cannot be met now; ret_text says why. */
 bool service_policy_fault(const struct service *service, const struct inode *dir,
                           enum policy_key key, char *ret_text, size_t text_bytes);
-/* Its path, in the op's memory. */
+/* The inode's path, in the op's memory. */
 ProtobufCBinaryData service_policy_path(struct op *op, const struct inode *inode);
-/* ns_label of the file that has it. Of a chunk that more than one file holds nobody knows whose
- * says it: 0. */
+/* LABEL_ENCRYPTED for an encrypted chunk, else ns_label of its file. 0 if the file is not known, as
+ * can happen to a chunk shared with a snapshot. */
 uint64_t service_chunk_label(const struct namespace *ns, const struct chunk *chunk);
-/* Its word; "": none. */
+/* That label's name; "": none. */
 const char *service_chunk_label_word(const struct namespace *ns, const struct chunk *chunk);
-/* On how many racks are good replicas of the chunk? */
+/* The number of racks with a good replica of the chunk. */
 uint32_t service_chunk_racks(const struct service *service, const struct chunk *chunk);
 
 /* ---- handlers, by file ---- */

@@ -1,4 +1,4 @@
-/* What policies ask of chunkservers, beside the chunkservers that there are. */
+/* Checks whether the available chunkservers can meet a policy. */
 #include <stdio.h>
 #include <string.h>
 
@@ -42,7 +42,7 @@ static uint64_t count_labelled(const struct service *service, uint64_t label)
     return servers;
 }
 
-/* Their racks. */
+/* The number of racks with such servers. */
 static uint64_t count_racks(const struct service *service)
 {
     uint64_t racks = 0;
@@ -102,7 +102,7 @@ const char *service_chunk_label_word(const struct namespace *ns, const struct ch
                : "";
 }
 
-/* More than there is of it. */
+/* True if value exceeds `there`; ret_text then says so. */
 static bool is_above(uint64_t value, uint64_t there, const char *what, const char *of,
                      char *ret_text, size_t text_bytes)
 {
@@ -168,7 +168,7 @@ bool service_policy_fault(const struct service *service, const struct inode *dir
     if (!ns_policy(service->parts.ns, dir, key, &value) || value.from != dir) {
         return false;
     }
-    /* Nobody has said what the root had from the beginning. */
+    /* The root's default goal is no fault: nobody set it. */
     if (key == POLICY_GOAL && inode_id(dir) == NS_ROOT_INODE &&
         value.value == service->parts.options->goal) {
         return false;

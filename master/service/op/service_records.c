@@ -1,7 +1,7 @@
 /*
- * The records of chunkservers in the journal's database: one a server, written when it registers
- * for the first time or elsewhere, when its duty changes, and when it goes away or comes back. So a
- * server that has not come back since the master's restart is still known, and down.
+ * Chunkserver records in the journal's database, one per server. A record is written when the
+ * server first registers or moves, when its duty changes, and when it goes down or comes back. So a
+ * server that has not returned since the master's restart is still known, as down.
  */
 #include <string.h>
 
@@ -85,7 +85,7 @@ static bool is_sane(const Gfs__ServerRecord *record, size_t key_bytes)
            strlen(record->rack) < REGISTRY_RACK_MAX_BYTES && record->duty <= REGISTRY_MAINTENANCE;
 }
 
-/* A moment before the master's start, by the clock of now_ms. */
+/* Converts a wall time before the master's start to the clock of loop_now_ms. */
 static uint64_t from_wall(const struct service *service, int64_t wall_ms)
 {
     int64_t ago_ms = service->started_wall_ms - wall_ms;

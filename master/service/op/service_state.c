@@ -1,4 +1,4 @@
-/* What is told of one chunkserver: how it does, what is wanted of it, what is in the way. */
+/* A chunkserver's status for clients: its health, its duty, and what blocks that. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -49,7 +49,7 @@ static void why_draining(const struct service *service, const struct registry_se
     }
 }
 
-/* The gravest first; empty: it is as it should be. */
+/* Describes the server's most severe problem; empty if it has none. */
 static void fill_why(const struct service *service, const struct registry_server *server,
                      char ret_why[SERVICE_WHY_BYTES])
 {

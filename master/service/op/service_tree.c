@@ -1,15 +1,15 @@
 /*
- * Rights to a whole tree, that is to be removed, changed or copied: it is looked at in slices,
- * inode by inode, before the request is handled or refused.
+ * Permission checks on a whole tree that is to be removed, changed or copied: it is checked in
+ * slices, inode by inode, before the request is handled or refused.
  *
  *   request --> look --slices--> all may be done --> the path and its rights once more --> handler
  *                ^                                        |
  *                +------- the path leads elsewhere -------+
  *
- * Between slices others change names and rights. What came to a place in the tree, or got other
- * rights, is looked at when it does (service_tree_changed); below a directory of which that is true
- * all is looked at anew. So what the handler finds has been looked at, in the same turn of the loop
- * or before. A tree that never stays as it is ends with the request's deadline.
+ * Other requests change names and permissions between slices. An inode that enters the tree or gets
+ * new permissions is checked at that moment (service_tree_changed); if it is a directory with
+ * entries, the walk restarts. So everything the handler finds has been checked, in the same turn of
+ * the loop or before. If the tree keeps changing, the request ends at its deadline.
  */
 #include <stdlib.h>
 #include <utlist.h>
@@ -28,7 +28,7 @@ struct service_tree {
     service_handler_fn *handler;
     struct ns_user user;
     struct ns_walk walk;
-    const char *refused; /* why; NULL: it is not */
+    const char *refused; /* the reason; NULL: not refused */
     struct service_tree *prev, *next;
 };
 
@@ -59,7 +59,7 @@ static enum ns_visit visit(void *arg, struct inode *inode)
 
 /* ---- the request --------------------------------------------------------------------------- */
 
-/* Of a request for a whole tree: its top. */
+/* The path of the tree's top; NULL if the request is not for a whole tree. */
 static const ProtobufCBinaryData *tree_of(const struct rpc_request *request)
 {
     if (request->type == GFS_MSG_REMOVE) {
@@ -77,7 +77,7 @@ static const ProtobufCBinaryData *tree_of(const struct rpc_request *request)
     return NULL;
 }
 
-/* NULL: there is nothing below it to be looked at. */
+/* NULL: there is nothing below the path to check. */
 static struct inode *find_top(const struct service *service, const struct rpc_request *request)
 {
     const ProtobufCBinaryData *path = tree_of(request);
@@ -105,7 +105,7 @@ static void refuse(struct service_tree *take_tree, enum gfs_err err)
     service_refuse(let_go(take_tree), err, err == GFS_ERR_ACCESS ? detail : NULL);
 }
 
-/* All of it may be done. */
+/* The whole tree passed: checks the path again, then runs the handler. */
 static void pass(struct service_tree *take_tree)
 {
     struct service *service = take_tree->service;

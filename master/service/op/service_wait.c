@@ -1,14 +1,14 @@
 /*
- * WAIT: readers that follow a file are answered when it is longer than they know.
+ * WAIT: a reader that follows a file is answered when the file grows past its offset.
  *
  *   by_inode: file -> its waiters --grown--> op_finish (when durable)
  *   by_conn:  connection -> how many it has, and which: dropped with it
  *
- * Whoever lengthens a file calls service_wait_wake after the change is in the journal; the answer
- * waits for the journal, so nobody is told of bytes that a crash could take back. A length is
- * looked at when a waiter is added and at every growth, on one thread: no wake-up is lost. Removals
- * only leave a note, and the timer looks for those that wait for a file that is gone. Waiters are
- * not among the requests that ops_max counts: they have limits of their own.
+ * Code that lengthens a file calls service_wait_wake after the change is in the journal; the answer
+ * waits for the journal, so nobody is told of bytes that a crash could take back. The length is
+ * checked when a waiter is added and at every growth, on one thread, so no wake-up is lost.
+ * Removals only set a flag; the timer then finds the waiters whose file is gone. Waiters do not
+ * count toward ops_max: they have their own limits.
  */
 #include <stdlib.h>
 #include <uthash.h>
@@ -17,7 +17,7 @@
 #include "service_op.h"
 
 #define WAITS_MAX      65536u
-#define WAITS_CONN_MAX 256u /* fewer than a connection may have requests: it must stay usable */
+#define WAITS_CONN_MAX 256u /* below a connection's request limit, so it stays usable */
 #define WAIT_PACE_MS   50u  /* the timer does not run more often */
 
 struct wait_file;
@@ -51,8 +51,8 @@ struct service_waits {
     struct wait_file *by_inode;
     struct wait_conn *by_conn;
     uint32_t count;
-    uint64_t wakes_ms; /* when the timer is armed for; UINT64_MAX: it is not */
-    bool removals;     /* since the timer last ran */
+    uint64_t wakes_ms; /* when the timer fires; UINT64_MAX: not armed */
+    bool removals;     /* files were removed since the timer last ran */
     struct loop_timer timer;
 };
 
@@ -134,7 +134,7 @@ static bool add_waiter(struct service_waits *waits, struct rpc_request *request,
 
 /* ---- answers ------------------------------------------------------------------------------- */
 
-/* With the attributes now, once they are durable. */
+/* Replies with the current attributes, once they are durable. */
 static void answer(struct service *service, struct rpc_request *take_request,
                    const struct inode *inode)
 {
@@ -157,7 +157,7 @@ static void answer(struct service *service, struct rpc_request *take_request,
     op_finish(op);
 }
 
-/* NULL: removed, or about to be given back with the directory it was in. */
+/* NULL if the file was removed, or is in a removed directory that is about to be freed. */
 static struct inode *find_file(const struct service *service, uint64_t id)
 {
     struct inode *inode;
@@ -204,7 +204,7 @@ static void arm(struct service_waits *waits, uint64_t at_ms)
     }
 }
 
-/* Answers the file's waiters whose time is over, all when it is gone. Returns when the next is. */
+/* Answers the file's expired waiters, or all if the file is gone. Returns the next expiry. */
 static uint64_t end_late(struct service *service, struct wait_file *file, uint64_t now_ms)
 {
     const struct inode *inode = find_file(service, file->inode);

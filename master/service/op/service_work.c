@@ -1,13 +1,13 @@
 /*
- * Work that takes longer than one request may hold the loop: done in slices, by turns, one a turn
- * of the loop, so that whatever else has arrived comes in between.
+ * Work too long for one turn of the loop. Jobs run round-robin, one slice per turn, so that other
+ * requests are served in between.
  */
 #include <utlist.h>
 
 #include "service_op.h"
 
 #define WORK_PAUSE_MS          5u
-#define WORK_BACKLOG_MAX_BYTES (1u << 20) /* of the journal: requests wait behind it */
+#define WORK_BACKLOG_MAX_BYTES (1u << 20) /* journal backlog that pauses work: requests wait */
 
 static void post(struct service *service)
 {

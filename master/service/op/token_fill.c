@@ -24,7 +24,7 @@ static bool has_key(const struct rpc_request *request, uint64_t id)
     return false;
 }
 
-/* One that cannot be packed now is still missing at the next heartbeat. */
+/* If the key cannot be sealed now, the next heartbeat shows it missing and it is sent then. */
 static void fill_secret(const struct rpc_request *request, const struct token_key *raw,
                         uint8_t room[SEAL_PARCEL_BYTES], Gfs__TokenKey *key)
 {

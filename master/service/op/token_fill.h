@@ -1,4 +1,4 @@
-/* token_fill: tokens, and the keys that check them, into a master's replies. Floor 6. */
+/* token_fill: puts tokens, and the keys that check them, into a master's replies. Floor 6. */
 #ifndef MASTER_TOKEN_FILL_H
 #define MASTER_TOKEN_FILL_H
 
@@ -15,21 +15,21 @@ struct token_fill {
     Gfs__TokenKey *list[TOKEN_KEYS_MAX];
     size_t count;
 };
-/* The name by which who sent the request has proven himself; "": by none. */
+/* The sender's authenticated name; "" if it has none. */
 const char *token_fill_host(const struct rpc_request *request);
-/* For the chunkserver that sent the request. mint NULL: there are none. */
+/* Fills in the keys for the chunkserver that sent the request; none if mint is NULL. */
 void token_fill_keys(struct token_mint *mint, const struct rpc_request *request,
                      struct token_fill *ret_fill);
 
 struct token_wanted {
-    const struct rpc_conn *holder; /* who is to show it; NULL: he is gone */
+    const struct rpc_conn *holder; /* will present the token; NULL: disconnected */
     const struct registry_server *at;
     enum token_right right;
     uint64_t handle;
     uint32_t version;
     uint32_t version_over;
 };
-/* Points to `room`. Empty: he needs none, or there is no memory; then he asks again. */
+/* The result points to `room`. Empty: no token is needed, or out of memory (the holder retries). */
 ProtobufCBinaryData token_fill_make(struct token_mint *mint, const struct token_wanted *wanted,
                                     uint8_t room[TOKEN_BYTES]);
 
