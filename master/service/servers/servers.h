@@ -12,27 +12,27 @@
 const char *service_register_fault(const struct master_options *options,
                                    const struct rpc_request *request,
                                    const Gfs__RegisterRequest *msg);
-/* Of a REGISTER without a fault; it points into the request. */
+/* The claim of a REGISTER that passed service_register_fault; it points into the request. */
 struct registry_claim service_register_claim(const struct rpc_request *request);
 void service_forget_link(struct service *service, struct rpc_conn *conn);
-/* Servers silent for too long are down; late ones get no new chunks. */
+/* Marks long-silent servers as down; servers with late heartbeats get no new chunks. */
 void service_drop_silent(struct service *service);
 
 /* ---- service_last.c ---- */
-/* The server's replica is still there when the other one is not. */
+/* True if a replica on this server counts as surviving the removal of the other server. */
 typedef bool service_last_keeps_fn(const struct registry_server *server);
 typedef void service_last_done_fn(struct op *take_op);
-/* Calls done when every chunk with a good replica in slot has another that is kept; else the op is
- * answered UNSAFE, with the chunks. */
+/* Calls done if every chunk with a good replica on `slot` has another on a server that `keeps`
+ * accepts. Otherwise answers UNSAFE and names the chunks. */
 void service_last_begin(struct op *take_op, uint16_t slot, service_last_keeps_fn *keeps,
                         service_last_done_fn *done);
 
 /* ---- service_drain.c ---- */
-/* A part of the count of what drains have left, and of the leases that are to go elsewhere. */
+/* Counts a slice of the chunks left to drain, and moves leases off servers that should lose
+ * them. */
 void service_drain_tick(struct service *service);
-/* As op_commit, once op->server is the primary of nothing that another could be, and no round has
- * it as a member: it can go without being missed in the middle of one. After a while in any case.
- */
+/* Finishes the op once op->server can stop without disturbing writes: it is primary of no lease
+ * that could move, and is in no running round. After a timeout, finishes it anyway. */
 void service_leaving_add(struct op *take_op);
 void service_leaving_stop(struct service *service);
 
@@ -40,14 +40,14 @@ void service_leaving_stop(struct service *service);
 void service_duty_tick(struct service *service);
 
 /* ---- service_tell.c ---- */
-/* After the registry is there. Does nothing without an inbox. */
+/* Call after the registry is set up. Does nothing without an inbox. */
 enum gfs_err service_tell_init(struct service *service) GFS_MUST_CHECK;
 void service_tell_stop(struct service *service);
 void service_tell_join(struct service *service);
 void service_tell_free(struct service *service);
-/* All that is durable has been told, and chunkservers know that it is all. */
+/* True if chunkservers have been sent all durable records and know that the set is complete. */
 bool service_tell_is_done(const struct service *service);
-/* It has registered: what it keeps is looked at. */
+/* The server has registered: check whether the records it keeps are current. */
 void service_tell_server_up(struct service *service, uint16_t slot);
 
 /* ---- handlers, by file ---- */

@@ -1,7 +1,7 @@
 /*
- * Drains, counted: what each has left, in slices of a walk over all chunks. The moves are those of
- * repair, for which a replica on a server that is drained does not count. And leases, moved: those
- * with members that do not fit get a round that leaves these out, or behind.
+ * Counts the chunks left on each draining server, in slices of a walk over all chunks. Repair does
+ * the moving: it does not count replicas on a draining server. Also moves leases: a lease with
+ * unfit members gets a round that drops them or picks another primary.
  */
 #include <stdio.h>
 #include <string.h>
@@ -13,7 +13,7 @@
 #define DRAIN_SLICE       10000u
 #define DRAIN_LEASES_LOOK 20000u /* at most, in one tick */
 #define DRAIN_MOVES_MAX   16u    /* likewise */
-#define DRAIN_LEAVING_MS  10000u /* that a server's leases may take to move */
+#define DRAIN_LEAVING_MS  10000u /* longest wait for a server's leases to move */
 
 /* ---- leases -------------------------------------------------------------------------------- */
 
@@ -42,7 +42,7 @@ static bool is_to_move(const struct service *service, const struct lease_grant *
     return false;
 }
 
-/* The holder's version is fenced off by the round; its client asks again, and is sent elsewhere. */
+/* The round fences off the holder's version; its client asks again and gets the new lease. */
 static void move_lease(struct service *service, uint64_t handle)
 {
     const struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), handle);
@@ -123,7 +123,7 @@ static bool can_go(const struct service *service, const struct op *op)
             !lease_moves_with(service->leases, server->slot, DRAIN_LEASES_LOOK));
 }
 
-/* After a look at the leases. */
+/* Call after look_at_leases. */
 static void answer_leaving(struct service *service)
 {
     struct op **at = &service->leaving;
@@ -159,7 +159,7 @@ static size_t taking_count(const struct service *service, uint64_t label)
     return count;
 }
 
-/* Every server that takes chunks has a replica of it, good or not, and the goal is not met. */
+/* True if the goal is not met and every server that could take the chunk has a good replica. */
 static bool is_blocked(const struct service *service, const struct chunk *chunk, size_t taking)
 {
     const struct chunkmap *map = ns_chunkmap(service->parts.ns);

@@ -40,7 +40,7 @@ static void fill_reply(struct op *op, const struct registry_server *server)
     }
 }
 
-/* The step was taken: its record, if it was not taken before. */
+/* Logs and journals the server's new duty, if it changed. */
 static void keep(struct service *service, struct registry_server *server)
 {
     if (!server->unsaved) {
@@ -54,7 +54,7 @@ static void keep(struct service *service, struct registry_server *server)
     journal_append(service->parts.journal, &service->changes, NULL);
 }
 
-/* Taken, or not (err): the record, then the answer. */
+/* Taken or refused (err), the request is answered; a change is journaled first. */
 static void finish(struct op *op, struct registry_server *server, enum gfs_err err, const char *why)
 {
     if (err != GFS_OK) {
@@ -66,7 +66,7 @@ static void finish(struct op *op, struct registry_server *server, enum gfs_err e
     op_finish(op);
 }
 
-/* Room for the record comes first, so that what was done is also kept. False: op was answered. */
+/* Reserves room for the record first, so a change can always be saved. False: op was answered. */
 static bool reserve(struct op *op)
 {
     enum gfs_err err = service_records_reserve(op->service);
@@ -113,7 +113,7 @@ static void maintain(struct op *op)
         }
         fill_reply(op, server);
         keep(op->service, server);
-        service_leaving_add(op); /* whoever asked will stop it as soon as he is answered */
+        service_leaving_add(op); /* the caller will stop the server right after the reply */
     }
 }
 
@@ -178,7 +178,7 @@ static void forget_slice(struct service_work *work)
     for (uint32_t i = 0; i < DUTY_FORGET_SLICE; i++) {
         struct chunk *chunk = chunkmap_walk(map, &forget->at);
         if (chunk == NULL || !registry_get(&forget->service->registry, forget->slot)->forgotten) {
-            forget_end(work); /* it is back: its reports say what it has */
+            forget_end(work); /* done, or the server is back and reports its replicas */
             return;
         }
         (void)chunk_remove_location(map, chunk, forget->slot);
@@ -205,8 +205,7 @@ static void do_forget(struct op *op)
     fill_reply(op, server);
     registry_forget(&service->registry, server);
     if (service->registry.forgotten_count <= REGISTRY_FORGOTTEN_MAX) {
-        service_records_put(service,
-                            server); /* so that it is told when it comes back all the same */
+        service_records_put(service, server); /* to recognize it if it comes back after all */
     } else {
         service_records_delete(service, server);
     }
@@ -218,7 +217,7 @@ static void do_forget(struct op *op)
     op_commit(op);
 }
 
-/* Down, too: it may come back. */
+/* A server that is down counts too: it may come back. */
 static bool keeps_without(const struct registry_server *server)
 {
     return !server->forgotten;

@@ -1,7 +1,7 @@
 /*
- * Which chunks would be missed without a server: a walk over all chunks in slices, before what
- * takes a server away is done. One at a time, so that two cannot each take away what the other
- * counts on.
+ * Finds the chunks whose last replica is on a given server, by a walk over all chunks in slices,
+ * before that server is taken away. One walk at a time, so that two requests cannot each remove the
+ * replica that the other relies on.
  */
 #include <stdio.h>
 #include <stdlib.h>

@@ -7,10 +7,10 @@
 #include "master/service/chunks/chunks.h"
 #include "servers.h"
 
-/* Enough to be told by a heartbeat; a server with more leases is answered in part. */
+/* Most leases extended per heartbeat; a server with more gets a partial answer. */
 #define EXTEND_MAX       65536u
 #define REFUSED_RETRY_MS 1000u
-#define PEERS_TOLD_MAX   32u /* of one heartbeat */
+#define PEERS_TOLD_MAX   32u /* peers taken from one heartbeat */
 #define HOUR_S           3600
 
 /* ---- registration -------------------------------------------------------------------------- */
@@ -70,7 +70,7 @@ struct registry_claim service_register_claim(const struct rpc_request *request)
     };
 }
 
-/* holder: who has the id or the address, if anybody has. */
+/* holder: the server that already has this id or address, or NULL. */
 static void refuse_registration(struct rpc_request *take_request,
                                 const struct registry_server *holder, enum gfs_err err)
 {
@@ -123,14 +123,14 @@ static void reply_registered(struct service *service, struct rpc_request *take_r
     rpc_reply(take_request, &reply.base, NULL);
 }
 
-/* Whether the server knows of another term of the masters than ours; answered then. */
+/* True if the server's term differs from ours; the request has then been answered. */
 static bool is_of_other_term(struct rpc_request *take_request, uint32_t theirs)
 {
     uint32_t ours = rpc_conn_term(take_request->conn);
     char detail[160];
     if (theirs == ours)
         return false;
-    if (theirs < ours) { /* it keeps ours, from the head of this reply, and comes again */
+    if (theirs < ours) { /* it learns our term from the reply's header and retries */
         service_refuse(take_request, GFS_ERR_OLD_TERM, NULL);
         return true;
     }
@@ -143,7 +143,7 @@ static bool is_of_other_term(struct rpc_request *take_request, uint32_t theirs)
     return true;
 }
 
-/* Of the only master: in a group the next leader is there already. */
+/* Warns a single master that its term is too low. A group already has a newer leader. */
 static void tell_term(struct service *service, const struct rpc_request *request, uint32_t theirs)
 {
     uint32_t ours = rpc_conn_term(request->conn);
@@ -196,7 +196,7 @@ void service_register(struct service *service, struct rpc_request *take_request)
         rpc_conn_ref(claim.link);
         service_snapshot_server_down(service, server);
         lease_server_down(service->leases, server->slot);
-        /* What was sent to it on the old connection gets no answer that counts. */
+        /* Replies to calls on the old connection no longer count. */
         collect_server_down(service->collect, server->slot);
         service_sweep_drop(service, server->slot);
     }
@@ -211,7 +211,7 @@ void service_register(struct service *service, struct rpc_request *take_request)
     service_event(service, EVENT_CHUNKSERVER_UP, "server=%s addr=%s rack=\"%s\" chunks=%llu", text,
                   server->addr, server->rack, (unsigned long long)msg->chunk_count);
     service_tell_server_up(service, server->slot);
-    service_records_save(service); /* before any chunk on it: the next leader is to know of it */
+    service_records_save(service); /* before it gets chunks: the next leader must know it */
     reply_registered(service, take_request);
 }
 
@@ -314,7 +314,7 @@ static int32_t clock_ahead_h(uint32_t clock_s)
     return (int32_t)((ahead_s + (ahead_s > 0 ? HOUR_S : -HOUR_S) / 2) / HOUR_S);
 }
 
-/* Once for each registration: a clock that is just an hour off would be told again and again. */
+/* Warns once per registration: a clock about an hour off would otherwise warn repeatedly. */
 static void tell_clock(struct registry_server *server, const struct registry_load *before)
 {
     server->load.clock_was_told = before->clock_was_told || server->load.clock_ahead_h != 0;
@@ -433,7 +433,7 @@ static int by_state(const void *a, const void *b)
     return order != 0 ? order : strcmp(one->addr, other->addr);
 }
 
-/* Those of which anybody is told: all by slot, or the first `limit` by state. */
+/* The servers to list: all in slot order, or the first `limit` sorted by state. */
 static size_t choose_servers(const struct registry *registry, uint32_t limit,
                              const struct registry_server **ret_servers, uint32_t *ret_left_off)
 {

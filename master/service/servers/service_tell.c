@@ -1,7 +1,7 @@
 /*
- * Chunkservers are told, in the background, of what the journal has made durable (master/tell): the
- * keys wait for their servers, a thread reads their records, one TELL at a time a server carries
- * them. A pass tells all records to the servers of which nothing is known.
+ * Sends durable metadata records to chunkservers in the background (master/tell). Changed keys are
+ * queued per server, a thread reads their records, and each server gets one TELL at a time. A pass
+ * sends all records to the servers whose contents are unknown.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -13,38 +13,38 @@
 #include "tell_reader.h"
 
 #define TELL_TICK_MS  50u
-#define TELL_GAP_MS   200u  /* between two tellings to a server: keys that change often gather */
+#define TELL_GAP_MS   200u  /* between TELLs to one server, to batch frequent changes */
 #define TELL_QUIET_MS 1000u /* without a new server, before a pass begins */
 #define TELL_AGAIN_MS 5000u /* after a failure */
-/* A server that is away for so long has no share any more: its records go to others. */
+/* A server that is down this long loses its share of the records to other servers. */
 #define TELL_AWAY_MS     600000u
 #define TELL_NOTE_SLICE  2000u
 #define TELL_CALL_MS     60000u
 #define TELL_EPOCH_SHIFT 40
-#define TELL_PASS_CALLS  200u /* at once: the loop has others to serve */
+#define TELL_PASS_CALLS  200u /* at once, so the loop can serve other work */
 
 struct service_tell {
-    struct tell_job *spare;  /* for the next server that is told something; may be NULL */
-    struct tell_name *taken; /* TELL_BATCH_MAX, likewise */
+    struct tell_job *spare;  /* for the next server with keys to send; may be NULL */
+    struct tell_name *taken; /* room for TELL_BATCH_MAX names; likewise */
     struct service *service;
     struct tell *tell;
     struct tell_reader *reader;
     struct loop_timer timer;
-    struct tell_mail mail; /* being noted */
+    struct tell_mail mail; /* keys being queued */
     bool has_mail;
     bool job_under_way;
-    uint64_t stamp; /* the last that was given out */
-    uint64_t told;  /* facts, since the start */
+    uint64_t stamp; /* the last stamp issued */
+    uint64_t told;  /* facts sent since the start */
     uint16_t turn;  /* the slot whose turn it is */
     uint64_t quiet_since_ms;
     uint64_t next_pass_ms;
     bool calling[TELL_SERVERS_MAX];
-    bool check[TELL_SERVERS_MAX]; /* it has registered: does it have what we think it has? */
+    bool check[TELL_SERVERS_MAX]; /* just registered: verify which pass it has */
     uint64_t next_ms[TELL_SERVERS_MAX];
     /* the pass */
     struct tell_name cursor;
-    struct tell_job *scan; /* what is being told; NULL: the next is to be read */
-    uint16_t scan_slot;    /* whose turn it is */
+    struct tell_job *scan; /* the batch being sent; NULL: read the next */
+    uint16_t scan_slot;    /* the next slot to send it to */
     bool scanned;
     bool ending;
     uint32_t pass_calls; /* under way */
@@ -61,7 +61,7 @@ struct tell_call {
     struct service_tell *tell;
     enum call_kind kind;
     uint16_t slot;
-    uint64_t pass; /* the server's, as we knew it then */
+    uint64_t pass; /* the server's pass as known when the call was sent */
     size_t count;
     enum gfs_err err;
     uint64_t reply_pass;
@@ -121,7 +121,7 @@ static void call_arrived(struct loop_task *task)
         end_arrived(tell, call);
         break;
     }
-    /* Of a pass, which has a call for every server, the last answer leads on. */
+    /* A pass calls every server; it continues after the last reply. */
     bool leads_on = call->kind == CALL_KEYS || tell->pass_calls == 0;
     free(call);
     if (leads_on) {
@@ -146,7 +146,7 @@ static void call_done(void *arg, const struct rpc_answer *answer)
     loop_post(call->tell->service->parts.loop, &call->task);
 }
 
-/* False: the server is not there. */
+/* False: the server is down, or out of memory. */
 static bool send(struct service_tell *tell, enum call_kind kind, uint16_t slot,
                  const Gfs__TellRequest *msg)
 {
@@ -176,7 +176,7 @@ static void send_end(struct service_tell *tell, uint16_t slot, const uint8_t *at
     Gfs__TellRequest msg = GFS__TELL_REQUEST__INIT;
     msg.ends_pass = true;
     msg.pass = tell_pass_stamp(tell->tell);
-    /* After a loss what chunkservers know may be more than what this master does. */
+    /* After a metadata loss, chunkservers may hold records that this master lacks: keep them. */
     msg.drops = !ns_origin(tell->service->parts.ns)->keeps_unknown;
     msg.at.data = (uint8_t *)(uintptr_t)at;
     msg.at.len = at_bytes;
@@ -221,7 +221,7 @@ static void send_share(struct service_tell *tell, uint16_t slot)
     }
 }
 
-/* To some servers; the others' turn is when those have answered. */
+/* Sends the batch to the next few servers; the rest follow when these have answered. */
 static void send_scanned(struct service_tell *tell)
 {
     struct tell_job *scan = tell->scan;
@@ -252,7 +252,7 @@ static void job_arrived(struct loop_task *task)
         if (job->ring == NULL && !tell->service->stopping) {
             send_names(tell, job);
         }
-        tell_job_free(job); /* a scan that failed: the same again */
+        tell_job_free(job); /* a failed scan is repeated */
     }
     step(tell);
 }
@@ -276,14 +276,14 @@ static void give(struct service_tell *tell, struct tell_job *job)
     tell_reader_give(tell->reader, job);
 }
 
-/* False: this server has nothing to be told now. */
+/* False: there is nothing to send to this server now. */
 static bool tell_one(struct service_tell *tell, uint16_t slot, uint64_t now_ms)
 {
     if (tell->calling[slot] || now_ms < tell->next_ms[slot] ||
         !registry_is_up(&tell->service->registry, slot)) {
         return false;
     }
-    /* Most have nothing, and there may be a thousand: the job is made for those that have. */
+    /* Most of up to a thousand servers have nothing queued: reuse the job until one does. */
     if (tell->taken == NULL) {
         tell->taken = malloc(TELL_BATCH_MAX * sizeof(*tell->taken));
     }
@@ -320,8 +320,8 @@ static bool tell_somebody(struct service_tell *tell, uint64_t now_ms)
     return false;
 }
 
-/* The others are to forget what is gone: whoever is not told that, and comes back after the master
- * is lost, would bring it back. */
+/* Marks servers that need a pass but miss this one. They may still hold deleted records, and would
+ * bring them back in a rebuild after the master is lost. */
 static void mark_behind(struct service_tell *tell)
 {
     for (uint16_t slot = 0; slot < tell->service->registry.count; slot++) {
@@ -357,7 +357,7 @@ static bool some_up_wants(const struct service_tell *tell)
     return false;
 }
 
-/* Also when the next tick is to find that out: a server has come that nothing is known of. */
+/* Like some_up_wants, but also counts new servers that the next tick has yet to add. */
 static bool some_want_all(const struct service_tell *tell)
 {
     for (uint16_t slot = 0; slot < tell->service->registry.count; slot++) {

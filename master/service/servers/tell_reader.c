@@ -6,14 +6,15 @@
 
 #include "common/kv/kv.h"
 
-/* A server gets TELL_COPIES of so many parts of a scan: by chance more, but never too much. */
+/* A scan grows by one TELL's worth per this many servers. A server's share then averages a quarter
+ * of a TELL, which leaves room for chance. */
 #define SCAN_SERVERS   (4 * TELL_COPIES)
 #define SCAN_SCALE_MAX 16u
 
 struct tell_reader {
     struct loop *loop;
     struct kv *kv;
-    struct seal *seal; /* NULL: facts are told as they are */
+    struct seal *seal; /* NULL: facts are sent unsealed */
     pthread_t thread;
     pthread_mutex_t lock;
     pthread_cond_t changed;
@@ -99,7 +100,7 @@ static enum gfs_err read_range(struct tell_reader *reader, struct tell_job *job)
     return err;
 }
 
-/* ---- whose facts they are ------------------------------------------------------------------ */
+/* ---- which servers get each fact ------------------------------------------------------------- */
 
 struct taker {
     Gfs__Fact *fact;
@@ -133,7 +134,7 @@ static enum gfs_err find_takers(const struct tell_job *job, struct taker **ret_t
     return GFS_OK;
 }
 
-/* By slot, in the order of their keys. */
+/* Groups the facts by slot, each group in key order. */
 static enum gfs_err share(struct tell_job *job)
 {
     size_t slots = job->ring->slot_count, count;
@@ -148,7 +149,7 @@ static enum gfs_err share(struct tell_job *job)
         free(takers);
         return GFS_ERR_NO_MEMORY;
     }
-    /* first[slot + 1] begins as the first of slot, and has moved behind its last in the end. */
+    /* Counting sort: first[slot + 1] starts at the slot's first share and ends past its last. */
     for (size_t i = 0; i < count; i++) {
         job->first[takers[i].slot + 2]++;
     }
