@@ -1,4 +1,4 @@
-/* See shadow.h. What chunkservers tell; the reads are in service_shadow_reads.c. */
+/* See shadow.h. Handles chunkservers' messages; the reads are in service_shadow_reads.c. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,7 +8,7 @@
 #include "service_shadow.h"
 
 #define SHADOW_TICK_MS   500u
-#define SHADOW_AGAIN_MAX 10000u /* told in one reply */
+#define SHADOW_AGAIN_MAX 10000u /* handles to report again, per reply */
 
 /* ---- chunkservers -------------------------------------------------------------------------- */
 
@@ -44,7 +44,7 @@ static void serve_register(struct shadow *shadow, struct rpc_request *take_reque
     bool same_link = known != NULL && known->link == claim.link;
     void *old;
     enum gfs_err err = registry_register(&shadow->registry, &claim, loop_now_ms(), &server, &old);
-    if (err != GFS_OK) { /* the leader tells people */
+    if (err != GFS_OK) { /* only the leader logs an event for this */
         service_refuse(take_request, err, "another chunkserver is known here");
         return;
     }
@@ -65,8 +65,8 @@ static void serve_register(struct shadow *shadow, struct rpc_request *take_reque
     rpc_reply(take_request, &reply.base, NULL);
 }
 
-/* False: it is to be told again, since its record is on the way: it is newer than all that are
- * here. Locations that find no room are left out. */
+/* False: the replica is newer than this shadow's records, so the server must report it again.
+ * Locations that do not fit are dropped. */
 static bool note_replica(struct shadow *shadow, uint16_t slot, const Gfs__ChunkState *state)
 {
     struct chunkmap *map = ns_chunkmap(shadow->ns);
@@ -83,7 +83,7 @@ static bool note_replica(struct shadow *shadow, uint16_t slot, const Gfs__ChunkS
         .known = true,
         .version = chunk->version,
         .length_bytes = chunk->length_bytes,
-        .leased = true, /* perhaps, by the leader */
+        .leased = true, /* the leader may have granted one */
     };
     struct report_replica replica = {
         .version = state->version,
@@ -168,7 +168,7 @@ static void serve_heartbeat(struct shadow *shadow, struct rpc_request *take_requ
     free(again);
 }
 
-/* What a report does not list is not looked for: the leader does, and who reads finds out. */
+/* Replicas missing from a report are not removed here: the leader does that, and readers notice. */
 static void serve_report(struct shadow *shadow, struct rpc_request *take_request)
 {
     const Gfs__ChunkReportRequest *msg = (const void *)take_request->msg;
@@ -268,7 +268,7 @@ void shadow_on_close(struct shadow *shadow, struct rpc_conn *conn)
 {
     struct shadow_close *closing = malloc(sizeof(*closing));
     if (closing == NULL) {
-        return; /* its silence will tell */
+        return; /* the heartbeat timeout notices the close */
     }
     *closing = (struct shadow_close){{.fn = close_task}, shadow, rpc_conn_ref(conn)};
     loop_post(shadow->parts.loop, &closing->task);

@@ -1,11 +1,11 @@
-/* service_shadow: the shadow's insides. Floor 6. Private to service_shadow*.c. */
+/* service_shadow: the shadow's internal state. Floor 6. Private to service_shadow*.c. */
 #ifndef MASTER_SERVICE_SHADOW_H
 #define MASTER_SERVICE_SHADOW_H
 
 #include "master/service/op/op.h"
 #include "shadow.h"
 
-/* The metadata loop. */
+/* Used only on the metadata loop. */
 struct shadow {
     struct shadow_parts parts;
     struct namespace *ns; /* NULL: not loaded */

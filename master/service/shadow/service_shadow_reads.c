@@ -1,4 +1,4 @@
-/* What clients read of a master that follows: see shadow.h. */
+/* Client reads from a follower: see shadow.h. */
 #include <stdio.h>
 #include <string.h>
 
@@ -8,12 +8,12 @@
 #define READ_PAGE_MAX     256u
 #define READ_MEMORY_BYTES (8u << 20)
 
-/* One answer in the making. */
+/* An answer being built. */
 struct shadow_read {
     struct shadow *shadow;
     struct rpc_request *request;
     uint32_t age_ms;
-    bool lacks; /* memory */
+    bool lacks; /* an allocation failed */
     struct msg_arena arena;
     uint64_t first[512];
 };
@@ -145,7 +145,7 @@ static void add_replica(struct shadow_read *read, const struct chunk_location *l
     }
 }
 
-/* To read from: good ones on servers that are up, in any order; without them whatever there is. */
+/* Lists good replicas on servers that are up, in any order; if there are none, all replicas. */
 static void add_replicas(struct shadow_read *read, const struct chunk *chunk, Gfs__ChunkInfo *info)
 {
     struct shadow *shadow = read->shadow;
