@@ -46,17 +46,17 @@ struct token_mint;
 /* One of several masters that keep the metadata together. Zeroed: the only one. */
 struct service_group {
     void *arg;
-    /* No other can have begun to lead: replies may tell what memory holds. */
+    /* True if no other master can have become leader, so replies from memory are safe. */
     bool (*leads)(const void *arg);
-    /* The same asked of the others; done: on the metadata loop, later. Without the option
-     * leader_lease. */
+    /* Asks the other masters the same; done runs later on the metadata loop. Used when the option
+     * leader_lease is off. */
     void (*confirm)(void *arg, void (*done)(void *arg, bool leads), void *done_arg);
     enum gfs_err (*epoch_next)(void *arg, uint32_t least, uint32_t *ret_epoch); /* blocks */
 };
 
-/* What the service works with; all of it is the caller's and outlives it. */
+/* The service's dependencies; the caller owns them all, and they outlive it. */
 struct service_parts {
-    struct master_options *options; /* those marked live change: read them at use */
+    struct master_options *options; /* live options change: read them at each use */
     struct loop *loop;
     struct namespace *ns;
     struct opwindow *window;
@@ -66,12 +66,12 @@ struct service_parts {
     uint32_t epoch;       /* of this start: see lease.h */
     const char *data_dir; /* where epochs are kept */
     struct kv *kv;        /* what the journal writes to: for service_new and backups; may be NULL */
-    struct tell_inbox *inbox; /* which the journal fills; NULL: chunkservers are told nothing */
-    struct token_mint *mint;  /* for chunkservers to know clients by; NULL: without credentials */
-    struct rpc_slow *slow;    /* which the option slow_request_ms sets; may be NULL */
-    struct audit *audit;      /* which the option audit sets; may be NULL */
+    struct tell_inbox *inbox; /* filled by the journal; NULL: chunkservers get no records */
+    struct token_mint *mint;  /* makes tokens for chunkserver access; NULL: no credentials */
+    struct rpc_slow *slow;    /* set by the option slow_request_ms; may be NULL */
+    struct audit *audit;      /* set by the option audit; may be NULL */
     struct service_group group;
-    /* Chunkservers known from when this master followed, which become the service's; NULL: none. */
+    /* Chunkservers known from this master's time as a follower, taken over; may be NULL. */
     struct registry *registry;
 };
 
@@ -80,18 +80,18 @@ struct service;
 /* On the loop's thread, before it runs. */
 enum gfs_err service_new(const struct service_parts *parts,
                          struct service **ret_service) GFS_MUST_CHECK;
-/* After service_stop, and after the loop is freed: what it still has in its mailbox belongs to the
- * service. NULL is fine. */
+/* Call after service_stop and after freeing the loop, whose mailbox may still hold tasks owned by
+ * the service. NULL is fine. */
 void service_free(struct service *service);
-/* Requests from now on, and those that wait for leases, are answered STOPPING; the clock stops. */
+/* Answers STOPPING to new requests and to those waiting for leases; stops the timers. */
 void service_stop(struct service *service);
-/* After service_stop and the end of the loop, before it is freed: waits for threads that may be
- * reading from the disk, and have told the loop what they found. NULL is fine. */
+/* Call after service_stop, once the loop has ended but before it is freed: joins threads that may
+ * still use the disk and post to the loop. NULL is fine. */
 void service_join(struct service *service);
 /* What service_metrics.tbl lists, as text for monitoring. The loop's thread. */
 void service_metrics(struct service *service, FILE *out);
-/* What the master was started with is another value now, of a live option. False: ret_why says what
- * counts instead. The loop's thread. */
+/* Changes the startup value of a live option. False: it did not take effect, and ret_why says why.
+ * Call on the loop's thread. */
 bool service_option_reload(struct service *service, const char *name, const char *text,
                            char ret_why[CONFIG_REASON_BYTES]);
 /* No request waits for anything any more. */

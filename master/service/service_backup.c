@@ -1,7 +1,8 @@
 /*
- * BACKUP: the database as a stream of parts (master/backup), and what is told of it.
+ * BACKUP: streams the database in parts (master/backup), and logs events about that.
  *
- * ORPHANS: chunks that no file has, kept after a loss until somebody says that they may go.
+ * ORPHANS: chunks that belong to no file, kept after a metadata loss until an operator gives them
+ * up.
  */
 #include "rebuild.pb-c.h"
 #include "service_impl.h"

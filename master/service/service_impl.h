@@ -1,5 +1,5 @@
 /*
- * service_impl: the rooms within master/service, and what the files beside them share. Floor 6.
+ * service_impl: the rooms within master/service, and declarations for its top-level files. Floor 6.
  */
 #ifndef MASTER_SERVICE_SERVICE_IMPL_H
 #define MASTER_SERVICE_SERVICE_IMPL_H
@@ -11,7 +11,7 @@
 #include "master/service/servers/servers.h"
 
 /* ---- service_options.c ---- */
-/* Takes over what was set in an earlier run. */
+/* Loads the options that were set in earlier runs. */
 enum gfs_err service_options_init(struct service *service) GFS_MUST_CHECK;
 void service_options_free(struct service *service);
 

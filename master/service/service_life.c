@@ -93,8 +93,8 @@ static void request_task(struct loop_task *task)
     handle(request->arg, request);
 }
 
-/* A chunkserver's connection carries this, and that of a client that waits for a file, so that its
- * end reaches the metadata loop. */
+/* Attached to connections of chunkservers and of clients that WAIT, so that the metadata loop
+ * learns when they close. */
 struct peer {
     struct service *service;
     struct rpc_conn *conn;
@@ -107,7 +107,7 @@ static void watch_conn(struct service *service, struct rpc_conn *conn)
         return;
     }
     struct peer *peer = calloc(1, sizeof(*peer));
-    if (peer != NULL) { /* without it the server's silence will tell */
+    if (peer != NULL) { /* without it, the heartbeat timeout notices the close */
         peer->service = service;
         peer->conn = conn;
         rpc_conn_set_user(conn, peer);
@@ -153,7 +153,7 @@ void service_on_close(void *arg, struct rpc_conn *conn)
 
 /* ---- life ---------------------------------------------------------------------------------- */
 
-/* A rebuilt database has no events yet: this is its first start. */
+/* Logs the rebuild once: a rebuilt database without events is on its first start. */
 static void tell_rebuilt(struct service *service)
 {
     struct event event;
@@ -176,15 +176,15 @@ static void begin_registry(struct service *service)
         registry_lead(&service->registry);
         memset(known, 0, sizeof(*known));
         service->parts.registry = NULL;
-        /* Where replicas were it knows; what they have become since, or are in the middle of, only
-         * once they report to it. */
+        /* The shadow knew where replicas were, but not their current state or unfinished writes:
+         * that needs a new report. */
         for (size_t i = 0; i < service->registry.count; i++) {
             service->unheard[service->registry.servers[i]->slot] = true;
         }
     }
 }
 
-/* What cannot fail. */
+/* The part of the setup that cannot fail. */
 static void begin(struct service *service, const struct service_parts *parts)
 {
     service->parts = *parts;
@@ -197,7 +197,7 @@ static void begin(struct service *service, const struct service_parts *parts)
     service_backup_init(service);
 }
 
-/* The parts that have timers, as far as they were begun. */
+/* Stops the parts that have timers; safe if some were never started. */
 static void stop_timed(struct service *service)
 {
     loop_timer_release(&service->tick);
@@ -263,7 +263,7 @@ enum gfs_err service_new(const struct service_parts *parts, struct service **ret
         err = service_tell_init(service);
     }
     if (err == GFS_OK) {
-        err = service_maintain_init(service); /* last: its first tick looks after all the others */
+        err = service_maintain_init(service); /* last: its first tick uses all the others */
     }
     if (err != GFS_OK) {
         stop_timed(service); /* in a group the loop goes on for a while */

@@ -1,6 +1,6 @@
 /*
- * What the master does by the clock, every TICK_MS: chunkservers that fell silent, leases that ran
- * out, files removed or abandoned, chunks to be deleted, counting of replicas. Always in slices.
+ * The master's periodic work, every TICK_MS: silent chunkservers, expired leases, removed or
+ * abandoned files, chunks to delete, replica counts. Always in slices.
  */
 #include <stdlib.h>
 
@@ -81,8 +81,8 @@ static void send_deletes(struct service *service, const struct registry_server *
     rpc_call(server->link, &args);
 }
 
-/* Hands the chunk to the lists of the servers that hold it; servers that are down report it as
- * unknown when they come back. False: a list is full. */
+/* Queues the chunk for deletion on the servers that hold it. Servers that are down report it when
+ * they return, and it is then unknown. False: a queue is full. */
 static bool collect_chunk(struct service *service, struct chunk *chunk)
 {
     struct chunkmap *map = ns_chunkmap(service->parts.ns);
@@ -100,15 +100,16 @@ static bool collect_chunk(struct service *service, struct chunk *chunk)
     return true;
 }
 
-/* Later than now: the clock was ahead, and nobody knows by how much. */
+/* True if the delay has passed. A release time in the future counts too: the clock was ahead by an
+ * unknown amount. */
 static bool is_over(const struct service *service, const struct chunk *chunk)
 {
     int64_t age_s = service_wall_ms() / 1000 - (int64_t)chunk->released_s;
     return age_s < 0 || age_s > (int64_t)service->parts.options->collect_delay_s;
 }
 
-/* The delay is for those who still read a file that went without being asked to go at once; nothing
- * else depends on it. Returns how many. */
+/* The delay only serves clients still reading a file that was removed without asking for immediate
+ * deletion; nothing else depends on it. Returns the number of chunks collected. */
 static uint64_t collect_queue(struct service *service, enum chunk_queue queue, uint64_t max)
 {
     uint64_t done = 0;

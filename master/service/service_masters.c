@@ -1,4 +1,4 @@
-/* service_masters: the only master, as one of a list of masters. */
+/* service_masters: MASTERS requests to a single master, which answers as a group of one. */
 #include "group.pb-c.h"
 #include "service_impl.h"
 

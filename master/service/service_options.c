@@ -1,8 +1,8 @@
 /*
- * Options that change while the master runs. What was set is a key of the journal, so that it holds
- * after a restart, over command line and file, until it is unset. A value counts at once; the
- * answer waits until it is durable. One that this program does not take any more is left out at
- * start.
+ * Options that change while the master runs. A value that is set is stored in the journal, so it
+ * survives restarts and overrides the command line and the file until it is unset. It takes effect
+ * at once; the reply waits until it is durable. A stored value that this program no longer accepts
+ * is skipped at startup.
  */
 #include <stdatomic.h>
 #include <stdio.h>
@@ -41,7 +41,7 @@ const struct config_program master_options_program = {
 };
 
 struct service_set_options {
-    struct master_options started; /* what unset goes back to; texts are those of parts.options */
+    struct master_options started; /* restored by unset; shares strings with parts.options */
     bool set[OPTIONS_COUNT];
 };
 
@@ -178,7 +178,7 @@ static void fill_set_reply(struct op *op, const char *before, const char *value)
     }
 }
 
-/* Those that can be set, for who asks for another. */
+/* Lists the options that can be set, for the error about one that cannot. */
 static void name_live(char *ret_text, size_t text_bytes)
 {
     size_t len = 0;
@@ -251,7 +251,7 @@ void service_set_option(struct service *service, struct rpc_request *take_reques
     service_event(service, EVENT_OPTION_SET, "name=%s value=%s before=%s%s", option->name, value,
                   before, msg->unset ? " unset=true" : "");
     struct op *op = op_new(service, take_request);
-    if (op == NULL) { /* answered BUSY, and tried again: what was set is kept all the same */
+    if (op == NULL) { /* answered BUSY, so the client retries; save the value anyway */
         journal_append(service->parts.journal, &service->changes, NULL);
         return;
     }
