@@ -7,11 +7,11 @@
  * per `struct gfs`, installs no signal handlers and writes nothing to stdout or stderr.
  *
  * Errors: every fallible function returns an enum gfs_err; outputs (`ret_...`) are untouched on
- * failure. gfs_last_error() gives one line about this thread's last failure: what, on which path
- * or server. Paths are absolute byte strings, components of at most 255 bytes, 4096 in all.
+ * failure. gfs_last_error() gives one line about this thread's last failure: what failed, on which
+ * path or server. Paths are absolute byte strings, components of at most 255 bytes, 4096 in all.
  *
- * Durability: what gfs_sync or gfs_close acknowledged is on stable storage of every replica
- * counted. What was written and not yet acknowledged may be lost with the process.
+ * Durability: data acknowledged by gfs_sync or gfs_close is on stable storage on every replica that
+ * counts as current. Unacknowledged writes may be lost if the process dies.
  */
 #ifndef GFS_H
 #define GFS_H
@@ -32,48 +32,47 @@ struct gfs_dir;  /* an open directory listing */
 
 /* All fields 0 or NULL mean the default. Zero the struct first. */
 struct gfs_options {
-    uint32_t timeout_ms;   /* for one call to give up, default 30000; data calls: per request */
+    uint32_t timeout_ms;   /* a call's deadline, default 30000; data calls: per request */
     uint32_t write_window; /* mutations in flight per file, default 4, at most 64 */
-    /* Read requests in flight per file, default 4, at most 64. A long read has twice as many where
-     * these take less than 20 ms. */
+    /* Read requests in flight per file, default 4, at most 64. A long read uses twice as many if
+     * they complete within 20 ms. */
     uint32_t read_window;
-    uint32_t request_bytes; /* of one data request: a power of two, 64 KiB to 4 MiB; 1 MiB */
-    /* When a chunkserver that does not answer is given up for another, default 5000; one that does
-     * not answer a ping either, after 800 at most. */
+    uint32_t request_bytes; /* per data request: a power of two, 64 KiB to 4 MiB; default 1 MiB */
+    /* How long to wait for a chunkserver before trying another, default 5000; at most 800 if it
+     * does not answer a ping either. */
     uint32_t server_timeout_ms;
-    /* Of this host: replicas there are read first, after those on the host itself. NULL: $GFS_RACK,
-     * or none. */
+    /* This host's rack: its replicas are preferred for reads, after local ones. NULL: $GFS_RACK, or
+     * none. */
     const char *rack;
     /*
      * Every read asks the master where the chunk is: reads and writes of a region are then
-     * linearizable. Without it what the master said is believed for a second, and a reader that is
-     * still connected to a chunkserver which the master has cut out may for that long read what the
-     * bytes were before.
+     * linearizable. Otherwise chunk locations are cached for a second, during which a reader may
+     * get stale data from a chunkserver that the master has dropped from the chunk.
      */
     bool fresh_reads;
     /*
-     * Ms since the epoch, 0: now. Stat, listings, gfs_open for reading and what rests on them show
-     * the names of that moment: what was removed, replaced or moved since is found where it was
-     * then. Attributes are those of now. A file that was written to since is not opened, with
-     * CHANGED: older bytes are not kept, but of files that were replaced. INVAL: longer ago than
-     * the master's option trash_s (a directory's policy may differ), or still to come. Calls that
-     * change something change the present; opening for writing is INVAL.
+     * View the namespace as of this time, in ms since the epoch; 0: now. Stat, listings, gfs_open
+     * for reading and calls built on them find files where they were then, even if removed,
+     * replaced or moved since. Attributes are the current ones. Opening a file written to since
+     * fails with CHANGED: old contents are kept only for replaced files. INVAL: the time is in the
+     * future, or longer ago than the master's option trash_s (a directory's policy may differ).
+     * Mutations apply to the present; opening for writing is INVAL.
      */
     int64_t at_ms;
-    /* Chunkservers to read from first, "host:port,host:port" as gfs_servers has them; NULL:
+    /* Chunkservers to read from first, "host:port,host:port" as gfs_servers lists them; NULL:
      * $GFS_NEAR, else those on this host. */
     const char *near;
     /*
-     * Masters that follow may answer what is read, so that a group's leader is spared, and reads go
-     * on while none is elected: as things were at most shadow_age_ms ago, 0: 5000
-     * (gfs_shadow_age_ms tells). This is for gfs_stat, listings, gfs_chunks and gfs_open to read
-     * with what rests on it; all other calls ask who leads, and opening for writing is INVAL. One
-     * that is further behind does not answer: if nobody leads either, that is the error, BEHIND.
-     * Not with at_ms, nor fresh_reads.
+     * Let follower masters serve reads, to offload the leader and to keep reading during an
+     * election. Replies are at most shadow_age_ms stale, 0: 5000 (see gfs_shadow_age_ms). Applies
+     * to gfs_stat, listings, gfs_chunks, gfs_open for reading and calls built on them; all other
+     * calls go to the leader, and opening for writing is INVAL. A follower that lags more refuses;
+     * if there is no leader either, the call fails with BEHIND. Cannot be combined with at_ms or
+     * fresh_reads.
      */
     bool shadow_reads;
     uint32_t shadow_age_ms;
-    /* The file that proves who we are, to a cluster that asks for it (docs/security.md). NULL:
+    /* The credential file, for a cluster that requires authentication (docs/security.md). NULL:
      * $GFS_CREDENTIAL, else ~/.gfs/credential or /etc/gfs/credential if it is there; "": none. */
     const char *credential;
 };
@@ -118,15 +117,15 @@ enum gfs_open_flags {
 };
 
 struct gfs_create_options {
-    uint64_t expected_bytes;   /* if known: too much for a quota fails at once */
+    uint64_t expected_bytes;   /* if known: fails at once if it exceeds a quota */
     uint32_t goal;             /* 0: the directory's */
     uint32_t chunk_size_bytes; /* 0: default; else a power of two, 1 MiB to 1 GiB */
     uint32_t mode;             /* 0: 0644; see also GFS_MODE_LINK */
 };
 
 /*
- * A symbolic link is a file whose bytes are its target, made with GFS_MODE_LINK | 0777. It is kept
- * for those who copy trees: its mode tells, and no call follows it.
+ * A symbolic link is a file whose bytes are its target, made with GFS_MODE_LINK | 0777. It exists
+ * so that trees can be copied: only its mode marks it, and no call follows it.
  */
 #define GFS_MODE_LINK     0120000u
 #define GFS_IS_LINK(mode) (((mode)&0170000u) == GFS_MODE_LINK)
@@ -154,7 +153,7 @@ enum gfs_replica_state {
     GFS_REPLICA_STALE = 1,
     GFS_REPLICA_CORRUPT = 2,
     GFS_REPLICA_MISSING = 3,
-    GFS_REPLICA_INCOMING = 4, /* a copy in the making */
+    GFS_REPLICA_INCOMING = 4, /* being copied */
 };
 
 struct gfs_replica {
@@ -181,12 +180,12 @@ enum gfs_server_duty {
 
 /* How far a drain has come. */
 struct gfs_drain_info {
-    bool counted;    /* the rest is known */
+    bool counted;    /* the other fields are valid */
     bool drained;    /* nothing is left */
     uint64_t chunks; /* left */
     uint64_t bytes;
     uint64_t open_chunks;    /* being written */
-    uint64_t blocked_chunks; /* of those left: no other server can take a replica more */
+    uint64_t blocked_chunks; /* remaining chunks that no other server can take */
     uint64_t eta_ms;         /* UINT64_MAX: not known */
 };
 
@@ -195,7 +194,7 @@ struct gfs_server_info {
     char addr[64];
     char rack[64];
     char labels[72];   /* "a,b" */
-    char data_log[16]; /* medium of its new data: "leveldb", "segment"; "": not known */
+    char data_log[16]; /* backend for new data: "leveldb", "segment"; "": not known */
     bool up;
     bool read_only;
     bool hangs; /* its disk does not answer */
@@ -206,33 +205,33 @@ struct gfs_server_info {
     enum gfs_server_duty duty;
     uint64_t maintenance_left_ms;
     struct gfs_drain_info drain; /* DRAINING */
-    bool slow;                   /* for long: kept from new chunks and from being primary */
-    uint32_t read_us;            /* what they took lately, on average; 0: there were none */
+    bool slow;                   /* persistently: avoided for new chunks and as primary */
+    uint32_t read_us;            /* recent mean latency; 0: no requests */
     uint32_t commit_us;
-    char failing[96]; /* why its disk is no good, "" when it is good */
-    char why[200];    /* what keeps it from being as it should be, "" when nothing does */
+    char failing[96]; /* why its disk is failing; "": it is healthy */
+    char why[200];    /* what is wrong with the server; "": nothing */
 };
 
 /*
- * Connects to the master at "host:port" (NULL: $GFS_MASTER, else 127.0.0.1:7400). Where several
- * masters share the work, all of them, "a:7400,b:7400,c:7400", 9 at most: who of them leads is
- * found out, now and after each failure, and a call goes on with it within its time. opts may be
- * NULL. Fails with CONN or TIMEOUT when no master answers within timeout_ms; a connection that is
- * refused is tried again for 5 s at most, since a person may be waiting. Free with gfs_disconnect,
- * after every file and directory of it is closed.
+ * Connects to the master at "host:port" (NULL: $GFS_MASTER, else 127.0.0.1:7400). For a group of
+ * masters list them all, "a:7400,b:7400,c:7400", 9 at most: the leader is found now and after each
+ * failure, and calls fail over to it within their timeout. opts may be NULL. Fails with CONN or
+ * TIMEOUT when no master answers within timeout_ms; a connection that is refused is tried again for
+ * 5 s at most, since a person may be waiting. Free with gfs_disconnect, after every file and
+ * directory of it is closed.
  */
 GFS_API enum gfs_err gfs_connect(const char *master, const struct gfs_options *opts,
                                  struct gfs **ret_fs) GFS_MUST_CHECK;
 GFS_API void gfs_disconnect(struct gfs *fs);
-/* Which addresses of several are of no use, one line, "" when all are: not addresses, names that
- * cannot be resolved, masters of another cluster, dead addresses that the group does not have.
- * A master that is down is none of them. */
+/* One line naming the unusable entries of the master list, "" if there are none: malformed
+ * addresses, names that do not resolve, masters of another cluster, dead addresses that are not in
+ * the group. A member that is merely down is not listed. */
 GFS_API const char *gfs_connect_note(const struct gfs *fs);
 
-/* When the credential in use ends, in ms since the epoch; 0: there is none. */
+/* When the credential in use expires, in ms since the epoch; 0: there is none. */
 GFS_API int64_t gfs_credential_end_ms(const struct gfs *fs);
 
-/* With shadow_reads: how old the oldest answer of a master that follows was so far; 0: none did. */
+/* With shadow_reads: the age of the stalest reply from a follower so far; 0: none replied. */
 GFS_API uint32_t gfs_shadow_age_ms(const struct gfs *fs);
 
 /* flags: enum gfs_open_flags. create_opts may be NULL; used only when the file is made. */
@@ -259,8 +258,8 @@ struct gfs_range {
 };
 /*
  * gfs_pread of many ranges, with the requests of up to 64 under way at once: for small reads at
- * many places. ret_lens_bytes[i] is what came of ranges[i]. On an error none are set: at least one
- * range could not be read, and gfs_pread tells which.
+ * many places. ret_lens_bytes[i] is the number of bytes read for ranges[i]. On an error none are
+ * set: at least one range could not be read, and gfs_pread tells which.
  */
 GFS_API enum gfs_err gfs_pread_many(struct gfs_file *file, const struct gfs_range *ranges,
                                     size_t count, size_t *ret_lens_bytes) GFS_MUST_CHECK;
@@ -276,9 +275,9 @@ GFS_API enum gfs_err gfs_pwrite(struct gfs_file *file, uint64_t offset, const vo
 /* Waits until all that was written is durable on every replica and the master knows the length. */
 GFS_API enum gfs_err gfs_sync(struct gfs_file *file) GFS_MUST_CHECK;
 /*
- * gfs_sync, then publishes an ATOMIC file, then frees `file` whatever the result. NULL is OK.
- * When it fails, an ATOMIC file was not published. QUOTA: the file would be too much for a quota;
- * of one that is not ATOMIC, what was acknowledged before stays.
+ * gfs_sync, then publishes an ATOMIC file, then frees `file` whatever the result. NULL is OK. When
+ * it fails, an ATOMIC file was not published. QUOTA: the file would exceed a quota; a file that is
+ * not ATOMIC keeps the data acknowledged earlier.
  */
 GFS_API enum gfs_err gfs_close(struct gfs_file *file) GFS_MUST_CHECK;
 /* Frees `file` without syncing; an ATOMIC file is dropped. NULL is fine. */
@@ -291,9 +290,9 @@ GFS_API enum gfs_err gfs_fstat(struct gfs_file *file, struct gfs_attr *ret_attr)
 GFS_API enum gfs_err gfs_stat(struct gfs *fs, const char *path,
                               struct gfs_attr *ret_attr) GFS_MUST_CHECK;
 /*
- * gfs_stat of `count` paths with the requests pipelined: one round trip for many. ret_errs[i] tells
- * of paths[i]; ret_attrs[i] is set where that is GFS_OK. Returns GFS_OK when all are, else one of
- * the errors.
+ * gfs_stat of `count` paths with the requests pipelined: one round trip for many. ret_errs[i] is
+ * the result for paths[i]; ret_attrs[i] is set where that is GFS_OK. Returns GFS_OK when all are,
+ * else one of the errors.
  */
 GFS_API enum gfs_err gfs_stat_many(struct gfs *fs, const char *const *paths, size_t count,
                                    struct gfs_attr *ret_attrs,
@@ -327,74 +326,72 @@ GFS_API enum gfs_err gfs_rename(struct gfs *fs, const char *from, const char *to
 GFS_API enum gfs_err gfs_rename_new(struct gfs *fs, const char *from,
                                     const char *to) GFS_MUST_CHECK;
 /*
- * Files that are open for writing go on: what they write later beyond the new end makes the file
- * longer again, with zeros between. What they wrote before and did not sync is gone where it lay
- * beyond the new end, unless it was still on its way: then it counts as written after the
- * truncation. One thing fails their sync: a truncation to an end within a hole, when bytes between
- * the hole's begin and the new end were written and not synced.
+ * Open writers continue: a later write beyond the new end extends the file again, with zeros
+ * between. Their unsynced data beyond the new end is discarded, unless it was still in flight: then
+ * it counts as written after the truncation. Their sync fails in one case only: the new end is
+ * inside a hole, and they have unsynced data between the start of the hole and the new end.
  */
 GFS_API enum gfs_err gfs_truncate(struct gfs *fs, const char *path,
                                   uint64_t size_bytes) GFS_MUST_CHECK;
 /* mtime_ms 0: now. */
 GFS_API enum gfs_err gfs_set_mtime(struct gfs *fs, const char *path,
                                    int64_t mtime_ms) GFS_MUST_CHECK;
-/* Permission bits, 07777 at most. They decide who may do what where the cluster asks for
- * credentials. */
+/* Permission bits, 07777 at most. They are enforced if the cluster requires credentials. */
 GFS_API enum gfs_err gfs_set_mode(struct gfs *fs, const char *path, uint32_t mode) GFS_MUST_CHECK;
-/* The bits of keep stay as they are, of the others those of mode are set; recursive: of all below.
- * ret_changed: files and directories, may be NULL. Bits within GFS_MODE_X go only to directories
- * and to files that somebody may execute. */
+/* Bits in `keep` are unchanged, all others are taken from `mode`. recursive: the whole tree.
+ * ret_changed, which may be NULL, counts files and directories. Bits within GFS_MODE_X go only to
+ * directories and to files that somebody may execute. */
 #define GFS_MODE_X(bits) ((uint32_t)(bits) << 16)
 GFS_API enum gfs_err gfs_change_mode(struct gfs *fs, const char *path, uint32_t mode, uint32_t keep,
                                      bool recursive, uint64_t *ret_changed) GFS_MUST_CHECK;
-/* A file belongs to whoever made it, by their numbers there. */
-#define GFS_OWNER_KEEP UINT32_MAX /* as it is */
+/* A new file gets its creator's numeric uid and gid. */
+#define GFS_OWNER_KEEP UINT32_MAX /* leave unchanged */
 GFS_API enum gfs_err gfs_set_owner(struct gfs *fs, const char *path, uint32_t uid, uint32_t gid,
                                    bool recursive, uint64_t *ret_changed) GFS_MUST_CHECK;
 /*
- * Access control lists, as acl(5) has them: rights of more users and groups than the owner's.
- * gfs_get_acl tells all entries, those that the permission bits stand for too; free *ret_entries
- * with gfs_free.
+ * Access control lists, as in acl(5): rights for additional users and groups. gfs_get_acl returns
+ * all entries, including those equivalent to the permission bits; free *ret_entries with gfs_free.
  */
 enum gfs_acl_kind {
     GFS_ACL_OWNER = 0x01,
     GFS_ACL_USER = 0x02,
     GFS_ACL_GROUP = 0x04, /* the owning one */
     GFS_ACL_NAMED_GROUP = 0x08,
-    GFS_ACL_MASK = 0x10, /* the most that users and groups other than the owner may */
+    GFS_ACL_MASK = 0x10, /* upper limit for named users and all groups */
     GFS_ACL_OTHER = 0x20,
 };
-#define GFS_ACL_REMOVE 8u /* instead of rights, of a change: the entry goes; with kind 0 all do */
+#define GFS_ACL_REMOVE 8u /* as `rights` of a change: remove the entry; kind 0: remove all */
 struct gfs_acl_entry {
     uint32_t kind;   /* enum gfs_acl_kind */
     uint32_t id;     /* of USER and NAMED_GROUP */
     uint32_t rights; /* read 4, write 2, execute or search 1 */
-    bool is_default; /* of a directory: what is made in it begins with this */
+    bool is_default; /* directories only: inherited by new children */
 };
 GFS_API enum gfs_err gfs_get_acl(struct gfs *fs, const char *path,
                                  struct gfs_acl_entry **ret_entries,
                                  size_t *ret_count) GFS_MUST_CHECK;
-/* In this order, 1 to 40 of them; a mask that none of them sets is made to fit. recursive and
+/* Applies 1 to 40 changes in order; the mask is recomputed unless a change sets it. recursive and
  * ret_changed: as with gfs_change_mode. TOO_LARGE: more than 16 users and groups. */
 GFS_API enum gfs_err gfs_change_acl(struct gfs *fs, const char *path,
                                     const struct gfs_acl_entry *changes, size_t count,
                                     bool recursive, uint64_t *ret_changed) GFS_MUST_CHECK;
-/* Replicas wanted, 1 to 16; of a directory: of what is made in it later; recursive: of all below.
- */
+/* Sets the number of replicas, 1 to 16; on a directory, for files created in it later. recursive:
+ * the whole tree. */
 GFS_API enum gfs_err gfs_set_goal(struct gfs *fs, const char *path, uint32_t goal, bool recursive,
                                   uint64_t *ret_changed) GFS_MUST_CHECK;
 /*
  * A copy of a file, or of a directory with all below it, at `to`, which must not exist: EXISTS;
  * inside `from`: LOOP. Instant: the chunks are shared until either side writes to them, and then
- * index entries are copied, not data. What gfs_sync acknowledged before is in it (GFS paper 3.4).
+ * index entries are copied, not data. It includes all data that gfs_sync acknowledged earlier (GFS
+ * paper 3.4).
  */
 GFS_API enum gfs_err gfs_snapshot(struct gfs *fs, const char *from, const char *to) GFS_MUST_CHECK;
 
 /* ---- records (GFS paper 3.3, but exactly once) ---- */
 /*
  * Appends a record, atomically, at an offset that the service chooses: any number of producers may
- * append to one file. Retries inside are recognized: each record is in the file once. When it
- * returns GFS_OK the record is on stable storage of every replica counted and visible to every
+ * append to one file. Internal retries are deduplicated: each record is in the file once. When it
+ * returns GFS_OK the record is on stable storage on every current replica and visible to every
  * reader. *ret_offset (may be NULL) is where the record begins: gfs_read_record takes it. TOO_LARGE
  * above gfs_record_max. After any other error (QUOTA: no room below a quota) the record may or may
  * not be in the file, once. The file is open for WRITE, not ATOMIC. Thread-safe; appends of one
@@ -407,23 +404,24 @@ struct gfs_record {
     size_t len_bytes;
 };
 /* gfs_append of many, with several in flight; in no promised order. ret_offsets may be NULL. On an
- * error any of them may or may not be in the file; *ret_done (may be NULL) of the first are. */
+ * error any of them may or may not be in the file; the first *ret_done (may be NULL) certainly
+ * are. */
 GFS_API enum gfs_err gfs_append_many(struct gfs_file *file, const struct gfs_record *records,
                                      size_t count, uint64_t *ret_offsets,
                                      size_t *ret_done) GFS_MUST_CHECK;
 /* The largest record the file takes: a quarter of a chunk, 16 MiB at most, less its header. */
 GFS_API size_t gfs_record_max(const struct gfs_file *file);
 /*
- * Reads the record at *offset, or the next one behind padding, into a buffer of the library that is
- * valid until the file's next gfs_read_record; *offset moves behind it. At the end of the file
+ * Reads the record at *offset, or the next one after padding, into a buffer of the library that is
+ * valid until the file's next gfs_read_record; *offset moves past it. At the end of the file
  * *ret_record is NULL. BAD_RECORD: bytes that are neither record nor padding: the file was not
- * (only) appended to, or *offset is not where a record begins. One thread at a time a file.
+ * (only) appended to, or *offset is not where a record begins. Only one thread at a time per file.
  */
 GFS_API enum gfs_err gfs_read_record(struct gfs_file *file, uint64_t *offset,
                                      const void **ret_record, size_t *ret_len_bytes) GFS_MUST_CHECK;
 /*
  * Waits, without polling, until the file is longer than `offset`, at most timeout_ms. *ret_size is
- * its size then. TIMEOUT: it is not. STALE_HANDLE: it was removed.
+ * its size then. TIMEOUT: it did not grow that far. STALE_HANDLE: it was removed.
  */
 GFS_API enum gfs_err gfs_wait(struct gfs_file *file, uint64_t offset, uint32_t timeout_ms,
                               uint64_t *ret_size_bytes) GFS_MUST_CHECK;
@@ -439,7 +437,7 @@ struct gfs_scrub {
     uint64_t bad_chunks; /* found in this pass; their repair has begun */
     uint64_t passes;     /* ended since the server started */
 };
-/* Starts (start) a scrub of all chunks of the chunkserver at "host:port", or asks how it stands. */
+/* Returns the scrub status of the chunkserver at "host:port"; `start` begins a full scrub. */
 GFS_API enum gfs_err gfs_scrub_server(struct gfs *fs, const char *server, bool start,
                                       struct gfs_scrub *ret_scrub) GFS_MUST_CHECK;
 /* Has every replica of every chunk of a file read and checked now. *ret_bad: replicas that are bad,
@@ -447,7 +445,7 @@ GFS_API enum gfs_err gfs_scrub_server(struct gfs *fs, const char *server, bool s
 GFS_API enum gfs_err gfs_scrub_file(struct gfs *fs, const char *path, uint64_t *ret_replicas,
                                     uint64_t *ret_bad) GFS_MUST_CHECK;
 
-/* Who the cluster takes us for. */
+/* Our identity as the cluster sees it. */
 #define GFS_GIDS_MAX 32
 struct gfs_identity {
     char name[80];
@@ -456,18 +454,18 @@ struct gfs_identity {
     char groups[256]; /* "a,b" */
     uint32_t uid;
     uint32_t gid_count;
-    uint32_t gids[GFS_GIDS_MAX]; /* the first is that of new files */
-    bool is_squashed; /* an administrator, but nobody from here: the master's option root_squash */
+    uint32_t gids[GFS_GIDS_MAX]; /* the first is given to new files */
+    bool is_squashed; /* an administrator demoted here by the master's option root_squash */
 };
 GFS_API enum gfs_err gfs_whoami(struct gfs *fs, struct gfs_identity *ret_identity) GFS_MUST_CHECK;
 /* What a user may do with a path: find, read, write, remove and own it. */
 struct gfs_right {
     char name[16];
     bool is_allowed;
-    char why[512]; /* not */
+    char why[512]; /* the reason, if not allowed */
 };
-/* who: only uid, gid_count and gids count; NULL: ourselves. Of others administrators may ask: PERM.
- * *ret_rights: free it with gfs_free. */
+/* who: only uid, gid_count and gids count; NULL: ourselves. Only administrators may ask about
+ * others, else PERM. *ret_rights: free it with gfs_free. */
 GFS_API enum gfs_err gfs_access(struct gfs *fs, const char *path, const struct gfs_identity *who,
                                 struct gfs_right **ret_rights, size_t *ret_count) GFS_MUST_CHECK;
 GFS_API enum gfs_err gfs_statfs(struct gfs *fs, struct gfs_statfs *ret_statfs) GFS_MUST_CHECK;
@@ -482,30 +480,30 @@ GFS_API enum gfs_err gfs_chunks(struct gfs *fs, const char *path,
 /* All chunkservers the master knows. Free *ret_servers with gfs_free. */
 GFS_API enum gfs_err gfs_servers(struct gfs *fs, struct gfs_server_info **ret_servers,
                                  size_t *ret_count) GFS_MUST_CHECK;
-/* For people: a line for the master and each chunkserver that serves peers without a credential, or
- * whose own ends within 30 days, and for each chunkserver whose clock is more than an hour off the
- * master's; "": there is none. Free *ret_text with gfs_free. */
+/* Warnings for people, one per line: a master or chunkserver that serves peers without a credential
+ * or whose own credential expires within 30 days, and a chunkserver whose clock is more than an
+ * hour off the master's; "": none. Free *ret_text with gfs_free. */
 GFS_API enum gfs_err gfs_server_warnings(struct gfs *fs, char **ret_text) GFS_MUST_CHECK;
 
-/* ---- what this program has asked for ---- */
+/* ---- request statistics ---- */
 #define GFS_LATENCY_STEPS 11
 struct gfs_request_stats {
-    char name[32];  /* of the request, as masters and chunkservers have it in their metrics */
-    uint64_t count; /* that ended */
+    char name[32];  /* the request type, as named in the servers' metrics */
+    uint64_t count; /* completed */
     uint64_t failed;
-    uint64_t sent_bytes, received_bytes; /* of files */
+    uint64_t sent_bytes, received_bytes; /* file data */
     uint64_t took_us;                    /* in all */
-    /* How many took at most 0.1, 0.3, 1, 3, 10, 30, 100, 300 ms, 1, 3, 10 s, each without those of
-     * the step before. */
+    /* Latency histogram, not cumulative, with upper bounds 0.1, 0.3, 1, 3, 10, 30, 100, 300 ms, 1,
+     * 3, 10 s. */
     uint64_t took[GFS_LATENCY_STEPS];
 };
 struct gfs_stats {
-    uint64_t retries; /* after a failure that may pass */
+    uint64_t retries; /* after transient failures */
     uint64_t hedges;  /* reads that were slow: another replica was asked as well */
     struct gfs_request_stats *requests;
     size_t request_count;
 };
-/* Of one connection, since it was made. Free *ret_stats, and all with it, with gfs_free. */
+/* Statistics since gfs_connect. *ret_stats is one allocation; free it with gfs_free. */
 GFS_API enum gfs_err gfs_stats(struct gfs *fs, struct gfs_stats **ret_stats) GFS_MUST_CHECK;
 
 /* One line about the calling thread's last failure, never NULL; valid until its next gfs call. */

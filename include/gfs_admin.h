@@ -1,7 +1,6 @@
 /*
- * libgfs for operators: backup, repair, policies, what is wanted of chunkservers, options, events,
- * the trash. A part of gfs.h, whose rules of errors, threads and ownership hold here too: include
- * that.
+ * libgfs for operators: backup, repair, policies, chunkserver management, options, events, the
+ * trash. Include gfs.h, not this file; its rules for errors, threads and ownership apply here too.
  */
 #ifndef GFS_ADMIN_H
 #define GFS_ADMIN_H
@@ -15,10 +14,10 @@ extern "C" {
 #endif
 
 /* ---- the master's metadata as a whole ---- */
-struct gfs_backup; /* a backup under way, of the moment of its first read */
+struct gfs_backup; /* a backup in progress: the state as of its first read */
 GFS_API enum gfs_err gfs_backup_open(struct gfs *fs, struct gfs_backup **ret_backup) GFS_MUST_CHECK;
-/* The next bytes of what gfs-master --restore takes, valid until the next call; *ret_len 0: that
- * was all. After an error the backup is lost: begin another. */
+/* The next bytes of the image for gfs-master --restore, valid until the next call; length 0 at the
+ * end. After an error the backup is lost: begin another. */
 GFS_API enum gfs_err gfs_backup_read(struct gfs_backup *backup, const void **ret_data,
                                      size_t *ret_len_bytes) GFS_MUST_CHECK;
 GFS_API void gfs_backup_close(struct gfs_backup *backup); /* NULL is fine */
@@ -29,33 +28,33 @@ enum gfs_origin {
     GFS_ORIGIN_CHUNKSERVERS = 2,
 };
 struct gfs_orphans {
-    bool kept;         /* after a loss: they may be of files that the master does not know */
-    uint64_t replicas; /* of chunks that no file has, as far as they were reported */
+    bool kept;         /* after metadata loss: they may belong to forgotten files */
+    uint64_t replicas; /* reported replicas of chunks that belong to no file */
     uint32_t origin;   /* enum gfs_origin: where the namespace comes from */
-    int64_t as_of_ms;  /* when it was like that */
+    int64_t as_of_ms;  /* the time of that namespace's state */
 };
 struct gfs_rebuild {
-    uint64_t told;    /* records of the namespace, to chunkservers, since the master's start */
-    uint64_t waiting; /* records that are still to be told */
-    bool pass;        /* some server is being told all of them */
-    bool rebuilding;  /* the master asks chunkservers what they were told: the rest is of that */
+    uint64_t told;    /* namespace records sent to chunkservers since master start */
+    uint64_t waiting; /* records still to be sent */
+    bool pass;        /* some server is being sent all records */
+    bool rebuilding;  /* the master is collecting the records; progress is below */
     uint32_t servers;
-    uint32_t servers_done; /* that have said all they know */
+    uint32_t servers_done; /* that have returned all their records */
     uint64_t facts;
     uint64_t replicas;
 };
-/* What chunkservers have been told for the day that the master's directory is lost, or how far a
- * rebuild is. go: a rebuild waits for no more servers. */
+/* Status of the namespace copy that chunkservers keep in case the master's directory is lost, or of
+ * a rebuild from it. go: the rebuild stops waiting for more servers. */
 GFS_API enum gfs_err gfs_rebuild(struct gfs *fs, bool go,
                                  struct gfs_rebuild *ret_rebuild) GFS_MUST_CHECK;
-/* give_up: they are kept no longer. */
+/* Status of orphaned replicas. give_up: stop keeping them. */
 GFS_API enum gfs_err gfs_orphans(struct gfs *fs, bool give_up,
                                  struct gfs_orphans *ret_orphans) GFS_MUST_CHECK;
 GFS_API void gfs_free(void *memory);
 
 /* ---- repair -------------------------------------------------------------------------------- */
 struct gfs_repair_class {
-    const char *name; /* why: "last_copy", "two_copies", ... the gravest first */
+    const char *name; /* the reason: "last_copy", "two_copies", ...; most urgent first */
     uint64_t chunks;
     uint64_t bytes;   /* to be copied for them */
     uint64_t queued;  /* waiting for their turn */
@@ -87,16 +86,16 @@ struct gfs_repair {
     uint64_t copies_done, copies_failed, copies_dropped, superfluous_removed, bytes_copied;
     uint64_t source_rate, target_rate, cluster_rate; /* limits; 0: none */
 };
-/* What the master copies by itself. Free *ret_repair with gfs_free. */
+/* Status of automatic re-replication. Free *ret_repair with gfs_free. */
 GFS_API enum gfs_err gfs_repair_status(struct gfs *fs,
                                        struct gfs_repair **ret_repair) GFS_MUST_CHECK;
 
-/* ---- policies: what a directory says of the files in it ---- */
+/* ---- policies: a directory's settings for its files ---- */
 struct gfs_policy_value {
     const char *key; /* "goal", "chunk_size", ...: gfsctl policy --help lists them */
     uint64_t value;
     const char *word; /* of a label; else "" */
-    const char *from; /* the directory that says it; "": the cluster's default */
+    const char *from; /* the directory that sets it; "": the cluster's default */
 };
 struct gfs_policy_quota {
     const char *key;
@@ -104,71 +103,71 @@ struct gfs_policy_quota {
     uint64_t used;
     const char *from;
 };
-/* What a directory says and cannot be met now, in words. */
+/* A directory's setting that cannot be met now, described in words. */
 struct gfs_policy_fault {
     const char *path;
     const char *text;
 };
 struct gfs_policy {
-    const struct gfs_policy_value *values; /* keys for which nothing is said are left out */
+    const struct gfs_policy_value *values; /* unset keys are left out */
     size_t value_count;
-    const struct gfs_policy_quota *quotas; /* of the directory and of those above it: all hold */
+    const struct gfs_policy_quota *quotas; /* its own and its ancestors': all apply */
     size_t quota_count;
     uint64_t used_bytes;      /* below it: the sum of the files' lengths */
     uint64_t used_files;      /* files and directories */
-    const char *const *unmet; /* what the directory says and cannot be met now, in words */
+    const char *const *unmet; /* its settings that cannot be met now, in words */
     size_t unmet_count;
     /* gfs_policy_explain only: faults of all directories from here down, the first 200... */
     const struct gfs_policy_fault *faults;
     size_t fault_count;
-    /* ...and what below it was made when something else was said. */
-    bool counted;              /* all of it; false: there was no time */
+    /* ...and counts of files and chunks below it that do not match the current policy. */
+    bool counted;              /* the counts are complete; false: time ran out */
     uint64_t other_goal;       /* files */
     uint64_t other_chunk_size; /* files */
     uint64_t too_few_racks;    /* chunks with good replicas on fewer racks */
 };
-/* What holds for new files in a directory, or in that of a file, and what is used there. Free
- * *ret_policy with gfs_free. */
+/* The effective policy and the usage of a directory, or of a file's directory. Free *ret_policy
+ * with gfs_free. */
 GFS_API enum gfs_err gfs_policy_get(struct gfs *fs, const char *path,
                                     struct gfs_policy **ret_policy) GFS_MUST_CHECK;
-/* The same, after all below it was looked at: of many files it takes a while. */
+/* The same, but also scans the whole tree, which takes a while if it has many files. */
 GFS_API enum gfs_err gfs_policy_explain(struct gfs *fs, const char *path,
                                         struct gfs_policy **ret_policy) GFS_MUST_CHECK;
 struct gfs_policy_change {
     const char *key;
-    bool unset; /* as the directory above */
+    bool unset; /* inherit from the parent */
     uint64_t value;
     const char *word; /* of a label, instead of the value; else NULL */
 };
-/* Sets or unsets what a directory says, all or nothing. CANNOT_MEET: the cluster as it is could not
- * meet it, and `force` was not given. INVAL: no such key, or its value is out of range. */
+/* Sets or unsets a directory's policy keys, all or nothing. CANNOT_MEET: the cluster as it is could
+ * not meet it, and `force` was not given. INVAL: no such key, or its value is out of range. */
 GFS_API enum gfs_err gfs_policy_set(struct gfs *fs, const char *path,
                                     const struct gfs_policy_change *changes, size_t count,
                                     bool force) GFS_MUST_CHECK;
-/* ---- chunkservers: what operators want of them ---- */
+/* ---- chunkserver management ---- */
 /*
- * `server` is an id, the unique beginning of an id, or an address. NO_SUCH_SERVER; AMBIGUOUS:
- * several fit, gfs_last_error lists them. ret_server, the one that was meant, may be NULL. What is
- * done already is no error. All of it outlives restarts of the master.
+ * `server` is an id, a unique prefix of an id, or an address. Errors: NO_SUCH_SERVER; AMBIGUOUS if
+ * several match (gfs_last_error lists them). ret_server, the server that matched, may be NULL.
+ * These calls are idempotent, and their effect survives restarts of the master.
  */
 struct gfs_server_ref {
     char id[37]; /* UUID text */
     char addr[64];
 };
-/* Every replica goes to other servers, no new one comes. A maintenance ends by it. */
+/* Moves all its replicas to other servers and places no new ones on it. Ends any maintenance. */
 GFS_API enum gfs_err gfs_drain(struct gfs *fs, const char *server,
                                struct gfs_server_ref *ret_server) GFS_MUST_CHECK;
 GFS_API enum gfs_err gfs_undrain(struct gfs *fs, const char *server,
                                  struct gfs_server_ref *ret_server) GFS_MUST_CHECK;
-/* It will be away for so long: its replicas are waited for, nothing new is placed on it. UNSAFE:
- * chunks would have no replica on a server that is up and not in maintenance (force: all the same).
- * INVAL: it is being drained. */
+/* Announces a downtime of for_ms: the master waits for the server's replicas and places nothing new
+ * on it. UNSAFE: chunks would have no replica on a server that is up and not in maintenance (force
+ * overrides). INVAL: it is being drained. */
 GFS_API enum gfs_err gfs_maintenance(struct gfs *fs, const char *server, uint64_t for_ms,
                                      bool force, struct gfs_server_ref *ret_server) GFS_MUST_CHECK;
 GFS_API enum gfs_err gfs_end_maintenance(struct gfs *fs, const char *server,
                                          struct gfs_server_ref *ret_server) GFS_MUST_CHECK;
-/* One that is down leaves the list, nobody waits for its replicas any more. SERVER_UP; UNSAFE: it
- * has the only known replica of chunks (force: all the same). */
+/* Removes a dead server from the list; the master stops waiting for its replicas. SERVER_UP: it is
+ * not down. UNSAFE: it has the only known replica of some chunks (force overrides). */
 GFS_API enum gfs_err gfs_forget(struct gfs *fs, const char *server, bool force,
                                 struct gfs_server_ref *ret_server) GFS_MUST_CHECK;
 
@@ -182,7 +181,7 @@ enum gfs_option_source {
 struct gfs_option {
     char name[64];
     char value[320];
-    char start_value[320]; /* what it is again when unset */
+    char start_value[320]; /* restored when the option is unset */
     char range[64];        /* "1 to 16", or empty */
     char unit[32];
     char help[320];
@@ -197,7 +196,7 @@ struct gfs_option_change {
     char before[320];
 };
 /* Changes an option of the running master, durably. value NULL: back to what it was started with.
- * INVAL: no such option, not one that may change, or not a value of it. ret_change may be NULL. */
+ * INVAL: no such option, not changeable at run time, or a bad value. ret_change may be NULL. */
 GFS_API enum gfs_err gfs_set_option(struct gfs *fs, const char *name, const char *value,
                                     struct gfs_option_change *ret_change) GFS_MUST_CHECK;
 
@@ -205,20 +204,20 @@ GFS_API enum gfs_err gfs_set_option(struct gfs *fs, const char *name, const char
 struct gfs_master {
     uint64_t id; /* in its group; 0: the only one, or not known */
     char addr[64];
-    char role[16]; /* leader, follower, learner, candidate, new; of one that did not answer: what
-                    * it is in the group's log, "": nothing */
+    char role[16]; /* leader, follower, learner, candidate, new; if it did not answer: its role in
+                    * the group's log, or "" */
     uint64_t term;
-    uint64_t index;  /* of the last change that it has in its database */
-    uint64_t lag;    /* changes that it is behind the one that has most */
-    uint64_t age_ms; /* since it was heard of last */
+    uint64_t index;  /* of the last change applied to its database */
+    uint64_t lag;    /* changes behind the most advanced master */
+    uint64_t age_ms; /* since it was last heard from */
     char state[96];  /* "up", or why it did not answer */
 };
-/* Changes of a group of masters, one at a time; master: its address or, in 16 digits, its id.
- * INVAL, EXISTS, NOT_FOUND; CANNOT_MEET: of those who stay no majority answers; TIMEOUT: it has not
- * caught up yet, which may be asked again. */
+/* Membership changes, one at a time; master: an address or a 16-digit hex id. INVAL, EXISTS,
+ * NOT_FOUND; CANNOT_MEET: no majority of the remaining members answers; TIMEOUT: the new master has
+ * not caught up yet, and the call may be repeated. */
 GFS_API enum gfs_err gfs_master_add(struct gfs *fs, const char *master) GFS_MUST_CHECK;
 GFS_API enum gfs_err gfs_master_remove(struct gfs *fs, const char *master) GFS_MUST_CHECK;
-/* It leads from now on; NULL: whoever is fit, but not the one that does. */
+/* Transfers leadership to `master`; NULL: to the live follower with the least lag. */
 GFS_API enum gfs_err gfs_master_transfer(struct gfs *fs, const char *master) GFS_MUST_CHECK;
 /* Any master of a group answers. Free *ret_masters with gfs_free. */
 GFS_API enum gfs_err gfs_masters(struct gfs *fs, struct gfs_master **ret_masters,
@@ -242,15 +241,15 @@ GFS_API enum gfs_err gfs_events(struct gfs *fs, uint64_t *from, uint32_t last,
 /* ---- the trash ---- */
 /*
  * What gfs_unlink, gfs_rmdir and gfs_remove_tree remove, and what gfs_rename or the close of an
- * ATOMIC file replaces, goes to the trash for the time that the master's option trash_s says. Who
- * has it open can read it there; writing fails with STALE_HANDLE. These remove it at once.
+ * ATOMIC file replaces, goes to the trash for the time that the master's option trash_s says. Open
+ * files can still be read there; writing fails with STALE_HANDLE. These two calls bypass the trash.
  */
 GFS_API enum gfs_err gfs_unlink_now(struct gfs *fs, const char *path) GFS_MUST_CHECK;
 GFS_API enum gfs_err gfs_remove_tree_now(struct gfs *fs, const char *path) GFS_MUST_CHECK;
 /*
- * Brings back what was removed or replaced last under the path, or below a directory that was
- * removed with it; `to` NULL: under its old path. Directories above are made again. EXISTS: the
- * name is taken. NOT_FOUND: it is not in the trash. IS_DIR: a directory, and not recursive.
+ * Restores the file or tree last removed or replaced at `path`, even from inside a removed
+ * directory; `to` NULL: to its old path. Missing parents are recreated. EXISTS: the name is taken.
+ * NOT_FOUND: it is not in the trash. IS_DIR: a directory, and not recursive.
  */
 GFS_API enum gfs_err gfs_undelete(struct gfs *fs, const char *path, const char *to,
                                   bool recursive) GFS_MUST_CHECK;
@@ -260,12 +259,12 @@ struct gfs_trash_entry {
     const char *by;   /* who removed or replaced it: user@host, as its client said, and address */
     struct gfs_attr attr;
     int64_t removed_ms; /* since the epoch */
-    int64_t until_ms;   /* when it is given back */
+    int64_t until_ms;   /* when it will be purged */
     uint64_t files;     /* all that it holds */
     uint64_t directories;
     uint64_t size_bytes; /* of all files */
 };
-/* What was removed at or below the path, and removed trees that have it inside, oldest first.
+/* Lists entries removed at or below the path, and removed trees that contain it, oldest first.
  * gfs_trash_next returns NOT_FOUND after the last entry. */
 GFS_API enum gfs_err gfs_trash_open(struct gfs *fs, const char *path,
                                     struct gfs_trash **ret_trash) GFS_MUST_CHECK;
@@ -278,8 +277,8 @@ struct gfs_purged {
     uint64_t directories;
     uint64_t size_bytes;
 };
-/* Gives back what was removed at or below the path. ret_purged may be NULL. INVAL, after that was
- * done: the path is also inside a tree that was removed as a whole, which stays. */
+/* Deletes for good the trash entries at or below the path. ret_purged may be NULL. Returns INVAL,
+ * after purging those, if the path is also inside a removed tree; that tree stays. */
 GFS_API enum gfs_err gfs_trash_purge(struct gfs *fs, const char *path,
                                      struct gfs_purged *ret_purged) GFS_MUST_CHECK;
 
@@ -297,7 +296,7 @@ enum gfs_found { /* bits of struct gfs_checked_chunk.found */
  label, than it could be */
 };
 struct gfs_checked_chunk {
-    const char *path; /* of a file that has it; "": of none */
+    const char *path; /* of a file that has it; "": no file does */
     uint32_t index;   /* in that file */
     uint64_t handle;
     uint32_t version;
@@ -314,7 +313,7 @@ struct gfs_orphan {
     char addr[64]; /* of the server that holds it */
     uint64_t age_ms;
 };
-/* A check on its way. Zero it first; the rest is the library's. */
+/* The state of a running check. Zero it first; fields after `chunks` are private. */
 struct gfs_check {
     bool done;
     uint64_t files, chunks; /* checked so far */
@@ -325,15 +324,15 @@ struct gfs_check {
     uint64_t recount;
 };
 enum gfs_miscount_kind {
-    GFS_MISCOUNT_BYTES = 1, /* below a directory, as of these: */
-    GFS_MISCOUNT_FILES = 2, /* and directories */
+    GFS_MISCOUNT_BYTES = 1, /* this and the next two: totals below a directory */
+    GFS_MISCOUNT_FILES = 2, /* counts directories too */
     GFS_MISCOUNT_DIRECTORIES = 3,
-    GFS_MISCOUNT_HOLDERS = 4, /* of a chunk: places in files */
+    GFS_MISCOUNT_HOLDERS = 4, /* references from files to a chunk */
 };
-/* What the master keeps count of, and a count found to be otherwise. */
+/* A counter of the master that differs from a recount. */
 struct gfs_miscount {
     enum gfs_miscount_kind kind;
-    const char *path; /* "": it is a chunk's, or of what has no name */
+    const char *path; /* "": a chunk, or an inode without a name */
     uint64_t handle;  /* of a chunk */
     uint64_t says, is;
 };
@@ -346,9 +345,9 @@ struct gfs_found_page {
     size_t miscount_count;
 };
 /*
- * Looks at some more chunks of the file, or of all files below the directory, until check->done.
- * *ret_page has those that are not as they should be; a chunk that snapshots share comes once for
- * each file. A page may be empty. Free ret_page->chunks, and all with it, with gfs_free.
+ * Checks the next chunks of the file, or of all files below the directory; call it until
+ * check->done. *ret_page has the chunks with problems; a chunk that snapshots share comes once for
+ * each file. A page may be empty. Free the whole page with gfs_free(ret_page->chunks).
  */
 GFS_API enum gfs_err gfs_fsck(struct gfs *fs, const char *path, struct gfs_check *check,
                               struct gfs_found_page *ret_page) GFS_MUST_CHECK;
@@ -360,13 +359,13 @@ struct gfs_fact {
 struct gfs_why {
     const char *kind;    /* "chunk", "file", "directory", "server" */
     const char *name;    /* the chunk's handle, the path, the server's id */
-    const char *verdict; /* how it does, in a sentence */
+    const char *verdict; /* its health, in a sentence */
     const struct gfs_fact *facts;
     size_t fact_count;
     const struct gfs_checked_chunk
-        *chunks; /* it; of a file the first that are not as they should be */
+        *chunks; /* the chunk itself, or a file's first unhealthy chunks */
     size_t chunk_count;
-    uint64_t bad_chunks; /* of a file: all of those */
+    uint64_t bad_chunks; /* a file's total of unhealthy chunks */
     const char *const *planned;
     size_t planned_count;
     const char *const *blocked;
@@ -374,8 +373,9 @@ struct gfs_why {
     const struct gfs_event *history; /* the newest last */
     size_t history_count;
 };
-/* How a chunk (its handle, 16 hex digits), a path or a server (id, its beginning, or address) does,
- * what is planned for it and what blocks that. Free *ret_why, and all with it, with gfs_free. */
+/* Explains the health of a chunk (its handle, 16 hex digits), a path or a server (id, id prefix or
+ * address), what is planned for it and what blocks that. *ret_why is one allocation; free it with
+ * gfs_free. */
 GFS_API enum gfs_err gfs_why(struct gfs *fs, const char *what,
                              struct gfs_why **ret_why) GFS_MUST_CHECK;
 
@@ -384,24 +384,24 @@ struct gfs_whatif_chunk {
     uint32_t left;                  /* good replicas that would be left */
 };
 struct gfs_whatif {
-    struct gfs_replica *servers; /* that are meant; state OK: up now */
+    struct gfs_replica *servers; /* the servers assumed down; state OK: up now */
     size_t server_count;
     uint64_t chunks;      /* looked at */
     uint64_t lost;        /* no good replica would be left */
-    uint64_t unavailable; /* some, fewer than can be written to */
-    uint64_t endangered;  /* one, of more that are wanted */
-    uint64_t affected;    /* all with fewer than now */
-    uint64_t copy_bytes;  /* to bring back what is not lost */
+    uint64_t unavailable; /* too few replicas would be left for writing */
+    uint64_t endangered;  /* one would be left, and the goal is higher */
+    uint64_t affected;    /* all that would lose a replica */
+    uint64_t copy_bytes;  /* to re-replicate the surviving chunks */
     uint64_t lost_bytes;
-    struct gfs_whatif_chunk *examples; /* of the lost, unavailable and endangered: the first */
+    struct gfs_whatif_chunk *examples; /* the first lost, unavailable or endangered ones */
     size_t example_count;
     uint32_t servers_left; /* that take chunks */
     uint64_t free_bytes;   /* on these */
-    uint64_t rate_bytes;   /* a second, of copies; 0: no limit */
+    uint64_t rate_bytes;   /* copy rate per second; 0: no limit */
     uint32_t grace_s;      /* before copies begin */
 };
-/* What would be, were these down: each a server's name or "rack:NAME". Nothing changes. Release it
- * with gfs_whatif_release. */
+/* Predicts the effect of losing the servers in `down`, each a server's name or "rack:NAME". Changes
+ * nothing. Release it with gfs_whatif_release. */
 GFS_API enum gfs_err gfs_whatif(struct gfs *fs, const char *const *down, size_t count,
                                 struct gfs_whatif *ret_whatif) GFS_MUST_CHECK;
 GFS_API void gfs_whatif_release(struct gfs_whatif *whatif);
@@ -441,7 +441,7 @@ struct gfs_top {
     struct gfs_client_load *clients;
     size_t client_count;
 };
-/* What the master does, all counted since it started. Free *ret_top, and all with it, with
+/* The master's load, counted since it started. *ret_top is one allocation; free it with
  * gfs_free. */
 GFS_API enum gfs_err gfs_top(struct gfs *fs, struct gfs_top **ret_top) GFS_MUST_CHECK;
 
@@ -449,25 +449,26 @@ GFS_API enum gfs_err gfs_top(struct gfs *fs, struct gfs_top **ret_top) GFS_MUST_
 /* A request, and who served it. */
 struct gfs_span {
     char name[32];
-    char server[64]; /* host:port */
-    uint32_t depth; /* 0: by this program; else by the server of the last one before of depth - 1 */
-    uint32_t error; /* enum gfs_err */
+    char server[64];    /* host:port */
+    uint32_t depth;     /* 0: sent by us; else by the server of the last span of depth - 1 */
+    uint32_t error;     /* enum gfs_err */
     uint64_t began_us;  /* since gfs_trace_begin */
-    uint64_t took_us;   /* as who asked saw it */
-    uint64_t served_us; /* as the server did; 0: it did not tell */
-    /* Of served_us: waiting for its turn, reading and writing, making durable, other servers. */
+    uint64_t took_us;   /* as measured by the caller */
+    uint64_t served_us; /* as measured by the server; 0: not reported */
+    /* Parts of served_us: queueing, reading and writing, syncing, waiting for other servers. */
     uint64_t queue_us, store_us, sync_us, network_us;
 };
 struct gfs_trace {
     uint64_t id; /* as the servers log it, in 16 hex digits */
     struct gfs_span *spans;
     size_t span_count;
-    uint64_t left_out; /* there was no room for so many */
+    uint64_t left_out; /* spans dropped for lack of room */
 };
 /* All requests of this connection are traced from now on, on every server that they reach. EXISTS:
- * they are already. */
+ * tracing is already on. */
 GFS_API enum gfs_err gfs_trace_begin(struct gfs *fs) GFS_MUST_CHECK;
-/* They are no more. Free *ret_trace, and all with it, with gfs_free. NOT_FOUND: they were not. */
+/* Stops tracing. *ret_trace is one allocation; free it with gfs_free. NOT_FOUND: tracing was
+ * off. */
 GFS_API enum gfs_err gfs_trace_end(struct gfs *fs, struct gfs_trace **ret_trace) GFS_MUST_CHECK;
 
 #endif

@@ -8,7 +8,7 @@
 #define GFS_FACT_NAME       'N' /* a directory's inode u64, then the name */
 #define GFS_FACT_NAME_BYTES 9u  /* before the name */
 
-/* kv_options.clear: on encrypted disks names are hidden, which only these keys have. */
+/* kv_options.clear: encrypted disks hide file names, which occur only in GFS_FACT_NAME keys. */
 static inline size_t gfs_fact_clear(const void *key, size_t key_bytes, size_t *ret_handle_at)
 {
     *ret_handle_at = 0;

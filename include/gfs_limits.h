@@ -7,8 +7,7 @@
 #define GFS_PROTO_MAGIC 0x31534647u /* "GFS1", little-endian */
 #define GFS_PROTO_VERSION \
     1u /* raised when a message changes its meaning; new fields need nothing */
-/* The oldest that is still spoken: that of the release before, so that a cluster can be upgraded
- * one program after the other. */
+/* The oldest version still supported: that of the previous release, to allow rolling upgrades. */
 #define GFS_PROTO_VERSION_MIN 1u
 
 #define GFS_BLOCK_SIZE_BYTES 65536u /* the unit of checksum */
@@ -28,8 +27,8 @@
 #define GFS_RECORD_MAGIC        0x43525347u /* "GSRC", little-endian */
 #define GFS_RECORD_HEADER_BYTES 32u
 #define GFS_RECORD_MAX_BYTES    (16u << 20) /* with its header; also at most 1/4 of the chunk */
-#define GFS_APPEND_WINDOW       16u /* a producer's appends in flight; what is kept to know retries */
-#define GFS_APPEND_ENTRIES_MAX  65536u /* known appends of one chunk; more seal it */
+#define GFS_APPEND_WINDOW       16u    /* per producer: in flight, and kept to detect retries */
+#define GFS_APPEND_ENTRIES_MAX  65536u /* appends tracked per chunk; more seal it */
 
 /* Mutations, or reads, that the client library has in flight for one open file. */
 #define GFS_CLIENT_WINDOW_MAX 64
@@ -44,7 +43,7 @@
 
 #define GFS_UUID_BYTES 16u
 
-/* A chunk's count of cuts (Lease.cuts): truncations in the low byte, losses from here on up. */
+/* A chunk's count of cuts (Lease.cuts): truncations in the low byte, losses in the bits above. */
 #define GFS_CUTS_LOSS 0x100u
 
 #define GFS_PORT_MASTER_DEFAULT 7400

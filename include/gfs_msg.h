@@ -8,7 +8,7 @@ enum gfs_msg {
 #undef GFS_MSG
 };
 
-/* What a client or a chunkserver needs for a request: gfs_msg.tbl. */
+/* The right that a client or a chunkserver needs for a request: see gfs_msg.tbl. */
 enum gfs_msg_right {
     GFS_RIGHT_NONE,
     GFS_RIGHT_READ,
@@ -26,7 +26,7 @@ static inline enum gfs_msg_right gfs_msg_right(enum gfs_msg type)
 #include "gfs_msg.tbl"
 #undef GFS_MSG
     }
-    return GFS_RIGHT_FILE; /* no such message: nobody may */
+    return GFS_RIGHT_FILE; /* unknown message: always denied */
 }
 
 enum gfs_role {
