@@ -5,10 +5,10 @@
  * client, or we ourselves, leased it again. What was acknowledged under our version is on every
  * replica of it, and a later version is made of such replicas only (see write_window.h). So we ask
  * where the chunk is now, check that it descends from what we wrote, and commit under the version
- * it has. A chunk placed anew does not descend: the caller is told. What a truncation took away is
- * not committed, and neither is the length of the file that was told by it.
- * When nothing has changed, a snapshot shares the chunk since we wrote. It must not show what comes
- * now, so a lease is asked for: the file gets a chunk of its own by that, with all bytes.
+ * it has. A chunk placed anew does not descend: the caller is told. Bytes that a truncation removed
+ * are not committed, nor is the file length that they implied.
+ * If no chunk has changed, a snapshot taken since our write shares it. The snapshot must not see
+ * this commit, so we ask for a lease: that gives the file its own copy of the chunk.
  */
 #include <stdio.h>
 #include <string.h>
@@ -41,7 +41,7 @@ static enum gfs_err relocate_take(void *arg, const ProtobufCMessage *msg)
     return writer_take_replicas(chunk->replicas, chunk->n_replicas, &out->there);
 }
 
-/* The window goes on where the chunk is now. */
+/* Updates the window with the chunk's current version and replicas. */
 static enum gfs_err take_place(struct writer *writer, const struct relocate_reply *reply,
                                bool *ret_changed)
 {
@@ -139,7 +139,7 @@ static enum gfs_err commit_once(struct writer *writer, const struct writer_commi
     uint8_t id[FS_ID_BYTES];
     Gfs__PublishRequest publish;
     if (args->publish != NULL) {
-        /* A new id each time: an answer STALE_VERSION says that the one before did nothing. */
+        /* A new id each time: STALE_VERSION means that the previous try had no effect. */
         fs_make_id(writer->fs, id);
         publish = *args->publish;
         publish.commit = &commit;
@@ -156,7 +156,7 @@ static size_t commit_list(struct writer *writer, struct write_commit *ret_list)
 {
     pthread_mutex_lock(&writer->lock);
     if (writer->window.truncated) {
-        /* What is left says itself how long the file is at least. */
+        /* end_bytes is void after a truncation: take the length from the remaining chunks. */
         writer->committed_end_bytes = writer->end_bytes;
         writer->window.truncated = false;
     }
@@ -183,7 +183,7 @@ enum gfs_err writer_commit(struct writer *writer, const struct writer_commit_arg
     for (;;) {
         struct write_commit list[WRITE_WINDOW_CHUNKS_MAX];
         size_t count = commit_list(writer, list);
-        /* A length once committed is not told again: the file may be truncated since. */
+        /* Never resend a committed length: the file may have been truncated since. */
         uint64_t length_bytes = args->length_bytes;
         if (args->publish == NULL && length_bytes <= writer->committed_end_bytes)
             length_bytes = list_end_bytes(writer, list, count);

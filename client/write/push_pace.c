@@ -1,13 +1,13 @@
 #include "push_pace.h"
 
-#define PUSH_PACE_PART_MS           4u /* what a hop may add */
+#define PUSH_PACE_PART_MS           4u /* delay allowed per hop */
 #define PUSH_PACE_SLOW_BYTES_PER_MS 1049u
 
 void push_pace_note(struct push_pace *pace, uint32_t bytes, uint64_t took_ms)
 {
     uint64_t rate = bytes / (took_ms > 0 ? took_ms : 1);
     if (bytes < PUSH_PACE_PART_MIN_BYTES)
-        return; /* its time is not that of its bytes */
+        return; /* too small: latency dominates its time */
     if (pace->bytes_per_ms != 0)
         rate = ((uint64_t)pace->bytes_per_ms * 3 + rate) / 4;
     pace->bytes_per_ms = (uint32_t)rate;

@@ -1,6 +1,6 @@
 /*
- * write_lease: a lease as a writer has it, and what the next one of a chunk means for what was done
- * under the one before. Floor 6, pure.
+ * write_lease: a writer's view of a lease, and whether data written under one lease survives under
+ * the chunk's next. Floor 6, pure.
  */
 #ifndef CLIENT_WRITE_LEASE_H
 #define CLIENT_WRITE_LEASE_H
@@ -16,14 +16,14 @@
 struct write_replica {
     uint8_t server[GFS_UUID_BYTES];
     char addr[ADDR_TEXT_MAX_BYTES];
-    char host[AUTH_NAME_BYTES]; /* whom to expect there; "": anybody */
+    char host[AUTH_NAME_BYTES]; /* the identity to expect there; "": any */
 };
 
 struct write_lease {
     uint64_t handle;
     uint32_t version;
     uint32_t cuts;          /* truncations of the chunk so far */
-    uint64_t family;        /* of handles copied from each other */
+    uint64_t family;        /* shared by copy-on-write copies of a chunk */
     uint32_t replica_count; /* 0: none */
     uint64_t expires_ms;
     struct token_held token;
@@ -35,7 +35,7 @@ bool write_lease_is_cut(const struct write_lease *old, const struct write_lease 
 /* Is all that was acknowledged under the old lease in the chunk of the new one? */
 enum gfs_err write_lease_descends(const struct write_lease *old,
                                   const struct write_lease *lease) GFS_MUST_CHECK;
-/* In the same order, too: a push under way blames them by their place. */
+/* The order must match too: a push in flight blames replicas by index. */
 bool write_lease_has_same_replicas(const struct write_lease *old, const struct write_lease *lease);
 
 #endif

@@ -7,15 +7,15 @@
 
 #include "client/retry/retry.h"
 
-/* So many refusals of one primary in a row mean that it and the master disagree. */
+/* This many refusals by one primary in a row mean that it and the master disagree. */
 #define WRITE_REFUSALS_MAX 4
-/* One round trip under load: what fails within it failed for the same reason. */
+/* One round trip under load: failures within it are assumed to share a cause. */
 #define WRITE_ROUND_MS 500u
 #define WRITE_FLIGHT_1 256u
 
-/* So many fruitless probes in a row: take the primary for the culprit. */
+/* After this many inconclusive probes in a row, blame the primary. */
 #define WRITE_PROBES_MAX 3
-/* Failures in a row that count while there is no leader: pauses stay below 160 ms. */
+/* Caps the failure count while there is no leader, so that backoff stays below 160 ms. */
 #define WRITE_SEEK_TRIES 4
 
 void write_window_init(struct write_window *window, uint32_t mutation_max, uint32_t timeout_ms)
@@ -304,7 +304,7 @@ static void chunk_lost_lease(struct write_window *window, struct write_chunk *ch
 {
     uint64_t next_ms = chunk_backoff(window, chunk, result->err, result->hint_ms, at);
     if (chunk->state == WRITE_CHUNK_LEASING || chunk->state == WRITE_CHUNK_PROBING)
-        return; /* an answer is to come: it sees to those blamed */
+        return; /* the pending reply will deal with the blamed replicas */
     chunk->state = WRITE_CHUNK_IDLE;
     chunk->wait_until_ms = chunk->tries > 1 ? next_ms : at.now_ms;
 }
@@ -320,8 +320,8 @@ static void chunk_refused(struct write_window *window, struct write_chunk *chunk
                           const struct write_result *result, struct write_moment at)
 {
     if (result->err == GFS_ERR_NO_LEASE && at.now_ms >= chunk->lease.expires_ms)
-        return; /* it came too late, behind pushes: renewed before the next try */
-    /* Of the writes under way when a lease breaks each is refused: that is one refusal. */
+        return; /* it expired while queued behind pushes; the next try renews it */
+    /* A broken lease fails every write in flight: count those refusals once. */
     if (chunk->state == WRITE_CHUNK_READY && ++chunk->refusals >= WRITE_REFUSALS_MAX) {
         chunk->refusals = 0;
         chunk_blame(chunk, 1);
@@ -396,8 +396,8 @@ static void chunk_push_again(struct write_window *window, const struct write_chu
             mutation_requeue(mutation);
 }
 
-/* Another version of the same replicas. Pushes that last longer than a lease are too many at once
- * for the link. */
+/* A new version with the same replicas: pushed data stays valid. Pushes that outlast a lease mean
+ * that too many share the link, so narrow the window. */
 static void chunk_keep_pushes(struct write_window *window, const struct write_chunk *chunk,
                               uint64_t now_ms)
 {
@@ -452,11 +452,10 @@ void write_window_lease_failed(struct write_window *window, struct write_chunk *
         window_fail(window, chunk, result->err);
         return;
     }
-    /* Nobody is left: those that failed may be back when we ask again. */
+    /* No server is left: clear the blame, since the failed ones may be back by the next try. */
     if (result->err == GFS_ERR_NO_REPLICA || result->err == GFS_ERR_NO_SERVERS)
         chunk->failed_count = 0;
-    /* The masters have no leader, or a new one: that is soon over, and says nothing of the chunk.
-     */
+    /* A leader change is brief and says nothing about the chunk: keep the backoff short. */
     if ((result->err == GFS_ERR_CONN || result->err == GFS_ERR_NOT_LEADER) &&
         chunk->tries >= WRITE_SEEK_TRIES)
         chunk->tries = WRITE_SEEK_TRIES - 1;

@@ -14,20 +14,20 @@
  * Invariants:
  * - A mutation's bytes stay with the shell until it is durable, so it can be pushed again under
  *   the next version: same offsets, same bytes.
- * - Pushed data has no version. On a slow link a push takes longer than a lease lasts: it goes on,
- *   and serves, under the next version of the same replicas. Where a replica has it no more, the
- *   WRITE is refused, and it is pushed again.
- * - Each push has an attempt number of its own; what answers an older attempt is ignored.
+ * - Pushed data has no version. On a slow link a push takes longer than a lease lasts: it
+ *   continues, and stays valid, under the next version if the replicas are the same. If a replica
+ *   has dropped the data, the WRITE is refused and the data is pushed again.
+ * - Each push has an attempt number of its own; replies to older attempts are ignored.
  * - Mutations that overlap are written in the order they were added; others in any order.
  * - Bytes acknowledged under version v are on every replica of v. A later version is made only of
  *   replicas that had v (each must take the version, and one that missed a mutation of v is below
  *   it), so the bytes are there too, and may be committed under the later version. That holds as
- *   long as the chunk was not placed anew, which we see by another family of handles (a copy on
- *   write has another handle, and all the bytes) or by no server in common: then acknowledged but
- *   uncommitted bytes may be gone, and the window fails.
- * - A truncation takes away what was acknowledged and is not committed: the chunk is gone, or made
- *   anew, or its count of cuts is another. Those bytes are not committed, and the window goes on.
- *   It fails when the count says that bytes before the cut were lost, too.
+ *   long as the chunk was not placed anew, which shows as another handle family (copy-on-write
+ *   changes the handle but keeps the family and the bytes) or as no server in common: then
+ *   acknowledged but uncommitted bytes may be gone, and the window fails.
+ * - A truncation discards acknowledged but uncommitted bytes: the chunk is gone, or recreated, or
+ *   its count of cuts has changed. Those bytes are not committed, and the window goes on. It fails
+ *   when the count says that bytes before the cut were lost, too.
  * - After a failure nothing is done any more; the error stays.
  */
 #ifndef CLIENT_WRITE_WINDOW_H
@@ -63,12 +63,12 @@ struct write_chunk {
     uint32_t refusals; /* NO_LEASE and the like since the last progress */
     enum gfs_err last_err;
     uint64_t wait_until_ms;
-    uint64_t stuck_since_ms;  /* 0: it goes on */
+    uint64_t stuck_since_ms;  /* 0: making progress */
     uint32_t pending;         /* mutations */
-    uint32_t acked_end_bytes; /* of what is not committed */
+    uint32_t acked_end_bytes; /* end of the uncommitted bytes */
     uint64_t acks;
     bool dirty;        /* acknowledged since the last commit */
-    uint64_t used_seq; /* the larger, the later used */
+    uint64_t used_seq; /* for LRU: larger is more recent */
     struct write_chunk *prev, *next;
 };
 
@@ -92,13 +92,13 @@ struct write_mutation {
 
 struct write_window {
     uint32_t mutation_max;
-    uint32_t flight_256th; /* how many may be under way at once, times 256: see write_window_next */
-    uint64_t narrowed_ms;  /* when that was last made less; 0: never */
+    uint32_t flight_256th; /* in-flight limit, times 256: see write_window_next */
+    uint64_t narrowed_ms;  /* when the limit was last lowered; 0: never */
     uint32_t timeout_ms;   /* without any progress on a chunk: give up */
     uint32_t mutation_count;
     uint32_t chunk_count;
     uint64_t seq;
-    uint64_t wake_ms; /* by the last write_window_next: when something will be due; 0: never */
+    uint64_t wake_ms; /* set by write_window_next: when to call it again; 0: never */
     enum gfs_err err; /* sticky */
     bool truncated;   /* what was acknowledged is gone; set here, cleared by the shell */
     uint32_t err_chunk_index;
@@ -127,7 +127,7 @@ struct write_result {
     uint32_t blamed; /* bit i: replica i of the lease is at fault */
 };
 
-/* Time and chance of an event. */
+/* The time of an event, and a random number for jitter. */
 struct write_moment {
     uint64_t now_ms;
     uint32_t random;
@@ -149,14 +149,14 @@ enum gfs_err write_window_add(struct write_window *window, struct write_mutation
 enum gfs_err write_window_seed(struct write_window *window, uint32_t chunk_index,
                                const struct write_lease *lease) GFS_MUST_CHECK;
 
-/* The next thing to do now, taken as begun. False: nothing; see wake_ms. How many mutations are
- * under way at once follows what the chain takes: half as many after it was busy, did not answer,
- * or took longer than a lease, one more after each round that went well, mutation_max at most. */
+/* Returns the next effect and marks it as started. False: none; see wake_ms. The in-flight limit
+ * adapts to the chain (AIMD): it halves after BUSY, a timeout or a push that outlasts its lease,
+ * and grows by one per successful round, up to mutation_max. */
 bool write_window_next(struct write_window *window, uint64_t now_ms,
                        struct write_effect *ret_effect);
 
-/* For the LEASE effect: the version under which somebody failed, or the primary refused: the master
- * is to make another, of the same members when nobody is to blame. 0: none. */
+/* For the LEASE effect: the version under which a replica failed or the primary refused; 0: none.
+ * The master then makes a new version, with the same replicas if none is blamed. */
 uint32_t write_window_failed_version(const struct write_chunk *chunk);
 void write_window_leased(struct write_window *window, struct write_chunk *chunk,
                          const struct write_lease *lease, struct write_moment at);
@@ -185,7 +185,7 @@ size_t write_window_commit_list(const struct write_window *window, struct write_
                                 size_t max);
 void write_window_committed(struct write_window *window, const struct write_commit *list,
                             size_t count);
-/* Its chunk is known to be there. */
+/* Whether the window already has this handle, version and count of cuts for the chunk. */
 bool write_window_is_there(const struct write_window *window, uint32_t chunk_index,
                            const struct write_lease *there);
 /*

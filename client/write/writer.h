@@ -34,7 +34,7 @@ struct writer_mutation {
     /* under the writer's lock */
     int refs;                /* the window's or the filling user's, and one a call in flight */
     uint8_t id[FS_ID_BYTES]; /* of the bytes pushed by the current attempt */
-    uint64_t sequence;       /* the writer's number for it, over all attempts */
+    uint64_t sequence;       /* the same in all attempts */
     bool sent;               /* a WRITE of it was sent: another is a retry */
 };
 
@@ -45,15 +45,15 @@ struct writer {
     uint64_t inode;
     uint32_t chunk_size_bytes;
     void (*pump)(struct writer *writer); /* sends whatever is due; lock held */
-    bool anonymous;                      /* the master forgets the file unless it hears of it */
-    uint64_t producer;                   /* with a mutation's sequence: a retry is known by it */
+    bool anonymous;                      /* the master drops it without keep-alives */
+    uint64_t producer;                   /* with a mutation's sequence, identifies a retry */
 
     /* user threads, under user_lock */
     pthread_mutex_t user_lock;
     struct writer_mutation *filling;
     uint32_t filling_max_bytes;
-    uint64_t end_bytes;           /* of what was written: the least length of the file */
-    uint64_t committed_end_bytes; /* of it, what the master knows */
+    uint64_t end_bytes;           /* end of all writes: the file's minimum length */
+    uint64_t committed_end_bytes; /* how much of that the master knows */
     uint64_t room_bytes;          /* writing beyond it fails */
     uint64_t commits;             /* so far */
 
@@ -81,7 +81,7 @@ struct writer {
 enum gfs_err writer_new(struct gfs *fs, const char *path, uint64_t inode, uint32_t chunk_size_bytes,
                         bool anonymous, const struct write_lease *lease,
                         struct writer **ret_writer) GFS_MUST_CHECK;
-/* A file that is to be published must not become longer: it would be refused. */
+/* Limits the file's length: publishing a longer one would exceed a quota. */
 void writer_set_room(struct writer *writer, uint64_t room_bytes);
 /* Lets go: what is not acknowledged may or may not be written. NULL is fine. */
 void writer_free(struct writer *writer);
@@ -92,14 +92,14 @@ enum gfs_err writer_write(struct writer *writer, uint64_t offset, const void *da
 enum gfs_err writer_sync(struct writer *writer) GFS_MUST_CHECK;
 /* Waits until all is durable, then PUBLISH under the writer's path. */
 enum gfs_err writer_publish(struct writer *writer, bool replace) GFS_MUST_CHECK;
-/* For a read: all that was written is there, by a writer_sync if there is something to do. With the
- * number of commits so far: what was read before the last one may be older. */
+/* Before a read: syncs if any write is uncommitted. Returns the number of commits so far: data read
+ * before the latest commit may be stale. */
 enum gfs_err writer_settle(struct writer *writer, uint64_t *ret_commits) GFS_MUST_CHECK;
 
 /* ---- between writer*.c --------------------------------------------------------------------- */
 
 void writer_ref(struct writer *writer);        /* lock held */
-void writer_unlock_unref(struct writer *take); /* lock held: unlocks, and frees with the last */
+void writer_unlock_unref(struct writer *take); /* lock held: unlocks, and frees on the last ref */
 void writer_mutation_unref(struct writer_mutation *take); /* lock held */
 struct write_moment writer_moment(struct writer *writer);
 /* Sets the error text from the window's error. Lock held. Returns the error. */
@@ -112,17 +112,17 @@ void writer_send_probe(struct writer *writer, struct write_chunk *chunk);
 void writer_send_push(struct writer *writer, struct writer_mutation *mutation);
 void writer_send_write(struct writer *writer, struct writer_mutation *mutation);
 void writer_send_keep_alive(struct writer *writer);
-/* Who of the lease is at fault when the one that was asked answered so; bit i: replica i. */
+/* The replicas to blame for this answer from replica `asked`; bit i: replica i. */
 uint32_t writer_blame(const struct write_lease *lease, uint32_t asked,
                       const struct rpc_answer *answer);
-/* PROTO when it makes no sense. */
+/* PROTO if the message is invalid. */
 enum gfs_err writer_take_lease(const Gfs__Lease *msg, uint32_t chunk_size_bytes,
                                struct write_lease *ret_lease) GFS_MUST_CHECK;
 enum gfs_err writer_take_replicas(Gfs__Replica *const *msgs, size_t count,
                                   struct write_lease *ret_lease) GFS_MUST_CHECK;
 /* Tells the master of chunks that are done, user_lock held: COMMIT, or PUBLISH with `publish`. */
 struct writer_commit_args {
-    uint64_t length_bytes; /* of the file, 0: what the chunks make */
+    uint64_t length_bytes; /* of the file; 0: derived from the chunks */
     const Gfs__PublishRequest *publish;
 };
 enum gfs_err writer_commit(struct writer *writer,

@@ -2,9 +2,9 @@
  * The calls a writer makes on behalf of its window, and whom to blame when one fails.
  *
  * A server is blamed when it cannot be reached, when it says itself that it cannot go on, or when
- * another one names it, by address or id, in the text of its error (see chunk.proto). Silence names
- * nobody, since the server behind the one we asked may be the silent one: then the window has all
- * of them probed.
+ * another one names it, by address or id, in the text of its error (see chunk.proto). A timeout
+ * blames nobody, since the silent server may be further down the chain: the window then probes all
+ * replicas.
  */
 #include <ctype.h>
 #include <stdio.h>
@@ -82,8 +82,8 @@ static void note_detail(struct writer *writer, const char *what, const char *add
 
 /* ---- push and write ------------------------------------------------------------------------ */
 
-/* One attempt at pushing, or at writing, a mutation. The replicas of the lease it began under are
- * the chunk's as long as the attempt is the mutation's. */
+/* One attempt at pushing, or at writing, a mutation. While it is the mutation's current attempt,
+ * the chunk's replicas are the ones it began with. */
 struct mutation_op {
     struct writer *writer;
     struct writer_mutation *mutation;
@@ -91,7 +91,7 @@ struct mutation_op {
     uint32_t parts_left;
     uint64_t began_ms;
     struct write_result result; /* the first failure */
-    uint32_t asked;             /* of the lease's replicas */
+    uint32_t asked;             /* index into the lease's replicas */
     char addr[ADDR_TEXT_MAX_BYTES];
     char host[AUTH_NAME_BYTES];
 };
@@ -352,7 +352,7 @@ enum gfs_err writer_take_lease(const Gfs__Lease *msg, uint32_t chunk_size_bytes,
     ret_lease->cuts = msg->cuts;
     ret_lease->family = msg->family;
     attr_take_token(&msg->token, &ret_lease->token);
-    /* A fifth less: the answer was under way for a while, and so will the write be. */
+    /* Expire a fifth early, to allow for the transit time of this reply and of the write. */
     ret_lease->expires_ms = loop_now_ms() + msg->remaining_ms - msg->remaining_ms / 5;
     return GFS_OK;
 }

@@ -1,4 +1,4 @@
-/* What user threads and the loop thread share of a writer: its references, its error. */
+/* Writer state shared by user threads and the loop thread: reference counts and the error. */
 #include "writer.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* A writer as user threads have it, and the loop thread's timers. See writer.h. */
+/* The writer's interface to user threads, and the loop thread's timers. See writer.h. */
 #include "writer.h"
 
 #include <stdio.h>
@@ -8,7 +8,7 @@
 #include "client/retry/retry.h"
 #include "client/session/session.h"
 
-/* An anonymous file's master hears of it this often: well below any sensible anonymous_ttl_s. */
+/* Keep-alive interval of an anonymous file: well below any sensible anonymous_ttl_s. */
 #define WRITER_KEEP_MS 10000
 /* Buffers of small files begin this small. */
 #define WRITER_SMALL_BYTES GFS_BLOCK_SIZE_BYTES
@@ -64,7 +64,7 @@ static void writer_task(struct loop_task *task)
     writer_unlock_unref(writer);
 }
 
-/* Has the loop pump. Lock held. */
+/* Schedules a pump on the loop thread. Lock held. */
 static void writer_post(struct writer *writer)
 {
     if (writer->task_posted)
@@ -301,7 +301,7 @@ static enum gfs_err filling_add(struct writer *writer, const uint8_t *data, size
     return err;
 }
 
-/* Bytes that were taken are gone: later calls must not succeed as if they were there. */
+/* Accepted bytes were lost: make the error sticky, so that later calls fail too. */
 static void writer_keep_error(struct writer *writer, enum gfs_err err)
 {
     pthread_mutex_lock(&writer->lock);
