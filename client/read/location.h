@@ -23,7 +23,7 @@ struct location_replica {
     char addr[ADDR_TEXT_MAX_BYTES];
     struct token_pass pass;
     bool near;    /* on this host */
-    bool in_rack; /* in that of this host */
+    bool in_rack; /* in this host's rack */
 };
 
 struct location {
@@ -52,8 +52,8 @@ void location_cache_release(struct location_cache *cache); /* drops all; usable 
 void location_cache_put(struct location_cache *cache, struct location *take_location);
 /* A reference for the caller, or NULL: not known. */
 struct location *location_cache_get(struct location_cache *cache, uint32_t index);
-/* Forgets the chunk if `seen` is still what is known of it: of many readers that fail on one entry
- * only the first makes the master be asked. */
+/* Drops the entry if it is still `seen`, so that many readers failing on one entry cause only one
+ * request to the master. */
 void location_cache_drop(struct location_cache *cache, const struct location *seen);
 
 #endif

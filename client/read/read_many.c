@@ -8,7 +8,7 @@
 
 struct read_many_slot {
     struct read_slot slot;
-    struct read_group group; /* of its own: what ends behind the head wakes nobody */
+    struct read_group group; /* one per slot, so that only the head's reply wakes us */
 };
 
 struct read_many {

@@ -10,7 +10,7 @@
 
 #include "reader.h"
 
-/* What a file of that size has of the range. */
+/* How many bytes of the range lie within a file of that size. */
 size_t read_many_bytes(const struct gfs_range *range, uint64_t size_bytes);
 /* Fills all of the ranges' buffers. Sets the error text. */
 enum gfs_err read_many(struct reader *reader, const struct gfs_range *ranges, size_t count,

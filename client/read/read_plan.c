@@ -2,7 +2,7 @@
 
 #define READ_PLAN_REQUEST_MS        20u
 #define READ_PLAN_REQUEST_MIN_BYTES (256u << 10)
-#define READ_PLAN_RATE_MIN_BYTES    (1u << 20) /* less says little of the rate */
+#define READ_PLAN_RATE_MIN_BYTES    (1u << 20) /* smaller reads give no useful rate */
 
 uint32_t read_plan_request_bytes(uint32_t bytes_per_ms, uint32_t max_bytes)
 {
@@ -61,7 +61,7 @@ bool read_plan_outdated(const struct read_piece *piece, const struct location *l
            read_plan_real_bytes(piece, location) < piece->length_bytes;
 }
 
-/* What a replica is asked after, the least first. */
+/* Sort key for choosing a replica; the lowest is asked first. */
 struct rank {
     bool suspect;
     bool slow;

@@ -6,13 +6,13 @@
  *
  *   a piece:  |<-------- real -------->|<-- zeros -->|     real: below the chunk's committed length
  *
- * Replicas: near ones first, then those of our rack, else the one that owes us least, else from a
- * random one on round the list; those that are slow (retry/speed.h) after the others, those under
- * suspicion last; each once a round. When all have failed the locations are asked for again. One
- * that is late has company: another replica is asked the same (retry/hedge.h).
+ * Replicas: near ones first, then those of our rack, else the one with the least pending work, else
+ * in list order from a random start; those that are slow (retry/speed.h) after the others, those
+ * under suspicion last; each once a round. When all have failed the locations are asked for again.
+ * A late request is also sent to another replica (retry/hedge.h).
  *
- * Requests are short where the network is slow: the replica whose link others use too gets the next
- * one later, and so fewer of them.
+ * Requests are short on a slow network, so that a replica with a busy link, which answers later,
+ * gets fewer of them.
  */
 #ifndef CLIENT_READ_PLAN_H
 #define CLIENT_READ_PLAN_H
@@ -33,20 +33,20 @@ struct read_piece {
     uint32_t length_bytes;
 };
 
-/* How long a request is at that rate (0: not known), a power of two, as max_bytes is. */
+/* The request size for that rate (0: unknown); a power of two, like max_bytes. */
 uint32_t read_plan_request_bytes(uint32_t bytes_per_ms, uint32_t max_bytes);
-/* How many requests of one call are in flight at that rate: twice the window where even these are
- * answered in no time. On a slow network more would only queue at servers that others need. */
+/* How many requests of one call are in flight at that rate: twice the window if even that many
+ * complete very quickly. On a slow network more would only queue at servers that others need. */
 uint32_t read_plan_window(uint32_t bytes_per_ms, uint32_t window, uint32_t request_bytes);
-/* The rate after a call that got so many bytes in so long. */
+/* The rate estimate, updated with a call that read `bytes` in took_ms. */
 uint32_t read_plan_rate(uint32_t bytes_per_ms, uint64_t bytes, uint64_t took_ms);
 /* The piece that begins at offset, offset < end. request_bytes: a multiple of the block size. */
 struct read_piece read_plan_cut(uint64_t offset, uint64_t end, uint32_t chunk_size_bytes,
                                 uint32_t request_bytes);
 /* How many of the piece's first bytes are stored; the rest reads as zeros. */
 uint32_t read_plan_real_bytes(const struct read_piece *piece, const struct location *location);
-/* True when the location was told before the file grew to a size under which the piece may hold
- * more bytes than the location knows of. */
+/* True if the file has grown since the location was fetched, so that the piece may hold more bytes
+ * than the location says. */
 bool read_plan_outdated(const struct read_piece *piece, const struct location *location,
                         uint64_t file_size_bytes);
 

@@ -139,7 +139,7 @@ bool read_try_is_done(struct read_try *try)
     return done;
 }
 
-/* The loop's thread. A call that is not to be found is about to begin or to end: look again. */
+/* The loop's thread. A call that cannot be found is about to begin or to end: look again. */
 static void try_detach(struct loop_task *task)
 {
     struct read_try *try = (struct read_try *)((char *)task - offsetof(struct read_try, detach));

@@ -5,8 +5,8 @@
  *   user's thread:  begin ............ take what came, or give it up
  *   loop's thread:     `-> socket -> done -> wake -^        `-> its end is noted, then it is freed
  *
- * A try that is given up goes on without its group; what became of it still tells how its server
- * does. One that is received into the caller's memory is detached from it first.
+ * An abandoned try continues without its group; its outcome still updates the server's statistics.
+ * One that is received into the caller's memory is detached from it first.
  *
  * Locks: fs->lock before the group's.
  */
@@ -25,7 +25,7 @@
 struct read_group {
     pthread_mutex_t lock;
     pthread_cond_t changed;
-    bool is_changed; /* under lock: one has ended since this was last cleared */
+    bool is_changed; /* under lock: a try has ended since this was last cleared */
 };
 
 /* What is asked for. */
@@ -39,7 +39,7 @@ struct read_ask {
 };
 
 struct read_try {
-    int refs; /* atomic: who began it, the call, a task */
+    int refs; /* atomic: held by the starter, the call and a task */
     struct gfs *fs;
     struct location *location; /* a reference */
     int replica;
@@ -71,8 +71,8 @@ struct read_try *read_try_begin(struct gfs *fs, struct read_group *group,
                                 const struct read_ask *ask);
 /* Whether it has ended. The group's lock is not held. */
 bool read_try_is_done(struct read_try *try);
-/* No more interest in it. The caller's memory is the caller's again when this returns, which may
- * take a turn of the loop. */
+/* Abandons the try. On return the caller's buffer is no longer written to, which may take a turn of
+ * the loop. */
 void read_try_give_up(struct read_try *take_try);
 
 #endif

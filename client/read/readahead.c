@@ -90,7 +90,7 @@ static enum gfs_err head_copy(struct readahead *ahead, uint64_t offset, uint64_t
 static enum gfs_err read_in_order(struct readahead *ahead, uint64_t offset, uint64_t end,
                                   uint64_t size_bytes, uint8_t *dest)
 {
-    /* One request at first: a reader of a few bytes shall not cost a window of them. */
+    /* One request at first: a reader of a few bytes should not cost a whole window. */
     size_t window = ahead->reader->fs->opts.read_window;
     size_t most = ahead->in_order > 1 ? window : 1;
     if (ahead->count == 0)

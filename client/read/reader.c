@@ -10,9 +10,9 @@
 
 #define READER_LOCATIONS_PAGE  64
 #define READER_UNSETTLED_TRIES 5u    /* half a second or so */
-#define READER_UNSETTLED_MS    5000u /* what one request waited for in vain, others need not */
-#define READER_LOCATION_MS     1000u /* so long the master is believed */
-#define READER_HEDGE_AGAIN_MS  50u   /* after too many were asked twice */
+#define READER_UNSETTLED_MS    5000u /* after one vain wait, others skip it this long */
+#define READER_LOCATION_MS     1000u /* lifetime of a cached location */
+#define READER_HEDGE_AGAIN_MS  50u   /* pause when the hedge budget is used up */
 
 enum gfs_err reader_init(struct reader *reader, struct gfs *fs, const char *path, uint64_t inode,
                          uint32_t chunk_size_bytes, uint64_t size_bytes)
@@ -115,8 +115,8 @@ static enum gfs_err locations_take(void *arg, const ProtobufCMessage *msg)
 }
 
 /* Asks for `limit` chunks from `first` on and keeps what comes. ret_attr and ret_first may be NULL.
- * *ret_first: a reference to the first one, NULL when the file has none there. It is not to be
- * looked for in the cache: this thread may have stood still since, and others go on. */
+ * *ret_first: a reference to the first one, NULL when the file has none there. Do not look it up in
+ * the cache instead: other threads may have replaced it meanwhile. */
 static enum gfs_err locations_fetch(struct reader *reader, uint32_t first, uint32_t limit,
                                     struct gfs_attr *ret_attr, struct location **ret_first)
 {
@@ -302,7 +302,7 @@ void read_slot_start(struct read_slot *slot, struct reader *reader, struct read_
     slot_begin(slot);
 }
 
-/* One of the tries has ended, or there is none. */
+/* A try that has ended, or NULL. */
 static struct read_try *slot_ended(struct read_slot *slot)
 {
     if (slot->first != NULL && read_try_is_done(slot->first))
@@ -357,7 +357,7 @@ static uint64_t slot_hedge(struct read_slot *slot)
     return slot->second != NULL ? UINT64_MAX : slot->hedge_not_before_ms;
 }
 
-/* Waits until one of those begun and not taken yet has an answer, hedging; returns which. */
+/* Waits, hedging late reads, until one of the begun slots has an answer; returns its index. */
 static size_t slots_wait_any(struct read_group *group, struct read_slot *slots, size_t count)
 {
     for (;;) {
@@ -370,7 +370,7 @@ static size_t slots_wait_any(struct read_group *group, struct read_slot *slots, 
             uint64_t due_ms = slot_hedge(&slots[i]);
             look_ms = due_ms < look_ms ? due_ms : look_ms;
         }
-        /* What ended since is seen here, what ends later wakes us. */
+        /* is_changed covers tries that ended since the scan; later ones wake us. */
         pthread_mutex_lock(&group->lock);
         if (!group->is_changed)
             read_group_wait(group, look_ms);
@@ -379,7 +379,7 @@ static size_t slots_wait_any(struct read_group *group, struct read_slot *slots, 
     }
 }
 
-/* The bytes of an ended try, into dest when they are good. */
+/* The result of an ended try, after checking its CRCs. */
 static enum gfs_err slot_verify(struct read_slot *slot, struct read_try *try)
 {
     if (try->err != GFS_OK)
@@ -439,10 +439,10 @@ static enum gfs_err slot_result(struct read_slot *slot)
 }
 
 /*
- * The chunk went to a higher version than we were told of. It may have become another file's alone,
- * by a copy on write, and have been written since: what was read is the file's only if the chunk
- * still is. While a chunk is at the version that the master told, nobody has written to it but for
- * the file. *ret_moved: it is not, ask again.
+ * The replica has a newer version than the master told us. After a copy-on-write the chunk may
+ * belong to another file alone and hold that file's writes, so the data is valid only if our file
+ * still has this chunk. With an unchanged version no such write can have happened. *ret_moved: the
+ * file no longer has this chunk; read again.
  */
 static enum gfs_err slot_confirm(struct read_slot *slot, bool *ret_moved)
 {
@@ -467,8 +467,8 @@ static enum gfs_err slot_failed(const struct read_slot *slot, enum gfs_err err)
                        slot->reader->path, slot->detail);
 }
 
-/* Nobody can tell whether the chunk is settled, perhaps since the others are gone: what is there
- * was written by somebody, and is taken as it is. */
+/* No replica can tell whether the chunk is settled, perhaps because the others are down. Accept the
+ * data as it is: some client did write it. */
 static void unsettled_note(struct read_slot *slot)
 {
     struct reader *reader = slot->reader;
@@ -516,7 +516,7 @@ static enum gfs_err slot_try_all(struct read_slot *slot)
         uint32_t wait_ms;
         if (!read_plan_may_heal(err) || !fs_retry(fs, &retry, GFS_ERR_NO_REPLICA, 0, &wait_ms))
             return slot_failed(slot, err);
-        /* Who wants linearizable reads goes on waiting. */
+        /* Linearizable reads keep waiting. */
         if (err == GFS_ERR_UNSETTLED && !fs->opts.fresh_reads &&
             retry.tries > READER_UNSETTLED_TRIES)
             unsettled_note(slot);

@@ -4,12 +4,13 @@
  *   user thread:  cut -> locations -> READ to a replica ....... wait -> verify CRC -> next
  *   loop thread:                        `-> socket -> dest, note the CRCs -> wake --^
  *
- * A replica that is late (retry/hedge.h) is not waited for alone: another is asked the same, into
- * memory of the request, and the first good answer is taken (read_try.h).
+ * If a replica is late (retry/hedge.h), the request also goes to another, with a separate buffer,
+ * and the first good answer is taken (read_try.h).
  *
  * Payload goes from the socket straight to where the caller wants it; the CRCs are checked by the
- * user's thread, so that receiving and checking go on side by side. What fails, on a replica or in
- * the check, is read again from another replica into the same place by the user's thread.
+ * user's thread, so that receiving and checking go on side by side. A piece that fails, on a
+ * replica or in the check, is read again from another replica into the same place by the user's
+ * thread.
  */
 #ifndef CLIENT_READER_H
 #define CLIENT_READER_H
@@ -65,11 +66,12 @@ void reader_release(struct reader *reader);
 uint64_t reader_size(struct reader *reader);
 /* Asks the master for the attributes; what was known of locations stays. */
 enum gfs_err reader_stat(struct reader *reader, struct gfs_attr *ret_attr) GFS_MUST_CHECK;
-/* So many times the file was committed by us: forgets all locations when that is news. */
+/* commits: our own commits of the file so far. Drops all cached locations if it has changed. */
 void reader_note_commits(struct reader *reader, uint64_t commits);
 /* Forgets what is known and asks the master: for a read that must not be older than its call. */
 enum gfs_err reader_refresh(struct reader *reader, uint64_t offset) GFS_MUST_CHECK;
-/* The size for a read up to `end`: asked again of the master when end is behind what is known. */
+/* The size for a read up to `end`: fetched from the master again if `end` is beyond the known
+ * size. */
 enum gfs_err reader_size_for(struct reader *reader, uint64_t end,
                              uint64_t *ret_size_bytes) GFS_MUST_CHECK;
 
@@ -82,7 +84,8 @@ enum gfs_err read_slot_finish(struct read_slot *slot) GFS_MUST_CHECK;
 /* Waits until dest is the caller's again; the bytes are not wanted. */
 void read_slot_drop(struct read_slot *slot);
 
-/* Reads [offset, offset + len) with the window's requests in flight; size known to reach so far. */
+/* Reads [offset, offset + len) with the window's requests in flight; the file must be known to be
+ * that long. */
 enum gfs_err reader_read(struct reader *reader, uint64_t offset, uint8_t *dest,
                          uint64_t len_bytes) GFS_MUST_CHECK;
 
