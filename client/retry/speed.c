@@ -3,8 +3,8 @@
 #include <string.h>
 
 #define SPEED_MEAN_PART 4u  /* a new time counts a fourth */
-#define SPEED_MOST_UP   4u  /* what is above the bound raises it by a fourth of it, */
-#define SPEED_MOST_DOWN 76u /* what is below lowers it: 5 above hold 95 below in balance */
+#define SPEED_MOST_UP   4u  /* a slower sample raises the estimate by 1/4 */
+#define SPEED_MOST_DOWN 76u /* a faster one lowers it by 1/76: balanced at 5 to 95 */
 
 static uint32_t units_of(uint32_t bytes)
 {

@@ -3,13 +3,12 @@
  * pure.
  *
  * Times are per unit of work, so that short and long reads can be compared: a read is one unit and
- * one more for each SPEED_UNIT_BYTES, and what was asked before it and is not answered yet counts
- * as work too. Of each server a mean is kept, and what about 95 of 100 answers stay below. Times
- * are believed for SPEED_BELIEVED_MS: a server that was slow is tried again then, as is one that
- * nothing is known of.
+ * one more for each SPEED_UNIT_BYTES, and earlier unanswered requests count as work too. Each
+ * server has a mean and an estimated 95th percentile. Times expire after SPEED_BELIEVED_MS: a slow
+ * server is then tried again, like an unknown one.
  *
- * At most SPEED_SERVERS_MAX are remembered; the one heard of last makes room, unless it owes us an
- * answer. One that finds no room is unknown.
+ * At most SPEED_SERVERS_MAX are remembered; the least recently measured one without pending
+ * requests is evicted. A server that finds no room stays unknown.
  */
 #ifndef CLIENT_SPEED_H
 #define CLIENT_SPEED_H
@@ -23,8 +22,8 @@
 #define SPEED_UNIT_BYTES   (128u << 10)
 #define SPEED_FLOOR_US     1000u /* quicker ones are all the same */
 #define SPEED_BELIEVED_MS  10000u
-#define SPEED_SLOW_FACTOR  3u /* so much slower than the quickest is slow, */
-#define SPEED_NEAR_FACTOR  8u /* a server on this host */
+#define SPEED_SLOW_FACTOR  3u /* slow: this many times the fastest server's time */
+#define SPEED_NEAR_FACTOR  8u /* the same, for a server on this host */
 #define SPEED_REPLY_MAX_MS 3600000u
 
 struct speed_times { /* per unit; 0: not known */
@@ -50,24 +49,24 @@ struct speed {
 struct speed_request {
     uint64_t began_ms;
     uint32_t own_units;
-    uint32_t units; /* with those asked before it */
+    uint32_t units; /* including earlier pending requests */
 };
 
 void speed_begin(struct speed *speed, const uint8_t server[GFS_UUID_BYTES], uint32_t bytes,
                  uint64_t now_ms, struct speed_request *ret_request);
-/* Each request ends once. answered: with what was asked for, an error says nothing of speed. */
+/* Each request ends once. answered: it succeeded; an error says nothing about speed. */
 void speed_end(struct speed *speed, const uint8_t server[GFS_UUID_BYTES],
                const struct speed_request *request, bool answered, uint64_t now_ms);
-/* It has not ended yet: the server is at least so slow. */
+/* The request is still pending: its age is a lower bound for the server's latency. */
 void speed_is_late(struct speed *speed, const uint8_t server[GFS_UUID_BYTES],
                    const struct speed_request *request, uint64_t now_ms);
-/* For a unit; SPEED_FLOOR_US at least, which is also what is hoped of one that is not known. */
+/* Mean time per unit; at least SPEED_FLOOR_US, which is also assumed for an unknown server. */
 uint32_t speed_mean_us(const struct speed *speed, const uint8_t server[GFS_UUID_BYTES],
                        uint64_t now_ms);
-/* What it owes us. */
+/* Units of work requested from the server and not yet answered. */
 uint32_t speed_units(const struct speed *speed, const uint8_t server[GFS_UUID_BYTES]);
-/* By when one more read of so many bytes is almost surely answered, 0: nothing is known of any
- * server. */
+/* The time within which one more read of `bytes` is almost surely answered; 0: no server has been
+ * measured. */
 uint64_t speed_most_us(const struct speed *speed, const uint8_t server[GFS_UUID_BYTES],
                        uint32_t bytes, uint64_t now_ms);
 #endif
