@@ -8,7 +8,7 @@
 
 /* PROTO when the message lacks them or makes no sense; *ret_attr is untouched then. */
 enum gfs_err attr_take(const Gfs__Attr *attr, struct gfs_attr *ret_attr) GFS_MUST_CHECK;
-/* One that is too long is none: the chunkserver will say so. */
+/* An oversized token is treated as absent; the chunkserver will report that. */
 void attr_take_token(const ProtobufCBinaryData *token, struct token_held *ret_token);
 void attr_take_pass(const Gfs__Replica *replica, struct token_pass *ret_pass);
 /* Valid as long as the token is. */

@@ -13,7 +13,7 @@
 #include "failure.h"
 #include "master.pb-c.h"
 
-#define CALL_SHADOW_MS  2000u /* one of several that follow */
+#define CALL_SHADOW_MS  2000u /* timeout per follower */
 #define CALL_SEEK_MS    500u
 #define CALL_TRY_MIN_MS 200u /* a shorter last try would hide the reason behind a timeout */
 
@@ -94,15 +94,15 @@ struct call_wait {
     const struct call *call;
     struct gfs *fs;
     char addr[ADDR_TEXT_MAX_BYTES]; /* of the master asked */
-    sem_t answered;                 /* what follows is the loop's before, the caller's after */
+    sem_t answered;                 /* passes the fields below from loop to caller */
     bool done;
     enum gfs_err err;
     uint32_t hint_ms;
     char detail[RPC_DETAIL_MAX_BYTES];
 };
 
-/* That the last try had no time left tells less than why those before failed, and that one master
- * is down or silent less than that another one is behind. */
+/* Whether the earlier error is the more useful one to report: CONN says more than a final timeout,
+ * and BEHIND more than one master being down or silent. */
 static bool tells_less(enum gfs_err err, enum gfs_err before)
 {
     return (err == GFS_ERR_TIMEOUT && before == GFS_ERR_CONN) ||
@@ -152,13 +152,13 @@ static enum gfs_err call_once(struct gfs *fs, struct call_wait *wait, uint32_t t
 
 /* ---- masters that follow -------------------------------------------------------------------- */
 
-/* What it says of who leads is not asked for. */
+/* Ignores the leader hint in a follower's answer. */
 static void shadow_done(void *arg, const struct rpc_answer *answer)
 {
     call_end(arg, answer, answer->err);
 }
 
-/* True: one of them answered, if only that there is no such file. */
+/* Tries the followers. True: one gave a definite answer, even if an error such as NOT_FOUND. */
 static bool call_others(struct gfs *fs, struct call_wait *wait, const struct retry *retry,
                         enum gfs_err *ret_err)
 {
@@ -177,7 +177,7 @@ static bool call_others(struct gfs *fs, struct call_wait *wait, const struct ret
     return false;
 }
 
-/* Those that follow, then who leads; nobody does: why they did not answer. */
+/* Tries the followers, then the leader. Without a leader, returns the last follower's error. */
 static enum gfs_err call_any(struct gfs *fs, struct call_wait *wait, const struct retry *retry)
 {
     struct retry brief;
@@ -191,7 +191,7 @@ static enum gfs_err call_any(struct gfs *fs, struct call_wait *wait, const struc
     return call_once(fs, wait, retry_left_ms(retry, loop_now_ms()), call_done);
 }
 
-/* Who leads, then anybody. */
+/* Asks the leader, or any master if there is no leader. */
 static enum gfs_err call_first(struct gfs *fs, struct call_wait *wait, const struct retry *retry)
 {
     struct retry brief;

@@ -22,10 +22,10 @@ struct call {
     const char *what;         /* for the error text: "stat" */
     const char *path;         /* likewise, may be NULL */
     uint32_t budget_ms;       /* 0: the option timeout_ms */
-    /* Nothing is changed, and msg has shadow_ms: with the option shadow_reads a master that follows
-     * may answer. */
+    /* A read-only call whose msg has shadow_ms: with the option shadow_reads a follower may
+     * answer. */
     bool reads;
-    /* Every master answers it, not only the one that leads: that one is preferred. */
+    /* Any master can answer it; the leader is preferred. */
     bool any;
 };
 

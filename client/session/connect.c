@@ -1,4 +1,4 @@
-/* Connecting to a cluster, and the end of it. */
+/* Connecting to a cluster, and disconnecting. */
 #include <arpa/inet.h>
 #include <ifaddrs.h>
 #include <limits.h>
@@ -61,7 +61,7 @@ static void hosts_take(struct gfs *fs, const char *near)
     }
 }
 
-/* Fewer addresses than there are only means that fewer replicas are taken for near ones. */
+/* Errors are ignored: a missed address only means that fewer replicas count as near. */
 static void hosts_fill(struct gfs *fs)
 {
     struct ifaddrs *list;
@@ -121,7 +121,7 @@ static void credential_find(const struct gfs *fs, char ret_path[AUTH_PATH_BYTES]
     snprintf(ret_path, AUTH_PATH_BYTES, "%s/.gfs/credential", home != NULL ? home : "");
     if (home != NULL && access(ret_path, F_OK) == 0)
         return;
-    /* The machine's is for those who may read it. */
+    /* The machine's credential is used only if we may read it. */
     snprintf(ret_path, AUTH_PATH_BYTES, "/etc/gfs/credential");
     if (access(ret_path, R_OK) != 0)
         ret_path[0] = '\0';
@@ -163,8 +163,8 @@ static enum gfs_err runtime_start(struct gfs *fs)
     return GFS_OK;
 }
 
-/* What of the list is of no use; a member that does not answer now may be. A name may well have
- * addresses at which no master listens. */
+/* Notes the unusable entries of the master list; a member that is down now is not one. A host name
+ * may well resolve to addresses where no master listens. */
 static void note_wrong(struct gfs *fs, const char *list)
 {
     struct leader *leader = &fs->leader;

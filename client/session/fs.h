@@ -25,9 +25,9 @@ struct gfs {
     struct rpc_stats *stats;
     struct gfs_options opts; /* defaults filled in */
     uint8_t client_id[GFS_UUID_BYTES];
-    /* Begins op_ids and data_ids: who knows one can pass for us. Only servers see it. */
+    /* Prefix of op_ids and data_ids; it would let others impersonate us, so only servers see it. */
     uint8_t secret_id[GFS_UUID_BYTES];
-    uint64_t producers;                 /* files tell them to whoever reads records */
+    uint64_t producers;                 /* producer ids are visible to readers of records */
     char (*hosts)[ADDR_TEXT_MAX_BYTES]; /* addresses of this machine, or of servers near it */
     size_t host_count;
     char rack[64]; /* of this host; empty: not known */
@@ -37,8 +37,8 @@ struct gfs {
     /* any thread, atomic */
     uint64_t counter;
     uint64_t chance;
-    uint32_t shadow_oldest_ms;  /* of answers by masters that follow */
-    uint32_t read_bytes_per_ms; /* lately, of a call that reads much; 0: not known */
+    uint32_t shadow_oldest_ms;  /* age of the stalest follower reply */
+    uint32_t read_bytes_per_ms; /* recent rate of large reads; 0: unknown */
     uint64_t retries, hedges;   /* see gfs_stats */
 
     /* under lock */
@@ -56,17 +56,17 @@ struct gfs {
 uint64_t fs_reserve_ids(struct gfs *fs, uint64_t count);
 void fs_id(const struct gfs *fs, uint64_t number, uint8_t ret_id[FS_ID_BYTES]);
 void fs_make_id(struct gfs *fs, uint8_t ret_id[FS_ID_BYTES]); /* reserves one */
-/* For data that is pushed. With credentials one says nothing of the next: a chunkserver that could
- * guess it would push its own bytes to others under that id. */
+/* For data that is pushed. With credentials the ids are unpredictable: a chunkserver that guessed
+ * one could push its own bytes to others under that id. */
 void fs_make_data_id(struct gfs *fs, uint8_t ret_id[FS_ID_BYTES]);
 /* Names one source of appends or writes, for ever; never 0. */
 uint64_t fs_producer(struct gfs *fs);
-/* How old what is read may be; 0: as the leader has it. */
+/* How stale a master's reply may be; 0: only the leader may answer. */
 uint32_t fs_shadow_ms(const struct gfs *fs);
 /* retry_next, counted: see gfs_stats. */
 bool fs_retry(struct gfs *fs, struct retry *retry, enum gfs_err err, uint32_t hint_ms,
               uint32_t *ret_wait_ms);
-/* One more of fs->retries or fs->hedges. */
+/* Increments fs->retries or fs->hedges. */
 void fs_count(uint64_t *counter);
 /* For jitter and for choosing among equals. */
 uint32_t fs_random(struct gfs *fs);

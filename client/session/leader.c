@@ -8,7 +8,7 @@
 
 #define LEADER_PING_MS  1000u
 #define LEADER_PAUSE_MS 25u
-#define LEADER_FIRST_MS 500u /* who ends before that need not know others */
+#define LEADER_FIRST_MS 500u /* shorter-lived clients never fetch the member list */
 #define LEADER_LEARN_MS 10000u
 
 struct leader_ping {
@@ -30,14 +30,14 @@ void leader_release(struct leader *leader)
     pthread_mutex_destroy(&leader->lock);
 }
 
-/* Lock held. An answer of addr, or its end. */
+/* Lock held. Called when a call to addr is answered or fails. */
 static void no_more_silent(struct leader *leader, const char *addr)
 {
     if (strcmp(leader->silent, addr) == 0)
         leader->silent[0] = '\0';
 }
 
-/* After something was learnt: what the silent one owes, the one that leads now can do. */
+/* If another master is now known to lead, fails the calls to the silent one, for a retry there. */
 static void leave_silent(struct leader *leader)
 {
     const struct masters *masters = &leader->masters;
@@ -75,7 +75,7 @@ static void ping_done(void *arg, const struct rpc_answer *answer)
     free(ping);
 }
 
-/* Pings those of which no answer is awaited, and that are not known to be silent. */
+/* Pings each master that has no ping pending and is not known to be silent. */
 static void ping_all(struct leader *leader)
 {
     const Gfs__Ping msg = GFS__PING__INIT;
@@ -106,7 +106,7 @@ static void ping_all(struct leader *leader)
                                                 .arg = pings[i]});
 }
 
-/* That it does not answer in time says nothing. */
+/* A timeout of this ping does not count against the master. */
 static void learn_done(void *arg, const struct rpc_answer *answer)
 {
     struct leader_ping *ping = arg;
@@ -124,7 +124,7 @@ static void learn_done(void *arg, const struct rpc_answer *answer)
     free(ping);
 }
 
-/* Of the one that has just answered. */
+/* Refreshes the member list, when due, from the master that has just answered. */
 static void learn(struct leader *leader, const char *addr)
 {
     const Gfs__Ping msg = GFS__PING__INIT;
@@ -225,7 +225,7 @@ enum gfs_err leader_note(struct leader *leader, const char *addr, const struct r
         if (!masters_answered(masters, addr, answer->term))
             err = GFS_ERR_NOT_LEADER;
     }
-    /* That one master alone was slow says nothing of who leads. */
+    /* A sole master that was merely slow is still the leader. */
     if (masters_is_fault(err) && (masters->count > 1 || answer->leader))
         masters_failed(masters, addr, err, answer->detail, answer->leader);
     pthread_mutex_unlock(&leader->lock);
@@ -309,7 +309,8 @@ static void leader_call_done(void *arg, const struct rpc_answer *answer)
     noted.err = leader_note(call->leader, call->addr, answer);
     if (noted.err != GFS_OK)
         noted.msg = NULL;
-    /* Nobody may be waiting in leader_seek: the next call finds out sooner. */
+    /* Perhaps no thread is in leader_seek: ping now, so that the next call finds the leader
+     * sooner. */
     pthread_mutex_lock(&call->leader->lock);
     bool seek = !call->leader->masters.known;
     pthread_mutex_unlock(&call->leader->lock);
