@@ -14,9 +14,9 @@
 #define APPEND_CRCS_MAX (GFS_RECORD_MAX_BYTES / GFS_BLOCK_SIZE_BYTES)
 #define APPEND_PRIMARY  0u /* of a lease's replicas */
 #define APPEND_SILENCES 2u /* then the primary is given up */
-/* Records that are pushed while one waits to be appended: more would hold its APPEND up. */
+/* Limit on bytes pushed ahead of the next record to append: more would delay its APPEND. */
 #define APPEND_AHEAD_BYTES (2u << 20)
-#define APPEND_ASKS_MAX    400u /* for room, then it is pushed all the same */
+#define APPEND_ASKS_MAX    400u /* requests for room; then push anyway */
 #define APPEND_ASK_MS      20u
 
 void append_init(struct append *append, const struct append_file *file)
@@ -48,7 +48,7 @@ struct item {
     bool done;
     uint64_t offset;
     bool in_round;
-    bool is_sent; /* in this round, its APPEND */
+    bool is_sent; /* its APPEND was sent in this round */
 
     /* under the round's lock */
     enum gfs_err err; /* of the step under way; the first failure */
@@ -67,14 +67,14 @@ struct round {
     uint64_t deadline_ms; /* of the call that they are for */
     uint32_t pending;
     size_t pushing_bytes; /* of records whose push is not answered yet */
-    bool is_over;         /* nothing more is begun: the lease will not do any more */
+    bool is_over;         /* start nothing more: the lease is no longer usable */
     uint32_t blamed;
     uint32_t hint_ms;
     enum gfs_err err; /* why it has to be tried again; GFS_OK: all is done */
     char detail[RPC_DETAIL_MAX_BYTES];
 };
 
-/* asked: of the lease's replicas. */
+/* asked: an index into the lease's replicas. */
 static void round_answer(struct round *round, struct item *item, uint32_t asked,
                          const struct rpc_answer *answer)
 {
@@ -107,7 +107,7 @@ static void push_done(void *arg, const struct rpc_answer *answer)
     pthread_mutex_unlock(&round->lock);
 }
 
-/* What is asked for may be told by now. The lock is the round's. */
+/* Notes the chunk's reported length, unless a larger one is known. The round's lock is held. */
 static void note_length(struct append *append, uint32_t length_bytes)
 {
     if (length_bytes <= append->length_bytes)
@@ -160,7 +160,7 @@ static uint32_t first_block_bytes(const struct item *item)
                                                          : GFS_BLOCK_SIZE_BYTES;
 }
 
-/* The answers that are to come. Returns how long a part is. */
+/* Counts the replies that this push will get. Returns the part size. */
 static uint32_t push_expect(struct item *item, uint32_t pushed_to)
 {
     struct round *round = item->round;
@@ -210,7 +210,7 @@ static void send_push(struct gfs *fs, struct item *item)
     }
 }
 
-/* room: asks for it; the data has not been pushed. */
+/* Sends APPEND. With `room` it only asks for room; the data has not been pushed. */
 static void send_order(struct gfs *fs, struct item *item, bool room, rpc_done_fn *done)
 {
     const struct append *append = item->round->append;
@@ -268,7 +268,8 @@ static void ask_done(void *arg, const struct rpc_answer *answer)
     pthread_mutex_unlock(&round->lock);
 }
 
-/* Whether by its turn the chunk may be full. One that may be in it already just goes on. */
+/* Whether the chunk may be full by this item's turn. False for an item that may already be in
+ * it. */
 static bool needs_room(const struct append *append, const struct item *item)
 {
     uint64_t end = append->length_bytes + 2ull * append->growth_bytes + item->frame->len_bytes;
@@ -276,7 +277,7 @@ static bool needs_room(const struct append *append, const struct item *item)
            !goes_inline(item) && end > append->chunk_size_bytes;
 }
 
-/* Waits for room. What else is answered is the item's and the round's failure. */
+/* Waits for room. Any other answer fails the item and the round. */
 static void ask_room(struct gfs *fs, struct item *item)
 {
     fs_make_data_id(fs, item->data_id);
@@ -372,7 +373,7 @@ static void begin_item(struct gfs *fs, struct item *item)
         send_push(fs, item);
 }
 
-/* The next one to be appended must be pushed, those behind it when there is room. */
+/* The next item to append is always pushed; later ones only within APPEND_AHEAD_BYTES. */
 static bool may_begin(struct round *round, const struct item *item, bool is_next)
 {
     pthread_mutex_lock(&round->lock);
@@ -395,7 +396,7 @@ static bool wait_pushed(struct round *round, const struct item *item)
 
 /*
  * Sends the items that go to the lease's chunk, in order, and waits for the answers: the next ones
- * are pushed while one is appended. Those that it did not come to are out of the round.
+ * are pushed while one is appended. Items that were not reached leave the round.
  */
 static void run_round(struct append *append, struct round *round, struct item *items, size_t count)
 {
@@ -424,7 +425,7 @@ static void run_round(struct append *append, struct round *round, struct item *i
         items[i].in_round = items[i].in_round && (items[i].is_sent || items[i].err != GFS_OK);
 }
 
-/* What goes next: those bound to the first chunk that any is bound to, else all that are left. */
+/* Picks the next round's items: those bound to the lowest chunk index, else all that remain. */
 static uint32_t pick_items(struct item *items, size_t count, bool *ret_any)
 {
     uint32_t index = APPEND_NOWHERE;

@@ -9,9 +9,9 @@
  *
  * Near the end of a chunk that others fill too, room is asked for before anything is pushed.
  *
- * An append that was sent stays with its chunk index until the answer is definite: only a chunk
- * that is sealed without it lets it go. Several are in flight at once, never more than the server's
- * window remembers of a producer; the bytes of the next ones are pushed while one is appended.
+ * A sent append is bound to its chunk index until the answer is definite: it moves on only if the
+ * chunk was sealed without it. Several are in flight at once, but no more than the server remembers
+ * per producer; the bytes of the next ones are pushed while one is appended.
  */
 #ifndef CLIENT_APPEND_H
 #define CLIENT_APPEND_H
@@ -49,7 +49,8 @@ struct append {
     uint32_t failed_version;
     uint32_t silences; /* timeouts in a row */
 
-    /* Of the lease's chunk, as last told, and how much it grew between our last two answers. */
+    /* The last reported length of the lease's chunk, and its growth between our last two
+     * answers. */
     uint32_t length_bytes;
     uint32_t growth_bytes;
 
@@ -60,8 +61,8 @@ struct append {
 
 void append_init(struct append *append, const struct append_file *file);
 void append_release(struct append *append);
-/* Appends them in order; *ret_done of them are there. ret_offsets may be NULL. Sets the error text.
- */
+/* Appends in order; the first *ret_done are in the file. ret_offsets may be NULL. Sets the error
+ * text. */
 enum gfs_err append_records(struct append *append, const struct gfs_record *records, size_t count,
                             uint64_t *ret_offsets, size_t *ret_done) GFS_MUST_CHECK;
 
