@@ -9,7 +9,7 @@
 _Static_assert((int)GFS_ACL_OTHER == (int)ACL_OTHER && (int)GFS_ACL_REMOVE == (int)ACL_REMOVE,
                "kinds are the same on the wire");
 
-#define ACL_WITH_MODE (ACL_ENTRIES_MAX + 3) /* of whom, and the mask */
+#define ACL_WITH_MODE (ACL_ENTRIES_MAX + 3) /* plus those for the mode bits */
 
 struct acl_list {
     struct gfs_acl_entry *entries;

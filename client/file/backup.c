@@ -1,4 +1,4 @@
-/* Calls of gfs.h about the master's metadata as a whole: backups, and what a loss has left. */
+/* Calls of gfs.h about the master's metadata as a whole: backups, and recovery after a loss. */
 #include <stdio.h>
 #include <stdlib.h>
 

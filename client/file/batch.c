@@ -15,7 +15,7 @@ struct batch {
     uint8_t op_id[FS_ID_BYTES];
 };
 
-/* All paths are fit to be sent: their errs become TIMEOUT, "not answered yet". */
+/* Validates the paths. If all are valid, their errs become TIMEOUT, "not answered yet". */
 static enum gfs_err batch_check(const char *what, const char *const *paths, size_t count,
                                 enum gfs_err *ret_errs)
 {

@@ -11,7 +11,7 @@ struct dir_page {
     size_t count;
     bool more;
     struct gfs_dirent *entries; /* then the names, in the same block */
-    /* of the past: where the next page begins */
+    /* with at_ms: where the next page begins */
     char after[GFS_NAME_MAX_BYTES + 1];
     uint64_t seq;
     uint32_t ref;
@@ -30,7 +30,7 @@ struct gfs_dir {
     struct dir_page page;
     size_t next;
     char after[GFS_NAME_MAX_BYTES + 1]; /* the last name seen */
-    struct dir_past past;               /* owns the names, then */
+    struct dir_past past;               /* with at_ms: owns the names */
 };
 
 static bool name_is_good(const ProtobufCBinaryData *name)
@@ -104,7 +104,8 @@ static enum gfs_err page_fetch(struct gfs_dir *dir)
 }
 
 /* ---- as of a time -------------------------------------------------------------------------- */
-/* What is there still comes first, then what is not: something that goes meanwhile is in both. */
+/* Fetch surviving entries first, then removed ones: an entry removed in between shows up twice
+ * instead of being missed. */
 static enum gfs_err past_fetch(struct gfs_dir *dir, bool past)
 {
     struct dir_page page = {.more = true};

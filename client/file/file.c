@@ -296,7 +296,7 @@ static enum gfs_err file_check_writable(const struct gfs_file *file)
     return GFS_OK;
 }
 
-/* Of the nearest directory above the file that exists; NULL: the master does not say. */
+/* The policy of the file's nearest existing ancestor; NULL if it cannot be fetched. */
 static struct gfs_policy *file_policy(const struct gfs_file *file)
 {
     char dir[GFS_PATH_MAX_BYTES + 1], *slash;
@@ -310,7 +310,8 @@ static struct gfs_policy *file_policy(const struct gfs_file *file)
     return policy;
 }
 
-/* The writer knows only how much room there was. Its words stay if the master names no quota. */
+/* Names the exceeded quota in the error text; the writer knows only how much room there was. Keeps
+ * the writer's text if no such quota is found. */
 static enum gfs_err file_over_quota(const struct gfs_file *file, uint64_t size_bytes)
 {
     char text[FAILURE_TEXT_MAX_BYTES];
@@ -361,7 +362,7 @@ enum gfs_err gfs_sync(struct gfs_file *file)
 
 /* ---- close --------------------------------------------------------------------------------- */
 
-/* One try: what does not arrive is collected by the master when it hears no more of the file. */
+/* Best effort: if this fails, the master drops the file once its keep-alives stop. */
 static void file_drop_anonymous(struct gfs_file *file)
 {
     char kept[FAILURE_TEXT_MAX_BYTES];

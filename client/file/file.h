@@ -33,21 +33,21 @@ struct gfs_file {
     pthread_mutex_t position_lock; /* of the rest; held through gfs_read and gfs_write */
     uint64_t position;
     struct readahead ahead;
-    uint64_t ahead_commits; /* of the writer, before anything was read ahead */
+    uint64_t ahead_commits; /* the writer's commit count when read-ahead began */
 
     struct append append;
     struct record_buffer records;
 };
 
-/* chunks.c: as gfs_chunks, of the file that was found under this path, whatever has it now. With a
- * pass for each replica, chunk after chunk, malloc'd; NULL: not wanted. */
+/* chunks.c: like gfs_chunks, but by inode, even if the path now names another file. *ret_passes:
+ * malloc'd, one per replica in chunk order; ret_passes may be NULL. */
 enum gfs_err file_chunks(struct gfs *fs, const char *path, uint64_t inode,
                          struct gfs_chunk_info **ret_chunks, struct token_pass **ret_passes,
                          size_t *ret_count) GFS_MUST_CHECK;
-/* Of the file that has the path now. */
+/* The same for the file now at `path`. */
 enum gfs_err file_chunks_at(struct gfs *fs, const char *path, struct gfs_chunk_info **ret_chunks,
                             struct token_pass **ret_passes, size_t *ret_count) GFS_MUST_CHECK;
-/* meta.c: likewise. Sets the error text. */
+/* meta.c: truncates by inode. Sets the error text. */
 enum gfs_err file_truncate(struct gfs *fs, const char *path, uint64_t inode,
                            uint64_t size_bytes) GFS_MUST_CHECK;
 /* path: where msg is to change something; ret_changed may be NULL. */

@@ -62,7 +62,7 @@ static enum gfs_err call_server(struct gfs *fs, const char *addr, const char *ho
     return wait->err;
 }
 
-/* Those of one chunk's replicas, among all that file_chunks gave. */
+/* The passes for one chunk's replicas, within the array from file_chunks. */
 static const struct token_pass *passes_of(const struct gfs_chunk_info *chunks, size_t index,
                                           const struct token_pass *passes)
 {
@@ -95,8 +95,8 @@ static enum gfs_err digest_take(void *arg, const ProtobufCMessage *msg)
     return GFS_OK;
 }
 
-/* From the first good replica that answers. CORRUPT: all that there should be are; one that is away
- * may be good. */
+/* Gets the digest from the first good replica that answers. CORRUPT only if `goal` replicas are
+ * corrupt: an absent one may still be good. */
 static enum gfs_err chunk_digest(struct gfs *fs, const char *path,
                                  const struct gfs_chunk_info *chunk,
                                  const struct token_pass *passes, struct digest *ret_digest)
@@ -124,8 +124,8 @@ static enum gfs_err chunk_digest(struct gfs *fs, const char *path,
                        path, chunk->index, (unsigned long long)chunk->handle, gfs_err_text(err));
 }
 
-/* A chunk that somebody writes to may get another version after the master has told of it. Its
- * token does not do for that one: then the master is asked again. */
+/* A chunk being written may get a new version after the master's reply, which invalidates our
+ * token: then ask the master again. */
 static enum gfs_err
 with_new_tokens(struct gfs *fs, const char *path,
                 enum gfs_err (*once)(struct gfs *fs, const char *path, void *out), void *out)
@@ -151,7 +151,7 @@ static uint32_t crc_zeros(uint64_t len_bytes)
 
 struct sum {
     struct gfs *fs;
-    struct gfs_file *file; /* for blocks of which a replica has more than counts */
+    struct gfs_file *file; /* to read blocks that are only partly committed */
     const char *path;
     uint32_t crc;
     uint64_t len_bytes;

@@ -1,4 +1,4 @@
-/* Calls of gfs.h on what would be, and what goes on: whatif, top. */
+/* Calls of gfs.h for failure prediction and current load: whatif, top. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -92,8 +92,8 @@ enum gfs_err gfs_master_add(struct gfs *fs, const char *master)
     return masters_change(fs, MASTERS_ADD, master);
 }
 
-/* One that leads hands over first, so the answer may be lost: sent again, the call finds it gone.
- */
+/* A leader hands over before it is removed, so the reply may be lost and the retry get
+ * NOT_FOUND. */
 enum gfs_err gfs_master_remove(struct gfs *fs, const char *master)
 {
     struct gfs_master *masters = NULL;
@@ -110,7 +110,7 @@ enum gfs_err gfs_master_remove(struct gfs *fs, const char *master)
     return err == GFS_ERR_NOT_FOUND && was_there ? GFS_OK : err;
 }
 
-/* Chosen here, so that a call that is sent again means the same one. */
+/* The client picks the target, so that a retry names the same master. */
 enum gfs_err gfs_master_transfer(struct gfs *fs, const char *master)
 {
     struct gfs_master *masters = NULL;

@@ -115,7 +115,7 @@ struct two_paths {
     char text[2 * META_SHOWN_BYTES + 16];
 };
 
-/* Either may be what is wrong. */
+/* Error texts show both paths, since either may be at fault. */
 static const char *two_paths(struct two_paths *both, const char *from, const char *to)
 {
     snprintf(both->text, sizeof(both->text), "%.*s%s to %.*s%s", META_SHOWN_BYTES, from,

@@ -11,7 +11,7 @@
 #define RECORDS_WAIT_MS     20000u /* of one WAIT: the master answers by then */
 #define RECORDS_SPARE_MS    5000u
 
-/* Makes [offset, offset + need) be at hand; *ret_have may be less at the file's end. */
+/* Buffers [offset, offset + need); *ret_have may be less at the file's end. */
 static enum gfs_err buffer_fill(struct gfs_file *file, uint64_t offset, size_t need,
                                 size_t *ret_have)
 {

@@ -1,4 +1,4 @@
-/* What the master copies by itself. */
+/* The call of gfs.h for the status of re-replication. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,4 +1,4 @@
-/* Calls of gfs.h on chunkservers: the list of them, and what operators want of them. */
+/* Calls of gfs.h on chunkservers: listing and managing them. */
 #include "servers.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* What a connection has asked for, and where the time of its requests goes. */
+/* Request statistics and traces of a connection. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -32,7 +32,7 @@ enum gfs_err gfs_stats(struct gfs *fs, struct gfs_stats **ret_stats)
     stats->retries = __atomic_load_n(&fs->retries, __ATOMIC_RELAXED);
     stats->hedges = __atomic_load_n(&fs->hedges, __ATOMIC_RELAXED);
     stats->requests = (struct gfs_request_stats *)(stats + 1);
-    /* A kind that was asked for the first time meanwhile has no room: it is told the next time. */
+    /* A request type first used since we counted has no slot; the next call reports it. */
     for (unsigned type = 0; stats->request_count < count && rpc_stats_next(fs->stats, &type, &stat);
          type++)
         request_fill(&stat, &stats->requests[stats->request_count++]);
