@@ -206,7 +206,7 @@ static enum ctl_exit args_set_moment(struct ctl *ctl, enum ctl_option option, co
     return CTL_OK;
 }
 
-/* Where the option's text goes as it is; NULL: it means something. */
+/* The field that stores the option's text verbatim; NULL if the value needs parsing. */
 static const char **args_text(struct ctl *ctl, enum ctl_option option)
 {
     switch (option) {
@@ -340,7 +340,7 @@ static int args_find_name(const struct ctl *ctl, const char *name, size_t len)
     return i;
 }
 
-/* Likewise. -R is -r where nothing else is meant by it. */
+/* Likewise. -R is -r unless the command has its own -R. */
 static int args_find_letter(const struct ctl *ctl, char letter)
 {
     int i = 0;
@@ -353,7 +353,7 @@ static int args_find_letter(const struct ctl *ctl, char letter)
     return i;
 }
 
-/* name: of `len` bytes behind the dashes, which are `dashes`. */
+/* name: the `len` bytes that follow `dashes`. */
 static enum ctl_exit args_unknown(const struct ctl *ctl, const char *dashes, const char *name,
                                   size_t len)
 {

@@ -28,7 +28,7 @@ enum args_global {
     ARGS_TRACE,
     ARGS_HELP,
     ARGS_VERSION,
-    ARGS_MARKDOWN, /* not for people, from here on */
+    ARGS_MARKDOWN, /* hidden options, from here on */
     ARGS_GLOBAL_COUNT
 };
 #define ARGS_GLOBAL_SHOWN ARGS_MARKDOWN

@@ -77,7 +77,7 @@ static bool is_connected(struct ctl *ctl)
     return ctl->fs || connect_open(ctl) == CTL_OK;
 }
 
-/* What is shown on a terminal must not steer it. */
+/* Rejects names with bytes that could control the terminal. */
 static bool is_harmless(const char *name)
 {
     char *shown = ctl_escape(name, true);
@@ -86,7 +86,7 @@ static bool is_harmless(const char *name)
     return is_same;
 }
 
-/* word: of a path; what stands before it, such as "gfs:", stays. */
+/* word: the path part of the word; a prefix such as "gfs:" is kept. */
 static void offer_paths(const struct complete *complete, const char *word)
 {
     const char *name = ctl_basename(word);
@@ -126,7 +126,7 @@ static void offer_servers(const struct complete *complete)
 
 /* ---- where the word stands ---- */
 
-/* Of the option before it. Whether local files may stand there. */
+/* Completes an option's value. Returns whether local files are candidates too. */
 static bool complete_value(struct complete *complete, const struct args_option *option)
 {
     if (!strcmp(option->name, "cluster"))
@@ -149,7 +149,7 @@ static bool complete_operand(struct complete *complete, int number)
         offer_alternatives(complete, usage);
     if (strstr(usage, "SERVER"))
         offer_servers(complete);
-    /* A put begins with what is local. */
+    /* The first operand of put is a local path. */
     if (*path == '/' && !(number == 0 && !strcmp(complete->ctl->command->name, "put")))
         offer_paths(complete, path);
     return has_local;

@@ -8,10 +8,9 @@
 /* about: one line, or "". */
 typedef void complete_fn(void *arg, const char *word, const char *about);
 
-/* words: behind the program's name; the last is the one to complete, "" when it is not begun.
- * ctl->fs may be NULL: then it is set when the cluster has to be asked, and the caller's to
- * disconnect. Calls fn for each candidate. Returns whether names of local files may stand there
- * too. */
+/* words: those after the program's name; the last is the one to complete, "" if not yet begun. If
+ * ctl->fs is NULL and the cluster is needed, this connects and the caller must disconnect. Calls fn
+ * for each candidate. Returns whether local file names are candidates too. */
 bool complete(struct ctl *ctl, const char *const *words, int count, complete_fn *fn, void *arg);
 enum ctl_exit complete_run(struct ctl *ctl);
 

@@ -1,4 +1,4 @@
-/* habits: options that people bring along from other tools, and what does the same here. */
+/* habits: options known from other tools, and their equivalents here. */
 #ifndef GFSCTL_HABITS_H
 #define GFSCTL_HABITS_H
 

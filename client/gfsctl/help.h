@@ -1,5 +1,5 @@
-/* help: --help for the program and each command, gfsctl help TOPIC, and what docs/gfsctl.md has of
- * both. */
+/* help: --help for the program and each command, gfsctl help TOPIC, and the same texts for
+ * docs/gfsctl.md. */
 #ifndef GFSCTL_HELP_H
 #define GFSCTL_HELP_H
 

@@ -56,7 +56,7 @@ int main(int argc, char **argv)
         .out_is_terminal = isatty(STDOUT_FILENO),
         .given_up = &given_up,
     };
-    signal(SIGPIPE, SIG_IGN); /* a server that goes away is an error, not our end */
+    signal(SIGPIPE, SIG_IGN); /* a closed connection must not kill us */
     enum ctl_exit result = args_parse(&ctl, argc, argv);
     ctl.shows_progress =
         ctl.progress == CTL_WHEN_AUTO ? isatty(STDERR_FILENO) : ctl.progress == CTL_WHEN_ALWAYS;

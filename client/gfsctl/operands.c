@@ -4,7 +4,7 @@
 
 #include "client/gfsctl/core/core.h"
 
-/* Each is held until the next one comes, or none: only then is known whether there are several. */
+/* Each operand is held back until the next one or the end, to know whether there are several. */
 struct operands {
     const struct ctl *ctl;
     const char *target; /* by CTL_INTO */
@@ -52,7 +52,7 @@ enum ctl_exit operands_run(struct ctl *ctl)
                                 .target = how & CTL_INTO ? ctl->args[count] : NULL,
                                 .are_several = count > 1};
     for (int i = 0; i < count && !ctl_is_over(ctl); i++) {
-        /* What is followed has no end, and so no next one. */
+        /* No globbing with --follow: the first match would never finish. */
         if (!(how & CTL_GLOB) || !glob_is_pattern(ctl->args[i]) || ctl_has(ctl, CTL_OPTION_FOLLOW))
             add(&operands, ctl->args[i], NULL);
         else if (glob_each(ctl, ctl->args[i], add, &operands) != CTL_OK)

@@ -1,6 +1,6 @@
 /*
- * shell: commands read by libedit, each run by a gfsctl of its own: whatever becomes of it, the
- * shell goes on. The shell's connection is for completion, and shows at once whether there is a
+ * shell: commands read by libedit, each run in its own gfsctl process, so that the shell survives
+ * any failure. The shell's connection is for completion, and shows at once whether there is a
  * cluster.
  */
 #include <editline/readline.h>
@@ -26,17 +26,17 @@
 
 extern char **environ;
 
-/* libedit gives its callbacks no argument: the program's root state. */
+/* Global, because libedit's callbacks take no context argument. */
 static struct ctl *shell_ctl;
 
 /* ---- completion ---- */
 
 struct matches {
-    char **words; /* [0] is left free for what they have in common */
+    char **words; /* [0] is left free for their common prefix */
     size_t count, max;
 };
 
-/* As shell_words.h takes it again. */
+/* Quotes a word so that shell_words_split reads it back. */
 static char *quoted(const char *word)
 {
     char *text = ctl_alloc(2 * strlen(word) + 1), *end = text;
@@ -166,7 +166,7 @@ static int add_globals(const struct ctl *ctl, char **argv)
     return count;
 }
 
-/* Ctrl-C ends the command. One in a script must not read what is left of the script. */
+/* Ctrl-C ends the command. In a script, a command must not consume the remaining input. */
 static int spawn(char **argv, pid_t *ret_pid)
 {
     posix_spawn_file_actions_t files;

@@ -8,16 +8,16 @@
 #include "client/gfsctl/core/core.h"
 #include "gfs_limits.h"
 
-#define TRACE_SHOWN 40u /* requests of ours; of more, the slowest ones of each kind: */
+#define TRACE_SHOWN 40u /* above this many, show only the slowest of each kind */
 #define TRACE_EACH  5u
 
-/* A request of ours, and behind it those that were made for it. */
+/* One of our requests, followed by the server requests that it caused. */
 struct request {
     const struct gfs_span *spans;
     size_t count;
 };
 
-/* And the slowest of a kind first. */
+/* Sorts by kind, then slowest first. */
 static int by_kind(const void *a, const void *b)
 {
     const struct gfs_span *one = ((const struct request *)a)->spans;

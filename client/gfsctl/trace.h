@@ -6,7 +6,7 @@
 
 /* After ctl->fs is connected. CTL_FAILED: the line was printed. */
 enum ctl_exit trace_begin(const struct ctl *ctl);
-/* Prints them to stderr: a table, or with --json one object in a line. */
+/* Prints the traced requests to stderr: a table, or with --json one object in a line. */
 void trace_end(const struct ctl *ctl);
 
 #endif

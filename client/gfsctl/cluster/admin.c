@@ -168,7 +168,7 @@ static enum gfs_err admin_page(struct ctl *ctl, struct out_list *list, uint64_t 
     return GFS_OK;
 }
 
-/* *from = behind those that there are. */
+/* Moves *from past all existing events. */
 static enum gfs_err admin_skip(struct ctl *ctl, uint64_t *from)
 {
     struct gfs_event *events;
@@ -190,7 +190,7 @@ static enum ctl_exit admin_follow(struct ctl *ctl, uint64_t *from)
             return ctl_fail_gfs(ctl, err, NULL);
         if (out_finish(ctl) != CTL_OK)
             return CTL_FAILED;
-        /* Watches for the reader's end meanwhile. */
+        /* While sleeping, notice if stdout's reader goes away. */
         if (count == 0 && poll(&out, 1, EVENTS_POLL_MS) > 0 && (out.revents & (POLLERR | POLLHUP)))
             out_reader_gone();
     }

@@ -1,6 +1,6 @@
 /*
- * fsck: what is not as it should be, with the paths. Found chunks are kept until the end, by
- * handle: one that snapshots share comes once for each file and is shown once, with all its paths.
+ * fsck: reports problems, with their paths. Found chunks are kept until the end, by handle: one
+ * that snapshots share comes once for each file and is shown once, with all its paths.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -20,7 +20,7 @@ struct fsck_entry {
     UT_hash_handle hh;
 };
 
-/* Of what the master counts, and how it is said. */
+/* A counter of the master that is wrong, with our own copy of its path. */
 struct fsck_miscount {
     struct gfs_miscount is;
     char *path;

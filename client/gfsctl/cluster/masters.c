@@ -85,7 +85,7 @@ static bool masters_leads(struct gfs *fs, const char *master)
     return leads;
 }
 
-/* INVAL of the one that leads: the others can do without it, when another one leads. */
+/* Removing the leader fails with INVAL: transfer leadership, then try again. */
 static enum gfs_err masters_remove(struct gfs *fs, const char *master)
 {
     enum gfs_err err = gfs_master_remove(fs, master);

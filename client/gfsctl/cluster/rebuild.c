@@ -1,4 +1,4 @@
-/* rebuild: backup, and orphans: what is kept after the master's metadata was brought back. */
+/* rebuild: backup, and orphans: replicas kept after the master's metadata was restored. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -11,7 +11,7 @@
 
 /* ---- backup -------------------------------------------------------------------------------- */
 
-/* The head of a backup, docs/disk-format-master.md: all that is needed of it here is a name. */
+/* The head of a backup, docs/disk-format-master.md: read here only to name the file. */
 #define HEAD_BYTES      64u
 #define HEAD_CLUSTER_AT 16u
 #define HEAD_MADE_MS_AT 32u

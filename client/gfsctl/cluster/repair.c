@@ -1,4 +1,4 @@
-/* repair: what the cluster copies by itself. */
+/* repair: the status of re-replication. */
 #include <inttypes.h>
 #include <stdio.h>
 

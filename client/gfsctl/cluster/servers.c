@@ -1,5 +1,4 @@
-/* servers: the list of chunkservers, and what an operator wants of one: drain, maintenance, forget.
- */
+/* servers: listing and managing chunkservers: drain, maintenance, forget. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -65,7 +64,7 @@ static void servers_json(struct out_list *list, const struct gfs_server_info *se
     out_list_add(list, object);
 }
 
-/* One word or two: what counts most. `why` says more. */
+/* The most important state, in a word or two. `why` has the details. */
 static const char *servers_state(const struct gfs_server_info *server)
 {
     bool drains = server->duty == GFS_SERVER_DRAINING;

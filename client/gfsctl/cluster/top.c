@@ -1,6 +1,6 @@
 /*
- * top: what goes on, from two looks at the master's counters: rates are those between them. Without
- * --once it draws anew each second until interrupted.
+ * top: current load, as rates between two samples of the master's counters. Without --once it draws
+ * anew each second until interrupted.
  */
 #include <inttypes.h>
 #include <poll.h>
@@ -30,7 +30,7 @@ static double top_span_s(const struct gfs_top *before, const struct gfs_top *now
     return span_ms > 0 ? (double)span_ms / 1000 : 1;
 }
 
-/* A counter that fell was of another start of the master. */
+/* A counter that went down means that the master restarted. */
 static uint64_t top_more(uint64_t before, uint64_t now)
 {
     return now >= before ? now - before : now;
@@ -194,7 +194,7 @@ static void top_human(const struct gfs_top *before, const struct gfs_top *now)
 
 /* ---- the command ---- */
 
-/* Watches for the reader's end meanwhile. */
+/* Sleeps one period; exits if stdout's reader goes away. */
 static void top_pause(void)
 {
     struct pollfd out = {.fd = STDOUT_FILENO};

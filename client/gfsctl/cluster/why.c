@@ -138,7 +138,7 @@ static const char *whatif_class(const struct gfs_whatif_chunk *example)
                                                            : "unavailable";
 }
 
-/* Of what is left to copy at the configured rate; UINT64_MAX: it cannot be told. */
+/* Seconds to copy the data at the configured rate; UINT64_MAX: unknown. */
 static uint64_t whatif_seconds(const struct gfs_whatif *whatif)
 {
     if (whatif->copy_bytes == 0)

@@ -10,14 +10,14 @@
 #define CONNECT_ASK_MS 5000u
 #define CONNECT_DAY_S  86400
 
-/* Whether the environment says something, which libgfs reads. */
+/* Whether this environment variable, which libgfs reads, is set and not empty. */
 static bool is_in_environment(const char *name)
 {
     const char *value = getenv(name);
     return value && *value;
 }
 
-/* What the file says, unless the environment does, or it says nothing. */
+/* The configuration file's value; NULL if it is empty or the environment overrides it. */
 static const char *unless_set(const char *name, const char *value)
 {
     return is_in_environment(name) || !*value ? NULL : value;

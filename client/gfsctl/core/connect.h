@@ -1,5 +1,5 @@
-/* connect: the connection that a command is given, by the command line, the user's configuration
- * file (profile.h) and the environment. */
+/* connect: opens a command's connection, as configured by the command line, the user's
+ * configuration file (profile.h) and the environment. */
 #ifndef GFSCTL_CONNECT_H
 #define GFSCTL_CONNECT_H
 
@@ -9,9 +9,9 @@
 enum ctl_exit connect_open(struct ctl *ctl);
 /* Whether err may mean that no master answers. */
 bool connect_is_silence(enum gfs_err err);
-/* Whether one does, asked anew: known within a few seconds, whatever ctl->fs waits for. */
+/* Probes whether a master answers; takes a few seconds at most, whatever the timeout of ctl->fs. */
 bool connect_answers(const struct ctl *ctl);
-/* A line on stderr if the credential of ctl->fs ends soon. */
+/* A line on stderr if the credential of ctl->fs expires soon. */
 void connect_warn_of_end(const struct ctl *ctl);
 
 #endif

@@ -39,7 +39,7 @@ enum ctl_option {
     CTL_OPTION_WAIT,
     CTL_OPTION_FOR,
     CTL_OPTION_END,
-    CTL_OPTION_MISSED, /* --force of what takes servers away */
+    CTL_OPTION_MISSED, /* --force of commands that remove servers */
     CTL_OPTION_NOW,
     CTL_OPTION_TO,
     CTL_OPTION_AT,
@@ -83,8 +83,8 @@ enum ctl_option {
     CTL_OPTION_PRINT,
     CTL_OPTION_COUNT
 };
-/* In a command's mask: it needs no cluster, or connects itself, so ctl->fs is NULL; see operands.h
- * for the others. */
+/* Flags in a command's mask. CTL_LOCAL: it needs no cluster, or connects itself, so ctl->fs is
+ * NULL. See operands.h for the others. */
 #define CTL_GLOB  (1ull << 60)
 #define CTL_LOCAL (1ull << 61)
 #define CTL_EACH  (1ull << 62)
@@ -134,7 +134,7 @@ struct ctl {
     const struct topic *topic; /* of help; NULL: none */
     const char **args;         /* operands; borrowed from argv */
     int arg_count;
-    unsigned number;  /* operands.h: of several, from 1; 0: there is only one */
+    unsigned number;  /* operands.h: operand number, from 1; 0: there is only one */
     uint64_t options; /* mask of those given */
     uint32_t goal;    /* of --goal and setgoal; 0: not given */
     uint32_t chunk_size_bytes;
@@ -158,9 +158,10 @@ struct ctl {
     bool shows_progress;
     bool is_silent; /* prints no failures */
     struct gfs *fs; /* connected before the command runs */
-    /* What else the command does would fail for the reason that was told. Of all copies of this. */
+    /* Set when the remaining work would fail for a reason already reported. Shared by all
+     * copies. */
     atomic_bool *given_up;
-    const char *go_on; /* what to do after that; NULL: there is nothing else that it does */
+    const char *go_on; /* advice on how to resume; NULL: the command has no further work */
 };
 
 static inline bool ctl_has(const struct ctl *ctl, enum ctl_option option)
@@ -168,7 +169,7 @@ static inline bool ctl_has(const struct ctl *ctl, enum ctl_option option)
     return ctl->options >> option & 1;
 }
 
-/* A file that is looked at --at a time, and was written to since. */
+/* Whether the file was written to after the time given with --at. */
 static inline bool ctl_changed_since(const struct ctl *ctl, const struct gfs_attr *attr)
 {
     return ctl->at_ms && attr->type == GFS_TYPE_FILE && attr->mtime_ms > ctl->at_ms;
@@ -186,17 +187,17 @@ enum ctl_exit ctl_fail(const struct ctl *ctl, const char *fmt, ...)
 /* The line for a failed gfs call, from gfs_last_error(), with what to do. hint NULL: the usual one
  * for the error. Call it right after the failure. */
 enum ctl_exit ctl_fail_gfs(const struct ctl *ctl, enum gfs_err err, const char *hint);
-/* The same of a text that was kept. It is one line whatever else the command does. */
+/* The same for a saved error text. Always prints a line, even if the command has given up. */
 enum ctl_exit ctl_fail_line(const struct ctl *ctl, enum gfs_err err, const char *text,
                             const char *hint);
 #define CTL_HINT_NO_DIR "make its directory with gfsctl mkdir -p"
-/* Of several things that a command does: after a failure that the next ones would meet too. When
- * the cluster cannot be reached, ctl_fail_gfs sees to it. */
+/* Gives up the remaining work after a failure that would recur. ctl_fail_gfs does this itself when
+ * the cluster is unreachable. */
 void ctl_give_up(const struct ctl *ctl);
-/* With go_on set: the line for such a failure, printed once. awaited: what has to be first. Always
- * CTL_FAILED. */
+/* With go_on set: the line for such a failure, printed once. awaited: the condition for resuming.
+ * Always CTL_FAILED. */
 enum ctl_exit ctl_fail_rest(const struct ctl *ctl, const char *text, const char *awaited);
-/* That, or it is interrupted. */
+/* Whether the command has given up or was interrupted. */
 bool ctl_is_over(const struct ctl *ctl);
 #define CTL_GO_ON_NAMES "go on with this name"
 #define CTL_GO_ON_TREE  "repeat the command: it goes on where it stopped"

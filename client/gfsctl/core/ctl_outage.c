@@ -1,12 +1,12 @@
-/* Failures that the next things of a command would meet too. */
+/* Outages: failures that the rest of a command would hit too. */
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "connect.h"
 #include "ctl.h"
 
-/* What has to be before anything else that the command does can succeed; NULL: err is a matter of
- * one file or server. */
+/* The condition to wait for before the command can continue; NULL if err concerns only one file or
+ * server. */
 static const char *ctl_awaited(const struct ctl *ctl, enum gfs_err err)
 {
     struct gfs_statfs now;

@@ -131,7 +131,7 @@ bool ctl_is_over(const struct ctl *ctl)
 enum ctl_exit ctl_fail_line(const struct ctl *ctl, enum gfs_err err, const char *text,
                             const char *hint)
 {
-    /* libgfs knows more at times, and has said what to do behind a semicolon. */
+    /* A text with a semicolon already has a more specific hint from libgfs. */
     if (!hint && !strstr(text, "; "))
         hint = ctl_hint(err);
     ctl_print_line(ctl, NULL, text, hint); /* the text names the call */

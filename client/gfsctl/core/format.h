@@ -4,7 +4,7 @@
 
 #include "ctl.h"
 
-/* The first letter that means nothing, or 0. A '%' at the end counts as one. */
+/* The first unknown format letter, or 0. A '%' at the end counts as one. */
 char format_wrong(const char *format);
 /* Prints the line. */
 void format_print(const struct ctl *ctl, const char *path, const struct gfs_attr *attr);

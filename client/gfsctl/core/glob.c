@@ -25,7 +25,7 @@ static enum gfs_err unless_missing(enum gfs_err err)
     return err == GFS_ERR_NOT_FOUND || err == GFS_ERR_NOT_DIR ? GFS_OK : err;
 }
 
-/* A path for which the pattern holds so far; rest: what is to come below it. */
+/* Handles a path that matches so far; rest: the remainder of the pattern. */
 static enum gfs_err take(struct glob *glob, const char *path, const struct gfs_attr *attr,
                          const char *rest)
 {

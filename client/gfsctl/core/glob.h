@@ -1,12 +1,12 @@
-/* glob: patterns of names in the cluster, as a shell expands them for local files: * ? [...], a dot
- * at the beginning only by a dot. A name that exists as it is written is never taken for a pattern.
- */
+/* glob: patterns of names in the cluster, as a shell expands them for local files: * ? [...], and a
+ * leading dot must be matched explicitly. A name that exists as it is written is never taken for a
+ * pattern. */
 #ifndef GFSCTL_GLOB_H
 #define GFSCTL_GLOB_H
 
 #include "ctl.h"
 
-/* attr: what stands there. CTL_FAILED ends the search, and is no failure of it. */
+/* attr: the match's attributes. Returning CTL_FAILED stops the search without failing it. */
 typedef enum ctl_exit glob_fn(void *arg, const char *path, const struct gfs_attr *attr);
 
 bool glob_is_pattern(const char *text);

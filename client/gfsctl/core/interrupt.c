@@ -9,7 +9,7 @@
 
 #define INTERRUPT_GRACE_S 2
 
-/* A signal handler has no argument to hang a context on: the program's root state. */
+/* Global, because a signal handler takes no context argument. */
 static struct {
     atomic_int signo;
     _Atomic(const char *) temporaries[JOBS_WORKERS];

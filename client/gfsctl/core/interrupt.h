@@ -12,7 +12,7 @@
 void interrupt_install(void);
 bool interrupt_pending(void);
 /* A local file to unlink if we are ended. The string must live until it is cleared with NULL.
- * worker: of jobs.h; 0 for what has no others. */
+ * worker: of jobs.h; 0 in single-threaded commands. */
 void interrupt_set_temporary(unsigned worker, const char *path);
 /* Dies of the pending signal, if there is one. */
 void interrupt_deliver(void);

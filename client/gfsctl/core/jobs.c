@@ -63,7 +63,7 @@ struct jobs *jobs_new(jobs_fn *fn, void *arg)
         jobs->worker_count += !error;
     }
     if (jobs->worker_count > 0)
-        return jobs; /* fewer than wanted do as well */
+        return jobs; /* fewer threads will do */
     jobs_end(jobs);
     errno = error;
     return NULL;

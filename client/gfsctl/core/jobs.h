@@ -1,6 +1,6 @@
 /*
- * jobs: many small pieces of work, done by a few threads at once. Who gives them waits while enough
- * are waiting already, so memory stays bounded.
+ * jobs: many small pieces of work, done by a few threads at once. jobs_add blocks while the queue
+ * is full, so memory stays bounded.
  */
 #ifndef GFSCTL_JOBS_H
 #define GFSCTL_JOBS_H

@@ -5,13 +5,13 @@
 
 #include "out.h"
 
-/* Both give heap memory, or NULL: the line was printed. */
-/* What the link says. */
+/* The next two return heap memory, or NULL after printing the error. */
+/* The link's target. */
 char *links_target(const struct ctl *ctl, const char *path);
-/* The path of the file or directory that `path` leads to; that itself, if it is no link. */
+/* The path of the file or directory that `path` leads to; `path` itself if it is not a link. */
 char *links_follow(const struct ctl *ctl, const char *path);
 
-/* " -> TARGET" behind the name of a link, and `target` of its object; nothing for anything else. */
+/* " -> TARGET" after a link's name, or `target` in its JSON object; nothing for non-links. */
 void links_print(const struct ctl *ctl, const char *path, const struct gfs_attr *attr);
 void links_add(const struct ctl *ctl, const char *path, const struct gfs_attr *attr, cJSON *object);
 

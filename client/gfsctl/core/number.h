@@ -1,4 +1,4 @@
-/* number: counts, sizes and goals as people write them. False: the text is none. */
+/* number: counts, sizes and goals as people write them. False: the text is invalid. */
 #ifndef GFSCTL_NUMBER_H
 #define GFSCTL_NUMBER_H
 

@@ -151,7 +151,7 @@ void out_add_changed(cJSON *object, const struct ctl *ctl, const struct gfs_attr
         out_add(object, "changed_since", cJSON_CreateBool(ctl_changed_since(ctl, attr)));
 }
 
-/* Of text that may be any bytes: what is not UTF-8 becomes U+FFFD. *ret_bad: there was some. */
+/* A JSON string from arbitrary bytes: invalid UTF-8 becomes U+FFFD and sets *ret_bad. */
 static cJSON *out_clean_text(const char *text, bool *ret_bad)
 {
     char *clean = ctl_alloc(strlen(text) * 3 + 1);

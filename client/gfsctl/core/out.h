@@ -45,7 +45,7 @@ void out_add_seconds(cJSON *object, const char *key, int64_t time_ms);
 void out_add_crc(cJSON *object, uint32_t crc);
 /* mode ("0640"), uid, gid */
 void out_add_owner(cJSON *object, const struct gfs_attr *attr);
-/* changed_since, of a file that is looked at --at a time. */
+/* With --at: adds changed_since for a file. */
 void out_add_changed(cJSON *object, const struct ctl *ctl, const struct gfs_attr *attr);
 void out_add_text(cJSON *object, const char *key, const char *text); /* with key_hex if needed */
 /* Prints the value and a newline, and frees it. */

@@ -9,12 +9,12 @@
 #include "ctl.h"
 
 struct profile {
-    const char *master, *credential, *rack, *near; /* "": not said */
+    const char *master, *credential, *rack, *near; /* "": not set */
     uint64_t timeout_s;
 };
 
-/* cluster NULL: none was named. Without a file everything is unsaid, unless a cluster was named. On
- * failure, which is CTL_USAGE, the line was printed. */
+/* cluster NULL: none was named. Without a file all fields are empty, which is an error if a cluster
+ * was named. On failure, which is CTL_USAGE, the line was printed. */
 enum ctl_exit profile_load(const char *cluster, struct profile *ret_profile);
 void profile_release(struct profile *profile);
 

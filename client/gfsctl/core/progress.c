@@ -11,7 +11,7 @@
 #define PROGRESS_REDRAW_MS  200
 #define PROGRESS_BAR_CELLS  24
 #define PROGRESS_NAME_CELLS 24
-#define PROGRESS_TREE_CELLS 16 /* all of it is to fit into 80 */
+#define PROGRESS_TREE_CELLS 16 /* the whole line must fit 80 columns */
 #define PROGRESS_FILE_BYTES (64u << 10)
 
 uint64_t progress_now_ms(void)
@@ -52,7 +52,7 @@ static void progress_draw_bar(const struct progress *progress, uint64_t done_byt
         progress_draw_left((double)(progress->total_bytes - done_bytes) / rate);
 }
 
-/* A small file takes as long as so many bytes of a large one. */
+/* Estimated work: each file costs as much as PROGRESS_FILE_BYTES of data. */
 static double progress_work(uint64_t files, uint64_t bytes)
 {
     return (double)files * PROGRESS_FILE_BYTES + (double)bytes;
@@ -67,7 +67,7 @@ static void progress_draw_tree(const struct progress_tree *tree, uint64_t elapse
     }
     double part = progress_work(tree->files, tree->bytes) /
                   progress_work(tree->total_files, tree->total_bytes);
-    if (part > 1) /* there are more by now */
+    if (part > 1) /* the source has grown */
         part = 1;
     fprintf(stderr, "/%" PRIu64 " files %3d%%", tree->total_files, (int)(part * 100));
     if (part > 0 && part < 1)

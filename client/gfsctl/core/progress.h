@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Of many files. Who begins the line keeps it up to date. */
+/* Progress over many files; the owner of the progress line keeps it up to date. */
 struct progress_tree {
     uint64_t files, bytes; /* done, those that were there already included */
     uint64_t total_files;  /* 0: not counted yet */

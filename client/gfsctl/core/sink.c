@@ -117,7 +117,7 @@ enum ctl_exit sink_records(const struct ctl *ctl, struct gfs_file *file, uint64_
             break;
         result = sink_line(&lines, record, len);
     }
-    /* What is good is printed, whatever comes behind it. */
+    /* Print the good records even if an error follows them. */
     if (result == CTL_OK)
         result = sink_flush(&lines);
     if (result == CTL_OK && err != GFS_OK)

@@ -33,7 +33,7 @@ static const char *take_number(const char *text, int64_t *ret_thousandths)
     return text;
 }
 
-/* Seconds of a unit; 0: it is none. */
+/* The unit's length in seconds; 0: unknown unit. */
 static int64_t unit_s(const char *text, size_t len)
 {
     static const struct {
@@ -68,7 +68,7 @@ static bool parse_ago(const char *text, int64_t now_ms, int64_t *ret_ms)
     return true;
 }
 
-/* Exactly `digits` digits, from min to max, and the mark behind them, if it is not NUL. */
+/* Exactly `digits` digits, from min to max, and then `mark` unless that is NUL. */
 static const char *take_field(const char *text, int digits, char mark, int min, int max,
                               int *ret_value)
 {

@@ -22,7 +22,7 @@ struct drill_act {
     const char *name;
     const char *summary;
     int masters;
-    /* The cluster has its master. FAILED: it could not be played, the line was printed. */
+    /* Called with the master running. FAILED: the drill could not run; the error was printed. */
     enum ctl_exit (*run)(struct drill *drill);
 };
 

@@ -48,7 +48,7 @@ static enum ctl_exit act_begin(struct drill *drill, int servers, const char *con
     return CTL_OK;
 }
 
-/* Users go on, whatever was done. */
+/* Expects reads and writes to continue despite the fault. */
 static void act_goes_on(struct drill *drill)
 {
     struct drill_load_goal goal;
@@ -78,7 +78,7 @@ static bool hangs(struct drill_cluster *cluster, void *arg)
     return drill_server_info(cluster, *(int *)arg, &info) && info.hangs;
 }
 
-/* The old one is known there, and says so. */
+/* The master still lists the old server as down, and suggests gfsctl forget. */
 static bool is_refused(struct drill_cluster *cluster, void *arg)
 {
     struct gfs_server_info info;
@@ -139,7 +139,7 @@ static void act_expect_replicas(struct drill *drill, uint32_t wanted)
                  held ? " after" : ": not so within", (double)took_ms / 1000);
 }
 
-/* Also of what is replaced all the time. */
+/* Covers all chunks, including those of files that the load keeps replacing. */
 static bool is_at_goal(struct drill_cluster *cluster, void *arg)
 {
     struct gfs_statfs fs;
@@ -245,7 +245,8 @@ static bool is_mended(struct drill *drill, const char *path)
     return mended;
 }
 
-/* The master compares the replicas of a server that came back: it may be sooner than the scrub. */
+/* The master compares the replicas of a server that came back: it may find the damage before the
+ * scrub. */
 static void act_expect_damage_known(struct drill *drill, const char *path)
 {
     uint64_t replicas = 0, bad = 0;
@@ -321,7 +322,7 @@ static enum ctl_exit act_stop_process(struct drill *drill)
     return act_end(drill);
 }
 
-/* Every read of files that were stored by now takes so long on the server; 0: none. */
+/* Delays the server's reads of already stored files by delay_ms; 0: no delay. */
 static enum ctl_exit delay_reads(struct drill *drill, int server, unsigned delay_ms)
 {
     char text[ACT_DELAYS * 40] = "";

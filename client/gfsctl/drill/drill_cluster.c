@@ -46,7 +46,7 @@ static bool remove_tree(const char *path)
 static void keeper_run(const char *dir, int fd)
 {
     char byte;
-    setsid(); /* a Ctrl-C is not for it */
+    setsid(); /* so that Ctrl-C does not reach the keeper */
     while (read(fd, &byte, 1) < 0 && errno == EINTR) {
     }
     for (int i = 0; i < DRILL_REMOVE_TRIES && !remove_tree(dir); i++)

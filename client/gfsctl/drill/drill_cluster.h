@@ -45,7 +45,7 @@ struct drill_cluster {
     pid_t keeper;
     struct drill_daemon masters[DRILL_MASTERS_MAX];
     int master_count;
-    char master_list[DRILL_MASTERS_MAX * 64]; /* for all who look for the one that leads */
+    char master_list[DRILL_MASTERS_MAX * 64]; /* all masters' addresses */
     const char *master_usual[DRILL_OPTIONS_MAX + 1];
     struct drill_daemon servers[DRILL_SERVERS_MAX];
     int server_count;
@@ -57,8 +57,8 @@ struct drill_cluster {
  */
 enum ctl_exit drill_bin(struct ctl *ctl, const char *bin, char ret_bin[DRILL_PATH_BYTES]);
 
-/* Makes the directory and starts a master, or a group of them. On failure the line was printed; end
- * it all the same. */
+/* Makes the directory and starts a master, or a group of them. On failure the line was printed;
+ * release the cluster anyway. */
 enum ctl_exit drill_cluster_init(struct drill_cluster *cluster, struct ctl *ctl, const char *bin,
                                  int masters);
 /* Adds a chunkserver with these options (NULL at the end, or NULL: none) beside the usual ones and
@@ -73,7 +73,7 @@ void drill_set_options(struct drill_cluster *cluster, int i, const char *const *
 struct drill_daemon *drill_daemon(struct drill_cluster *cluster, int i);
 /* Waits until it serves. */
 enum ctl_exit drill_start(struct drill_cluster *cluster, int i);
-/* Runs its program once, to its end, with these options more: gfs-master --restore. */
+/* Runs its program once, to its end, with these extra options: gfs-master --restore. */
 enum ctl_exit drill_run_once(struct drill_cluster *cluster, int i, const char *const *options);
 void drill_kill(struct drill_cluster *cluster, int i); /* SIGKILL */
 void drill_freeze(struct drill_cluster *cluster, int i);

@@ -25,7 +25,7 @@ static void count_one(void *arg, const struct gfs_event *event)
     counts[i].times++;
 }
 
-/* Walks over what there is from *from on; each may be NULL. */
+/* Visits all events from *from on; the callback `each` may be NULL. */
 static void events_walk(struct drill_cluster *cluster, uint64_t *from, events_each *each, void *arg)
 {
     struct gfs_event *events;

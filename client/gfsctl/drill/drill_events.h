@@ -5,12 +5,12 @@
 #include "drill_cluster.h"
 #include "drill_report.h"
 
-/* From here on. */
+/* Returns a mark for the current end of the event log. */
 uint64_t drill_events_mark(struct drill_cluster *cluster);
-/* Whether one of that name was about the chunk since the mark. */
+/* Whether an event of that name was logged for the chunk since the mark. */
 bool drill_events_has(struct drill_cluster *cluster, uint64_t mark, const char *name,
                       uint64_t handle);
-/* One line: how often what happened since the mark. */
+/* Reports in one line how often each event occurred since the mark. */
 void drill_events_tell(struct drill_cluster *cluster, uint64_t mark, struct drill_report *report);
 
 #endif

@@ -12,7 +12,7 @@
 #define FLIP_SAMPLE_BYTES 48
 #define FLIP_AT           20000 /* in the file, and in its first block */
 
-/* Every place of the sample in one file. */
+/* Flips a bit in every occurrence of the sample in one file; returns their count. */
 static uint32_t flip_in(const char *path, size_t size_bytes, const uint8_t *sample)
 {
     uint32_t places = 0;

@@ -83,7 +83,7 @@ static enum gfs_err load_fetch(struct drill_load *load, int i, uint8_t *data, si
     return err;
 }
 
-/* Right: the generation acknowledged before the read, or any tried by its end. */
+/* A read must return the generation acknowledged before it, or a later one tried by its end. */
 static void load_read_one(struct drill_load *load, int i, uint8_t *data, uint8_t *wanted)
 {
     size_t bytes = 0;

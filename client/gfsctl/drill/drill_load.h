@@ -33,7 +33,7 @@ struct drill_load {
     bool stop;
     struct {
         uint32_t acknowledged; /* the generation that is stored for sure; 0: none */
-        uint32_t tried;        /* the last that may be */
+        uint32_t tried;        /* the latest that may be stored */
     } files[DRILL_LOAD_FILES];
     struct drill_load_count writes, reads;
 };
@@ -41,7 +41,7 @@ struct drill_load {
 /* Stores every file once, then goes on in the background. */
 enum ctl_exit drill_load_start(struct drill_load *load, struct drill_cluster *cluster,
                                uint32_t goal);
-/* So many writes and reads more are done; for drill_wait. */
+/* Target counts of writes and reads, for drill_wait. */
 struct drill_load_goal {
     struct drill_load *load;
     uint64_t writes, reads;
@@ -51,12 +51,12 @@ bool drill_load_reached(struct drill_cluster *cluster, void *arg); /* struct dri
 /* Stops, and states the expectations: nothing failed, no byte was wrong, all that was acknowledged
  * is there. */
 void drill_load_finish(struct drill_load *load, struct drill_report *report);
-/* All that was acknowledged is there; when it does not run. */
+/* Checks that all acknowledged data is there. The load must be stopped. */
 void drill_load_check(struct drill_load *load, struct drill_report *report);
 uint64_t drill_load_longest_ms(struct drill_load *load); /* of any operation so far */
-/* What file i holds, when it does not run: DRILL_LOAD_FILE_BYTES. */
+/* The content of file i, DRILL_LOAD_FILE_BYTES long. The load must be stopped. */
 void drill_load_content(const struct drill_load *load, int i, uint8_t *ret_data);
-/* Without expectations. Harmless when it does not run. */
+/* Stops the load without checking anything. Harmless if it is not running. */
 void drill_load_stop(struct drill_load *load);
 /* The path of file i. */
 void drill_load_path(int i, char ret_path[32]);

@@ -1,6 +1,6 @@
 /*
- * append: standard input as one record, or one record a line, behind what is in a file. Lines go
- * out as they come: those that are there together are appended together.
+ * append: standard input as one record, or one record a line, at the end of a file. Lines are sent
+ * as they arrive; those already buffered go in one batch.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -20,10 +20,10 @@ struct append_run {
     const struct ctl *ctl;
     struct gfs_file *file;
     const char *path;
-    char *buffer; /* of one record at most, and what was read behind it */
+    char *buffer; /* at most one record, plus input read beyond it */
     size_t cap_bytes;
     size_t len_bytes;
-    bool ended; /* standard input has */
+    bool ended; /* standard input is at its end */
     uint64_t records;
 };
 
@@ -48,7 +48,7 @@ static void append_print(struct append_run *run, const uint64_t *offsets, size_t
     if (run->ctl->json) {
         for (size_t i = 0; i < count; i++)
             printf("%s%" PRIu64, run->records + i ? ", " : "", offsets[i]);
-        fflush(stdout); /* who feeds line after line learns what is durable by now */
+        fflush(stdout); /* a line-by-line producer sees what is durable so far */
     }
     run->records += count;
 }
@@ -73,7 +73,7 @@ static enum ctl_exit append_too_large(const struct append_run *run, const char *
                     run->path, what, gfs_record_max(run->file), run->records);
 }
 
-/* The complete lines of the buffer, up to a batch; *ret_used bytes are done with then. */
+/* The complete lines of the buffer, up to a batch; *ret_used is the bytes consumed. */
 static enum ctl_exit append_batch(struct append_run *run, size_t *ret_used)
 {
     struct gfs_record records[APPEND_BATCH_MAX];

@@ -1,4 +1,4 @@
-/* find: the paths below a directory that are as wanted, as they are met. */
+/* find: prints the matching paths below a directory as they are found. */
 #include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -9,7 +9,7 @@
 #define HEAD_FIRST_BYTES (64u << 10) /* most often that is enough */
 #define HEAD_COPY_BYTES  (1u << 20)
 
-/* What of a piece belongs to the first *left lines. */
+/* How many bytes of `data` belong to the first *left lines. */
 static size_t head_lines(const char *data, size_t len_bytes, uint64_t *left)
 {
     const char *at = data, *end = data + len_bytes;

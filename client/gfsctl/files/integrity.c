@@ -51,7 +51,7 @@ enum ctl_exit integrity_checksum(struct ctl *ctl)
 
 /* ---- scrub ---- */
 
-/* Or the beginning of one. */
+/* Whether the text looks like a server id or a prefix of one. */
 static bool scrub_is_id(const char *text)
 {
     size_t len = strlen(text);
@@ -83,7 +83,7 @@ static enum ctl_exit scrub_server_addr(struct ctl *ctl, const char *server, char
         bool is_at = !strcmp(servers[i].addr, server);
         if (!is_at && strncasecmp(servers[i].id, server, strlen(server)))
             continue;
-        /* Of several that were seen at one address, the one that is up there is meant. */
+        /* If several servers have had this address, pick the one that is up. */
         if (!is_at || hits == 0 || servers[i].up)
             snprintf(ret_addr, 64, "%s", servers[i].addr);
         hits += !is_at || hits == 0;

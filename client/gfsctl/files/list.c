@@ -1,8 +1,8 @@
 /*
  * list: ls. Directories are listed as the cluster pages them, unless they are to be sorted; -R
- * keeps only the names of the directories still to visit. Of several operands the files come first,
- * then the directories, each below its name; patterns are expanded twice for it, since what they
- * match may be more than fits into memory.
+ * keeps only the names of the directories still to visit. With several operands, files come
+ * first, then the directories, each below its name; patterns are expanded twice for it, since what
+ * they match may be more than fits into memory.
  */
 #include <inttypes.h>
 #include <stdio.h>

@@ -23,7 +23,7 @@ enum ctl_exit names_mkdir(struct ctl *ctl)
                                                  : NULL);
 }
 
-/* Nobody is there to answer a script. */
+/* Asks for confirmation only on a terminal: a script cannot answer. */
 enum ctl_exit names_check_rm(struct ctl *ctl)
 {
     bool is_tree = ctl_has(ctl, CTL_OPTION_TREE);

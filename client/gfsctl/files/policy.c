@@ -1,4 +1,4 @@
-/* policy: what directories say of the files in them. */
+/* policy: a directory's settings for its files. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -133,7 +133,7 @@ static enum ctl_exit policy_set(struct ctl *ctl)
     return err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
 }
 
-/* The path without slashes too many, as the service writes it. */
+/* The path without redundant slashes, as the service writes it. */
 static char *policy_plain_path(const char *path)
 {
     char *plain = ctl_alloc(strlen(path) + 2);
@@ -152,7 +152,7 @@ static bool policy_is_quota(const char *key)
     return !strncmp(key, "quota_", 6);
 }
 
-/* What the directory says itself. */
+/* Prints the keys set on the directory itself. */
 static void policy_get(const struct ctl *ctl, const struct gfs_policy *policy, const char *path)
 {
     cJSON *object = ctl->json ? out_object() : NULL;

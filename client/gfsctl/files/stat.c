@@ -124,7 +124,7 @@ enum ctl_exit stat_check(struct ctl *ctl)
     return wrong ? ctl_usage(ctl, "--format: %%%c means nothing", wrong) : CTL_OK;
 }
 
-/* The master tells 0 entries of a directory that we may not read. */
+/* The master reports 0 entries for a directory that we may not read, so try to list it. */
 static bool stat_is_closed(const struct ctl *ctl, const char *path)
 {
     struct gfs_dir *dir;

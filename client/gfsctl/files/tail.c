@@ -19,7 +19,7 @@
 #define TAIL_DEFAULT     10
 #define TAIL_BLOCK_BYTES (64u << 10)
 #define TAIL_COPY_BYTES  (1u << 20)
-/* Between two looks at whether the file was cut, or our reader has gone. */
+/* Interval for checking whether the file was truncated or stdout's reader has gone. */
 #define TAIL_WAIT_MS 5000
 
 struct tail {
@@ -34,8 +34,7 @@ struct tail {
 
 /* ---- where to begin ---- */
 
-/* tail->at = behind the newline before the last `count` lines, which may lack their last newline.
- */
+/* Sets tail->at to the start of the last `count` lines; the final newline may be missing. */
 static enum ctl_exit tail_find_lines(struct tail *tail, uint64_t count)
 {
     uint64_t end = tail->size_bytes;
@@ -61,8 +60,7 @@ static enum ctl_exit tail_find_lines(struct tail *tail, uint64_t count)
     return CTL_OK;
 }
 
-/* Goes over records from *offset; *ret_count of them begin below `end`, `max` at most. *offset is
- * behind them. */
+/* Counts up to `max` records from *offset that begin before `end`, and moves *offset past them. */
 static enum gfs_err tail_count(struct tail *tail, uint64_t *offset, uint64_t end, uint64_t max,
                                uint64_t *ret_count)
 {
@@ -138,7 +136,7 @@ static void tail_check_reader(void)
         sink_reader_gone();
 }
 
-/* After a while without news: a file that is shorter now goes on from its new end. */
+/* Called after an idle wait: if the file was truncated, continue from its new end. */
 static enum ctl_exit tail_check_cut(struct tail *tail)
 {
     struct gfs_attr attr;

@@ -65,7 +65,7 @@ static enum ctl_exit tree_entry(struct tree_walk *walk, const char *dir_path, co
     return result;
 }
 
-/* One entry is held back, since the last of a directory is drawn otherwise. */
+/* One entry is held back, since the last of a directory is drawn differently. */
 static enum ctl_exit tree_visit(struct tree_walk *walk, const char *dir_path, cJSON *children)
 {
     struct gfs_dir *dir;

@@ -48,7 +48,7 @@ static size_t depth_of(const char *path)
     return depth;
 }
 
-/* What follows so many names of a path of the trash: "", or "/" and more. */
+/* The rest of a trash path after `depth` components: "", or a string that starts with "/". */
 static const char *behind(const char *path, size_t depth)
 {
     for (; depth > 0; depth--)
@@ -151,7 +151,7 @@ static bool restore(struct undelete *job, const struct piece *piece)
     bool is_taken = err == GFS_ERR_EXISTS || err == GFS_ERR_NOT_DIR;
     if (err == GFS_OK || is_taken)
         tell(job, piece->path, to, err == GFS_OK);
-    /* An older version of a file is not missed; a tree may well be. */
+    /* If the name is taken, skip an older version of a file silently, but report a tree. */
     if (err != GFS_OK && (!is_taken || piece->is_tree))
         job->result = fail(ctl, err, gfs_last_error());
     return err == GFS_OK || is_taken || err == GFS_ERR_NOT_FOUND || err == GFS_ERR_ACCESS ||
@@ -173,7 +173,7 @@ static enum ctl_exit restore_all(struct undelete *job)
     bool go_on = gfs_stat(ctl->fs, to, &attr) != GFS_OK || attr.type == GFS_TYPE_DIR;
     if (go_on && find_pieces(job) != CTL_OK)
         return CTL_FAILED;
-    bool is_missed = err == GFS_ERR_EXISTS; /* what had the path itself */
+    bool is_missed = err == GFS_ERR_EXISTS; /* the path's own entry was not restored */
     for (size_t i = 0; go_on && i < job->count && !ctl_is_over(ctl); i++) {
         if (depth_of(job->pieces[i].path) == job->depth)
             is_missed &= job->pieces[i].is_tree;

@@ -16,7 +16,7 @@ struct copy {
     struct side_entry file, there; /* without their names */
 };
 
-/* size: of the file, copied: what was sent of it */
+/* size_bytes: the file's size; copied_bytes: how much of it was sent. */
 static void copies_count(struct copies *copies, uint64_t *counter, uint64_t size_bytes,
                          uint64_t copied_bytes)
 {
@@ -54,8 +54,8 @@ void copies_say(const struct copies *copies, const char *what, const char *path)
     funlockfile(stdout);
 }
 
-/* One that was stored without its time, because it was interrupted, or whose time alone has
- * changed, is not sent again: both sides know their checksums. */
+/* If only the mtime differs (touched, or an interrupted copy did not set it), compare checksums
+ * instead of sending the file again. */
 static bool is_the_same(const struct copies *copies, const struct copy *copy)
 {
     uint32_t here, there;
@@ -146,7 +146,7 @@ void copies_add(struct copies *copies, char *take_from, char *take_to,
 {
     struct copy *copy = ctl_alloc(sizeof *copy);
     *copy = (struct copy){take_from, take_to, *file, *there};
-    copy->file.name = copy->there.name = NULL; /* they do not last */
+    copy->file.name = copy->there.name = NULL; /* they would dangle */
     jobs_add(copies->jobs, copy);
 }
 
@@ -201,7 +201,7 @@ static void copies_tell(const struct copies *copies, const char *path)
     putchar('\n');
 }
 
-/* The deepest first: afterwards a directory may be closed to us. */
+/* The deepest first: a directory's final mode may lock us out. */
 static enum ctl_exit copies_end_dirs(struct copies *copies, bool is_over)
 {
     enum ctl_exit result = CTL_OK;

@@ -23,13 +23,13 @@ struct copies {
     /* set when made, then only read */
     const struct ctl *ctl;
     const struct side *from, *to;
-    bool replaces; /* what is there and differs */
-    bool deletes;  /* what is there and not in the source */
+    bool replaces; /* overwrite targets that differ */
+    bool deletes;  /* remove targets that are not in the source */
     bool by_crc;   /* the same size and time are not enough */
     bool is_dry;   /* only says what it would do */
     struct jobs *jobs;
 
-    /* the walk's */
+    /* used only by the tree walk */
     struct copies_dir *dirs;
     size_t dir_count, dir_max;
 
@@ -57,8 +57,7 @@ void copies_say(const struct copies *copies, const char *what, const char *path)
 void copies_unchanged(struct copies *copies, uint64_t size_bytes);
 void copies_failed(struct copies *copies); /* its line was printed */
 
-/* Waits for all, and prints what became of them under the name `path`; CTL_FAILED when something
- * did not come across. */
+/* Waits for all jobs and prints a summary for `path`; CTL_FAILED if any of them failed. */
 enum ctl_exit copies_end(struct copies *copies, const char *path);
 
 #endif

@@ -97,18 +97,18 @@ enum ctl_exit get_into(const struct ctl *ctl, const char *path, const char *loca
 {
     struct gfs_file *file;
     struct gfs_attr attr;
-    /* First: a path that is wrong is no reason to empty what is there. */
+    /* Open the source first, so that a wrong path does not truncate the local file. */
     enum ctl_exit result = get_open(ctl, path, &file, &attr);
     if (result != CTL_OK)
         return result;
-    /* Linux refuses O_CREAT for pipes of others in /tmp; it is for links to nothing. */
+    /* O_CREAT only for dangling links: Linux refuses it for other users' pipes in /tmp. */
     int make = access(local, F_OK) ? O_CREAT : 0;
     struct sink sink = {open(local, O_WRONLY | O_TRUNC | O_CLOEXEC | make, 0666), local};
     if (sink.fd < 0) {
         result = sink_fail(ctl, &sink, errno);
     } else {
         result = get_all(ctl, path, file, &attr, &sink, true);
-        if (result == CTL_OK && fsync(sink.fd) < 0 && errno != EINVAL) /* no disk is behind it */
+        if (result == CTL_OK && fsync(sink.fd) < 0 && errno != EINVAL) /* a pipe or device */
             result = sink_fail(ctl, &sink, errno);
         close(sink.fd);
     }
@@ -148,7 +148,7 @@ char *get_temporary(const char *local, int worker)
 {
     char *dir_copy = ctl_escape(local, false), *temporary;
     const char *dir = dirname(dir_copy);
-    char unique[32] = ""; /* long names may begin alike */
+    char unique[32] = ""; /* long names may share a prefix */
     if (worker >= 0)
         snprintf(unique, sizeof unique, ".%d", worker);
     size_t bytes = strlen(dir) + sizeof unique + 240;

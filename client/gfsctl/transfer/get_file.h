@@ -1,7 +1,7 @@
 /*
  * get_file: a file out of the cluster. It is written to .NAME.gfsget.PID beside the name asked for
- * and renamed, so that the name never holds a short file; a failure removes the temporary. What is
- * no regular file is written to as it is.
+ * and renamed, so that the name never holds a short file; a failure removes the temporary. A target
+ * that is not a regular file is written in place.
  */
 #ifndef GFSCTL_GET_FILE_H
 #define GFSCTL_GET_FILE_H
@@ -10,7 +10,7 @@
 
 #include "client/gfsctl/core/core.h"
 
-/* Of a tree: who gives it also sees to it that all become durable. */
+/* For one file of a tree; the caller makes all files durable at the end. */
 struct get_one_of_many {
     unsigned worker; /* of jobs.h */
     mode_t mode;
@@ -22,15 +22,14 @@ void get_times(int64_t mtime_ms, struct timespec ret_times[2]);
 /* All print their failures. */
 enum ctl_exit get_stream(const struct ctl *ctl, const char *path, const struct sink *sink,
                          bool show_progress);
-/* Through the link, or into the pipe or device, that `local` is. */
+/* Writes in place to `local`, which is a link, pipe or device. */
 enum ctl_exit get_into(const struct ctl *ctl, const char *path, const char *local);
 /* Any thread. many NULL: it is the only one, and durable when this returns. */
 enum ctl_exit get_to_file(const struct ctl *ctl, const char *path, const char *local,
                           const struct get_one_of_many *many);
 
 /* ---- the parts of it ---- */
-/* The name beside `local` that it has until it is whole; heap memory. worker -1: it is the only
- * one. */
+/* The temporary name beside `local`; heap memory. worker -1: a single-file get. */
 char *get_temporary(const char *local, int worker);
 /* What has come so far. */
 struct get_sum {

@@ -1,6 +1,6 @@
 /*
- * The bytes go to the part (part.h), which stays when we are stopped. The next run goes on behind
- * it, and at the end compares the checksum of all with that of the file in the cluster. If they
+ * The bytes go to the part (part.h), which stays when we are stopped. The next run continues at its
+ * end, and finally compares the whole part's checksum with that of the file in the cluster. If they
  * differ, the part was of another file, or was damaged by a crash, and everything is fetched anew.
  */
 #include "get_resume.h"
@@ -25,7 +25,7 @@ static enum ctl_exit open_part(const struct ctl *ctl, const char *part, int *ret
         *ret_fd = fd;
         return CTL_OK;
     }
-    /* Another one may have given it its name in between. */
+    /* Another get may have renamed the part meanwhile. */
     enum ctl_exit result =
         is_ours || (fd >= 0 && errno == EWOULDBLOCK)
             ? ctl_fail(ctl, "%s: another get is writing to it; wait for its end", part)
@@ -35,7 +35,7 @@ static enum ctl_exit open_part(const struct ctl *ctl, const char *part, int *ret
     return result;
 }
 
-/* What is in the part already. One that is older than the file is of no use. */
+/* Finds how much the part already holds. A part older than the file is discarded. */
 static enum ctl_exit find_begin(const struct ctl *ctl, const struct sink *part,
                                 const struct gfs_attr *attr, struct get_sum *sum)
 {

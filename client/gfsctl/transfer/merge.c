@@ -38,7 +38,7 @@ static bool merge_make_way(struct copies *copies, const char *to, struct side_en
     return true;
 }
 
-/* An entry of the source. Whether its directory is about to be changed. */
+/* Handles one source entry. Returns whether the target directory will change. */
 static bool merge_entry(struct copies *copies, char *take_from, char *take_to,
                         const struct side_entry *entry, struct side_entry there)
 {
@@ -52,7 +52,7 @@ static bool merge_entry(struct copies *copies, char *take_from, char *take_to,
         copies_failed(copies);
     } else if (there.kind != SIDE_NOTHING && is_dir != (there.kind == SIDE_DIR) &&
                !merge_make_way(copies, take_to, &there)) {
-        /* said */
+        /* already reported */
     } else if (is_dir) {
         changes = there.kind == SIDE_NOTHING;
         merge_dir(copies, take_from, take_to, entry, &there);
@@ -69,8 +69,8 @@ static bool merge_entry(struct copies *copies, char *take_from, char *take_to,
     return changes;
 }
 
-/* What both directories have, in byte order. *ret_changes: the target's is about to be changed. A
- * listing that breaks off ends it: what was not seen must not be taken for missing. */
+/* Merges both listings in byte order. *ret_changes: the target directory will change. Stops if a
+ * listing fails, so that unseen entries are not treated as missing. */
 static enum ctl_exit merge_lists(struct copies *copies, const char *from, const char *to,
                                  struct merge_list *source, struct merge_list *target,
                                  bool *ret_changes)

@@ -26,7 +26,7 @@ static bool has_entries(const struct ctl *ctl, const struct side *side, const ch
     return has_some;
 }
 
-/* A disk that is not mounted is an empty directory: --delete must not take it for the truth. */
+/* An unmounted disk looks like an empty directory: --delete must not mirror that. */
 static enum ctl_exit check_source(const struct copies *copies, const char *from, const char *to)
 {
     const struct ctl *ctl = copies->ctl;

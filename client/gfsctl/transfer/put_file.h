@@ -36,10 +36,10 @@ enum ctl_exit put_store(const struct ctl *ctl, const struct put_source *source, 
 /* ---- the parts of it ---- */
 struct gfs_create_options put_create_options(const struct ctl *ctl,
                                              const struct put_source *source);
-/* What is left of the source, at most max_bytes, to where the file is; adds to *sum. */
+/* Copies up to max_bytes more of the source to the file's position; adds to *sum. */
 enum ctl_exit put_copy(const struct ctl *ctl, const struct put_source *source,
                        struct gfs_file *file, uint64_t max_bytes, struct put_sum *sum);
-/* Whether as much was read as there was at first. */
+/* Checks the bytes read against the source's size when it was opened. */
 enum ctl_exit put_check_whole(const struct ctl *ctl, const struct put_source *source,
                               const struct put_sum *sum);
 

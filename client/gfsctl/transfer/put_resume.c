@@ -1,7 +1,7 @@
 /*
  * The file is written to its part (part.h), which is visible and stays when we are stopped. The
- * next run compares checksums of what is in it with the beginning of the source, and goes on behind
- * it. Before the part gets the name, its checksum is compared with that of all that was read:
+ * next run compares checksums of what is in it with the beginning of the source, and continues from
+ * there. Before the part gets the name, its checksum is compared with that of all that was read:
  * whatever else wrote to it meanwhile, the name never holds anything but the source.
  */
 #include "put_resume.h"
@@ -13,11 +13,11 @@
 #include "client/gfsctl/core/core.h"
 #include "part.h"
 
-/* So much at most is sent again after the worst end. */
+/* Sync interval: at most this much is resent after a crash. */
 #define PUT_RESUME_STEP_BYTES (256ull << 20)
 
-/* How much of the source is in the part already; the source's position is then behind it. What is
- * of no use is removed. */
+/* How much of the source is in the part already; the source is positioned after that. A part that
+ * does not match is removed. */
 static enum ctl_exit put_find(const struct ctl *ctl, const struct put_source *source,
                               const char *part, struct put_sum *sum)
 {

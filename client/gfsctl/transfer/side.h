@@ -49,14 +49,14 @@ struct side {
     /* Once all is done: makes it durable. */
     enum ctl_exit (*finish)(const struct ctl *ctl, const char *path);
 
-    /* Of any thread. */
-    /* The time and permissions that are wanted, as far as it has others now. */
+    /* The rest may be called from any thread. */
+    /* Sets the wanted mtime and permissions where they differ from `now`. */
     enum ctl_exit (*set_attr)(const struct ctl *ctl, const char *path,
                               const struct side_entry *wanted, const struct side_entry *now);
     /* A directory with all below it. */
     enum ctl_exit (*remove)(const struct ctl *ctl, const char *path);
-    /* CRC-32C of a file's bytes, or of a symbolic link's target. Prints nothing: who cannot
-     * compare, copies, and then it is said. */
+    /* CRC-32C of a file's bytes, or of a symbolic link's target. Prints nothing: on failure the
+     * caller copies the file, and the copy reports the error. */
     bool (*crc)(const struct ctl *ctl, const char *path, bool is_link, uint32_t *ret_crc);
     /* Copies a file of the other side to this one, with its time. An existing one is replaced. */
     enum ctl_exit (*take)(const struct ctl *ctl, const struct side_file *file, uint64_t *ret_bytes);

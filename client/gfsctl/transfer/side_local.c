@@ -112,7 +112,7 @@ static enum ctl_exit make_dir(const struct ctl *ctl, const char *path, uint32_t 
     return mkdir(path, *ret_mode) == 0 ? CTL_OK : sink_fail(ctl, &(struct sink){-1, path}, errno);
 }
 
-/* The time first: afterwards it may be closed to us. */
+/* Set the time first: the new mode may lock us out. */
 static enum ctl_exit set_attr(const struct ctl *ctl, const char *path,
                               const struct side_entry *wanted, const struct side_entry *now)
 {
@@ -167,7 +167,7 @@ static bool crc(const struct ctl *ctl, const char *path, bool is_link, uint32_t 
     return is_whole;
 }
 
-/* Like a file's, its name never stands for something half-made. */
+/* Made under a temporary name and renamed, like a file, so that it never appears half-made. */
 static enum ctl_exit take_link(const struct ctl *ctl, const struct side_file *file)
 {
     char *target = links_target(ctl, file->from);

@@ -1,4 +1,4 @@
-/* survey: counts what there is to copy while the copying goes on, so that progress has a whole. */
+/* survey: counts what there is to copy while the copying goes on, so that progress has a total. */
 #ifndef GFSCTL_SURVEY_H
 #define GFSCTL_SURVEY_H
 
@@ -7,7 +7,7 @@
 #include "side.h"
 
 struct survey {
-    struct ctl ctl; /* silent: who copies meets the same failures, and tells them */
+    struct ctl ctl; /* silent: the copy hits the same failures and reports them */
     const struct side *side;
     const char *path;
     bool is_running;
@@ -16,10 +16,10 @@ struct survey {
     uint64_t files, bytes; /* once it is complete */
 };
 
-/* Zeroed before. Without a thread to be had it stays incomplete. */
+/* Zero *survey first. If no thread can be started, the survey stays incomplete. */
 void survey_begin(struct survey *survey, const struct ctl *ctl, const struct side *side,
                   const char *path);
-/* Also of one that was not begun. */
+/* Safe on a survey that was never begun. */
 void survey_end(struct survey *survey);
 
 #endif

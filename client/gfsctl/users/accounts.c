@@ -27,7 +27,7 @@ bool accounts_find_local(const char *name, struct auth_ids *ret_ids)
 struct accounts_known {
     bool is_read;
     char path[AUTH_PATH_BYTES];    /* "": there is no roster */
-    char wrong[AUTH_DETAIL_BYTES]; /* "": nothing is */
+    char wrong[AUTH_DETAIL_BYTES]; /* "": no error */
     struct roster roster;
 };
 

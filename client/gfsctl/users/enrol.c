@@ -55,7 +55,7 @@ static void record_group(struct enrol *enrol, const char *name, uint32_t gid)
     roster_set(&enrol->roster, ROSTER_GROUP, name, &(struct auth_ids){.has_uid = true, .uid = gid});
 }
 
-/* The one that it had; else that of this machine; else a free one. */
+/* The group's gid: from the roster, else from this machine, else a free one. */
 static uint32_t gid_of(struct enrol *enrol, const char *name)
 {
     const struct roster_entry *entry = roster_by_name(&enrol->roster, ROSTER_GROUP, name);
@@ -67,7 +67,7 @@ static uint32_t gid_of(struct enrol *enrol, const char *name)
     return gid;
 }
 
-/* The numbers that he had, but for those of groups that he is to be in no longer. */
+/* The user's previous ids, without the gids of groups that the user is leaving. */
 static struct auth_ids kept_ids(const struct enrol *enrol, const struct auth_subject *before)
 {
     struct auth_ids ids = {.has_uid = before->ids.has_uid, .uid = before->ids.uid};
@@ -85,7 +85,7 @@ static struct auth_ids kept_ids(const struct enrol *enrol, const struct auth_sub
     return ids;
 }
 
-/* A group that only he is in. It is called as he is, if no other is. */
+/* Adds the user's private group, named after the user unless that name is taken. */
 static void add_own_group(struct enrol *enrol, uint32_t gid)
 {
     struct auth_subject *subject = enrol->subject;
@@ -94,7 +94,7 @@ static void add_own_group(struct enrol *enrol, uint32_t gid)
         record_group(enrol, subject->name, gid);
 }
 
-/* What the options say; else those that he had; else those of this machine; else free ones. */
+/* The user's ids: from the options, else the previous ones, else this machine's, else free ones. */
 static enum ctl_exit find_own_ids(struct enrol *enrol)
 {
     const struct ctl *ctl = enrol->ctl;
@@ -163,8 +163,8 @@ static enum ctl_exit record(struct enrol *enrol, const char *path)
     return CTL_OK;
 }
 
-/* Two at once would find the same number free. Below 0: there is no authority, which reading it
- * tells. */
+/* Locks the authority, or two runs could pick the same free id. Negative: there is no authority;
+ * reading it will report that. */
 static int lock(const char *dir)
 {
     char *path = ctl_join(dir, "authority.pem");

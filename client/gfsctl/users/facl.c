@@ -90,7 +90,7 @@ static enum ctl_exit parse_changes(const struct ctl *ctl, struct facl_changes *r
     enum ctl_exit result = CTL_OK;
     while (rest && result == CTL_OK) {
         char *entry = strsep(&rest, ",");
-        /* "none" leaves neither part, as setfacl -b does. */
+        /* "none" removes both the access and the default ACL, as setfacl -b does. */
         if (changes.count + 2 > FACL_CHANGES_MAX)
             result = ctl_usage(ctl, "at most %d entries at once", FACL_CHANGES_MAX - 1);
         else

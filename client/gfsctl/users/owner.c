@@ -27,7 +27,7 @@ static uint32_t parse_who(const char **inout_at)
     return who;
 }
 
-/* The letters behind the sign, as bits; x of X alone comes back shifted, see GFS_MODE_X. */
+/* The letters after the sign, as bits; execute bits from X are shifted, see GFS_MODE_X. */
 static uint32_t parse_what(const char **inout_at, uint32_t who)
 {
     uint32_t bits = 0;
@@ -209,7 +209,7 @@ static enum ctl_exit find_first_group(const struct ctl *ctl, const char *user, u
     return result;
 }
 
-/* OWNER, OWNER:GROUP, :GROUP, or OWNER: for the group that he logs in with. */
+/* OWNER, OWNER:GROUP, :GROUP, or OWNER: for the owner's login group. */
 static enum ctl_exit parse_owner(const struct ctl *ctl, uint32_t *ret_uid, uint32_t *ret_gid)
 {
     char *user = ctl_escape(ctl->args[0], false), *group = strchr(user, ':');
@@ -250,8 +250,8 @@ enum ctl_exit owner_chown(struct ctl *ctl)
     return result == CTL_OK ? owner_change_each(ctl, change_owner, &change) : result;
 }
 
-/* A listing asks for the same ones again and again, and each may be a question to a directory
- * service: the last one is kept. */
+/* Caches the last lookup: listings repeat the same ids, and each lookup may query a directory
+ * service. */
 struct owner_last {
     bool known;
     uint32_t id;

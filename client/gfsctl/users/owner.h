@@ -7,15 +7,15 @@
 #define OWNER_MODE_TEXT_BYTES 11
 #define OWNER_NAME_BYTES      33
 
-/* Octal, or as chmod(1) takes it: u+x,go=rX. The bits of *ret_keep stay as they are; without a
- * who, those of `umask` are left alone. */
+/* Octal, or as chmod(1) takes it: u+x,go=rX. The bits of *ret_keep stay as they are; without u, g,
+ * o or a, the bits of `umask` are left alone. */
 bool owner_parse_mode(const char *text, uint32_t umask, uint32_t *ret_mode, uint32_t *ret_keep);
-/* While there is one thread only. */
+/* Call only while the process has a single thread. */
 uint32_t owner_umask(void);
-/* For something new that nobody said a mode for: `all` without the umask. With the usual umask 0,
- * the cluster's own choice, since the directory may have one. */
+/* The mode for a new file or directory if none was given: `all` minus the umask. With the usual
+ * umask it returns 0, which lets the cluster choose, since the parent may set a default. */
 uint32_t owner_new_mode(uint32_t all);
-/* Calls `make` for each PATH behind the first operand, and tells what was changed. */
+/* Calls `make` for each PATH after the first operand, and prints what was changed. */
 enum ctl_exit owner_change_each(struct ctl *ctl,
                                 enum gfs_err (*make)(struct ctl *ctl, const void *change,
                                                      const char *path, uint64_t *ret_changed),

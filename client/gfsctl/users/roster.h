@@ -1,7 +1,7 @@
 /*
  * roster: the names of a cluster's users and groups, with their numbers. The authority keeps it as
- * DIR/names; it has no secret, and is copied to who wants to say names. Masters never see it.
- * Lines:
+ * DIR/names; it holds no secrets, and is copied to clients that want to use names. Masters never
+ * see it. Lines:
  *
  *   user NAME UID GID,GID|-
  *   group NAME GID

@@ -165,7 +165,7 @@ static bool is_same(const struct auth_subject *a, const struct auth_subject *b)
     return a->role == b->role && strcmp(a->name, b->name) == 0;
 }
 
-/* Each name once: as it was issued last. */
+/* Renew each name once, from its latest credential. */
 static bool is_to_renew(const struct auth_issued *list, size_t count, size_t i, const char *name)
 {
     if (list[i].revoked_s || (name && strcmp(name, list[i].subject.name) != 0))
