@@ -1,5 +1,5 @@
-/* ends: what gfs-master does other than to serve: backup, restore, rebuild. Floor 7. False: it
- * failed, and has said so. */
+/* ends: the modes of gfs-master other than serving: backup, restore, rebuild. Floor 7. Each returns
+ * false on failure, after reporting it. */
 #ifndef MASTER_ENDS_H
 #define MASTER_ENDS_H
 

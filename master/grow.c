@@ -14,7 +14,7 @@ static struct grow *grow_of(struct loop_task *task)
     return (struct grow *)((char *)task - offsetof(struct grow, task));
 }
 
-/* Who asked finds the connection broken, and asks again. */
+/* The caller sees its connection break at the restart, and asks again. */
 static void grown_task(struct loop_task *task)
 {
     struct grow *grow = grow_of(task);

@@ -23,7 +23,7 @@ struct grow_options {
     void *arg;
 };
 
-/* Zeroed, then options are the caller's. */
+/* Zero it, then set the options. */
 struct grow {
     struct grow_options options;
     struct loop *disk; /* NULL: it was not asked yet */

@@ -39,7 +39,7 @@ struct program {
     bool failed;
 };
 
-/* Those that are live, and not of the service alone. */
+/* Applies the live options that are used outside the service. */
 static void take_options(struct program *program)
 {
     const struct master_options *options = &program->options;
@@ -139,8 +139,7 @@ static void on_failed(void *arg)
     loop_stop(program->master.loop);
 }
 
-/* Signals are held back first, and those that have come are looked at: none gets lost on the way to
- * the next life. */
+/* Blocks signals, then lets the loop handle pending ones, so that none is lost across the exec. */
 static void anew_task(struct loop_task *task)
 {
     struct program *program = (struct program *)((char *)task - offsetof(struct program, anew));
@@ -194,7 +193,7 @@ static bool apply_option(void *arg, const char *name, const char *text,
     if (service != NULL) {
         return service_option_reload(service, name, text, ret_why);
     }
-    /* Of one that follows: it counts once it leads. */
+    /* On a follower the option takes effect once it leads. */
     if (config_set_live(&master_options_program, options, name, text, ret_why) != GFS_OK) {
         return false;
     }
@@ -323,7 +322,8 @@ static bool start_loop(struct program *program)
     signal(SIGPIPE, SIG_IGN);
     daemon_log();
     daemon_hold_signals();
-    /* What it holds has no other copy: rather an end than a part of it merged without the rest. */
+    /* The database has no other copy: better to exit than to compact a table with a part
+     * missing. */
     if (kv_fault_tell() != GFS_OK)
         log_event(LOG_WARN, "no_proc", "hint=\"a lost page of a table will not be told\"");
     program->watch = (struct credential_watch){.on_read = on_credential_read, .arg = program};
@@ -419,8 +419,8 @@ int main(int argc, char **argv)
         return 2;
     }
     program.master.options = options;
-    /* Later lives inherit the filter. A key command that it hinders is to fail now, not in those.
-     */
+    /* The filter survives exec. If it blocks the key command, that should fail now, not at a
+     * restart. */
     if (options->seccomp && !group_has_begun_anew()) {
         confine(CONFINE_MAY_RUN_PROGRAMS);
     }

@@ -34,7 +34,7 @@ static bool open_database(struct master *master)
 {
     struct kv_options kv_options = {
         .create = uuid_is_zero(master->dir.cluster_id),
-        /* What a group's master lost of its log, or finds damaged, the others have (saved.h). */
+        /* In a group, the other masters have whatever this one lost or finds damaged (saved.h). */
         .paranoid = !group_was_here(master->options->data),
         .verify = true,
         .clear = gfs_fact_clear,
@@ -104,7 +104,7 @@ static void prepare_memory(struct master *master)
     };
 }
 
-/* What it begins with when it is to lead: what it has followed with, or the database. */
+/* A new leader keeps the memory that it built as a follower, or else loads the database. */
 static enum gfs_err fill_memory(struct master *master, char *ret_detail)
 {
     struct metadata *metadata = &master->metadata;
@@ -284,7 +284,7 @@ static void group_on_close(void *arg, struct rpc_conn *conn)
     }
 }
 
-/* Who connected before it was known could not be told, and would wait for it. */
+/* Peers that connected before the cluster id was known did not get it, and would wait for it. */
 static void tell_cluster(struct master *master, bool is_new)
 {
     rpc_server_set_cluster(master->server, master->dir.cluster_id);
@@ -381,8 +381,8 @@ static uint64_t as_of_ms(const void *arg)
     return group_as_of_ms(master->group);
 }
 
-/* Its stamp has a term as soon as the cluster is known: without its log it must not pass for the
- * only master, beside a group that goes on. */
+/* Stamps a term once the cluster is known, so that a member that lost its log cannot pass for a
+ * single master while its group goes on. */
 static bool stamp_group(struct master *master)
 {
     bool is_done = master->dir.term != 0 || uuid_is_zero(master->dir.cluster_id);

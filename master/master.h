@@ -1,5 +1,5 @@
 /*
- * master: a master from its opened data directory on: database, memory, service, network, and its
+ * master: runs a master in an opened data directory: database, memory, service, network, and its
  * part in a group. Floor 7. main.c makes a process of it; the simulator has processes of its own.
  *
  *   alone       master_open: database, memory, service        master_serve: network
@@ -7,7 +7,7 @@
  *   in a group  master_open: database, log                    master_serve: network, a follower
  *               elected: memory, service                      lost: on_anew
  *
- * All calls are the thread's that runs the loop.
+ * All calls are made on the loop's thread.
  */
 #ifndef MASTER_MASTER_H
 #define MASTER_MASTER_H
@@ -32,14 +32,13 @@
 /* On the loop's thread, after which the loop is to end. */
 struct master_events {
     void (*on_failed)(void *arg);
-    /* It led, and leads no more, or is to have another database: the program begins anew, at once.
-     */
+    /* It lost the lead, or its database is to be replaced: the program must restart at once. */
     void (*on_anew)(void *arg);
     void (*on_left)(void *arg); /* see master_leave */
     void *arg;
 };
 
-/* It was told to end. */
+/* State of an orderly shutdown. */
 struct master_leave {
     bool begun;
     bool stopped; /* it serves no more */
@@ -48,7 +47,7 @@ struct master_leave {
     struct loop_timer step;
 };
 
-/* Zeroed, then these are the caller's; they outlive it. */
+/* Zero it, then set the first group of fields; what they point to must outlive the master. */
 struct master {
     struct master_options *options;
     struct master_events events;
@@ -62,7 +61,7 @@ struct master {
     const char *meta_path;     /* of the database */
     struct auth_squash squash; /* by the option root_squash */
 
-    /* Its own. */
+    /* The rest is private. */
     struct kv *kv;
     struct token_mint *mint; /* NULL: without credentials */
     struct loop *net[MASTER_NET_MAX];
@@ -73,10 +72,10 @@ struct master {
     struct journal *journal;
     struct service *service;
     struct group *group;              /* NULL: the only master */
-    struct grow grow;                 /* of that one */
+    struct grow grow;                 /* used by a single master */
     struct shadow *shadow;            /* of a group's master: until it leads */
     _Atomic(struct service *) serves; /* of a group's master: once it leads */
-    atomic_bool lost;                 /* and when it leads no more */
+    atomic_bool lost;                 /* set when it loses the lead */
     struct loop_task anew;
     struct rpc_server *server;
     bool stopping;
@@ -86,15 +85,16 @@ struct master {
 /* Both: false when it failed, which is logged. */
 bool master_open(struct master *master);
 bool master_serve(struct master *master);
-/* An orderly end: if it leads another one does first, so that nobody has to find out that this one
- * is gone; what was begun is done, within some seconds; then on_left. LOCAL, NO_MEMORY: it cannot,
- * and ends as if killed. */
+/* Orderly shutdown: a leader hands over first, so the others need not detect its absence; running
+ * work gets a few seconds to finish; then on_left. LOCAL, NO_MEMORY: not possible, the master ends
+ * as if killed. */
 enum gfs_err master_leave(struct master *master) GFS_MUST_CHECK;
-/* Also of one that was not opened, or half. Frees the loop, which has ended; not the directory. */
+/* Also for a master that was not, or only partly, opened. Frees the loop, which must have ended,
+ * but not the directory. */
 void master_release(struct master *master);
 /* NULL: another master leads, or none. */
 struct service *master_service(struct master *master);
-/* Logs why it cannot start. detail may be NULL. False. */
+/* Logs why the master cannot start, and returns false. detail may be NULL. */
 bool master_complain(const char *what, enum gfs_err err, const char *detail);
 
 #endif

@@ -66,9 +66,9 @@ static void drain_loops(struct master *master)
     }
 }
 
-/* First all parts stop: the journal answers what waits for it, threads and connections end. Then
- * the loops do what is left. Only then is anything freed that a task may use, but for the server:
- * who uses that looks at `stopping`. */
+/* First stop all parts: the journal completes its waits, threads and connections end. Then drain
+ * the loops. Only then free what tasks may use. The server is freed earlier, so its users check
+ * `stopping`. */
 void master_release(struct master *master)
 {
     master->leave.begun = true; /* a signal may still be dispatched: there is nothing to begin */

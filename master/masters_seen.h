@@ -1,7 +1,7 @@
 /*
- * masters_seen: how many masters of the group answer, for monitoring. Floor 7. To find out takes up
- * to a second, which figures are not to wait for: each time they are asked for, the masters are
- * asked too, and the next time has it.
+ * masters_seen: how many masters of the group answer, for monitoring. Floor 7. Finding out takes up
+ * to a second, too long for a metrics request: each request starts a poll and shows the previous
+ * result.
  */
 #ifndef MASTER_MASTERS_SEEN_H
 #define MASTER_MASTERS_SEEN_H

@@ -7,7 +7,7 @@
 #include "masters_seen.h"
 #include "web.h"
 
-/* Their arg. */
+/* The arg of all master_pages. */
 struct pages {
     struct master *master;
     struct web web;

@@ -24,7 +24,7 @@ struct web {
 /* On the loop of the pages, which is that of the metadata. */
 enum gfs_err web_init(struct web *web, struct loop *loop, struct auth *auth,
                       const struct metadata *metadata) GFS_MUST_CHECK;
-/* Answers all that was asked. The loop does not run any more. */
+/* Answers all pending requests. Call after the loop has stopped. */
 void web_release(struct web *web);
 
 /* http_page functions; their arg is made into the struct by pages.c. */

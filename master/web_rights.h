@@ -1,6 +1,6 @@
 /*
- * web_rights: the page asks nobody who he is. On a master with a credential it shows of files and
- * directories only what everybody may see. Floor 7, pure.
+ * web_rights: the page has no login, so on a master with a credential it shows only the files and
+ * directories that everybody may see. Floor 7, pure.
  */
 #ifndef MASTER_WEB_RIGHTS_H
 #define MASTER_WEB_RIGHTS_H
@@ -14,7 +14,7 @@
  */
 enum gfs_err web_rights_check(const struct namespace *ns, enum gfs_msg type,
                               const ProtobufCMessage *msg) GFS_MUST_CHECK;
-/* Takes the paths, and the figures of directories, that are not for everybody out of an answer. */
+/* Removes from a reply the paths and directory totals that not everybody may see. */
 void web_rights_hide(const struct namespace *ns, enum gfs_msg type, const ProtobufCMessage *reply);
 
 #endif

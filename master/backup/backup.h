@@ -4,9 +4,8 @@
  *   the database --backup_source--> parts --BACKUP messages, or backup_fetch--> a file, a pipe
  *   a file, a pipe --backup_restore--> a new data directory (fresh_meta)
  *
- * A backup is what the database held at one moment: all operations that had been answered before it
- * began, and of those that came later a beginning or none. Its bytes are told in backup_format.h.
- * Everything blocks: never on a loop.
+ * A backup is the database at one moment: every operation answered before it began, and perhaps the
+ * first few that came later. The format is in backup_format.h. Everything blocks: never on a loop.
  */
 #ifndef MASTER_BACKUP_H
 #define MASTER_BACKUP_H
@@ -31,12 +30,12 @@ struct backup_given;
 /* ---- out of a database --------------------------------------------------------------------- */
 struct backup_source;
 
-/* What the database holds now. BUSY: it is being mended. The kv outlives the source, and so does
- * the file EPOCH below data_dir. */
+/* Opens a view of the database as it is now. BUSY: it is being repaired. The kv and the file EPOCH
+ * in data_dir must outlive the source. */
 enum gfs_err backup_source_new(struct kv *kv, const char *data_dir,
                                struct backup_source **ret_source) GFS_MUST_CHECK;
 void backup_source_free(struct backup_source *source);
-/* The next part, of at most BACKUP_PART_MAX_BYTES; the caller's. Not after the last one. */
+/* The next part, at most BACKUP_PART_MAX_BYTES; the caller owns it. Do not call after the last. */
 enum gfs_err backup_source_next(struct backup_source *source, struct buf **ret_part,
                                 bool *ret_last) GFS_MUST_CHECK;
 
@@ -53,10 +52,10 @@ struct backup_news {
     enum gfs_err err;
 };
 /*
- * Gives the database away, a few times at once at most. A part that was lost on its way can be
- * asked for again. Whoever does not ask for long is forgotten, since an old view of a database
- * keeps its old tables on the disk; so is everybody when the database must be mended. Zeroed, then
- * the first five set; all calls on `loop`.
+ * Serves backups of the database, a few at a time. A part lost on the way can be requested again. A
+ * backup that is idle for long is dropped, since an old view keeps old tables on disk; all are
+ * dropped when the database must be repaired. Zero the struct, then set the first five fields; all
+ * calls on `loop`.
  */
 struct backup_giver {
     struct kv *kv;
@@ -67,24 +66,25 @@ struct backup_giver {
     struct backup_given *list;
 };
 void backup_give(struct backup_giver *giver, struct rpc_request *take_request);
-/* Waits for its threads, which end at their next step. What is left is on the loop. */
+/* Joins the backup threads, which stop at their next step. The remaining cleanup runs on the
+ * loop. */
 void backup_giver_stop(struct backup_giver *giver);
 
 /* ---- into a database of another master ----------------------------------------------------------
  */
 struct backup_copy_options {
-    const char *path; /* of the new database; what is there goes */
+    const char *path; /* of the new database; an existing one is removed */
     uint64_t bytes_per_s;
     struct auth *auth;          /* as in rpc_identity */
     bool (*goes_on)(void *arg); /* asked now and then; false: CANCELLED */
     void *arg;
 };
-/* The database of the running master at addr, checked, on stable storage and closed. A connection
- * that breaks for less than a minute does no harm. ret_detail:
- * BACKUP_DETAIL_BYTES, set on failure; what there is by then stays for backup_forget_copy. */
+/* Copies the database of the running master at addr; the copy is checked, synced and closed.
+ * Survives a connection that is broken for less than a minute. On failure ret_detail
+ * (BACKUP_DETAIL_BYTES) is set, and the partial copy is left for backup_forget_copy. */
 enum gfs_err backup_copy(const char *addr, const struct backup_copy_options *options,
                          struct backup_head *ret_head, char *ret_detail) GFS_MUST_CHECK;
-/* Removes it; nothing there is fine. */
+/* Removes the database at path; OK if there is none. */
 enum gfs_err backup_forget_copy(const char *path) GFS_MUST_CHECK;
 
 /* ---- gfs-master --backup, --restore -------------------------------------------------------- */
@@ -94,10 +94,9 @@ struct backup_from {
     struct auth *auth; /* as in rpc_identity */
 };
 /*
- * Writes a backup to a new file in the directory `to`, or to standard output if that is "-": of the
- * database in data_dir, or, if a master works with it, of that master.
- * ret_name: the file's path, WHOLE_FILE_PATH_BYTES. ret_detail: BACKUP_DETAIL_BYTES, set on
- * failure.
+ * Backs up the database in data_dir, through the master if one has it open. The backup goes to a
+ * new file in the directory `to`, or to standard output if that is "-". ret_name: the file's path,
+ * WHOLE_FILE_PATH_BYTES. ret_detail: BACKUP_DETAIL_BYTES, set on failure.
  */
 enum gfs_err backup_make(const struct backup_from *from, const char *to, char *ret_name,
                          char *ret_detail) GFS_MUST_CHECK;

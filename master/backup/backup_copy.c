@@ -18,7 +18,7 @@ struct copy {
     struct backup_end seen;
     uint32_t number; /* of the next block */
     bool ended;
-    uint64_t next_ms; /* not before, the next part is to be taken */
+    uint64_t next_ms; /* earliest time to take the next part */
     char *detail;
 };
 
@@ -49,8 +49,8 @@ static enum gfs_err copy_records(struct copy *copy, const uint8_t *data, size_t 
     return err;
 }
 
-/* Not faster than asked for: the master that gives it has other things to do. What a broken
- * connection has cost is not made up for. */
+/* Limits the rate: the source master has other work. Time lost to a broken connection is not made
+ * up. */
 static void copy_pace(struct copy *copy, size_t len_bytes)
 {
     uint64_t now_ms = loop_now_ms();

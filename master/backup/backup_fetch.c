@@ -76,7 +76,8 @@ static bool may_ask_again(enum gfs_err err, const struct backup_taker *taker, ui
            loop_now_ms() < until_ms && (taker->waits == NULL || taker->waits(taker->arg));
 }
 
-/* The master keeps the last part for who did not get it; the first is of another backup then. */
+/* Retries a part as long as the master keeps the backup. Part 0 starts a new one, so it gets less
+ * time. */
 static enum gfs_err insist(struct fetch *fetch, uint32_t part, const struct backup_taker *taker)
 {
     uint64_t until_ms = loop_now_ms() + (part == 0 ? FETCH_BEGIN_MS : BACKUP_KEPT_MS);

@@ -88,7 +88,7 @@ static bool is_backup(const char *name)
            strcmp(name + len - strlen(BACKUP_SUFFIX), BACKUP_SUFFIX) == 0;
 }
 
-/* By what stands in their heads, not by names or file times, which copying changes. */
+/* Compares the times in the backups' heads, not names or file times, which copying changes. */
 static bool newest(const char *folder, char *ret_name, size_t name_bytes)
 {
     DIR *entries = opendir(folder);

@@ -20,7 +20,7 @@ struct backup_out {
     const char *to;          /* a directory, or "-" */
     struct whole_file whole; /* open once the first part is there */
     bool begun;
-    bool failed; /* errno was: */
+    bool failed; /* if so, errno is in `error` */
     int error;
 };
 void backup_out_init(struct backup_out *out, const char *to);
@@ -32,19 +32,19 @@ void backup_out_abandon(struct backup_out *out);
  * directory has no backup. */
 int backup_file_open(const char *from, char *ret_name, size_t name_bytes);
 
-/* So long a master keeps a backup for who does not ask for its next part. */
+/* How long a master keeps a backup whose next part is not requested. */
 #define BACKUP_KEPT_MS 60000u
 
 /* ---- backup_fetch.c ------------------------------------------------------------------------ */
 struct backup_taker {
-    /* LOCAL: words are the taker's. */
+    /* LOCAL: the taker supplies the error text. */
     enum gfs_err (*take)(void *arg, const void *data, size_t len_bytes);
-    /* Asked while the master does not answer; false: it is not waited for. NULL: it is. */
+    /* Called while the master does not answer; false: give up. NULL: keep waiting. */
     bool (*waits)(void *arg);
     void *arg;
 };
-/* Of the running master at addr. When the connection breaks it goes on where it was, as long as the
- * master keeps the backup. asker: its role and auth count. */
+/* Fetches a backup from the running master at addr. Resumes after a broken connection, as long as
+ * the master keeps the backup. Only role and auth of `asker` are used. */
 enum gfs_err backup_fetch(const char *addr, const struct rpc_identity *asker,
                           const struct backup_taker *taker, char *ret_detail) GFS_MUST_CHECK;
 

@@ -26,7 +26,7 @@
 #define BACKUP_BLOCK_HEAD_BYTES 20u
 #define BACKUP_END_BYTES        16u
 #define BACKUP_RECORD_MIN_BYTES 6u
-/* A block is closed when it has so many bytes; one record more than that is its most. */
+/* A block is closed at this size; it may exceed it by one record. */
 #define BACKUP_BLOCK_BYTES (768u << 10)
 #define BACKUP_PART_MAX_BYTES                                          \
     (2u << 20) /* a block with its head, and the head before the first \
@@ -67,14 +67,14 @@ void backup_put_head(const struct backup_head *head, uint8_t ret_bytes[BACKUP_HE
 /* BAD_FORMAT: not a backup, or one of a later program. CORRUPT. */
 enum gfs_err backup_get_head(const uint8_t bytes[BACKUP_HEAD_BYTES],
                              struct backup_head *ret_head) GFS_MUST_CHECK;
-/* Of these bytes, which follow. */
+/* Writes the head of the block that holds `data`. */
 void backup_put_block(uint64_t backup_id, enum backup_kind kind, uint32_t number, const void *data,
                       uint32_t len_bytes, uint8_t ret_bytes[BACKUP_BLOCK_HEAD_BYTES]);
 /* CORRUPT: not the block of this number of this backup, or impossible. */
 enum gfs_err backup_get_block(uint64_t backup_id, uint32_t number,
                               const uint8_t bytes[BACKUP_BLOCK_HEAD_BYTES],
                               struct backup_block *ret_block) GFS_MUST_CHECK;
-/* CORRUPT: the block's bytes are others. */
+/* CORRUPT: the data does not match the block's head. */
 enum gfs_err backup_check_block(const struct backup_block *block, const void *data) GFS_MUST_CHECK;
 
 /* Bytes that the record takes; put writes them. */

@@ -36,14 +36,14 @@ struct backup_given {
     enum gfs_err err; /* why it ended early */
     /* the loop's */
     bool joined;
-    bool is_whole; /* all was handed over: it is here only for who lost the last answer */
+    bool is_whole; /* all was sent; kept in case the last reply was lost */
     bool leaves;
     struct loop_task task;
     struct loop_task whole; /* all has been handed over */
     struct backup_given *prev, *next;
 };
 
-/* Of what is the thread's, only what it does not change any more. */
+/* Reads only those fields of the thread that no longer change. */
 static void tell(const struct backup_given *given, enum backup_step step, uint32_t parts,
                  enum gfs_err err)
 {
@@ -213,7 +213,7 @@ static void hand_over(struct backup_given *given, struct rpc_request *take_reque
     }
 }
 
-/* One that was handed over whole leaves for one that begins. */
+/* A fully sent backup is evicted to make room for a new one. */
 static bool has_room(struct backup_giver *giver)
 {
     struct backup_given *given, *whole = NULL;
@@ -233,7 +233,7 @@ static bool has_room(struct backup_giver *giver)
     return count < GIVE_MAX;
 }
 
-/* Who goes on with a backup must not get another one's: this master may have begun anew since. */
+/* Random, so that a caller resuming after this master restarted cannot get another's backup. */
 static uint64_t new_id(void)
 {
     uint8_t uuid[GFS_UUID_BYTES];

@@ -1,4 +1,4 @@
-/* gfs-master --backup: of a database that nobody has open, or of the master that has. */
+/* gfs-master --backup: from a closed database, or from the master that has it open. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>

@@ -131,7 +131,7 @@ static enum gfs_err write_all(struct restore *restore)
 
 /* ---- the whole ----------------------------------------------------------------------------- */
 
-/* What the directory says is wrong is told as it says it. */
+/* Passes on the error detail of fresh_meta. */
 static enum gfs_err of_fresh(struct restore *restore, enum gfs_err err)
 {
     if (err != GFS_OK) {

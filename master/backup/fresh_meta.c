@@ -13,7 +13,7 @@
 #define PART_NAME    "meta.part"
 #define META_NAME    "meta"
 #define WRITE_BUFFER (32u << 20)
-/* The master that was lost may have been started so often since. */
+/* How often the lost master may have been started since its last known epoch. */
 #define EPOCHS_AHEAD 1000u
 #define LOAD_SEED    0x9e3779b97f4a7c15ull
 

@@ -1,10 +1,9 @@
 /*
- * fresh_meta: a master's data directory made of what is known after a loss. Floor 6. Blocks.
+ * fresh_meta: builds a master's data directory from what is known after a loss. Floor 6. Blocks.
  *
- * The database is written under another name and gets its own when all of it is there and loads as
- * a master would load it; the directory is stamped with the cluster before, so that a master that
- * is started in it too early ends instead of beginning anew. Begun again after it broke off, it
- * begins from the start.
+ * The database is written under a temporary name, and renamed once it is complete and loads as a
+ * master would load it. The directory is stamped with the cluster id first, so a master started
+ * there too early exits instead of creating a new cluster. An interrupted run starts over.
  */
 #ifndef MASTER_FRESH_META_H
 #define MASTER_FRESH_META_H
@@ -30,17 +29,17 @@ struct fresh_meta {
 
 /* Nothing yet; fresh_meta_release is fine. */
 void fresh_meta_init(struct fresh_meta *fresh);
-/* There is metadata, or what claims to be. */
+/* Whether the directory has metadata, valid or not. */
 bool fresh_meta_exists(const char *data_dir);
 /* Locks the directory. EXISTS: it has metadata. LOCKED, BAD_FORMAT, LOCAL. */
 enum gfs_err fresh_meta_open(struct fresh_meta *fresh, const char *data_dir) GFS_MUST_CHECK;
-/* OTHER_CLUSTER: the directory was another one's. */
+/* OTHER_CLUSTER: the directory belonged to another cluster. */
 enum gfs_err fresh_meta_begin(struct fresh_meta *fresh,
                               const uint8_t cluster_id[GFS_UUID_BYTES]) GFS_MUST_CHECK;
 /* Whether what was written loads; CORRUPT: detail says which key does not fit. */
 enum gfs_err fresh_meta_check(struct fresh_meta *fresh) GFS_MUST_CHECK;
-/* Loads it, puts ids and epoch far behind those of the lost master, which was in lost_epoch at
- * least, and gives it its name. origin: kind and as_of_ms count. */
+/* Loads the database, moves ids and epoch far past those of the lost master (whose epoch was at
+ * least lost_epoch), and renames it into place. Only kind and as_of_ms of origin are used. */
 enum gfs_err fresh_meta_finish(struct fresh_meta *fresh, const struct ns_origin *origin,
                                uint32_t lost_epoch) GFS_MUST_CHECK;
 void fresh_meta_release(struct fresh_meta *fresh);

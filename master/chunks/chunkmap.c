@@ -196,7 +196,7 @@ bool chunkmap_let_go(struct chunkmap *map, struct chunk *chunk, uint32_t owner, 
     chunk->references--;
     if (chunk->references > 0) {
         if (chunk->owner == owner) {
-            /* What it had written and not committed is none of those that are left. */
+            /* Its uncommitted bytes must not appear in the remaining files. */
             chunk->owner = 0;
             chunk->truncating = 1;
         }
@@ -351,7 +351,7 @@ enum gfs_err chunk_add_location(struct chunkmap *map, struct chunk *chunk, uint1
     return GFS_OK;
 }
 
-/* Back inline, when one more than fits there is about to become as many as fit. */
+/* Moves the locations back inline when they are about to fit again. */
 static void chunk_unspill(struct chunkmap *map, struct chunk *chunk)
 {
     uint32_t ref = chunk->overflow;

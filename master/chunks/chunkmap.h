@@ -47,19 +47,19 @@ struct chunk {
         uint32_t released_s; /* released: when; 0: CHUNK_QUEUE_AT_ONCE */
     };
     uint32_t references : 21; /* files that hold it; 0: released; above 1: a snapshot shares it */
-    uint32_t encrypted : 1;   /* made under LABEL_ENCRYPTED, which it keeps whoever holds it */
-    uint32_t copied : 1;      /* on write: it has a family */
-    uint32_t size_shift : 4;  /* of its files: CHUNK_SIZE_SHIFT_MIN above */
+    uint32_t encrypted : 1;   /* made under LABEL_ENCRYPTED; stays set in any file */
+    uint32_t copied : 1;      /* made by copy on write: it has a family */
+    uint32_t size_shift : 4;  /* log2 of the chunk size, minus CHUNK_SIZE_SHIFT_MIN */
     uint32_t goal : 5;
     /* Slab reference of the inode that holds it, 0: not known. Known as long as only the file it
      * was made for has held it, and again after ns_chunk_claim. Released: next in queue. */
     uint32_t owner;
     uint32_t index_next; /* the index's */
     uint8_t location_count : 6;
-    /* With `truncating`: replicas may hold, before the cut, what was written and not committed. */
+    /* With `truncating`: replicas may hold uncommitted bytes before the cut. */
     uint8_t cut_loses : 1;
-    /* Some replica, perhaps of a server that is away, may have what nobody acknowledged: until all
-     * have been made alike under a higher version. */
+    /* Some replica, perhaps on a server that is down, may hold unacknowledged data. Cleared once
+     * all replicas are reconciled under a higher version. */
     uint8_t doubted : 1;
     uint8_t inline_states; /* 2 bits each */
     uint16_t cuts;         /* truncations, and losses from GFS_CUTS_LOSS up; each byte wraps */
@@ -74,9 +74,9 @@ struct chunk_location {
     enum chunk_location_state state;
 };
 
-/* Released chunks wait in one of two queues, so that those that have time hold up no others. */
+/* Released chunks wait in one of two queues, so that delayed ones do not hold up urgent ones. */
 enum chunk_queue { CHUNK_QUEUE_LATER, CHUNK_QUEUE_AT_ONCE, CHUNK_QUEUES };
-/* In place of the time of a release: for CHUNK_QUEUE_AT_ONCE. */
+/* Pass as the release time to select CHUNK_QUEUE_AT_ONCE. */
 #define CHUNK_AT_ONCE_MS INT64_MIN
 
 struct chunk_released {
@@ -95,8 +95,8 @@ struct chunkmap {
     uint64_t highest; /* handle that was ever added */
     uint64_t live_count;
     struct chunk_released released[CHUNK_QUEUES];
-    /* While files are counted anew (recount.c), by slab reference: UINT32_MAX: it has got or lost a
-     * holder since. */
+    /* During a recount (recount.c): holders seen, by slab reference. UINT32_MAX: the chunk gained
+     * or lost a holder meanwhile. */
     uint32_t *seen;
     uint32_t seen_count;
     struct tally tally; /* of locations */
@@ -119,7 +119,7 @@ static inline uint32_t chunk_size_bytes(const struct chunk *chunk)
 {
     return 1u << (CHUNK_SIZE_SHIFT_MIN + chunk->size_shift);
 }
-/* The handle that it, and others, were first copied from; its own when it was made empty. */
+/* The original chunk that this one descends from by copies; its own handle if it is no copy. */
 uint64_t chunk_family(const struct chunkmap *map, const struct chunk *chunk);
 
 /*
@@ -156,12 +156,12 @@ void chunkmap_drop(struct chunkmap *map, struct chunk *chunk);
 uint64_t chunkmap_memory_bytes(const struct chunkmap *map);
 
 /* For namespace*.c and image.c only. */
-/* Makes sure that the next chunkmap_add succeeds; the next chunkmap_set_family. */
+/* Make sure that the next chunkmap_add, or the next chunkmap_set_family, succeeds. */
 enum gfs_err chunkmap_reserve(struct chunkmap *map) GFS_MUST_CHECK;
 enum gfs_err chunkmap_reserve_family(struct chunkmap *map) GFS_MUST_CHECK;
 /* The handle must be new. The chunk has no references yet. */
 struct chunk *chunkmap_add(struct chunkmap *map, uint64_t handle);
-/* Once, and only another handle than its own. */
+/* Once per chunk; family must differ from the chunk's handle. */
 void chunkmap_set_family(struct chunkmap *map, struct chunk *chunk, uint64_t family);
 /* One more file holds it: `owner`. */
 void chunkmap_hold(struct chunkmap *map, struct chunk *chunk, uint32_t owner);
@@ -169,8 +169,8 @@ uint32_t chunkmap_ref(const struct chunkmap *map, const struct chunk *chunk);
 struct chunk *chunkmap_at(const struct chunkmap *map, uint32_t ref);
 /* One file less: `owner`; true: it was the last, the chunk is released now. */
 bool chunkmap_let_go(struct chunkmap *map, struct chunk *chunk, uint32_t owner, int64_t now_ms);
-/* For follow.c, where nothing is released: another master does that. One file less, perhaps the
- * last: then another one is about to hold it, or chunkmap_forget follows. */
+/* For follow.c, which never releases chunks: the leader does. Drops one reference; if it was the
+ * last, another file is about to take the chunk, or chunkmap_forget follows. */
 void chunkmap_leave(struct chunkmap *map, struct chunk *chunk, uint32_t owner);
 void chunkmap_forget(struct chunkmap *map, struct chunk *chunk);
 

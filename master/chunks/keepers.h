@@ -24,14 +24,14 @@ struct keepers {
 
 void keepers_init(struct keepers *keepers, uint64_t seed);
 void keepers_release(struct keepers *keepers);
-/* Makes sure that the next keepers_set succeeds; for one of no hosts that is not needed. */
+/* Makes sure that the next keepers_set succeeds; not needed to set zero hosts. */
 enum gfs_err keepers_reserve(struct keepers *keepers) GFS_MUST_CHECK;
-/* In the place of those it had. count <= GFS_GOAL_MAX. */
+/* Replaces the chunk's keepers. count <= GFS_GOAL_MAX. */
 void keepers_set(struct keepers *keepers, uint64_t handle, const uint32_t *hosts, size_t count);
 /* In any order; returns how many. */
 size_t keepers_get(const struct keepers *keepers, uint64_t handle,
                    uint32_t ret_hosts[GFS_GOAL_MAX]);
-/* The chunk has keepers, and this host is not among them. Never so of host 0. */
+/* True if the chunk has keepers and this host is not one. Always false for host 0. */
 bool keepers_exclude(const struct keepers *keepers, uint64_t handle, uint32_t host);
 uint64_t keepers_memory_bytes(const struct keepers *keepers);
 

@@ -5,7 +5,7 @@
 
 #define TALLY_FIRST_CHUNKS 8u
 #define TALLY_HALF         (TALLY_STRIPES_MAX / 2)
-/* Handles leap when a master is restored. No new stripe spans that: it could not be searched. */
+/* Handles jump when a master is restored. No new stripe spans the gap: it could not be searched. */
 #define TALLY_LEAP (1u << 24)
 
 void tally_init(struct tally *tally)

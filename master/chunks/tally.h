@@ -22,8 +22,8 @@ struct tally_span {
 struct tally {
     struct tally_span stripes[TALLY_STRIPES_MAX];
     uint32_t stripe_count;
-    uint64_t stripe_chunks; /* that a stripe is to have */
-    uint64_t newest_chunks; /* that the last one has got */
+    uint64_t stripe_chunks; /* target number of chunks per stripe */
+    uint64_t newest_chunks; /* chunks in the last stripe */
     uint32_t **counts;      /* by server and stripe; NULL: the server never had any */
     uint32_t server_cap;
     uint32_t server_count; /* that have counts */

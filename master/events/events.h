@@ -1,5 +1,5 @@
 /*
- * events: what the cluster did by itself, the last of it. Door of master/events. Floor 5, pure:
+ * events: a log of the cluster's recent automatic actions. Door of master/events. Floor 5, pure:
  * time is an argument.
  *
  *   events_add --> [ ring, bounded in count and bytes ] --events_save--> changes for the journal
@@ -7,9 +7,9 @@
  *                      v                                                  v deletes of those gone
  *                   forgotten                                          'E' keys, restored at start
  *
- * The ring is also the queue to the disk: what goes before it was saved is never written. Readers
- * are shown only what was saved, so that no sequence is seen twice with another meaning. A kind of
- * which very many come at once is thinned out, and the ring says how many are missing.
+ * The ring is also the write queue: an event dropped before it is saved is never written. Readers
+ * see only saved events, so a sequence number never changes its meaning. A burst of one kind is
+ * thinned out, and the ring records how many were left out.
  */
 #ifndef MASTER_EVENTS_H
 #define MASTER_EVENTS_H
@@ -58,12 +58,12 @@ enum event_level event_level(enum event_kind kind);
 /* now_ms: of a clock that does not step. Without memory the event is forgotten. */
 void events_add(struct events *events, enum event_kind kind, int64_t time_ms, uint64_t now_ms,
                 const char *text);
-/* Says what was left out, once no more of that kind comes. Now and then. */
+/* Call periodically: records how many events were left out, once their burst is over. */
 void events_tick(struct events *events, int64_t time_ms, uint64_t now_ms);
 
-/* The first at or after the sequence that was saved; false: there is none. */
+/* The first saved event at or after the sequence; false: there is none. */
 bool events_find(const struct events *events, uint64_t sequence, struct event *ret_event);
-/* Of those saved: the sequence from which there are `count`, or all. */
+/* The sequence at which the last `count` saved events begin; the first one if there are fewer. */
 uint64_t events_last(const struct events *events, uint64_t count);
 
 bool events_unsaved(const struct events *events);

@@ -45,7 +45,7 @@ static uint32_t entry_u32(const uint8_t *data)
     return data[0] | (uint32_t)data[1] << 8 | (uint32_t)data[2] << 16 | (uint32_t)data[3] << 24;
 }
 
-/* What changes_next is about to trust. */
+/* Validates the bytes, since changes_next trusts them. */
 static bool entry_is_changes(const struct changes *changes)
 {
     size_t at = 0;

@@ -1,5 +1,5 @@
 /*
- * entry: what the masters of a group have in their log. Floor 5, pure.
+ * entry: the entries of the masters' Raft log. Floor 5, pure.
  *
  *   u8 kind, then
  *   CHANGES  changes as the journal was given them (tables/changes.h): one atomic batch
@@ -7,8 +7,8 @@
  *            CHANGES, follow, of the same term
  *   EPOCH    u32 little-endian: no chunk version of this epoch was given out before
  *
- * Entries say what a key's value is, never what to do with the old one: to apply an entry again,
- * and those behind it, ends in the same database.
+ * Entries set values and never depend on the old one, so replaying the log from any earlier entry
+ * gives the same database.
  */
 #ifndef MASTER_GROUP_ENTRY_H
 #define MASTER_GROUP_ENTRY_H
@@ -28,8 +28,8 @@ enum entry_kind {
     ENTRY_EPOCH = 3,
 };
 
-/* The changes in as many entries as they need: the next one into a buffer of ENTRY_MAX_BYTES. Zero
- * it but for list and count. 0: that was all. */
+/* Splits changes into entries. Set list and count and zero the rest; entry_cut_next writes the next
+ * entry to a buffer of ENTRY_MAX_BYTES, and returns 0 at the end. */
 struct entry_cut {
     const struct changes *const *list;
     size_t count;
@@ -44,8 +44,8 @@ struct entry_join {
     uint64_t term;
     struct changes parts;
 };
-/* For every entry, also those that are none of ours: parts of an earlier term have no end to come.
- */
+/* Call for every entry, also Raft's own: a batch begun in an earlier term will never be
+ * completed. */
 void entry_join_see(struct entry_join *join, uint64_t term);
 struct entry_whole {
     enum entry_kind kind;   /* PART: nothing to do yet */

@@ -34,7 +34,7 @@ static void form_await(const struct form *form, uint32_t at, struct form_plan *p
              problem[0] != '\0' ? ")" : "");
 }
 
-/* A group that a peer is of goes before everything else. */
+/* If a peer is already in a group, that decides. */
 static bool form_of_group(const struct form *form, uint64_t now_ms, struct form_plan *ret_plan)
 {
     bool refused = false;
@@ -71,7 +71,7 @@ uint32_t form_left_out_by(const struct form *form, uint64_t group, uint64_t now_
     return at;
 }
 
-/* Until somebody adds it: who is asked to, or who would have to be up for that. */
+/* A joining master waits to be added; says which master to ask, or which must come up first. */
 static void form_to_be_added(const struct form *form, uint64_t now_ms, struct form_plan *ret_plan)
 {
     const struct members *members = &form->members;

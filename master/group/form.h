@@ -1,13 +1,14 @@
 /*
- * form: how a group comes to be, once. Floor 5, pure.
+ * form: how a group is founded. Floor 5, pure.
  *
- * Each master tells the others its id, the list it was started with and whether it is of a group. A
- * group is founded by the first master of the list, and only when every one of the list has told it
- * that it is new: so an emptied majority founds nothing over a survivor. Whoever is new and learns
- * of a group that has its own id takes part in it; the id is made with the data directory, so that
- * an emptied one is not mistaken for what it was.
+ * Each master tells the others its id, the list it was started with, and whether it is in a group.
+ * The first master of the list founds the group, and only after all on the list have said that they
+ * are new: so a wiped majority cannot found a group over a survivor. A new master that learns of a
+ * group containing its id joins it. The id is created with the data directory, so a wiped master is
+ * not mistaken for its former self.
  *
- * One that is not of its list (--join) founds nothing: it waits to be added (group_change.c).
+ * A master that is not on its own list (--join) founds nothing: it waits to be added
+ * (group_change.c).
  */
 #ifndef MASTER_GROUP_FORM_H
 #define MASTER_GROUP_FORM_H
@@ -18,9 +19,9 @@
 
 #include "members.h"
 
-#define FORM_FRESH_MS 2000u /* what a peer told counts for so long */
+#define FORM_FRESH_MS 2000u /* how long a peer's hello is valid */
 
-/* What a peer told. */
+/* A peer's last hello. */
 struct form_said {
     uint64_t at_ms;   /* 0: nothing yet */
     char problem[96]; /* why it did not answer, although it is there; "": none */
@@ -40,7 +41,7 @@ struct form {
 };
 
 enum form_verdict {
-    FORM_WAIT,   /* for who has not spoken yet, or for the first of the list */
+    FORM_WAIT,   /* for a silent peer, or for the first of the list */
     FORM_FOUND,  /* all are new: a new group, with members as they are in the list */
     FORM_JOIN,   /* the group of said[by] has us */
     FORM_REFUSE, /* there is a group and it does not have us, or the lists differ */
@@ -52,8 +53,8 @@ struct form_plan {
 };
 /* For a master that is new. */
 void form_decide(const struct form *form, uint64_t now_ms, struct form_plan *ret_plan);
-/* For one of that group: who leads it, and does not have this master in it (any more), by place in
- * the list; members.count: nobody. */
+/* For a member of `group`: the list index of a leader of that group whose members do not include
+ * this master; members.count if there is none. */
 uint32_t form_left_out_by(const struct form *form, uint64_t group, uint64_t now_ms);
 
 #endif

@@ -10,13 +10,13 @@
  *      |                                 memory     |
  *      +<--- done ------------------+<-- applied ---+-----------------+
  *
- * A master follows until it is elected. Meanwhile it is told what its database got (on_news), so
- * that memory can follow too; who asks it is sent to the leader. Once elected, with every entry of
- * earlier terms in its database and memory, it is told to lead (on_lead), and serves. A leader's
- * memory changes before an entry is committed, so when it leads no more, what it has in memory is
- * worth nothing: it is to stop serving at once (on_lost), and to begin anew (on_anew). If it has
- * just voted for another master, on_anew waits until that one leads, or for an election time: the
- * vote leaves only when it is on disk, and may be needed.
+ * A master follows until it is elected. Meanwhile on_news reports each change to its database, so
+ * that memory can follow too, and callers are redirected to the leader. Once elected, with all
+ * entries of earlier terms in database and memory, it gets on_lead and serves. A leader changes
+ * memory before an entry is committed, so its memory is invalid once it loses the lead: it must
+ * stop serving at once (on_lost) and restart (on_anew). If it has just voted for another master,
+ * on_anew waits until that one leads, or for one election timeout: the vote is sent only once it is
+ * on disk, and may be needed.
  *
  * The list of masters, the first founding: form.h. What stands in the log: entry.h.
  */
@@ -36,15 +36,15 @@ struct changes;
 struct group;
 struct kv;
 
-/* What the database got since the last time, one commit after the other. Those that are not asked
- * for are over when on_news returns. */
+/* The commits applied to the database since the last on_news, in order. Any not read by the time
+ * on_news returns are skipped. */
 struct group_news;
 /* False: that was all. Valid until the next call. */
 bool group_news_next(struct group_news *news, struct changes *ret_changes);
 
 struct group_events {
-    /* The metadata loop, while it follows. The database is as some leader's was at one moment, and
-     * nothing is written to it until this returns. The first time there may be no news. */
+    /* On the metadata loop, while following. The database is a consistent past state of some
+     * leader, and is not written until this returns. The first call may have no news. */
     void (*on_news)(void *arg, struct group_news *news);
     void (*on_lead)(void *arg, uint32_t term); /* the metadata loop */
     void (*on_lost)(void *arg);                /* the raft loop, once; not after group_stop */
@@ -62,12 +62,12 @@ struct group_events {
 struct group_options {
     const char *data_dir;
     const char *listen; /* as the others reach it */
-    /* "A,B,C", or "": of a group that is to be founded, this one is of it; of one that is there and
-     * is to be joined. Neither counts any more when there is a log: that has the members. */
+    /* "A,B,C" or "". peers: a group to found, this master included. join: an existing group. Both
+     * are ignored once there is a log, which has the members. */
     const char *peers;
     const char *join;
     uint32_t election_ms;
-    uint32_t log_entries;               /* that stay for who was away */
+    uint32_t log_entries;               /* kept for members that were away */
     struct kv *kv;                      /* the group writes it, nobody else */
     struct loop *loop;                  /* of the metadata */
     struct auth *auth;                  /* as in rpc_identity */
@@ -81,21 +81,21 @@ enum gfs_err group_new(const struct group_options *options, const struct group_e
 /* Its loop runs from now on: connections may live there too. */
 enum gfs_err group_start(struct group *group) GFS_MUST_CHECK;
 struct loop *group_loop(struct group *group);
-/* From now on a commit that cannot be known to come through ends in CANCELLED, and on_lost is not
- * called. NULL is fine for these three. */
+/* From now on a commit with an unknown outcome ends in CANCELLED, and on_lost is not called. This
+ * and the next two functions accept NULL. */
 void group_stop(struct group *group);
-/* Takes no part in the group any more; what was asked of others is answered. Commits have ended. */
+/* Leaves the group's work and completes calls to other masters. No commit may be under way. */
 void group_end(struct group *group);
 /* After group_end: loop_drain, of its loops. */
 bool group_drain(struct group *group);
-/* After what is on its loop, and the loop of the metadata, have ended. */
+/* Call after the users of its loop, and the metadata loop, have ended. */
 void group_free(struct group *group);
 
 /* Any loop. True: it was a request of another master, or about the group, and is taken. */
 bool group_takes(struct group *group, struct rpc_request *request);
-/* Answers NOT_LEADER, with who leads, or why nobody does. Any thread. */
+/* Answers NOT_LEADER, naming the leader or why there is none. Any thread. */
 void group_redirect(struct group *group, struct rpc_request *take_request);
-/* The database cannot be read: the leader's takes its place, with on_anew. Any thread. */
+/* Replaces an unreadable database with the leader's; on_anew follows. Any thread. */
 void group_mend(struct group *group);
 /* The cluster is known now. Any thread. */
 void group_set_cluster(struct group *group, const uint8_t cluster_id[GFS_UUID_BYTES]);
@@ -106,32 +106,33 @@ void group_set_cluster(struct group *group, const uint8_t cluster_id[GFS_UUID_BY
 struct journal_backend group_backend(struct group *group);
 /* As epoch_next, for the whole group. Blocks. CANCELLED. */
 enum gfs_err group_epoch_next(void *group, uint32_t least, uint32_t *ret_epoch) GFS_MUST_CHECK;
-/* Before the database is opened: puts one in place that was copied. ret_detail as in group_new. */
+/* Call before opening the database: installs a copy fetched from the leader, if there is one.
+ * ret_detail as in group_new. */
 enum gfs_err group_take_state(const char *data_dir, char *ret_detail) GFS_MUST_CHECK;
-/* If it leads another one is to lead, at once; group_hands_over says how long it takes. It serves
- * meanwhile, and on_lost comes at the end. Any thread; NULL is fine. */
+/* If this master leads, hands the lead over now; group_hands_over is true until that is done. It
+ * serves meanwhile, and on_lost comes at the end. Any thread; NULL is fine. */
 void group_hand_over(struct group *group);
 bool group_hands_over(const struct group *group);
-/* Whether DATA was a group's before: it is no single master's then. Blocks on the disk. */
+/* Whether DATA has belonged to a group; if so, no single master may use it. Blocks on the disk. */
 bool group_was_here(const char *data_dir);
 /* The request is to add a master. */
 bool group_adds(const struct rpc_request *request);
-/* The only master is to be a group of one, which leads alone and can get others: it is when the
- * program begins anew, with the database as it is by then. term: that it had at most. Blocks on the
- * disk; killed meanwhile, it is one or the other. INVAL: others cannot reach it by `listen`. */
+/* Turns a single master into a group of one, to which others can be added. Takes effect at the
+ * restart, with the database as it is then. term: the highest it has had. Blocks on the disk;
+ * atomic if killed. INVAL: others cannot reach it at `listen`. */
 enum gfs_err group_begin_alone(const char *data_dir, const char *listen, uint32_t term,
                                char *ret_detail) GFS_MUST_CHECK;
 /* Runs the program again, with the same arguments, in this process; does not return. */
 void group_begin_anew(char *const *argv) __attribute__((noreturn));
-/* What was to be done once, before it served, was done in this process's life before. */
+/* True after group_begin_anew: one-time startup work has been done already. */
 bool group_has_begun_anew(void);
-/* Of a follower: all that any client was told was done before this moment (loop_now_ms) is in
- * memory, if on_news took it. 0: not known. Any thread. */
+/* On a follower: memory has every change acknowledged before this time (loop_now_ms), provided that
+ * on_news applied it. 0: not known. Any thread. */
 uint64_t group_as_of_ms(const void *group);
-/* The same, by a round to the others instead of clocks: what memory held when this was called may
- * be told. done: the metadata loop, later. */
+/* Like group_leads, but asks the other masters instead of trusting clocks: if `leads`, what memory
+ * held at this call may be returned to clients. done is called later, on the metadata loop. */
 void group_confirm(void *group, void (*done)(void *arg, bool leads), void *done_arg);
-/* No other master can have begun to lead: what memory holds may be told. Any thread. */
+/* True if no other master can be leader yet, so reads may be served from memory. Any thread. */
 bool group_leads(const void *group);
 
 #endif

@@ -3,8 +3,8 @@
  *
  *   DATA/raft.next: a log that begins behind the database ---> DATA/raft, by one rename
  *
- * The database stays as it is, and what is written to it until the program begins anew belongs to
- * where the log begins: nobody else has any of it yet.
+ * The database is unchanged. Writes to it before the restart count as part of the log's starting
+ * state: no other member has a copy yet.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -17,8 +17,7 @@
 
 #define ALONE_PATH_BYTES 4352u
 
-/* The others are told this address: one that means "here", or another one after each start, is
- * none. */
+/* The other masters get this address, so a wildcard host or port 0 will not do. */
 static bool is_reachable(const char *listen)
 {
     const char *port = strrchr(listen, ':');

@@ -1,5 +1,5 @@
-/* group_behind: a member whose log ends before the leader's begins, or whose own database is
- * damaged, gets the leader's (state.h), and the leader's side of it. */
+/* group_behind: a member whose log ends before the leader's begins, or whose database is damaged,
+ * fetches the leader's database (state.h). Both sides are here. */
 #include <string.h>
 
 #include "common/process/process.h"
@@ -8,9 +8,9 @@
 #define BEHIND_ASK_MS   3000u
 #define BEHIND_AGAIN_MS 2000u
 #define BEHIND_FULL_MS  60000u /* after a copy for which there was no room */
-#define BEHIND_KEEP_MS  5000u  /* so often the leader is told to keep what follows */
-#define BEHIND_LEND_MS  60000u /* and so long it does */
-#define BEHIND_END_MS   60000u /* so long it is asked for the last word, again and again */
+#define BEHIND_KEEP_MS  5000u  /* how often the leader is asked to keep its log */
+#define BEHIND_LEND_MS  60000u /* how long it then keeps it */
+#define BEHIND_END_MS   60000u /* how long to retry asking for its final index */
 
 /* ---- the leader ---------------------------------------------------------------------------- */
 /* A leader's database has all that it has applied; a log that begins within a commit cannot be.
@@ -91,7 +91,7 @@ static void behind_ask(struct group *group, void (*told)(void *, const struct rp
     rpc_client_call(group->client, group->behind.leader, &args);
 }
 
-/* Only what was asked after the copy had ended says how far it may reach. Any leader knows that. */
+/* Only an index requested after the copy ended bounds its contents. Any leader can give it. */
 static void behind_told_end(void *arg, const struct rpc_answer *answer)
 {
     struct group *group = arg;
@@ -163,7 +163,8 @@ static void behind_told_point(void *arg, const struct rpc_answer *answer)
     behind_copy(group, (const Gfs__StatePointReply *)answer->msg);
 }
 
-/* Unless it is heard for long the log stays; else the copy is of no use, and that shows later. */
+/* The reply is ignored. If the leader misses these calls for long it cuts its log; the copy is then
+ * useless, which shows later. */
 static void behind_told_kept(void *arg, const struct rpc_answer *answer)
 {
 }
@@ -179,7 +180,7 @@ void group_on_behind(void *arg, const struct raft_node_leader *leader)
     behind_ask(group, behind_told_point);
 }
 
-/* Another one leads: whoever led began anew, and nobody has the rest of the state. */
+/* If the leader changes, the old one has restarted and an unfinished copy cannot be completed. */
 static void behind_watch(struct group *group)
 {
     struct group_behind *behind = &group->behind;

@@ -88,7 +88,7 @@ static void change_end(struct change_op *take_op, enum gfs_err err, const char *
     free(take_op);
 }
 
-/* Of the members that the group has; NULL: none is meant. */
+/* The member that the request names; NULL: none. */
 static const struct raft_node_member *change_find(const struct raft_node_stat *stat,
                                                   const Gfs__MastersChangeRequest *msg)
 {
@@ -279,7 +279,7 @@ void group_change(struct group *group, struct rpc_request *take_request)
         group_redirect(group, take_request);
         return;
     }
-    if (stat.is_changing) { /* whether somebody is in it may be taken back */
+    if (stat.is_changing) { /* the membership may still be rolled back */
         change_refuse(take_request, GFS_ERR_BUSY, change_words(CHANGE_REMOVE, GFS_ERR_BUSY));
         return;
     }

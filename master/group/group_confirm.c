@@ -1,11 +1,10 @@
 /*
- * group_confirm: is this master still the leader? Asked of the others, for those who do not let
- * clocks answer that (option leader_lease).
+ * group_confirm: asks the other masters whether this one still leads, for clusters that do not
+ * trust clocks for that (option leader_lease).
  *
- * What was read from memory before the round began was true then if, after that, a majority is
- * still of the leader's term: whoever voted for another leader is of a later one, and every two
- * majorities share a member. One round is under way at a time; those that come meanwhile have the
- * next one.
+ * A read made before the round began is valid if a majority is still in the leader's term
+ * afterwards: a member that voted for another leader is in a later term, and any two majorities
+ * share a member. One round runs at a time; requests that arrive meanwhile wait for the next.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -152,7 +151,7 @@ void group_confirm(void *arg, void (*done)(void *arg, bool leads), void *done_ar
     struct group *group = arg;
     struct group_confirm *confirm = calloc(1, sizeof(*confirm));
     if (confirm == NULL) {
-        abort(); /* some bytes, and no other way to end a request */
+        abort(); /* only a few bytes, and the request cannot be failed otherwise */
     }
     *confirm = (struct group_confirm){.task.fn = confirm_arrived,
                                       .group = group,

@@ -2,13 +2,13 @@
  * group_follow: what the group has committed, into the database and then into the memory of a
  * master that follows.
  *
- *   log --apply--> replica (a thread) --applied--> on_news (the metadata loop) ---> applied, to the
- * log one list at a time               skipped by a leader: it has it already
+ *   log --apply--> replica (a thread) --applied--> on_news (the metadata loop) --> applied
+ *                  one list at a time              skipped by a leader: it has it already
  *
- * After a start the log gives again what the database may have already (replica.h): until all of
- * that is over, the database is of no one moment, and memory waits. The end of the log, as it was
- * at the start or has been since, is behind anything that was ever applied; what was copied from
- * another master says itself when it is whole.
+ * After a start the log replays entries that the database may have already (replica.h). Until the
+ * replay is over the database may be inconsistent, and memory waits. The end of the log, at the
+ * start or since, is past anything ever applied; a database copied from another master records the
+ * index at which it is consistent.
  */
 #include <stdlib.h>
 
@@ -52,7 +52,7 @@ static void write_database(struct group *group, const struct raft_node_entry *li
     replica_apply(group->replica, list, count);
 }
 
-/* The log may go on. Without a node nothing that it gave is there any more. */
+/* Lets the log deliver more entries. Once the node is freed, its entries are gone too. */
 static void end_list(struct group *group)
 {
     struct group_follow *follow = &group->follow;
@@ -99,7 +99,7 @@ static void ask_done(void *arg, const struct rpc_answer *answer)
     struct group_follow *follow = &ask->group->follow;
     const Gfs__MasterHello *hello = (const Gfs__MasterHello *)answer->msg;
     follow->asking = false;
-    /* What is waited for already comes first: a slow follower gets somewhere. */
+    /* Keep a pending target index, or a slow follower would never reach one. */
     if (answer->err == GFS_OK && hello->leads && follow->asked_index == 0) {
         follow->asked_index = hello->applied_index;
         follow->asked_ms = ask->asked_ms;

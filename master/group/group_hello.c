@@ -1,4 +1,4 @@
-/* group_hello: what masters tell each other of themselves, and what follows for one that is new. */
+/* group_hello: the hellos that masters exchange, and how a new master acts on them. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -219,7 +219,7 @@ static void form_tick(struct group *group, uint64_t now_ms)
     }
 }
 
-/* A change of the group may be on its way, so it has to last. */
+/* Being left out counts only if it lasts: a membership change may be under way. */
 bool group_see_left_out(struct group *group, uint64_t now_ms)
 {
     const struct members *members = &group->form.members;
@@ -232,7 +232,7 @@ bool group_see_left_out(struct group *group, uint64_t now_ms)
     if (group->leader.id != 0) {
         group->left_out_ms = 0;
         by[0] = '\0';
-    } else if (at == members->count) { /* nobody leads now, which takes nothing back */
+    } else if (at == members->count) { /* no leader now: keep the last verdict */
         group->left_out_ms = 0;
     } else if (group->left_out_ms == 0) {
         group->left_out_ms = now_ms;
@@ -261,8 +261,8 @@ void group_hello_tick(struct group *group, uint64_t now_ms)
     pthread_mutex_lock(&group->lock);
     memcpy(cluster_id, group->cluster_id, GFS_UUID_BYTES);
     pthread_mutex_unlock(&group->lock);
-    /* One that is of a group and knows its cluster speaks up now and then: for those that do not.
-     */
+    /* A master that knows its group and cluster still says hello now and then, for those that do
+     * not. */
     bool eager = stat.group_id == 0 || uuid_is_zero(cluster_id);
     if (eager || now_ms - group->hello_at_ms >= GROUP_HELLO_MS) {
         group->hello_at_ms = now_ms;

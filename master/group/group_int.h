@@ -22,7 +22,7 @@
 #define GROUP_LOADING_MS  50u
 #define GROUP_LEFT_OUT_MS 1500u
 
-/* A master of the list, and what goes on with it: calls hold it too. The raft loop. */
+/* Another master and our traffic with it; calls in flight hold references. The raft loop. */
 struct group_peer {
     uint32_t refs;
     char name[ADDR_TEXT_MAX_BYTES]; /* as the group has it */
@@ -31,12 +31,12 @@ struct group_peer {
     uint64_t asked_ms;
     uint64_t sending_bytes;
     uint32_t sending;
-    uint64_t heard_ms; /* an answer of its */
+    uint64_t heard_ms; /* time of its last answer */
     bool hello_out;
 };
 
-/* Entries on their way through database and memory. The raft loop, but for the news while they are
- * out: then they are the metadata loop's. */
+/* Entries on their way to database and memory. Owned by the raft loop, except that the news belong
+ * to the metadata loop while `out` is set. */
 struct group_news {
     const struct raft_node_entry *list;
     size_t count;
@@ -47,15 +47,15 @@ struct group_follow {
     struct group_news news;
     struct loop_task to_memory;
     struct loop_task from_memory;
-    bool writing;                       /* the database is */
-    bool out;                           /* memory has the news */
-    bool begun;                         /* it had some before */
-    uint64_t whole_at;                  /* the database is of one moment when this was applied */
+    bool writing;                       /* the database is being written */
+    bool out;                           /* the metadata loop has the news */
+    bool begun;                         /* on_news was called before */
+    uint64_t whole_at;                  /* the database is consistent from this index on */
     uint64_t applied;                   /* the last in the database */
     const struct raft_node_entry *next; /* came while they were out */
     size_t next_count;
-    /* How fresh memory is: when this is in it, all is there that was acknowledged before asked_ms.
-     */
+    /* Freshness of memory: once in_memory reaches asked_index, memory has every change acknowledged
+     * before asked_ms. */
     uint64_t in_memory;
     uint64_t asked_index; /* 0: nothing is waited for */
     uint64_t asked_ms;
@@ -63,7 +63,7 @@ struct group_follow {
     _Atomic uint64_t as_of_ms; /* any thread */
 };
 
-/* Who wants to know whether this master leads, really. The raft loop. */
+/* Requests to confirm that this master still leads. The raft loop. */
 struct group_confirm;
 struct group_confirms {
     struct group_confirm *waiting; /* for the next round */
@@ -82,7 +82,7 @@ struct group_behind {
     uint64_t kept_ms;                 /* when the leader was told to keep its log */
     uint64_t again_ms;                /* not before, after a failure */
     uint64_t copied_ms;               /* 0: not yet */
-    bool ends;                        /* the leader is asked how far it is by now */
+    bool ends;                        /* asking the leader for its current index */
 };
 
 struct group {
@@ -92,7 +92,7 @@ struct group {
     struct loop *loop;
     struct rpc_client *client;
     struct replica *replica;
-    struct loop *names; /* looks them up: that blocks */
+    struct loop *names; /* for name lookups, which block */
     struct form form;   /* the raft loop; its list is the group's members, once there is one */
     struct group_peer *peers[MEMBERS_MAX];  /* by place in the list */
     struct group_peer *guests[MEMBERS_MAX]; /* not on the list; the oldest gives way */
@@ -108,26 +108,26 @@ struct group {
     struct loop_timer tick;
     enum raft_node_role role;
     uint64_t term;
-    /* The last in which it knew a leader. Others are told no later one: they refuse what is below,
-     * and a candidate that was taken out of the group has terms that the group never reaches. */
+    /* The last term with a known leader. Later terms are not announced: others refuse terms below
+     * the highest seen, and a removed candidate reaches terms that the group never will. */
     uint64_t elected_term;
     struct raft_node_leader leader;
     uint64_t hello_at_ms;
     bool led;
     uint32_t lead_term;
     uint64_t anew_at_ms;    /* once it is lost: on_anew comes then at the latest */
-    uint64_t load_until_ms; /* the metadata loop waits for an entry, so long at most; 0: does not */
+    uint64_t load_until_ms; /* deadline of a load that waits for an entry; 0: none */
     bool told_anew;
     bool started;
     bool forming;
     char told[MEMBERS_DETAIL_BYTES]; /* of forming, in the log */
-    /* It was taken out of the group, says who leads that; "": it was not. */
+    /* The leader that says this master was removed from the group; "": it was not. */
     char left_out_by[ADDR_TEXT_MAX_BYTES];
     uint64_t left_out_ms; /* since then; 0: it is not */
     atomic_bool stopping;
     atomic_bool failed;
     atomic_bool lost;
-    atomic_bool damaged; /* the database is */
+    atomic_bool damaged; /* the database is damaged */
 
     struct loop_task lead;    /* to the metadata loop */
     struct loop_task fail;    /* to the metadata loop */
@@ -139,14 +139,14 @@ struct group {
     uint8_t cluster_id[GFS_UUID_BYTES];
     char leader_addr[ADDR_TEXT_MAX_BYTES]; /* numeric; "": none */
     bool leading;                          /* this one, perhaps not loaded yet */
-    char why[GROUP_WHY_BYTES];             /* nobody leads */
+    char why[GROUP_WHY_BYTES];             /* why nobody leads */
 };
 
 /* ---- group_peers.c ---- */
 /* Before anything runs: the first list. Blocks: looks its names up. INVAL: one has two of them. */
 enum gfs_err group_peers_begin(struct group *group, const struct members *members,
                                char ret_detail[GROUP_DETAIL_BYTES]) GFS_MUST_CHECK;
-/* On each tick: the list becomes what the log has. True: somebody is new, or elsewhere. */
+/* On each tick: updates the list from the log. True: a member or an address is new. */
 bool group_peers_tick(struct group *group, uint64_t now_ms);
 void group_peers_release(struct group *group);
 /* NULL: it is not of the list, or is this one, or its name is not known. */
@@ -196,18 +196,18 @@ void group_follow_applied(void *group, uint64_t index);
 void group_follow_tick(struct group *group);
 
 /* ---- group_confirm.c ---- */
-/* Nobody is asked any more: no. */
+/* Answers all pending confirmations with no. */
 void group_confirm_end(struct group *group);
 
 /* ---- group_behind.c ---- */
 void group_on_behind(void *group, const struct raft_node_leader *leader);
 void group_behind_tick(struct group *group, uint64_t now_ms);
-/* What this one's database stands for. */
+/* Answers STATE_POINT: the log position of this master's database. */
 void group_point_answer(struct group *group, struct rpc_request *take_request);
 
 /* ---- group_change.c ---- */
 void group_change(struct group *group, struct rpc_request *take_request);
-/* To this one, which is new. */
+/* Handles INVITE on a new master. */
 void group_invited(struct group *group, struct rpc_request *take_request);
 
 /* ---- group_status.c ---- */

@@ -72,8 +72,8 @@ static enum gfs_err propose_once(struct group *group, const uint8_t *data, size_
     return proposed.err;
 }
 
-/* Whether a change that did not get through is in the log nobody here can know: the program begins
- * anew (on_anew), and until then, or until it stops, there is nothing to say. Only a load ends. */
+/* After a failed proposal it is unknown whether the entry is in the log. The program will restart
+ * (on_anew), so block until then or until it stops. Only a load returns early. */
 static enum gfs_err group_propose(struct group *group, const uint8_t *data, size_t len_bytes)
 {
     bool is_loading = loop_is_current(group->options.loop);

@@ -52,7 +52,7 @@ static void on_log_failed(void *arg, enum gfs_err err, const char *words)
 
 _Static_assert(RPC_MASTERS_BYTES >= MEMBERS_MAX * ADDR_TEXT_MAX_BYTES, "all fit");
 
-/* What others are told of who leads, and of who there is. */
+/* Publishes the leader and the list of masters to clients and chunkservers. */
 static void tell_standing(struct group *group)
 {
     bool left_out = group->left_out_by[0] != '\0';
@@ -259,7 +259,7 @@ static void warn_of_list(const struct group *group, const struct members *given)
     }
 }
 
-/* A copy of a member's directory would vote beside it, with its id. */
+/* Detects a copy of a member's directory, which would vote under the same id as the original. */
 static bool is_elsewhere(const struct group *group, const struct raft_node_stat *stat,
                          char *ret_detail)
 {
@@ -277,7 +277,7 @@ static bool is_elsewhere(const struct group *group, const struct raft_node_stat 
     return false;
 }
 
-/* The log is opened, which makes it, only if it will be of use. */
+/* Opening the log creates it, so open it only if it will be used. */
 static enum gfs_err open_group(struct group *group, char *ret_detail)
 {
     const struct group_options *options = &group->options;
@@ -355,7 +355,7 @@ enum gfs_err group_new(const struct group_options *options, const struct group_e
 
 enum gfs_err group_start(struct group *group)
 {
-    tell_standing(group); /* not to be taken for the only master before the log has said a word */
+    tell_standing(group); /* or it would pass for a single master until the log reports a role */
     loop_timer_arm(&group->tick, 0);
     enum gfs_err err = loop_start(group->names);
     if (err == GFS_OK) {

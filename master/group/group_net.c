@@ -35,7 +35,7 @@ static void out_done(void *arg, const struct rpc_answer *answer)
     if (answer->err == GFS_OK) {
         peer->heard_ms = now_ms;
     } else if (answer->err == GFS_ERR_TIMEOUT && now_ms - peer->heard_ms > GROUP_DROP_SILENT_MS) {
-        /* After a cut TCP would be slow to try again: a new connection is not. */
+        /* After a partition TCP backs off for long; a new connection is faster. */
         peer->heard_ms = now_ms;
         rpc_client_drop(out->group->client, peer->addr);
     }

@@ -159,7 +159,7 @@ struct group_peer *group_peer_reach(struct group *group, const char *name)
 }
 
 /* ---- the list ------------------------------------------------------------------------------ */
-/* Who is on both lists stays as it is. False: there is no memory, and nothing has changed. */
+/* Peers on both lists keep their state. False: out of memory, and nothing has changed. */
 static bool peers_set(struct group *group, const struct members *next)
 {
     const struct members *members = &group->form.members;

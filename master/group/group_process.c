@@ -47,7 +47,8 @@ void group_tell_anew(struct group *group)
     }
 }
 
-/* The process stays the same, which tells this life from one that only has the same environment. */
+/* The pid survives exec, so it tells a restart from a process that only inherited the
+ * environment. */
 static void life_name(char ret_text[24])
 {
     snprintf(ret_text, 24, "%ld", (long)getpid());

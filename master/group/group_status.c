@@ -110,8 +110,8 @@ static void status_ask(struct status *status, uint32_t at, const Gfs__MasterHell
     rpc_client_call(group->client, peer->addr, &args);
 }
 
-/* What the log knows of it, whether it answers or not. Age: since it was heard of there; 0: never.
- */
+/* Fills in what the log knows of a master, even a silent one. Age: since it was last heard; 0:
+ * never. */
 static void status_of_log(Gfs__MasterInfo *info, const struct raft_node_stat *stat)
 {
     for (size_t i = 0; i < stat->peer_count; i++) {

@@ -20,15 +20,14 @@ struct members {
     char addr[MEMBERS_MAX][ADDR_TEXT_MAX_BYTES];
 };
 
-/* "A,B,C", of which self is one. INVAL, with words: an address that is none, one twice, fewer than
- * three or more than nine, an even number, self not among them. */
+/* Parses "A,B,C", which must include self. INVAL, with a detail: a bad or repeated address, fewer
+ * than three or more than nine, an even number, or self is missing. */
 enum gfs_err members_parse(const char *text, const char *self, struct members *ret_members,
                            char ret_detail[MEMBERS_DETAIL_BYTES]) GFS_MUST_CHECK;
-/* --join: some masters of a group that this one, which is none of them, is to be added to. INVAL.
- */
+/* Parses --join: some masters of the group to join, not including self. INVAL. */
 enum gfs_err members_parse_join(const char *text, const char *self, struct members *ret_members,
                                 char ret_detail[MEMBERS_DETAIL_BYTES]) GFS_MUST_CHECK;
-/* At the end, if it is not there and there is room. */
+/* Appends addr, unless it is present or the list is full. */
 void members_put(struct members *members, const char *addr);
 /* The same addresses in any order. */
 bool members_same(const struct members *a, const struct members *b);

@@ -34,7 +34,7 @@ struct replica {
     uint64_t list_last; /* the list may be gone when the loop is told: see replica_stop */
     enum gfs_err err;
     char words[REPLICA_WORDS_BYTES];
-    uint64_t list_ended; /* the last of the list behind which no commit goes on; 0: none */
+    uint64_t list_ended; /* the list's last entry that ends a commit; 0: none */
 
     /* The disk thread. */
     struct entry_join join;
@@ -80,7 +80,7 @@ static enum gfs_err replica_add(struct replica *replica, const struct raft_node_
     return GFS_OK;
 }
 
-/* Called again with the same after a lack: what was joined of it already is joined anew. */
+/* Called again with the same batch after a shortage of space, descriptors or memory. */
 static enum gfs_err replica_write(struct replica *replica, struct kv_batch *batch)
 {
     enum gfs_err err = kv_mend(replica->kv);
@@ -93,7 +93,7 @@ static bool replica_may_try_again(enum gfs_err err)
            err == GFS_ERR_BUSY;
 }
 
-/* `step` until it is done, cannot be done, or the master stops. */
+/* OK, after a pause, if the failed step should be retried; else returns err. */
 static enum gfs_err replica_insist(struct replica *replica, enum gfs_err err)
 {
     if (!replica_may_try_again(err) || atomic_load(&replica->stopping)) {

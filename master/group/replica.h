@@ -39,10 +39,10 @@ void replica_stop(struct replica *replica);
 void replica_free(struct replica *replica);
 /* What is known to be applied; before the first replica_apply. */
 uint64_t replica_applied(const struct replica *replica);
-/* The last entry applied with which a commit ended: who begins behind another one would get the end
- * of a long commit and not its beginning. Loop's thread. */
+/* The last applied entry that ends a commit. A member that started after any other entry would get
+ * only the tail of a long commit. Loop's thread. */
 uint64_t replica_ended(const struct replica *replica);
-/* Before that is applied the database may be of no one moment (saved.h). */
+/* Until this index is applied the database may be inconsistent (saved.h). */
 uint64_t replica_whole(const struct replica *replica);
 /* The list stays valid until on_applied of its last index; one list at a time. Loop's thread. */
 void replica_apply(struct replica *replica, const struct raft_node_entry *list, size_t count);

@@ -13,7 +13,7 @@
 #include "common/process/process.h"
 
 #define SAVED_PATH_BYTES 4400
-/* Applied again at a start, at most about; and how much log there is, beside what is kept of it. */
+/* Roughly the most that is replayed at a start, and the log's size beyond the entries it keeps. */
 #define SAVED_EVERY_BYTES (24u << 20)
 
 struct saved {
@@ -27,7 +27,7 @@ struct saved {
     uint64_t whole;
     struct loop *disk;
 
-    /* Whoever steps. */
+    /* Owned by the caller of saved_step. */
     uint64_t index;
     size_t size_bytes;
     uint64_t begun; /* what the last flush was for */
@@ -65,7 +65,7 @@ static enum gfs_err saved_read(const char *dir, uint64_t *ret_index, uint64_t *r
     return GFS_OK;
 }
 
-/* The log is cut by what such a file says: it must not be an older one after a power cut. */
+/* The log is cut according to this file, so a power cut must not bring back an older one. */
 enum gfs_err saved_file(const char *dir, const char *name, const void *data, size_t len_bytes)
 {
     char path[SAVED_PATH_BYTES + 32];

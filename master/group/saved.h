@@ -1,5 +1,5 @@
 /*
- * saved: up to which entry the database of a member has everything for good. Floor 6.
+ * saved: the log index up to which a member's database is durable. Floor 6.
  *
  * The entries are in the log, synced, so the database need not sync each of them again. But LevelDB
  * may lose what was not synced in the middle and keep what came later; so DIR/APPLIED names an
@@ -30,12 +30,12 @@ void saved_stop(struct saved *saved);
 void saved_free(struct saved *saved);
 /* As it was at the start. */
 uint64_t saved_index(const struct saved *saved);
-/* Until entries up to there have been applied the database may be of no one moment: it was copied
- * from another master, which went on. 0: it was not. */
+/* Until this index is applied the database may be inconsistent: it was copied from a master that
+ * kept writing. 0: it was not copied. */
 uint64_t saved_whole(const struct saved *saved);
-/* The database has all up to index, by size_bytes more than at the last call. One thread. */
+/* Reports entries applied up to index, size_bytes since the last call. One thread. */
 void saved_step(struct saved *saved, uint64_t index, size_t size_bytes);
-/* A small file in place of the one of that name, durably. LOCAL: errno. */
+/* Replaces a small file durably. LOCAL: errno. */
 enum gfs_err saved_file(const char *dir, const char *name, const void *data,
                         size_t len_bytes) GFS_MUST_CHECK;
 /* Writes DIR/APPLIED, the same way. */

@@ -121,7 +121,7 @@ enum gfs_err state_sync_dir(const char *data_dir)
     return done ? GFS_OK : GFS_ERR_LOCAL;
 }
 
-/* Without meta.next it was done before. */
+/* If meta.next is missing, the swap has been done already. */
 static enum gfs_err state_swap(const char *data_dir)
 {
     char next[STATE_PATH_BYTES], meta[STATE_PATH_BYTES];

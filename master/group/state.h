@@ -28,16 +28,16 @@
 struct state_point {
     uint64_t group;
     uint32_t epoch; /* the highest one that was in use */
-    uint64_t whole; /* the database has nothing behind that index */
+    uint64_t whole; /* the database has no entry after this index */
     struct raft_point log;
 };
 
-/* DATA/meta.next is whole: from now on it is the state. Durable. LOCAL, NO_MEMORY. */
+/* Durably makes the complete DATA/meta.next the member's state. LOCAL, NO_MEMORY. */
 enum gfs_err state_decide(const char *data_dir, const struct state_point *point) GFS_MUST_CHECK;
 /* At a start, before anything of data_dir is open. Removes what a copy that broke off has left. */
 enum gfs_err state_finish(const char *data_dir, char ret_detail[STATE_DETAIL_BYTES]) GFS_MUST_CHECK;
 
-/* Renames in it are for good. LOCAL: errno. */
+/* Makes renames in the directory durable. LOCAL: errno. */
 enum gfs_err state_sync_dir(const char *data_dir) GFS_MUST_CHECK;
 
 /* The copying, on a thread of its own. */
@@ -51,16 +51,16 @@ struct state_copy_options {
     struct auth *auth; /* as in rpc_identity */
     /* On the loop: all is here; state_copy_decide is to follow. */
     void (*copied)(void *arg);
-    /* On the loop, once: the program is to begin anew, or why not. */
+    /* On the loop, once. OK: the program must restart; else the reason for the failure. */
     void (*done)(void *arg, enum gfs_err err, const char *words);
     void *arg;
 };
 enum gfs_err state_copy_new(const struct state_copy_options *options,
                             struct state_point *take_point,
                             struct state_copy **ret_copy) GFS_MUST_CHECK;
-/* After copied. whole: what the leader had applied, asked for since. */
+/* Call after `copied`. whole: the leader's index, requested after the copy ended. */
 void state_copy_decide(struct state_copy *copy, uint64_t whole);
-/* What is not copied yet will not be: done comes soon, with CANCELLED. */
+/* Aborts an unfinished copy: done comes soon, with CANCELLED. */
 void state_copy_give_up(struct state_copy *copy);
 /* On the loop. Gives up what is not done, and waits for that; no callback follows. NULL is fine. */
 void state_copy_free(struct state_copy *copy);

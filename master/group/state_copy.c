@@ -10,8 +10,8 @@
 #include "master/raft/raft_node.h"
 #include "state.h"
 
-/* A million files are some 300 MB. Twice as fast, clients wait twice as long for the leader
- * meanwhile. */
+/* A million files are about 300 MB. At twice this rate, clients wait twice as long for the leader
+ * during the copy. */
 #define STATE_BYTES_PER_S (8u << 20)
 
 struct state_copy {
@@ -55,8 +55,7 @@ static void state_on_begin(struct loop_task *task)
     struct backup_head head;
     copy->err = backup_copy(copy->addr, &options, &head, copy->words);
     copy->point.epoch = copy->err == GFS_OK ? head.epoch : 0;
-    /* Where space is short, the log is to have it. What cannot be removed goes with the next copy.
-     */
+    /* Remove a failed copy: the log may need the space. If that fails, the next copy removes it. */
     if (copy->err != GFS_OK && backup_forget_copy(copy->path) != GFS_OK) {
         log_event(LOG_WARN, "state_not_removed", "path=%s action=\"again\"", copy->path);
     }

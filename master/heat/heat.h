@@ -1,9 +1,8 @@
 /*
- * heat: which chunks are read so much that they are to have more replicas for a while. Door of
+ * heat: which chunks are read so often that they need extra replicas for a while. Door of
  * master/heat. Floor 5, pure: time is an argument.
  *
- * Servers tell their most read chunks with each heartbeat. What all tell of a chunk together
- * decides:
+ * Servers report their most read chunks in each heartbeat. The sum of the reports decides:
  *
  *             reads_s a replica for HEAT_RISE_MS,
  *             and far above the mean of all chunks
@@ -11,9 +10,9 @@
  *      <--------------------------------------------
  *             half of that would do without it, for cool_ms
  *
- * How many are wanted is all that is said here: master/repair copies and removes. Over a restart of
- * the master that is kept, and cools like anything else unless it is told again. A bounded table; a
- * chunk that finds no room in it stays as it is.
+ * This module only sets the number; master/repair copies and removes. The number survives a restart
+ * of the master, and decays as usual unless reported again. The table is bounded; a chunk that does
+ * not fit gets no extra replicas.
  */
 #ifndef MASTER_HEAT_H
 #define MASTER_HEAT_H
@@ -26,10 +25,10 @@
 
 #define HEAT_CHUNKS_MAX  1024u
 #define HEAT_TELLERS_MAX 16u   /* servers of one chunk */
-#define HEAT_FRESH_MS    5000u /* what was told counts so long */
+#define HEAT_FRESH_MS    5000u /* how long a report is valid */
 #define HEAT_RISE_MS     2000u
 #define HEAT_FAR         4u     /* times the mean */
-#define HEAT_TRIM_MS     60000u /* replicas that are not wanted any more are gone then */
+#define HEAT_TRIM_MS     60000u /* time allowed to remove extra replicas */
 
 struct heat_limits {
     uint32_t reads_s;   /* that a replica is to serve at most; 0: no chunk is hot */
@@ -48,18 +47,18 @@ void heat_told(struct heat *heat, const struct heat_limits *limits, uint16_t ser
 void heat_tick(struct heat *heat, const struct heat_limits *limits, uint64_t now_ms);
 /* Replicas more than its goal that the chunk is to have now. NULL: none. */
 uint32_t heat_extra(const struct heat *heat, uint64_t handle);
-/* The same, or what it was not long ago: what is there is being removed, and is nobody's fault. */
+/* Like heat_extra, or its recent higher value: those replicas are being removed, and are no
+ * error. */
 uint32_t heat_extra_lately(const struct heat *heat, uint64_t handle);
 /* Chunks that are to have more than their goal. */
 uint32_t heat_count(const struct heat *heat);
-/* What is to be kept of them. */
+/* What is saved of a hot chunk across restarts. */
 struct heat_kept {
     uint64_t handle;
     uint32_t extra;
 };
 size_t heat_keep(const struct heat *heat, struct heat_kept ret_kept[HEAT_CHUNKS_MAX]);
-/* A chunk that was to have `extra` more before a restart. Without memory it is as if it were not.
- */
+/* Restores a saved hot chunk after a restart. Does nothing when out of memory. */
 void heat_restore(struct heat *heat, const struct heat_kept *kept);
 /* What has changed since it was last asked; false: nothing. */
 struct heat_change {

@@ -23,7 +23,7 @@ struct journal_entry {
     struct journal_entry *next;
 };
 
-/* On the heap of its own, since it may lie in the loop's mailbox when the journal is freed. */
+/* Allocated separately, since it may be in the loop's mailbox when the journal is freed. */
 struct journal_wake {
     struct loop_task task;
     struct journal *journal; /* NULL: freed */
@@ -147,7 +147,7 @@ static void journal_pause(struct journal *journal)
     }
 }
 
-/* Memory holds the changes already, so they are not given up for what there may be again. */
+/* Memory has the changes already, so retry while a resource is only temporarily short. */
 static enum gfs_err journal_commit(struct journal *journal, size_t count)
 {
     for (;;) {
@@ -394,8 +394,8 @@ void journal_barrier(struct journal *journal, struct journal_wait *wait)
     }
 }
 
-/* The change is in memory but will never be durable. The owner is told in a turn of its own: it
- * ends the service, which may be half way through what it appends for. */
+/* The change is in memory but will never be durable. The owner is told in a later turn of the loop:
+ * it stops the service, which may now be in the middle of an operation. */
 static void journal_lose(struct journal *journal, struct journal_wait *wait)
 {
     if (!journal->failed) {

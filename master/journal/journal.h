@@ -1,6 +1,6 @@
 /*
- * journal: makes changes durable, in order, off the loop. Door of master/journal. A replicated
- * journal is to live here, beside journal_kv.c. Floor 6.
+ * journal: makes changes durable, in order, off the loop. Door of master/journal. The replicated
+ * backend is in master/group. Floor 6.
  *
  *   loop thread                         journal thread
  *   journal_append --> [ queue ] --> takes all that waits, one commit() ... durable
@@ -10,8 +10,7 @@
  * appends. A commit that lacks space, descriptors or memory is tried again until there are some, or
  * the journal is freed; meanwhile journal_full is true. After a commit that failed otherwise the
  * journal has failed for good: that and every later wait ends in IO, and what memory holds is no
- * longer what is durable: the master must exit. The seam for another log (Raft) is struct
- * journal_backend.
+ * longer what is durable: the master must exit. Backends plug in through struct journal_backend.
  */
 #ifndef MASTER_JOURNAL_H
 #define MASTER_JOURNAL_H
@@ -56,8 +55,9 @@ enum gfs_err journal_new(struct loop *loop, const struct journal_backend *backen
                          const struct journal_options *options, void (*on_failed)(void *arg),
                          void *arg, struct journal **ret_journal) GFS_MUST_CHECK;
 /* Commits what is queued, then stops the thread. Waits still pending end with CANCELLED when they
- * cannot be known durable. It may still be used: nothing more becomes durable, and who would wait
- * gets CANCELLED at once. Call on the loop's thread or after the loop has ended. NULL is fine. */
+ * cannot be known durable. The journal may still be called: nothing more becomes durable, and a new
+ * wait gets CANCELLED at once. Call on the loop's thread or after the loop has ended. NULL is
+ * fine. */
 void journal_stop(struct journal *journal);
 /* Stops it, unless that was done. */
 void journal_free(struct journal *journal);
@@ -65,12 +65,14 @@ void journal_free(struct journal *journal);
 /* All below: the loop's thread. */
 /* Ask before changing memory: true means answer BUSY. */
 bool journal_full(struct journal *journal);
-/* Appended and not yet durable: work that can wait keeps it small, since others wait behind it. */
+/* Bytes appended and not yet durable. Background work should keep this small: requests queue behind
+ * it. */
 uint64_t journal_backlog_bytes(struct journal *journal);
 /* Takes the changes' memory and leaves `changes` empty. wait may be NULL. Never refuses: memory
  * has changed already. NO_MEMORY fails the journal. Empty changes: as journal_barrier. */
 void journal_append(struct journal *journal, struct changes *changes, struct journal_wait *wait);
-/* The same, of what no answer tells of before it is durable: answers need not wait for it. */
+/* Like journal_append, for changes that no reply reveals before they are durable, so other replies
+ * need not wait for them. */
 void journal_append_aside(struct journal *journal, struct changes *changes,
                           struct journal_wait *wait);
 /* Done when everything appended before is durable; at once, before it returns, if it is so now. */
@@ -86,7 +88,7 @@ struct journal_stat {
     uint64_t bytes;
     uint64_t queue; /* appended, not yet durable */
 };
-/* Of synced commits. */
+/* Durations of synced commits. */
 struct metrics_times;
 const struct metrics_times *journal_commit_times(const struct journal *journal);
 void journal_stat(struct journal *journal, struct journal_stat *ret_stat);

@@ -1,17 +1,18 @@
 /*
- * lease: who may write a chunk, and how the master comes to let them; here a chunk's next version
- * is made after a replica failed. Door of master/lease. Floor 5, pure.
+ * lease: grants write leases on chunks, and raises a chunk's version after a replica failed. Door
+ * of master/lease. Floor 5, pure.
  *
- * One machine a chunk. Events go in by the functions below, effects come out of lease_next_effect;
- * the shell carries them out and brings their outcome back as further events.
+ * One state machine a chunk. Events go in by the functions below, effects come out of
+ * lease_next_effect; the shell carries them out and brings their outcome back as further events.
  *
  *             fresh: placed                existing chunk: ask
  *                  |                             |
  *                  |              RAISING   SET_VERSION to all up-to-date replicas
  *                  |                 |  all have answered; one did not: again, higher, without it
- *                  |              RECONCILING  SYNC_CHUNK to those that are behind the most
- * advanced |                 |         one, or corrupt; one cannot: again, without it | WRITING
- * version to the journal |                 |  durable (asked only to settle or to cut: done, IDLE)
+ *                  |              RECONCILING  SYNC_CHUNK to replicas that lag or are corrupt
+ *                  |                 |  one cannot be synced: again, without it
+ *                  |              WRITING   version to the journal
+ *                  |                 |  durable (asked only to settle or to cut: done, IDLE)
  *                  +---> GRANTING <--+      GRANT_LEASE to the primary (fresh: and the journal)
  *                           |   primary did not answer: RAISING again, higher, without it
  *                        GRANTED ---- silent for lease_ms ---> forgotten
@@ -110,7 +111,7 @@ struct lease_chunk {
     uint16_t replicas[GFS_GOAL_MAX];
     uint16_t bad;  /* bit i: replicas[i] is to be made good from another: corrupt, or joining */
     uint16_t join; /* bit i: it is one more, made or brought up to date by this round */
-    uint8_t least; /* with fewer members in the end the round fails; 0: min_replicas */
+    uint8_t least; /* the round fails with fewer members; 0: min_replicas */
 };
 
 enum gfs_err lease_table_new(const struct lease_options *options,
@@ -156,7 +157,7 @@ void lease_raised(struct lease_table *table, uint64_t handle, uint32_t version, 
 void lease_synced(struct lease_table *table, uint64_t handle, uint32_t version, uint16_t slot,
                   enum gfs_err err);
 void lease_durable(struct lease_table *table, uint64_t handle, uint32_t version, uint64_t now_ms);
-/* The journal did not get it. Unlike after lease_drop the version is not asked for again: replicas
+/* The version could not be journaled. Unlike after lease_drop, its number is not reused: replicas
  * have it. */
 void lease_unwritten(struct lease_table *table, uint64_t handle, enum gfs_err err);
 void lease_acked(struct lease_table *table, uint64_t handle, uint32_t version, enum gfs_err err,
@@ -165,9 +166,9 @@ void lease_placed(struct lease_table *table, uint64_t handle, const uint16_t *me
                   uint8_t count);
 /* The primary asks for more time. False: it is not the holder. */
 bool lease_extend(struct lease_table *table, uint64_t handle, uint16_t slot, uint64_t now_ms);
-/* Its leases as a primary end. */
+/* Ends the leases that this server holds as primary. */
 void lease_server_down(struct lease_table *table, uint16_t slot);
-/* One that waits for the chunk; NULL: none. */
+/* Any one waiter of the chunk; NULL: none. */
 const struct lease_waiter *lease_waiter_of(const struct lease_table *table, uint64_t handle);
 /* The chunk is gone: waiters get `err`. */
 void lease_drop(struct lease_table *table, uint64_t handle, enum gfs_err err);
@@ -182,25 +183,25 @@ void lease_tick(struct lease_table *table, uint64_t now_ms);
 bool lease_is_moving(const struct lease_table *table, uint64_t handle);
 /* A lease is out or on its way: replicas may not have the chunk yet. */
 bool lease_is_live(const struct lease_table *table, uint64_t handle);
-/* It takes part in a round that is under way, or in the lease that is out. */
+/* Whether the server is a member of the chunk's running round or granted lease. */
 bool lease_has_member(const struct lease_table *table, uint64_t handle, uint16_t slot);
-/* A round that is under way has it as a member; `most` leases are looked at. */
+/* Whether the server is a member of any running round; looks at `most` leases at most. */
 bool lease_moves_with(const struct lease_table *table, uint16_t slot, size_t most);
 /* The primary of the lease that is out. False: none is. */
 bool lease_holder(const struct lease_table *table, uint64_t handle, uint32_t *ret_version,
                   uint16_t *ret_slot);
-/* The leases that are out, those that run out first before others: *cursor starts as NULL. Nothing
- * may change meanwhile. */
+/* Iterates over granted leases in order of expiry; *cursor starts as NULL. The table must not
+ * change meanwhile. */
 bool lease_next_granted(const struct lease_table *table, const void **cursor,
                         struct lease_grant *ret_grant);
-/* Those out or on their way in which the server takes part; *cursor starts as NULL. Nothing may
- * change meanwhile. */
+/* Iterates over granted or pending leases that the server is a member of; *cursor starts as NULL.
+ * The table must not change meanwhile. */
 bool lease_next_of(const struct lease_table *table, uint16_t slot, const void **cursor,
                    uint64_t *ret_handle);
-/* It is live, or a round of it failed, so that a lease from before may still be out. */
+/* True if the lease is live, or a round failed and an earlier lease may still be held. */
 bool lease_is_known(const struct lease_table *table, uint64_t handle);
-/* The highest version that a replica may have without being wanted: that of the last round that is
- * over, whether it granted anything or not. chunk_version: the journaled one. */
+/* The highest version that an unwanted replica may have: that of the last finished round, whether
+ * or not it granted a lease. chunk_version: the journaled one. */
 uint32_t lease_version_over(const struct lease_table *table, uint64_t handle,
                             uint32_t chunk_version);
 /* The chunk's numbers of this epoch are used up: the shell should start a new epoch. */

@@ -10,7 +10,7 @@
 #include "lease.h"
 
 enum lease_state {
-    LEASE_IDLE, /* nothing out; kept for the numbers tried in vain, or not yet told */
+    LEASE_IDLE, /* no lease; kept to remember failed versions, or not yet told */
     LEASE_RAISING,
     LEASE_RECONCILING,
     LEASE_WRITING,

@@ -205,8 +205,8 @@ void lease_synced(struct lease_table *table, uint64_t handle, uint32_t version, 
     }
 }
 
-/* Did the server surely not take the version? Not NO_SPACE: what a commit that failed has left in
- * the log may be found there by the next start. */
+/* Did the server surely not take the version? Not after NO_SPACE: a failed commit may remain in its
+ * log and be found at its next start. */
 static bool is_refusal(enum gfs_err err)
 {
     switch (err) {
@@ -354,7 +354,7 @@ void lease_placed(struct lease_table *table, uint64_t handle, const uint16_t *me
         fail_round(table, lease, GFS_ERR_NO_SERVERS);
         return;
     }
-    /* Only version 1 comes to be with its first write: here the replicas are made by the raise. */
+    /* Only version 1 is created by its first write; here the raise creates the replicas. */
     lease->from_version = lease->version;
     lease->count = count;
     memcpy(lease->members, members, count * sizeof(members[0]));
@@ -377,7 +377,7 @@ enum gfs_err lease_fresh(struct lease_table *table, uint64_t handle, const uint1
     lease->version = LEASE_VERSION_FIRST;
     lease->tried = LEASE_VERSION_FIRST;
     lease->fresh = true;
-    lease->goal = count; /* enough for the caller: so it is for a round, should this be the last */
+    lease->goal = count; /* the caller accepted this many, so later rounds do too */
     lease->count = count;
     memcpy(lease->members, members, count * sizeof(members[0]));
     lease_add_waiter(table, lease, waiter);
@@ -422,7 +422,7 @@ static void set_round(struct lease *lease, const struct lease_chunk *chunk)
     lease->settle = false;
 }
 
-/* Of no use to raise the version at what is left. */
+/* Too few replicas remain for a new version. */
 static bool is_too_few(const struct lease_table *table, const struct lease_chunk *chunk)
 {
     uint32_t needed = table->options.min_replicas;
@@ -432,15 +432,15 @@ static bool is_too_few(const struct lease_table *table, const struct lease_chunk
     return chunk->count == 0 || chunk->count < needed;
 }
 
-/* lease NULL: nobody has asked yet. Before it is added: what is refused leaves nothing behind. */
+/* lease may be NULL. Checked before the lease is added, so that a refusal leaves nothing behind. */
 static bool too_many(const struct lease_table *table, const struct lease *lease)
 {
     return table->waiter_count >= table->options.waiters_max ||
            (lease != NULL && lease->waiter_count >= LEASE_CHUNK_WAITERS_MAX);
 }
 
-/* Once it is at the journal, a cut that is wanted is one that came after the replicas were asked.
- */
+/* Whether the running round does the cut. Once it is at the journal, a pending cut is a newer
+ * one. */
 static bool will_cut(const struct lease *lease)
 {
     return lease->cut && (lease->state == LEASE_RAISING || lease->state == LEASE_RECONCILING);
@@ -476,7 +476,7 @@ enum gfs_err lease_ask(struct lease_table *table, const struct lease_chunk *chun
     return GFS_OK;
 }
 
-/* No round without enough replicas, none beside another; who holds the lease loses it. */
+/* Ends any granted lease for a new round. Fails with too few replicas, or if a round is running. */
 static enum gfs_err leave_for_round(struct lease_table *table, const struct lease_chunk *chunk,
                                     struct lease **ret_lease)
 {

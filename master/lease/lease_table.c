@@ -54,7 +54,7 @@ static void reserve_effects(struct lease_table *table, size_t more)
     while (cap < need) {
         cap *= 2;
     }
-    struct lease_effect *effects = need_memory(cap * sizeof(*effects)); /* they are owed */
+    struct lease_effect *effects = need_memory(cap * sizeof(*effects)); /* must not be lost */
     for (size_t i = 0; i < table->effect_count; i++) {
         effects[i] = table->effects[(table->effect_first + i) % table->effect_cap];
     }

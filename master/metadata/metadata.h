@@ -22,15 +22,15 @@ struct metadata {
     struct ns_options options;
     struct namespace *ns; /* NULL: none */
     struct opwindow *window;
-    uint32_t loads; /* so many times: what else was in memory is gone with each */
-    bool damaged;   /* the database cannot be loaded: not tried with each news */
+    uint32_t loads; /* number of loads; each discards all that was in memory */
+    bool damaged;   /* the database cannot be loaded: do not retry on each news */
 };
 
-/* Blocks: reads the whole database. NOT_FOUND: it is empty, and so is ns: for ns_format. On other
- * errors there is none. ret_detail: IMAGE_DETAIL_BYTES. */
+/* Blocks: reads the whole database. NOT_FOUND: it is empty, and ns is ready for ns_format. On other
+ * errors ns is NULL. ret_detail: IMAGE_DETAIL_BYTES. */
 enum gfs_err metadata_load(struct metadata *metadata, int64_t now_ms,
                            char *ret_detail) GFS_MUST_CHECK;
-/* From on_news of a group: memory is as the database when it returns, or there is none. */
+/* Call from a group's on_news. On return memory matches the database, or ns is NULL. */
 void metadata_follow(struct metadata *metadata, struct group_news *news, int64_t now_ms);
 void metadata_release(struct metadata *metadata);
 

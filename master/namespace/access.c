@@ -12,7 +12,7 @@ bool ns_owns(const struct namespace *ns, const struct ns_user *user, const struc
     return user->ids == NULL || ns->owners[inode->owner].uid == auth_uid(user->ids);
 }
 
-/* Of a list, for who is not the owner: his own entry counts, or else any of his groups'. */
+/* ACL check for a non-owner: the user's own entry decides, else any matching group entry. */
 static bool list_may(const struct ns_owner *owner, const struct auth_ids *ids, uint32_t mode,
                      unsigned rights)
 {
@@ -36,7 +36,8 @@ static bool list_may(const struct ns_owner *owner, const struct auth_ids *ids, u
     return !is_in_group && (mode & rights) == rights;
 }
 
-/* This inode alone. The first class that he is in counts, even if a later one may more. */
+/* Checks this inode only. The user's first matching class decides, even if a later one allows
+ * more. */
 static bool may(const struct namespace *ns, const struct ns_user *user, const struct inode *inode,
                 unsigned rights)
 {
@@ -58,7 +59,7 @@ static bool may_change(const struct namespace *ns, const struct ns_user *user,
     return may(ns, user, dir, MAY_WRITE | MAY_SEARCH);
 }
 
-/* What it holds: bytes or names. */
+/* Access to the contents: a file's bytes or a directory's names. */
 static bool may_hold(const struct namespace *ns, const struct ns_user *user,
                      const struct inode *inode, unsigned right)
 {

@@ -1,11 +1,11 @@
 /*
- * access: what a user may do with files and directories, by owner, group, mode and access control
- * lists (common/base/acl.h) as POSIX has them: directories on the way must be searched, names come
- * and go where one may write, and from a sticky directory only what one owns. Part of tree.h. Floor
- * 5, pure.
+ * access: POSIX permission checks, by owner, group, mode and access control lists
+ * (common/base/acl.h): directories on the path need search permission, adding or removing a name
+ * needs write permission, and in a sticky directory only the owner removes a name. Part of tree.h.
+ * Floor 5, pure.
  *
- * Who has a file open goes by its inode. Its rights are looked at each time, as NFS servers do, and
- * the owner may always read and write what it holds: so a file can be made with a mode that lets
+ * Open files are accessed by inode. Permissions are checked on each access, as NFS servers do, and
+ * the owner may always read and write the contents: so a file can be created with a mode that lets
  * nobody write to it.
  */
 #ifndef MASTER_ACCESS_H
@@ -14,55 +14,54 @@
 #include "common/auth/auth.h"
 #include "namespace.h"
 
-/* ids NULL: he may all. */
+/* ids NULL: everything is allowed. */
 struct ns_user {
     const struct auth_ids *ids;
 };
 
 enum ns_deed {
-    NS_DEED_FIND,  /* that it is there, and its attributes */
-    NS_DEED_READ,  /* what it holds, or its names with their attributes */
-    NS_DEED_WRITE, /* to a file, or names in a directory; where nothing is, to make something */
-    NS_DEED_MAKE,  /* this name, if nothing has it */
-    NS_DEED_PLACE, /* this name, whatever has it now */
-    NS_DEED_TAKE,  /* the name away */
-    NS_DEED_OWN,   /* what only the owner may */
+    NS_DEED_FIND,  /* stat it */
+    NS_DEED_READ,  /* read a file, or list a directory with attributes */
+    NS_DEED_WRITE, /* write a file or directory; create it if missing */
+    NS_DEED_MAKE,  /* create this name if it is free */
+    NS_DEED_PLACE, /* create or replace this name */
+    NS_DEED_TAKE,  /* remove the name */
+    NS_DEED_OWN,   /* an operation only for the owner */
 };
 
 /* Why not. */
 struct ns_denial {
     const char *what;  /* "search", "read", "write to", "own" */
-    size_t path_bytes; /* of the path: of which file or directory */
+    size_t path_bytes; /* length of the path prefix that was denied */
 };
 
-/* ACCESS: he may not. A path that is wrong, or leads nowhere, is for the operation itself to
- * refuse.
- */
+/* ACCESS: denied. A bad or missing path is left for the operation itself to refuse. */
 enum gfs_err ns_access(const struct namespace *ns, const struct ns_user *user, const void *path,
                        size_t path_bytes, enum ns_deed deed,
                        struct ns_denial *ret_denial) GFS_MUST_CHECK;
-/* Likewise what the file holds. One that is gone is for the operation to refuse. */
+/* The same for a file's contents, by inode. A missing file is left for the operation to refuse. */
 enum gfs_err ns_access_file(const struct namespace *ns, const struct ns_user *user,
                             uint64_t inode_id, bool to_write) GFS_MUST_CHECK;
 /* A directory that gets another parent has to be written to, too. */
 enum gfs_err ns_access_move(const struct namespace *ns, const struct ns_user *user,
                             const struct ns_way *from, const struct ns_way *to) GFS_MUST_CHECK;
 bool ns_owns(const struct namespace *ns, const struct ns_user *user, const struct inode *inode);
-/* Whether names in this directory lead him on; those above it are another matter. */
+/* Whether the user may search this directory; its ancestors are not checked. */
 bool ns_may_search(const struct namespace *ns, const struct ns_user *user, const struct inode *dir);
-/* The name of something that is in a directory. */
+/* Whether the user may remove the inode's name from its directory. */
 bool ns_may_take(const struct namespace *ns, const struct ns_user *user, const struct inode *inode);
-/* Likewise if it were in `dir` (NULL: where it is), be it only after a chmod that he may do. */
+/* The same as if it were in `dir` (NULL: where it is), allowing for a chmod that the user may
+ * do. */
 bool ns_could_take(const struct namespace *ns, const struct ns_user *user, const struct inode *dir,
                    const struct inode *inode);
-/* Something of the past: what has a name still by the rights to it, what was removed by its owner.
- */
+/* Whether the user may see an inode of the past: its ancestors must be searchable, and in the trash
+ * the user must own the top of the removed tree. */
 bool ns_may_see(const struct namespace *ns, const struct ns_user *user, const struct inode *inode);
-/* Likewise, and he would find its name by listing from `top` down. */
+/* The same, and the user could find its name by listing from `top` down. */
 bool ns_may_list(const struct namespace *ns, const struct ns_user *user, const struct inode *top,
                  const struct inode *inode);
-/* Whose a file or directory is that he makes there: the group is that of a setgid directory, or the
- * one wanted if he is in it, or his first. */
+/* Owner and group of a file or directory that the user creates at path. The group is that of a
+ * setgid directory, else the requested one if the user is in it, else the user's first. */
 void ns_new_owner(const struct namespace *ns, const struct ns_user *user, const void *path,
                   size_t path_bytes, uint32_t *inout_uid, uint32_t *inout_gid);
 

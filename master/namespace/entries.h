@@ -21,11 +21,11 @@ enum gfs_err entries_reserve(struct namespace *ns, uint32_t name_bytes,
 /* Gives a nameless inode this name. It must not be taken; after entries_reserve. */
 void entries_insert(struct namespace *ns, struct inode *dir, const struct path_name *name,
                     struct inode *inode);
-/* The same for a name behind all that the directory has: none is compared. */
+/* The same for a name that sorts after all others in the directory; skips the comparisons. */
 void entries_append(struct namespace *ns, struct inode *dir, const struct path_name *name,
                     struct inode *inode);
-/* Makes the index of names when all have been inserted while ns->loads: in the order of memory that
- * takes a fraction of the time. */
+/* Builds the name index after all inserts made during ns->loads: in memory order that is much
+ * faster. */
 enum gfs_err entries_index(struct namespace *ns) GFS_MUST_CHECK;
 /* Takes the inode's name away. */
 void entries_remove(struct namespace *ns, struct inode *inode);

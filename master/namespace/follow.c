@@ -8,7 +8,7 @@
 #include "policy_inner.h"
 #include "record.h"
 
-/* The last that was said about a key. */
+/* The last change to a key. */
 struct follow_key {
     struct image_record record;
     uint32_t order;
@@ -110,7 +110,7 @@ static enum gfs_err past_leaves(struct follow *follow, const struct follow_key *
     return GFS_OK;
 }
 
-/* What has the name of a key now; NULL: nothing. */
+/* The inode that now has the name in this key; NULL: none. */
 static struct inode *named_by(struct follow *follow, const struct follow_key *key)
 {
     struct path_name name = {key->record.key + RECORD_NAME_KEY_BYTES,
@@ -137,7 +137,7 @@ static enum gfs_err name_leaves(struct follow *follow, const struct follow_key *
     return GFS_OK;
 }
 
-/* Out of the list that it was in, if it is to be in none or in another. */
+/* Removes the inode from the anonymous or trash list if it no longer belongs there. */
 static void list_leaves(struct namespace *ns, struct inode *inode, bool anonymous, bool trash)
 {
     if (inode->anonymous && !anonymous) {

@@ -1,8 +1,8 @@
 /*
- * follow: keeps memory as the database is while another master changes both. Floor 5, pure.
+ * follow: keeps a follower's memory in step with its database. Floor 5, pure.
  *
- * One call takes what one or more commits of a journal put and deleted, in order. Only what it
- * comes to in the end counts: the last value of each key. In memory that is, in this order,
+ * One call takes what one or more commits of a journal put and deleted, in order. Only the last
+ * value of each key counts. Memory is updated in this order,
  *
  *   what a record of the past held, and names, leave their places
  *   chunks, inodes, names, policies, chunks of long files, records of the past take theirs
@@ -11,9 +11,9 @@
  * so that nothing is ever in two places, and what goes is empty. Derived state (what is used below
  * directories, references, totals of the trash) follows from the same steps as everywhere else.
  *
- * What memory is then equals what image_load makes of the database, but for what no record says:
- * when clients of anonymous files were heard of (ns_anonymous_begin), and the owner of a chunk that
- * a second file has held, which may be unknown here.
+ * Memory then equals what image_load would build, except for state that is in no record: when
+ * clients of anonymous files were last heard from (ns_anonymous_begin), and the owner of a chunk
+ * that a second file has held, which may be unknown here.
  */
 #ifndef MASTER_FOLLOW_H
 #define MASTER_FOLLOW_H

@@ -175,7 +175,7 @@ static enum gfs_err image_some_load(struct image *image, const struct kv_scan_re
     return err;
 }
 
-/* What only shows when everything is there. */
+/* Checks that need the whole database loaded. */
 static enum gfs_err image_check(struct image *image)
 {
     struct namespace *ns = image->ns;

@@ -11,8 +11,8 @@
 #include "store.pb-c.h"
 
 #define IMAGE_ARENA_BYTES 8192u
-/* Numbers are given in order, and the next records most often have the next ones: this far ahead
- * the buckets are fetched, so that the loading seldom waits for memory. */
+/* Ids are given out in order, so the next records usually have the next ids. Buckets are prefetched
+ * this far ahead, so that loading seldom waits for memory. */
 #define IMAGE_AHEAD 16u
 
 struct image {
@@ -36,10 +36,10 @@ struct image_record {
     size_t value_bytes;
 };
 
-/* It stays where it is. */
+/* The struct must not be moved afterwards. */
 void image_init(struct image *image, struct namespace *ns, struct opwindow *window, int64_t now_ms,
                 char *detail);
-/* Writes the detail. CORRUPT. record NULL: it is about none. */
+/* Writes the detail and returns CORRUPT. record may be NULL. */
 enum gfs_err image_damage(struct image *image, const struct image_record *record,
                           const char *format, ...) __attribute__((format(printf, 3, 4)));
 /* NULL: does not parse. Valid until the next call. */
@@ -54,14 +54,15 @@ enum gfs_err image_policy(struct image *image, const struct image_record *record
 enum gfs_err image_name(struct image *image, const struct image_record *record) GFS_MUST_CHECK;
 enum gfs_err image_past(struct image *image, const struct image_record *record) GFS_MUST_CHECK;
 
-/* The others: read (NULL: damage, which is told), then taken. Valid until the next unpack. */
+/* Other records take two steps: read (NULL: damaged, detail is set), then fill. The result of a
+ * read is valid until the next unpack. */
 const Gfs__ChunkRecord *image_read_chunk(struct image *image, const struct image_record *record);
 enum gfs_err image_add_chunk(struct image *image, uint64_t handle, uint64_t family,
                              struct chunk **ret_chunk) GFS_MUST_CHECK;
 enum gfs_err image_fill_chunk(struct image *image, struct chunk *chunk,
                               const Gfs__ChunkRecord *stored) GFS_MUST_CHECK;
 const Gfs__InodeRecord *image_read_inode(struct image *image, const struct image_record *record);
-/* All but its chunk. Lists are joined here, and left by the caller. */
+/* Fills all but the chunk. Adds the inode to lists; removing it from them is up to the caller. */
 enum gfs_err image_fill_inode(struct image *image, struct inode *inode,
                               const Gfs__InodeRecord *stored) GFS_MUST_CHECK;
 const Gfs__ChunkSegmentRecord *image_read_segment(struct image *image,

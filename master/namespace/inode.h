@@ -24,7 +24,7 @@
 #define NS_ID_RANGE    (1u << 20)
 #define NS_LENGTH_MAX  ((1ull << 51) - 1)
 #define NS_OWNERS_MAX  65536u /* an inode has 16 bits for it */
-#define NS_ACLS_MAX    32768u /* of them; so that there is always room for new users */
+#define NS_ACLS_MAX    32768u /* owners with an ACL; leaves room for new users */
 #define NS_LABELS_MAX  1024u  /* more are forgotten until a file has its name */
 #define NS_NAME_SLABS  32u    /* names of 1..8, 9..16, ... 249..256 bytes */
 #define NS_SEGMENT     64u    /* chunk indexes in a segment */
@@ -83,7 +83,7 @@ struct dir_use {
 /* What only directories have. */
 struct dir_more {
     struct dir_use use;
-    int64_t forgotten_ms; /* it had names until then of which no record tells; 0: none */
+    int64_t forgotten_ms; /* removed names are forgotten up to this time; 0: none */
 };
 
 /* Chunk references of a file with more than chunk 0. */
@@ -96,7 +96,7 @@ struct chunk_segment {
     uint32_t chunks[NS_SEGMENT];
 };
 
-/* Whose something is, and who else may what: few for many inodes. */
+/* Owner, group and ACL; shared by many inodes. */
 struct ns_owner {
     uint32_t uid;
     uint32_t gid;
@@ -118,7 +118,7 @@ struct ns_refusal {
 /* A directory that is being counted anew (recount.c). */
 struct ns_recounted {
     uint32_t dir; /* slab reference; 0: none */
-    bool changed; /* what is below it, since */
+    bool changed; /* its contents changed during the count */
 };
 
 struct ns_inode_list {
@@ -145,7 +145,7 @@ struct namespace
     struct ns_inode_list anonymous; /* the longest silent first */
     struct ns_inode_list trash;
     struct ns_recounted *recounted; /* NULL: nobody counts */
-    uint64_t *cutting;              /* files that are, or were; by inode */
+    uint64_t *cutting;              /* ids of files that are, or were, being cut */
     size_t cutting_count, cutting_cap;
     uint64_t table_bytes;           /* of chunk tables' segment arrays */
     struct policy *policies;        /* by inode */
@@ -155,7 +155,7 @@ struct namespace
     uint32_t labels_known;
     struct ns_refusal refusal;
     struct past_table past;
-    int64_t history_ms; /* what names stood for is known from then on; NS_HISTORY_NONE: not */
+    int64_t history_ms; /* name history starts here; NS_HISTORY_NONE: it is off */
     uint8_t **since;    /* blocks as those of inodes, NS_SINCE_BYTES an inode */
     uint32_t since_count;
     uint64_t files;
@@ -166,7 +166,7 @@ struct namespace
     struct ns_owner *owners;
     uint32_t owner_count;
     uint16_t owner_hints[NS_OWNERS_MAX]; /* by hash: which of them was found last */
-    uint32_t acl_count;                  /* of them: that have a list */
+    uint32_t acl_count;                  /* owners that have an ACL */
 };
 
 static inline struct inode *inode_at(const struct namespace *ns, uint32_t ref)
@@ -180,7 +180,7 @@ static inline uint32_t inode_ref(const struct namespace *ns, const struct inode 
 struct inode *inode_find(const struct namespace *ns, uint64_t id);
 /* A hint that the id, known or not, is soon to be found or added. */
 void inode_prefetch(const struct namespace *ns, uint64_t id);
-/* Of up to INDEX_PREFETCH_MAX that are there. */
+/* The same for up to INDEX_PREFETCH_MAX existing inodes. */
 void inode_prefetch_all(const struct namespace *ns, const uint64_t *ids, size_t count);
 static inline struct dir_more *dir_more_at(const struct namespace *ns, const struct inode *dir)
 {
@@ -202,7 +202,7 @@ static inline uint32_t inode_type(const struct inode *inode)
     return inode->is_dir ? INODE_DIR : INODE_FILE;
 }
 
-/* Since when the inode has its name, in wall time; 0: not known, for long. */
+/* The wall time at which the inode got its name; 0: unknown, long ago. */
 int64_t ns_since(const struct namespace *ns, const struct inode *inode);
 void ns_set_since(struct namespace *ns, const struct inode *inode, int64_t since_ms);
 /* Room for `count` inodes. BUSY, NO_MEMORY. */
@@ -240,13 +240,14 @@ enum gfs_err ns_cutting_reserve(struct namespace *ns) GFS_MUST_CHECK;
 void ns_cutting_add(struct namespace *ns, struct inode *file);
 /* For follow.c: another master has given the rest back. */
 void ns_cutting_remove(struct namespace *ns, struct inode *file);
-/* A length that would bring back what is being given back. */
+/* Whether this length would expose chunks that are still being cut off. */
 bool ns_cutting_forbids(const struct inode *file, uint64_t length_bytes);
 
 /* Releases the chunk at the index, which becomes a hole. Room for RECORD_CHUNK. */
 void ns_release_chunk(struct namespace *ns, struct inode *file, uint32_t chunk_index,
                       int64_t now_ms, struct changes *changes);
-/* Its times move with its names; written when they did. Room for RECORD_INODE. */
+/* Updates a directory's times after its entries changed, and writes its record if they differ. Room
+ * for RECORD_INODE. */
 void ns_dir_changed(struct namespace *ns, struct inode *dir, int64_t now_ms,
                     struct changes *changes);
 /* Puts a chunk with a new handle into the hole, with one reference, not yet in the changes. After
@@ -262,8 +263,8 @@ void ns_discard_file(struct namespace *ns, struct inode *file, int64_t now_ms,
                      struct changes *changes);
 /* To the trash, with all that is in it. Room for RECORD_INODE. */
 void ns_discard_tree(struct namespace *ns, struct inode *inode, struct changes *changes);
-/* Of something nameless: one of the two, or an empty directory at once. As ns_discard_file. now_ms
- * may be CHUNK_AT_ONCE_MS. */
+/* Discards a nameless inode by one of the two above; an empty directory goes at once. Room as for
+ * ns_discard_file. now_ms may be CHUNK_AT_ONCE_MS. */
 void ns_discard(struct namespace *ns, struct inode *inode, int64_t now_ms, struct changes *changes);
 
 /* ---- namespace_memo.c ---------------------------------------------------------------------- */
@@ -285,21 +286,21 @@ void ns_memo_release(struct ns_memo *memo);
 void ns_take_name(struct namespace *ns, struct inode *inode, struct ns_memo *take_memo, bool keep,
                   int64_t now_ms, struct changes *changes);
 
-/* What is kept for names of the past, the inode with all below it, becomes more or less. */
+/* Add the inode, with all below it, to the trash totals, or subtract it. */
 void ns_past_count_in(struct namespace *ns, const struct inode *inode);
 void ns_past_count_out(struct namespace *ns, const struct inode *inode);
 /* For the load: a record with its text, and what it holds. After past_reserve. */
 void ns_restore_past(struct namespace *ns, const struct past *past, struct inode *held);
-/* For follow.c. What the record holds, if anything, has no place now; the record stays. */
+/* For follow.c. Detaches the inode that the record holds, if any; the record stays. */
 void ns_unhold_past(struct namespace *ns, struct past *past);
 /* Likewise: the inode's name is taken away, perhaps out of the trash. */
 void ns_entry_leaves(struct namespace *ns, struct inode *inode);
 
 /* ---- namespace_at.c ------------------------------------------------------------------------ */
-/* The record is about to be forgotten before its time. Room for RECORD_NAME. */
+/* Call before a record is dropped early: history is incomplete up to it. Room for RECORD_NAME. */
 void ns_history_ends(struct namespace *ns, const struct past *past, struct changes *changes);
-/* Likewise for one directory, which may be gone: it had a name until then. Room for RECORD_INODE.
- */
+/* The same for one directory, which may be gone: its history is incomplete up to until_ms. Room for
+ * RECORD_INODE. */
 void ns_dir_forgets(struct namespace *ns, uint64_t dir_id, int64_t until_ms,
                     struct changes *changes);
 

@@ -87,7 +87,7 @@ enum gfs_err ns_format(struct namespace *ns, const uint8_t cluster_id[GFS_UUID_B
  * too): ids that a crash made unknown are then never given out again. */
 enum gfs_err ns_start(struct namespace *ns, struct changes *changes) GFS_MUST_CHECK;
 
-/* Where the namespace comes from, when not from its own past alone. */
+/* Where the namespace came from, if it was restored or rebuilt. */
 enum ns_origin_kind {
     NS_ORIGIN_OWN = 0,
     NS_ORIGIN_BACKUP = 1,
@@ -96,11 +96,11 @@ enum ns_origin_kind {
 struct ns_origin {
     enum ns_origin_kind kind;
     int64_t as_of_ms;
-    uint32_t epoch;     /* versions of older ones were given out by a master that knew more */
-    bool keeps_unknown; /* what no file has may have been somebody's: it is not deleted */
+    uint32_t epoch;     /* older epochs belong to the lost master, which knew more */
+    bool keeps_unknown; /* chunks in no file may be lost data: do not delete them */
 };
-/* Of one that was loaded or made from less than all that was known: its ids go on far behind those
- * that the lost master may have given out since. TOO_LARGE: there are none left. */
+/* For a restored or rebuilt namespace: moves its ids far past any that the lost master may have
+ * given out. TOO_LARGE: there are none left. */
 enum gfs_err ns_begin_again(struct namespace *ns, const struct ns_origin *origin,
                             struct changes *changes) GFS_MUST_CHECK;
 const struct ns_origin *ns_origin(const struct namespace *ns);
@@ -119,19 +119,19 @@ enum gfs_err ns_lookup(const struct namespace *ns, const void *path, size_t path
 /* STALE_HANDLE: no such inode (any more). */
 enum gfs_err ns_inode(const struct namespace *ns, uint64_t inode_id,
                       struct inode **ret_inode) GFS_MUST_CHECK;
-/* Of one that is to be changed: STALE_HANDLE also when it, or a directory above it, was removed. */
+/* Like ns_inode, for a change: STALE_HANDLE also if it, or a directory above it, was removed. */
 enum gfs_err ns_inode_live(const struct namespace *ns, uint64_t inode_id,
                            struct inode **ret_inode) GFS_MUST_CHECK;
 void ns_attr(const struct namespace *ns, const struct inode *inode, struct inode_attr *ret_attr);
 uint64_t inode_id(const struct inode *inode);
 
-/* How far a path leads: to a directory, and to the first name that is not there or ends it. */
+/* How far a path resolves: the last directory reached, and the final or first missing name. */
 struct ns_way {
     struct inode *dir;
     struct path_name name; /* in the path */
     struct inode *inode;   /* NULL: it is not there */
 };
-/* NOT_FOUND: it is the root's. BAD_PATH, NAME_TOO_LONG, NOT_DIR. */
+/* NOT_FOUND: the path is the root. BAD_PATH, NAME_TOO_LONG, NOT_DIR. */
 enum gfs_err ns_find_way(const struct namespace *ns, const void *path, size_t path_bytes,
                          struct ns_way *ret_way) GFS_MUST_CHECK;
 /* The inode's path, from the root or from the top of what was removed. Returns its length in bytes;
@@ -153,13 +153,12 @@ enum gfs_err ns_list(const struct namespace *ns, const struct inode *dir, const 
                      size_t *ret_count, bool *ret_more) GFS_MUST_CHECK;
 
 /* ---- names --------------------------------------------------------------------------------- */
-/* What becomes of what loses its name: it goes to the trash (trash.h). No bin: it is given back at
- * once (CHUNK_QUEUE_AT_ONCE), and of names that move nothing is remembered, as if they had never
- * been there. */
+/* Sends an inode that loses its name to the trash (trash.h). Without a bin it is freed at once
+ * (CHUNK_QUEUE_AT_ONCE), and a rename leaves no history of the old name. */
 struct ns_bin {
-    const char *by;  /* who, as it is to be told; cut when it is long */
-    uint32_t keep_s; /* 0: as long as the option says when the time comes */
-    bool forgets;    /* nothing is kept, but the directory remembers that it has forgotten a name */
+    const char *by;  /* who removed it, for display; cut when long */
+    uint32_t keep_s; /* 0: the option's value at the time of expiry */
+    bool forgets;    /* keep nothing, but mark the directory's history as incomplete */
 };
 
 struct ns_create_args {
@@ -224,7 +223,7 @@ bool ns_reap(struct namespace *ns, uint32_t max, int64_t now_ms, struct changes 
 #define NS_MODE_MASK   07777u
 #define NS_MODE_STICKY 01000u /* of a directory: only the owner of a name takes it away */
 #define NS_MODE_SETGID 02000u /* likewise: what is made in it is of its group */
-/* Beside the permissions of a file that was made so: a symbolic link, which holds its target. */
+/* File type bits in the mode: a symbolic link, whose contents are its target. */
 #define NS_MODE_LINK 0120000u
 struct ns_setattr_args {
     bool set_mtime;
@@ -233,14 +232,14 @@ struct ns_setattr_args {
     bool set_gid;
     uint32_t mode;
     uint32_t mode_keep; /* these bits stay as they are */
-    uint32_t mode_x;    /* set, too, of directories and of what somebody may execute */
+    uint32_t mode_x;    /* also set on directories and executable files (chmod X) */
     uint32_t uid;
     uint32_t gid;
     int64_t mtime_ms;    /* 0: now */
     const uint64_t *acl; /* changes of the list, see common/base/acl.h */
     size_t acl_count;
 };
-/* Anything that lets users do more, or less. */
+/* Whether args change mode, owner, group or ACL. */
 bool ns_sets_rights(const struct ns_setattr_args *args);
 enum gfs_err ns_setattr(struct namespace *ns, struct inode *inode,
                         const struct ns_setattr_args *args, int64_t now_ms,
@@ -303,12 +302,12 @@ void ns_place_release(struct ns_place *place);
 bool ns_place_next(const struct ns_place *place, size_t *inout_at, struct path_name *ret_name);
 enum ns_order ns_walk_order(const struct ns_walk *walk, const struct ns_place *place);
 
-/* Gives an inode, when `recursive` all below it too, attributes, and with their chunks a goal. Not
- * atomic: done anew it finishes what a first try left. ACCESS: something is another's. */
+/* Sets attributes and the goal of an inode and its chunks; with `recursive`, of all below it too.
+ * Not atomic: a retry finishes what the first try left. ACCESS: an inode has another owner. */
 struct ns_goal {
     struct ns_walk walk;
     struct ns_setattr_args attr;
-    const struct auth_ids *user; /* who must own it all; NULL: it may be anybody's */
+    const struct auth_ids *user; /* must own every inode; NULL: no check */
     uint32_t goal;               /* 0: as it is; else 1..GFS_GOAL_MAX */
     bool recursive;
     uint32_t chunk; /* of `at`, the next */
@@ -317,7 +316,7 @@ struct ns_goal {
 };
 void ns_goal_init(struct ns_goal *change, uint64_t top_id, uint32_t goal, bool recursive);
 void ns_goal_release(struct ns_goal *change);
-/* About `max` inodes' work. What is in the changes was done, on an error too. As ns_walk_run. */
+/* Does about `max` inodes' work. The changes must be journaled even on an error. As ns_walk_run. */
 enum gfs_err ns_goal_run(struct namespace *ns, struct ns_goal *change, uint32_t max, int64_t now_ms,
                          struct changes *changes, bool *ret_more) GFS_MUST_CHECK;
 
@@ -325,11 +324,11 @@ enum gfs_err ns_goal_run(struct namespace *ns, struct ns_goal *change, uint32_t 
 /* NULL: a hole. */
 struct chunk *ns_chunk_at(const struct namespace *ns, const struct inode *inode, uint32_t index);
 /*
- * A file that holds the chunk; NULL when it is released, and when that is not known: its maker is
- * gone and a snapshot has it. Whoever comes from a file says so with ns_chunk_claim. true: the
- * owner was another, or not known. Then the chunk is marked `truncating`: bytes that were written
- * for the other file, and not committed when the snapshot was made, must not come to light in this
- * one.
+ * A file that holds the chunk; NULL if the chunk is released or its owner is unknown (the file that
+ * created it is gone and a snapshot has it). A caller that reached the chunk through a file records
+ * that with ns_chunk_claim, which returns true if the owner was another file or unknown. The chunk
+ * is then marked `truncating`: bytes written for the other file, and not committed at the time of
+ * the snapshot, must not appear in this one.
  */
 struct inode *ns_chunk_owner(const struct namespace *ns, const struct chunk *chunk);
 bool ns_chunk_claim(const struct namespace *ns, const struct inode *inode, struct chunk *chunk);
@@ -345,14 +344,14 @@ enum gfs_err ns_chunk_renew(struct namespace *ns, struct inode *inode, uint32_t 
                             int64_t now_ms, struct changes *changes,
                             struct chunk **ret_chunk) GFS_MUST_CHECK;
 /*
- * Versions only grow: INVAL otherwise. Clears `truncating`. kept_bytes: what all replicas have kept
- * of a chunk that was truncated, up to the cut: that is committed now, for what was written before
- * it stays in the file. 0: they were cut to what is committed; if the cut was behind that, `cuts`
- * says that bytes may be lost.
+ * Versions only grow: INVAL otherwise. Clears `truncating`. kept_bytes: how much of a truncated
+ * chunk all replicas kept, up to the cut; it is committed now, because data written before the cut
+ * stays in the file. 0: replicas were cut to the committed length; if the cut was beyond that,
+ * `cuts` records that bytes may be lost.
  */
 enum gfs_err ns_chunk_set_version(struct namespace *ns, struct chunk *chunk, uint32_t version,
                                   uint32_t kept_bytes, struct changes *changes) GFS_MUST_CHECK;
-/* Likewise after a round that has cut nothing: a cut that fell due meanwhile is still due. */
+/* The same after a round that cut nothing: a cut requested meanwhile stays pending. */
 enum gfs_err ns_chunk_set_version_uncut(struct namespace *ns, struct chunk *chunk, uint32_t version,
                                         struct changes *changes) GFS_MUST_CHECK;
 /* Makes sure that one ns_chunk_set_keepers succeeds, also after a ns_chunk_set_version. */
@@ -375,7 +374,7 @@ struct ns_commit_chunk {
 enum gfs_err ns_commit(struct namespace *ns, struct inode *inode, uint64_t length_bytes,
                        const struct ns_commit_chunk *chunks, size_t chunk_count, int64_t now_ms,
                        struct changes *changes) GFS_MUST_CHECK;
-/* As ns_commit, of records that are on their replicas: what is left of a quota they may pass. */
+/* As ns_commit, for appended records that are already on the replicas: they may exceed a quota. */
 enum gfs_err ns_commit_appended(struct namespace *ns, struct inode *inode, uint64_t length_bytes,
                                 const struct ns_commit_chunk *chunks, size_t chunk_count,
                                 int64_t now_ms, struct changes *changes) GFS_MUST_CHECK;
@@ -418,8 +417,8 @@ struct ns_snapshot {
 enum gfs_err ns_snapshot_begin(struct namespace *ns, const void *from, size_t from_bytes,
                                const void *to, size_t to_bytes,
                                struct ns_snapshot *ret_snapshot) GFS_MUST_CHECK;
-/* Copies up to `max` inodes more. What is in the changes was done, on an error too. STALE_HANDLE:
- * the source was removed. TOO_LARGE: a chunk has CHUNK_REFERENCES_MAX. BUSY: too many inodes. */
+/* Copies up to `max` inodes more. The changes must be journaled even on an error. STALE_HANDLE: the
+ * source was removed. TOO_LARGE: a chunk has CHUNK_REFERENCES_MAX. BUSY: too many inodes. */
 enum gfs_err ns_snapshot_run(struct namespace *ns, struct ns_snapshot *snapshot, uint32_t max,
                              int64_t now_ms, struct changes *changes,
                              bool *ret_more) GFS_MUST_CHECK;
@@ -428,10 +427,10 @@ enum gfs_err ns_snapshot_run(struct namespace *ns, struct ns_snapshot *snapshot,
 enum gfs_err ns_snapshot_touch(struct namespace *ns, struct ns_snapshot *snapshot,
                                const struct inode *inode, int64_t now_ms,
                                struct changes *changes) GFS_MUST_CHECK;
-/* May a name appear in, or this populated entry of it (NULL: none) leave, the directory? BUSY. */
+/* May a name be added to the directory, or its non-empty entry `moves` (NULL: none) leave? BUSY. */
 enum gfs_err ns_snapshot_admits(const struct namespace *ns, const struct ns_snapshot *snapshot,
                                 const struct inode *dir, const struct inode *moves) GFS_MUST_CHECK;
-/* After it has come to its place: with what is below it, it is not of the snapshot. */
+/* Call after an inode got a new name: it and all below it are left out of the snapshot. */
 void ns_snapshot_enters(const struct namespace *ns, struct ns_snapshot *snapshot,
                         const struct inode *inode);
 /* After the last ns_snapshot_run: gives the copy its name. EXISTS, LOOP, NOT_FOUND, ... */
@@ -446,7 +445,7 @@ bool ns_is_below(const struct namespace *ns, const struct inode *inode, uint64_t
 bool ns_is_removed(const struct namespace *ns, const struct inode *inode);
 /* It, or a directory above it, is in the trash. */
 bool ns_is_kept(const struct namespace *ns, const struct inode *inode);
-/* Not 0; another number after anything was removed, replaced or renamed. */
+/* A counter, never 0, that changes whenever anything is removed, replaced or renamed. */
 uint64_t ns_removals(const struct namespace *ns);
 /* A handle for a copy of a chunk, never given out again. BUSY, STARTING. */
 enum gfs_err ns_take_handle(struct namespace *ns, struct changes *changes,
@@ -463,7 +462,7 @@ enum gfs_err ns_chunk_replace(struct namespace *ns, struct inode *inode, uint32_
 /* ---- anonymous files ----------------------------------------------------------------------- */
 /* Notes that the client of an anonymous file lives; nothing for others. */
 void ns_anonymous_touch(struct namespace *ns, struct inode *inode, int64_t now_ms);
-/* All of their clients count as heard of now: it was another master that they told. */
+/* Treats all clients of anonymous files as heard from now: they were talking to another master. */
 void ns_anonymous_begin(struct namespace *ns, int64_t now_ms);
 /* The anonymous file silent for longest, with when it was last heard of; NULL: none. */
 struct inode *ns_anonymous_oldest(const struct namespace *ns, int64_t *ret_seen_ms);

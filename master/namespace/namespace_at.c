@@ -1,12 +1,12 @@
 /*
- * The namespace as it was: what a name stood for at a moment.
+ * The namespace as it was: resolves names at a past time.
  *
- * A name is one of the present that was there then already (ns_since), or one that a record of the
- * past tells of (past.h); below what was removed, the same, since a tree keeps its names in the
- * trash. What a file holds is what it holds now: only files that were replaced have versions.
+ * A name is either a current one that existed then (ns_since), or one in a record of the past
+ * (past.h). The same holds inside a removed tree, which keeps its names in the trash. Contents are
+ * always the current ones: only replaced files have versions.
  *
- * What is found so was there, however long ago. That something was not there is known only as far
- * back as nothing is forgotten: by all directories (history_ms), or by one with a time of its own.
+ * A name that is found did exist, however long ago. Absence is certain only as far back as history
+ * is complete: for all directories (history_ms), or for one that has its own limit.
  */
 #include <string.h>
 

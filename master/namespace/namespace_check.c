@@ -27,7 +27,7 @@ static bool check_file(const struct namespace *ns, struct ns_check *place, const
         const struct chunk *chunk =
             chunkmap_at(&ns->chunkmap, inode_chunk_ref(ns, file, place->chunk));
         if (*inout_left == 0 || (chunk != NULL && !visit(arg, file, place->chunk, chunk))) {
-            /* Counted when it is gone on with at its first chunk. */
+            /* The file is counted again when the next slice resumes at its first chunk. */
             place->files -= place->chunk == 0;
             return false;
         }

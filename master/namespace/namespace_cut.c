@@ -3,8 +3,7 @@
  * behind the new length go in slices when they are many.
  *
  *   file --ns_truncate, few chunks--> shorter
- *     \-----------, many------------> `cutting`: shorter, its last chunks hidden --ns_cut_run-->
- * shorter
+ *     \-----------, many------------> `cutting`: last chunks hidden --ns_cut_run--> shorter
  *
  * Invariants: of a file that is being cut nobody sees a chunk behind its length (inode_chunk_ref,
  * inode_chunk_count), and it does not grow over one: BUSY. The mark is in its record, so a

@@ -27,7 +27,7 @@ bool ns_chunk_claim(const struct namespace *ns, const struct inode *inode, struc
         return false;
     }
     chunk->owner = ref;
-    chunk->truncating = 1; /* not kept: a restart takes the only holder for the maker */
+    chunk->truncating = 1; /* not stored: a restart assumes the only holder made it */
     return true;
 }
 

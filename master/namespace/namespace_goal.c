@@ -30,7 +30,7 @@ static bool goal_set_chunk(struct goal_slice *slice, const struct inode *inode, 
 {
     struct chunk *chunk = ns_chunk_at(slice->ns, inode, index);
     uint32_t goal = slice->change->goal;
-    /* Of a shared one the other files' wish stands. */
+    /* Never lower the goal of a shared chunk: other files need it. */
     if (chunk == NULL || chunk->goal == goal || (chunk->references > 1 && chunk->goal > goal)) {
         return true;
     }
@@ -42,12 +42,12 @@ static bool goal_set_chunk(struct goal_slice *slice, const struct inode *inode, 
     return slice->err == GFS_OK;
 }
 
-/* The inode first: chunks made meanwhile have the new goal. It is never taken for done because of
- * its own goal: an earlier try may have ended among its chunks. */
+/* Set the inode first, so that chunks made meanwhile get the new goal. Do not skip an inode that
+ * has the goal already: an earlier try may have stopped among its chunks. */
 static bool goal_set(struct goal_slice *slice, struct inode *inode)
 {
     struct ns_goal *change = slice->change;
-    /* Directories below say nothing of their own any more. */
+    /* Subdirectories inherit the goal from now on. */
     uint32_t goal = inode->is_dir && inode->id != change->walk.top ? 0 : change->goal;
     if (inode->goal != goal) {
         slice->err = changes_reserve(slice->changes, RECORD_INODE_MAX_BYTES);

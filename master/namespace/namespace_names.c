@@ -44,7 +44,7 @@ static enum gfs_err ns_create_check(const struct ns_create_args *args, uint32_t 
     return GFS_OK;
 }
 
-/* Whose a file or directory is that is made in this one, and its mode; 0 of who asks for none. */
+/* Computes owner and mode of a new file or directory in `dir`; mode 0: the default. */
 static enum gfs_err ns_begin_rights(struct namespace *ns, const struct inode *dir, bool is_dir,
                                     uint32_t uid, uint32_t gid, uint32_t *inout_mode,
                                     uint16_t *ret_owner)
@@ -54,7 +54,7 @@ static enum gfs_err ns_begin_rights(struct namespace *ns, const struct inode *di
     uint32_t mode = *inout_mode;
     struct acl acl = {0};
     if (mode == 0 && inherits) {
-        mode = is_dir ? 0777 : 0666; /* the directory says what is too much */
+        mode = is_dir ? 0777 : 0666; /* the default ACL limits it */
     } else if (mode == 0) {
         mode = is_dir ? NS_DIR_MODE_DEFAULT : NS_FILE_MODE_DEFAULT;
     }
@@ -116,7 +116,7 @@ static enum gfs_err ns_make_file(struct namespace *ns, struct inode *parent,
     return GFS_OK;
 }
 
-/* Of an anonymous file: as it will be when it is published. */
+/* Quota check; an anonymous file is checked as if it were published. */
 static enum gfs_err ns_create_room(struct namespace *ns, const struct ns_create_args *args,
                                    const struct inode *parent, const struct inode *there)
 {

@@ -15,7 +15,7 @@ enum gfs_err policy_copy(struct namespace *ns, const struct inode *from, struct 
     struct policy *policy;
     enum gfs_err err = policy_make(ns, to, &policy);
     if (err == GFS_OK) {
-        /* A limit is of a place, not of what is there. */
+        /* Quotas belong to the place, so they are not copied. */
         policy->set = said->set & ~(1u << POLICY_QUOTA_BYTES | 1u << POLICY_QUOTA_FILES);
         memcpy(policy->values, said->values, sizeof(policy->values));
         memcpy(policy->label, said->label, sizeof(policy->label));

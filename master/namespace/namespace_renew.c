@@ -1,4 +1,4 @@
-/* A fresh chunk in the place of one of which nothing is left: see namespace.h. */
+/* Replaces a chunk that has no committed data with a fresh one: see namespace.h. */
 #include <assert.h>
 
 #include "inode.h"
@@ -15,7 +15,7 @@ enum gfs_err ns_chunk_renew(struct namespace *ns, struct inode *inode, uint32_t 
         ns->handle_ids.limit > UINT64_MAX - NS_ID_RANGE) {
         return GFS_ERR_BUSY;
     }
-    /* All that ns_chunk_create could lack, before anything is released. */
+    /* Reserve all that ns_chunk_create needs before releasing anything. */
     enum gfs_err err =
         changes_reserve(changes, RECORD_SUPER_MAX_BYTES + 3 * RECORD_CHUNK_MAX_BYTES +
                                      RECORD_INODE_MAX_BYTES + RECORD_SEGMENT_MAX_BYTES);

@@ -11,8 +11,7 @@
  * and one change, ns_snapshot_finish, makes it appear.
  *
  *   source  /a /b [/c] /d /e /f      /c: the walk's place; before it: copied, free to change
- *   copy    /a /b         /e         /e: copied before a change; /d, /f: as they were at the
- * beginning
+ *   copy    /a /b         /e         /e: copied before a change; /d, /f: still unchanged
  *
  * Invariants: a chunk's references are the places in files that name it; a chunk with more than one
  * is never written, cut or made longer. What the walk has not passed and the copy has not got is as
@@ -31,8 +30,7 @@
 #define SNAPSHOT_INODE_CHUNKS 4u   /* as much work as one inode */
 #define SNAPSHOT_LATER_MAX    65536u
 
-/* An inode that came to its place after the beginning: with what is below it, not of the snapshot.
- */
+/* An inode created or moved in after the snapshot began: left out, with all below it. */
 struct ns_latecomer {
     uint64_t inode;
     UT_hash_handle hh;
@@ -216,7 +214,7 @@ static bool snapshot_is_later(const struct namespace *ns, const struct ns_snapsh
     return later != NULL;
 }
 
-/* Must what happens at this place be taken care of? */
+/* Does a change to this inode affect the snapshot? */
 static bool snapshot_covers(const struct namespace *ns, const struct ns_snapshot *snapshot,
                             const struct inode *inode)
 {
@@ -305,7 +303,7 @@ struct snapshot_slice {
     enum gfs_err err;
 };
 
-/* The copy of the directory; NULL: what is there now was not when the snapshot was begun. */
+/* The copy of the directory; NULL: it was not there when the snapshot began. */
 static struct inode *snapshot_dir(struct snapshot_slice *slice, const struct inode *dir)
 {
     if (slice->dir == dir) {

@@ -2,10 +2,9 @@
  * past: what names stood for before they were taken away, and the trash. Floor 5, pure; for
  * namespace*.c, record.c and image.c only.
  *
- * One record for each name that something had and has no more: because it was moved, or because it
- * was removed or replaced; then the record holds it, with all that is below it, until it is brought
- * back or its time is over. That is the trash. Both are in one queue, in the order of their
- * numbers.
+ * There is one record for each name that an inode has lost, by a move, a removal or a replacement.
+ * In the last two cases the record holds the inode, with all below it, until it is restored or
+ * expires: that is the trash. All records are in one queue, ordered by number.
  *
  *   directory 7, name "f":   [12:00, 12:30) inode 9, moved    [12:30, 13:10) inode 11, in the trash
  *                            and now, since 13:10: inode 15 (ns_since)
@@ -102,8 +101,7 @@ struct past_place {
 struct past_place past_place_of(const struct past_table *table, const struct past *past);
 /* The first behind the place. Fast when the record is still there. */
 struct past *past_behind(const struct past_table *table, const struct past_place *place);
-/* The record at which the round of those that look for what is over stands; moves on by one. NULL:
- * a round has ended. */
+/* The next record of the round-robin scan for expired ones. NULL: a round has ended. */
 struct past *past_round(struct past_table *table);
 /* What the name stood for at the time; NULL: no record says. */
 struct past *past_at(const struct past_table *table, uint64_t parent, const struct path_name *name,

@@ -1,9 +1,9 @@
 /*
- * policy: what a directory says of the files in it: replicas, chunk size. Floor 5, pure.
+ * policy: per-directory settings for files: replicas, chunk size. Floor 5, pure.
  *
- * A directory says little or nothing; what it does not say comes from the nearest one above it that
- * does, at the moment when it is asked for: nothing is copied downwards. A goal stands in the
- * directory's inode (0: as above), the rest in a side table that ordinary directories are not in.
+ * A key that a directory does not set is inherited from the nearest ancestor that does, at lookup
+ * time: nothing is copied downwards. The goal is stored in the directory's inode (0: inherit), the
+ * other keys in a side table that ordinary directories are not in.
  */
 #ifndef MASTER_POLICY_H
 #define MASTER_POLICY_H
@@ -17,7 +17,7 @@ enum policy_key {
     POLICY_KEYS
 };
 
-#define POLICY_DIRECTORIES_MAX 65536u /* that say more than a goal; one more: BUSY */
+#define POLICY_DIRECTORIES_MAX 65536u /* that set more than a goal; one more: BUSY */
 
 /* false: no key has this number. */
 bool policy_find_key(uint32_t number, enum policy_key *ret_key);
@@ -25,9 +25,9 @@ uint32_t policy_number(enum policy_key key);
 
 struct policy_change {
     enum policy_key key;
-    bool unset; /* as above */
+    bool unset; /* inherit the value */
     uint64_t value;
-    const char *word; /* of a label: that of which the value is the number; else NULL */
+    const char *word; /* for a label: the text of `value`; else NULL */
 };
 /* Sets or unsets keys of a directory, all or none. INVAL: a value out of its range. NOT_DIR, BUSY.
  */
@@ -37,26 +37,26 @@ enum gfs_err ns_policy_set(struct namespace *ns, struct inode *dir,
 
 struct policy_value {
     uint64_t value;
-    const struct inode *from; /* the directory that says it; NULL: the cluster's default */
+    const struct inode *from; /* the directory that sets it; NULL: the cluster's default */
 };
-/* What holds for new files in a directory, or in that of a file. false: nobody says anything. */
+/* The value for new files in a directory, or in a file's directory. false: it is set nowhere. */
 bool ns_policy(const struct namespace *ns, const struct inode *inode, enum policy_key key,
                struct policy_value *ret_value); /* The same, of the directories above this one. */
 bool ns_policy_above(const struct namespace *ns, const struct inode *dir, enum policy_key key,
                      struct policy_value *ret_value);
 
-/* The highest value that a directory below this one says; 0: none says any. Not of the goal. The
- * work is bounded: of a large tree, among very many policies, the answer may be that of a directory
- * elsewhere, so too high, but never too low. */
+/* The highest value set by any directory below this one; 0: none. Not for the goal. The work is
+ * bounded: with a large tree and very many policies the value may come from a directory elsewhere,
+ * so it may be too high, but never too low. */
 uint64_t ns_policy_highest_below(const struct namespace *ns, const struct inode *dir,
                                  enum policy_key key);
 
 /* The label that chunkservers of the file are to have, 0: none. A file without a name has that of
  * the directory it was made for, until the master starts anew. */
 uint64_t ns_label(const struct namespace *ns, const struct inode *inode);
-/* The word that the directory itself says; "": none. */
+/* The label set on this directory itself; "": none. */
 const char *ns_label_word(const struct namespace *ns, const struct inode *dir);
-/* Some directory says which label servers are to have. */
+/* Whether any directory sets a label. */
 bool ns_says_label(const struct namespace *ns);
 
 /* ---- quotas (namespace_quota.c) ------------------------------------------------------------ */
@@ -71,7 +71,7 @@ enum gfs_err ns_quota_check(struct namespace *ns, const struct inode *inode,
  * is no quota. */
 bool ns_room(const struct namespace *ns, const struct inode *inode, enum policy_key key,
              uint64_t *ret_room);
-/* What the last QUOTA was about: directory, limit, use. At once, before the tree changes. */
+/* Describes the last QUOTA error: directory, limit, use. Call before the tree changes. */
 void ns_refusal_text(const struct namespace *ns, char *ret_text, size_t text_bytes);
 
 #endif

@@ -16,15 +16,15 @@ struct policy {
     UT_hash_handle hh;
 };
 
-/* NULL: it says nothing but perhaps a goal. */
+/* NULL: the directory sets nothing, except perhaps a goal. */
 struct policy *policy_at(const struct namespace *ns, const struct inode *dir);
 /* That of the directory, made if there is none. BUSY, NO_MEMORY. */
 enum gfs_err policy_make(struct namespace *ns, struct inode *dir,
                          struct policy **ret_policy) GFS_MUST_CHECK;
-/* What `from` says, `to` says too, but for quotas. Room for RECORD_POLICY. BUSY, NO_MEMORY. */
+/* Copies the policy of `from` to `to`, except quotas. Room for RECORD_POLICY. BUSY, NO_MEMORY. */
 enum gfs_err policy_copy(struct namespace *ns, const struct inode *from, struct inode *to,
                          struct changes *changes) GFS_MUST_CHECK;
-/* When what a directory says changes from one mask to another. */
+/* Updates the quota and label counts when a directory's set of keys changes. */
 void policy_count_said(struct namespace *ns, uint32_t was_set, uint32_t is_set);
 /* Of a directory that is dropped. */
 void policy_drop(struct namespace *ns, struct inode *dir);
@@ -44,8 +44,8 @@ struct quota_growth {
     int64_t bytes;
     int64_t inodes;
 };
-/* May the directory, and those above it, grow by that? Not asked are those above `from` too, where
- * what comes is already (NULL: it is new). QUOTA; ns->refusal says why. */
+/* May the directory and its ancestors grow by this much? Those that also contain `from`, the source
+ * of a move (NULL: new data), are skipped. QUOTA; ns->refusal says why. */
 enum gfs_err quota_check(struct namespace *ns, const struct inode *dir, const struct inode *from,
                          const struct quota_growth *growth) GFS_MUST_CHECK;
 enum gfs_err quota_check_length(struct namespace *ns, const struct inode *file,

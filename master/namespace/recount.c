@@ -119,7 +119,7 @@ static bool count_directory(struct recount *recount, const struct inode *dir, ui
 }
 
 /* ---- chunks --------------------------------------------------------------------------------- */
-/* False: not to its end in this slice. Also what is being cut off it holds its chunks. */
+/* False: not finished in this slice. Chunks that are being cut off still count as held. */
 static bool count_file(struct recount *recount, const struct inode *file, uint32_t *inout_left)
 {
     struct chunkmap *map = &recount->ns->chunkmap;

@@ -1,9 +1,9 @@
 /*
- * recount: counts anew, in slices and beside all else, what the namespace keeps count of: what is
- * below each directory, and how many places in files hold each chunk. Floor 5, pure.
+ * recount: checks the namespace's counters by counting again, in slices between other work: the
+ * totals below each directory, and the references to each chunk. Floor 5, pure.
  *
- * What changes while it is being counted is never taken for a difference: a directory whose count
- * changes in the middle is begun again, a chunk that gets or loses a holder is left out.
+ * A concurrent change is never reported as a mismatch: a directory whose totals change is counted
+ * again, and a chunk that gains or loses a holder is skipped.
  */
 #ifndef MASTER_RECOUNT_H
 #define MASTER_RECOUNT_H

@@ -50,13 +50,13 @@ struct ns_undelete_args {
     const void *to; /* NULL: where it was */
     size_t to_bytes;
     bool recursive;    /* a directory, with all below it */
-    uint32_t uid, gid; /* whose directories are that are made above `to` */
+    uint32_t uid, gid; /* owner of directories created above `to` */
 };
 /*
  * Gives what was removed last under this path a name again; directories above it are made when they
  * are not there. NOT_FOUND: nothing in the trash had this path. EXISTS: the name is taken. IS_DIR:
- * without recursive. NOT_DIR, PERM (the root), QUOTA. What is in the changes was done, on an error
- * too.
+ * without recursive. NOT_DIR, PERM (the root), QUOTA. The changes must be journaled even on an
+ * error.
  */
 enum gfs_err ns_undelete(struct namespace *ns, const struct ns_undelete_args *args, int64_t now_ms,
                          struct changes *changes, struct inode **ret_inode) GFS_MUST_CHECK;
@@ -67,37 +67,37 @@ enum gfs_err ns_trash_find(const struct namespace *ns, const void *path, size_t 
 
 struct ns_user;
 struct ns_purge {
-    const struct ns_user *user; /* only what he owns; NULL: all */
+    const struct ns_user *user; /* only this user's entries; NULL: all */
     struct ns_trash_place place;
     uint64_t until;                              /* entries that come later are left alone */
     uint64_t entries, files, directories, bytes; /* so far */
-    char holder[128]; /* the path, perhaps cut, of a tree that stays and has the path inside */
+    char holder[128]; /* path, perhaps cut, of a kept tree that contains the path */
 };
 void ns_purge_init(const struct namespace *ns, struct ns_purge *ret_purge);
-/* Gives back entries whose path is this one or below it, `look` records at most in this slice. What
- * is in the changes was done, on an error too. */
+/* Gives back entries whose path is this one or below it, `look` records at most in this slice. The
+ * changes must be journaled even on an error. */
 enum gfs_err ns_trash_purge(struct namespace *ns, struct ns_purge *purge, const void *path,
                             size_t path_bytes, size_t look, struct changes *changes,
                             bool *ret_more) GFS_MUST_CHECK;
 
 /*
  * ---- the namespace as it was (namespace_at.c) ----
- * From when on is it known what names stood for? false: nothing is remembered. Removals without a
- * bin, and what was purged, are not told of all the same.
+ * The time from which name history is known; false: there is none. Removals without a bin, and
+ * purged entries, are missing from it in any case.
  */
 bool ns_history_begin(const struct namespace *ns, int64_t *ret_since_ms);
-/* From now on everything is, or is not, remembered. */
+/* Turns name history on or off. */
 enum gfs_err ns_history_keep(struct namespace *ns, bool on, int64_t now_ms,
                              struct changes *changes) GFS_MUST_CHECK;
-/* From when on the directory knows all its names, as far as ns_history_begin allows. */
+/* The time from which the directory's history is complete, within ns_history_begin. */
 int64_t ns_dir_known_ms(const struct namespace *ns, const struct inode *dir);
 /* How far a lookup can be trusted. All zero before it. */
 struct ns_trace {
-    bool is_dated;    /* found: of each name on the way it is known since when it was there */
+    bool is_dated;    /* found: each name on the path has a known start time */
     int64_t known_ms; /* not found: ns_dir_known_ms of the directory that lacked the name */
 };
-/* As ns_lookup. What has the path now, or had it and can still be found; its contents are those of
- * now. */
+/* As ns_lookup, at a past time. Finds inodes that still exist; their contents are the current
+ * ones. */
 enum gfs_err ns_lookup_at(const struct namespace *ns, const struct ns_user *user, const void *path,
                           size_t path_bytes, int64_t at_ms, struct ns_trace *trace,
                           struct inode **ret_inode) GFS_MUST_CHECK;
@@ -117,7 +117,7 @@ uint64_t ns_trash_give_back(struct namespace *ns, uint64_t bytes, uint32_t look,
 /* Forgets the oldest records while there are too many, `look` at most. Returns how many. */
 uint32_t ns_trash_trim(struct namespace *ns, uint32_t look, int64_t now_ms,
                        struct changes *changes);
-/* Looks at `look` records, by turns at all, and forgets those whose time is over. */
+/* Checks the next `look` records, round-robin, and drops the expired ones. */
 void ns_trash_expire(struct namespace *ns, uint32_t keep_s, uint32_t look, int64_t now_ms,
                      struct changes *changes);
 #endif

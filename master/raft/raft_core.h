@@ -42,7 +42,7 @@ struct raft_core_io {
     void (*on_role)(void *arg, enum raft_node_role role, uint64_t term,
                     const struct raft_node_leader *leader);
     void (*on_failed)(void *arg, enum gfs_err err, const char *text);
-    /* Again and again: entries that this one lacks are gone, the leader's state stands for them. */
+    /* Called repeatedly while this member lacks entries that the leader has cut from its log. */
     void (*on_behind)(void *arg, const struct raft_node_leader *leader);
     uint32_t (*random)(void *arg, uint32_t below); /* [0, below) */
 };
@@ -68,7 +68,7 @@ void raft_core_tick(struct raft_core *core, uint64_t now_ms); /* each heartbeat 
 void raft_core_receive(struct raft_core *core, uint64_t now_ms, const void *bytes,
                        size_t len_bytes);
 void raft_core_persisted(struct raft_core *core, uint64_t now_ms);
-/* OK: done comes. NOT_LEADER, BUSY, TOO_LARGE, NO_MEMORY: it does not. */
+/* OK: done will be called. On NOT_LEADER, BUSY, TOO_LARGE, NO_MEMORY it will not. */
 enum gfs_err raft_core_propose(struct raft_core *core, uint64_t now_ms, const void *data,
                                size_t size_bytes,
                                struct raft_node_proposal *proposal) GFS_MUST_CHECK;
@@ -77,15 +77,15 @@ void raft_core_end_proposals(struct raft_core *core);
 void raft_core_applied(struct raft_core *core, uint64_t now_ms, uint64_t index);
 /* The caller's state has all up to index for good, whatever crashes: the log may be cut there. */
 void raft_core_saved(struct raft_core *core, uint64_t now_ms, uint64_t index);
-/* Somebody is given the state at index: what follows it stays for so long, within bounds. */
+/* A member is fetching the state at index: keep the later entries for for_ms, within bounds. */
 void raft_core_lend(struct raft_core *core, uint64_t now_ms, uint64_t index, uint64_t for_ms);
-/* What stands for the log up to index, which was given to apply. members is the caller's, by
- * raft_free. NOT_FOUND: it was cut behind that; NO_MEMORY. */
+/* The snapshot point at index, which must have been given to apply. The caller frees members with
+ * raft_free. NOT_FOUND: the log was cut past index; NO_MEMORY. */
 enum gfs_err raft_core_point(const struct raft_core *core, uint64_t index,
                              struct raft_point *ret_point) GFS_MUST_CHECK;
 
-/* OK: done comes, from no call of the caller's. NOT_LEADER, BUSY, EXISTS, NOT_FOUND, INVAL,
- * CANNOT_MEET, NO_MEMORY: it does not. */
+/* OK: done will be called, never from within a call. On NOT_LEADER, BUSY, EXISTS, NOT_FOUND, INVAL,
+ * CANNOT_MEET, NO_MEMORY it will not. */
 enum gfs_err raft_core_add(struct raft_core *core, uint64_t now_ms, uint64_t id,
                            const char *address, raft_node_done *done, void *arg) GFS_MUST_CHECK;
 enum gfs_err raft_core_remove(struct raft_core *core, uint64_t now_ms, uint64_t id,
@@ -97,7 +97,7 @@ void raft_core_set_fitness(struct raft_core *core, enum raft_node_fitness fitnes
 enum gfs_err raft_core_transfer(struct raft_core *core, uint64_t now_ms, uint64_t id,
                                 raft_node_done *done, void *arg) GFS_MUST_CHECK;
 
-/* No other member leads before. 0: this one does not lead. */
+/* No other member can lead before this time. 0: this one does not lead. */
 uint64_t raft_core_leads_until_ms(const struct raft_core *core);
 void raft_core_stat(const struct raft_core *core, struct raft_node_stat *ret_stat);
 

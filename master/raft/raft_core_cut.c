@@ -10,8 +10,8 @@
 #include "raft_conf.h"
 #include "raft_core_impl.h"
 
-/* Entries that stay, so that who was away for a moment need not fetch the state; and how many make
- * it worth while to cut. */
+/* Entries kept so that a briefly absent member need not fetch the state; and the fewest worth
+ * cutting. */
 #define CUT_KEEP_BYTES (64U << 20)
 #define CUT_LEAST      512U
 #define CUT_LENT_BYTES (512U << 20)
@@ -20,7 +20,7 @@
 #define PROGRESS_SNAPSHOT 2
 
 /* ---- the point ----------------------------------------------------------------------------- */
-/* The last change of the group up to index; what the log does not have any more the point has. */
+/* The last configuration up to index: from the log, or from the point if the log was cut. */
 static void members_at(const struct raft_core *core, uint64_t index, struct raft_point *point)
 {
     const struct raft_entry *entry;
@@ -145,7 +145,7 @@ void raft_core_cut_done(struct raft_core *core, struct raft_op *op)
 }
 
 /* ---- taking back --------------------------------------------------------------------------- */
-/* libraft takes a change of the group back by the one before, which it looks for in the log. */
+/* libraft rolls a configuration back to the previous one, which it expects to find in the log. */
 void raft_core_take_back_members(struct raft_core *core, uint64_t index)
 {
     struct raft *raft = &core->raft;
@@ -164,8 +164,8 @@ void raft_core_take_back_members(struct raft_core *core, uint64_t index)
     raft->configuration_uncommitted_index = 0;
 }
 
-/* libraft takes back only the change of the group that it saw come last. Not the one that it was
- * started with, nor to one that it has forgotten the index of. */
+/* libraft rolls back only the last configuration change that it received: not the one it started
+ * with, nor to one whose index it has forgotten. */
 bool raft_core_has_members_of_log(const struct raft_core *core)
 {
     const struct raft_configuration *has = &core->raft.configuration;
@@ -220,7 +220,7 @@ uint64_t raft_core_term_at(const struct raft_core *core, uint64_t index)
     return index != 0 && index == log->snapshot.last_index ? log->snapshot.last_term : 0;
 }
 
-/* It has fetched the state, and begins where that ends: where our log goes on. */
+/* A member that has fetched the state now matches our log: resume sending entries. */
 void raft_core_see_answer(struct raft_core *core, const struct raft_wire_head *head,
                           const struct raft_append_entries_result *result)
 {
@@ -234,7 +234,7 @@ void raft_core_see_answer(struct raft_core *core, const struct raft_wire_head *h
     progress->next_index = result->last_log_index + 1;
 }
 
-/* What libraft would send is told by a mark on the next message instead (raft_core_is_behind). */
+/* No snapshot is sent; the next message carries a flag instead (raft_core_is_behind). */
 int raft_core_snapshot_get(struct raft_core *core, struct raft_io_snapshot_get *req,
                            raft_io_snapshot_get_cb cb)
 {

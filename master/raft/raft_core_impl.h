@@ -37,7 +37,7 @@ struct raft_core_out {
     char address[RAFT_NODE_ADDRESS_MAX_BYTES];
 };
 
-/* libraft is told that a message is gone when it has returned from asking for it. */
+/* A send whose callback is deferred until libraft's call has returned. */
 struct raft_core_sent {
     struct raft_core_sent *next;
     struct raft_io_send *req;
@@ -54,11 +54,11 @@ struct raft_core_get {
 struct raft_core_peer {
     uint64_t id;
     uint64_t heard_ms; /* UINT64_MAX: never */
-    uint64_t acked_ms; /* our clock when it was sent what it answered last, in this term */
+    uint64_t acked_ms; /* when we sent the last message that it answered, in this term */
     enum raft_node_fitness fitness;
 };
 
-/* What is being answered proves this much. */
+/* How much of the log the message being answered has proved to match (rule B). */
 struct raft_core_proof {
     bool is_set;
     bool from_disk;
@@ -116,7 +116,7 @@ struct raft_core {
     uint64_t durable_index; /* of the last entry on disk */
     uint64_t saved;         /* the caller's state has them for good */
     uint64_t first;         /* of the entries to be kept */
-    uint64_t lent;          /* those behind it are wanted until: */
+    uint64_t lent;          /* entries after it are kept until lent_until_ms */
     uint64_t lent_until_ms;
     struct raft_point point;
     struct raft_core_get *gets;
@@ -154,7 +154,7 @@ struct raft_core {
     struct raft_transfer transfer;
     bool steps_down;
     bool members_doubted; /* entries were taken back */
-    bool members_gone;    /* what libraft takes for the group was taken back */
+    bool members_gone;    /* libraft's configuration was truncated from the log */
 
     /* applying */
     struct raft_node_entry list[RAFT_CORE_BATCH];

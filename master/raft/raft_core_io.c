@@ -181,8 +181,8 @@ static void limit_append(struct raft_core *core, uint64_t id, struct raft_append
     }
 }
 
-/* Who is asked for a pre-vote keeps its term, and libraft does not count a yes of a lower one: two
- * members of different terms would ask each other for ever. */
+/* A member asked for a pre-vote keeps its term, and libraft ignores a yes from a lower term: two
+ * members in different terms would ask each other for ever. */
 static void limit_vote(const struct raft_core *core, struct raft_request_vote_result *result)
 {
     if (result->pre_vote == raft_tribool_true && result->vote_granted && core->asked_term > 0 &&
@@ -316,7 +316,7 @@ static void io_close(struct raft_io *io, raft_io_close_cb cb)
     cb(io);
 }
 
-/* As in leave_term: who votes alone leads as soon as it is started. */
+/* As in leave_term: a sole voter becomes leader as soon as it starts. */
 static bool votes_alone(const struct raft_core *core)
 {
     const struct raft_loaded *loaded = &core->loaded;

@@ -127,7 +127,7 @@ static void end_pending(struct raft_core *core, enum gfs_err err)
     }
 }
 
-/* What is committed will be applied and then done; of the rest nobody knows. */
+/* Committed proposals complete once applied; the outcome of the rest is unknown. */
 static void lose(struct raft_core *core)
 {
     core->lead_term = 0;
@@ -182,8 +182,8 @@ void raft_core_lead(struct raft_core *core)
 /* ---- committed entries --------------------------------------------------------------------- */
 void raft_core_deliver(struct raft_core *core)
 {
-    /* What is on a majority and not here yet waits for our disk: a log that ends before what was
-     * applied would be taken for a damaged one. */
+    /* Committed entries wait for our own disk: a log that ends before the applied index would look
+     * damaged. */
     uint64_t end = core->raft.last_applied;
     end = end < core->durable_index ? end : core->durable_index;
     if (core->given != core->applied || core->given >= end) {
@@ -273,8 +273,8 @@ static int newer_first(const void *a, const void *b)
     return x < y ? 1 : x > y ? -1 : 0;
 }
 
-/* Who answered what we sent at a time does not vote for another until an election time has passed
- * for him: a majority of such answers is a lease, shorter by what clocks may differ. */
+/* A member that answered a message votes for no other for an election timeout after it was sent. A
+ * majority of such answers is a lease, shortened to allow for clock drift. */
 uint64_t raft_core_leads_until_ms(const struct raft_core *core)
 {
     if (core->failed || core->role != RAFT_NODE_LEADER || core->raft.state != RAFT_LEADER ||
@@ -289,7 +289,7 @@ uint64_t raft_core_leads_until_ms(const struct raft_core *core)
         if (conf->servers[i].role != RAFT_VOTER) {
             continue;
         }
-        /* Of itself there may be a peer too, that never answers. */
+        /* The peer table may have an entry for this member, which never answers. */
         bool is_self = conf->servers[i].id == core->options.self_id;
         acked[voters] = is_self ? core->now_ms : 0;
         for (size_t j = 0; j < core->peer_count; j++) {

@@ -186,7 +186,7 @@ static bool must_wait(const struct raft_core *core, const struct raft_message *m
     }
 }
 
-/* After a start nobody remembers whom he heard last: no votes for as long as a lease may run. */
+/* A restarted member has forgotten its leader, so it gives no vote while a lease may still run. */
 static bool is_refused(const struct raft_core *core, const struct raft_message *message)
 {
     if (message->type == RAFT_IO_REQUEST_VOTE) {
@@ -316,8 +316,8 @@ static void process(struct raft_core *core, struct raft_core_in *in)
     if (message->type == RAFT_IO_REQUEST_VOTE_RESULT &&
         !message->request_vote_result.vote_granted &&
         message->request_vote_result.term > core->raft.current_term + 1) {
-        /* Asking for a pre-vote in the next term it would not learn from a no that others are far
-         * beyond that, and ask for ever. */
+        /* A pre-vote candidate does not learn from a no that others are in a much later term, and
+         * would ask for ever. */
         raft_core_enter_term(core, message->request_vote_result.term);
     } else if (message->type == RAFT_IO_REQUEST_VOTE) {
         take_vote_request(core, message);
@@ -380,8 +380,8 @@ void raft_core_receive(struct raft_core *core, uint64_t now_ms, const void *byte
     pump(core);
 }
 
-/* A member that votes alone makes itself leader, but in the term that there is: another may have
- * led in it, or itself with entries that its disk has lost since. */
+/* A sole voter makes itself leader in the current term. Start a new one: another member may have
+ * led in this term, or this one with entries that its disk has since lost. */
 static void leave_term(struct raft_core *core)
 {
     const struct raft_configuration *conf = &core->raft.configuration;
@@ -397,9 +397,9 @@ static void leave_term(struct raft_core *core)
     }
 }
 
-/* libraft forgets a leader that is silent when it stands itself. Who has no vote never does, and
- * would refuse its vote to all others for ever: to a candidate that counts it, since it is to have
- * one, that may be the only one. */
+/* libraft forgets a silent leader only when it becomes a candidate. A non-voter never does, so it
+ * would refuse its vote for ever, even to a candidate that already counts it as a voter and needs
+ * it. */
 static void forget_leader(struct raft_core *core)
 {
     struct raft *raft = &core->raft;
@@ -415,7 +415,7 @@ static void forget_leader(struct raft_core *core)
 }
 
 /* ---- events -------------------------------------------------------------------------------- */
-/* Effects may bring the next event: it is taken up here, not within. */
+/* Effects may cause further events: handle them in this loop, not recursively. */
 static void pump(struct raft_core *core)
 {
     core->again = true;

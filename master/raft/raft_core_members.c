@@ -59,8 +59,8 @@ static void transferred(struct raft_transfer *req)
     core->change.err = core->steps_down ? GFS_ERR_TIMEOUT : GFS_OK;
 }
 
-/* After a transfer that has come to nothing: the other may still be elected in the next term, over
- * any lease of this one. So this one's is over too. */
+/* After a failed transfer the target may still win the next term, ignoring our lease. So step
+ * down. */
 static void step_down(struct raft_core *core)
 {
     core->steps_down = false;
@@ -161,8 +161,8 @@ enum gfs_err raft_core_remove(struct raft_core *core, uint64_t now_ms, uint64_t 
         return GFS_ERR_CANNOT_MEET;
     }
     if (id == core->options.self_id) {
-        /* With its own removal in its log and nobody else's it could neither be elected nor give
-         * its vote to a shorter log. */
+        /* If only its own log had the removal, it could neither be elected nor vote for a shorter
+         * log. */
         return GFS_ERR_INVAL;
     }
     return end_begin(core, raft_remove(&core->raft, &core->change.change, id, changed));
@@ -175,8 +175,8 @@ static bool can_lead(struct raft_core *core, const struct raft_server *server)
            raft_core_peer(core, server->id)->fitness != RAFT_NODE_UNFIT;
 }
 
-/* Who can lead next, of all or of id alone: the fittest, and of these who has the most of the log.
- * libraft would try a dead one, and the group would have no leader meanwhile. 0: nobody. */
+/* Chooses the next leader, among all or only `id`: the fittest, then the one with the longest log.
+ * libraft might pick a dead member, leaving the group without a leader meanwhile. 0: none. */
 static uint64_t find_next(struct raft_core *core, uint64_t id)
 {
     const struct raft_configuration *conf = &core->raft.configuration;

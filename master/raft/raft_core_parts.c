@@ -52,7 +52,7 @@ struct raft_core_peer *raft_core_peer(struct raft_core *core, uint64_t id)
     return peer;
 }
 
-/* A request for its vote from nobody, with nothing, makes libraft begin another term. */
+/* Makes libraft enter the term, by a fake vote request with an empty log. */
 void raft_core_enter_term(struct raft_core *core, uint64_t term)
 {
     struct raft_message message = {

@@ -6,8 +6,8 @@
 
 #include "common/base/base.h"
 
-/* An answer must get its memory: when libraft cannot send one, it frees the entries of the message
- * that it answers twice. */
+/* Allocating a send must not fail: if libraft cannot send an answer, it frees the entries of the
+ * request twice. */
 static void *heap_malloc(void *data, size_t size)
 {
     if (size == sizeof(struct raft_io_send)) {

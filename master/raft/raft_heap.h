@@ -1,7 +1,6 @@
 /*
- * raft_heap: memory for libraft, zeroed. It sends and stores padding as it finds it: what was in
- * memory before is nobody's business, and one entry is to be the same bytes on every member.
- * Floor 5.
+ * raft_heap: zeroed memory for libraft, which sends and stores padding as it finds it. Old memory
+ * must not leak, and an entry must be the same bytes on every member. Floor 5.
  */
 #ifndef MASTER_RAFT_HEAP_H
 #define MASTER_RAFT_HEAP_H

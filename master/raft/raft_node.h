@@ -2,7 +2,7 @@
  * raft_node: one member of a group of masters, with its log on its disk. Door of master/raft.
  * Floor 6.
  *
- *   propose --> core (libraft behind four rules) --> io.send --> the other members
+ *   propose --> core (libraft behind six rules) ---> io.send --> the other members
  *                 |                        ^
  *                 v                        | raft_node_receive
  *               disk thread, one synced LevelDB batch for all that waits
@@ -26,7 +26,7 @@
  * have said that they are new, the first one of the list chooses a group id and sends it, with all
  * ids and addresses, to the others; each (the founder too) calls raft_node_form with the same
  * arguments. To form twice with the same arguments is OK, with others EXISTS. A group whose
- * majority has formed works; who was away forms when it is told again.
+ * majority has formed works; a member that was away forms when it is told again.
  *
  * A failed disk (IO, CORRUPT) ends the node: on_failed, and nothing is sent or voted any more.
  * Lack of space, descriptors or memory is waited out by the disk thread.
@@ -58,8 +58,8 @@ struct raft_node_io {
      * its data stay valid until raft_node_applied(last index of the list), which may be called from
      * within or later; the next list comes after that. */
     void (*apply)(void *arg, const struct raft_node_entry *list, size_t count);
-    /* Again and again while it is so: the leader has cut its log behind what this member has. It
-     * needs the leader's state, and a log that begins there (raft_node_begin_at). */
+    /* Called repeatedly while the leader has cut entries that this member lacks. The member needs
+     * the leader's state, and a log that begins there (raft_node_begin_at). */
     void (*on_behind)(void *arg, const struct raft_node_leader *leader);
     /* Once; err and one line for the log: what, where. Only raft_node_free may follow. */
     void (*on_failed)(void *arg, enum gfs_err err, const char *text);
@@ -99,47 +99,52 @@ void raft_node_propose(struct raft_node *node, const void *data, size_t size_byt
 void raft_node_applied(struct raft_node *node, uint64_t index);
 /* The caller will apply nothing more: proposals end with CANCELLED, from within. */
 void raft_node_give_up(struct raft_node *node);
-/* The caller's state has all up to index for good, whatever crashes. The log is cut some way behind
- * that, so options.applied is never to be less. */
+/* The caller's state is durable up to index. The log is cut some way before it, so options.applied
+ * must never be lower. */
 void raft_node_saved(struct raft_node *node, uint64_t index);
 
-/* Changes of the group, on the leader, one at a time. done, never from within:
- *   OK, NOT_LEADER, BUSY (another one is under way), CANCELLED (leadership was lost: ask the next
- *   leader what became of it), NO_MEMORY, and
- *   add       a member that has joined (raft_node_join) gets the log, and a vote when it has caught
- *             up. EXISTS; TIMEOUT: it does not catch up, or is silent, and stays a learner: again,
- * or remove it. remove    NOT_FOUND; CANNOT_MEET: of those who stay no majority answers; INVAL:
- * itself, which has to transfer first. transfer  `to` leads next, 0: whoever is fit. OK: this one
- * leads no longer. CANNOT_MEET: it does not answer, or is too far behind. TIMEOUT: the other did
- * not take over, so the group elects. Another change that is under way ends, with CANCELLED, at
- * once. No proposal is taken up meanwhile. Reads by raft_node_leads_until_ms must have stopped
- * before: the others do not wait for the end of the lease.
+/*
+ * Membership changes, on the leader, one at a time. done is never called from within. It gets OK,
+ * NOT_LEADER, BUSY (another change is under way), CANCELLED (leadership was lost: ask the next
+ * leader for the outcome), NO_MEMORY, or an error named below.
+ *
+ * add: a member that has joined (raft_node_join) gets the log, and a vote when it has caught up.
+ * EXISTS. TIMEOUT: it does not catch up, or is silent, and stays a learner: retry, or remove it.
+ *
+ * remove: NOT_FOUND. CANNOT_MEET: no majority of the remaining members answers. INVAL: it is the
+ * leader itself, which must transfer first.
+ *
+ * transfer: `to` leads next; 0: any fit member. OK: this one no longer leads. CANNOT_MEET: `to`
+ * does not answer, or is too far behind. TIMEOUT: it did not take over, so the group elects.
+ * Another change under way ends at once with CANCELLED. No proposal is taken up meanwhile. Stop
+ * reads that rely on raft_node_leads_until_ms first: the others do not wait for the lease to end.
  */
 void raft_node_add(struct raft_node *node, uint64_t id, const char *address, raft_node_done *done,
                    void *arg);
 void raft_node_remove(struct raft_node *node, uint64_t id, raft_node_done *done, void *arg);
 void raft_node_transfer(struct raft_node *node, uint64_t to, raft_node_done *done, void *arg);
 
-/* UNFIT is until its end. */
+/* UNFIT is permanent. */
 void raft_node_set_fitness(struct raft_node *node, enum raft_node_fitness fitness);
 
-/* Any thread: until then (loop_now_ms) no other member can have become leader, whatever clocks do
- * within 1 in 10; 0 when this one does not lead. A linearizable read asks before it answers. */
+/* Any thread: until then (loop_now_ms) no other member can have become leader, if clock rates
+ * differ by at most 10%; 0 when this one does not lead. A linearizable read asks before it
+ * answers. */
 uint64_t raft_node_leads_until_ms(const struct raft_node *node);
 
-/* A member that is too far behind: the leader tells what its state stands for (point), keeps what
- * follows for a while (lend), and gives its state away, as it is then or later. The other one, once
- * it has that state for good, ends its node and lets its log begin there.
- * point: members is the caller's, by raft_point_release. NOT_FOUND; NO_MEMORY. */
+/* For a member that is too far behind: the leader names the log position of its state (point),
+ * keeps the later entries for a while (lend), and sends its state as of then or later. Once that
+ * state is durable, the member frees its node and restarts its log there. point: the caller frees
+ * it with raft_point_release. NOT_FOUND; NO_MEMORY. */
 enum gfs_err raft_node_point(const struct raft_node *node, uint64_t index,
                              struct raft_point *ret_point) GFS_MUST_CHECK;
 void raft_node_lend(struct raft_node *node, uint64_t index, uint64_t for_ms);
 void raft_point_release(struct raft_point *point);
-/* Copies them. CORRUPT: they are no members. */
+/* Copies the members. CORRUPT: not a valid configuration. */
 enum gfs_err raft_point_set_members(struct raft_point *point, const void *members,
                                     size_t members_bytes) GFS_MUST_CHECK;
-/* Of a log that nobody has open. STALE_HANDLE: it begins later than that. group_id: of a new
- * member's log, which becomes one of the group. Errors as of raft_node_new. */
+/* Makes a closed log begin at the point. STALE_HANDLE: it already begins later. group_id: the group
+ * that a new member's log joins. Errors as for raft_node_new. */
 enum gfs_err raft_node_begin_at(const char *dir, uint64_t group_id, struct raft_point *take_point,
                                 char *ret_text, size_t text_bytes) GFS_MUST_CHECK;
 /* A new log, of a group of one: this member, whose state is at index 1. */

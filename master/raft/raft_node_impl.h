@@ -10,7 +10,7 @@
 #include "raft_node.h"
 #include "raft_store.h"
 
-/* On the heap of its own, since it may lie in the loop's mailbox when the node is freed. */
+/* Allocated separately, since it may be in the loop's mailbox when the node is freed. */
 struct raft_node_wake {
     struct loop_task task;
     struct raft_node *node; /* NULL: freed */

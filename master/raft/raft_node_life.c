@@ -43,7 +43,7 @@ static void node_pause(struct raft_node *node)
     }
 }
 
-/* Under the lock, which it gives up meanwhile. What lacks something is tried until it is there. */
+/* Called with the lock, which it drops meanwhile. Retries until a shortage is over. */
 static void node_write(struct raft_node *node, const struct raft_ops *ops)
 {
     enum gfs_err lacks = GFS_OK;

@@ -53,9 +53,9 @@ struct raft_loaded {
     size_t count;
 };
 
-/* The log of a member that has got the state of another one, which has all up to the point. Entries
- * behind it stay if they go on from there. False, and nothing has changed: the log begins later, so
- * the state is an old one. */
+/* Makes the log begin at the point, after this member got another's state. Later entries stay if
+ * they continue from the point. False, with nothing changed: the log begins later, so the state is
+ * outdated. */
 bool raft_loaded_begin_at(struct raft_loaded *loaded, struct raft_point *take_point);
 void raft_loaded_release(struct raft_loaded *loaded);
 

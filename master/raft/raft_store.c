@@ -267,7 +267,7 @@ enum gfs_err raft_store_enter(struct raft_store *store, uint64_t group, const vo
 /* ---- opening ------------------------------------------------------------------------------- */
 static enum gfs_err mint(struct raft_store *store)
 {
-    /* What has entries and does not know whose they are is no new log. */
+    /* A store with keys but no identity is damaged, not new. */
     struct kv_iter *iter = kv_iter_new(store->kv);
     if (iter == NULL) {
         return GFS_ERR_NO_MEMORY;

@@ -23,7 +23,7 @@ enum raft_node_role {
     RAFT_NODE_LEADER, /* its own no-op is committed and all before it was given to apply */
 };
 
-/* How well a member could lead now: the leader is told, and hands over to who does it best. */
+/* How ready a member is to lead. The leader is told, and hands over to the fittest. */
 enum raft_node_fitness {
     RAFT_NODE_FIT,
     RAFT_NODE_COLD,  /* its state has to be loaded first: so at the start */
@@ -45,7 +45,8 @@ struct raft_node_entry {
     size_t size_bytes;
 };
 
-/* What stands for the log up to an index: the state there, which is the caller's, and the group. */
+/* Replaces the log up to an index, with the caller's state there: term and members at that
+ * index. */
 struct raft_point {
     uint64_t index; /* 0: none */
     uint64_t term;
@@ -86,7 +87,7 @@ struct raft_node_stat {
     uint64_t commit_index;
     uint64_t applied_index;
     uint64_t dropped;  /* messages that were not for us or not well-formed */
-    bool is_changing;  /* the group: what follows may be taken back */
+    bool is_changing;  /* a membership change is under way: peers may be rolled back */
     size_t peer_count; /* all of the configuration, this one too */
     struct raft_node_peer_stat peers[RAFT_NODE_MEMBERS_MAX];
 };

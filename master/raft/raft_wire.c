@@ -242,7 +242,7 @@ enum gfs_err raft_wire_decode(const void *bytes, size_t len_bytes, struct raft_w
     ret_head->stamp_ms = msg->stamp_ms;
     ret_head->last_term = msg->index_term;
     ret_head->behind = msg->behind;
-    /* A worse one of a later release is none of ours. */
+    /* An unknown fitness from a later release counts as UNFIT. */
     ret_head->fitness =
         msg->fitness > RAFT_NODE_UNFIT ? RAFT_NODE_UNFIT : (enum raft_node_fitness)msg->fitness;
     memcpy(ret_head->from_address, msg->from_address, address_bytes);

@@ -19,8 +19,8 @@ struct raft_wire_head {
     uint64_t from;
     uint64_t to;
     uint64_t stamp_ms;
-    uint64_t last_term; /* of an append's answer: the term of the entry that it names */
-    bool behind;        /* of an append: who gets it lacks entries that its leader has cut */
+    uint64_t last_term;             /* of an append's answer: the term of the entry that it names */
+    bool behind;                    /* of an append: the receiver lacks entries that were cut */
     enum raft_node_fitness fitness; /* of an append's answer */
     char from_address[RAFT_NODE_ADDRESS_MAX_BYTES];
 };

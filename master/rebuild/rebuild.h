@@ -1,13 +1,13 @@
 /*
- * rebuild: a master's metadata out of what chunkservers were told of it (master/tell) and hold.
+ * rebuild: rebuilds a master's metadata from the facts (master/tell) and chunks on chunkservers.
  * Door of master/rebuild. Floor 6.
  *
  *   chunkservers register --> FACTS, page after page --> facts.part: of each key the newest
  *                         --> CHUNK_REPORT ------------> rebuild_chunks
  *   all have come and told --> rebuild_tree, rebuild_chunks --> meta --> the master serves
  *
- * The cluster is that of the first chunkserver that comes; those of others are refused. Nothing on
- * chunkservers changes: what no file has is kept afterwards, too, until an operator gives it up.
+ * The first chunkserver to register sets the cluster; those of other clusters are refused. Nothing
+ * on chunkservers changes: chunks in no file are kept until an operator gives them up.
  */
 #ifndef MASTER_REBUILD_H
 #define MASTER_REBUILD_H
@@ -22,8 +22,8 @@
 struct rebuild_options {
     const char *data_dir;
     const char *listen;
-    uint64_t wait_ms; /* since the last server came, until no more are waited for */
-    uint32_t goal;    /* of what nobody remembers */
+    uint64_t wait_ms; /* stop waiting this long after the last new server */
+    uint32_t goal;    /* for inodes and chunks whose goal is unknown */
     uint32_t conn_max;
     struct auth *auth; /* as in rpc_identity */
     uint32_t

@@ -1,12 +1,12 @@
 /*
- * rebuild_chunks: what each chunk is, out of what chunkservers hold, what was told of it, and which
- * files name it. Floor 5, pure.
+ * rebuild_chunks: works out each chunk's state from its replicas, its fact, and the files that
+ * refer to it. Floor 5, pure.
  *
- * The version is the highest that anybody knows: replicas below it are stale. What was committed in
- * the last moment was not told, but is on every replica of that version: the length is the longest
- * that all of them have, when that is more than was told. So bytes may appear that were written and
- * never acknowledged; none that was is dropped. Not so where more than one file names the chunk,
- * since nobody has written to it from then on, nor where it is being cut:
+ * The version is the highest known; replicas below it are stale. The last commits may be missing
+ * from the facts, but are on every replica of that version: so the length is that of the shortest
+ * replica, if that exceeds the fact's. Unacknowledged bytes may appear, but no acknowledged byte is
+ * dropped. This does not apply to a shared chunk, which has not been written since, nor to one that
+ * is being cut:
  *
  *   the file was told later, and   it was cut since the chunk was told: the replicas are cut before
  *   ends within the chunk          the next lease
@@ -57,11 +57,11 @@ struct rebuild_chunk {
 struct rebuild_chunks_stat {
     uint64_t chunks;  /* that files name */
     uint64_t lost;    /* of them, without a good replica */
-    uint64_t untold;  /* of them, of which only reports or files tell */
+    uint64_t untold;  /* of them, without a fact of their own */
     uint64_t unnamed; /* reported, and no file names them */
     uint64_t shorter; /* of which replicas have less than was told */
     uint64_t longer;  /* of which all replicas have more than was told */
-    uint64_t cut;     /* whose file was told later, and ends before them */
+    uint64_t cut;     /* that reach past the end of a newer file fact */
     uint64_t replicas;
 };
 
@@ -76,7 +76,7 @@ struct rebuild_report {
 /* A report of a replica; the same again does no harm. */
 enum gfs_err rebuild_chunks_report(struct rebuild_chunks *chunks,
                                    const struct rebuild_report *report) GFS_MUST_CHECK;
-/* What was told of a chunk: version to stamp of struct rebuild_chunk. Once each. */
+/* Adds a chunk's fact: the fields from `version` to `stamp`. Once per chunk. */
 enum gfs_err rebuild_chunks_told(struct rebuild_chunks *chunks,
                                  const struct rebuild_chunk *told) GFS_MUST_CHECK;
 /* A file names it. */

@@ -59,7 +59,7 @@ struct head {
     uint16_t tellers[REBUILD_TELLERS];
 };
 
-/* One more has told the same; false: enough have. */
+/* Records another server that sent the same value; false: the list is full. */
 static bool add_teller(struct head *head, uint16_t teller)
 {
     if (head->teller_count == REBUILD_TELLERS) {

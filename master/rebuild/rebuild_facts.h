@@ -1,4 +1,4 @@
-/* rebuild_facts: of each key the newest fact, in a database beside the one that is made of them.
+/* rebuild_facts: the newest fact for each key, in a temporary database next to the one being built.
  * Floor 6. Private to master/rebuild; blocks. */
 #ifndef MASTER_REBUILD_FACTS_H
 #define MASTER_REBUILD_FACTS_H
@@ -15,12 +15,12 @@
 
 struct rebuild_facts;
 
-/* Empty, whatever is there. */
+/* Starts empty; removes any leftover database. */
 enum gfs_err rebuild_facts_new(const char *data_dir,
                                struct rebuild_facts **ret_facts) GFS_MUST_CHECK;
 /* Removes it from the disk. NULL is fine. */
 void rebuild_facts_free(struct rebuild_facts *facts);
-/* What a server tells; `teller` is the caller's number of it. */
+/* Adds a server's facts; `teller` is the caller's number for the server. */
 enum gfs_err rebuild_facts_add(struct rebuild_facts *facts, uint16_t teller, Gfs__Fact *const *list,
                                size_t count) GFS_MUST_CHECK;
 /* Likewise, but only those that open under the seal or, if that is NULL, have none. */
@@ -35,7 +35,7 @@ struct rebuild_fact {
     const uint8_t *value;
     size_t value_bytes;
     uint64_t stamp;
-    uint16_t tellers[REBUILD_TELLERS]; /* who told this value, the first of them */
+    uint16_t tellers[REBUILD_TELLERS]; /* the first servers that sent this value */
     uint8_t teller_count;
     uint64_t number; /* in the order of keys, the same each time */
 };

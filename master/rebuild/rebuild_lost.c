@@ -45,7 +45,7 @@ static bool is_taken(struct rebuild_writer *writer, uint64_t parent, const char 
     return true;
 }
 
-/* One that is there is used again; a file of that name is none. */
+/* Reuses an existing lost+found directory; if a file has that name, takes another name. */
 static enum gfs_err find_lost_found(struct rebuild_writer *writer)
 {
     const struct rebuild_inode *known =

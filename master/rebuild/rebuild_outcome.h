@@ -27,7 +27,7 @@ struct rebuild_outcome {
     uint64_t policies_dropped; /* of directories that nobody knows */
     bool others_dropped;       /* they did not fit the rest */
     struct rebuild_list nameless, made, lost, longer, doubtful;
-    uint64_t servers_behind; /* that told, and had missed that others forgot what is gone */
+    uint64_t servers_behind; /* servers that missed deletions which others have forgotten */
     char lost_found[16];     /* the directory's name in the root */
 };
 

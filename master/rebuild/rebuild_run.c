@@ -334,7 +334,7 @@ static void on_signal(int signo, void *arg)
     loop_stop(rebuild->loop);
 }
 
-/* Who came and went may come back, and is waited for until somebody says that it will not. */
+/* A server that disconnected may return: wait for it until the operator says to go on. */
 static bool is_given_up(const struct rebuild *rebuild, const struct server *server, uint64_t now_ms)
 {
     return rebuild->go && server->conn == NULL &&

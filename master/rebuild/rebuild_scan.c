@@ -95,8 +95,8 @@ bool rebuild_inode_is_sane(const struct rebuild_fact *fact, const Gfs__InodeReco
             size <= GFS_CHUNK_SIZE_MAX_BYTES && (size & (size - 1)) == 0);
 }
 
-/* Only servers that were away tell of it, while others were told what is gone and have forgotten
- * it: it may be gone. */
+/* A fact may be obsolete if it comes only from servers that were away while the others learned of
+ * deletions and then forgot them. */
 static bool is_doubtful(const struct rebuild_writer *writer, const struct rebuild_fact *fact)
 {
     for (uint8_t i = 0; i < fact->teller_count; i++) {

@@ -164,7 +164,7 @@ static void break_circles(struct rebuild_tree *tree)
     }
 }
 
-/* Of the topmost of each tree: what is below stays where it is. */
+/* Takes only the name of each doubtful tree's top; what is below stays in place. */
 static void take_doubtful_names(struct rebuild_tree *tree)
 {
     for (struct node *node = tree->nodes; node != NULL; node = node->hh.next) {

@@ -1,11 +1,10 @@
 /*
  * rebuild_tree: directories and names out of facts that need not fit together. Floor 5, pure.
  *
- * Facts were told in the background, each with the stamp of its reading, to different servers: at
- * the moment of the loss some changes were told in part, and what some servers knew is lost with
- * them. So an inode may have two names, none, or one in a directory that nobody knows, and
- * directories may lie in each other. What is newer counts; what has no place is put where a person
- * finds it.
+ * Facts were sent in the background to different servers, each stamped with the time it was read.
+ * At the loss some changes were only partly sent, and some servers may be lost too. So an inode may
+ * have two names, none, or one in an unknown directory, and directories may form a cycle. The newer
+ * fact wins; an inode without a place goes where a person will find it.
  *
  *   two names               the newer one stays
  *   a name of what was      the newer one counts: the name, or that the inode was removed or not
@@ -35,8 +34,8 @@ struct rebuild_inode {
     bool is_dir;
     bool hidden;   /* anonymous or removed; after rebuild_tree_resolve: still so */
     bool held;     /* in the trash: rebuild_tree_hold */
-    bool doubtful; /* the caller's: it may have been removed, and nobody knows */
-    bool made;     /* nobody knows it, but it has entries */
+    bool doubtful; /* set by the caller: it may have been removed */
+    bool made;     /* an unknown directory, created because it has entries */
     /* the caller's, of files */
     uint64_t length_bytes;
     uint32_t chunk_size_bytes;
@@ -66,8 +65,7 @@ struct rebuild_inode *rebuild_tree_find(const struct rebuild_tree *tree, uint64_
 /* After all inodes; `number` is the caller's, each once. */
 enum gfs_err rebuild_tree_name(struct rebuild_tree *tree, uint64_t parent, uint64_t child,
                                uint64_t stamp, uint64_t number) GFS_MUST_CHECK;
-/* After all names: it is in the trash, says the record of that number. Newer names count, as above.
- */
+/* Call after all names: record `number` says that the inode is in the trash. A newer name wins. */
 enum gfs_err rebuild_tree_hold(struct rebuild_tree *tree, uint64_t id, uint64_t stamp,
                                uint64_t number) GFS_MUST_CHECK;
 /* After all of them. The root is there then. */
@@ -75,7 +73,7 @@ enum gfs_err rebuild_tree_resolve(struct rebuild_tree *tree) GFS_MUST_CHECK;
 /* This name, or record of the trash, counts; after rebuild_tree_resolve. */
 bool rebuild_tree_keeps(const struct rebuild_tree *tree, uint64_t child, uint64_t number);
 bool rebuild_tree_is_nameless(const struct rebuild_inode *inode);
-/* Walks all; NULL begins, and is the end. In no order. */
+/* Iterates in no order: pass NULL to start; returns NULL at the end. */
 struct rebuild_inode *rebuild_tree_next(const struct rebuild_tree *tree,
                                         const struct rebuild_inode *inode);
 void rebuild_tree_stat(const struct rebuild_tree *tree, struct rebuild_tree_stat *ret_stat);

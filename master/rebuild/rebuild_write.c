@@ -13,7 +13,8 @@
 
 /* ---- second: what becomes of it ------------------------------------------------------------ */
 
-/* As it was told, but that it is neither unpublished nor removed when a newer name says so. */
+/* Writes the inode from its fact, clearing `anonymous` and `trash` if a newer name overrides
+ * them. */
 static enum gfs_err write_inode(struct rebuild_writer *writer, const struct rebuild_fact *fact)
 {
     const struct rebuild_inode *inode =
@@ -43,7 +44,7 @@ static enum gfs_err write_segment(struct rebuild_writer *writer, const struct re
                 : GFS_OK;
 }
 
-/* What is in the trash no more is no past either: who wants it back finds it under a name. */
+/* Drops a trash record whose inode is no longer in the trash: it can be found by name. */
 static enum gfs_err write_past(struct rebuild_writer *writer, const struct rebuild_fact *fact)
 {
     Gfs__PastRecord *record = gfs__past_record__unpack(NULL, fact->value_bytes, fact->value);
@@ -73,7 +74,7 @@ static bool is_other(uint8_t kind)
     }
 }
 
-/* Of a directory that is there: one that was made keeps what it said, too. */
+/* Keeps the policy of any directory that exists, also one that the rebuild created. */
 static bool policy_fits(const struct rebuild_writer *writer, const struct rebuild_fact *fact)
 {
     const struct rebuild_inode *dir =
@@ -238,7 +239,8 @@ static enum gfs_err write_all(struct rebuild_writer *writer)
     return err == GFS_OK ? rebuild_flush(writer) : err;
 }
 
-/* What this program only copies may refer to what was lost: better none of it than no namespace. */
+/* Records that are only copied may refer to lost ones: better to drop them all than to fail the
+ * load. */
 static enum gfs_err check(struct rebuild_writer *writer, struct fresh_meta *fresh)
 {
     enum gfs_err err = fresh_meta_check(fresh);

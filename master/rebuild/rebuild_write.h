@@ -7,7 +7,7 @@
 
 struct fresh_meta;
 
-/* Fills fresh->kv, so that it loads. ret_epoch: the highest that any fact or version is of. */
+/* Fills fresh->kv, so that it loads. ret_epoch: the highest epoch in any fact or version. */
 enum gfs_err rebuild_write(const struct rebuild_input *input, struct fresh_meta *fresh,
                            struct rebuild_outcome *ret_outcome, uint32_t *ret_epoch) GFS_MUST_CHECK;
 

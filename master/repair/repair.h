@@ -9,7 +9,8 @@
  *                         | a source and a target are free
  *                         v
  *                      COPYING   SLICE after SLICE, each paid for from the buckets of source,
- * target |      and cluster, and only while nothing graver waits | all blocks are there
+ *                         |      target and cluster, and only while nothing graver waits
+ *                         | all blocks are there
  *                         v
  *                      JOINING   a lease round in which the target takes part as a replica to be
  *                         |      made good: what was written meanwhile is fetched, CRCs are proved
@@ -70,17 +71,17 @@ struct repair_limits {
     uint32_t copies_server;   /* at once that read of a server, and that write to it */
     uint32_t copies_max;      /* at once */
     uint32_t balance_percent; /* servers may be fuller than others by so much of their capacity */
-    uint64_t last_from_ms;    /* before it the servers have not told all that they have... */
-    uint64_t others_from_ms;  /* ...and may be waited for, where a chunk has more than one copy */
+    uint64_t last_from_ms;    /* no repair before this: servers are still reporting */
+    uint64_t others_from_ms;  /* the same for chunks with more than one copy */
 };
 
-/* What servers of a label there are for new replicas. */
+/* The servers with a label that can take new replicas. */
 struct repair_label {
     uint64_t label;
     uint32_t servers;
     uint32_t racks; /* that they are in */
 };
-#define REPAIR_LABELS_MAX 64u /* more of them are as if nobody asked for them */
+#define REPAIR_LABELS_MAX 64u /* further labels are ignored */
 
 /* What the core looks at; the shell's. */
 struct repair_view {
@@ -128,9 +129,9 @@ uint32_t repair_racks_possible(const struct repair_view *view, const struct chun
                                uint32_t wanted);
 /* ---- the queue ------------------------------------------------------------------------------- */
 
-/* The walk comes by the chunk. True: it has leftovers. */
+/* Called by the walk for each chunk. True: it has leftovers. */
 bool repair_look(struct repair *repair, const struct repair_view *view, const struct chunk *chunk);
-/* The walk has seen all chunks: how full each server is by its replicas is known anew. */
+/* The walk has seen all chunks: updates each server's fill from its replicas. */
 void repair_round_over(struct repair *repair, const struct repair_view *view);
 /* A client waits for the chunk. */
 void repair_hurry(struct repair *repair, uint64_t handle);

@@ -33,7 +33,7 @@ struct repair_queue {
 
 void repair_queue_init(struct repair_queue *queue);
 void repair_queue_release(struct repair_queue *queue);
-/* The chunk's class is that now: WHOLE and those above take it out. */
+/* Sets the chunk's class; WHOLE and above remove it from the queue. */
 void repair_queue_set(struct repair_queue *queue, uint64_t handle, enum repair_class cls);
 bool repair_queue_has(const struct repair_queue *queue, uint64_t handle);
 void repair_queue_front(struct repair_queue *queue, uint64_t handle);
@@ -52,9 +52,9 @@ struct repair_bucket {
     int64_t bytes;
     uint64_t at_ms;
 };
-/* When something may be taken: now_ms, or later. */
 /* How far it is in debt, in ms of its rate; 0: a slice can begin. */
 uint64_t repair_bucket_debt_ms(const struct repair_bucket *bucket, uint64_t rate, uint64_t now_ms);
+/* When something may be taken: now_ms, or later. */
 uint64_t repair_bucket_due(struct repair_bucket *bucket, uint64_t rate, uint64_t now_ms);
 void repair_bucket_take(struct repair_bucket *bucket, int64_t bytes);
 
@@ -83,7 +83,7 @@ struct repair_slot {
 };
 
 enum repair_plan { REPAIR_PLAN_OK, REPAIR_PLAN_BUSY, REPAIR_PLAN_NONE };
-/* A source and a target for one more replica. BUSY: those that would do have enough to do. */
+/* A source and a target for one more replica. BUSY: all suitable servers are at their limit. */
 enum repair_plan repair_plan(const struct repair_slot *slots, const struct repair_view *view,
                              const struct chunk *chunk, uint16_t *ret_source, uint16_t *ret_target);
 /* How full it is by the replicas that are there and on their way, in parts of 2^20. */
@@ -100,8 +100,7 @@ struct repair_move {
 };
 enum repair_plan repair_plan_move(const struct repair_slot *slots, const struct repair_view *view,
                                   const struct chunk *chunk, struct repair_move *ret_move);
-/* Of a chunk with more good replicas than wanted: the one to go; the others are to take part in the
- * round. */
+/* Chooses the replica to drop from a chunk that has too many; the others take part in the round. */
 uint16_t repair_victim(const struct repair_slot *slots, const struct repair_view *view,
                        const struct chunk *chunk);
 /* NULL: it may be anywhere. */
@@ -129,7 +128,7 @@ struct repair {
     /* Where some servers are light, the walk looks for chunks that could move to these two. */
     bool uneven;
     uint16_t lightest;
-    uint16_t light; /* each in turn, for a round: racks or labels may bar the lightest */
+    uint16_t light; /* rotates each round: racks or labels may bar the lightest */
     struct repair_totals totals;
     /* of the walk: the last round, the one under way */
     struct repair_count {

@@ -43,7 +43,7 @@ static bool takes_chunks(const struct registry_server *server)
     return registry_takes_chunks(server) && !server->slow;
 }
 
-/* Has a server before the i-th one its rack? And the label? 0: any. */
+/* Is an earlier usable server with this label (0: any) in the same rack as server i? */
 static bool is_rack_seen(const struct registry *registry, size_t i, uint64_t label)
 {
     for (size_t before = 0; before < i; before++) {
@@ -120,7 +120,7 @@ static bool is_awaited(const struct repair_view *view, const struct registry_ser
     if (server->duty == REGISTRY_MAINTENANCE && view->now_ms < server->maintenance_until_ms) {
         return true;
     }
-    /* Up: its disk hangs, and has for some time. */
+    /* A server that is up here has a hanging disk, and is not waited for. */
     return !server->up && view->now_ms < server->down_since_ms + view->limits.grace_ms;
 }
 
@@ -230,7 +230,7 @@ static enum repair_class class_of(const struct repair_view *view, const struct c
     return REPAIR_WHOLE;
 }
 
-/* A chunk that has what it should have and is hot: with more is it as it should be. */
+/* A hot chunk that is otherwise whole wants extra replicas; those are not surplus. */
 static enum repair_class class_of_hot(const struct repair_view *view, const struct chunk *chunk,
                                       struct repair_verdict *verdict, enum repair_class cls)
 {

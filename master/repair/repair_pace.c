@@ -2,9 +2,9 @@
 
 #include "repair_impl.h"
 
-/* What may be saved: of a server that is busy with copies half a second's worth, since a slice
- * waits for source and target alike, and each would lose what it could not use meanwhile; of one
- * that was idle a fifth, so that a start is no burst. */
+/* How much a bucket may save up. A busy server: half a second's worth, since a slice waits for both
+ * source and target, and each would lose its unused rate meanwhile. An idle one: a fifth of a
+ * second's, to avoid a burst at the start. */
 #define SAVED_PART      2
 #define SAVED_IDLE_PART 5
 #define IDLE_AFTER_MS   1000u
@@ -19,7 +19,7 @@ uint64_t repair_bucket_due(struct repair_bucket *bucket, uint64_t rate, uint64_t
         uint64_t passed_ms = now_ms - bucket->at_ms;
         uint64_t part = passed_ms < IDLE_AFTER_MS ? SAVED_PART : SAVED_IDLE_PART;
         int64_t most = (int64_t)(rate / part) + 1;
-        /* A second at most counts: it fills the bucket from any debt that a slice can make. */
+        /* At most a minute counts: that fills the bucket from any debt that a slice can make. */
         int64_t more = (int64_t)(rate * (passed_ms < 60000 ? passed_ms : 60000) / 1000);
         if (more > 0) {
             bucket->bytes = bucket->bytes + more < most ? bucket->bytes + more : most;

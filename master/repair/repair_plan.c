@@ -1,4 +1,4 @@
-/* From where to where. */
+/* Chooses sources and targets of copies, and replicas to drop. */
 #include <assert.h>
 
 #include "repair_impl.h"
@@ -82,7 +82,7 @@ static bool gives_enough(const struct repair_slot *slot, const struct repair_vie
     return slot->reads >= view->limits.copies_server;
 }
 
-/* What is copied and not good yet is limited too: where rounds take long, copies wait for them. */
+/* Finished copies that wait to join count too, so slow rounds hold back new copies. */
 static bool takes_enough(const struct repair_slot *slot, const struct repair_view *view)
 {
     return slot->writes >= view->limits.copies_server || slot->joins >= view->limits.copies_server;
@@ -114,8 +114,8 @@ static bool rank_target(const struct repair_slot *slot, const struct repair_view
     return true;
 }
 
-/* It has as many replicas as wanted, and is to be moved to servers with its label: a copy elsewhere
- * would be the one too many. */
+/* The chunk has enough replicas and only needs servers with its label: a copy elsewhere would be
+ * surplus. */
 static bool only_label_helps(const struct repair_view *view, const struct chunk *chunk)
 {
     struct repair_verdict verdict;
@@ -123,8 +123,7 @@ static bool only_label_helps(const struct repair_view *view, const struct chunk 
     return verdict.cls == REPAIR_SPREAD && repair_is_off_label(view, chunk, verdict.wanted);
 }
 
-/* The best one, and whether it has a place free; where only the number of copies decides, one that
- * has is better. */
+/* The best target, and whether it has a free place; among otherwise equal ones a free one wins. */
 static enum repair_plan choose_target(const struct repair_slot *slots,
                                       const struct repair_view *view, const struct chunk *chunk,
                                       uint16_t *ret_target)
@@ -287,7 +286,7 @@ enum repair_plan repair_plan_move(const struct repair_slot *slots, const struct 
 
 /* ---- one too many -------------------------------------------------------------------------- */
 
-/* Is `one` rather to go than `other`? */
+/* Should the replica on `one` be dropped before that on `other`? */
 static bool goes_first(const struct repair_slot *slots, const struct repair_view *view,
                        const struct chunk *chunk, const struct registry_server *one,
                        const struct registry_server *other)

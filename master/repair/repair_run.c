@@ -479,7 +479,7 @@ bool repair_next(struct repair *repair, const struct repair_view *view,
 
 /* ---- events -------------------------------------------------------------------------------- */
 
-/* Not the chunk's or the source's state: then somebody else would fail as well. */
+/* Errors blamed on the target. Those about the chunk or the source would hit any target. */
 static bool is_targets_fault(enum gfs_err err)
 {
     return err == GFS_ERR_CONN || err == GFS_ERR_TIMEOUT || err == GFS_ERR_NO_SPACE ||

@@ -21,7 +21,7 @@ static void add_pace(struct drain *drain, const struct drain_count *count, uint6
     uint64_t before = work_of(&drain->left), now = work_of(count);
     uint64_t moved = before > now ? before - now : 0;
     if (drain->moved == 0) {
-        /* The first has gone: from now on. */
+        /* The first chunk has moved: measure the pace from now. */
         drain->moved_ms = 0;
         drain->moved = moved;
     } else {

@@ -29,8 +29,7 @@ struct drain {
 };
 
 void drain_begin(struct drain *drain);
-/* all_known: the count misses nothing that the server may still report. True: the last of it has
- * just gone. */
+/* all_known: the server has no chunks left to report. True: the drain has just finished. */
 bool drain_counted(struct drain *drain, const struct drain_count *count, bool all_known,
                    uint64_t now_ms);
 /* DRAIN_ETA_UNKNOWN: nothing has moved yet, or lately. */

@@ -8,16 +8,16 @@
  *      |                                 +--- (forgotten, and come back)                |
  *      +---------------------------------- drain ---------------------------------------+
  *
- * A duty stands beside up and down: a server that is drained may restart, one in maintenance
- * is expected to. Each step that is asked for again is done already: GFS_OK, and nothing changes.
- * What can fail: a step that makes no sense from here (INVAL); *ret_why says what to do.
+ * Duty is independent of up and down: a draining server may restart, and one in maintenance is
+ * expected to. Repeating a step returns GFS_OK and changes nothing. What can fail: a step that
+ * makes no sense from here (INVAL); *ret_why says what to do.
  */
 #ifndef MASTER_DUTY_H
 #define MASTER_DUTY_H
 
 #include "registry.h"
 
-/* From maintenance too: that is over then. */
+/* Also ends maintenance. */
 void duty_drain(struct registry_server *server);
 /* INVAL: it is in maintenance. */
 enum gfs_err duty_undrain(struct registry_server *server, const char **ret_why) GFS_MUST_CHECK;

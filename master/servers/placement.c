@@ -40,13 +40,13 @@ static uint64_t free_mib(const struct registry_server *server)
     return mib < UINT32_MAX ? mib : UINT32_MAX;
 }
 
-/* Evens out so that what each gets grows with the root of its free space. */
+/* Weighted so that a server's share grows with the square root of its free space. */
 static uint64_t busy_of(const struct registry_server *server)
 {
     return ((uint64_t)server->recent * server->recent << 12) / free_mib(server);
 }
 
-/* Which servers are drawn from besides those that nothing speaks against. */
+/* Which less suitable servers may be chosen too. */
 struct placement_from {
     bool slow;
     bool doubtful;

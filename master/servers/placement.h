@@ -3,14 +3,15 @@
  *
  * Replicas are spread over racks first: each next one goes to a rack that holds the fewest of this
  * chunk so far. Within those it goes to a server on which the least was placed lately, since a new
- * chunk is about to be written: two writers that share a server have half of its link each. What
- * was placed counts less on a server with more free space, by the root of it, so that an empty new
- * one gets more and is not drowned in writes. Among equals the chance grows with the free space.
- * A server that a client has just seen fail gets nothing until it has shown that it lives, unless
- * there is no other: one replica fewer is better than a writer that waits for a hanging server. One
- * that has been slow for long gets something only where there would be too few without it, one that
- * is drained or in maintenance nothing at all. Where a label is asked for, servers that do not have
- * it get only what those that have it cannot take, and nothing if it is LABEL_ENCRYPTED.
+ * chunk is about to be written: two writers that share a server have half of its link each. Recent
+ * placements count less on a server with more free space, by its square root, so that a new empty
+ * server gets more but is not flooded with writes. Among equals the chance grows with the free
+ * space. A server that a client has just seen fail gets nothing until it has shown that it lives,
+ * unless there is no other: one replica fewer is better than a writer that waits for a hanging
+ * server. One that has been slow for long gets something only where there would be too few without
+ * it, one that is drained or in maintenance nothing at all. Where a label is asked for, servers
+ * that do not have it get only what those that have it cannot take, and nothing if it is
+ * LABEL_ENCRYPTED.
  */
 #ifndef MASTER_PLACEMENT_H
 #define MASTER_PLACEMENT_H

@@ -1,9 +1,9 @@
 /*
  * pressure: how much of the trash must go so that there is space. Floor 5, pure.
  *
- * What is given back shows in the servers' reports only when chunks have been collected and stores
- * compacted: until then it counts as if it were free, so that a shortage of a gigabyte does not
- * empty a trash of a terabyte.
+ * Freed space shows in the servers' reports only after chunks are collected and stores compacted.
+ * Until then it is counted as free, so that a shortage of a gigabyte does not empty a terabyte of
+ * trash.
  */
 #ifndef MASTER_PRESSURE_H
 #define MASTER_PRESSURE_H

@@ -84,9 +84,9 @@ static bool is_silent(const struct registry *registry, const struct registry_ser
     return now_ms > server->heard_ms && now_ms - server->heard_ms > registry->dead_after_ms;
 }
 
-/* One that the master has not met since it started may have any number; what was placed on it
- * lately is not in its last heartbeat yet. Who was only heard has none: a leader that places a
- * chunk has the server's record in the journal before it. */
+/* A server not met since the master started may have any number of chunks, and recent placements
+ * are not in its last heartbeat yet. One that was only heard has none: a leader journals a server's
+ * record before placing a chunk on it. */
 static bool may_have_chunks(const struct registry_server *server)
 {
     bool drained = server->duty == REGISTRY_DRAINING && server->drain.drained;
@@ -118,14 +118,14 @@ static void set_labels(struct registry_server *server, const char *text)
     snprintf(server->label_text, sizeof(server->label_text), "%s", text);
 }
 
-/* It is only shown: a later release may have other media, but none whose name is not a word. */
+/* For display only: accept names from later releases, but only letters and digits. */
 static void set_data_log(struct registry_server *server, const char *name)
 {
     snprintf(server->data_log, sizeof(server->data_log), "%.*s",
              (int)strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789"), name);
 }
 
-/* Nobody can choose his name so that it has another's number: the authority gives names. */
+/* A host cannot pick a name that collides with another's number: the authority issues the names. */
 static void set_host(struct registry_server *server, const char *host)
 {
     snprintf(server->host, sizeof(server->host), "%s", host != NULL ? host : "");

@@ -21,7 +21,7 @@
 #include "gfs_limits.h"
 
 #define REGISTRY_SERVERS_MAX       2048u
-#define REGISTRY_FORGOTTEN_MAX     256u /* records of them; older ones stay, newer ones are deleted */
+#define REGISTRY_FORGOTTEN_MAX     256u /* records kept; those of later ones are deleted */
 #define REGISTRY_DOUBTS            2u
 #define REGISTRY_ADDR_MAX_BYTES    64u
 #define REGISTRY_HOST_MAX_BYTES    65u
@@ -66,7 +66,7 @@ struct registry_server {
     uint16_t rack_id; /* equal for equal rack names */
     bool up;
     bool forgotten;  /* only its slot is left: nobody is told of it, nobody waits for it */
-    bool only_heard; /* by this master while it followed: no leader took it */
+    bool only_heard; /* seen only while following; no leader has accepted it */
     bool unsaved;    /* its record is to be written */
     bool behind;     /* ServerRecord.behind */
     bool reported;   /* a full report has ended since it registered */
@@ -98,7 +98,7 @@ struct registry_server {
     uint64_t heard_ms;
     char rival[REGISTRY_ADDR_MAX_BYTES]; /* where another server with this id was refused */
     uint64_t rival_ms;                   /* last */
-    bool displaced;             /* an empty server, of no known id, was refused at its address */
+    bool displaced;                      /* an empty, unknown server was refused at its address */
     uint64_t impossible_handle; /* one that it reported and cannot have (report.h); 0: none */
     uint32_t impossible_version;
     uint32_t doubts; /* heartbeats it still owes since a client saw it fail */
@@ -139,9 +139,9 @@ void registry_release(struct registry *registry);
 enum gfs_err registry_register(struct registry *registry, const struct registry_claim *claim,
                                uint64_t now_ms, struct registry_server **ret_server,
                                void **ret_old) GFS_MUST_CHECK;
-/* Who has chunks, as far as is known, and the address of this claim, which is that of an empty
- * server that nobody knows: it was started where a disk should be mounted, or the disk was
- * replaced. NULL: nobody. A server that has chunks, or is known, may have got another's address. */
+/* If the claim is from an empty, unknown server: the server at that address that may have chunks;
+ * else NULL. This catches a disk that is not mounted or was replaced. A known server, or one with
+ * chunks, may take over another's address. */
 struct registry_server *registry_holder(const struct registry *registry,
                                         const struct registry_claim *claim);
 /* What is kept of a server over restarts of the master. */
@@ -158,20 +158,21 @@ struct registry_record {
     bool forgotten;
     bool behind;
 };
-/* At start: it was known, and is down until it registers. It may be here already, with its slot and
- * what it told this master while that followed. TOO_LARGE as above. */
+/* At start: restores a known server, which is down until it registers. It may exist already, with
+ * its slot and what it reported while this master followed. TOO_LARGE as above. */
 enum gfs_err registry_restore(struct registry *registry, const struct registry_record *record,
                               uint64_t now_ms) GFS_MUST_CHECK;
-/* Of a master that followed and leads now, before the records are restored: what it heard of
- * servers may lack what was placed on them since. */
+/* Call when a follower becomes leader, before the records are restored: what it heard from servers
+ * may miss chunks placed since. */
 void registry_lead(struct registry *registry);
-/* Its record is out of date. One that no leader took gets none: the next would take it by that. */
+/* Whether its record must be written. Never for a server that no leader accepted: the record would
+ * make the next leader accept it. */
 bool registry_is_to_save(const struct registry_server *server);
-/* It is down and will not come back. If it does all the same it is one that nobody has seen yet. */
+/* Forgets a server that is down for good. If it does return, it is treated as new. */
 void registry_forget(struct registry *registry, struct registry_server *server);
 /* Without those that are forgotten. */
 size_t registry_known_count(const struct registry *registry);
-/* Of those that are up, together. */
+/* Totals over the servers that are up. */
 void registry_space(const struct registry *registry, uint64_t *ret_capacity_bytes,
                     uint64_t *ret_used_bytes);
 /* UNKNOWN_SERVER when this link is not the server's own. */
@@ -181,8 +182,8 @@ enum gfs_err registry_heartbeat(struct registry *registry, const uint8_t *uuid, 
 /* `by` says how long the server at that address takes to answer. */
 void registry_view(struct registry *registry, const struct registry_server *by, const char *addr,
                    uint32_t answer_ms, uint64_t now_ms);
-/* What all who asked it lately find: the best that any of them saw, since one that is far away, or
- * slow itself, sees everybody so. 0: fewer than two asked it. */
+/* The best recent answer time that other servers measured for it; the best, because a distant or
+ * slow observer sees everyone as slow. 0: fewer than two observers. */
 uint32_t registry_answer_ms(const struct registry_server *server, uint64_t now_ms);
 /* The link is gone. Returns the server that is now down, NULL when the link was nobody's. */
 struct registry_server *registry_disconnect(struct registry *registry, const void *link,
@@ -190,7 +191,7 @@ struct registry_server *registry_disconnect(struct registry *registry, const voi
 /* Next up server at or after *cursor that has been silent too long; NULL when none is left. */
 struct registry_server *registry_next_silent(struct registry *registry, uint64_t now_ms,
                                              size_t *cursor);
-/* Once a second: what was placed lately counts half. */
+/* Call once a second: reduces each server's `recent` by an eighth. */
 void registry_decay(struct registry *registry);
 
 /* A client saw it fail: nothing new is placed on it until it has sent REGISTRY_DOUBTS heartbeats.

@@ -1,5 +1,5 @@
 /*
- * report: what a chunkserver's word about a chunk means. Floor 5, pure.
+ * report: judges a replica that a chunkserver reports. Floor 5, pure.
  */
 #ifndef MASTER_REPORT_H
 #define MASTER_REPORT_H
@@ -14,8 +14,8 @@ struct report_chunk { /* as the master has it */
     bool leased;      /* it may be written now */
     uint32_t version;
     uint32_t length_bytes; /* committed */
-    /* Versions of older epochs were given out by a master that knew more than this one: of those
-     * the highest counts. 0: there was none. */
+    /* Older epochs belong to a lost master that knew more than this one: among their versions the
+     * highest wins. 0: no master was lost. */
     uint32_t lost_epoch;
 };
 
@@ -34,10 +34,10 @@ enum report_verdict {
     REPORT_BELIEVE,  /* the master before this one knew a later version: raise ours */
     REPORT_RELEASED, /* to be deleted with the other replicas */
     REPORT_UNKNOWN,  /* into quarantine */
-    /* No master of this cluster, with the history that this one has, can have given it out: it is
-     * left as it is, and so is what is known of the chunk. */
+    /* No master in this cluster's known history can have given it out: leave both the replica and
+     * the chunk as they are. */
     REPORT_IMPOSSIBLE,
-    REPORT_EARLY, /* from before what was just committed: it says nothing */
+    REPORT_EARLY, /* older than the last commit: ignore it */
 };
 
 /*

@@ -1,6 +1,6 @@
 /*
- * servers: what the master knows of chunkservers, where it places replicas, what it makes of
- * reports, which chunks it has deleted. Door of master/servers. Floor 5, pure.
+ * servers: the master's view of chunkservers: registry, replica placement, chunk reports and
+ * garbage collection. Door of master/servers. Floor 5, pure.
  */
 #ifndef MASTER_SERVERS_H
 #define MASTER_SERVERS_H

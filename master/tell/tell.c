@@ -86,7 +86,7 @@ static uint64_t hash_bytes(const uint8_t *data, size_t len_bytes)
     return mix(hash);
 }
 
-/* What waits is part of what the pass will tell. */
+/* Drops the waiting keys: the next pass sends them anyway. */
 static void doubt(struct server *server)
 {
     server->pass = 0;
@@ -94,7 +94,7 @@ static void doubt(struct server *server)
     clear(&server->waits);
 }
 
-/* Keys have other servers from now on: what was told to their old ones will not be told again. */
+/* Keys now map to other servers, and their old servers get no more updates. */
 static void doubt_all(struct tell *tell)
 {
     for (size_t i = 0; i < tell->ring.slot_count; i++) {

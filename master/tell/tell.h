@@ -1,16 +1,16 @@
 /*
- * tell: which records of the database are to be told to which chunkservers, so that the namespace
- * lives on outside of the master's directory. Floor 5, pure.
+ * tell: decides which database records are sent ("told") to which chunkservers, so that the
+ * namespace survives the loss of the master's directory. Floor 5, pure.
  *
  *   a key is durable --tell_note--> waits for its TELL_COPIES servers --tell_take--> under way
  *                                          ^                                           |
  *                                          +--------------- failed --------------------+--> told
  *
- * The servers of a key are chosen by hashes of both (the highest win), so that each server has its
- * share of everything and a server more or less moves few keys. A set of waiting keys is bounded:
- * when it overflows, or when servers come or go for good, or the master starts, what is known of a
- * server no longer counts, and a pass over the whole database tells it everything anew. What was
- * told before a pass began is of no use once it has ended.
+ * A key's servers are chosen by rendezvous hashing, so each server gets an even share and adding or
+ * removing one moves few keys. The set of waiting keys is bounded. When it overflows, when servers
+ * join or leave for good, or when the master starts, a server's facts are no longer trusted, and a
+ * pass over the whole database sends them again. Once a pass has ended, facts from before it are
+ * obsolete.
  */
 #ifndef MASTER_TELL_H
 #define MASTER_TELL_H
@@ -30,7 +30,7 @@
 
 struct tell;
 
-/* Those that keep facts, for tell_servers_of: a copy serves another thread. */
+/* The servers that keep facts, for tell_servers_of; another thread can use a copy. */
 struct tell_ring {
     size_t slot_count;                 /* above the highest in use */
     uint64_t hashes[TELL_SERVERS_MAX]; /* by slot; 0: none */
@@ -45,42 +45,42 @@ enum gfs_err tell_new(struct tell **ret_tell) GFS_MUST_CHECK;
 void tell_free(struct tell *tell);
 
 /* ---- servers ------------------------------------------------------------------------------- */
-/* A server that is to keep facts, up or not; known already: nothing happens. */
+/* Adds a server that is to keep facts, up or not; does nothing if it is known. */
 void tell_add_server(struct tell *tell, uint16_t slot, const uint8_t uuid[GFS_UUID_BYTES]);
 void tell_remove_server(struct tell *tell, uint16_t slot);
 bool tell_knows_server(const struct tell *tell, uint16_t slot);
 const struct tell_ring *tell_ring(const struct tell *tell);
-/* What it has may be anything. */
+/* Stops trusting the server's facts: it needs a pass. */
 void tell_doubt_server(struct tell *tell, uint16_t slot);
 /* The stamp of the last pass that has ended on it, 0: none that counts. */
 uint64_t tell_pass_of(const struct tell *tell, uint16_t slot);
-/* The stamp of the last pass that it says has ended on it: another than ours is a doubt. */
+/* The server reports the stamp of its last complete pass; if ours differs, it needs a new pass. */
 void tell_check_pass(struct tell *tell, uint16_t slot, uint64_t pass);
 
 /* ---- keys ---------------------------------------------------------------------------------- */
-/* Records of this key are told at all: not what is of no use after a loss. */
+/* Whether this key is sent at all; records that are useless after a loss are not. */
 bool tell_wants(const uint8_t *key, size_t key_bytes);
-/* Slots of the servers of a key. All servers have the records that there is one of. */
+/* Slots of the servers for a key. Singleton records go to all servers. */
 size_t tell_servers_of(const struct tell_ring *ring, const uint8_t *key, size_t key_bytes,
                        uint16_t ret_slots[TELL_SERVERS_MAX]);
 void tell_note(struct tell *tell, const uint8_t *key, size_t key_bytes);
 /* Keys were lost before they could be noted. */
 void tell_lost(struct tell *tell);
-/* Up to max keys that wait for the server; they are under way until tell_done. None while others of
- * it are. */
+/* Takes up to max keys that wait for the server; they are in flight until tell_done. Returns none
+ * while a batch is in flight. */
 size_t tell_take(struct tell *tell, uint16_t slot, struct tell_name *ret_names, size_t max);
-/* What is under way was told, or was not: then it waits again. */
+/* Ends the batch in flight; if it was not told, its keys wait again. */
 void tell_done(struct tell *tell, uint16_t slot, bool told);
 
 /* ---- the pass ------------------------------------------------------------------------------ */
-/* For all servers that need one, of those that `up` says are there. */
+/* Begins a pass for all servers that are up and need one. */
 void tell_pass_begin(struct tell *tell, uint64_t stamp, const bool up[TELL_SERVERS_MAX]);
 bool tell_pass_runs(const struct tell *tell);
 uint64_t tell_pass_stamp(const struct tell *tell);
 bool tell_pass_has(const struct tell *tell, uint16_t slot);
-/* It could not be told a part: it needs another. */
+/* The server missed part of the pass: it needs another. */
 void tell_pass_drop(struct tell *tell, uint16_t slot);
-/* It was told all, and knows that it was. */
+/* The server has got the whole pass, and knows it. */
 void tell_pass_ended(struct tell *tell, uint16_t slot);
 void tell_pass_end(struct tell *tell);
 

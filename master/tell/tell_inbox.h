@@ -1,6 +1,6 @@
 /*
- * tell_inbox: the keys that the journal has changed durably, from its thread to the loop. Floor 6.
- * Bounded: what does not fit is lost, and told as such.
+ * tell_inbox: carries durably changed keys from the journal's thread to the loop. Floor 6. Bounded:
+ * keys that do not fit are dropped, and the loss is reported.
  */
 #ifndef MASTER_TELL_INBOX_H
 #define MASTER_TELL_INBOX_H
@@ -16,7 +16,7 @@ struct tell_inbox;
 
 enum gfs_err tell_inbox_new(struct tell_inbox **ret_inbox) GFS_MUST_CHECK;
 void tell_inbox_free(struct tell_inbox *inbox);
-/* Commits to the other one, and then keeps the keys. The inbox outlives the journal. */
+/* Wraps `backend`: commits to it, then records the keys. The inbox must outlive the journal. */
 struct journal_backend tell_inbox_backend(struct tell_inbox *inbox,
                                           const struct journal_backend *backend);
 
@@ -25,7 +25,7 @@ struct tell_mail {
     uint8_t *data;
     size_t len_bytes;
     size_t at;
-    bool lost; /* more than there is here */
+    bool lost; /* some keys were dropped */
 };
 /* Takes all; false: there is nothing. */
 bool tell_inbox_take(struct tell_inbox *inbox, struct tell_mail *ret_mail);

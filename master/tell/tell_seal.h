@@ -18,7 +18,7 @@ enum gfs_err tell_seal_new(struct auth *auth, struct seal **ret_seal) GFS_MUST_C
 /* ret_fact->key.data is malloc'd, and holds the value too. */
 enum gfs_err tell_seal_close(struct seal *seal, const Gfs__Fact *fact,
                              Gfs__Fact *ret_fact) GFS_MUST_CHECK;
-/* Likewise. CORRUPT: no master with this secret has told it so. */
+/* Likewise. CORRUPT: it was not sealed with this secret. */
 enum gfs_err tell_seal_open(struct seal *seal, const Gfs__Fact *fact,
                             Gfs__Fact *ret_fact) GFS_MUST_CHECK;
 bool tell_seal_is_on(const Gfs__Fact *fact);

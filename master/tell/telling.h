@@ -1,7 +1,7 @@
 /*
- * telling: what chunkservers are told of the namespace: the decisions (tell.h, pure) and the keys
- * that the journal has made durable (tell_inbox.h), and how they are sealed (tell_seal.h). Door of
- * master/tell. Floor 6.
+ * telling: copies of the namespace on chunkservers: what goes where (tell.h, pure), the keys that
+ * the journal has made durable (tell_inbox.h), and sealing (tell_seal.h). Door of master/tell.
+ * Floor 6.
  */
 #ifndef MASTER_TELLING_H
 #define MASTER_TELLING_H
