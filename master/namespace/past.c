@@ -30,16 +30,6 @@ static uint64_t hash_path(const void *arg, const void *item)
     return index_hash_bytes(~table->seed, past->text, past->text_bytes);
 }
 
-static uint64_t seq_hash(uint64_t seed, uint64_t seq)
-{
-    return index_mix(seed ^ seq);
-}
-
-static uint64_t hash_seq(const void *arg, const void *item)
-{
-    return seq_hash(((const struct past_table *)arg)->seed, ((const struct past *)item)->seq);
-}
-
 static struct past *newest_of_place(const struct past_table *table, uint64_t parent,
                                     const struct path_name *name)
 {
@@ -103,6 +93,55 @@ static void strand_remove(struct index *index, uint32_t ref)
     }
 }
 
+/* ---- by seq -------------------------------------------------------------------------------- */
+static uint64_t priority(const struct past_table *table, uint32_t ref)
+{
+    return index_mix(table->seed ^ past_ptr(table, ref)->seq);
+}
+
+/* A new record has the highest seq, so it belongs on the right edge. */
+static void treap_add(struct past_table *table, uint32_t ref)
+{
+    uint32_t *link = &table->by_seq;
+    while (*link != 0 && priority(table, *link) > priority(table, ref)) {
+        link = &past_ptr(table, *link)->right;
+    }
+    past_ptr(table, ref)->left = *link;
+    past_ptr(table, ref)->right = 0;
+    *link = ref;
+}
+
+static void treap_remove(struct past_table *table, const struct past *past)
+{
+    uint32_t *link = &table->by_seq;
+    for (struct past *at; (at = past_ptr(table, *link)) != past;) {
+        link = past->seq < at->seq ? &at->left : &at->right;
+    }
+    uint32_t left = past->left, right = past->right;
+    while (left != 0 && right != 0) {
+        if (priority(table, left) > priority(table, right)) {
+            *link = left;
+            link = &past_ptr(table, left)->right;
+            left = *link;
+        } else {
+            *link = right;
+            link = &past_ptr(table, right)->left;
+            right = *link;
+        }
+    }
+    *link = left != 0 ? left : right;
+}
+
+static struct past *first_behind(const struct past_table *table, uint64_t seq)
+{
+    struct past *first = NULL;
+    for (struct past *at = past_ptr(table, table->by_seq); at != NULL;) {
+        first = at->seq > seq ? at : first;
+        at = past_ptr(table, at->seq > seq ? at->left : at->right);
+    }
+    return first;
+}
+
 void past_init(struct past_table *table, uint64_t seed)
 {
     *table = (struct past_table){.seed = seed, .next_seq = 1};
@@ -111,7 +150,6 @@ void past_init(struct past_table *table, uint64_t seed)
                table);
     index_init(&table->by_path, &table->slab, offsetof(struct past, of_path.next), hash_path,
                table);
-    index_init(&table->by_seq, &table->slab, offsetof(struct past, seq_next), hash_seq, table);
 }
 
 void past_release(struct past_table *table)
@@ -121,15 +159,13 @@ void past_release(struct past_table *table)
     }
     index_release(&table->by_place);
     index_release(&table->by_path);
-    index_release(&table->by_seq);
     slab_release(&table->slab);
 }
 
 uint64_t past_memory_bytes(const struct past_table *table)
 {
     return slab_memory_bytes(&table->slab) + index_memory_bytes(&table->by_place) +
-           index_memory_bytes(&table->by_path) + index_memory_bytes(&table->by_seq) +
-           table->text_bytes;
+           index_memory_bytes(&table->by_path) + table->text_bytes;
 }
 
 /* ---- coming and going ---------------------------------------------------------------------- */
@@ -141,9 +177,6 @@ enum gfs_err past_reserve(struct past_table *table, uint32_t count)
     enum gfs_err err = slab_reserve(&table->slab, count);
     if (err == GFS_OK) {
         err = index_reserve(&table->by_place, count);
-    }
-    if (err == GFS_OK) {
-        err = index_reserve(&table->by_seq, count);
     }
     return err == GFS_OK ? index_reserve(&table->by_path, count) : err;
 }
@@ -193,7 +226,7 @@ struct past *past_add(struct past_table *table, const struct past *past)
     const struct past *newest = newest_of_place(table, added->parent, &name);
     queue_add(table, added);
     strand_add(&table->by_place, ref, newest);
-    index_insert(&table->by_seq, hash_seq(table, added), ref);
+    treap_add(table, ref);
     if (added->holds) {
         strand_add(&table->by_path, ref, newest_of_path(table, added->text, added->text_bytes));
         table->totals.entries++;
@@ -215,7 +248,7 @@ void past_drop(struct past_table *table, struct past *past)
         stop_holding(table, past);
     }
     strand_remove(&table->by_place, ref);
-    index_remove(&table->by_seq, hash_seq(table, past), ref);
+    treap_remove(table, past);
     queue_remove(table, past);
     table->text_bytes -= (uint64_t)past->text_bytes + past->by_bytes;
     free(past->text);
@@ -235,11 +268,8 @@ void past_let_go(struct past_table *table, struct past *past)
 /* ---- finding ------------------------------------------------------------------------------- */
 struct past *past_find(const struct past_table *table, uint64_t seq)
 {
-    uint32_t ref = index_first(&table->by_seq, seq_hash(table->seed, seq));
-    while (ref != 0 && past_ptr(table, ref)->seq != seq) {
-        ref = index_next(&table->by_seq, ref);
-    }
-    return past_ptr(table, ref);
+    struct past *past = first_behind(table, seq - 1);
+    return past != NULL && past->seq == seq ? past : NULL;
 }
 
 struct past *past_first(const struct past_table *table)
@@ -265,11 +295,7 @@ struct past *past_behind(const struct past_table *table, const struct past_place
             return past_next(table, there);
         }
     }
-    struct past *past = past_first(table);
-    while (past != NULL && past->seq <= place->seq) {
-        past = past_next(table, past);
-    }
-    return past;
+    return first_behind(table, place->seq);
 }
 
 struct past *past_round(struct past_table *table)

@@ -50,8 +50,8 @@ struct past {
     bool holds;
     uint32_t prev, next; /* the queue */
     struct past_strand of_place, of_path;
-    uint32_t seq_next;
-    uint32_t spare[7];
+    uint32_t left, right; /* the treap by_seq */
+    uint32_t spare[6];
 };
 
 _Static_assert(sizeof(struct past) == 128, "slab_ref needs a power of two");
@@ -68,7 +68,7 @@ struct past_table {
     struct slab slab;
     struct index by_place; /* (parent, name) */
     struct index by_path;  /* the text, of those that hold something */
-    struct index by_seq;
+    uint32_t by_seq; /* This is the root of a treap: a listing must go on behind a missing seq. */
     struct past_list queue;
     uint32_t round; /* the next of past_round */
     uint64_t seed;

@@ -3,6 +3,7 @@
 
 #include <time.h>
 
+#include "master/namespace/inode.h"
 #include "master/namespace/policy.h"
 
 static void test_the_newest_of_a_path_comes_back(void **state)
@@ -230,6 +231,47 @@ static void test_the_longest_time_below_a_directory_is_found_in_bounded_time(voi
     fixture_close(&fx);
 }
 
+static uint32_t height(const struct past_table *table, uint32_t ref)
+{
+    if (ref == 0) {
+        return 0;
+    }
+    const struct past *past = slab_at(&table->slab, ref);
+    uint32_t left = height(table, past->left), right = height(table, past->right);
+    return 1 + (left > right ? left : right);
+}
+
+static void test_a_listing_goes_on_behind_a_record_that_is_gone_in_few_steps(void **state)
+{
+    const uint64_t count = 20000;
+    struct past_table table;
+    past_init(&table, 12345);
+    for (uint64_t i = 0; i < count; i++) {
+        struct past past = {.text = (uint8_t *)strdup("f"), .text_bytes = 1, .name_bytes = 1};
+        assert_int_equal(past_reserve(&table, 1), GFS_OK);
+        past_add(&table, &past);
+    }
+    for (uint64_t i = 0; i < count; i++) {
+        uint64_t seq = 1 + i * 7919 % count;
+        if (seq % 4 != 0) {
+            past_drop(&table, past_find(&table, seq));
+        }
+    }
+    assert_in_range(height(&table, table.by_seq), 1, 40);
+
+    /* The queue is hidden, so a search that walks it finds nothing. */
+    struct past_list queue = table.queue;
+    table.queue = (struct past_list){0};
+    for (uint64_t seq = 0; seq <= count; seq++) {
+        const struct past *next = past_behind(&table, &(struct past_place){.seq = seq});
+        assert_int_equal(next != NULL ? next->seq : 0, seq < count ? seq / 4 * 4 + 4 : 0);
+        assert_int_equal(past_find(&table, seq) != NULL, seq > 0 && seq % 4 == 0);
+    }
+    assert_null(past_behind(&table, &(struct past_place){.seq = UINT64_MAX}));
+    table.queue = queue;
+    past_release(&table);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -240,6 +282,7 @@ int main(void)
             test_the_past_begins_when_it_was_switched_on_and_ends_with_what_is_forgotten),
         cmocka_unit_test(test_a_name_that_is_replaced_all_the_time_costs_no_more_than_others),
         cmocka_unit_test(test_the_longest_time_below_a_directory_is_found_in_bounded_time),
+        cmocka_unit_test(test_a_listing_goes_on_behind_a_record_that_is_gone_in_few_steps),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
