@@ -106,26 +106,27 @@ static bool is_owner(const struct ns_owner *owner, uint32_t uid, uint32_t gid,
            memcmp(owner->acl->entries, acl->entries, acl->count * sizeof(acl->entries[0])) == 0;
 }
 
-/* Without it a load would search all owners for each file. */
-static uint16_t *owner_hint(struct namespace *ns, uint32_t uid, uint32_t gid, const struct acl *acl)
+static uint16_t *owner_bucket(struct namespace *ns, uint32_t uid, uint32_t gid,
+                              const struct acl *acl)
 {
-    uint64_t hash = index_mix((uint64_t)uid << 32 | gid);
+    uint64_t hash = index_mix(ns->options.seed ^ ((uint64_t)uid << 32 | gid));
     if (acl != NULL) {
         hash = index_hash_bytes(hash, acl->entries, acl->count * sizeof(acl->entries[0]));
     }
-    return &ns->owner_hints[hash % NS_OWNERS_MAX];
+    return &ns->owner_buckets[hash % NS_OWNERS_MAX];
 }
 
 enum gfs_err ns_intern_owner(struct namespace *ns, uint32_t uid, uint32_t gid,
                              const struct acl *acl, uint16_t *ret_owner)
 {
     acl = acl != NULL && acl->count > 0 ? acl : NULL;
-    uint16_t *hint = owner_hint(ns, uid, gid, acl);
-    uint32_t i = *hint < ns->owner_count && is_owner(&ns->owners[*hint], uid, gid, acl) ? *hint : 0;
-    while (i < ns->owner_count && !is_owner(&ns->owners[i], uid, gid, acl)) {
-        i++;
+    uint16_t *bucket = owner_bucket(ns, uid, gid, acl);
+    uint32_t i = *bucket;
+    while (i != 0 && !is_owner(&ns->owners[i], uid, gid, acl)) {
+        i = ns->owner_next[i];
     }
-    if (i == ns->owner_count) {
+    if (!is_owner(&ns->owners[i], uid, gid, acl)) {
+        i = ns->owner_count;
         struct ns_owner owner = {uid, gid, NULL};
         if (i == NS_OWNERS_MAX || (acl != NULL && ns->acl_count == NS_ACLS_MAX)) {
             return GFS_ERR_CANNOT_MEET;
@@ -138,8 +139,10 @@ enum gfs_err ns_intern_owner(struct namespace *ns, uint32_t uid, uint32_t gid,
             ns->acl_count++;
         }
         ns->owners[ns->owner_count++] = owner;
+        ns->owner_next[i] = *bucket;
+        *bucket = (uint16_t)i;
     }
-    *ret_owner = *hint = (uint16_t)i;
+    *ret_owner = (uint16_t)i;
     return GFS_OK;
 }
 

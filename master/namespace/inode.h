@@ -165,8 +165,9 @@ struct namespace
     struct ns_origin origin;
     struct ns_owner *owners;
     uint32_t owner_count;
-    uint16_t owner_hints[NS_OWNERS_MAX]; /* by hash: which of them was found last */
-    uint32_t acl_count;                  /* owners that have an ACL */
+    /* These two arrays are a hash index of the owners. 0 ends a chain, so root is in none. */
+    uint16_t owner_buckets[NS_OWNERS_MAX], owner_next[NS_OWNERS_MAX];
+    uint32_t acl_count; /* owners that have an ACL */
 };
 
 static inline struct inode *inode_at(const struct namespace *ns, uint32_t ref)

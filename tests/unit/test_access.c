@@ -7,6 +7,7 @@
 #include <sys/xattr.h>
 
 #include "master/namespace/access.h"
+#include "master/namespace/inode.h"
 #include "namespace_fixture.h"
 
 #define TRIALS   4000
@@ -445,6 +446,29 @@ static int end(void **state)
     return 0;
 }
 
+static void each_owner_of_a_full_table_is_found_in_few_steps(void **state)
+{
+    struct namespace *ns;
+    uint16_t owner;
+    assert_int_equal(ns_new(&(struct ns_options){.seed = 12345}, &ns), GFS_OK);
+    /* The first round adds the owners, and the second finds them. Half differ only in the list. */
+    for (uint32_t turn = 0; turn < 2 * NS_OWNERS_MAX; turn++) {
+        uint32_t i = turn % NS_OWNERS_MAX;
+        const struct acl acl = {i % 2, {acl_entry(ACL_USER, i, 4)}};
+        assert_int_equal(ns_intern_owner(ns, i % 2 ? 0 : i, 0, &acl, &owner), GFS_OK);
+        assert_int_equal(owner, i);
+    }
+    assert_int_equal(ns_intern_owner(ns, 1, 1, NULL, &owner), GFS_ERR_CANNOT_MEET);
+    for (uint32_t bucket = 0; bucket < NS_OWNERS_MAX; bucket++) {
+        uint32_t steps = 0;
+        for (uint16_t i = ns->owner_buckets[bucket]; i != 0; i = ns->owner_next[i]) {
+            steps++;
+        }
+        assert_in_range(steps, 0, 16);
+    }
+    ns_free(ns);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
 int main(void)
@@ -456,6 +480,7 @@ int main(void)
         TEST(an_open_file_is_its_owners_whatever_its_mode),
         TEST(what_may_not_be_searched_does_not_say_what_it_has),
         TEST(new_files_belong_to_who_makes_them),
+        cmocka_unit_test(each_owner_of_a_full_table_is_found_in_few_steps),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
