@@ -250,6 +250,7 @@ GFS_API enum gfs_err gfs_remove_tree_now(struct gfs *fs, const char *path) GFS_M
  * Restores the file or tree last removed or replaced at `path`, even from inside a removed
  * directory; `to` NULL: to its old path. Missing parents are recreated. EXISTS: the name is taken.
  * NOT_FOUND: it is not in the trash. IS_DIR: a directory, and not recursive.
+ * TOO_LARGE: directories above it were removed thousands of times since, too often to search.
  */
 GFS_API enum gfs_err gfs_undelete(struct gfs *fs, const char *path, const char *to,
                                   bool recursive) GFS_MUST_CHECK;

@@ -14,6 +14,8 @@
 
 #define ABOVE_MODE     0700u /* of a directory that is made again, and of which nothing is known */
 #define ABOVE_LOOK_MAX 32u   /* such directories whose originals are looked for */
+/* A search for a removal may take so many steps. Each record costs the depth of the path. */
+#define REMOVAL_STEPS_MAX 10000u
 
 /* ---- leaving ------------------------------------------------------------------------------- */
 /* Room for RECORD_INODE + RECORD_CHUNK + RECORD_NAME. */
@@ -106,8 +108,8 @@ static struct inode *walk_down(const struct namespace *ns, struct inode *inode, 
 
 /* What had the plain path inside the tree that the record holds; NULL: nothing. A step down counts
  * as a look at a record, but the last look is left to the caller. */
-static const struct inode *find_inside(const struct namespace *ns, const struct past *past,
-                                       const uint8_t *path, size_t path_bytes, size_t *inout_look)
+static struct inode *find_inside(const struct namespace *ns, const struct past *past,
+                                 const uint8_t *path, size_t path_bytes, size_t *inout_look)
 {
     struct path rest;
     size_t top_bytes = past->text_bytes;
@@ -221,30 +223,45 @@ enum gfs_err ns_trash_list(const struct namespace *ns, const void *path_data, si
     return GFS_OK;
 }
 
-/* The newest removal of the path, or of a directory above it that had it. */
-static struct past *find_removal(const struct namespace *ns, const struct path *path,
+/* Finds the newest removal of the path, or of a directory above it that had it. It looks at the
+ * removals of all these paths from the newest on, and says TOO_LARGE when the steps run out. */
+static enum gfs_err find_removal(const struct namespace *ns, const struct path *path,
+                                 size_t *inout_steps, struct past **ret_past,
                                  struct inode **ret_inode)
 {
     uint8_t plain[GFS_PATH_MAX_BYTES];
     (void)path_plain(path, plain);
-    struct past *best = NULL;
+    struct past *heads[GFS_PATH_MAX_BYTES / 2];
     struct path rest = *path;
     struct path_name name;
-    size_t bytes = 0;
-    while (path_next(&rest, &name)) {
+    size_t bytes = 0, count = 0;
+    while (*inout_steps >= path->depth && path_next(&rest, &name)) {
         bytes += 1 + name.len_bytes;
-        struct past *past = past_of_path(&ns->past, plain, bytes, NULL);
-        while (past != NULL && (best == NULL || past->seq > best->seq)) {
-            struct inode *inode = walk_down(ns, inode_find(ns, past->inode), rest);
-            if (inode != NULL) {
-                best = past;
-                *ret_inode = inode;
-                break;
-            }
-            past = past_of_path(&ns->past, plain, bytes, past);
-        }
+        heads[count] = past_of_path(&ns->past, plain, bytes, NULL);
+        count += heads[count] != NULL;
     }
-    return best;
+    while (*inout_steps >= path->depth) {
+        *inout_steps -= path->depth;
+        if (count == 0) {
+            return GFS_ERR_NOT_FOUND;
+        }
+        size_t newest = 0;
+        for (size_t i = 1; i < count; i++) {
+            newest = heads[i]->seq > heads[newest]->seq ? i : newest;
+        }
+        struct past *past = heads[newest];
+        struct inode *inode = past->text_bytes == bytes
+                                  ? inode_find(ns, past->inode)
+                                  : find_inside(ns, past, plain, bytes, &(size_t){0});
+        if (inode != NULL) {
+            *ret_past = past;
+            *ret_inode = inode;
+            return GFS_OK;
+        }
+        past = past_of_path(&ns->past, plain, past->text_bytes, past);
+        heads[newest] = past != NULL ? past : heads[--count];
+    }
+    return GFS_ERR_TOO_LARGE;
 }
 
 enum gfs_err ns_trash_find(const struct namespace *ns, const void *path_data, size_t path_bytes,
@@ -255,12 +272,12 @@ enum gfs_err ns_trash_find(const struct namespace *ns, const void *path_data, si
     if (err != GFS_OK) {
         return err;
     }
-    const struct past *past = find_removal(ns, &path, ret_inode);
-    if (past == NULL) {
-        return GFS_ERR_NOT_FOUND;
+    struct past *past;
+    err = find_removal(ns, &path, &(size_t){REMOVAL_STEPS_MAX}, &past, ret_inode);
+    if (err == GFS_OK) {
+        fill_entry(ns, past, ret_entry);
     }
-    fill_entry(ns, past, ret_entry);
-    return GFS_OK;
+    return err;
 }
 
 /* ---- coming back --------------------------------------------------------------------------- */
@@ -318,12 +335,13 @@ static void take_out(struct namespace *ns, struct past *past, struct inode *inod
 
 /* A new directory gets the rights and the policy of the removed one that had its path, if any. */
 static enum gfs_err make_alike(struct namespace *ns, struct inode *dir, const void *path_data,
-                               size_t path_bytes, struct changes *changes)
+                               size_t path_bytes, size_t *inout_steps, struct changes *changes)
 {
     struct path path;
+    struct past *past;
     struct inode *was;
     if (path_init(&path, path_data, path_bytes) != GFS_OK ||
-        find_removal(ns, &path, &was) == NULL || !was->is_dir) {
+        find_removal(ns, &path, inout_steps, &past, &was) != GFS_OK || !was->is_dir) {
         return GFS_OK;
     }
     enum gfs_err err = changes_reserve(changes, RECORD_INODE_MAX_BYTES + RECORD_POLICY_MAX_BYTES);
@@ -357,6 +375,7 @@ static enum gfs_err make_above(struct namespace *ns, const struct ns_undelete_ar
     struct inode *dir = inode_at(ns, ns->root);
     struct path walk = *to;
     struct path_name name;
+    size_t steps = REMOVAL_STEPS_MAX;
     uint32_t first = to->depth - 1 - missing;
     uint32_t end = first + (missing < ABOVE_LOOK_MAX ? missing : ABOVE_LOOK_MAX);
     for (uint32_t depth = 0; err == GFS_OK && in_place && depth < end; depth++) {
@@ -364,7 +383,7 @@ static enum gfs_err make_above(struct namespace *ns, const struct ns_undelete_ar
         dir = entries_find(ns, dir, &name);
         if (depth >= first) {
             err = make_alike(ns, dir, to->data, (size_t)(name.data - to->data) + name.len_bytes,
-                             changes);
+                             &steps, changes);
         }
     }
     return err;
@@ -423,9 +442,10 @@ enum gfs_err ns_undelete(struct namespace *ns, const struct ns_undelete_args *ar
     if (err != GFS_OK) {
         return err;
     }
-    struct past *past = find_removal(ns, &path, &inode);
-    if (past == NULL) {
-        return GFS_ERR_NOT_FOUND;
+    struct past *past;
+    err = find_removal(ns, &path, &(size_t){REMOVAL_STEPS_MAX}, &past, &inode);
+    if (err != GFS_OK) {
+        return err;
     }
     if (inode->is_dir && !args->recursive) {
         return GFS_ERR_IS_DIR;

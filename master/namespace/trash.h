@@ -56,11 +56,12 @@ struct ns_undelete_args {
  * Gives what was removed last under this path a name again; directories above it are made when they
  * are not there. NOT_FOUND: nothing in the trash had this path. EXISTS: the name is taken. IS_DIR:
  * without recursive. NOT_DIR, PERM (the root), QUOTA. The changes must be journaled even on an
- * error.
+ * error. TOO_LARGE: directories above it were removed too often to search them all.
  */
 enum gfs_err ns_undelete(struct namespace *ns, const struct ns_undelete_args *args, int64_t now_ms,
                          struct changes *changes, struct inode **ret_inode) GFS_MUST_CHECK;
-/* Which entry, and what in it, an ns_undelete of this path would bring back. NOT_FOUND. */
+/* Which entry, and what in it, an ns_undelete of this path would bring back. NOT_FOUND, TOO_LARGE.
+ */
 enum gfs_err ns_trash_find(const struct namespace *ns, const void *path, size_t path_bytes,
                            struct ns_trash_entry *ret_entry,
                            struct inode **ret_inode) GFS_MUST_CHECK;

@@ -171,7 +171,8 @@ static double time_of_removals(bool one_name)
         assert_int_equal(discard(&fx, path), GFS_OK);
         changes_clear(&fx.changes);
     }
-    assert_int_equal(undelete(&fx, "/f/x", NULL, false), GFS_ERR_NOT_FOUND);
+    assert_int_equal(undelete(&fx, "/f/x", NULL, false),
+                     one_name ? GFS_ERR_TOO_LARGE : GFS_ERR_NOT_FOUND);
     assert_int_equal(ns_lookup_at(fx.ns, MAY_ALL, path, strlen(path), fx.now_ms - 1,
                                   &(struct ns_trace){0}, &inode),
                      GFS_OK);
@@ -272,6 +273,42 @@ static void test_a_listing_goes_on_behind_a_record_that_is_gone_in_few_steps(voi
     past_release(&table);
 }
 
+static void remove_often(struct fixture *fx, const char *path, int count)
+{
+    for (int i = 0; i < count; i++) {
+        assert_int_equal(fixture_mkdir(fx, path, true), GFS_OK);
+        assert_int_equal(discard(fx, path), GFS_OK);
+        changes_clear(&fx->changes);
+    }
+}
+
+static void test_undelete_says_when_it_gives_up_the_search(void **state)
+{
+    struct fixture fx;
+    fixture_open(&fx);
+    assert_int_equal(fixture_mkdir(&fx, "/tmp/job", true), GFS_OK);
+    make_file(&fx, "/tmp/job/near", 1);
+    make_file(&fx, "/tmp/job/far", 2);
+    assert_int_equal(discard(&fx, "/tmp/job"), GFS_OK);
+    remove_often(&fx, "/tmp/job", 3000);
+    assert_int_equal(undelete(&fx, "/tmp/job/missing", NULL, false), GFS_ERR_NOT_FOUND);
+    assert_int_equal(undelete(&fx, "/tmp/job/near", "/near", false), GFS_OK);
+    remove_often(&fx, "/tmp/job", 1000);
+    assert_int_equal(undelete(&fx, "/tmp/job/missing", NULL, false), GFS_ERR_TOO_LARGE);
+    assert_int_equal(undelete(&fx, "/tmp/job/far", NULL, false), GFS_ERR_TOO_LARGE);
+
+    /* Older removals do not hide a newer one, whether its path is longer or shorter. */
+    const char *removed[] = {"/tmp/job/new", "/tmp"};
+    assert_int_equal(fixture_mkdir(&fx, "/tmp/job", true), GFS_OK);
+    make_file(&fx, "/tmp/job/new", 3);
+    for (size_t i = 0; i < 2; i++) {
+        assert_int_equal(discard(&fx, removed[i]), GFS_OK);
+        assert_int_equal(undelete(&fx, "/tmp/job/new", NULL, false), GFS_OK);
+        assert_int_equal(length_of(&fx, "/tmp/job/new"), 3);
+    }
+    fixture_close(&fx);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -283,6 +320,7 @@ int main(void)
         cmocka_unit_test(test_a_name_that_is_replaced_all_the_time_costs_no_more_than_others),
         cmocka_unit_test(test_the_longest_time_below_a_directory_is_found_in_bounded_time),
         cmocka_unit_test(test_a_listing_goes_on_behind_a_record_that_is_gone_in_few_steps),
+        cmocka_unit_test(test_undelete_says_when_it_gives_up_the_search),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

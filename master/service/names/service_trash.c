@@ -122,9 +122,10 @@ static void answer_undelete(struct op *op, const struct inode *inode)
 
 static const char *undelete_detail(enum gfs_err err)
 {
-    return err == GFS_ERR_NOT_FOUND ? SERVICE_NOT_IN_TRASH
-           : err == GFS_ERR_EXISTS  ? "the name is taken"
-                                    : NULL;
+    return err == GFS_ERR_NOT_FOUND   ? SERVICE_NOT_IN_TRASH
+           : err == GFS_ERR_EXISTS    ? "the name is taken"
+           : err == GFS_ERR_TOO_LARGE ? "a directory above it was removed too often; use get --at"
+                                      : NULL;
 }
 
 void service_undelete(struct service *service, struct rpc_request *take_request)
