@@ -142,6 +142,91 @@ static struct past *first_behind(const struct past_table *table, uint64_t seq)
     return first;
 }
 
+/* ---- by time ------------------------------------------------------------------------------- */
+static uint32_t span_update(struct past_table *table, uint32_t ref)
+{
+    struct past *past = past_ptr(table, ref);
+    const struct past *below[] = {past_ptr(table, past->earlier), past_ptr(table, past->later)};
+    past->span_from_ms = past->from_ms;
+    past->span_to_ms = past->to_ms;
+    for (size_t i = 0; i < 2; i++) {
+        if (below[i] != NULL && below[i]->span_from_ms < past->span_from_ms) {
+            past->span_from_ms = below[i]->span_from_ms;
+        }
+        if (below[i] != NULL && below[i]->span_to_ms > past->span_to_ms) {
+            past->span_to_ms = below[i]->span_to_ms;
+        }
+    }
+    return ref;
+}
+
+static uint32_t span_join(struct past_table *table, uint32_t earlier, uint32_t later)
+{
+    if (earlier == 0 || later == 0) {
+        return earlier != 0 ? earlier : later;
+    }
+    if (priority(table, earlier) > priority(table, later)) {
+        past_ptr(table, earlier)->later = span_join(table, past_ptr(table, earlier)->later, later);
+        return span_update(table, earlier);
+    }
+    past_ptr(table, later)->earlier = span_join(table, earlier, past_ptr(table, later)->earlier);
+    return span_update(table, later);
+}
+
+static uint32_t span_without(struct past_table *table, uint32_t root, const struct past *past)
+{
+    struct past *at = past_ptr(table, root);
+    if (at == past) {
+        return span_join(table, at->earlier, at->later);
+    }
+    uint32_t *link = past->seq < at->seq ? &at->earlier : &at->later;
+    *link = span_without(table, *link, past);
+    return span_update(table, root);
+}
+
+/* The record that was the newest of its name, if there is one, goes into the treap. */
+static void span_add(struct past_table *table, struct past *added)
+{
+    struct past *older = past_ptr(table, added->of_place.older);
+    added->earlier = added->later = 0;
+    if (older != NULL) {
+        uint32_t root = older->earlier;
+        older->earlier = 0;
+        added->earlier = span_join(table, root, span_update(table, added->of_place.older));
+    }
+}
+
+static void span_remove(struct past_table *table, const struct past *past)
+{
+    struct past *older = past_ptr(table, past->of_place.older);
+    if (past->of_place.newer != 0) {
+        struct path_name name = past_name(past);
+        struct past *newest = newest_of_place(table, past->parent, &name);
+        newest->earlier = span_without(table, newest->earlier, past);
+    } else if (older != NULL) {
+        older->earlier = span_without(table, past->earlier, older);
+    }
+}
+
+static bool covers(const struct past *past, int64_t at_ms)
+{
+    return past->from_ms <= at_ms && at_ms < past->to_ms;
+}
+
+/* The newest match wins, because times overlap after the clock was set back. */
+static struct past *span_find(const struct past_table *table, uint32_t root, int64_t at_ms)
+{
+    struct past *past = past_ptr(table, root);
+    if (past == NULL || at_ms < past->span_from_ms || at_ms >= past->span_to_ms) {
+        return NULL;
+    }
+    struct past *later = span_find(table, past->later, at_ms);
+    if (later != NULL) {
+        return later;
+    }
+    return covers(past, at_ms) ? past : span_find(table, past->earlier, at_ms);
+}
+
 void past_init(struct past_table *table, uint64_t seed)
 {
     *table = (struct past_table){.seed = seed, .next_seq = 1};
@@ -226,6 +311,7 @@ struct past *past_add(struct past_table *table, const struct past *past)
     const struct past *newest = newest_of_place(table, added->parent, &name);
     queue_add(table, added);
     strand_add(&table->by_place, ref, newest);
+    span_add(table, added);
     treap_add(table, ref);
     if (added->holds) {
         strand_add(&table->by_path, ref, newest_of_path(table, added->text, added->text_bytes));
@@ -247,6 +333,7 @@ void past_drop(struct past_table *table, struct past *past)
     if (past->holds) {
         stop_holding(table, past);
     }
+    span_remove(table, past);
     strand_remove(&table->by_place, ref);
     treap_remove(table, past);
     queue_remove(table, past);
@@ -309,10 +396,7 @@ struct past *past_at(const struct past_table *table, uint64_t parent, const stru
                      int64_t at_ms)
 {
     struct past *past = newest_of_place(table, parent, name);
-    while (past != NULL && (past->from_ms > at_ms || at_ms >= past->to_ms)) {
-        past = past_ptr(table, past->of_place.older);
-    }
-    return past;
+    return past == NULL || covers(past, at_ms) ? past : span_find(table, past->earlier, at_ms);
 }
 
 struct past *past_of_path(const struct past_table *table, const void *path, size_t path_bytes,

@@ -51,7 +51,10 @@ struct past {
     uint32_t prev, next; /* the queue */
     struct past_strand of_place, of_path;
     uint32_t left, right; /* the treap by_seq */
-    uint32_t spare[6];
+    /* The older records of a name form a treap by seq too. The newest keeps its root in `earlier`,
+     * and each of the others knows which time its subtree spans. */
+    uint32_t earlier, later;
+    int64_t span_from_ms, span_to_ms;
 };
 
 _Static_assert(sizeof(struct past) == 128, "slab_ref needs a power of two");

@@ -309,6 +309,47 @@ static void test_undelete_says_when_it_gives_up_the_search(void **state)
     fixture_close(&fx);
 }
 
+static uint32_t span_height(const struct past_table *table, uint32_t ref)
+{
+    if (ref == 0) {
+        return 0;
+    }
+    const struct past *past = slab_at(&table->slab, ref);
+    uint32_t earlier = span_height(table, past->earlier), later = span_height(table, past->later);
+    return 1 + (earlier > later ? earlier : later);
+}
+
+static void test_what_a_name_stood_for_is_found_without_a_walk(void **state)
+{
+    const struct path_name name = {(const uint8_t *)"f", 1};
+    struct past_table table;
+    unsigned seed = 1;
+    int64_t now_ms = 100;
+    past_init(&table, 12345);
+    for (uint64_t seq = 1; seq <= 3000; seq++) {
+        struct past past = {.text = (uint8_t *)strdup("f"), .text_bytes = 1, .name_bytes = 1};
+        past.from_ms = now_ms + (seq % 500 == 0 ? -50 : rand_r(&seed) % 2); /* The clock jumps. */
+        past.to_ms = now_ms = past.from_ms + rand_r(&seed) % 3;
+        assert_int_equal(past_reserve(&table, 1), GFS_OK);
+        past_add(&table, &past);
+        struct past *gone = past_find(&table, seq % 7 == 0 ? seq : rand_r(&seed) % (2 * seq));
+        if (gone != NULL) {
+            past_drop(&table, gone);
+        }
+    }
+    struct past *newest = slab_at(&table.slab, table.queue.last);
+    assert_in_range(span_height(&table, newest->earlier), 1, 40);
+    newest->of_place.older = 0; /* The strand is hidden, so a walk along it finds nothing. */
+    for (int64_t at_ms = 0; at_ms <= now_ms + 100; at_ms++) {
+        const struct past *wanted = NULL;
+        for (struct past *past = past_first(&table); past != NULL; past = past_next(&table, past)) {
+            wanted = past->from_ms <= at_ms && at_ms < past->to_ms ? past : wanted;
+        }
+        assert_ptr_equal(past_at(&table, 0, &name, at_ms), wanted);
+    }
+    past_release(&table);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -321,6 +362,7 @@ int main(void)
         cmocka_unit_test(test_the_longest_time_below_a_directory_is_found_in_bounded_time),
         cmocka_unit_test(test_a_listing_goes_on_behind_a_record_that_is_gone_in_few_steps),
         cmocka_unit_test(test_undelete_says_when_it_gives_up_the_search),
+        cmocka_unit_test(test_what_a_name_stood_for_is_found_without_a_walk),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
