@@ -288,13 +288,13 @@ GFS_API enum gfs_err gfs_trash_purge(struct gfs *fs, const char *path,
 #endif
 
 /* ---- explanations ---- */
-enum gfs_found { /* bits of struct gfs_checked_chunk.found */
-                 GFS_FOUND_UNDER = 1,
-                 GFS_FOUND_OVER = 2,
-                 GFS_FOUND_LOST = 4, /* no replica is good */
-                 GFS_FOUND_CORRUPT = 8,
-                 GFS_FOUND_MISPLACED = 16, /* on fewer racks, or on fewer servers with its
- label, than it could be */
+/* Bits of struct gfs_checked_chunk.found. */
+enum gfs_found {
+    GFS_FOUND_UNDER = 1,
+    GFS_FOUND_OVER = 2,
+    GFS_FOUND_LOST = 4, /* no replica is good */
+    GFS_FOUND_CORRUPT = 8,
+    GFS_FOUND_MISPLACED = 16, /* could be on more racks, or on more servers with its label */
 };
 struct gfs_checked_chunk {
     const char *path; /* of a file that has it; "": no file does */

@@ -1,8 +1,9 @@
 /*
  * record: what an appended record looks like in a file. Pure.
  *
- *   | magic 4 | length 4 | payload CRC-32C 4 | header CRC-32C 4 | producer 8 | sequence 8 | payload
- * | little-endian; the header's CRC covers its other 28 bytes
+ *   | magic 4 | length 4 | payload CRC 4 | header CRC 4 | producer 8 | sequence 8 | payload |
+ *
+ * Numbers are little-endian. Both CRCs are CRC-32C; the header's covers its other 28 bytes.
  *
  * A record never crosses a chunk's end: the space left there is padding, which is zeros, as is what
  * a seal adds. So at any place where a record may begin there is a header, or zeros to the end of
