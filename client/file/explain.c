@@ -74,7 +74,7 @@ static void found_replica(const Gfs__Replica *from, struct gfs_replica *to)
         uuid_format(from->server.data, to->server);
     snprintf(to->addr, sizeof(to->addr), "%s", from->addr);
     to->state = from->state >= GFS__REPLICA_STATE__REPLICA_OK &&
-                        from->state <= GFS__REPLICA_STATE__REPLICA_MISSING
+                        from->state <= GFS__REPLICA_STATE__REPLICA_INCOMING
                     ? (enum gfs_replica_state)from->state
                     : GFS_REPLICA_MISSING;
 }

@@ -1,6 +1,8 @@
 /* What readers say of a replica, through the master's service. */
 #include "master_calls.h"
 
+#include "explain.pb-c.h"
+
 static void report(const struct written *chunk, size_t server, enum gfs_err err)
 {
     Gfs__ReportBadRequest msg = GFS__REPORT_BAD_REQUEST__INIT;
@@ -53,7 +55,7 @@ static void readers_cannot_condemn_the_last_good_replica(void **state)
     assert_int_equal(count_corrupt(file), 2);
 }
 
-static void server_says(const struct written *chunk, size_t server, bool corrupt)
+static void server_says(const struct written *chunk, size_t server, Gfs__ReplicaState state)
 {
     Gfs__ChunkReportRequest msg = GFS__CHUNK_REPORT_REQUEST__INIT;
     Gfs__ChunkState replica = GFS__CHUNK_STATE__INIT;
@@ -62,7 +64,8 @@ static void server_says(const struct written *chunk, size_t server, bool corrupt
     replica.handle = chunk->handle;
     replica.version = chunk->version;
     replica.length = 1000;
-    replica.corrupt = corrupt;
+    replica.corrupt = state == GFS__REPLICA_STATE__REPLICA_CORRUPT;
+    replica.incoming = state == GFS__REPLICA_STATE__REPLICA_INCOMING;
     msg.last = UINT64_MAX;
     msg.chunks = replicas;
     msg.n_chunks = 1;
@@ -77,12 +80,30 @@ static void false_reports_of_all_servers_are_taken_back(void **state)
     struct written chunk = write_file(file, 1000);
     rig_hold_raises(true); /* a round between two reports would repair the first */
     for (size_t i = 0; i < RIG_SERVERS; i++)
-        server_says(&chunk, i, true);
+        server_says(&chunk, i, GFS__REPLICA_STATE__REPLICA_CORRUPT);
     assert_int_equal(count_corrupt(file), RIG_SERVERS);
     for (size_t i = 0; i < RIG_SERVERS; i++)
-        server_says(&chunk, i, false);
+        server_says(&chunk, i, GFS__REPLICA_STATE__REPLICA_OK);
     assert_int_equal(count_corrupt(file), 0);
     rig_hold_raises(false);
+}
+
+static void a_copy_in_the_making_is_not_shown_as_corrupt(void **state)
+{
+    struct written chunk = write_file(make_file("/f"), 1000);
+    Gfs__WhyRequest msg = GFS__WHY_REQUEST__INIT;
+    struct rig_answer answer;
+    char handle[17];
+    server_says(&chunk, 0, GFS__REPLICA_STATE__REPLICA_INCOMING);
+    snprintf(handle, sizeof(handle), "%016llx", (unsigned long long)chunk.handle);
+    msg.what = rig_bytes(handle);
+    assert_int_equal(rig_call(GFS_MSG_WHY, &msg, &answer), GFS_OK);
+    const Gfs__CheckedChunk *shown = ((const Gfs__WhyReply *)(const void *)answer.msg)->chunks[0];
+    size_t incoming = 0;
+    for (size_t i = 0; i < shown->n_replicas; i++)
+        incoming += shown->replicas[i]->state == GFS__REPLICA_STATE__REPLICA_INCOMING;
+    assert_int_equal(incoming, 1);
+    rig_free_msg(&answer);
 }
 
 int main(void)
@@ -92,6 +113,7 @@ int main(void)
         TEST(what_a_server_lacks_says_nothing_about_its_replica),
         TEST(readers_cannot_condemn_the_last_good_replica),
         TEST(false_reports_of_all_servers_are_taken_back),
+        TEST(a_copy_in_the_making_is_not_shown_as_corrupt),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

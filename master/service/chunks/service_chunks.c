@@ -14,24 +14,6 @@ struct replica_list {
     Gfs__ReplicaState states[CHUNK_LOCATIONS_MAX];
 };
 
-static Gfs__ReplicaState shown_state(const struct service *service,
-                                     const struct chunk_location *location)
-{
-    if (!registry_is_up(&service->registry, location->server)) {
-        return GFS__REPLICA_STATE__REPLICA_MISSING;
-    }
-    switch (location->state) {
-    case CHUNK_LOCATION_OK:
-        return GFS__REPLICA_STATE__REPLICA_OK;
-    case CHUNK_LOCATION_STALE:
-        return GFS__REPLICA_STATE__REPLICA_STALE;
-    case CHUNK_LOCATION_INCOMING:
-        return GFS__REPLICA_STATE__REPLICA_INCOMING;
-    default:
-        return GFS__REPLICA_STATE__REPLICA_CORRUPT;
-    }
-}
-
 static void list_add(struct replica_list *list, uint16_t slot, Gfs__ReplicaState state)
 {
     if (list->count < CHUNK_LOCATIONS_MAX) {
@@ -46,7 +28,7 @@ static void list_all(const struct service *service, const struct chunk *chunk,
     const struct chunkmap *map = ns_chunkmap(service->parts.ns);
     for (uint32_t i = 0; i < chunk->location_count; i++) {
         struct chunk_location location = chunk_location(map, chunk, i);
-        list_add(ret_list, location.server, shown_state(service, &location));
+        list_add(ret_list, location.server, service_replica_state(&service->registry, &location));
     }
 }
 
@@ -85,7 +67,8 @@ static void list_readable(struct service *service, const struct chunk *chunk,
                         : pass == 2 ? server->up && location.state == CHUNK_LOCATION_CORRUPT
                                     : !server->up && !server->forgotten && good;
             if (fits) {
-                list_add(ret_list, location.server, shown_state(service, &location));
+                list_add(ret_list, location.server,
+                         service_replica_state(&service->registry, &location));
             }
         }
     }

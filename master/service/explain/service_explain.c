@@ -66,17 +66,6 @@ ProtobufCBinaryData explain_path(struct op *op, const struct inode *inode)
     return op_copy(op, path, len <= sizeof(path) ? len : 0);
 }
 
-static Gfs__ReplicaState replica_state(const struct service *service,
-                                       const struct chunk_location *location)
-{
-    if (!registry_is_up(&service->registry, location->server)) {
-        return GFS__REPLICA_STATE__REPLICA_MISSING;
-    }
-    return location->state == CHUNK_LOCATION_OK      ? GFS__REPLICA_STATE__REPLICA_OK
-           : location->state == CHUNK_LOCATION_STALE ? GFS__REPLICA_STATE__REPLICA_STALE
-                                                     : GFS__REPLICA_STATE__REPLICA_CORRUPT;
-}
-
 static bool fill_replicas(struct op *op, const struct chunk *chunk, Gfs__CheckedChunk *checked)
 {
     struct service *service = op->service;
@@ -92,7 +81,7 @@ static bool fill_replicas(struct op *op, const struct chunk *chunk, Gfs__Checked
         replicas[i].server = op_copy(op, server->uuid, GFS_UUID_BYTES);
         replicas[i].addr = (char *)op_copy(op, server->addr, strlen(server->addr) + 1).data;
         replicas[i].rack = (char *)op_copy(op, server->rack, strlen(server->rack) + 1).data;
-        replicas[i].state = replica_state(service, &location);
+        replicas[i].state = service_replica_state(&service->registry, &location);
         pointers[i] = &replicas[i];
     }
     checked->replicas = pointers;

@@ -275,3 +275,21 @@ Gfs__ReaddirReply *op_make_listing(struct op *op, const struct ns_entry *entries
     op->reply = &reply->base;
     return reply;
 }
+
+Gfs__ReplicaState service_replica_state(const struct registry *registry,
+                                        const struct chunk_location *location)
+{
+    if (!registry_is_up(registry, location->server)) {
+        return GFS__REPLICA_STATE__REPLICA_MISSING;
+    }
+    switch (location->state) {
+    case CHUNK_LOCATION_OK:
+        return GFS__REPLICA_STATE__REPLICA_OK;
+    case CHUNK_LOCATION_STALE:
+        return GFS__REPLICA_STATE__REPLICA_STALE;
+    case CHUNK_LOCATION_INCOMING:
+        return GFS__REPLICA_STATE__REPLICA_INCOMING;
+    default:
+        return GFS__REPLICA_STATE__REPLICA_CORRUPT;
+    }
+}

@@ -192,6 +192,9 @@ int64_t service_wall_ms(void);
 /* Wall time at startup plus monotonic time since, so it never jumps: for a file's idle time. */
 int64_t service_steady_ms(const struct service *service);
 ProtobufCBinaryData op_copy(struct op *op, const void *data, size_t len_bytes);
+/* The state that clients are shown. */
+Gfs__ReplicaState service_replica_state(const struct registry *registry,
+                                        const struct chunk_location *location);
 
 /* ---- service_events.c ---- */
 /* Logs one line and stores it as an event: see master/events/events.tbl. */

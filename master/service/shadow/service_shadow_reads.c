@@ -111,18 +111,6 @@ static enum gfs_err read_list(struct shadow_read *read)
 
 /* ---- chunks -------------------------------------------------------------------------------- */
 
-static Gfs__ReplicaState state_of(const struct registry_server *server,
-                                  enum chunk_location_state state)
-{
-    if (!server->up) {
-        return GFS__REPLICA_STATE__REPLICA_MISSING;
-    }
-    return state == CHUNK_LOCATION_OK         ? GFS__REPLICA_STATE__REPLICA_OK
-           : state == CHUNK_LOCATION_STALE    ? GFS__REPLICA_STATE__REPLICA_STALE
-           : state == CHUNK_LOCATION_INCOMING ? GFS__REPLICA_STATE__REPLICA_INCOMING
-                                              : GFS__REPLICA_STATE__REPLICA_CORRUPT;
-}
-
 static void add_replica(struct shadow_read *read, const struct chunk_location *location,
                         Gfs__ChunkInfo *info)
 {
@@ -134,7 +122,7 @@ static void add_replica(struct shadow_read *read, const struct chunk_location *l
         replica->addr = (char *)read_copy(read, server->addr, strlen(server->addr) + 1).data;
         replica->host = (char *)read_copy(read, server->host, strlen(server->host) + 1).data;
         replica->rack = (char *)read_copy(read, server->rack, strlen(server->rack) + 1).data;
-        replica->state = state_of(server, location->state);
+        replica->state = service_replica_state(&read->shadow->registry, location);
         const struct token_wanted wanted = {read->request->conn, server,        TOKEN_READ,
                                             info->handle,        info->version, 0};
         uint8_t token[TOKEN_BYTES];
