@@ -83,6 +83,7 @@ check() {
     grep -E "^(skipped|demo: (PASS|FAIL)|[0-9]+ passed)" "$LOG" | sort | uniq -c |
         sed 's/^ *1 /    /; s/^ *\([0-9]\)/    \1/' || true
     if [ "$verdict" = FAILED ]; then
+        grep -E "^E  " "$LOG" | cut -c 1-300 | head -40 || true # pytest's reasons
         tail -40 "$LOG"
         return 1
     fi
