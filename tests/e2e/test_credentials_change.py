@@ -85,13 +85,21 @@ def test_a_running_cluster_is_switched_over(open_cluster, authority, monkeypatch
     assert not cluster.ok("servers").err
     logs = "".join(daemon.log(10000) for daemon in cluster.daemons())
     for chunk in cluster.json("stat", "/f")["chunks"]:
-        # A replica_sync may follow a round that a restart broke off: it fetches only what differs.
-        assert not re.search(f"event=replica_(joined|bad) .*{chunk['handle']}", logs)
+        def servers_in(event):
+            return set(re.findall(rf"event={event} .*handle={chunk['handle']} addr=(\S+)", logs))
+
+        # Only a server that was stopped in the middle of a round may have to catch up.
+        assert servers_in("replica_joined") <= servers_in("lease_step_failed")
+        assert not servers_in("replica_bad")
     for daemon in cluster.daemons():  # as a client from before there were credentials
         with socket.create_connection((daemon.addr.split(":")[0], daemon.port), 10) as sock:
             sock.sendall(wire.hello())
             assert b"too old" in wire.read_frame(sock)[2]
     if not isinstance(cluster, GroupCluster):
+        # A round that the restarts made necessary would raise the version, as the thief wants to.
+        handle = cluster.json("stat", PATH)["chunks"][0]["handle"]
+        wait_until(lambda: not re.search(b"to be compared|round is under way",
+                                         cluster.ok("why", handle).out), "the chunk is settled")
         Thief(cluster, authority).claims_in_vain()
 
 
