@@ -72,7 +72,7 @@ MUTANTS = [
      "return job->request->peer_role == GFS_ROLE_CHUNKSERVER || msg->unsettled ||",
      "return true || msg->unsettled ||"),
     ("what a stop leaves in doubt is taken for settled", "chunkserver/read/settle.c",
-     "if (!chunks[i].unsettled)", "if (true)"),
+     "if (chunks[i].unsettled)", "if (false)"),
     ("a retried append is not known", "chunkserver/mutation/mutation_order.c",
      "err = chunk->window ? window_find(chunk->window, op->producer, op->sequence, &entry)",
      "err = false ? window_find(chunk->window, op->producer, op->sequence, &entry)"),
