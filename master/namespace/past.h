@@ -14,6 +14,9 @@
  *
  *   by_place, by_path --> newest <--> older <--> oldest, which is the first to be forgotten
  *
+ * Two treaps (search trees that a hash of seq keeps balanced) spare walks along these lists: one of
+ * all records, to continue a listing, and one for each name, to find its record of a given time.
+ *
  * Invariants: an inode that is `kept` has one record that holds it, and no name; of one name no two
  * records overlap in time; totals are the sums over the records that hold something and are
  * counted.
