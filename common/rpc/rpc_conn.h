@@ -196,6 +196,7 @@ struct rpc_conn {
     uint64_t lost_seen;   /* packets, in all */
     uint64_t lossy_ms;    /* when the peer was last heard after a loss; 0: never */
     bool is_losing;       /* some were lost since it was last heard of */
+    uint64_t spared_ms;   /* after an outage of our own: TCP may pause until then */
     bool was_alone;       /* no other peer answered either */
     bool was_silent;      /* closed because the peer was silent */
 
@@ -313,6 +314,7 @@ uint64_t rpc_progress_until_ms(const struct rpc_conn *conn, struct rpc_call *cal
 uint64_t rpc_progress_due_bytes(const struct rpc_conn *conn);
 
 /* rpc_life.c: signs of life. */
+void rpc_life_outage_end(struct rpc_conn *conn, uint64_t now_ms);
 void rpc_life_begin(struct rpc_conn *conn, uint64_t now_ms); /* it owes us the first reply */
 void rpc_life_heard(struct rpc_conn *conn, uint64_t now_ms);
 void rpc_life_sign(struct rpc_conn *conn, uint64_t now_ms); /* any sign but received bytes */

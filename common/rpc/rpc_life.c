@@ -1,11 +1,23 @@
 /* rpc_life: when the peer last gave a sign of life; what follows is in rpc_silence.c. Floor 4. */
+#include <sys/param.h>
+
 #include "rpc_conn.h"
+
+#define RPC_LIFE_BACKOFF_MS 120000u /* TCP's longest pause */
+
+/* TCP doubles its pauses, so the next one may last as long as the outage did. */
+void rpc_life_outage_end(struct rpc_conn *conn, uint64_t now_ms)
+{
+    conn->was_alone = false;
+    conn->spared_ms = now_ms + MIN(now_ms - conn->life_ms, RPC_LIFE_BACKOFF_MS);
+}
 
 void rpc_life_sign(struct rpc_conn *conn, uint64_t now_ms)
 {
+    if (conn->was_alone)
+        rpc_life_outage_end(conn, now_ms);
     conn->life_ms = now_ms;
     conn->asked_ms = 0;
-    conn->was_alone = false;
     if (conn->is_losing)
         conn->lossy_ms = now_ms;
     conn->is_losing = false;

@@ -6,8 +6,9 @@
  *
  *      last life          a third of silence_ms        patience later
  *   ------+----------------------+----------------------------+------> time
- *         |   nothing comes      | ping                       | nothing came, others were heard:
- * the connection ends, its calls in CONN
+ *         |   nothing comes      | ping                       | nothing came, others were heard
+ *
+ * Then the connection ends, and its calls fail with CONN.
  *
  * Signs of life are bytes received, and data that the peer's kernel accepted. A peer that has
  * stopped reading because it is at its request limit does not see the ping, so it sends unsolicited
@@ -22,7 +23,8 @@
  * If we hear from no peer at all, we are the ones cut off, and declare nobody dead. So before a
  * peer is given up, our other peers are pinged, and one of them must answer. After an outage of our
  * own the peer gets as long again as the outage lasted: TCP backs off exponentially, at both ends
- * and per connection, so one connection may still be waiting while another works.
+ * and per connection, so one connection, or one direction of it, may still be waiting while another
+ * works. A sign of life does not shorten that time.
  *
  * A stall of our own process is not the peer's silence: patience starts only when we send the ping,
  * and unread bytes in our socket count as life.
@@ -32,7 +34,6 @@
 #include <netinet/in.h>
 #include <string.h>
 #include <sys/ioctl.h>
-#include <sys/param.h>
 #include <sys/socket.h>
 
 #include "rpc.pb-c.h"
@@ -44,7 +45,6 @@
 #define RPC_SILENCE_RTT_US      100000u /* a longer round trip has queues in it */
 #define RPC_SILENCE_FLIGHT      4u      /* packets: more under way than pings and orders */
 #define RPC_SILENCE_WITNESS_MAX 8
-#define RPC_SILENCE_BACKOFF_MS  120000u /* TCP's longest pause */
 
 static void rpc_silence_info(const struct rpc_conn *conn, struct tcp_info *ret_info)
 {
@@ -74,6 +74,12 @@ void rpc_silence_after_handshake(struct rpc_conn *conn)
     conn->is_losing = false;
 }
 
+static uint32_t rpc_silence_spared_ms(const struct rpc_conn *conn, uint64_t now_ms)
+{
+    return RPC_SILENCE_STRAINED * conn->owner->limits.silence_ms +
+           (uint32_t)(conn->spared_ms - now_ms);
+}
+
 static uint32_t rpc_silence_patience_ms(const struct rpc_conn *conn, const struct tcp_info *info,
                                         uint64_t now_ms)
 {
@@ -82,6 +88,8 @@ static uint32_t rpc_silence_patience_ms(const struct rpc_conn *conn, const struc
                        info->tcpi_unacked > RPC_SILENCE_FLIGHT ||
                        (conn->lossy_ms && now_ms < conn->lossy_ms + RPC_SILENCE_LOSSY_MS);
 
+    if (now_ms < conn->spared_ms)
+        return rpc_silence_spared_ms(conn, now_ms);
     return is_strained ? RPC_SILENCE_STRAINED * silence_ms : silence_ms - silence_ms / 3;
 }
 
@@ -145,11 +153,9 @@ static enum gfs_err rpc_silence_judge(struct rpc_conn *conn, uint64_t now_ms)
         return GFS_OK;
     }
     if (conn->was_alone) {
-        uint64_t pause_ms = MIN(now_ms - conn->life_ms, RPC_SILENCE_BACKOFF_MS);
-
-        conn->was_alone = false;
+        rpc_life_outage_end(conn, now_ms);
         conn->asked_ms = now_ms;
-        conn->patience_ms = RPC_SILENCE_STRAINED * silence_ms + (uint32_t)pause_ms;
+        conn->patience_ms = rpc_silence_spared_ms(conn, now_ms);
         return GFS_OK;
     }
     conn->was_silent = true;

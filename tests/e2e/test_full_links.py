@@ -32,6 +32,8 @@ def on_hosts(folder):
     wrong = []
     try:
         for cluster in clusters:
+            for daemon in cluster.daemons():
+                print(f"--- {daemon.name}\n{daemon.log(40)}")  # shown when the test fails
             wrong += cluster.finish()
     finally:
         for cluster in clusters:

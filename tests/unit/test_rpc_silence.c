@@ -177,13 +177,12 @@ static void a_master_is_waited_for(void **state)
     assert_int_equal(finish(&result), GFS_OK);
 }
 
-/* If nothing is heard at all, our own link may be to blame. When it is back, TCP may pause as long
- * again on each connection. */
-static void who_hears_nobody_gives_nobody_up(void **state)
+/* Freezes both of the client's peers, as if its own link were down, and begins a write. */
+static struct rpc_server *begin_outage(struct result *result)
 {
     struct rpc_events events = {.on_request = on_request};
     struct rpc_server *other;
-    struct result result, greeting;
+    struct result greeting;
     struct rpc_call_args args = write_args(), ping = ping_args();
 
     start(&chunkserver_identity, NULL);
@@ -195,7 +194,17 @@ static void who_hears_nobody_gives_nobody_up(void **state)
     assert_int_equal(finish(&greeting), GFS_OK);
     freeze(t.loops[0]);
     freeze_as(&frozen_too, t.loops[1]);
-    begin(&result, rpc_server_addr(t.server), &args);
+    begin(result, rpc_server_addr(t.server), &args);
+    return other;
+}
+
+/* If nothing is heard at all, our own link may be to blame. When it is back, TCP may pause as long
+ * again on each connection. */
+static void who_hears_nobody_gives_nobody_up(void **state)
+{
+    struct result result;
+    struct rpc_server *other = begin_outage(&result);
+
     poll(NULL, 0, 7 * SILENCE_MS);
     sem_post(&frozen_too.thaw);
     poll(NULL, 0, 7 * SILENCE_MS);
@@ -207,6 +216,28 @@ static void who_hears_nobody_gives_nobody_up(void **state)
     rpc_server_free(other);
     assert_int_equal(ended_early, 0);
     assert_int_equal(err, GFS_ERR_CONN);
+}
+
+/* The two directions of a connection come back at different times. */
+static void a_second_pause_after_an_outage_is_waited_for(void **state)
+{
+    struct result result;
+    struct rpc_server *other = begin_outage(&result);
+
+    poll(NULL, 0, 3 * SILENCE_MS);
+    sem_post(&frozen_too.thaw);
+    thaw();
+    WAIT_FOR(held_count() == 1);
+    make_connection();
+    freeze(t.loops[0]);
+    poll(NULL, 0, 3 * SILENCE_MS);
+    thaw();
+    let_go();
+    enum gfs_err err = finish(&result);
+    rpc_client_free(t.client);
+    t.client = NULL;
+    rpc_server_free(other);
+    assert_int_equal(err, GFS_OK);
 }
 
 /* A push is answered when all of the chain have it: while data moves there, it is waited for. */
@@ -242,6 +273,7 @@ int main(void)
         RPC_TEST(after_a_stop_of_our_own_the_peer_is_asked_first),
         RPC_TEST(a_master_is_waited_for),
         RPC_TEST(who_hears_nobody_gives_nobody_up),
+        RPC_TEST(a_second_pause_after_an_outage_is_waited_for),
         RPC_TEST(a_call_goes_on_while_the_peer_passes_data_on),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
