@@ -273,7 +273,8 @@ enum gfs_err ns_trash_find(const struct namespace *ns, const void *path_data, si
         return err;
     }
     struct past *past;
-    err = find_removal(ns, &path, &(size_t){REMOVAL_STEPS_MAX}, &past, ret_inode);
+    size_t steps = REMOVAL_STEPS_MAX;
+    err = find_removal(ns, &path, &steps, &past, ret_inode);
     if (err == GFS_OK) {
         fill_entry(ns, past, ret_entry);
     }
@@ -443,7 +444,8 @@ enum gfs_err ns_undelete(struct namespace *ns, const struct ns_undelete_args *ar
         return err;
     }
     struct past *past;
-    err = find_removal(ns, &path, &(size_t){REMOVAL_STEPS_MAX}, &past, &inode);
+    size_t steps = REMOVAL_STEPS_MAX;
+    err = find_removal(ns, &path, &steps, &past, &inode);
     if (err != GFS_OK) {
         return err;
     }
