@@ -197,6 +197,7 @@ struct rpc_conn {
     uint64_t lossy_ms;    /* when the peer was last heard after a loss; 0: never */
     bool is_losing;       /* some were lost since it was last heard of */
     uint64_t spared_ms;   /* after an outage of our own: TCP may pause until then */
+    bool had_outage;      /* was_alone has been true since the last sign of life */
     bool was_alone;       /* no other peer answered either */
     bool was_silent;      /* closed because the peer was silent */
 

@@ -5,17 +5,21 @@
 
 #define RPC_LIFE_BACKOFF_MS 120000u /* TCP's longest pause */
 
-/* TCP doubles its pauses, so the next one may last as long as the outage did. */
+/* TCP's next pause may be a little longer than the silence so far: it doubles its pauses, and it
+ * takes the first acknowledgement after them for a round trip that lasted the whole silence. */
 void rpc_life_outage_end(struct rpc_conn *conn, uint64_t now_ms)
 {
+    uint64_t silent_ms = now_ms - conn->life_ms;
+
     conn->was_alone = false;
-    conn->spared_ms = now_ms + MIN(now_ms - conn->life_ms, RPC_LIFE_BACKOFF_MS);
+    conn->spared_ms = now_ms + MIN(silent_ms + silent_ms / 2, RPC_LIFE_BACKOFF_MS);
 }
 
 void rpc_life_sign(struct rpc_conn *conn, uint64_t now_ms)
 {
-    if (conn->was_alone)
+    if (conn->had_outage)
         rpc_life_outage_end(conn, now_ms);
+    conn->had_outage = false;
     conn->life_ms = now_ms;
     conn->asked_ms = 0;
     if (conn->is_losing)

@@ -22,9 +22,9 @@
  *
  * If we hear from no peer at all, we are the ones cut off, and declare nobody dead. So before a
  * peer is given up, our other peers are pinged, and one of them must answer. After an outage of our
- * own the peer gets as long again as the outage lasted: TCP backs off exponentially, at both ends
- * and per connection, so one connection, or one direction of it, may still be waiting while another
- * works. A sign of life does not shorten that time.
+ * own the peer gets one and a half times as long as it has been silent, and as much again from its
+ * first sign of life: TCP backs off at both ends and per connection, and its timeout stays long
+ * after the first acknowledgement.
  *
  * A stall of our own process is not the peer's silence: patience starts only when we send the ping,
  * and unread bytes in our socket count as life.
@@ -147,7 +147,7 @@ static enum gfs_err rpc_silence_judge(struct rpc_conn *conn, uint64_t now_ms)
     uint32_t silence_ms = conn->owner->limits.silence_ms;
 
     if (!rpc_silence_is_witnessed(conn)) {
-        conn->was_alone = true;
+        conn->was_alone = conn->had_outage = true;
         if (now_ms >= conn->witness_ms + silence_ms)
             rpc_silence_ask_others(conn, now_ms);
         return GFS_OK;
