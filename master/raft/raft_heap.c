@@ -21,9 +21,14 @@ static void heap_free(void *data, void *ptr)
     free(ptr);
 }
 
+/* Must not fail: without memory for its followers' progress, a new leader frees a wild pointer. */
 static void *heap_calloc(void *data, size_t nmemb, size_t size)
 {
-    return calloc(nmemb, size);
+    size_t bytes;
+    if (__builtin_mul_overflow(nmemb, size, &bytes)) {
+        return NULL;
+    }
+    return memset(need_memory(bytes), 0, bytes);
 }
 
 static void *heap_realloc(void *data, void *ptr, size_t size)
