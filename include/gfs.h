@@ -344,7 +344,7 @@ GFS_API enum gfs_err gfs_set_mode(struct gfs *fs, const char *path, uint32_t mod
 #define GFS_MODE_X(bits) ((uint32_t)(bits) << 16)
 GFS_API enum gfs_err gfs_change_mode(struct gfs *fs, const char *path, uint32_t mode, uint32_t keep,
                                      bool recursive, uint64_t *ret_changed) GFS_MUST_CHECK;
-/* A new file gets its creator's numeric uid and gid. */
+/* A new file gets its creator's numeric uid and gid; in a setgid directory, that one's gid. */
 #define GFS_OWNER_KEEP UINT32_MAX /* leave unchanged */
 GFS_API enum gfs_err gfs_set_owner(struct gfs *fs, const char *path, uint32_t uid, uint32_t gid,
                                    bool recursive, uint64_t *ret_changed) GFS_MUST_CHECK;

@@ -148,7 +148,7 @@ GFS_API enum gfs_err gfs_policy_set(struct gfs *fs, const char *path,
 /*
  * `server` is an id, a unique prefix of an id, or an address. Errors: NO_SUCH_SERVER; AMBIGUOUS if
  * several match (gfs_last_error lists them). ret_server, the server that matched, may be NULL.
- * These calls are idempotent, and their effect survives restarts of the master.
+ * All but gfs_forget may be repeated. Their effect survives restarts of the master.
  */
 struct gfs_server_ref {
     char id[37]; /* UUID text */
@@ -389,7 +389,7 @@ struct gfs_whatif {
     size_t server_count;
     uint64_t chunks;      /* looked at */
     uint64_t lost;        /* no good replica would be left */
-    uint64_t unavailable; /* too few replicas would be left for writing */
+    uint64_t unavailable; /* some replicas would be left, but too few for writing */
     uint64_t endangered;  /* one would be left, and the goal is higher */
     uint64_t affected;    /* all that would lose a replica */
     uint64_t copy_bytes;  /* to re-replicate the surviving chunks */
