@@ -207,6 +207,38 @@ static void one_whose_making_was_cut_off_is_made_again(void **state)
     expect_from(rig, 1);
 }
 
+/* It opens and shows no record, like one whose making was cut off. */
+static void a_last_one_whose_only_table_is_damaged_is_not_missing(void **state)
+{
+    struct rig *rig = *state;
+    char last[300];
+    stop(rig);
+    rig->opts.data_log = "leveldb";
+    rig_open(rig);
+    assert_int_equal(rig_set_version(rig, 1, 1, 2), GFS_OK);
+    rig_databases(rig, last);
+    stop(rig);
+    rig_open(rig); /* its log becomes a table */
+    stop(rig);
+    rig_run("for t in %s/%s/*.ldb; do n=$(wc -c <$t) && head -c $n /dev/zero >$t || exit 1; done",
+            rig->path, last);
+    rig_run("rm -r %s/index", rig->path, NULL);
+    rig_open(rig);
+    assert_int_equal(rig_write(rig, CHUNKS + 1, 0, (const uint8_t *)"x", 1), GFS_OK);
+}
+
+/* As a kill leaves it between the two steps of a removal. */
+static void one_that_was_being_removed_is_not_missing(void **state)
+{
+    struct rig *rig = *state;
+    stop(rig);
+    rig_run("cd %s && mkdir data-00000000ffffffff.gone && touch has-00000000ffffffff", rig->path,
+            NULL);
+    rig_run("rm -r %s/index", rig->path, NULL);
+    rig_open(rig);
+    expect_from(rig, 1);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown)
@@ -221,6 +253,8 @@ int main(void)
         TEST(a_loss_that_is_accepted_without_an_index_leaves_no_hole),
         TEST(a_start_puts_the_listings_right),
         TEST(one_whose_making_was_cut_off_is_made_again),
+        TEST(a_last_one_whose_only_table_is_damaged_is_not_missing),
+        TEST(one_that_was_being_removed_is_not_missing),
     };
     return rig_run_tests(tests);
 }

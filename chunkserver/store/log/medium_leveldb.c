@@ -323,6 +323,7 @@ const struct store_medium store_medium_leveldb = {
     .name = "leveldb",
     .owns = leveldb_owns,
     .is_absent = leveldb_is_absent,
+    .holds_data = dir_holds_data,
     .make = leveldb_make,
     .open = leveldb_open,
     .close = leveldb_close,

@@ -111,9 +111,8 @@ enum gfs_err store_db_destroy(struct store_db *take_db)
     *strrchr(parent, '/') = '\0';
 
     store_shelf_remove(take_db);
-    enum gfs_err err = store_db_unlist(take_db);
-    if (err == GFS_OK && rename(take_db->path, to) != 0)
-        err = GFS_ERR_LOCAL;
+    /* The rename needs no descriptor, so it comes first: the old records must not be replayed. */
+    enum gfs_err err = rename(take_db->path, to) == 0 ? store_db_unlist(take_db) : GFS_ERR_LOCAL;
     if (err == GFS_OK)
         err = store_dir_sync(parent);
     if (err == GFS_OK)

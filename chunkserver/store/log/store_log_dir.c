@@ -199,7 +199,9 @@ static enum gfs_err entry_load(struct store_log *log, const char *name, struct s
     if (db == NULL)
         return GFS_ERR_NO_MEMORY;
     if (strcmp(suffix, STORE_GONE_SUFFIX) == 0) {
-        enum gfs_err err = store_medium_of(db->path)->destroy(db->path);
+        enum gfs_err err = store_db_unlist(db);
+        if (err == GFS_OK)
+            err = store_medium_of(db->path)->destroy(db->path);
         store_db_unref(db);
         return err;
     }
@@ -227,6 +229,10 @@ static enum gfs_err last_check(const struct store_log *log, struct store_db *db)
     enum gfs_err err = db->medium->last_seq(db, &last);
     if (err != GFS_OK || last >= db->first_seq)
         return err;
+    /* Records that cannot be read are damage, which recovery deals with. */
+    db->suspect = db->medium->holds_data != NULL && db->medium->holds_data(db->path);
+    if (db->suspect)
+        return GFS_OK;
     store_shelf_remove(db);
     return GFS_ERR_NOT_FOUND;
 }

@@ -43,7 +43,7 @@ struct store_db {
     bool bad_before;         /* aside, and its losses are recorded */
     bool is_gone;            /* the index knows of it, the directory does not */
     bool is_needed;          /* a good chunk has bytes in it; only known when one is gone */
-    bool suspect;            /* its log was damaged when it was opened */
+    bool suspect;            /* damage was found when it was opened */
     uint64_t rests_until_us; /* keeper; no compaction before this time */
     char path[STORE_PATH_MAX];
 };

@@ -17,6 +17,8 @@ struct store_medium {
     bool (*owns)(const char *path);
     /* Is it certain that the directory is not there, or has nothing of a database in it? */
     bool (*is_absent)(const char *path);
+    /* True if its files may have records, readable or not. NULL: last_seq tells that. */
+    bool (*holds_data)(const char *path);
     /* Creates a database with its first record at db->path, which must not exist. Durable, except
      * for the entry in the parent directory. */
     enum gfs_err (*make)(struct store_db *db, const struct store_log_options *opts,
