@@ -13,6 +13,7 @@ import time
 
 import calls
 import floors
+import lint_new
 import rooms
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
@@ -150,7 +151,7 @@ def check_release():
 
 
 CHECKS = [check_format, check_floors, check_rooms, check_calls, check_sizes, check_unfinished, check_scripts,
-          check_release, check_cppcheck]
+          check_release, check_cppcheck, *lint_new.CHECKS]
 
 
 def main():

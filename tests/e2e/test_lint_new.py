@@ -1,0 +1,43 @@
+"""The linters check added files only, and mypy leaves out tests."""
+
+import os
+import subprocess
+import sys
+
+import pytest
+
+from daemon import ROOT
+
+sys.path.insert(0, os.path.join(ROOT, "tools"))
+
+import lint_new  # noqa: E402
+
+
+@pytest.fixture
+def linted(folder, monkeypatch):
+    """linted(check) -> the files that the check hands to its tool, in a small repository."""
+    def add(files):
+        for path, text in files.items():
+            os.makedirs(os.path.join(folder, os.path.dirname(path)), exist_ok=True)
+            with open(os.path.join(folder, path), "w") as out:
+                out.write(text)
+        for args in (["add", "."], ["commit", "-qm", "files"]):
+            subprocess.run(["git", "-c", "user.name=test", "-c", "user.email=test@localhost",
+                            *args], cwd=folder, check=True)
+
+    subprocess.run(["git", "init", "-q", folder], check=True)
+    add({"old.py": "a = 1\n", "old.sh": "true\n"})
+    add({"old.py": "a = 2\n", "new.py": "b = 1\n", "tests/test_new.py": "c = 1\n",
+         "new.sh": "false\n", "run": "#!/bin/bash\n", "tool": "#!/usr/bin/python3\n"})
+    monkeypatch.setattr(lint_new, "ROOT", folder)
+    monkeypatch.setattr(lint_new, "findings", lambda argv: argv)
+    monkeypatch.delenv("LINT_SINCE", raising=False)
+    lint_new.added.cache_clear()
+    return lambda check: {word for word in check()
+                          if word[0] != "/" and os.path.exists(os.path.join(folder, word))}
+
+
+def test_each_linter_gets_its_new_files(linted):
+    assert linted(lint_new.check_flake8) == {"new.py", "tests/test_new.py", "tool"}
+    assert linted(lint_new.check_mypy) == {"new.py", "tool"}
+    assert linted(lint_new.check_shellcheck) == {"new.sh", "run"}

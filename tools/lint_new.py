@@ -1,0 +1,96 @@
+"""clang-tidy, flake8, shellcheck and mypy, for the files that were added after commit BASE.
+
+Older files are exempt. Tests are linted too, but need no type annotations. With LINT_SINCE=COMMIT
+only the files that differ from that commit are checked.
+"""
+
+import functools
+import os
+import re
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+
+ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+BUILD = os.path.join(ROOT, os.environ.get("BUILD", "build"))
+BASE = "5c86678"
+PYTHON_COLUMNS = 100
+
+
+def git(*args: str) -> list[str]:
+    done = subprocess.run(["git", *args], cwd=ROOT, check=True, capture_output=True, text=True)
+    return done.stdout.splitlines()
+
+
+def base() -> str:
+    """A shallow clone may lack BASE; its oldest commit stands in for it."""
+    try:
+        return git("rev-parse", "--verify", f"{BASE}^{{commit}}")[0]
+    except subprocess.CalledProcessError:
+        return git("rev-list", "--max-parents=0", "HEAD")[-1]
+
+
+@functools.cache
+def added() -> list[str]:
+    paths = git("diff", "--name-only", "--find-renames", "--diff-filter=A", base())
+    if since := os.environ.get("LINT_SINCE"):
+        changed = set(git("diff", "--name-only", "--merge-base", since))
+        paths = [path for path in paths if path in changed]
+    return paths
+
+
+def scripts(suffix: str, interpreter: str) -> list[str]:
+    """The added files with this suffix, or with this interpreter in their first line."""
+    def matches(path: str) -> bool:
+        with open(os.path.join(ROOT, path), "rb") as file:
+            first = file.readline(200).decode(errors="replace")
+        return path.endswith(suffix) or bool(re.match(rf"#!.*\b{interpreter}\b", first))
+    return [path for path in added() if matches(path)]
+
+
+def findings(argv: list[str]) -> list[str]:
+    done = subprocess.run(argv, cwd=ROOT, capture_output=True, text=True, errors="replace")
+    if done.returncode == 0:
+        return []
+    return (done.stdout or done.stderr).splitlines() or [f"{argv[0]}: exit {done.returncode}"]
+
+
+def check_clang_tidy() -> list[str]:
+    """New headers are checked through the new source files that include them."""
+    sources = [path for path in added() if path.endswith(".c")]
+    if not sources:
+        return []
+    headers = "|".join(re.escape(path) for path in added() if path.endswith(".h"))
+    command = subprocess.run(["make", "-s", "print-SIM_COMPILE", f"BUILD={BUILD}", "WERROR="],
+                             cwd=ROOT, check=True, capture_output=True, text=True).stdout.split()
+    flags = [word for word in command if word.startswith(("-D", "-I", "-std"))]
+    options = ["--quiet", f"--header-filter=({headers or '^'})$"]
+    with ThreadPoolExecutor(max_workers=os.cpu_count()) as pool:
+        outputs = pool.map(lambda path: findings(["clang-tidy", *options, path, "--", *flags]),
+                           sources)
+        return [line for lines in outputs
+                for line in [line for line in lines if ": error: " in line] or lines]
+
+
+def check_flake8() -> list[str]:
+    paths = scripts(".py", "python3")
+    argv = [sys.executable, "-m", "flake8", f"--max-line-length={PYTHON_COLUMNS}"]
+    return findings(argv + paths) if paths else []
+
+
+def check_shellcheck() -> list[str]:
+    paths = scripts(".sh", "(ba)?sh")
+    return findings(["shellcheck", "--format=gcc", "--external-sources", *paths]) if paths else []
+
+
+def check_mypy() -> list[str]:
+    """New source may call older modules, which may lack annotations."""
+    argv = [sys.executable, "-m", "mypy", "--strict", "--allow-untyped-calls",
+            "--allow-subclassing-any", "--no-warn-return-any", "--follow-imports=silent",
+            "--ignore-missing-imports", "--scripts-are-modules", "--no-error-summary",
+            f"--cache-dir={BUILD}/mypy"]
+    paths = [path for path in scripts(".py", "python3") if not path.startswith("tests/")]
+    return findings(argv + paths) if paths else []
+
+
+CHECKS = [check_clang_tidy, check_flake8, check_shellcheck, check_mypy]
