@@ -48,7 +48,7 @@ const struct ctl_command ctl_commands[] = {
      COMMANDS_HAS(BELOW) | COMMANDS_HAS(GOAL) | COMMANDS_HAS(CHUNK_SIZE) | COMMANDS_HAS(FORCE) |
          COMMANDS_HAS(RESUME) | COMMANDS_HAS(PRINT_CRC) | CTL_INTO,
      2, -1, put_check, put_run},
-    {"get", "[-r] [--resume] [--at TIME] [--shadow[=SECONDS]] PATH... LOCAL|-",
+    {"get", "[-r] [--resume] [--at TIME] [--shadow[=SECONDS]] PATH... [LOCAL|-]",
      "fetch a file, or with -r a tree",
      "The data is written to a temporary file .NAME.gfsget.PID beside LOCAL, which is synced and "
      "renamed when complete, so LOCAL is never partial. If LOCAL is a directory, the file keeps "
@@ -70,7 +70,7 @@ const struct ctl_command ctl_commands[] = {
      "gfsctl get --at '2 hours ago' /etc/app.conf app.conf.before",
      COMMANDS_HAS(BELOW) | COMMANDS_HAS(RESUME) | COMMANDS_HAS(AT) | COMMANDS_HAS(SHADOW) |
          CTL_INTO | CTL_GLOB,
-     2, -1, get_check, get_run},
+     1, -1, get_check, get_run},
     {"mirror", "[--delete] [--dry-run] [--checksum] SOURCE TARGET",
      "make a tree of the cluster like a local one, or a local one like the cluster's",
      "One of the two is local, and the other, written gfs:/PATH, in the cluster. What is in the "
@@ -111,9 +111,8 @@ const struct ctl_command ctl_commands[] = {
      "The record is appended as a whole and exactly once, at an offset that the service chooses, "
      "whoever else appends to the file at the same time. It may have at most a quarter of the "
      "file's chunk size. With --lines each line is a record and is appended as soon as it is "
-     "read. The file must exist. --json prints the offset of each record; tail and cat read "
+     "read. A missing file is created. --json prints the offset of each record; tail and cat read "
      "records with --records.",
-     "gfsctl touch /events\n"
      "date | gfsctl append /events\n"
      "producer | gfsctl append --lines /events",
      COMMANDS_HAS(LINES), 1, 1, NULL, append_run},

@@ -134,7 +134,7 @@ def test_input_without_end_is_not_read_for_ever(cluster):
 
 
 @pytest.mark.parametrize("path,word", [
-    ("/missing", "touch"), ("/", "directory"), ("/d", "directory"), ("relative", "path"),
+    ("/missing/r", "mkdir"), ("/", "directory"), ("/d", "directory"), ("relative", "path"),
     ("/r/below", "directory"), ("/" + 300 * "x", "long"),
 ])
 def test_a_record_has_no_place_there(cluster, path, word):

@@ -209,9 +209,15 @@ enum ctl_exit ctl_usage(const struct ctl *ctl, const char *fmt, ...)
 const char *ctl_basename(const char *path);
 /* Joins directory and name with one slash. Heap; ends the program when memory is out. */
 char *ctl_join(const char *dir, const char *name);
+/* Heap copy without trailing slashes; "/" stays. */
+char *ctl_strip(const char *path);
+bool ctl_ends_in_slash(const char *path);
+/* `all` less the umask; 0, the cluster's default, under the usual umask. Not thread-safe. */
+uint32_t ctl_new_mode(uint32_t all);
 /*
  * Where something called `name` goes when the user says `path`: into it if it is a directory, else
- * under that very name. *ret_attr is what stands at *ret_target now, type 0 when nothing does.
+ * under that very name. A `path` that ends in a slash is created with its parents, so check the
+ * source first. *ret_attr is what stands at *ret_target now, type 0 when nothing does.
  * On failure the line was printed. Free *ret_target.
  */
 enum ctl_exit ctl_target(const struct ctl *ctl, const char *path, const char *name,

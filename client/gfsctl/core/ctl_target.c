@@ -4,8 +4,7 @@
 
 #include "ctl.h"
 
-/* Without the slashes at its end; "/" stays. */
-static char *ctl_strip(const char *path)
+char *ctl_strip(const char *path)
 {
     size_t len = strlen(path);
     while (len > 1 && path[len - 1] == '/')
@@ -16,31 +15,61 @@ static char *ctl_strip(const char *path)
     return stripped;
 }
 
+bool ctl_ends_in_slash(const char *path)
+{
+    return *path && !*ctl_basename(path);
+}
+
+uint32_t ctl_new_mode(uint32_t all)
+{
+    mode_t mask = umask(0);
+    (void)umask(mask);
+    return mask == (S_IWGRP | S_IWOTH) ? 0 : all & ~mask;
+}
+
+/* Creates the directory if `path` ends in a slash. Other failures end the whole command, since
+ * every source would hit them. */
+static enum ctl_exit require_dir(const struct ctl *ctl, const char *path, bool exists)
+{
+    enum ctl_exit result = CTL_OK;
+    if (exists) {
+        result = ctl_fail(ctl, "%s: not a directory", path);
+    } else if (!ctl_ends_in_slash(path)) {
+        result = ctl_fail(ctl, "%s: no such directory; end it with / to create it", path);
+    } else {
+        enum gfs_err err = gfs_mkdir(ctl->fs, path, ctl_new_mode(0777), true);
+        result = err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
+    }
+    if (result != CTL_OK) {
+        ctl_give_up(ctl);
+    }
+    return result;
+}
+
 enum ctl_exit ctl_target(const struct ctl *ctl, const char *path, const char *name,
                          char **ret_target, struct gfs_attr *ret_attr)
 {
     struct gfs_attr attr = {0};
-    char *target = ctl_strip(path);
-    bool must_be_dir = strlen(target) != strlen(path);
-    enum gfs_err err = gfs_stat(ctl->fs, target, &attr);
-    if (err == GFS_OK && attr.type == GFS_TYPE_DIR) {
-        if (!*name) {
-            ctl_fail(ctl, "%s: is a directory; name the file in it", target);
-            free(target);
-            return CTL_FAILED;
-        }
-        char *inside = ctl_join(target, name);
-        free(target);
-        target = inside;
-        memset(&attr, 0, sizeof attr);
-        err = gfs_stat(ctl->fs, target, &attr);
-    } else if (must_be_dir && (err == GFS_OK || err == GFS_ERR_NOT_FOUND)) {
-        ctl_fail(ctl, "%s: %s; make it with gfsctl mkdir, or leave out the slash", path,
-                 err == GFS_OK ? "not a directory" : "no such directory");
-        ctl_give_up(ctl);
-        free(target);
+    enum gfs_err err = gfs_stat(ctl->fs, path, &attr);
+    if (err != GFS_OK && err != GFS_ERR_NOT_FOUND) {
+        return ctl_fail_gfs(ctl, err, NULL);
+    }
+    bool is_dir = attr.type == GFS_TYPE_DIR;
+    if (!is_dir && !ctl_ends_in_slash(path) && ctl->number == 0) {
+        *ret_target = ctl_escape(path, false);
+        *ret_attr = attr;
+        return CTL_OK;
+    }
+    if (!*name) {
+        return ctl_fail(ctl, "%s: is a directory, and the source has no name; add a file name",
+                        path);
+    }
+    if (!is_dir && require_dir(ctl, path, err == GFS_OK) != CTL_OK) {
         return CTL_FAILED;
     }
+    char *target = ctl_join(path, name);
+    attr = (struct gfs_attr){0};
+    err = gfs_stat(ctl->fs, target, &attr);
     if (err != GFS_OK && err != GFS_ERR_NOT_FOUND) {
         free(target);
         return ctl_fail_gfs(ctl, err, NULL);

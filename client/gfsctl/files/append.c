@@ -130,10 +130,13 @@ enum ctl_exit append_run(struct ctl *ctl)
 {
     struct append_run run = {.ctl = ctl, .path = ctl->args[0]};
     enum gfs_err err = gfs_open(ctl->fs, run.path, GFS_OPEN_WRITE, NULL, &run.file);
-    if (err == GFS_ERR_NOT_FOUND)
-        return ctl_fail_gfs(ctl, err, "make it with gfsctl touch");
-    if (err != GFS_OK)
-        return ctl_fail_gfs(ctl, err, NULL);
+    if (err == GFS_ERR_NOT_FOUND) {
+        const struct gfs_create_options options = {.mode = ctl_new_mode(0666)};
+        err = gfs_open(ctl->fs, run.path, GFS_OPEN_WRITE | GFS_OPEN_CREATE, &options, &run.file);
+    }
+    if (err != GFS_OK) {
+        return ctl_fail_gfs(ctl, err, err == GFS_ERR_NOT_FOUND ? CTL_HINT_NO_DIR : NULL);
+    }
     run.cap_bytes = gfs_record_max(run.file) + APPEND_READ_BYTES;
     run.buffer = ctl_alloc(run.cap_bytes);
     if (ctl->json)

@@ -12,9 +12,32 @@
 #define SCRUB_POLL_US    100000
 #define SCRUB_UUID_CHARS 36
 
+/* A TO that ends in a slash is a directory that receives the snapshot under the source's name. */
+static enum ctl_exit snapshot_target(const struct ctl *ctl, char **ret_target)
+{
+    struct gfs_attr attr;
+    if (!ctl_ends_in_slash(ctl->args[1])) {
+        *ret_target = ctl_escape(ctl->args[1], false);
+        return CTL_OK;
+    }
+    enum gfs_err err = gfs_stat(ctl->fs, ctl->args[0], &attr);
+    if (err != GFS_OK) {
+        return ctl_fail_gfs(ctl, err, NULL);
+    }
+    char *source = ctl_strip(ctl->args[0]);
+    enum ctl_exit result = ctl_target(ctl, ctl->args[1], ctl_basename(source), ret_target, &attr);
+    free(source);
+    return result;
+}
+
 enum ctl_exit integrity_snapshot(struct ctl *ctl)
 {
-    enum gfs_err err = gfs_snapshot(ctl->fs, ctl->args[0], ctl->args[1]);
+    char *target = NULL;
+    if (snapshot_target(ctl, &target) != CTL_OK) {
+        return CTL_FAILED;
+    }
+    enum gfs_err err = gfs_snapshot(ctl->fs, ctl->args[0], target);
+    free(target);
     if (err == GFS_OK)
         return CTL_OK;
     const char *hint = NULL;

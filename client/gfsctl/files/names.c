@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include "client/gfsctl/core/core.h"
-#include "client/gfsctl/users/users.h"
 #include "files.h"
 #include "gfs_limits.h"
 
@@ -15,7 +14,7 @@
 enum ctl_exit names_mkdir(struct ctl *ctl)
 {
     enum gfs_err err =
-        gfs_mkdir(ctl->fs, ctl->args[0], owner_new_mode(0777), ctl_has(ctl, CTL_OPTION_PARENTS));
+        gfs_mkdir(ctl->fs, ctl->args[0], ctl_new_mode(0777), ctl_has(ctl, CTL_OPTION_PARENTS));
     if (err == GFS_OK)
         return CTL_OK;
     return ctl_fail_gfs(ctl, err,
@@ -56,11 +55,17 @@ enum ctl_exit names_mv(struct ctl *ctl)
 {
     struct gfs_attr attr;
     char *target;
+    /* A missing source must not leave a new target directory behind. */
+    enum gfs_err err =
+        ctl_ends_in_slash(ctl->args[1]) ? gfs_stat(ctl->fs, ctl->args[0], &attr) : GFS_OK;
+    if (err != GFS_OK) {
+        return ctl_fail_gfs(ctl, err, NULL);
+    }
     enum ctl_exit result =
         ctl_target(ctl, ctl->args[1], ctl_basename(ctl->args[0]), &target, &attr);
     if (result != CTL_OK)
         return result;
-    enum gfs_err err = gfs_rename(ctl->fs, ctl->args[0], target);
+    err = gfs_rename(ctl->fs, ctl->args[0], target);
     free(target);
     return err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
 }
@@ -68,7 +73,7 @@ enum ctl_exit names_mv(struct ctl *ctl)
 enum ctl_exit names_touch(struct ctl *ctl)
 {
     struct gfs_file *file;
-    const struct gfs_create_options options = {.mode = owner_new_mode(0666)};
+    const struct gfs_create_options options = {.mode = ctl_new_mode(0666)};
     enum gfs_err err = gfs_set_mtime(ctl->fs, ctl->args[0], 0);
     if (err != GFS_ERR_NOT_FOUND)
         return err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);

@@ -9,6 +9,7 @@
 #include "get_file.h"
 #include "get_resume.h"
 #include "get_tree.h"
+#include "local_target.h"
 #include "transfer.h"
 
 static enum ctl_exit get_records(const struct ctl *ctl, const char *path)
@@ -66,12 +67,9 @@ static enum ctl_exit get_one(const struct ctl *ctl, const char *path, const char
 
 static enum ctl_exit get_local(const struct ctl *ctl, const char *path, const char *local)
 {
-    struct stat st;
-    size_t len = strlen(local);
-    bool is_dir = !stat(local, &st) && S_ISDIR(st.st_mode);
-    if (!is_dir && (!len || local[len - 1] == '/')) {
-        ctl_give_up(ctl);
-        return ctl_fail(ctl, "%s: no such local directory", local);
+    bool is_dir = false;
+    if (local_target_prepare(ctl, local, &is_dir) != CTL_OK) {
+        return CTL_FAILED;
     }
     const char *name = ctl_basename(ctl->args[0]);
     if (is_dir && !*name)
@@ -91,8 +89,9 @@ enum ctl_exit get_run(struct ctl *ctl)
     char *path = links_follow(ctl, ctl->args[0]);
     if (!path)
         return CTL_FAILED;
-    enum ctl_exit result = strcmp(local, "-") ? get_local(ctl, path, local)
-                                              : get_stream(ctl, path, &sink_stdout, true);
+    bool is_stdout = !strcmp(local, "-") && ctl->number == 0;
+    enum ctl_exit result =
+        is_stdout ? get_stream(ctl, path, &sink_stdout, true) : get_local(ctl, path, local);
     free(path);
     return result;
 }

@@ -1,8 +1,8 @@
 #include "get_tree.h"
 
 #include <stdlib.h>
-#include <sys/stat.h>
 
+#include "local_target.h"
 #include "merge.h"
 
 enum ctl_exit get_tree(struct ctl *ctl)
@@ -10,13 +10,16 @@ enum ctl_exit get_tree(struct ctl *ctl)
     const char *path = ctl->args[0];
     const char *name = ctl_basename(path);
     struct gfs_attr attr;
-    struct stat st;
+    bool is_dir = false;
     enum gfs_err err = gfs_stat(ctl->fs, path, &attr);
     if (err != GFS_OK)
         return ctl_fail_gfs(ctl, err, NULL);
     if (attr.type != GFS_TYPE_DIR)
         return ctl_fail(ctl, "%s: not a directory; leave out -r", path);
-    bool goes_into = *name && stat(ctl->args[1], &st) == 0 && S_ISDIR(st.st_mode);
+    if (local_target_prepare(ctl, ctl->args[1], &is_dir) != CTL_OK) {
+        return CTL_FAILED;
+    }
+    bool goes_into = *name && is_dir;
     char *local = goes_into ? ctl_join(ctl->args[1], name) : ctl_escape(ctl->args[1], false);
     struct copies copies = {.ctl = ctl, .from = &side_cluster, .to = &side_local, .replaces = true};
     const struct merge merge = {.from = path, .to = local, .told = path, .copies = &copies};

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "client/gfsctl/core/core.h"
+#include "local_target.h"
 #include "merge.h"
 #include "transfer.h"
 
@@ -42,6 +43,30 @@ static enum ctl_exit check_source(const struct copies *copies, const char *from,
     return ctl_fail(ctl, "%s: is empty; if all in %s is to go, remove that itself", from, to);
 }
 
+/* A target that ends in a slash is created with its parents, if there is a source. */
+static enum ctl_exit make_parents(const struct copies *copies, const char *from, const char *to)
+{
+    const struct ctl *ctl = copies->ctl;
+    struct side_entry source;
+    if (!ctl_ends_in_slash(to) || copies->is_dry) {
+        return CTL_OK;
+    }
+    enum ctl_exit result = copies->from->look(ctl, from, &source);
+    if (result != CTL_OK || source.kind != SIDE_DIR) {
+        return result;
+    }
+    char *parent = ctl_strip(to);
+    parent[ctl_basename(parent) - parent] = '\0';
+    if (copies->to == &side_local) {
+        result = local_target_make_dirs(ctl, parent);
+    } else {
+        enum gfs_err err = gfs_mkdir(ctl->fs, parent, ctl_new_mode(0777), true);
+        result = err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
+    }
+    free(parent);
+    return result;
+}
+
 enum ctl_exit mirror_check(struct ctl *ctl)
 {
     bool is_from = in_cluster(ctl->args[0]) != NULL, is_to = in_cluster(ctl->args[1]) != NULL;
@@ -70,5 +95,8 @@ enum ctl_exit mirror_run(struct ctl *ctl)
     ctl->go_on = CTL_GO_ON_TREE;
     interrupt_install();
     enum ctl_exit result = check_source(&copies, merge.from, merge.to);
+    if (result == CTL_OK) {
+        result = make_parents(&copies, merge.from, merge.to);
+    }
     return result == CTL_OK ? merge_run(&merge) : result;
 }

@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 #include "client/gfsctl/core/core.h"
-#include "client/gfsctl/users/users.h"
 #include "common/base/base.h"
 
 #define PUT_BUFFER_BYTES (4u << 20)
@@ -39,7 +38,7 @@ enum ctl_exit put_open_source(const struct ctl *ctl, const char *local,
     }
     source.is_regular = S_ISREG(st.st_mode) && source.fd != STDIN_FILENO;
     source.size_bytes = source.is_regular ? (uint64_t)st.st_size : 0;
-    source.mode = source.is_regular ? st.st_mode & 0777 : owner_new_mode(0666);
+    source.mode = source.is_regular ? st.st_mode & 0777 : ctl_new_mode(0666);
     source.mtime_ms = ctl_mtime_ms(&st);
     *ret_source = source;
     return CTL_OK;

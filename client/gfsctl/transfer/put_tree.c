@@ -15,19 +15,21 @@ static enum ctl_exit find_target(const struct ctl *ctl, const char *path, const 
     struct gfs_attr attr;
     if (*name && strcmp(name, ".") != 0 && strcmp(name, "..") != 0)
         return ctl_target(ctl, path, name, ret_target, &attr);
-    *ret_target = ctl_escape(path, false);
+    enum gfs_err err =
+        ctl_ends_in_slash(path) ? gfs_mkdir(ctl->fs, path, ctl_new_mode(0777), true) : GFS_OK;
+    if (err != GFS_OK) {
+        return ctl_fail_gfs(ctl, err, NULL);
+    }
+    *ret_target = ctl_strip(path);
     return CTL_OK;
 }
 
 enum ctl_exit put_tree(struct ctl *ctl)
 {
-    char *local = ctl_escape(ctl->args[0], false);
-    size_t len = strlen(local);
+    const char *local = ctl->args[0];
     struct stat st;
     char *target = NULL;
     enum ctl_exit result = CTL_OK;
-    while (len > 1 && local[len - 1] == '/')
-        local[--len] = '\0';
     if (stat(local, &st) != 0)
         result = ctl_fail(ctl, "%s: %s", local, strerror(errno));
     else if (!S_ISDIR(st.st_mode))
@@ -47,6 +49,5 @@ enum ctl_exit put_tree(struct ctl *ctl)
         free(go_on);
     }
     free(target);
-    free(local);
     return result;
 }

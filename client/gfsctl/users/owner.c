@@ -10,8 +10,7 @@
 #include "accounts.h"
 #include "client/gfsctl/core/core.h"
 
-#define OWNER_ALL         0777u
-#define OWNER_UMASK_USUAL 022u
+#define OWNER_ALL 0777u
 
 /* ---- permissions ---- */
 
@@ -103,12 +102,6 @@ uint32_t owner_umask(void)
     mode_t mask = umask(0);
     (void)umask(mask);
     return mask & OWNER_ALL;
-}
-
-uint32_t owner_new_mode(uint32_t all)
-{
-    uint32_t mask = owner_umask();
-    return mask == OWNER_UMASK_USUAL ? 0 : all & ~mask;
 }
 
 enum ctl_exit owner_check_mode(struct ctl *ctl)

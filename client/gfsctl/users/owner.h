@@ -12,9 +12,6 @@
 bool owner_parse_mode(const char *text, uint32_t umask, uint32_t *ret_mode, uint32_t *ret_keep);
 /* Call only while the process has a single thread. */
 uint32_t owner_umask(void);
-/* The mode for a new file or directory if none was given: `all` minus the umask. With the usual
- * umask it returns 0, which lets the cluster choose, since the parent may set a default. */
-uint32_t owner_new_mode(uint32_t all);
 /* Calls `make` for each PATH after the first operand, and prints what was changed. */
 enum ctl_exit owner_change_each(struct ctl *ctl,
                                 enum gfs_err (*make)(struct ctl *ctl, const void *change,
