@@ -72,8 +72,8 @@ static enum gfs_err go_on_in_clear(struct rpc_conn *conn, bool *ret_done)
     auth_tls_free(conn->secure->tls);
     conn->secure->tls = NULL;
     snprintf(conn->secure->refusal, sizeof(conn->secure->refusal),
-             "this server asks for a credential (--credential FILE, $GFS_CREDENTIAL); a program "
-             "that takes none is too old");
+             "this server asks for a credential; pass --credential FILE or set GFS_CREDENTIAL, and "
+             "upgrade a program that is too old for that");
     return GFS_OK;
 }
 

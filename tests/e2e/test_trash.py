@@ -210,7 +210,7 @@ def test_bytes_that_were_changed_since_are_not_passed_for_older_ones(make_cluste
     for name in ("appended", "cut"):
         for refused in (cluster.fails("get", *then, f"/{name}", local),
                         cluster.fails("cat", *then, f"/{name}")):
-            assert f"/{name}: its bytes were changed since then" in refused.err, refused
+            assert f"/{name}: the file was modified after that time" in refused.err, refused
             assert not refused.out, refused
         assert not os.path.exists(local)
         assert "written to since then" in cluster.ok("stat", *then, f"/{name}").text

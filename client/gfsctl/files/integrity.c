@@ -116,7 +116,8 @@ static enum ctl_exit scrub_server_addr(struct ctl *ctl, const char *server, char
         return CTL_OK;
     return hits == 0
                ? ctl_fail(ctl, "%s: not a chunkserver of this cluster; see gfsctl servers", server)
-               : ctl_fail(ctl, "%s: several chunkservers fit; give more of the id", server);
+               : ctl_fail(ctl, "%s: several chunkservers match; give more digits of the id",
+                          server);
 }
 
 /* Bad data was found: that is worth an exit status, though it is being repaired. */
