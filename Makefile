@@ -150,11 +150,12 @@ $(LIBGFS_SO): $(LIBGFS_SO).0
 	$(Q)ln -sf $(<F) $@
 
 $(BIN)/gfs-master $(SHARED)/gfs-master: \
-    $(call obj,$(addprefix master/,main.c ends.c pages.c masters_seen.c web.c web_json.c web_rights.c)) \
+    $(call obj,$(addprefix master/,main.c check_config.c ends.c pages.c masters_seen.c web.c web_json.c web_rights.c)) \
     $(DAEMON_O) $(MASTER_A) $(COMMON_A)
 $(BUILD)/obj/master/web.o: master/web.html
 $(BIN)/gfs-chunkserver $(SHARED)/gfs-chunkserver: \
-    $(call obj,chunkserver/main.c chunkserver/convert.c chunkserver/pages.c) $(DAEMON_O) $(CS_A) $(COMMON_A)
+    $(call obj,chunkserver/main.c chunkserver/convert.c chunkserver/network.c chunkserver/pages.c) \
+    $(DAEMON_O) $(CS_A) $(COMMON_A)
 $(BIN)/gfs-master $(BIN)/gfs-chunkserver $(SHARED_PROGS): $(READDIR_O)
 $(BIN)/gfsctl: $(GFSCTL_O) $(LIBGFS_A)
 $(BIN)/gfs-bench: $(BENCH_O) $(CS_A) $(LIBGFS_A)

@@ -521,8 +521,8 @@ enum gfs_err chunkserver_start(struct chunkserver *cs, void (*stopped)(void *arg
     keep_reserve(cs);
     err = make_server(cs, ret_detail);
     if (err == GFS_OK)
-        err = advertise_addr(cs->options->advertise, rpc_server_addr(cs->server), cs->master_addr,
-                             cs->advertise);
+        err = advertise_addr(cs->options->advertise, rpc_server_addr(cs->server), &cs->masters.list,
+                             cs->advertise, ret_detail);
     first = err == GFS_OK ? malloc(sizeof *first) : NULL;
     if (!first)
         return err != GFS_OK ? err : GFS_ERR_NO_MEMORY;

@@ -1,7 +1,6 @@
 #include "convert.h"
 
 #include <errno.h>
-#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -9,7 +8,7 @@
 
 #include "chunkserver/store/store.h"
 
-#define CONVERT_POLL_NS (50 * 1000 * 1000)
+#define CONVERT_POLL_MS 50u
 #define CONVERT_TELL_US 5000000u
 
 static unsigned long long mib(uint64_t bytes)
@@ -33,17 +32,6 @@ enum gfs_err convert_look(const struct cs_options *options, char *ret_detail)
     return GFS_ERR_LOCAL;
 }
 
-static bool is_told_to_stop(void)
-{
-    const struct timespec timeout = {.tv_nsec = CONVERT_POLL_NS};
-    sigset_t stop;
-
-    sigemptyset(&stop);
-    sigaddset(&stop, SIGTERM);
-    sigaddset(&stop, SIGINT);
-    return sigtimedwait(&stop, NULL, &timeout) > 0;
-}
-
 static void tell_damage(const struct cs_options *options, struct store_damage damage)
 {
     if (damage.databases > 0 || damage.chunks > 0)
@@ -60,7 +48,7 @@ static struct store_conversion follow(const struct cs_options *options, struct s
     bool stopped = false;
 
     while (!now.ended && !stopped) {
-        stopped = is_told_to_stop();
+        stopped = daemon_wait_for_stop(CONVERT_POLL_MS);
         now = store_conversion(store);
         if (now.ended || clock_now_us() - told_us < CONVERT_TELL_US)
             continue;

@@ -16,6 +16,7 @@
 #include "common/process/process.h"
 #include "common/seal/seal.h"
 #include "convert.h"
+#include "network.h"
 #include "pages.h"
 
 #define MAIN_DETAIL_BYTES   512u
@@ -23,6 +24,8 @@
 #define MAIN_MMAP_THRESHOLD (16 << 20)
 #define MAIN_TRIM_THRESHOLD (64 << 20)
 #define MAIN_ARENAS         4
+#define MAIN_ROLE           "chunkserver"
+#define MAIN_DATA_MARKER    "store/" STORE_FORMAT_NAME
 #define TLS_DATA_CLEAR      1u /* of --tls */
 
 struct main_state {
@@ -120,10 +123,10 @@ static void on_stopped(void *arg)
 
 static enum gfs_err open_dir(struct main_state *state, char *ret_detail)
 {
-    enum gfs_err err = daemon_dir_open(&state->dir, state->options.data, "chunkserver", ret_detail);
+    enum gfs_err err = daemon_dir_open(&state->dir, state->options.data, MAIN_ROLE, ret_detail);
 
     if (err == GFS_OK)
-        err = daemon_dir_check(&state->dir, "store/" STORE_FORMAT_NAME, ret_detail);
+        err = daemon_dir_check(&state->dir, MAIN_DATA_MARKER, ret_detail);
     return err;
 }
 
@@ -151,6 +154,8 @@ static enum gfs_err open_parts(struct main_state *state, char *ret_detail)
     err = descriptors_plan(state->options.conn_max, &plan, ret_detail);
     if (err == GFS_OK)
         err = open_dir(state, ret_detail);
+    if (err == GFS_OK)
+        err = network_wait(&state->options, ret_detail);
     if (err == GFS_OK)
         err = chunkserver_new(&state->options, &state->dir, &state->cs, ret_detail);
     if (err == GFS_OK)
@@ -207,14 +212,19 @@ static enum gfs_err open_credential(struct main_state *state, char *ret_detail)
     return err;
 }
 
+static struct data_key_wanted wanted_data_key(const struct cs_options *options)
+{
+    return (struct data_key_wanted){
+        .dir = options->data,
+        .content = "store",
+        .file = options->data_key,
+        .command = options->data_key_command,
+    };
+}
+
 static enum gfs_err open_data_key(struct main_state *state, char *ret_detail)
 {
-    const struct data_key_wanted wanted = {
-        .dir = state->options.data,
-        .content = "store",
-        .file = state->options.data_key,
-        .command = state->options.data_key_command,
-    };
+    const struct data_key_wanted wanted = wanted_data_key(&state->options);
 
     return data_key_open(&wanted, &state->seal, ret_detail);
 }
@@ -292,6 +302,9 @@ static int run(struct main_state *state)
     enum gfs_err err = start(state, detail);
     int exit_code;
 
+    if (err == GFS_ERR_CANCELLED) {
+        return 0;
+    }
     if (err != GFS_OK) {
         fprintf(stderr, "gfs-chunkserver: %s: %s\n", state->options.data,
                 detail[0] ? detail : gfs_err_text(err));
@@ -318,10 +331,28 @@ static int run(struct main_state *state)
 static bool check_here(const void *values, char ret_why[CONFIG_WHY_BYTES])
 {
     const struct cs_options *options = values;
-    const struct credential_wanted wanted = wanted_credential(options);
+    const struct startup_needs needs = {
+        .role = MAIN_ROLE,
+        .marker = MAIN_DATA_MARKER,
+        .conn_max = options->conn_max,
+        .credential = wanted_credential(options),
+        .data_key = wanted_data_key(options),
+    };
+    struct daemon_dir dir;
 
-    return daemon_dir_look(options->data, ret_why) == GFS_OK &&
-           credential_check(&wanted, ret_why) == GFS_OK;
+    if (!startup_check(&needs, &dir, ret_why) || cs_store_check(options->data, ret_why) != GFS_OK ||
+        (options->convert[0] && convert_look(options, ret_why) != GFS_OK)) {
+        return false;
+    }
+    if (options->debug_delay_file[0] && access(options->debug_delay_file, R_OK) != 0) {
+        snprintf(ret_why, CONFIG_WHY_BYTES, "--debug-delay-file: %s", strerror(errno));
+        return false;
+    }
+    enum gfs_err err = network_check(options, ret_why);
+    if (err == GFS_ERR_CONN) {
+        fprintf(stderr, "gfs-chunkserver: warning: the start would wait: %s\n", ret_why);
+    }
+    return err == GFS_OK || err == GFS_ERR_CONN;
 }
 
 int main(int argc, char **argv)

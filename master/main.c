@@ -12,10 +12,12 @@
 #include "common/kv/kv.h"
 #include "common/metrics/metrics.h"
 #include "common/seal/seal.h"
+#include "master/check_config.h"
 #include "master/ends.h"
 #include "master/master.h"
 #include "master/pages.h"
 
+#define DATA_MARKER     "meta/CURRENT"
 #define ANEW_TURNS      4u
 #define SPACE_MIN_BYTES (4u << 20) /* a database may need more: then it waits again */
 #define SPACE_POLL_MS   500
@@ -77,7 +79,7 @@ static bool open_dir(struct program *program)
         err = group_take_state(path, detail);
     }
     if (err == GFS_OK) {
-        err = daemon_dir_check(&program->master.dir, "meta/CURRENT", detail);
+        err = daemon_dir_check(&program->master.dir, DATA_MARKER, detail);
     }
     if (err != GFS_OK) {
         return master_complain(path, err, detail);
@@ -90,8 +92,8 @@ static bool open_dir(struct program *program)
 static bool open_audit(struct program *program)
 {
     const char *elsewhere = program->options.audit_dir;
-    if (elsewhere[0] != '\0' && access(elsewhere, W_OK | X_OK) != 0) {
-        return master_complain(elsewhere, GFS_ERR_LOCAL, "--audit-dir must be there, and writable");
+    if (!check_config_audit_dir(&program->options)) {
+        return master_complain(elsewhere, GFS_ERR_LOCAL, CHECK_CONFIG_AUDIT_DIR);
     }
     const struct audit_options options = {
         .dir = elsewhere[0] != '\0' ? elsewhere : program->options.data,
@@ -268,15 +270,20 @@ static bool lacks_data_key(const struct master_options *options)
            options->data_key_command[0] == '\0';
 }
 
-static bool open_data_key(struct program *program)
+static struct data_key_wanted wanted_data_key(const struct master_options *options)
 {
-    const struct master_options *options = &program->options;
-    const struct data_key_wanted wanted = {
+    return (struct data_key_wanted){
         .dir = options->data,
         .content = "meta",
         .file = options->data_key,
         .command = options->data_key_command,
     };
+}
+
+static bool open_data_key(struct program *program)
+{
+    const struct master_options *options = &program->options;
+    const struct data_key_wanted wanted = wanted_data_key(options);
     if (lacks_data_key(options)) {
         return master_complain("data key", GFS_ERR_INVAL, KEY_MISSING);
     }
@@ -371,26 +378,17 @@ static bool run(struct program *program)
     return !program->failed;
 }
 
-/* A group that is there has its members in its log, and does not look at --peers. */
-static bool can_found_group(const struct master_options *options)
-{
-    uint32_t count = 1;
-    for (const char *at = options->peers; *at != '\0'; at++) {
-        count += *at == ',';
-    }
-    return options->peers[0] == '\0' || (count >= 3 && count % 2 == 1) ||
-           group_was_here(options->data);
-}
-
 /* --check-config */
 static bool check_here(const void *values, char ret_why[CONFIG_WHY_BYTES])
 {
     const struct master_options *options = values;
-    const struct credential_wanted wanted = wanted_credential(options);
-    if (!can_found_group(options)) {
-        snprintf(ret_why, CONFIG_WHY_BYTES, "--peers: a group has 3, 5, 7 or 9 masters");
-        return false;
-    }
+    const struct startup_needs needs = {
+        .role = MASTER_ROLE,
+        .marker = DATA_MARKER,
+        .conn_max = options->conn_max,
+        .credential = wanted_credential(options),
+        .data_key = wanted_data_key(options),
+    };
     if (lacks_data_key(options)) {
         snprintf(ret_why, CONFIG_WHY_BYTES, KEY_MISSING);
         return false;
@@ -400,8 +398,8 @@ static bool check_here(const void *values, char ret_why[CONFIG_WHY_BYTES])
         snprintf(ret_why, CONFIG_WHY_BYTES, SQUASH_WRONG);
         return false;
     }
-    return daemon_dir_look(options->data, ret_why) == GFS_OK &&
-           credential_check(&wanted, ret_why) == GFS_OK;
+    struct daemon_dir dir;
+    return startup_check(&needs, &dir, ret_why) && check_config_master(options, &dir, ret_why);
 }
 
 int main(int argc, char **argv)

@@ -408,9 +408,7 @@ static bool open_group(struct master *master)
                                   on_anew, on_standing, on_cluster, master};
     char detail[GROUP_DETAIL_BYTES];
     if (master->dir.term != 0 && !group_was_here(options.data_dir)) {
-        return master_complain("group", GFS_ERR_BAD_FORMAT,
-                               "this directory is of a master of a group, and has lost its log "
-                               "(raft): gfsctl masters remove, an empty --data, masters add");
+        return master_complain("group", GFS_ERR_BAD_FORMAT, GROUP_LOG_LOST);
     }
     if (options.peers[0] == '\0' && options.join[0] == '\0' && !group_was_here(options.data_dir)) {
         return true; /* the only master */

@@ -4,15 +4,9 @@
 #include <netdb.h>
 #include <stdbool.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
-
-static bool is_any(const char *addr)
-{
-    return strncmp(addr, "0.0.0.0:", 8) == 0 || strncmp(addr, "[::]:", 5) == 0;
-}
 
 /* Splits numeric "ip:port" or "[ip]:port". */
 static bool split(const char *addr, char ret_host[ADDR_TEXT_MAX_BYTES], const char **ret_port)
@@ -54,7 +48,7 @@ static enum gfs_err local_host(const struct addrinfo *master, char *ret_host, si
     return err;
 }
 
-static enum gfs_err toward_master(const char *master_addr, const char *listen_port,
+static enum gfs_err toward_master(const char *master_addr, int listen_port,
                                   char ret_addr[ADDR_TEXT_MAX_BYTES])
 {
     struct addrinfo hints = {.ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_DGRAM};
@@ -70,27 +64,71 @@ static enum gfs_err toward_master(const char *master_addr, const char *listen_po
     freeaddrinfo(master);
     if (err != GFS_OK)
         return err;
-    snprintf(text, sizeof text, strchr(host, ':') ? "[%s]:%s" : "%s:%s", host, listen_port);
+    snprintf(text, sizeof text, strchr(host, ':') ? "[%s]:%d" : "%s:%d", host, listen_port);
     if (strlen(text) >= ADDR_TEXT_MAX_BYTES)
         return GFS_ERR_INVAL;
     strcpy(ret_addr, text);
     return GFS_OK;
 }
 
-enum gfs_err advertise_addr(const char *given, const char *listen, const char *master_addr,
-                            char ret_addr[ADDR_TEXT_MAX_BYTES])
+/* Of a name's addresses, prefers one of the IP version that we listen on. */
+static enum gfs_err from_option(const char *given, const char *listen, char *ret_addr,
+                                char *ret_detail)
 {
-    char host[ADDR_TEXT_MAX_BYTES];
-    const char *port;
+    char addrs[MASTERS_MAX][ADDR_TEXT_MAX_BYTES];
+    size_t count, chosen = 0;
+    enum gfs_err err = addr_resolve_all(given, addr_port(listen), addrs, MASTERS_MAX, &count);
 
-    if (!split(listen, host, &port))
+    if (err != GFS_OK) {
+        snprintf(ret_detail, ADVERTISE_DETAIL_BYTES, "--advertise: cannot resolve %.200s", given);
+        return err;
+    }
+    while (chosen < count && (addrs[chosen][0] == '[') != (listen[0] == '[')) {
+        chosen++;
+    }
+    const char *addr = addrs[chosen < count ? chosen : 0];
+    if (addr_is_wildcard(addr)) {
+        snprintf(ret_detail, ADVERTISE_DETAIL_BYTES,
+                 "--advertise: nothing can connect to %.64s; give an address of this machine",
+                 addr);
         return GFS_ERR_INVAL;
-    if (given[0])
-        return addr_resolve(given, atoi(port), ret_addr);
-    if (is_any(listen))
-        return toward_master(master_addr, port, ret_addr);
-    if (strlen(listen) >= ADDR_TEXT_MAX_BYTES)
-        return GFS_ERR_INVAL;
-    strcpy(ret_addr, listen);
+    }
+    /* Port 0 stands for the port that we got, as in --listen. */
+    snprintf(ret_addr, ADDR_TEXT_MAX_BYTES, "%.*s:%d", (int)(strrchr(addr, ':') - addr), addr,
+             addr_port(addr) != 0 ? addr_port(addr) : addr_port(listen));
+    return GFS_OK;
+}
+
+static enum gfs_err from_route(const char *listen, const struct masters *masters, char *ret_addr,
+                               char *ret_detail)
+{
+    enum gfs_err err = GFS_ERR_INVAL;
+
+    snprintf(ret_detail, ADVERTISE_DETAIL_BYTES,
+             "--listen %.24s accepts only IPv4, but the master has an IPv6 address: use --listen "
+             "'[::]:%d', or give an IPv4 address with --advertise",
+             listen, addr_port(listen));
+    for (uint32_t i = 0; err != GFS_OK && i < masters->count; i++) {
+        const char *master = masters->list[i].addr;
+
+        if (addr_covers(listen, master)) {
+            err = toward_master(master, addr_port(listen), ret_addr);
+            snprintf(ret_detail, ADVERTISE_DETAIL_BYTES, "no route to the master at %.64s", master);
+        }
+    }
+    return err;
+}
+
+enum gfs_err advertise_addr(const char *given, const char *listen, const struct masters *masters,
+                            char ret_addr[ADDR_TEXT_MAX_BYTES],
+                            char ret_detail[ADVERTISE_DETAIL_BYTES])
+{
+    if (given[0]) {
+        return from_option(given, listen, ret_addr, ret_detail);
+    }
+    if (addr_is_wildcard(listen)) {
+        return from_route(listen, masters, ret_addr, ret_detail);
+    }
+    snprintf(ret_addr, ADDR_TEXT_MAX_BYTES, "%s", listen);
     return GFS_OK;
 }

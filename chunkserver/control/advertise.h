@@ -3,13 +3,19 @@
 #define CHUNKSERVER_ADVERTISE_H
 
 #include "common/base/base.h"
+#include "common/masters/masters.h"
 #include "gfs_err.h"
 
+#define ADVERTISE_DETAIL_BYTES 256u
+
 /*
- * given: the option, may be empty; listen: the real listening address. If that is a wildcard, we
- * advertise the source address of our packets to the master. Blocks on DNS: not for event loops.
+ * given: the option, may be empty; listen: the numeric listening address. If that is a wildcard, we
+ * advertise the source address of our packets to a master, of an IP version that we listen on.
+ * CONN: a name does not resolve, or there is no route, which may pass. INVAL: nothing would listen
+ * at the address. Blocks on DNS: not for event loops.
  */
-enum gfs_err advertise_addr(const char *given, const char *listen, const char *master_addr,
-                            char ret_addr[ADDR_TEXT_MAX_BYTES]) GFS_MUST_CHECK;
+enum gfs_err advertise_addr(const char *given, const char *listen, const struct masters *masters,
+                            char ret_addr[ADDR_TEXT_MAX_BYTES],
+                            char ret_detail[ADVERTISE_DETAIL_BYTES]) GFS_MUST_CHECK;
 
 #endif

@@ -8,6 +8,30 @@
 #define CS_UNSETTLED_KEPT_MS 4000u
 #define CS_QUEUE_MARGIN      (8u << 20)
 
+static void describe_failure(const char *path, enum gfs_err err,
+                             const struct store_missing *missing, char *ret_detail)
+{
+    if (missing->databases > 0)
+        snprintf(ret_detail, CS_STORE_DETAIL_BYTES,
+                 "%s is missing (%u in all): mount it or put it back; if it is lost for good, "
+                 "create the file " STORE_ACCEPT_LOSS_NAME " in %.120s",
+                 missing->name, (unsigned)missing->databases, path);
+    else if (err != GFS_OK)
+        snprintf(ret_detail, CS_STORE_DETAIL_BYTES, "cannot open the store in %.180s: %s", path,
+                 gfs_err_text(err));
+}
+
+enum gfs_err cs_store_check(const char *dir, char *ret_detail)
+{
+    struct store_missing missing = {0};
+    char path[4096 + 8];
+
+    snprintf(path, sizeof path, "%s/store", dir);
+    enum gfs_err err = store_check(path, &missing);
+    describe_failure(path, err, &missing, ret_detail);
+    return err;
+}
+
 enum gfs_err cs_store_open(const struct cs_options *options, const char *dir,
                            struct store **ret_store, char *ret_detail)
 {
@@ -33,14 +57,7 @@ enum gfs_err cs_store_open(const struct cs_options *options, const char *dir,
 
     snprintf(path, sizeof path, "%s/store", dir);
     err = store_open(path, &store_options, ret_store);
-    if (missing.databases > 0)
-        snprintf(ret_detail, CS_STORE_DETAIL_BYTES,
-                 "%s is missing (%u in all): mount it or put it back; if it is lost for good, "
-                 "create the file " STORE_ACCEPT_LOSS_NAME " in %.120s",
-                 missing.name, (unsigned)missing.databases, path);
-    else if (err != GFS_OK)
-        snprintf(ret_detail, CS_STORE_DETAIL_BYTES, "cannot open the store in %.180s: %s", path,
-                 gfs_err_text(err));
+    describe_failure(path, err, &missing, ret_detail);
     return err;
 }
 

@@ -14,5 +14,7 @@ enum gfs_err cs_store_open(const struct cs_options *options, const char *dir,
                            struct store **ret_store, char *ret_detail) GFS_MUST_CHECK;
 /* Logs the damage that the store found. */
 void cs_store_tell_damage(size_t databases, size_t chunks);
+/* For --check-config: see store_check. ret_detail as above. */
+enum gfs_err cs_store_check(const char *dir, char *ret_detail) GFS_MUST_CHECK;
 
 #endif

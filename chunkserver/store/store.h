@@ -28,6 +28,7 @@
 
 /* The file that a store has from its first open on. */
 #define STORE_FORMAT_NAME "FORMAT"
+#define STORE_FORMAT_TEXT "gfs-store 1\n"
 /* Created by an operator: the next open accepts the loss of missing data databases, and removes
  * this file. */
 #define STORE_ACCEPT_LOSS_NAME "accept-loss"
@@ -197,6 +198,9 @@ enum gfs_err store_open(const char *path, const struct store_options *opts,
                         struct store **ret_store) GFS_MUST_CHECK;
 /* Completes what is queued, stops the thread, closes. NULL is fine. */
 void store_close(struct store *store);
+/* Reads only names and the format, so the store may be open elsewhere. BAD_FORMAT; NOT_FOUND: a
+ * database is missing. */
+enum gfs_err store_check(const char *path, struct store_missing *ret_missing) GFS_MUST_CHECK;
 
 /* GFS_OK: `done` will be called. BUSY, READ_ONLY, IO (failed store): it will not. Never blocks on
  * the disk: callable from event loops. */

@@ -28,8 +28,7 @@
 
 #include "common/base/base.h"
 
-#define STORE_FORMAT_TEXT "gfs-store 1\n"
-#define STORE_INDEX_NAME  "index"
+#define STORE_INDEX_NAME "index"
 
 static void path_in(const struct store *store, const char *name, char ret_path[STORE_PATH_MAX + 16])
 {

@@ -37,9 +37,10 @@ static enum gfs_err check_file(int fd, const char *path, char *ret_detail)
         return fail_local(ret_detail, path);
     if (!S_ISREG(st.st_mode))
         return fail(ret_detail, path, "not a file");
-    if (st.st_mode & 077) {
+    if (!secret_file_is_private(&st)) {
         snprintf(ret_detail, AUTH_DETAIL_BYTES,
-                 "%.150s: others may read this private key: chmod 600 %.150s", path, path);
+                 "%.130s: others may read this private key: chmod 600 %.130s" SECRET_FILE_HINT,
+                 path, path);
         return GFS_ERR_CREDENTIAL;
     }
     return st.st_size <= PEM_MAX_BYTES ? GFS_OK : fail(ret_detail, path, "too large");

@@ -153,6 +153,24 @@ bool addr_is_loopback(const char *addr)
     return strncmp(addr, "127.", 4) == 0 || strncmp(addr, "[::1]:", 6) == 0;
 }
 
+int addr_port(const char *addr)
+{
+    const char *colon = strrchr(addr, ':');
+    int port;
+
+    return colon && addr_parse_port(colon + 1, &port) ? port : 0;
+}
+
+bool addr_is_wildcard(const char *addr)
+{
+    return strncmp(addr, "0.0.0.0:", 8) == 0 || strncmp(addr, "[::]:", 5) == 0;
+}
+
+bool addr_covers(const char *listen, const char *addr)
+{
+    return addr_is_wildcard(listen) && (listen[0] == '[' || addr[0] != '[');
+}
+
 bool addr_of_socket(int fd, bool of_peer, char ret_addr[ADDR_TEXT_MAX_BYTES])
 {
     struct sockaddr_storage storage;
@@ -190,6 +208,33 @@ static enum gfs_err addr_numeric(char *text, struct addrinfo **ret_info)
     return getaddrinfo(text, port, &hints, ret_info) ? GFS_ERR_INVAL : GFS_OK;
 }
 
+bool addr_is_local(const char *addr)
+{
+    char any_port[ADDR_TEXT_MAX_BYTES];
+    struct addrinfo *info;
+
+    snprintf(any_port, sizeof(any_port), "%.*s:0", (int)(strrchr(addr, ':') - addr), addr);
+    if (addr_numeric(any_port, &info) != GFS_OK) {
+        return false;
+    }
+    int fd = socket(info->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    bool is_local = fd >= 0 && bind(fd, info->ai_addr, info->ai_addrlen) == 0;
+    if (fd >= 0) {
+        close(fd);
+    }
+    freeaddrinfo(info);
+    return is_local;
+}
+
+/* [::] accepts IPv4 too, whatever net.ipv6.bindv6only says. */
+static bool addr_accept_both_versions(int fd, const struct addrinfo *info)
+{
+    const int off = 0;
+
+    return info->ai_family != AF_INET6 ||
+           setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off)) == 0;
+}
+
 enum gfs_err addr_listen(const char *text, int backlog, int *ret_fd,
                          char ret_addr[ADDR_TEXT_MAX_BYTES])
 {
@@ -204,8 +249,8 @@ enum gfs_err addr_listen(const char *text, int backlog, int *ret_fd,
         return err;
     fd = socket(info->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one)) < 0 ||
-        bind(fd, info->ai_addr, info->ai_addrlen) < 0 || listen(fd, backlog) < 0 ||
-        !addr_of_socket(fd, false, ret_addr))
+        !addr_accept_both_versions(fd, info) || bind(fd, info->ai_addr, info->ai_addrlen) < 0 ||
+        listen(fd, backlog) < 0 || !addr_of_socket(fd, false, ret_addr))
         err = GFS_ERR_LOCAL;
     saved_errno = errno;
     freeaddrinfo(info);

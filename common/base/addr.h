@@ -30,6 +30,14 @@ enum gfs_err addr_listen(const char *text, int backlog, int *ret_fd,
 /* Whether only this machine reaches it. addr: numeric. */
 bool addr_is_loopback(const char *addr);
 
+/* These take numeric addresses too. */
+int addr_port(const char *addr);
+bool addr_is_wildcard(const char *addr);
+/* Whether listen is a wildcard that accepts the IP version of addr: [::] accepts both. */
+bool addr_covers(const char *listen, const char *addr);
+/* Whether a socket can be bound to its IP address. It does not try the port. */
+bool addr_is_local(const char *addr);
+
 /* "ip:port" of either end of a socket; "?" and false when there is none. */
 bool addr_of_socket(int fd, bool of_peer, char ret_addr[ADDR_TEXT_MAX_BYTES]);
 

@@ -18,6 +18,7 @@
 #include "nearest.h"
 #include "need.h"
 #include "per_second.h"
+#include "secret_file.h"
 #include "thread_background.h"
 #include "thread_signals.h"
 #include "utf8.h"

@@ -495,14 +495,13 @@ static enum config_result config_check_here(const struct config_parse *parse)
     char why[CONFIG_WHY_BYTES];
     bool good = !program->check_here || program->check_here(parse->values, why);
 
-    config_release(program, parse->values);
-    if (!good) {
+    if (good) {
+        config_print_checked(program, parse->values);
+    } else {
         config_complain(parse, "%s", why);
-        return CONFIG_EXIT_USAGE;
     }
-    printf("%s: the configuration is good\n", program->name);
-    fflush(stdout);
-    return CONFIG_EXIT_OK;
+    config_release(program, parse->values);
+    return good ? CONFIG_EXIT_OK : CONFIG_EXIT_USAGE;
 }
 
 enum config_result config_parse(const struct config_program *program, int argc, char **argv,

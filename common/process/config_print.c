@@ -173,7 +173,8 @@ void config_print_help(const struct config_program *program)
         printf("%s)\n", option->live ? ", live" : "");
     }
     printf("  %-32s %s\n", "--config FILE", "read options from FILE, lines `name = value`");
-    printf("  %-32s %s\n", "--check-config", "check the options and the file, and exit");
+    printf("  %-32s %s\n", "--check-config",
+           "check that it could start, print the effective values, and exit");
     printf("  %-32s %s\n", "--help", "print this and exit");
     printf("  %-32s %s\n", "--version", "print the version and exit");
     printf("\nThe command line wins over the file. Sizes take K, M, G, T (of 1024).\n");
@@ -182,6 +183,23 @@ void config_print_help(const struct config_program *program)
     if (program->examples && program->examples[0])
         printf("\nexamples:\n%s%s", program->examples,
                program->examples[strlen(program->examples) - 1] == '\n' ? "" : "\n");
+    fflush(stdout);
+}
+
+void config_print_checked(const struct config_program *program, const void *values)
+{
+    printf("%s: the configuration is good\n", program->name);
+    for (size_t i = 0; i < program->option_count; i++) {
+        const struct config_option *option = &program->options[i];
+        char text[CONFIG_VALUE_TEXT_BYTES];
+        const char *value = text;
+
+        config_format(option, values, text);
+        if (text[0] && config_is_text(option) && option->type != CONFIG_SECRET) {
+            value = *(char *const *)((const char *)values + option->offset); /* uncut */
+        }
+        printf("%s =%s%s\n", option->name, value[0] ? " " : "", value);
+    }
     fflush(stdout);
 }
 

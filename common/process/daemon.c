@@ -60,11 +60,13 @@ enum gfs_err daemon_dir_make(const char *path, char *ret_detail)
 
 enum gfs_err daemon_dir_look(const char *path, char *ret_detail)
 {
-    char above[DAEMON_PATH_BYTES];
+    char copy[DAEMON_PATH_BYTES];
     struct stat st;
 
-    snprintf(above, sizeof(above), "%s", path);
-    if (stat(path, &st) < 0 && (errno != ENOENT || stat(dirname(above), &st) < 0))
+    snprintf(copy, sizeof(copy), "%s", path);
+    const char *above = dirname(copy);
+    if (stat(path, &st) < 0 &&
+        (errno != ENOENT || access(above, W_OK | X_OK) < 0 || stat(above, &st) < 0))
         return daemon_fail(GFS_ERR_LOCAL, "cannot make directory", path, ret_detail);
     if (!S_ISDIR(st.st_mode)) {
         errno = ENOTDIR;
@@ -241,11 +243,8 @@ static enum gfs_err daemon_check_fresh(const struct daemon_dir *dir, char *ret_d
     return GFS_ERR_BAD_FORMAT;
 }
 
-enum gfs_err daemon_dir_open(struct daemon_dir *dir, const char *path, const char *role,
-                             char *ret_detail)
+static enum gfs_err daemon_dir_init(struct daemon_dir *dir, const char *path, char *ret_detail)
 {
-    enum gfs_err err;
-
     memset(dir, 0, sizeof(*dir));
     dir->lock_fd = -1;
     if (path[0] == '\0' || strlen(path) >= sizeof(dir->path)) {
@@ -253,7 +252,28 @@ enum gfs_err daemon_dir_open(struct daemon_dir *dir, const char *path, const cha
         return GFS_ERR_INVAL;
     }
     strcpy(dir->path, path);
-    err = daemon_dir_make(path, ret_detail);
+    return GFS_OK;
+}
+
+enum gfs_err daemon_dir_inspect(struct daemon_dir *dir, const char *path, const char *role,
+                                char *ret_detail)
+{
+    enum gfs_err err = daemon_dir_init(dir, path, ret_detail);
+
+    if (err || access(path, F_OK) < 0) {
+        return err;
+    }
+    return daemon_has(dir, DAEMON_STAMP_NAME) ? daemon_read_stamp(dir, role, ret_detail)
+                                              : daemon_check_fresh(dir, ret_detail);
+}
+
+enum gfs_err daemon_dir_open(struct daemon_dir *dir, const char *path, const char *role,
+                             char *ret_detail)
+{
+    enum gfs_err err = daemon_dir_init(dir, path, ret_detail);
+
+    if (!err)
+        err = daemon_dir_make(path, ret_detail);
     if (!err)
         err = daemon_check_fresh(dir, ret_detail); /* before our LOCK lands among others' files */
     if (!err)
@@ -360,6 +380,17 @@ void daemon_hold_signals(void)
 void daemon_let_signals(void)
 {
     mask_signals(SIG_UNBLOCK);
+}
+
+bool daemon_wait_for_stop(uint32_t timeout_ms)
+{
+    const struct timespec timeout = {timeout_ms / 1000, timeout_ms % 1000 * 1000000L};
+    sigset_t stop;
+
+    sigemptyset(&stop);
+    sigaddset(&stop, SIGTERM);
+    sigaddset(&stop, SIGINT);
+    return sigtimedwait(&stop, NULL, &timeout) > 0;
 }
 
 void daemon_ready(const char *addr)

@@ -35,6 +35,9 @@ enum gfs_err daemon_dir_look(const char *path, char *ret_detail) GFS_MUST_CHECK;
  * bytes. */
 enum gfs_err daemon_dir_open(struct daemon_dir *dir, const char *path, const char *role,
                              char *ret_detail) GFS_MUST_CHECK;
+/* Fails where daemon_dir_open would, but writes nothing and takes no lock. */
+enum gfs_err daemon_dir_inspect(struct daemon_dir *dir, const char *path, const char *role,
+                                char *ret_detail) GFS_MUST_CHECK;
 /* A stamp with a cluster means that the role has kept data below `path` of the directory. LOCAL
  * when it is not there: a disk is not mounted, and an empty server in its place would take over its
  * name and lose its data. */
@@ -53,6 +56,8 @@ void daemon_log(void);
  * just before the main loop runs. A library's thread (LevelDB's) inherits the block. */
 void daemon_hold_signals(void);
 void daemon_let_signals(void);
+/* While signals are held: waits for SIGTERM or SIGINT. False if neither came in time. */
+bool daemon_wait_for_stop(uint32_t timeout_ms);
 
 /* sd_notify READY=1 and the line "listening on ADDR:PORT" on stdout, flushed. */
 void daemon_ready(const char *addr);

@@ -89,8 +89,9 @@ static enum gfs_err read_file(const char *path, struct wrapping *ret_keys, char 
 
     if (!file || fstat(fileno(file), &st) < 0) {
         err = fail(GFS_ERR_LOCAL, path, strerror(errno), ret_detail);
-    } else if (st.st_mode & 077) {
-        err = fail(GFS_ERR_CREDENTIAL, path, "others may read this key: chmod 600 it", ret_detail);
+    } else if (!secret_file_is_private(&st)) {
+        err = fail(GFS_ERR_CREDENTIAL, path,
+                   "others may read this key: chmod 600 it" SECRET_FILE_HINT, ret_detail);
     } else {
         err = read_lines(file, path, ret_keys, ret_detail);
     }
@@ -151,7 +152,7 @@ static bool unwrap(const uint8_t by[SEAL_KEY_BYTES], const uint8_t wrapped[WRAPP
     return opens;
 }
 
-static enum gfs_err read_key(const char *path, const struct wrapping *keys,
+static enum gfs_err read_key(const char *path, const struct wrapping *keys, bool dry_run,
                              uint8_t ret_key[SEAL_KEY_BYTES], char *ret_detail)
 {
     char text[KEY_FILE_BYTES + 1] = "";
@@ -176,7 +177,7 @@ static enum gfs_err read_key(const char *path, const struct wrapping *keys,
     for (size_t i = 0; i < keys->count; i++) {
         if (!unwrap(keys->keys[i], wrapped, ret_key))
             continue;
-        return i == 0 && !is_old ? GFS_OK : write_key(path, ret_key, keys, ret_detail);
+        return dry_run || (i == 0 && !is_old) ? GFS_OK : write_key(path, ret_key, keys, ret_detail);
     }
     return fail(GFS_ERR_CREDENTIAL, path,
                 "it was encrypted with another data key than those given; without that its data is "
@@ -186,8 +187,8 @@ static enum gfs_err read_key(const char *path, const struct wrapping *keys,
 
 /* For a directory that is to hold its first data. */
 static enum gfs_err make_key(const struct data_key_wanted *wanted, const char *path,
-                             const struct wrapping *keys, uint8_t ret_key[SEAL_KEY_BYTES],
-                             char *ret_detail)
+                             const struct wrapping *keys, bool dry_run,
+                             uint8_t ret_key[SEAL_KEY_BYTES], char *ret_detail)
 {
     char content[WHOLE_FILE_PATH_BYTES];
     enum gfs_err err;
@@ -198,6 +199,9 @@ static enum gfs_err make_key(const struct data_key_wanted *wanted, const char *p
                     "it holds data in clear, and only an empty directory begins encrypted; see "
                     "docs/security.md",
                     ret_detail);
+    if (dry_run) {
+        return GFS_OK;
+    }
     err = daemon_dir_make(wanted->dir, ret_detail);
     if (err)
         return err;
@@ -206,8 +210,9 @@ static enum gfs_err make_key(const struct data_key_wanted *wanted, const char *p
     return write_key(path, ret_key, keys, ret_detail);
 }
 
-enum gfs_err data_key_open(const struct data_key_wanted *wanted, struct seal **ret_seal,
-                           char ret_detail[DATA_KEY_DETAIL_BYTES])
+/* dry_run: writes nothing and returns no seal. */
+static enum gfs_err open_key(const struct data_key_wanted *wanted, bool dry_run,
+                             struct seal **ret_seal, char *ret_detail)
 {
     char path[WHOLE_FILE_PATH_BYTES];
     struct wrapping keys = {0};
@@ -234,16 +239,33 @@ enum gfs_err data_key_open(const struct data_key_wanted *wanted, struct seal **r
     if (!err && !is_there && keys.count == 0)
         return GFS_OK;
     if (!err)
-        err = is_there ? read_key(path, &keys, key, ret_detail)
-                       : make_key(wanted, path, &keys, key, ret_detail);
-    if (!err) {
+        err = is_there ? read_key(path, &keys, dry_run, key, ret_detail)
+                       : make_key(wanted, path, &keys, dry_run, key, ret_detail);
+    if (!err && !dry_run) {
         err = seal_new(key, ret_seal);
         if (err)
             fail(err, path, gfs_err_text(err), ret_detail);
     }
     explicit_bzero(&keys, sizeof(keys));
     explicit_bzero(key, sizeof(key));
-    if (!err)
-        seal_install(*ret_seal);
     return err;
+}
+
+enum gfs_err data_key_open(const struct data_key_wanted *wanted, struct seal **ret_seal,
+                           char ret_detail[DATA_KEY_DETAIL_BYTES])
+{
+    enum gfs_err err = open_key(wanted, false, ret_seal, ret_detail);
+
+    if (!err && *ret_seal) {
+        seal_install(*ret_seal);
+    }
+    return err;
+}
+
+enum gfs_err data_key_check(const struct data_key_wanted *wanted,
+                            char ret_detail[DATA_KEY_DETAIL_BYTES])
+{
+    struct seal *none;
+
+    return open_key(wanted, true, &none, ret_detail);
 }

@@ -28,5 +28,8 @@ struct data_key_wanted {
  * directory holds unencrypted data and is to be encrypted. CREDENTIAL: no key opens it. Blocks. */
 enum gfs_err data_key_open(const struct data_key_wanted *wanted, struct seal **ret_seal,
                            char ret_detail[DATA_KEY_DETAIL_BYTES]) GFS_MUST_CHECK;
+/* Fails where data_key_open would, but writes nothing. It runs the key command. */
+enum gfs_err data_key_check(const struct data_key_wanted *wanted,
+                            char ret_detail[DATA_KEY_DETAIL_BYTES]) GFS_MUST_CHECK;
 
 #endif

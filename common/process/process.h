@@ -12,6 +12,7 @@
 #include "descriptors.h"
 #include "log.h"
 #include "reload.h"
+#include "startup_check.h"
 #include "uuid.h"
 
 #endif

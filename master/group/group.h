@@ -31,6 +31,9 @@
 #include "master/journal/journal.h"
 
 #define GROUP_DETAIL_BYTES 256u
+#define GROUP_LOG_LOST                                                \
+    "this directory is of a master of a group, and has lost its log " \
+    "(raft): gfsctl masters remove, an empty --data, masters add"
 
 struct changes;
 struct group;
@@ -78,6 +81,10 @@ struct group_options {
 /* Blocks: looks names up, opens the log. detail: GROUP_DETAIL_BYTES, set on failure. */
 enum gfs_err group_new(const struct group_options *options, const struct group_events *events,
                        struct group **ret_group, char *ret_detail) GFS_MUST_CHECK;
+/* For --check-config: the mistakes in options that show without opening the log. stamped_term: of
+ * the data directory. */
+enum gfs_err group_check_start(const struct group_options *options, uint32_t stamped_term,
+                               char *ret_detail) GFS_MUST_CHECK;
 /* Its loop runs from now on: connections may live there too. */
 enum gfs_err group_start(struct group *group) GFS_MUST_CHECK;
 struct loop *group_loop(struct group *group);

@@ -21,8 +21,7 @@
 static bool is_reachable(const char *listen)
 {
     const char *port = strrchr(listen, ':');
-    return port != NULL && port != listen && strcmp(port, ":0") != 0 &&
-           strncmp(listen, "0.0.0.0:", 8) != 0 && strncmp(listen, "[::]:", 5) != 0;
+    return port != NULL && port != listen && strcmp(port, ":0") != 0 && !addr_is_wildcard(listen);
 }
 
 enum gfs_err group_begin_alone(const char *data_dir, const char *listen, uint32_t term,

@@ -195,6 +195,15 @@ void group_follow_applied(void *group, uint64_t index);
 /* On each tick: memory may begin without news; the leader is asked how far it is. */
 void group_follow_tick(struct group *group);
 
+/* ---- group_check.c ---- */
+#define GROUP_SAME_MASTER "--peers: %s and %s are one master"
+#define GROUP_WAS_SINGLE                                                                \
+    "it has the metadata of a single master: start it without --peers and --join, and " \
+    "add the others to it (gfsctl masters add)"
+/* The members that the command line names. Once there is a group, the log has the list. */
+enum gfs_err group_read_list(const struct group_options *options, struct members *ret_members,
+                             char *ret_detail) GFS_MUST_CHECK;
+
 /* ---- group_confirm.c ---- */
 /* Answers all pending confirmations with no. */
 void group_confirm_end(struct group *group);

@@ -234,21 +234,6 @@ static enum gfs_err make_parts(struct group *group, char *ret_detail)
     return err == GFS_OK ? open_log(group, ret_detail) : err;
 }
 
-/* Of the command line. It matters until there is a group: then the log has the list. */
-static enum gfs_err read_list(const struct group_options *options, struct members *ret_members,
-                              char *ret_detail)
-{
-    *ret_members = (struct members){0};
-    if (options->peers[0] != '\0') {
-        return members_parse(options->peers, options->listen, ret_members, ret_detail);
-    }
-    if (options->join[0] != '\0') {
-        return members_parse_join(options->join, options->listen, ret_members, ret_detail);
-    }
-    snprintf(ret_detail, GROUP_DETAIL_BYTES, "it is of no group yet: give --peers, or --join");
-    return GFS_ERR_INVAL;
-}
-
 static void warn_of_list(const struct group *group, const struct members *given)
 {
     if (group->options.peers[0] != '\0' && !members_same(given, &group->form.members)) {
@@ -283,7 +268,7 @@ static enum gfs_err open_group(struct group *group, char *ret_detail)
     const struct group_options *options = &group->options;
     struct raft_node_stat stat;
     struct members given;
-    enum gfs_err wrong = read_list(options, &given, ret_detail);
+    enum gfs_err wrong = group_read_list(options, &given, ret_detail);
     bool has_data = !uuid_is_zero(options->cluster_id);
     bool was_here = group_was_here(options->data_dir);
     if (wrong != GFS_OK && !was_here) {
@@ -300,9 +285,7 @@ static enum gfs_err open_group(struct group *group, char *ret_detail)
         group->form.self_id = stat.self_id;
     }
     if (has_data && (!was_here || stat.group_id == 0)) {
-        snprintf(ret_detail, GROUP_DETAIL_BYTES,
-                 "it has the metadata of a single master: start it without --peers and --join, and "
-                 "add the others to it (gfsctl masters add)");
+        snprintf(ret_detail, GROUP_DETAIL_BYTES, GROUP_WAS_SINGLE);
         return GFS_ERR_BAD_FORMAT;
     }
     if (wrong != GFS_OK && stat.group_id == 0) {

@@ -258,8 +258,8 @@ enum gfs_err group_peers_begin(struct group *group, const struct members *member
         }
         for (uint32_t j = 0; stat.group_id == 0 && j < i; j++) {
             if (peer->addr[0] != '\0' && strcmp(peer->addr, group->peers[j]->addr) == 0) {
-                snprintf(ret_detail, GROUP_DETAIL_BYTES, "--peers: %s and %s are one master",
-                         group->peers[j]->name, peer->name);
+                snprintf(ret_detail, GROUP_DETAIL_BYTES, GROUP_SAME_MASTER, group->peers[j]->name,
+                         peer->name);
                 return GFS_ERR_INVAL;
             }
         }

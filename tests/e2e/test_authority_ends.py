@@ -34,8 +34,8 @@ def brief_list(authority):
 
 
 def check(credential, folder, offset):
-    return run([os.path.join(PLAIN_BIN or BIN, "gfs-chunkserver"), "--check-config", "--data", folder,
-                "--credential", credential], env=with_clock(offset))
+    return run([os.path.join(PLAIN_BIN or BIN, "gfs-chunkserver"), "--check-config", "--data",
+                os.path.join(folder, "data"), "--credential", credential], env=with_clock(offset))
 
 
 @pytest.mark.parametrize("make, what", [(brief_authority, "authority"),

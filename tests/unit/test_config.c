@@ -344,7 +344,10 @@ static void a_check_runs_nothing(void **state)
     char path[64];
 
     assert_int_equal(PARSE(&values, "--check-config", "--data", "/d"), CONFIG_EXIT_OK);
-    assert_string_equal(said, "gfs-test: the configuration is good\n");
+    assert_string_equal(said, "gfs-test: the configuration is good\n"
+                              "data = /d\nadvertise =\nlog_level = info\nchunk_size = 64M\n"
+                              "listen = 127.0.0.1:7400\nlease_ms = 15000\ncache_size = 8M\n"
+                              "sync_writes = false\nmedium = flat\n");
     make_file(path, "data = /d\nleese_ms = 2000\n");
     assert_int_equal(PARSE(&values, "--config", path, "--check-config"), CONFIG_EXIT_USAGE);
     assert_non_null(strstr(said, ":2: unknown option leese_ms; did you mean lease_ms?"));
