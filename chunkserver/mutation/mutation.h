@@ -206,7 +206,8 @@ void mutation_group_unref(struct mutation_group *group);
 /* The primary reports that all replicas have every mutation up to this serial. */
 void mutation_settle(struct mutation_core *core, uint64_t handle, uint32_t version, uint64_t serial,
                      const struct mutation_have *have, uint64_t now_ms);
-/* At start: the last mutations of the chunk may not be on every replica. BUSY, NO_MEMORY. */
+/* At start: the last mutations of the chunk may not be on every replica. Its session does not count
+ * against chunks_max: the number of stored chunks bounds these. NO_MEMORY. */
 enum gfs_err mutation_doubt(struct mutation_core *core, uint64_t handle,
                             const struct mutation_have *have, uint64_t now_ms) GFS_MUST_CHECK;
 /* The replica is about to copy another one's data at its current version: none of it may be read

@@ -39,6 +39,7 @@ struct mutation_chunk {
     struct mutation_chunk *unsettled_prev, *unsettled_next; /* while something is unsettled */
     struct mutation_chunk *holding_prev, *holding_next;     /* while something is held */
     bool telling;
+    bool doubted; /* made by mutation_doubt: not counted against chunks_max */
 };
 
 struct mutation_core {
@@ -50,6 +51,7 @@ struct mutation_core {
     struct mutation_chunk *unsettled, *holding;
     struct mutation_op *effects; /* in order */
     uint32_t unsettled_chunks;
+    uint32_t doubted_chunks;
 };
 
 static inline uint64_t mutation_serial_first(uint32_t version)

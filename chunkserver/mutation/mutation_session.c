@@ -64,6 +64,7 @@ static void chunk_free(struct mutation_core *core, struct mutation_chunk *chunk)
     if (chunk->unsettled.count > 0)
         unsettled_end(core, chunk);
     unsettled_release(&chunk->unsettled);
+    core->doubted_chunks -= chunk->doubted;
     HASH_DEL(core->by_handle, chunk);
     DL_DELETE(core->by_use, chunk);
     free(chunk);
@@ -123,14 +124,11 @@ void mutation_chunk_touch(struct mutation_core *core, struct mutation_chunk *chu
     DL_APPEND(core->by_use, chunk);
 }
 
-struct mutation_chunk *mutation_chunk_make(struct mutation_core *core, uint64_t handle,
-                                           uint64_t now_ms)
+static struct mutation_chunk *chunk_new(struct mutation_core *core, uint64_t handle,
+                                        uint64_t now_ms)
 {
-    struct mutation_chunk *chunk;
+    struct mutation_chunk *chunk = calloc(1, sizeof *chunk);
 
-    if (HASH_COUNT(core->by_handle) >= core->limits.chunks_max)
-        return NULL;
-    chunk = calloc(1, sizeof *chunk);
     if (!chunk)
         return NULL;
     chunk->handle = handle;
@@ -138,6 +136,15 @@ struct mutation_chunk *mutation_chunk_make(struct mutation_core *core, uint64_t 
     HASH_ADD(hh, core->by_handle, handle, sizeof chunk->handle, chunk);
     DL_APPEND(core->by_use, chunk);
     return chunk;
+}
+
+struct mutation_chunk *mutation_chunk_make(struct mutation_core *core, uint64_t handle,
+                                           uint64_t now_ms)
+{
+    if (HASH_COUNT(core->by_handle) - core->doubted_chunks >= core->limits.chunks_max) {
+        return NULL;
+    }
+    return chunk_new(core, handle, now_ms);
 }
 
 /* ---- what is settled ---- */
@@ -268,10 +275,11 @@ enum gfs_err mutation_doubt(struct mutation_core *core, uint64_t handle,
 
     if (chunk) /* a session has begun since, with newer information */
         return GFS_OK;
-    chunk = mutation_chunk_make(core, handle, now_ms);
+    chunk = chunk_new(core, handle, now_ms);
     if (!chunk)
-        return HASH_COUNT(core->by_handle) < core->limits.chunks_max ? GFS_ERR_NO_MEMORY
-                                                                     : GFS_ERR_BUSY;
+        return GFS_ERR_NO_MEMORY;
+    chunk->doubted = true;
+    core->doubted_chunks++;
     mutation_session_begin(core, chunk, have->version, have);
     chunk->broken = GFS_ERR_STALE_VERSION; /* only a later version can settle it */
     return mutation_unsettled_add(core, chunk, have->serial, 0, UINT32_MAX, now_ms);
@@ -550,8 +558,11 @@ void mutation_tick(struct mutation_core *core, uint64_t now_ms)
     DL_FOREACH_SAFE (core->by_use, chunk, next) {
         if (now_ms - chunk->used_ms < core->limits.idle_ms)
             break; /* the rest is younger */
-        if (chunk_idle(chunk, now_ms))
+        if (chunk_idle(chunk, now_ms)) {
             chunk_free(core, chunk);
+        } else if (chunk->doubted && !chunk->group && chunk->in_flight + chunk->held_count == 0) {
+            mutation_chunk_touch(core, chunk, now_ms); /* too many to visit at every tick */
+        }
     }
     for (chunk = core->holding; chunk; chunk = next) {
         next = chunk->holding_next;

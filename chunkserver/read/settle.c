@@ -225,13 +225,7 @@ enum gfs_err settle_doubt(struct chunkserver *cs)
     }
     free(chunks);
     cs_unsettled_note(cs);
-    if (err != GFS_ERR_BUSY)
-        return err;
-    /* Out of sessions. Every start would be, so refusing would keep the server down for ever. */
-    log_event(LOG_WARN, "too_many_unsettled",
-              "max=%u hint=\"the other chunks may show writes that were never acknowledged\"",
-              CS_SESSIONS_MAX);
-    return GFS_OK;
+    return err;
 }
 
 enum gfs_err settle_init(struct chunkserver *cs)
