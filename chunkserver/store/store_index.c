@@ -233,9 +233,15 @@ enum gfs_err store_index_advance(struct store_index *index, uint64_t seq)
     mark_put(batch, KEY_WATERMARK, seq);
     enum gfs_err err = index_enter(index);
     if (err == GFS_OK) {
-        kv_flush(index->kv);
+        err = kv_flush(index->kv);
+        pthread_mutex_lock(&index->write_lock);
+        if (index->write_err == GFS_OK && kv_is_unwanted(index->kv)) {
+            index->write_err = err;
+        }
+        pthread_mutex_unlock(&index->write_lock);
         index_leave(index);
-        /* Had the flush failed, this would fail too. */
+    }
+    if (err == GFS_OK) {
         err = index_write(index, batch, true);
     }
     kv_batch_free(batch);

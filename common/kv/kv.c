@@ -12,11 +12,14 @@
 #include "common/base/base.h"
 #include "common/seal/seal.h"
 #include "kv_error.h"
+#include "kv_files.h"
 #include "kv_sealed.h"
 
 /* One batch of kv_delete_range. */
 #define KV_DELETE_STEP 1000
 #define KV_TELL_S      10 /* for kv_totals_get */
+/* Attempts of kv_flush that let other threads write meanwhile. */
+#define KV_FLUSH_SHARED_TRIES 3
 
 struct kv {
     leveldb_t *db;
@@ -28,7 +31,9 @@ struct kv {
     leveldb_writeoptions_t *write_lazy;
     char *path;
     struct kv_sealed sealed;
-    pthread_mutex_t lock; /* guards what follows */
+    pthread_rwlock_t writing; /* shared by writers; exclusive in kv_flush's last attempt */
+    enum gfs_err flush_err;   /* under writing: a flush tore the database, so writes fail */
+    pthread_mutex_t lock;     /* guards what follows */
     struct kv_text text;
     bool torn; /* a write has failed */
     uint32_t holds;
@@ -178,6 +183,7 @@ enum gfs_err kv_open(const char *path, const struct kv_options *opts, struct kv 
     if (kv == NULL)
         return GFS_ERR_NO_MEMORY;
     pthread_mutex_init(&kv->lock, NULL);
+    kv->writing = (pthread_rwlock_t)PTHREAD_RWLOCK_WRITER_NONRECURSIVE_INITIALIZER_NP;
     kv->options = leveldb_options_create();
     kv->read = leveldb_readoptions_create();
     kv->write_sync = leveldb_writeoptions_create();
@@ -211,6 +217,7 @@ void kv_close(struct kv *kv)
         leveldb_filterpolicy_destroy(kv->filter);
     if (kv->cache != NULL)
         leveldb_cache_destroy(kv->cache);
+    pthread_rwlock_destroy(&kv->writing);
     pthread_mutex_destroy(&kv->lock);
     free(kv->path);
     free(kv);
@@ -290,21 +297,32 @@ static enum gfs_err kv_written(struct kv *kv, char *take_words)
     return kv_error_keep(kv, take_words);
 }
 
+static enum gfs_err kv_write_stored(struct kv *kv, leveldb_writebatch_t *batch, bool sync)
+{
+    char *words = NULL;
+    pthread_rwlock_rdlock(&kv->writing);
+    enum gfs_err err = kv->flush_err;
+    if (err == GFS_OK) {
+        leveldb_write(kv->db, sync ? kv->write_sync : kv->write_lazy, batch, &words);
+        err = kv_written(kv, words);
+    }
+    pthread_rwlock_unlock(&kv->writing);
+    return err;
+}
+
 enum gfs_err kv_write(struct kv *kv, struct kv_batch *batch, bool sync)
 {
     leveldb_writebatch_t *sealed = NULL;
-    char *words = NULL;
     if (kv->sealed.seal != NULL) {
         enum gfs_err err = kv_sealed_batch(&kv->sealed, batch->batch, &sealed);
         if (err != GFS_OK)
             return err;
     }
-    leveldb_write(kv->db, sync ? kv->write_sync : kv->write_lazy,
-                  sealed != NULL ? sealed : batch->batch, &words);
+    enum gfs_err err = kv_write_stored(kv, sealed != NULL ? sealed : batch->batch, sync);
     if (sealed != NULL)
         leveldb_writebatch_destroy(sealed);
     kv_tell(kv);
-    return kv_written(kv, words);
+    return err;
 }
 
 enum gfs_err kv_put(struct kv *kv, const void *key, size_t key_bytes, const void *value,
@@ -360,6 +378,7 @@ enum gfs_err kv_mend(struct kv *kv)
     kv->db = NULL;
     struct kv_text text = {.text = ""};
     enum gfs_err err = kv_start(kv, &(struct kv_options){.create = false}, &text);
+    kv->flush_err = GFS_OK;
     pthread_mutex_lock(&kv->lock);
     kv->torn = err != GFS_OK;
     if (err != GFS_OK)
@@ -456,11 +475,58 @@ out:
     return err;
 }
 
-void kv_flush(struct kv *kv)
+/* LevelDB removes a log only after its records are in synced tables. */
+static enum gfs_err kv_flush_once(struct kv *kv, uint64_t log, bool *ret_flushed)
 {
     /* Any manual compaction first writes the memtable out; this range holds nothing else. */
     static const char last[] = "\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff";
+    struct kv_files files;
     kv_compact(kv, last, sizeof(last), last, sizeof(last));
+    enum gfs_err err = kv_files_list(kv->path, &files);
+    if (err == GFS_OK) {
+        *ret_flushed = files.oldest_log > log;
+    }
+    return err;
+}
+
+/* Why a flush did not happen although nobody else wrote. REQUIRES: kv->writing is held
+ * exclusively. */
+static enum gfs_err kv_flush_failure(struct kv *kv)
+{
+    /* Only a write reports an error of LevelDB's background thread. */
+    leveldb_writebatch_t *nothing = leveldb_writebatch_create();
+    char *words = NULL;
+    leveldb_write(kv->db, kv->write_lazy, nothing, &words);
+    leveldb_writebatch_destroy(nothing);
+    if (words != NULL) {
+        kv->flush_err = kv_written(kv, words);
+        return kv->flush_err;
+    }
+    /* LevelDB could not open a new log, and dropped the reason. */
+    enum gfs_err err = kv_files_create_err(kv->path);
+    return err != GFS_OK ? err : GFS_ERR_NO_FILES;
+}
+
+/* The request for a flush queues like a write, and is lost if LevelDB merges it into another
+ * thread's write. So the last attempt keeps writers out. */
+enum gfs_err kv_flush(struct kv *kv)
+{
+    struct kv_files before;
+    bool flushed = false;
+    enum gfs_err err = kv_files_list(kv->path, &before);
+    for (int i = 0; i < KV_FLUSH_SHARED_TRIES && err == GFS_OK && !flushed; i++) {
+        err = kv_flush_once(kv, before.newest_log, &flushed);
+    }
+    if (err != GFS_OK || flushed) {
+        return err;
+    }
+    pthread_rwlock_wrlock(&kv->writing);
+    err = kv_flush_once(kv, before.newest_log, &flushed);
+    if (err == GFS_OK && !flushed) {
+        err = kv_flush_failure(kv);
+    }
+    pthread_rwlock_unlock(&kv->writing);
+    return err;
 }
 
 void kv_compact(struct kv *kv, const void *from, size_t from_bytes, const void *to, size_t to_bytes)

@@ -13,8 +13,9 @@
  *   - without `paranoid` a flipped bit in the log silently drops records at the next open; with it
  *     the database refuses to open (CORRUPT);
  *   - reads do not verify block checksums unless `verify` is set;
- *   - a write error in the background fails every later write, never an earlier compaction call:
- *     after kv_flush a synced write tells whether it worked.
+ *   - a write error in the background fails every later write, never an earlier compaction call;
+ *   - a requested flush is skipped without an error if no new log can be opened, and often if other
+ *     threads write: kv_flush checks the result.
  */
 #ifndef COMMON_KV_H
 #define COMMON_KV_H
@@ -158,8 +159,9 @@ enum gfs_err kv_scan_err(const struct kv_scan *scan) GFS_MUST_CHECK;
 /* Deletes every key in [from, to), in several unsynced batches: not atomic. */
 enum gfs_err kv_delete_range(struct kv *kv, const void *from, size_t from_bytes, const void *to,
                              size_t to_bytes) GFS_MUST_CHECK;
-/* Writes what is in memory into synced tables. Its failure shows at the next write. */
-void kv_flush(struct kv *kv);
+/* On success, every write that returned before the call is in a synced table. After a failure the
+ * database needs kv_mend if kv_is_unwanted says so; otherwise it is as before. */
+enum gfs_err kv_flush(struct kv *kv) GFS_MUST_CHECK;
 /* Compacts [from, to); NULL is an open end. Slow. Its failure shows at the next write. */
 void kv_compact(struct kv *kv, const void *from, size_t from_bytes, const void *to,
                 size_t to_bytes);

@@ -131,16 +131,9 @@ enum gfs_err backup_forget_copy(const char *path)
     return err;
 }
 
-/* A synced write tells whether the flush before it worked. */
 static enum gfs_err copy_settle(struct copy *copy)
 {
-    struct kv_batch *nothing = kv_batch_new();
-    if (nothing == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    kv_flush(copy->kv);
-    enum gfs_err err = kv_write(copy->kv, nothing, true);
-    kv_batch_free(nothing);
+    enum gfs_err err = kv_flush(copy->kv);
     return err == GFS_OK ? err : copy_wrong(copy, err, gfs_err_text(err));
 }
 

@@ -113,7 +113,6 @@ enum gfs_err fresh_meta_check(struct fresh_meta *fresh)
     return err;
 }
 
-/* Ends with a synced write, which tells whether the flush before it worked. */
 static enum gfs_err begin_again(struct fresh_meta *fresh, const struct ns_origin *origin)
 {
     struct loaded loaded = {0};
@@ -147,7 +146,10 @@ enum gfs_err fresh_meta_finish(struct fresh_meta *fresh, const struct ns_origin 
         return failed(fresh, err, "cannot write EPOCH");
     }
     again.keeps_unknown = true;
-    kv_flush(fresh->kv);
+    err = kv_flush(fresh->kv);
+    if (err != GFS_OK) {
+        return failed(fresh, err, gfs_err_text(err));
+    }
     err = begin_again(fresh, &again);
     if (err != GFS_OK) {
         return err;

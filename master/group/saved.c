@@ -86,18 +86,13 @@ enum gfs_err saved_write(const char *dir, uint64_t index, uint64_t whole)
 }
 
 /* ---- flushing ------------------------------------------------------------------------------ */
-/* Whether the flush worked shows at the next synced write. */
 static bool saved_flush(struct saved *saved)
 {
-    struct kv_batch *nothing = kv_batch_new();
-    if (nothing == NULL || !kv_hold(saved->kv)) {
-        kv_batch_free(nothing);
+    if (!kv_hold(saved->kv)) {
         return false;
     }
-    kv_flush(saved->kv);
-    enum gfs_err err = kv_write(saved->kv, nothing, true);
+    enum gfs_err err = kv_flush(saved->kv);
     kv_let_go(saved->kv);
-    kv_batch_free(nothing);
     return err == GFS_OK;
 }
 

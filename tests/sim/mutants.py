@@ -94,7 +94,7 @@ MUTANTS = [
     ("what was not committed shows in a snapshot", "master/chunks/chunkmap.c",
      "            chunk->truncating = 1;\n", ""),
     ("the watermark moves without a flush", "chunkserver/store/store_index.c",
-     "    kv_flush(index->kv);\n", ""),
+     "        err = kv_flush(index->kv);\n", ""),
     ("a copy keeps its source's serials", "chunkserver/store/store_stage.c",
      "        record.serial = copy_serial(item->mutation);\n", ""),
     ("a replayed copy asks the index", "chunkserver/store/store_delta.c",

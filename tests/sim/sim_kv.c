@@ -306,7 +306,7 @@ enum gfs_err kv_delete_range(struct kv *kv, const void *from, size_t from_bytes,
     return err;
 }
 
-void kv_flush(struct kv *kv)
+enum gfs_err kv_flush(struct kv *kv)
 {
     uint64_t number = kv->db->visible_number;
 
@@ -314,14 +314,15 @@ void kv_flush(struct kv *kv)
     if (sim->current && sim_disk_is_full(kv->disk, 0)) {
         kv->failed = true;
         kv->disk->had_failure = true;
-        return;
+        return GFS_ERR_NO_SPACE;
     }
     sim_db_make_durable(kv->db, number, UINT64_MAX);
+    return GFS_OK;
 }
 
 void kv_compact(struct kv *kv, const void *from, size_t from_bytes, const void *to, size_t to_bytes)
 {
-    kv_flush(kv);
+    (void)(kv_flush(kv) != GFS_OK);
 }
 
 uint64_t kv_approximate_bytes(struct kv *kv, const void *from, size_t from_bytes, const void *to,

@@ -11,6 +11,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#include <pthread.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <sys/resource.h>
+
 #include <cmocka.h>
 
 #include "common/kv/kv.h"
@@ -131,7 +136,7 @@ static void iterators_see_one_moment_and_pin(void **state)
     size_t bytes;
     const void *value = kv_iter_value(iter, &bytes);
     assert_int_equal(kv_delete_range(kv, "000002", 6, "000008", 6), GFS_OK);
-    kv_flush(kv);
+    assert_int_equal(kv_flush(kv), GFS_OK);
     kv_compact(kv, NULL, 0, NULL, 0);
     assert_memory_equal(value, "000004", 6);
     unsigned left = 0;
@@ -182,13 +187,112 @@ static void a_flush_moves_the_log_into_tables(void **state)
     assert_int_equal(files_count(".ldb", &bytes), 0);
     for (unsigned round = 1; round <= 3; round++) {
         put_number(kv, 1000 + round);
-        kv_flush(kv);
+        assert_int_equal(kv_flush(kv), GFS_OK);
         assert_int_equal(files_count(".ldb", &bytes), round);
         assert_true(bytes > 1000);
         files_count(".log", &bytes);
         assert_int_equal(bytes, 0);
     }
     assert_true(kv_approximate_bytes(kv, "0", 1, "9", 1) > 1000);
+    kv_close(kv);
+}
+
+/* In place of the C library's: LevelDB cannot open a new log. */
+static _Atomic bool logs_fail;
+__attribute__((visibility("default"))) int open(const char *name, int flags, ...)
+{
+    if (logs_fail && (flags & O_CREAT) && strstr(name, ".log") != NULL) {
+        errno = EMFILE;
+        return -1;
+    }
+    return openat(AT_FDCWD, name, flags, 0644);
+}
+
+static void a_flush_without_a_new_log_fails_and_can_be_repeated(void **state)
+{
+    struct kv *kv = open_it();
+    off_t bytes;
+    put_number(kv, 1);
+    logs_fail = true;
+    enum gfs_err err = kv_flush(kv);
+    logs_fail = false;
+    assert_int_equal(err, GFS_ERR_NO_FILES);
+    assert_int_equal(files_count(".ldb", &bytes), 0);
+    assert_false(kv_is_unwanted(kv));
+    put_number(kv, 2);
+    assert_int_equal(kv_flush(kv), GFS_OK);
+    assert_int_equal(files_count(".ldb", &bytes), 1);
+    kv_close(kv);
+}
+
+static void a_flush_that_cannot_write_its_table_fails_until_a_reopen(void **state)
+{
+    struct kv *kv = open_it();
+    struct rlimit usual;
+    struct kv_value value;
+    for (unsigned i = 0; i < 10000; i++) {
+        put_number(kv, i);
+    }
+    assert_int_equal(getrlimit(RLIMIT_FSIZE, &usual), 0);
+    signal(SIGXFSZ, SIG_IGN);
+    assert_int_equal(setrlimit(RLIMIT_FSIZE, &(struct rlimit){16384, usual.rlim_max}), 0);
+    enum gfs_err err = kv_flush(kv);
+    assert_int_equal(setrlimit(RLIMIT_FSIZE, &usual), 0);
+    assert_int_equal(err, GFS_ERR_IO);
+    assert_int_equal(kv_put(kv, "a", 1, "", 0, false), GFS_ERR_IO);
+    assert_int_equal(kv_mend(kv), GFS_OK);
+    put_number(kv, 10000);
+    assert_int_equal(kv_flush(kv), GFS_OK);
+    assert_int_equal(kv_get(kv, "009999", 6, &value), GFS_OK);
+    kv_value_release(&value);
+    kv_close(kv);
+}
+
+static _Atomic bool writers_stop;
+
+static void *writer_main(void *kv)
+{
+    enum gfs_err err = GFS_OK;
+    while (!writers_stop && err == GFS_OK) {
+        err = kv_put(kv, "other", 5, "", 0, true);
+    }
+    return err == GFS_OK ? NULL : kv;
+}
+
+/* Counts the logs that contain the key. */
+static int logs_with(const char *key)
+{
+    char command[160];
+    int count = -1;
+    snprintf(command, sizeof(command), "cat %s/*.log 2>/dev/null | grep -ac %s", path, key);
+    FILE *out = popen(command, "r");
+    assert_non_null(out);
+    assert_int_equal(fscanf(out, "%d", &count), 1);
+    pclose(out);
+    return count;
+}
+
+static void a_flush_happens_while_others_write(void **state)
+{
+    struct kv *kv = open_it();
+    pthread_t writers[4];
+    int skipped = 0;
+    writers_stop = false;
+    for (size_t i = 0; i < 4; i++) {
+        assert_int_equal(pthread_create(&writers[i], NULL, writer_main, kv), 0);
+    }
+    for (int round = 0; round < 10; round++) {
+        assert_int_equal(kv_put(kv, "flushed", 7, "", 0, false), GFS_OK);
+        assert_int_equal(kv_flush(kv), GFS_OK);
+        skipped += logs_with("flushed") > 0;
+    }
+    writers_stop = true;
+    for (size_t i = 0; i < 4; i++) {
+        void *failed;
+        assert_int_equal(pthread_join(writers[i], &failed), 0);
+        assert_null(failed);
+    }
+    assert_int_equal(skipped, 0);
     kv_close(kv);
 }
 
@@ -293,6 +397,9 @@ int main(void)
         KV_TEST(batches_are_put_got_and_kept),
         KV_TEST(iterators_see_one_moment_and_pin),
         KV_TEST(a_flush_moves_the_log_into_tables),
+        KV_TEST(a_flush_without_a_new_log_fails_and_can_be_repeated),
+        KV_TEST(a_flush_that_cannot_write_its_table_fails_until_a_reopen),
+        KV_TEST(a_flush_happens_while_others_write),
         KV_TEST(a_damaged_log_is_refused_when_paranoid),
         KV_TEST(a_scan_gives_every_record_once_in_order),
         KV_TEST(a_scan_may_end_early_and_be_empty),

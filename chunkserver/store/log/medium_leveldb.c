@@ -146,10 +146,10 @@ static enum gfs_err leveldb_destroy(const char *path)
     return kv_destroy(path, NULL);
 }
 
-/* Frees the write buffer, which is no longer needed. */
+/* Frees the write buffer, which is no longer needed. A failure loses nothing: the log is synced. */
 static void leveldb_seal(struct store_db *db)
 {
-    kv_flush(db->body);
+    (void)(kv_flush(db->body) != GFS_OK);
 }
 
 static bool leveldb_is_full(const struct store_db *db, uint64_t max_bytes)
