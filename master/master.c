@@ -109,7 +109,6 @@ static enum gfs_err fill_memory(struct master *master, char *ret_detail)
 {
     struct metadata *metadata = &master->metadata;
     if (metadata->ns != NULL) {
-        ns_anonymous_begin(metadata->ns, wall_ms());
         return GFS_OK;
     }
     if (master->shadow != NULL) {

@@ -3,20 +3,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "chunk.pb-c.h"
 #include "read_plan.h"
 
 void read_group_init(struct read_group *group)
 {
-    pthread_condattr_t attr;
     group->is_changed = false;
     pthread_mutex_init(&group->lock, NULL);
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&group->changed, &attr);
-    pthread_condattr_destroy(&attr);
+    clock_cond_init(&group->changed);
 }
 
 void read_group_release(struct read_group *group)
@@ -31,9 +26,8 @@ void read_group_wait(struct read_group *group, uint64_t until_ms)
         pthread_cond_wait(&group->changed, &group->lock);
         return;
     }
-    struct timespec until = {.tv_sec = (time_t)(until_ms / 1000),
-                             .tv_nsec = (long)(until_ms % 1000) * 1000000};
-    pthread_cond_timedwait(&group->changed, &group->lock, &until);
+    uint64_t now_ms = loop_now_ms();
+    clock_cond_wait_ms(&group->changed, &group->lock, until_ms > now_ms ? until_ms - now_ms : 0);
 }
 
 static void try_unref(struct read_try *try)

@@ -299,6 +299,7 @@ static enum gfs_err tell(const struct authority *authority, const struct auth_is
     return err;
 }
 
+/* Returns how many of them had not expired. It marks the others too: this clock may be ahead. */
 static size_t mark(struct authority *authority, const char *name)
 {
     int64_t now_s = (int64_t)time(NULL);
@@ -307,11 +308,10 @@ static size_t mark(struct authority *authority, const char *name)
     for (size_t i = 0; i < authority->count; i++) {
         struct auth_issued *issued = &authority->list[i];
 
-        if (issued->revoked_s || issued->until_s <= now_s ||
-            strcmp(issued->subject.name, name) != 0)
+        if (issued->revoked_s || strcmp(issued->subject.name, name) != 0)
             continue;
         issued->revoked_s = now_s;
-        count++;
+        count += issued->until_s > now_s;
     }
     return count;
 }

@@ -14,6 +14,27 @@ uint64_t clock_now_us(void)
 {
     struct timespec now;
 
-    clock_gettime(CLOCK_MONOTONIC, &now);
+    clock_gettime(CLOCK_BOOTTIME, &now);
     return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+}
+
+void clock_cond_init(pthread_cond_t *cond)
+{
+    pthread_condattr_t attr;
+
+    pthread_condattr_init(&attr);
+    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
+    pthread_cond_init(cond, &attr);
+    pthread_condattr_destroy(&attr);
+}
+
+void clock_cond_wait_ms(pthread_cond_t *cond, pthread_mutex_t *lock, uint64_t wait_ms)
+{
+    struct timespec until;
+
+    clock_gettime(CLOCK_MONOTONIC, &until);
+    long nsec = until.tv_nsec + (long)(wait_ms % 1000) * 1000000L;
+    until.tv_sec += (time_t)(wait_ms / 1000) + nsec / 1000000000L;
+    until.tv_nsec = nsec % 1000000000L;
+    (void)pthread_cond_timedwait(cond, lock, &until);
 }

@@ -2,11 +2,19 @@
 #ifndef COMMON_CLOCK_H
 #define COMMON_CLOCK_H
 
+#include <pthread.h>
 #include <stdint.h>
 
 /* Sleeps at least that long, signals or not. Never on a loop. */
 void clock_sleep_us(uint64_t us);
-/* Monotonic. Any thread. */
+/* Monotonic, and counts the time that the machine was suspended, so a lease measured by it ends in
+ * time. Any thread. */
 uint64_t clock_now_us(void);
+
+/* Condition variables cannot use that clock. Theirs stands still during a suspend, so never pass a
+ * time of clock_now_us or loop_now_ms to pthread_cond_timedwait: wait for a duration. */
+void clock_cond_init(pthread_cond_t *cond);
+/* May return early. REQUIRES: cond is from clock_cond_init, and lock is held. */
+void clock_cond_wait_ms(pthread_cond_t *cond, pthread_mutex_t *lock, uint64_t wait_ms);
 
 #endif

@@ -20,7 +20,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "common/base/base.h"
@@ -273,10 +272,7 @@ void loop_post(struct loop *loop, struct loop_task *task)
 
 uint64_t loop_now_ms(void)
 {
-    struct timespec now;
-
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    return clock_now_us() / 1000;
 }
 
 struct event_base *loop_base(struct loop *loop)

@@ -45,13 +45,14 @@ bool loop_turn(struct loop *loop);
 bool loop_is_current(const struct loop *loop);
 /* Any thread. Runs task->fn on the loop's thread, in the order of posting. */
 void loop_post(struct loop *loop, struct loop_task *task);
-/* Monotonic, milliseconds; any thread. */
+/* clock_now_us in milliseconds; any thread. */
 uint64_t loop_now_ms(void);
 struct event_base *loop_base(struct loop *loop);
 
 /* Timers: loop thread only. Arming an armed timer moves it. One may fire early, by some
  * milliseconds as libevent's clock is a coarse one, or at once when memory runs out: fn looks at
- * the clock. */
+ * the clock. Timers stand still while the machine is suspended, so none may be the only thing that
+ * ends a lease. */
 enum gfs_err loop_timer_init(struct loop_timer *timer, struct loop *loop,
                              void (*fn)(struct loop_timer *timer)) GFS_MUST_CHECK;
 void loop_timer_arm(struct loop_timer *timer, uint64_t delay_ms);

@@ -34,6 +34,8 @@ struct backup_source;
  * in data_dir must outlive the source. */
 enum gfs_err backup_source_new(struct kv *kv, const char *data_dir,
                                struct backup_source **ret_source) GFS_MUST_CHECK;
+/* No master uses the database. Call before the first part. */
+void backup_source_mark_stopped(struct backup_source *source);
 void backup_source_free(struct backup_source *source);
 /* The next part, at most BACKUP_PART_MAX_BYTES; the caller owns it. Do not call after the last. */
 enum gfs_err backup_source_next(struct backup_source *source, struct buf **ret_part,

@@ -88,13 +88,21 @@ static bool is_backup(const char *name)
            strcmp(name + len - strlen(BACKUP_SUFFIX), BACKUP_SUFFIX) == 0;
 }
 
-/* Compares the times in the backups' heads, not names or file times, which copying changes. */
+/* Only the wall clock can compare backups of different clusters. */
+static bool is_preferred(const struct backup_head *head, const struct backup_head *best)
+{
+    bool is_same_cluster = memcmp(head->cluster_id, best->cluster_id, GFS_UUID_BYTES) == 0;
+    return is_same_cluster ? backup_is_newer(head, best) : head->made_ms > best->made_ms;
+}
+
+/* Compares the backups' heads, not names or file times, which copying changes. */
 static bool newest(const char *folder, char *ret_name, size_t name_bytes)
 {
     DIR *entries = opendir(folder);
     const char *entry;
     enum gfs_err err;
-    int64_t best_ms = INT64_MIN;
+    struct backup_head best = {0};
+    bool found = false;
     if (entries == NULL) {
         return false;
     }
@@ -112,15 +120,16 @@ static bool newest(const char *folder, char *ret_name, size_t name_bytes)
         if (fd >= 0) {
             close(fd);
         }
-        if (whole && head.made_ms > best_ms) {
-            best_ms = head.made_ms;
+        if (whole && (!found || is_preferred(&head, &best))) {
+            best = head;
+            found = true;
             snprintf(ret_name, name_bytes, "%s", path);
         }
     }
     int why = err != GFS_OK ? errno : ENODATA;
     closedir(entries);
     errno = why;
-    return err == GFS_OK && best_ms != INT64_MIN;
+    return err == GFS_OK && found;
 }
 
 int backup_file_open(const char *from, char *ret_name, size_t name_bytes)

@@ -32,6 +32,8 @@ void backup_put_head(const struct backup_head *head, uint8_t ret_bytes[BACKUP_HE
     memcpy(ret_bytes + 16, head->cluster_id, GFS_UUID_BYTES);
     put(ret_bytes + 32, (uint64_t)head->made_ms, 8);
     put(ret_bytes + 40, head->id, 8);
+    put(ret_bytes + 48, head->operations, 6);
+    put(ret_bytes + 54, head->boot_ms, 6);
     put(ret_bytes + 60, crc32c(0, ret_bytes, 60), 4);
 }
 
@@ -50,7 +52,28 @@ enum gfs_err backup_get_head(const uint8_t bytes[BACKUP_HEAD_BYTES], struct back
     memcpy(ret_head->cluster_id, bytes + 16, GFS_UUID_BYTES);
     ret_head->made_ms = (int64_t)get(bytes + 32, 8);
     ret_head->id = get(bytes + 40, 8);
+    ret_head->operations = get(bytes + 48, 6);
+    ret_head->boot_ms = get(bytes + 54, 6);
     return GFS_OK;
+}
+
+static bool are_known_to_differ(uint64_t one, uint64_t other)
+{
+    return one != 0 && other != 0 && one != other;
+}
+
+bool backup_is_newer(const struct backup_head *head, const struct backup_head *other)
+{
+    if (head->epoch != other->epoch) {
+        return head->epoch > other->epoch;
+    }
+    if (are_known_to_differ(head->operations, other->operations)) {
+        return head->operations > other->operations;
+    }
+    if (are_known_to_differ(head->boot_ms, other->boot_ms)) {
+        return head->boot_ms > other->boot_ms; /* an epoch has one master process, so one clock */
+    }
+    return head->made_ms > other->made_ms;
 }
 
 static uint32_t head_crc(uint64_t backup_id, const uint8_t bytes[BACKUP_BLOCK_HEAD_BYTES])

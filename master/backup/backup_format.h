@@ -2,7 +2,7 @@
  * backup_format: the bytes of a backup (docs/disk-format-master.md). Floor 5, pure.
  *
  *   head, 64 bytes:   "GFSBACKU" · format u32 · epoch u32 · cluster id 16 · made ms i64
- *                     · id u64 · zeros 12 · CRC-32C of the 60 bytes before
+ *                     · id u64 · operations u48 · boot ms u48 · CRC-32C of the 60 bytes before
  *   block head, 20:   kind u32 (1 records, 2 end) · number u32 · bytes u32 · CRC-32C of them
  *                     · CRC-32C of the backup's id and the 16 bytes before
  *   records:          key bytes u16 · value bytes u32 · key · value, one after the other
@@ -37,6 +37,9 @@ struct backup_head {
     uint8_t cluster_id[GFS_UUID_BYTES];
     int64_t made_ms; /* since the epoch */
     uint64_t id;     /* random */
+    /* These order the backups of one epoch without the wall clock. 0: not known. */
+    uint64_t operations; /* 1 + the number of operations with an id so far */
+    uint64_t boot_ms;    /* loop_now_ms of the running master */
 };
 
 enum backup_kind {
@@ -67,6 +70,8 @@ void backup_put_head(const struct backup_head *head, uint8_t ret_bytes[BACKUP_HE
 /* BAD_FORMAT: not a backup, or one of a later program. CORRUPT. */
 enum gfs_err backup_get_head(const uint8_t bytes[BACKUP_HEAD_BYTES],
                              struct backup_head *ret_head) GFS_MUST_CHECK;
+/* Whether `head` has later metadata than `other`. REQUIRES: both are of one cluster. */
+bool backup_is_newer(const struct backup_head *head, const struct backup_head *other);
 /* Writes the head of the block that holds `data`. */
 void backup_put_block(uint64_t backup_id, enum backup_kind kind, uint32_t number, const void *data,
                       uint32_t len_bytes, uint8_t ret_bytes[BACKUP_BLOCK_HEAD_BYTES]);

@@ -118,10 +118,7 @@ static bool answer(struct backup_given *given, struct rpc_request *take_request)
 static bool await_request(struct backup_given *given)
 {
     while (given->request == NULL && !given->stopping) {
-        struct timespec until;
-        clock_gettime(CLOCK_REALTIME, &until);
-        until.tv_sec++;
-        (void)pthread_cond_timedwait(&given->changed, &given->lock, &until);
+        clock_cond_wait_ms(&given->changed, &given->lock, 1000);
         if (kv_is_unwanted(given->giver->kv) || loop_now_ms() - given->asked_ms >= BACKUP_KEPT_MS) {
             break;
         }
@@ -261,7 +258,7 @@ static void begin(struct backup_giver *giver, struct rpc_request *take_request)
     given->request = take_request;
     given->asked_ms = loop_now_ms();
     pthread_mutex_init(&given->lock, NULL);
-    pthread_cond_init(&given->changed, NULL);
+    clock_cond_init(&given->changed);
     if (pthread_create(&given->thread, NULL, run, given) != 0) {
         pthread_cond_destroy(&given->changed);
         pthread_mutex_destroy(&given->lock);

@@ -43,6 +43,7 @@ static enum gfs_err make_of_directory(const struct daemon_dir *dir, struct backu
         err = backup_source_new(kv, dir->path, &source);
     }
     if (err == GFS_OK) {
+        backup_source_mark_stopped(source);
         err = copy(source, out);
     }
     if (err != GFS_OK && err != GFS_ERR_LOCAL) {

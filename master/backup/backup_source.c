@@ -7,6 +7,7 @@
 #include "backup.h"
 #include "common/base/base.h"
 #include "common/kv/kv.h"
+#include "common/loop/loop.h"
 #include "common/process/process.h"
 #include "master/journal/journal.h"
 #include "master/namespace/tree.h"
@@ -45,8 +46,35 @@ static void make_head(struct backup_head *head)
     struct timespec now;
     clock_gettime(CLOCK_REALTIME, &now);
     head->made_ms = (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+    head->boot_ms = loop_now_ms();
     uuid_make(uuid);
     memcpy(&head->id, uuid + 8, sizeof(head->id));
+}
+
+/* A record that does not parse is left to the restore to complain about. */
+static enum gfs_err count_operations(struct kv_iter *iter, uint64_t *ret_operations)
+{
+    static const uint8_t kind = RECORD_KIND_OP;
+    uint64_t operations = 1;
+    for (kv_iter_seek(iter, &kind, 1); kv_iter_valid(iter); kv_iter_next(iter)) {
+        size_t key_bytes;
+        size_t value_bytes;
+        const uint8_t *key = kv_iter_key(iter, &key_bytes);
+        if (key_bytes == 0 || key[0] != kind) {
+            break;
+        }
+        const uint8_t *value = kv_iter_value(iter, &value_bytes);
+        Gfs__OpRecord *op = gfs__op_record__unpack(NULL, value_bytes, value);
+        if (op != NULL && op->sequence + 2 > operations) {
+            operations = op->sequence + 2;
+        }
+        gfs__op_record__free_unpacked(op, NULL);
+    }
+    enum gfs_err err = kv_iter_err(iter);
+    if (err == GFS_OK) {
+        *ret_operations = operations;
+    }
+    return err;
 }
 
 enum gfs_err backup_source_new(struct kv *kv, const char *data_dir,
@@ -69,7 +97,8 @@ enum gfs_err backup_source_new(struct kv *kv, const char *data_dir,
     }
     if (err == GFS_OK) {
         source->iter = kv_iter_new(kv);
-        err = source->iter != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
+        err = source->iter != NULL ? count_operations(source->iter, &source->head.operations)
+                                   : GFS_ERR_NO_MEMORY;
     }
     if (err != GFS_OK) {
         backup_source_free(source);
@@ -78,6 +107,11 @@ enum gfs_err backup_source_new(struct kv *kv, const char *data_dir,
     kv_iter_seek_first(source->iter);
     *ret_source = source;
     return GFS_OK;
+}
+
+void backup_source_mark_stopped(struct backup_source *source)
+{
+    source->head.boot_ms = 0;
 }
 
 void backup_source_free(struct backup_source *source)

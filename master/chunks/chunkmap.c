@@ -206,7 +206,7 @@ bool chunkmap_let_go(struct chunkmap *map, struct chunk *chunk, uint32_t owner, 
     bool at_once = now_ms == CHUNK_AT_ONCE_MS;
     struct chunk_released *queue =
         &map->released[at_once ? CHUNK_QUEUE_AT_ONCE : CHUNK_QUEUE_LATER];
-    chunk->released_s = at_once ? 0 : (uint32_t)(now_ms / 1000);
+    chunk->released_s = at_once ? 0 : map->now_s;
     chunk->owner = 0;
     if (queue->last != 0) {
         chunkmap_at(map, queue->last)->owner = ref;

@@ -44,7 +44,7 @@ struct chunk {
             uint32_t length_bytes : 31; /* committed */
             uint32_t truncating : 1;    /* cut at the master, not yet on the replicas */
         };
-        uint32_t released_s; /* released: when; 0: CHUNK_QUEUE_AT_ONCE */
+        uint32_t released_s; /* released: now_s then; 0: CHUNK_QUEUE_AT_ONCE */
     };
     uint32_t references : 21; /* files that hold it; 0: released; above 1: a snapshot shares it */
     uint32_t encrypted : 1;   /* made under LABEL_ENCRYPTED; stays set in any file */
@@ -94,6 +94,7 @@ struct chunkmap {
     uint64_t seed;
     uint64_t highest; /* handle that was ever added */
     uint64_t live_count;
+    uint32_t now_s; /* the cluster's uptime, above 0; the namespace keeps it current */
     struct chunk_released released[CHUNK_QUEUES];
     /* During a recount (recount.c): holders seen, by slab reference. UINT32_MAX: the chunk gained
      * or lost a holder meanwhile. */

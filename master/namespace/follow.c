@@ -103,6 +103,7 @@ static enum gfs_err past_leaves(struct follow *follow, const struct follow_key *
     if (stored == NULL || stored->inode != past->inode || (stored->holds && !past->holds)) {
         return image_damage(&follow->image, &key->record, "not what this record was");
     }
+    past->uptime_ms = stored->uptime_ms;
     if (past->holds && !stored->holds) {
         ns_unhold_past(follow->ns, past);
         past_let_go(&follow->ns->past, past);

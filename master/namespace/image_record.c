@@ -376,7 +376,8 @@ static bool image_past_sane(const struct image *image, uint64_t seq, const Gfs__
     if (seq == 0 || seq == UINT64_MAX || stored->inode == 0 ||
         stored->inode >= image->ns->inode_ids.next || stored->parent == 0 ||
         stored->parent >= image->ns->inode_ids.next || stored->from_ms > stored->to_ms ||
-        stored->to_ms > NS_TIME_MAX_MS || stored->by.len > PAST_BY_MAX_BYTES) {
+        stored->to_ms > NS_TIME_MAX_MS || stored->uptime_ms > NS_TIME_MAX_MS ||
+        stored->by.len > PAST_BY_MAX_BYTES) {
         return false;
     }
     if (!stored->holds) {
@@ -390,10 +391,12 @@ static enum gfs_err image_history(struct image *image, const struct image_record
 {
     const Gfs__HistoryRecord *stored =
         image_unpack(image, &gfs__history_record__descriptor, record);
-    if (stored == NULL || stored->since_ms > (uint64_t)NS_HISTORY_NONE) {
+    if (stored == NULL || stored->since_ms > (uint64_t)NS_HISTORY_NONE ||
+        stored->uptime_ms > NS_TIME_MAX_MS) {
         return image_damage(image, record, "bad beginning of what is remembered");
     }
     image->ns->history_ms = (int64_t)stored->since_ms;
+    ns_uptime_set(image->ns, (int64_t)stored->uptime_ms);
     return GFS_OK;
 }
 
@@ -438,6 +441,7 @@ enum gfs_err image_past(struct image *image, const struct image_record *record)
                             .text_bytes = (uint16_t)stored->text.len,
                             .by_bytes = (uint8_t)stored->by.len,
                             .keep_s = stored->keep_s,
+                            .uptime_ms = stored->uptime_ms,
                             .holds = stored->holds,
                         },
                         inode);

@@ -19,6 +19,7 @@
 #include "namespace.h"
 #include "past.h"
 #include "policy.h"
+#include "uptime.h"
 
 #define NS_ID_MAX      ((1ull << 48) - 1)
 #define NS_ID_RANGE    (1u << 20)
@@ -156,6 +157,7 @@ struct namespace
     struct ns_refusal refusal;
     struct past_table past;
     int64_t history_ms; /* name history starts here; NS_HISTORY_NONE: it is off */
+    int64_t uptime_ms;  /* see uptime.h */
     uint8_t **since;    /* blocks as those of inodes, NS_SINCE_BYTES an inode */
     uint32_t since_count;
     uint64_t files;
@@ -299,11 +301,13 @@ void ns_entry_leaves(struct namespace *ns, struct inode *inode);
 
 /* ---- namespace_at.c ------------------------------------------------------------------------ */
 /* Call before a record is dropped early: history is incomplete up to it. Room for RECORD_NAME. */
-void ns_history_ends(struct namespace *ns, const struct past *past, struct changes *changes);
-/* The same for one directory, which may be gone: its history is incomplete up to until_ms. Room for
- * RECORD_INODE. */
-void ns_dir_forgets(struct namespace *ns, uint64_t dir_id, int64_t until_ms,
+void ns_history_ends(struct namespace *ns, const struct past *past, int64_t now_ms,
+                     struct changes *changes);
+/* The same for the record's directory alone, which may be gone. Room for RECORD_INODE. */
+void ns_dir_forgets(struct namespace *ns, const struct past *past, int64_t now_ms,
                     struct changes *changes);
+/* Uptime since the record was made; 0 if that is not known. */
+int64_t ns_past_age_ms(const struct namespace *ns, const struct past *past);
 
 /* ---- inode_chunks.c ------------------------------------------------------------------------ */
 uint32_t inode_chunk_ref(const struct namespace *ns, const struct inode *file,

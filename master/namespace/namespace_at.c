@@ -36,20 +36,46 @@ bool ns_history_begin(const struct namespace *ns, int64_t *ret_since_ms)
     return ns->history_ms != NS_HISTORY_NONE;
 }
 
-void ns_history_ends(struct namespace *ns, const struct past *past, struct changes *changes)
+int64_t ns_past_age_ms(const struct namespace *ns, const struct past *past)
 {
-    if (ns->history_ms < past->to_ms) {
-        ns->history_ms = past->to_ms;
+    int64_t made_ms = (int64_t)past->uptime_ms;
+    return made_ms > 0 && made_ms <= ns->uptime_ms ? ns->uptime_ms - made_ms : 0;
+}
+
+/* The time from which a history is complete without this record. A time in the future came from a
+ * clock that was ahead; keeping it would hide all history until then. */
+static int64_t complete_from_ms(const struct namespace *ns, int64_t from_ms,
+                                const struct past *past, int64_t now_ms)
+{
+    int64_t to_ms = past->to_ms <= now_ms ? past->to_ms : now_ms - ns_past_age_ms(ns, past);
+    if (from_ms > now_ms || from_ms < to_ms) {
+        return to_ms > 0 ? to_ms : 0;
+    }
+    return from_ms;
+}
+
+void ns_history_ends(struct namespace *ns, const struct past *past, int64_t now_ms,
+                     struct changes *changes)
+{
+    int64_t from_ms = complete_from_ms(ns, ns->history_ms, past, now_ms);
+    if (ns->history_ms != NS_HISTORY_NONE && ns->history_ms != from_ms) {
+        ns->history_ms = from_ms;
         record_put_history(ns, changes);
     }
 }
 
-void ns_dir_forgets(struct namespace *ns, uint64_t dir_id, int64_t until_ms,
+void ns_dir_forgets(struct namespace *ns, const struct past *past, int64_t now_ms,
                     struct changes *changes)
 {
-    const struct inode *dir = ns->history_ms != NS_HISTORY_NONE ? inode_find(ns, dir_id) : NULL;
-    if (dir != NULL && dir->is_dir && dir_more_at(ns, dir)->forgotten_ms < until_ms) {
-        dir_more_at(ns, dir)->forgotten_ms = until_ms;
+    const struct inode *dir =
+        ns->history_ms != NS_HISTORY_NONE ? inode_find(ns, past->parent) : NULL;
+    if (dir == NULL || !dir->is_dir) {
+        return;
+    }
+    struct dir_more *more = dir_more_at(ns, dir);
+    int64_t from_ms = complete_from_ms(ns, more->forgotten_ms, past, now_ms);
+    if (more->forgotten_ms != from_ms) {
+        more->forgotten_ms = from_ms;
         record_put_inode(ns, dir, changes);
     }
 }

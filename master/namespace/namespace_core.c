@@ -45,6 +45,7 @@ enum gfs_err ns_new(const struct ns_options *options, struct namespace **ret_ns)
     chunkmap_init(&ns->chunkmap, ns->options.seed);
     past_init(&ns->past, ns->options.seed);
     ns->history_ms = NS_HISTORY_NONE;
+    ns_uptime_set(ns, 0);
     *ret_ns = ns;
     return GFS_OK;
 }

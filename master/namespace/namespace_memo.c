@@ -75,6 +75,7 @@ void ns_take_name(struct namespace *ns, struct inode *inode, struct ns_memo *tak
         .name_bytes = take_memo->name_bytes,
         .by_bytes = take_memo->by_bytes,
         .keep_s = take_memo->keep_s,
+        .uptime_ms = (uint64_t)ns->uptime_ms,
         .holds = keep,
     };
     take_memo->text = NULL;
@@ -84,7 +85,7 @@ void ns_take_name(struct namespace *ns, struct inode *inode, struct ns_memo *tak
         static_assert(RECORD_INODE_MAX_BYTES <= RECORD_PAST_MAX_BYTES,
                       "it takes the record's room");
         if (take_memo->forgets) {
-            ns_dir_forgets(ns, past.parent, past.to_ms, changes);
+            ns_dir_forgets(ns, &past, now_ms, changes);
         }
         return;
     }

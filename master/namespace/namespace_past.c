@@ -43,7 +43,7 @@ uint32_t ns_trash_trim(struct namespace *ns, uint32_t look, int64_t now_ms, stru
     for (; done < look && ns->past.slab.used_count > PAST_MAX / 2 &&
            reserve_forget(changes) == GFS_OK;
          done++) {
-        ns_history_ends(ns, past_first(&ns->past), changes);
+        ns_history_ends(ns, past_first(&ns->past), now_ms, changes);
         forget(ns, past_first(&ns->past), now_ms, changes);
     }
     return done;
@@ -58,11 +58,18 @@ void ns_trash_expire(struct namespace *ns, uint32_t keep_s, uint32_t look, int64
             return;
         }
         int64_t keep_ms = (int64_t)(past->keep_s != 0 ? past->keep_s : keep_s) * 1000;
-        if (now_ms - past->to_ms >= keep_ms) {
+        if (past->uptime_ms == 0 || (int64_t)past->uptime_ms > ns->uptime_ms) {
+            /* An older release wrote it, or the uptime fell back: its age counts from here. */
+            past->uptime_ms = (uint64_t)ns->uptime_ms;
+            if (changes_reserve(changes, RECORD_PAST_MAX_BYTES) == GFS_OK) {
+                record_put_past(past, changes);
+            }
+        }
+        if (ns_past_age_ms(ns, past) >= keep_ms) {
             if (past->keep_s == 0) {
-                ns_history_ends(ns, past, changes);
+                ns_history_ends(ns, past, now_ms, changes);
             } else {
-                ns_dir_forgets(ns, past->parent, past->to_ms, changes);
+                ns_dir_forgets(ns, past, now_ms, changes);
             }
             forget(ns, past, now_ms, changes);
         }
@@ -83,7 +90,7 @@ uint64_t ns_trash_give_back(struct namespace *ns, uint64_t bytes, uint32_t look,
             uint32_t goal = inode->goal != 0 ? inode->goal : policy_goal(ns, inode);
             given += inode_use(ns, inode).bytes * goal;
         }
-        ns_history_ends(ns, past, changes);
+        ns_history_ends(ns, past, now_ms, changes);
         forget(ns, past, now_ms, changes);
     }
     return given;
@@ -186,6 +193,7 @@ static void fill_entry(const struct namespace *ns, const struct past *past,
         .by_bytes = past->by_bytes,
         .inode = inode,
         .removed_ms = past->to_ms,
+        .age_ms = ns_past_age_ms(ns, past),
         .keep_s = past->keep_s,
         .files = use.inodes - use.directories,
         .directories = use.directories,

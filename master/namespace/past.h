@@ -50,7 +50,8 @@ struct past {
     uint16_t text_bytes;
     uint8_t name_bytes; /* the last of the text */
     uint8_t by_bytes;
-    bool holds;
+    uint64_t uptime_ms : 48; /* ns_uptime_ms when the name went; 0: an older release wrote it */
+    uint64_t holds : 1;
     uint32_t prev, next; /* the queue */
     struct past_strand of_place, of_path;
     uint32_t left, right; /* the treap by_seq */

@@ -234,6 +234,7 @@ void record_put_past(const struct past *past, struct changes *changes)
     record.by = (ProtobufCBinaryData){past->by_bytes, past->text + past->text_bytes};
     record.keep_s = past->keep_s;
     record.holds = past->holds;
+    record.uptime_ms = past->uptime_ms;
     record_put(changes, key, sizeof(key), &record.base);
 }
 
@@ -250,5 +251,6 @@ void record_put_history(const struct namespace *ns, struct changes *changes)
     record_key(key, RECORD_KIND_PAST, 0);
     Gfs__HistoryRecord record = GFS__HISTORY_RECORD__INIT;
     record.since_ms = (uint64_t)ns->history_ms;
+    record.uptime_ms = (uint64_t)ns->uptime_ms;
     record_put(changes, key, sizeof(key), &record.base);
 }

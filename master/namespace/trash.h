@@ -25,8 +25,9 @@ struct ns_trash_entry {
     size_t by_bytes;
     struct inode *inode;
     const struct inode *inner; /* of a listing: what had the path, if that is inside it; or NULL */
-    int64_t removed_ms;
-    uint32_t keep_s;                    /* 0: as long as the option says */
+    int64_t removed_ms;        /* by the wall clock, for display */
+    int64_t age_ms;            /* by the uptime, which decides when it expires */
+    uint32_t keep_s;           /* 0: as long as the option says */
     uint64_t files, directories, bytes; /* all that it holds */
 };
 
@@ -118,7 +119,8 @@ uint64_t ns_trash_give_back(struct namespace *ns, uint64_t bytes, uint32_t look,
 /* Forgets the oldest records while there are too many, `look` at most. Returns how many. */
 uint32_t ns_trash_trim(struct namespace *ns, uint32_t look, int64_t now_ms,
                        struct changes *changes);
-/* Checks the next `look` records, round-robin, and drops the expired ones. */
+/* Checks the next `look` records, round-robin, and drops the expired ones. Their age is
+ * measured by the uptime (uptime.h); now_ms is the wall time. */
 void ns_trash_expire(struct namespace *ns, uint32_t keep_s, uint32_t look, int64_t now_ms,
                      struct changes *changes);
 #endif

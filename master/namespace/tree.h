@@ -14,5 +14,6 @@
 #include "record_kind.h"
 #include "recount.h"
 #include "trash.h"
+#include "uptime.h"
 
 #endif

@@ -81,6 +81,7 @@ static void handle(struct service *service, struct rpc_request *take_request)
                !service_looks_at_tree(service, take_request, handler)) {
         uint32_t type = take_request->type; /* the handler may free the request */
         uint64_t began_us = service->request_us = clock_now_us();
+        service_clock_advance(service);
         handler(service, take_request);
         service_top_end(service, type, began_us);
     }
@@ -191,7 +192,6 @@ static void begin(struct service *service, const struct service_parts *parts)
     service->random_state = parts->random_seed;
     service->first_epoch = parts->epoch;
     service->started_ms = loop_now_ms();
-    service->started_wall_ms = service_wall_ms();
     changes_init(&service->changes);
     begin_registry(service);
     service_backup_init(service);
@@ -270,6 +270,7 @@ enum gfs_err service_new(const struct service_parts *parts, struct service **ret
         service_free(service);
         return err;
     }
+    service_clock_init(service);
     tell_rebuilt(service);
     service_event(service, EVENT_MASTER_STARTED, "epoch=%u version=%s", parts->epoch,
                   GFS_VERSION_TEXT);

@@ -100,12 +100,10 @@ static bool collect_chunk(struct service *service, struct chunk *chunk)
     return true;
 }
 
-/* True if the delay has passed. A release time in the future counts too: the clock was ahead by an
- * unknown amount. */
 static bool is_over(const struct service *service, const struct chunk *chunk)
 {
-    int64_t age_s = service_wall_ms() / 1000 - (int64_t)chunk->released_s;
-    return age_s < 0 || age_s > (int64_t)service->parts.options->collect_delay_s;
+    int64_t age_s = (int64_t)ns_chunkmap(service->parts.ns)->now_s - (int64_t)chunk->released_s;
+    return age_s > (int64_t)service->parts.options->collect_delay_s;
 }
 
 /* The delay only serves clients still reading a file that was removed without asking for immediate
@@ -159,7 +157,7 @@ static void begin_collect(struct service *service)
 
 static void drop_anonymous(struct service *service)
 {
-    int64_t now_ms = service_steady_ms(service);
+    int64_t now_ms = ns_uptime_ms(service->parts.ns);
     int64_t ttl_ms = (int64_t)service->parts.options->anonymous_ttl_s * 1000;
     for (uint32_t i = 0; i < ANONYMOUS_SLICE; i++) {
         int64_t seen_ms;
@@ -197,6 +195,7 @@ static void on_tick(struct loop_timer *timer)
     struct service *service = (struct service *)((char *)timer - offsetof(struct service, tick));
     uint64_t now_ms = loop_now_ms();
     if (!journal_failed(service->parts.journal)) {
+        service_clock_tick(service);
         service_drop_silent(service);
         service_duty_tick(service);
         service_drain_tick(service);

@@ -194,6 +194,7 @@ void check_after_event(void)
     if (node->role != SIM_MASTER)
         return;
     check_group(node);
+    check_clocks(node);
     if (sim_service_of(node) && sim->check->served[node->number] != node->incarnation + 1) {
         sim->check->served[node->number] = node->incarnation + 1;
         check_places_held(&sim_service_of(node)->registry);

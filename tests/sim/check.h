@@ -43,6 +43,7 @@ struct check_chunk *check_chunk_of(uint64_t handle);
 void check_leases(uint32_t i);
 /* A master has just run. */
 void check_group(const struct sim_node *node);
+void check_clocks(const struct sim_node *node);
 void check_group_at_end(void);
 /* Of a master's namespace in memory and in its journal, also of one that follows: the same. */
 void check_namespace(void);

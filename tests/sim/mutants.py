@@ -86,6 +86,12 @@ MUTANTS = [
      "if (false) {"),
     ("the first removal alone ends leases", "master/service/chunks/service_removed.c",
      "removed->seen != removals", "removed->seen == 0"),
+    ("the trash expires by the wall clock", "master/namespace/namespace_past.c",
+     "if (ns_past_age_ms(ns, past) >= keep_ms)", "if (now_ms - past->to_ms >= keep_ms)"),
+    ("the uptime follows a step of the wall clock", "master/service/op/service_clock.c",
+     "    service->clock.wall_offset_ms = offset_ms;\n",
+     "    service->clock.wall_offset_ms = offset_ms;\n"
+     "    ns_uptime_set(service->parts.ns, ns_uptime_ms(service->parts.ns) + step_ms);\n"),
     ("a copy on write is left out", "master/service/chunks/service_chunks.c",
      "if (chunk->references > 1) {", "if (false) {"),
     ("a snapshot does not end leases", "master/service/chunks/service_snapshot_settle.c",
@@ -158,7 +164,7 @@ MUTANTS = [
      "server->duty == REGISTRY_IN_SERVICE && !server->load.read_only",
      "server->duty != REGISTRY_DRAINING && !server->load.read_only"),
     ("what was removed is given back at once", "master/namespace/namespace_past.c",
-     "if (now_ms - past->to_ms >= keep_ms) {", "if (true) {"),
+     "if (ns_past_age_ms(ns, past) >= keep_ms) {", "if (true) {"),
     ("what is in the trash is reaped", "master/namespace/namespace_memo.c",
      "        inode->kept = 1;\n        ns_past_count_in(ns, inode);\n    }\n}\n\nvoid ns_restore_past",
      "        inode->kept = 1;\n        ns_past_count_in(ns, inode);\n"
@@ -210,6 +216,8 @@ MUTANTS = [
 ]
 # Of a group of masters: tests/sim finds them in clusters with three.
 GROUP_MUTANTS = [
+    ("the clock of leases stands still during a suspend", "common/loop/clock.c",
+     "clock_gettime(CLOCK_BOOTTIME, &now)", "clock_gettime(CLOCK_MONOTONIC, &now)"),
     ("a master answers before a majority has the change", "master/raft/raft_core_lead.c",
      "    uint64_t end = core->raft.last_applied;\n",
      "    uint64_t end = core->durable_index;\n"),

@@ -86,6 +86,7 @@ struct sim_node {
     uint64_t clock_base_us, clock_since_us;
     int64_t drift_ppm;
     int64_t wall_offset_ms;
+    uint64_t suspended_us; /* in all, by its own clock; a suspend counts whole from its start */
 
     uint64_t paused_until_us; /* all its events wait: SIGSTOP, or a slow machine */
 
@@ -156,6 +157,7 @@ enum sim_stream {
     SIM_STREAM_DISK,
     SIM_STREAM_WORK,
     SIM_STREAM_GROUP, /* of masters */
+    SIM_STREAM_CLOCK,
     SIM_STREAMS,
 };
 uint64_t sim_random(enum sim_stream stream);

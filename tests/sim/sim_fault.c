@@ -304,6 +304,7 @@ void sim_fault_begin(void)
     if (sim->options.no_faults)
         return;
     sim_after(NULL, draw(0, SIM_S), "fault", on_fault, NULL);
+    sim_fault_clock_begin();
     if (!sim->options.faults || strstr(sim->options.faults, "group"))
         sim_fault_group_begin();
 }

@@ -25,6 +25,12 @@ void sim_world_begin(const struct sim_options *options, struct sim_result *resul
 bool sim_step(uint64_t until_us);
 void sim_drop_events(struct sim_node *node); /* of a process that ended */
 uint64_t sim_local_us(const struct sim_node *node);
+/* The same without the time that the machine was suspended: CLOCK_MONOTONIC. */
+uint64_t sim_awake_us(const struct sim_node *node);
+/* Moves the node's queued events that fire `fn` later by so much. */
+void sim_postpone(struct sim_node *node, void (*fn)(struct sim_event *event), uint64_t by_us);
+/* Of the node's loops. */
+void sim_postpone_timers(struct sim_node *node, uint64_t by_us);
 uint64_t sim_global_delay_us(const struct sim_node *node, uint64_t local_us);
 int64_t sim_wall_ms(const struct sim_node *node);
 void sim_dump_trace(void);

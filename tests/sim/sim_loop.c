@@ -183,7 +183,7 @@ void loop_post(struct loop *loop, struct loop_task *task)
 uint64_t loop_now_ms(void)
 {
     assert(sim->current);
-    return sim_local_ms(sim->current);
+    return clock_now_us() / 1000;
 }
 
 struct event_base *loop_base(struct loop *loop)
@@ -203,6 +203,11 @@ static void on_timer(struct sim_event *event)
     was = sim_loop_enter(sim_timer->loop);
     sim_timer->timer->fn(sim_timer->timer); /* which may release it */
     sim_loop_enter(was);
+}
+
+void sim_postpone_timers(struct sim_node *node, uint64_t by_us)
+{
+    sim_postpone(node, on_timer, by_us);
 }
 
 enum gfs_err loop_timer_init(struct loop_timer *timer, struct loop *loop,

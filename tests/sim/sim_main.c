@@ -250,7 +250,8 @@ static void usage(void)
     puts("sim [--seed N] [--seeds K] [--jobs J] [--verbose] [--first] [--twice]\n"
          "    [--masters N] [--servers N] [--clients N] [--racks N] [--ops N] [--fault-ms MS] "
          "[--no-faults]\n"
-         "    [--faults kill,power,cut,partition,slow,pause,break,loss,wall,disk,wipe,group]");
+         "    [--faults kill,power,cut,partition,slow,pause,break,loss,wall,disk,wipe,group,\n"
+         "              step,suspend]");
 }
 
 static uint64_t number(const char *text)

@@ -221,16 +221,6 @@ void sim_task_yield(void)
     task_switch_out(NULL, "to run");
 }
 
-uint64_t clock_now_us(void)
-{
-    return sim_local_us(sim->current);
-}
-
-void clock_sleep_us(uint64_t us)
-{
-    sim_sleep_us(us);
-}
-
 uint32_t sim_tasks_of(const struct sim_node *node)
 {
     uint32_t count = 0;
@@ -395,14 +385,14 @@ int __wrap_pthread_cond_timedwait(pthread_cond_t *cond, pthread_mutex_t *mutex,
 
     if (!task)
         sim_fail("a loop would wait for a condition");
-    now_us = sim_local_us(task->node);
+    now_us = sim_awake_us(task->node);
     mutex_unlock(mutex, true);
     if (until_us > now_us) {
         sim_schedule(&task->wake, task->node,
                      sim_global_delay_us(task->node, until_us - now_us) + 1);
         task_switch_out(cond, "condition");
     }
-    timed_out = sim_local_us(task->node) >= until_us;
+    timed_out = sim_awake_us(task->node) >= until_us;
     __wrap_pthread_mutex_lock(mutex);
     return timed_out ? ETIMEDOUT : 0;
 }

@@ -180,6 +180,18 @@ void sim_drop_events(struct sim_node *node)
         queue_up(core.count++, core.queue[i]);
 }
 
+void sim_postpone(struct sim_node *node, void (*fn)(struct sim_event *event), uint64_t by_us)
+{
+    for (size_t i = 0; i < core.count; i++) {
+        if (core.queue[i]->node == node && core.queue[i]->fn == fn) {
+            core.queue[i]->at_us += by_us;
+        }
+    }
+    for (size_t i = 0; i < core.count; i++) {
+        queue_up(i, core.queue[i]);
+    }
+}
+
 bool sim_step(uint64_t until_us)
 {
     struct sim_event *event = core.count ? core.queue[0] : NULL;
@@ -215,6 +227,11 @@ uint64_t sim_local_us(const struct sim_node *node)
     uint64_t gone_us = sim->now_us - node->clock_since_us;
 
     return node->clock_base_us + gone_us + (uint64_t)((int64_t)gone_us * node->drift_ppm / 1000000);
+}
+
+uint64_t sim_awake_us(const struct sim_node *node)
+{
+    return sim_local_us(node) - (node ? node->suspended_us : 0);
 }
 
 uint64_t sim_local_ms(const struct sim_node *node)

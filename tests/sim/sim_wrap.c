@@ -27,8 +27,10 @@ int __wrap_clock_gettime(clockid_t clock, struct timespec *ret_now)
 {
     uint64_t us;
 
-    if (clock == CLOCK_MONOTONIC || clock == CLOCK_MONOTONIC_COARSE || clock == CLOCK_BOOTTIME)
+    if (clock == CLOCK_BOOTTIME)
         us = sim_local_us(sim->current);
+    else if (clock == CLOCK_MONOTONIC || clock == CLOCK_MONOTONIC_COARSE)
+        us = sim_awake_us(sim->current);
     else
         us = (uint64_t)sim_wall_ms(sim->current) * 1000;
     ret_now->tv_sec = (time_t)(us / SIM_S);

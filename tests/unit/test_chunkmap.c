@@ -48,7 +48,8 @@ static void test_released_chunks_queue_in_order(void **state)
         add(&map, i);
     }
     chunkmap_hold(&map, chunkmap_find(&map, 3), 2);
-    assert_true(chunkmap_let_go(&map, chunkmap_find(&map, 2), 1, 5000));
+    map.now_s = 5;
+    assert_true(chunkmap_let_go(&map, chunkmap_find(&map, 2), 1, 777000));
     assert_false(chunkmap_let_go(&map, chunkmap_find(&map, 3), 2, 6000));
     assert_true(chunkmap_let_go(&map, chunkmap_find(&map, 3), 1, 6000));
     assert_int_equal(map.released[CHUNK_QUEUE_LATER].count, 2);

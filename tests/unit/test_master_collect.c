@@ -61,13 +61,17 @@ static void a_copy_that_is_being_made_is_no_orphan(void **state)
 
 /* ---- removed files -------------------------------------------------------------------------- */
 
-static void release_in_the_future(void)
+static void remove_a_year_ahead(void)
 {
-    struct chunk *chunk = chunkmap_released_first(ns_chunkmap(rig.fx.ns), CHUNK_QUEUE_LATER);
-    found = chunk != NULL;
-    if (found) {
-        chunk->released_s += 1000000;
-    }
+    static const struct ns_bin no_trash = {.forgets = true};
+    struct changes *changes = &rig.service->changes;
+    int64_t wall_ms = service_wall_ms() + 365 * 86400000LL;
+    assert_int_equal(ns_remove(rig.fx.ns, "/f", 2, false, false, &no_trash, wall_ms, changes),
+                     GFS_OK);
+    journal_append(rig.journal, changes, NULL);
+    found = chunkmap_released_first(ns_chunkmap(rig.fx.ns), CHUNK_QUEUE_LATER) != NULL;
+    ns_uptime_set(rig.fx.ns, ns_uptime_ms(rig.fx.ns) +
+                                 (int64_t)rig.service->parts.options->collect_delay_s * 1000);
 }
 
 static void is_forgotten(void)
@@ -79,8 +83,8 @@ static void a_clock_that_was_ahead_does_not_keep_chunks_for_ever(void **state)
 {
     uint64_t file = make_file("/f");
     handle = write_file(file, 1000).handle;
-    assert_int_equal(delete ("/f"), GFS_OK);
-    await_found(release_in_the_future);
+    rig_on_loop(remove_a_year_ahead);
+    assert_true(found);
     await_found(is_forgotten);
 }
 

@@ -79,7 +79,7 @@ static void test_its_time_ends_and_so_does_what_was_moved(void **state)
     assert_int_equal(entry.bytes, 2);
     assert_int_equal(entry.removed_ms, fx.now_ms);
     assert_memory_equal(entry.by, "10.0.0.9", entry.by_bytes);
-    fx.now_ms += 7000;
+    pass_time(&fx, 7000);
     const struct ns_bin longer = {.by = "", .keep_s = 20};
     assert_int_equal(ns_remove(fx.ns, "/b", 2, false, false, &longer, fx.now_ms, &fx.changes),
                      GFS_OK);
@@ -88,7 +88,7 @@ static void test_its_time_ends_and_so_does_what_was_moved(void **state)
         uint64_t entries;
     } steps[] = {{0, 2}, {2999, 2}, {1, 1}, {7000, 1}, {9999, 1}, {1, 0}};
     for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
-        fx.now_ms += steps[i].after_ms;
+        pass_time(&fx, steps[i].after_ms);
         for (int turn = 0; turn < 3; turn++) {
             ns_trash_expire(fx.ns, 10, 2, fx.now_ms, &fx.changes);
         }
@@ -176,7 +176,7 @@ static double time_of_removals(bool one_name)
     assert_int_equal(ns_lookup_at(fx.ns, MAY_ALL, path, strlen(path), fx.now_ms - 1,
                                   &(struct ns_trace){0}, &inode),
                      GFS_OK);
-    fx.now_ms += 10000000;
+    pass_time(&fx, 10000000);
     for (int turn = 0; turn < 2; turn++) {
         ns_trash_expire(fx.ns, 10, 2 * REPLACED, fx.now_ms, &fx.changes);
     }

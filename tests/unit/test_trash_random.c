@@ -281,7 +281,7 @@ static void do_purge(struct world *world)
 
 static void do_expire(struct world *world)
 {
-    world->fx.now_ms += (int64_t)draw(world, KEEP_S * 400);
+    pass_time(&world->fx, (int64_t)draw(world, KEEP_S * 400));
     for (int i = 0; i < 2; i++) { /* a round may be under way */
         ns_trash_expire(world->fx.ns, KEEP_S, 100000, world->fx.now_ms, &world->fx.changes);
     }
@@ -368,7 +368,7 @@ static void keep_moment(struct world *world)
         strcpy(moment->names[i].path, world->model.nodes[i].path);
         moment->names[i].inode = inode_at_path(&world->fx, world->model.nodes[i].path);
     }
-    world->fx.now_ms++; /* what comes next is later */
+    pass_time(&world->fx, 1); /* what comes next is later */
 }
 
 /* Counts the names of the directory, as they were, and all below it. */
@@ -446,7 +446,7 @@ static void run(struct world *world)
     model_add(&world->model, "", true);
     for (int i = 0; i < 4000; i++) {
         ops[draw(world, sizeof(ops) / sizeof(ops[0]))](world);
-        world->fx.now_ms += (int64_t)draw(world, 1000);
+        pass_time(&world->fx, (int64_t)draw(world, 1000));
         if (draw(world, 40) == 0) {
             keep_moment(world);
         }

@@ -5,12 +5,22 @@
 #include "namespace_fixture.h"
 
 #include "master/namespace/trash.h"
+#include "master/namespace/uptime.h"
 
 static const struct ns_bin BIN = {.by = "10.0.0.9"};
 
 static inline enum gfs_err discard(struct fixture *fx, const char *path)
 {
     return ns_remove(fx->ns, path, strlen(path), false, true, &BIN, fx->now_ms, &fx->changes);
+}
+
+/* Both clocks go on, as for a master that serves. */
+static inline void pass_time(struct fixture *fx, int64_t ms)
+{
+    fx->now_ms += ms;
+    ns_uptime_set(fx->ns, ns_uptime_ms(fx->ns) + ms);
+    enum gfs_err err = ns_uptime_save(fx->ns, &fx->changes);
+    assert_true(err == GFS_OK || err == GFS_ERR_NOT_FOUND);
 }
 
 static inline enum gfs_err undelete(struct fixture *fx, const char *path, const char *to,

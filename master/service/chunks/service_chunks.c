@@ -175,7 +175,7 @@ void service_chunks(struct service *service, struct rpc_request *take_request)
         op_fail(op, err, 0, NULL);
         return;
     }
-    ns_anonymous_touch(service->parts.ns, inode, service_steady_ms(service));
+    ns_anonymous_touch(service->parts.ns, inode, ns_uptime_ms(service->parts.ns));
     fill_chunks(op, inode, msg);
     if (op->tells_moving) {
         op_finish_whole(op); /* never reveal a version before it is durable */
@@ -437,7 +437,7 @@ void service_lease(struct service *service, struct rpc_request *take_request)
     if (msg->append) {
         op->index = tail_index(service, inode, &attr);
     }
-    ns_anonymous_touch(service->parts.ns, inode, service_steady_ms(service));
+    ns_anonymous_touch(service->parts.ns, inode, ns_uptime_ms(service->parts.ns));
     err = check_room(service, inode, &attr, op->index, msg->append_bytes);
     if (err != GFS_OK) {
         op_fail(op, err, 0, NULL);

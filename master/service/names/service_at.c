@@ -18,6 +18,12 @@ static void put_time(int64_t time_ms, char *ret_text, size_t text_bytes)
     }
 }
 
+/* A stored time is in the future if it was taken from a clock that was ahead. */
+static bool is_future(int64_t time_ms)
+{
+    return time_ms > service_wall_ms() + AT_AHEAD_MS;
+}
+
 /* Checks that the history covers at_ms; if not, op->detail says why. is_proven: the answer does not
  * depend on expired history. */
 static enum gfs_err check_time(struct op *op, int64_t at_ms, bool is_proven)
@@ -27,7 +33,7 @@ static enum gfs_err check_time(struct op *op, int64_t at_ms, bool is_proven)
     int64_t now_ms = service_wall_ms();
     int64_t since_ms;
     char text[40];
-    if (at_ms > now_ms + AT_AHEAD_MS) {
+    if (is_future(at_ms)) {
         snprintf(op->detail, sizeof(op->detail), "that time is still to come");
         return GFS_ERR_INVAL;
     }
@@ -38,7 +44,9 @@ static enum gfs_err check_time(struct op *op, int64_t at_ms, bool is_proven)
         snprintf(op->detail, sizeof(op->detail), "the past is not kept: option trash-s is 0");
         return GFS_ERR_INVAL;
     }
-    since_ms = since_ms > now_ms - keep_ms ? since_ms : now_ms - keep_ms;
+    if (since_ms < now_ms - keep_ms || is_future(since_ms)) {
+        since_ms = now_ms - keep_ms;
+    }
     if (at_ms < since_ms) {
         put_time(since_ms + 999, text, sizeof(text));
         snprintf(op->detail, sizeof(op->detail), "the past is known from %s on", text);
@@ -51,7 +59,7 @@ static enum gfs_err check_time(struct op *op, int64_t at_ms, bool is_proven)
 static enum gfs_err check_dir_time(struct op *op, int64_t at_ms, int64_t known_ms)
 {
     char text[40];
-    if (at_ms >= known_ms) {
+    if (at_ms >= known_ms || is_future(known_ms)) {
         return GFS_OK;
     }
     put_time(known_ms + 999, text, sizeof(text));

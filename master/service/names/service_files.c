@@ -97,7 +97,7 @@ static enum gfs_err make_file(struct op *op, const Gfs__CreateRequest *msg,
                         ret_created);
     }
     if (err == GFS_OK) {
-        ns_anonymous_touch(service->parts.ns, *ret_inode, service_steady_ms(service));
+        ns_anonymous_touch(service->parts.ns, *ret_inode, ns_uptime_ms(service->parts.ns));
     }
     if (err == GFS_OK && *ret_created) {
         service_snapshot_entered(service, msg->path, new_bytes);
@@ -171,7 +171,7 @@ void service_commit(struct service *service, struct rpc_request *take_request)
     enum gfs_err err =
         chunks == NULL ? GFS_ERR_NO_MEMORY : ns_inode_live(service->parts.ns, msg->inode, &inode);
     if (err == GFS_OK) {
-        ns_anonymous_touch(service->parts.ns, inode, service_steady_ms(service));
+        ns_anonymous_touch(service->parts.ns, inode, ns_uptime_ms(service->parts.ns));
         err = service_snapshot_touch(service, inode);
     }
     if (err == GFS_OK) {

@@ -32,7 +32,7 @@ void service_lookup(struct service *service, struct rpc_request *take_request)
     }
     op_make_lookup(op, inode);
     if (op->reply != NULL) {
-        ns_anonymous_touch(service->parts.ns, inode, service_steady_ms(service));
+        ns_anonymous_touch(service->parts.ns, inode, ns_uptime_ms(service->parts.ns));
     }
     op_finish(op);
 }

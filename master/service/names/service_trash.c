@@ -18,6 +18,7 @@
 #define PRESSURE_TICKS   10u
 #define SETTLE_MS        60000u /* time for a store to free the space of deleted chunks */
 #define TRIMMED_TELL_MS  10000u /* least time between two trim events */
+#define UNTIL_SLACK_MS   60000  /* a listed expiry time may be off by this much */
 #define PURGE_SLICE      500u
 #define PURGES_MAX       16u /* at once */
 
@@ -157,6 +158,14 @@ void service_undelete(struct service *service, struct rpc_request *take_request)
 
 /* ---- TRASH --------------------------------------------------------------------------------- */
 
+/* The wall time from which the entry's retention counts. It differs from the time of the removal
+ * after downtime or a step of the clock. */
+static int64_t aging_since_ms(const struct ns_trash_entry *entry)
+{
+    int64_t since_ms = service_wall_ms() - entry->age_ms;
+    return llabs(since_ms - entry->removed_ms) < UNTIL_SLACK_MS ? entry->removed_ms : since_ms;
+}
+
 static void fill_entry(struct op *op, const struct ns_trash_entry *entry, Gfs__TrashEntry *ret)
 {
     uint64_t keep = entry->keep_s != 0 ? entry->keep_s : op->service->parts.options->trash_s;
@@ -169,7 +178,7 @@ static void fill_entry(struct op *op, const struct ns_trash_entry *entry, Gfs__T
         ret->attr = attr;
     }
     ret->removed_ms = entry->removed_ms;
-    ret->until_ms = entry->removed_ms + (int64_t)keep * 1000;
+    ret->until_ms = aging_since_ms(entry) + (int64_t)keep * 1000;
     ret->files = entry->files;
     ret->directories = entry->directories;
     ret->bytes = entry->bytes;

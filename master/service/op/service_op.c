@@ -3,22 +3,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 /* The most that a reply may take while it is put together. */
 #define REPLY_MEMORY_MAX_BYTES (8u << 20)
-
-int64_t service_wall_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME_COARSE, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
-
-int64_t service_steady_ms(const struct service *service)
-{
-    return service->started_wall_ms + (int64_t)(loop_now_ms() - service->started_ms);
-}
 
 void service_refuse(struct rpc_request *take_request, enum gfs_err err, const char *detail)
 {

@@ -46,6 +46,12 @@ struct service_work {
     struct service_work *prev, *next;
 };
 
+struct service_clock {
+    uint64_t advanced_ms;    /* loop_now_ms when the uptime was last advanced */
+    int64_t saved_uptime_ms; /* 0: not saved by this master yet */
+    int64_t wall_offset_ms;  /* wall clock minus loop_now_ms, at the last tick */
+};
+
 /* All fields: the metadata loop. */
 struct service {
     struct service_parts parts;
@@ -79,7 +85,7 @@ struct service {
     uint64_t random_state;
     uint64_t request_us; /* when the current handler began */
     uint64_t started_ms;
-    int64_t started_wall_ms;
+    struct service_clock clock;
     uint32_t first_epoch; /* versions of earlier epochs came from a previous master */
     uint32_t op_count;
     uint32_t term_told; /* highest later term seen from a server and logged */
@@ -188,13 +194,20 @@ Gfs__ReaddirReply *op_make_listing(struct op *op, const struct ns_entry *entries
 /* Fills in the attributes that the requester may see. */
 void service_fill_attr(const struct namespace *ns, const struct rpc_request *request,
                        const struct inode *inode, Gfs__Attr *ret_attr);
-int64_t service_wall_ms(void);
-/* Wall time at startup plus monotonic time since, so it never jumps: for a file's idle time. */
-int64_t service_steady_ms(const struct service *service);
 ProtobufCBinaryData op_copy(struct op *op, const void *data, size_t len_bytes);
 /* The state that clients are shown. */
 Gfs__ReplicaState service_replica_state(const struct registry *registry,
                                         const struct chunk_location *location);
+
+/* ---- service_clock.c ---- */
+/* For timestamps that are shown. It may be wrong by any amount: measure ages by ns_uptime_ms. */
+int64_t service_wall_ms(void);
+/* Call after service_events_init. */
+void service_clock_init(struct service *service);
+/* Brings ns_uptime_ms up to date. Called before each request. */
+void service_clock_advance(struct service *service);
+/* Advances and saves the uptime, and reports steps of the wall clock. */
+void service_clock_tick(struct service *service);
 
 /* ---- service_events.c ---- */
 /* Logs one line and stores it as an event: see master/events/events.tbl. */

@@ -12,7 +12,7 @@
 
 #define RECORDS_KEY_BYTES (1u + GFS_UUID_BYTES)
 #define RECORDS_MAX_BYTES                                                                \
-    (64u + REGISTRY_HOST_MAX_BYTES + REGISTRY_ADDR_MAX_BYTES + REGISTRY_RACK_MAX_BYTES + \
+    (80u + REGISTRY_HOST_MAX_BYTES + REGISTRY_ADDR_MAX_BYTES + REGISTRY_RACK_MAX_BYTES + \
      LABEL_LIST_BYTES)
 
 static void fill_key(const struct registry_server *server, uint8_t ret_key[RECORDS_KEY_BYTES])
@@ -38,13 +38,14 @@ void service_records_put(struct service *service, struct registry_server *server
     record.duty = server->duty;
     record.behind = server->behind;
     if (server->duty == REGISTRY_MAINTENANCE) {
-        record.maintenance_until_ms =
-            service_steady_ms(service) + (int64_t)(server->maintenance_until_ms - loop_now_ms());
+        int64_t left_ms = (int64_t)(server->maintenance_until_ms - loop_now_ms());
+        record.maintenance_until_ms = service_wall_ms() + left_ms;
+        record.maintenance_left_ms = left_ms > 0 ? left_ms : 1;
     }
     record.forgotten = server->forgotten;
     if (!server->up && !server->forgotten) {
         uint64_t for_ms = loop_now_ms() - server->down_since_ms;
-        record.down_since_ms = service_steady_ms(service) - (int64_t)for_ms;
+        record.down_since_ms = service_wall_ms() - (int64_t)for_ms;
     }
     server->down_saved = !server->up;
     size_t bytes = gfs__server_record__get_packed_size(&record);
@@ -88,7 +89,7 @@ static bool is_sane(const Gfs__ServerRecord *record, size_t key_bytes)
 /* Converts a wall time before the master's start to the clock of loop_now_ms. */
 static uint64_t from_wall(const struct service *service, int64_t wall_ms)
 {
-    int64_t ago_ms = service->started_wall_ms - wall_ms;
+    int64_t ago_ms = service_wall_ms() - wall_ms;
     if (ago_ms <= 0) {
         return service->started_ms;
     }
@@ -101,7 +102,10 @@ static enum gfs_err restore(struct service *service, const uint8_t *key, size_t 
     Gfs__ServerRecord *stored = gfs__server_record__unpack(NULL, value_bytes, value);
     enum gfs_err err = GFS_ERR_CORRUPT;
     if (is_sane(stored, key_bytes)) {
-        int64_t left_ms = stored->maintenance_until_ms - service->started_wall_ms;
+        int64_t left_ms = stored->maintenance_until_ms - service_wall_ms();
+        if (stored->maintenance_left_ms > 0 && left_ms > stored->maintenance_left_ms) {
+            left_ms = stored->maintenance_left_ms; /* the clock went back: repair must not wait */
+        }
         struct registry_record record = {
             .uuid = key + 1,
             .host = stored->host,

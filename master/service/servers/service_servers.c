@@ -315,13 +315,14 @@ static int32_t clock_ahead_h(uint32_t clock_s)
 }
 
 /* Warns once per registration: a clock about an hour off would otherwise warn repeatedly. */
-static void tell_clock(struct registry_server *server, const struct registry_load *before)
+static void tell_clock(struct service *service, struct registry_server *server,
+                       const struct registry_load *before)
 {
     server->load.clock_was_told = before->clock_was_told || server->load.clock_ahead_h != 0;
     if (server->load.clock_was_told && !before->clock_was_told) {
-        log_event(LOG_WARN, "clock_differs",
-                  "addr=%s ahead_hours=%d hint=\"set the clock there or here\"", server->addr,
-                  (int)server->load.clock_ahead_h);
+        service_event(service, EVENT_CLOCK_DIFFERS,
+                      "addr=%s ahead_hours=%d hint=\"set the clock there or here\"", server->addr,
+                      (int)server->load.clock_ahead_h);
     }
 }
 
@@ -371,7 +372,7 @@ void service_heartbeat(struct service *service, struct rpc_request *take_request
         return;
     }
     tell_disk(service, server, &before);
-    tell_clock(server, &before);
+    tell_clock(service, server, &before);
     service_history_heard(service, &before, &server->load);
     for (size_t i = 0; i < msg->n_peers && i < PEERS_TOLD_MAX; i++) {
         registry_view(&service->registry, server, msg->peers[i]->addr, msg->peers[i]->answer_ms,

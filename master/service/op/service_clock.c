@@ -1,0 +1,90 @@
+/*
+ * The master's clocks: drives the cluster's uptime (master/namespace/uptime.h), and reports steps
+ * of the wall clock, which nothing but displayed times depends on.
+ */
+#include <stdlib.h>
+#include <time.h>
+
+#include "service_op.h"
+
+/* A longer gap counts as this much: a master that was stopped or suspended did not serve. */
+#define CLOCK_ADVANCE_MAX_MS 2000u
+/* A restart loses the uptime since the last save: a tenth of trash_s, within these bounds. */
+#define CLOCK_SAVE_MIN_MS 1000u
+#define CLOCK_SAVE_MAX_MS 60000u
+#define CLOCK_STEP_MIN_MS 5000 /* smaller steps are not reported */
+
+int64_t service_wall_ms(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME_COARSE, &now);
+    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
+static void report_step(struct service *service, int64_t step_ms, const char *when)
+{
+    service_event(service, EVENT_CLOCK_STEPPED, "by_s=%+lld when=%s", (long long)(step_ms / 1000),
+                  when);
+}
+
+void service_clock_init(struct service *service)
+{
+    struct service_clock *clock = &service->clock;
+    int64_t wall_ms = service_wall_ms();
+    struct event last;
+    clock->advanced_ms = loop_now_ms();
+    clock->wall_offset_ms = wall_ms - (int64_t)clock->advanced_ms;
+    ns_anonymous_begin(service->parts.ns, ns_uptime_ms(service->parts.ns));
+    /* A clock that is ahead at the start cannot be told from downtime. */
+    if (events_find(service->events, events_last(service->events, 1), &last) &&
+        last.time_ms - wall_ms >= CLOCK_STEP_MIN_MS) {
+        report_step(service, wall_ms - last.time_ms, "start");
+    }
+}
+
+void service_clock_advance(struct service *service)
+{
+    struct namespace *ns = service->parts.ns;
+    uint64_t now_ms = loop_now_ms();
+    uint64_t passed_ms = now_ms - service->clock.advanced_ms;
+    if (passed_ms > CLOCK_ADVANCE_MAX_MS) {
+        passed_ms = CLOCK_ADVANCE_MAX_MS;
+    }
+    service->clock.advanced_ms = now_ms;
+    ns_uptime_set(ns, ns_uptime_ms(ns) + (int64_t)passed_ms);
+}
+
+static void save_uptime(struct service *service)
+{
+    int64_t uptime_ms = ns_uptime_ms(service->parts.ns);
+    uint64_t every_ms = service->parts.options->trash_s * 1000 / 10;
+    every_ms = every_ms < CLOCK_SAVE_MIN_MS ? CLOCK_SAVE_MIN_MS : every_ms;
+    every_ms = every_ms > CLOCK_SAVE_MAX_MS ? CLOCK_SAVE_MAX_MS : every_ms;
+    if (uptime_ms - service->clock.saved_uptime_ms >= (int64_t)every_ms &&
+        !journal_full(service->parts.journal) &&
+        ns_uptime_save(service->parts.ns, &service->changes) == GFS_OK) {
+        journal_append_aside(service->parts.journal, &service->changes, NULL);
+        service->clock.saved_uptime_ms = uptime_ms;
+    }
+}
+
+static void watch_wall_clock(struct service *service)
+{
+    uint64_t before_ms = loop_now_ms();
+    int64_t offset_ms = service_wall_ms() - (int64_t)before_ms;
+    if (loop_now_ms() - before_ms > CLOCK_ADVANCE_MAX_MS) {
+        return; /* the process was stopped between the two readings */
+    }
+    int64_t step_ms = offset_ms - service->clock.wall_offset_ms;
+    service->clock.wall_offset_ms = offset_ms;
+    if (llabs(step_ms) >= CLOCK_STEP_MIN_MS) {
+        report_step(service, step_ms, "running");
+    }
+}
+
+void service_clock_tick(struct service *service)
+{
+    service_clock_advance(service);
+    save_uptime(service);
+    watch_wall_clock(service);
+}
