@@ -9,6 +9,7 @@
 #include "policy_inner.h"
 #include "record.h"
 #include "scalars.h"
+#include "uptime.h"
 
 static void *image_alloc(void *arg, size_t bytes)
 {

@@ -19,7 +19,6 @@
 #include "namespace.h"
 #include "past.h"
 #include "policy.h"
-#include "uptime.h"
 
 #define NS_ID_MAX      ((1ull << 48) - 1)
 #define NS_ID_RANGE    (1u << 20)

@@ -6,6 +6,7 @@
 #include "inode.h"
 #include "policy_inner.h"
 #include "record.h"
+#include "uptime.h"
 
 #define NS_COUNT_MAX (1u << 31)
 

@@ -3,7 +3,6 @@
  * of the wall clock, which nothing but displayed times depends on.
  */
 #include <stdlib.h>
-#include <time.h>
 
 #include "service_op.h"
 
@@ -13,13 +12,6 @@
 #define CLOCK_SAVE_MIN_MS 1000u
 #define CLOCK_SAVE_MAX_MS 60000u
 #define CLOCK_STEP_MIN_MS 5000 /* smaller steps are not reported */
-
-int64_t service_wall_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME_COARSE, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
 
 static void report_step(struct service *service, int64_t step_ms, const char *when)
 {

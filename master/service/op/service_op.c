@@ -3,9 +3,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 /* The most that a reply may take while it is put together. */
 #define REPLY_MEMORY_MAX_BYTES (8u << 20)
+
+int64_t service_wall_ms(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME_COARSE, &now);
+    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
 
 void service_refuse(struct rpc_request *take_request, enum gfs_err err, const char *detail)
 {

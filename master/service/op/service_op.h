@@ -194,14 +194,14 @@ Gfs__ReaddirReply *op_make_listing(struct op *op, const struct ns_entry *entries
 /* Fills in the attributes that the requester may see. */
 void service_fill_attr(const struct namespace *ns, const struct rpc_request *request,
                        const struct inode *inode, Gfs__Attr *ret_attr);
+/* For timestamps that are shown. It may be wrong by any amount: measure ages by ns_uptime_ms. */
+int64_t service_wall_ms(void);
 ProtobufCBinaryData op_copy(struct op *op, const void *data, size_t len_bytes);
 /* The state that clients are shown. */
 Gfs__ReplicaState service_replica_state(const struct registry *registry,
                                         const struct chunk_location *location);
 
 /* ---- service_clock.c ---- */
-/* For timestamps that are shown. It may be wrong by any amount: measure ages by ns_uptime_ms. */
-int64_t service_wall_ms(void);
 /* Call after service_events_init. */
 void service_clock_init(struct service *service);
 /* Brings ns_uptime_ms up to date. Called before each request. */
