@@ -40,6 +40,7 @@ void cs_register_fill(struct chunkserver *cs, Gfs__RegisterRequest *msg)
     msg->labels = cs->labels;
     msg->key_box = cs_keys_box(cs);
     msg->version = (char *)GFS_VERSION_TEXT;
+    msg->binds_producers = true;
     msg->data_log = (char *)store_data_log(cs->store);
     store_stat(cs->store, &stat);
     msg->capacity_bytes = capacity_bytes(&stat);

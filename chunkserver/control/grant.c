@@ -126,6 +126,7 @@ void grant_serve(struct chunkserver *cs, struct rpc_request *take_request)
         cs_reply_error(cs, take_request, GFS_ERR_NO_MEMORY, NULL);
         return;
     }
+    cs->append.binds_producers = msg->bind_producers;
     grant->cs = cs;
     grant->request = take_request;
     grant->received_ms = loop_now_ms();

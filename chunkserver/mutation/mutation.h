@@ -97,7 +97,8 @@ struct mutation_op {
     uint64_t serial;       /* the primary's core gives it */
     uint32_t offset_bytes; /* likewise, for an append */
     uint32_t length_bytes;
-    uint64_t producer; /* of an append, else 0 */
+    uint64_t producer;       /* of an append, else 0 */
+    uint64_t producer_alias; /* another id that a first try may be recorded under; 0: none */
     uint64_t sequence;
     bool seal;      /* no data: zeros to the end of the chunk */
     bool asks_room; /* an append without its data, which has not been pushed yet */

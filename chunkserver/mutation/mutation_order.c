@@ -267,6 +267,10 @@ enum gfs_err mutation_append(struct mutation_core *core, struct mutation_op *op,
     if (op->length_bytes > GFS_RECORD_MAX_BYTES || op->length_bytes > chunk->chunk_size_bytes / 4)
         return GFS_ERR_TOO_LARGE;
     op->seal = false;
+    if (chunk->window && op->producer_alias != 0 &&
+        window_find(chunk->window, op->producer_alias, op->sequence, &entry) != GFS_ERR_NO_DATA) {
+        op->producer = op->producer_alias;
+    }
     err = chunk->window ? window_find(chunk->window, op->producer, op->sequence, &entry)
                         : GFS_ERR_NO_DATA;
     if (op->asks_room && err != GFS_OK && err != GFS_ERR_NO_DATA)

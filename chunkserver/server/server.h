@@ -126,6 +126,7 @@ struct cs_append {
     struct append_lease *leases;
     struct write_op *waiting;
     bool calling;
+    bool binds_producers; /* as the last grant said: see write_set_producer */
     struct loop_timer timer;
 };
 

@@ -289,11 +289,13 @@ void append_serve(struct chunkserver *cs, struct rpc_request *take_request)
     write->op.handle = msg->handle;
     write->op.version = msg->version;
     write->op.length_bytes = msg->length;
-    write->op.producer = msg->producer;
     write->op.sequence = msg->sequence;
     write->op.asks_room = msg->room;
     write->append = true;
     write->finish = append_finish;
+    if (!write_set_producer(write, msg->producer)) {
+        return;
+    }
     err = lease_find(&cs->append, msg->handle) ? GFS_OK : GFS_ERR_NO_LEASE;
     if (err == GFS_OK && !msg->room)
         err = write_find(write, &data);

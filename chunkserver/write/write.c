@@ -295,6 +295,24 @@ struct write_op *write_make(struct chunkserver *cs, struct rpc_request *take_req
     return write;
 }
 
+bool write_set_producer(struct write_op *write, uint64_t producer)
+{
+    const struct auth_subject *who = rpc_conn_subject(write->request->conn);
+    uint64_t bound;
+
+    write->op.producer = producer;
+    if (!who || producer == 0) {
+        return true;
+    }
+    if (!auth_bind_id(who, producer, &bound)) {
+        write_refuse(write, GFS_ERR_NO_MEMORY, NULL);
+        return false;
+    }
+    write->op.producer = write->cs->append.binds_producers ? bound : producer;
+    write->op.producer_alias = write->cs->append.binds_producers ? producer : bound;
+    return true;
+}
+
 /* Inlined data is put where pushed data would be. */
 static enum gfs_err write_keep_payload(struct write_op *write, const struct write_data *data)
 {
@@ -405,7 +423,8 @@ static void retry_look(struct storepool_job *job)
     if (write->local_err == GFS_ERR_NO_CHUNK)
         write->local_err = GFS_OK;
     for (size_t i = 0; i < count; i++)
-        write->known |= entries[i].producer == msg->producer &&
+        write->known |= (entries[i].producer == write->op.producer ||
+                         entries[i].producer == write->op.producer_alias) &&
                         entries[i].sequence == msg->sequence && entries[i].length_bytes > 0;
     free(entries);
     write->local_task.fn = retry_known;
@@ -424,8 +443,10 @@ void write_serve(struct chunkserver *cs, struct rpc_request *take_request)
     write->op.version = msg->version;
     write->op.offset_bytes = msg->offset;
     write->op.length_bytes = msg->length;
-    write->op.producer = msg->producer;
     write->op.sequence = msg->sequence;
+    if (!write_set_producer(write, msg->producer)) {
+        return;
+    }
     if (!msg->retry || msg->producer == 0) {
         write_go(cs, write);
         return;

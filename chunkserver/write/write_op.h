@@ -80,5 +80,10 @@ void append_serve(struct chunkserver *cs, struct rpc_request *take_request);
 enum gfs_err cs_append_init(struct chunkserver *cs) GFS_MUST_CHECK;
 void cs_append_release(struct chunkserver *cs);
 void cs_append_drop(struct chunkserver *cs);
+/* Anybody who reads a file's records knows their producer ids. So a primary records a hash of the
+ * id and the client's certificate, which no other user can claim. Older releases record the id
+ * itself; a retry is looked up under both. False: the request was refused, and the write is freed.
+ */
+bool write_set_producer(struct write_op *write, uint64_t producer) GFS_MUST_CHECK;
 
 #endif

@@ -73,6 +73,10 @@ bool auth_uid_parse(const char *text, struct auth_ids *inout_ids);
 /* "N,N", at most AUTH_GIDS_MAX. */
 bool auth_gids_parse(const char *text, struct auth_ids *inout_ids);
 
+/* A hash, never 0, of the subject's role and name and an id that the subject chose. Another subject
+ * cannot find an id with the same hash. False: out of memory. */
+bool auth_bind_id(const struct auth_subject *subject, uint64_t id, uint64_t *ret_bound);
+
 /* ---- root squash ------------------------------------------------------------------------------
  * Administrators and uid 0 are mapped to the user nobody, unless they connect from a trusted
  * network or are trusted by name. */

@@ -13,6 +13,7 @@
 struct opwindow_slot {
     uint8_t id[OPWINDOW_ID_BYTES];
     uint64_t inode;
+    uint64_t user;
     uint32_t kind; /* 0: empty */
     uint32_t next : 24;
     uint32_t created : 8;
@@ -61,16 +62,17 @@ static void opwindow_unlink(struct opwindow *window, uint32_t number)
     before->next = slot->next;
 }
 
-bool opwindow_find(const struct opwindow *window, const void *id, size_t id_bytes, uint32_t kind,
-                   struct opwindow_result *ret_result)
+bool opwindow_find(const struct opwindow *window, uint64_t user, const void *id, size_t id_bytes,
+                   uint32_t kind, struct opwindow_result *ret_result)
 {
     if (id_bytes != OPWINDOW_ID_BYTES) {
         return false;
     }
     for (uint32_t at = window->buckets[opwindow_bucket(window, id)]; at != 0;) {
         const struct opwindow_slot *slot = &window->slots[at - 1];
-        if (slot->kind == kind && memcmp(slot->id, id, OPWINDOW_ID_BYTES) == 0) {
-            *ret_result = (struct opwindow_result){kind, slot->inode, slot->created};
+        bool is_same_user = slot->user == user || slot->user == 0 || user == 0;
+        if (slot->kind == kind && is_same_user && memcmp(slot->id, id, OPWINDOW_ID_BYTES) == 0) {
+            *ret_result = (struct opwindow_result){kind, slot->inode, slot->created, slot->user};
             return true;
         }
         at = slot->next;
@@ -87,6 +89,7 @@ static void opwindow_store(struct opwindow *window, uint32_t number, const void 
     }
     memcpy(slot->id, id, OPWINDOW_ID_BYTES);
     slot->inode = result->inode;
+    slot->user = result->user;
     slot->kind = result->kind;
     slot->created = result->created;
     uint32_t *head = &window->buckets[opwindow_bucket(window, id)];
@@ -114,6 +117,7 @@ void opwindow_record(struct opwindow *window, const void *id, size_t id_bytes,
     record.sequence = window->sequence++;
     record.kind = result->kind;
     record.inode = result->inode;
+    record.user = result->user;
     record.created = result->created;
     uint8_t key[3] = {RECORD_KIND_OP, (uint8_t)(number >> 8), (uint8_t)number};
     size_t bytes = gfs__op_record__get_packed_size(&record);

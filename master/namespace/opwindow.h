@@ -24,13 +24,14 @@ struct opwindow_result {
     uint32_t kind;  /* message number: an id found under another kind is not a retry */
     uint64_t inode; /* of what was made, 0 if nothing */
     bool created;
+    uint64_t user; /* who did it; 0: not known, which matches everybody */
 };
 
 enum gfs_err opwindow_new(uint64_t seed, struct opwindow **ret_window) GFS_MUST_CHECK;
 void opwindow_free(struct opwindow *window);
-/* true: it was done already. id_bytes other than 16 (no id): false. */
-bool opwindow_find(const struct opwindow *window, const void *id, size_t id_bytes, uint32_t kind,
-                   struct opwindow_result *ret_result);
+/* true: this user has done it already. id_bytes other than 16 (no id): false. */
+bool opwindow_find(const struct opwindow *window, uint64_t user, const void *id, size_t id_bytes,
+                   uint32_t kind, struct opwindow_result *ret_result);
 /* Holds room in changes for one opwindow_record; call before the operation itself. */
 enum gfs_err opwindow_reserve(struct changes *changes) GFS_MUST_CHECK;
 /* After the operation succeeded, into its changes, behind an opwindow_reserve. Only gives the held

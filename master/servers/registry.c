@@ -206,6 +206,7 @@ enum gfs_err registry_register(struct registry *registry, const struct registry_
     set_host(server, host);
     set_labels(server, claim->labels);
     snprintf(server->version, sizeof(server->version), "%s", claim->version);
+    server->binds_producers = claim->binds_producers;
     server->rack_id = rack_id(registry, server);
     *ret_server = server;
     return GFS_OK;
@@ -399,4 +400,14 @@ void registry_doubt(struct registry *registry, uint16_t slot)
     if (slot < registry->count) {
         registry->servers[slot]->doubts = REGISTRY_DOUBTS;
     }
+}
+
+bool registry_all_bind(const struct registry *registry)
+{
+    for (size_t i = 0; i < registry->count; i++) {
+        if (registry->servers[i]->up && !registry->servers[i]->binds_producers) {
+            return false;
+        }
+    }
+    return true;
 }

@@ -83,6 +83,7 @@ struct registry_server {
     struct registry_view views[REGISTRY_VIEWS_MAX];
     uint64_t maintenance_until_ms; /* MAINTENANCE: by the clock of now_ms */
     uint64_t down_since_ms;        /* when not up; also from before the master's start */
+    bool binds_producers;          /* as in its last registration */
     bool down_saved;               /* its record says that it is down */
     uint8_t uuid[GFS_UUID_BYTES];
     char host[REGISTRY_HOST_MAX_BYTES]; /* that its certificate names; "": it has none */
@@ -125,11 +126,14 @@ struct registry_claim {
     const char *version;
     struct registry_load load;
     void *link;
-    bool rejoin; /* without it one that was forgotten is refused: FORGOTTEN */
+    bool binds_producers; /* RegisterRequest.binds_producers */
+    bool rejoin;          /* without it one that was forgotten is refused: FORGOTTEN */
 };
 
 void registry_init(struct registry *registry, uint64_t dead_after_ms);
 void registry_release(struct registry *registry);
+/* Every server that is up knows producer ids that are bound to certificates. */
+bool registry_all_bind(const struct registry *registry);
 
 /* Makes the server up. DUPLICATE_SERVER while another link of that UUID is alive, unless it is
  * silent or has the same address (then it can only be the same server, started again: *ret_old is

@@ -170,14 +170,14 @@ MUTANTS = [
      "        inode->kept = 1;\n        ns_past_count_in(ns, inode);\n"
      "        ns_discard_tree(ns, inode, changes);\n    }\n}\n\nvoid ns_restore_past"),
     ("an undelete repeated by the network is done twice", "master/service/names/service_trash.c",
-     "bool repeated = opwindow_find(", "bool repeated = false && opwindow_find("),
+     "bool repeated = op_find_done(", "bool repeated = false && op_find_done("),
     ("a trim asks nobody for proof", "master/service/chunks/service_repair.c",
      "    state.least = state.goal;\n    if (state.count < state.least) {\n        return "
      "GFS_ERR_NO_REPLICA;\n    }\n    struct repair_round *round = round_new(service, effect, trimmed);",
      "    service_delete_replica(service, (struct chunk *)chunk, effect->target);\n"
      "    struct repair_round *round = round_new(service, effect, trimmed);"),
     ("an operation repeated by the network is done twice", "master/service/names/service_names.c",
-     "return opwindow_find(service->parts.window, id.data, id.len, kind, &result);",
+     "return op_find_done(op, id, &result);",
      "return false;"),
     ("a tree that is moved below a quota is not counted first", "master/namespace/namespace_names.c",
      "    err = quota_check_move(ns, inode, inode_at(ns, inode->parent), to_dir, there);",

@@ -29,7 +29,7 @@ static bool knows_op(const struct opwindow *window, uint32_t number)
     uint8_t id[OPWINDOW_ID_BYTES] = {0};
     struct opwindow_result result;
     memcpy(id, &number, sizeof(number));
-    return opwindow_find(window, id, sizeof(id), 103, &result) && result.inode == number;
+    return opwindow_find(window, 0, id, sizeof(id), 103, &result) && result.inode == number;
 }
 
 static void test_operations_are_known_and_forgotten_as_by_the_leader(void **state)

@@ -26,7 +26,7 @@ static void build(struct fixture *fx)
                      GFS_OK);
     assert_int_equal(ns_remove(fx->ns, "/d/u", 4, false, false, &bin, 7, &fx->changes), GFS_OK);
     assert_int_equal(opwindow_reserve(&fx->changes), GFS_OK);
-    struct opwindow_result result = {105, 0, true};
+    struct opwindow_result result = {105, 0, true, 0};
     opwindow_record(fx->window, "0123456789abcdef", 16, &result, &fx->changes);
     const struct policy_change policy[] = {{POLICY_CHUNK_SIZE, false, 4u << 20, NULL},
                                            {POLICY_QUOTA_BYTES, false, 12345, NULL}};
@@ -196,26 +196,26 @@ static void test_retries_are_recognised_after_a_restart(void **state)
     char detail[IMAGE_DETAIL_BYTES];
     struct opwindow_result result;
     assert_int_equal(load(&fx, detail), GFS_OK);
-    assert_true(opwindow_find(fx.window, "0123456789abcdef", 16, 105, &result));
+    assert_true(opwindow_find(fx.window, 0, "0123456789abcdef", 16, 105, &result));
     assert_true(result.created);
-    assert_false(opwindow_find(fx.window, "0123456789abcdef", 16, 106, &result));
-    assert_false(opwindow_find(fx.window, "0123456789abcdeX", 16, 105, &result));
-    assert_false(opwindow_find(fx.window, "", 0, 105, &result));
+    assert_false(opwindow_find(fx.window, 0, "0123456789abcdef", 16, 106, &result));
+    assert_false(opwindow_find(fx.window, 0, "0123456789abcdeX", 16, 105, &result));
+    assert_false(opwindow_find(fx.window, 0, "", 0, 105, &result));
     /* Newer operations push it out, and only it. */
     uint8_t id[16] = {0};
     for (uint32_t i = 0; i < OPWINDOW_SLOTS; i++) {
-        assert_true(opwindow_find(fx.window, "0123456789abcdef", 16, 105, &result));
+        assert_true(opwindow_find(fx.window, 0, "0123456789abcdef", 16, 105, &result));
         memcpy(id, &i, sizeof(i));
         assert_int_equal(opwindow_reserve(&fx.changes), GFS_OK);
-        struct opwindow_result other = {103, i, false};
+        struct opwindow_result other = {103, i, false, 0};
         opwindow_record(fx.window, id, 16, &other, &fx.changes);
     }
-    assert_false(opwindow_find(fx.window, "0123456789abcdef", 16, 105, &result));
+    assert_false(opwindow_find(fx.window, 0, "0123456789abcdef", 16, 105, &result));
     fixture_save(&fx);
     assert_int_equal(load(&fx, detail), GFS_OK);
     for (uint32_t i = 0; i < OPWINDOW_SLOTS; i += 1000) {
         memcpy(id, &i, sizeof(i));
-        assert_true(opwindow_find(fx.window, id, 16, 103, &result));
+        assert_true(opwindow_find(fx.window, 0, id, 16, 103, &result));
         assert_int_equal(result.inode, i);
     }
     fixture_close(&fx);

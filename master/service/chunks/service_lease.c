@@ -204,6 +204,7 @@ static void do_grant(struct service *service, const struct lease_effect *effect)
     msg.handle = grant->handle;
     msg.version = grant->version;
     msg.fresh = effect->fresh;
+    msg.bind_producers = service->parts.mint != NULL && registry_all_bind(&service->registry);
     msg.lease_ms = (uint32_t)service->parts.options->lease_ms;
     msg.margin_ms = service_margin_ms(service);
     msg.chunk_size = chunk_size_bytes(chunk);

@@ -36,8 +36,7 @@ static bool was_done(const struct op *op)
 {
     const Gfs__SnapshotRequest *msg = (const void *)op->request->msg;
     struct opwindow_result result;
-    return opwindow_find(op->service->parts.window, msg->op_id.data, msg->op_id.len,
-                         GFS_MSG_SNAPSHOT, &result);
+    return op_find_done(op, msg->op_id, &result);
 }
 
 static void answer_done(struct op *op)
@@ -79,8 +78,7 @@ static bool finish(struct service_snapshot *snapshot)
         snapshot_fail(snapshot, err, snapshot_detail(err));
         return true;
     }
-    opwindow_record(service->parts.window, msg->op_id.data, msg->op_id.len, &result,
-                    &service->changes);
+    op_record_done(snapshot->op, msg->op_id, &result);
     service_event(service, EVENT_SNAPSHOT, "from=\"%.*s\" to=\"%.*s\" settled=%u inodes=%llu",
                   (int)msg->from.len, (const char *)msg->from.data, (int)msg->to.len,
                   (const char *)msg->to.data, HASH_COUNT(snapshot->settled),
@@ -245,13 +243,15 @@ static struct service_snapshot *add_snapshot(struct service *service, struct op 
 
 /* Finds the running first try of a retried request. */
 static struct service_snapshot *find_first_try(const struct service *service,
+                                               const struct rpc_request *retry,
                                                ProtobufCBinaryData id)
 {
     struct service_snapshot *snapshot;
     DL_FOREACH (service->snapshots, snapshot) {
         const Gfs__SnapshotRequest *msg = (const void *)snapshot->op->request->msg;
         if (id.len > 0 && msg->op_id.len == id.len &&
-            memcmp(msg->op_id.data, id.data, id.len) == 0) {
+            memcmp(msg->op_id.data, id.data, id.len) == 0 &&
+            service_requester(snapshot->op->request) == service_requester(retry)) {
             return snapshot;
         }
     }
@@ -269,7 +269,7 @@ void service_snapshot(struct service *service, struct rpc_request *take_request)
         answer_done(op);
         return;
     }
-    struct service_snapshot *snapshot = find_first_try(service, msg->op_id);
+    struct service_snapshot *snapshot = find_first_try(service, take_request, msg->op_id);
     if (snapshot != NULL) {
         struct op *first = snapshot->op;
         snapshot->op = op;

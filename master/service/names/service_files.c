@@ -55,7 +55,7 @@ static bool repeat_create(struct op *op, ProtobufCBinaryData id)
 {
     struct opwindow_result result;
     struct inode *inode;
-    if (!opwindow_find(op->service->parts.window, id.data, id.len, op->request->type, &result)) {
+    if (!op_find_done(op, id, &result)) {
         return false;
     }
     enum gfs_err err = ns_inode_live(op->service->parts.ns, result.inode, &inode);
@@ -72,7 +72,6 @@ static enum gfs_err make_file(struct op *op, const Gfs__CreateRequest *msg,
                               struct inode **ret_inode, bool *ret_created)
 {
     struct service *service = op->service;
-    const struct ns_user user = service_user(op->request);
     struct ns_create_args args = {
         .path = msg->path.data,
         .path_bytes = msg->path.len,
@@ -85,7 +84,7 @@ static enum gfs_err make_file(struct op *op, const Gfs__CreateRequest *msg,
         .exclusive = msg->exclusive,
         .anonymous = msg->anonymous,
     };
-    ns_new_owner(service->parts.ns, &user, args.path, args.path_bytes, &args.uid, &args.gid);
+    op_new_owner(op, msg->path, &args.uid, &args.gid);
     size_t new_bytes = 0;
     enum gfs_err err =
         msg->anonymous ? GFS_OK : service_snapshot_touch_name(service, msg->path, &new_bytes);
@@ -125,8 +124,7 @@ void service_create(struct service *service, struct rpc_request *take_request)
         .inode = inode_id(inode),
         .created = created,
     };
-    opwindow_record(service->parts.window, msg->op_id.data, msg->op_id.len, &result,
-                    &service->changes);
+    op_record_done(op, msg->op_id, &result);
     struct fresh *fresh = NULL;
     if (created && msg->first_chunk && !service_snapshot_holds(service, inode)) {
         err = service_fresh_prepare(service, inode, 0, NULL, 0, &fresh);
@@ -246,8 +244,7 @@ void service_publish(struct service *service, struct rpc_request *take_request)
     }
     struct opwindow_result result;
     struct inode *inode;
-    bool repeated = opwindow_find(service->parts.window, msg->op_id.data, msg->op_id.len,
-                                  take_request->type, &result);
+    bool repeated = op_find_done(op, msg->op_id, &result);
     enum gfs_err err = ns_inode_live(service->parts.ns, msg->inode, &inode);
     if (err == GFS_OK && !repeated) {
         err = apply_publish(op, msg, inode);
@@ -259,8 +256,7 @@ void service_publish(struct service *service, struct rpc_request *take_request)
     }
     if (!repeated) {
         result = (struct opwindow_result){.kind = take_request->type, .inode = msg->inode};
-        opwindow_record(service->parts.window, msg->op_id.data, msg->op_id.len, &result,
-                        &service->changes);
+        op_record_done(op, msg->op_id, &result);
     }
     set_publish_reply(op, inode);
     uint64_t id = msg->inode;
@@ -404,8 +400,7 @@ static void truncate_file(struct op *op, struct inode *inode, uint64_t length_by
         op_fail(op, err, 0, NULL);
         return;
     }
-    opwindow_record(service->parts.window, msg->op_id.data, msg->op_id.len, &result,
-                    &service->changes);
+    op_record_done(op, msg->op_id, &result);
     uint64_t id = inode_id(inode);
     if (chunk == NULL) {
         op_answer_empty(op);
@@ -426,8 +421,7 @@ static bool repeat_truncate(struct op *op, const struct inode *inode)
     struct service *service = op->service;
     const Gfs__TruncateRequest *msg = (const void *)op->request->msg;
     struct opwindow_result result;
-    if (!opwindow_find(service->parts.window, msg->op_id.data, msg->op_id.len, GFS_MSG_TRUNCATE,
-                       &result)) {
+    if (!op_find_done(op, msg->op_id, &result)) {
         return false;
     }
     const struct chunk *chunk = chunk_across(service->parts.ns, inode, msg->length);

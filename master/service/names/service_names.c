@@ -69,16 +69,10 @@ void service_readdir(struct service *service, struct rpc_request *take_request)
 }
 
 /* True if this is a retry of a finished operation, which must not run again. */
-static bool was_done(const struct service *service, ProtobufCBinaryData id, enum gfs_msg kind)
+static bool was_done(const struct op *op, ProtobufCBinaryData id)
 {
     struct opwindow_result result;
-    return opwindow_find(service->parts.window, id.data, id.len, kind, &result);
-}
-
-static void record(struct service *service, ProtobufCBinaryData id, enum gfs_msg kind)
-{
-    struct opwindow_result result = {.kind = kind};
-    opwindow_record(service->parts.window, id.data, id.len, &result, &service->changes);
+    return op_find_done(op, id, &result);
 }
 
 /* Ends an operation whose reply is empty: `err` is what the namespace said. */
@@ -90,7 +84,7 @@ static void end_change(struct op *op, enum gfs_err err, ProtobufCBinaryData id)
         return;
     }
     struct service *service = op->service;
-    record(service, id, op->request->type);
+    op_record_done(op, id, &(struct opwindow_result){.kind = op->request->type});
     op_answer_empty(op);
     op_commit(op);
     service_wait_check(service);
@@ -103,12 +97,11 @@ static struct op *begin_change(struct service *service, struct rpc_request *take
     if (service_is_full(service, take_request)) {
         return NULL;
     }
-    enum gfs_msg kind = take_request->type;
     struct op *op = op_new(service, take_request);
     if (op == NULL) {
         return NULL;
     }
-    if (was_done(service, id, kind)) {
+    if (was_done(op, id)) {
         op_answer_empty(op);
         op_finish(op);
         return NULL;
@@ -136,8 +129,7 @@ void service_mkdir(struct service *service, struct rpc_request *take_request)
         .gid = msg->gid,
         .parents = msg->parents,
     };
-    const struct ns_user user = service_user(take_request);
-    ns_new_owner(service->parts.ns, &user, args.path, args.path_bytes, &args.uid, &args.gid);
+    op_new_owner(op, msg->path, &args.uid, &args.gid);
     struct inode *inode;
     size_t new_bytes;
     enum gfs_err err = service_snapshot_touch_name(service, msg->path, &new_bytes);

@@ -234,8 +234,7 @@ void service_policy_set(struct service *service, struct rpc_request *take_reques
     }
     op_answer_empty(op);
     struct opwindow_result result = {.kind = take_request->type};
-    if (opwindow_find(service->parts.window, msg->op_id.data, msg->op_id.len, take_request->type,
-                      &result)) {
+    if (op_find_done(op, msg->op_id, &result)) {
         op_finish(op);
         return;
     }
@@ -245,7 +244,6 @@ void service_policy_set(struct service *service, struct rpc_request *take_reques
         op_fail(op, err, 0, op->detail);
         return;
     }
-    opwindow_record(service->parts.window, msg->op_id.data, msg->op_id.len, &result,
-                    &service->changes);
+    op_record_done(op, msg->op_id, &result);
     op_commit(op);
 }

@@ -92,8 +92,7 @@ static enum gfs_err undelete(struct op *op, const Gfs__UndeleteRequest *msg,
         .to_bytes = to.len,
         .recursive = msg->recursive,
     };
-    const struct ns_user user = service_user(op->request);
-    ns_new_owner(service->parts.ns, &user, to.data, to.len, &args.uid, &args.gid);
+    op_new_owner(op, to, &args.uid, &args.gid);
     size_t new_bytes;
     enum gfs_err err = service_snapshot_touch_name(service, to, &new_bytes);
     if (err == GFS_OK) {
@@ -138,8 +137,7 @@ void service_undelete(struct service *service, struct rpc_request *take_request)
     }
     struct opwindow_result result = {.kind = take_request->type};
     struct inode *inode;
-    bool repeated = opwindow_find(service->parts.window, msg->op_id.data, msg->op_id.len,
-                                  take_request->type, &result);
+    bool repeated = op_find_done(op, msg->op_id, &result);
     enum gfs_err err =
         repeated ? ns_inode(service->parts.ns, result.inode, &inode) : undelete(op, msg, &inode);
     if (err != GFS_OK) {
@@ -149,8 +147,7 @@ void service_undelete(struct service *service, struct rpc_request *take_request)
     }
     if (!repeated) {
         result.inode = inode_id(inode);
-        opwindow_record(service->parts.window, msg->op_id.data, msg->op_id.len, &result,
-                        &service->changes);
+        op_record_done(op, msg->op_id, &result);
     }
     answer_undelete(op, inode);
     op_commit(op);

@@ -26,21 +26,43 @@ void service_clients_free(struct service *service)
     free(service->clients);
 }
 
+uint64_t service_requester(const struct rpc_request *request)
+{
+    const struct auth_subject *who = rpc_conn_subject(request->conn);
+    return who != NULL ? index_hash_bytes(who->role, who->name, strlen(who->name)) | 1 : 0;
+}
+
+bool op_find_done(const struct op *op, ProtobufCBinaryData id, struct opwindow_result *ret_result)
+{
+    return opwindow_find(op->service->parts.window, service_requester(op->request), id.data, id.len,
+                         op->request->type, ret_result);
+}
+
+void op_record_done(const struct op *op, ProtobufCBinaryData id,
+                    const struct opwindow_result *result)
+{
+    struct opwindow_result done = *result;
+    done.user = service_requester(op->request);
+    opwindow_record(op->service->parts.window, id.data, id.len, &done, &op->service->changes);
+}
+
 static struct service_client *find_client(struct service_clients *clients,
                                           const struct rpc_request *request)
 {
+    uint64_t requester = service_requester(request);
     uint64_t mix;
     memcpy(&mix, request->peer_id, sizeof(mix));
     mix = (mix ^ mix >> 32) * 0x9e3779b97f4a7c15u;
     struct service_client *set = clients->list[mix >> 56];
     struct service_client *oldest = &set[0];
     for (size_t i = 0; i < CLIENT_WAYS; i++) {
-        if (set[i].count > 0 && memcmp(set[i].id, request->peer_id, GFS_UUID_BYTES) == 0) {
+        if (set[i].count > 0 && set[i].requester == requester &&
+            memcmp(set[i].id, request->peer_id, GFS_UUID_BYTES) == 0) {
             return &set[i];
         }
         oldest = set[i].last_ms < oldest->last_ms ? &set[i] : oldest;
     }
-    *oldest = (struct service_client){.count = 0};
+    *oldest = (struct service_client){.requester = requester};
     memcpy(oldest->id, request->peer_id, GFS_UUID_BYTES);
     strncpy(oldest->addr, rpc_conn_peer_addr(request->conn), sizeof(oldest->addr) - 1);
     return oldest;

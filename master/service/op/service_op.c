@@ -192,6 +192,19 @@ struct ns_user service_user(const struct rpc_request *request)
     return (struct ns_user){may_all ? NULL : &who->ids};
 }
 
+void op_new_owner(const struct op *op, ProtobufCBinaryData path, uint32_t *inout_uid,
+                  uint32_t *inout_gid)
+{
+    /* A privileged credential without a uid must not create files for nobody, whom many share. */
+    static const struct auth_ids root = {.has_uid = true, .gid_count = 1};
+    const struct auth_subject *who = rpc_conn_subject(op->request->conn);
+    struct ns_user owner = service_user(op->request);
+    if (who != NULL && owner.ids == NULL) {
+        owner.ids = who->ids.has_uid ? &who->ids : &root;
+    }
+    ns_new_owner(op->service->parts.ns, &owner, path.data, path.len, inout_uid, inout_gid);
+}
+
 void op_set_attr(struct op *op, const struct inode *inode, Gfs__Attr *ret_attr)
 {
     service_fill_attr(op->service->parts.ns, op->request, inode, ret_attr);

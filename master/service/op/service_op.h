@@ -185,6 +185,9 @@ void op_answer_empty(struct op *op);
 void service_refuse(struct rpc_request *take_request, enum gfs_err err, const char *detail);
 /* True: the journal is full, and the request was answered BUSY. */
 bool service_is_full(struct service *service, struct rpc_request *take_request);
+/* Replaces the ids that a client asks for by those of its credential, if it has one. */
+void op_new_owner(const struct op *op, ProtobufCBinaryData path, uint32_t *inout_uid,
+                  uint32_t *inout_gid);
 void op_set_attr(struct op *op, const struct inode *inode, Gfs__Attr *ret_attr);
 /* Sets op->reply to the inode's attributes; leaves it unset if out of memory. */
 void op_make_lookup(struct op *op, const struct inode *inode);
@@ -232,6 +235,7 @@ void service_history_fill(struct op *op, Gfs__TopReply *reply);
 /* ---- service_client.c ---- */
 struct service_client {
     uint8_t id[GFS_UUID_BYTES];
+    uint64_t requester; /* service_requester */
     char addr[64];
     uint64_t count; /* of its requests */
     uint64_t last_ms;
@@ -239,6 +243,13 @@ struct service_client {
 };
 enum gfs_err service_clients_init(struct service *service) GFS_MUST_CHECK;
 void service_clients_free(struct service *service);
+/* A number for the role and name in the requester's certificate; 0: there is none. Clients choose
+ * their own ids, so an id counts only together with this number. */
+uint64_t service_requester(const struct rpc_request *request);
+/* opwindow_find and opwindow_record, for the op's requester and type of request. */
+bool op_find_done(const struct op *op, ProtobufCBinaryData id, struct opwindow_result *ret_result);
+void op_record_done(const struct op *op, ProtobufCBinaryData id,
+                    const struct opwindow_result *result);
 /* False: the request is stale. Its client has given this connection up for a newer one, and may
  * already have the answer to a retry. */
 bool service_client_heard(struct service *service, const struct rpc_request *request);

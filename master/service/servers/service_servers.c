@@ -62,6 +62,7 @@ struct registry_claim service_register_claim(const struct rpc_request *request)
         .data_log = msg->data_log,
         .labels = msg->labels,
         .version = msg->version,
+        .binds_producers = msg->binds_producers,
         .load = {.capacity_bytes = msg->capacity_bytes,
                  .used_bytes = msg->used_bytes,
                  .chunk_count = msg->chunk_count},
