@@ -32,7 +32,7 @@ struct gfs_dir;  /* an open directory listing */
 
 /* All fields 0 or NULL mean the default. Zero the struct first. */
 struct gfs_options {
-    uint32_t timeout_ms;   /* a call's deadline, default 30000; data calls: per request */
+    uint32_t timeout_ms;   /* a call fails after this long without progress, default 30000 */
     uint32_t write_window; /* mutations in flight per file, default 4, at most 64 */
     /* Read requests in flight per file, default 4, at most 64. A long read uses twice as many if
      * they complete within 20 ms. */

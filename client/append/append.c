@@ -4,16 +4,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "append_lease.h"
 #include "chunk.pb-c.h"
 #include "client/retry/retry.h"
 #include "client/session/session.h"
 #include "common/base/base.h"
 #include "record.h"
 
-#define APPEND_NOWHERE  UINT32_MAX /* not bound to a chunk */
 #define APPEND_CRCS_MAX (GFS_RECORD_MAX_BYTES / GFS_BLOCK_SIZE_BYTES)
 #define APPEND_PRIMARY  0u /* of a lease's replicas */
-#define APPEND_SILENCES 2u /* then the primary is given up */
 /* Limit on bytes pushed ahead of the next record to append: more would delay its APPEND. */
 #define APPEND_AHEAD_BYTES (2u << 20)
 #define APPEND_ASKS_MAX    400u /* requests for room; then push anyway */
@@ -290,80 +289,6 @@ static void ask_room(struct gfs *fs, struct item *item)
     }
 }
 
-/* ---- the lease ------------------------------------------------------------------------------ */
-
-struct tail_reply {
-    uint32_t chunk_size_bytes;
-    uint32_t index;
-    struct write_lease lease;
-    uint64_t room_bytes;
-};
-
-static enum gfs_err tail_take(void *arg, const ProtobufCMessage *msg)
-{
-    const Gfs__LeaseReply *reply = (const Gfs__LeaseReply *)msg;
-    struct tail_reply *out = arg;
-    enum gfs_err err = writer_take_lease(reply->lease, out->chunk_size_bytes, &out->lease);
-    if (err == GFS_OK)
-        out->index = reply->lease->index;
-    if (err == GFS_OK)
-        out->room_bytes = reply->lease->room > 0 ? reply->lease->room - 1 : UINT64_MAX;
-    return err;
-}
-
-/* index APPEND_NOWHERE: the tail. bytes: to be appended. */
-static enum gfs_err get_lease(struct append *append, uint32_t index, uint64_t bytes,
-                              uint32_t budget_ms)
-{
-    Gfs__LeaseRequest msg = GFS__LEASE_REQUEST__INIT;
-    ProtobufCBinaryData failed[GFS_GOAL_MAX];
-    struct tail_reply reply = {.chunk_size_bytes = append->chunk_size_bytes};
-    msg.inode = append->inode;
-    msg.append_bytes = bytes;
-    msg.append = index == APPEND_NOWHERE;
-    msg.index = msg.append ? 0 : index;
-    for (uint32_t i = 0; i < append->failed_count; i++)
-        failed[i] = (ProtobufCBinaryData){.len = GFS_UUID_BYTES, .data = append->failed[i]};
-    msg.failed = failed;
-    msg.n_failed = append->failed_count;
-    msg.failed_version = append->failed_version;
-    struct call call = {.type = GFS_MSG_LEASE,
-                        .msg = &msg.base,
-                        .take = tail_take,
-                        .arg = &reply,
-                        .what = "append",
-                        .path = append->path,
-                        .budget_ms = budget_ms};
-    enum gfs_err err = call_master(append->fs, &call);
-    if (err != GFS_OK)
-        return err;
-    if (append->lease.handle != reply.lease.handle)
-        append->length_bytes = append->growth_bytes = 0;
-    append->lease = reply.lease;
-    append->room_bytes = reply.room_bytes;
-    append->index = reply.index;
-    append->leased = true;
-    append->failed_count = 0;
-    append->failed_version = 0;
-    return GFS_OK;
-}
-
-static void lease_failed(struct append *append, struct round *round)
-{
-    append->leased = false;
-    append->silences = round->err == GFS_ERR_TIMEOUT ? append->silences + 1 : 0;
-    if (round->err == GFS_ERR_TIMEOUT && round->blamed == 0 && append->silences >= APPEND_SILENCES)
-        round->blamed = 1;
-    if (round->err == GFS_ERR_BUSY || round->err == GFS_ERR_NO_DATA)
-        return;
-    append->failed_version = append->lease.version;
-    append->failed_count = 0;
-    for (uint32_t i = 0; i < append->lease.replica_count; i++)
-        if (round->blamed & 1u << i)
-            memcpy(append->failed[append->failed_count++], append->lease.replicas[i].server,
-                   GFS_UUID_BYTES);
-}
-
 /* ---- rounds --------------------------------------------------------------------------------- */
 
 static void begin_item(struct gfs *fs, struct item *item)
@@ -472,6 +397,17 @@ static enum gfs_err take_answers(struct append *append, struct item *items, size
     return fatal;
 }
 
+/* Whether the round got a record in, or learned that it belongs in the next chunk. */
+static bool has_progress(const struct item *items, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (items[i].in_round && (items[i].err == GFS_OK || items[i].err == GFS_ERR_CHUNK_FULL)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static enum gfs_err append_failed(const struct append *append, enum gfs_err err,
                                   const struct round *round)
 {
@@ -490,7 +426,6 @@ static enum gfs_err append_items(struct append *append, struct item *items, size
     enum gfs_err err = GFS_OK;
     bool any;
     retry_init(&retry, loop_now_ms(), append->fs->opts.timeout_ms);
-    round.deadline_ms = retry.deadline_ms;
     for (size_t i = 0; i < count; i++)
         items[i].round = &round;
     for (;;) {
@@ -501,24 +436,28 @@ static enum gfs_err append_items(struct append *append, struct item *items, size
         if (!append->leased || bytes > append->room_bytes ||
             (index != APPEND_NOWHERE && index != append->index) ||
             loop_now_ms() >= append->lease.expires_ms)
-            err = get_lease(append, index, bytes, retry_left_ms(&retry, loop_now_ms()));
+            err = append_lease_get(append, index, bytes, retry_left_ms(&retry, loop_now_ms()));
         if (err != GFS_OK)
             break;
         round.err = GFS_OK;
         round.is_over = false;
         round.blamed = 0;
         round.hint_ms = 0;
+        round.deadline_ms = retry.deadline_ms;
         run_round(append, &round, items, count);
         err = take_answers(append, items, count);
         if (err != GFS_OK) {
             append_failed(append, err, &round);
             break;
         }
+        if (has_progress(items, count)) {
+            retry_init(&retry, loop_now_ms(), append->fs->opts.timeout_ms);
+        }
         if (round.err == GFS_OK) {
             append->silences = 0;
             continue;
         }
-        lease_failed(append, &round);
+        append_lease_failed(append, round.err, round.blamed);
         /* NO_LEASE and the like heal at the master: any class but a final one is tried again. */
         if (!fs_retry(append->fs, &retry, GFS_ERR_BUSY, round.hint_ms, &wait_ms)) {
             err = append_failed(append, round.err, &round);

@@ -62,6 +62,17 @@ static enum gfs_err call_server(struct gfs *fs, const char *addr, const char *ho
     return wait->err;
 }
 
+/* After a failure that overload can cause, waits for the next try. False: give up. */
+static bool back_off(struct gfs *fs, struct retry *retry, enum gfs_err err)
+{
+    uint32_t wait_ms;
+    if (!fs_retry(fs, retry, err, 0, &wait_ms)) {
+        return false;
+    }
+    call_sleep_ms(wait_ms);
+    return true;
+}
+
 /* The passes for one chunk's replicas, within the array from file_chunks. */
 static const struct token_pass *passes_of(const struct gfs_chunk_info *chunks, size_t index,
                                           const struct token_pass *passes)
@@ -130,9 +141,14 @@ static enum gfs_err
 with_new_tokens(struct gfs *fs, const char *path,
                 enum gfs_err (*once)(struct gfs *fs, const char *path, void *out), void *out)
 {
-    enum gfs_err err = GFS_ERR_TOKEN;
-    for (uint32_t i = 0; i < INTEGRITY_TRIES && err == GFS_ERR_TOKEN; i++)
+    struct retry retry;
+    uint32_t tries = 0;
+    enum gfs_err err;
+    retry_init(&retry, loop_now_ms(), fs->opts.timeout_ms);
+    do { /* a few tries at least: one of a large file may outlast the timeout */
         err = once(fs, path, out);
+    } while (err == GFS_ERR_TOKEN &&
+             (++tries < INTEGRITY_TRIES || back_off(fs, &retry, GFS_ERR_BUSY)));
     return err != GFS_ERR_TOKEN ? err
                                 : failure_set(GFS_ERR_BUSY, "%s: the file changes meanwhile", path);
 }
@@ -184,8 +200,13 @@ static enum gfs_err sum_chunk(struct sum *sum, const struct gfs_chunk_info *chun
 {
     struct digest digest = {0};
     enum gfs_err err = GFS_OK;
-    if (committed > 0)
-        err = chunk_digest(sum->fs, sum->path, chunk, passes, &digest);
+    if (committed > 0) {
+        struct retry retry;
+        retry_init(&retry, loop_now_ms(), sum->fs->opts.timeout_ms);
+        do { /* NO_REPLICA is the master's verdict, which asking the same servers cannot change */
+            err = chunk_digest(sum->fs, sum->path, chunk, passes, &digest);
+        } while (err != GFS_ERR_NO_REPLICA && back_off(sum->fs, &retry, err));
+    }
     if (err == GFS_OK && digest.length_bytes < committed)
         err = failure_set(GFS_ERR_SHORT, "checksum %s: chunk %u is short", sum->path, chunk->index);
     for (uint32_t at = 0; at < committed && err == GFS_OK; at += GFS_BLOCK_SIZE_BYTES) {
@@ -287,8 +308,12 @@ static enum gfs_err scrub_chunk(struct gfs *fs, const char *path,
         msg.version = chunk->version;
         msg.verify = true;
         msg.token = attr_give_token(&passes[i].token);
-        enum gfs_err err =
-            call_server(fs, replica->addr, passes[i].host, GFS_MSG_DIGEST, &msg.base, &wait);
+        struct retry retry;
+        enum gfs_err err;
+        retry_init(&retry, loop_now_ms(), fs->opts.timeout_ms);
+        do {
+            err = call_server(fs, replica->addr, passes[i].host, GFS_MSG_DIGEST, &msg.base, &wait);
+        } while (back_off(fs, &retry, err));
         if (err == GFS_ERR_NO_CHUNK && chunk->length_bytes == 0)
             continue; /* placed there, and nobody has written to it yet */
         if (err == GFS_ERR_CORRUPT) {

@@ -6,6 +6,7 @@
 
 #include "chunk.pb-c.h"
 #include "read_plan.h"
+#include "rpc.pb-c.h"
 
 void read_group_init(struct read_group *group)
 {
@@ -59,6 +60,21 @@ static void try_take(struct read_try *try, const struct rpc_answer *answer)
     memcpy(try->crcs, reply->crcs, reply->n_crcs * sizeof(try->crcs[0]));
 }
 
+/* fs->lock is held. */
+static void note_health(struct gfs *fs, const uint8_t server[GFS_UUID_BYTES], enum gfs_err err,
+                        uint64_t now_ms)
+{
+    if (err == GFS_OK) {
+        suspect_clear(&fs->suspects, server);
+    } else if (read_plan_suspect_ms(err) > 0) {
+        suspect_add(&fs->suspects, server, now_ms + read_plan_suspect_ms(err));
+    }
+    /* A server with a bad or hanging disk answers pings too, so those prove nothing about it. */
+    if (err == GFS_ERR_CONN || err == GFS_ERR_STOPPING || err == GFS_ERR_STARTING) {
+        suspect_probe_later(&fs->suspects, server, now_ms);
+    }
+}
+
 static void try_done(void *arg, const struct rpc_answer *answer)
 {
     struct read_try *try = arg;
@@ -67,6 +83,7 @@ static void try_done(void *arg, const struct rpc_answer *answer)
     uint64_t now_ms = loop_now_ms();
     pthread_mutex_lock(&fs->lock);
     speed_end(&fs->speed, server, &try->speed, answer->err == GFS_OK, now_ms);
+    note_health(fs, server, answer->err, now_ms);
     struct read_group *group = try->group;
     if (group != NULL) {
         pthread_mutex_lock(&group->lock);
@@ -75,11 +92,53 @@ static void try_done(void *arg, const struct rpc_answer *answer)
         group->is_changed = true;
         pthread_cond_signal(&group->changed);
         pthread_mutex_unlock(&group->lock);
-    } else if (read_plan_suspect_ms(answer->err) > 0) {
-        suspect_add(&fs->suspects, server, now_ms + read_plan_suspect_ms(answer->err));
     }
     pthread_mutex_unlock(&fs->lock);
     try_unref(try);
+}
+
+struct probe {
+    struct gfs *fs;
+    uint8_t server[GFS_UUID_BYTES];
+};
+
+static void probe_done(void *arg, const struct rpc_answer *answer)
+{
+    struct probe *probe = arg;
+    struct gfs *fs = probe->fs;
+    pthread_mutex_lock(&fs->lock);
+    if (answer->err == GFS_OK) {
+        suspect_clear(&fs->suspects, probe->server);
+    } else {
+        suspect_probe_later(&fs->suspects, probe->server, loop_now_ms());
+    }
+    pthread_mutex_unlock(&fs->lock);
+    free(probe);
+}
+
+/* A suspected server gets no reads while others serve them, so only a ping shows that it is back.
+ */
+static void probe_if_due(struct gfs *fs, const struct location_replica *replica)
+{
+    static const Gfs__Ping ping = GFS__PING__INIT;
+    pthread_mutex_lock(&fs->lock);
+    bool is_due = suspect_take_probe(&fs->suspects, replica->server, loop_now_ms());
+    pthread_mutex_unlock(&fs->lock);
+    struct probe *probe = is_due ? malloc(sizeof(*probe)) : NULL;
+    if (probe == NULL) {
+        return;
+    }
+    probe->fs = fs;
+    memcpy(probe->server, replica->server, GFS_UUID_BYTES);
+    const struct rpc_call_args args = {
+        .type = GFS_MSG_PING,
+        .msg = &ping.base,
+        .timeout_ms = fs->opts.server_timeout_ms,
+        .host = replica->pass.host,
+        .done = probe_done,
+        .arg = probe,
+    };
+    rpc_client_call(fs->rpc, replica->addr, &args);
 }
 
 struct read_try *read_try_begin(struct gfs *fs, struct read_group *group,
@@ -121,6 +180,9 @@ struct read_try *read_try_begin(struct gfs *fs, struct read_group *group,
         .arg = try,
     };
     rpc_client_call(fs->rpc, replica->addr, &args);
+    for (uint32_t i = 0; i < ask->location->replica_count; i++) {
+        probe_if_due(fs, &ask->location->replicas[i]);
+    }
     return try;
 }
 

@@ -403,9 +403,6 @@ static void slot_replica_failed(struct read_slot *slot, const struct read_try *t
 {
     struct gfs *fs = slot->reader->fs;
     const struct location_replica *replica = &slot->location->replicas[try->replica];
-    uint32_t suspect_ms = read_plan_suspect_ms(err);
-    if (suspect_ms > 0)
-        fs_suspect(fs, replica->server, suspect_ms);
     if (read_plan_is_bad_replica(err))
         fs_report_bad(fs, slot->location->handle, slot->location->version, replica->server, err);
     snprintf(slot->detail, sizeof(slot->detail), "%.63s: %s%s%.80s", replica->addr,

@@ -3,7 +3,8 @@
  * second one as well (hedge.h). Door of client/retry. Floor 5, pure: the caller brings time and
  * randomness.
  *
- * One call has one budget, its deadline; waits double from 20 ms to 1 s, each jittered over its
+ * One call has one budget, its deadline, which starts again when a part of the call succeeds.
+ * Waits double from 20 ms to 1 s, each jittered over its
  * upper half, and never shorter than the server's hint.
  */
 #ifndef CLIENT_RETRY_H

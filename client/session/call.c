@@ -321,6 +321,15 @@ static void many_round(struct gfs *fs, struct many_wait *wait, uint32_t timeout_
     pthread_mutex_unlock(&wait->lock);
 }
 
+static size_t many_unfinished(const struct call_many *many)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < many->count; i++) {
+        count += gfs_err_class(many->ret_errs[i]) == GFS_ERR_CLASS_RETRY;
+    }
+    return count;
+}
+
 static enum gfs_err many_first(const struct call_many *many, enum gfs_err_class class,
                                size_t *ret_i)
 {
@@ -355,7 +364,11 @@ enum gfs_err call_many(struct gfs *fs, const struct call_many *many)
     uint32_t wait_ms;
     for (;;) {
         leader_seek(&fs->leader, &retry);
+        size_t unfinished = many_unfinished(many);
         many_round(fs, wait, retry_left_ms(&retry, loop_now_ms()));
+        if (many_unfinished(many) < unfinished) {
+            retry_init(&retry, loop_now_ms(), fs->opts.timeout_ms);
+        }
         err = many_first(many, GFS_ERR_CLASS_RETRY, &i);
         if (err == GFS_OK || !fs_retry(fs, &retry, err, 0, &wait_ms))
             break;

@@ -18,7 +18,9 @@
 #define FS_CONNECT_REFUSED_MS 5000
 #define FS_HOSTS_MAX          64
 #define FS_SHADOW_AGE_MS      5000
-#define CONNECT_USER_BYTES    4096 /* an entry of the user database */
+/* Shorter than the wait for a hello, so that silence ends in TIMEOUT and only refusal in CONN. */
+#define FS_CONNECT_FIRST_MS 4500
+#define CONNECT_USER_BYTES  4096 /* an entry of the user database */
 
 static enum gfs_err options_fill(struct gfs_options *opts, const struct gfs_options *given)
 {
@@ -201,10 +203,16 @@ static enum gfs_err master_ping(struct gfs *fs)
         .type = GFS_MSG_PING,
         .msg = &ping.base,
         .what = "connect",
-        .budget_ms = fs->opts.timeout_ms < FS_CONNECT_REFUSED_MS ? fs->opts.timeout_ms
-                                                                 : FS_CONNECT_REFUSED_MS,
+        .budget_ms =
+            fs->opts.timeout_ms < FS_CONNECT_FIRST_MS ? fs->opts.timeout_ms : FS_CONNECT_FIRST_MS,
     };
-    return call_master(fs, &call);
+    enum gfs_err err = call_master(fs, &call);
+    /* A master that is silent, rather than absent, may be overloaded: it gets the whole timeout. */
+    if (err == GFS_ERR_TIMEOUT && call.budget_ms < fs->opts.timeout_ms) {
+        call.budget_ms = fs->opts.timeout_ms - call.budget_ms;
+        err = call_master(fs, &call);
+    }
+    return err;
 }
 
 enum gfs_err gfs_connect(const char *master, const struct gfs_options *opts, struct gfs **ret_fs)

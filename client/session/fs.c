@@ -88,13 +88,6 @@ bool fs_is_in_rack(const struct gfs *fs, const char *rack)
     return fs->rack[0] != '\0' && strcmp(fs->rack, rack) == 0;
 }
 
-void fs_suspect(struct gfs *fs, const uint8_t server[GFS_UUID_BYTES], uint32_t for_ms)
-{
-    pthread_mutex_lock(&fs->lock);
-    suspect_add(&fs->suspects, server, loop_now_ms() + for_ms);
-    pthread_mutex_unlock(&fs->lock);
-}
-
 static void report_done(void *arg, const struct rpc_answer *answer)
 {
 }

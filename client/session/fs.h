@@ -73,7 +73,6 @@ uint32_t fs_random(struct gfs *fs);
 /* Whether "ip:port" is on this machine, or was said to be near it. */
 bool fs_is_near(const struct gfs *fs, const char *addr);
 bool fs_is_in_rack(const struct gfs *fs, const char *rack);
-void fs_suspect(struct gfs *fs, const uint8_t server[GFS_UUID_BYTES], uint32_t for_ms);
 /* Tells the master of a bad replica, at most a few a second; does not wait. */
 void fs_report_bad(struct gfs *fs, uint64_t handle, uint32_t version,
                    const uint8_t server[GFS_UUID_BYTES], enum gfs_err err);

@@ -85,6 +85,7 @@ static enum gfs_err get_own(struct writer *writer, uint32_t index)
     Gfs__LeaseRequest msg = GFS__LEASE_REQUEST__INIT;
     msg.inode = writer->inode;
     msg.index = index;
+    msg.has_uncommitted = true;
     struct relocate_reply reply = {.index = index, .chunk_size_bytes = writer->chunk_size_bytes};
     struct call call = {.type = GFS_MSG_LEASE,
                         .msg = &msg.base,

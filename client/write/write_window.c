@@ -95,6 +95,23 @@ uint32_t write_window_failed_version(const struct write_chunk *chunk)
     return chunk->failed_count > 0 || chunk->refusals > 0 ? chunk->lease.version : 0;
 }
 
+bool write_window_has_uncommitted(const struct write_window *window,
+                                  const struct write_chunk *chunk)
+{
+    const struct write_mutation *mutation;
+    bool is_writing = false;
+    DL_FOREACH (window->mutations, mutation) {
+        is_writing |= mutation->chunk == chunk && mutation->state == WRITE_MUTATION_WRITING;
+    }
+    return chunk->dirty || is_writing;
+}
+
+bool write_window_is_overdue(const struct write_window *window, const struct write_chunk *chunk,
+                             uint64_t now_ms)
+{
+    return chunk->stuck_since_ms != 0 && now_ms > chunk->stuck_since_ms + window->timeout_ms / 2;
+}
+
 bool write_window_has_room(const struct write_window *window, uint32_t chunk_index)
 {
     return window->mutation_count < window->mutation_max &&
@@ -117,7 +134,9 @@ enum gfs_err write_window_add(struct write_window *window, struct write_mutation
     mutation->state = WRITE_MUTATION_QUEUED;
     mutation->attempt = 0;
     mutation->wait_until_ms = 0;
-    chunk->pending++;
+    if (chunk->pending++ == 0) {
+        chunk->stuck_since_ms = 0; /* a lease request may have failed after the last write ended */
+    }
     chunk->used_seq = ++window->seq;
     DL_APPEND(window->mutations, mutation);
     window->mutation_count++;
@@ -278,9 +297,10 @@ static uint64_t chunk_backoff(struct write_window *window, struct write_chunk *c
     if (chunk->stuck_since_ms == 0)
         chunk->stuck_since_ms = at.now_ms;
     uint64_t next_ms = at.now_ms + retry_backoff_ms(chunk->tries, hint_ms, at.random);
-    if (next_ms > chunk->stuck_since_ms + window->timeout_ms)
+    uint64_t deadline_ms = chunk->stuck_since_ms + window->timeout_ms;
+    if (at.now_ms >= deadline_ms)
         window_fail(window, chunk, err);
-    return next_ms;
+    return next_ms < deadline_ms ? next_ms : deadline_ms;
 }
 
 static void chunk_blame(struct write_chunk *chunk, uint32_t blamed)

@@ -158,6 +158,13 @@ bool write_window_next(struct write_window *window, uint64_t now_ms,
 /* For the LEASE effect: the version under which a replica failed or the primary refused; 0: none.
  * The master then makes a new version, with the same replicas if none is blamed. */
 uint32_t write_window_failed_version(const struct write_chunk *chunk);
+/* Whether the chunk has acknowledged bytes that are not committed, or a WRITE in flight that may
+ * still be acknowledged. */
+bool write_window_has_uncommitted(const struct write_window *window,
+                                  const struct write_chunk *chunk);
+/* Whether the chunk has made no progress for more than half of the timeout. */
+bool write_window_is_overdue(const struct write_window *window, const struct write_chunk *chunk,
+                             uint64_t now_ms);
 void write_window_leased(struct write_window *window, struct write_chunk *chunk,
                          const struct write_lease *lease, struct write_moment at);
 void write_window_lease_failed(struct write_window *window, struct write_chunk *chunk,

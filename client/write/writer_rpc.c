@@ -398,7 +398,8 @@ static void lease_done(void *arg, const struct rpc_answer *answer)
     enum gfs_err before = writer->window.err;
     if (result.err == GFS_OK) {
         write_window_leased(&writer->window, op->chunk, &lease, writer_moment(writer));
-        if (before == GFS_OK && writer->window.err == GFS_ERR_STALE_VERSION)
+        if (before == GFS_OK && writer->window.err != GFS_OK && op->chunk->dirty &&
+            write_lease_descends(&op->chunk->lease, &lease) != GFS_OK)
             writer_note_lost(writer, writer->window.err);
     } else
         write_window_lease_failed(&writer->window, op->chunk, &result, writer_moment(writer));
@@ -421,6 +422,11 @@ void writer_send_lease(struct writer *writer, struct write_chunk *chunk)
     msg.failed = failed;
     msg.n_failed = chunk->failed_count;
     msg.failed_version = write_window_failed_version(chunk);
+    msg.has_uncommitted = write_window_has_uncommitted(&writer->window, chunk);
+    /* Nobody else writes to an anonymous file. Consideration for others ends in time for this
+     * writer to continue on a new chunk. */
+    msg.may_be_shared =
+        !writer->anonymous && !write_window_is_overdue(&writer->window, chunk, loop_now_ms());
     uint32_t timeout_ms = writer->fs->opts.timeout_ms;
     struct rpc_call_args args = {
         .type = GFS_MSG_LEASE,

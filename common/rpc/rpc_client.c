@@ -87,7 +87,7 @@ static enum gfs_err rpc_client_get(struct rpc_client *client, const char *addr, 
         peer->conn->keeps_below = keeps_below;
         peer->conn->start_at_ms = peer->backoff_ms ? peer->retry_at_ms : 0;
         if (peer->was_silent)
-            peer->conn->hello_ms = client->owner.limits.silence_ms;
+            peer->conn->hello_ms = client->owner.limits.silence_ms + peer->backoff_ms;
         rpc_owner_add(&client->owner, peer->conn);
         rpc_conn_launch(peer->conn);
     }
@@ -140,7 +140,12 @@ static void rpc_client_on_shut(struct rpc_owner *owner, struct rpc_conn *conn)
             peer->backoff_ms = peer->backoff_ms ? 2 * peer->backoff_ms : RPC_CLIENT_BACKOFF_MIN_MS;
             if (peer->backoff_ms > RPC_CLIENT_BACKOFF_MAX_MS)
                 peer->backoff_ms = RPC_CLIENT_BACKOFF_MAX_MS;
-            peer->retry_at_ms = loop_now_ms() + peer->backoff_ms;
+            /* A silent peer may wake at any moment, so the backoff is spent waiting for its hello.
+             * That also gives an overloaded one more time with each try. */
+            uint64_t now_ms = loop_now_ms();
+            bool is_still_silent =
+                peer->was_silent && conn->state_until_ms != 0 && now_ms >= conn->state_until_ms;
+            peer->retry_at_ms = is_still_silent ? now_ms : now_ms + peer->backoff_ms;
         }
     }
     pthread_mutex_unlock(&owner->lock);

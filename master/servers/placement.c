@@ -121,7 +121,10 @@ size_t placement_choose(const struct registry *registry, const struct placement_
     if (count < want->goal && count < want->least) {
         count = choose(registry, want, &slow, random_state, ret_slots);
     }
-    return count > 0 ? count : choose(registry, want, &any, random_state, ret_slots);
+    if (count == 0 || (count < want->goal && count < want->least)) {
+        count = choose(registry, want, &any, random_state, ret_slots);
+    }
+    return count;
 }
 
 void placement_note(struct registry *registry, uint16_t slot)

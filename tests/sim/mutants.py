@@ -25,6 +25,15 @@ FAILED = re.compile(r"seed (\d+): FAILED.*")
 
 # name, then for each file: file, text, replacement. The bug in words is the name
 MUTANTS = [
+    ("overload: a chunk with acknowledged bytes is replaced",
+     "master/service/chunks/service_chunks.c", " && !should_keep(op, chunk)", ""),
+    ("overload: a chunk is replaced under another writer", "master/service/chunks/service_chunks.c",
+     "op->may_be_shared = msg->may_be_shared;", "op->may_be_shared = false;"),
+    ("overload: a writer gives up after a few tries", "client/write/write_window.c",
+     "if (at.now_ms >= deadline_ms)", "if (at.now_ms >= deadline_ms || chunk->tries > 4)"),
+    ("overload: appenders and readers give up after a few tries", "client/retry/retry.c",
+     "if (now_ms + wait_ms >= retry->deadline_ms)",
+     "if (now_ms + wait_ms >= retry->deadline_ms || retry->tries > 3)"),
     ("data is acknowledged before it is synced", "chunkserver/store/log/store_log.c",
      "&log->batch, log->opts.sync)", "&log->batch, false)"),
     ("a torn commit of a segment is kept", "chunkserver/store/log/segment.c",

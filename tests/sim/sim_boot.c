@@ -14,6 +14,7 @@
 #include "master/master.h"
 #include "sim_disk.h"
 #include "sim_int.h"
+#include "sim_overload.h"
 
 #define BOOT_ARGS_MAX        32u
 #define BOOT_ARG_BYTES       160u
@@ -132,7 +133,7 @@ static void draw_master_options(void)
     args_number(args, "lease_ms", boot.lease_ms);
     args_number(args, "lease_margin_ms", boot.margin_ms);
     args_number(args, "heartbeat_ms", draw(200, 800));
-    args_number(args, "dead_missed", draw(3, 6));
+    args_number(args, "dead_missed", draw(3, 6) * (sim_overload_is_only_fault() ? 10 : 1));
     args_number(args, "set_version_timeout_ms", draw(400, 1500));
     args_number(args, "startup_wait_ms", draw(500, 3000));
     args_number(args, "collect_delay_s", draw(1, 8));

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "sim_int.h"
+#include "sim_overload.h"
 
 #define MAIN_JOBS_MAX    64u
 #define MAIN_SEED_S      120u /* a seed that takes longer hangs */
@@ -93,6 +94,7 @@ static void run_seed(struct sim_result *result)
     run_until(sim->now_us + MAIN_BOOT_US);
     work_begin();
     sim_fault_begin();
+    sim_overload_begin(sim_fault_end_us());
     run_until(sim_fault_end_us());
     sim_fault_heal();
     run_to_end(work_is_over, "the workload");
@@ -135,6 +137,7 @@ static pid_t fork_seed(const struct main_options *options, struct sim_result *re
         return pid;
     alarm(MAIN_SEED_S);
     sim_world_begin(&sim_options, result, keep_trace);
+    sim_overload_init();
     sim_boot_init();
     sim_fault_init();
     run_seed(result);
@@ -251,7 +254,7 @@ static void usage(void)
          "    [--masters N] [--servers N] [--clients N] [--racks N] [--ops N] [--fault-ms MS] "
          "[--no-faults]\n"
          "    [--faults kill,power,cut,partition,slow,pause,break,loss,wall,disk,wipe,group,\n"
-         "              step,suspend]");
+         "              step,suspend,starve] [--faults overload]");
 }
 
 static uint64_t number(const char *text)

@@ -1,8 +1,9 @@
 /*
  * sim_silence: common/rpc/rpc_silence.c without its pings: whether one would be answered is known
  * here. A master of several that owes a reply and cannot be reached, or stands still, ends its
- * connections. Who reaches nobody judges nobody.
+ * connections; in seeds with overload a chunkserver too. Who reaches nobody judges nobody.
  */
+#include "sim_overload.h"
 #include "sim_rpc.h"
 
 #define SILENCE_LOOK_US (50 * SIM_MS)
@@ -12,7 +13,7 @@ static bool answers(const struct rpc_conn *conn)
     const struct sim_node *peer = conn->pipe->nodes[!sim_pipe_side(conn->pipe, conn)];
     const struct sim_node *node = conn->owner->node;
 
-    return peer->up && peer->paused_until_us <= sim->now_us && sim_net_reaches(node, peer) &&
+    return peer->up && !sim_overload_is_paused(peer) && sim_net_reaches(node, peer) &&
            sim_net_reaches(peer, node);
 }
 
@@ -57,8 +58,11 @@ static void on_look(struct sim_event *event)
 
 void sim_silence_watch(struct rpc_conn *conn)
 {
-    if (!conn->owner->limits.silence_ms || !conn->owner->limits.judges_masters ||
-        conn->state != SIM_CONN_OPEN || conn->with.role != GFS_ROLE_MASTER ||
+    bool is_watched = conn->with.role == GFS_ROLE_MASTER
+                          ? conn->owner->limits.judges_masters
+                          : conn->with.role == GFS_ROLE_CHUNKSERVER && sim_overload_is_enabled();
+
+    if (!conn->owner->limits.silence_ms || conn->state != SIM_CONN_OPEN || !is_watched ||
         sim_is_scheduled(&conn->silence))
         return;
     conn->silence.fn = on_look;

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "sim_int.h"
+#include "sim_overload.h"
 
 #define SIM_EVENTS_MAX     3000000u
 #define SIM_TRACE_LINES    400u
@@ -214,6 +215,7 @@ bool sim_step(uint64_t until_us)
     sim->current = sim->ran = event->node;
     event->fn(event);
     sim->current = NULL;
+    sim_overload_charge(sim->ran);
     check_after_event();
     return true;
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "sim_disk.h"
+#include "sim_overload.h"
 
 #define WORK_OPS_EACH       14u
 #define WORK_PAUSE_MAX_US   (400 * SIM_MS)
@@ -130,6 +131,7 @@ void work_judge(const struct worker *worker, enum gfs_err err, const char *what,
     if (err == GFS_OK || (err == GFS_ERR_QUOTA && work_is_full(path)))
         return;
     sim_trace("%s %s: %s (%s)", what, path, gfs_err_name(err), gfs_last_error());
+    sim_overload_check(err, what, path);
     if (sim->healed && !healed_us)
         healed_us = sim->now_us;
     if (!damaged && !is_of_now(err))
@@ -297,7 +299,7 @@ void work_begin(void)
     }
     if (work_draw(3) == 0)
         begin_operator(WORK_DUTY);
-    if (sim->master_count > 1 && work_draw(4) > 0)
+    if (sim->master_count > 1 && work_draw(4) > 0 && !sim_overload_is_only_fault())
         begin_operator(WORK_MASTERS);
     if (sim_has_users())
         begin_operator(WORK_THEFT);

@@ -67,7 +67,8 @@ struct fake {
     int reports, leases, commits;
     struct rpc_request *held[64];
     size_t held_count;
-    void (*before_chunks)(void); /* of the next answer to CHUNKS */
+    void (*before_chunks)(void);                                /* of the next answer to CHUNKS */
+    bool (*intercept)(int server, struct rpc_request *request); /* true: it took the request */
 };
 
 struct fake_end {
@@ -436,7 +437,8 @@ static void on_request(void *arg, struct rpc_request *request)
 {
     struct fake_end *end = arg;
     pthread_mutex_lock(&fake.lock);
-    if (!fault_hits(end->server, request))
+    bool is_taken = fake.intercept != NULL && fake.intercept(end->server, request);
+    if (!is_taken && !fault_hits(end->server, request))
         serve(end->server, request);
     pthread_mutex_unlock(&fake.lock);
 }
@@ -454,7 +456,7 @@ static void start(int server, const char *listen)
     snprintf(fake.addrs[server], ADDR_TEXT_MAX_BYTES, "%s", rpc_server_addr(fake.servers[server]));
 }
 
-static void stop(int server)
+static inline void stop(int server)
 {
     pthread_mutex_lock(&fake.lock);
     fake.dead[server] = true;

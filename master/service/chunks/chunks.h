@@ -13,6 +13,8 @@ void service_run_effects(struct service *service);
 void service_lease_chunk(const struct service *service, const struct chunk *chunk,
                          const uint16_t *exclude, size_t exclude_count,
                          struct lease_chunk *ret_chunk);
+/* Places no new chunks on the server until it answers again. */
+void service_suspect(struct service *service, const struct registry_server *server);
 /* True if leases should avoid this server where possible. */
 bool service_lease_shuns(const struct registry_server *server);
 /* Creates a chunk at `index`. The changes stay in service->changes until service_fresh_begin

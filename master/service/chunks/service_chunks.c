@@ -222,12 +222,30 @@ static void fail_lease(struct op *op, enum gfs_err err)
     op_fail(op, err, 0, detail);
 }
 
+/* A chunk with no committed bytes may still hold acknowledged ones, and replacing it would fail
+ * their writer. So it is kept if enough of its servers may only be overloaded. A full server is not
+ * worth waiting for. */
+static bool should_keep(const struct op *op, const struct chunk *chunk)
+{
+    const struct service *service = op->service;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < chunk->location_count; i++) {
+        struct chunk_location location = chunk_location(ns_chunkmap(service->parts.ns), chunk, i);
+        const struct registry_server *server = registry_get(&service->registry, location.server);
+        bool is_awaited = op->has_uncommitted ||
+                          (op->may_be_shared && server->up && !registry_is_failing(server));
+        count += is_awaited && location.state == CHUNK_LOCATION_OK && !server->forgotten &&
+                 !server->load.read_only;
+    }
+    return count >= chunk->goal || count >= service->parts.options->min_replicas;
+}
+
 /* No usable replica: wait for reports, replace an empty chunk, or try the excluded servers. */
 static void ask_without_replicas(struct op *op, struct inode *inode, const struct chunk *chunk)
 {
     if (service_is_starting(op->service)) {
         fail_lease(op, GFS_ERR_STARTING);
-    } else if (chunk->length_bytes == 0 && op->tries++ == 0) {
+    } else if (chunk->length_bytes == 0 && !should_keep(op, chunk) && op->tries++ == 0) {
         ask_fresh(op, inode);
     } else if (op->exclude_count > 0) {
         op->exclude_count = 0;
@@ -413,6 +431,8 @@ void service_lease(struct service *service, struct rpc_request *take_request)
     op->inode = msg->inode;
     op->index = msg->index;
     op->leased = lease_leased;
+    op->has_uncommitted = msg->has_uncommitted;
+    op->may_be_shared = msg->may_be_shared;
     for (size_t i = 0; i < msg->n_failed && op->exclude_count < GFS_GOAL_MAX; i++) {
         const struct registry_server *server =
             msg->failed[i].len == GFS_UUID_BYTES
@@ -420,7 +440,7 @@ void service_lease(struct service *service, struct rpc_request *take_request)
                 : NULL;
         if (server != NULL) {
             op->exclude[op->exclude_count++] = server->slot;
-            registry_doubt(&service->registry, server->slot);
+            service_suspect(service, server);
         }
     }
     struct inode *inode;

@@ -322,6 +322,7 @@ static void do_place(struct service *service, const struct lease_effect *effect)
     }
     struct placement_want want = {
         .goal = chunk->goal < GFS_GOAL_MAX ? chunk->goal : GFS_GOAL_MAX,
+        .least = (uint32_t)service->parts.options->min_replicas,
         .label = service_chunk_label(service->parts.ns, chunk),
         .exclude = &effect->slot,
         .exclude_count = 1,

@@ -150,6 +150,7 @@ struct op {
     bool committed;        /* the commit proves leadership: no need to confirm it */
     uint8_t exclude_count; /* servers that failed the caller */
     uint16_t exclude[GFS_GOAL_MAX];
+    bool has_uncommitted, may_be_shared; /* as in LeaseRequest */
     /* DRAIN, MAINTENANCE, FORGET */
     uint16_t server;
     uint64_t for_ms;

@@ -255,7 +255,7 @@ void service_drop_silent(struct service *service)
     for (size_t i = 0; i < service->registry.count; i++) {
         server = service->registry.servers[i];
         if (server->up && now_ms > server->heard_ms && now_ms - server->heard_ms > late_ms) {
-            registry_doubt(&service->registry, server->slot);
+            service_suspect(service, server);
         }
     }
 }
