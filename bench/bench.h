@@ -61,6 +61,7 @@ bool bench_cold_run(struct bench *bench);
 bool bench_small_run(struct bench *bench);
 bool bench_append_run(struct bench *bench);
 bool bench_failover_run(struct bench *bench);
+bool bench_overload_run(struct bench *bench);
 bool bench_meta_run(struct bench *bench);
 bool bench_lesson_run(struct bench *bench);
 bool bench_compare_run(struct bench *bench);

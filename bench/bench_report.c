@@ -47,6 +47,8 @@ static void bench_report_lines(const cJSON *object, int indent)
             bench_report_lines(item, indent + 2);
         } else if (cJSON_IsNumber(item)) {
             printf(" %.10g\n", item->valuedouble);
+        } else if (cJSON_IsBool(item)) {
+            puts(cJSON_IsTrue(item) ? " yes" : " no");
         } else {
             printf(" %s\n", cJSON_IsString(item) ? item->valuestring : "-");
         }

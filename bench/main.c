@@ -23,6 +23,8 @@ static const struct bench_kind main_kinds[] = {
      bench_append_run},
     {"failover", "how long a writer stalls when the primary, or a secondary, is killed", 1,
      bench_failover_run},
+    {"overload", "goodput with ten times as many writers as saturate the cluster", 0,
+     bench_overload_run},
     {"engine", "the chunk store alone beside raw LevelDB", 1, bench_compare_run},
     {"concurrency", "who waits for one slow chunk: sequential server, threads, processes", 8,
      bench_lesson_run},
@@ -39,7 +41,7 @@ static const struct config_option main_options[] = {
 static const struct config_program main_program = {
     .name = "gfs-bench",
     .summary = "gfs-bench BENCH [--OPTION VALUE ...]; read, random, cold, write, meta, small,\n"
-               "append, failover, engine, concurrency: "
+               "append, failover, overload, engine, concurrency: "
                "measures a cluster; without --master it starts one of its own and removes it",
     .examples = "  gfs-bench write --clients 8 --size 256M --json\n"
                 "  gfs-bench small --files 20000\n"

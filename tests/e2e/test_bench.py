@@ -39,3 +39,12 @@ def test_random_reads_have_their_sizes(folder):
     for size in 4096, 65536:
         rates = report[f"bytes_{size}"]
         assert rates["mb_per_s"] * 1e6 / rates["ops_per_s"] == pytest.approx(size, 0.02)
+
+
+def test_overload_has_ten_times_the_clients_of_the_peak(folder):
+    report = bench(folder, "overload", "--size", "80M", "--clients", "1")
+    peak, overload = report["peak"], report["overload"]
+    assert (peak["clients"], overload["clients"]) == (1, 10)
+    assert report["ratios"]["vs_peak"] == pytest.approx(overload["mb_per_s"] / peak["mb_per_s"],
+                                                        0.01, 0.001)
+    assert overload["chunkserver_mib"] > 0
