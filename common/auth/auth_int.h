@@ -128,6 +128,16 @@ bool auth_out_add(struct auth_out *out, const void *data, size_t bytes);
 /* False: errno says why; EAGAIN: the socket takes no more. */
 bool auth_out_send(struct auth_out *out);
 
+/* ---- auth_tls.c ---- */
+/* Records under the current key of each direction. */
+struct auth_key_use {
+    uint64_t sent, received;
+    uint64_t limit;
+    bool update_requested; /* of the peer, which has not answered yet */
+};
+/* For tests. */
+struct auth_key_use *auth_tls_key_use(struct auth_tls *tls);
+
 /* ---- auth_clear.c: as auth_tls_read and _write ---- */
 #define AUTH_CLEAR_KEY_BYTES 32
 struct auth_clear;

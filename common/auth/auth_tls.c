@@ -10,6 +10,11 @@
  * A client offers to continue unencrypted after the handshake (ALPN, RFC 7301). Only a server with
  * auth_leave_data_clear accepts, and a man in the middle cannot force it. Then auth_clear takes
  * over.
+ *
+ * RFC 8446, 5.5 allows 2^24.5 records under one AES-GCM key, and libssl does not enforce that. Each
+ * end updates its own key after TLS_KEY_RECORDS. Older releases never do, so an end that has
+ * received twice as many under one key asks the peer for an update. Both happen on a write: every
+ * request has a reply, so no end only reads.
  */
 #include <errno.h>
 #include <pthread.h>
@@ -28,6 +33,7 @@
 #define TLS_RECORD_EXTRA_BYTES 32u         /* head and tag */
 #define TLS_SMALL_BYTES        4096u       /* shorter pieces share records */
 #define TLS_BATCH_BYTES        (64u << 10) /* plaintext taken at once */
+#define TLS_KEY_RECORDS        (1u << 20)  /* at most 16 GiB */
 #define TLS_CLEAR              "gfs-clear"
 #define TLS_CLEAR_LABEL        "EXPORTER-gfs-clear"
 
@@ -38,6 +44,7 @@ struct auth_tls {
     int64_t peer_until_s;       /* 0: the peer is not verified */
     struct auth_loaded *loaded; /* the credential that the peer was checked against */
     bool is_outgoing;
+    struct auth_key_use key_use;
     struct auth_out out;
     struct auth_clear *clear; /* NULL: it stays encrypted */
 };
@@ -71,6 +78,42 @@ static void make_out_method(void)
     BIO_meth_set_write_ex(method, bio_write);
     BIO_meth_set_ctrl(method, bio_control);
     out_method = method;
+}
+
+/* ---- key updates ----------------------------------------------------------------------------- */
+
+struct auth_key_use *auth_tls_key_use(struct auth_tls *tls)
+{
+    return &tls->key_use;
+}
+
+/* libssl calls it for each record's header, and for each handshake message. */
+static void count_record(int is_sent, int version, int type, const void *data, size_t bytes,
+                         SSL *ssl, void *arg)
+{
+    struct auth_tls *tls = SSL_get_app_data(ssl);
+    uint64_t *records = is_sent ? &tls->key_use.sent : &tls->key_use.received;
+
+    if (type == SSL3_RT_HEADER) {
+        ++*records;
+    } else if (type == SSL3_RT_HANDSHAKE && bytes > 0 &&
+               *(const uint8_t *)data == SSL3_MT_KEY_UPDATE) {
+        *records = 0;
+        tls->key_use.update_requested = tls->key_use.update_requested && is_sent;
+    }
+}
+
+/* The update goes out before the next record. libssl refuses it while it has received only part of
+ * a handshake message; the next write tries again. */
+static void update_keys(struct auth_tls *tls)
+{
+    struct auth_key_use *use = &tls->key_use;
+    bool requests = use->received / 2 >= use->limit && !use->update_requested;
+    int kind = requests ? SSL_KEY_UPDATE_REQUESTED : SSL_KEY_UPDATE_NOT_REQUESTED;
+
+    if ((requests || use->sent >= use->limit) && SSL_key_update(tls->ssl, kind) == 1) {
+        use->update_requested = use->update_requested || requests;
+    }
 }
 
 /* ---- life ------------------------------------------------------------------------------------ */
@@ -109,6 +152,7 @@ static bool make_ssl(struct auth_tls *tls)
     SSL_set0_rbio(tls->ssl, in);
     SSL_set0_wbio(tls->ssl, out);
     SSL_set_app_data(tls->ssl, tls);
+    SSL_set_msg_callback(tls->ssl, count_record);
     if (!tls->is_outgoing) {
         SSL_set_accept_state(tls->ssl);
         return true;
@@ -126,6 +170,7 @@ enum gfs_err auth_tls_new(struct auth *auth, int fd, bool is_outgoing, struct au
         return GFS_ERR_NO_MEMORY;
     tls->out.fd = fd;
     tls->is_outgoing = is_outgoing;
+    tls->key_use.limit = TLS_KEY_RECORDS;
     tls->auth = auth;
     auth_renew_if_ended(auth);
     tls->begun = auth_get_loaded(auth);
@@ -370,6 +415,7 @@ ssize_t auth_tls_write(struct auth_tls *tls, const struct iovec *iov, int count)
         return -1;
     }
     gather.used = 0;
+    update_keys(tls);
     ERR_clear_error();
     for (int i = 0; done && i < count && total < TLS_BATCH_BYTES; i++) {
         size_t bytes = iov[i].iov_len < TLS_BATCH_BYTES ? iov[i].iov_len : TLS_BATCH_BYTES;
