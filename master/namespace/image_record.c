@@ -158,7 +158,7 @@ enum gfs_err image_fill_inode(struct image *image, struct inode *inode,
     inode->goal = stored->goal;
     inode->mode = stored->mode;
     inode->encrypted = stored->encrypted;
-    inode->owner = owner;
+    ns_set_owner(ns, inode, owner);
     inode->mtime_ms = stored->mtime_ms;
     inode->ctime_ms = stored->ctime_ms;
     ns_set_since(ns, inode, (int64_t)stored->since_ms);

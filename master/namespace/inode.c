@@ -126,8 +126,8 @@ enum gfs_err ns_intern_owner(struct namespace *ns, uint32_t uid, uint32_t gid,
         i = ns->owner_next[i];
     }
     if (!is_owner(&ns->owners[i], uid, gid, acl)) {
-        i = ns->owner_count;
-        struct ns_owner owner = {uid, gid, NULL};
+        i = ns->owner_free != 0 ? ns->owner_free : ns->owner_count;
+        struct ns_owner owner = {.uid = uid, .gid = gid};
         if (i == NS_OWNERS_MAX || (acl != NULL && ns->acl_count == NS_ACLS_MAX)) {
             return GFS_ERR_CANNOT_MEET;
         }
@@ -138,12 +138,46 @@ enum gfs_err ns_intern_owner(struct namespace *ns, uint32_t uid, uint32_t gid,
             *owner.acl = *acl;
             ns->acl_count++;
         }
-        ns->owners[ns->owner_count++] = owner;
+        if (ns->owner_free != 0) {
+            ns->owner_free = ns->owner_next[i];
+        } else {
+            ns->owner_count++;
+        }
+        ns->owners[i] = owner;
         ns->owner_next[i] = *bucket;
         *bucket = (uint16_t)i;
     }
     *ret_owner = (uint16_t)i;
     return GFS_OK;
+}
+
+static void free_owner(struct namespace *ns, uint16_t i)
+{
+    struct ns_owner *owner = &ns->owners[i];
+    uint16_t *link = owner_bucket(ns, owner->uid, owner->gid, owner->acl);
+    while (*link != i) {
+        assert(*link != 0);
+        link = &ns->owner_next[*link];
+    }
+    *link = ns->owner_next[i];
+    ns->acl_count -= owner->acl != NULL;
+    free(owner->acl);
+    *owner = (struct ns_owner){0};
+    ns->owner_next[i] = ns->owner_free;
+    ns->owner_free = i;
+}
+
+void ns_set_owner(struct namespace *ns, struct inode *inode, uint16_t owner)
+{
+    uint16_t former = inode->owner;
+    inode->owner = owner;
+    ns->owners[owner].inode_count += owner != 0;
+    if (former != 0) {
+        assert(ns->owners[former].inode_count > 0);
+        if (--ns->owners[former].inode_count == 0) {
+            free_owner(ns, former);
+        }
+    }
 }
 
 struct inode *ns_add_inode(struct namespace *ns, uint64_t id, bool is_dir)

@@ -100,7 +100,8 @@ struct chunk_segment {
 struct ns_owner {
     uint32_t uid;
     uint32_t gid;
-    struct acl *acl; /* NULL: nobody else */
+    struct acl *acl;      /* NULL: nobody else */
+    uint32_t inode_count; /* that have it; root's entry is not counted, and stays */
 };
 
 struct ns_ids {
@@ -165,7 +166,8 @@ struct namespace
     uint8_t cluster_id[GFS_UUID_BYTES];
     struct ns_origin origin;
     struct ns_owner *owners;
-    uint32_t owner_count;
+    uint32_t owner_count; /* entries that were ever used */
+    uint16_t owner_free;  /* the first unused one of them, chained by owner_next; 0: none */
     /* These two arrays are a hash index of the owners. 0 ends a chain, so root is in none. */
     uint16_t owner_buckets[NS_OWNERS_MAX], owner_next[NS_OWNERS_MAX];
     uint32_t acl_count; /* owners that have an ACL */
@@ -211,9 +213,12 @@ void ns_set_since(struct namespace *ns, const struct inode *inode, int64_t since
 enum gfs_err ns_reserve_slots(struct namespace *ns, uint32_t count) GFS_MUST_CHECK;
 /* Room for `count` inodes with their ids. STARTING, BUSY, NO_MEMORY. */
 enum gfs_err ns_reserve_inodes(struct namespace *ns, uint32_t count) GFS_MUST_CHECK;
-/* acl may be NULL. CANNOT_MEET: there are too many different ones. */
+/* Finds or adds an entry, for ns_set_owner. acl may be NULL. CANNOT_MEET: too many different ones
+ * are in use. */
 enum gfs_err ns_intern_owner(struct namespace *ns, uint32_t uid, uint32_t gid,
                              const struct acl *acl, uint16_t *ret_owner) GFS_MUST_CHECK;
+/* The only way to change inode->owner. The former entry is freed with its last inode. */
+void ns_set_owner(struct namespace *ns, struct inode *inode, uint16_t owner);
 /* A file or directory with this id, in the id index and the counters. After ns_reserve_inodes. */
 struct inode *ns_add_inode(struct namespace *ns, uint64_t id, bool is_dir);
 /* The next id; moves the persisted limit when half of the range is used. Room for RECORD_SUPER. */

@@ -250,6 +250,7 @@ void ns_drop_inode(struct namespace *ns, struct inode *inode)
         ns->length_bytes -= inode->length_bytes;
         ns->files--;
     }
+    ns_set_owner(ns, inode, 0);
     uint32_t ref = inode_ref(ns, inode);
     index_remove(&ns->by_id, inode_hash_item(ns, inode), ref);
     slab_free(&ns->inodes, ref);

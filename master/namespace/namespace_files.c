@@ -288,7 +288,7 @@ enum gfs_err ns_setattr(struct namespace *ns, struct inode *inode,
         err = ns_intern_owner(ns, to.uid, to.gid, &acl, &owner);
     }
     if (err == GFS_OK) {
-        inode->owner = owner;
+        ns_set_owner(ns, inode, owner);
         inode->mode = mode;
         if (args->set_mtime) {
             inode->mtime_ms = ns_clamp_time(args->mtime_ms != 0 ? args->mtime_ms : now_ms);

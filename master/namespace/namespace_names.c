@@ -23,13 +23,13 @@ void ns_dir_changed(struct namespace *ns, struct inode *dir, int64_t now_ms,
     }
 }
 
-static void ns_init_inode(struct inode *inode, uint32_t goal, uint32_t mode, uint16_t owner,
-                          int64_t now_ms)
+static void ns_init_inode(struct namespace *ns, struct inode *inode, uint32_t goal, uint32_t mode,
+                          uint16_t owner, int64_t now_ms)
 {
     inode->goal = goal;
     bool is_link = !inode->is_dir && (mode & ~NS_MODE_MASK) == NS_MODE_LINK;
     inode->mode = (mode & NS_MODE_MASK) | (is_link ? NS_MODE_LINK : 0);
-    inode->owner = owner;
+    ns_set_owner(ns, inode, owner);
     inode->mtime_ms = inode->ctime_ms = ns_clamp_time(now_ms);
 }
 
@@ -96,7 +96,7 @@ static enum gfs_err ns_make_file(struct namespace *ns, struct inode *parent,
     }
     struct inode *inode = ns_add_inode(ns, ns_take_id(ns, &ns->inode_ids, changes), false);
     ns_set_since(ns, inode, now_ms);
-    ns_init_inode(inode, args->goal != 0 ? args->goal : policy_goal(ns, from_dir), mode, owner,
+    ns_init_inode(ns, inode, args->goal != 0 ? args->goal : policy_goal(ns, from_dir), mode, owner,
                   now_ms);
     inode->chunk_shift = (uint32_t)__builtin_ctz(size);
     inode->encrypted = from_dir != NULL && ns_label(ns, from_dir) == LABEL_ENCRYPTED;
@@ -306,7 +306,7 @@ static struct inode *ns_make_dir(struct namespace *ns, struct inode *parent,
 {
     struct inode *inode = ns_add_inode(ns, ns_take_id(ns, &ns->inode_ids, changes), true);
     ns_set_since(ns, inode, now_ms);
-    ns_init_inode(inode, 0, mode | (parent->mode & NS_MODE_SETGID), owner, now_ms);
+    ns_init_inode(ns, inode, 0, mode | (parent->mode & NS_MODE_SETGID), owner, now_ms);
     entries_insert(ns, parent, name, inode);
     record_put_inode(ns, inode, changes);
     record_put_name(ns, inode, changes);

@@ -142,7 +142,7 @@ static enum gfs_err snapshot_add(struct namespace *ns, struct ns_snapshot *snaps
     struct inode *copy = ns_add_inode(ns, ns_take_id(ns, &ns->inode_ids, changes), from->is_dir);
     copy->goal = from->goal;
     copy->mode = from->mode;
-    copy->owner = from->owner;
+    ns_set_owner(ns, copy, from->owner);
     copy->encrypted = from->encrypted;
     copy->chunk_shift = from->chunk_shift;
     copy->mtime_ms = from->mtime_ms;

@@ -126,6 +126,7 @@ static inline void follower_dump_inode(const struct namespace *ns, const struct 
                  ns->owners[inode->owner].gid, ns_since(ns, inode),
                  parent != NULL ? inode_id(parent) : 0, (int)name.len_bytes,
                  (const char *)name.data, inode->count);
+    follower_say(text, " of_owner=%u", ns->owners[inode->owner].inode_count);
     follower_say(text, " forgotten=%" PRId64,
                  inode->is_dir ? dir_more_at(ns, inode)->forgotten_ms : 0);
     struct dir_use use = inode_use(ns, inode);
