@@ -484,6 +484,9 @@ GFS_API enum gfs_err gfs_servers(struct gfs *fs, struct gfs_server_info **ret_se
  * or whose own credential expires within 30 days, and a chunkserver whose clock is more than an
  * hour off the master's; "": none. Free *ret_text with gfs_free. */
 GFS_API enum gfs_err gfs_server_warnings(struct gfs *fs, char **ret_text) GFS_MUST_CHECK;
+/* Why the master cannot write metadata, for example because its disk is full; "": it can. This is
+ * also a line of gfs_server_warnings. Free *ret_text with gfs_free. */
+GFS_API enum gfs_err gfs_journal_warning(struct gfs *fs, char **ret_text) GFS_MUST_CHECK;
 
 /* ---- request statistics ---- */
 #define GFS_LATENCY_STEPS 11

@@ -23,9 +23,20 @@ static int write_metrics(void *arg, FILE *out)
     return HTTP_OK_STATUS;
 }
 
+/* A stalled journal fails no probe: the master still serves reads, and a restart would not help. */
+static void write_warning(struct master *master, FILE *out)
+{
+    char warning[SERVICE_WARNING_BYTES];
+    const struct service *service = master_service(master);
+    if (service != NULL && service_journal_warning(service, warning)) {
+        fprintf(out, "warning: %s\n", warning);
+    }
+}
+
 static int write_health(void *arg, FILE *out)
 {
     fputs("ok\n", out);
+    write_warning(((struct pages *)arg)->master, out);
     return HTTP_OK_STATUS;
 }
 
@@ -37,6 +48,7 @@ static int write_ready(void *arg, FILE *out)
                       : master->metadata.ns == NULL    ? "it has no metadata yet"
                                                        : NULL;
     fprintf(out, "%s\n", why != NULL ? why : "ok");
+    write_warning(master, out);
     return why != NULL ? HTTP_UNAVAILABLE_STATUS : HTTP_OK_STATUS;
 }
 

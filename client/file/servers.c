@@ -85,9 +85,9 @@ enum gfs_err gfs_servers(struct gfs *fs, struct gfs_server_info **ret_servers, s
     return GFS_OK;
 }
 
-static enum gfs_err warnings_take(void *arg, const ProtobufCMessage *msg)
+static enum gfs_err printable_copy(void *arg, const char *from)
 {
-    char *text = strdup(((const Gfs__ServersReply *)msg)->warnings);
+    char *text = strdup(from);
     if (text == NULL)
         return GFS_ERR_NO_MEMORY;
     for (char *at = text; *at != '\0'; at++) {
@@ -96,6 +96,28 @@ static enum gfs_err warnings_take(void *arg, const ProtobufCMessage *msg)
     }
     *(char **)arg = text;
     return GFS_OK;
+}
+
+static enum gfs_err warnings_take(void *arg, const ProtobufCMessage *msg)
+{
+    return printable_copy(arg, ((const Gfs__ServersReply *)msg)->warnings);
+}
+
+static enum gfs_err journal_warning_take(void *arg, const ProtobufCMessage *msg)
+{
+    return printable_copy(arg, ((const Gfs__ServersReply *)msg)->journal_warning);
+}
+
+enum gfs_err gfs_journal_warning(struct gfs *fs, char **ret_text)
+{
+    Gfs__ServersRequest msg = GFS__SERVERS_REQUEST__INIT;
+    struct call call = {.type = GFS_MSG_SERVERS,
+                        .msg = &msg.base,
+                        .take = journal_warning_take,
+                        .arg = ret_text,
+                        .what = "servers"};
+    msg.limit = 1;
+    return call_master(fs, &call);
 }
 
 enum gfs_err gfs_server_warnings(struct gfs *fs, char **ret_text)

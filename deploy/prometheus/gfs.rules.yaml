@@ -58,6 +58,12 @@ groups:
         annotations:
           summary: "{{ $value }} chunks have too few replicas, and they do not become fewer"
           action: "`gfsctl repair` says what is in the way"
+      - alert: GfsMetadataNotWritable
+        expr: gfs_master_journal_stalled_seconds > 30
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write metadata, so all changes wait"
+          action: "`gfsctl df` says why; usually the master's disk is full"
       - alert: GfsChunkserverDown
         expr: gfs_master_chunkservers{state="down"} > 0
         for: 15m

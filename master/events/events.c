@@ -36,6 +36,7 @@ struct events {
     uint64_t saved;     /* below it: handed to the journal, or gone */
     uint64_t kept_from; /* below it: no key is on disk */
     struct burst bursts[EVENT_KINDS];
+    bool shows_unsaved;
 };
 
 static const struct {
@@ -181,10 +182,21 @@ static uint32_t place_of(const struct events *events, uint64_t sequence)
     return low;
 }
 
+void events_show_unsaved(struct events *events, bool on)
+{
+    events->shows_unsaved = on;
+}
+
+/* Readers see the events before this sequence. */
+static uint64_t shown_until(const struct events *events)
+{
+    return events->shows_unsaved ? events->next : events->saved;
+}
+
 bool events_find(const struct events *events, uint64_t sequence, struct event *ret_event)
 {
     uint32_t place = place_of(events, sequence);
-    if (place == events->count || entry_at(events, place)->sequence >= events->saved) {
+    if (place == events->count || entry_at(events, place)->sequence >= shown_until(events)) {
         return false;
     }
     const struct entry *entry = entry_at(events, place);
@@ -199,11 +211,11 @@ bool events_find(const struct events *events, uint64_t sequence, struct event *r
 
 uint64_t events_last(const struct events *events, uint64_t count)
 {
-    uint32_t saved = place_of(events, events->saved);
-    if (count == 0 || saved == 0) {
-        return events->saved;
+    uint32_t shown = place_of(events, shown_until(events));
+    if (count == 0 || shown == 0) {
+        return shown_until(events);
     }
-    return entry_at(events, count < saved ? saved - (uint32_t)count : 0)->sequence;
+    return entry_at(events, count < shown ? shown - (uint32_t)count : 0)->sequence;
 }
 
 /* ---- the disk ------------------------------------------------------------------------------ */

@@ -8,8 +8,9 @@
  *                   forgotten                                          'E' keys, restored at start
  *
  * The ring is also the write queue: an event dropped before it is saved is never written. Readers
- * see only saved events, so a sequence number never changes its meaning. A burst of one kind is
- * thinned out, and the ring records how many were left out.
+ * see only saved events, so a sequence number never changes its meaning (but see
+ * events_show_unsaved). A burst of one kind is thinned out, and the ring records how many were left
+ * out.
  */
 #ifndef MASTER_EVENTS_H
 #define MASTER_EVENTS_H
@@ -65,6 +66,10 @@ void events_tick(struct events *events, int64_t time_ms, uint64_t now_ms);
 bool events_find(const struct events *events, uint64_t sequence, struct event *ret_event);
 /* The sequence at which the last `count` saved events begin; the first one if there are fewer. */
 uint64_t events_last(const struct events *events, uint64_t count);
+
+/* While on, the two functions above also find events that are not saved. After a crash, other
+ * events may get their sequence numbers. */
+void events_show_unsaved(struct events *events, bool on);
 
 bool events_unsaved(const struct events *events);
 /* Adds changes for what is not saved yet, in slices: again while events_unsaved. Whatever it adds

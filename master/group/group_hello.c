@@ -29,6 +29,7 @@ void group_hello_fill(struct group *group, struct group_hello_text *text, Gfs__M
     hello->term = text->stat.term;
     hello->last_index = text->stat.last_index;
     hello->applied_index = text->stat.applied_index;
+    hello->log_error = raft_node_lacks(group->node);
     hello->damaged = atomic_load(&group->damaged);
     hello->leads = group->led && group_leads(group); /* after the index was read */
     for (size_t i = 0; hello->group != 0 && i < text->stat.peer_count; i++) {

@@ -43,14 +43,24 @@ struct status_call {
     uint64_t asked_ms;
 };
 
+static const char *status_state(const Gfs__MasterHello *hello)
+{
+    if (hello->log_error == GFS_ERR_NO_SPACE) {
+        return "its disk is full: free space on it";
+    }
+    if (hello->log_error != GFS_OK) {
+        return "it cannot write its log: see event=raft_waits in its output";
+    }
+    return hello->damaged ? "its database is damaged: it copies the leader's" : "up";
+}
+
 static void status_put(Gfs__MasterInfo *info, const Gfs__MasterHello *hello)
 {
     info->id = hello->id;
     info->role = (char *)group_role_name((enum raft_node_role)hello->role);
     info->term = hello->term;
     info->index = hello->applied_index;
-    info->state =
-        (char *)(hello->damaged ? "its database is damaged: it copies the leader's" : "up");
+    info->state = (char *)status_state(hello);
 }
 
 static void status_end(struct status *status)

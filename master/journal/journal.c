@@ -17,6 +17,9 @@
 #define JOURNAL_GATHER_BYTES (64u << 10)
 /* Between tries of a commit that lacks something. */
 #define JOURNAL_LACK_S 1
+/* After a commit has taken this long the journal counts as full: each change that it took would
+ * make more of the namespace unreadable. */
+#define JOURNAL_HANGS_MS 3000u
 
 struct journal_entry {
     struct changes changes;
@@ -45,11 +48,14 @@ struct journal {
     uint64_t commits;
     enum gfs_err error; /* of a commit: final */
     enum gfs_err lacks; /* what keeps a commit from being made; it is tried again */
+    bool committing;
+    uint64_t commit_began_us;
     bool stopping;
     bool wake_posted;
 
     /* Loop's thread. */
     struct journal_wake *wake;
+    struct journal_observer observer;
     struct journal_wait *wait_first; /* in order of sequence */
     struct journal_wait *wait_last;
     uint64_t appended;
@@ -182,15 +188,17 @@ static void *journal_run(void *arg)
         size_t count;
         uint64_t bytes;
         struct journal_entry *entries = journal_cut(journal, &count, &bytes);
+        uint64_t from_us = journal->commit_began_us = clock_now_us();
+        journal->committing = true;
         pthread_mutex_unlock(&journal->lock);
         journal->gathers = count > 1 && bytes < JOURNAL_GATHER_BYTES;
-        uint64_t from_us = clock_now_us();
         enum gfs_err err = journal_commit(journal, count);
         if (err == GFS_OK) {
             metrics_took(&journal->times, clock_now_us() - from_us);
         }
         journal_free_entries(entries);
         pthread_mutex_lock(&journal->lock);
+        journal->committing = false;
         journal->queued_bytes -= bytes;
         if (err == GFS_OK) {
             journal->committed += count;
@@ -251,6 +259,9 @@ static void journal_on_wake(struct loop_task *task)
     pthread_mutex_unlock(&journal->lock);
     if (journal->stopped) {
         return; /* a commit that was given up for the stop is no failure */
+    }
+    if (journal->observer.durable != NULL) {
+        journal->observer.durable(journal->observer.arg, journal->durable);
     }
     journal->failed |= failed;
     journal_tell_failed(journal);
@@ -347,12 +358,18 @@ void journal_free(struct journal *journal)
     free(journal);
 }
 
+/* How long the current commit has taken; 0: there is none. Under the lock. */
+static uint64_t journal_commit_ms(const struct journal *journal)
+{
+    return journal->committing ? (clock_now_us() - journal->commit_began_us) / 1000 : 0;
+}
+
 bool journal_full(struct journal *journal)
 {
     pthread_mutex_lock(&journal->lock);
     uint64_t bytes = journal->queued_bytes;
     uint64_t committed = journal->committed;
-    bool waits = journal->lacks != GFS_OK;
+    bool waits = journal->lacks != GFS_OK || journal_commit_ms(journal) >= JOURNAL_HANGS_MS;
     pthread_mutex_unlock(&journal->lock);
     return waits || journal->appended - committed >= journal->options.queue_max ||
            bytes >= journal->options.queue_max_bytes;
@@ -435,6 +452,9 @@ void journal_append_aside(struct journal *journal, struct changes *changes,
     changes_init(changes);
     journal->appended++;
     journal->bytes += entry->changes.len_bytes;
+    if (journal->observer.appended != NULL) {
+        journal->observer.appended(journal->observer.arg, &entry->changes, journal->appended);
+    }
     if (wait != NULL) {
         journal_wait_add(journal, wait);
     }
@@ -471,6 +491,27 @@ uint64_t journal_durable(const struct journal *journal)
 bool journal_failed(const struct journal *journal)
 {
     return journal->failed;
+}
+
+void journal_observe(struct journal *journal, const struct journal_observer *observer)
+{
+    journal->observer = observer != NULL ? *observer : (struct journal_observer){0};
+}
+
+bool journal_stalled(struct journal *journal, struct journal_stall *ret_stall)
+{
+    pthread_mutex_lock(&journal->lock);
+    const struct journal_stall stall = {
+        .cause = journal->lacks != GFS_OK ? journal->lacks : GFS_ERR_TIMEOUT,
+        .for_ms = journal_commit_ms(journal),
+        .entries = journal->appended - journal->committed,
+    };
+    pthread_mutex_unlock(&journal->lock);
+    if (stall.cause == GFS_ERR_TIMEOUT && stall.for_ms < JOURNAL_STALL_MS) {
+        return false;
+    }
+    *ret_stall = stall;
+    return true;
 }
 
 const struct metrics_times *journal_commit_times(const struct journal *journal)

@@ -8,9 +8,10 @@
  *
  * Sequence: the n-th append has sequence n. `done` is called on the loop's thread, in order of
  * appends. A commit that lacks space, descriptors or memory is tried again until there are some, or
- * the journal is freed; meanwhile journal_full is true. After a commit that failed otherwise the
- * journal has failed for good: that and every later wait ends in IO, and what memory holds is no
- * longer what is durable: the master must exit. Backends plug in through struct journal_backend.
+ * the journal is freed; meanwhile journal_full is true, as it is while a commit hangs. After a
+ * commit that failed otherwise the journal has failed for good: that and every later wait ends in
+ * IO, and what memory holds is no longer what is durable: the master must exit. Backends plug in
+ * through struct journal_backend.
  */
 #ifndef MASTER_JOURNAL_H
 #define MASTER_JOURNAL_H
@@ -71,8 +72,8 @@ uint64_t journal_backlog_bytes(struct journal *journal);
 /* Takes the changes' memory and leaves `changes` empty. wait may be NULL. Never refuses: memory
  * has changed already. NO_MEMORY fails the journal. Empty changes: as journal_barrier. */
 void journal_append(struct journal *journal, struct changes *changes, struct journal_wait *wait);
-/* Like journal_append, for changes that no reply reveals before they are durable, so other replies
- * need not wait for them. */
+/* Like journal_append, for changes that only replies to reads reveal, so other replies need not
+ * wait for them. */
 void journal_append_aside(struct journal *journal, struct changes *changes,
                           struct journal_wait *wait);
 /* Done when everything appended before is durable; at once, before it returns, if it is so now. */
@@ -81,6 +82,27 @@ uint64_t journal_appended(const struct journal *journal); /* last sequence given
 uint64_t journal_told(const struct journal *journal);     /* last one that answers wait for */
 uint64_t journal_durable(const struct journal *journal);  /* last one durable */
 bool journal_failed(const struct journal *journal);
+
+/* Called on the loop's thread. */
+struct journal_observer {
+    /* For every entry, before journal_append returns and before any wait for it ends. */
+    void (*appended)(void *arg, const struct changes *changes, uint64_t sequence);
+    /* journal_durable has advanced; called before the waits that this ends. */
+    void (*durable)(void *arg, uint64_t sequence);
+    void *arg;
+};
+/* There is one observer at most. NULL: none any more. */
+void journal_observe(struct journal *journal, const struct journal_observer *observer);
+
+/* The journal is stalled while a commit lacks a resource, or has taken longer than this. */
+#define JOURNAL_STALL_MS 1000u
+struct journal_stall {
+    enum gfs_err cause; /* NO_SPACE, NO_FILES, NO_MEMORY, BUSY; TIMEOUT: the backend is silent */
+    uint64_t for_ms;
+    uint64_t entries; /* that are not durable */
+};
+/* False: it is not stalled. */
+bool journal_stalled(struct journal *journal, struct journal_stall *ret_stall);
 
 struct journal_stat {
     uint64_t commits;

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "pending_table.h"
+
 static uint64_t hash_id(const struct namespace *ns, uint64_t id)
 {
     return index_mix_number(ns->options.seed, id);
@@ -220,6 +222,9 @@ void dir_use_add(struct namespace *ns, struct inode *dir, const struct dir_use *
 {
     for (; dir != NULL; dir = inode_at(ns, dir->parent)) {
         struct dir_use *use = dir_use_at(ns, dir);
+        if (more->bytes != 0) {
+            pending_mark_id(ns->pending, PENDING_USAGE, dir->id);
+        }
         use->bytes += more->bytes;
         use->inodes += more->inodes;
         use->directories += more->directories;

@@ -146,6 +146,7 @@ struct namespace
     struct ns_inode_list anonymous; /* the longest silent first */
     struct ns_inode_list trash;
     struct ns_recounted *recounted; /* NULL: nobody counts */
+    struct pending *pending;        /* NULL: changes are not tracked (pending.h) */
     uint64_t *cutting;              /* ids of files that are, or were, being cut */
     size_t cutting_count, cutting_cap;
     uint64_t table_bytes;           /* of chunk tables' segment arrays */

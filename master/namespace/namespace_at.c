@@ -76,7 +76,7 @@ void ns_dir_forgets(struct namespace *ns, const struct past *past, int64_t now_m
     int64_t from_ms = complete_from_ms(ns, more->forgotten_ms, past, now_ms);
     if (more->forgotten_ms != from_ms) {
         more->forgotten_ms = from_ms;
-        record_put_inode(ns, dir, changes);
+        record_put_times(ns, dir, changes);
     }
 }
 

@@ -4,6 +4,7 @@
 
 #include "entries.h"
 #include "inode.h"
+#include "pending_table.h"
 #include "policy_inner.h"
 #include "record.h"
 #include "uptime.h"
@@ -60,6 +61,7 @@ void ns_free(struct namespace *ns)
          ref = slab_next_used(&ns->tables, ref + 1)) {
         free(((struct chunk_table *)slab_at(&ns->tables, ref))->segments);
     }
+    pending_free(ns->pending);
     policy_release(ns);
     past_release(&ns->past);
     for (uint32_t i = 0; i < ns->since_count; i++) {

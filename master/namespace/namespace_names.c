@@ -19,7 +19,7 @@ void ns_dir_changed(struct namespace *ns, struct inode *dir, int64_t now_ms,
     int64_t now = ns_clamp_time(now_ms);
     if (dir->mtime_ms != now || dir->ctime_ms != now) {
         dir->mtime_ms = dir->ctime_ms = now;
-        record_put_inode(ns, dir, changes);
+        record_put_times(ns, dir, changes);
     }
 }
 

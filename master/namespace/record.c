@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "entries.h"
+#include "pending_table.h"
 #include "policy_inner.h"
 #include "store.pb-c.h"
 
@@ -96,6 +97,15 @@ void record_delete_chunk(const struct chunk *chunk, struct changes *changes)
 }
 
 void record_put_inode(const struct namespace *ns, const struct inode *inode,
+                      struct changes *changes)
+{
+    if (inode->is_dir) {
+        pending_mark_id(ns->pending, PENDING_INHERITED, inode->id);
+    }
+    record_put_times(ns, inode, changes);
+}
+
+void record_put_times(const struct namespace *ns, const struct inode *inode,
                       struct changes *changes)
 {
     uint8_t key[RECORD_NAME_KEY_BYTES];

@@ -28,6 +28,10 @@ void record_put_chunk(const struct namespace *ns, const struct chunk *chunk,
 void record_delete_chunk(const struct chunk *chunk, struct changes *changes);
 void record_put_inode(const struct namespace *ns, const struct inode *inode,
                       struct changes *changes);
+/* The same record, of a directory of which only times have changed: reads below it need not wait.
+ */
+void record_put_times(const struct namespace *ns, const struct inode *inode,
+                      struct changes *changes);
 /* With its policy. Room for RECORD_INODE. */
 void record_delete_inode(const struct inode *inode, struct changes *changes);
 /* Of an inode that has its name. */

@@ -10,6 +10,7 @@
 #include "image.h"
 #include "namespace.h"
 #include "opwindow.h"
+#include "pending.h"
 #include "policy.h"
 #include "record_kind.h"
 #include "recount.h"

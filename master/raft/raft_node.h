@@ -151,6 +151,8 @@ enum gfs_err raft_node_begin_at(const char *dir, uint64_t group_id, struct raft_
 enum gfs_err raft_node_begin_alone(const char *dir, uint64_t group_id, const char *address,
                                    uint64_t term, char *ret_text, size_t text_bytes) GFS_MUST_CHECK;
 
+/* Why the log cannot be written for now, such as NO_SPACE; OK if it can. */
+enum gfs_err raft_node_lacks(struct raft_node *node);
 void raft_node_stat(const struct raft_node *node, struct raft_node_stat *ret_stat);
 
 #endif

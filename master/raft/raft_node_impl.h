@@ -50,6 +50,7 @@ struct raft_node {
     bool stopping;
     bool wake_posted;
     enum gfs_err error; /* of a write: final */
+    enum gfs_err lacks; /* why the current write is being retried */
 
     /* Loop's thread. */
     struct raft_node_wake *wake;

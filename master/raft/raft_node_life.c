@@ -58,12 +58,13 @@ static void node_write(struct raft_node *node, const struct raft_ops *ops)
         if (lacks != err) {
             log_event(LOG_WARN, "raft_waits", "error=%s", gfs_err_name(err));
         }
-        lacks = err;
+        node->lacks = lacks = err;
         node_pause(node);
     }
     if (lacks != GFS_OK && err == GFS_OK) {
         log_event(LOG_WARN, "raft_goes_on", "error=%s", gfs_err_name(err));
     }
+    node->lacks = GFS_OK;
     node->error = err;
     node->ops = NULL;
     node->ops_done = true;
@@ -477,6 +478,14 @@ void raft_node_saved(struct raft_node *node, uint64_t index)
 uint64_t raft_node_leads_until_ms(const struct raft_node *node)
 {
     return node->leads_until_ms;
+}
+
+enum gfs_err raft_node_lacks(struct raft_node *node)
+{
+    pthread_mutex_lock(&node->lock);
+    enum gfs_err lacks = node->lacks;
+    pthread_mutex_unlock(&node->lock);
+    return lacks;
 }
 
 void raft_node_stat(const struct raft_node *node, struct raft_node_stat *ret_stat)

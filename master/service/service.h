@@ -9,8 +9,8 @@
  *   net threads: reply <-------- op_finish <------+-------------------+
  *
  * Everything here runs on the metadata loop, without locks, except service_on_request and
- * service_on_close, which only hand over. A reply leaves when everything that had been appended to
- * the journal when it was made is durable, so nobody sees what a crash could take back.
+ * service_on_close, which only hand over. A reply leaves when the changes that it depends on are
+ * durable, so nobody sees what a crash could take back (op/service_reads.h).
  */
 #ifndef MASTER_SERVICE_H
 #define MASTER_SERVICE_H
@@ -90,6 +90,10 @@ void service_stop(struct service *service);
 void service_join(struct service *service);
 /* What service_metrics.tbl lists, as text for monitoring. The loop's thread. */
 void service_metrics(struct service *service, FILE *out);
+#define SERVICE_WARNING_BYTES 160u
+/* True while the journal is stalled; ret_text then says why and what to do, and is empty otherwise.
+ * The loop's thread. */
+bool service_journal_warning(const struct service *service, char ret_text[SERVICE_WARNING_BYTES]);
 /* Changes the startup value of a live option. False: it did not take effect, and ret_why says why.
  * Call on the loop's thread. */
 bool service_option_reload(struct service *service, const char *name, const char *text,

@@ -77,7 +77,7 @@ static void handle(struct service *service, struct rpc_request *take_request)
         service_refuse(take_request, GFS_ERR_TIMEOUT, "waited too long at the master");
     } else if (!service_client_heard(service, take_request)) {
         service_refuse(take_request, GFS_ERR_CONN, "the client has a newer connection");
-    } else if (service_may(service->parts.ns, take_request) &&
+    } else if (service_authorize(service, take_request) &&
                !service_looks_at_tree(service, take_request, handler)) {
         uint32_t type = take_request->type; /* the handler may free the request */
         uint64_t began_us = service->request_us = clock_now_us();
@@ -201,10 +201,23 @@ static void begin(struct service *service, const struct service_parts *parts)
 static void stop_timed(struct service *service)
 {
     loop_timer_release(&service->tick);
+    op_reads_stop(service);
     service_tell_stop(service);
     service_wait_stop(service);
     service_work_stop(service);
     service_repair_stop(service);
+}
+
+static enum gfs_err init_leases(struct service *service)
+{
+    const struct master_options *options = service->parts.options;
+    struct lease_options lease_options = {
+        .lease_ms = (uint32_t)options->lease_ms,
+        .min_replicas = (uint32_t)options->min_replicas,
+        .waiters_max = (uint32_t)options->ops_max,
+        .epoch = service->parts.epoch,
+    };
+    return lease_table_new(&lease_options, &service->leases);
 }
 
 enum gfs_err service_new(const struct service_parts *parts, struct service **ret_service)
@@ -215,13 +228,10 @@ enum gfs_err service_new(const struct service_parts *parts, struct service **ret
         return GFS_ERR_NO_MEMORY;
     }
     begin(service, parts);
-    struct lease_options lease_options = {
-        .lease_ms = (uint32_t)options->lease_ms,
-        .min_replicas = (uint32_t)options->min_replicas,
-        .waiters_max = (uint32_t)options->ops_max,
-        .epoch = parts->epoch,
-    };
-    enum gfs_err err = lease_table_new(&lease_options, &service->leases);
+    enum gfs_err err = init_leases(service);
+    if (err == GFS_OK) {
+        err = op_reads_init(service);
+    }
     if (err == GFS_OK) {
         err = collect_new(options->collect_quarantine_s * 1000, &service->collect);
     }

@@ -208,6 +208,7 @@ static void on_tick(struct loop_timer *timer)
         drop_anonymous(service);
         begin_collect(service);
         service_events_save(service);
+        op_reads_tick(service);
         service_count_slice(service);
         if (++service->tick_count % TICKS_PER_S == 0) {
             registry_decay(&service->registry);

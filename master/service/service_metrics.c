@@ -63,6 +63,9 @@ void service_metrics(struct service *service, FILE *out)
     registry_space(&service->registry, &capacity_bytes, &used_bytes);
     ns_counters(service->parts.ns, &counters);
     journal_stat(service->parts.journal, &journal);
+    struct journal_stall stall;
+    uint64_t stalled_s =
+        journal_stalled(service->parts.journal, &stall) ? (stall.for_ms + 1000) / 1000 : 0;
     service_repair_view(service, &view);
     repair_status(service_repair_core(service), &view, &repair);
 #include "service_metrics.tbl"

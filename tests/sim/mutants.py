@@ -43,6 +43,12 @@ MUTANTS = [
      "} else if (err == GFS_ERR_INVAL) {\n        if (!op->failed)"),
     ("the master's journal answers before it is durable", "master/journal/journal_kv.c",
      "kv_write(arg, batch, true)", "kv_write(arg, batch, false)"),
+    ("a read does not wait for the journal", "master/service/op/service_reads.c",
+     "        kind->needs(&read);\n", ""),
+    ("a read does not wait for a rename above it", "master/namespace/pending.c",
+     "        pending_mark_name(pending, id, name);\n", ""),
+    ("a read does not wait for a new length", "master/namespace/pending.c",
+     "        pending_mark_id(pending, PENDING_INODE, id);\n", ""),
     ("a version is granted before the journal has it", "master/lease/lease_rounds.c",
      "    if (any) {\n        lease->state = LEASE_RECONCILING;\n    } else {\n        "
      "start_write(table, lease);\n    }",

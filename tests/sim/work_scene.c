@@ -14,6 +14,7 @@
 
 #define SCENE_PATH      "/scene"
 #define SCENE_COPY      "/scene-copy"
+#define SCENE_DIR       "/scene-dir"
 #define SCENE_BYTES     20000u /* several pages */
 #define SCENE_CUT_BYTES 1000u
 #define SCENE_STEP_US   (30 * SIM_MS) /* for a few messages and a sync */
@@ -21,7 +22,8 @@
 
 static struct {
     bool begun, over;
-    struct gfs *fs;        /* has written SCENE_PATH, all 'a' */
+    struct gfs *fs; /* has written SCENE_PATH, all 'a' */
+    struct gfs *other;
     struct gfs_file *file; /* the same, as another client has it open */
     uint32_t beside;       /* coroutines that have not ended */
 } scene;
@@ -130,6 +132,50 @@ static void play_early_cut(void)
     wait_beside();
 }
 
+/* ---- a client reads while a change waits for the masters' disks ---- */
+
+static void rename_main(void *arg)
+{
+    enum gfs_err err = gfs_rename(scene.fs, SCENE_DIR, SCENE_COPY);
+
+    sim_trace("rename %s: %s", SCENE_DIR, gfs_err_name(err));
+    scene.beside--;
+}
+
+/* Starts the change, and returns the time before which it cannot be durable. */
+static uint64_t begin_stalled(void (*change)(void *arg))
+{
+    uint64_t until_us = sim->now_us + 10 * SCENE_STEP_US;
+
+    for (uint32_t i = 0; i < sim->master_count; i++) {
+        sim_master_at(i)->disk->stall_until_us = until_us;
+    }
+    begin_beside(change);
+    sim_sleep_us(SCENE_STEP_US);
+    return until_us;
+}
+
+static void play_early_read(void)
+{
+    struct gfs_attr stat;
+
+    if (gfs_mkdir(scene.fs, SCENE_DIR, 0, false) != GFS_OK || !fill_path(SCENE_DIR "/f", 'a')) {
+        return;
+    }
+    uint64_t until_us = begin_stalled(rename_main);
+    if (gfs_stat(scene.other, SCENE_DIR "/f", &stat) == GFS_ERR_NOT_FOUND &&
+        sim->now_us < until_us) {
+        sim_fail("%s/f is gone, and on every master's disk it is still there", SCENE_DIR);
+    }
+    wait_beside();
+    until_us = begin_stalled(truncate_main);
+    if (gfs_stat(scene.other, SCENE_PATH, &stat) == GFS_OK && stat.size_bytes == SCENE_CUT_BYTES &&
+        sim->now_us < until_us) {
+        sim_fail("%s is shown as cut, and on every master's disk it is still long", SCENE_PATH);
+    }
+    wait_beside();
+}
+
 /* ---- the power goes in the middle of a commit; sim_segment.c judges what is kept ---- */
 
 /* A server that is writing several pages of a segment; NULL: none is. */
@@ -168,17 +214,18 @@ static void play_torn_commit(void)
 static void scene_main(void *arg)
 {
     static void (*const plays[])(void) = {play_moved_chunk, play_early_cut, play_torn_commit,
-                                          work_rogue_play};
+                                          work_rogue_play, play_early_read};
     /* Without fresh_reads, unlike the workers: locations are remembered. */
     struct gfs_options options = {.timeout_ms = WORK_TIMEOUT_MS};
-    struct gfs *other = NULL;
 
     if (gfs_connect(sim_masters(), &options, &scene.fs) == GFS_OK &&
-        gfs_connect(sim_masters(), &options, &other) == GFS_OK && fill_path(SCENE_PATH, 'a') &&
-        gfs_open(other, SCENE_PATH, GFS_OPEN_READ | GFS_OPEN_WRITE, NULL, &scene.file) == GFS_OK)
+        gfs_connect(sim_masters(), &options, &scene.other) == GFS_OK &&
+        fill_path(SCENE_PATH, 'a') &&
+        gfs_open(scene.other, SCENE_PATH, GFS_OPEN_READ | GFS_OPEN_WRITE, NULL, &scene.file) ==
+            GFS_OK)
         plays[work_draw(sizeof(plays) / sizeof(plays[0]))]();
     gfs_abandon(scene.file);
-    gfs_disconnect(other);
+    gfs_disconnect(scene.other);
     gfs_disconnect(scene.fs);
     scene.over = true;
 }

@@ -2,6 +2,8 @@
 #ifndef TESTS_UNIT_MASTER_CALLS_H
 #define TESTS_UNIT_MASTER_CALLS_H
 
+#include <assert.h>
+
 #include "master_rig.h"
 
 static inline uint64_t make_file(const char *path)
@@ -82,6 +84,7 @@ static inline struct written write_file(uint64_t inode, uint32_t length)
     struct rig_answer answer;
     Gfs__Lease *got;
     assert_int_equal(lease(inode, &answer, &got), GFS_OK);
+    assert(got != NULL);
     assert_int_equal(got->n_replicas, RIG_SERVERS);
     assert_true(rig_write(got, length));
     assert_int_equal(commit(inode, got->handle, got->version, length), GFS_OK);

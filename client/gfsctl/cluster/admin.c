@@ -8,6 +8,7 @@
 #include "admin.h"
 #include "client/gfsctl/core/core.h"
 #include "cluster.h"
+#include "journal_warning.h"
 
 #define EVENTS_POLL_MS     300
 #define EVENTS_FOLLOW_LAST 10u
@@ -214,6 +215,7 @@ enum ctl_exit admin_events(struct ctl *ctl)
         } while (err == GFS_OK && count > 0);
     if (err != GFS_OK)
         return ctl_fail_gfs(ctl, err, NULL);
+    journal_warning_print(ctl);
     if (follow)
         return admin_follow(ctl, &from);
     if (ctl->json)

@@ -5,6 +5,7 @@
 
 #include "client/gfsctl/core/core.h"
 #include "cluster.h"
+#include "journal_warning.h"
 
 enum ctl_exit cluster_df(struct ctl *ctl)
 {
@@ -12,6 +13,7 @@ enum ctl_exit cluster_df(struct ctl *ctl)
     enum gfs_err err = gfs_statfs(ctl->fs, &fs);
     if (err != GFS_OK)
         return ctl_fail_gfs(ctl, err, NULL);
+    journal_warning_print(ctl);
     uint64_t free_bytes = fs.capacity_bytes > fs.used_bytes ? fs.capacity_bytes - fs.used_bytes : 0;
     if (ctl->json) {
         cJSON *object = out_object();

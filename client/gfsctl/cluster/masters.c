@@ -6,6 +6,7 @@
 
 #include "client/gfsctl/core/core.h"
 #include "cluster.h"
+#include "journal_warning.h"
 
 #define ID_TEXT_BYTES 17
 
@@ -49,6 +50,8 @@ static enum ctl_exit masters_list(struct ctl *ctl)
     }
     if (ctl->json)
         out_list_end(&list);
+    if (count == 1 && masters[0].id == 0) /* a group has the problem in its masters' states */
+        journal_warning_print(ctl);
     gfs_free(masters);
     return CTL_OK;
 }

@@ -4,6 +4,7 @@
 
 #include "client/gfsctl/core/core.h"
 #include "cluster.h"
+#include "journal_warning.h"
 
 static void repair_class_json(cJSON *array, const struct gfs_repair_class *from)
 {
@@ -137,6 +138,7 @@ enum ctl_exit repair_run(struct ctl *ctl)
     enum gfs_err err = gfs_repair_status(ctl->fs, &repair);
     if (err != GFS_OK)
         return ctl_fail_gfs(ctl, err, NULL);
+    journal_warning_print(ctl);
     if (ctl->json)
         repair_json(repair);
     else

@@ -109,7 +109,6 @@ static bool fill_replicas(struct op *op, const struct replica_list *list, Gfs__C
 static bool fill_chunk(struct op *op, const struct chunk *chunk, bool all, Gfs__ChunkInfo *info)
 {
     struct replica_list list = {.count = 0};
-    op->tells_moving = op->tells_moving || lease_is_moving(op->service->leases, chunk->handle);
     info->handle = chunk->handle;
     info->version = chunk->version;
     info->length = chunk->length_bytes;
@@ -177,11 +176,7 @@ void service_chunks(struct service *service, struct rpc_request *take_request)
     }
     ns_anonymous_touch(service->parts.ns, inode, ns_uptime_ms(service->parts.ns));
     fill_chunks(op, inode, msg);
-    if (op->tells_moving) {
-        op_finish_whole(op); /* never reveal a version before it is durable */
-    } else {
-        op_finish(op);
-    }
+    op_finish(op);
 }
 
 /* ---- leases -------------------------------------------------------------------------------- */

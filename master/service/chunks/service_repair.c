@@ -359,18 +359,21 @@ static enum gfs_err begin_trim(struct service *service, const struct repair_effe
 static void run_effect(struct service *service, const struct repair_effect *effect)
 {
     enum gfs_err err;
+    struct journal_stall stall;
+    /* A chunk cannot be read while its new version waits for the journal. */
+    bool stalled = journal_stalled(service->parts.journal, &stall);
     switch (effect->kind) {
     case REPAIR_EFFECT_SLICE:
         do_slice(service, effect);
         break;
     case REPAIR_EFFECT_JOIN:
-        err = begin_join(service, effect);
+        err = stalled ? GFS_ERR_BUSY : begin_join(service, effect);
         if (err != GFS_OK) {
             tell_joined(service, effect->handle, err);
         }
         break;
     case REPAIR_EFFECT_TRIM:
-        err = begin_trim(service, effect);
+        err = stalled ? GFS_ERR_BUSY : begin_trim(service, effect);
         if (err != GFS_OK) {
             tell_trimmed(service, effect->handle, err);
         }

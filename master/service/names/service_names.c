@@ -4,15 +4,6 @@
 
 #define LIST_PAGE_MAX 256u /* entries in one reply: a millisecond or two with cold caches */
 
-/* The error depends on the state, so it is sent only once that state is durable. */
-static void fail_op(struct service *service, struct rpc_request *take_request, enum gfs_err err)
-{
-    struct op *op = op_new(service, take_request);
-    if (op != NULL) {
-        op_fail(op, err, 0, NULL);
-    }
-}
-
 void service_lookup(struct service *service, struct rpc_request *take_request)
 {
     const Gfs__LookupRequest *msg = (const void *)take_request->msg;
@@ -23,7 +14,7 @@ void service_lookup(struct service *service, struct rpc_request *take_request)
     }
     enum gfs_err err = ns_lookup(service->parts.ns, msg->path.data, msg->path.len, &inode);
     if (err != GFS_OK) {
-        fail_op(service, take_request, err);
+        service_fail(service, take_request, err, NULL);
         return;
     }
     struct op *op = op_new(service, take_request);
@@ -58,7 +49,7 @@ void service_readdir(struct service *service, struct rpc_request *take_request)
                       &more);
     }
     if (err != GFS_OK) {
-        fail_op(service, take_request, err);
+        service_fail(service, take_request, err, NULL);
         return;
     }
     struct op *op = op_new(service, take_request);

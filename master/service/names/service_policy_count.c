@@ -135,6 +135,7 @@ void service_policy_count(struct op *op, uint64_t inode)
     }
     count->work.slice = count_slice;
     count->work.stop = count_stop;
+    count->work.only_reads = true;
     count->op = op;
     count->reply = (Gfs__PolicyGetReply *)op->reply;
     count->reply->faults = op_alloc(op, COUNT_FAULTS, sizeof(Gfs__PolicyFault *));

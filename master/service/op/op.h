@@ -7,6 +7,7 @@
 
 #include "service_keepers.h"
 #include "service_op.h"
+#include "service_reads.h"
 #include "token_fill.h"
 
 #endif

@@ -241,34 +241,58 @@ void service_explain_squashed(const struct rpc_request *request,
     }
 }
 
-static void refuse(const struct look *look, struct rpc_request *take_request, enum gfs_err err)
+#define DENIAL_BYTES (SERVICE_ACCESS_BYTES + AUTH_NAME_BYTES)
+
+/* Returns the detail of the denial, which may be in `buffer`; NULL: it has none. */
+static const char *explain(const struct look *look, const struct rpc_request *request,
+                           enum gfs_err err, char buffer[DENIAL_BYTES])
 {
-    char text[SERVICE_ACCESS_BYTES], detail[SERVICE_ACCESS_BYTES + AUTH_NAME_BYTES];
+    char text[SERVICE_ACCESS_BYTES];
     if (look->denial.what == NULL) {
-        service_refuse(take_request, err,
-                       err == GFS_ERR_NOT_FOUND    ? SERVICE_NOT_IN_TRASH
-                       : is_squashed(take_request) ? "from here you are nobody, by --root-squash"
-                                                   : look->why);
-        return;
+        return err == GFS_ERR_NOT_FOUND ? SERVICE_NOT_IN_TRASH
+               : is_squashed(request)   ? "from here you are nobody, by --root-squash"
+                                        : look->why;
     }
     service_denial_text(&look->denial, look->path, text);
-    service_explain_squashed(take_request, text);
-    snprintf(detail, sizeof(detail), "%s %s", rpc_conn_subject(take_request->conn)->name, text);
-    service_refuse(take_request, err, detail);
+    service_explain_squashed(request, text);
+    snprintf(buffer, DENIAL_BYTES, "%s %s", rpc_conn_subject(request->conn)->name, text);
+    return buffer;
+}
+
+static enum gfs_err check(struct namespace *ns, const struct rpc_request *request,
+                          char buffer[DENIAL_BYTES], const char **ret_detail)
+{
+    struct look look = {.ns = ns, .user = service_user(request), .msg = request->msg};
+    if (look.user.ids == NULL || gfs_msg_right(request->type) != GFS_RIGHT_FILE) {
+        return GFS_OK;
+    }
+    look_fn *fn =
+        (size_t)request->type < sizeof(LOOKS) / sizeof(LOOKS[0]) ? LOOKS[request->type] : NULL;
+    enum gfs_err err = fn != NULL ? fn(&look) : GFS_ERR_ACCESS;
+    if (err != GFS_OK) {
+        *ret_detail = explain(&look, request, err, buffer);
+    }
+    return err;
 }
 
 bool service_may(struct namespace *ns, struct rpc_request *take_request)
 {
-    struct look look = {.ns = ns, .user = service_user(take_request), .msg = take_request->msg};
-    if (look.user.ids == NULL || gfs_msg_right(take_request->type) != GFS_RIGHT_FILE) {
-        return true;
-    }
-    look_fn *fn = (size_t)take_request->type < sizeof(LOOKS) / sizeof(LOOKS[0])
-                      ? LOOKS[take_request->type]
-                      : NULL;
-    enum gfs_err err = fn != NULL ? fn(&look) : GFS_ERR_ACCESS;
+    char buffer[DENIAL_BYTES];
+    const char *detail = NULL;
+    enum gfs_err err = check(ns, take_request, buffer, &detail);
     if (err != GFS_OK) {
-        refuse(&look, take_request, err);
+        service_refuse(take_request, err, detail);
+    }
+    return err == GFS_OK;
+}
+
+bool service_authorize(struct service *service, struct rpc_request *take_request)
+{
+    char buffer[DENIAL_BYTES];
+    const char *detail = NULL;
+    enum gfs_err err = check(service->parts.ns, take_request, buffer, &detail);
+    if (err != GFS_OK) {
+        service_fail(service, take_request, err, detail);
     }
     return err == GFS_OK;
 }

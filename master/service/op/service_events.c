@@ -14,6 +14,7 @@
 #define EVENTS_PAGE_MAX      1000u
 #define EVENTS_PAGE_BYTES    (256u << 10)
 #define EVENTS_BYTES_MIN_MAX (64u << 10)
+#define EVENTS_STALL_MS      5000u /* a commit that is merely slow is an event after this long */
 
 static enum log_level log_level_of(enum event_kind kind)
 {
@@ -39,8 +40,29 @@ void service_event(struct service *service, enum event_kind kind, const char *fm
     events_add(service->events, kind, service_wall_ms(), loop_now_ms(), text);
 }
 
+/* While the journal is stalled, events are shown without being saved: they say what is wrong. */
+static void watch_journal(struct service *service)
+{
+    struct journal_stall stall;
+    char warning[SERVICE_WARNING_BYTES];
+    bool stalled = journal_stalled(service->parts.journal, &stall);
+    if (stalled && !service->stall_reported &&
+        (stall.cause != GFS_ERR_TIMEOUT || stall.for_ms >= EVENTS_STALL_MS) &&
+        service_journal_warning(service, warning)) {
+        service->stall_reported = true;
+        service_event(service, EVENT_JOURNAL_STALLED, "err=%s why=\"%s\"",
+                      gfs_err_name(stall.cause), warning);
+    } else if (!stalled && service->stall_reported) {
+        service->stall_reported = false;
+        service_event(service, EVENT_JOURNAL_RESUMED, "durable=%llu",
+                      (unsigned long long)journal_durable(service->parts.journal));
+    }
+    events_show_unsaved(service->events, stalled);
+}
+
 void service_events_save(struct service *service)
 {
+    watch_journal(service);
     events_tick(service->events, service_wall_ms(), loop_now_ms());
     if (!events_unsaved(service->events) || journal_full(service->parts.journal) ||
         journal_failed(service->parts.journal)) {
@@ -136,5 +158,5 @@ void service_events(struct service *service, struct rpc_request *take_request)
                     msg->limit < EVENTS_PAGE_MAX ? msg->limit : EVENTS_PAGE_MAX, reply);
         op->reply = &reply->base;
     }
-    op_finish_whole(op);
+    op_finish(op);
 }

@@ -1,9 +1,11 @@
 #include "service_op.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <utlist.h>
 
 /* The most that a reply may take while it is put together. */
 #define REPLY_MEMORY_MAX_BYTES (8u << 20)
@@ -21,10 +23,45 @@ void service_refuse(struct rpc_request *take_request, enum gfs_err err, const ch
     rpc_reply_error(take_request, err, retry_ms, detail);
 }
 
+static const char *stall_cause_text(const struct service *service, enum gfs_err cause)
+{
+    switch (cause) {
+    case GFS_ERR_NO_SPACE:
+        return "the master's disk is full; free space on it";
+    case GFS_ERR_NO_FILES:
+        return "the master is out of file descriptors; raise its limit";
+    case GFS_ERR_NO_MEMORY:
+        return "the master is out of memory";
+    case GFS_ERR_BUSY:
+        return "the master reopens its database after a failed write";
+    default:
+        return service->parts.group.leads != NULL
+                   ? "the masters' disks are full or do not respond; see gfsctl masters"
+                   : "the master's disk does not respond";
+    }
+}
+
+bool service_journal_warning(const struct service *service, char ret_text[SERVICE_WARNING_BYTES])
+{
+    struct journal_stall stall;
+    ret_text[0] = '\0';
+    if (!journal_stalled(service->parts.journal, &stall)) {
+        return false;
+    }
+    snprintf(ret_text, SERVICE_WARNING_BYTES,
+             "metadata cannot be written (%llu change%s pending for %llu s): %s",
+             (unsigned long long)stall.entries, stall.entries == 1 ? "" : "s",
+             (unsigned long long)(stall.for_ms / 1000), stall_cause_text(service, stall.cause));
+    return true;
+}
+
 bool service_is_full(struct service *service, struct rpc_request *take_request)
 {
+    char warning[SERVICE_WARNING_BYTES];
     if (journal_full(service->parts.journal)) {
-        service_refuse(take_request, GFS_ERR_BUSY, "the journal's queue or its disk is full");
+        service_refuse(take_request, GFS_ERR_BUSY,
+                       service_journal_warning(service, warning) ? warning
+                                                                 : "the journal's queue is full");
         return true;
     }
     return false;
@@ -33,7 +70,8 @@ bool service_is_full(struct service *service, struct rpc_request *take_request)
 struct op *op_new(struct service *service, struct rpc_request *take_request)
 {
     struct op *op = NULL;
-    if (service->op_count < service->parts.options->ops_max) {
+    uint32_t reserve = service_is_read(take_request->type) ? SERVICE_READS_RESERVE : 0;
+    if (service->op_count < service->parts.options->ops_max + reserve) {
         op = malloc(sizeof(*op));
     }
     if (op == NULL) {
@@ -127,21 +165,125 @@ static void op_durable(struct journal_wait *wait, enum gfs_err err)
     op_send(op);
 }
 
-void op_finish(struct op *op)
+/* ---- reads that wait for the journal ---- */
+
+static bool read_is_ready(const struct op *op)
 {
-    const struct journal *journal = op->service->parts.journal;
-    if (!journal_failed(journal) && journal_durable(journal) >= journal_told(journal)) {
+    uint64_t durable = journal_durable(op->service->parts.journal);
+    return op->needs.required <= durable && op->needs.wanted <= durable;
+}
+
+/* Ends a read without further waiting. A status reply is sent as it is. A reply that would show a
+ * change that is not durable becomes BUSY, which the client retries. */
+static void read_cut_short(struct op *op)
+{
+    char warning[SERVICE_WARNING_BYTES];
+    if (op->needs.required > journal_durable(op->service->parts.journal)) {
+        op->err = op->service->stopping ? GFS_ERR_STOPPING : GFS_ERR_BUSY;
+        op->retry_ms = SERVICE_RETRY_MS;
+        snprintf(op->detail, sizeof(op->detail), "it has a pending change%s%s",
+                 service_journal_warning(op->service, warning) ? ", and " : "", warning);
+    }
+    op_send(op);
+}
+
+static void read_finish(struct op *op)
+{
+    struct service *service = op->service;
+    struct journal_stall stall;
+    op->needs =
+        service_read_needs(&service->parts, op->request, op->err == GFS_OK ? op->reply : NULL);
+    if (read_is_ready(op)) {
         op_send(op);
+    } else if (service->op_count > service->parts.options->ops_max ||
+               journal_stalled(service->parts.journal, &stall)) {
+        read_cut_short(op);
     } else {
-        op_finish_whole(op);
+        op->since_us = clock_now_us();
+        DL_APPEND2(service->reads, op, read_prev, read_next);
     }
 }
 
-void op_finish_whole(struct op *op)
+static void read_end_wait(struct op *op)
 {
-    op->wait.done = op_durable;
-    op->since_us = clock_now_us();
-    journal_barrier(op->service->parts.journal, &op->wait);
+    DL_DELETE2(op->service->reads, op, read_prev, read_next);
+    op_spent(op, RPC_SPENT_SYNC);
+    read_cut_short(op);
+}
+
+static void on_appended(void *arg, const struct changes *changes, uint64_t sequence)
+{
+    struct service *service = arg;
+    ns_pending_add(service->parts.ns, changes, sequence, !changes_empty(&service->changes));
+}
+
+static void on_durable(void *arg, uint64_t sequence)
+{
+    struct service *service = arg;
+    struct op *op, *next;
+    ns_pending_set_durable(service->parts.ns, sequence);
+    DL_FOREACH_SAFE2(service->reads, op, next, read_next)
+    {
+        if (read_is_ready(op)) {
+            read_end_wait(op);
+        }
+    }
+}
+
+enum gfs_err op_reads_init(struct service *service)
+{
+    const struct journal_observer observer = {on_appended, on_durable, service};
+    struct journal *journal = service->parts.journal;
+    assert(journal_durable(journal) == journal_appended(journal));
+    enum gfs_err err = ns_pending_start(service->parts.ns, journal_durable(journal));
+    if (err == GFS_OK) {
+        journal_observe(journal, &observer);
+    }
+    return err;
+}
+
+void op_reads_tick(struct service *service)
+{
+    struct journal_stall stall;
+    struct op *op, *next;
+    bool stalled = service->reads != NULL && journal_stalled(service->parts.journal, &stall);
+    uint64_t now_us = clock_now_us();
+    DL_FOREACH_SAFE2(service->reads, op, next, read_next)
+    {
+        /* Behind a long queue that does move, status replies give up and other reads go on. */
+        if (now_us - op->since_us >= JOURNAL_STALL_MS * 1000ull) {
+            op->needs.wanted = 0;
+        }
+        if (stalled || read_is_ready(op)) {
+            read_end_wait(op);
+        }
+    }
+}
+
+void op_reads_stop(struct service *service)
+{
+    while (service->reads != NULL) {
+        read_end_wait(service->reads);
+    }
+    journal_observe(service->parts.journal, NULL);
+    ns_pending_stop(service->parts.ns);
+}
+
+/* ---- ends ---- */
+
+void op_finish(struct op *op)
+{
+    struct journal *journal = op->service->parts.journal;
+    bool works = !journal_failed(journal);
+    if (works && !op->service->stopping && service_is_read(op->request->type)) {
+        read_finish(op);
+    } else if (works && journal_durable(journal) >= journal_told(journal)) {
+        op_send(op);
+    } else {
+        op->wait.done = op_durable;
+        op->since_us = clock_now_us();
+        journal_barrier(journal, &op->wait);
+    }
 }
 
 static void set_failure(struct op *op, enum gfs_err err, uint32_t retry_ms, const char *detail)
@@ -162,6 +304,16 @@ void op_fail(struct op *op, enum gfs_err err, uint32_t retry_ms, const char *det
 {
     set_failure(op, err, retry_ms, detail);
     op_finish(op);
+}
+
+void service_fail(struct service *service, struct rpc_request *take_request, enum gfs_err err,
+                  const char *detail)
+{
+    bool refused = !service_is_read(take_request->type) && service_is_full(service, take_request);
+    struct op *op = refused ? NULL : op_new(service, take_request);
+    if (op != NULL) {
+        op_fail(op, err, 0, detail);
+    }
 }
 
 void op_fail_in_part(struct op *op, enum gfs_err err, const char *detail)

@@ -13,6 +13,7 @@
 #include "master/backup/backup.h"
 #include "master/service/service.h"
 #include "rpc.pb-c.h"
+#include "service_reads.h"
 
 #define SERVICE_RETRY_MS       100u
 #define SERVICE_NO_SERVERS     "too few with free space are connected"
@@ -43,6 +44,7 @@ struct service_tree;
 struct service_work {
     void (*slice)(struct service_work *work); /* a few milliseconds; the journal is not full */
     void (*stop)(struct service_work *work);  /* the master stops: ends it at once */
+    bool only_reads;                          /* it goes on while the journal is full */
     struct service_work *prev, *next;
 };
 
@@ -88,7 +90,9 @@ struct service {
     struct service_clock clock;
     uint32_t first_epoch; /* versions of earlier epochs came from a previous master */
     uint32_t op_count;
-    uint32_t term_told; /* highest later term seen from a server and logged */
+    struct op *reads;    /* whose replies wait for the journal */
+    bool stall_reported; /* the last event about the journal was journal_stalled */
+    uint32_t term_told;  /* highest later term seen from a server and logged */
     bool stopping;
     struct service_epoch *epoch_under_way;
     struct service_cow *cows;           /* copies on write under way, by file and index */
@@ -138,13 +142,12 @@ struct op {
     const ProtobufCMessage *reply; /* in the arena, as is all it points to */
     enum gfs_err err;              /* if set, sent instead, with the next two */
     uint32_t retry_ms;
-    char detail[256];
+    char detail[RPC_DETAIL_MAX_BYTES];
     /* LEASE, CREATE with a first chunk, TRUNCATE */
     uint64_t inode;
     uint64_t handle;
     uint32_t index;
     uint32_t tries;
-    bool tells_moving;     /* the reply lists a chunk that is in a round */
     uint32_t cut_bytes;    /* TRUNCATE: bytes of the last chunk to keep; 0: unknown */
     uint32_t cuts;         /* cut_bytes is valid only while chunk->cuts equals this */
     bool committed;        /* the commit proves leadership: no need to confirm it */
@@ -159,6 +162,9 @@ struct op {
     void (*leased)(struct op *op, enum gfs_err err, const struct lease_grant *grant);
     void (*copied)(struct op *op, enum gfs_err err); /* after service_cow_begin */
     struct op *cow_next;
+    /* A read in service->reads */
+    struct read_needs needs;
+    struct op *read_prev, *read_next;
     struct msg_arena arena;
     uint64_t first[SERVICE_OP_FIRST_BYTES / 8];
 };
@@ -170,10 +176,15 @@ typedef void service_handler_fn(struct service *service, struct rpc_request *tak
 struct op *op_new(struct service *service, struct rpc_request *take_request);
 /* Zeroed memory that lives as long as the op. NULL: out of memory; the reply becomes NO_MEMORY. */
 void *op_alloc(struct op *op, size_t count, size_t bytes);
-/* Sends op->reply or op->err once all changes that replies can reveal are durable; frees the op. */
+/* Sends op->reply or op->err once the changes that it can reveal are durable; frees the op. A read
+ * waits for those it depends on (service_reads.h), any other request for all. */
 void op_finish(struct op *op);
-/* Like op_finish, but also waits for journal_append_aside changes, which this reply reveals. */
-void op_finish_whole(struct op *op);
+/* Starts to track the journal's changes for op_finish. NO_MEMORY. */
+enum gfs_err op_reads_init(struct service *service) GFS_MUST_CHECK;
+/* Ends the waits of reads that a stalled journal would block. Called each tick. */
+void op_reads_tick(struct service *service);
+/* Answers waiting reads with STOPPING. Safe without op_reads_init. */
+void op_reads_stop(struct service *service);
 void op_fail(struct op *op, enum gfs_err err, uint32_t retry_ms, const char *detail);
 /* Like op_fail, but first commits the partial work in service->changes. */
 void op_fail_in_part(struct op *op, enum gfs_err err, const char *detail);
@@ -184,6 +195,9 @@ void op_commit(struct op *op);
 void op_answer_empty(struct op *op);
 /* Sends an error without an op or a wait. The error must not depend on state not yet durable. */
 void service_refuse(struct rpc_request *take_request, enum gfs_err err, const char *detail);
+/* Sends an error that depends on the namespace, once that state is durable. */
+void service_fail(struct service *service, struct rpc_request *take_request, enum gfs_err err,
+                  const char *detail);
 /* True: the journal is full, and the request was answered BUSY. */
 bool service_is_full(struct service *service, struct rpc_request *take_request);
 /* Replaces the ids that a client asks for by those of its credential, if it has one. */
@@ -218,7 +232,7 @@ void service_clock_tick(struct service *service);
 void service_event(struct service *service, enum event_kind kind, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 enum gfs_err service_events_init(struct service *service) GFS_MUST_CHECK;
-/* Appends new events to the journal. Called each tick. */
+/* Appends new events to the journal, and reports a journal that stalls. Called each tick. */
 void service_events_save(struct service *service);
 
 void service_events_fill(struct op *op, const struct event *event, Gfs__Event *ret_event);
@@ -272,6 +286,8 @@ void service_explain_squashed(const struct rpc_request *request,
                               char inout_text[SERVICE_ACCESS_BYTES]);
 /* Checks permissions. False: denied, and the request has been answered. */
 bool service_may(struct namespace *ns, struct rpc_request *take_request);
+/* The same on the leader, where a denial waits until the permissions behind it are durable. */
+bool service_authorize(struct service *service, struct rpc_request *take_request);
 
 /* ---- service_tree.c ---- */
 /* True: takes the request, checks permissions on its whole tree, then handles or refuses it. */

@@ -134,6 +134,10 @@ char *service_warnings(struct op *op)
 {
     const struct master_options *options = op->service->parts.options;
     struct warnings warnings = {.count = 0};
+    if (service_journal_warning(op->service, warnings.text)) {
+        *strchr(warnings.text, '\0') = '\n';
+        warnings.count++;
+    }
     warn_of(&warnings, "the master", credential_state(options->auth, options->insecure));
     for (size_t i = 0; i < op->service->registry.count; i++) {
         const struct registry_server *server = op->service->registry.servers[i];

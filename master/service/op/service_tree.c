@@ -102,7 +102,12 @@ static struct rpc_request *let_go(struct service_tree *take_tree)
 static void refuse(struct service_tree *take_tree, enum gfs_err err)
 {
     const char *detail = take_tree->refused;
-    service_refuse(let_go(take_tree), err, err == GFS_ERR_ACCESS ? detail : NULL);
+    struct service *service = take_tree->service;
+    if (err == GFS_ERR_STOPPING) {
+        service_refuse(let_go(take_tree), err, NULL);
+    } else {
+        service_fail(service, let_go(take_tree), err, err == GFS_ERR_ACCESS ? detail : NULL);
+    }
 }
 
 /* The whole tree passed: checks the path again, then runs the handler. */
@@ -112,7 +117,7 @@ static void pass(struct service_tree *take_tree)
     service_handler_fn *handler = take_tree->handler;
     uint64_t looked_at = take_tree->walk.top;
     struct rpc_request *request = let_go(take_tree);
-    if (!service_may(service->parts.ns, request)) {
+    if (!service_authorize(service, request)) {
         return;
     }
     const struct inode *top = find_top(service, request);

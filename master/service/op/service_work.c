@@ -28,8 +28,9 @@ static void run_one(struct loop_task *task)
     }
     DL_DELETE(service->works, work);
     DL_APPEND(service->works, work);
-    if (journal_full(service->parts.journal) ||
-        journal_backlog_bytes(service->parts.journal) > WORK_BACKLOG_MAX_BYTES) {
+    if (!work->only_reads &&
+        (journal_full(service->parts.journal) ||
+         journal_backlog_bytes(service->parts.journal) > WORK_BACKLOG_MAX_BYTES)) {
         loop_timer_arm(&service->work_timer, WORK_PAUSE_MS);
         return;
     }

@@ -476,6 +476,10 @@ void service_servers(struct service *service, struct rpc_request *take_request)
             pointers[i] = &infos[i];
         }
         reply->warnings = service_warnings(op);
+        reply->journal_warning = op_alloc(op, 1, SERVICE_WARNING_BYTES);
+        if (reply->journal_warning != NULL) {
+            (void)service_journal_warning(service, reply->journal_warning);
+        }
         reply->servers = pointers;
         reply->n_servers = count;
         op->reply = &reply->base;

@@ -1,0 +1,16 @@
+#include "journal_warning.h"
+
+#include <stdio.h>
+
+void journal_warning_print(struct ctl *ctl)
+{
+    char *text;
+    if (gfs_journal_warning(ctl->fs, &text) != GFS_OK) {
+        return;
+    }
+    if (text[0] != '\0') {
+        fflush(stdout);
+        fprintf(stderr, "gfsctl: warning: %s\n", text);
+    }
+    gfs_free(text);
+}

@@ -1,0 +1,116 @@
+"""A master's disk is full: changes wait, reads of other files and status commands continue."""
+
+import os
+import subprocess
+import urllib.request
+
+import pytest
+
+from cluster import Cluster
+from masters import GroupCluster
+from waiting import wait_until
+
+pytestmark = pytest.mark.root
+FULL = "disk is full"
+
+
+def fill(disk):
+    with open(os.path.join(disk, "filler"), "wb", buffering=0) as filler:
+        with pytest.raises(OSError):
+            while True:
+                filler.write(bytes(1 << 20))
+
+
+def free(disk):
+    os.remove(os.path.join(disk, "filler"))
+
+
+def prepare(cluster):
+    cluster.ok("mkdir", "/d", "/old")
+    cluster.put_bytes(b"a", "/a")
+    cluster.put_bytes(b"f", "/old/f")
+
+
+def begin_large_change(cluster):
+    """Makes /d/x.../x...: more than the rest of the log's last page holds."""
+    path = "/d" + ("/" + "x" * 200) * 19
+    return cluster.popen("--timeout", "120", "mkdir", "-p", path, path.replace("x", "y"),
+                         stderr=subprocess.PIPE)
+
+
+def page(master, path):
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    with opener.open(f"http://{master.http()}{path}", timeout=20) as reply:
+        return reply.read().decode()
+
+
+def check_reads(cluster):
+    assert cluster.ok("cat", "/a").out == b"a"
+    cluster.ok("stat", "/a")
+    assert cluster.ok("ls", "/old").lines == ["f"]
+    assert not cluster.exists("/missing")
+
+
+def test_a_single_master(folder, small_disk):
+    disk = small_disk("24m")
+    cluster = Cluster(os.path.join(folder, "single"), servers=1,
+                      master_options=["--goal", "1", "--http", "127.0.0.1:0"])
+    cluster.master.data = os.path.join(disk, "master")
+    try:
+        prepare(cluster.start())
+        fill(disk)
+        change = begin_large_change(cluster)
+        wait_until(lambda: "event=journal_stalled" in cluster.master.log(50), "the journal stalls")
+        check_reads(cluster)
+        for command in ("df", "servers", "events", "masters", "repair"):
+            assert FULL in cluster.ok(command).err, command
+        assert "journal_stalled" in cluster.ok("events").text
+        for command in ("options", "fsck", "whoami"):
+            cluster.ok(command)
+        for path in ("/healthz", "/readyz", "/api/servers"):
+            assert FULL in page(cluster.master, path), path
+        assert "\ngfs_master_journal_stalled_seconds 0\n" not in page(cluster.master, "/metrics")
+        # What depends on the change is not shown, and the error says why. So does a new change.
+        assert FULL in cluster.fails("--timeout", "1", "ls", "/d").err
+        assert FULL in cluster.fails("--timeout", "1", "mkdir", "/e").err
+
+        free(disk)
+        assert change.communicate(timeout=120)[1] == b"" and change.returncode == 0
+        assert len(cluster.ok("ls", "/d").lines) == 2
+        wait_until(lambda: "journal_resumed" in cluster.ok("events").text, "the event")
+        assert FULL not in cluster.ok("df").err
+        assert "\ngfs_master_journal_stalled_seconds 0\n" in page(cluster.master, "/metrics")
+        assert not cluster.finish()
+    finally:
+        cluster.kill_all()
+
+
+@pytest.mark.parametrize("full", ["leader", "followers"])
+def test_a_group(folder, small_disk, full):
+    group = GroupCluster(os.path.join(folder, "group"), servers=1, master_options=["--goal", "1"])
+    disks = {master: small_disk("24m") for master in group.masters}
+    for master, disk in disks.items():
+        master.data = os.path.join(disk, "master")
+    try:
+        prepare(group.start())
+        leader = group.wait_leader()
+        filled = [master for master in group.masters if (master is leader) == (full == "leader")]
+        for master in filled:
+            fill(disks[master])
+        change = begin_large_change(group)
+        wait_until(lambda: "see gfsctl masters" in group.ok("df").err, "df names the problem")
+        states = {master["addr"]: master["state"] for master in group.json("masters")}
+        assert ({addr for addr, state in states.items() if FULL in state} ==
+                {master.addr for master in filled})
+        check_reads(group)
+        for command in ("servers", "events", "repair"):
+            assert "metadata cannot be written" in group.ok(command).err, command
+        assert "pending change" in group.fails("--timeout", "1", "ls", "/d").err
+
+        for master in filled:
+            free(disks[master])
+        assert change.communicate(timeout=120)[1] == b"" and change.returncode == 0
+        group.wait_whole()
+        assert not group.finish()
+    finally:
+        group.kill_all()
