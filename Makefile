@@ -291,7 +291,8 @@ DATA_TESTS = python_data mapreduce_dask web_page prometheus
 APART = $(DATA_TESTS) rolling_upgrade
 # What is about speed says nothing under a sanitizer.
 # Python would have to be under it as well.
-ASAN_SKIPS = full_links chain_speed options python python_abi python_fsspec mapreduce growth read_ahead
+ASAN_SKIPS = full_links chain_speed options python python_abi python_fsspec python_fsspec_files python_ranges \
+             mapreduce growth read_ahead
 # Only these end-to-end tests, as ONLY; .ci/run names those in which most of the code meets faults.
 ASAN_ONLY ?=
 # End-to-end tests in which threads of a daemon meet in every way there is; ThreadSanitizer finds in the
@@ -315,7 +316,7 @@ MINUTES ?= 3
 MASTERS ?= 1
 RUN_TESTS = $(PYTHON) tools/run_tests.py
 
-.PHONY: test test-unit test-e2e test-secure test-python test-upgrade test-asan test-tsan fresh fuzz powercut \
+.PHONY: test test-unit test-e2e test-secure test-python test-python-current test-upgrade test-asan test-tsan fresh fuzz powercut \
         test-stalls fuzz-afl chaos sweep sim sim-run sim-mutants raft-sim
 test: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) tests $(BUILD)/tests/sim
@@ -336,6 +337,12 @@ test-secure: $(BUILD)/.deps-build $(BUILD)/.deps-test
 test-python: $(BUILD)/.deps-build $(BUILD)/.deps-python
 	@$(submake) all
 	@BUILD=$(BUILD) $(RUN_TESTS) --name test-python e2e $(DATA_TESTS:%=--only %)
+# The newest fsspec, pyarrow, zarr, xarray and dask, from an environment that has them.
+CURRENT_PYTHON ?= python3
+test-python-current: $(BUILD)/.deps-build
+	@$(submake) all
+	@BUILD=$(BUILD) $(CURRENT_PYTHON) -B -m pytest -q -p no:cacheprovider tests/e2e/current_python.py \
+	    $(patsubst %,tests/e2e/test_%.py,python_fsspec python_fsspec_files python_data mapreduce_dask)
 test-upgrade: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all
 	@BUILD=$(BUILD) tools/before.sh
@@ -515,6 +522,7 @@ help:
 	@echo "make test-e2e      ONLY=\"tail records\": only tests/e2e/test_tail.py and test_records.py"
 	@echo "make test-secure   the end-to-end tests with credentials everywhere; DATA_LOG=segment: on segments"
 	@echo "make test-python   pandas, dask and zarr on the cluster, MapReduce on workers; installs them"
+	@echo "make test-python-current  the same with current releases of them: CURRENT_PYTHON=ENV/bin/python"
 	@echo "make test-upgrade  a cluster goes from the release before to this one under load, in every order"
 	@echo "make test-stalls   nothing holds the master's loop for 20 ms, with FILES=2000000"
 	@echo "make fresh         the README's commands in a minimal Debian 12 (root; tools/fresh.sh --full: all tests)"

@@ -139,7 +139,7 @@ static enum gfs_err credential_take(struct gfs *fs)
     return err == GFS_OK ? err : failure_set(err, "connect: credential %s", detail);
 }
 
-static enum gfs_err runtime_start(struct gfs *fs)
+static enum gfs_err runtime_start(struct gfs *fs, const char *masters)
 {
     enum gfs_err err = rpc_stats_new(&fs->stats);
     if (err == GFS_OK)
@@ -158,6 +158,8 @@ static enum gfs_err runtime_start(struct gfs *fs)
     };
     err = rpc_client_new(fs->loop, &identity, &limits, &events, &fs->rpc);
     fs->leader.rpc = fs->rpc;
+    if (err == GFS_OK)
+        err = leader_follow_names(&fs->leader, masters);
     if (err == GFS_OK)
         err = loop_start(fs->loop);
     if (err != GFS_OK)
@@ -249,7 +251,7 @@ enum gfs_err gfs_connect(const char *master, const struct gfs_options *opts, str
     rack_fill(fs);
     err = credential_take(fs);
     if (err == GFS_OK)
-        err = runtime_start(fs);
+        err = runtime_start(fs, master);
     if (err == GFS_OK)
         err = leader_is_list(&fs->leader) ? masters_meet(fs, master) : master_ping(fs);
 out:

@@ -24,8 +24,23 @@ void leader_init(struct leader *leader)
     leader->learn_ms = loop_now_ms() + LEADER_FIRST_MS;
 }
 
+static void on_resolved(void *arg, const struct masters *fresh)
+{
+    struct leader *leader = arg;
+
+    pthread_mutex_lock(&leader->lock);
+    masters_renew(&leader->masters, fresh);
+    pthread_mutex_unlock(&leader->lock);
+}
+
+enum gfs_err leader_follow_names(struct leader *leader, const char *list)
+{
+    return resolver_new(list, on_resolved, leader, &leader->resolver);
+}
+
 void leader_release(struct leader *leader)
 {
+    resolver_free(leader->resolver);
     pthread_cond_destroy(&leader->changed);
     pthread_mutex_destroy(&leader->lock);
 }
@@ -53,6 +68,13 @@ static void leave_silent(struct leader *leader)
         rpc_client_drop(leader->rpc, silent);
 }
 
+static void look_up_after(struct leader *leader, enum gfs_err err)
+{
+    if (masters_is_fault(err) && err != GFS_ERR_CANCELLED) {
+        resolver_refresh(leader->resolver);
+    }
+}
+
 static void ping_done(void *arg, const struct rpc_answer *answer)
 {
     struct leader_ping *ping = arg;
@@ -71,6 +93,7 @@ static void ping_done(void *arg, const struct rpc_answer *answer)
         snprintf(leader->refusal, sizeof(leader->refusal), "%s", answer->detail);
     pthread_cond_broadcast(&leader->changed);
     pthread_mutex_unlock(&leader->lock);
+    look_up_after(leader, answer->err);
     leave_silent(leader);
     free(ping);
 }
@@ -231,6 +254,7 @@ enum gfs_err leader_note(struct leader *leader, const char *addr, const struct r
     pthread_mutex_unlock(&leader->lock);
     if (err == GFS_OK)
         learn(leader, addr);
+    look_up_after(leader, err);
     return err;
 }
 

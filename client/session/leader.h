@@ -19,9 +19,11 @@
 #include "client/retry/retry.h"
 #include "common/masters/masters.h"
 #include "common/rpc/rpc.h"
+#include "resolver.h"
 
 struct leader {
-    struct rpc_client *rpc; /* set before the first call */
+    struct rpc_client *rpc;    /* set before the first call */
+    struct resolver *resolver; /* likewise; NULL: the list has no names */
     pthread_mutex_t lock;
     pthread_cond_t changed;
     /* under lock */
@@ -36,6 +38,8 @@ struct leader {
 };
 
 void leader_init(struct leader *leader);
+/* Has the names in the list looked up again whenever a master fails. */
+enum gfs_err leader_follow_names(struct leader *leader, const char *list) GFS_MUST_CHECK;
 void leader_release(struct leader *leader);
 /* Waits until the leader is known, at most until retry's deadline. False: there is none. User
  * threads only. */

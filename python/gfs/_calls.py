@@ -22,6 +22,7 @@ from queue import SimpleQueue
 from typing import Any, Callable
 
 from . import errors
+from ._checks import in_range
 from ._library import lib
 
 NOT_FOUND = 2  # gfs_err.tbl: also what ends a listing
@@ -164,7 +165,7 @@ def interruptible(work: Callable[[], Any], handle: Handle | None = None) -> Any:
             raise job.error
         return job.result
     finally:
-        del job  # it has the error, which has this frame
+        job.error = None  # its traceback has the job, and keeps the callers' locals alive
 
 
 def failure(code: int, line: str | None = None) -> errors.GfsError:
@@ -238,6 +239,8 @@ class Buffer:
 
 def new_bytes(size: int) -> bytes:
     """To be filled by a call before anybody else sees them."""
+    if in_range(size, ctypes.c_ssize_t, "size") < 0:
+        raise ValueError(f"negative size {size}")
     return _new_bytes(None, size)
 
 

@@ -11,6 +11,7 @@ import os
 import pathlib
 from ctypes import c_bool, c_char_p, c_int, c_int64, c_size_t, c_uint32, c_uint64, c_void_p
 
+from ._checks import checked
 from ._version import VERSION
 
 SONAME = "libgfs.so.0"
@@ -157,6 +158,7 @@ def load() -> ctypes.CDLL:
             raise ImportError(f"gfs: {place} is an older build of version {VERSION}: it has no {name}, "
                               "which this package needs: install both from one build") from None
         function.restype, function.argtypes = result, arguments
+        setattr(found, name, checked(function))
     return found
 
 

@@ -21,6 +21,8 @@ import os
 import typing
 from typing import Any, Callable
 
+from ._checks import Structure
+
 
 class Many:
     """An array: a pointer in C, whose length is in another field of the struct."""
@@ -36,7 +38,7 @@ def structure(c_name: str) -> Callable[[type], type]:
         made = dataclasses.dataclass(frozen=True)(cls)
         made.hints = typing.get_type_hints(made, include_extras=True)
         fields = [(name, _c_type(hint)) for name, hint in made.hints.items()]
-        made.C = type(c_name, (ctypes.Structure,), {"_fields_": fields})
+        made.C = type(c_name, (Structure,), {"_fields_": fields})
         return made
     return decorate
 

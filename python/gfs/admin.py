@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from ctypes import (POINTER, Structure, byref, c_bool, c_char_p, c_size_t, c_uint64, c_void_p, cast,
-                    string_at)
+from ctypes import POINTER, byref, c_bool, c_char_p, c_size_t, c_uint64, c_void_p, cast, string_at
 from typing import Any, Iterable, Iterator
 
 from . import admin_values as values
 from ._calls import NOT_FOUND, Handle, call, check, interruptible, path_bytes
+from ._checks import Structure, in_range, without_nul
 from ._library import lib
 from ._struct import take
 
@@ -78,8 +78,9 @@ class Admin:
         """set_policy("/scratch", goal=2, label="ssd", quota_bytes=None): all or nothing; None: as the
         directory above."""
         made = (_CPolicyChange * len(changes))(
-            *((key.encode(), value is None, value if isinstance(value, int) else 0,
-               value.encode() if isinstance(value, str) else None) for key, value in changes.items()))
+            *(_CPolicyChange(key.encode(), word=without_nul(value.encode(), key))
+              if isinstance(value, str) else _CPolicyChange(key.encode(), value is None, value or 0)
+              for key, value in changes.items()))
         call(lib.gfs_policy_set, self._handle, path_bytes(path), made, len(changes), force)
 
     # ---- chunkservers: an id, the beginning of one, or an address -------------------------------------
@@ -127,7 +128,7 @@ class Admin:
 
     def events(self, since: int = 0, last: int = 0) -> Iterator[values.Event]:
         """What the cluster did by itself, from a sequence on; `last`: only so many, the newest."""
-        begin = c_uint64(since)
+        begin = c_uint64(in_range(since, c_uint64, "since"))
         while page := self._array(lib.gfs_events, values.Event, byref(begin), last):
             yield from page
             last = 0
@@ -202,7 +203,7 @@ class Admin:
 
     def whatif(self, down: Iterable[str]) -> values.Whatif:
         """What would be, were these down: servers, or "rack:NAME"."""
-        names = [name.encode() for name in down]
+        names = [without_nul(name.encode(), "down") for name in down]
         made = values.Whatif.C()
         call(lib.gfs_whatif, self._handle, (c_char_p * len(names))(*names), len(names), byref(made))
         try:

@@ -6,11 +6,12 @@ import contextlib
 import dataclasses
 import io
 import os
-from ctypes import (POINTER, Structure, byref, c_bool, c_char_p, c_int, c_int64, c_size_t, c_uint32,
+from ctypes import (POINTER, byref, c_bool, c_char_p, c_int, c_int64, c_size_t, c_uint32,
                     c_uint64, c_void_p, cast)
 from typing import Any, Iterable, Iterator
 
 from ._calls import NOT_FOUND, Handle, call, check, failure, interruptible, path_bytes
+from ._checks import Structure, in_range, without_nul
 from ._library import lib
 from ._struct import take, take_array, text
 from .admin import Admin
@@ -22,6 +23,7 @@ from .values import (AclEntry, Attr, Chunk, Entry, Identity, OpenFlags, Record, 
 Path = str | bytes | os.PathLike
 PAGE = 256  # entries of a listing that are taken at once
 READ_BYTES = 4 << 20
+KEEP_ID = 0xffffffff  # for gfs_set_owner
 
 
 class _COptions(Structure):
@@ -30,6 +32,10 @@ class _COptions(Structure):
                 ("request_bytes", c_uint32), ("server_timeout_ms", c_uint32), ("rack", c_char_p),
                 ("fresh_reads", c_bool), ("at_ms", c_int64), ("near", c_char_p),
                 ("shadow_reads", c_bool), ("shadow_age_ms", c_uint32), ("credential", c_char_p)]
+
+
+def default_master() -> str:
+    return os.environ.get("GFS_MASTER") or "127.0.0.1:7400"
 
 
 def check_options(options: dict[str, Any]) -> None:
@@ -69,9 +75,9 @@ class Client(Admin):
     def __init__(self, master: str | None = None, **options: Any):
         """`master` and `options`: see gfs.connect."""
         check_options(options)
-        self.master = master or os.environ.get("GFS_MASTER") or "127.0.0.1:7400"
+        self.master = master or default_master()
         self.options = options
-        given = _COptions(**{name: value.encode() if isinstance(value, str) else value
+        given = _COptions(**{name: without_nul(value.encode() if isinstance(value, str) else value, name)
                              for name, value in options.items()})
         address = self.master.encode()
 
@@ -304,7 +310,8 @@ class Client(Admin):
 
     def chown(self, path: Path, uid: int = -1, gid: int = -1, recursive: bool = False) -> None:
         """-1: as it is, as in os.chown."""
-        self._path_call(lib.gfs_set_owner, path, uid & 0xffffffff, gid & 0xffffffff, recursive, None)
+        self._path_call(lib.gfs_set_owner, path, *(KEEP_ID if one == -1 else one for one in (uid, gid)),
+                        recursive, None)
 
     def acl(self, path: Path) -> list[AclEntry]:
         """The access control list, with what the mode says."""
@@ -338,7 +345,7 @@ class Client(Admin):
         who = None
         if uid is not None:
             who = Identity.C(uid=uid, gid_count=len(gids))
-            who.gids[:len(gids)] = gids
+            who.gids[:len(gids)] = [in_range(gid, c_uint32, "gid") for gid in gids]
         return self._array(lib.gfs_access, Right, path_bytes(path), byref(who) if who else None)
 
     # ---- where it is, and whether it is well --------------------------------------------------------

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import io
+import itertools
 import threading
-from ctypes import Structure, byref, c_char_p, c_size_t, c_uint64, c_void_p, string_at
+from ctypes import byref, c_char_p, c_size_t, c_uint64, c_void_p, string_at
 from typing import Any, Callable, Iterator
 
 from ._calls import Buffer, Handle, call, check, interruptible, new_bytes, path_bytes, read_bytes
+from ._checks import Structure, in_range
 from ._library import lib
 from ._struct import take
 from .errors import TimedOutError
@@ -90,7 +92,7 @@ class RawFile(io.RawIOBase):
             raise ValueError(f"negative position {begin + offset}")
         self._handle.check_process()
         with self._lock:
-            self._position = begin + offset
+            self._position = in_range(begin + offset, c_uint64, "position")
             pointer = self._handle.enter()
             lib.gfs_seek(pointer, self._position)
             self._handle.leave()
@@ -196,7 +198,7 @@ class RawFile(io.RawIOBase):
         self._need("read", OpenFlags.READ)
         count = len(offsets)
         results = [new_bytes(size) for size in sizes]
-        ranges = (_CRange * count)(*zip(offsets, results, sizes, strict=True))
+        ranges = (_CRange * count)(*itertools.starmap(_CRange, zip(offsets, results, sizes, strict=True)))
         got = (c_size_t * count)()
         call(lib.gfs_pread_many, self._handle, ranges, count, got)
         return results if list(got) == sizes else [data[:size] for data, size in zip(results, got)]
@@ -243,7 +245,7 @@ class RawFile(io.RawIOBase):
         """The records from `offset` on: 0, what `append` returned, or a record's `end`. With
         `follow` it waits for more instead of ending."""
         self._need("read", OpenFlags.READ)
-        at, data, size = c_uint64(offset), c_void_p(), c_size_t()
+        at, data, size = c_uint64(in_range(offset, c_uint64, "offset")), c_void_p(), c_size_t()
         while True:
             call(lib.gfs_read_record, self._handle, byref(at), byref(data), byref(size))
             if data.value is not None:
@@ -278,7 +280,7 @@ class Buffered(io.BufferedIOBase):
     def __init__(self, buffer: Any):
         super().__init__()
         self._buffer = buffer
-        self.raw = buffer.raw
+        self.raw: RawFile = buffer.raw
 
     @property
     def name(self) -> str:

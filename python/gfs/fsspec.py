@@ -5,7 +5,7 @@
 
 The part of a URL between // and / is the master; empty, or in a path without protocol, it is
 $GFS_MASTER. What is opened for writing appears whole when it is closed, in a transaction when that
-ends, and never when its `with` block ends by an exception. A copy is a snapshot: no data is moved.
+ends, and never when it is closed because of an exception. A copy is a snapshot: no data is moved.
 """
 
 from __future__ import annotations
@@ -17,18 +17,21 @@ import os
 import secrets
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any
+from typing import Any, Callable
 
 from fsspec.callbacks import _DEFAULT_CALLBACK
+from fsspec.compression import compr
+from fsspec.core import get_compression
 from fsspec.implementations.local import LocalFileSystem
 from fsspec.spec import AbstractFileSystem
 from fsspec.transaction import Transaction
 from fsspec.utils import isfilelike, stringify_path
 
 from . import _paths
-from .client import Client, check_options, connect
-from .file import BUFFER_BYTES, Buffered, RawFile
-from .values import Attr, OpenFlags
+from ._fsspec_files import BlockReader, CompressedWriter, Reader, TextWriter, Writer, info_of
+from .client import Client, _new_mode, check_options, connect, default_master
+from .file import RawFile
+from .values import OpenFlags
 
 COPY_BYTES = 4 << 20
 FILE_THREADS = 8
@@ -43,77 +46,32 @@ _TARGETS = {"overwrite": "wb", "create": "xb"}  # modes of put_file and pipe_fil
 _CREATE = ("goal", "chunk_size", "permissions", "expected_bytes")  # options of Client.open_raw
 
 
-class Reader(Buffered):
-    """What fsspec wants of a file beyond Python's own."""
+class _UrlPath(str):
+    """A path that remembers its URL's master: fsspec strips all URLs of a call with a class method,
+    and hands the paths to the file system of the first."""
 
-    @functools.cached_property
-    def details(self) -> dict:
-        return _info(self.raw.name, self.raw.stat())
-
-    @property
-    def size(self) -> int:
-        return self.details["size"]
-
-    @property
-    def blocksize(self) -> int:
-        return self.details["blocksize"]
+    master = ""
 
 
-class Writer(Buffered):
-    """Closed, the file is there; in a transaction it waits for `commit` or `discard`."""
-
-    def __init__(self, raw: RawFile, autocommit: bool):
-        super().__init__(io.BufferedWriter(raw, COPY_BYTES // 4))
-        self.autocommit = autocommit
-
-    def close(self) -> None:
-        if self.closed:
-            return
-        self.flush()
-        if self.autocommit:
-            self.commit()
-        else:
-            self.raw.sync()
-
-    def commit(self) -> None:
-        if self.raw.flags & OpenFlags.ATOMIC:
-            self.raw.publish()
-        else:
-            self.raw.close()
-
-    def discard(self) -> None:
-        self.raw.close()
-
-    def __exit__(self, kind: Any, value: Any, trace: Any) -> None:
-        if kind is None:
-            self.close()
-        else:
-            self.discard()
+def _with_master(path: str, master: str) -> str:
+    if not master:
+        return path
+    marked = _UrlPath(path)
+    marked.master = master
+    return marked
 
 
-class TextWriter(io.TextIOWrapper):
-    """Text over a Writer, with its way of leaving a `with` block."""
+def _on_own_cluster(method: Callable) -> Callable:
+    """For methods of one path: runs it on the cluster that the path's URL names."""
+    @functools.wraps(method)
+    def routed(self: GFSFileSystem, path: Any, *args: Any, **kwargs: Any) -> Any:
+        return method(self._file_system_of(type(self)._strip_protocol(path)), path, *args, **kwargs)
+    return routed
 
-    def __exit__(self, kind: Any, value: Any, trace: Any) -> None:
-        if kind is not None and hasattr(self.buffer, "discard"):
-            self.buffer.discard()
-        self.close()
 
-
-def _info(path: str, attr: Attr) -> dict:
-    return {
-        "name": path,
-        "size": attr.size_bytes,
-        "type": "directory" if attr.is_dir else "file",
-        "mtime": attr.mtime_ms / 1000,
-        "created": attr.ctime_ms / 1000,
-        "mode": attr.mode,
-        "uid": attr.uid,
-        "gid": attr.gid,
-        "ino": attr.inode,
-        "blocksize": attr.chunk_size_bytes,
-        "replicas": attr.goal,
-    }
+def _create_options(options: dict) -> dict:
+    """Options that are not ours are fsspec's or another file system's."""
+    return {name: options[name] for name in _CREATE if name in options}
 
 
 def _cut(file: RawFile, start: int | None, end: int | None) -> bytes:
@@ -153,31 +111,49 @@ class _Transaction(Transaction):
 
 class GFSFileSystem(AbstractFileSystem):
     """See the module. `master` and options are those of gfs.connect. With `auto_mkdir`, what is written
-    below a directory that is not there makes it, as in fsspec's local file system."""
+    below a directory that is not there makes it, as in fsspec's local file system. That is the default
+    for a file system that fsspec makes for a URL (`from_url`)."""
 
     protocol = "gfs"
     root_marker = "/"
 
-    def __init__(self, master: str | None = None, auto_mkdir: bool = False, **options: Any):
+    def __init__(self, master: str | None = None, auto_mkdir: bool | None = None, from_url: bool = False,
+                 **options: Any):
         super().__init__(master=master, **options)
-        self.auto_mkdir = auto_mkdir
+        self.auto_mkdir = from_url if auto_mkdir is None else auto_mkdir
         self._master = master
         self._options = {name: value for name, value in options.items()
                          if name not in _FSSPECS}
         check_options(self._options)
         self._client: Client | None = None
-        self._pid = 0
+        self._connected = (0, "")  # process and master of _client
         self._lock = threading.Lock()
+        self._others: dict[str, GFSFileSystem] = {}  # by the master in a URL
+        self._strip_protocol = self._own_path
 
     @property
     def client(self) -> Client:
-        """The connection: made when first needed, and once more in a process that was forked."""
-        if self._pid != os.getpid():
+        """The connection: made when first needed, and again after a fork or a change of $GFS_MASTER."""
+        wanted = (os.getpid(), self._master or default_master())
+        if self._connected != wanted:
             with self._lock:
-                if self._pid != os.getpid():
-                    self._client = connect(self._master, **self._options)
-                    self._pid = os.getpid()
+                if self._connected != wanted:
+                    self._client = connect(wanted[1], **self._options)
+                    self._others = {}
+                    self._connected = wanted
         return self._client
+
+    def _file_system_of(self, path: str) -> GFSFileSystem:
+        """This one, unless the path came from a URL of another cluster. A cluster has many addresses."""
+        master = getattr(path, "master", "")
+        if master in ("", self._master or default_master()):
+            return self
+        client = self.client
+        if master not in self._others:
+            other = type(self)(master, self.auto_mkdir, **self._options)
+            ours, theirs = ({server.id for server in one.servers()} for one in (client, other.client))
+            self._others[master] = self if ours & theirs else other
+        return self._others[master]
 
     @property
     def transaction(self) -> Transaction:
@@ -197,31 +173,49 @@ class GFSFileSystem(AbstractFileSystem):
     # ---- paths --------------------------------------------------------------------------------------
     @staticmethod
     def _get_kwargs_from_urls(path: Any) -> dict:
-        url = stringify_path(path)
-        master = url[len("gfs://"):].partition("/")[0] if url.startswith("gfs://") else ""
-        return {"master": master} if master else {}
+        master = getattr(GFSFileSystem._strip_protocol(path), "master", "")
+        return {"master": master, "from_url": True} if master else {"from_url": True}
 
     @classmethod
     def _strip_protocol(cls, path: Any) -> Any:
         if isinstance(path, list):
             return [cls._strip_protocol(one) for one in path]
         path = stringify_path(path)
+        master = getattr(path, "master", "")
         if path.startswith("gfs://"):
-            path = path[len("gfs://"):].partition("/")[2]
-        return "/" + path.strip("/")
+            master, _, path = path[len("gfs://"):].partition("/")
+        elif path.startswith("gfs:/"):
+            path = path[len("gfs:"):]
+        return _with_master("/" + path.strip("/"), master)
+
+    def _own_path(self, path: Any) -> Any:
+        """_strip_protocol of an instance, which refuses to take another cluster's path for its own."""
+        if isinstance(path, list):
+            return [self._own_path(one) for one in path]
+        path = type(self)._strip_protocol(path)
+        if self._file_system_of(path) is not self:
+            raise ValueError(f"gfs://{path.master}{path} is on another cluster than {self.client.master}: "
+                             "use a file system for each cluster")
+        return path
+
+    @classmethod
+    def _parent(cls, path: Any) -> str:
+        path = cls._strip_protocol(path)
+        return _with_master(path.rpartition("/")[0] or "/", getattr(path, "master", ""))
 
     def unstrip_protocol(self, name: str) -> str:
         return name if name.startswith("gfs://") else f"gfs://{self._master or ''}{name}"
 
     # ---- what is there ------------------------------------------------------------------------------
+    @_on_own_cluster
     def info(self, path: Any, **kwargs: Any) -> dict:
         path = self._strip_protocol(path)
-        return _info(path, self.client.stat(path))
+        return info_of(path, self.client.stat(path))
 
     def ls(self, path: Any, detail: bool = True, **kwargs: Any) -> list:
         path = self._strip_protocol(path)
         try:
-            entries = [_info(f"{path.rstrip('/')}/{entry.name}", entry.attr)
+            entries = [info_of(f"{path.rstrip('/')}/{entry.name}", entry.attr)
                        for entry in self.client.scandir(path)]
         except NotADirectoryError:
             entries = [self.info(path)]
@@ -241,10 +235,12 @@ class GFSFileSystem(AbstractFileSystem):
     def modified(self, path: Any) -> datetime.datetime:
         return datetime.datetime.fromtimestamp(self.info(path)["mtime"], datetime.timezone.utc)
 
+    @_on_own_cluster
     def checksum(self, path: Any) -> int:
         """CRC-32C of the file, from what its replicas keep."""
         return self.client.checksum(self._strip_protocol(path))[0]
 
+    @_on_own_cluster
     def ukey(self, path: Any) -> str:
         """Differs when the bytes do."""
         crc, size = self.client.checksum(self._strip_protocol(path))
@@ -257,6 +253,7 @@ class GFSFileSystem(AbstractFileSystem):
             self.client.mkdir(self._parent(path), parents=True)
         self.client.mkdir(path)
 
+    @_on_own_cluster
     def makedirs(self, path: Any, exist_ok: bool = False) -> None:
         path = self._strip_protocol(path)
         if exist_ok:
@@ -346,7 +343,16 @@ class GFSFileSystem(AbstractFileSystem):
             self.client.set_mtime(path)
 
     # ---- bytes --------------------------------------------------------------------------------------
+    def _mode_of(self, path: str) -> int:
+        """A file that replaces another keeps its permissions, as on a local disk. 0: there is none."""
+        try:
+            return self.client.stat(path).mode & 0o777
+        except (FileNotFoundError, NotADirectoryError):
+            return 0
+
     def _create(self, path: str, flags: OpenFlags, **options: Any) -> RawFile:
+        if flags == _WRITE["wb"] and not options.get("permissions"):
+            options["permissions"] = self._mode_of(path)
         try:
             return self.client.open_raw(path, flags, **options)
         except FileNotFoundError:
@@ -357,29 +363,42 @@ class GFSFileSystem(AbstractFileSystem):
 
     def _open(self, path: str, mode: str = "rb", block_size: int | None = None,
               autocommit: bool = True, cache_options: dict | None = None, **kwargs: Any) -> Any:
+        if mode == "rb" and kwargs.get("cache_type") == "none":
+            return BlockReader(self, self.client.open_raw(path), block_size)
         if mode == "rb":
-            return Reader(io.BufferedReader(self.client.open_raw(path), BUFFER_BYTES))
+            return Reader(self, self.client.open_raw(path))
         if mode not in _WRITE:
             raise ValueError(f"mode {mode!r}: rb, wb, xb or ab here; Client.open has the others")
-        raw = self._create(path, _WRITE[mode], **kwargs)
+        raw = self._create(path, _WRITE[mode], **_create_options(kwargs))
         if mode == "ab":
             raw.seek(0, io.SEEK_END)
         return Writer(raw, autocommit)
 
-    def open(self, path: Any, mode: str = "rb", *args: Any, **kwargs: Any) -> Any:
-        if "b" in mode or "r" in mode:
-            return super().open(path, mode, *args, **kwargs)
+    @_on_own_cluster
+    def open(self, path: Any, mode: str = "rb", block_size: int | None = None,
+             cache_options: dict | None = None, compression: str | None = None, **kwargs: Any) -> Any:
+        if "r" in mode:
+            return super().open(path, mode, block_size, cache_options, compression, **kwargs)
         text = {name: kwargs.pop(name) for name in ("encoding", "errors", "newline") if name in kwargs}
-        return TextWriter(super().open(path, mode.replace("t", "") + "b", *args, **kwargs), **text)
+        compression = get_compression(stringify_path(path), compression)
+        file = super().open(path, mode.replace("t", "").replace("b", "") + "b", **kwargs)
+        try:
+            if compression is not None:
+                file = CompressedWriter(file, compr[compression](file, mode=mode[0]))
+            return file if "b" in mode else TextWriter(file, **text)
+        except BaseException:
+            file.close()  # which discards it
+            raise
 
+    @_on_own_cluster
     def cat_file(self, path: Any, start: int | None = None, end: int | None = None,
                  **kwargs: Any) -> bytes:
         with self.client.open_raw(self._strip_protocol(path)) as file:
             return _cut(file, start, end)
 
     def _target(self, path: Any, mode: str, options: dict) -> Any:
-        """To write a whole file. Options that are not ours are fsspec's or another file system's."""
-        return self.open(path, _TARGETS[mode], **{name: options[name] for name in _CREATE if name in options})
+        """To write a whole file."""
+        return self.open(path, _TARGETS[mode], **_create_options(options))
 
     def pipe_file(self, path: Any, value: Any, mode: str = "overwrite", **kwargs: Any) -> None:
         with self._target(path, mode, kwargs) as file:
@@ -404,10 +423,11 @@ class GFSFileSystem(AbstractFileSystem):
             os.makedirs(lpath, exist_ok=True)
             return
         with self.client.open_raw(self._strip_protocol(rpath)) as source:
-            callback.set_size(source.stat().size_bytes)
+            attr = source.stat()
+            callback.set_size(attr.size_bytes)
             if outfile is None:
                 os.makedirs(os.path.dirname(lpath) or ".", exist_ok=True)
-            target = outfile or open(lpath, "wb")
+            target = outfile or open(lpath, "wb", opener=functools.partial(os.open, mode=attr.mode & 0o777))
             try:
                 buffer = memoryview(bytearray(COPY_BYTES))
                 while got := source.readinto(buffer):
@@ -461,6 +481,9 @@ class GFSFileSystem(AbstractFileSystem):
             self.makedirs(rpath, exist_ok=True)
             return
         self.makedirs(self._parent(self._strip_protocol(rpath)), exist_ok=True)
+        mine = os.stat(lpath).st_mode & 0o777
+        if mine & 0o044 != 0o044 and not kwargs.get("permissions"):  # the usual mode would show it to more users
+            kwargs["permissions"] = mine & (self._mode_of(self._strip_protocol(rpath)) or _new_mode(0o777) or 0o755)
         with open(lpath, "rb", buffering=0) as source, self._target(rpath, mode, kwargs) as target:
             callback.set_size(os.fstat(source.fileno()).st_size)
             buffer = memoryview(bytearray(COPY_BYTES))

@@ -479,3 +479,12 @@ def test_workers_beside_a_chunkserver_only(fs, folder):
     with open(os.path.join(folder, "sitecustomize.py"), "w") as file:  # another machine
         file.write("import gfs.mapreduce.tasks as tasks\ntasks._is_here = lambda host: False\n")
     assert "no chunkserver runs on this machine" in worker("tcp://127.0.0.1:1", "--server-local")
+
+
+def test_workers_beyond_those_that_the_scheduler_describes():
+    threads = {f"worker{number}": 2 for number in range(8)}
+    pool = object.__new__(DaskPool)
+    pool._client = SimpleNamespace(
+        status="running", nthreads=lambda: threads,
+        scheduler_info=lambda: {"n_workers": 8, "workers": {name: {"nthreads": 2} for name in list(threads)[:5]}})
+    assert pool._threads() == threads

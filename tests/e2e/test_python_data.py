@@ -49,8 +49,19 @@ def test_dask_dataframe(url):
 
 def test_zarr(url):
     data = numpy.random.default_rng(1).random((300, 200))
-    zarr.save_array(f"{url}/array.zarr", data, chunks=(100, 100))
-    array = zarr.open_array(f"{url}/array.zarr", "r+")
+    zarr.open_array(f"{url}/array.zarr", mode="w", shape=data.shape, dtype=data.dtype, chunks=(100, 100))[:] = data
+    array = zarr.open_array(f"{url}/array.zarr", mode="r+")
     assert numpy.array_equal(array[50:250, 20], data[50:250, 20])
     array[0, :] = 7
     assert zarr.load(f"{url}/array.zarr")[0, 0] == 7
+
+
+@pytest.mark.parametrize("name", ["table.csv", "table.csv.gz", "table.csv.zip"])
+def test_a_failed_write_of_pandas_keeps_the_old_file(url, name):
+    class Unprintable:
+        def __str__(self):
+            raise KeyError
+    numbers(10).to_csv(f"{url}/{name}", index=False)
+    with pytest.raises(KeyError):
+        pandas.DataFrame({"n": [1, 2, Unprintable()]}).to_csv(f"{url}/{name}", chunksize=1)
+    assert pandas.read_csv(f"{url}/{name}").equals(numbers(10))

@@ -36,6 +36,9 @@ def tree(fs, root):
             for name, entry in fs.find(root, withdirs=True, detail=True).items() if name != root}
 
 
+# Releases of fsspec differ in how their local file system spells it.
+ANY_DEPTH = "**/*" if hasattr(fsspec.utils, "glob_translate") else "**"
+
 # Each does the same on a tree; what it leaves, returns or raises must be the same.
 SAME = {
     "copy a file to a name": lambda fs, r: fs.copy(f"{r}/source/file1", f"{r}/target/new"),
@@ -52,7 +55,7 @@ SAME = {
     "make a directory, if need be": lambda fs, r: fs.makedirs(f"{r}/source/a/b", exist_ok=True),
     "make one where one is": lambda fs, r: fs.mkdir(f"{r}/target"),
     "make one below none": lambda fs, r: fs.mkdir(f"{r}/a/b/c"),
-    "glob": lambda fs, r: [name[len(r):] for name in fs.glob(f"{r}/source/**1")],
+    "glob": lambda fs, r: [name[len(r):] for name in fs.glob(f"{r}/source/{ANY_DEPTH}1")],
     "expand a path": lambda fs, r: [name[len(r):] for name in
                                     fs.expand_path(f"{r}/source/sub*", recursive=True)],
     "list": lambda fs, r: sorted(name[len(r):] for name in fs.ls(f"{r}/source", detail=False)),

@@ -204,3 +204,22 @@ def test_the_advertised_address_is_of_the_version_listened_on(options, folder):
     server.listen = "0.0.0.0:0"
     server.start().terminate()
     assert f" addr=127.0.0.1:{server.port} " in server.log()
+
+
+@pytest.mark.root
+def test_a_client_follows_a_name_to_another_address(make_cluster, folder):
+    cluster = make_cluster(servers=0)
+    master = cluster.master
+    shell = Daemon("gfsctl", "shell", folder, [])
+    hosts = with_hosts(shell, folder, "127.0.0.1 master.test\n")
+    argv = [*shell.prefix, f"{BIN}/gfsctl", "--master", f"master.test:{master.port}", "shell"]
+    with subprocess.Popen(argv, stdin=subprocess.PIPE, text=True, bufsize=1) as client:
+        client.stdin.write("mkdir /before\n")
+        wait_until(lambda: cluster.ctl("stat", "/before").code == 0, "the first command")
+        master.terminate()
+        master.addr = f"127.0.0.2:{master.port}"
+        master.start()
+        write(hosts, "127.0.0.2 master.test\n")
+        client.stdin.write("mkdir /after\n")
+    assert client.returncode == 0
+    cluster.ok("stat", "/after")

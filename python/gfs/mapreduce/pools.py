@@ -102,18 +102,29 @@ class DaskPool:
     def send(self, client: Client, plan: Plan) -> Parcel:
         return send(client, plan)
 
+    def _threads(self) -> dict[str, int]:
+        """The number of threads of every worker."""
+        info = self._client.scheduler_info()
+        workers = info.get("workers")
+        if workers is None:  # dask has tried for a minute to reach it
+            raise PoolError("the dask scheduler went away: start it and its workers, and go on with --resume")
+        if info.get("n_workers", 0) > len(workers) and self._client.status == "running":
+            return self._client.nthreads()  # some releases describe only the first five
+        return {name: worker["nthreads"] for name, worker in workers.items()}
+
     def workers(self) -> dict[str, Worker]:
         """Those that are there now and have said what is near them. Nothing here waits for one."""
-        there = self._client.scheduler_info().get("workers")
-        if there is None:  # dask has tried for a minute to reach it
-            raise PoolError("the dask scheduler went away: start it and its workers, and go on with --resume")
+        try:
+            there = self._threads()
+        except OSError:  # the scheduler is away, and dask is trying to reach it
+            return self._known
         for name in [name for name in self._known if name not in there]:
             del self._known[name]
         while not self._answers.empty():
             name, answer = self._answers.get()
             self._asked.discard(name)
             if name in there:
-                self._take(name, answer, there[name]["nthreads"])
+                self._take(name, answer, there[name])
         for name in there:
             if name not in self._known and name not in self._useless and name not in self._asked and \
                     self._ask_at.get(name, 0) <= time.monotonic():

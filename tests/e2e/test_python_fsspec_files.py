@@ -1,0 +1,159 @@
+"""gfs:// files that fail, are cached or pickled, or are on several clusters."""
+
+import contextlib
+import gzip
+import os
+import pickle
+import sys
+
+import fsspec
+import pytest
+
+from cluster import MIB, random_bytes
+from daemon import ROOT
+
+sys.path.insert(0, os.path.join(ROOT, "python"))
+
+from gfs.fsspec import GFSFileSystem  # noqa: E402
+
+fsspec.register_implementation("gfs", GFSFileSystem, clobber=True)
+
+
+@pytest.fixture
+def url(cluster):
+    return f"gfs://{cluster.master.addr}"
+
+
+@pytest.fixture
+def fs(cluster):
+    return fsspec.filesystem("gfs", master=cluster.master.addr)
+
+
+@contextlib.contextmanager
+def closed_in_finally(file):
+    try:
+        yield file
+    finally:
+        file.close()
+
+
+@contextlib.contextmanager
+def closed_in_except(file):
+    try:
+        yield file
+    except KeyError:
+        file.close()
+        raise
+    file.close()
+
+
+@pytest.mark.parametrize("compression", [None, "gzip", "bz2", "xz", "zip"])
+def test_a_failed_write_keeps_the_old_file(fs, url, compression):
+    ways = [lambda mode: fsspec.open(f"{url}/f", mode, compression=compression),
+            lambda mode: fs.open("/f", mode, compression=compression),
+            lambda mode: contextlib.closing(fs.open("/f", mode, compression=compression)),
+            lambda mode: closed_in_finally(fs.open("/f", mode, compression=compression)),
+            lambda mode: closed_in_except(fs.open("/f", mode, compression=compression))]
+    for way in ways:
+        for mode, data in (("wb", b"new"), ("wt", "new")):
+            fs.pipe_file("/f", b"good")
+            with pytest.raises(KeyError), way(mode) as file:
+                file.write(data)
+                raise KeyError
+            del file
+            assert fs.cat_file("/f") == b"good"
+            with way(mode) as file:
+                file.write(data)
+            with fsspec.open(f"{url}/f", compression=compression) as file:
+                assert file.read() == b"new"
+
+
+def test_a_handled_exception_discards_nothing(fs, url):
+    file = fs.open("/fallback", "wb")
+    try:
+        raise KeyError
+    except KeyError:
+        file.write(b"fallback")
+        file.close()
+    with pytest.raises(KeyError):
+        try:
+            raise KeyError
+        finally:
+            with fsspec.open(f"{url}/report", "wb") as file:
+                file.write(b"report")
+    with pytest.raises(KeyError), fsspec.open(f"{url}/report", "ab") as file:
+        file.write(b", more")
+        raise KeyError
+    assert fs.cat(["/fallback", "/report"]) == {"/fallback": b"fallback",
+                                                "/report": b"report, more"}
+
+
+def test_a_transaction_leaves_out_a_failed_file(fs):
+    with fs.transaction:
+        with contextlib.suppress(KeyError), fs.open("/failed", "wb"):
+            raise KeyError
+        with fs.open("/whole", "wb", compression="gzip") as file:
+            file.write(b"whole")
+        assert fs.ls("/") == []
+    assert fs.find("/") == ["/whole"] and gzip.decompress(fs.cat_file("/whole")) == b"whole"
+
+
+def test_a_failed_open_keeps_the_old_file(fs):
+    fs.pipe_file("/f", b"good")
+    with pytest.raises(LookupError):
+        fs.open("/f", "w", encoding="no such encoding")
+    assert fs.cat_file("/f") == b"good"
+
+
+def test_a_url_makes_parent_directories(url):
+    for_url, path = fsspec.core.url_to_fs(f"{url}/a/b/f")
+    for_url.pipe_file(path, b"1")
+    strict, path = fsspec.core.url_to_fs(f"{url}/c/d/f", auto_mkdir=False)
+    with pytest.raises(FileNotFoundError):
+        strict.pipe_file(path, b"1")
+    assert strict.find("gfs:/") == ["/a/b/f"]
+
+
+def test_caches_and_pickles(fs, url, folder):
+    data = random_bytes(12 * MIB)
+    with fs.open("/f", "wb", cache_type="readahead", block_size=MIB) as file:
+        file.write(data)
+    for _ in range(2):
+        options = {"blockcache": {"cache_storage": f"{folder}/cache"}}
+        with fsspec.open(f"blockcache::{url}/f", **options) as file:
+            file.seek(11 * MIB)
+            assert file.read() == data[11 * MIB:] and file.cache.blocks == {2}
+    for options in ({}, {"cache_type": "none"}):
+        with fs.open("/f", **options) as file:
+            file.read(10)
+            with pickle.loads(pickle.dumps(file)) as again:
+                assert again.read(10) == data[10:20] == file.read(10)
+
+
+def test_private_files_stay_private(fs, folder):
+    fs.pipe_file("/f", b"old", permissions=0o600)
+    fs.pipe_file("/f", b"new")
+    fs.get_file("/f", f"{folder}/f")
+    fs.put_file(f"{folder}/f", "/back")
+    modes = [fs.info("/f")["mode"], os.stat(f"{folder}/f").st_mode, fs.info("/back")["mode"]]
+    assert [mode & 0o777 for mode in modes] == [0o600] * 3
+
+
+def test_several_clusters(fs, url, cluster, make_cluster, monkeypatch):
+    other = make_cluster(servers=1, master_options=["--goal", "1"])
+    far = f"gfs://{other.master.addr}"
+    fs.pipe_file("/f", b"first")
+    fs.pipe_file(f"{far}/f", b"second")
+    assert other.get_bytes("/f") == b"second" and fs.cat_file(f"{far}/f") == b"second"
+    with contextlib.suppress(ValueError), fsspec.open_files([f"{url}/f", f"{far}/f"]) as files:
+        assert [file.read() for file in files] == [b"first", b"second"]  # old releases refuse it
+    for call in (lambda: fs.rm(f"{far}/f"), lambda: fs.copy(f"{url}/f", f"{far}/g"),
+                 lambda: fs.mv(f"{far}/f", f"{url}/g"), lambda: fs.ls(f"{far}/"),
+                 lambda: fs.glob(f"{far}/*"), lambda: fs.cat([f"{url}/f", f"{far}/f"])):
+        with pytest.raises(ValueError, match="another cluster"):
+            call()
+    assert fs.ls(f"gfs://localhost:{cluster.master.port}/", detail=False) == ["/f"]
+    for one, data in ((cluster, b"first"), (other, b"second")):
+        monkeypatch.setenv("GFS_MASTER", one.master.addr)
+        with fsspec.open("gfs:///f") as file:
+            assert file.read() == data
