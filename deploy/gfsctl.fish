@@ -1,6 +1,7 @@
 # Completion of gfsctl in fish. gfsctl itself knows what may follow.
 function __gfsctl_complete
-    set -l words (commandline -opc) (commandline -ct)
+    set -l current (commandline -ct | string unescape)
+    set -l words (commandline -opc) "$current"
     for line in (gfsctl complete -- $words[2..-1] 2>/dev/null)
         if string match -q ':files*' -- $line
             __fish_complete_path (commandline -ct)

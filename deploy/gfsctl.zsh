@@ -3,6 +3,10 @@
 _gfsctl() {
     local word about
     local -a described
+    # The word may have an open quote, which (Q) removes only together with a closing one.
+    local current=$words[CURRENT]
+    [[ -z $QIPREFIX ]] || current=$QIPREFIX$PREFIX$QIPREFIX[-1]
+    current=${(Q)current}
     while IFS=$'\t' read -r word about; do
         if [[ $word == :files ]]; then
             _files
@@ -13,7 +17,7 @@ _gfsctl() {
         else
             compadd -- "$word"
         fi
-    done < <(gfsctl complete -- "${(@Q)words[2,CURRENT]}" 2>/dev/null)
+    done < <(gfsctl complete -- "${(@Q)words[2,CURRENT-1]}" "$current" 2>/dev/null)
     (( $#described )) && _describe gfsctl described
     return 0
 }

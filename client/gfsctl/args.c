@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -97,6 +98,7 @@ const struct args_option args_globals[ARGS_GLOBAL_COUNT] = {
     [ARGS_CREDENTIAL] = {0, "credential", "FILE",
                          "who you are, for a cluster that asks (default: $GFS_CREDENTIAL, "
                          "~/.gfs/credential, /etc/gfs/credential)"},
+    [ARGS_CWD] = {0, "cwd", "PATH", "resolve relative paths from this directory of the cluster"},
     [ARGS_TIMEOUT] = {0, "timeout", "SECONDS", "when to give up (default 30)"},
     [ARGS_PROGRESS] = {0, "progress", "WHEN", "show progress on stderr: auto, always or never"},
     [ARGS_JSON] = {0, "json", NULL, "print JSON for programs; see docs/gfsctl.md"},
@@ -112,21 +114,12 @@ struct args_cursor {
     int next;
 };
 
-static enum ctl_exit args_set_goal(struct ctl *ctl, const char *text)
-{
-    if (!number_parse_goal(text, &ctl->goal))
-        return ctl_usage(ctl, "--goal: '%s' is not a number from 1 to %u", text, GFS_GOAL_MAX);
-    return CTL_OK;
-}
-
 static enum ctl_exit args_set_chunk_size(struct ctl *ctl, const char *text)
 {
-    uint64_t bytes;
-    if (!number_parse_size(text, &bytes) || bytes < GFS_CHUNK_SIZE_MIN_BYTES ||
-        bytes > GFS_CHUNK_SIZE_MAX_BYTES || (bytes & (bytes - 1)))
-        return ctl_usage(ctl, "--chunk-size: '%s' is not a power of two from 1M to 1G", text);
+    uint64_t bytes = 0;
+    enum ctl_exit result = number_chunk_size(ctl, "--chunk-size", text, &bytes);
     ctl->chunk_size_bytes = (uint32_t)bytes;
-    return CTL_OK;
+    return result;
 }
 
 static enum ctl_exit args_add_down(struct ctl *ctl, const char *text)
@@ -141,16 +134,13 @@ static enum ctl_exit args_add_down(struct ctl *ctl, const char *text)
 
 static enum ctl_exit args_set_number(struct ctl *ctl, enum ctl_option option, const char *text)
 {
-    char *end;
-    if (option == CTL_OPTION_BYTES)
-        return number_parse_size(text, &ctl->bytes)
-                   ? CTL_OK
-                   : ctl_usage(ctl, "-c: '%s' is not a number of bytes", text);
-    if (!number_parse_u64(text, &end, option == CTL_OPTION_DEPTH ? &ctl->depth : &ctl->last) ||
-        *end)
-        return ctl_usage(ctl, "%s: '%s' is not a number",
-                         option == CTL_OPTION_DEPTH ? "--max-depth" : "-n", text);
-    return CTL_OK;
+    if (option == CTL_OPTION_BYTES) {
+        return number_size(ctl, "-c", text, UINT64_MAX, &ctl->bytes);
+    }
+    if (option == CTL_OPTION_DEPTH) {
+        return number_count(ctl, "--max-depth", text, 0, UINT64_MAX, &ctl->depth);
+    }
+    return number_count(ctl, "-n", text, 0, UINT64_MAX, &ctl->last);
 }
 
 static enum ctl_exit args_set_when(const struct ctl *ctl, const char *name, const char *text,
@@ -159,40 +149,29 @@ static enum ctl_exit args_set_when(const struct ctl *ctl, const char *name, cons
     static const char *const words[] = {
         [CTL_WHEN_AUTO] = "auto", [CTL_WHEN_ALWAYS] = "always", [CTL_WHEN_NEVER] = "never"};
     for (size_t i = 0; i < sizeof words / sizeof *words; i++)
-        if (!strcmp(text, words[i])) {
+        if (!strcasecmp(text, words[i])) {
             *ret_when = (enum ctl_when)i;
             return CTL_OK;
         }
     return ctl_usage(ctl, "--%s: '%s' is not auto, always or never", name, text);
 }
 
-static enum ctl_exit args_set_for(struct ctl *ctl, const char *text)
-{
-    static const char units[] = "smhd";
-    static const uint64_t unit_ms[] = {1000, 60000, 3600000, 86400000};
-    char *end;
-    uint64_t value;
-    if (number_parse_u64(text, &end, &value) && *end && strchr(units, *end) && !end[1]) {
-        uint64_t ms = unit_ms[strchr(units, *end) - units];
-        if (value > 0 && value <= ARGS_FOR_MAX_MS / ms) {
-            ctl->for_ms = value * ms;
-            return CTL_OK;
-        }
-    }
-    return ctl_usage(ctl, "--for: '%s' is not a time from 1s to 365d, such as 90s, 30m, 2h or 1d",
-                     text);
-}
-
-static enum ctl_exit args_set_seconds(struct ctl *ctl, const char *name, const char *text,
+static enum ctl_exit args_set_seconds(struct ctl *ctl, const char *label, const char *text,
                                       uint32_t *ret_ms)
 {
-    char *end;
-    double seconds = *text >= '0' && *text <= '9' ? strtod(text, &end) : -1;
-    if (seconds < 0.001 || seconds > ARGS_TIMEOUT_MAX_S || *end)
-        return ctl_usage(ctl, "--%s: '%s' is not a number of seconds from 0.001 to %u", name, text,
-                         ARGS_TIMEOUT_MAX_S);
-    *ret_ms = (uint32_t)(seconds * 1000);
-    return CTL_OK;
+    char *end, decimal[VALUE_TEXT_BYTES];
+    uint64_t ms = 0;
+    double seconds = strtod(text, &end);
+    /* Programs print floating-point numbers as "1e3" or "5." too. */
+    if (isdigit((unsigned char)*text) && !*end && seconds >= 0.001 &&
+        seconds <= ARGS_TIMEOUT_MAX_S) {
+        snprintf(decimal, sizeof decimal, "%f", seconds);
+        text = decimal;
+    }
+    enum ctl_exit result =
+        number_duration(ctl, label, text, 1000, 1, ARGS_TIMEOUT_MAX_S * UINT64_C(1000), &ms);
+    *ret_ms = (uint32_t)ms;
+    return result;
 }
 
 static enum ctl_exit args_set_moment(struct ctl *ctl, enum ctl_option option, const char *text)
@@ -201,7 +180,7 @@ static enum ctl_exit args_set_moment(struct ctl *ctl, enum ctl_option option, co
     int64_t *moment_ms = option == CTL_OPTION_AT ? &ctl->at_ms : &ctl->newer_ms;
     clock_gettime(CLOCK_REALTIME, &now);
     if (!when_parse(text, (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000, moment_ms))
-        return ctl_usage(ctl, "--%s: '%s' is no time; write '2 hours ago' or 2026-11-28T10:30:00Z",
+        return ctl_usage(ctl, "--%s: invalid time '%s'; write it as " WHEN_FORMS,
                          args_options[option].name, text);
     return CTL_OK;
 }
@@ -246,11 +225,12 @@ static const char *args_value(struct args_cursor *cursor, const char *inline_val
 static enum ctl_exit args_set_global(struct ctl *ctl, enum args_global which, const char *value)
 {
     if (which == ARGS_TIMEOUT)
-        return args_set_seconds(ctl, "timeout", value, &ctl->timeout_ms);
+        return args_set_seconds(ctl, "--timeout", value, &ctl->timeout_ms);
     if (which == ARGS_PROGRESS)
         return args_set_when(ctl, "progress", value, &ctl->progress);
     *(which == ARGS_CLUSTER      ? &ctl->cluster
       : which == ARGS_CREDENTIAL ? &ctl->credential
+      : which == ARGS_CWD        ? &ctl->cwd
                                  : &ctl->master) = value;
     return CTL_OK;
 }
@@ -282,14 +262,16 @@ static enum ctl_exit args_global(struct ctl *ctl, struct args_cursor *cursor, co
     return args_set_global(ctl, which, value);
 }
 
-/* The next word is its value only if it is a number. Without one, libgfs has the default. */
+/* The next word is its value only if it is a duration. Without one, libgfs has the default. */
 static enum ctl_exit args_set_shadow(struct ctl *ctl, struct args_cursor *cursor,
                                      const char *inline_value)
 {
     const char *next = cursor->next < cursor->argc ? cursor->argv[cursor->next] : "";
-    if (!inline_value && (!isdigit((unsigned char)*next) || next[strspn(next, "0123456789.")]))
+    uint64_t ns;
+    bool is_number = isdigit((unsigned char)*next) && !next[strspn(next, "0123456789.")];
+    if (!inline_value && !is_number && !value_parse_duration(next, 0, &ns))
         return CTL_OK;
-    return args_set_seconds(ctl, "shadow", args_value(cursor, inline_value), &ctl->shadow_ms);
+    return args_set_seconds(ctl, "--shadow", args_value(cursor, inline_value), &ctl->shadow_ms);
 }
 
 static enum ctl_exit args_take(struct ctl *ctl, struct args_cursor *cursor, enum ctl_option option,
@@ -307,14 +289,17 @@ static enum ctl_exit args_take(struct ctl *ctl, struct args_cursor *cursor, enum
     if (!value)
         return ctl_usage(ctl, "--%s needs a value", text->name);
     const char **as_it_is = args_text(ctl, option);
+    if (option == CTL_OPTION_GROUPS || option == CTL_OPTION_GIDS) {
+        value_trim_list((char *)(uintptr_t)value); /* argv is writable */
+    }
     if (as_it_is) {
         *as_it_is = value;
         return CTL_OK;
     }
     if (option == CTL_OPTION_GOAL)
-        return args_set_goal(ctl, value);
+        return number_goal(ctl, "--goal", value);
     if (option == CTL_OPTION_FOR)
-        return args_set_for(ctl, value);
+        return number_duration(ctl, "--for", value, 0, 1000, ARGS_FOR_MAX_MS, &ctl->for_ms);
     if (option == CTL_OPTION_AT || option == CTL_OPTION_NEWER)
         return args_set_moment(ctl, option, value);
     if (option == CTL_OPTION_DOWN)

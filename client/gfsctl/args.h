@@ -22,6 +22,7 @@ enum args_global {
     ARGS_MASTER,
     ARGS_CLUSTER,
     ARGS_CREDENTIAL,
+    ARGS_CWD,
     ARGS_TIMEOUT,
     ARGS_PROGRESS,
     ARGS_JSON,

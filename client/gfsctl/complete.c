@@ -6,6 +6,8 @@
 
 #include "args.h"
 #include "client/gfsctl/core/core.h"
+#include "common/base/base.h"
+#include "path_operands.h"
 #include "topics.h"
 
 #define COMPLETE_TIMEOUT_MS 2000
@@ -19,9 +21,10 @@ struct complete {
     void *arg;
 };
 
+/* Words that could control the terminal are left out. */
 static void offer(const struct complete *complete, const char *word, const char *about)
 {
-    if (!strncmp(word, complete->word, strlen(complete->word)))
+    if (!strncmp(word, complete->word, strlen(complete->word)) && !escape_is_needed(word))
         complete->fn(complete->arg, word, about);
 }
 
@@ -77,40 +80,36 @@ static bool is_connected(struct ctl *ctl)
     return ctl->fs || connect_open(ctl) == CTL_OK;
 }
 
-/* Rejects names with bytes that could control the terminal. */
-static bool is_harmless(const char *name)
+/* The word is a path in the cluster; its directory part is kept as it was typed. */
+static void offer_paths(const struct complete *complete)
 {
-    char *shown = ctl_escape(name, true);
-    bool is_same = !strcmp(shown, name);
-    free(shown);
-    return is_same;
-}
-
-/* word: the path part of the word; a prefix such as "gfs:" is kept. */
-static void offer_paths(const struct complete *complete, const char *word)
-{
-    const char *name = ctl_basename(word);
+    const char *word = complete->word;
+    const char *path = paths_split(word).path, *name = ctl_basename(path);
     size_t name_len = strlen(name), found = 0;
-    char *folder = ctl_escape(word, false);
+    char *typed = ctl_escape(word, false);
     struct gfs_dirent entry;
     struct gfs_dir *dir;
-    folder[name - word] = '\0';
-    if (is_connected(complete->ctl) && gfs_opendir(complete->ctl->fs, folder, &dir) == GFS_OK) {
+    typed[strlen(word) - name_len] = '\0';
+    char *folder = paths_resolve(complete->ctl->cwd, name == path ? "." : typed);
+    if (*folder == '/' && is_connected(complete->ctl) &&
+        gfs_opendir(complete->ctl->fs, folder, &dir) == GFS_OK) {
         for (size_t i = 0; i < COMPLETE_SCAN_MAX && found < COMPLETE_MAX; i++) {
-            char *path = NULL;
+            char *candidate;
             if (gfs_readdir(dir, &entry) != GFS_OK)
                 break;
-            if (strncmp(entry.name, name, name_len) != 0 || !is_harmless(entry.name))
+            if (strncmp(entry.name, name, name_len) != 0)
                 continue;
-            if (asprintf(&path, "%.*s%s%s", (int)(name - complete->word), complete->word,
-                         entry.name, entry.attr.type == GFS_TYPE_DIR ? "/" : "") >= 0)
-                complete->fn(complete->arg, path, "");
-            free(path);
+            if (asprintf(&candidate, "%s%s%s", typed, entry.name,
+                         entry.attr.type == GFS_TYPE_DIR ? "/" : "") >= 0) {
+                offer(complete, candidate, "");
+                free(candidate);
+            }
             found++;
         }
         gfs_closedir(dir);
     }
     free(folder);
+    free(typed);
 }
 
 static void offer_servers(const struct complete *complete)
@@ -140,18 +139,39 @@ static bool complete_value(struct complete *complete, const struct args_option *
     return !strcmp(option->value, "DIR") || !strcmp(option->value, "FILE");
 }
 
+/* Completes a URL in the cluster that it names, once the host is typed in full. */
+static void offer_url(const struct complete *complete)
+{
+    struct paths_url url = paths_split(complete->word);
+    char *master = ctl_escape(url.master, false);
+    struct ctl other = *complete->ctl;
+    master[url.master_len] = '\0';
+    other.url_master = *master ? master : NULL;
+    other.fs = NULL;
+    if (url.master[url.master_len] == '/') {
+        offer_paths(&(struct complete){&other, complete->word, complete->fn, complete->arg});
+    }
+    if (other.fs) {
+        gfs_disconnect(other.fs);
+    }
+    free(master);
+}
+
 static bool complete_operand(struct complete *complete, int number)
 {
     const char *usage = complete->ctl->command->usage;
-    const char *path = !strncmp(complete->word, "gfs:", 4) ? complete->word + 4 : complete->word;
+    const struct ctl_command *command = complete->ctl->command;
+    const char *word = complete->word;
     bool has_local = strstr(usage, "LOCAL") || strstr(usage, "SOURCE") || strstr(usage, "DIR");
     if (number == 0)
         offer_alternatives(complete, usage);
     if (strstr(usage, "SERVER"))
         offer_servers(complete);
-    /* The first operand of put is a local path. */
-    if (*path == '/' && !(number == 0 && !strcmp(complete->ctl->command->name, "put")))
-        offer_paths(complete, path);
+    /* It may be the last operand, or more may follow. */
+    if (path_operands_is_path(command, number, number + 1, word) ||
+        path_operands_is_path(command, number, number + 2, word)) {
+        (paths_split(word).master ? offer_url : offer_paths)(complete);
+    }
     return has_local;
 }
 
@@ -186,6 +206,8 @@ bool complete(struct ctl *ctl, const char *const *words, int count, complete_fn 
             ctl->cluster = words[i];
         else if (before == &args_globals[ARGS_CREDENTIAL])
             ctl->credential = words[i];
+        else if (before == &args_globals[ARGS_CWD])
+            ctl->cwd = words[i];
         if (before || words[i][0] == '-')
             continue;
         if (ctl->command)

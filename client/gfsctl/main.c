@@ -8,6 +8,7 @@
 #include "client/gfsctl/core/core.h"
 #include "help.h"
 #include "operands.h"
+#include "path_operands.h"
 #include "trace.h"
 
 static enum ctl_exit main_run(struct ctl *ctl)
@@ -60,8 +61,12 @@ int main(int argc, char **argv)
     enum ctl_exit result = args_parse(&ctl, argc, argv);
     ctl.shows_progress =
         ctl.progress == CTL_WHEN_AUTO ? isatty(STDERR_FILENO) : ctl.progress == CTL_WHEN_ALWAYS;
-    if (result == CTL_OK && !main_help(&ctl))
-        result = main_run(&ctl);
+    if (result == CTL_OK && !main_help(&ctl)) {
+        struct path_operands paths;
+        result = path_operands_resolve(&ctl, &paths);
+        result = result == CTL_OK ? main_run(&ctl) : result;
+        path_operands_release(&paths);
+    }
     enum ctl_exit flushed = out_finish(&ctl);
     free(ctl.args);
     interrupt_deliver();

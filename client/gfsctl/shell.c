@@ -1,9 +1,9 @@
 /*
- * shell: commands read by libedit, each run in its own gfsctl process, so that the shell survives
- * any failure. The shell's connection is for completion, and shows at once whether there is a
- * cluster.
+ * shell: runs each command in its own gfsctl process, so that the shell survives any failure. The
+ * shell's connection is for cd and completion, and shows at once whether there is a cluster.
  */
-#include <editline/readline.h>
+#include "shell.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -11,149 +11,34 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "args.h"
-#include "complete.h"
-#include "shell.h"
+#include "shell_input.h"
 #include "shell_words.h"
 
-#define SHELL_PROMPT      "gfs> "
-#define SHELL_HISTORY_MAX 1000
-#define SHELL_GLOBALS_MAX 8 /* words before each command */
+#define SHELL_GLOBALS_MAX 11 /* words before each command */
 
 extern char **environ;
 
-/* Global, because libedit's callbacks take no context argument. */
-static struct ctl *shell_ctl;
-
-/* ---- completion ---- */
-
-struct matches {
-    char **words; /* [0] is left free for their common prefix */
-    size_t count, max;
+struct shell {
+    struct ctl *ctl; /* its cwd is the one below */
+    char *cwd, *previous;
+    char timeout[16];
 };
 
-/* Quotes a word so that shell_words_split reads it back. */
-static char *quoted(const char *word)
-{
-    char *text = ctl_alloc(2 * strlen(word) + 1), *end = text;
-    for (; *word; word++) {
-        if (strchr(" \\'\"", *word))
-            *end++ = '\\';
-        *end++ = *word;
-    }
-    *end = '\0';
-    return text;
-}
-
-static void add_match(void *arg, const char *word, const char *about)
-{
-    struct matches *matches = arg;
-    if (matches->count + 2 >= matches->max) {
-        matches->max = matches->max ? 2 * matches->max : 64;
-        matches->words = realloc(matches->words, matches->max * sizeof *matches->words);
-        if (!matches->words) {
-            fputs("gfsctl: out of memory\n", stderr);
-            exit(CTL_FAILED);
-        }
-    }
-    matches->words[++matches->count] = quoted(word);
-}
-
-static char *common_begin(const struct matches *matches)
-{
-    char *common = ctl_escape(matches->words[1], false);
-    for (size_t i = 2; i <= matches->count; i++) {
-        size_t len = 0;
-        while (common[len] && common[len] == matches->words[i][len])
-            len++;
-        common[len] = '\0';
-    }
-    return common;
-}
-
-static char **complete_word(const char *text, int start, int end)
-{
-    struct shell_words words;
-    struct matches matches = {0};
-    struct ctl asked = {.fs = shell_ctl->fs};
-    char *line = strndup(rl_line_buffer, (size_t)end);
-    rl_attempted_completion_over = 1;
-    if (!line || !shell_words_split(line, &words)) {
-        free(line);
-        return NULL;
-    }
-    if (start == end && words.count < SHELL_WORDS_MAX) /* a word that is not begun */
-        words.words[words.count++] = line + end;
-    if (words.count > 0)
-        rl_attempted_completion_over =
-            !complete(&asked, (const char *const *)words.words, words.count, add_match, &matches);
-    shell_words_release(&words);
-    free(line);
-    if (matches.count == 0)
-        return NULL;
-    size_t len = strlen(matches.words[1]);
-    bool goes_on = matches.count == 1 && matches.words[1][len - 1] == '/';
-    rl_completion_append_character = goes_on ? '\0' : ' ';
-    matches.words[0] = common_begin(&matches);
-    matches.words[matches.count + 1] = NULL;
-    return matches.words;
-}
-
-/* ---- history ---- */
-
-/* Heap, or NULL: there is no home. */
-static char *history_path(void)
-{
-    const char *state = getenv("XDG_STATE_HOME"), *home = getenv("HOME");
-    if (!(state && *state == '/') && !(home && *home))
-        return NULL;
-    char *dir = state && *state == '/' ? ctl_escape(state, false) : ctl_join(home, ".local/state");
-    /* The parents, as the directory itself, may be missing. */
-    for (char *slash = strchr(dir + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
-        *slash = '\0';
-        mkdir(dir, 0700);
-        *slash = '/';
-    }
-    mkdir(dir, 0700);
-    char *path = ctl_join(dir, "gfsctl_history");
-    free(dir);
-    return path;
-}
-
-static void history_begin(const char *path)
-{
-    rl_readline_name = "gfsctl";
-    rl_completer_word_break_characters = (char *)" \t\n\"'";
-    rl_attempted_completion_function = complete_word;
-    using_history();
-    stifle_history(SHELL_HISTORY_MAX);
-    if (path)
-        read_history(path);
-}
-
-static void history_end(const struct ctl *ctl, const char *path)
-{
-    mode_t before = umask(077); /* paths are nobody else's business */
-    if (path && write_history(path) != 0)
-        ctl_fail(ctl, "%s: the history could not be kept: %s", path, strerror(errno));
-    umask(before);
-}
-
-/* ---- running ---- */
-
 /* The options that the shell itself was given, for its commands. */
-static int add_globals(const struct ctl *ctl, char **argv)
+static int add_globals(const struct shell *shell, char **argv)
 {
+    const struct ctl *ctl = shell->ctl;
     const struct {
         const char *option, *value;
     } given[] = {
         {"--master", ctl->master},
         {"--cluster", ctl->cluster},
         {"--credential", ctl->credential},
+        {"--timeout", ctl->timeout_ms ? shell->timeout : NULL},
+        {"--cwd", shell->cwd},
         {"--json", ctl->json ? "" : NULL},
     };
     int count = 0;
@@ -192,16 +77,16 @@ static int spawn(char **argv, pid_t *ret_pid)
     return error;
 }
 
-static enum ctl_exit run_words(const struct ctl *ctl, const struct shell_words *words)
+static enum ctl_exit run_words(const struct shell *shell, const struct shell_words *words)
 {
     char *argv[1 + SHELL_GLOBALS_MAX + SHELL_WORDS_MAX + 1] = {(char *)(uintptr_t) "gfsctl"};
-    int count = 1 + add_globals(ctl, argv + 1), status = 0;
+    int count = 1 + add_globals(shell, argv + 1), status = 0;
     pid_t pid;
     memcpy(argv + count, words->words, (size_t)(words->count + 1) * sizeof *argv);
     fflush(stdout);
     int error = spawn(argv, &pid);
     if (error)
-        return ctl_fail(ctl, "%s: %s", words->words[0], strerror(error));
+        return ctl_fail(shell->ctl, "%s: %s", words->words[0], strerror(error));
     while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
         ;
     if (WIFSIGNALED(status))
@@ -209,48 +94,93 @@ static enum ctl_exit run_words(const struct ctl *ctl, const struct shell_words *
     return WIFEXITED(status) ? (enum ctl_exit)WEXITSTATUS(status) : CTL_FAILED;
 }
 
+static enum ctl_exit run_cd(struct shell *shell, const struct shell_words *words)
+{
+    const struct ctl *ctl = shell->ctl;
+    const char *to = words->count > 1 ? words->words[1] : "/";
+    struct gfs_attr attr;
+    if (words->count > 2) {
+        return ctl_usage(ctl, "usage: cd [PATH|-]");
+    }
+    if (paths_split(to).master_len != 0) {
+        return ctl_usage(ctl, "cd cannot change the cluster; give a path without a host");
+    }
+    char *path = paths_resolve(shell->cwd, strcmp(to, "-") == 0 ? shell->previous : to);
+    paths_squeeze(path);
+    enum gfs_err err = gfs_stat(ctl->fs, path, &attr);
+    if (err != GFS_OK || attr.type != GFS_TYPE_DIR) {
+        ctl_fail(ctl, "cd %s: %s", path, gfs_err_text(err == GFS_OK ? GFS_ERR_NOT_DIR : err));
+        free(path);
+        return CTL_FAILED;
+    }
+    free(shell->previous);
+    shell->previous = shell->cwd;
+    shell->ctl->cwd = shell->cwd = path;
+    return CTL_OK;
+}
+
 /* False: the shell is to end. */
-static bool run_line(const struct ctl *ctl, const char *line, enum ctl_exit *result)
+static bool run_line(struct shell *shell, const char *line, enum ctl_exit *result)
 {
     struct shell_words words;
-    if (!shell_words_split(line, &words)) {
-        *result = ctl_usage(ctl, "a quote is not closed, or there are too many words");
+    if (line[strspn(line, " \t")] == '#') {
         return true;
     }
-    bool is_over =
-        words.count > 0 && (!strcmp(words.words[0], "exit") || !strcmp(words.words[0], "quit"));
-    if (words.count > 0 && *words.words[0] != '#' && !is_over)
-        *result = run_words(ctl, &words);
+    if (!shell_words_split(line, &words)) {
+        *result = ctl_usage(shell->ctl, "a quote is not closed, or there are too many words");
+        return true;
+    }
+    const char *command = words.count > 0 ? words.words[0] : "";
+    bool is_over = strcmp(command, "exit") == 0 || strcmp(command, "quit") == 0;
+    if (strcmp(command, "cd") == 0) {
+        *result = run_cd(shell, &words);
+    } else if (strcmp(command, "pwd") == 0) {
+        out_name(shell->ctl, shell->cwd);
+        putchar('\n');
+        *result = CTL_OK;
+    } else if (words.count > 0 && !is_over) {
+        *result = run_words(shell, &words);
+    }
     shell_words_release(&words);
     return !is_over;
 }
 
-static enum ctl_exit run_script(const struct ctl *ctl)
+static enum ctl_exit run_script(struct shell *shell)
 {
     enum ctl_exit result = CTL_OK;
     char *line = NULL;
     size_t size = 0;
-    while (getline(&line, &size, stdin) >= 0 && run_line(ctl, line, &result))
+    while (getline(&line, &size, stdin) >= 0 && run_line(shell, line, &result))
         ;
     free(line);
     return result;
 }
 
+static enum ctl_exit run_prompt(struct shell *shell)
+{
+    enum ctl_exit ignored = CTL_OK;
+    struct shell_input *input = shell_input_new(shell->ctl);
+    if (!input) {
+        return ctl_fail(shell->ctl, "out of memory");
+    }
+    const char *line = shell_input_line(input);
+    while (line && run_line(shell, line, &ignored)) {
+        line = shell_input_line(input);
+    }
+    shell_input_free(input);
+    return CTL_OK;
+}
+
 enum ctl_exit shell_run(struct ctl *ctl)
 {
-    enum ctl_exit result = CTL_OK;
-    if (!isatty(STDIN_FILENO))
-        return run_script(ctl);
-    char *path = history_path(), *line;
-    shell_ctl = ctl;
-    signal(SIGINT, SIG_IGN); /* it is for the commands */
-    history_begin(path);
-    for (bool goes_on = true; goes_on && (line = readline(SHELL_PROMPT)) != NULL; free(line)) {
-        if (line[strspn(line, " \t")])
-            add_history(line);
-        goes_on = run_line(ctl, line, &result);
-    }
-    history_end(ctl, path);
-    free(path);
-    return CTL_OK;
+    struct shell shell = {.ctl = ctl, .cwd = ctl_escape(ctl->cwd ? ctl->cwd : "/", false)};
+    paths_squeeze(shell.cwd);
+    shell.previous = ctl_escape(shell.cwd, false);
+    snprintf(shell.timeout, sizeof shell.timeout, "%ums", ctl->timeout_ms);
+    ctl->cwd = shell.cwd;
+    enum ctl_exit result = isatty(STDIN_FILENO) ? run_prompt(&shell) : run_script(&shell);
+    ctl->cwd = NULL;
+    free(shell.cwd);
+    free(shell.previous);
+    return result;
 }

@@ -7,8 +7,9 @@
 
 #define SHELL_BLANKS " \t\r\n"
 
-/* Copies the word at *at to *to, and moves both behind it. */
-static bool take_word(const char **at, char **to)
+/* Copies the word at *at to *to, and moves both behind it. Returns the quote that it leaves open.
+ */
+static char take_word(const char **at, char **to)
 {
     char quote = 0;
     for (; **at && (quote || !strchr(SHELL_BLANKS, **at)); ++*at) {
@@ -21,28 +22,65 @@ static bool take_word(const char **at, char **to)
             *(*to)++ = c;
     }
     *(*to)++ = '\0';
-    return !quote;
+    return quote;
 }
 
-bool shell_words_split(const char *line, struct shell_words *ret_words)
+/* With ret_quote, the line is unfinished. */
+static bool split(const char *line, struct shell_words *ret_words, char *ret_quote)
 {
     struct shell_words words = {.text = ctl_alloc(strlen(line) + 2)};
-    char *to = words.text;
-    bool is_good = true;
-    for (line += strspn(line, SHELL_BLANKS); *line && is_good; line += strspn(line, SHELL_BLANKS)) {
-        if (words.count == SHELL_WORDS_MAX) {
-            is_good = false;
+    char *to = words.text, quote = 0;
+    do {
+        line += strspn(line, SHELL_BLANKS);
+        if (!*line && !ret_quote) {
             break;
         }
+        if (words.count == SHELL_WORDS_MAX) {
+            free(words.text);
+            return false;
+        }
         words.words[words.count++] = to;
-        is_good = take_word(&line, &to);
-    }
-    if (!is_good) {
+        quote = take_word(&line, &to);
+    } while (*line);
+    if (ret_quote) {
+        *ret_quote = quote;
+    } else if (quote) {
         free(words.text);
         return false;
     }
     *ret_words = words;
     return true;
+}
+
+bool shell_words_split(const char *line, struct shell_words *ret_words)
+{
+    return split(line, ret_words, NULL);
+}
+
+bool shell_words_split_partial(const char *line, struct shell_words *ret_words, char *ret_quote)
+{
+    return split(line, ret_words, ret_quote);
+}
+
+char *shell_words_quote(const char *text, char quote, bool ends_word)
+{
+    char *quoted = ctl_alloc(4 * strlen(text) + 3), *end = quoted;
+    for (; *text; text++) {
+        if (quote == '\'' && *text == '\'') {
+            end = stpcpy(end, "'\\'");
+        } else if (quote != '\'' && strchr(quote ? "\\\"" : " \\'\"", *text)) {
+            *end++ = '\\';
+        }
+        *end++ = *text;
+    }
+    if (ends_word && quote) {
+        *end++ = quote;
+    }
+    if (ends_word) {
+        *end++ = ' ';
+    }
+    *end = '\0';
+    return quoted;
 }
 
 void shell_words_release(struct shell_words *words)

@@ -15,6 +15,11 @@ struct shell_words {
 
 /* False: a quote is not closed, or there are too many words. Nothing is to be released then. */
 bool shell_words_split(const char *line, struct shell_words *ret_words);
+/* For a line that is being typed: the last word may be empty, or have the open quote *ret_quote. */
+bool shell_words_split_partial(const char *line, struct shell_words *ret_words, char *ret_quote);
 void shell_words_release(struct shell_words *words);
+/* The text as it is written after the open `quote` (0: none), on the heap. With ends_word, the
+ * quote is closed and a space follows. */
+char *shell_words_quote(const char *text, char quote, bool ends_word);
 
 #endif

@@ -56,10 +56,11 @@ static enum gfs_err options_fill(struct gfs_options *opts, const struct gfs_opti
 static void hosts_take(struct gfs *fs, const char *near)
 {
     while (*near != '\0' && fs->host_count < FS_HOSTS_MAX) {
-        size_t bytes = strcspn(near, ",");
+        near += strspn(near, ", ");
+        size_t bytes = strcspn(near, ", ");
         if (bytes > 0 && bytes < ADDR_TEXT_MAX_BYTES)
             memcpy(fs->hosts[fs->host_count++], near, bytes);
-        near += bytes + (near[bytes] == ',');
+        near += bytes;
     }
 }
 

@@ -3,19 +3,19 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "common/base/base.h"
 #include "gfs.h"
 
 static _Thread_local char failure_line[FAILURE_TEXT_MAX_BYTES] = "no error";
 
 enum gfs_err failure_set(enum gfs_err err, const char *fmt, ...)
 {
+    char text[sizeof(failure_line)];
     va_list args;
     va_start(args, fmt);
-    vsnprintf(failure_line, sizeof(failure_line), fmt, args);
+    vsnprintf(text, sizeof(text), fmt, args);
     va_end(args);
-    for (char *p = failure_line; *p != '\0'; p++)
-        if ((unsigned char)*p < 0x20 || *p == 0x7f)
-            *p = '?';
+    escape_text(failure_line, sizeof(failure_line), text);
     return err;
 }
 

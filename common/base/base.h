@@ -13,6 +13,7 @@
 #include "crc.h"
 #include "dir_next.h"
 #include "errno_to.h"
+#include "escape.h"
 #include "json_text.h"
 #include "label.h"
 #include "nearest.h"
@@ -22,6 +23,7 @@
 #include "thread_background.h"
 #include "thread_signals.h"
 #include "utf8.h"
+#include "value.h"
 #include "whole_file.h"
 
 #endif

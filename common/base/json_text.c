@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "escape.h"
 #include "utf8.h"
 
 #define REPLACEMENT "\xef\xbf\xbd" /* U+FFFD */
@@ -20,7 +21,7 @@ static size_t len_before(const unsigned char *at, const unsigned char *end)
 
 static bool is_plain(unsigned char byte)
 {
-    return byte >= 0x20 && byte < 0x80 && byte != '"' && byte != '\\';
+    return byte >= 0x20 && byte < 0x7f && byte != '"' && byte != '\\';
 }
 
 /* Writes one escaped character or UTF-8 sequence. */
@@ -28,12 +29,15 @@ static char *put_odd(char *to, const unsigned char **at, const unsigned char *en
 {
     size_t len = **at < 0x80 ? 1 : len_before(*at, end);
 
-    if (**at < 0x20)
-        return to + sprintf(to, "\\u%04x", *(*at)++);
     if (len == 0) {
         *is_exact = false;
         *at += 1;
         return mempcpy(to, REPLACEMENT, strlen(REPLACEMENT));
+    }
+    int32_t unsafe = escape_unsafe_code(*at, len);
+    if (unsafe >= 0) {
+        *at += len;
+        return to + sprintf(to, "\\u%04x", (unsigned)unsafe);
     }
     if (**at < 0x80)
         *to++ = '\\';

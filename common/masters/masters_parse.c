@@ -15,6 +15,7 @@ static bool item_next(const char **at, char ret_item[ITEM_BYTES])
 
     memcpy(ret_item, *at, copied);
     ret_item[copied] = '\0';
+    value_trim_list(ret_item);
     *at += len;
     if (**at == ',')
         (*at)++;
@@ -39,7 +40,7 @@ bool masters_has_names(const char *text)
 
     for (const char *at = text; *at; at++) {
         in_brackets = *at == '[' || (in_brackets && *at != ']');
-        if (!in_brackets && !strchr("0123456789.:,]", *at))
+        if (!in_brackets && !strchr("0123456789.:,] ", *at))
             return true;
     }
     return false;

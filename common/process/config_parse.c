@@ -6,51 +6,67 @@
 
 #include <ctype.h>
 #include <errno.h>
-#include <inttypes.h>
 #include <stdarg.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/base/base.h"
-#include "common/masters/masters.h"
+#include "config_file.h"
+#include "config_value.h"
 
 #ifndef GFS_VERSION_TEXT
 #define GFS_VERSION_TEXT "unknown"
 #endif
 
-#define CONFIG_LINE_BYTES  4096
 #define CONFIG_OPTIONS_MAX 128
 #define CONFIG_CHECK       "--check-config"
-
-#define CONFIG_BYTE_ORDER_MARK "\xef\xbb\xbf"
 
 struct config_parse {
     const struct config_program *program;
     void *values;
     char *ret_why; /* CONFIG_WHY_BYTES; NULL: standard error */
     bool given[CONFIG_OPTIONS_MAX];
-    bool is_elsewhere, has_section; /* in another section; the wanted section was seen */
+    unsigned set_on_line[CONFIG_OPTIONS_MAX]; /* in the current file and section; 0: not set */
 };
 
 static void config_complain(const struct config_parse *parse, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
 static void config_complain(const struct config_parse *parse, const char *fmt, ...)
 {
-    char text[CONFIG_LINE_BYTES + CONFIG_REASON_BYTES];
+    char text[CONFIG_LINE_BYTES + CONFIG_REASON_BYTES], safe[sizeof(text)];
     va_list args;
 
     va_start(args, fmt);
     vsnprintf(text, sizeof(text), fmt, args);
     va_end(args);
+    escape_text(safe, sizeof(safe), text);
     if (parse->ret_why)
-        snprintf(parse->ret_why, CONFIG_WHY_BYTES, "%.*s", (int)CONFIG_WHY_BYTES - 1, text);
+        snprintf(parse->ret_why, CONFIG_WHY_BYTES, "%.*s", (int)CONFIG_WHY_BYTES - 1, safe);
     else
-        fprintf(stderr, "%s: %s (see --help)\n", parse->program->name, text);
+        fprintf(stderr, "%s: %s (see --help)\n", parse->program->name, safe);
 }
 
-/* name_len bytes of name, dashes standing for underscores. */
+static void __attribute__((format(printf, 2, 3)))
+config_warn(const struct config_parse *parse, const char *fmt, ...)
+{
+    char text[CONFIG_LINE_BYTES], safe[CONFIG_LINE_BYTES];
+    va_list args;
+
+    va_start(args, fmt);
+    vsnprintf(text, sizeof(text), fmt, args);
+    va_end(args);
+    escape_text(safe, sizeof(safe), text);
+    if (parse->ret_why) {
+        log_event(LOG_WARN, "config_warning", "why='%s'", safe);
+    } else {
+        fprintf(stderr, "%s: warning: %s\n", parse->program->name, safe);
+    }
+}
+
+/* name_len bytes of name, in any letter case, dashes standing for underscores. */
 static const struct config_option *config_find(const struct config_program *program,
                                                const char *name, size_t name_len)
 {
@@ -59,7 +75,8 @@ static const struct config_option *config_find(const struct config_program *prog
         size_t at = 0;
 
         while (at < name_len && option->name[at] &&
-               (option->name[at] == name[at] || (option->name[at] == '_' && name[at] == '-')))
+               (option->name[at] == tolower((unsigned char)name[at]) ||
+                (option->name[at] == '_' && name[at] == '-')))
             at++;
         if (at == name_len && option->name[at] == '\0')
             return option;
@@ -91,246 +108,106 @@ static void *config_field(void *values, const struct config_option *option)
     return (char *)values + option->offset;
 }
 
-static bool config_parse_bool(const char *text, bool *ret_value)
+/*
+ * The text of a value in a file. Quotes and semicolons are ordinary characters in a shell command,
+ * and in a path that exists as written: a daemon must not lose sight of its data directory.
+ */
+static bool config_file_text(const struct config_parse *parse, const struct config_option *option,
+                             const char *where, const char *value, char ret_text[CONFIG_LINE_BYTES])
 {
-    static const char *const words[] = {"false", "true", "no", "yes", "0", "1", "off", "on"};
+    char literal[CONFIG_LINE_BYTES];
+    bool is_valid = config_file_unquote(value, ret_text), is_literal = false;
 
-    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
-        if (strcmp(text, words[i]) == 0) {
-            *ret_value = i % 2 == 1;
-            return true;
-        }
-    return false;
+    config_file_literal(value, literal);
+    if (option->type == CONFIG_SECRET) {
+        /* Quotes around the path of a program are for the shell. */
+        is_literal = !is_valid || !strchr("\"'", literal[0]) || access(ret_text, X_OK) == 0;
+    } else if (config_value_is_path(option) && !(is_valid && strcmp(literal, ret_text) == 0) &&
+               access(literal, F_OK) == 0) {
+        config_warn(parse, "%s%s: using the existing path named %s; rename it to a plain name",
+                    where, option->name, literal);
+        is_literal = true;
+    }
+    if (is_literal) {
+        memcpy(ret_text, literal, strlen(literal) + 1);
+    } else if (!is_valid) {
+        config_complain(parse, "%s%s: quotes must enclose the whole value", where, option->name);
+    }
+    return is_literal || is_valid;
 }
 
-static bool config_parse_u64(const char *text, bool with_suffix, uint64_t *ret_value)
+static bool config_parse_setting(struct config_parse *parse, const struct config_file *file,
+                                 const char *where)
 {
-    static const char suffixes[] = "KMGT";
-    unsigned long long value;
-    const char *suffix;
-    char *end;
+    const struct config_option *option = config_option_named(parse->program, file->name);
+    char text[CONFIG_LINE_BYTES], reason[CONFIG_REASON_BYTES];
 
-    if (text[0] < '0' || text[0] > '9')
-        return false;
-    errno = 0;
-    value = strtoull(text, &end, 10);
-    if (errno)
-        return false;
-    if (with_suffix && *end && (suffix = strchr(suffixes, toupper((unsigned char)*end)))) {
-        unsigned shift = 10 * (unsigned)(suffix - suffixes + 1);
-
-        if (value > UINT64_MAX >> shift)
-            return false;
-        value <<= shift;
-        end++;
-    }
-    if (*end)
-        return false;
-    *ret_value = value;
-    return true;
-}
-
-static bool config_set_number(const struct config_option *option, void *field, const char *text,
-                              char *ret_reason)
-{
-    char min[32], max[32];
-    uint64_t value;
-
-    if (!config_parse_u64(text, config_is_size(option), &value)) {
-        snprintf(ret_reason, CONFIG_REASON_BYTES,
-                 config_is_size(option)
-                     ? "is not a size: a whole number, then K, M, G, T or nothing"
-                     : "is not a whole number");
-        return false;
-    }
-    if ((option->min || option->max) && (value < option->min || value > option->max)) {
-        config_format_number(option, option->min, min, sizeof(min));
-        config_format_number(option, option->max, max, sizeof(max));
-        snprintf(ret_reason, CONFIG_REASON_BYTES, "is out of range: %s to %s", min, max);
-        return false;
-    }
-    if (option->type == CONFIG_POWER && (value & (value - 1))) {
-        snprintf(ret_reason, CONFIG_REASON_BYTES, "is not a power of two");
-        return false;
-    }
-    *(uint64_t *)field = value;
-    return true;
-}
-
-static bool config_set_text(const struct config_option *option, char **field, const char *text,
-                            char *ret_reason)
-{
-    bool may_be_empty = option->default_text && !option->default_text[0];
-    size_t len = strlen(text);
-    char *copy;
-
-    if (option->type == CONFIG_ADDR && !(len == 0 ? may_be_empty : addr_is_valid(text))) {
-        snprintf(ret_reason, CONFIG_REASON_BYTES, "is not an address: HOST:PORT");
-        return false;
-    }
-    if (option->max && (len < option->min || len > option->max)) {
-        snprintf(ret_reason, CONFIG_REASON_BYTES, "has %zu bytes: %" PRIu64 " to %" PRIu64, len,
-                 option->min, option->max);
-        return false;
-    }
-    if (option->type == CONFIG_ADDRS && !(len == 0 ? may_be_empty : masters_is_valid(text))) {
-        snprintf(ret_reason, CONFIG_REASON_BYTES,
-                 "is not an address, or a list of up to %u: HOST:PORT,HOST:PORT", MASTERS_MAX);
-        return false;
-    }
-    copy = strdup(text);
-    if (!copy) {
-        snprintf(ret_reason, CONFIG_REASON_BYTES, "does not fit in memory");
-        return false;
-    }
-    free(*field);
-    *field = copy;
-    return true;
-}
-
-static bool config_set_choice(const struct config_option *option, unsigned *field, const char *text,
-                              char *ret_reason)
-{
-    const char *word;
-    size_t len = 0;
-
-    for (unsigned place = 0; (word = config_word(option, place, &len)); place++)
-        if (strlen(text) == len && memcmp(text, word, len) == 0) {
-            *field = place;
-            return true;
-        }
-    snprintf(ret_reason, CONFIG_REASON_BYTES, "is none of %s", option->unit);
-    return false;
-}
-
-/* false: ret_reason says why, to follow the value's text. */
-static bool config_set(void *values, const struct config_option *option, const char *text,
-                       char *ret_reason)
-{
-    void *field = config_field(values, option);
-
-    switch (option->type) {
-    case CONFIG_STRING:
-    case CONFIG_SECRET:
-    case CONFIG_ADDR:
-    case CONFIG_ADDRS:
-        return config_set_text(option, field, text, ret_reason);
-    case CONFIG_LEVEL:
-        if (log_level_parse(text, field))
-            return true;
-        snprintf(ret_reason, CONFIG_REASON_BYTES, "is not debug, info, warn or error");
-        return false;
-    case CONFIG_CHOICE:
-        return config_set_choice(option, field, text, ret_reason);
-    case CONFIG_BOOL:
-        if (config_parse_bool(text, field))
-            return true;
-        snprintf(ret_reason, CONFIG_REASON_BYTES, "is neither true nor false");
-        return false;
-    case CONFIG_U64:
-    case CONFIG_SIZE:
-    case CONFIG_POWER:
-        return config_set_number(option, field, text, ret_reason);
-    }
-    return false;
-}
-
-static char *config_trim(char *text)
-{
-    char *end;
-
-    text += strspn(text, " \t\r\n");
-    end = text + strlen(text);
-    while (end > text && strchr(" \t\r\n", end[-1]))
-        end--;
-    *end = '\0';
-    return text;
-}
-
-/* The name in "[NAME]", or NULL. */
-static const char *config_section_name(const struct config_program *program, char *line)
-{
-    size_t len = strlen(line);
-
-    if (!program->section || line[0] != '[' || line[len - 1] != ']')
-        return NULL;
-    line[len - 1] = '\0';
-    return config_trim(line + 1);
-}
-
-static bool config_parse_line(struct config_parse *parse, const char *path, unsigned line_number,
-                              char *line)
-{
-    const struct config_option *option;
-    char reason[CONFIG_REASON_BYTES];
-    const char *section;
-    char *name, *value, *equals;
-
-    name = config_trim(line);
-    if (name[0] == '\0' || name[0] == '#')
-        return true;
-    section = config_section_name(parse->program, name);
-    if (section) {
-        parse->is_elsewhere = strcmp(section, parse->program->section) != 0;
-        parse->has_section |= !parse->is_elsewhere;
-    }
-    if (section || parse->is_elsewhere)
-        return true;
-    equals = strchr(name, '=');
-    if (!equals) {
-        config_complain(parse, "%s:%u: a line is `name = value`", path, line_number);
-        return false;
-    }
-    *equals = '\0';
-    name = config_trim(name);
-    value = equals + 1;
-    if (strstr(value, " #"))
-        *strstr(value, " #") = '\0';
-    value = config_trim(value);
-    option = config_find(parse->program, name, strlen(name));
     if (!option) {
-        snprintf(reason, sizeof(reason), "%s:%u: ", path, line_number);
-        config_unknown(parse, reason, "", name, strlen(name));
+        config_unknown(parse, where, "", file->name, strlen(file->name));
         return false;
     }
-    if (!config_set(parse->values, option, value, reason)) {
-        config_complain(parse, "%s:%u: %s: \"%s\" %s", path, line_number, name, value, reason);
+    if (!config_file_text(parse, option, where, file->value, text)) {
         return false;
     }
-    parse->given[option - parse->program->options] = true;
+    if (!config_value_set(parse->values, option, text, reason)) {
+        config_complain(parse, "%s%s: \"%s\" %s", where, file->name, text, reason);
+        return false;
+    }
+    size_t index = (size_t)(option - parse->program->options);
+    if (parse->set_on_line[index]) {
+        config_warn(parse, "%s%s is repeated; this value replaces the one on line %u", where,
+                    option->name, parse->set_on_line[index]);
+    }
+    parse->set_on_line[index] = file->line_number;
+    parse->given[index] = true;
+    return true;
+}
+
+static bool config_parse_lines(struct config_parse *parse, const char *path, FILE *stream)
+{
+    const char *section = parse->program->section;
+    struct config_file file = {.stream = stream};
+    char where[CONFIG_LINE_BYTES];
+    bool is_wanted = true, has_section = false;
+
+    memset(parse->set_on_line, 0, sizeof(parse->set_on_line));
+    for (enum config_line line; (line = config_file_next(&file)) != CONFIG_LINE_END;) {
+        snprintf(where, sizeof(where), "%s:%u: ", path, file.line_number);
+        if (line == CONFIG_LINE_SECTION && section) {
+            is_wanted = strcmp(file.name, section) == 0;
+            if (is_wanted && !has_section) { /* it may override the lines before any section */
+                memset(parse->set_on_line, 0, sizeof(parse->set_on_line));
+            }
+            has_section |= is_wanted;
+        } else if (line == CONFIG_LINE_UNREADABLE || (is_wanted && line != CONFIG_LINE_SETTING)) {
+            config_complain(parse, "%s%s", where,
+                            file.problem ? file.problem : "a line is `name = value`");
+            return false;
+        } else if (is_wanted && !config_parse_setting(parse, &file, where)) {
+            return false;
+        }
+    }
+    if (ferror(stream)) {
+        config_complain(parse, "cannot read %s: %s", path, strerror(errno));
+        return false;
+    }
+    if (section && section[0] && !has_section) {
+        config_complain(parse, "%s: there is no [%s]", path, section);
+        return false;
+    }
     return true;
 }
 
 static bool config_parse_file(struct config_parse *parse, const char *path)
 {
-    char line[CONFIG_LINE_BYTES];
-    FILE *file = fopen(path, "re");
-    unsigned line_number = 0;
-    bool ok = true;
+    FILE *stream = fopen(path, "re");
 
-    if (!file) {
+    if (!stream) {
         config_complain(parse, "cannot open %s: %s", path, strerror(errno));
         return false;
     }
-    while (ok && fgets(line, sizeof(line), file)) {
-        if (line_number++ == 0 && strncmp(line, CONFIG_BYTE_ORDER_MARK, 3) == 0)
-            memset(line, ' ', 3); /* some editors write one */
-        if (strlen(line) == sizeof(line) - 1) {
-            config_complain(parse, "%s:%u: line too long", path, line_number);
-            ok = false;
-        } else {
-            ok = config_parse_line(parse, path, line_number, line);
-        }
-    }
-    if (ok && ferror(file)) {
-        config_complain(parse, "cannot read %s: %s", path, strerror(errno));
-        ok = false;
-    }
-    fclose(file);
-    if (ok && parse->program->section && parse->program->section[0] && !parse->has_section) {
-        config_complain(parse, "%s: there is no [%s]", path, parse->program->section);
-        ok = false;
-    }
+    bool ok = config_parse_lines(parse, path, stream);
+    fclose(stream);
     return ok;
 }
 
@@ -367,7 +244,7 @@ static bool config_next_arg(const struct config_parse *parse, int argc, char **a
         ret_arg->value = equals + 1;
     } else if (ret_arg->option && ret_arg->option->type == CONFIG_BOOL) {
         ret_arg->value = "true";
-        if (*at < argc && config_parse_bool(argv[*at], &dummy))
+        if (*at < argc && value_parse_bool(argv[*at], &dummy))
             ret_arg->value = argv[(*at)++];
     } else if (*at < argc) {
         ret_arg->value = argv[(*at)++];
@@ -397,7 +274,7 @@ static bool config_parse_args(struct config_parse *parse, int argc, char **argv,
         }
         if (arg.is_config)
             continue;
-        if (!config_set(parse->values, arg.option, arg.value, reason)) {
+        if (!config_value_set(parse->values, arg.option, arg.value, reason)) {
             config_complain(parse, "--%.*s: \"%s\" %s", (int)arg.name_len, arg.name, arg.value,
                             reason);
             return false;
@@ -415,7 +292,7 @@ static bool config_set_defaults(struct config_parse *parse)
         const struct config_option *option = &parse->program->options[i];
 
         if (option->default_text &&
-            !config_set(parse->values, option, option->default_text, reason)) {
+            !config_value_set(parse->values, option, option->default_text, reason)) {
             config_complain(parse, "default of %s: \"%s\" %s", option->name, option->default_text,
                             reason);
             return false;
@@ -573,5 +450,5 @@ enum gfs_err config_set_live(const struct config_program *program, void *values,
         snprintf(ret_reason, CONFIG_REASON_BYTES, "is read at start only");
         return GFS_ERR_PERM;
     }
-    return config_set(values, option, text, ret_reason) ? GFS_OK : GFS_ERR_INVAL;
+    return config_value_set(values, option, text, ret_reason) ? GFS_OK : GFS_ERR_INVAL;
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/base/base.h"
 #include "config_int.h"
 
 bool config_is_text(const struct config_option *option)
@@ -29,21 +30,17 @@ const char *config_word(const struct config_option *option, unsigned place, size
     return word;
 }
 
-void config_format_number(const struct config_option *option, uint64_t value, char *buf,
-                          size_t buf_bytes)
+static void config_format_number(const struct config_option *option, uint64_t value, char *buf,
+                                 size_t buf_bytes)
 {
-    static const char suffixes[] = "TGMK";
+    char size[VALUE_TEXT_BYTES];
 
-    if (config_is_size(option) && value)
-        for (unsigned i = 0; i < 4; i++) {
-            unsigned shift = 40 - 10 * i;
-
-            if (value % ((uint64_t)1 << shift) == 0) {
-                snprintf(buf, buf_bytes, "%" PRIu64 "%c", value >> shift, suffixes[i]);
-                return;
-            }
-        }
-    snprintf(buf, buf_bytes, "%" PRIu64, value);
+    if (config_is_size(option)) {
+        value_format_size(value, size);
+        snprintf(buf, buf_bytes, "%.24s", size);
+    } else {
+        snprintf(buf, buf_bytes, "%" PRIu64, value);
+    }
 }
 
 void config_format(const struct config_option *option, const void *values,
@@ -177,9 +174,10 @@ void config_print_help(const struct config_program *program)
            "check that it could start, print the effective values, and exit");
     printf("  %-32s %s\n", "--help", "print this and exit");
     printf("  %-32s %s\n", "--version", "print the version and exit");
-    printf("\nThe command line wins over the file. Sizes take K, M, G, T (of 1024).\n");
+    printf("\nThe command line wins over the file. Write sizes as " VALUE_SIZE_FORMS
+           ",\nand durations (S, MS) as " VALUE_DURATION_FORMS " or as a number in that unit.\n");
     if (config_has_live(program))
-        printf("What is live can be changed while it runs: change the file, then send SIGHUP.\n");
+        printf("To change a live option at run time, edit the file and send SIGHUP.\n");
     if (program->examples && program->examples[0])
         printf("\nexamples:\n%s%s", program->examples,
                program->examples[strlen(program->examples) - 1] == '\n' ? "" : "\n");

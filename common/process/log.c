@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/base/base.h"
 #include "log_json.h"
 
 #define LOG_LINE_BYTES 2048
@@ -36,7 +37,7 @@ void log_set_sink(log_sink_fn *sink)
 bool log_level_parse(const char *name, enum log_level *ret_level)
 {
     for (size_t i = 0; i < sizeof(log_names) / sizeof(log_names[0]); i++) {
-        if (strcmp(name, log_names[i]) == 0) {
+        if (strcasecmp(name, log_names[i]) == 0) {
             *ret_level = (enum log_level)i;
             return true;
         }
@@ -75,9 +76,8 @@ static void log_write(const char *line, size_t len)
 
 void log_event(enum log_level level, const char *event, const char *fmt, ...)
 {
-    char line[LOG_LINE_BYTES];
+    char line[LOG_LINE_BYTES], fields[LOG_LINE_BYTES];
     size_t len;
-    int more;
     va_list args;
 
     if ((int)level < atomic_load(&log_least))
@@ -86,16 +86,10 @@ void log_event(enum log_level level, const char *event, const char *fmt, ...)
     if (fmt && fmt[0]) {
         line[len++] = ' ';
         va_start(args, fmt);
-        more = vsnprintf(line + len, sizeof(line) - 1 - len, fmt, args);
+        vsnprintf(fields, sizeof(fields), fmt, args);
         va_end(args);
-        if (more > 0)
-            len += (size_t)more;
-        if (len > sizeof(line) - 2)
-            len = sizeof(line) - 2;
+        len += escape_text(line + len, sizeof(line) - 1 - len, fields);
     }
-    for (size_t i = 0; i < len; i++)
-        if ((unsigned char)line[i] < 0x20 || (unsigned char)line[i] == 0x7f)
-            line[i] = '?';
     log_sink_fn *sink = atomic_load(&log_is_json) ? NULL : atomic_load(&log_sink);
     line[len] = '\0';
     if (sink && sink((int)level, event, strstr(line, "event=")))

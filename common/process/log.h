@@ -1,5 +1,5 @@
 /*
- * log: key=value lines to stderr, one per event, by shells only; libraries do not log. Floor 1.
+ * log: key=value lines to stderr, one per event, by shells only; libraries do not log. Floor 2.
  *   2026-01-31T12:00:00.123Z level=info event=chunkserver_up server=... addr=...
  * or, for programs that collect logs,
  *   {"time":"2026-01-31T12:00:00.123Z","level":"info","event":"chunkserver_up","server":...}

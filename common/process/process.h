@@ -6,6 +6,7 @@
 #define COMMON_PROCESS_H
 
 #include "config.h"
+#include "config_file.h"
 #include "credential.h"
 #include "daemon.h"
 #include "data_key.h"

@@ -64,7 +64,7 @@ def test_an_unknown_option_is_wrong_usage(program, folder):
     [],
     ["no-such-command"],
     ["put"], ["put", "one"], ["mirror", "a"], ["mirror", "a", "b"],
-    ["get", "/a"], ["cat"], ["stat"], ["mkdir"], ["rm"], ["mv", "/a"], ["cp", "/a"],
+    ["get"], ["cat"], ["stat"], ["mkdir"], ["rm"], ["mv", "/a"], ["cp", "/a"],
     ["touch"], ["truncate", "5"], ["setgoal", "3"], ["tree"], ["df", "/x"],
     ["servers", "x"], ["ls", "--progress", "perhaps"],
     ["put", "--goal", "0", "a", "/b"], ["put", "--goal", "17", "a", "/b"],

@@ -21,7 +21,7 @@ HELP_LINE = re.compile(
 SIZES = {"K": 1 << 10, "M": 1 << 20, "G": 1 << 30, "T": 1 << 40}
 NUMBER_UNITS = ("N", "MS", "S", "BYTES", "SIZE", "PERCENT")
 BAD_BY_UNIT = {
-    "LEVEL": ["loud", "", "INFO"],
+    "LEVEL": ["loud", "", "INFOS"],
     "ADDR:PORT": ["a:b", "h:65536", "h:", "::1", "a b"],
     "ADDR:PORT,...": ["a:b", "a:b,h:x", ",", "1,2,3,4,5,6,7,8,9,10"],
     "no|accept|connect": ["yes", ""],
@@ -32,7 +32,7 @@ BAD_BY_UNIT = {
     "text|json": ["xml", "", "text|json"],
     "required|data-clear": ["off", "", "required|data-clear"],
     "off|denied|all": ["some", "", "0"],
-    "MEDIUM": ["flat", "LevelDB"],
+    "MEDIUM": ["flat", "Level DB"],
     "COMMAND": ["x" * 4001],
 }
 ANY_TEXT = ("DIR", "FILE", "none|all|NETWORK,user:NAME,...")  # the last: see test_root_squash.py
@@ -130,7 +130,7 @@ def test_defaults_in_running_text_are_the_programs():
 
 @pytest.mark.parametrize("bad", [
     ["--timeout", "x", "ls"], ["--timeout", "0", "ls"], ["--timeout", "86401", "ls"],
-    ["--timeout", "1s", "ls"], ["--master", "", "ls"], ["--master", "a:b", "ls"],
+    ["--timeout", "1G", "ls"], ["--master", "", "ls"], ["--master", "a:b", "ls"],
     ["--master", "h:65536", "ls"], ["put", "--goal", "0", "-", "/f"],
     ["put", "--goal", "17", "-", "/f"], ["put", "--goal", "x", "-", "/f"],
     ["put", "--chunk-size", "3M", "-", "/f"], ["put", "--chunk-size", "512K", "-", "/f"],

@@ -4,6 +4,8 @@ import os
 import pty
 import subprocess
 
+import pytest
+
 from daemon import BIN, ROOT
 from waiting import SLOW, wait_until
 
@@ -53,28 +55,31 @@ def test_shells_complete_commands_options_and_paths(cluster, tmp_path):
 
 
 class Typist:
-    """gfsctl shell at a terminal."""
+    """gfsctl shell, or another shell, at a terminal."""
 
-    def __init__(self, cluster, tmp_path):
+    def __init__(self, cluster, tmp_path, argv=("gfsctl", "shell"), **env):
         self.ours, theirs = pty.openpty()
-        self.proc = subprocess.Popen([os.path.join(BIN, "gfsctl"), "shell"], stdin=theirs, stdout=theirs,
-                                     stderr=theirs, env=environment(cluster, tmp_path, TERM="xterm"),
-                                     start_new_session=True)
+        self.proc = subprocess.Popen(["setsid", "--ctty", *argv], stdin=theirs, stdout=theirs,
+                                     stderr=theirs, cwd=tmp_path,
+                                     env=environment(cluster, tmp_path, TERM="xterm", **env))
         os.close(theirs)
         os.set_blocking(self.ours, False)
         self.seen = ""
 
     def sees(self, text):
         try:
-            self.seen += os.read(self.ours, 65536).decode()
+            self.seen += os.read(self.ours, 65536).decode(errors="replace")
         except OSError:
             pass
         return text in self.seen
 
     def types(self, text, until):
         self.seen = ""
-        os.write(self.ours, text.encode())
-        wait_until(lambda: self.sees(until), f"{until!r} on the terminal")
+        os.write(self.ours, os.fsencode(text))
+        try:
+            wait_until(lambda: self.sees(until), f"{until!r} on the terminal")
+        except AssertionError as error:
+            raise AssertionError(f"{error}; typed {text!r}, saw {self.seen[-400:]!r}") from None
 
 
 def test_the_shell_runs_completes_and_remembers(cluster, tmp_path):
@@ -103,3 +108,74 @@ def test_the_shell_reads_a_script(cluster):
     result = cluster.ctl("shell", stdin=b"ls /none\nexit\nmkdir /b\n")
     assert result.code == 1 and "/none" in result.err and not cluster.exists("/b")
     assert "quote" in cluster.ctl("shell", stdin=b"ls '/x\n").err
+
+
+ODD_NAMES = ["a`touch ran`", "b$(touch ran)", "c$HOME", "d; touch ran", "e it's \"so\"", "f!!*[x]",
+             "g\\n&{a,b}", "h:x=y@z", "iGröße 日本", "j'", "k|#~^%<>"]
+START = {
+    "bash": (["bash", "--norc", "-i"], ". {}"),
+    "zsh": (["zsh", "-f", "-i"], "autoload compinit; compinit -D -u; . {}"),
+    "fish": (["fish", "--no-config", "-i"], "source {}"),
+    "gfsctl": (["gfsctl", "shell"], None),
+}
+
+
+@pytest.mark.parametrize("shell", START)
+def test_a_completed_name_arrives_unchanged(make_cluster, tmp_path, shell):
+    cluster = make_cluster(servers=2)
+    folder = "/ö d$r"
+    cluster.ok("mkdir", folder)
+    typed = ["gfs:/ö\\ d\\$r/", "'/ö d$r/", '"/ö d\\$r/']
+    paths = [f"{folder}/{way}{name}" for way in range(len(typed)) for name in ODD_NAMES]
+    cluster.ok("touch", *paths, f"{folder}/end")
+    (tmp_path / "local $file").touch()
+    argv, setup = START[shell]
+    typist = Typist(cluster, tmp_path, argv, LC_ALL="C.UTF-8")
+    try:
+        gfsctl = "gfsctl " if setup else ""
+        if setup:
+            script = os.path.join(ROOT, "deploy", "gfsctl." + shell)
+            typist.types(setup.format(script) + "; echo re''ady\n", "ready")
+        else:
+            typist.types("", "gfs> ")
+        for way, begin in enumerate(typed):
+            for name in ODD_NAMES:
+                typist.types(f"{gfsctl}stat --format %F%F {begin}{way}{name[0]}\t\n", "filefile")
+        typist.types(f"{gfsctl}put --print-crc loc\t /\n", "00000000 0")
+    finally:
+        typist.proc.kill()
+        typist.proc.wait()
+        os.close(typist.ours)
+    assert not (tmp_path / "ran").exists() and cluster.exists("/local $file")
+
+
+@pytest.mark.parametrize("locale", ["C.UTF-8", "C", "xx_XX.UTF-8"])
+def test_the_shell_keeps_every_letter(make_cluster, tmp_path, locale):
+    cluster = make_cluster(servers=0)
+    cluster.ok("touch", "/Gre", "/Größe日本")
+    typist = Typist(cluster, tmp_path, LC_ALL=locale)
+    typist.types("", "gfs> ")
+    typist.types("rm /Gr\udcf6\udcdfe\n", "was not run")
+    typist.types("rm /Gre", "/Gre")
+    typist.types("\x03", "gfs> ")
+    typist.types("rm /Größe日本\nstat --format %F%F /\n", "directorydirectory")
+    os.write(typist.ours, b"exit\n")
+    assert typist.proc.wait(20 * SLOW) == 0
+    assert cluster.ok("ls", "/").lines == ["Gre"]
+
+
+def test_the_shell_has_a_working_directory(make_cluster, tmp_path):
+    cluster = make_cluster(servers=2)
+    (tmp_path / "local").write_text("text\n")
+    script = ["pwd", "mkdir -p a[1]/b", "cd a[1]/", "# it's here", "put local .", "cp local b/c",
+              "ls", "cat l*", "cd b", "pwd", "cat ../l*", "cd c", "cd none", "cd -", "pwd",
+              "cd", "pwd"]
+    done = cluster.ok("shell", stdin="\n".join(script).encode(), cwd=tmp_path)
+    assert done.lines == ["/", "b", "local", "text", "/a[1]/b", "text", "/a[1]", "/"]
+    assert "/a[1]/b/c: not a directory" in done.err and "/a[1]/b/none: no such" in done.err
+    typist = Typist(cluster, tmp_path)
+    typist.types("", "gfs> ")
+    typist.types("cd a\t\ncat lo\t\n", "text")
+    typist.types("ls \t", "local")
+    os.write(typist.ours, b"\x15\x04")
+    assert typist.proc.wait(20 * SLOW) == 0

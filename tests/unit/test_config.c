@@ -165,11 +165,14 @@ static void bad_usage_is_one_line_with_the_reason(void **state)
         {{"--listen", "x"}, "gfs-test: missing option --data (see --help)\n"},
         {{"--data", "/d", "stray"}, "gfs-test: unexpected argument stray (see --help)\n"},
         {{"--data", "/d", "--lease-ms=5"},
-         "gfs-test: --lease-ms: \"5\" is out of range: 1000 to 600000 (see --help)\n"},
+         "gfs-test: --lease-ms: \"5\" is out of range: 1000 to 600000 milliseconds (1s to 10m) "
+         "(see --help)\n"},
         {{"--data", "/d", "--lease-ms=2000x"},
-         "gfs-test: --lease-ms: \"2000x\" is not a whole number (see --help)\n"},
+         "gfs-test: --lease-ms: \"2000x\" is not a duration; write it as 500ms, 5s or 2m, or as a "
+         "number of milliseconds (see --help)\n"},
         {{"--data", "/d", "--lease-ms=-1"},
-         "gfs-test: --lease-ms: \"-1\" is not a whole number (see --help)\n"},
+         "gfs-test: --lease-ms: \"-1\" is not a duration; write it as 500ms, 5s or 2m, or as a "
+         "number of milliseconds (see --help)\n"},
         {{"--data", "/d", "--cache-size=99999999999999T"}, "is not a size"},
         {{"--data", "/d", "--sync-writes=maybe"}, "is neither true nor false"},
         {{"--data="}, "--data: \"\" has 0 bytes: 1 to 8"},
@@ -305,10 +308,8 @@ static void what_cannot_be_set_stays(void **state)
         {"lease_ms", "2000", GFS_ERR_PERM, "is read at start only"},
         {"listen", "127.0.0.1:1", GFS_ERR_PERM, "is read at start only"}, /* a text */
         {"cache_size", "1", GFS_ERR_INVAL, "is out of range: 1K to 1T"},
-        {"cache_size", "x", GFS_ERR_INVAL,
-         "is not a size: a whole number, then K, M, G, T or "
-         "nothing"},
-        {"chunk_size", "3M", GFS_ERR_INVAL, "is not a power of two"},
+        {"cache_size", "x", GFS_ERR_INVAL, "is not a size; write it as 500M, 10GiB or 1.5T"},
+        {"chunk_size", "3M", GFS_ERR_INVAL, "is not a power of two, such as 4M or 64MiB"},
         {"sync_writes", "", GFS_ERR_INVAL, "is neither true nor false"},
     };
 
@@ -426,7 +427,7 @@ static void a_reload_says_what_changes_and_what_cannot(void **state)
     run_reload(&reload);
     assert_int_equal(applied.count, 1);
     assert_non_null(strstr(said, "event=reload_failed why='"));
-    assert_non_null(strstr(said, ":2: lease_ms: \"x\" is not a whole number"));
+    assert_non_null(strstr(said, ":2: lease_ms: \"x\" is not a duration"));
 
     applied.overridden = true;
     rewrite(path, "cache_size = 3M\nlease_ms = 2000\n");

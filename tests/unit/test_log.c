@@ -85,10 +85,10 @@ static void a_value_cannot_forge_a_second_line(void **state)
     char text[4096];
 
     capture();
-    log_event(LOG_INFO, "put", "path=\"%s\"", "a\nlevel=error event=forged\x1b[2J");
+    log_event(LOG_INFO, "put", "path=\"%s\"", "a\nlevel=error event=forged\x1b[2J\xc2\x9b");
     captured(text, sizeof(text));
     assert_ptr_equal(strchr(text, '\n'), text + strlen(text) - 1);
-    assert_null(strchr(text, 0x1b));
+    assert_non_null(strstr(text, "a\\x0alevel=error event=forged\\x1b[2J\\xc2\\x9b\""));
 }
 
 static void long_lines_are_cut(void **state)
@@ -121,7 +121,7 @@ static void a_line_can_be_json(void **state)
     assert_non_null(rest);
     assert_memory_equal(rest,
                         ",\"level\":\"warn\",\"event\":\"disk_full\",\"path\":\"/a \\\"b\\\" "
-                        "\\\\c\xef\xbf\xbd\xc3\xa9\",\"which\":\"m:1, n:2\",\"free\":\"12\"}\n",
+                        "\\\\c\\\\xff\xc3\xa9\",\"which\":\"m:1, n:2\",\"free\":\"12\"}\n",
                         strcspn(rest, "\n") + 1);
     assert_non_null(strstr(text, "\"event\":\"cut\",\"why\":\"no end\"}\n"));
     assert_non_null(strstr(text, "\"event\":\"bare\"}\n"));

@@ -2,8 +2,10 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <time.h>
 
+#include "common/masters/masters.h"
 #include "common/process/process.h"
 #include "profile.h"
 
@@ -23,11 +25,46 @@ static const char *unless_set(const char *name, const char *value)
     return is_in_environment(name) || !*value ? NULL : value;
 }
 
-static const char *choose_master(const struct ctl *ctl, const struct profile *profile)
+static const char *default_master(const struct ctl *ctl, const struct profile *profile)
 {
     if (ctl->master || ctl->cluster)
         return ctl->master ? ctl->master : profile->master;
     return unless_set("GFS_MASTER", profile->master);
+}
+
+static const char *choose_master(const struct ctl *ctl, const struct profile *profile)
+{
+    return ctl->url_master ? ctl->url_master : default_master(ctl, profile);
+}
+
+bool connect_is_same_cluster(const char *masters, const char *others)
+{
+    struct masters ours, theirs;
+    char bad[MASTERS_TEXT_BYTES];
+    if (strcmp(masters, others) == 0) {
+        return true;
+    }
+    if (masters_parse(masters, &ours, bad) != GFS_OK ||
+        masters_parse(others, &theirs, bad) != GFS_OK) {
+        return false;
+    }
+    for (uint32_t i = 0; i < ours.count; i++) {
+        for (uint32_t j = 0; j < theirs.count; j++) {
+            if (strcmp(ours.list[i].addr, theirs.list[j].addr) == 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* A URL must not redirect the plain paths of the same command to another cluster. */
+static bool mixes_clusters(const struct ctl *ctl, const struct profile *profile)
+{
+    const char *usual = default_master(ctl, profile);
+    usual = usual ? usual : getenv("GFS_MASTER");
+    return ctl->url_master && ctl->names_default_cluster &&
+           !connect_is_same_cluster(ctl->url_master, usual ? usual : "");
 }
 
 static struct gfs_options connect_options(const struct ctl *ctl, const struct profile *profile)
@@ -50,6 +87,12 @@ static enum ctl_exit connect_by(struct ctl *ctl, const struct profile *profile)
     const char *master = choose_master(ctl, profile);
     if (master && !*master)
         return ctl_usage(ctl, "--cluster: gfs.conf names no master of %s", ctl->cluster);
+    if (mixes_clusters(ctl, profile)) {
+        return ctl_usage(ctl,
+                         "the paths name two clusters, %s and the default one; write every path as "
+                         "gfs://%s/PATH",
+                         ctl->url_master, ctl->url_master);
+    }
     enum gfs_err err = gfs_connect(master, &opts, &ctl->fs);
     if (err == GFS_ERR_INVAL)
         return ctl_usage(ctl, "%s", gfs_last_error());

@@ -7,6 +7,8 @@
 
 /* Sets ctl->fs, for gfs_disconnect. On failure the line was printed. */
 enum ctl_exit connect_open(struct ctl *ctl);
+/* Whether two lists of masters have an address in common. May look up names. */
+bool connect_is_same_cluster(const char *masters, const char *others);
 /* Whether err may mean that no master answers. */
 bool connect_is_silence(enum gfs_err err);
 /* Probes whether a master answers; takes a few seconds at most, whatever the timeout of ctl->fs. */

@@ -14,6 +14,7 @@
 #include "links.h"
 #include "number.h"
 #include "out.h"
+#include "paths.h"
 #include "profile.h"
 #include "progress.h"
 #include "sink.h"

@@ -121,9 +121,12 @@ const struct ctl_command *ctl_command_find(const char *name);
 #define CTL_DOWN_MAX 256
 
 struct ctl {
-    const char *master;     /* NULL: as profile.h, $GFS_MASTER or libgfs say */
-    const char *cluster;    /* NULL: not given */
-    const char *credential; /* likewise */
+    const char *master;         /* NULL: as profile.h, $GFS_MASTER or libgfs say */
+    const char *cluster;        /* NULL: not given */
+    const char *credential;     /* likewise */
+    const char *cwd;            /* base of relative paths; NULL: they are refused */
+    const char *url_master;     /* that a gfs:// operand names; NULL: none */
+    bool names_default_cluster; /* some operand is a path without a master */
     bool json;
     bool help;
     bool version;
@@ -224,7 +227,7 @@ enum ctl_exit ctl_target(const struct ctl *ctl, const char *path, const char *na
                          char **ret_target, struct gfs_attr *ret_attr);
 /* malloc that ends the program with a message when memory is out. */
 void *ctl_alloc(size_t size_bytes);
-/* Heap copy; with `escape`, control bytes, backslashes before them and bad UTF-8 as \xHH. */
+/* Heap copy; with `escape`, made safe for a terminal by escape_text. */
 char *ctl_escape(const char *text, bool escape);
 
 #endif

@@ -80,6 +80,21 @@ static enum gfs_err expand(struct glob *glob, const char *dir, const char *patte
     return err;
 }
 
+/* Length of the leading directories that come from the working directory: they are no pattern. */
+static size_t literal_len(const char *cwd, const char *pattern)
+{
+    size_t len = 0;
+    for (size_t i = 0; cwd && pattern[i]; i++) {
+        if (pattern[i] == '/' && (cwd[i] == '/' || cwd[i] == '\0') && pattern[i + 1]) {
+            len = i;
+        }
+        if (pattern[i] != cwd[i]) {
+            break;
+        }
+    }
+    return len;
+}
+
 enum gfs_err glob_find(const struct ctl *ctl, const char *pattern, glob_fn *fn, void *arg)
 {
     struct glob glob = {.ctl = ctl, .fn = fn, .arg = arg};
@@ -91,7 +106,11 @@ enum gfs_err glob_find(const struct ctl *ctl, const char *pattern, glob_fn *fn, 
     }
     if (!glob_is_pattern(pattern) || unless_missing(err) != GFS_OK)
         return err;
-    err = expand(&glob, "/", pattern);
+    size_t len = literal_len(ctl->cwd, pattern);
+    char *base = ctl_escape(pattern, false);
+    base[len] = '\0';
+    err = expand(&glob, len ? base : "/", pattern + len);
+    free(base);
     return err == GFS_OK && !glob.has_matched ? GFS_ERR_NOT_FOUND : err;
 }
 

@@ -1,15 +1,22 @@
-/* number: counts, sizes and goals as people write them. False: the text is invalid. */
+/* number: the numeric operands and option values of gfsctl. common/base/value.h has the syntax.
+ * label names the value in the error line, which is printed unless CTL_OK is returned. */
 #ifndef GFSCTL_NUMBER_H
 #define GFSCTL_NUMBER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
-/* The digits at its beginning. */
-bool number_parse_u64(const char *text, char **ret_end, uint64_t *ret_value);
-/* "64M" or "67108864"; K M G T are powers of 1024. */
-bool number_parse_size(const char *text, uint64_t *ret_bytes);
-/* 1 to GFS_GOAL_MAX */
-bool number_parse_goal(const char *text, uint32_t *ret_goal);
+#include "ctl.h"
+
+enum ctl_exit number_count(const struct ctl *ctl, const char *label, const char *text, uint64_t min,
+                           uint64_t max, uint64_t *ret_count);
+enum ctl_exit number_size(const struct ctl *ctl, const char *label, const char *text, uint64_t max,
+                          uint64_t *ret_bytes);
+enum ctl_exit number_chunk_size(const struct ctl *ctl, const char *label, const char *text,
+                                uint64_t *ret_bytes);
+/* A bare number counts in bare_ms, and is refused if that is 0. Rounds down to a millisecond. */
+enum ctl_exit number_duration(const struct ctl *ctl, const char *label, const char *text,
+                              uint64_t bare_ms, uint64_t min_ms, uint64_t max_ms, uint64_t *ret_ms);
+/* Sets ctl->goal. */
+enum ctl_exit number_goal(struct ctl *ctl, const char *label, const char *text);
 
 #endif

@@ -199,7 +199,19 @@ static void out_print(FILE *to, cJSON *take_value)
     cJSON_Delete(take_value);
     if (!text)
         out_no_memory();
-    fputs(text, to);
+    /* cJSON escapes only the C0 controls. */
+    const unsigned char *at = (const unsigned char *)text, *unwritten = at;
+    while (*at) {
+        size_t len = utf8_len(at);
+        int32_t unsafe = len ? escape_unsafe_code(at, len) : 0xfffd;
+        const unsigned char *next = at + (len ? len : 1);
+        if (unsafe >= 0) {
+            fprintf(to, "%.*s\\u%04x", (int)(at - unwritten), unwritten, (unsigned)unsafe);
+            unwritten = next;
+        }
+        at = next;
+    }
+    fputs((const char *)unwritten, to);
     cJSON_free(text);
 }
 

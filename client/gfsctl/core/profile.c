@@ -8,8 +8,6 @@
 
 #include "common/process/process.h"
 
-#define PROFILE_LINE_BYTES 4096
-
 static const struct config_option profile_options[] = {
 #define OPT(name, type, default_text, min, max, unit, help)                              \
     {#name, CONFIG_##type, offsetof(struct profile, name), default_text, min, max, unit, \
@@ -61,18 +59,17 @@ void profile_release(struct profile *profile)
 
 void profile_names(void (*fn)(void *arg, const char *name), void *arg)
 {
-    char line[PROFILE_LINE_BYTES];
     char *path = profile_path();
-    FILE *file = path ? fopen(path, "re") : NULL;
-    while (file && fgets(line, sizeof line, file)) {
-        char *begin = line + strspn(line, " \t");
-        char *end = strchr(begin, ']');
-        if (*begin != '[' || !end)
-            continue;
-        *end = '\0';
-        fn(arg, begin + 1);
-    }
-    if (file)
-        fclose(file);
+    struct config_file file = {.stream = path ? fopen(path, "re") : NULL};
     free(path);
+    if (!file.stream) {
+        return;
+    }
+    for (enum config_line line;
+         (line = config_file_next(&file)) != CONFIG_LINE_END && !file.problem;) {
+        if (line == CONFIG_LINE_SECTION) {
+            fn(arg, file.name);
+        }
+    }
+    fclose(file.stream);
 }

@@ -1,11 +1,14 @@
 #include "when.h"
 
 #include <ctype.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
-#define WHEN_MAX_S 253402300800ll /* the year 10000 */
+#include "common/base/base.h"
+
+#define WHEN_TEXT_BYTES 128
 
 static const char *skip_spaces(const char *text)
 {
@@ -33,38 +36,19 @@ static const char *take_number(const char *text, int64_t *ret_thousandths)
     return text;
 }
 
-/* The unit's length in seconds; 0: unknown unit. */
-static int64_t unit_s(const char *text, size_t len)
-{
-    static const struct {
-        const char *name;
-        int64_t s;
-    } units[] = {{"s", 1},     {"sec", 1},     {"second", 1}, {"m", 60},
-                 {"min", 60},  {"minute", 60}, {"h", 3600},   {"hour", 3600},
-                 {"d", 86400}, {"day", 86400}, {"w", 604800}, {"week", 604800}};
-    for (size_t i = 0; i < sizeof units / sizeof *units; i++) {
-        size_t name_len = strlen(units[i].name);
-        if (!strncmp(text, units[i].name, name_len) &&
-            (len == name_len || (len == name_len + 1 && name_len > 1 && text[name_len] == 's')))
-            return units[i].s;
-    }
-    return 0;
-}
-
 static bool parse_ago(const char *text, int64_t now_ms, int64_t *ret_ms)
 {
-    int64_t thousandths;
-    const char *at = take_number(text, &thousandths);
-    if (!at)
+    char duration[WHEN_TEXT_BYTES];
+    size_t len = strlen(text);
+    uint64_t ns;
+    if (len < 4 || len >= sizeof duration || strcasecmp(text + len - 4, " ago") != 0) {
         return false;
-    at = skip_spaces(at);
-    size_t len = strcspn(at, " ");
-    int64_t unit = unit_s(at, len);
-    at = skip_spaces(at + len);
-    if (!unit || strcmp(at, "ago") || thousandths / 1000 > WHEN_MAX_S / unit ||
-        thousandths * unit > now_ms)
+    }
+    snprintf(duration, sizeof duration, "%.*s", (int)len - 4, text);
+    if (!value_parse_duration(duration, 0, &ns) || (int64_t)(ns / VALUE_MS_NS) > now_ms) {
         return false;
-    *ret_ms = now_ms - thousandths * unit;
+    }
+    *ret_ms = now_ms - (int64_t)(ns / VALUE_MS_NS);
     return true;
 }
 
@@ -84,59 +68,105 @@ static const char *take_field(const char *text, int digits, char mark, int min, 
     return mark ? text + 1 : text;
 }
 
-/* "Z", "+01:00", "-0500": seconds east. NULL: something else. */
-static const char *take_zone(const char *text, int *ret_east_s)
+/* A moment on the calendar, as far as it was written. */
+struct moment {
+    struct tm tm;
+    int64_t ms; /* within the minute */
+    bool has_date;
+    int days_ago; /* without a date */
+    bool has_zone;
+    int east_s;
+};
+
+/* The text after the word and its spaces; NULL if it begins with something else. */
+static const char *take_word(const char *text, const char *word)
 {
-    int hours, minutes = 0;
-    if (*text == 'Z') {
-        *ret_east_s = 0;
-        return text + 1;
+    return strncasecmp(text, word, strlen(word)) == 0 ? skip_spaces(text + strlen(word)) : NULL;
+}
+
+/* "2026-11-28", "today", "yesterday". Returns `text` if it begins with none of them. */
+static const char *take_day(const char *text, struct moment *moment)
+{
+    int year = 0, month = 0;
+    const char *at = take_field(text, 4, '-', 1970, 9999, &year);
+    at = at ? take_field(at, 2, '-', 1, 12, &month) : NULL;
+    at = at ? take_field(at, 2, 0, 1, 31, &moment->tm.tm_mday) : NULL;
+    if (at && !isdigit((unsigned char)*at)) {
+        moment->has_date = true;
+        moment->tm.tm_year = year - 1900;
+        moment->tm.tm_mon = month - 1;
+        return (*at == 'T' || *at == 't') && isdigit((unsigned char)at[1]) ? at + 1
+                                                                           : skip_spaces(at);
     }
-    int sign = *text == '-' ? -1 : 1;
-    const char *at = take_field(text + 1, 2, 0, 0, 14, &hours);
-    if (!at)
-        return NULL;
-    at = take_field(*at == ':' ? at + 1 : at, 2, 0, 0, 59, &minutes);
-    *ret_east_s = sign * (hours * 3600 + minutes * 60);
+    at = take_word(text, "yesterday");
+    moment->days_ago = at != NULL;
+    at = at ? at : take_word(text, "today");
+    return at ? at : text;
+}
+
+/* "9:30", "10:30:15", "10:30:15.250". NULL: something else. */
+static const char *take_clock(const char *text, struct moment *moment)
+{
+    const char *at = take_field(text, text[1] == ':' ? 1 : 2, ':', 0, 23, &moment->tm.tm_hour);
+    at = at ? take_field(at, 2, 0, 0, 59, &moment->tm.tm_min) : NULL;
+    if (at && *at == ':') {
+        at = isdigit((unsigned char)at[1]) && isdigit((unsigned char)at[2])
+                 ? take_number(at + 1, &moment->ms)
+                 : NULL;
+    }
+    return at && moment->ms < 60000 ? skip_spaces(at) : NULL;
+}
+
+/* "Z", "UTC", "GMT", "+01:00", "-0500". NULL: something else. */
+static const char *take_zone(const char *text, struct moment *moment)
+{
+    int hours = 0, minutes = 0;
+    const char *at;
+    moment->has_zone = true;
+    if (*text != '+' && *text != '-') {
+        at = take_word(text, "UTC");
+        at = at ? at : take_word(text, "GMT");
+        return at ? at : take_word(text, "Z");
+    }
+    at = take_field(text + 1, 2, 0, 0, 14, &hours);
+    at = at ? take_field(*at == ':' ? at + 1 : at, 2, 0, 0, 59, &minutes) : NULL;
+    moment->east_s = (*text == '-' ? -1 : 1) * (hours * 3600 + minutes * 60);
     return at;
 }
 
-static bool parse_date(const char *text, int64_t *ret_ms)
+/* Takes the date from the present day in the moment's time zone. */
+static bool fill_date(struct moment *moment, int64_t now_ms)
 {
-    struct tm tm = {.tm_isdst = -1};
-    int64_t ms = 0;
-    int year, month, east_s;
-    bool has_zone = false;
-    const char *at = take_field(text, 4, '-', 1970, 9999, &year);
-    if (at)
-        at = take_field(at, 2, '-', 1, 12, &month);
-    if (at)
-        at = take_field(at, 2, 0, 1, 31, &tm.tm_mday);
-    if (at && (*at == 'T' || *at == ' ')) {
-        at = take_field(at + 1, 2, ':', 0, 23, &tm.tm_hour);
-        if (at)
-            at = take_field(at, 2, 0, 0, 59, &tm.tm_min);
-        if (at && *at == ':') {
-            at = isdigit((unsigned char)at[1]) && isdigit((unsigned char)at[2])
-                     ? take_number(at + 1, &ms)
-                     : NULL;
-            if (ms >= 60000)
-                return false;
-        }
-        if (at && (*at == 'Z' || *at == '+' || *at == '-')) {
-            has_zone = true;
-            at = take_zone(at, &east_s);
-        }
+    time_t now = (time_t)(now_ms / 1000) + moment->east_s;
+    struct tm today;
+    if (!(moment->has_zone ? gmtime_r(&now, &today) : localtime_r(&now, &today))) {
+        return false;
     }
-    if (!at || *at)
+    moment->tm.tm_year = today.tm_year;
+    moment->tm.tm_mon = today.tm_mon;
+    moment->tm.tm_mday = today.tm_mday - moment->days_ago;
+    return true;
+}
+
+static bool parse_calendar(const char *text, int64_t now_ms, int64_t *ret_ms)
+{
+    struct moment moment = {.tm.tm_isdst = -1};
+    const char *at = take_day(text, &moment);
+    if (isdigit((unsigned char)*at)) {
+        at = take_clock(at, &moment);
+    }
+    if (at && at != text && *at) {
+        at = take_zone(at, &moment);
+    }
+    if (!at || at == text || *at || (!moment.has_date && !fill_date(&moment, now_ms))) {
         return false;
-    tm.tm_year = year - 1900;
-    tm.tm_mon = month - 1;
-    int day = tm.tm_mday;
-    time_t seconds = has_zone ? timegm(&tm) - east_s : mktime(&tm);
-    if (seconds <= 0 || tm.tm_mday != day)
+    }
+    int day = moment.tm.tm_mday;
+    time_t seconds = moment.has_zone ? timegm(&moment.tm) - moment.east_s : mktime(&moment.tm);
+    if (seconds <= 0 || (moment.has_date && moment.tm.tm_mday != day)) {
         return false;
-    *ret_ms = (int64_t)seconds * 1000 + ms;
+    }
+    *ret_ms = (int64_t)seconds * 1000 + moment.ms;
     return true;
 }
 
@@ -150,5 +180,9 @@ bool when_parse(const char *text, int64_t now_ms, int64_t *ret_ms)
         *ret_ms = ms;
         return true;
     }
-    return parse_ago(text, now_ms, ret_ms) || parse_date(text, ret_ms);
+    if (strcasecmp(text, "now") == 0) {
+        *ret_ms = now_ms;
+        return true;
+    }
+    return parse_ago(text, now_ms, ret_ms) || parse_calendar(text, now_ms, ret_ms);
 }

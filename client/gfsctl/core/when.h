@@ -5,10 +5,13 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* Accepted forms, for error messages. */
+#define WHEN_FORMS "'2 hours ago', yesterday, 10:00 or '2026-11-28 10:30 UTC'"
+
 /*
- * Ms since the epoch. Understood: N UNIT ago, where UNIT is s, m, h, d, w or a word for it (second,
- * sec, minutes, ...); a date YYYY-MM-DD, with T or a space and HH:MM or HH:MM:SS (with a fraction
- * or not) behind it, of the local time zone unless Z or +HH:MM follows; @SECONDS since 1970.
+ * Returns milliseconds since the epoch. Accepts "now", "DURATION ago", "@SECONDS" since 1970, and
+ * "[DAY] [HH:MM[:SS[.FFF]]] [ZONE]". DAY is YYYY-MM-DD, "today" (the default) or "yesterday"; the
+ * time defaults to midnight; ZONE is Z, UTC, GMT or +HH:MM, and defaults to local time.
  */
 bool when_parse(const char *text, int64_t now_ms, int64_t *ret_ms);
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "client/gfsctl/core/core.h"
+#include "common/base/base.h"
 #include "files.h"
 
 struct find {
@@ -23,14 +24,15 @@ static bool find_size(const struct ctl *ctl, struct find *ret_find)
     if (*text != '+' && *text != '-')
         return false;
     ret_find->size_sign = *text;
-    return number_parse_size(text + 1, &ret_find->size_bytes);
+    return value_parse_size(text + 1, &ret_find->size_bytes);
 }
 
 enum ctl_exit find_check(struct ctl *ctl)
 {
     struct find find = {0};
     if (!find_size(ctl, &find))
-        return ctl_usage(ctl, "--size: '%s' is not +SIZE or -SIZE", ctl->size);
+        return ctl_usage(ctl, "--size: '%s' is not +SIZE or -SIZE, such as +100M or -1.5GiB",
+                         ctl->size);
     if (ctl->type && (!ctl->type[0] || ctl->type[1] || !strchr("fdl", ctl->type[0])))
         return ctl_usage(ctl, "--type: '%s' is none of f, d and l", ctl->type);
     return CTL_OK;

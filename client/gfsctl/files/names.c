@@ -88,25 +88,20 @@ enum ctl_exit names_touch(struct ctl *ctl)
 enum ctl_exit names_check_size(struct ctl *ctl)
 {
     uint64_t size;
-    return number_parse_size(ctl->args[0], &size)
-               ? CTL_OK
-               : ctl_usage(ctl, "'%s' is not a size in bytes", ctl->args[0]);
+    return number_size(ctl, "SIZE", ctl->args[0], UINT64_MAX, &size);
 }
 
 enum ctl_exit names_truncate(struct ctl *ctl)
 {
     uint64_t size = 0;
-    (void)number_parse_size(ctl->args[0], &size); /* checked before */
+    (void)number_size(ctl, "SIZE", ctl->args[0], UINT64_MAX, &size); /* checked before */
     enum gfs_err err = gfs_truncate(ctl->fs, ctl->args[1], size);
     return err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
 }
 
 enum ctl_exit names_check_goal(struct ctl *ctl)
 {
-    return number_parse_goal(ctl->args[0], &ctl->goal)
-               ? CTL_OK
-               : ctl_usage(ctl, "'%s' is not a number of replicas from 1 to %u", ctl->args[0],
-                           GFS_GOAL_MAX);
+    return number_goal(ctl, "number of replicas", ctl->args[0]);
 }
 
 enum ctl_exit names_setgoal(struct ctl *ctl)

@@ -41,9 +41,43 @@ static const char policy_names[] =
 static const struct policy_key *policy_find(const char *name, size_t len)
 {
     for (size_t i = 0; i < POLICY_KEYS; i++)
-        if (strlen(policy_keys[i].name) == len && !memcmp(policy_keys[i].name, name, len))
+        if (strlen(policy_keys[i].name) == len && !strncasecmp(policy_keys[i].name, name, len))
             return &policy_keys[i];
     return NULL;
+}
+
+static enum ctl_exit policy_seconds(const struct ctl *ctl, const struct policy_key *key,
+                                    const char *text, uint64_t *ret_s)
+{
+    uint64_t ms;
+    if (strpbrk(text, "Kk") && value_parse_count(text, ret_s)) { /* "64K" seconds */
+        return number_count(ctl, key->name, text, key->min, key->max, ret_s);
+    }
+    if (number_duration(ctl, key->name, text, 1000, key->min * 1000, key->max * 1000, &ms) !=
+        CTL_OK) {
+        return CTL_USAGE;
+    }
+    if (ms % 1000 != 0) {
+        return ctl_usage(ctl, "%s: '%s' is not a whole number of seconds", key->name, text);
+    }
+    *ret_s = ms / 1000;
+    return CTL_OK;
+}
+
+/* The key's unit selects the parser. */
+static enum ctl_exit policy_number(const struct ctl *ctl, const struct policy_key *key,
+                                   const char *text, uint64_t *ret_value)
+{
+    if (key->type == POLICY_POWER) {
+        return number_chunk_size(ctl, key->name, text, ret_value);
+    }
+    if (!strcmp(key->unit, "bytes")) {
+        return number_size(ctl, key->name, text, key->max, ret_value);
+    }
+    if (!strcmp(key->unit, "seconds")) {
+        return policy_seconds(ctl, key, text, ret_value);
+    }
+    return number_count(ctl, key->name, text, key->min, key->max, ret_value);
 }
 
 /* "goal=2", "goal=", "goal=inherit" */
@@ -55,20 +89,16 @@ static enum ctl_exit policy_parse(struct ctl *ctl, const char *word,
         return ctl_usage(ctl, "'%s' is not KEY=VALUE; keys:%s", word, policy_names);
     const struct policy_key *key = policy_find(word, (size_t)(equals - word));
     if (!key)
-        return ctl_usage(ctl, "no key is named '%.*s'; keys:%s", (int)(equals - word), word,
+        return ctl_usage(ctl, "unknown key '%.*s'; keys:%s", (int)(equals - word), word,
                          policy_names);
     const char *text = equals + 1;
     uint64_t value = 0;
-    bool unset = !*text || !strcmp(text, "inherit");
+    bool unset = !*text || !strcasecmp(text, "inherit");
     if (key->type == POLICY_WORD && !unset && !label_parse(text, strlen(text), &value))
         return ctl_usage(ctl, "%s: '%s' is not 1 to %u of a-z, 0-9, - and _", key->name, text,
                          LABEL_MAX_BYTES);
-    bool good = unset || key->type == POLICY_WORD ||
-                (number_parse_size(text, &value) && value >= key->min && value <= key->max &&
-                 (key->type != POLICY_POWER || !(value & (value - 1))));
-    if (!good)
-        return ctl_usage(ctl, "%s: '%s' is not a number from %" PRIu64 " to %" PRIu64 "%s%s",
-                         key->name, text, key->min, key->max, *key->unit ? " " : "", key->unit);
+    if (!unset && key->type != POLICY_WORD && policy_number(ctl, key, text, &value) != CTL_OK)
+        return CTL_USAGE;
     *ret_change = (struct gfs_policy_change){
         .key = key->name,
         .unset = unset,
@@ -131,20 +161,6 @@ static enum ctl_exit policy_set(struct ctl *ctl)
         gfs_policy_set(ctl->fs, ctl->args[1], changes, count, ctl_has(ctl, CTL_OPTION_ANYWAY));
     free(changes);
     return err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
-}
-
-/* The path without redundant slashes, as the service writes it. */
-static char *policy_plain_path(const char *path)
-{
-    char *plain = ctl_alloc(strlen(path) + 2);
-    size_t len = 0;
-    for (const char *s = path; *s; s++)
-        if (*s != '/' || (s[1] && s[1] != '/'))
-            plain[len++] = *s;
-    if (!len)
-        plain[len++] = '/';
-    plain[len] = 0;
-    return plain;
 }
 
 static bool policy_is_quota(const char *key)
@@ -269,7 +285,8 @@ static enum ctl_exit policy_show(struct ctl *ctl)
     if (err != GFS_OK)
         return ctl_fail_gfs(ctl, err, NULL);
     if (policy_verb(ctl, "get")) {
-        char *path = policy_plain_path(ctl->args[1]);
+        char *path = ctl_escape(ctl->args[1], false);
+        paths_squeeze(path); /* as the master writes it */
         policy_get(ctl, policy, path);
         free(path);
     } else if (ctl->json) {

@@ -1,0 +1,167 @@
+#include "path_operands.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+enum which_operands {
+    NO_OPERAND,
+    ALL_OPERANDS,
+    FIRST_ONLY,
+    SECOND_ONLY,
+    LAST_ONLY,    /* the others are local */
+    ALL_BUT_LAST, /* the last of several is local */
+    ALL_BUT_FIRST,
+    WITH_SCHEME,   /* the others are local; the command sees the scheme */
+    UNLESS_SERVER, /* a path has a slash or the scheme */
+};
+
+/* A command that is not listed takes only paths if its usage names any. */
+static const struct {
+    const char *command;
+    enum which_operands which;
+} exceptions[] = {
+    {"put", LAST_ONLY},          {"get", ALL_BUT_LAST},      {"mirror", WITH_SCHEME},
+    {"chmod", ALL_BUT_FIRST},    {"chown", ALL_BUT_FIRST},   {"setfacl", ALL_BUT_FIRST},
+    {"truncate", ALL_BUT_FIRST}, {"setgoal", ALL_BUT_FIRST}, {"trash", ALL_BUT_FIRST},
+    {"policy", SECOND_ONLY},     {"access", FIRST_ONLY},     {"scrub", UNLESS_SERVER},
+    {"why", UNLESS_SERVER},
+};
+
+static enum which_operands which_of(const struct ctl_command *command)
+{
+    for (size_t i = 0; i < sizeof exceptions / sizeof *exceptions; i++) {
+        if (strcmp(exceptions[i].command, command->name) == 0) {
+            return exceptions[i].which;
+        }
+    }
+    return strstr(command->usage, "PATH") || strstr(command->usage, "FROM") ? ALL_OPERANDS
+                                                                            : NO_OPERAND;
+}
+
+bool path_operands_is_path(const struct ctl_command *command, int index, int count,
+                           const char *text)
+{
+    switch (which_of(command)) {
+    case NO_OPERAND:
+        return false;
+    case ALL_OPERANDS:
+        return true;
+    case FIRST_ONLY:
+        return index == 0;
+    case SECOND_ONLY:
+        return index == 1;
+    case LAST_ONLY:
+        return index > 0 && index == count - 1;
+    case ALL_BUT_LAST:
+        return index == 0 || index < count - 1;
+    case ALL_BUT_FIRST:
+        return index > 0;
+    case WITH_SCHEME:
+        return paths_split(text).has_scheme;
+    case UNLESS_SERVER:
+        /* "gfs:7401" is a chunkserver on a host named gfs. */
+        return strchr(text, '/') || paths_ends_in_dots(text);
+    }
+    return false;
+}
+
+static bool is_command(const struct ctl *ctl, const char *name)
+{
+    return strcmp(ctl->command->name, name) == 0;
+}
+
+static const char *keep(struct path_operands *paths, char *take_text)
+{
+    paths->texts[paths->count++] = take_text;
+    return take_text;
+}
+
+static enum ctl_exit note_master(struct ctl *ctl, struct path_operands *paths, const char *text)
+{
+    struct paths_url url = paths_split(text);
+    if (url.master_len == 0) {
+        ctl->names_default_cluster = true;
+        return CTL_OK;
+    }
+    char *master = ctl_escape(url.master, false);
+    master[url.master_len] = '\0';
+    keep(paths, master);
+    if (ctl->url_master && !connect_is_same_cluster(ctl->url_master, master)) {
+        return ctl_usage(ctl,
+                         "the paths name two clusters, %s and %s; use get and put to copy "
+                         "between clusters",
+                         ctl->url_master, master);
+    }
+    ctl->url_master = master;
+    return CTL_OK;
+}
+
+static enum ctl_exit resolve(struct ctl *ctl, struct path_operands *paths, const char **operand,
+                             bool is_target)
+{
+    const char *text = *operand;
+    bool ends_in_dots = paths_ends_in_dots(text);
+    if (ends_in_dots && is_command(ctl, "rm")) {
+        return ctl_fail(ctl, "%s: refusing to remove '.' or '..'; name the directory", text);
+    }
+    char *path = paths_resolve(ctl->cwd, text);
+    const char *scheme = which_of(ctl->command) == WITH_SCHEME ? PATHS_SCHEME : "";
+    /* A target that ends in dots can only be a directory. */
+    const char *slash = is_target && ends_in_dots && *ctl_basename(path) ? "/" : "";
+    size_t size = strlen(scheme) + strlen(path) + strlen(slash) + 1;
+    char *whole = ctl_alloc(size);
+    snprintf(whole, size, "%s%s%s", scheme, path, slash);
+    free(path);
+    *operand = keep(paths, whole);
+    return note_master(ctl, paths, text);
+}
+
+/* A URL where a local name belongs is a mistake, unless there is a local directory "gfs:". */
+static enum ctl_exit check_local(const struct ctl *ctl, const char *text)
+{
+    bool takes_local =
+        is_command(ctl, "put") || is_command(ctl, "get") || is_command(ctl, "backup");
+    struct paths_url url = paths_split(text);
+    if (takes_local && url.has_scheme && *url.path == '/' && access(PATHS_SCHEME, F_OK) != 0) {
+        return ctl_usage(ctl, "%s is in the cluster, but this operand must be local", text);
+    }
+    return CTL_OK;
+}
+
+enum ctl_exit path_operands_resolve(struct ctl *ctl, struct path_operands *paths)
+{
+    enum ctl_exit result = CTL_OK;
+    /* A path and a master for each operand and for --to, and --cwd. */
+    paths->texts = ctl_alloc((2 * (size_t)ctl->arg_count + 3) * sizeof *paths->texts);
+    paths->count = 0;
+    if (ctl->cwd && *ctl->cwd != '/') {
+        return ctl_usage(ctl, "--cwd: '%s' is not an absolute path", ctl->cwd);
+    }
+    if (ctl->cwd) {
+        ctl->cwd = keep(paths, paths_resolve(NULL, ctl->cwd));
+    }
+    for (int i = 0; i < ctl->arg_count && result == CTL_OK; i++) {
+        bool is_target = (ctl->command->options & CTL_INTO) && i > 0 && i == ctl->arg_count - 1;
+        result = path_operands_is_path(ctl->command, i, ctl->arg_count, ctl->args[i])
+                     ? resolve(ctl, paths, &ctl->args[i], is_target)
+                     : check_local(ctl, ctl->args[i]);
+    }
+    if (result == CTL_OK && ctl->to) {
+        result = resolve(ctl, paths, &ctl->to, false);
+    }
+    if (ctl->cwd && ctl->arg_count == 0 &&
+        (is_command(ctl, "ls") || is_command(ctl, "find") || is_command(ctl, "du"))) {
+        ctl->args[ctl->arg_count++] = ctl->cwd;
+    }
+    return result;
+}
+
+void path_operands_release(struct path_operands *paths)
+{
+    for (size_t i = 0; i < paths->count; i++) {
+        free(paths->texts[i]);
+    }
+    free(paths->texts);
+}
