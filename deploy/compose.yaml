@@ -40,6 +40,7 @@ services:
       - --listen=0.0.0.0:7401
       - --insecure
       - --master=master:7400
+      - --host=compose  # the containers have different addresses, but share one machine
     volumes: ["disk1:/var/lib/gfs"]
   disk2:
     <<: *chunkserver

@@ -89,6 +89,18 @@ struct gfs_repair {
 /* Status of automatic re-replication. Free *ret_repair with gfs_free. */
 GFS_API enum gfs_err gfs_repair_status(struct gfs *fs,
                                        struct gfs_repair **ret_repair) GFS_MUST_CHECK;
+/* Missing replicas that no chunkserver can take. Functions get the caller's sizeof with this
+ * struct, so that later releases can add fields. */
+struct gfs_blocked {
+    uint64_t chunks; /* 0: nothing is blocked */
+    uint64_t bytes;
+    char reason[32];  /* "too_few_servers", "no_space", "too_few_encrypted_servers" */
+    char advice[200]; /* the cause and its remedy, in words */
+};
+/* gfs_repair_status, and what blocks the repair. While anything does, eta_known is false. */
+GFS_API enum gfs_err gfs_repair_status_blocked(struct gfs *fs, struct gfs_repair **ret_repair,
+                                               struct gfs_blocked *ret_blocked,
+                                               size_t blocked_size) GFS_MUST_CHECK;
 
 /* ---- policies: a directory's settings for its files ---- */
 struct gfs_policy_value {
@@ -148,7 +160,8 @@ GFS_API enum gfs_err gfs_policy_set(struct gfs *fs, const char *path,
 /*
  * `server` is an id, a unique prefix of an id, or an address. Errors: NO_SUCH_SERVER; AMBIGUOUS if
  * several match (gfs_last_error lists them). ret_server, the server that matched, may be NULL.
- * All but gfs_forget may be repeated. Their effect survives restarts of the master.
+ * All but gfs_forget may be repeated, and accept "host:NAME" for all servers of a machine;
+ * ret_server is then the first of them. Their effect survives restarts of the master.
  */
 struct gfs_server_ref {
     char id[37]; /* UUID text */
@@ -294,7 +307,7 @@ enum gfs_found {
     GFS_FOUND_OVER = 2,
     GFS_FOUND_LOST = 4, /* no replica is good */
     GFS_FOUND_CORRUPT = 8,
-    GFS_FOUND_MISPLACED = 16, /* could be on more racks, or on more servers with its label */
+    GFS_FOUND_MISPLACED = 16, /* could be on more racks, machines, or servers with its label */
 };
 struct gfs_checked_chunk {
     const char *path; /* of a file that has it; "": no file does */
@@ -401,11 +414,32 @@ struct gfs_whatif {
     uint64_t rate_bytes;   /* copy rate per second; 0: no limit */
     uint32_t grace_s;      /* before copies begin */
 };
-/* Predicts the effect of losing the servers in `down`, each a server's name or "rack:NAME". Changes
- * nothing. Release it with gfs_whatif_release. */
+/* Predicts the effect of losing the servers in `down`, each a server's name, "host:NAME" or
+ * "rack:NAME". Changes nothing. Release it with gfs_whatif_release. */
 GFS_API enum gfs_err gfs_whatif(struct gfs *fs, const char *const *down, size_t count,
                                 struct gfs_whatif *ret_whatif) GFS_MUST_CHECK;
 GFS_API void gfs_whatif_release(struct gfs_whatif *whatif);
+/* gfs_whatif, and what would block the repair. */
+GFS_API enum gfs_err gfs_whatif_blocked(struct gfs *fs, const char *const *down, size_t count,
+                                        struct gfs_whatif *ret_whatif,
+                                        struct gfs_blocked *ret_blocked,
+                                        size_t blocked_size) GFS_MUST_CHECK;
+
+/* ---- machines ---- */
+/* The machine of each chunkserver: `name` is the server's id, `value` its host ("" if the master
+ * knows no hosts). Free *ret_hosts with gfs_free. */
+GFS_API enum gfs_err gfs_server_hosts(struct gfs *fs, struct gfs_fact **ret_hosts,
+                                      size_t *ret_count) GFS_MUST_CHECK;
+/* Functions get the caller's sizeof with this struct, so that later releases can add fields. */
+struct gfs_host_counts {
+    uint32_t up;                 /* machines with a chunkserver that is up */
+    uint32_t down;               /* machines whose chunkservers are all down */
+    uint64_t chunks_on_one_host; /* with a goal above 1, and all good replicas on one machine */
+};
+/* gfs_statfs, and the counts of machines. */
+GFS_API enum gfs_err gfs_statfs_hosts(struct gfs *fs, struct gfs_statfs *ret_statfs,
+                                      struct gfs_host_counts *ret_hosts,
+                                      size_t hosts_size) GFS_MUST_CHECK;
 
 struct gfs_op_load {
     char name[32];

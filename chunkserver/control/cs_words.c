@@ -36,6 +36,7 @@ void cs_register_fill(struct chunkserver *cs, Gfs__RegisterRequest *msg)
     msg->term = cs->dir->term;
     msg->addr = cs->advertise;
     msg->rack = (char *)cs->options->rack;
+    msg->machine = (char *)cs->options->host;
     msg->rejoin = cs->options->rejoin;
     msg->labels = cs->labels;
     msg->key_box = cs_keys_box(cs);

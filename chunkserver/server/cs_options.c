@@ -53,6 +53,11 @@ static bool cs_options_check(const void *values, char *ret_why)
                  options->convert, options->data_log);
         return false;
     }
+    if (!machine_name_is_valid(options->host)) {
+        snprintf(ret_why, CONFIG_WHY_BYTES,
+                 "--host: \"%.100s\" is not a name of " MACHINE_NAME_RULE, options->host);
+        return false;
+    }
     if (!label_parse_list(options->labels, labels, &count)) {
         snprintf(ret_why, CONFIG_WHY_BYTES,
                  "--labels: \"%s\" is not LABEL,...: at most %u of them, each 1 to %u of "

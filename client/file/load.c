@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "blocked.h"
 #include "client/session/session.h"
 #include "common/process/process.h"
 #include "explain.pb-c.h"
@@ -19,6 +20,9 @@ static void id_text(const ProtobufCBinaryData *id, char ret_text[37])
 
 struct whatif_answer {
     struct gfs_whatif *whatif;
+    struct gfs_blocked blocked;
+    uint8_t claims[1024]; /* for the next request */
+    size_t claims_bytes;
     uint32_t next;
     bool done;
 };
@@ -89,6 +93,11 @@ static enum gfs_err whatif_take(void *arg, const ProtobufCMessage *msg)
     whatif->free_bytes = reply->free_bytes;
     whatif->rate_bytes = reply->rate_bytes;
     whatif->grace_s = reply->grace_s;
+    blocked_add(&answer->blocked, reply->blocked);
+    answer->claims_bytes = reply->claims.len <= sizeof(answer->claims) ? reply->claims.len : 0;
+    if (answer->claims_bytes > 0) {
+        memcpy(answer->claims, reply->claims.data, answer->claims_bytes);
+    }
     answer->next = reply->next->inode;
     answer->done = reply->next->done;
     return err;
@@ -96,6 +105,13 @@ static enum gfs_err whatif_take(void *arg, const ProtobufCMessage *msg)
 
 enum gfs_err gfs_whatif(struct gfs *fs, const char *const *down, size_t count,
                         struct gfs_whatif *ret_whatif)
+{
+    return gfs_whatif_blocked(fs, down, count, ret_whatif, NULL, 0);
+}
+
+enum gfs_err gfs_whatif_blocked(struct gfs *fs, const char *const *down, size_t count,
+                                struct gfs_whatif *ret_whatif, struct gfs_blocked *ret_blocked,
+                                size_t blocked_size)
 {
     struct gfs_whatif whatif = {0};
     struct whatif_answer answer = {.whatif = &whatif};
@@ -107,6 +123,7 @@ enum gfs_err gfs_whatif(struct gfs *fs, const char *const *down, size_t count,
         msg.place = &place;
         msg.down = (char **)(uintptr_t)down;
         msg.n_down = count;
+        msg.claims = (ProtobufCBinaryData){.len = answer.claims_bytes, .data = answer.claims};
         struct call call = {.type = GFS_MSG_WHATIF,
                             .msg = &msg.base,
                             .take = whatif_take,
@@ -114,11 +131,13 @@ enum gfs_err gfs_whatif(struct gfs *fs, const char *const *down, size_t count,
                             .what = "whatif"};
         err = call_master(fs, &call);
     }
-    if (err == GFS_OK)
-        *ret_whatif = whatif;
-    else
+    if (err != GFS_OK) {
         gfs_whatif_release(&whatif);
-    return err;
+        return err;
+    }
+    *ret_whatif = whatif;
+    copy_sized(ret_blocked, blocked_size, &answer.blocked, sizeof(answer.blocked));
+    return GFS_OK;
 }
 
 void gfs_whatif_release(struct gfs_whatif *whatif)

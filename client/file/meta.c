@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "blocked.h"
 #include "client/session/session.h"
 #include "file.h"
 #include "master.pb-c.h"
@@ -282,10 +283,21 @@ enum gfs_err gfs_set_goal(struct gfs *fs, const char *path, uint32_t goal, bool 
     return file_setattr(fs, "set goal of", path, &msg, ret_changed);
 }
 
+struct statfs_answer {
+    struct gfs_statfs statfs;
+    struct gfs_host_counts hosts;
+};
+
 static enum gfs_err statfs_take(void *arg, const ProtobufCMessage *msg)
 {
     const Gfs__StatfsReply *reply = (const Gfs__StatfsReply *)msg;
-    *(struct gfs_statfs *)arg = (struct gfs_statfs){
+    struct statfs_answer *answer = arg;
+    answer->hosts = (struct gfs_host_counts){
+        .up = reply->hosts_up,
+        .down = reply->hosts_down,
+        .chunks_on_one_host = reply->on_one_host,
+    };
+    answer->statfs = (struct gfs_statfs){
         .capacity_bytes = reply->capacity_bytes,
         .used_bytes = reply->used_bytes,
         .files = reply->files,
@@ -306,15 +318,23 @@ static enum gfs_err statfs_take(void *arg, const ProtobufCMessage *msg)
 
 enum gfs_err gfs_statfs(struct gfs *fs, struct gfs_statfs *ret_statfs)
 {
+    return gfs_statfs_hosts(fs, ret_statfs, NULL, 0);
+}
+
+enum gfs_err gfs_statfs_hosts(struct gfs *fs, struct gfs_statfs *ret_statfs,
+                              struct gfs_host_counts *ret_hosts, size_t hosts_size)
+{
     Gfs__StatfsRequest msg = GFS__STATFS_REQUEST__INIT;
-    struct gfs_statfs statfs = {0};
+    struct statfs_answer answer = {0};
     struct call call = {.type = GFS_MSG_STATFS,
                         .msg = &msg.base,
                         .take = statfs_take,
-                        .arg = &statfs,
+                        .arg = &answer,
                         .what = "statfs"};
     enum gfs_err err = call_master(fs, &call);
-    if (err == GFS_OK)
-        *ret_statfs = statfs;
+    if (err == GFS_OK) {
+        *ret_statfs = answer.statfs;
+        copy_sized(ret_hosts, hosts_size, &answer.hosts, sizeof(answer.hosts));
+    }
     return err;
 }

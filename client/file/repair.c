@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "blocked.h"
 #include "client/session/session.h"
 #include "repair.pb-c.h"
 
@@ -52,6 +53,11 @@ static void take_copy(const Gfs__RepairCopy *from, char **inout_text,
     };
 }
 
+struct repair_answer {
+    struct gfs_repair *repair;
+    struct gfs_blocked blocked;
+};
+
 /* One block: the status, its classes, its copies, the texts. */
 static enum gfs_err repair_take(void *arg, const ProtobufCMessage *msg)
 {
@@ -93,23 +99,33 @@ static enum gfs_err repair_take(void *arg, const ProtobufCMessage *msg)
         .target_rate = reply->target_rate,
         .cluster_rate = reply->cluster_rate,
     };
-    *(struct gfs_repair **)arg = repair;
+    struct repair_answer *answer = arg;
+    answer->repair = repair;
+    blocked_add(&answer->blocked, reply->blocked);
     return GFS_OK;
 }
 
 enum gfs_err gfs_repair_status(struct gfs *fs, struct gfs_repair **ret_repair)
 {
+    return gfs_repair_status_blocked(fs, ret_repair, NULL, 0);
+}
+
+enum gfs_err gfs_repair_status_blocked(struct gfs *fs, struct gfs_repair **ret_repair,
+                                       struct gfs_blocked *ret_blocked, size_t blocked_size)
+{
     Gfs__RepairRequest msg = GFS__REPAIR_REQUEST__INIT;
-    struct gfs_repair *repair = NULL;
+    struct repair_answer answer = {0};
     struct call call = {.type = GFS_MSG_REPAIR,
                         .msg = &msg.base,
                         .take = repair_take,
-                        .arg = &repair,
+                        .arg = &answer,
                         .what = "repair"};
     enum gfs_err err = call_master(fs, &call);
-    if (err == GFS_OK)
-        *ret_repair = repair;
-    else
-        free(repair);
-    return err;
+    if (err != GFS_OK) {
+        free(answer.repair);
+        return err;
+    }
+    *ret_repair = answer.repair;
+    copy_sized(ret_blocked, blocked_size, &answer.blocked, sizeof(answer.blocked));
+    return GFS_OK;
 }

@@ -85,6 +85,51 @@ enum gfs_err gfs_servers(struct gfs *fs, struct gfs_server_info **ret_servers, s
     return GFS_OK;
 }
 
+struct hosts_list {
+    struct gfs_fact *hosts;
+    size_t count;
+};
+
+/* One block: the pairs, then their texts. */
+static enum gfs_err hosts_take(void *arg, const ProtobufCMessage *msg)
+{
+    const Gfs__ServersReply *reply = (const Gfs__ServersReply *)msg;
+    struct host_texts {
+        char id[37];
+        char host[MACHINE_NAME_BYTES];
+    };
+    struct gfs_fact *hosts =
+        calloc(reply->n_servers + 1, sizeof(*hosts) + sizeof(struct host_texts));
+    if (hosts == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    struct host_texts *texts = (struct host_texts *)(hosts + reply->n_servers);
+    for (size_t i = 0; i < reply->n_servers; i++) {
+        servers_id_text(&reply->servers[i]->id, texts[i].id);
+        snprintf(texts[i].host, sizeof(texts[i].host), "%s", reply->servers[i]->host);
+        hosts[i] = (struct gfs_fact){.name = texts[i].id, .value = texts[i].host};
+    }
+    *(struct hosts_list *)arg = (struct hosts_list){hosts, reply->n_servers};
+    return GFS_OK;
+}
+
+enum gfs_err gfs_server_hosts(struct gfs *fs, struct gfs_fact **ret_hosts, size_t *ret_count)
+{
+    Gfs__ServersRequest msg = GFS__SERVERS_REQUEST__INIT;
+    struct hosts_list list = {0};
+    struct call call = {.type = GFS_MSG_SERVERS,
+                        .msg = &msg.base,
+                        .take = hosts_take,
+                        .arg = &list,
+                        .what = "servers"};
+    enum gfs_err err = call_master(fs, &call);
+    if (err == GFS_OK) {
+        *ret_hosts = list.hosts;
+        *ret_count = list.count;
+    }
+    return err;
+}
+
 static enum gfs_err printable_copy(void *arg, const char *from)
 {
     char *text = strdup(from);

@@ -270,9 +270,10 @@ const struct ctl_command ctl_commands[] = {
     {"repair", "", "show running and waiting copies, and how long they will take",
      "Repair is automatic: lost replicas are copied again and superfluous ones are deleted. "
      "CLASS is the reason, most urgent first: last_copy (one good replica left), two_copies, "
-     "below_goal, drain (its server is being drained), spread (on too few racks, or not on "
-     "servers with its label), balance, surplus. BLOCKED counts chunks for which no chunkserver "
-     "can send or receive a copy now.",
+     "below_goal, drain (its server is being drained), spread (on too few racks or machines, or "
+     "not on servers with its label), balance, surplus. BLOCKED counts chunks for which no "
+     "chunkserver can send or receive a copy now. If no server can take some of the copies, the "
+     "cause and its remedy are shown instead of the time left.",
      "gfsctl repair\n"
      "gfsctl --json repair | jq .eta_s",
      0, 0, 0, NULL, repair_run},
@@ -297,9 +298,10 @@ const struct ctl_command ctl_commands[] = {
     {"drain", "[--wait] SERVER", "move every replica off a chunkserver",
      "The server gets no new chunks, and its replicas are copied to others. That continues over "
      "restarts, until it is undrained or forgotten. gfsctl servers shows what is left, how long "
-     "it will take, and what blocks it. SERVER is an id, the unique beginning of an id, or an "
-     "address.",
+     "it will take, and what blocks it. SERVER is an id, the unique beginning of an id, an "
+     "address, or host:NAME for all chunkservers of a machine.",
      "gfsctl drain 10.0.0.2:7401\n"
+     "gfsctl drain host:10.0.0.2\n"
      "gfsctl drain --wait 7c9e6679",
      COMMANDS_HAS(WAIT), 1, 1, NULL, servers_drain},
     {"undrain", "SERVER", "take a chunkserver back into service",
@@ -309,7 +311,9 @@ const struct ctl_command ctl_commands[] = {
      "announce that a chunkserver will be away for a while",
      "During that time the server gets no new chunks, and its replicas are not copied elsewhere. "
      "It ends by itself. If chunks would be left without a replica on a server that is up and "
-     "not in maintenance, the command is refused, unless --force is given.",
+     "not in maintenance, the command is refused, unless --force is given. host:NAME means all "
+     "chunkservers of a machine, except those that are being drained.",
+     "gfsctl maintenance --for 30m host:10.0.0.2\n"
      "gfsctl maintenance --for 30m 10.0.0.2:7401\n"
      "gfsctl maintenance --end 10.0.0.2:7401",
      COMMANDS_HAS(FOR) | COMMANDS_HAS(END) | COMMANDS_HAS(MISSED), 1, 1, servers_check_maintenance,
@@ -390,8 +394,9 @@ const struct ctl_command ctl_commands[] = {
      COMMANDS_HAS(FOLLOW) | COMMANDS_HAS(LAST), 0, 0, NULL, admin_events},
     {"fsck", "[PATH...]", "find damaged or misplaced chunks, and their files",
      "Checks a file, or all files below a directory (default /), for chunks with too few or too "
-     "many good replicas, with none, with corrupt ones, and chunks that are on fewer racks or "
-     "fewer servers with their label than possible. Also lists orphans: chunks on servers that "
+     "many good replicas, with none, with corrupt ones, and chunks that are on fewer racks, "
+     "machines or servers with their label than possible. Also lists orphans: chunks on servers "
+     "that "
      "belong to no file, and are deleted after a while. It changes nothing and reads no file "
      "data; use scrub for that. Exit status 0 if all files are fine, else 1.",
      "gfsctl fsck\n"
@@ -399,15 +404,17 @@ const struct ctl_command ctl_commands[] = {
      CTL_EACH | CTL_GLOB, 0, -1, NULL, fsck_run},
     {"why", "CHUNK|PATH|SERVER", "explain the state of a chunk, file or server",
      "Prints its state, what is planned, what blocks that, and recent events. CHUNK is a handle "
-     "of 16 hex digits, as shown by gfsctl stat; SERVER is an id, the beginning of one, or an "
-     "address.",
+     "of 16 hex digits, as shown by gfsctl stat; SERVER is an id, the beginning of one, an "
+     "address, or host:NAME.",
      "gfsctl why /films/movie.mkv\n"
      "gfsctl why 0000000000000017\n"
      "gfsctl why 10.0.0.2:7401",
      0, 1, 1, NULL, why_run},
-    {"whatif", "--down SERVER|rack:NAME [--down ...]", "predict what happens if servers go down",
+    {"whatif", "--down SERVER|host:NAME|rack:NAME [--down ...]",
+     "predict what happens if servers go down",
      "Shows which chunks would be lost, could not be written, or would have one copy left, and "
-     "how long their repair would take. Nothing is changed.",
+     "how long their repair would take, or what would block it. Nothing is changed.",
+     "gfsctl whatif --down host:10.0.0.2\n"
      "gfsctl whatif --down 10.0.0.2:7401\n"
      "gfsctl whatif --down rack:r1 --down 7c9e",
      COMMANDS_HAS(DOWN), 0, 0, whatif_check, whatif_run},

@@ -71,6 +71,7 @@ static const char *writer_hint(enum gfs_err err)
     case GFS_ERR_STARTING:
         return "; the master waits for its chunkservers, see `gfsctl servers`";
     case GFS_ERR_NO_SERVERS:
+        return "; see `gfsctl servers`";
     case GFS_ERR_NO_REPLICA:
     case GFS_ERR_NO_SPACE:
     case GFS_ERR_READ_ONLY:

@@ -16,6 +16,7 @@
 #include "escape.h"
 #include "json_text.h"
 #include "label.h"
+#include "machine.h"
 #include "nearest.h"
 #include "need.h"
 #include "per_second.h"

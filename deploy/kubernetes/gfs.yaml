@@ -93,9 +93,9 @@ spec:
         - name: chunkserver
           image: gfs:latest
           imagePullPolicy: IfNotPresent
-          # Replicas are spread over racks: here over nodes.
+          # Each pod has its own address: --host says which of them share a node, and so fail together.
           args: [gfs-chunkserver, --data, /var/lib/gfs/data, --master, "gfs-master:7400",
-                 --listen, "0.0.0.0:7401", --insecure, --http, "0.0.0.0:7481", --rack, $(NODE)]
+                 --listen, "0.0.0.0:7401", --insecure, --http, "0.0.0.0:7481", --host, $(NODE)]
           env:
             - name: NODE
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}

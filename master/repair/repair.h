@@ -52,7 +52,7 @@ enum repair_class {
     REPAIR_FEW,     /* two */
     REPAIR_LOW,     /* more, and fewer than wanted */
     REPAIR_DRAIN,   /* enough only with those on servers that are drained */
-    REPAIR_SPREAD,  /* over fewer racks, or on fewer servers with its label, than could be */
+    REPAIR_SPREAD,  /* misplaced: see enum repair_misplaced */
     REPAIR_HOT,     /* as many as wanted, and read so much that more are of use */
     REPAIR_BALANCE, /* a replica is on a server that is much fuller than another */
     REPAIR_SURPLUS, /* more than wanted */
@@ -75,13 +75,24 @@ struct repair_limits {
     uint64_t others_from_ms;  /* the same for chunks with more than one copy */
 };
 
-/* The servers with a label that can take new replicas. */
-struct repair_label {
-    uint64_t label;
-    uint32_t servers;
-    uint32_t racks; /* that they are in */
+/* More servers than a chunk has replicas, so one of a full sample always lacks the chunk. */
+#define REPAIR_SAMPLE_MAX (GFS_GOAL_MAX + 1u)
+struct repair_sample {
+    uint16_t count;
+    uint16_t slots[REPAIR_SAMPLE_MAX];
 };
-#define REPAIR_LABELS_MAX 64u /* further labels are ignored */
+
+/* The servers with one label that are up and in service, with a sound disk. */
+struct repair_pool {
+    uint64_t label; /* 0: all servers */
+    uint32_t in_service;
+    uint32_t writable; /* not full; the fields below cover only these */
+    uint64_t free_bytes;
+    struct repair_sample emptiest; /* most free space first */
+    struct repair_sample racks;    /* one server of each rack, none that is slow */
+    struct repair_sample machines; /* likewise of each machine */
+};
+#define REPAIR_POOLS_MAX 66u /* chunks are not moved to servers for further labels */
 
 /* What the core looks at; the shell's. */
 struct repair_view {
@@ -89,44 +100,74 @@ struct repair_view {
     const struct registry *registry;
     struct repair_limits limits;
     uint64_t now_ms;
-    uint32_t racks;          /* that new replicas can go to */
-    uint32_t servers;        /* likewise */
-    const struct heat *heat; /* NULL: nothing is hot */
+    const bool *assumed_down; /* by slot; NULL: none */
+    const struct heat *heat;  /* NULL: nothing is hot */
     /* The label that the chunk's servers are to have, 0: none. NULL: nobody asks for any. */
     uint64_t (*label_of)(const void *arg, const struct chunk *chunk);
     const void *label_arg;
-    struct repair_label labels[REPAIR_LABELS_MAX];
-    uint32_t label_count;
+    struct repair_pool pools[REPAIR_POOLS_MAX];
+    uint32_t pool_count;
 };
-/* Counts racks and labels. */
 void repair_view_init(struct repair_view *ret_view, const struct chunkmap *map,
                       const struct registry *registry, const struct repair_limits *limits,
                       uint64_t now_ms);
+/* Makes the view treat these servers, by slot, as down. For predictions only. */
+void repair_view_assume_down(struct repair_view *view, const bool *down);
 
 struct repair;
 enum gfs_err repair_new(struct repair **ret_repair) GFS_MUST_CHECK;
 void repair_free(struct repair *repair);
 
-/* ---- one chunk (repair_judge.c) -------------------------------------------------------------- */
+/* ---- a chunk's health (repair_health.c) ------------------------------------------------------ */
+
+struct repair_health {
+    uint32_t replicas[CHUNK_LOCATION_STATES]; /* on servers that are up */
+    struct spread good;                       /* servers that are up and have a current replica */
+    struct spread staying;                    /* of those: not draining, and with a sound disk */
+    uint32_t draining;                        /* of the good ones */
+    uint32_t failing; /* likewise: readable, on disks that may be gone any moment */
+    uint32_t awaited; /* current replicas on servers that are expected back */
+    /* These are false for a chunk without committed data. */
+    bool lost;           /* no good replica */
+    bool under;          /* fewer than the goal */
+    bool on_one_machine; /* although the goal is above 1 */
+};
+void repair_health(const struct repair_view *view, const struct chunk *chunk,
+                   struct repair_health *ret_health);
+
+/* What a move of one replica, to a server that can take it now, would improve. */
+enum repair_misplaced {
+    REPAIR_WELL_PLACED,
+    REPAIR_MISPLACED_LABEL,
+    REPAIR_MISPLACED_RACKS,
+    REPAIR_MISPLACED_MACHINES,
+};
+enum repair_misplaced repair_misplaced(const struct repair_view *view, const struct chunk *chunk,
+                                       const struct repair_health *health);
+
+struct repair_outlook {
+    bool has_target;        /* a server can take one of the missing replicas now */
+    enum shortage shortage; /* why not all of them can be made */
+};
+/* Predicts whether `missing` more replicas can be made, after those of the chunks that are in
+ * `count` already, and adds the chunk to it. */
+struct repair_outlook repair_outlook(const struct repair_view *view, const struct chunk *chunk,
+                                     const struct repair_health *health, uint32_t missing,
+                                     struct shortage_count *count);
+
+/* ---- what a chunk needs (repair_judge.c) ----------------------------------------------------- */
 
 struct repair_verdict {
     enum repair_class cls;
     uint32_t wanted;
-    uint32_t good;     /* on servers that are up */
-    uint32_t draining; /* good too, on servers that are drained */
-    uint32_t failing;  /* good to copy from, on disks that may be gone any moment */
-    uint32_t awaited;  /* on servers that went away lately */
+    uint32_t missing; /* copies to be made to reach `wanted` */
     /* Replicas on servers that are up that are of no use: not good, and enough others are. */
     bool leftovers;
+    struct repair_health health;
 };
 void repair_judge(const struct repair_view *view, const struct chunk *chunk,
                   struct repair_verdict *ret_verdict);
-/* With that many replicas wanted, more of them could be on servers with the chunk's label. */
-bool repair_is_off_label(const struct repair_view *view, const struct chunk *chunk,
-                         uint32_t wanted);
-/* Over how many racks so many replicas could be. */
-uint32_t repair_racks_possible(const struct repair_view *view, const struct chunk *chunk,
-                               uint32_t wanted);
+
 /* ---- the queue ------------------------------------------------------------------------------- */
 
 /* Called by the walk for each chunk. True: it has leftovers. */
@@ -202,12 +243,13 @@ struct repair_status {
     uint64_t chunks[REPAIR_CLASSES]; /* wanting */
     uint64_t bytes[REPAIR_CLASSES];  /* to be copied for them */
     uint64_t lost, awaited;
+    struct shortage_count shortages; /* of chunks that lack replicas */
     uint32_t copy_count;
     const struct repair_copy *copies;
     struct repair_totals totals;
     uint64_t rate; /* bytes a second, over the last minute or since it began */
     uint64_t left_chunks, left_bytes;
-    uint64_t eta_s; /* for all that is to be copied; REPAIR_ETA_UNKNOWN */
+    uint64_t eta_s; /* for all that is to be copied; REPAIR_ETA_UNKNOWN if any of it is blocked */
     uint64_t memory_bytes;
 };
 #define REPAIR_ETA_UNKNOWN UINT64_MAX

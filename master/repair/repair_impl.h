@@ -79,7 +79,8 @@ struct repair_slot {
     uint64_t out_bytes;      /* of replicas that go when copies are done */
     uint64_t live_bytes;     /* of its good replicas, by the last round of the walk */
     uint64_t counting_bytes; /* by the one under way */
-    uint64_t avoid_until_ms; /* a copy failed there */
+    uint64_t surplus_bytes, counting_surplus_bytes; /* of those two: about to be trimmed */
+    uint64_t avoid_until_ms;                        /* a copy failed there */
 };
 
 enum repair_plan { REPAIR_PLAN_OK, REPAIR_PLAN_BUSY, REPAIR_PLAN_NONE };
@@ -103,16 +104,20 @@ enum repair_plan repair_plan_move(const struct repair_slot *slots, const struct 
 /* Chooses the replica to drop from a chunk that has too many; the others take part in the round. */
 uint16_t repair_victim(const struct repair_slot *slots, const struct repair_view *view,
                        const struct chunk *chunk);
-/* NULL: it may be anywhere. */
-const struct repair_label *repair_label_of(const struct repair_view *view,
-                                           const struct chunk *chunk);
+
+/* ---- repair_view.c, repair_health.c ---------------------------------------------------------- */
+
+/* Never NULL. */
+const struct repair_pool *repair_pool_of(const struct repair_view *view, uint64_t label);
 /* Its label, whether any server has it or not. 0: none. */
 uint64_t repair_label_asked(const struct repair_view *view, const struct chunk *chunk);
-/* Good replicas on servers with the label. */
-uint32_t repair_labelled(const struct repair_view *view, const struct chunk *chunk, uint64_t label);
-/* Racks of the good replicas in service, one left out. */
-uint32_t repair_racks_used(const struct repair_view *view, const struct chunk *chunk,
-                           uint16_t without);
+uint64_t repair_free_bytes(const struct registry_server *server);
+bool repair_has_room(const struct registry_server *server, const struct chunk *chunk);
+static inline bool repair_is_up(const struct repair_view *view,
+                                const struct registry_server *server)
+{
+    return server->up && (view->assumed_down == NULL || !view->assumed_down[server->slot]);
+}
 /* Is it up, and does its disk answer? */
 bool repair_server_works(const struct registry_server *server);
 
@@ -128,11 +133,14 @@ struct repair {
     /* Where some servers are light, the walk looks for chunks that could move to these two. */
     bool uneven;
     uint16_t lightest;
-    uint16_t light; /* rotates each round: racks or labels may bar the lightest */
+    uint16_t light; /* rotates each round: spread or labels may bar the lightest */
     struct repair_totals totals;
     /* of the walk: the last round, the one under way */
     struct repair_count {
         uint64_t chunks[REPAIR_CLASSES], bytes[REPAIR_CLASSES], lost, awaited;
+        uint64_t
+            no_target[REPAIR_CLASSES]; /* chunks that are not queued: no server can take them */
+        struct shortage_count shortages;
     } counted, counting;
 };
 

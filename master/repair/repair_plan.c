@@ -3,25 +3,19 @@
 
 #include "repair_impl.h"
 
-static bool has_room(const struct registry_server *server, const struct chunk *chunk)
-{
-    const struct registry_load *load = &server->load;
-    return load->capacity_bytes == 0 ||
-           load->used_bytes + chunk->length_bytes < load->capacity_bytes;
-}
+/* What is computed once for a chunk, before its candidates are compared. */
+struct subject {
+    const struct chunk *chunk;
+    uint64_t label;
+    struct repair_verdict verdict;
+};
 
-/* How many of the chunk's good replicas the rack has. */
-static uint32_t rack_uses(const struct repair_view *view, const struct chunk *chunk,
-                          uint16_t rack_id)
+static void subject_init(struct subject *subject, const struct repair_view *view,
+                         const struct chunk *chunk)
 {
-    uint32_t uses = 0;
-    for (uint32_t i = 0; i < chunk->location_count; i++) {
-        struct chunk_location location = chunk_location(view->map, chunk, i);
-        const struct registry_server *server = registry_get(view->registry, location.server);
-        uses += location.state == CHUNK_LOCATION_OK && repair_server_works(server) &&
-                server->duty != REGISTRY_DRAINING && server->rack_id == rack_id;
-    }
-    return uses;
+    subject->chunk = chunk;
+    subject->label = repair_label_asked(view, chunk);
+    repair_judge(view, chunk, &subject->verdict);
 }
 
 static uint64_t share_of(const struct registry_server *server, uint64_t bytes)
@@ -39,12 +33,12 @@ uint64_t repair_fill(const struct repair_slot *slot, const struct registry_serve
 struct rank {
     uint32_t bad;       /* slow, or a copy failed there */
     uint32_t off_label; /* another label than the chunk's */
-    uint32_t rack_uses; /* by this chunk */
-    uint32_t fresh;     /* has nothing of the chunk yet */
-    bool full;          /* has as many copies as may be */
-    uint32_t writes;    /* copies to it */
-    uint64_t debt_ms;   /* until it may be written to */
-    uint32_t reads;     /* copies from it */
+    uint32_t spread_cost;
+    uint32_t fresh;   /* has nothing of the chunk yet */
+    bool full;        /* has as many copies as may be */
+    uint32_t writes;  /* copies to it */
+    uint64_t debt_ms; /* until it may be written to */
+    uint32_t reads;   /* copies from it */
     uint64_t fill;
 };
 
@@ -56,8 +50,8 @@ static bool is_below(const struct rank *one, const struct rank *other)
     if (one->off_label != other->off_label) {
         return one->off_label < other->off_label;
     }
-    if (one->rack_uses != other->rack_uses) {
-        return one->rack_uses < other->rack_uses;
+    if (one->spread_cost != other->spread_cost) {
+        return one->spread_cost < other->spread_cost;
     }
     if (one->fresh != other->fresh) {
         return one->fresh < other->fresh;
@@ -90,20 +84,20 @@ static bool takes_enough(const struct repair_slot *slot, const struct repair_vie
 
 /* False: it is out of the question. */
 static bool rank_target(const struct repair_slot *slot, const struct repair_view *view,
-                        const struct chunk *chunk, const struct registry_server *server,
+                        const struct subject *subject, const struct registry_server *server,
                         struct rank *ret_rank)
 {
     enum chunk_location_state state = CHUNK_LOCATION_OK;
-    const struct repair_label *label = repair_label_of(view, chunk);
+    const struct chunk *chunk = subject->chunk;
     bool has = chunk_find_location(view->map, chunk, server->slot, &state);
     if (!registry_takes_chunks(server) || (has && state == CHUNK_LOCATION_OK) ||
-        !has_room(server, chunk) || !registry_may_hold(server, repair_label_asked(view, chunk))) {
+        !repair_has_room(server, chunk) || !registry_may_hold(server, subject->label)) {
         return false;
     }
     *ret_rank = (struct rank){
         .bad = (uint32_t)server->slow + (view->now_ms < slot->avoid_until_ms),
-        .off_label = label != NULL && !registry_has_label(server, label->label),
-        .rack_uses = rack_uses(view, chunk, server->rack_id),
+        .off_label = !registry_has_label(server, subject->label),
+        .spread_cost = spread_cost(&subject->verdict.health.staying, server),
         .fresh = !has,
         .full = takes_enough(slot, view),
         .writes = slot->writes,
@@ -114,13 +108,12 @@ static bool rank_target(const struct repair_slot *slot, const struct repair_view
     return true;
 }
 
-/* The chunk has enough replicas and only needs servers with its label: a copy elsewhere would be
- * surplus. */
-static bool only_label_helps(const struct repair_view *view, const struct chunk *chunk)
+/* A misplaced chunk has enough replicas: a copy that improves nothing would be trimmed again. */
+static bool helps(const struct subject *subject, const struct registry_server *target)
 {
-    struct repair_verdict verdict;
-    repair_judge(view, chunk, &verdict);
-    return verdict.cls == REPAIR_SPREAD && repair_is_off_label(view, chunk, verdict.wanted);
+    return subject->verdict.cls != REPAIR_SPREAD ||
+           (!target->slow &&
+            spread_improves(&subject->verdict.health.staying, subject->label, target));
 }
 
 /* The best target, and whether it has a free place; among otherwise equal ones a free one wins. */
@@ -128,18 +121,20 @@ static enum repair_plan choose_target(const struct repair_slot *slots,
                                       const struct repair_view *view, const struct chunk *chunk,
                                       uint16_t *ret_target)
 {
+    struct subject subject;
+    subject_init(&subject, view, chunk);
     struct rank best = {0};
     const struct registry_server *chosen = NULL;
     for (size_t i = 0; i < view->registry->count; i++) {
         const struct registry_server *server = view->registry->servers[i];
         struct rank rank;
-        if (rank_target(&slots[i], view, chunk, server, &rank) &&
-            (chosen == NULL || is_below(&rank, &best))) {
+        if (rank_target(&slots[i], view, &subject, server, &rank) &&
+            (chosen == NULL || is_below(&rank, &best)) && helps(&subject, server)) {
             chosen = server;
             best = rank;
         }
     }
-    if (chosen == NULL || (best.off_label && only_label_helps(view, chunk))) {
+    if (chosen == NULL) {
         return REPAIR_PLAN_NONE;
     }
     *ret_target = chosen->slot;
@@ -201,44 +196,28 @@ static uint64_t margin(const struct repair_view *view)
     return ((uint64_t)view->limits.balance_percent << 20) / 100;
 }
 
-/* Would the chunk be over as many racks as now, with its replica here instead of there? */
-static bool keeps_spread(const struct repair_view *view, const struct chunk *chunk,
-                         const struct registry_server *from, const struct registry_server *to)
-{
-    uint32_t now = repair_racks_used(view, chunk, CHUNK_SERVER_MAX);
-    uint32_t without = repair_racks_used(view, chunk, from->slot);
-    bool known = rack_uses(view, chunk, to->rack_id) > (from->rack_id == to->rack_id);
-    return without + !known >= now;
-}
-
-static bool keeps_label(const struct repair_view *view, const struct chunk *chunk,
-                        const struct registry_server *from, const struct registry_server *to)
-{
-    const struct repair_label *label = repair_label_of(view, chunk);
-    return label == NULL || registry_has_label(to, label->label) ||
-           !registry_has_label(from, label->label);
-}
-
-/* The server with a good replica that is fuller than the target by most, where the racks allow it.
- */
+/* The server with a good replica that is fuller than the target by most, where the spread allows
+ * the move. */
 static const struct registry_server *
 find_relieved(const struct repair_slot *slots, const struct repair_view *view,
-              const struct chunk *chunk, const struct registry_server *to, uint64_t *inout_most)
+              const struct subject *subject, const struct registry_server *to, uint64_t *inout_most)
 {
+    const struct spread *staying = &subject->verdict.health.staying;
     const struct registry_server *from = NULL;
     struct rank rank;
-    if (!rank_target(&slots[to->slot], view, chunk, to, &rank) || rank.bad > 0) {
+    if (!rank_target(&slots[to->slot], view, subject, to, &rank) || rank.bad > 0) {
         return NULL;
     }
     /* With the chunk the target must be clearly less full than the other was, or it moves back. */
-    uint64_t after = rank.fill + share_of(to, (uint64_t)chunk->length_bytes * 3 / 2);
-    for (uint32_t i = 0; i < chunk->location_count; i++) {
-        struct chunk_location location = chunk_location(view->map, chunk, i);
-        const struct registry_server *server = registry_get(view->registry, location.server);
+    uint64_t after = rank.fill + share_of(to, (uint64_t)subject->chunk->length_bytes * 3 / 2);
+    for (uint32_t i = 0; i < staying->count; i++) {
+        const struct registry_server *server = staying->servers[i];
         uint64_t fill = repair_fill(&slots[server->slot], server);
-        if (location.state == CHUNK_LOCATION_OK && repair_server_works(server) &&
-            fill > rank.fill + *inout_most && fill > after &&
-            keeps_spread(view, chunk, server, to) && keeps_label(view, chunk, server, to)) {
+        /* Else a server looks too full between a move and its trim, and a chunk too many leaves. */
+        uint64_t surplus = share_of(server, slots[server->slot].surplus_bytes);
+        fill -= surplus < fill ? surplus : fill;
+        if (fill > rank.fill + *inout_most && fill > after &&
+            spread_survives_move(staying, subject->label, server, to)) {
             *inout_most = fill - rank.fill;
             from = server;
         }
@@ -250,7 +229,10 @@ bool repair_may_move(const struct repair_slot *slots, const struct repair_view *
                      const struct chunk *chunk, uint16_t target)
 {
     uint64_t most = margin(view);
-    return find_relieved(slots, view, chunk, registry_get(view->registry, target), &most) != NULL;
+    struct subject subject;
+    subject_init(&subject, view, chunk);
+    return find_relieved(slots, view, &subject, registry_get(view->registry, target), &most) !=
+           NULL;
 }
 
 bool repair_is_light(const struct repair_slot *slot, const struct repair_view *view,
@@ -263,11 +245,13 @@ bool repair_is_light(const struct repair_slot *slot, const struct repair_view *v
 enum repair_plan repair_plan_move(const struct repair_slot *slots, const struct repair_view *view,
                                   const struct chunk *chunk, struct repair_move *ret_move)
 {
+    struct subject subject;
+    subject_init(&subject, view, chunk);
     bool found = false;
     uint64_t most = margin(view);
     for (size_t i = 0; i < view->registry->count; i++) {
         const struct registry_server *to = view->registry->servers[i];
-        const struct registry_server *from = find_relieved(slots, view, chunk, to, &most);
+        const struct registry_server *from = find_relieved(slots, view, &subject, to, &most);
         if (from != NULL) {
             found = true;
             ret_move->target = to->slot;
@@ -287,23 +271,17 @@ enum repair_plan repair_plan_move(const struct repair_slot *slots, const struct 
 /* ---- one too many -------------------------------------------------------------------------- */
 
 /* Should the replica on `one` be dropped before that on `other`? */
-static bool goes_first(const struct repair_slot *slots, const struct repair_view *view,
-                       const struct chunk *chunk, const struct registry_server *one,
-                       const struct registry_server *other)
+static bool goes_first(const struct repair_slot *slots, const struct subject *subject,
+                       const struct registry_server *one, const struct registry_server *other)
 {
-    if ((one->duty == REGISTRY_DRAINING) != (other->duty == REGISTRY_DRAINING)) {
-        return one->duty == REGISTRY_DRAINING;
+    const struct spread *staying = &subject->verdict.health.staying;
+    if (spread_has(staying, one) != spread_has(staying, other)) {
+        return spread_has(staying, other);
     }
-    const struct repair_label *label = repair_label_of(view, chunk);
-    bool one_off = label != NULL && !registry_has_label(one, label->label);
-    bool other_off = label != NULL && !registry_has_label(other, label->label);
-    if (one_off != other_off) {
-        return one_off;
-    }
-    uint32_t one_racks = repair_racks_used(view, chunk, one->slot);
-    uint32_t other_racks = repair_racks_used(view, chunk, other->slot);
-    if (one_racks != other_racks) {
-        return one_racks > other_racks;
+    int order = spread_compare(spread_score(staying, subject->label, one, NULL),
+                               spread_score(staying, subject->label, other, NULL));
+    if (order != 0) {
+        return order > 0;
     }
     if (one->slow != other->slow) {
         return one->slow;
@@ -314,12 +292,14 @@ static bool goes_first(const struct repair_slot *slots, const struct repair_view
 uint16_t repair_victim(const struct repair_slot *slots, const struct repair_view *view,
                        const struct chunk *chunk)
 {
+    struct subject subject;
+    subject_init(&subject, view, chunk);
+    const struct spread *good = &subject.verdict.health.good;
     const struct registry_server *victim = NULL;
-    for (uint32_t i = 0; i < chunk->location_count; i++) {
-        struct chunk_location location = chunk_location(view->map, chunk, i);
-        const struct registry_server *server = registry_get(view->registry, location.server);
-        if (location.state == CHUNK_LOCATION_OK && repair_server_works(server) &&
-            (victim == NULL || goes_first(slots, view, chunk, server, victim))) {
+    for (uint32_t i = 0; i < good->count; i++) {
+        const struct registry_server *server = good->servers[i];
+        if (repair_server_works(server) &&
+            (victim == NULL || goes_first(slots, &subject, server, victim))) {
             victim = server;
         }
     }

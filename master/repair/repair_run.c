@@ -67,12 +67,13 @@ static void count_chunk(struct repair *repair, const struct repair_view *view,
     counting->lost += verdict->cls == REPAIR_LOST;
     counting->awaited += verdict->cls == REPAIR_AWAITED;
     if (verdict->cls < REPAIR_CLASSES) {
-        uint64_t copies = verdict->wanted > verdict->good ? verdict->wanted - verdict->good : 0;
-        if (verdict->cls == REPAIR_SPREAD) {
-            copies = 1;
-        }
+        uint64_t copies = verdict->cls == REPAIR_SPREAD ? 1 : verdict->missing;
         counting->chunks[verdict->cls]++;
         counting->bytes[verdict->cls] += copies * chunk->length_bytes;
+    }
+    if (verdict->cls == REPAIR_SURPLUS) {
+        uint16_t victim = repair_victim(repair->slots, view, chunk);
+        repair->slots[victim].counting_surplus_bytes += chunk->length_bytes;
     }
     for (uint32_t i = 0; i < chunk->location_count; i++) {
         struct chunk_location location = chunk_location(view->map, chunk, i);
@@ -98,6 +99,19 @@ static bool is_heavy(const struct repair *repair, const struct repair_view *view
             repair_may_move(repair->slots, view, chunk, repair->light));
 }
 
+/* Counts what blocks the chunk's missing replicas. True: no server can take even one of them. */
+static bool count_blocked(struct repair *repair, const struct repair_view *view,
+                          const struct chunk *chunk, const struct repair_verdict *verdict)
+{
+    if (verdict->missing == 0) {
+        return false;
+    }
+    struct repair_outlook outlook = repair_outlook(view, chunk, &verdict->health, verdict->missing,
+                                                   &repair->counting.shortages);
+    repair->counting.no_target[verdict->cls] += !outlook.has_target;
+    return !outlook.has_target;
+}
+
 bool repair_look(struct repair *repair, const struct repair_view *view, const struct chunk *chunk)
 {
     struct repair_verdict verdict;
@@ -109,8 +123,10 @@ bool repair_look(struct repair *repair, const struct repair_view *view, const st
     if (!chunk_released(chunk)) {
         count_chunk(repair, view, chunk, &verdict);
     }
+    /* In the queue, chunks without a target would hold up those that have one. */
+    bool no_target = count_blocked(repair, view, chunk, &verdict);
     if (repair->copy_count == 0 || find_copy(repair, chunk->handle) == NULL) {
-        repair_queue_set(&repair->queue, chunk->handle, verdict.cls);
+        repair_queue_set(&repair->queue, chunk->handle, no_target ? REPAIR_WHOLE : verdict.cls);
     }
     return verdict.leftovers;
 }
@@ -150,6 +166,8 @@ void repair_round_over(struct repair *repair, const struct repair_view *view)
     for (uint32_t i = 0; i < REGISTRY_SERVERS_MAX; i++) {
         repair->slots[i].live_bytes = repair->slots[i].counting_bytes;
         repair->slots[i].counting_bytes = 0;
+        repair->slots[i].surplus_bytes = repair->slots[i].counting_surplus_bytes;
+        repair->slots[i].counting_surplus_bytes = 0;
     }
     find_light(repair, view);
 }

@@ -15,7 +15,7 @@ static uint64_t expected_rate(const struct repair_view *view)
     return rate != UINT64_MAX ? rate : 0;
 }
 
-/* What is left fits nowhere, or has no source: it waits for a change of the cluster. */
+/* Every copy that is left has just failed, or has no source or target. */
 static bool all_blocked(const struct repair_status *status)
 {
     uint64_t ready = 0, parked = 0;
@@ -35,7 +35,8 @@ static uint64_t eta_s(struct repair *repair, const struct repair_view *view,
     if (status->left_chunks == 0) {
         return 0;
     }
-    if ((rate == 0 && chunk_rate == 0) || all_blocked(status)) {
+    if ((rate == 0 && chunk_rate == 0) || all_blocked(status) ||
+        shortage_blocked_chunks(&status->shortages) > 0) {
         return REPAIR_ETA_UNKNOWN;
     }
     uint64_t bytes_s = rate != 0 ? status->left_bytes / rate : 0;
@@ -49,6 +50,7 @@ void repair_status(struct repair *repair, const struct repair_view *view,
     *ret_status = (struct repair_status){
         .lost = repair->counted.lost,
         .awaited = repair->counted.awaited,
+        .shortages = repair->counted.shortages,
         .copy_count = repair->copy_count,
         .copies = repair->copies,
         .totals = repair->totals,
@@ -57,7 +59,7 @@ void repair_status(struct repair *repair, const struct repair_view *view,
                         index_memory_bytes(&repair->queue.by_handle),
     };
     for (int cls = 0; cls < REPAIR_CLASSES; cls++) {
-        ret_status->parked[cls] = repair->queue.parked[cls].count;
+        ret_status->parked[cls] = repair->queue.parked[cls].count + repair->counted.no_target[cls];
         ret_status->queued[cls] = repair->queue.ready[cls].count + ret_status->parked[cls];
         ret_status->chunks[cls] = repair->counted.chunks[cls];
         ret_status->bytes[cls] = repair->counted.bytes[cls];

@@ -54,7 +54,7 @@ uint64_t drain_eta_ms(const struct drain *drain)
     if (left == 0) {
         return 0;
     }
-    if (drain->moved == 0 || drain->left.blocked == drain->left.chunks) {
+    if (drain->moved == 0 || drain->left.blocked > 0) {
         return DRAIN_ETA_UNKNOWN;
     }
     return (uint64_t)((double)left * (double)drain->moved_ms / (double)drain->moved);

@@ -11,13 +11,16 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "shortage_count.h"
+
 #define DRAIN_ETA_UNKNOWN UINT64_MAX
 
 struct drain_count {
-    uint64_t chunks;  /* with a good replica there */
-    uint64_t bytes;   /* of these chunks */
-    uint64_t open;    /* leases to write in which it takes part */
-    uint64_t blocked; /* of the chunks: no other server can take a replica more */
+    uint64_t chunks;        /* with a good replica there */
+    uint64_t bytes;         /* of these chunks */
+    uint64_t open;          /* leases to write in which it takes part */
+    uint64_t blocked;       /* of the chunks: no other server can take a replica more */
+    enum shortage shortage; /* the most common reason for that */
 };
 
 struct drain {
@@ -32,7 +35,7 @@ void drain_begin(struct drain *drain);
 /* all_known: the server has no chunks left to report. True: the drain has just finished. */
 bool drain_counted(struct drain *drain, const struct drain_count *count, bool all_known,
                    uint64_t now_ms);
-/* DRAIN_ETA_UNKNOWN: nothing has moved yet, or lately. */
+/* DRAIN_ETA_UNKNOWN: nothing has moved yet or lately, or some chunks are blocked. */
 uint64_t drain_eta_ms(const struct drain *drain);
 
 #endif

@@ -2,6 +2,8 @@
 
 #include <assert.h>
 
+#include "spread.h"
+
 uint64_t placement_random(uint64_t *random_state)
 {
     uint64_t z = (*random_state += 0x9e3779b97f4a7c15u);
@@ -18,16 +20,6 @@ static bool contains(const uint16_t *slots, size_t count, uint16_t slot)
         }
     }
     return false;
-}
-
-static uint32_t rack_uses(const struct registry *registry, uint16_t rack_id, const uint16_t *chosen,
-                          size_t count)
-{
-    uint32_t uses = 0;
-    for (size_t i = 0; i < count; i++) {
-        uses += registry->servers[chosen[i]]->rack_id == rack_id;
-    }
-    return uses;
 }
 
 /* Never 0. */
@@ -67,20 +59,24 @@ static bool choose_one(const struct registry *registry, const struct placement_w
                        const struct placement_from *from, uint64_t *random_state,
                        const uint16_t *chosen, size_t count, uint16_t *ret_slot)
 {
-    uint32_t least_uses = UINT32_MAX;
+    struct spread spread = {0};
+    for (size_t i = 0; i < count; i++) {
+        spread_add(&spread, registry->servers[chosen[i]]);
+    }
+    uint32_t least_cost = UINT32_MAX;
     uint64_t least_busy = UINT64_MAX, total = 0;
     for (size_t i = 0; i < registry->count; i++) {
         const struct registry_server *server = registry->servers[i];
         if (!eligible(server, want, from, chosen, count)) {
             continue;
         }
-        uint32_t uses = rack_uses(registry, server->rack_id, chosen, count);
+        uint32_t cost = spread_cost(&spread, server);
         uint64_t busy = busy_of(server);
-        if (uses > least_uses || (uses == least_uses && busy > least_busy)) {
+        if (cost > least_cost || (cost == least_cost && busy > least_busy)) {
             continue;
         }
-        if (uses < least_uses || busy < least_busy) {
-            least_uses = uses;
+        if (cost < least_cost || busy < least_busy) {
+            least_cost = cost;
             least_busy = busy;
             total = 0;
         }

@@ -1,17 +1,17 @@
 /*
  * placement: which chunkservers get a new chunk. Floor 5, pure: the random state is an argument.
  *
- * Replicas are spread over racks first: each next one goes to a rack that holds the fewest of this
- * chunk so far. Within those it goes to a server on which the least was placed lately, since a new
- * chunk is about to be written: two writers that share a server have half of its link each. Recent
- * placements count less on a server with more free space, by its square root, so that a new empty
- * server gets more but is not flooded with writes. Among equals the chance grows with the free
- * space. A server that a client has just seen fail gets nothing until it has shown that it lives,
- * unless there is no other: one replica fewer is better than a writer that waits for a hanging
- * server. One that has been slow for long gets something only where there would be too few without
- * it, one that is drained or in maintenance nothing at all. Where a label is asked for, servers
- * that do not have it get only what those that have it cannot take, and nothing if it is
- * LABEL_ENCRYPTED.
+ * Replicas are spread over racks first, then over machines (spread_cost). Among the servers that
+ * are equally good for that, each next replica goes to a server on which the least was placed
+ * lately, since a new chunk is about to be written: two writers that share a server have half of
+ * its link each. Recent placements count less on a server with more free space, by its square root,
+ * so that a new empty server gets more but is not flooded with writes. Among equals the chance
+ * grows with the free space. A server that a client has just seen fail gets nothing until it has
+ * shown that it lives, unless there is no other: one replica fewer is better than a writer that
+ * waits for a hanging server. One that has been slow for long gets something only where there would
+ * be too few without it, one that is drained or in maintenance nothing at all. Where a label is
+ * asked for, servers that do not have it get only what those that have it cannot take, and nothing
+ * if it is LABEL_ENCRYPTED.
  */
 #ifndef MASTER_PLACEMENT_H
 #define MASTER_PLACEMENT_H

@@ -78,6 +78,26 @@ static uint16_t rack_id(struct registry *registry, const struct registry_server 
     return registry->next_rack_id++;
 }
 
+/* True: the name has changed. */
+static bool set_machine(struct registry *registry, struct registry_server *server, const char *name)
+{
+    char machine[MACHINE_NAME_BYTES];
+    machine_name(name, server->addr, machine);
+    if (server->machine_id != 0 && strcmp(server->machine, machine) == 0) {
+        return false;
+    }
+    memcpy(server->machine, machine, strlen(machine) + 1);
+    for (size_t i = 0; i < registry->count; i++) {
+        const struct registry_server *other = registry->servers[i];
+        if (other != server && other->machine_id != 0 && strcmp(other->machine, machine) == 0) {
+            server->machine_id = other->machine_id;
+            return true;
+        }
+    }
+    server->machine_id = ++registry->last_machine_id;
+    return true;
+}
+
 static bool is_silent(const struct registry *registry, const struct registry_server *server,
                       uint64_t now_ms)
 {
@@ -208,6 +228,7 @@ enum gfs_err registry_register(struct registry *registry, const struct registry_
     snprintf(server->version, sizeof(server->version), "%s", claim->version);
     server->binds_producers = claim->binds_producers;
     server->rack_id = rack_id(registry, server);
+    server->unsaved |= set_machine(registry, server, claim->machine);
     *ret_server = server;
     return GFS_OK;
 }
@@ -227,6 +248,7 @@ enum gfs_err registry_restore(struct registry *registry, const struct registry_r
     set_host(server, record->host);
     set_labels(server, record->labels);
     server->rack_id = rack_id(registry, server);
+    (void)set_machine(registry, server, record->machine);
     server->duty = record->duty;
     server->behind = record->behind;
     server->maintenance_until_ms = record->maintenance_until_ms;
@@ -269,6 +291,33 @@ void registry_forget(struct registry *registry, struct registry_server *server)
 size_t registry_known_count(const struct registry *registry)
 {
     return registry->count - registry->forgotten_count;
+}
+
+static int by_value(const void *one, const void *other)
+{
+    uint64_t a = *(const uint64_t *)one, b = *(const uint64_t *)other;
+    return (a > b) - (a < b);
+}
+
+void registry_count_machines(const struct registry *registry, uint32_t *ret_up, uint32_t *ret_down)
+{
+    /* Sorted by machine, and within a machine the servers that are up come first. */
+    uint64_t keys[REGISTRY_SERVERS_MAX];
+    size_t count = 0;
+    for (size_t i = 0; i < registry->count; i++) {
+        const struct registry_server *server = registry->servers[i];
+        if (!server->forgotten) {
+            keys[count++] = (uint64_t)server->machine_id << 1 | !server->up;
+        }
+    }
+    qsort(keys, count, sizeof(keys[0]), by_value);
+    *ret_up = *ret_down = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (i == 0 || keys[i] >> 1 != keys[i - 1] >> 1) {
+            *ret_down += (keys[i] & 1) != 0;
+            *ret_up += (keys[i] & 1) == 0;
+        }
+    }
 }
 
 void registry_space(const struct registry *registry, uint64_t *ret_capacity_bytes,

@@ -63,7 +63,8 @@ enum registry_duty {
 
 struct registry_server {
     uint16_t slot;
-    uint16_t rack_id; /* equal for equal rack names */
+    uint16_t rack_id;    /* equal for equal rack names */
+    uint32_t machine_id; /* equal for equal machine names; never 0 */
     bool up;
     bool forgotten;  /* only its slot is left: nobody is told of it, nobody waits for it */
     bool only_heard; /* seen only while following; no leader has accepted it */
@@ -90,7 +91,8 @@ struct registry_server {
     uint32_t keeper; /* a number for the host, the same at every master; 0: it has none */
     char addr[REGISTRY_ADDR_MAX_BYTES];
     char rack[REGISTRY_RACK_MAX_BYTES];
-    uint64_t labels[LABEL_LIST_MAX]; /* common/base/label.h */
+    char machine[MACHINE_NAME_BYTES]; /* its --host, else the host part of addr */
+    uint64_t labels[LABEL_LIST_MAX];  /* common/base/label.h */
     uint32_t label_count;
     char label_text[LABEL_LIST_BYTES];
     char data_log[16];
@@ -113,6 +115,7 @@ struct registry {
     size_t up_count;
     size_t forgotten_count;
     uint16_t next_rack_id;
+    uint32_t last_machine_id;
     uint64_t dead_after_ms;
 };
 
@@ -121,6 +124,7 @@ struct registry_claim {
     const char *host; /* NULL or "": none */
     const char *addr;
     const char *rack;
+    const char *machine;  /* NULL or "": the host part of addr */
     const char *labels;   /* NULL: none */
     const char *data_log; /* NULL: not told */
     const char *version;
@@ -154,7 +158,8 @@ struct registry_record {
     const char *host; /* NULL or "": none */
     const char *addr;
     const char *rack;
-    const char *labels; /* NULL: none */
+    const char *machine; /* NULL or "": the host part of addr */
+    const char *labels;  /* NULL: none */
     enum registry_duty duty;
     uint64_t maintenance_until_ms;
     bool down; /* it was, when the master stopped, */
@@ -176,6 +181,8 @@ bool registry_is_to_save(const struct registry_server *server);
 void registry_forget(struct registry *registry, struct registry_server *server);
 /* Without those that are forgotten. */
 size_t registry_known_count(const struct registry *registry);
+/* Counts the machines with a server that is up, and those whose servers are all down. */
+void registry_count_machines(const struct registry *registry, uint32_t *ret_up, uint32_t *ret_down);
 /* Totals over the servers that are up. */
 void registry_space(const struct registry *registry, uint64_t *ret_capacity_bytes,
                     uint64_t *ret_used_bytes);

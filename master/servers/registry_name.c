@@ -96,3 +96,49 @@ enum gfs_err registry_by_name(const struct registry *registry, const char *name,
     list_hits(registry, name, hits == &at, ret_detail);
     return GFS_ERR_AMBIGUOUS;
 }
+
+enum gfs_err registry_select(const struct registry *registry, const char *name,
+                             struct registry_selection *ret_selection,
+                             char ret_detail[REGISTRY_NAME_DETAIL_BYTES])
+{
+    const char *machine = machine_of_argument(name);
+    struct registry_server *server;
+    if (machine == NULL) {
+        enum gfs_err err = registry_by_name(registry, name, &server, ret_detail);
+        if (err == GFS_OK) {
+            *ret_selection = (struct registry_selection){.slot = server->slot};
+        }
+        return err;
+    }
+    for (size_t i = 0; i < registry->count; i++) {
+        server = registry->servers[i];
+        if (!server->forgotten && strcmp(server->machine, machine) == 0) {
+            *ret_selection = (struct registry_selection){server->slot, server->machine_id};
+            return GFS_OK;
+        }
+    }
+    snprintf(ret_detail, REGISTRY_NAME_DETAIL_BYTES, "no chunkserver runs on a host \"%.100s\"",
+             machine);
+    return GFS_ERR_NO_SUCH_SERVER;
+}
+
+bool registry_is_selected(const struct registry_selection *selection,
+                          const struct registry_server *server)
+{
+    return !server->forgotten &&
+           (selection->machine_id != 0 ? server->machine_id == selection->machine_id
+                                       : server->slot == selection->slot);
+}
+
+struct registry_server *registry_next_selected(const struct registry *registry,
+                                               const struct registry_selection *selection,
+                                               size_t *inout_at)
+{
+    while (*inout_at < registry->count) {
+        struct registry_server *server = registry->servers[(*inout_at)++];
+        if (registry_is_selected(selection, server)) {
+            return server;
+        }
+    }
+    return NULL;
+}

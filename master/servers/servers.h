@@ -13,6 +13,8 @@
 #include "registry.h"
 #include "registry_name.h"
 #include "report.h"
+#include "shortage.h"
 #include "slow.h"
+#include "spread.h"
 
 #endif

@@ -23,6 +23,14 @@ static void each_state(FILE *out, const char *name, const struct figures *from)
     }
 }
 
+static void each_host_state(FILE *out, const char *name, const struct figures *from)
+{
+    uint32_t up, down;
+    registry_count_machines(&from->service->registry, &up, &down);
+    metrics_value(out, name, "state=\"up\"", up);
+    metrics_value(out, name, "state=\"down\"", down);
+}
+
 static void each_replica(FILE *out, const char *name, const struct figures *from)
 {
     static const char *const names[CHUNK_LOCATION_STATES] = {

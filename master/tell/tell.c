@@ -125,6 +125,14 @@ void tell_add_server(struct tell *tell, uint16_t slot, const uint8_t uuid[GFS_UU
     doubt_all(tell);
 }
 
+void tell_set_machine(struct tell *tell, uint16_t slot, uint32_t machine)
+{
+    if (tell_knows_server(tell, slot) && tell->ring.machines[slot] != machine) {
+        tell->ring.machines[slot] = machine;
+        doubt_all(tell);
+    }
+}
+
 void tell_remove_server(struct tell *tell, uint16_t slot)
 {
     if (tell_knows_server(tell, slot)) {
@@ -168,12 +176,58 @@ bool tell_wants(const uint8_t *key, size_t key_bytes)
            key[0] != RECORD_KIND_EVENT && key[0] != RECORD_KIND_HEAT;
 }
 
+/* The servers with the highest weights so far, the highest first. */
+struct ranking {
+    size_t count;
+    uint64_t weights[TELL_COPIES];
+    uint16_t slots[TELL_COPIES];
+};
+
+/* With `machines`, the ranking keeps only the best server of each machine. */
+static void rank(struct ranking *ranking, const uint32_t *machines, uint16_t slot, uint64_t weight)
+{
+    if (ranking->count == TELL_COPIES && weight <= ranking->weights[TELL_COPIES - 1]) {
+        return;
+    }
+    size_t at = 0;
+    while (at < ranking->count &&
+           (machines == NULL || machines[ranking->slots[at]] != machines[slot])) {
+        at++;
+    }
+    if (at == ranking->count) {
+        at = ranking->count < TELL_COPIES ? ranking->count++ : TELL_COPIES - 1;
+    } else if (weight <= ranking->weights[at]) {
+        return;
+    }
+    for (; at > 0 && weight > ranking->weights[at - 1]; at--) {
+        ranking->weights[at] = ranking->weights[at - 1];
+        ranking->slots[at] = ranking->slots[at - 1];
+    }
+    ranking->weights[at] = weight;
+    ranking->slots[at] = slot;
+}
+
+/* Appends the ranked servers that are not chosen yet, up to TELL_COPIES in all. */
+static size_t choose(const struct ranking *ranking, uint16_t *chosen, size_t count)
+{
+    for (size_t i = 0; i < ranking->count && count < TELL_COPIES; i++) {
+        size_t at = 0;
+        while (at < count && chosen[at] != ranking->slots[i]) {
+            at++;
+        }
+        if (at == count) {
+            chosen[count++] = ranking->slots[i];
+        }
+    }
+    return count;
+}
+
 size_t tell_servers_of(const struct tell_ring *ring, const uint8_t *key, size_t key_bytes,
                        uint16_t ret_slots[TELL_SERVERS_MAX])
 {
     bool everywhere = key[0] == RECORD_KIND_SUPER || key[0] == RECORD_KIND_ORIGIN;
     uint64_t hash = hash_bytes(key, key_bytes);
-    uint64_t best[TELL_COPIES];
+    struct ranking by_machine = {0}, by_server = {0};
     size_t count = 0;
     for (size_t slot = 0; slot < ring->slot_count; slot++) {
         if (ring->hashes[slot] == 0) {
@@ -184,18 +238,12 @@ size_t tell_servers_of(const struct tell_ring *ring, const uint8_t *key, size_t 
             continue;
         }
         uint64_t weight = mix(hash ^ ring->hashes[slot]);
-        if (count == TELL_COPIES && weight <= best[TELL_COPIES - 1]) {
-            continue;
+        rank(&by_machine, ring->machines, (uint16_t)slot, weight);
+        if (by_machine.count < TELL_COPIES) { /* else no second server of a machine is needed */
+            rank(&by_server, NULL, (uint16_t)slot, weight);
         }
-        size_t at = count < TELL_COPIES ? count++ : TELL_COPIES - 1;
-        for (; at > 0 && weight > best[at - 1]; at--) {
-            best[at] = best[at - 1];
-            ret_slots[at] = ret_slots[at - 1];
-        }
-        best[at] = weight;
-        ret_slots[at] = (uint16_t)slot;
     }
-    return count;
+    return choose(&by_server, ret_slots, choose(&by_machine, ret_slots, count));
 }
 
 static struct waiting *find(struct waiting *set, const uint8_t *key, size_t key_bytes)

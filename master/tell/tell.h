@@ -7,10 +7,11 @@
  *                                          +--------------- failed --------------------+--> told
  *
  * A key's servers are chosen by rendezvous hashing, so each server gets an even share and adding or
- * removing one moves few keys. The set of waiting keys is bounded. When it overflows, when servers
- * join or leave for good, or when the master starts, a server's facts are no longer trusted, and a
- * pass over the whole database sends them again. Once a pass has ended, facts from before it are
- * obsolete.
+ * removing one moves few keys. They are on different machines, as far as there are any: the
+ * master's machine may be lost with its chunkservers. The set of waiting keys is bounded. When it
+ * overflows, when servers join or leave for good, or when the master starts, a server's facts are
+ * no longer trusted, and a pass over the whole database sends them again. Once a pass has ended,
+ * facts from before it are obsolete.
  */
 #ifndef MASTER_TELL_H
 #define MASTER_TELL_H
@@ -32,8 +33,9 @@ struct tell;
 
 /* The servers that keep facts, for tell_servers_of; another thread can use a copy. */
 struct tell_ring {
-    size_t slot_count;                 /* above the highest in use */
-    uint64_t hashes[TELL_SERVERS_MAX]; /* by slot; 0: none */
+    size_t slot_count;                   /* above the highest in use */
+    uint64_t hashes[TELL_SERVERS_MAX];   /* by slot; 0: none */
+    uint32_t machines[TELL_SERVERS_MAX]; /* by slot; equal for servers of one machine */
 };
 
 struct tell_name { /* a key */
@@ -47,6 +49,8 @@ void tell_free(struct tell *tell);
 /* ---- servers ------------------------------------------------------------------------------- */
 /* Adds a server that is to keep facts, up or not; does nothing if it is known. */
 void tell_add_server(struct tell *tell, uint16_t slot, const uint8_t uuid[GFS_UUID_BYTES]);
+/* Sets the machine of a known server. Until then it is 0. */
+void tell_set_machine(struct tell *tell, uint16_t slot, uint32_t machine);
 void tell_remove_server(struct tell *tell, uint16_t slot);
 bool tell_knows_server(const struct tell *tell, uint16_t slot);
 const struct tell_ring *tell_ring(const struct tell *tell);

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from ctypes import POINTER, byref, c_bool, c_char_p, c_size_t, c_uint64, c_void_p, cast, string_at
+from ctypes import (POINTER, byref, c_bool, c_char_p, c_size_t, c_uint64, c_void_p, cast, sizeof,
+                    string_at)
 from typing import Any, Iterable, Iterator
 
 from . import admin_values as values
@@ -10,6 +11,7 @@ from ._calls import NOT_FOUND, Handle, call, check, interruptible, path_bytes
 from ._checks import Structure, in_range, without_nul
 from ._library import lib
 from ._struct import take
+from .values import Statfs
 
 
 class _CPolicyChange(Structure):
@@ -64,6 +66,24 @@ class Admin:
 
     def repair_status(self) -> values.Repair:
         return self._made(lib.gfs_repair_status, values.Repair)
+
+    def repair_blocked(self) -> values.Blocked:
+        """The missing replicas that no chunkserver can take, and why."""
+        status, blocked = c_void_p(), values.Blocked.C()
+        call(lib.gfs_repair_status_blocked, self._handle, byref(status), byref(blocked),
+             sizeof(blocked))
+        lib.gfs_free(status)
+        return take(blocked, values.Blocked)
+
+    def server_hosts(self) -> dict[str, str]:
+        """The machine of each chunkserver, by the server's id."""
+        return {fact.name: fact.value for fact in self._array(lib.gfs_server_hosts, values.Fact)}
+
+    def host_counts(self) -> values.HostCounts:
+        """How many machines are up and down, and how many chunks depend on a single one."""
+        counts = values.HostCounts.C()
+        call(lib.gfs_statfs_hosts, self._handle, byref(Statfs.C()), byref(counts), sizeof(counts))
+        return take(counts, values.HostCounts)
 
     # ---- policies -----------------------------------------------------------------------------------
     def policy(self, path: str) -> values.Policy:
@@ -202,7 +222,7 @@ class Admin:
         return self._made(lib.gfs_why, values.Why, path_bytes(what))
 
     def whatif(self, down: Iterable[str]) -> values.Whatif:
-        """What would be, were these down: servers, or "rack:NAME"."""
+        """What would be, were these down: servers, "host:NAME" or "rack:NAME"."""
         names = [without_nul(name.encode(), "down") for name in down]
         made = values.Whatif.C()
         call(lib.gfs_whatif, self._handle, (c_char_p * len(names))(*names), len(names), byref(made))
@@ -210,3 +230,12 @@ class Admin:
             return take(made, values.Whatif)
         finally:
             lib.gfs_whatif_release(byref(made))
+
+    def whatif_blocked(self, down: Iterable[str]) -> values.Blocked:
+        """The copies that no chunkserver could take if these were down, and why."""
+        names = [without_nul(name.encode(), "down") for name in down]
+        made, blocked = values.Whatif.C(), values.Blocked.C()
+        call(lib.gfs_whatif_blocked, self._handle, (c_char_p * len(names))(*names), len(names),
+             byref(made), byref(blocked), sizeof(blocked))
+        lib.gfs_whatif_release(byref(made))
+        return take(blocked, values.Blocked)

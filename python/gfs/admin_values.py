@@ -313,6 +313,21 @@ class Why:
     history_count: Size
 
 
+@structure("gfs_blocked")
+class Blocked:
+    chunks: U64
+    bytes: U64
+    reason: Annotated[str, c_char * 32]
+    advice: Annotated[str, c_char * 200]
+
+
+@structure("gfs_host_counts")
+class HostCounts:
+    up: U32
+    down: U32
+    chunks_on_one_host: U64
+
+
 @structure("gfs_whatif_chunk")
 class WhatifChunk:
     chunk: CheckedChunk

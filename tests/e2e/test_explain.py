@@ -223,7 +223,8 @@ def test_whatif_one_server_were_down(one):
     assert report["affected"] == 2 + two
     assert report["copy_bytes"] == 100000 + (50000 if two else 0)
     assert report["endangered"] == report["unavailable"] == int(two)
-    assert report["servers_left"] == 2 and report["repair_s"] >= 1 and report["free"] > 0
+    assert report["servers_left"] == 2 and report["free"] > 0
+    assert report["repair_s"] is None and report["blocked"]["reason"] == "too_few_servers"
     would = {example["path"]: example["would_be"] for example in report["examples"]}
     assert would == dict({"/single": "lost"}, **({"/two": "endangered"} if two else {}))
     assert dict(whatif(one, report["down"][0]["id"][:8]), free=report["free"]) == report

@@ -255,13 +255,16 @@ static void check_label(const struct service *service, const struct chunk *chunk
                  (unsigned long long)chunk->handle, chunk->goal, count, could);
 }
 
-static uint64_t rack_bit(const struct registry_server *server)
+static uint64_t domain_bit(const struct registry_server *server, bool racks)
 {
-    return server && counts_for_label(server, 0) ? 1ull << server->rack_id % 64 : 0;
+    if (!server || !counts_for_label(server, 0))
+        return 0;
+    return 1ull << (racks ? server->rack_id : server->machine_id) % 64;
 }
 
-/* Promise: replicas are in as many racks as there are, and no balance takes one away. */
-static void check_spread(const struct service *service, const struct chunk *chunk)
+/* Promise: replicas are in as many racks, and on as many machines, as there are, and no balance
+ * takes one away. */
+static void check_spread(const struct service *service, const struct chunk *chunk, bool racks)
 {
     uint64_t could = 0, used = 0;
     uint32_t count;
@@ -269,17 +272,18 @@ static void check_spread(const struct service *service, const struct chunk *chun
     if (service_chunk_label(service->parts.ns, chunk) || sim_disk_rots(sim_server(0)->disk))
         return;
     for (size_t i = 0; i < service->registry.count; i++)
-        could |= rack_bit(service->registry.servers[i]);
+        could |= domain_bit(service->registry.servers[i], racks);
     for (uint32_t i = 0; i < chunk->location_count; i++) {
         struct chunk_location location = chunk_location(ns_chunkmap(service->parts.ns), chunk, i);
 
         if (location.state == CHUNK_LOCATION_OK)
-            used |= rack_bit(registry_get(&service->registry, location.server));
+            used |= domain_bit(registry_get(&service->registry, location.server), racks);
     }
     count = (uint32_t)__builtin_popcountll(used);
     if (count < (uint32_t)__builtin_popcountll(could) && count < chunk->goal)
-        sim_fail("%016llx, of goal %u, is in %u racks of %u", (unsigned long long)chunk->handle,
-                 chunk->goal, count, (uint32_t)__builtin_popcountll(could));
+        sim_fail("%016llx, of goal %u, is in %u %s of %u", (unsigned long long)chunk->handle,
+                 chunk->goal, count, racks ? "racks" : "machines",
+                 (uint32_t)__builtin_popcountll(could));
 }
 
 static void check_chunk_replicas(struct service *service, const struct chunk *chunk)
@@ -304,7 +308,8 @@ static void check_chunk_replicas(struct service *service, const struct chunk *ch
                  chunk->length_bytes);
     check_goal(service, chunk, count);
     check_label(service, chunk);
-    check_spread(service, chunk);
+    check_spread(service, chunk, true);
+    check_spread(service, chunk, false);
     for (uint32_t i = 1; i < count; i++) {
         /* Some may be cut, and some not yet; the next lease cuts them all. */
         if (!chunk->truncating)

@@ -14,7 +14,9 @@
 /* Of a chunk's good replicas. */
 struct heal_count {
     uint32_t serving, awaited;
-    uint64_t racks; /* of those that serve, a bit each */
+    uint64_t racks;    /* of those that serve, a bit each */
+    uint64_t machines; /* likewise */
+    uint32_t shared;   /* pairs of them on one machine */
 };
 
 static bool serves(const struct registry_server *server)
@@ -30,39 +32,52 @@ static bool is_awaited(const struct repair_view *view, const struct registry_ser
             (server->duty == REGISTRY_MAINTENANCE && view->now_ms < server->maintenance_until_ms));
 }
 
-static uint64_t rack_of(const struct repair_view *view, uint16_t slot)
+/* The chunk's good replicas without the one on `removed`, and with one on `added`. Either may be
+ * CHUNK_SERVER_MAX. */
+static struct heal_count count_moved(const struct repair_view *view, const struct chunk *chunk,
+                                     uint16_t removed, uint16_t added)
 {
-    return 1ull << registry_get(view->registry, slot)->rack_id % 64;
+    struct heal_count count = {0};
+    uint32_t on_machine[64] = {0};
+
+    for (uint32_t i = 0; i < chunk->location_count + (added != CHUNK_SERVER_MAX ? 1u : 0u); i++) {
+        struct chunk_location location = i < chunk->location_count
+                                             ? chunk_location(view->map, chunk, i)
+                                             : (struct chunk_location){added, CHUNK_LOCATION_OK};
+        const struct registry_server *server = registry_get(view->registry, location.server);
+
+        if (location.state != CHUNK_LOCATION_OK || location.server == removed)
+            continue;
+        count.awaited += is_awaited(view, server);
+        if (serves(server)) {
+            count.serving++;
+            count.racks |= 1ull << server->rack_id % 64;
+            count.machines |= 1ull << server->machine_id % 64;
+            count.shared += on_machine[server->machine_id % 64]++;
+        }
+    }
+    return count;
 }
 
 static struct heal_count count_without(const struct repair_view *view, const struct chunk *chunk,
                                        uint16_t slot)
 {
-    struct heal_count count = {0};
-
-    for (uint32_t i = 0; i < chunk->location_count; i++) {
-        struct chunk_location location = chunk_location(view->map, chunk, i);
-        const struct registry_server *server = registry_get(view->registry, location.server);
-
-        if (location.state != CHUNK_LOCATION_OK || location.server == slot)
-            continue;
-        count.awaited += is_awaited(view, server);
-        count.serving += serves(server);
-        count.racks |= serves(server) ? rack_of(view, location.server) : 0;
-    }
-    return count;
+    return count_moved(view, chunk, slot, CHUNK_SERVER_MAX);
 }
 
-static uint32_t count_racks(uint64_t racks)
+static uint32_t count_bits(uint64_t bits)
 {
-    return (uint32_t)__builtin_popcountll(racks);
+    return (uint32_t)__builtin_popcountll(bits);
 }
 
-static bool costs_rack(const struct repair_view *view, const struct chunk *chunk, uint16_t from,
-                       uint16_t to)
+static bool costs_spread(const struct repair_view *view, const struct chunk *chunk, uint16_t from,
+                         uint16_t to)
 {
-    return count_racks(count_without(view, chunk, from).racks | rack_of(view, to)) <
-           count_racks(count_without(view, chunk, CHUNK_SERVER_MAX).racks);
+    struct heal_count before = count_without(view, chunk, CHUNK_SERVER_MAX);
+    struct heal_count after = count_moved(view, chunk, from, to);
+
+    return count_bits(after.racks) < count_bits(before.racks) ||
+           count_bits(after.machines) < count_bits(before.machines) || after.shared > before.shared;
 }
 
 /* ---- decisions ------------------------------------------------------------------------------- */
@@ -86,14 +101,14 @@ enum repair_plan __wrap_repair_plan(const struct repair_slot *slots, const struc
         registry_get(view->registry, *ret_target)->duty != REGISTRY_IN_SERVICE)
         sim_fail("%016llx is copied to a server out of service", (unsigned long long)chunk->handle);
     repair_judge(view, chunk, &verdict);
-    if (verdict.draining == 0 && count.serving >= 2 && count.serving < chunk->goal &&
+    if (verdict.health.draining == 0 && count.serving >= 2 && count.serving < chunk->goal &&
         count.serving + count.awaited >= chunk->goal)
         sim_fail("%016llx is to be copied while its server is waited for",
                  (unsigned long long)chunk->handle);
     return plan;
 }
 
-/* Promise: only chunks at their goal are moved, and never into fewer racks. */
+/* Promise: only chunks at their goal are moved, and never into fewer racks or machines. */
 enum repair_plan __wrap_repair_plan_move(const struct repair_slot *slots,
                                          const struct repair_view *view, const struct chunk *chunk,
                                          struct repair_move *ret_move)
@@ -105,12 +120,13 @@ enum repair_plan __wrap_repair_plan_move(const struct repair_slot *slots,
     sim_trace("balance moves %016llx", (unsigned long long)chunk->handle);
     if (count_without(view, chunk, CHUNK_SERVER_MAX).serving < chunk->goal)
         sim_fail("%016llx is moved while below its goal", (unsigned long long)chunk->handle);
-    if (costs_rack(view, chunk, ret_move->relieved, ret_move->target))
-        sim_fail("%016llx is moved into fewer racks", (unsigned long long)chunk->handle);
+    if (costs_spread(view, chunk, ret_move->relieved, ret_move->target))
+        sim_fail("%016llx is moved into fewer racks or machines",
+                 (unsigned long long)chunk->handle);
     return plan;
 }
 
-/* Promise: the replica that goes costs neither the goal nor, but for a label, a rack. */
+/* Promise: the replica that goes costs neither the goal nor, but for a label, a rack or machine. */
 uint16_t __wrap_repair_victim(const struct repair_slot *slots, const struct repair_view *view,
                               const struct chunk *chunk)
 {
@@ -120,9 +136,12 @@ uint16_t __wrap_repair_victim(const struct repair_slot *slots, const struct repa
 
     if (after.serving < chunk->goal)
         sim_fail("%016llx is trimmed below its goal", (unsigned long long)chunk->handle);
-    if (!repair_label_of(view, chunk) && after.racks != before.racks &&
-        count_racks(after.racks) < chunk->goal)
+    if (!repair_label_asked(view, chunk) && after.racks != before.racks &&
+        count_bits(after.racks) < chunk->goal)
         sim_fail("%016llx is trimmed into fewer racks", (unsigned long long)chunk->handle);
+    if (!repair_label_asked(view, chunk) && after.machines != before.machines &&
+        count_bits(after.machines) < chunk->goal)
+        sim_fail("%016llx is trimmed onto fewer machines", (unsigned long long)chunk->handle);
     return victim;
 }
 
@@ -187,8 +206,8 @@ static bool should_move(const struct repair_view *view, const struct registry_se
         return false;
     while ((chunk = chunkmap_walk(view->map, &at)) != NULL)
         if (has_good(view, chunk, from->slot) && !has_good(view, chunk, to->slot) &&
-            chunk->length_bytes > 0 && !repair_label_of(view, chunk) &&
-            !costs_rack(view, chunk, from->slot, to->slot))
+            chunk->length_bytes > 0 && !repair_label_asked(view, chunk) &&
+            !costs_spread(view, chunk, from->slot, to->slot))
             return true;
     return false;
 }

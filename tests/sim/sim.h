@@ -77,6 +77,7 @@ struct sim_node {
     char ip[16];     /* "10.0.0.1" */
     char addr[24];   /* with the port */
     char rack[8];
+    char host[8];          /* a chunkserver's --host; empty: it has a machine of its own */
     bool up;               /* the process runs */
     bool machine_up;       /* else nothing answers, not even "refused" */
     uint32_t incarnation;  /* rises with every end of the process */

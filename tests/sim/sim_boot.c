@@ -205,6 +205,12 @@ static void node_init(enum sim_role role, uint8_t number)
     snprintf(node->ip, sizeof(node->ip), "10.0.%u.%u", role, number + 1);
     snprintf(node->addr, sizeof(node->addr), "10.0.%u.%u:%u", role, number + 1, 7400 + role);
     snprintf(node->rack, sizeof(node->rack), "r%u", number % racks);
+    if (role == SIM_SERVER && sim->options.seed % 3 == 0 && sim->options.racks == 0) {
+        /* Servers share two or three machines, in one or two racks. */
+        uint8_t host = number % (sim->options.seed % 9 == 0 ? 2 : 3);
+        snprintf(node->host, sizeof(node->host), "h%u", host);
+        snprintf(node->rack, sizeof(node->rack), "r%u", sim->options.seed % 4 == 0 ? host % 2 : 0);
+    }
     node->machine_up = true;
     node->random_state = sim_random(SIM_STREAM_PLAN);
     draw_clock(node, draw(SIM_S, 100000 * SIM_S));
@@ -515,6 +521,7 @@ static enum gfs_err boot_server(struct sim_boot *self)
 
     self->cs_options.listen = self->node->addr;
     self->cs_options.rack = self->node->rack;
+    self->cs_options.host = self->node->host;
     self->cs_options.labels = self->node->number % 2 ? "" : "odd";
     self->cs_options.data_db_max_bytes = boot.data_db_max_bytes;
     /* Where there are many, they are closed and opened again all the time. */

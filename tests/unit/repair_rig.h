@@ -34,7 +34,9 @@ static uint64_t label_of(const void *arg, const struct chunk *chunk)
     return ((const struct rig *)arg)->label;
 }
 
-static void add_labelled(struct rig *rig, const char *rack, const char *labels)
+/* machine NULL: one of its own. */
+static void add_on_machine(struct rig *rig, const char *rack, const char *machine,
+                           const char *labels)
 {
     uint8_t uuid[GFS_UUID_BYTES] = {(uint8_t)(rig->registry.count + 1)};
     char addr[32];
@@ -45,12 +47,18 @@ static void add_labelled(struct rig *rig, const char *rack, const char *labels)
         .uuid = uuid,
         .addr = addr,
         .rack = rack,
+        .machine = machine,
         .labels = labels,
         .version = "1",
         .load = {.capacity_bytes = 100ull << 30, .used_bytes = 1},
         .link = &rig->links[rig->registry.count],
     };
     assert_int_equal(registry_register(&rig->registry, &claim, rig->now_ms, &server, &old), GFS_OK);
+}
+
+static void add_labelled(struct rig *rig, const char *rack, const char *labels)
+{
+    add_on_machine(rig, rack, NULL, labels);
 }
 
 static void add_server(struct rig *rig, const char *rack)
@@ -158,7 +166,7 @@ static void sliced(struct rig *rig, const struct repair_effect *effect, enum gfs
 }
 
 /* Carries the effect out as a cluster without faults does. */
-static void carry_out(struct rig *rig, const struct repair_effect *effect)
+static inline void carry_out(struct rig *rig, const struct repair_effect *effect)
 {
     struct repair_view view = view_of(rig);
     struct chunk *chunk = chunkmap_find(&rig->map, effect->handle);

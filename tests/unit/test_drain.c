@@ -96,7 +96,7 @@ static void what_is_blocked_has_no_end(void **state)
     count = count_of(5);
     drain_counted(&drain, &count, true, 1000);
     assert_int_equal(drain_eta_ms(&drain), 1000);
-    count.blocked = 5;
+    count.blocked = 1;
     drain_counted(&drain, &count, true, 2000);
     assert_int_equal(drain_eta_ms(&drain), DRAIN_ETA_UNKNOWN);
 }

@@ -183,7 +183,9 @@ static void every_placement_comes_to_rest(void **state)
         }
         assert_int_equal(class_now(&rig, chunk), REPAIR_WHOLE);
         struct repair_view view = view_of(&rig);
-        assert_false(repair_is_off_label(&view, chunk, 3));
+        struct repair_health health;
+        repair_health(&view, chunk, &health);
+        assert_int_equal(repair_misplaced(&view, chunk, &health), REPAIR_WELL_PLACED);
         rig_end(&rig);
     }
 }

@@ -7,10 +7,26 @@
 #include "cluster.h"
 #include "journal_warning.h"
 
+static void df_hosts_human(const struct gfs_host_counts *hosts)
+{
+    if (hosts->up + hosts->down == 0) {
+        return;
+    }
+    printf("hosts    %u up, %u down\n", hosts->up, hosts->down);
+    if (hosts->up + hosts->down == 1) {
+        puts("note     all chunkservers are on one machine: the data does not survive its loss");
+    } else if (hosts->chunks_on_one_host > 0) {
+        printf("note     %" PRIu64
+               " chunks are on one machine only and would not survive its loss\n",
+               hosts->chunks_on_one_host);
+    }
+}
+
 enum ctl_exit cluster_df(struct ctl *ctl)
 {
     struct gfs_statfs fs;
-    enum gfs_err err = gfs_statfs(ctl->fs, &fs);
+    struct gfs_host_counts hosts;
+    enum gfs_err err = gfs_statfs_hosts(ctl->fs, &fs, &hosts, sizeof(hosts));
     if (err != GFS_OK)
         return ctl_fail_gfs(ctl, err, NULL);
     journal_warning_print(ctl);
@@ -27,6 +43,9 @@ enum ctl_exit cluster_df(struct ctl *ctl)
         out_add_u64(object, "lost_chunks", fs.lost_chunks);
         out_add_u64(object, "servers_up", fs.servers_up);
         out_add_u64(object, "servers_down", fs.servers_down);
+        out_add_u64(object, "hosts_up", hosts.up);
+        out_add_u64(object, "hosts_down", hosts.down);
+        out_add_u64(object, "chunks_on_one_host", hosts.chunks_on_one_host);
         out_add_u64(object, "master_memory", fs.master_memory_bytes);
         cJSON *trash = out_object();
         out_add_u64(trash, "entries", fs.trash_entries);
@@ -49,5 +68,6 @@ enum ctl_exit cluster_df(struct ctl *ctl)
     printf("trash    %s in %" PRIu64 " files and %" PRIu64 " directories\n", rest, fs.trash_files,
            fs.trash_directories);
     printf("servers  %u up, %u down\n", fs.servers_up, fs.servers_down);
+    df_hosts_human(&hosts);
     return CTL_OK;
 }

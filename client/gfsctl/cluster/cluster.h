@@ -32,4 +32,7 @@ enum ctl_exit whatif_run(struct ctl *ctl);
 enum ctl_exit top_run(struct ctl *ctl);
 enum ctl_exit repair_run(struct ctl *ctl);
 
+/* For repair and whatif. JSON null if nothing is blocked. */
+cJSON *repair_blocked_json(const struct gfs_blocked *blocked);
+
 #endif

@@ -10,11 +10,13 @@
 
 #include "client/gfsctl/core/core.h"
 #include "cluster.h"
+#include "hosts.h"
 
 struct fsck_entry {
     uint64_t handle;
     struct gfs_checked_chunk chunk; /* its path does not count */
     struct gfs_replica *replicas;
+    uint32_t hosts; /* with a good replica */
     char **paths;
     size_t path_count;
     UT_hash_handle hh;
@@ -98,6 +100,17 @@ static void fsck_keep_miscounts(struct fsck *fsck, const struct gfs_found_page *
             (struct fsck_miscount){page->miscounts[i], ctl_escape(page->miscounts[i].path, false)};
 }
 
+static enum gfs_err fsck_count_hosts(struct fsck *fsck)
+{
+    struct hosts hosts = {0};
+    enum gfs_err err = fsck->entries != NULL ? hosts_load(fsck->ctl->fs, &hosts) : GFS_OK;
+    for (struct fsck_entry *entry = fsck->entries; entry != NULL; entry = entry->hh.next) {
+        entry->hosts = hosts_of_replicas(&hosts, entry->replicas, entry->chunk.replica_count);
+    }
+    hosts_release(&hosts);
+    return err;
+}
+
 static enum ctl_exit fsck_collect(struct fsck *fsck, const char *path)
 {
     while (!fsck->check.done) {
@@ -112,6 +125,7 @@ static enum ctl_exit fsck_collect(struct fsck *fsck, const char *path)
         gfs_free(page.chunks);
     }
     enum gfs_err err = gfs_policy_explain(fsck->ctl->fs, path, &fsck->policy);
+    err = err == GFS_OK ? fsck_count_hosts(fsck) : err;
     return err == GFS_OK ? CTL_OK : ctl_fail_gfs(fsck->ctl, err, NULL);
 }
 
@@ -156,6 +170,7 @@ static cJSON *fsck_entry_json(const struct fsck_entry *entry)
     out_add_u64(object, "goal", entry->chunk.goal);
     out_add_u64(object, "good", entry->chunk.good);
     out_add_u64(object, "racks", entry->chunk.racks);
+    out_add_u64(object, "hosts", entry->hosts);
     for (uint32_t i = 0; i < entry->chunk.replica_count; i++) {
         cJSON *replica = out_object();
         out_add_text(replica, "server", entry->replicas[i].server);
@@ -254,8 +269,8 @@ static void fsck_entry_human(const struct ctl *ctl, const struct fsck_entry *ent
         printf("%s%s", gap, FSCK_KINDS[kind].words);
         gap = ", ";
     }
-    printf("; %u of %u good, on %u rack%s", chunk->good, chunk->goal, chunk->racks,
-           chunk->racks == 1 ? "" : "s");
+    printf("; %u of %u good, on %u rack%s and %u host%s", chunk->good, chunk->goal, chunk->racks,
+           chunk->racks == 1 ? "" : "s", entry->hosts, entry->hosts == 1 ? "" : "s");
     gap = ";";
     for (uint32_t i = 0; i < chunk->replica_count; i++) {
         if (entry->replicas[i].state == GFS_REPLICA_OK)

@@ -36,7 +36,20 @@ static void repair_copy_json(cJSON *array, const struct gfs_repair_copy *from)
     out_append(array, object);
 }
 
-static void repair_json(const struct gfs_repair *repair)
+cJSON *repair_blocked_json(const struct gfs_blocked *blocked)
+{
+    if (blocked->chunks == 0) {
+        return cJSON_CreateNull();
+    }
+    cJSON *object = out_object();
+    out_add_u64(object, "chunks", blocked->chunks);
+    out_add_u64(object, "bytes", blocked->bytes);
+    out_add_text(object, "reason", blocked->reason);
+    out_add_text(object, "advice", blocked->advice);
+    return object;
+}
+
+static void repair_json(const struct gfs_repair *repair, const struct gfs_blocked *blocked)
 {
     cJSON *object = out_object();
     cJSON *classes = cJSON_CreateArray();
@@ -56,6 +69,7 @@ static void repair_json(const struct gfs_repair *repair)
         out_add_u64(object, "eta_s", repair->eta_s);
     else
         out_add(object, "eta_s", cJSON_CreateNull());
+    out_add(object, "blocked", repair_blocked_json(blocked));
     out_add_u64(object, "copies_done", repair->copies_done);
     out_add_u64(object, "copies_failed", repair->copies_failed);
     out_add_u64(object, "copies_dropped", repair->copies_dropped);
@@ -78,7 +92,7 @@ static void repair_span(uint64_t seconds, char ret_text[48])
         snprintf(ret_text, 48, "%" PRIu64 " h %" PRIu64 " min", seconds / 3600, seconds / 60 % 60);
 }
 
-static void repair_left_human(const struct gfs_repair *repair)
+static void repair_left_human(const struct gfs_repair *repair, const struct gfs_blocked *blocked)
 {
     char left[OUT_SIZE_TEXT_BYTES], rate[OUT_SIZE_TEXT_BYTES], span[48] = "unknown";
     if (repair->left_chunks == 0) {
@@ -87,6 +101,12 @@ static void repair_left_human(const struct gfs_repair *repair)
     }
     out_size(repair->left_bytes, left);
     out_size(repair->rate, rate);
+    if (blocked->chunks > 0) {
+        printf("left     %" PRIu64 " chunks, %s, at %s a second; %s blocked\n", repair->left_chunks,
+               left, rate, blocked->chunks < repair->left_chunks ? "partly" : "all");
+        printf("blocked  %" PRIu64 " chunks: %s\n", blocked->chunks, blocked->advice);
+        return;
+    }
     if (repair->eta_known)
         repair_span(repair->eta_s, span);
     printf("left     %" PRIu64 " chunks, %s, at %s a second; time left: %s\n", repair->left_chunks,
@@ -106,10 +126,11 @@ static void repair_copy_human(const struct ctl *ctl, const struct gfs_repair_cop
     putchar('\n');
 }
 
-static void repair_human(const struct ctl *ctl, const struct gfs_repair *repair)
+static void repair_human(const struct ctl *ctl, const struct gfs_repair *repair,
+                         const struct gfs_blocked *blocked)
 {
     char bytes[OUT_SIZE_TEXT_BYTES];
-    repair_left_human(repair);
+    repair_left_human(repair, blocked);
     out_size(repair->bytes_copied, bytes);
     printf("done     %" PRIu64 " copies, %s; %" PRIu64 " failed, %" PRIu64
            " not needed in the end; %" PRIu64 " superfluous replicas removed\n",
@@ -135,14 +156,15 @@ static void repair_human(const struct ctl *ctl, const struct gfs_repair *repair)
 enum ctl_exit repair_run(struct ctl *ctl)
 {
     struct gfs_repair *repair;
-    enum gfs_err err = gfs_repair_status(ctl->fs, &repair);
+    struct gfs_blocked blocked;
+    enum gfs_err err = gfs_repair_status_blocked(ctl->fs, &repair, &blocked, sizeof(blocked));
     if (err != GFS_OK)
         return ctl_fail_gfs(ctl, err, NULL);
     journal_warning_print(ctl);
     if (ctl->json)
-        repair_json(repair);
+        repair_json(repair, &blocked);
     else
-        repair_human(ctl, repair);
+        repair_human(ctl, repair, &blocked);
     gfs_free(repair);
     return CTL_OK;
 }

@@ -7,6 +7,8 @@
 
 #include "client/gfsctl/core/core.h"
 #include "cluster.h"
+#include "common/base/base.h"
+#include "hosts.h"
 
 #define SERVERS_POLL_US 200000
 
@@ -37,11 +39,13 @@ static cJSON *servers_drain_json(const struct gfs_drain_info *drain)
     return object;
 }
 
-static void servers_json(struct out_list *list, const struct gfs_server_info *server)
+static void servers_json(struct out_list *list, const struct gfs_server_info *server,
+                         const char *host)
 {
     cJSON *object = out_object();
     out_add(object, "id", cJSON_CreateString(server->id));
     out_add_text(object, "addr", server->addr);
+    out_add_text(object, "host", host);
     out_add_text(object, "rack", server->rack);
     out_add_text(object, "labels", server->labels);
     out_add_text(object, "data_log", server->data_log);
@@ -78,7 +82,8 @@ static const char *servers_state(const struct gfs_server_info *server)
     return maintained ? "maintenance" : server->slow ? "slow" : server->read_only ? "full" : "up";
 }
 
-static void servers_human(const struct ctl *ctl, const struct gfs_server_info *server)
+static void servers_human(const struct ctl *ctl, const struct gfs_server_info *server,
+                          const char *host, int host_width)
 {
     char capacity[OUT_SIZE_TEXT_BYTES], used[OUT_SIZE_TEXT_BYTES];
     out_size(server->capacity_bytes, capacity);
@@ -86,6 +91,9 @@ static void servers_human(const struct ctl *ctl, const struct gfs_server_info *s
     printf("%s %-21s %-14s %11s %11s %8" PRIu64 " %-7s ", server->id, server->addr,
            servers_state(server), used, capacity, server->chunks,
            *server->data_log ? server->data_log : "-");
+    host = *host ? host : "-";
+    out_name(ctl, host);
+    printf("%*s ", host_width - (int)strlen(host), "");
     out_name(ctl, server->rack);
     if (*server->labels)
         printf(" [%s]", server->labels);
@@ -111,30 +119,101 @@ static enum ctl_exit servers_warn(struct ctl *ctl)
     return CTL_OK;
 }
 
-enum ctl_exit servers_list(struct ctl *ctl)
-{
+/* All servers, and their machines. */
+struct listing {
     struct gfs_server_info *servers;
     size_t count;
+    struct hosts hosts;
+};
+
+static void listing_release(struct listing *listing)
+{
+    gfs_free(listing->servers);
+    hosts_release(&listing->hosts);
+}
+
+static enum gfs_err listing_load(const struct ctl *ctl, struct listing *ret_listing)
+{
+    *ret_listing = (struct listing){0};
+    enum gfs_err err = gfs_servers(ctl->fs, &ret_listing->servers, &ret_listing->count);
+    err = err == GFS_OK ? hosts_load(ctl->fs, &ret_listing->hosts) : err;
+    if (err != GFS_OK) {
+        listing_release(ret_listing);
+    }
+    return err;
+}
+
+static const char *listing_host(const struct listing *listing, size_t i)
+{
+    return hosts_of_server(&listing->hosts, listing->servers[i].id);
+}
+
+enum ctl_exit servers_list(struct ctl *ctl)
+{
+    struct listing all;
     struct out_list list = {0};
-    enum gfs_err err = gfs_servers(ctl->fs, &servers, &count);
+    enum gfs_err err = listing_load(ctl, &all);
     if (err != GFS_OK)
         return ctl_fail_gfs(ctl, err, NULL);
+    int host_width = (int)strlen("HOST");
+    for (size_t i = 0; i < all.count; i++) {
+        int width = (int)strlen(listing_host(&all, i));
+        host_width = width > host_width ? width : host_width;
+    }
     if (!ctl->json)
-        printf("%-36s %-21s %-14s %11s %11s %8s %-7s %s\n", "ID", "ADDRESS", "STATE", "USED",
-               "CAPACITY", "CHUNKS", "MEDIUM", "RACK [LABELS]");
-    for (size_t i = 0; i < count; i++) {
+        printf("%-36s %-21s %-14s %11s %11s %8s %-7s %-*s %s\n", "ID", "ADDRESS", "STATE", "USED",
+               "CAPACITY", "CHUNKS", "MEDIUM", host_width, "HOST", "RACK [LABELS]");
+    for (size_t i = 0; i < all.count; i++) {
         if (ctl->json)
-            servers_json(&list, &servers[i]);
+            servers_json(&list, &all.servers[i], listing_host(&all, i));
         else
-            servers_human(ctl, &servers[i]);
+            servers_human(ctl, &all.servers[i], listing_host(&all, i), host_width);
     }
     if (ctl->json)
         out_list_end(&list);
-    gfs_free(servers);
+    listing_release(&all);
     return ctl->json ? CTL_OK : servers_warn(ctl);
 }
 
 /* ---- duties -------------------------------------------------------------------------------- */
+
+/* Lists the machine's servers with their state, which differs for those that were skipped. */
+static enum ctl_exit servers_host_done(const struct ctl *ctl, const char *host, const char *what)
+{
+    struct listing all;
+    enum gfs_err err = listing_load(ctl, &all);
+    if (err != GFS_OK) {
+        return ctl_fail_gfs(ctl, err, NULL);
+    }
+    cJSON *object = out_object(), *servers = out_array();
+    for (size_t i = 0; i < all.count; i++) {
+        const struct gfs_server_info *server = &all.servers[i];
+        if (strcmp(listing_host(&all, i), host) != 0) {
+            continue;
+        }
+        const char *state = server->drain.drained                    ? "drained"
+                            : server->duty == GFS_SERVER_MAINTENANCE ? "in maintenance"
+                                                                     : servers_duty(server);
+        cJSON *entry = out_object();
+        out_add_text(entry, "id", server->id);
+        out_add_text(entry, "addr", server->addr);
+        out_add_text(entry, "done", state);
+        out_append(servers, entry);
+        if (!ctl->json) {
+            printf("%s at %s: %s\n", server->id, server->addr, state);
+        }
+    }
+    out_add_text(object, "host", host);
+    out_add_text(object, "done", what);
+    out_add(object, "servers", servers);
+    if (ctl->json) {
+        out_json(object);
+    } else {
+        cJSON_Delete(object);
+    }
+    listing_release(&all);
+    return CTL_OK;
+}
 
 /* What was done to which server, or why it was not. */
 static enum ctl_exit servers_done(const struct ctl *ctl, enum gfs_err err,
@@ -142,6 +221,10 @@ static enum ctl_exit servers_done(const struct ctl *ctl, enum gfs_err err,
 {
     if (err != GFS_OK)
         return ctl_fail_gfs(ctl, err, NULL);
+    const char *host = machine_of_argument(ctl->args[0]);
+    if (host != NULL) {
+        return servers_host_done(ctl, host, what);
+    }
     if (ctl->json) {
         cJSON *object = out_object();
         out_add(object, "id", cJSON_CreateString(ref->id));
@@ -154,23 +237,50 @@ static enum ctl_exit servers_done(const struct ctl *ctl, enum gfs_err err,
     return CTL_OK;
 }
 
-/* *ret_server is the one with that id; false: it is not in the list any more, or the call failed.
- */
-static bool servers_find(const struct ctl *ctl, const char *id, struct gfs_server_info *ret_server,
-                         enum gfs_err *ret_err)
+static void add_drain(struct gfs_server_info *sum, const struct gfs_server_info *server)
 {
-    struct gfs_server_info *servers;
-    size_t count;
-    bool found = false;
-    *ret_err = gfs_servers(ctl->fs, &servers, &count);
-    if (*ret_err != GFS_OK)
-        return false;
-    for (size_t i = 0; i < count && !found; i++) {
-        found = !strcmp(servers[i].id, id);
-        if (found)
-            *ret_server = servers[i];
+    struct gfs_drain_info *drain = &sum->drain;
+    bool stuck = server->drain.blocked_chunks > 0 || (!server->up && !server->drain.drained);
+    if (stuck && sum->why[0] == '\0') {
+        memcpy(sum->addr, server->addr, sizeof(sum->addr));
+        memcpy(sum->why, server->why, sizeof(sum->why));
+        sum->up = server->up;
     }
-    gfs_free(servers);
+    sum->duty = server->duty != GFS_SERVER_DRAINING ? server->duty : sum->duty;
+    drain->counted = drain->counted && server->drain.counted;
+    drain->drained = drain->drained && server->drain.drained;
+    drain->chunks += server->drain.chunks;
+    drain->bytes += server->drain.bytes;
+    drain->blocked_chunks += server->drain.blocked_chunks;
+    drain->eta_ms = server->drain.eta_ms > drain->eta_ms ? server->drain.eta_ms : drain->eta_ms;
+}
+
+/* Sums up the drain of the server or machine that the command names. False: it is not in the list
+ * any more, or the call failed. */
+static bool servers_find(const struct ctl *ctl, const struct gfs_server_ref *ref,
+                         struct gfs_server_info *ret_sum, enum gfs_err *ret_err)
+{
+    const char *host = machine_of_argument(ctl->args[0]);
+    struct listing all;
+    bool found = false;
+    *ret_err = listing_load(ctl, &all);
+    if (*ret_err != GFS_OK) {
+        return false;
+    }
+    *ret_sum = (struct gfs_server_info){
+        .up = true,
+        .duty = GFS_SERVER_DRAINING,
+        .drain = {.counted = true, .drained = true},
+    };
+    snprintf(ret_sum->addr, sizeof(ret_sum->addr), "%s", host != NULL ? host : ref->addr);
+    for (size_t i = 0; i < all.count; i++) {
+        if (host != NULL ? strcmp(listing_host(&all, i), host) == 0
+                         : strcmp(all.servers[i].id, ref->id) == 0) {
+            add_drain(ret_sum, &all.servers[i]);
+            found = true;
+        }
+    }
+    listing_release(&all);
     return found;
 }
 
@@ -198,8 +308,9 @@ static enum ctl_exit servers_wait_drained(struct ctl *ctl, const struct gfs_serv
 {
     struct gfs_server_info server;
     char told[sizeof server.why] = "";
+    const char *name = machine_of_argument(ctl->args[0]) != NULL ? ctl->args[0] : ref->addr;
     enum gfs_err err;
-    while (servers_find(ctl, ref->id, &server, &err) && server.duty == GFS_SERVER_DRAINING) {
+    while (servers_find(ctl, ref, &server, &err) && server.duty == GFS_SERVER_DRAINING) {
         if (server.drain.drained) {
             if (ctl->shows_progress)
                 fputs("\r\033[K", stderr);
@@ -208,10 +319,10 @@ static enum ctl_exit servers_wait_drained(struct ctl *ctl, const struct gfs_serv
         servers_progress(ctl, &server, told);
         usleep(SERVERS_POLL_US);
         if (interrupt_pending())
-            return ctl_fail(ctl, "interrupted; the drain of %s goes on", ref->addr);
+            return ctl_fail(ctl, "interrupted; the drain of %s goes on", name);
     }
     return err != GFS_OK ? ctl_fail_gfs(ctl, err, NULL)
-                         : ctl_fail(ctl, "%s: its drain was ended by somebody else", ref->addr);
+                         : ctl_fail(ctl, "%s: its drain was ended by somebody else", name);
 }
 
 enum ctl_exit servers_drain(struct ctl *ctl)

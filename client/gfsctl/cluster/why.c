@@ -7,6 +7,7 @@
 #include "admin.h"
 #include "client/gfsctl/core/core.h"
 #include "cluster.h"
+#include "hosts.h"
 
 #define WHY_SHOWN_CHUNKS 10u
 
@@ -17,7 +18,7 @@ static void why_handle(uint64_t handle, char ret_text[24])
     snprintf(ret_text, 24, "%016" PRIx64, handle);
 }
 
-static cJSON *why_chunk_json(const struct gfs_checked_chunk *chunk)
+static cJSON *why_chunk_json(const struct gfs_checked_chunk *chunk, const struct hosts *hosts)
 {
     char handle[24];
     cJSON *object = out_object(), *replicas = out_array();
@@ -30,10 +31,12 @@ static cJSON *why_chunk_json(const struct gfs_checked_chunk *chunk)
     out_add_u64(object, "goal", chunk->goal);
     out_add_u64(object, "good", chunk->good);
     out_add_u64(object, "racks", chunk->racks);
+    out_add_u64(object, "hosts", hosts_of_replicas(hosts, chunk->replicas, chunk->replica_count));
     for (uint32_t i = 0; i < chunk->replica_count; i++) {
         cJSON *replica = out_object();
         out_add_text(replica, "server", chunk->replicas[i].server);
         out_add_text(replica, "addr", chunk->replicas[i].addr);
+        out_add_text(replica, "host", hosts_of_server(hosts, chunk->replicas[i].server));
         out_add_text(replica, "state", out_replica_state(chunk->replicas[i].state));
         out_append(replicas, replica);
     }
@@ -49,7 +52,7 @@ static cJSON *why_lines_json(const char *const *lines, size_t count)
     return array;
 }
 
-static void why_json(const struct gfs_why *why)
+static void why_json(const struct gfs_why *why, const struct hosts *hosts)
 {
     cJSON *object = out_object(), *facts = out_object(), *chunks = out_array(),
           *history = out_array();
@@ -60,7 +63,7 @@ static void why_json(const struct gfs_why *why)
         out_add_text(facts, why->facts[i].name, why->facts[i].value);
     out_add(object, "facts", facts);
     for (size_t i = 0; i < why->chunk_count; i++)
-        out_append(chunks, why_chunk_json(&why->chunks[i]));
+        out_append(chunks, why_chunk_json(&why->chunks[i], hosts));
     out_add(object, "chunks", chunks);
     out_add_u64(object, "bad_chunks", why->bad_chunks);
     out_add(object, "planned", why_lines_json(why->planned, why->planned_count));
@@ -71,18 +74,24 @@ static void why_json(const struct gfs_why *why)
     out_json(object);
 }
 
-static void why_chunk_human(const struct ctl *ctl, const struct gfs_checked_chunk *chunk)
+static void why_chunk_human(const struct ctl *ctl, const struct gfs_checked_chunk *chunk,
+                            const struct hosts *hosts)
 {
-    printf("  chunk %016" PRIx64 ": %u of %u replicas good, on %u rack%s", chunk->handle,
-           chunk->good, chunk->goal, chunk->racks, chunk->racks == 1 ? "" : "s");
+    uint32_t machines = hosts_of_replicas(hosts, chunk->replicas, chunk->replica_count);
+    printf("  chunk %016" PRIx64 ": %u of %u replicas good, on %u rack%s and %u host%s",
+           chunk->handle, chunk->good, chunk->goal, chunk->racks, chunk->racks == 1 ? "" : "s",
+           machines, machines == 1 ? "" : "s");
     if (*chunk->path) {
         printf(", of ");
         out_name(ctl, chunk->path);
     }
     putchar('\n');
-    for (uint32_t i = 0; i < chunk->replica_count; i++)
-        printf("    %-7s %s %s\n", out_replica_state(chunk->replicas[i].state),
+    for (uint32_t i = 0; i < chunk->replica_count; i++) {
+        printf("    %-7s %s %s ", out_replica_state(chunk->replicas[i].state),
                chunk->replicas[i].server, chunk->replicas[i].addr);
+        out_name(ctl, hosts_of_server(hosts, chunk->replicas[i].server));
+        putchar('\n');
+    }
 }
 
 static void why_lines_human(const char *head, const char *const *lines, size_t count)
@@ -91,7 +100,7 @@ static void why_lines_human(const char *head, const char *const *lines, size_t c
         printf("  %s: %s\n", head, lines[i]);
 }
 
-static void why_human(const struct ctl *ctl, const struct gfs_why *why)
+static void why_human(const struct ctl *ctl, const struct gfs_why *why, const struct hosts *hosts)
 {
     printf("%s ", why->kind);
     out_name(ctl, why->name);
@@ -103,7 +112,7 @@ static void why_human(const struct ctl *ctl, const struct gfs_why *why)
     if (why->fact_count)
         putchar('\n');
     for (size_t i = 0; i < why->chunk_count && i < WHY_SHOWN_CHUNKS; i++)
-        why_chunk_human(ctl, &why->chunks[i]);
+        why_chunk_human(ctl, &why->chunks[i], hosts);
     if (why->bad_chunks > WHY_SHOWN_CHUNKS)
         printf("  ... of %" PRIu64 " chunks that are not as they should be; see gfsctl fsck\n",
                why->bad_chunks);
@@ -121,12 +130,16 @@ enum ctl_exit why_run(struct ctl *ctl)
     enum gfs_err err = gfs_why(ctl->fs, ctl->args[0], &why);
     if (err != GFS_OK)
         return ctl_fail_gfs(ctl, err, NULL);
-    if (ctl->json)
-        why_json(why);
-    else
-        why_human(ctl, why);
+    struct hosts hosts = {0};
+    err = why->chunk_count > 0 ? hosts_load(ctl->fs, &hosts) : GFS_OK;
+    if (err == GFS_OK && ctl->json) {
+        why_json(why, &hosts);
+    } else if (err == GFS_OK) {
+        why_human(ctl, why, &hosts);
+    }
+    hosts_release(&hosts);
     gfs_free(why);
-    return CTL_OK;
+    return err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
 }
 
 /* ---- whatif ---- */
@@ -139,19 +152,19 @@ static const char *whatif_class(const struct gfs_whatif_chunk *example)
 }
 
 /* Seconds to copy the data at the configured rate; UINT64_MAX: unknown. */
-static uint64_t whatif_seconds(const struct gfs_whatif *whatif)
+static uint64_t whatif_seconds(const struct gfs_whatif *whatif, const struct gfs_blocked *blocked)
 {
     if (whatif->copy_bytes == 0)
         return 0;
-    if (whatif->rate_bytes == 0 || whatif->servers_left == 0)
+    if (blocked->chunks > 0 || whatif->rate_bytes == 0 || whatif->servers_left == 0)
         return UINT64_MAX;
     return whatif->copy_bytes / whatif->rate_bytes + 1;
 }
 
-static void whatif_json(const struct gfs_whatif *whatif)
+static void whatif_json(const struct gfs_whatif *whatif, const struct gfs_blocked *blocked)
 {
     cJSON *object = out_object(), *servers = out_array(), *chunks = out_array();
-    uint64_t seconds = whatif_seconds(whatif);
+    uint64_t seconds = whatif_seconds(whatif, blocked);
     for (size_t i = 0; i < whatif->server_count; i++) {
         cJSON *server = out_object();
         out_add_text(server, "id", whatif->servers[i].server);
@@ -171,6 +184,7 @@ static void whatif_json(const struct gfs_whatif *whatif)
         out_add(object, "repair_s", cJSON_CreateNull());
     else
         out_add_u64(object, "repair_s", seconds);
+    out_add(object, "blocked", repair_blocked_json(blocked));
     out_add_u64(object, "grace_s", whatif->grace_s);
     out_add_u64(object, "servers_left", whatif->servers_left);
     out_add_u64(object, "free", whatif->free_bytes);
@@ -191,10 +205,10 @@ static void whatif_json(const struct gfs_whatif *whatif)
     out_json(object);
 }
 
-static void whatif_repair_human(const struct gfs_whatif *whatif)
+static void whatif_repair_human(const struct gfs_whatif *whatif, const struct gfs_blocked *blocked)
 {
     char bytes[OUT_SIZE_TEXT_BYTES], rate[OUT_SIZE_TEXT_BYTES], space[OUT_SIZE_TEXT_BYTES];
-    uint64_t seconds = whatif_seconds(whatif);
+    uint64_t seconds = whatif_seconds(whatif, blocked);
     out_size(whatif->copy_bytes, bytes);
     out_size(whatif->rate_bytes, rate);
     out_size(whatif->free_bytes, space);
@@ -202,7 +216,9 @@ static void whatif_repair_human(const struct gfs_whatif *whatif)
            space);
     if (whatif->copy_bytes > whatif->free_bytes)
         printf(": TOO LITTLE");
-    if (seconds == UINT64_MAX)
+    if (blocked->chunks > 0)
+        printf("\nblocked: %" PRIu64 " chunks: %s\n", blocked->chunks, blocked->advice);
+    else if (seconds == UINT64_MAX)
         puts(whatif->servers_left == 0 ? "" : "; no limit on its rate is set");
     else if (seconds > 0)
         printf("; about %" PRIu64 " s at %s/s, after %u s of waiting\n", seconds, rate,
@@ -211,7 +227,8 @@ static void whatif_repair_human(const struct gfs_whatif *whatif)
         putchar('\n');
 }
 
-static void whatif_human(const struct ctl *ctl, const struct gfs_whatif *whatif)
+static void whatif_human(const struct ctl *ctl, const struct gfs_whatif *whatif,
+                         const struct gfs_blocked *blocked)
 {
     printf("were down:");
     for (size_t i = 0; i < whatif->server_count; i++)
@@ -220,7 +237,7 @@ static void whatif_human(const struct ctl *ctl, const struct gfs_whatif *whatif)
     printf("\n%" PRIu64 " of %" PRIu64 " chunks would have fewer replicas: %" PRIu64
            " lost, %" PRIu64 " unavailable for writing, %" PRIu64 " with one copy left\n",
            whatif->affected, whatif->chunks, whatif->lost, whatif->unavailable, whatif->endangered);
-    whatif_repair_human(whatif);
+    whatif_repair_human(whatif, blocked);
     for (size_t i = 0; i < whatif->example_count; i++) {
         const struct gfs_whatif_chunk *example = &whatif->examples[i];
         printf("  %-11s %016" PRIx64 " %u of %u left ", whatif_class(example),
@@ -232,20 +249,23 @@ static void whatif_human(const struct ctl *ctl, const struct gfs_whatif *whatif)
 
 enum ctl_exit whatif_check(struct ctl *ctl)
 {
-    return ctl_has(ctl, CTL_OPTION_DOWN) ? CTL_OK
-                                         : ctl_usage(ctl, "which servers? --down SERVER|rack:NAME");
+    return ctl_has(ctl, CTL_OPTION_DOWN)
+               ? CTL_OK
+               : ctl_usage(ctl, "which servers? --down SERVER|host:NAME|rack:NAME");
 }
 
 enum ctl_exit whatif_run(struct ctl *ctl)
 {
     struct gfs_whatif whatif;
-    enum gfs_err err = gfs_whatif(ctl->fs, ctl->down, ctl->down_count, &whatif);
+    struct gfs_blocked blocked;
+    enum gfs_err err =
+        gfs_whatif_blocked(ctl->fs, ctl->down, ctl->down_count, &whatif, &blocked, sizeof(blocked));
     if (err != GFS_OK)
         return ctl_fail_gfs(ctl, err, "see gfsctl servers");
     if (ctl->json)
-        whatif_json(&whatif);
+        whatif_json(&whatif, &blocked);
     else
-        whatif_human(ctl, &whatif);
+        whatif_human(ctl, &whatif, &blocked);
     gfs_whatif_release(&whatif);
     return CTL_OK;
 }

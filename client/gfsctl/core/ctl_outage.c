@@ -13,7 +13,7 @@ static const char *ctl_awaited(const struct ctl *ctl, enum gfs_err err)
     if (connect_is_silence(err))
         return connect_answers(ctl) ? NULL : "when gfs-master runs again";
     if (err == GFS_ERR_NO_SERVERS)
-        return "when enough chunkservers have room";
+        return "when enough chunkservers are usable";
     if (err == GFS_ERR_NO_REPLICA && gfs_statfs(ctl->fs, &now) == GFS_OK && now.servers_up == 0)
         return "when chunkservers run again";
     return NULL;

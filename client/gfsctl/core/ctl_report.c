@@ -87,6 +87,7 @@ static const char *ctl_hint(enum gfs_err err)
     case GFS_ERR_UNSETTLED:
         return "try again, or allow more with --timeout";
     case GFS_ERR_NO_SERVERS:
+        return "see gfsctl servers";
     case GFS_ERR_NO_SPACE:
     case GFS_ERR_READ_ONLY:
         return "see gfsctl df and gfsctl servers, and add or free space";

@@ -122,10 +122,6 @@ void service_repair_stop(struct service *service);
 void service_repair_free(struct service *service);
 
 /* ---- service_count.c: chunks below their goal, and lost ones ---- */
-#define SERVICE_NO_SLOT UINT16_MAX
-/* Counts up-to-date replicas on servers that are up, except the one on but_slot. */
-uint32_t service_good_replicas(const struct service *service, const struct chunk *chunk,
-                               uint16_t but_slot);
 /* Each tick: counts one slice of the chunks. */
 void service_count_slice(struct service *service);
 /* Counts all chunks at once, unless there are too many. */

@@ -183,6 +183,19 @@ void service_chunks(struct service *service, struct rpc_request *take_request)
 
 static void ask(struct op *op, uint32_t failed_version);
 
+static void describe_no_servers(const struct service *service, const struct inode *inode,
+                                char ret_text[SHORTAGE_TEXT_BYTES])
+{
+    struct inode_attr attr;
+    ns_attr(service->parts.ns, inode, &attr);
+    uint32_t least = (uint32_t)service->parts.options->min_replicas;
+    const struct placement_want want = {
+        .least = least < attr.goal ? least : attr.goal,
+        .label = ns_label(service->parts.ns, inode),
+    };
+    shortage_describe_placement(&service->registry, &want, ret_text);
+}
+
 /* The index has no chunk, or one with no replicas and no committed bytes. */
 static void ask_fresh(struct op *op, struct inode *inode)
 {
@@ -202,8 +215,11 @@ static void ask_fresh(struct op *op, struct inode *inode)
     }
     if (err != GFS_OK) {
         changes_clear(&service->changes);
-        op_fail(op, err, 0,
-                err == GFS_ERR_NO_SERVERS || err == GFS_ERR_STARTING ? SERVICE_NO_SERVERS : NULL);
+        char detail[SHORTAGE_TEXT_BYTES] = "";
+        if (err == GFS_ERR_NO_SERVERS || err == GFS_ERR_STARTING) {
+            describe_no_servers(service, inode, detail);
+        }
+        op_fail(op, err, 0, detail);
         return;
     }
     service_fresh_begin(service, fresh, op);
@@ -211,9 +227,12 @@ static void ask_fresh(struct op *op, struct inode *inode)
 
 static void fail_lease(struct op *op, enum gfs_err err)
 {
-    char detail[96];
-    snprintf(detail, sizeof(detail), "chunk %016llx (index %u)", (unsigned long long)op->handle,
-             op->index);
+    char detail[128];
+    snprintf(detail, sizeof(detail), "chunk %016llx (index %u)%s", (unsigned long long)op->handle,
+             op->index,
+             err == GFS_ERR_NO_SERVERS
+                 ? ": the chunkservers chosen for it refused or did not answer"
+                 : "");
     op_fail(op, err, 0, detail);
 }
 

@@ -2,37 +2,25 @@
 #include <string.h>
 
 #include "chunks.h"
+#include "master/repair/repair.h"
 
 #define COUNT_SLICE       20000u
 #define COUNT_AT_ONCE_MAX 100000u /* most chunks to count while STATFS waits */
 
-uint32_t service_good_replicas(const struct service *service, const struct chunk *chunk,
-                               uint16_t but_slot)
-{
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
-    uint32_t good = 0;
-    for (uint32_t i = 0; i < chunk->location_count; i++) {
-        struct chunk_location location = chunk_location(map, chunk, i);
-        good += location.server != but_slot && location.state == CHUNK_LOCATION_OK &&
-                registry_is_up(&service->registry, location.server);
-    }
-    return good;
-}
-
-static void count_chunk(struct service *service, const struct chunk *chunk)
+static void count_chunk(struct service *service, const struct repair_view *view,
+                        const struct chunk *chunk)
 {
     if (chunk_released(chunk) || chunk->length_bytes == 0) {
         return;
     }
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
-    uint64_t *replicas = service->counting_replicas, good = replicas[CHUNK_LOCATION_OK];
-    for (uint32_t i = 0; i < chunk->location_count; i++) {
-        struct chunk_location location = chunk_location(map, chunk, i);
-        replicas[location.state] += registry_is_up(&service->registry, location.server);
+    struct repair_health health;
+    repair_health(view, chunk, &health);
+    for (uint32_t state = 0; state < CHUNK_LOCATION_STATES; state++) {
+        service->counting_replicas[state] += health.replicas[state];
     }
-    good = replicas[CHUNK_LOCATION_OK] - good;
-    service->counting_lost += good == 0;
-    service->counting_under += good < chunk->goal;
+    service->counting_lost += health.lost;
+    service->counting_under += health.under;
+    service->counting_on_one_machine += health.on_one_machine;
 }
 
 /* Emits events for changed counts, but not during startup, when servers may still be coming. */
@@ -61,24 +49,27 @@ static void begin_round(struct service *service)
     service->count_at = 0;
     service->counting_under = 0;
     service->counting_lost = 0;
+    service->counting_on_one_machine = 0;
     memset(service->counting_replicas, 0, sizeof(service->counting_replicas));
 }
 
 /* True: a whole round has ended. */
 static bool count_slice(struct service *service, uint32_t max)
 {
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    struct repair_view view;
+    service_repair_view(service, &view);
     for (uint32_t i = 0; i < max; i++) {
-        const struct chunk *chunk = chunkmap_walk(map, &service->count_at);
+        const struct chunk *chunk = chunkmap_walk(view.map, &service->count_at);
         if (chunk == NULL) {
             tell_counts(service);
             service->under_replicated = service->counting_under;
             service->lost = service->counting_lost;
+            service->on_one_machine = service->counting_on_one_machine;
             memcpy(service->replicas, service->counting_replicas, sizeof(service->replicas));
             begin_round(service);
             return true;
         }
-        count_chunk(service, chunk);
+        count_chunk(service, &view, chunk);
     }
     return false;
 }

@@ -107,6 +107,7 @@ void service_repair_show(struct service *service, struct rpc_request *take_reque
         fill_copies(op, &status, reply);
         reply->awaited = status.awaited;
         reply->lost = status.lost;
+        reply->blocked = service_blocked_copies(op, &status.shortages, NULL);
         reply->rate = status.rate;
         reply->left_bytes = status.left_bytes;
         reply->left_chunks = status.left_chunks;

@@ -7,39 +7,32 @@
 /* How long after startup to wait for servers that are up but have not reported. */
 #define EXPLAIN_EARLY_MS 60000u
 
-/* For a chunk with enough good replicas: true if they could be placed better. */
-static bool is_misplaced(const struct repair_view *view, const struct chunk *chunk,
-                         struct explain_health *health)
+void explain_health(const struct repair_view *view, const struct chunk *chunk,
+                    struct explain_health *ret_health)
 {
-    uint32_t racks = repair_racks_possible(view, chunk, chunk->goal);
-    health->off_label = repair_is_off_label(view, chunk, chunk->goal);
-    return health->off_label || health->racks < racks;
-}
-
-void explain_health(const struct service *service, const struct chunk *chunk,
-                    const struct repair_view *view, struct explain_health *ret_health)
-{
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
-    struct explain_health health = {0};
-    for (uint32_t i = 0; i < chunk->location_count; i++) {
-        struct chunk_location location = chunk_location(map, chunk, i);
-        bool up = registry_is_up(&service->registry, location.server);
-        health.good += up && location.state == CHUNK_LOCATION_OK;
-        health.corrupt += up && location.state == CHUNK_LOCATION_CORRUPT;
-    }
-    health.racks = service_chunk_racks(service, chunk);
+    struct repair_health health;
+    repair_health(view, chunk, &health);
+    struct spread_score score = spread_score(&health.good, 0, NULL, NULL);
+    *ret_health = (struct explain_health){
+        .good = health.good.count,
+        .racks = score.racks,
+        .machines = score.machines,
+    };
     /* A chunk with no committed bytes has nothing to lose, and perhaps no replica yet. */
-    if (chunk->length_bytes > 0) {
-        health.found |= (uint32_t)(health.good < chunk->goal) << GFS__CHECK_FOUND__FOUND_UNDER;
-        uint32_t most = chunk->goal + heat_extra_lately(service->heat, chunk->handle);
-        health.found |= (uint32_t)(health.good > most) << GFS__CHECK_FOUND__FOUND_OVER;
-        health.found |= (uint32_t)(health.good == 0) << GFS__CHECK_FOUND__FOUND_LOST;
-        health.found |= (uint32_t)(health.corrupt > 0) << GFS__CHECK_FOUND__FOUND_CORRUPT;
-        bool misplaced =
-            health.good >= chunk->goal && view != NULL && is_misplaced(view, chunk, &health);
-        health.found |= (uint32_t)misplaced << GFS__CHECK_FOUND__FOUND_MISPLACED;
+    if (chunk->length_bytes == 0) {
+        return;
     }
-    *ret_health = health;
+    uint32_t most = chunk->goal + heat_extra_lately(view->heat, chunk->handle);
+    bool corrupt = health.replicas[CHUNK_LOCATION_CORRUPT] > 0;
+    if (!health.under) {
+        ret_health->misplaced = repair_misplaced(view, chunk, &health);
+    }
+    bool misplaced = ret_health->misplaced != REPAIR_WELL_PLACED;
+    ret_health->found = (uint32_t)health.under << GFS__CHECK_FOUND__FOUND_UNDER |
+                        (uint32_t)(health.good.count > most) << GFS__CHECK_FOUND__FOUND_OVER |
+                        (uint32_t)health.lost << GFS__CHECK_FOUND__FOUND_LOST |
+                        (uint32_t)corrupt << GFS__CHECK_FOUND__FOUND_CORRUPT |
+                        (uint32_t)misplaced << GFS__CHECK_FOUND__FOUND_MISPLACED;
 }
 
 bool explain_is_early(const struct service *service)

@@ -9,16 +9,16 @@
 #include "master/repair/repair.h"
 
 struct explain_health {
-    uint32_t good;    /* up to date, on servers that are up */
-    uint32_t corrupt; /* known to be corrupt, on servers that are up */
-    uint32_t racks;   /* racks with a good replica */
-    uint32_t found;   /* bits by enum CheckFound */
-    bool off_label;   /* some replicas are needlessly on servers without the chunk's label */
+    uint32_t good;     /* up to date, on servers that are up */
+    uint32_t racks;    /* racks with a good replica */
+    uint32_t machines; /* likewise */
+    uint32_t found;    /* bits by enum CheckFound */
+    enum repair_misplaced misplaced;
 };
 
-/* view: from service_repair_view, or NULL to skip the placement check. */
-void explain_health(const struct service *service, const struct chunk *chunk,
-                    const struct repair_view *view, struct explain_health *ret_health);
+/* Turns repair_health into the findings that clients see. */
+void explain_health(const struct repair_view *view, const struct chunk *chunk,
+                    struct explain_health *ret_health);
 /* True if it is too early to judge chunks: chunkservers may still be about to report. */
 bool explain_is_early(const struct service *service);
 /* NULL: out of memory, and op->err is set. file may be NULL: the result then has no path. */

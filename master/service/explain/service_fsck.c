@@ -33,7 +33,7 @@ static bool fsck_chunk(void *arg, const struct inode *file, uint32_t index,
     if (!ns_may_list(fsck->op->service->parts.ns, &user, fsck->top, file)) {
         return true;
     }
-    explain_health(fsck->op->service, chunk, &fsck->view, &health);
+    explain_health(&fsck->view, chunk, &health);
     if (health.found == 0) {
         return true;
     }

@@ -6,9 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "master/service/chunks/chunks.h"
 #include "service_explain.h"
 
-#define WHATIF_SLICE        20000u
+#define WHATIF_SLICE        10000u
 #define WHATIF_EXAMPLES_MAX 100u /* in a reply */
 #define WHATIF_RACK         "rack:"
 
@@ -16,6 +17,8 @@ struct whatif {
     struct op *op;
     Gfs__WhatifReply *reply;
     bool down[REGISTRY_SERVERS_MAX];
+    struct repair_view now, then; /* with and without those servers */
+    struct shortage_count shortages;
 };
 
 /* ---- the servers named ----------------------------------------------------------------------- */
@@ -38,28 +41,36 @@ static enum gfs_err mark_rack(struct whatif *whatif, const char *rack)
     return found ? GFS_OK : GFS_ERR_NO_SUCH_SERVER;
 }
 
+static enum gfs_err mark_servers(struct whatif *whatif, const char *name)
+{
+    const struct registry *registry = &whatif->op->service->registry;
+    char detail[REGISTRY_NAME_DETAIL_BYTES] = "";
+    struct registry_selection selection;
+    enum gfs_err err = registry_select(registry, name, &selection, detail);
+    if (err != GFS_OK) {
+        snprintf(whatif->op->detail, sizeof(whatif->op->detail), "%.40s: %s", name, detail);
+        return err;
+    }
+    const struct registry_server *server;
+    for (size_t at = 0; (server = registry_next_selected(registry, &selection, &at)) != NULL;) {
+        whatif->down[server->slot] = true;
+    }
+    return GFS_OK;
+}
+
 static enum gfs_err mark_down(struct whatif *whatif, const Gfs__WhatifRequest *msg)
 {
-    struct registry *registry = &whatif->op->service->registry;
     if (msg->n_down == 0 || msg->n_down > REGISTRY_SERVERS_MAX) {
         snprintf(whatif->op->detail, sizeof(whatif->op->detail), "%s",
                  msg->n_down == 0 ? "no server is named" : "more servers are named than can be");
         return GFS_ERR_INVAL;
     }
     for (size_t i = 0; i < msg->n_down; i++) {
-        struct registry_server *server;
         enum gfs_err err;
         if (strncmp(msg->down[i], WHATIF_RACK, strlen(WHATIF_RACK)) == 0) {
             err = mark_rack(whatif, msg->down[i] + strlen(WHATIF_RACK));
         } else {
-            char detail[REGISTRY_NAME_DETAIL_BYTES] = "";
-            err = registry_by_name(registry, msg->down[i], &server, detail);
-            if (err == GFS_OK) {
-                whatif->down[server->slot] = true;
-            } else {
-                snprintf(whatif->op->detail, sizeof(whatif->op->detail), "%.40s: %.100s",
-                         msg->down[i], detail);
-            }
+            err = mark_servers(whatif, msg->down[i]);
         }
         if (err != GFS_OK) {
             return err;
@@ -99,29 +110,17 @@ static void fill_servers(struct whatif *whatif)
 
 /* ---- one chunk ------------------------------------------------------------------------------ */
 
-static uint32_t count_good(const struct whatif *whatif, const struct chunk *chunk, bool with_down)
-{
-    const struct service *service = whatif->op->service;
-    uint32_t good = 0;
-    for (uint32_t i = 0; i < chunk->location_count; i++) {
-        struct chunk_location location = chunk_location(ns_chunkmap(service->parts.ns), chunk, i);
-        good += location.state == CHUNK_LOCATION_OK &&
-                registry_is_up(&service->registry, location.server) &&
-                (with_down || !whatif->down[location.server]);
-    }
-    return good;
-}
-
 static void add_example(struct whatif *whatif, const struct chunk *chunk, uint32_t left)
 {
     struct op *op = whatif->op;
     struct explain_health health;
-    explain_health(op->service, chunk, NULL, &health);
-    health.found = 0;
-    Gfs__WhatifChunk *example = op_alloc(op, 1, sizeof(*example));
-    if (example == NULL || whatif->reply->n_examples == WHATIF_EXAMPLES_MAX) {
+    Gfs__WhatifChunk *example =
+        whatif->reply->n_examples < WHATIF_EXAMPLES_MAX ? op_alloc(op, 1, sizeof(*example)) : NULL;
+    if (example == NULL) {
         return;
     }
+    explain_health(&whatif->now, chunk, &health);
+    health.found = 0;
     gfs__whatif_chunk__init(example);
     example->chunk =
         explain_chunk(op, ns_chunk_owner(op->service->parts.ns, chunk), 0, chunk, &health);
@@ -134,21 +133,26 @@ static void add_example(struct whatif *whatif, const struct chunk *chunk, uint32
 static void look(struct whatif *whatif, const struct chunk *chunk)
 {
     Gfs__WhatifReply *reply = whatif->reply;
-    uint32_t now = count_good(whatif, chunk, true), left = count_good(whatif, chunk, false);
-    if (left == now) {
+    struct repair_health now, then;
+    repair_health(&whatif->now, chunk, &now);
+    repair_health(&whatif->then, chunk, &then);
+    uint32_t left = then.good.count;
+    if (left == now.good.count) {
         return;
     }
     uint64_t needed = whatif->op->service->parts.options->min_replicas;
     needed = needed < chunk->goal ? needed : chunk->goal;
     reply->affected++;
-    if (left == 0) {
+    if (then.lost) {
         reply->lost++;
         reply->lost_bytes += chunk->length_bytes;
     } else {
         uint32_t goal = chunk->goal;
         reply->unavailable += left < needed;
         reply->endangered += left == 1 && goal > 1;
-        reply->copy_bytes += left < goal ? (uint64_t)(goal - left) * chunk->length_bytes : 0;
+        uint32_t missing = then.staying.count < goal ? goal - then.staying.count : 0;
+        reply->copy_bytes += (uint64_t)missing * chunk->length_bytes;
+        (void)repair_outlook(&whatif->then, chunk, &then, missing, &whatif->shortages);
     }
     if (left < needed || (left == 1 && chunk->goal > 1)) {
         add_example(whatif, chunk, left);
@@ -196,7 +200,16 @@ void service_whatif(struct service *service, struct rpc_request *take_request)
         fill_servers(&whatif);
         explain_rate(service, whatif.reply->servers_left, &whatif.reply->rate_bytes,
                      &whatif.reply->grace_s);
+        service_repair_view(service, &whatif.now);
+        whatif.then = whatif.now;
+        repair_view_assume_down(&whatif.then, whatif.down);
+        struct shortage_claims *claims = &whatif.shortages.claims;
+        if (msg->claims.len == sizeof(*claims)) {
+            memcpy(claims, msg->claims.data, sizeof(*claims));
+        }
         look_at_slice(&whatif, msg->place != NULL ? msg->place->inode : 0);
+        whatif.reply->blocked = service_blocked_copies(op, &whatif.shortages, whatif.down);
+        whatif.reply->claims = op_copy(op, claims, sizeof(*claims));
         op->reply = &whatif.reply->base;
     }
     op_finish(op);

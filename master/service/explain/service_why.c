@@ -115,10 +115,13 @@ static void chunk_verdict(struct why *why, const struct chunk *chunk,
     } else if (found & 1u << GFS__CHECK_FOUND__FOUND_OVER) {
         why_verdict(why, "over-replicated: %u good replicas, %u are wanted", health->good,
                     chunk->goal);
-    } else if (health->off_label) {
+    } else if (health->misplaced == REPAIR_MISPLACED_LABEL) {
         why_verdict(why, "replicas are on chunkservers without its label, %s",
                     service_chunk_label_word(why->op->service->parts.ns, chunk));
-    } else if (found & 1u << GFS__CHECK_FOUND__FOUND_MISPLACED) {
+    } else if (health->misplaced == REPAIR_MISPLACED_MACHINES) {
+        why_verdict(why, "its replicas are on fewer machines (%u) than they could be",
+                    health->machines);
+    } else if (health->misplaced == REPAIR_MISPLACED_RACKS) {
         why_verdict(why, "its replicas are on fewer racks (%u) than they could be", health->racks);
     } else {
         why_verdict(why, "as it should be: %u of %u replicas are good", health->good, chunk->goal);
@@ -166,7 +169,7 @@ static void why_chunk(struct why *why, const struct chunk *chunk)
     struct explain_health health;
     struct repair_view view;
     service_repair_view(op->service, &view);
-    explain_health(op->service, chunk, &view, &health);
+    explain_health(&view, chunk, &health);
     Gfs__CheckedChunk *checked = explain_chunk(op, file, 0, chunk, &health);
     if (checked != NULL) {
         why->reply->chunks[why->reply->n_chunks++] = checked;
@@ -190,7 +193,7 @@ static void file_chunks(struct why *why, const struct inode *file, uint32_t coun
         if (chunk == NULL) {
             continue;
         }
-        explain_health(op->service, chunk, &view, &health);
+        explain_health(&view, chunk, &health);
         if (health.found == 0) {
             continue;
         }
@@ -243,6 +246,7 @@ static void server_facts(struct why *why, const struct registry_server *server)
     uint64_t now_ms = loop_now_ms();
     const struct registry_load *load = &server->load;
     why_fact(why, "addr", "%s", server->addr);
+    why_fact(why, "host", "%s", server->machine);
     why_fact(why, "rack", "%s", server->rack);
     why_fact(why, "labels", "%s", server->label_count > 0 ? server->label_text : "none");
     why_fact(why, "version", "%s", server->version);
@@ -265,10 +269,10 @@ static void drain_reasons(struct why *why, const struct drain *drain)
     }
     why_planned(why, "its replicas go to other chunkservers; gfsctl undrain takes it back");
     if (drain->left.blocked > 0) {
-        why_blocked(why,
-                    "%" PRIu64 " of %" PRIu64
-                    " chunks have nowhere to go: add a server, or lower goals",
-                    drain->left.blocked, drain->left.chunks);
+        char advice[SHORTAGE_TEXT_BYTES];
+        shortage_describe(drain->left.shortage, &why->op->service->registry, NULL, advice);
+        why_blocked(why, "%" PRIu64 " of %" PRIu64 " chunks have nowhere to go: %s",
+                    drain->left.blocked, drain->left.chunks, advice);
     } else if (drain->left.chunks > 0 && drain_eta_ms(drain) != DRAIN_ETA_UNKNOWN) {
         why_planned(why, "%" PRIu64 " chunks are left, about %" PRIu64 " s", drain->left.chunks,
                     (drain_eta_ms(drain) + 999) / 1000);
@@ -336,6 +340,25 @@ static void why_server(struct why *why, const struct registry_server *server)
     }
 }
 
+/* ---- a machine ------------------------------------------------------------------------------ */
+
+static void why_machine(struct why *why, const struct registry_selection *selection)
+{
+    const struct registry *registry = &why->op->service->registry;
+    const char *name = registry_get(registry, selection->slot)->machine;
+    uint32_t servers = 0, up = 0;
+    why->reply->kind = (char *)(uintptr_t) "host";
+    why->reply->name = op_copy(why->op, name, strlen(name));
+    struct registry_server *server;
+    for (size_t at = 0; (server = registry_next_selected(registry, selection, &at)) != NULL;) {
+        servers++;
+        up += server->up;
+        const char *addr = (char *)op_copy(why->op, server->addr, strlen(server->addr) + 1).data;
+        why_fact(why, addr, "%s", service_states[service_state_of(server)]);
+    }
+    why_verdict(why, "%u of its %u chunkservers are up", up, servers);
+}
+
 /* ---- the request ---------------------------------------------------------------------------- */
 
 static bool parse_handle(const char *text, uint64_t *ret_handle)
@@ -353,9 +376,10 @@ static enum gfs_err explain_what(struct why *why, const Gfs__WhyRequest *msg)
 {
     struct op *op = why->op;
     struct service *service = op->service;
-    char name[REGISTRY_ADDR_MAX_BYTES];
+    char name[sizeof(MACHINE_PREFIX) + MACHINE_NAME_BYTES];
     uint64_t handle;
-    snprintf(name, sizeof(name), "%.*s", (int)(msg->what.len < 63 ? msg->what.len : 63),
+    snprintf(name, sizeof(name), "%.*s",
+             (int)(msg->what.len < sizeof(name) ? msg->what.len : sizeof(name)),
              (const char *)msg->what.data);
     if (msg->what.len > 0 && msg->what.data[0] == '/') {
         struct inode *inode;
@@ -371,11 +395,13 @@ static enum gfs_err explain_what(struct why *why, const Gfs__WhyRequest *msg)
         why_chunk(why, chunk);
         return GFS_OK;
     }
-    struct registry_server *server;
-    enum gfs_err err = registry_by_name(&service->registry, name, &server, op->detail);
-    if (err == GFS_OK) {
-        why_server(why, server);
-    } else if (err == GFS_ERR_NO_SUCH_SERVER) {
+    struct registry_selection selection;
+    enum gfs_err err = registry_select(&service->registry, name, &selection, op->detail);
+    if (err == GFS_OK && selection.machine_id != 0) {
+        why_machine(why, &selection);
+    } else if (err == GFS_OK) {
+        why_server(why, registry_get(&service->registry, selection.slot));
+    } else if (err == GFS_ERR_NO_SUCH_SERVER && machine_of_argument(name) == NULL) {
         snprintf(op->detail, sizeof(op->detail),
                  "\"%.40s\" is no path, no chunk's handle and no chunkserver", name);
     }

@@ -34,20 +34,21 @@ static void say_copy(const struct service *service, const struct repair_copy *co
     }
 }
 
-/* Servers that could take another replica. */
-static uint32_t count_targets(const struct service *service, const struct chunk *chunk)
+/* False: nothing blocks the missing replicas. */
+static bool say_shortage(const struct repair_view *view, const struct chunk *chunk,
+                         const struct repair_verdict *verdict, struct why *why)
 {
-    uint64_t label = service_chunk_label(service->parts.ns, chunk);
-    uint32_t count = 0;
-    for (size_t i = 0; i < service->registry.count; i++) {
-        const struct registry_server *server = service->registry.servers[i];
-        enum chunk_location_state state;
-        bool holds =
-            chunk_find_location(ns_chunkmap(service->parts.ns), chunk, (uint16_t)i, &state) &&
-            state == CHUNK_LOCATION_OK;
-        count += registry_takes_chunks(server) && registry_may_hold(server, label) && !holds;
+    struct shortage_count count = {0};
+    struct repair_outlook outlook =
+        repair_outlook(view, chunk, &verdict->health, verdict->missing, &count);
+    if (outlook.shortage == SHORTAGE_NONE) {
+        return false;
     }
-    return count;
+    char advice[SHORTAGE_TEXT_BYTES];
+    shortage_describe(outlook.shortage, view->registry, NULL, advice);
+    why_blocked(why, "no chunkserver can take %s: %s",
+                outlook.has_target ? "its last replicas" : "it", advice);
+    return true;
 }
 
 static void say_awaited(const struct service *service, const struct repair_view *view,
@@ -95,10 +96,7 @@ static void say_class(const struct service *service, const struct repair_view *v
     default:
         why_planned(why, "another replica is to be made: class %s",
                     repair_class_name(verdict->cls));
-        if (count_targets(service, chunk) == 0) {
-            why_blocked(why, "no chunkserver can take it: all that are up hold it, are full, "
-                             "drained or failing");
-        } else if (view->now_ms < view->limits.last_from_ms) {
+        if (!say_shortage(view, chunk, verdict, why) && view->now_ms < view->limits.last_from_ms) {
             why_blocked(why, "the master started lately: copies begin in %" PRIu64 " s",
                         (view->limits.last_from_ms - view->now_ms) / 1000 + 1);
         }

@@ -2,6 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "master/repair/repair.h"
+#include "master/service/chunks/chunks.h"
 #include "names.h"
 #include "policy.pb-c.h"
 
@@ -18,6 +20,7 @@ struct policy_count {
     uint64_t at;    /* the file being scanned */
     uint32_t chunk; /* its next chunk */
     uint32_t chunks_left;
+    struct repair_view view; /* of the current slice */
 };
 
 static void count_end(struct policy_count *take_count, enum gfs_err err)
@@ -38,6 +41,7 @@ static bool count_racks(struct policy_count *count, const struct inode *file, ui
 {
     const struct service *service = count->op->service;
     struct inode_attr attr;
+    struct repair_health health;
     ns_attr(service->parts.ns, file, &attr);
     for (; count->chunk < attr.chunk_count; count->chunk++) {
         if (count->chunks_left == 0) {
@@ -45,8 +49,10 @@ static bool count_racks(struct policy_count *count, const struct inode *file, ui
         }
         count->chunks_left--;
         const struct chunk *chunk = ns_chunk_at(service->parts.ns, file, count->chunk);
-        count->reply->too_few_racks +=
-            chunk != NULL && chunk->length_bytes > 0 && service_chunk_racks(service, chunk) < racks;
+        if (chunk != NULL && chunk->length_bytes > 0) {
+            repair_health(&count->view, chunk, &health);
+            count->reply->too_few_racks += spread_score(&health.good, 0, NULL, NULL).racks < racks;
+        }
     }
     return true;
 }
@@ -113,6 +119,7 @@ static void count_slice(struct service_work *work)
     }
     bool more = false;
     count->chunks_left = COUNT_CHUNKS;
+    service_repair_view(count->op->service, &count->view);
     enum gfs_err err = ns_walk_run(count->op->service->parts.ns, &count->walk, COUNT_SLICE,
                                    count_visit, count, &more);
     if (err != GFS_OK || !more) {

@@ -436,6 +436,19 @@ Gfs__ReaddirReply *op_make_listing(struct op *op, const struct ns_entry *entries
     return reply;
 }
 
+uint32_t service_good_replicas(const struct service *service, const struct chunk *chunk,
+                               uint16_t but_slot)
+{
+    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    uint32_t good = 0;
+    for (uint32_t i = 0; i < chunk->location_count; i++) {
+        struct chunk_location location = chunk_location(map, chunk, i);
+        good += location.server != but_slot && location.state == CHUNK_LOCATION_OK &&
+                registry_is_up(&service->registry, location.server);
+    }
+    return good;
+}
+
 Gfs__ReplicaState service_replica_state(const struct registry *registry,
                                         const struct chunk_location *location)
 {

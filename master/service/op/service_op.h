@@ -12,11 +12,11 @@
 #include "master.pb-c.h"
 #include "master/backup/backup.h"
 #include "master/service/service.h"
+#include "repair.pb-c.h"
 #include "rpc.pb-c.h"
 #include "service_reads.h"
 
 #define SERVICE_RETRY_MS       100u
-#define SERVICE_NO_SERVERS     "too few with free space are connected"
 #define SERVICE_CHUNKS_MAX     256u /* in one reply, so that it fits a message */
 #define SERVICE_OP_FIRST_BYTES 512u
 #define SERVICE_COMES_BACK_MS  60000u /* a server that is down for longer is not waited for */
@@ -102,8 +102,9 @@ struct service {
     struct backup_giver backups;
     uint32_t drain_at; /* cursor of the walk that counts chunks left to drain */
     bool drain_counting;
-    bool saw_impossible;       /* a chunkserver's report was judged REPORT_IMPOSSIBLE */
-    struct service_last *last; /* the one walk of service_last.c */
+    struct shortage_count drain_shortages; /* of that walk */
+    bool saw_impossible;                   /* a chunkserver's report was judged REPORT_IMPOSSIBLE */
+    struct service_last *last;             /* the one walk of service_last.c */
     struct service_tell *tell;
     struct service_recount *recount;    /* NULL: never asked for */
     struct service_settle *settles;     /* chunks to be reconciled */
@@ -126,8 +127,8 @@ struct service {
     uint64_t tick_released[CHUNK_QUEUES]; /* queue lengths when tick_wait began */
     /* Replica counts for STATFS, from a walk in slices. */
     uint32_t count_at;
-    uint64_t counting_under, counting_lost;
-    uint64_t under_replicated, lost;
+    uint64_t counting_under, counting_lost, counting_on_one_machine;
+    uint64_t under_replicated, lost, on_one_machine;
     uint64_t told_under, told_lost; /* as last reported in events */
     uint64_t counting_replicas[CHUNK_LOCATION_STATES], replicas[CHUNK_LOCATION_STATES];
 };
@@ -155,7 +156,7 @@ struct op {
     uint16_t exclude[GFS_GOAL_MAX];
     bool has_uncommitted, may_be_shared; /* as in LeaseRequest */
     /* DRAIN, MAINTENANCE, FORGET */
-    uint16_t server;
+    struct registry_selection servers;
     uint64_t for_ms;
     uint64_t wait_until_ms;
     struct op *leaving_next;
@@ -215,6 +216,10 @@ void service_fill_attr(const struct namespace *ns, const struct rpc_request *req
 /* For timestamps that are shown. It may be wrong by any amount: measure ages by ns_uptime_ms. */
 int64_t service_wall_ms(void);
 ProtobufCBinaryData op_copy(struct op *op, const void *data, size_t len_bytes);
+#define SERVICE_NO_SLOT UINT16_MAX
+/* Counts up-to-date replicas on servers that are up, except the one on but_slot. */
+uint32_t service_good_replicas(const struct service *service, const struct chunk *chunk,
+                               uint16_t but_slot);
 /* The state that clients are shown. */
 Gfs__ReplicaState service_replica_state(const struct registry *registry,
                                         const struct chunk_location *location);
@@ -328,6 +333,10 @@ void service_records_save(struct service *service);
 #define SERVICE_WHY_BYTES 200u
 void service_fill_server(struct op *op, const struct registry_server *server,
                          Gfs__ServerInfo *info);
+/* What blocks the counted copies, in op memory. NULL: nothing does, or memory is out. assumed_down:
+ * by slot, or NULL. */
+Gfs__BlockedCopies *service_blocked_copies(struct op *op, const struct shortage_count *count,
+                                           const bool *assumed_down);
 /* Warning lines about insecure daemons, expiring credentials and wrong clocks, in op memory. */
 char *service_warnings(struct op *op);
 /* Names of server states, the most severe first. */
@@ -359,8 +368,6 @@ ProtobufCBinaryData service_policy_path(struct op *op, const struct inode *inode
 uint64_t service_chunk_label(const struct namespace *ns, const struct chunk *chunk);
 /* That label's name; "": none. */
 const char *service_chunk_label_word(const struct namespace *ns, const struct chunk *chunk);
-/* The number of racks with a good replica of the chunk. */
-uint32_t service_chunk_racks(const struct service *service, const struct chunk *chunk);
 
 /* ---- handlers, by file ---- */
 /* service_events.c */

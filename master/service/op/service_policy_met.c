@@ -58,29 +58,6 @@ static uint64_t count_racks(const struct service *service)
     return racks;
 }
 
-uint32_t service_chunk_racks(const struct service *service, const struct chunk *chunk)
-{
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
-    uint16_t seen[GFS_GOAL_MAX];
-    uint32_t racks = 0;
-    for (uint32_t i = 0; i < chunk->location_count && racks < GFS_GOAL_MAX; i++) {
-        struct chunk_location location = chunk_location(map, chunk, i);
-        if (location.state != CHUNK_LOCATION_OK ||
-            !registry_is_up(&service->registry, location.server)) {
-            continue;
-        }
-        uint16_t rack = service->registry.servers[location.server]->rack_id;
-        uint32_t before = 0;
-        while (before < racks && seen[before] != rack) {
-            before++;
-        }
-        if (before == racks) {
-            seen[racks++] = rack;
-        }
-    }
-    return racks;
-}
-
 uint64_t service_chunk_label(const struct namespace *ns, const struct chunk *chunk)
 {
     if (chunk->encrypted) {

@@ -12,8 +12,8 @@
 
 #define RECORDS_KEY_BYTES (1u + GFS_UUID_BYTES)
 #define RECORDS_MAX_BYTES                                                                \
-    (80u + REGISTRY_HOST_MAX_BYTES + REGISTRY_ADDR_MAX_BYTES + REGISTRY_RACK_MAX_BYTES + \
-     LABEL_LIST_BYTES)
+    (88u + REGISTRY_HOST_MAX_BYTES + REGISTRY_ADDR_MAX_BYTES + REGISTRY_RACK_MAX_BYTES + \
+     LABEL_LIST_BYTES + MACHINE_NAME_BYTES)
 
 static void fill_key(const struct registry_server *server, uint8_t ret_key[RECORDS_KEY_BYTES])
 {
@@ -34,6 +34,7 @@ void service_records_put(struct service *service, struct registry_server *server
     record.host = server->host;
     record.addr = server->addr;
     record.rack = server->rack;
+    record.machine = server->machine;
     record.labels = server->label_text;
     record.duty = server->duty;
     record.behind = server->behind;
@@ -111,6 +112,7 @@ static enum gfs_err restore(struct service *service, const uint8_t *key, size_t 
             .host = stored->host,
             .addr = stored->addr,
             .rack = stored->rack,
+            .machine = stored->machine,
             .labels = stored->labels,
             .behind = stored->behind,
             .duty = (enum registry_duty)stored->duty,

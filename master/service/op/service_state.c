@@ -16,20 +16,19 @@ static void why_draining(const struct service *service, const struct registry_se
 {
     const struct drain *drain = &server->drain;
     const struct drain_count *left = &drain->left;
-    size_t taking = 0;
-    for (size_t i = 0; i < service->registry.count; i++) {
-        taking += registry_takes_chunks(service->registry.servers[i]);
-    }
     if (drain->drained) {
         snprintf(ret_why, SERVICE_WHY_BYTES, "drained: nothing is left, it can be stopped%s",
                  server->up ? "" : " and forgotten");
     } else if (!drain->counted) {
         snprintf(ret_why, SERVICE_WHY_BYTES, "draining: what it has is being counted");
     } else if (left->blocked > 0) {
-        snprintf(ret_why, SERVICE_WHY_BYTES,
-                 "draining: %" PRIu64 " of %" PRIu64 " chunks have nowhere to go: the %zu servers "
-                 "that take chunks have them; add a server, or lower goals",
-                 left->blocked, left->chunks, taking);
+        char advice[SHORTAGE_TEXT_BYTES];
+        shortage_describe(left->shortage, &service->registry, NULL, advice);
+        int used =
+            snprintf(ret_why, SERVICE_WHY_BYTES,
+                     "draining: blocked: %" PRIu64 " of %" PRIu64 " chunks have nowhere to go: ",
+                     left->blocked, left->chunks);
+        snprintf(ret_why + used, SERVICE_WHY_BYTES - (size_t)used, "%s", advice);
     } else if (!server->up && !server->known) {
         snprintf(ret_why, SERVICE_WHY_BYTES,
                  "draining: it is down, and was not here since the master started");
@@ -93,6 +92,24 @@ static void fill_why(const struct service *service, const struct registry_server
 static char *copy_text(struct op *op, const char *text)
 {
     return (char *)op_copy(op, text, strlen(text) + 1).data;
+}
+
+Gfs__BlockedCopies *service_blocked_copies(struct op *op, const struct shortage_count *count,
+                                           const bool *assumed_down)
+{
+    enum shortage worst = shortage_worst(count);
+    Gfs__BlockedCopies *blocked = worst != SHORTAGE_NONE ? op_alloc(op, 1, sizeof(*blocked)) : NULL;
+    if (blocked == NULL) {
+        return NULL;
+    }
+    char advice[SHORTAGE_TEXT_BYTES];
+    shortage_describe(worst, &op->service->registry, assumed_down, advice);
+    gfs__blocked_copies__init(blocked);
+    blocked->chunks = shortage_blocked_chunks(count);
+    blocked->bytes = count->blocked_bytes;
+    blocked->reason = copy_text(op, shortage_name(worst));
+    blocked->advice = copy_text(op, advice);
+    return blocked;
 }
 
 struct warnings {
@@ -176,6 +193,7 @@ void service_fill_server(struct op *op, const struct registry_server *server, Gf
     info->id = op_copy(op, server->uuid, GFS_UUID_BYTES);
     info->addr = copy_text(op, server->addr);
     info->rack = copy_text(op, server->rack);
+    info->host = copy_text(op, server->machine);
     info->data_log = copy_text(op, server->data_log);
     info->labels = copy_text(op, server->label_text);
     info->version = copy_text(op, server->version);

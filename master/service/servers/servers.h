@@ -22,17 +22,17 @@ void service_drop_silent(struct service *service);
 /* True if a replica on this server counts as surviving the removal of the other server. */
 typedef bool service_last_keeps_fn(const struct registry_server *server);
 typedef void service_last_done_fn(struct op *take_op);
-/* Calls done if every chunk with a good replica on `slot` has another on a server that `keeps`
- * accepts. Otherwise answers UNSAFE and names the chunks. */
-void service_last_begin(struct op *take_op, uint16_t slot, service_last_keeps_fn *keeps,
+/* Calls done if every chunk with a good replica on op->servers has another one elsewhere, on a
+ * server that `keeps` accepts. Otherwise answers UNSAFE and names the chunks. */
+void service_last_begin(struct op *take_op, service_last_keeps_fn *keeps,
                         service_last_done_fn *done);
 
 /* ---- service_drain.c ---- */
 /* Counts a slice of the chunks left to drain, and moves leases off servers that should lose
  * them. */
 void service_drain_tick(struct service *service);
-/* Finishes the op once op->server can stop without disturbing writes: it is primary of no lease
- * that could move, and is in no running round. After a timeout, finishes it anyway. */
+/* Finishes the op once op->servers can stop without disturbing writes: none is primary of a lease
+ * that could move, or is in a running round. After a timeout, finishes it anyway. */
 void service_leaving_add(struct op *take_op);
 void service_leaving_stop(struct service *service);
 

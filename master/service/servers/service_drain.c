@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/process/process.h"
+#include "master/repair/repair.h"
 #include "master/service/chunks/chunks.h"
 #include "servers.h"
 
@@ -117,10 +118,18 @@ void service_leaving_add(struct op *take_op)
 
 static bool can_go(const struct service *service, const struct op *op)
 {
-    const struct registry_server *server = registry_get(&service->registry, op->server);
-    return !server->up || loop_now_ms() >= op->wait_until_ms ||
-           (server->leases_to_move == 0 &&
-            !lease_moves_with(service->leases, server->slot, DRAIN_LEASES_LOOK));
+    if (loop_now_ms() >= op->wait_until_ms) {
+        return true;
+    }
+    const struct registry_server *server;
+    size_t at = 0;
+    while ((server = registry_next_selected(&service->registry, &op->servers, &at)) != NULL) {
+        if (server->up && (server->leases_to_move > 0 ||
+                           lease_moves_with(service->leases, server->slot, DRAIN_LEASES_LOOK))) {
+            return false;
+        }
+    }
+    return true;
 }
 
 /* Call after look_at_leases. */
@@ -149,48 +158,34 @@ void service_leaving_stop(struct service *service)
 
 /* ---- counting ------------------------------------------------------------------------------ */
 
-static size_t taking_count(const struct service *service, uint64_t label)
+static bool is_blocked(struct service *service, const struct repair_view *view,
+                       const struct chunk *chunk)
 {
-    size_t count = 0;
-    for (size_t i = 0; i < service->registry.count; i++) {
-        const struct registry_server *server = service->registry.servers[i];
-        count += registry_takes_chunks(server) && registry_may_hold(server, label);
-    }
-    return count;
+    struct repair_health health;
+    repair_health(view, chunk, &health);
+    uint32_t missing = health.staying.count < chunk->goal ? chunk->goal - health.staying.count : 0;
+    return repair_outlook(view, chunk, &health, missing, &service->drain_shortages).shortage !=
+           SHORTAGE_NONE;
 }
 
-/* True if the goal is not met and every server that could take the chunk has a good replica. */
-static bool is_blocked(const struct service *service, const struct chunk *chunk, size_t taking)
+static void count_chunk(struct service *service, const struct repair_view *view,
+                        const struct chunk *chunk)
 {
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
-    uint64_t label = service_chunk_label(service->parts.ns, chunk);
-    size_t holders = 0;
-    uint32_t good = 0;
-    for (uint32_t i = 0; i < chunk->location_count; i++) {
-        struct chunk_location location = chunk_location(map, chunk, i);
-        const struct registry_server *server = registry_get(&service->registry, location.server);
-        bool ok = location.state == CHUNK_LOCATION_OK;
-        holders += ok && registry_takes_chunks(server) && registry_may_hold(server, label);
-        good += ok && server->up && server->duty != REGISTRY_DRAINING;
-    }
-    return good < chunk->goal &&
-           holders >= (label == LABEL_ENCRYPTED ? taking_count(service, label) : taking);
-}
-
-static void count_chunk(struct service *service, const struct chunk *chunk, size_t taking)
-{
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
     if (chunk_released(chunk) || chunk->length_bytes == 0) {
         return;
     }
+    bool judged = false, blocked = false;
     for (uint32_t i = 0; i < chunk->location_count; i++) {
-        struct chunk_location location = chunk_location(map, chunk, i);
+        struct chunk_location location = chunk_location(view->map, chunk, i);
         struct registry_server *server = registry_get(&service->registry, location.server);
-        if (server->duty == REGISTRY_DRAINING && location.state == CHUNK_LOCATION_OK) {
-            server->counting.chunks++;
-            server->counting.bytes += chunk->length_bytes;
-            server->counting.blocked += is_blocked(service, chunk, taking);
+        if (server->duty != REGISTRY_DRAINING || location.state != CHUNK_LOCATION_OK) {
+            continue;
         }
+        blocked = judged ? blocked : is_blocked(service, view, chunk);
+        judged = true;
+        server->counting.chunks++;
+        server->counting.bytes += chunk->length_bytes;
+        server->counting.blocked += blocked;
     }
 }
 
@@ -203,6 +198,7 @@ static void end_count(struct service *service)
             continue;
         }
         server->counting.open = server->drain_open;
+        server->counting.shortage = shortage_worst(&service->drain_shortages);
         bool all_known = server->known && !starting && (server->reported || !server->up);
         if (drain_counted(&server->drain, &server->counting, all_known, loop_now_ms())) {
             char text[37];
@@ -222,20 +218,21 @@ static void begin_count(struct service *service)
         memset(&server->counting, 0, sizeof(server->counting));
     }
     service->drain_at = 0;
+    service->drain_shortages = (struct shortage_count){0};
 }
 
 static void count_slice(struct service *service)
 {
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
-    size_t taking = taking_count(service, 0);
+    struct repair_view view;
+    service_repair_view(service, &view);
     for (uint32_t i = 0; i < DRAIN_SLICE; i++) {
-        const struct chunk *chunk = chunkmap_walk(map, &service->drain_at);
+        const struct chunk *chunk = chunkmap_walk(view.map, &service->drain_at);
         if (chunk == NULL) {
             end_count(service);
             service->drain_counting = false;
             return;
         }
-        count_chunk(service, chunk, taking);
+        count_chunk(service, &view, chunk);
     }
 }
 

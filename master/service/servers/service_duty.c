@@ -11,22 +11,25 @@
 
 /* ---- requests ------------------------------------------------------------------------------ */
 
-/* The request's op, for the server that it names; NULL: it was answered. */
-static struct op *begin(struct service *service, struct rpc_request *take_request, const char *name,
-                        struct registry_server **ret_server)
+/* The request's op, for the server or machine that it names; NULL: it was answered. */
+static struct op *begin(struct service *service, struct rpc_request *take_request, const char *name)
 {
     char detail[REGISTRY_NAME_DETAIL_BYTES];
     struct op *op = service_is_full(service, take_request) ? NULL : op_new(service, take_request);
     if (op == NULL) {
         return NULL;
     }
-    enum gfs_err err = registry_by_name(&service->registry, name, ret_server, detail);
+    enum gfs_err err = registry_select(&service->registry, name, &op->servers, detail);
     if (err != GFS_OK) {
         op_fail(op, err, 0, detail);
         return NULL;
     }
-    op->server = (*ret_server)->slot;
     return op;
+}
+
+static struct registry_server *next_server(const struct op *op, size_t *inout_at)
+{
+    return registry_next_selected(&op->service->registry, &op->servers, inout_at);
 }
 
 static void fill_reply(struct op *op, const struct registry_server *server)
@@ -54,67 +57,100 @@ static void keep(struct service *service, struct registry_server *server)
     journal_append(service->parts.journal, &service->changes, NULL);
 }
 
-/* Taken or refused (err), the request is answered; a change is journaled first. */
-static void finish(struct op *op, struct registry_server *server, enum gfs_err err, const char *why)
+/* Changes one server, or leaves it as it is and says why. */
+typedef enum gfs_err change_fn(const struct op *op, struct registry_server *server,
+                               const char **ret_why);
+
+/* Applies the change to op->servers and journals it. Servers of a machine that refuse it are
+ * skipped; the request fails if all do. False: op was answered. */
+static bool change_servers(struct op *op, change_fn *change)
 {
-    if (err != GFS_OK) {
-        op_fail(op, err, 0, why);
-        return;
+    enum gfs_err refusal = GFS_ERR_NO_SUCH_SERVER;
+    const char *why = NULL;
+    bool changed = false;
+    struct registry_server *server;
+    for (size_t at = 0; (server = next_server(op, &at)) != NULL;) {
+        /* Reserved first, so that a change can always be saved. */
+        enum gfs_err err = service_records_reserve(op->service);
+        if (err != GFS_OK) {
+            op_fail(op, err, 0, NULL);
+            return false;
+        }
+        err = change(op, server, &why);
+        if (err != GFS_OK) {
+            refusal = err;
+            continue;
+        }
+        if (!changed) {
+            fill_reply(op, server);
+        }
+        changed = true;
+        keep(op->service, server);
     }
-    fill_reply(op, server);
-    keep(op->service, server);
-    op_finish(op);
+    if (!changed) {
+        op_fail(op, refusal, 0, why);
+    }
+    return changed;
 }
 
-/* Reserves room for the record first, so a change can always be saved. False: op was answered. */
-static bool reserve(struct op *op)
+static void serve_change(struct service *service, struct rpc_request *take_request,
+                         const char *name, change_fn *change)
 {
-    enum gfs_err err = service_records_reserve(op->service);
-    if (err != GFS_OK) {
-        op_fail(op, err, 0, NULL);
+    struct op *op = begin(service, take_request, name);
+    if (op != NULL && change_servers(op, change)) {
+        op_finish(op);
     }
-    return err == GFS_OK;
+}
+
+static enum gfs_err drain_one(const struct op *op, struct registry_server *server,
+                              const char **ret_why)
+{
+    duty_drain(server);
+    return GFS_OK;
 }
 
 void service_drain(struct service *service, struct rpc_request *take_request)
 {
     const Gfs__DrainRequest *msg = (const void *)take_request->msg;
-    struct registry_server *server;
-    struct op *op = begin(service, take_request, msg->server, &server);
-    if (op != NULL && reserve(op)) {
-        duty_drain(server);
-        finish(op, server, GFS_OK, NULL);
-    }
+    serve_change(service, take_request, msg->server, drain_one);
+}
+
+static enum gfs_err undrain_one(const struct op *op, struct registry_server *server,
+                                const char **ret_why)
+{
+    return duty_undrain(server, ret_why);
 }
 
 void service_undrain(struct service *service, struct rpc_request *take_request)
 {
     const Gfs__UndrainRequest *msg = (const void *)take_request->msg;
-    struct registry_server *server;
-    struct op *op = begin(service, take_request, msg->server, &server);
-    const char *why = NULL;
-    if (op != NULL && reserve(op)) {
-        enum gfs_err err = duty_undrain(server, &why);
-        finish(op, server, err, why);
-    }
+    serve_change(service, take_request, msg->server, undrain_one);
 }
 
 /* ---- maintenance --------------------------------------------------------------------------- */
 
+static enum gfs_err maintain_one(const struct op *op, struct registry_server *server,
+                                 const char **ret_why)
+{
+    return duty_maintain(server, loop_now_ms() + op->for_ms, ret_why);
+}
+
 static void maintain(struct op *op)
 {
-    struct registry_server *server = registry_get(&op->service->registry, op->server);
-    const char *why = NULL;
-    if (reserve(op)) {
-        enum gfs_err err = duty_maintain(server, loop_now_ms() + op->for_ms, &why);
-        if (err != GFS_OK) {
-            op_fail(op, err, 0, why);
-            return;
-        }
-        fill_reply(op, server);
-        keep(op->service, server);
-        service_leaving_add(op); /* the caller will stop the server right after the reply */
+    if (change_servers(op, maintain_one)) {
+        service_leaving_add(op); /* the caller will stop the servers right after the reply */
     }
+}
+
+static bool any_in_service(const struct op *op)
+{
+    const struct registry_server *server;
+    for (size_t at = 0; (server = next_server(op, &at)) != NULL;) {
+        if (server->duty == REGISTRY_IN_SERVICE) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static bool keeps_during_maintenance(const struct registry_server *server)
@@ -125,8 +161,7 @@ static bool keeps_during_maintenance(const struct registry_server *server)
 void service_maintenance(struct service *service, struct rpc_request *take_request)
 {
     const Gfs__MaintenanceRequest *msg = (const void *)take_request->msg;
-    struct registry_server *server;
-    struct op *op = begin(service, take_request, msg->server, &server);
+    struct op *op = begin(service, take_request, msg->server);
     if (op == NULL) {
         return;
     }
@@ -135,23 +170,23 @@ void service_maintenance(struct service *service, struct rpc_request *take_reque
         return;
     }
     op->for_ms = msg->for_ms;
-    if (msg->force || server->duty != REGISTRY_IN_SERVICE) {
+    if (msg->force || !any_in_service(op)) {
         maintain(op);
     } else {
-        service_last_begin(op, server->slot, keeps_during_maintenance, maintain);
+        service_last_begin(op, keeps_during_maintenance, maintain);
     }
+}
+
+static enum gfs_err end_maintenance_one(const struct op *op, struct registry_server *server,
+                                        const char **ret_why)
+{
+    return duty_end_maintenance(server, ret_why);
 }
 
 void service_end_maintenance(struct service *service, struct rpc_request *take_request)
 {
     const Gfs__EndMaintenanceRequest *msg = (const void *)take_request->msg;
-    struct registry_server *server;
-    struct op *op = begin(service, take_request, msg->server, &server);
-    const char *why = NULL;
-    if (op != NULL && reserve(op)) {
-        enum gfs_err err = duty_end_maintenance(server, &why);
-        finish(op, server, err, why);
-    }
+    serve_change(service, take_request, msg->server, end_maintenance_one);
 }
 
 /* ---- forgetting ---------------------------------------------------------------------------- */
@@ -188,15 +223,16 @@ static void forget_slice(struct service_work *work)
 static void do_forget(struct op *op)
 {
     struct service *service = op->service;
-    struct registry_server *server = registry_get(&service->registry, op->server);
+    struct registry_server *server = registry_get(&service->registry, op->servers.slot);
     struct service_forget *forget = calloc(1, sizeof(*forget));
     const char *why = NULL;
     enum gfs_err err = forget == NULL ? GFS_ERR_NO_MEMORY : duty_forget(server, &why);
-    if (err != GFS_OK || !reserve(op)) {
+    if (err == GFS_OK) {
+        err = service_records_reserve(service);
+    }
+    if (err != GFS_OK) {
         free(forget);
-        if (err != GFS_OK) {
-            op_fail(op, err, 0, why);
-        }
+        op_fail(op, err, 0, why);
         return;
     }
     char text[37];
@@ -226,11 +262,15 @@ static bool keeps_without(const struct registry_server *server)
 void service_forget(struct service *service, struct rpc_request *take_request)
 {
     const Gfs__ForgetRequest *msg = (const void *)take_request->msg;
-    struct registry_server *server;
-    struct op *op = begin(service, take_request, msg->server, &server);
+    struct op *op = begin(service, take_request, msg->server);
     if (op == NULL) {
         return;
     }
+    if (op->servers.machine_id != 0) {
+        op_fail(op, GFS_ERR_INVAL, 0, "forget takes one chunkserver at a time, not a host");
+        return;
+    }
+    const struct registry_server *server = registry_get(&service->registry, op->servers.slot);
     const char *why = NULL;
     enum gfs_err err = duty_forget(server, &why);
     if (err != GFS_OK) {
@@ -245,7 +285,7 @@ void service_forget(struct service *service, struct rpc_request *take_request)
                  (unsigned long long)service->lost);
         op_fail(op, GFS_ERR_UNSAFE, 0, detail);
     } else {
-        service_last_begin(op, server->slot, keeps_without, do_forget);
+        service_last_begin(op, keeps_without, do_forget);
     }
 }
 

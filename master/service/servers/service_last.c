@@ -1,7 +1,7 @@
 /*
- * Finds the chunks whose last replica is on a given server, by a walk over all chunks in slices,
- * before that server is taken away. One walk at a time, so that two requests cannot each remove the
- * replica that the other relies on.
+ * Finds the chunks whose last replica is on a given server or machine, by a walk over all chunks in
+ * slices, before that server is taken away. One walk at a time, so that two requests cannot each
+ * remove the replica that the other relies on.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,7 +15,6 @@
 struct service_last {
     struct service_work work;
     struct op *op;
-    uint16_t slot;
     service_last_keeps_fn *keeps;
     service_last_done_fn *done;
     uint32_t at;
@@ -27,19 +26,23 @@ static bool is_missed(const struct service_last *last, const struct chunk *chunk
 {
     const struct service *service = last->op->service;
     const struct chunkmap *map = ns_chunkmap(service->parts.ns);
-    enum chunk_location_state state;
-    if (chunk_released(chunk) || chunk->length_bytes == 0 ||
-        !chunk_find_location(map, chunk, last->slot, &state) || state != CHUNK_LOCATION_OK) {
+    if (chunk_released(chunk) || chunk->length_bytes == 0) {
         return false;
     }
+    bool affected = false;
     for (uint32_t i = 0; i < chunk->location_count; i++) {
         struct chunk_location location = chunk_location(map, chunk, i);
-        if (location.server != last->slot && location.state == CHUNK_LOCATION_OK &&
-            last->keeps(registry_get(&service->registry, location.server))) {
+        const struct registry_server *server = registry_get(&service->registry, location.server);
+        if (location.state != CHUNK_LOCATION_OK) {
+            continue;
+        }
+        if (registry_is_selected(&last->op->servers, server)) {
+            affected = true;
+        } else if (last->keeps(server)) {
             return false;
         }
     }
-    return true;
+    return affected;
 }
 
 static void refuse(struct op *op, const struct service_last *last)
@@ -96,7 +99,7 @@ static void stop(struct service_work *work)
     end((struct service_last *)work, GFS_ERR_STOPPING);
 }
 
-void service_last_begin(struct op *take_op, uint16_t slot, service_last_keeps_fn *keeps,
+void service_last_begin(struct op *take_op, service_last_keeps_fn *keeps,
                         service_last_done_fn *done)
 {
     struct service *service = take_op->service;
@@ -113,7 +116,6 @@ void service_last_begin(struct op *take_op, uint16_t slot, service_last_keeps_fn
     last->work.slice = slice;
     last->work.stop = stop;
     last->op = take_op;
-    last->slot = slot;
     last->keeps = keeps;
     last->done = done;
     service->last = last;

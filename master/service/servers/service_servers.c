@@ -36,6 +36,9 @@ const char *service_register_fault(const struct master_options *options,
     if (!text_fits(msg->rack, REGISTRY_RACK_MAX_BYTES)) {
         return "the rack's name is too long";
     }
+    if (!machine_name_is_valid(msg->machine)) {
+        return "the host is not a name of " MACHINE_NAME_RULE;
+    }
     uint64_t labels[LABEL_LIST_MAX];
     size_t label_count;
     if (!text_fits(msg->labels, LABEL_LIST_BYTES) ||
@@ -59,6 +62,7 @@ struct registry_claim service_register_claim(const struct rpc_request *request)
         .host = token_fill_host(request),
         .addr = msg->addr,
         .rack = msg->rack,
+        .machine = msg->machine,
         .data_log = msg->data_log,
         .labels = msg->labels,
         .version = msg->version,
@@ -421,6 +425,8 @@ void service_statfs(struct service *service, struct rpc_request *take_request)
             (uint32_t)(registry_known_count(&service->registry) - service->registry.up_count);
         reply->under_replicated = service->under_replicated;
         reply->lost = service->lost;
+        reply->on_one_host = service->on_one_machine;
+        registry_count_machines(&service->registry, &reply->hosts_up, &reply->hosts_down);
         reply->memory_bytes = counters.memory_bytes;
         op->reply = &reply->base;
     }

@@ -448,6 +448,7 @@ static void look_at_servers(struct service_tell *tell, uint64_t now_ms)
             tell_add_server(tell->tell, slot, server->uuid);
             tell->quiet_since_ms = now_ms;
         }
+        tell_set_machine(tell->tell, slot, server->machine_id);
     }
 }
 

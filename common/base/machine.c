@@ -1,0 +1,30 @@
+#include "machine.h"
+
+#include <stdio.h>
+#include <string.h>
+
+bool machine_name_is_valid(const char *name)
+{
+    size_t len = 0;
+    while (name[len] > ' ' && name[len] <= '~') {
+        len++;
+    }
+    return name[len] == '\0' && len < MACHINE_NAME_BYTES;
+}
+
+void machine_name(const char *name, const char *addr, char ret_name[MACHINE_NAME_BYTES])
+{
+    if (name != NULL && name[0] != '\0') {
+        snprintf(ret_name, MACHINE_NAME_BYTES, "%s", name);
+    } else if (addr[0] == '[') {
+        snprintf(ret_name, MACHINE_NAME_BYTES, "%.*s", (int)strcspn(addr + 1, "]"), addr + 1);
+    } else {
+        snprintf(ret_name, MACHINE_NAME_BYTES, "%.*s", (int)strcspn(addr, ":"), addr);
+    }
+}
+
+const char *machine_of_argument(const char *argument)
+{
+    size_t len = strlen(MACHINE_PREFIX);
+    return strncmp(argument, MACHINE_PREFIX, len) == 0 ? argument + len : NULL;
+}

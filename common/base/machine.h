@@ -1,0 +1,19 @@
+/* machine: names of the machines that chunkservers run on. Floor 1. */
+#ifndef COMMON_MACHINE_H
+#define COMMON_MACHINE_H
+
+#include <stdbool.h>
+
+#define MACHINE_NAME_BYTES 254u /* a DNS name, such as that of a Kubernetes node, and a NUL */
+#define MACHINE_NAME_RULE  "at most 253 printable ASCII characters without spaces"
+/* Starts an argument that means all chunkservers of a machine. */
+#define MACHINE_PREFIX "host:"
+
+/* "" is valid and stands for the default. */
+bool machine_name_is_valid(const char *name);
+/* `name`, or if that is NULL or "", the host part of addr without brackets. */
+void machine_name(const char *name, const char *addr, char ret_name[MACHINE_NAME_BYTES]);
+/* NAME if the argument is "host:NAME", else NULL. */
+const char *machine_of_argument(const char *argument);
+
+#endif

@@ -1,0 +1,221 @@
+/*
+ * A chunk's health: what its replicas are worth, whether they could be placed better, and whether
+ * any server can take the missing ones. Repair, the counts of df, fsck, why, whatif and drain all
+ * ask here.
+ */
+#include <assert.h>
+
+#include "repair_impl.h"
+
+static_assert(SPREAD_SERVERS_MAX >= CHUNK_LOCATIONS_MAX, "a spread holds all replicas of a chunk");
+
+bool repair_server_works(const struct registry_server *server)
+{
+    return server != NULL && server->up && !server->load.hangs;
+}
+
+/* May it come back with what it has? */
+static bool is_awaited(const struct repair_view *view, const struct registry_server *server)
+{
+    if (server->duty == REGISTRY_MAINTENANCE && view->now_ms < server->maintenance_until_ms) {
+        return true;
+    }
+    /* A server that is up here has a hanging disk, and is not waited for. */
+    return !server->up && view->now_ms < server->down_since_ms + view->limits.grace_ms;
+}
+
+static void add_good(const struct repair_view *view, const struct registry_server *server,
+                     struct repair_health *health)
+{
+    spread_add(&health->good, server);
+    if (server->load.hangs) {
+        health->awaited += is_awaited(view, server);
+    } else if (registry_is_failing(server)) {
+        health->failing++;
+    } else if (server->duty == REGISTRY_DRAINING) {
+        health->draining++;
+    } else {
+        spread_add(&health->staying, server);
+    }
+}
+
+void repair_health(const struct repair_view *view, const struct chunk *chunk,
+                   struct repair_health *ret_health)
+{
+    /* The lists are not cleared: this runs for millions of chunks. */
+    ret_health->good.count = ret_health->staying.count = 0;
+    ret_health->draining = ret_health->failing = ret_health->awaited = 0;
+    for (uint32_t state = 0; state < CHUNK_LOCATION_STATES; state++) {
+        ret_health->replicas[state] = 0;
+    }
+    bool one_machine = true;
+    for (uint32_t i = 0; i < chunk->location_count; i++) {
+        struct chunk_location location = chunk_location(view->map, chunk, i);
+        const struct registry_server *server = view->registry->servers[location.server];
+        if (!repair_is_up(view, server)) {
+            ret_health->awaited += location.state == CHUNK_LOCATION_OK && is_awaited(view, server);
+            continue;
+        }
+        ret_health->replicas[location.state]++;
+        if (location.state == CHUNK_LOCATION_OK) {
+            add_good(view, server, ret_health);
+            one_machine &= server->machine_id == ret_health->good.servers[0]->machine_id;
+        }
+    }
+    bool has_data = !chunk_released(chunk) && chunk->length_bytes > 0;
+    ret_health->lost = has_data && ret_health->good.count == 0;
+    ret_health->under = has_data && ret_health->good.count < chunk->goal;
+    ret_health->on_one_machine = has_data && !ret_health->lost && chunk->goal > 1 && one_machine;
+}
+
+/* ---- misplacement -------------------------------------------------------------------------- */
+
+static bool adds_domain(const struct spread *spread, const struct registry_server *server,
+                        enum repair_misplaced kind)
+{
+    switch (kind) {
+    case REPAIR_MISPLACED_RACKS:
+        return spread_rack_uses(spread, server) == 0;
+    case REPAIR_MISPLACED_MACHINES:
+        return spread_machine_uses(spread, server) == 0;
+    default:
+        return true;
+    }
+}
+
+/* Whether the pool has a server to which a move would cure that kind of misplacement. */
+static bool has_better_server(const struct repair_view *view, const struct repair_pool *pool,
+                              const struct chunk *chunk, const struct spread *spread,
+                              uint64_t label, enum repair_misplaced kind)
+{
+    const struct repair_sample *sample = kind == REPAIR_MISPLACED_RACKS      ? &pool->racks
+                                         : kind == REPAIR_MISPLACED_MACHINES ? &pool->machines
+                                                                             : &pool->emptiest;
+    for (uint32_t i = 0; i < sample->count; i++) {
+        const struct registry_server *server = view->registry->servers[sample->slots[i]];
+        if (adds_domain(spread, server, kind) && !server->slow && repair_has_room(server, chunk) &&
+            spread_improves(spread, label, server)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+enum repair_misplaced repair_misplaced(const struct repair_view *view, const struct chunk *chunk,
+                                       const struct repair_health *health)
+{
+    const struct spread *spread = &health->staying;
+    uint32_t wanted = spread->count < chunk->goal ? spread->count : chunk->goal;
+    if (wanted >= GFS_GOAL_MAX) {
+        return REPAIR_WELL_PLACED; /* a move needs one replica more than a lease can have */
+    }
+    uint64_t label = repair_label_asked(view, chunk);
+    struct spread_score score = spread_score(spread, label, NULL, NULL);
+    const bool is_short[] = {
+        [REPAIR_MISPLACED_LABEL] = label != 0 && score.labelled < wanted,
+        [REPAIR_MISPLACED_RACKS] = score.racks < wanted,
+        [REPAIR_MISPLACED_MACHINES] = score.machines < wanted,
+    };
+    /* Only a replica on a server without the label may move to another such server. */
+    bool anywhere = label != 0 && label != LABEL_ENCRYPTED && score.labelled < spread->count;
+    for (enum repair_misplaced kind = REPAIR_MISPLACED_LABEL; kind <= REPAIR_MISPLACED_MACHINES;
+         kind++) {
+        if (!is_short[kind]) {
+            continue;
+        }
+        if (has_better_server(view, repair_pool_of(view, label), chunk, spread, label, kind) ||
+            (anywhere && kind != REPAIR_MISPLACED_LABEL &&
+             has_better_server(view, repair_pool_of(view, 0), chunk, spread, label, kind))) {
+            return kind;
+        }
+    }
+    return REPAIR_WELL_PLACED;
+}
+
+/* ---- missing replicas ---------------------------------------------------------------------- */
+
+/* The pool's servers that lack the chunk, full ones included. */
+static uint32_t count_without_replica(const struct repair_pool *pool, const struct spread *staying)
+{
+    uint32_t holders = 0;
+    for (uint32_t i = 0; i < staying->count; i++) {
+        const struct registry_server *server = staying->servers[i];
+        holders += server->duty == REGISTRY_IN_SERVICE && registry_has_label(server, pool->label);
+    }
+    return pool->in_service > holders ? pool->in_service - holders : 0;
+}
+
+/* Finds up to `most` servers that can take a replica now. */
+static void find_targets(const struct repair_view *view, const struct repair_pool *pool,
+                         const struct chunk *chunk, const struct spread *staying, uint32_t most,
+                         struct spread *ret_targets)
+{
+    ret_targets->count = 0;
+    for (uint32_t i = 0; i < pool->emptiest.count && ret_targets->count < most; i++) {
+        const struct registry_server *server = view->registry->servers[pool->emptiest.slots[i]];
+        if (repair_has_room(server, chunk) && !spread_has(staying, server)) {
+            spread_add(ret_targets, server);
+        }
+    }
+}
+
+/* False: earlier claims have used up the server's free space. */
+static bool claim_on(struct shortage_claims *claims, const struct registry_server *server,
+                     uint64_t bytes)
+{
+    for (uint32_t i = 0; i < SHORTAGE_CLAIMS_MAX; i++) {
+        struct shortage_claim *claim = &claims->servers[i];
+        if (claim->bytes != 0 && claim->slot != server->slot) {
+            continue;
+        }
+        if (claim->bytes + bytes >= repair_free_bytes(server)) {
+            return false;
+        }
+        *claim = (struct shortage_claim){server->slot, claim->bytes + bytes};
+        break;
+    }
+    return true;
+}
+
+/* Claims space for the missing replicas, and returns for how many there is some. */
+static uint32_t claim_space(struct shortage_claims *claims, uint64_t free_bytes,
+                            const struct chunk *chunk, const struct spread *targets,
+                            uint32_t missing)
+{
+    bool has_choice = targets->count > missing;
+    uint32_t copies = 0;
+    for (uint32_t i = 0; i < targets->count && i < missing; i++) {
+        if (claims->bytes + chunk->length_bytes <= free_bytes &&
+            (has_choice || claim_on(claims, targets->servers[i], chunk->length_bytes))) {
+            claims->bytes += chunk->length_bytes;
+            copies++;
+        }
+    }
+    return copies;
+}
+
+struct repair_outlook repair_outlook(const struct repair_view *view, const struct chunk *chunk,
+                                     const struct repair_health *health, uint32_t missing,
+                                     struct shortage_count *count)
+{
+    const struct repair_pool *all = repair_pool_of(view, 0);
+    const struct repair_pool *pool = repair_label_asked(view, chunk) == LABEL_ENCRYPTED
+                                         ? repair_pool_of(view, LABEL_ENCRYPTED)
+                                         : all;
+    struct spread targets;
+    find_targets(view, pool, chunk, &health->staying, missing + 1, &targets);
+    struct repair_outlook outlook = {.has_target = targets.count > 0};
+    uint32_t copies = claim_space(&count->claims, all->free_bytes, chunk, &targets, missing);
+    if (copies == missing) {
+        outlook.shortage = SHORTAGE_NONE;
+    } else if (count_without_replica(pool, &health->staying) >= missing) {
+        outlook.shortage = SHORTAGE_SPACE;
+    } else if (count_without_replica(all, &health->staying) >= missing) {
+        outlook.shortage = SHORTAGE_ENCRYPTION;
+    } else {
+        outlook.shortage = SHORTAGE_SERVERS;
+    }
+    count->chunks[outlook.shortage]++;
+    count->blocked_bytes += (uint64_t)(missing - copies) * chunk->length_bytes;
+    return outlook;
+}

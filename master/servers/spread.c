@@ -1,0 +1,109 @@
+#include "spread.h"
+
+#include <assert.h>
+
+void spread_add(struct spread *spread, const struct registry_server *server)
+{
+    assert(spread->count < SPREAD_SERVERS_MAX);
+    spread->servers[spread->count++] = server;
+}
+
+bool spread_has(const struct spread *spread, const struct registry_server *server)
+{
+    for (uint32_t i = 0; i < spread->count; i++) {
+        if (spread->servers[i] == server) {
+            return true;
+        }
+    }
+    return false;
+}
+
+uint32_t spread_rack_uses(const struct spread *spread, const struct registry_server *server)
+{
+    uint32_t uses = 0;
+    for (uint32_t i = 0; i < spread->count; i++) {
+        uses += spread->servers[i]->rack_id == server->rack_id;
+    }
+    return uses;
+}
+
+uint32_t spread_machine_uses(const struct spread *spread, const struct registry_server *server)
+{
+    uint32_t uses = 0;
+    for (uint32_t i = 0; i < spread->count; i++) {
+        uses += spread->servers[i]->machine_id == server->machine_id;
+    }
+    return uses;
+}
+
+uint32_t spread_cost(const struct spread *spread, const struct registry_server *server)
+{
+    uint32_t rack_uses = spread_rack_uses(spread, server);
+    return (uint32_t)(rack_uses > 0) << 16 | spread_machine_uses(spread, server) << 8 | rack_uses;
+}
+
+static void add_to_score(struct spread_score *score, const struct spread *earlier, uint64_t label,
+                         const struct registry_server *server)
+{
+    uint32_t machine_uses = spread_machine_uses(earlier, server);
+    score->labelled += label != 0 && registry_has_label(server, label);
+    score->racks += spread_rack_uses(earlier, server) == 0;
+    score->machines += machine_uses == 0;
+    score->shared += machine_uses;
+}
+
+struct spread_score spread_score(const struct spread *spread, uint64_t label,
+                                 const struct registry_server *removed,
+                                 const struct registry_server *added)
+{
+    struct spread_score score = {0};
+    struct spread earlier;
+    earlier.count = 0;
+    for (uint32_t i = 0; i < spread->count; i++) {
+        if (spread->servers[i] != removed) {
+            add_to_score(&score, &earlier, label, spread->servers[i]);
+            spread_add(&earlier, spread->servers[i]);
+        }
+    }
+    if (added != NULL) {
+        add_to_score(&score, &earlier, label, added);
+    }
+    return score;
+}
+
+int spread_compare(struct spread_score one, struct spread_score other)
+{
+    if (one.labelled != other.labelled) {
+        return (int)one.labelled - (int)other.labelled;
+    }
+    if (one.racks != other.racks) {
+        return (int)one.racks - (int)other.racks;
+    }
+    if (one.machines != other.machines) {
+        return (int)one.machines - (int)other.machines;
+    }
+    return (int)other.shared - (int)one.shared;
+}
+
+bool spread_improves(const struct spread *spread, uint64_t label, const struct registry_server *to)
+{
+    if (spread_has(spread, to)) {
+        return false;
+    }
+    struct spread_score now = spread_score(spread, label, NULL, NULL);
+    for (uint32_t i = 0; i < spread->count; i++) {
+        if (spread_compare(spread_score(spread, label, spread->servers[i], to), now) > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool spread_survives_move(const struct spread *spread, uint64_t label,
+                          const struct registry_server *from, const struct registry_server *to)
+{
+    struct spread_score now = spread_score(spread, label, NULL, NULL);
+    struct spread_score then = spread_score(spread, label, from, to);
+    bool keeps_machines = then.machines >= now.machines && then.shared <= now.shared;
+    return then.labelled >= now.labelled && then.racks >= now.racks && keeps_machines;
+}

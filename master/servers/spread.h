@@ -1,0 +1,49 @@
+/*
+ * spread: how well the servers of one chunk are spread over failure domains. Floor 5, pure.
+ *
+ * Placement, repair, balancing and trimming all use this one measure. A replica is moved only if
+ * the score rises (repair) or no part of it falls (balancing), and trimming keeps the replicas with
+ * the highest score. So they never undo each other's work. Nothing here assumes that a machine is
+ * in a single rack.
+ */
+#ifndef MASTER_SPREAD_H
+#define MASTER_SPREAD_H
+
+#include "registry.h"
+
+#define SPREAD_SERVERS_MAX 32u
+
+struct spread {
+    uint32_t count;
+    const struct registry_server *servers[SPREAD_SERVERS_MAX];
+};
+
+/* The fields are in order of importance. */
+struct spread_score {
+    uint32_t labelled; /* servers with the chunk's label */
+    uint32_t racks;
+    uint32_t machines;
+    uint32_t shared; /* pairs of servers on one machine; fewer are better */
+};
+
+void spread_add(struct spread *spread, const struct registry_server *server);
+bool spread_has(const struct spread *spread, const struct registry_server *server);
+uint32_t spread_rack_uses(const struct spread *spread, const struct registry_server *server);
+uint32_t spread_machine_uses(const struct spread *spread, const struct registry_server *server);
+/* Ranks a server for one more replica, the lowest first: an unused rack, then the least used
+ * machine, then the least used rack. */
+uint32_t spread_cost(const struct spread *spread, const struct registry_server *server);
+
+/* The score without the server `removed` and with `added`. Either may be NULL. */
+struct spread_score spread_score(const struct spread *spread, uint64_t label,
+                                 const struct registry_server *removed,
+                                 const struct registry_server *added);
+/* Positive if `one` is better than `other`, 0 if they are equal. */
+int spread_compare(struct spread_score one, struct spread_score other);
+/* Whether moving one of the replicas to `to` would raise the score. */
+bool spread_improves(const struct spread *spread, uint64_t label, const struct registry_server *to);
+/* Whether moving the replica on `from` to `to` would make no part of the score worse. */
+bool spread_survives_move(const struct spread *spread, uint64_t label,
+                          const struct registry_server *from, const struct registry_server *to);
+
+#endif
