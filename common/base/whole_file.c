@@ -60,17 +60,42 @@ bool whole_file_sync_name(const char *path)
     return done;
 }
 
+/* Does not overwrite a file that somebody created meanwhile. Not every file system has hard links
+ * (exFAT) or RENAME_NOREPLACE (NFS); one that has neither leaves a moment between check and rename.
+ */
+static bool rename_new(const char *from, const char *to)
+{
+    if (renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE) == 0) {
+        return true;
+    }
+    if (errno != EINVAL && errno != ENOSYS && errno != EOPNOTSUPP && errno != EPERM) {
+        return false;
+    }
+    if (link(from, to) == 0) {
+        unlink(from);
+        return true;
+    }
+    if (errno != EPERM && errno != ENOSYS && errno != EOPNOTSUPP) {
+        return false;
+    }
+    if (access(to, F_OK) == 0) {
+        errno = EEXIST;
+    }
+    return errno == ENOENT && rename(from, to) == 0;
+}
+
 bool whole_file_end(struct whole_file *file)
 {
     bool done = fsync(file->fd) == 0;
     done = close(file->fd) == 0 && done;
     file->fd = -1;
-    /* link, not rename: do not overwrite a file that somebody created meanwhile. */
-    done = done && link(file->temporary, file->path) == 0;
-    int error = errno;
-    unlink(file->temporary);
-    errno = error;
-    return done && whole_file_sync_name(file->path);
+    if (!done || !rename_new(file->temporary, file->path)) {
+        int error = errno;
+        unlink(file->temporary);
+        errno = error;
+        return false;
+    }
+    return whole_file_sync_name(file->path) || errno == EINVAL; /* SMB cannot sync a directory */
 }
 
 void whole_file_abandon(struct whole_file *file)

@@ -1,4 +1,6 @@
 /* whole_file: a file in the place of another; per_second: how many of a second are told. */
+#include <errno.h>
+#include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -7,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -77,6 +80,44 @@ static void a_failure_leaves_the_old_one(void **state)
     assert_int_equal(rmdir("key"), 0);
 }
 
+/* In place of the C library's: a file system without hard links, or without flags for rename. */
+static bool has_links = true, has_rename_flags = true;
+
+int link(const char *from, const char *to)
+{
+    errno = EPERM;
+    return has_links ? linkat(AT_FDCWD, from, AT_FDCWD, to, 0) : -1;
+}
+
+int renameat2(int from_dir, const char *from, int to_dir, const char *to, unsigned flags)
+{
+    errno = EINVAL;
+    return has_rename_flags ? (int)syscall(SYS_renameat2, from_dir, from, to_dir, to, flags) : -1;
+}
+
+static void a_new_file_gets_its_name_on_any_file_system(void **state)
+{
+    umask(022);
+    for (int kind = 0; kind < 4; kind++) {
+        struct whole_file file;
+        has_links = kind & 1;
+        has_rename_flags = kind & 2;
+        assert_true(whole_file_begin(&file, dir, "new"));
+        assert_true(whole_file_write(&file, "ours", 4));
+        assert_true(whole_file_end(&file));
+        assert_file("new", 0640, "ours");
+        assert_int_equal(unlink("new"), 0);
+
+        assert_true(whole_file_begin(&file, dir, "new"));
+        assert_true(whole_file_replace("new", 0600, "theirs", 6));
+        assert_false(whole_file_end(&file));
+        assert_int_equal(errno, EEXIST);
+        assert_file("new", 0600, "theirs");
+        assert_int_equal(unlink("new"), 0);
+        assert_int_equal(access("new.part", F_OK), -1);
+    }
+}
+
 static void so_many_a_second(void **state)
 {
     struct per_second limit = {0};
@@ -98,6 +139,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(one_takes_the_place_of_another, setup, teardown),
         cmocka_unit_test_setup_teardown(what_is_left_of_a_crash_is_not_used, setup, teardown),
         cmocka_unit_test_setup_teardown(a_failure_leaves_the_old_one, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_new_file_gets_its_name_on_any_file_system, setup,
+                                        teardown),
         cmocka_unit_test(so_many_a_second),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
