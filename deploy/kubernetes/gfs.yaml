@@ -45,11 +45,12 @@ spec:
           ports:
             - {name: gfs, containerPort: 7400}
             - {name: http, containerPort: 7480}
-          # It answers once its data is loaded, which after a crash can take long: an hour at most.
+          # It answers once its data is loaded, which can take long. A restart would only repeat the load, so
+          # the limit is a week.
           startupProbe:
             httpGet: {path: /healthz, port: http}
             periodSeconds: 5
-            failureThreshold: 720
+            failureThreshold: 120960
           livenessProbe:
             httpGet: {path: /healthz, port: http}
             periodSeconds: 10
@@ -102,11 +103,12 @@ spec:
           ports:
             - {name: gfs, containerPort: 7401}
             - {name: http, containerPort: 7481}
-          # It answers once its data is loaded, which after a crash can take long: an hour at most.
+          # It answers once its data is loaded, which can take long. A restart would only repeat the load, so
+          # the limit is a week.
           startupProbe:
             httpGet: {path: /healthz, port: http}
             periodSeconds: 5
-            failureThreshold: 720
+            failureThreshold: 120960
           livenessProbe:
             httpGet: {path: /healthz, port: http}
             periodSeconds: 10

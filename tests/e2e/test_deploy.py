@@ -77,6 +77,15 @@ def test_the_sample_for_kubernetes(tmp_path):
             check_command(container["args"], tmp_path)
 
 
+def test_nothing_kills_a_daemon_that_is_still_loading():
+    for unit in ("gfs-master.service", "gfs-chunkserver@.service"):
+        with open(os.path.join(ROOT, "deploy", unit)) as file:
+            assert "TimeoutStartSec=infinity\n" in file.readlines(), unit
+    probes = [container["startupProbe"] for part in sample("kubernetes/gfs.yaml") if part["kind"] == "StatefulSet"
+              for container in part["spec"]["template"]["spec"]["containers"]]
+    assert probes and all(probe["periodSeconds"] * probe["failureThreshold"] >= 86400 for probe in probes)
+
+
 def test_the_sample_for_compose(tmp_path):
     done = subprocess.run(["docker-compose", "-f", os.path.join(ROOT, "deploy", "compose.yaml"), "config", "--quiet"],
                           capture_output=True, text=True)
