@@ -404,6 +404,7 @@ static bool check_here(const void *values, char ret_why[CONFIG_WHY_BYTES])
 
 int main(int argc, char **argv)
 {
+    group_restore_name(argv);
     struct config_program checked = master_options_program;
     checked.check_here = check_here;
     struct program program = {.argv = argv, .master.dir.lock_fd = -1};

@@ -16,6 +16,9 @@
 
 #define CHANGE_ANSWER_MS 5000u /* a master that was just started may take its time */
 #define CHANGE_AGAIN_MS  500u
+/* A new leader has not heard from every master yet, and the previous one is restarting. So a
+ * removal or transfer waits this long for masters to answer before it is refused. */
+#define CHANGE_PATIENCE_MS 8000u
 
 enum change_what {
     CHANGE_ADD = 1,
@@ -28,6 +31,7 @@ struct change_op {
     struct group *group;
     struct rpc_request *request;
     uint64_t id;
+    uint64_t retry_until_ms;
     char addr[ADDR_TEXT_MAX_BYTES];
     char at[ADDR_TEXT_MAX_BYTES]; /* the same, numeric */
 };
@@ -68,6 +72,11 @@ static void change_done(void *arg, enum gfs_err err)
     static const Gfs__EmptyReply done = GFS__EMPTY_REPLY__INIT;
     struct change_op *op = arg;
     const Gfs__MastersChangeRequest *msg = (const void *)op->request->msg;
+    if (err == GFS_ERR_CANNOT_MEET && loop_now_ms() < op->retry_until_ms &&
+        op->group->node != NULL && op->group->waiting_change == NULL) {
+        op->group->waiting_change = op;
+        return;
+    }
     log_event(err == GFS_OK ? LOG_INFO : LOG_WARN, "group_changed",
               "what=%s master=%016llx addr=%s result=%s",
               msg->what == CHANGE_ADD      ? "add"
@@ -279,7 +288,8 @@ void group_change(struct group *group, struct rpc_request *take_request)
         group_redirect(group, take_request);
         return;
     }
-    if (stat.is_changing) { /* the membership may still be rolled back */
+    /* During a change the membership may still be rolled back. */
+    if (stat.is_changing || group->waiting_change != NULL) {
         change_refuse(take_request, GFS_ERR_BUSY, change_words(CHANGE_REMOVE, GFS_ERR_BUSY));
         return;
     }
@@ -295,7 +305,38 @@ void group_change(struct group *group, struct rpc_request *take_request)
     if (msg->what == CHANGE_ADD) {
         change_add(group, op);
     } else {
+        /* Half of the caller's time at most, so that it still learns why it was refused. */
+        uint64_t now_ms = loop_now_ms();
+        uint64_t half_ms =
+            take_request->deadline_ms > now_ms ? (take_request->deadline_ms - now_ms) / 2 : 0;
+        op->retry_until_ms = now_ms + (half_ms < CHANGE_PATIENCE_MS ? half_ms : CHANGE_PATIENCE_MS);
         change_member(group, &stat, msg->what, op);
+    }
+}
+
+void group_change_tick(struct group *group)
+{
+    struct change_op *op = group->waiting_change;
+    struct raft_node_stat stat;
+    if (op == NULL) {
+        return;
+    }
+    group->waiting_change = NULL;
+    raft_node_stat(group->node, &stat);
+    if (stat.role != RAFT_NODE_LEADER) {
+        group_redirect(group, op->request);
+        free(op);
+        return;
+    }
+    const Gfs__MastersChangeRequest *msg = (const void *)op->request->msg;
+    change_member(group, &stat, msg->what, op);
+}
+
+void group_change_end(struct group *group)
+{
+    if (group->waiting_change != NULL) {
+        change_end(group->waiting_change, GFS_ERR_STOPPING, NULL);
+        group->waiting_change = NULL;
     }
 }
 

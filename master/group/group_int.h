@@ -101,6 +101,7 @@ struct group {
     struct raft_node *node;
     struct group_follow follow;
     struct group_confirms confirms;
+    struct change_op *waiting_change; /* for masters to answer; NULL: none */
     struct group_behind behind;
     struct backup_giver giver; /* of the database, to members that are behind */
     struct loop_task hand_over;
@@ -216,6 +217,10 @@ void group_point_answer(struct group *group, struct rpc_request *take_request);
 
 /* ---- group_change.c ---- */
 void group_change(struct group *group, struct rpc_request *take_request);
+/* Tries the waiting change again. */
+void group_change_tick(struct group *group);
+/* Answers it with STOPPING. Call after the node is freed. */
+void group_change_end(struct group *group);
 /* Handles INVITE on a new master. */
 void group_invited(struct group *group, struct rpc_request *take_request);
 

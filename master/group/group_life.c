@@ -175,6 +175,7 @@ static void on_tick(struct loop_timer *timer)
         tell_standing(group);
     }
     group_follow_tick(group);
+    group_change_tick(group);
     group_behind_tick(group, now_ms);
     if (group->leader.id == 0) {
         raft_node_stat(group->node, &stat);
@@ -372,6 +373,7 @@ static void end_task(struct loop_task *task)
     replica_stop(group->replica); /* it may be reading entries of the log */
     raft_node_free(group->node);
     group->node = NULL;
+    group_change_end(group);
     pthread_mutex_lock(&group->lock);
     ending->done = true;
     pthread_cond_broadcast(&group->stopped);

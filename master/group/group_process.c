@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <unistd.h>
 
 #include "common/process/process.h"
@@ -60,6 +61,14 @@ bool group_has_begun_anew(void)
     const char *said = getenv(ANEW_ENV);
     life_name(name);
     return said != NULL && strcmp(said, name) == 0;
+}
+
+void group_restore_name(char *const *argv)
+{
+    const char *slash = strrchr(argv[0], '/');
+    if (group_has_begun_anew()) {
+        (void)prctl(PR_SET_NAME, slash != NULL ? slash + 1 : argv[0]);
+    }
 }
 
 void group_begin_anew(char *const *argv)

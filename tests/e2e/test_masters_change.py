@@ -150,6 +150,29 @@ def age(group, master):
     return next(m["age_ms"] for m in group.master_list() if m["addr"] == master.addr)
 
 
+def test_a_removal_waits_for_a_master_that_is_about_to_answer(group):
+    """As right after a transfer, when the previous leader restarts."""
+    leader = group.wait_leader()
+    late, leaving = (master for master in group.masters if master is not leader)
+    late.kill()
+    wait_until(lambda: age(group, late) > 1000, "the leader misses it")
+    remove = group.popen("--master", leader.addr, "--timeout", "60", "masters", "remove", leaving.addr)
+    wait_until(lambda: remove.poll() is not None or "another change" in group.ctl(
+        "--master", leader.addr, "--timeout", "1", "masters", "remove", "127.0.0.1:1").err, "the removal waits")
+    late.start()
+    assert remove.wait(90) == 0
+    wait_until(lambda: {master["addr"] for master in group.master_list(leader)} == {leader.addr, late.addr},
+               "the two are the group")
+
+
+def test_a_master_that_lost_leadership_keeps_its_process_name(group):
+    leader = group.wait_leader()
+    group.ok("masters", "transfer", group.follower().addr)
+    wait_until(lambda: leader.log(100).count("event=serving") == 2, "it has restarted", 30)
+    with open(f"/proc/{leader.pid}/comm") as name:
+        assert name.read() == "gfs-master\n"
+
+
 def test_what_would_cost_the_majority_is_refused(group):
     leader = group.wait_leader()
     others = [master for master in group.masters if master is not leader]
@@ -168,7 +191,7 @@ def test_what_would_cost_the_majority_is_refused(group):
     err = group.fails("--timeout", "2", "masters", "remove", leader.addr).err
     assert "no majority" in err and "--force" not in err
     assert "neither HOST:PORT nor an id" in group.fails("masters", "remove", "foo").err
-    assert "does not answer" in group.fails("masters", "transfer", others[0].addr).err
+    assert "does not answer" in group.fails("--timeout", "2", "masters", "transfer", others[0].addr).err
     assert group.wait_leader() is leader and group.master_list(leader)[0]["term"] == term
     others[0].start()
     group.wait_whole()
