@@ -13,6 +13,13 @@
 #include "gfs_facts.h"
 #include "master/tell/telling.h"
 
+#define DAMAGE_ALONE                                                             \
+    "; check the disk, keep this directory, and start with an empty --data and " \
+    "--rebuild-from-chunkservers, or --restore a backup"
+#define DAMAGE_IN_GROUP                                                                          \
+    "; check the disk and replace this master: gfsctl masters remove, an empty --data, masters " \
+    "add"
+
 bool master_complain(const char *what, enum gfs_err err, const char *detail)
 {
     log_event(LOG_ERROR, "start_failed", "what=\"%s\" err=%s detail=\"%s\"", what,
@@ -41,8 +48,18 @@ static bool open_database(struct master *master)
         .write_buffer_bytes = 32u << 20,
     };
     struct kv_text text = {""};
-    enum gfs_err err = kv_open(master->meta_path, &kv_options, &master->kv, &text);
-    return err == GFS_OK ? true : master_complain(master->meta_path, err, text.text);
+    enum gfs_err err = kv_options.paranoid
+                           ? kv_check_tail(master->meta_path, text.text, sizeof(text.text))
+                           : GFS_OK;
+    if (err == GFS_OK) {
+        err = kv_open(master->meta_path, &kv_options, &master->kv, &text);
+    }
+    char detail[sizeof(text.text) + sizeof(DAMAGE_ALONE DAMAGE_IN_GROUP)];
+    snprintf(detail, sizeof(detail), "%s%s", text.text,
+             err != GFS_ERR_CORRUPT ? ""
+             : kv_options.paranoid  ? DAMAGE_ALONE
+                                    : DAMAGE_IN_GROUP);
+    return err == GFS_OK ? true : master_complain(master->meta_path, err, detail);
 }
 
 /* Makes changes durable before anything is served. */
@@ -427,6 +444,11 @@ static bool open_group(struct master *master)
         return master_complain("memory", err, NULL);
     }
     err = group_new(&options, &events, &master->group, detail);
+    if (err == GFS_ERR_CORRUPT) {
+        char advice[GROUP_DETAIL_BYTES + sizeof(DAMAGE_IN_GROUP)];
+        snprintf(advice, sizeof(advice), "%s" DAMAGE_IN_GROUP, detail);
+        return master_complain("group", err, advice);
+    }
     return err == GFS_OK ? stamp_group(master)
                          : master_complain("group", err, detail[0] != '\0' ? detail : NULL);
 }

@@ -26,6 +26,7 @@
 
 #include "gfs_err.h"
 #include "kv_fault.h"
+#include "kv_tail.h"
 #include "kv_totals.h"
 
 struct kv;

@@ -38,7 +38,10 @@ static enum gfs_err make_of_directory(const struct daemon_dir *dir, struct backu
     struct kv_text text = {""};
     struct kv *kv = NULL;
     struct backup_source *source = NULL;
-    enum gfs_err err = kv_open(path, &options, &kv, &text);
+    enum gfs_err err = kv_check_tail(path, text.text, sizeof(text.text));
+    if (err == GFS_OK) {
+        err = kv_open(path, &options, &kv, &text);
+    }
     if (err == GFS_OK) {
         err = backup_source_new(kv, dir->path, &source);
     }

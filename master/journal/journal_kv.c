@@ -24,7 +24,7 @@ static enum gfs_err journal_kv_commit(void *arg, const struct changes *const *li
     }
     err = kv_write(arg, batch, true);
     kv_batch_free(batch);
-    return err;
+    return err == GFS_OK ? kv_mark_synced(arg) : err;
 }
 
 struct journal_backend journal_backend_kv(struct kv *kv)

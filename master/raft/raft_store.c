@@ -200,6 +200,12 @@ static enum gfs_err batch_op(struct raft_store *store, struct kv_batch *batch,
     return GFS_ERR_INVAL;
 }
 
+static enum gfs_err write_synced(struct raft_store *store, struct kv_batch *batch)
+{
+    enum gfs_err err = kv_write(store->kv, batch, true);
+    return err == GFS_OK ? kv_mark_synced(store->kv) : err;
+}
+
 enum gfs_err raft_store_write(struct raft_store *store, const struct raft_ops *ops)
 {
     enum gfs_err err = kv_mend(store->kv);
@@ -214,7 +220,7 @@ enum gfs_err raft_store_write(struct raft_store *store, const struct raft_ops *o
         err = batch_op(store, batch, op);
     }
     if (err == GFS_OK) {
-        err = kv_write(store->kv, batch, true);
+        err = write_synced(store, batch);
     }
     for (const struct raft_op *op = ops->first; op != NULL && err == GFS_OK; op = op->next) {
         store->first = op->kind == RAFT_OP_COMPACT ? op->first : store->first;
@@ -235,7 +241,7 @@ enum gfs_err raft_store_replace(struct raft_store *store, const struct raft_load
         err = batch_delete(store, batch, 0, UINT64_MAX);
     }
     if (err == GFS_OK) {
-        err = kv_write(store->kv, batch, true);
+        err = write_synced(store, batch);
     }
     kv_batch_free(batch);
     return err;
@@ -255,7 +261,7 @@ enum gfs_err raft_store_enter(struct raft_store *store, uint64_t group, const vo
         err = batch_entry(batch, 1, 1, RAFT_CHANGE, first, first_bytes);
     }
     if (err == GFS_OK) {
-        err = kv_write(store->kv, batch, true);
+        err = write_synced(store, batch);
     }
     kv_batch_free(batch);
     if (err == GFS_OK) {
@@ -314,7 +320,10 @@ enum gfs_err raft_store_open(const char *dir, struct raft_store **ret_store, cha
     }
     struct kv_options options = {.create = true, .paranoid = true, .verify = true};
     struct kv_text text = {""};
-    enum gfs_err err = kv_open(dir, &options, &store->kv, &text);
+    enum gfs_err err = kv_check_tail(dir, text.text, sizeof(text.text));
+    if (err == GFS_OK) {
+        err = kv_open(dir, &options, &store->kv, &text);
+    }
     if (err != GFS_OK) {
         snprintf(ret_text, text_bytes, "%s", text.text);
         free(store);

@@ -243,10 +243,7 @@ GROUP_MUTANTS = [
      "    uint64_t end = core->raft.last_applied;\n",
      "    uint64_t end = core->durable_index;\n"),
     ("the log says that it is on disk before it is", "master/raft/raft_store.c",
-     "    if (err == GFS_OK) {\n        err = kv_write(store->kv, batch, true);\n    }\n"
-     "    kv_batch_free(batch);\n    return err;\n}\n\nenum gfs_err raft_store_enter",
-     "    if (err == GFS_OK) {\n        err = kv_write(store->kv, batch, false);\n    }\n"
-     "    kv_batch_free(batch);\n    return err;\n}\n\nenum gfs_err raft_store_enter"),
+     "kv_write(store->kv, batch, true)", "kv_write(store->kv, batch, false)"),
     ("who leads no more keeps what it had in memory", "master/master.c",
      "    atomic_store(&master->lost, true);\n}\n\nstatic void on_anew(void *arg)\n{\n"
      "    struct master *master = arg;\n    master->anew.fn = anew_task;\n"
