@@ -63,6 +63,7 @@ bool bench_append_run(struct bench *bench);
 bool bench_failover_run(struct bench *bench);
 bool bench_overload_run(struct bench *bench);
 bool bench_meta_run(struct bench *bench);
+bool bench_bystander_run(struct bench *bench);
 bool bench_lesson_run(struct bench *bench);
 bool bench_compare_run(struct bench *bench);
 

@@ -18,6 +18,8 @@ static const struct bench_kind main_kinds[] = {
     {"write", "sequential streams, durable, beside raw engines in the same run", 4,
      bench_write_run},
     {"meta", "stat and durable create with pipelining clients", 4, bench_meta_run},
+    {"bystander", "stat of an unrelated file during snapshot and setgoal -R of a large tree", 1,
+     bench_bystander_run},
     {"small", "files of 4 KiB created, written and durable", 16, bench_small_run},
     {"append", "records of 1 and 64 KiB from 1, 4 and 16 producers to one file", 16,
      bench_append_run},
@@ -41,7 +43,7 @@ static const struct config_option main_options[] = {
 static const struct config_program main_program = {
     .name = "gfs-bench",
     .summary = "gfs-bench BENCH [--OPTION VALUE ...]; read, random, cold, write, meta, small,\n"
-               "append, failover, overload, engine, concurrency: "
+               "bystander, append, failover, overload, engine, concurrency: "
                "measures a cluster; without --master it starts one of its own and removes it",
     .examples = "  gfs-bench write --clients 8 --size 256M --json\n"
                 "  gfs-bench small --files 20000\n"

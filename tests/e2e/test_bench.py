@@ -41,6 +41,13 @@ def test_random_reads_have_their_sizes(folder):
         assert rates["mb_per_s"] * 1e6 / rates["ops_per_s"] == pytest.approx(size, 0.02)
 
 
+def test_a_bystander_is_measured_in_each_phase(folder):
+    report = bench(folder, "bystander", "--files", "2100")
+    for phase in "snapshot", "setgoal", "idle":
+        assert report[phase]["stats"] > 0 and 0 < report[phase]["p50_ms"] <= report[phase]["longest_ms"]
+    assert report["goals_met"] == (max(report["snapshot"]["longest_ms"], report["setgoal"]["longest_ms"]) < 50)
+
+
 def test_overload_has_ten_times_the_clients_of_the_peak(folder):
     report = bench(folder, "overload", "--size", "80M", "--clients", "1")
     peak, overload = report["peak"], report["overload"]
