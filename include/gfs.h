@@ -130,6 +130,9 @@ struct gfs_create_options {
 #define GFS_MODE_LINK     0120000u
 #define GFS_IS_LINK(mode) (((mode)&0170000u) == GFS_MODE_LINK)
 
+/* The mode that creates a file without any permissions, since 0 selects the default. */
+#define GFS_MODE_NONE 0100000u
+
 struct gfs_statfs {
     uint64_t capacity_bytes;
     uint64_t used_bytes;
@@ -284,6 +287,17 @@ GFS_API enum gfs_err gfs_close(struct gfs_file *file) GFS_MUST_CHECK;
 GFS_API void gfs_abandon(struct gfs_file *file);
 /* Sets the position gfs_read and gfs_write use, in bytes from the start. */
 GFS_API void gfs_seek(struct gfs_file *file, uint64_t offset);
+/* gfs_sync, then gfs_truncate of this file, which is open for WRITE and may be ATOMIC. */
+GFS_API enum gfs_err gfs_ftruncate(struct gfs_file *file, uint64_t size_bytes) GFS_MUST_CHECK;
+struct gfs_extent {
+    uint64_t offset;
+    uint64_t len_bytes;
+};
+/* The ranges of the file that may hold synced data, in order. All other bytes are holes and read as
+ * zeros. A hole that is followed by data in the same chunk is part of an extent. Free *ret_extents
+ * with gfs_free. */
+GFS_API enum gfs_err gfs_extents(struct gfs_file *file, struct gfs_extent **ret_extents,
+                                 size_t *ret_count) GFS_MUST_CHECK;
 /* Attributes of an open file, asked of the master. */
 GFS_API enum gfs_err gfs_fstat(struct gfs_file *file, struct gfs_attr *ret_attr) GFS_MUST_CHECK;
 
@@ -336,6 +350,9 @@ GFS_API enum gfs_err gfs_truncate(struct gfs *fs, const char *path,
 /* mtime_ms 0: now. */
 GFS_API enum gfs_err gfs_set_mtime(struct gfs *fs, const char *path,
                                    int64_t mtime_ms) GFS_MUST_CHECK;
+/* The same, but 0 is the epoch. A master that predates this call takes 0 as now. */
+GFS_API enum gfs_err gfs_set_mtime_exact(struct gfs *fs, const char *path,
+                                         int64_t mtime_ms) GFS_MUST_CHECK;
 /* Permission bits, 07777 at most. They are enforced if the cluster requires credentials. */
 GFS_API enum gfs_err gfs_set_mode(struct gfs *fs, const char *path, uint32_t mode) GFS_MUST_CHECK;
 /* Bits in `keep` are unchanged, all others are taken from `mode`. recursive: the whole tree.

@@ -22,6 +22,7 @@ struct chunks_list {
     size_t replica_count;
     uint32_t next_index;
     uint64_t chunks_in_file;
+    bool skips_holes;
 };
 
 static enum gfs_err chunks_grow(struct chunks_list *list, const Gfs__ChunksReply *reply)
@@ -78,6 +79,9 @@ static enum gfs_err chunks_take(void *arg, const ProtobufCMessage *msg)
         if (chunk->index < list->next_index)
             return GFS_ERR_PROTO;
         list->next_index = chunk->index + 1;
+        if (list->skips_holes && chunk->handle == 0) {
+            continue;
+        }
         list->first_replica[list->count] = list->replica_count;
         list->chunks[list->count++] = (struct gfs_chunk_info){
             .index = chunk->index,
@@ -123,6 +127,7 @@ static enum gfs_err chunks_fetch(struct gfs *fs, const char *path, uint64_t inod
         msg.first = asked;
         msg.limit = CHUNKS_PAGE;
         msg.all_replicas = true;
+        msg.skip_holes = list->skips_holes;
         msg.shadow_ms = fs_shadow_ms(fs);
         struct call call = {.type = GFS_MSG_CHUNKS,
                             .msg = &msg.base,
@@ -138,11 +143,11 @@ static enum gfs_err chunks_fetch(struct gfs *fs, const char *path, uint64_t inod
     return GFS_OK;
 }
 
-enum gfs_err file_chunks(struct gfs *fs, const char *path, uint64_t inode,
+enum gfs_err file_chunks(struct gfs *fs, const char *path, uint64_t inode, bool skips_holes,
                          struct gfs_chunk_info **ret_chunks, struct token_pass **ret_passes,
                          size_t *ret_count)
 {
-    struct chunks_list list = {0};
+    struct chunks_list list = {.skips_holes = skips_holes};
     enum gfs_err err = chunks_fetch(fs, path, inode, &list);
     if (err == GFS_OK) {
         struct gfs_chunk_info *chunks = chunks_join(&list);
@@ -173,11 +178,38 @@ enum gfs_err file_chunks_at(struct gfs *fs, const char *path, struct gfs_chunk_i
         return err;
     if (attr.type != GFS_TYPE_FILE)
         return call_failed(fs, "chunks of", path, GFS_ERR_IS_DIR, "");
-    return file_chunks(fs, path, attr.inode, ret_chunks, ret_passes, ret_count);
+    return file_chunks(fs, path, attr.inode, false, ret_chunks, ret_passes, ret_count);
 }
 
 enum gfs_err gfs_chunks(struct gfs *fs, const char *path, struct gfs_chunk_info **ret_chunks,
                         size_t *ret_count)
 {
     return file_chunks_at(fs, path, ret_chunks, NULL, ret_count);
+}
+
+enum gfs_err gfs_extents(struct gfs_file *file, struct gfs_extent **ret_extents, size_t *ret_count)
+{
+    struct gfs_chunk_info *chunks = NULL;
+    size_t chunk_count = 0, count = 0;
+    enum gfs_err err =
+        file_chunks(file->fs, file->path, file->inode, true, &chunks, NULL, &chunk_count);
+    if (err != GFS_OK) {
+        return err;
+    }
+    struct gfs_extent *extents = calloc(chunk_count + 1, sizeof(*extents));
+    for (size_t i = 0; extents != NULL && i < chunk_count; i++) {
+        uint64_t offset = (uint64_t)chunks[i].index * file->reader.chunk_size_bytes;
+        if (count > 0 && extents[count - 1].offset + extents[count - 1].len_bytes == offset) {
+            extents[count - 1].len_bytes += chunks[i].length_bytes;
+        } else if (chunks[i].length_bytes > 0) {
+            extents[count++] = (struct gfs_extent){offset, chunks[i].length_bytes};
+        }
+    }
+    free(chunks);
+    if (extents == NULL) {
+        return failure_set(GFS_ERR_NO_MEMORY, "extents of %s: out of memory", file->path);
+    }
+    *ret_extents = extents;
+    *ret_count = count;
+    return GFS_OK;
 }

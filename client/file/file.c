@@ -360,6 +360,15 @@ enum gfs_err gfs_sync(struct gfs_file *file)
     return file->writer != NULL ? writer_sync(file->writer) : GFS_OK;
 }
 
+enum gfs_err gfs_ftruncate(struct gfs_file *file, uint64_t size_bytes)
+{
+    enum gfs_err err = file_check_writable(file);
+    if (err == GFS_OK) {
+        err = writer_sync(file->writer);
+    }
+    return err == GFS_OK ? file_truncate(file->fs, file->path, file->inode, size_bytes) : err;
+}
+
 /* ---- close --------------------------------------------------------------------------------- */
 
 /* Best effort: if this fails, the master drops the file once its keep-alives stop. */

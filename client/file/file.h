@@ -40,8 +40,9 @@ struct gfs_file {
 };
 
 /* chunks.c: like gfs_chunks, but by inode, even if the path now names another file. *ret_passes:
- * malloc'd, one per replica in chunk order; ret_passes may be NULL. */
-enum gfs_err file_chunks(struct gfs *fs, const char *path, uint64_t inode,
+ * malloc'd, one per replica in chunk order; ret_passes may be NULL. skips_holes: holes are left
+ * out. */
+enum gfs_err file_chunks(struct gfs *fs, const char *path, uint64_t inode, bool skips_holes,
                          struct gfs_chunk_info **ret_chunks, struct token_pass **ret_passes,
                          size_t *ret_count) GFS_MUST_CHECK;
 /* The same for the file now at `path`. */

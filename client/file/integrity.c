@@ -153,18 +153,6 @@ with_new_tokens(struct gfs *fs, const char *path,
                                 : failure_set(GFS_ERR_BUSY, "%s: the file changes meanwhile", path);
 }
 
-static uint32_t crc_zeros(uint64_t len_bytes)
-{
-    uint32_t crc = 0, unit = crc32c(0, "", 1); /* of the terminating NUL */
-    uint64_t unit_bytes = 1;
-    for (; len_bytes > 0; len_bytes >>= 1, unit_bytes *= 2) {
-        if (len_bytes & 1)
-            crc = crc32c_combine(crc, unit, unit_bytes);
-        unit = crc32c_combine(unit, unit, unit_bytes);
-    }
-    return crc;
-}
-
 struct sum {
     struct gfs *fs;
     struct gfs_file *file; /* to read blocks that are only partly committed */
@@ -177,6 +165,12 @@ static void sum_add(struct sum *sum, uint32_t crc, uint64_t len_bytes)
 {
     sum->crc = crc32c_combine(sum->crc, crc, len_bytes);
     sum->len_bytes += len_bytes;
+}
+
+static void sum_zeros_to(struct sum *sum, uint64_t offset)
+{
+    sum->crc = crc32c_zeros(sum->crc, offset - sum->len_bytes);
+    sum->len_bytes = offset;
 }
 
 static enum gfs_err sum_block_bytes(struct sum *sum, uint32_t len_bytes)
@@ -194,9 +188,9 @@ static enum gfs_err sum_block_bytes(struct sum *sum, uint32_t len_bytes)
     return err;
 }
 
-/* `committed` bytes of the chunk, zeros up to `span`. */
+/* The first `committed` bytes of the chunk. */
 static enum gfs_err sum_chunk(struct sum *sum, const struct gfs_chunk_info *chunk,
-                              const struct token_pass *passes, uint32_t committed, uint64_t span)
+                              const struct token_pass *passes, uint32_t committed)
 {
     struct digest digest = {0};
     enum gfs_err err = GFS_OK;
@@ -219,8 +213,6 @@ static enum gfs_err sum_chunk(struct sum *sum, const struct gfs_chunk_info *chun
             err = sum_block_bytes(sum, wanted);
     }
     free(digest.crcs);
-    if (err == GFS_OK && span > committed)
-        sum_add(sum, crc_zeros(span - committed), span - committed);
     return err;
 }
 
@@ -229,20 +221,18 @@ static enum gfs_err sum_file(struct sum *sum, const struct gfs_attr *attr,
                              size_t count)
 {
     enum gfs_err err = GFS_OK;
-    for (uint64_t start = 0; start < attr->size_bytes && err == GFS_OK;
-         start += attr->chunk_size_bytes) {
-        static const struct gfs_chunk_info hole = {0};
-        uint64_t index = start / attr->chunk_size_bytes;
-        const struct gfs_chunk_info *chunk = index < count ? &chunks[index] : &hole;
+    for (size_t i = 0; i < count && err == GFS_OK; i++) {
+        uint64_t start = (uint64_t)chunks[i].index * attr->chunk_size_bytes;
+        if (start >= attr->size_bytes) {
+            break;
+        }
         uint64_t span = attr->size_bytes - start;
-        uint32_t committed = chunk->handle != 0 ? chunk->length_bytes : 0;
-        if (span > attr->chunk_size_bytes)
-            span = attr->chunk_size_bytes;
-        if (committed > span)
-            committed = (uint32_t)span;
-        err = sum_chunk(sum, chunk, index < count ? passes_of(chunks, index, passes) : NULL,
-                        committed, span);
+        span = span < attr->chunk_size_bytes ? span : attr->chunk_size_bytes;
+        sum_zeros_to(sum, start);
+        err = sum_chunk(sum, &chunks[i], passes_of(chunks, i, passes),
+                        span < chunks[i].length_bytes ? (uint32_t)span : chunks[i].length_bytes);
     }
+    sum_zeros_to(sum, attr->size_bytes);
     return err;
 }
 
@@ -258,7 +248,7 @@ static enum gfs_err sum_once(struct gfs *fs, const char *path, void *out)
         return err;
     err = gfs_fstat(sum.file, &attr);
     if (err == GFS_OK)
-        err = file_chunks(fs, path, sum.file->inode, &chunks, &passes, &count);
+        err = file_chunks(fs, path, sum.file->inode, true, &chunks, &passes, &count);
     if (err == GFS_OK)
         err = sum_file(&sum, &attr, chunks, passes, count);
     gfs_free(chunks);

@@ -228,12 +228,23 @@ enum gfs_err file_setattr(struct gfs *fs, const char *what, const char *path,
     return call_master(fs, &call);
 }
 
-enum gfs_err gfs_set_mtime(struct gfs *fs, const char *path, int64_t mtime_ms)
+static enum gfs_err set_mtime(struct gfs *fs, const char *path, int64_t mtime_ms, bool is_exact)
 {
     Gfs__SetattrRequest msg = GFS__SETATTR_REQUEST__INIT;
     msg.set_mtime = true;
     msg.mtime_ms = mtime_ms;
+    msg.mtime_is_exact = is_exact;
     return file_setattr(fs, "set mtime of", path, &msg, NULL);
+}
+
+enum gfs_err gfs_set_mtime(struct gfs *fs, const char *path, int64_t mtime_ms)
+{
+    return set_mtime(fs, path, mtime_ms, false);
+}
+
+enum gfs_err gfs_set_mtime_exact(struct gfs *fs, const char *path, int64_t mtime_ms)
+{
+    return set_mtime(fs, path, mtime_ms, true);
 }
 
 enum gfs_err gfs_set_mode(struct gfs *fs, const char *path, uint32_t mode)

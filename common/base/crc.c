@@ -47,3 +47,8 @@ uint32_t crc32c_combine(uint32_t crc_a, uint32_t crc_b, size_t len_b_bytes)
     }
     return crc_multiply(crc_a, shift) ^ crc_b;
 }
+
+uint32_t crc32c_zeros(uint32_t crc, size_t len_bytes)
+{
+    return ~crc32c_combine(~crc, 0, len_bytes);
+}

@@ -9,5 +9,7 @@
 uint32_t crc32c(uint32_t crc, const void *data, size_t len_bytes);
 /* CRC of A then B from the CRCs of A and B and B's length. */
 uint32_t crc32c_combine(uint32_t crc_a, uint32_t crc_b, size_t len_b_bytes);
+/* Continues `crc` over that many zero bytes, in logarithmic time. */
+uint32_t crc32c_zeros(uint32_t crc, size_t len_bytes);
 
 #endif

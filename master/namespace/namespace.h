@@ -227,6 +227,7 @@ bool ns_reap(struct namespace *ns, uint32_t max, int64_t now_ms, struct changes 
 #define NS_MODE_LINK 0120000u
 struct ns_setattr_args {
     bool set_mtime;
+    bool mtime_is_exact; /* mtime_ms 0 is the epoch */
     bool set_mode;
     bool set_uid;
     bool set_gid;

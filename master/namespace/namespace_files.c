@@ -291,7 +291,8 @@ enum gfs_err ns_setattr(struct namespace *ns, struct inode *inode,
         ns_set_owner(ns, inode, owner);
         inode->mode = mode;
         if (args->set_mtime) {
-            inode->mtime_ms = ns_clamp_time(args->mtime_ms != 0 ? args->mtime_ms : now_ms);
+            bool is_now = args->mtime_ms == 0 && !args->mtime_is_exact;
+            inode->mtime_ms = ns_clamp_time(is_now ? now_ms : args->mtime_ms);
         }
         inode->ctime_ms = ns_clamp_time(now_ms);
         record_put_inode(ns, inode, changes);

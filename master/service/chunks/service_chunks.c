@@ -128,6 +128,19 @@ static bool fill_chunk(struct op *op, const struct chunk *chunk, bool all, Gfs__
     return fill_replicas(op, &list, info);
 }
 
+/* Skips a bounded number of holes, and never the last chunk: every reply moves the client on. */
+static uint32_t first_to_list(const struct namespace *ns, const struct inode *inode,
+                              const Gfs__ChunksRequest *msg, uint32_t chunk_count)
+{
+    const uint32_t skip_max = msg->skip_holes ? 1u << 14 : 0;
+    uint32_t first = msg->first;
+    while (first - msg->first < skip_max && (uint64_t)first + 1 < chunk_count &&
+           ns_chunk_at(ns, inode, first) == NULL) {
+        first++;
+    }
+    return first;
+}
+
 static void fill_chunks(struct op *op, const struct inode *inode, const Gfs__ChunksRequest *msg)
 {
     Gfs__ChunksReply *reply = op_alloc(op, 1, sizeof(*reply));
@@ -140,7 +153,8 @@ static void fill_chunks(struct op *op, const struct inode *inode, const Gfs__Chu
     reply->attr = attr;
     uint32_t limit =
         msg->limit == 0 || msg->limit > SERVICE_CHUNKS_MAX ? SERVICE_CHUNKS_MAX : msg->limit;
-    uint32_t left = msg->first < attr->chunk_count ? attr->chunk_count - msg->first : 0;
+    uint32_t first = first_to_list(op->service->parts.ns, inode, msg, attr->chunk_count);
+    uint32_t left = first < attr->chunk_count ? attr->chunk_count - first : 0;
     uint32_t count = left < limit ? left : limit;
     Gfs__ChunkInfo **pointers = op_alloc(op, count, sizeof(*pointers));
     Gfs__ChunkInfo *infos = op_alloc(op, count, sizeof(*infos));
@@ -149,9 +163,9 @@ static void fill_chunks(struct op *op, const struct inode *inode, const Gfs__Chu
     }
     for (uint32_t i = 0; i < count; i++) {
         gfs__chunk_info__init(&infos[i]);
-        infos[i].index = msg->first + i;
+        infos[i].index = first + i;
         pointers[i] = &infos[i];
-        const struct chunk *chunk = ns_chunk_at(op->service->parts.ns, inode, msg->first + i);
+        const struct chunk *chunk = ns_chunk_at(op->service->parts.ns, inode, first + i);
         if (chunk != NULL && !fill_chunk(op, chunk, msg->all_replicas, &infos[i])) {
             return;
         }

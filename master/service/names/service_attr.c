@@ -120,6 +120,7 @@ void service_setattr(struct service *service, struct rpc_request *take_request)
     }
     const struct ns_setattr_args args = {
         .set_mtime = msg->set_mtime,
+        .mtime_is_exact = msg->mtime_is_exact,
         .set_mode = msg->set_mode,
         .set_uid = msg->set_uid,
         .set_gid = msg->set_gid,
