@@ -57,6 +57,7 @@ int main(int argc, char **argv)
         .out_is_terminal = isatty(STDOUT_FILENO),
         .given_up = &given_up,
     };
+    sink_install();
     signal(SIGPIPE, SIG_IGN); /* a closed connection must not kill us */
     enum ctl_exit result = args_parse(&ctl, argc, argv);
     ctl.shows_progress =

@@ -65,7 +65,7 @@ def test_cat_gives_what_the_file_had(cluster):
     cluster.put_bytes(data, "/log")
     cat = cluster.popen("cat", "/log", stdout=subprocess.PIPE)
     begin = cat.stdout.read(1)  # the pipe holds the rest up
-    cluster.ok("append", "/log", stdin=b"later")
+    cluster.ok("truncate", "21M", "/log")
     assert begin + cat.stdout.read() == data
     assert cat.wait(60) == 0
 

@@ -23,7 +23,7 @@ def change_much(group, turn):
     group.ok("mkdir", "-p", f"{top}/deep/er")
     group.put_bytes(random_bytes(3 * MIB, turn), f"{top}/long", "--chunk-size", "1M")
     group.put_bytes(b"short", f"{top}/short")
-    group.put_bytes(b"other", f"{top}/short", "--force")
+    group.put_bytes(b"", f"{top}/short", "--force")
     group.ok("snapshot", top, f"/s{turn}")
     group.ok("truncate", str(MIB + 5), f"/s{turn}/long")
     group.ok("append", f"{top}/short", stdin=b"more")

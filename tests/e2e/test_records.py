@@ -149,8 +149,6 @@ def test_bytes_that_are_no_records(cluster):
     cluster.put_bytes(random_bytes(5000), "/f")
     failed = cluster.fails("cat", "--records", "/f")
     assert "offset 0" in failed.err and failed.out == b""
-    cluster.ok("append", "/f", stdin=b"behind")
-    assert cluster.fails("cat", "--records", "/f").out == b""
     # The good ones before a bad one are printed.
     make_file(cluster)
     cluster.ok("append", "/r", stdin=b"good")

@@ -5,6 +5,7 @@ import os
 import socket
 import ssl
 import struct
+import sys
 import threading
 import uuid
 
@@ -13,9 +14,14 @@ import pytest
 import wire
 from authority import credentials
 from cluster import BLOCK, random_bytes
+from daemon import ROOT
 from test_rebuild import begin_rebuild, lose_master, tree_of, wait_serving, wait_told
 from waiting import wait_until
 from wire import field
+
+sys.path.insert(0, os.path.join(ROOT, "python"))
+
+import gfs  # noqa: E402
 
 REPLICA_FAILED, TOKEN, CREDENTIAL = 49, 55, 69
 NAME = b"salaries-of-the-board"
@@ -175,7 +181,8 @@ def test_at_the_address_of_another_server_it_is_asked_nothing(thief, authority):
         wait_until(lambda: line in cluster.ctl("scrub", PATH).err or squatter.asked, "a refusal")
         assert cluster.get_bytes(PATH) == DATA
         assert line in cluster.fails("--timeout", "1", "get", "/only", "-").err
-        cluster.fails("--timeout", "1", "append", "/only", stdin=large)
+        with gfs.connect(cluster.master.addr, timeout_ms=1000) as fs, pytest.raises(OSError):
+            fs.append("/only", large)  # gfsctl would read the file first, and stop there
         for i, data in enumerate([DATA] * 4 + [large] * 4):  # for primaries that differ
             cluster.put_bytes(data, f"/new{i}")
             assert cluster.get_bytes(f"/new{i}") == data

@@ -197,7 +197,8 @@ def test_bytes_that_were_changed_since_are_not_passed_for_older_ones(make_cluste
     cluster = make_cluster(servers=1, master_options=["--goal", "1", "--min-replicas", "1"])
     wait_until(lambda: cluster.ctl("ls", "--at", f"@{time.time():.3f}", "/").code == 0,
                "the past begins")
-    for name in ("appended", "cut", "kept", "replaced"):
+    cluster.ok("append", "/appended", stdin=b"before")
+    for name in ("cut", "kept", "replaced"):
         cluster.put_bytes(b"before", f"/{name}")
     pause(0.03)
     then = ["--at", f"@{time.time():.3f}"]

@@ -6,6 +6,7 @@
 #define GFSCTL_CORE_ROOM_H
 
 #include "connect.h"
+#include "content.h"
 #include "ctl.h"
 #include "format.h"
 #include "glob.h"

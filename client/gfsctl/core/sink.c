@@ -2,10 +2,12 @@
 
 #include <errno.h>
 #include <limits.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "gfs_limits.h"
@@ -15,11 +17,36 @@
 
 const struct sink sink_stdout = {STDOUT_FILENO, "standard output"};
 
+/* After a failed read or write: whether to repeat it. Another process that shares the descriptor
+ * may have made it non-blocking; then this waits until it is ready. */
+static bool should_retry(int fd, short events)
+{
+    if (errno == EAGAIN && !interrupt_pending()) {
+        struct pollfd wanted = {.fd = fd, .events = events};
+        if (poll(&wanted, 1, -1) >= 0) {
+            return true;
+        }
+    }
+    if (errno == EAGAIN) {
+        errno = EINTR;
+    }
+    return errno == EINTR && !interrupt_pending();
+}
+
+ssize_t sink_read(int fd, void *buffer, size_t len_bytes)
+{
+    ssize_t len;
+    do {
+        len = read(fd, buffer, len_bytes);
+    } while (len < 0 && should_retry(fd, POLLIN));
+    return len;
+}
+
 int sink_write_all(int fd, const char *data, size_t len_bytes)
 {
     while (len_bytes) {
         ssize_t written = write(fd, data, len_bytes);
-        if (written < 0 && errno == EINTR && !interrupt_pending())
+        if (written < 0 && should_retry(fd, POLLOUT))
             continue;
         if (written < 0)
             return errno;
@@ -27,6 +54,38 @@ int sink_write_all(int fd, const char *data, size_t len_bytes)
         len_bytes -= (size_t)written;
     }
     return 0;
+}
+
+static ssize_t stream_write(void *cookie, const char *data, size_t len_bytes)
+{
+    const int *fd = cookie;
+    int error = sink_write_all(*fd, data, len_bytes);
+    if (error) {
+        errno = error;
+        return 0;
+    }
+    return (ssize_t)len_bytes;
+}
+
+static FILE *waiting_stream(FILE *stream, int *fd, int buffering)
+{
+    struct stat st;
+    if (fstat(*fd, &st) != 0 || !(S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode))) {
+        return stream;
+    }
+    FILE *waiting = fopencookie(fd, "w", (cookie_io_functions_t){.write = stream_write});
+    if (!waiting) {
+        return stream;
+    }
+    (void)setvbuf(waiting, NULL, buffering, BUFSIZ);
+    return waiting;
+}
+
+void sink_install(void)
+{
+    static int out_fd = STDOUT_FILENO, err_fd = STDERR_FILENO;
+    stdout = waiting_stream(stdout, &out_fd, _IOFBF);
+    stderr = waiting_stream(stderr, &err_fd, _IONBF);
 }
 
 void sink_reader_gone(void)

@@ -4,6 +4,7 @@
 
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #include "ctl.h"
 
@@ -14,6 +15,11 @@ struct sink {
 
 extern const struct sink sink_stdout;
 
+/* Makes stdio's stdout and stderr wait for a full non-blocking pipe, where they would drop output.
+ * Call it before any output. */
+void sink_install(void);
+/* As read(2), but it waits on a non-blocking descriptor. EINTR: interrupted by the user. */
+ssize_t sink_read(int fd, void *buffer, size_t len_bytes);
 /* Writes it all, or gives the errno; 0 is success. EINTR: interrupted by the user. */
 int sink_write_all(int fd, const char *data, size_t len_bytes);
 /* The line for a local failure. A reader of standard output that has gone ends the program. */

@@ -30,11 +30,8 @@ struct append_run {
 static enum ctl_exit append_read(struct append_run *run)
 {
     size_t room = run->cap_bytes - run->len_bytes;
-    ssize_t len;
-    do
-        len = read(STDIN_FILENO, run->buffer + run->len_bytes,
-                   room < APPEND_READ_BYTES ? room : APPEND_READ_BYTES);
-    while (len < 0 && errno == EINTR);
+    ssize_t len = sink_read(STDIN_FILENO, run->buffer + run->len_bytes,
+                            room < APPEND_READ_BYTES ? room : APPEND_READ_BYTES);
     if (len < 0)
         return ctl_fail(run->ctl, "standard input: %s; records appended before: %" PRIu64,
                         strerror(errno), run->records);
@@ -126,16 +123,39 @@ static enum ctl_exit append_whole(struct append_run *run)
     return result == CTL_OK ? append_records(run, &record, 1) : result;
 }
 
+/* A record's binary header would damage a file of plain bytes. A user who may write the file but
+ * not read it cannot check, and appends anyway. */
+static enum ctl_exit append_check_content(const struct append_run *run)
+{
+    enum content content = CONTENT_EMPTY;
+    enum gfs_err err = content_probe(run->file, &content);
+    if (err != GFS_OK && err != GFS_ERR_ACCESS) {
+        return ctl_fail_gfs(run->ctl, err, NULL);
+    }
+    if (content == CONTENT_PLAIN) {
+        return ctl_fail(run->ctl,
+                        "%s: not a record file, and a record's binary header would damage it; "
+                        "append to a new or empty file",
+                        run->path);
+    }
+    return CTL_OK;
+}
+
 enum ctl_exit append_run(struct ctl *ctl)
 {
     struct append_run run = {.ctl = ctl, .path = ctl->args[0]};
-    enum gfs_err err = gfs_open(ctl->fs, run.path, GFS_OPEN_WRITE, NULL, &run.file);
+    const int flags = GFS_OPEN_READ | GFS_OPEN_WRITE;
+    enum gfs_err err = gfs_open(ctl->fs, run.path, flags, NULL, &run.file);
     if (err == GFS_ERR_NOT_FOUND) {
         const struct gfs_create_options options = {.mode = ctl_new_mode(0666)};
-        err = gfs_open(ctl->fs, run.path, GFS_OPEN_WRITE | GFS_OPEN_CREATE, &options, &run.file);
+        err = gfs_open(ctl->fs, run.path, flags | GFS_OPEN_CREATE, &options, &run.file);
     }
     if (err != GFS_OK) {
         return ctl_fail_gfs(ctl, err, err == GFS_ERR_NOT_FOUND ? CTL_HINT_NO_DIR : NULL);
+    }
+    if (append_check_content(&run) != CTL_OK) {
+        gfs_abandon(run.file);
+        return CTL_FAILED;
     }
     run.cap_bytes = gfs_record_max(run.file) + APPEND_READ_BYTES;
     run.buffer = ctl_alloc(run.cap_bytes);

@@ -63,6 +63,9 @@ enum ctl_exit head_run(struct ctl *ctl)
     enum ctl_exit result = sink_heading(ctl, ctl->args[0]);
     if (result == CTL_OK)
         result = head_copy(ctl, file, buffer);
+    if (result == CTL_OK) {
+        content_suggest_records(ctl, file, ctl->args[0]);
+    }
     free(buffer);
     gfs_abandon(file);
     return result;

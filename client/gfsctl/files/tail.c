@@ -209,6 +209,9 @@ enum ctl_exit tail_run(struct ctl *ctl)
         result = sink_heading(ctl, tail.path);
     if (result == CTL_OK)
         result = tail_print(&tail);
+    if (result == CTL_OK) {
+        content_suggest_records(ctl, tail.file, tail.path);
+    }
     if (result == CTL_OK && ctl_has(ctl, CTL_OPTION_FOLLOW))
         result = tail_follow(&tail);
     free(tail.buffer);

@@ -1,7 +1,7 @@
 /*
  * copies: what put -r, get -r and mirror do with what merge.c finds: files are copied, and
- * superfluous ones removed, many at once; what became of them is counted. Times of directories are
- * set when nothing is put into them any more.
+ * superfluous ones removed, many at once; what became of them is counted. Times and modes of
+ * directories are set when nothing is put into them any more.
  *
  *   merge.c --copies_add, copies_remove--> jobs --> stored | unchanged | removed | failed
  *           --copies_note_dir-->                                   copies_end: times, summary
@@ -21,15 +21,17 @@ struct copies_dir {
 
 struct copies {
     /* set when made, then only read */
-    const struct ctl *ctl;
+    struct side_context context;
     const struct side *from, *to;
-    bool replaces; /* overwrite targets that differ */
-    bool deletes;  /* remove targets that are not in the source */
-    bool by_crc;   /* the same size and time are not enough */
-    bool is_dry;   /* only says what it would do */
+    bool replaces;      /* overwrite targets that differ */
+    bool keeps_private; /* an existing target never becomes readable to more users */
+    bool deletes;       /* remove targets that are not in the source */
+    bool by_crc;        /* the same size and time are not enough */
+    bool is_dry;        /* only says what it would do */
     struct jobs *jobs;
 
     /* used only by the tree walk */
+    uint32_t uid, gid; /* ours, on the source's side */
     struct copies_dir *dirs;
     size_t dir_count, dir_max;
 
@@ -50,7 +52,11 @@ void copies_add(struct copies *copies, char *take_from, char *take_to,
 /* Removes it with all below it. */
 void copies_remove(struct copies *copies, char *take_path);
 /* Returns its number in copies->dirs. */
-size_t copies_note_dir(struct copies *copies, const char *path, const struct side_entry *dir);
+size_t copies_note_dir(struct copies *copies, const char *path, const struct side_entry *wanted,
+                       const struct side_entry *now);
+/* What the copy of `entry` should be like, given what is there now. */
+struct side_entry copies_wanted(const struct copies *copies, const struct side_entry *entry,
+                                const struct side_entry *there);
 void copies_say(const struct copies *copies, const char *what, const char *path);
 
 /* Any thread. */

@@ -1,99 +1,44 @@
 /* copy: cp within the cluster. The bytes pass through this process; the copy gets its name when it
- * is complete. It has the goal, the chunk size and the mode of what it was copied from. */
+ * is complete. It has the goal, the chunk size and the permissions of its source. */
 #include <stdlib.h>
-#include <string.h>
 
-#include "client/gfsctl/core/core.h"
+#include "put_file.h"
 #include "transfer.h"
 
-#define COPY_BUFFER_BYTES (8u << 20)
-
-static enum ctl_exit copy_bytes(const struct ctl *ctl, struct gfs_file *from, struct gfs_file *to,
-                                struct progress *progress, uint64_t *ret_bytes)
+static enum ctl_exit copy_to(struct source *source, const char *path, const struct gfs_attr *old)
 {
-    char *buffer = ctl_alloc(COPY_BUFFER_BYTES);
-    enum gfs_err err = GFS_OK;
-    uint64_t total = 0;
-    while (!interrupt_pending()) {
-        size_t len = 0;
-        err = gfs_read(from, buffer, COPY_BUFFER_BYTES, &len);
-        if (err != GFS_OK || len == 0)
-            break;
-        err = gfs_write(to, buffer, len);
-        if (err != GFS_OK)
-            break;
-        total += len;
-        progress_update(progress, total);
+    const struct ctl *ctl = source->ctl;
+    if (old->type && old->inode == source->attr.inode) {
+        return ctl_fail(ctl, "%s and %s are the same file", ctl->args[0], path);
     }
-    free(buffer);
-    if (err != GFS_OK)
-        return ctl_fail_gfs(ctl, err, NULL);
-    *ret_bytes = total;
-    return interrupt_pending() ? CTL_FAILED : CTL_OK;
-}
-
-static enum ctl_exit copy_file(const struct ctl *ctl, struct gfs_file *from,
-                               const struct gfs_attr *attr, const char *target)
-{
-    struct gfs_create_options opts = {
-        .goal = attr->goal,
-        .chunk_size_bytes = attr->chunk_size_bytes,
-        .mode = attr->mode,
-        .expected_bytes = attr->size_bytes,
-    };
-    struct gfs_file *to;
-    struct progress progress;
-    uint64_t total = 0;
-    enum gfs_err err =
-        gfs_open(ctl->fs, target, GFS_OPEN_WRITE | GFS_OPEN_CREATE | GFS_OPEN_ATOMIC, &opts, &to);
-    if (err != GFS_OK)
-        return ctl_fail_gfs(ctl, err, err == GFS_ERR_NOT_FOUND ? CTL_HINT_NO_DIR : NULL);
-    progress_begin(&progress, ctl->shows_progress, ctl_basename(target), attr->size_bytes);
-    enum ctl_exit result = copy_bytes(ctl, from, to, &progress, &total);
-    if (result != CTL_OK) {
-        progress_end(&progress, total, true);
-        gfs_abandon(to);
-        return result;
+    if (old->type == GFS_TYPE_DIR) {
+        return ctl_fail(ctl, "%s: is a directory; choose another name", path);
     }
-    err = gfs_close(to);
-    progress_end(&progress, total, err != GFS_OK);
-    return err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
+    struct put_target target = put_target_for(source, path, old);
+    target.options.goal = source->attr.goal;
+    target.options.chunk_size_bytes = source->attr.chunk_size_bytes;
+    target.replaces = true;
+    target.shows_progress = ctl->shows_progress;
+    interrupt_install();
+    return put_store(source, &target);
 }
 
 enum ctl_exit copy_run(struct ctl *ctl)
 {
-    const char *path = ctl->args[0];
-    struct gfs_file *from;
-    struct gfs_attr from_attr, to_attr;
+    struct source source;
+    struct gfs_attr old;
     char *target = NULL;
-    char *source = links_follow(ctl, path);
-    if (!source)
+    char *path = links_follow(ctl, ctl->args[0]);
+    if (!path || source_open_cluster(ctl, path, &source) != CTL_OK) {
+        free(path);
         return CTL_FAILED;
-    enum gfs_err err = gfs_open(ctl->fs, source, GFS_OPEN_READ, NULL, &from);
-    free(source);
-    if (err != GFS_OK)
-        return ctl_fail_gfs(ctl, err,
-                            err == GFS_ERR_IS_DIR ? "copy it at once: gfsctl snapshot FROM TO"
-                                                  : NULL);
-    enum ctl_exit result;
-    err = gfs_fstat(from, &from_attr);
-    if (err != GFS_OK) {
-        result = ctl_fail_gfs(ctl, err, NULL);
-        goto out;
     }
-    result = ctl_target(ctl, ctl->args[1], ctl_basename(path), &target, &to_attr);
-    if (result != CTL_OK)
-        goto out;
-    if (to_attr.type && to_attr.inode == from_attr.inode)
-        result = ctl_fail(ctl, "%s and %s are the same file", path, target);
-    else if (to_attr.type == GFS_TYPE_DIR)
-        result = ctl_fail(ctl, "%s: is a directory; choose another name", target);
-    if (result != CTL_OK)
-        goto out;
-    interrupt_install();
-    result = copy_file(ctl, from, &from_attr, target);
-out:
-    gfs_abandon(from);
+    enum ctl_exit result = ctl_target(ctl, ctl->args[1], ctl_basename(ctl->args[0]), &target, &old);
+    if (result == CTL_OK) {
+        result = copy_to(&source, target, &old);
+    }
+    source_close(&source);
     free(target);
+    free(path);
     return result;
 }

@@ -12,29 +12,38 @@
 #include "local_target.h"
 #include "transfer.h"
 
-static enum ctl_exit get_records(const struct ctl *ctl, const char *path)
+/* Opens the file that the first operand leads to, and runs `use` on it. */
+static enum ctl_exit with_source(const struct ctl *ctl, enum ctl_exit (*use)(struct source *source))
 {
-    struct gfs_file *file;
+    struct source source;
+    char *path = links_follow(ctl, ctl->args[0]);
+    enum ctl_exit result = path ? source_open_cluster(ctl, path, &source) : CTL_FAILED;
+    if (result == CTL_OK) {
+        result = use(&source);
+        source_close(&source);
+    }
+    free(path);
+    return result;
+}
+
+static enum ctl_exit cat_source(struct source *source)
+{
+    const struct ctl *ctl = source->ctl;
     uint64_t offset = 0;
-    enum gfs_err err = gfs_open(ctl->fs, path, GFS_OPEN_READ, NULL, &file);
-    if (err != GFS_OK)
-        return ctl_fail_gfs(ctl, err, NULL);
-    enum ctl_exit result = sink_records(ctl, file, &offset);
-    gfs_abandon(file);
+    if (ctl_has(ctl, CTL_OPTION_RECORDS)) {
+        return sink_records(ctl, source->file, &offset);
+    }
+    enum ctl_exit result = get_to_stdout(source, false);
+    if (result == CTL_OK) {
+        content_suggest_records(ctl, source->file, ctl->args[0]);
+    }
     return result;
 }
 
 enum ctl_exit cat_run(struct ctl *ctl)
 {
     interrupt_install();
-    char *path = links_follow(ctl, ctl->args[0]);
-    if (!path)
-        return CTL_FAILED;
-    enum ctl_exit result = ctl_has(ctl, CTL_OPTION_RECORDS)
-                               ? get_records(ctl, path)
-                               : get_stream(ctl, path, &sink_stdout, false);
-    free(path);
-    return result;
+    return with_source(ctl, cat_source);
 }
 
 enum ctl_exit get_check(struct ctl *ctl)
@@ -42,56 +51,54 @@ enum ctl_exit get_check(struct ctl *ctl)
     if (!ctl_has(ctl, CTL_OPTION_RESUME))
         return CTL_OK;
     if (ctl_has(ctl, CTL_OPTION_BELOW))
-        return ctl_usage(ctl, "--resume is for files; -r goes on by itself");
+        return ctl_usage(ctl, "--resume is for files; -r resumes by itself");
     if (!strcmp(ctl->args[ctl->arg_count - 1], "-"))
-        return ctl_usage(ctl, "--resume needs a file to go on with");
+        return ctl_usage(ctl, "--resume needs a local file, not standard output");
     return CTL_OK;
 }
 
-/* A link, a pipe or a device is written to; a new file must not take its place. */
-static bool is_to_stay(const char *local)
+/* is_named: the user gave this very name, so a link, pipe or device there is written to. Inside a
+ * target directory, a link is replaced and a special file is refused. */
+static enum ctl_exit get_one(struct source *source, const char *local, bool is_named)
 {
-    struct stat st;
-    return !lstat(local, &st) && !S_ISREG(st.st_mode) && !S_ISDIR(st.st_mode);
-}
-
-static enum ctl_exit get_one(const struct ctl *ctl, const char *path, const char *local)
-{
+    const struct ctl *ctl = source->ctl;
     bool is_resumed = ctl_has(ctl, CTL_OPTION_RESUME);
-    if (!is_to_stay(local))
-        return is_resumed ? get_resume(ctl, path, local) : get_to_file(ctl, path, local, NULL);
-    if (is_resumed)
-        return ctl_fail(ctl, "%s: is not a regular file; leave out --resume", local);
-    return get_into(ctl, path, local);
+    struct stat st;
+    if (lstat(local, &st) != 0 || S_ISREG(st.st_mode) || (S_ISLNK(st.st_mode) && !is_named)) {
+        return is_resumed ? get_resume(source, local) : get_to_file(source, local);
+    }
+    if (S_ISDIR(st.st_mode)) {
+        return ctl_fail(ctl, "%s: is a directory; choose another name", local);
+    }
+    if (!is_named) {
+        return ctl_fail(ctl, "%s: not a regular file; to write into it, name it as the target",
+                        local);
+    }
+    if (is_resumed) {
+        return ctl_fail(ctl, "%s: not a regular file; leave out --resume", local);
+    }
+    return get_into(source, local);
 }
 
-static enum ctl_exit get_local(const struct ctl *ctl, const char *path, const char *local)
+static enum ctl_exit get_source(struct source *source)
 {
+    const struct ctl *ctl = source->ctl;
+    const char *local = ctl->args[1];
     bool is_dir = false;
+    if (!strcmp(local, "-") && ctl->number == 0) {
+        return get_to_stdout(source, true);
+    }
     if (local_target_prepare(ctl, local, &is_dir) != CTL_OK) {
         return CTL_FAILED;
     }
-    const char *name = ctl_basename(ctl->args[0]);
-    if (is_dir && !*name)
-        return ctl_fail(ctl, "%s: is a local directory; name the file in it", local);
-    char *target = is_dir ? ctl_join(local, name) : ctl_escape(local, false);
-    enum ctl_exit result = get_one(ctl, path, target);
+    char *target = is_dir ? ctl_join(local, ctl_basename(ctl->args[0])) : ctl_escape(local, false);
+    enum ctl_exit result = get_one(source, target, !is_dir);
     free(target);
     return result;
 }
 
 enum ctl_exit get_run(struct ctl *ctl)
 {
-    const char *local = ctl->args[1];
     interrupt_install();
-    if (ctl_has(ctl, CTL_OPTION_BELOW))
-        return get_tree(ctl);
-    char *path = links_follow(ctl, ctl->args[0]);
-    if (!path)
-        return CTL_FAILED;
-    bool is_stdout = !strcmp(local, "-") && ctl->number == 0;
-    enum ctl_exit result =
-        is_stdout ? get_stream(ctl, path, &sink_stdout, true) : get_local(ctl, path, local);
-    free(path);
-    return result;
+    return ctl_has(ctl, CTL_OPTION_BELOW) ? get_tree(ctl) : with_source(ctl, get_source);
 }

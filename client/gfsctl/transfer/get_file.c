@@ -6,114 +6,174 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "client/gfsctl/core/core.h"
-#include "common/base/base.h"
+#include "client/gfsctl/users/users.h"
 
-#define GET_BUFFER_BYTES (8u << 20)
+#define GET_BLOCK_BYTES 4096u /* the smallest hole */
 
-void get_times(int64_t mtime_ms, struct timespec ret_times[2])
+static bool is_zeros(const char *data, size_t len_bytes)
 {
-    int64_t part_ms = (mtime_ms % 1000 + 1000) % 1000;
-    ret_times[0] = (struct timespec){.tv_nsec = UTIME_OMIT};
-    ret_times[1] = (struct timespec){(mtime_ms - part_ms) / 1000, part_ms * 1000000};
+    return data[0] == 0 && memcmp(data, data + 1, len_bytes - 1) == 0;
 }
 
-enum ctl_exit get_copy(const struct ctl *ctl, struct gfs_file *file, uint64_t size_bytes,
-                       const struct sink *sink, struct get_sum *sum)
+/* Writes the runs of blocks that are not all zeros. Returns the errno. */
+static int write_sparse(int fd, const struct source_piece *piece)
 {
-    size_t buffer_bytes = size_bytes < GET_BUFFER_BYTES ? (size_t)size_bytes + 1 : GET_BUFFER_BYTES;
-    char *buffer = ctl_alloc(buffer_bytes);
-    enum ctl_exit result = CTL_OK;
-    while (result == CTL_OK && sum->bytes < size_bytes) {
-        size_t len = 0;
-        uint64_t left = size_bytes - sum->bytes;
-        enum gfs_err err = gfs_read(file, buffer, left < buffer_bytes ? left : buffer_bytes, &len);
-        if (err != GFS_OK) {
-            progress_end(&sum->progress, sum->bytes, true);
-            result = ctl_fail_gfs(ctl, err, NULL);
-            break;
+    size_t run = 0; /* where the unwritten data begins */
+    for (size_t at = 0; piece->data && at < piece->len_bytes;) {
+        size_t len =
+            MIN(GET_BLOCK_BYTES - (piece->offset + at) % GET_BLOCK_BYTES, piece->len_bytes - at);
+        bool is_hole = is_zeros(piece->data + at, len);
+        size_t run_end = is_hole ? at : at + len;
+        at += len;
+        if ((is_hole || at == piece->len_bytes) && run_end > run) {
+            int error = lseek(fd, (off_t)(piece->offset + run), SEEK_SET) < 0
+                            ? errno
+                            : sink_write_all(fd, piece->data + run, run_end - run);
+            if (error) {
+                return error;
+            }
         }
-        if (len == 0)
-            break;
-        int error = interrupt_pending() ? EINTR : sink_write_all(sink->fd, buffer, len);
-        if (error) {
-            progress_end(&sum->progress, sum->bytes, true);
-            result = sink_fail(ctl, sink, error);
-        }
-        sum->crc = crc32c(sum->crc, buffer, len);
-        sum->bytes += len;
-        progress_update(&sum->progress, sum->bytes);
+        run = is_hole ? at : run;
     }
-    free(buffer);
-    if (result == CTL_OK)
-        progress_end(&sum->progress, sum->bytes, false);
+    return 0;
+}
+
+static enum ctl_exit get_copy(struct source *source, const struct sink *sink, bool is_sparse,
+                              bool shows_progress)
+{
+    struct progress progress;
+    struct source_piece piece;
+    enum ctl_exit result;
+    int error = 0;
+    source->finds_holes &= is_sparse;
+    progress_begin(&progress, shows_progress && source->ctl->shows_progress,
+                   ctl_basename(source->name), source->size_bytes);
+    while ((result = source_next(source, UINT64_MAX, &piece)) == CTL_OK && piece.len_bytes > 0) {
+        error = is_sparse ? write_sparse(sink->fd, &piece)
+                          : sink_write_all(sink->fd, piece.data, piece.len_bytes);
+        if (error) {
+            break;
+        }
+        progress_update(&progress, source->offset);
+    }
+    if (result == CTL_OK && !error && is_sparse &&
+        ftruncate(sink->fd, (off_t)source->offset) != 0) {
+        error = errno;
+    }
+    progress_end(&progress, source->offset, result != CTL_OK || error);
+    return error ? sink_fail(source->ctl, sink, error) : result;
+}
+
+enum ctl_exit get_copy_sparse(struct source *source, const struct sink *sink, bool shows_progress)
+{
+    return get_copy(source, sink, true, shows_progress);
+}
+
+enum ctl_exit get_to_stdout(struct source *source, bool shows_progress)
+{
+    return get_copy(source, &sink_stdout, false, shows_progress);
+}
+
+/* Before any data is written: takes from a regular file the read access that the source lacks. */
+static int restrict_in_place(int fd, const struct stat *st, const struct source *source)
+{
+    const struct modes_old limit = {.exists = true, .mode = source->mode};
+    uint32_t mode = modes_limit(st->st_mode & ALLPERMS, &limit);
+    bool is_done = mode == (st->st_mode & ALLPERMS) || fchmod(fd, mode) == 0;
+    return is_done && ftruncate(fd, 0) == 0 ? 0 : errno;
+}
+
+enum ctl_exit get_into(struct source *source, const char *local)
+{
+    struct stat st = {0};
+    /* O_CREAT only for dangling links: Linux refuses it for other users' pipes in /tmp. */
+    int create = access(local, F_OK) ? O_CREAT : 0;
+    struct sink sink = {open(local, O_WRONLY | O_CLOEXEC | create, source->mode), local};
+    int error = sink.fd < 0 || fstat(sink.fd, &st) != 0 ? errno : 0;
+    bool is_regular = S_ISREG(st.st_mode);
+    if (is_regular) {
+        error = restrict_in_place(sink.fd, &st, source);
+    }
+    enum ctl_exit result =
+        error ? sink_fail(source->ctl, &sink, error) : get_copy(source, &sink, is_regular, true);
+    if (result == CTL_OK && is_regular) {
+        result = source_verify(source);
+    }
+    if (result == CTL_OK && fsync(sink.fd) < 0 && errno != EINVAL) { /* a pipe or device */
+        result = sink_fail(source->ctl, &sink, errno);
+    }
+    if (sink.fd >= 0) {
+        close(sink.fd);
+    }
     return result;
 }
 
-enum ctl_exit get_open(const struct ctl *ctl, const char *path, struct gfs_file **ret_file,
-                       struct gfs_attr *ret_attr)
+void get_temporary_begin(struct get_temporary *temporary, const struct local_name *target,
+                         const char *target_path, unsigned worker)
 {
-    struct gfs_file *file;
-    enum gfs_err err = gfs_open(ctl->fs, path, GFS_OPEN_READ, NULL, &file);
-    if (err != GFS_OK)
-        return ctl_fail_gfs(ctl, err, NULL);
-    err = gfs_fstat(file, ret_attr);
-    if (err != GFS_OK) {
-        enum ctl_exit failed = ctl_fail_gfs(ctl, err, NULL);
-        gfs_abandon(file);
-        return failed;
+    const char *name = ctl_basename(target_path);
+    char unique[16] = ""; /* long names may share a prefix */
+    if (worker > 0) {
+        (void)snprintf(unique, sizeof unique, ".%u", worker);
     }
-    *ret_file = file;
+    size_t bytes = strlen(target_path) + 64;
+    char *path = ctl_alloc(bytes);
+    (void)snprintf(path, bytes, "%.*s.%.200s.gfsget.%d%s", (int)(name - target_path), target_path,
+                   name, (int)getpid(), unique);
+    *temporary = (struct get_temporary){target, target_path, worker, path,
+                                        target->dir_fd == AT_FDCWD ? path : ctl_basename(path)};
+    interrupt_set_temporary(worker, path);
+}
+
+enum ctl_exit get_temporary_fill(const struct get_temporary *temporary, struct source *source,
+                                 bool shows_progress, int *ret_fd)
+{
+    const struct sink sink = {openat(temporary->target->dir_fd, temporary->name,
+                                     O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR),
+                              temporary->target_path};
+    if (sink.fd < 0) {
+        return sink_fail(source->ctl, &sink, errno);
+    }
+    if (get_copy_sparse(source, &sink, shows_progress) != CTL_OK ||
+        source_verify(source) != CTL_OK || interrupt_pending()) {
+        close(sink.fd);
+        return CTL_FAILED;
+    }
+    *ret_fd = sink.fd;
     return CTL_OK;
 }
 
-static enum ctl_exit get_all(const struct ctl *ctl, const char *path, struct gfs_file *file,
-                             const struct gfs_attr *attr, const struct sink *sink,
-                             bool show_progress)
+/* remove: it was not renamed. */
+static void temporary_release(struct get_temporary *temporary, bool remove)
 {
-    struct get_sum sum = {0};
-    progress_begin(&sum.progress, show_progress && ctl->shows_progress, ctl_basename(path),
-                   attr->size_bytes);
-    return get_copy(ctl, file, attr->size_bytes, sink, &sum);
-}
-
-enum ctl_exit get_stream(const struct ctl *ctl, const char *path, const struct sink *sink,
-                         bool show_progress)
-{
-    struct gfs_file *file;
-    struct gfs_attr attr;
-    enum ctl_exit result = get_open(ctl, path, &file, &attr);
-    if (result != CTL_OK)
-        return result;
-    result = get_all(ctl, path, file, &attr, sink, show_progress);
-    gfs_abandon(file);
-    return result;
-}
-
-enum ctl_exit get_into(const struct ctl *ctl, const char *path, const char *local)
-{
-    struct gfs_file *file;
-    struct gfs_attr attr;
-    /* Open the source first, so that a wrong path does not truncate the local file. */
-    enum ctl_exit result = get_open(ctl, path, &file, &attr);
-    if (result != CTL_OK)
-        return result;
-    /* O_CREAT only for dangling links: Linux refuses it for other users' pipes in /tmp. */
-    int make = access(local, F_OK) ? O_CREAT : 0;
-    struct sink sink = {open(local, O_WRONLY | O_TRUNC | O_CLOEXEC | make, 0666), local};
-    if (sink.fd < 0) {
-        result = sink_fail(ctl, &sink, errno);
-    } else {
-        result = get_all(ctl, path, file, &attr, &sink, true);
-        if (result == CTL_OK && fsync(sink.fd) < 0 && errno != EINVAL) /* a pipe or device */
-            result = sink_fail(ctl, &sink, errno);
-        close(sink.fd);
+    if (remove) {
+        (void)unlinkat(temporary->target->dir_fd, temporary->name, 0);
     }
-    gfs_abandon(file);
+    interrupt_set_temporary(temporary->worker, NULL);
+    free(temporary->path);
+}
+
+enum ctl_exit get_temporary_end(const struct ctl *ctl, struct get_temporary *temporary,
+                                enum ctl_exit result)
+{
+    const struct local_name *target = temporary->target;
+    if (result == CTL_OK &&
+        renameat(target->dir_fd, temporary->name, target->dir_fd, target->name) != 0) {
+        result = sink_fail(ctl, &(struct sink){-1, temporary->target_path}, errno);
+    }
+    temporary_release(temporary, result != CTL_OK);
     return result;
+}
+
+uint32_t get_limit_mode(int fd, uint32_t mode, const struct modes_old *old)
+{
+    struct stat st;
+    bool is_same_group = old->exists && fstat(fd, &st) == 0 && st.st_gid == old->gid;
+    return is_same_group ? modes_limit(mode, old) : modes_limit_other_group(mode, old);
 }
 
 /* Makes the new name itself durable. */
@@ -128,62 +188,31 @@ static int get_sync_dir(const char *path)
     return error;
 }
 
-int get_name(int fd, const char *temporary, const char *local)
+enum ctl_exit get_publish(const struct source *source, int fd, const char *temporary,
+                          const char *local)
 {
-    return fsync(fd) < 0 || rename(temporary, local) < 0 ? errno : get_sync_dir(local);
-}
-
-static int get_finish(int fd, const char *temporary, const char *local,
-                      const struct get_one_of_many *many)
-{
-    if (!many)
-        return get_name(fd, temporary, local);
-    return fchmod(fd, many->mode) < 0 || futimens(fd, many->times) < 0 ||
-                   rename(temporary, local) < 0
-               ? errno
-               : 0;
-}
-
-char *get_temporary(const char *local, int worker)
-{
-    char *dir_copy = ctl_escape(local, false), *temporary;
-    const char *dir = dirname(dir_copy);
-    char unique[32] = ""; /* long names may share a prefix */
-    if (worker >= 0)
-        snprintf(unique, sizeof unique, ".%d", worker);
-    size_t bytes = strlen(dir) + sizeof unique + 240;
-    temporary = ctl_alloc(bytes);
-    snprintf(temporary, bytes, "%s/.%.200s.gfsget.%d%s", dir, ctl_basename(local), (int)getpid(),
-             unique);
-    free(dir_copy);
-    return temporary;
-}
-
-enum ctl_exit get_to_file(const struct ctl *ctl, const char *path, const char *local,
-                          const struct get_one_of_many *many)
-{
-    unsigned worker = many ? many->worker : 0;
-    char *temporary = get_temporary(local, many ? (int)worker : -1);
-    enum ctl_exit result;
-    struct sink sink = {open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666), local};
-    if (sink.fd < 0) {
-        result = sink_fail(ctl, &sink, errno);
-        goto out;
+    struct modes_old old = {0};
+    struct stat st;
+    if (lstat(local, &st) == 0 && S_ISREG(st.st_mode)) {
+        old = (struct modes_old){true, st.st_mode, st.st_gid};
     }
-    interrupt_set_temporary(worker, temporary);
-    result = get_stream(ctl, path, &sink, !many);
-    if (result == CTL_OK && interrupt_pending())
-        result = CTL_FAILED;
+    /* Some file systems have no permissions. On others a failure leaves the file private. */
+    (void)fchmod(fd, get_limit_mode(fd, source->mode & ~owner_umask(), &old));
+    int error = fsync(fd) < 0 || rename(temporary, local) < 0 ? errno : get_sync_dir(local);
+    return error ? sink_fail(source->ctl, &(struct sink){fd, local}, error) : CTL_OK;
+}
+
+enum ctl_exit get_to_file(struct source *source, const char *local)
+{
+    const struct local_name target = {.dir_fd = AT_FDCWD, .name = local};
+    struct get_temporary temporary;
+    int fd = -1;
+    get_temporary_begin(&temporary, &target, local, 0);
+    enum ctl_exit result = get_temporary_fill(&temporary, source, true, &fd);
     if (result == CTL_OK) {
-        int error = get_finish(sink.fd, temporary, local, many);
-        if (error)
-            result = sink_fail(ctl, &sink, error);
+        result = get_publish(source, fd, temporary.path, local);
+        close(fd);
     }
-    close(sink.fd);
-    interrupt_set_temporary(worker, NULL);
-    if (result != CTL_OK)
-        unlink(temporary);
-out:
-    free(temporary);
+    temporary_release(&temporary, result != CTL_OK);
     return result;
 }

@@ -1,48 +1,48 @@
 /*
- * get_file: a file out of the cluster. It is written to .NAME.gfsget.PID beside the name asked for
- * and renamed, so that the name never holds a short file; a failure removes the temporary. A target
- * that is not a regular file is written in place.
+ * get_file: writes a source to a local file. The data goes to .NAME.gfsget.PID beside the target,
+ * which is then renamed, so the name never holds a partial file. Blocks of zeros become holes. All
+ * functions print their failures.
  */
 #ifndef GFSCTL_GET_FILE_H
 #define GFSCTL_GET_FILE_H
 
-#include <sys/stat.h>
+#include "local_name.h"
+#include "modes.h"
+#include "source.h"
 
-#include "client/gfsctl/core/core.h"
-
-/* For one file of a tree; the caller makes all files durable at the end. */
-struct get_one_of_many {
-    unsigned worker; /* of jobs.h */
-    mode_t mode;
-    struct timespec times[2]; /* as futimens takes them */
+/* A local file that is being written, readable only by its owner until it is complete. */
+struct get_temporary {
+    const struct local_name *target;
+    const char *target_path; /* for messages */
+    unsigned worker;         /* of jobs.h */
+    char *path;
+    const char *name; /* relative to target->dir_fd; points into `path` */
 };
 
-/* As futimens takes them; the time of the last access is left alone. */
-void get_times(int64_t mtime_ms, struct timespec ret_times[2]);
-/* All print their failures. */
-enum ctl_exit get_stream(const struct ctl *ctl, const char *path, const struct sink *sink,
-                         bool show_progress);
-/* Writes in place to `local`, which is a link, pipe or device. */
-enum ctl_exit get_into(const struct ctl *ctl, const char *path, const char *local);
-/* Any thread. many NULL: it is the only one, and durable when this returns. */
-enum ctl_exit get_to_file(const struct ctl *ctl, const char *path, const char *local,
-                          const struct get_one_of_many *many);
+/* Chooses the name, and arranges for its removal on a signal. Creates nothing. */
+void get_temporary_begin(struct get_temporary *temporary, const struct local_name *target,
+                         const char *target_path, unsigned worker);
+/* Creates the file and copies the source into it. */
+enum ctl_exit get_temporary_fill(const struct get_temporary *temporary, struct source *source,
+                                 bool shows_progress, int *ret_fd);
+/* Renames it to the target if `result` is CTL_OK, else removes it. Returns the final result. */
+enum ctl_exit get_temporary_end(const struct ctl *ctl, struct get_temporary *temporary,
+                                enum ctl_exit result);
+/* `mode`, limited so that the open file is no more readable than the one it will replace. */
+uint32_t get_limit_mode(int fd, uint32_t mode, const struct modes_old *old);
 
-/* ---- the parts of it ---- */
-/* The temporary name beside `local`; heap memory. worker -1: a single-file get. */
-char *get_temporary(const char *local, int worker);
-/* What has come so far. */
-struct get_sum {
-    uint64_t bytes;
-    uint32_t crc; /* CRC-32C */
-    struct progress progress;
-};
-enum ctl_exit get_open(const struct ctl *ctl, const char *path, struct gfs_file **ret_file,
-                       struct gfs_attr *ret_attr);
-/* From the file's position up to size_bytes: what it has now, not what others append meanwhile. */
-enum ctl_exit get_copy(const struct ctl *ctl, struct gfs_file *file, uint64_t size_bytes,
-                       const struct sink *sink, struct get_sum *sum);
-/* Gives a file its name, durably. Returns the errno. */
-int get_name(int fd, const char *temporary, const char *local);
+/* The three ways of fetching a single file. */
+enum ctl_exit get_to_stdout(struct source *source, bool shows_progress);
+/* Writes in place to a link, pipe or device that the user named. */
+enum ctl_exit get_into(struct source *source, const char *local);
+/* Replaces `local` atomically and durably. */
+enum ctl_exit get_to_file(struct source *source, const char *local);
+
+/* ---- for get_resume ---- */
+/* Copies the rest of the source to a regular file that ends at the source's offset. */
+enum ctl_exit get_copy_sparse(struct source *source, const struct sink *sink, bool shows_progress);
+/* Gives the complete file its permissions and renames it to `local`, durably. */
+enum ctl_exit get_publish(const struct source *source, int fd, const char *temporary,
+                          const char *local);
 
 #endif

@@ -16,95 +16,90 @@
 #include "get_file.h"
 #include "part.h"
 
+/* The part's name is predictable, so it must not be a link or another user's file. */
 static enum ctl_exit open_part(const struct ctl *ctl, const char *part, int *ret_fd)
 {
     struct stat st, named;
-    int fd = open(part, O_RDWR | O_CREAT | O_CLOEXEC, 0666);
-    bool is_ours = fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) == 0;
-    if (is_ours && fstat(fd, &st) == 0 && stat(part, &named) == 0 && st.st_ino == named.st_ino) {
-        *ret_fd = fd;
-        return CTL_OK;
+    enum ctl_exit result = CTL_OK;
+    bool is_foreign = lstat(part, &named) == 0 && named.st_uid != geteuid();
+    int fd = open(part, O_RDWR | O_CREAT | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, S_IRUSR | S_IWUSR);
+    if (fd < 0 ? errno != ELOOP : fstat(fd, &st) != 0) {
+        result = ctl_fail(ctl, "%s: %s", part, strerror(errno));
+    } else if (fd < 0 || !S_ISREG(st.st_mode) || st.st_nlink > 1 || is_foreign) {
+        result = ctl_fail(ctl, "%s: not a partial file of an earlier get; remove it", part);
+    } else if (flock(fd, LOCK_EX | LOCK_NB) != 0 || lstat(part, &named) != 0 ||
+               st.st_ino != named.st_ino) {
+        /* Another get holds the lock, or has just renamed the part. */
+        result = ctl_fail(ctl, "%s: another get is writing to it; wait for it to finish", part);
     }
-    /* Another get may have renamed the part meanwhile. */
-    enum ctl_exit result =
-        is_ours || (fd >= 0 && errno == EWOULDBLOCK)
-            ? ctl_fail(ctl, "%s: another get is writing to it; wait for its end", part)
-            : ctl_fail(ctl, "%s: %s", part, strerror(errno));
-    if (fd >= 0)
+    if (result == CTL_OK) {
+        (void)fchmod(fd, S_IRUSR | S_IWUSR); /* some file systems have no permissions */
+        *ret_fd = fd;
+    } else if (fd >= 0) {
         close(fd);
+    }
     return result;
 }
 
-/* Finds how much the part already holds. A part older than the file is discarded. */
-static enum ctl_exit find_begin(const struct ctl *ctl, const struct sink *part,
-                                const struct gfs_attr *attr, struct get_sum *sum)
+static enum ctl_exit start_over(struct source *source, const struct sink *part)
 {
-    struct stat st;
-    if (fstat(part->fd, &st) == 0 && (uint64_t)st.st_size <= attr->size_bytes &&
-        ctl_mtime_ms(&st) >= attr->mtime_ms &&
-        part_crc(part->fd, (uint64_t)st.st_size, &sum->crc)) {
-        sum->bytes = (uint64_t)st.st_size;
-        return CTL_OK;
-    }
-    if (interrupt_pending())
-        return CTL_FAILED;
-    sum->crc = 0;
-    return ftruncate(part->fd, 0) == 0 && lseek(part->fd, 0, SEEK_SET) == 0
-               ? CTL_OK
-               : sink_fail(ctl, part, errno);
+    return ftruncate(part->fd, 0) == 0 ? source_seek(source, 0, 0)
+                                       : sink_fail(source->ctl, part, errno);
 }
 
-static enum ctl_exit fetch(const struct ctl *ctl, struct gfs_file *file, const char *path,
-                           const struct gfs_attr *attr, const struct sink *part)
+/* Positions the source after what the part already holds. A part older than the file is emptied. */
+static enum ctl_exit find_begin(struct source *source, const struct sink *part)
 {
-    struct get_sum sum = {0};
+    struct source held;
+    if (source_open_fd(source->ctl, fcntl(part->fd, F_DUPFD_CLOEXEC, 0), part->name, &held) !=
+        CTL_OK) {
+        return CTL_FAILED;
+    }
+    enum ctl_exit result;
+    if (held.size_bytes > source->size_bytes || held.mtime_ms < source->mtime_ms) {
+        result = start_over(source, part);
+    } else {
+        result = source_sum(&held, held.size_bytes) == CTL_OK
+                     ? source_seek(source, held.offset, held.crc)
+                     : CTL_FAILED;
+    }
+    source_close(&held);
+    return result;
+}
+
+static enum ctl_exit fetch(struct source *source, const struct sink *part)
+{
     uint64_t size;
     uint32_t crc;
-    enum ctl_exit result = find_begin(ctl, part, attr, &sum);
-    if (result != CTL_OK)
+    enum ctl_exit result = find_begin(source, part);
+    bool is_resumed = source->offset > 0;
+    if (result == CTL_OK) {
+        result = get_copy_sparse(source, part, true);
+    }
+    if (result != CTL_OK || !is_resumed) {
         return result;
-    bool is_resumed = sum.bytes > 0;
-    gfs_seek(file, sum.bytes);
-    progress_begin(&sum.progress, ctl->shows_progress, ctl_basename(path), attr->size_bytes);
-    result = get_copy(ctl, file, attr->size_bytes, part, &sum);
-    if (result != CTL_OK || !is_resumed)
-        return result;
-    enum gfs_err err = gfs_checksum(ctl->fs, path, &crc, &size);
-    if (err != GFS_OK)
-        return ctl_fail_gfs(ctl, err, NULL);
-    if (crc == sum.crc && size == sum.bytes)
+    }
+    enum gfs_err err = gfs_checksum(source->ctl->fs, source->name, &crc, &size);
+    if (err != GFS_OK) {
+        return ctl_fail_gfs(source->ctl, err, NULL);
+    }
+    if (crc == source->crc && size == source->offset) {
         return CTL_OK;
-    sum = (struct get_sum){0};
-    if (ftruncate(part->fd, 0) != 0 || lseek(part->fd, 0, SEEK_SET) != 0)
-        return sink_fail(ctl, part, errno);
-    gfs_seek(file, 0);
-    progress_begin(&sum.progress, ctl->shows_progress, ctl_basename(path), attr->size_bytes);
-    return get_copy(ctl, file, attr->size_bytes, part, &sum);
+    }
+    return start_over(source, part) == CTL_OK ? get_copy_sparse(source, part, true) : CTL_FAILED;
 }
 
-enum ctl_exit get_resume(const struct ctl *ctl, const char *path, const char *local)
+enum ctl_exit get_resume(struct source *source, const char *local)
 {
     char *name = part_path(local);
     struct sink part = {-1, name};
-    struct gfs_file *file = NULL;
-    struct gfs_attr attr;
-    enum ctl_exit result = get_open(ctl, path, &file, &attr);
-    if (result != CTL_OK)
-        goto out;
-    result = open_part(ctl, name, &part.fd);
-    if (result == CTL_OK)
-        result = fetch(ctl, file, path, &attr, &part);
-    if (result == CTL_OK && interrupt_pending())
-        result = CTL_FAILED;
+    enum ctl_exit result = open_part(source->ctl, name, &part.fd);
     if (result == CTL_OK) {
-        int error = get_name(part.fd, name, local);
-        if (error)
-            result = sink_fail(ctl, &(struct sink){part.fd, local}, error);
-    }
-    if (part.fd >= 0)
+        bool is_complete = fetch(source, &part) == CTL_OK && source_verify(source) == CTL_OK &&
+                           !interrupt_pending();
+        result = is_complete ? get_publish(source, part.fd, name, local) : CTL_FAILED;
         close(part.fd);
-    gfs_abandon(file);
-out:
+    }
     free(name);
     return result;
 }

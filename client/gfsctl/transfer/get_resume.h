@@ -2,9 +2,9 @@
 #ifndef GFSCTL_GET_RESUME_H
 #define GFSCTL_GET_RESUME_H
 
-#include "client/gfsctl/core/core.h"
+#include "source.h"
 
 /* As get_to_file. */
-enum ctl_exit get_resume(const struct ctl *ctl, const char *path, const char *local);
+enum ctl_exit get_resume(struct source *source, const char *local);
 
 #endif

@@ -20,13 +20,20 @@ enum ctl_exit get_tree(struct ctl *ctl)
         return CTL_FAILED;
     }
     bool goes_into = *name && is_dir;
-    char *local = goes_into ? ctl_join(ctl->args[1], name) : ctl_escape(ctl->args[1], false);
-    struct copies copies = {.ctl = ctl, .from = &side_cluster, .to = &side_local, .replaces = true};
+    char *named = ctl_strip(ctl->args[1]);
+    char *local = goes_into ? ctl_join(named, name) : ctl_escape(named, false);
+    struct local_root root = {named, -1};
+    struct copies copies = {.context = {ctl, &root},
+                            .from = &side_cluster,
+                            .to = &side_local,
+                            .replaces = true,
+                            .keeps_private = true};
     const struct merge merge = {.from = path, .to = local, .told = path, .copies = &copies};
     char *go_on = merge_go_on(&merge);
     ctl->go_on = ctl->number ? CTL_GO_ON_TREE : go_on;
     enum ctl_exit result = merge_run(&merge);
     free(go_on);
     free(local);
+    free(named);
     return result;
 }

@@ -1,7 +1,6 @@
 /* put: one file, or with -r a tree. */
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "client/gfsctl/core/core.h"
 #include "put_file.h"
@@ -16,61 +15,66 @@ enum ctl_exit put_check(struct ctl *ctl)
     if (!ctl_has(ctl, CTL_OPTION_RESUME))
         return CTL_OK;
     if (ctl_has(ctl, CTL_OPTION_BELOW))
-        return ctl_usage(ctl, "--resume is for files; -r goes on by itself");
+        return ctl_usage(ctl, "--resume is for files; -r resumes by itself");
     for (int i = 0; i < ctl->arg_count - 1; i++)
         if (!strcmp(ctl->args[i], "-"))
             return ctl_usage(ctl, "--resume: standard input cannot be read again");
     return CTL_OK;
 }
 
-static void put_tell(const struct ctl *ctl, const char *target, const struct put_sum *sum)
+static void put_tell(const struct ctl *ctl, const char *target, const struct source *source)
 {
     bool has_crc = ctl_has(ctl, CTL_OPTION_PRINT_CRC);
     if (ctl->json) {
         cJSON *object = out_object();
         out_add_text(object, "path", target);
         if (has_crc)
-            out_add_crc(object, sum->crc);
-        out_add_u64(object, "size", sum->bytes);
+            out_add_crc(object, source->crc);
+        out_add_u64(object, "size", source->offset);
         out_json(object);
     } else if (has_crc) {
-        out_checksum(ctl, target, sum->crc, sum->bytes);
+        out_checksum(ctl, target, source->crc, source->offset);
     }
+}
+
+static enum ctl_exit put_to(struct source *source, const char *path, const struct gfs_attr *old)
+{
+    const struct ctl *ctl = source->ctl;
+    struct put_target target = put_target_for(source, path, old);
+    if (old->type == GFS_TYPE_DIR) {
+        return ctl_fail(ctl, "%s: is a directory; choose another name", path);
+    }
+    if (old->type && !target.replaces) {
+        return ctl_fail(ctl, "%s: already exists; use --force to replace it", path);
+    }
+    target.shows_progress = ctl->shows_progress;
+    interrupt_install();
+    bool resumes = ctl_has(ctl, CTL_OPTION_RESUME) && !source->is_stream;
+    enum ctl_exit result = resumes ? put_resume(source, &target) : put_store(source, &target);
+    if (result == CTL_OK) {
+        put_tell(ctl, path, source);
+    }
+    return result;
 }
 
 enum ctl_exit put_run(struct ctl *ctl)
 {
     const char *local = ctl->args[0];
-    if (ctl_has(ctl, CTL_OPTION_BELOW))
-        return put_tree(ctl);
-    struct put_source source = {.fd = -1};
-    enum ctl_exit result = put_open_source(ctl, local, &source);
-    if (result != CTL_OK)
-        return result;
+    struct source source;
+    struct gfs_attr old;
     char *target = NULL;
-    struct gfs_attr attr;
-    struct put_sum sum;
-    result = ctl_target(ctl, ctl->args[1], strcmp(local, "-") ? ctl_basename(local) : "", &target,
-                        &attr);
-    if (result != CTL_OK)
-        goto out;
-    if (attr.type == GFS_TYPE_DIR) {
-        result = ctl_fail(ctl, "%s: is a directory; choose another name", target);
-        goto out;
+    if (ctl_has(ctl, CTL_OPTION_BELOW)) {
+        return put_tree(ctl);
     }
-    if (attr.type && !ctl_has(ctl, CTL_OPTION_FORCE)) {
-        result = ctl_fail(ctl, "%s: already exists; use --force to replace it", target);
-        goto out;
+    if (source_open_local(ctl, local, &source) != CTL_OK) {
+        return CTL_FAILED;
     }
-    interrupt_install();
-    result = ctl_has(ctl, CTL_OPTION_RESUME) && source.is_regular
-                 ? put_resume(ctl, &source, target, &sum)
-                 : put_store(ctl, &source, target, true, &sum);
-    if (result == CTL_OK)
-        put_tell(ctl, target, &sum);
-out:
+    const char *name = strcmp(local, "-") != 0 ? ctl_basename(local) : "";
+    enum ctl_exit result = ctl_target(ctl, ctl->args[1], name, &target, &old);
+    if (result == CTL_OK) {
+        result = put_to(&source, target, &old);
+    }
     free(target);
-    if (source.fd != STDIN_FILENO)
-        close(source.fd);
+    source_close(&source);
     return result;
 }

@@ -1,129 +1,116 @@
 #include "put_file.h"
 
-#include <errno.h>
-#include <fcntl.h>
-#include <inttypes.h>
-#include <stdlib.h>
-#include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
-
-#include "client/gfsctl/core/core.h"
-#include "common/base/base.h"
-
-#define PUT_BUFFER_BYTES (4u << 20)
-
-enum ctl_exit put_open_source(const struct ctl *ctl, const char *local,
-                              struct put_source *ret_source)
+struct put_target put_target_for(const struct source *source, const char *path,
+                                 const struct gfs_attr *old)
 {
-    struct put_source source = {.fd = STDIN_FILENO, .name = "standard input"};
-    struct stat st;
-    if (strcmp(local, "-")) {
-        source.name = local;
-        source.fd = open(local, O_RDONLY | O_CLOEXEC);
-        if (source.fd < 0)
-            return ctl_fail(ctl, "%s: %s", local, strerror(errno));
-    }
-    if (fstat(source.fd, &st) < 0) {
-        int saved_errno = errno;
-        if (source.fd != STDIN_FILENO)
-            close(source.fd);
-        return ctl_fail(ctl, "%s: %s", source.name, strerror(saved_errno));
-    }
-    if (S_ISDIR(st.st_mode)) {
-        if (source.fd != STDIN_FILENO)
-            close(source.fd);
-        return ctl_fail(ctl, "%s: is a directory; store it with all below it: gfsctl put -r",
-                        local);
-    }
-    source.is_regular = S_ISREG(st.st_mode) && source.fd != STDIN_FILENO;
-    source.size_bytes = source.is_regular ? (uint64_t)st.st_size : 0;
-    source.mode = source.is_regular ? st.st_mode & 0777 : ctl_new_mode(0666);
-    source.mtime_ms = ctl_mtime_ms(&st);
-    *ret_source = source;
-    return CTL_OK;
-}
-
-enum ctl_exit put_copy(const struct ctl *ctl, const struct put_source *source,
-                       struct gfs_file *file, uint64_t max_bytes, struct put_sum *sum)
-{
-    size_t buffer_bytes = source->is_regular && source->size_bytes < PUT_BUFFER_BYTES
-                              ? (size_t)source->size_bytes + 1
-                              : PUT_BUFFER_BYTES;
-    char *buffer = ctl_alloc(buffer_bytes);
-    enum ctl_exit result = CTL_OK;
-    while (!interrupt_pending() && max_bytes > 0) {
-        size_t wanted = max_bytes < buffer_bytes ? (size_t)max_bytes : buffer_bytes;
-        ssize_t len = read(source->fd, buffer, wanted);
-        if (len < 0 && errno == EINTR)
-            continue;
-        if (len < 0) {
-            result = ctl_fail(ctl, "%s: %s; nothing was stored", source->name, strerror(errno));
-            break;
-        }
-        if (len == 0)
-            break;
-        enum gfs_err err = gfs_write(file, buffer, (size_t)len);
-        if (err != GFS_OK) {
-            result = ctl_fail_gfs(ctl, err, NULL);
-            break;
-        }
-        sum->bytes += (uint64_t)len;
-        sum->crc = crc32c(sum->crc, buffer, (size_t)len);
-        max_bytes -= (uint64_t)len;
-        progress_update(&sum->progress, sum->bytes);
-    }
-    free(buffer);
-    return result;
-}
-
-enum ctl_exit put_check_whole(const struct ctl *ctl, const struct put_source *source,
-                              const struct put_sum *sum)
-{
-    if (sum->bytes >= source->size_bytes)
-        return CTL_OK;
-    return ctl_fail(ctl,
-                    "%s: shrank from %" PRIu64 " to %" PRIu64
-                    " bytes while it was read; nothing was stored",
-                    source->name, source->size_bytes, sum->bytes);
-}
-
-struct gfs_create_options put_create_options(const struct ctl *ctl, const struct put_source *source)
-{
-    return (struct gfs_create_options){
-        .goal = ctl->goal,
-        .chunk_size_bytes = ctl->chunk_size_bytes,
-        .mode = source->mode,
-        .expected_bytes = source->size_bytes,
+    const struct ctl *ctl = source->ctl;
+    struct put_target target = {
+        .path = path,
+        .options = {.goal = ctl->goal,
+                    .chunk_size_bytes = ctl->chunk_size_bytes,
+                    .mode = source->mode ? source->mode : GFS_MODE_NONE,
+                    .expected_bytes = source->size_bytes},
+        .replaces = ctl_has(ctl, CTL_OPTION_FORCE),
     };
+    if (source->is_stream) {
+        target.options.mode = ctl_new_mode(DEFFILEMODE);
+    }
+    if (old && old->type == GFS_TYPE_FILE && !GFS_IS_LINK(old->mode)) {
+        target.old = (struct modes_old){true, old->mode, old->gid};
+    }
+    return target;
 }
 
-enum ctl_exit put_store(const struct ctl *ctl, const struct put_source *source, const char *target,
-                        bool shows_progress, struct put_sum *ret_sum)
+/* The master chooses the group and may apply a default ACL, so the file is created first, and
+ * created again with a narrower mode if it turns out more readable than the old one. */
+static enum gfs_err narrow_mode(const struct ctl *ctl, const struct put_target *target,
+                                const char *path, int flags, struct gfs_file **file)
 {
-    struct gfs_create_options opts = put_create_options(ctl, source);
-    int flags = GFS_OPEN_WRITE | GFS_OPEN_CREATE | GFS_OPEN_ATOMIC;
-    if (!ctl_has(ctl, CTL_OPTION_FORCE))
-        flags |= GFS_OPEN_EXCLUSIVE;
-    struct gfs_file *file;
-    enum gfs_err err = gfs_open(ctl->fs, target, flags, &opts, &file);
-    if (err != GFS_OK)
-        return ctl_fail_gfs(ctl, err, err == GFS_ERR_NOT_FOUND ? CTL_HINT_NO_DIR : NULL);
-    struct put_sum sum = {0};
-    progress_begin(&sum.progress, shows_progress && ctl->shows_progress, ctl_basename(target),
-                   source->is_regular ? source->size_bytes : UINT64_MAX);
-    enum ctl_exit result = put_copy(ctl, source, file, UINT64_MAX, &sum);
-    if (result == CTL_OK && !interrupt_pending())
-        result = put_check_whole(ctl, source, &sum);
-    if (result != CTL_OK || interrupt_pending()) {
-        progress_end(&sum.progress, sum.bytes, true);
+    struct gfs_create_options options = target->options;
+    struct gfs_attr attr;
+    enum gfs_err err = gfs_fstat(*file, &attr);
+    if (err != GFS_OK) {
+        return err;
+    }
+    uint32_t mode = attr.gid == target->old.gid ? modes_limit(attr.mode, &target->old)
+                                                : modes_limit_other_group(attr.mode, &target->old);
+    if (mode == attr.mode) {
+        return GFS_OK;
+    }
+    if (!(flags & GFS_OPEN_ATOMIC)) {
+        return gfs_set_mode(ctl->fs, path, mode & ALLPERMS);
+    }
+    gfs_abandon(*file);
+    *file = NULL;
+    options.mode = mode ? mode : GFS_MODE_NONE;
+    return gfs_open(ctl->fs, path, flags, &options, file);
+}
+
+enum ctl_exit put_open(const struct ctl *ctl, const struct put_target *target, const char *path,
+                       int flags, struct gfs_file **ret_file)
+{
+    struct gfs_file *file = NULL;
+    flags |= GFS_OPEN_WRITE | GFS_OPEN_CREATE;
+    enum gfs_err err = gfs_open(ctl->fs, path, flags, &target->options, &file);
+    if (err == GFS_OK && modes_limit_other_group(ACCESSPERMS, &target->old) != ACCESSPERMS) {
+        err = narrow_mode(ctl, target, path, flags, &file);
+    }
+    if (err != GFS_OK) {
+        ctl_fail_gfs(ctl, err, err == GFS_ERR_NOT_FOUND ? CTL_HINT_NO_DIR : NULL);
         gfs_abandon(file);
         return CTL_FAILED;
     }
-    err = gfs_close(file);
-    progress_end(&sum.progress, sum.bytes, err != GFS_OK);
-    if (err != GFS_OK)
+    *ret_file = file;
+    return CTL_OK;
+}
+
+enum ctl_exit put_copy(struct source *source, struct gfs_file *file, uint64_t max_bytes,
+                       struct progress *progress)
+{
+    struct source_piece piece;
+    bool ends_in_hole = false;
+    enum gfs_err err = GFS_OK;
+    for (uint64_t sent = 0; err == GFS_OK && sent < max_bytes;) {
+        if (source_next(source, UINT64_MAX, &piece) != CTL_OK) {
+            return CTL_FAILED;
+        }
+        if (piece.len_bytes == 0) {
+            break;
+        }
+        ends_in_hole = !piece.data;
+        if (piece.data) {
+            err = gfs_pwrite(file, piece.offset, piece.data, piece.len_bytes);
+            sent += piece.len_bytes;
+        }
+        progress_update(progress, source->offset);
+    }
+    if (err == GFS_OK && ends_in_hole) {
+        err = gfs_ftruncate(file, source->offset);
+    }
+    return err == GFS_OK ? CTL_OK : ctl_fail_gfs(source->ctl, err, NULL);
+}
+
+enum ctl_exit put_store(struct source *source, const struct put_target *target)
+{
+    const struct ctl *ctl = source->ctl;
+    struct gfs_file *file = NULL;
+    struct progress progress;
+    int flags = GFS_OPEN_ATOMIC | (target->replaces ? 0 : GFS_OPEN_EXCLUSIVE);
+    if (put_open(ctl, target, target->path, flags, &file) != CTL_OK) {
+        return CTL_FAILED;
+    }
+    progress_begin(&progress, target->shows_progress, ctl_basename(target->path),
+                   source->is_stream ? UINT64_MAX : source->size_bytes);
+    if (put_copy(source, file, UINT64_MAX, &progress) != CTL_OK ||
+        source_verify(source) != CTL_OK || interrupt_pending()) {
+        progress_end(&progress, source->offset, true);
+        gfs_abandon(file);
+        return CTL_FAILED;
+    }
+    enum gfs_err err = gfs_close(file);
+    progress_end(&progress, source->offset, err != GFS_OK);
+    if (err != GFS_OK) {
         return ctl_fail_gfs(ctl, err, err == GFS_ERR_EXISTS ? PUT_HINT_EXISTS : NULL);
-    *ret_sum = sum;
+    }
     return CTL_OK;
 }

@@ -5,7 +5,6 @@
 #include "put_file.h"
 
 /* As put_store, of a regular file. */
-enum ctl_exit put_resume(const struct ctl *ctl, const struct put_source *source, const char *target,
-                         struct put_sum *ret_sum);
+enum ctl_exit put_resume(struct source *source, const struct put_target *target);
 
 #endif

@@ -37,10 +37,12 @@ enum ctl_exit put_tree(struct ctl *ctl)
     if (result == CTL_OK)
         result = find_target(ctl, ctl->args[1], ctl_basename(local), &target);
     if (result == CTL_OK) {
-        struct copies copies = {.ctl = ctl,
+        struct local_root root = {local, -1};
+        struct copies copies = {.context = {ctl, &root},
                                 .from = &side_local,
                                 .to = &side_cluster,
-                                .replaces = ctl_has(ctl, CTL_OPTION_FORCE)};
+                                .replaces = ctl_has(ctl, CTL_OPTION_FORCE),
+                                .keeps_private = true};
         const struct merge merge = {.from = local, .to = target, .told = target, .copies = &copies};
         char *go_on = merge_go_on(&merge);
         ctl->go_on = ctl->number ? CTL_GO_ON_TREE : go_on;

@@ -1,11 +1,14 @@
 /*
  * side: one of the two trees that put -r, get -r and mirror compare and copy between: local
- * directories, or those of the cluster. All functions print their failures.
+ * directories, or those of the cluster. Neither follows a symbolic link below the directory that
+ * the user named. All functions print their failures.
  */
 #ifndef GFSCTL_SIDE_H
 #define GFSCTL_SIDE_H
 
-#include "client/gfsctl/core/core.h"
+#include "local_name.h"
+#include "modes.h"
+#include "source.h"
 
 enum side_kind {
     SIDE_NOTHING, /* no such name */
@@ -17,49 +20,70 @@ enum side_kind {
 };
 
 #define SIDE_TIME_UNKNOWN INT64_MIN
+#define SIDE_SET_ID_BITS  ((uint32_t)(S_ISUID | S_ISGID))
 
 struct side_entry {
     const char *name; /* valid until the next entry of its directory; NULL: there are no more */
     enum side_kind kind;
     uint64_t size_bytes;
     int64_t mtime_ms;
-    uint32_t mode;
+    uint32_t mode; /* 07777 at most */
+    /* In a `wanted` entry: the owner or group without which the setuid or setgid bit is dropped,
+     * or GFS_OWNER_KEEP. */
+    uint32_t uid, gid;
 };
 
-/* A file that is to be copied. */
+/* What both sides work with. */
+struct side_context {
+    const struct ctl *ctl;
+    struct local_root *root; /* every local path begins with it */
+};
+
+/* A file or link that is to be written. */
 struct side_file {
-    const char *from, *to;
-    uint64_t size_bytes;
-    int64_t mtime_ms;
-    uint32_t mode;
-    bool is_link;    /* symbolic */
-    unsigned worker; /* of jobs.h */
+    const char *path;
+    struct side_entry wanted;
+    struct modes_old old; /* limits the mode of a file */
+    bool replaces;        /* else a name that appeared in the cluster meanwhile is an error */
+    unsigned worker;      /* of jobs.h */
 };
 
 struct side {
-    /* Follows symbolic links. Without a name. */
-    enum ctl_exit (*look)(const struct ctl *ctl, const char *path, struct side_entry *ret_entry);
+    /* The user and group that this process acts as. */
+    enum ctl_exit (*identify)(const struct side_context *context, uint32_t *ret_uid,
+                              uint32_t *ret_gid);
+    /* Without a name. */
+    enum ctl_exit (*look)(const struct side_context *context, const char *path,
+                          struct side_entry *ret_entry);
     /* The entries of a directory in byte order. NULL: it cannot be read. */
-    void *(*open_dir)(const struct ctl *ctl, const char *path);
-    enum ctl_exit (*next)(const struct ctl *ctl, void *dir, struct side_entry *ret_entry);
+    void *(*open_dir)(const struct side_context *context, const char *path);
+    enum ctl_exit (*next)(const struct side_context *context, void *dir,
+                          struct side_entry *ret_entry);
     void (*close_dir)(void *dir);
-    /* *ret_mode: the permissions it has while things are put into it. */
-    enum ctl_exit (*make_dir)(const struct ctl *ctl, const char *path, uint32_t mode,
-                              uint32_t *ret_mode);
+    /* The directory may inherit the setgid bit. */
+    enum ctl_exit (*make_dir)(const struct side_context *context, const char *path, uint32_t mode);
     /* Once all is done: makes it durable. */
-    enum ctl_exit (*finish)(const struct ctl *ctl, const char *path);
+    enum ctl_exit (*finish)(const struct side_context *context, const char *path);
 
     /* The rest may be called from any thread. */
     /* Sets the wanted mtime and permissions where they differ from `now`. */
-    enum ctl_exit (*set_attr)(const struct ctl *ctl, const char *path,
+    enum ctl_exit (*set_attr)(const struct side_context *context, const char *path,
                               const struct side_entry *wanted, const struct side_entry *now);
     /* A directory with all below it. */
-    enum ctl_exit (*remove)(const struct ctl *ctl, const char *path);
+    enum ctl_exit (*remove)(const struct side_context *context, const char *path);
     /* CRC-32C of a file's bytes, or of a symbolic link's target. Prints nothing: on failure the
      * caller copies the file, and the copy reports the error. */
-    bool (*crc)(const struct ctl *ctl, const char *path, bool is_link, uint32_t *ret_crc);
-    /* Copies a file of the other side to this one, with its time. An existing one is replaced. */
-    enum ctl_exit (*take)(const struct ctl *ctl, const struct side_file *file, uint64_t *ret_bytes);
+    bool (*crc)(const struct side_context *context, const char *path, bool is_link,
+                uint32_t *ret_crc);
+    enum ctl_exit (*open_file)(const struct side_context *context, const char *path,
+                               struct source *ret_source);
+    /* The link's target, on the heap; NULL on failure. */
+    char *(*read_link)(const struct side_context *context, const char *path);
+    /* Both replace anything but a directory, atomically. */
+    enum ctl_exit (*write_file)(const struct side_context *context, const struct side_file *file,
+                                struct source *source);
+    enum ctl_exit (*write_link)(const struct side_context *context, const struct side_file *file,
+                                const char *target);
 };
 
 extern const struct side side_local;

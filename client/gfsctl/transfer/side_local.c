@@ -2,7 +2,6 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,10 +12,7 @@
 #include "client/gfsctl/core/core.h"
 #include "common/base/base.h"
 #include "get_file.h"
-#include "part.h"
 #include "side.h"
-
-#define SIDE_REMOVE_OPEN 16 /* directories at once */
 
 /* All names are read first: they have to be sorted. */
 struct local_dir {
@@ -34,18 +30,51 @@ static void describe(const struct stat *st, struct side_entry *ret_entry)
                                              : SIDE_OTHER;
     ret_entry->size_bytes = (uint64_t)st->st_size;
     ret_entry->mtime_ms = ctl_mtime_ms(st);
-    ret_entry->mode = st->st_mode & 0777;
+    ret_entry->mode = st->st_mode & ALLPERMS;
+    ret_entry->uid = st->st_uid;
+    ret_entry->gid = st->st_gid;
 }
 
-static enum ctl_exit look(const struct ctl *ctl, const char *path, struct side_entry *ret_entry)
+static enum ctl_exit fail(const struct side_context *context, const char *path)
 {
-    struct stat st;
-    *ret_entry = (struct side_entry){.kind = SIDE_NOTHING};
-    if (stat(path, &st) == 0)
-        describe(&st, ret_entry);
-    else if (errno != ENOENT)
-        return ctl_fail(ctl, "%s: %s", path, strerror(errno));
+    return sink_fail(context->ctl, &(struct sink){-1, path}, errno);
+}
+
+/* As open(2). */
+static int open_path(const struct side_context *context, const char *path, int flags)
+{
+    struct local_name name;
+    if (!local_name_open(context->root, path, &name)) {
+        return -1;
+    }
+    int fd = openat(name.dir_fd, name.name, flags | name.open_flags);
+    local_name_close(&name);
+    return fd;
+}
+
+static enum ctl_exit identify(const struct side_context *context, uint32_t *ret_uid,
+                              uint32_t *ret_gid)
+{
+    *ret_uid = geteuid();
+    *ret_gid = getegid();
     return CTL_OK;
+}
+
+static enum ctl_exit look(const struct side_context *context, const char *path,
+                          struct side_entry *ret_entry)
+{
+    struct local_name name;
+    struct stat st;
+    bool is_found = local_name_open(context->root, path, &name);
+    if (is_found) {
+        is_found = fstatat(name.dir_fd, name.name, &st, name.at_flags) == 0;
+        local_name_close(&name);
+    }
+    *ret_entry = (struct side_entry){.kind = SIDE_NOTHING};
+    if (is_found) {
+        describe(&st, ret_entry);
+    }
+    return is_found || errno == ENOENT ? CTL_OK : fail(context, path);
 }
 
 static int is_below(const struct dirent *entry)
@@ -58,13 +87,13 @@ static int in_byte_order(const struct dirent **a, const struct dirent **b)
     return strcmp((*a)->d_name, (*b)->d_name);
 }
 
-static void *open_dir(const struct ctl *ctl, const char *path)
+static void *open_dir(const struct side_context *context, const char *path)
 {
     struct dirent **names = NULL;
-    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int fd = open_path(context, path, O_RDONLY | O_DIRECTORY);
     int count = fd < 0 ? -1 : scandirat(fd, ".", &names, is_below, in_byte_order);
     if (count < 0) {
-        ctl_fail(ctl, "%s: %s", path, strerror(errno));
+        ctl_fail(context->ctl, "%s: %s", path, strerror(errno));
         if (fd >= 0)
             close(fd);
         return NULL;
@@ -77,7 +106,8 @@ static void *open_dir(const struct ctl *ctl, const char *path)
     return dir;
 }
 
-static enum ctl_exit next(const struct ctl *ctl, void *of_dir, struct side_entry *ret_entry)
+static enum ctl_exit next(const struct side_context *context, void *of_dir,
+                          struct side_entry *ret_entry)
 {
     struct local_dir *dir = of_dir;
     struct stat st;
@@ -88,7 +118,7 @@ static enum ctl_exit next(const struct ctl *ctl, void *of_dir, struct side_entry
     if (fstatat(dir->fd, ret_entry->name, &st, AT_SYMLINK_NOFOLLOW) == 0) {
         describe(&st, ret_entry);
     } else {
-        ctl_fail(ctl, "%s/%s: %s", dir->path, ret_entry->name, strerror(errno));
+        ctl_fail(context->ctl, "%s/%s: %s", dir->path, ret_entry->name, strerror(errno));
         ret_entry->kind = SIDE_UNKNOWN;
     }
     return CTL_OK;
@@ -105,102 +135,210 @@ static void close_dir(void *of_dir)
     free(dir);
 }
 
-static enum ctl_exit make_dir(const struct ctl *ctl, const char *path, uint32_t mode,
-                              uint32_t *ret_mode)
+static enum ctl_exit make_dir(const struct side_context *context, const char *path, uint32_t mode)
 {
-    *ret_mode = mode | S_IRWXU;
-    return mkdir(path, *ret_mode) == 0 ? CTL_OK : sink_fail(ctl, &(struct sink){-1, path}, errno);
-}
-
-/* Set the time first: the new mode may lock us out. */
-static enum ctl_exit set_attr(const struct ctl *ctl, const char *path,
-                              const struct side_entry *wanted, const struct side_entry *now)
-{
-    struct timespec times[2];
-    bool is_link = wanted->kind == SIDE_LINK; /* it has no permissions */
-    int flags = is_link ? AT_SYMLINK_NOFOLLOW : 0;
-    get_times(wanted->mtime_ms, times);
-    if ((wanted->mtime_ms != now->mtime_ms && utimensat(AT_FDCWD, path, times, flags) != 0) ||
-        (wanted->mode != now->mode && !is_link && chmod(path, wanted->mode) != 0))
-        return ctl_fail(ctl, "%s: its time and permissions could not be set: %s", path,
-                        strerror(errno));
+    struct local_name name;
+    if (!local_name_open(context->root, path, &name)) {
+        return fail(context, path);
+    }
+    /* mkdir applies the umask and ignores the set-id bits. */
+    bool is_made = mkdirat(name.dir_fd, name.name, S_IRWXU) == 0 && local_name_chmod(&name, mode);
+    local_name_close(&name);
+    if (!is_made) {
+        return fail(context, path);
+    }
+    local_root_open(context->root); /* this may have been the root */
     return CTL_OK;
 }
 
-static enum ctl_exit finish(const struct ctl *ctl, const char *path)
+/* As futimens takes them; the access time is left alone. */
+static void make_times(int64_t mtime_ms, struct timespec ret_times[2])
 {
-    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int64_t part_ms = (mtime_ms % 1000 + 1000) % 1000;
+    ret_times[0] = (struct timespec){.tv_nsec = UTIME_OMIT};
+    ret_times[1] = (struct timespec){(mtime_ms - part_ms) / 1000, part_ms * 1000000};
+}
+
+static bool needs_owner(const struct side_entry *wanted)
+{
+    return wanted->uid != GFS_OWNER_KEEP || wanted->gid != GFS_OWNER_KEEP;
+}
+
+/* The time comes first, since the new mode may lock us out. */
+static bool apply_attr(const struct local_name *name, const struct side_entry *wanted,
+                       const struct side_entry *now)
+{
+    struct timespec times[2];
+    uint32_t mode = wanted->mode;
+    make_times(wanted->mtime_ms, times);
+    if (wanted->mtime_ms != now->mtime_ms &&
+        utimensat(name->dir_fd, name->name, times, name->at_flags) != 0) {
+        return false;
+    }
+    if (wanted->kind == SIDE_LINK || mode == now->mode) {
+        return true;
+    }
+    if (needs_owner(wanted) &&
+        fchownat(name->dir_fd, name->name, wanted->uid, wanted->gid, name->at_flags) != 0) {
+        mode &= ~SIDE_SET_ID_BITS;
+    }
+    return local_name_chmod(name, mode);
+}
+
+static enum ctl_exit set_attr(const struct side_context *context, const char *path,
+                              const struct side_entry *wanted, const struct side_entry *now)
+{
+    struct local_name name;
+    bool is_set = local_name_open(context->root, path, &name);
+    if (is_set) {
+        is_set = apply_attr(&name, wanted, now);
+        local_name_close(&name);
+    }
+    return is_set ? CTL_OK
+                  : ctl_fail(context->ctl, "%s: cannot set its time and permissions: %s", path,
+                             strerror(errno));
+}
+
+static enum ctl_exit finish(const struct side_context *context, const char *path)
+{
+    int fd = open_path(context, path, O_RDONLY | O_DIRECTORY);
     enum ctl_exit result = CTL_OK;
-    if (fd < 0 || syncfs(fd) != 0)
-        result = ctl_fail(ctl, "%s: copied, but not on stable storage: %s", path, strerror(errno));
+    if (fd < 0 && errno == EACCES) {
+        sync(); /* the directory's final mode locks us out */
+    } else if (fd < 0 || syncfs(fd) != 0) {
+        result = ctl_fail(context->ctl, "%s: copied, but not on stable storage: %s", path,
+                          strerror(errno));
+    }
     if (fd >= 0)
         close(fd);
     return result;
 }
 
-static int remove_one(const char *path, const struct stat *st, int type, struct FTW *ftw)
+static enum ctl_exit remove_all(const struct side_context *context, const char *path)
 {
-    return remove(path);
-}
-
-static enum ctl_exit remove_all(const struct ctl *ctl, const char *path)
-{
-    if (nftw(path, remove_one, SIDE_REMOVE_OPEN, FTW_DEPTH | FTW_PHYS) == 0 || errno == ENOENT)
-        return CTL_OK;
-    return ctl_fail(ctl, "%s: could not be removed: %s", path, strerror(errno));
-}
-
-static bool crc(const struct ctl *ctl, const char *path, bool is_link, uint32_t *ret_crc)
-{
-    struct stat st;
-    if (is_link) {
-        char target[PATH_MAX];
-        ssize_t len = readlink(path, target, sizeof target);
-        *ret_crc = len < 0 ? 0 : crc32c(0, target, (size_t)len);
-        return len >= 0;
+    struct local_name name;
+    bool is_removed = local_name_open(context->root, path, &name);
+    if (is_removed) {
+        is_removed = local_name_remove(&name);
+        local_name_close(&name);
     }
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return false;
-    bool is_whole = fstat(fd, &st) == 0 && part_crc(fd, (uint64_t)st.st_size, ret_crc);
-    close(fd);
-    return is_whole;
+    return is_removed || errno == ENOENT
+               ? CTL_OK
+               : ctl_fail(context->ctl, "%s: cannot remove it: %s", path, strerror(errno));
 }
 
-/* Made under a temporary name and renamed, like a file, so that it never appears half-made. */
-static enum ctl_exit take_link(const struct ctl *ctl, const struct side_file *file)
+/* The name may have become a link or a FIFO since it was listed: neither is opened for reading. */
+static enum ctl_exit open_file(const struct side_context *context, const char *path,
+                               struct source *ret_source)
 {
-    char *target = links_target(ctl, file->from);
-    if (!target)
+    struct source source;
+    int fd = open_path(context, path, O_RDONLY | O_NONBLOCK | O_NOCTTY);
+    if (source_open_fd(context->ctl, fd, path, &source) != CTL_OK) {
         return CTL_FAILED;
-    char *temporary = get_temporary(file->to, (int)file->worker);
-    const struct side_entry wanted = {.kind = SIDE_LINK, .mtime_ms = file->mtime_ms};
-    const struct side_entry now = {.kind = SIDE_LINK, .mtime_ms = SIDE_TIME_UNKNOWN};
-    interrupt_set_temporary(file->worker, temporary);
-    enum ctl_exit result = symlink(target, temporary) == 0
-                               ? set_attr(ctl, temporary, &wanted, &now)
-                               : sink_fail(ctl, &(struct sink){-1, file->to}, errno);
-    if (result == CTL_OK && rename(temporary, file->to) != 0)
-        result = ctl_fail(ctl, "%s: %s", file->to, strerror(errno));
-    if (result != CTL_OK)
-        unlink(temporary);
-    interrupt_set_temporary(file->worker, NULL);
-    free(temporary);
-    free(target);
+    }
+    if (source.is_stream) {
+        source_close(&source);
+        return ctl_fail(context->ctl, "%s: changed its type during the copy, and was not copied",
+                        path);
+    }
+    *ret_source = source;
+    return CTL_OK;
+}
+
+static char *read_link(const struct side_context *context, const char *path)
+{
+    struct local_name name;
+    char target[PATH_MAX + 1];
+    ssize_t len = -1;
+    if (local_name_open(context->root, path, &name)) {
+        len = readlinkat(name.dir_fd, name.name, target, PATH_MAX);
+        local_name_close(&name);
+    }
+    if (len < 0) {
+        fail(context, path);
+        return NULL;
+    }
+    target[len] = '\0';
+    return ctl_escape(target, false);
+}
+
+static bool crc(const struct side_context *context, const char *path, bool is_link,
+                uint32_t *ret_crc)
+{
+    struct ctl silent = *context->ctl;
+    silent.is_silent = true;
+    const struct side_context quiet = {&silent, context->root};
+    struct source source;
+    if (is_link) {
+        char *target = read_link(&quiet, path);
+        bool is_read = target != NULL;
+        *ret_crc = is_read ? crc32c(0, target, strlen(target)) : 0;
+        free(target);
+        return is_read;
+    }
+    if (open_file(&quiet, path, &source) != CTL_OK) {
+        return false;
+    }
+    bool is_read = source_sum(&source, UINT64_MAX) == CTL_OK;
+    *ret_crc = source.crc;
+    source_close(&source);
+    return is_read;
+}
+
+static bool apply_file_attr(int fd, const struct side_file *file)
+{
+    struct timespec times[2];
+    uint32_t mode = file->wanted.mode;
+    make_times(file->wanted.mtime_ms, times);
+    if (needs_owner(&file->wanted) && fchown(fd, file->wanted.uid, file->wanted.gid) != 0) {
+        mode &= ~SIDE_SET_ID_BITS;
+    }
+    return fchmod(fd, get_limit_mode(fd, mode, &file->old)) == 0 && futimens(fd, times) == 0;
+}
+
+/* `finish` makes all files durable at once. */
+static enum ctl_exit write_file(const struct side_context *context, const struct side_file *file,
+                                struct source *source)
+{
+    struct local_name name;
+    struct get_temporary temporary;
+    int fd = -1;
+    if (!local_name_open(context->root, file->path, &name)) {
+        return fail(context, file->path);
+    }
+    get_temporary_begin(&temporary, &name, file->path, file->worker);
+    enum ctl_exit result = get_temporary_fill(&temporary, source, false, &fd);
+    if (result == CTL_OK) {
+        result = apply_file_attr(fd, file) ? CTL_OK : fail(context, file->path);
+        close(fd);
+    }
+    result = get_temporary_end(context->ctl, &temporary, result);
+    local_name_close(&name);
     return result;
 }
 
-static enum ctl_exit take(const struct ctl *ctl, const struct side_file *file, uint64_t *ret_bytes)
+/* Made under a temporary name and renamed, like a file, so that it never appears half-made. */
+static enum ctl_exit write_link(const struct side_context *context, const struct side_file *file,
+                                const char *target)
 {
-    if (file->is_link)
-        return take_link(ctl, file);
-    struct get_one_of_many many = {.worker = file->worker, .mode = file->mode};
-    get_times(file->mtime_ms, many.times);
-    *ret_bytes = file->size_bytes;
-    return get_to_file(ctl, file->from, file->to, &many);
+    struct local_name name;
+    struct get_temporary temporary;
+    struct timespec times[2];
+    if (!local_name_open(context->root, file->path, &name)) {
+        return fail(context, file->path);
+    }
+    make_times(file->wanted.mtime_ms, times);
+    get_temporary_begin(&temporary, &name, file->path, file->worker);
+    bool is_made = symlinkat(target, name.dir_fd, temporary.name) == 0 &&
+                   utimensat(name.dir_fd, temporary.name, times, AT_SYMLINK_NOFOLLOW) == 0;
+    enum ctl_exit result =
+        get_temporary_end(context->ctl, &temporary, is_made ? CTL_OK : fail(context, file->path));
+    local_name_close(&name);
+    return result;
 }
 
 const struct side side_local = {
+    .identify = identify,
     .look = look,
     .open_dir = open_dir,
     .next = next,
@@ -210,5 +348,8 @@ const struct side side_local = {
     .set_attr = set_attr,
     .remove = remove_all,
     .crc = crc,
-    .take = take,
+    .open_file = open_file,
+    .read_link = read_link,
+    .write_file = write_file,
+    .write_link = write_link,
 };

@@ -10,9 +10,9 @@ static bool is_over(const struct survey *survey)
 /* The recursion is as deep as the longest path. */
 static void visit(struct survey *survey, const char *path)
 {
-    void *dir = survey->side->open_dir(&survey->ctl, path);
+    void *dir = survey->side->open_dir(&survey->context, path);
     struct side_entry entry;
-    while (dir && !is_over(survey) && survey->side->next(&survey->ctl, dir, &entry) == CTL_OK &&
+    while (dir && !is_over(survey) && survey->side->next(&survey->context, dir, &entry) == CTL_OK &&
            entry.name) {
         if (entry.kind == SIDE_DIR) {
             char *below = ctl_join(path, entry.name);
@@ -35,10 +35,11 @@ static void *run(void *arg)
     return NULL;
 }
 
-void survey_begin(struct survey *survey, const struct ctl *ctl, const struct side *side,
-                  const char *path)
+void survey_begin(struct survey *survey, const struct side_context *context,
+                  const struct side *side, const char *path)
 {
-    survey->ctl = *ctl;
+    survey->ctl = *context->ctl;
+    survey->context = (struct side_context){&survey->ctl, context->root};
     survey->ctl.is_silent = true;
     survey->side = side;
     survey->path = path;

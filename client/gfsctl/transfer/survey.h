@@ -8,6 +8,7 @@
 
 struct survey {
     struct ctl ctl; /* silent: the copy hits the same failures and reports them */
+    struct side_context context;
     const struct side *side;
     const char *path;
     bool is_running;
@@ -17,8 +18,8 @@ struct survey {
 };
 
 /* Zero *survey first. If no thread can be started, the survey stays incomplete. */
-void survey_begin(struct survey *survey, const struct ctl *ctl, const struct side *side,
-                  const char *path);
+void survey_begin(struct survey *survey, const struct side_context *context,
+                  const struct side *side, const char *path);
 /* Safe on a survey that was never begun. */
 void survey_end(struct survey *survey);
 

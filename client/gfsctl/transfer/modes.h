@@ -1,0 +1,19 @@
+/* modes: the permissions of a copy that replaces another file. Pure. */
+#ifndef GFSCTL_MODES_H
+#define GFSCTL_MODES_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* The file that a copy replaces. */
+struct modes_old {
+    bool exists; /* false: nothing limits the copy */
+    uint32_t mode, gid;
+};
+
+/* Group and others gain nothing if they could not read the old file. */
+uint32_t modes_limit(uint32_t mode, const struct modes_old *old);
+/* The same for a copy whose group is not the old file's: its members were others there. */
+uint32_t modes_limit_other_group(uint32_t mode, const struct modes_old *old);
+
+#endif
