@@ -192,7 +192,7 @@ struct sim_node *sim_master_at(uint32_t i);
 const char *sim_masters(void); /* for clients: all addresses, with commas */
 struct sim_node *sim_server(uint32_t i);
 struct sim_node *sim_client(uint32_t i);
-uint64_t sim_local_ms(const struct sim_node *node); /* its monotonic clock */
+uint64_t sim_local_ms(const struct sim_node *node); /* loop_now_ms, as its code reads it */
 /* Starts the process: the real start-up, from what its disk has. */
 void sim_boot(struct sim_node *node);
 /* The process ends at once. power: the machine too, and with it what was not synced. */

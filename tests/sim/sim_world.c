@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/loop/clock.h"
 #include "sim_int.h"
 #include "sim_overload.h"
 
@@ -238,7 +239,12 @@ uint64_t sim_awake_us(const struct sim_node *node)
 
 uint64_t sim_local_ms(const struct sim_node *node)
 {
-    return sim_local_us(node) / 1000;
+    struct sim_node *was = sim->current;
+
+    sim->current = &sim->nodes[node->index];
+    uint64_t now_ms = clock_now_us() / 1000;
+    sim->current = was;
+    return now_ms;
 }
 
 uint64_t sim_global_delay_us(const struct sim_node *node, uint64_t local_us)
