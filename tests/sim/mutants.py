@@ -37,7 +37,7 @@ MUTANTS = [
     ("data is acknowledged before it is synced", "chunkserver/store/log/store_log.c",
      "&log->batch, log->opts.sync)", "&log->batch, false)"),
     ("a torn commit of a segment is kept", "chunkserver/store/log/segment.c",
-     "    if (!whole) {\n        at = last.at;", "    if (false) {\n        at = last.at;"),
+     "    at = whole ? sector_after(", "    whole = true;\n    at = whole ? sector_after("),
     ("a secondary that failed is taken for one that has it", "chunkserver/mutation/mutation_order.c",
      "} else if (err != GFS_OK) {\n        if (!op->failed)",
      "} else if (err == GFS_ERR_INVAL) {\n        if (!op->failed)"),

@@ -66,6 +66,11 @@ uint64_t segment_file_size(const struct segment_file *file)
     return file->db->size_bytes;
 }
 
+size_t segment_file_alignment(const struct segment_file *file)
+{
+    return SEGMENT_PAGE_BYTES;
+}
+
 /* ---- writing --------------------------------------------------------------------------------- */
 
 static void pages_put(struct sim_disk *disk, struct sim_db *db, uint64_t at, const void *bytes,

@@ -344,6 +344,14 @@ static enum gfs_err step_check(const struct segment *segment, const struct segme
     return err;
 }
 
+/* Where a commit may begin. It shares no sector with the one before, which a torn write could
+ * otherwise damage. */
+static uint64_t sector_after(const struct segment *segment, uint64_t at)
+{
+    uint64_t align = segment_file_alignment(segment->file);
+    return (at + align - 1) / align * align;
+}
+
 static enum gfs_err learn_heads(struct segment *segment, bool may_be_torn)
 {
     struct segment_step step, last = {0};
@@ -367,8 +375,8 @@ static enum gfs_err learn_heads(struct segment *segment, bool may_be_torn)
         if (err != GFS_OK)
             return err;
     }
+    at = whole ? sector_after(segment, at) : last.at;
     if (!whole) {
-        at = last.at;
         for (uint64_t i = last.count_before; i < segment->count; i++)
             place_set(segment, i, 0);
         segment->count = last.count_before;
@@ -409,9 +417,12 @@ enum gfs_err segment_append(struct segment *segment, struct segment_batch *batch
     uint64_t first = 0;
     uint32_t count = segment_batch_count(batch);
     enum gfs_err err = segment_learn(segment, true);
-    uint64_t at = segment->end_bytes;
+    /* On every disk the first commit is page 1: segment_open relies on that. */
+    bool is_first = segment->end_bytes == SEGMENT_PAGE_BYTES;
+    uint64_t at = is_first ? SEGMENT_PAGE_BYTES : sector_after(segment, segment->end_bytes);
+    size_t align = is_first ? SEGMENT_PAGE_BYTES : segment_file_alignment(segment->file);
     if (err == GFS_OK)
-        err = segment_batch_end(batch, segment->salt, &pages, &len);
+        err = segment_batch_end(batch, segment->salt, align, &pages, &len);
     if (err == GFS_OK) {
         first = segment_batch_first_seq(batch) - segment->first_seq;
         err = places_reserve(segment, segment->count, first + count);

@@ -44,7 +44,7 @@ static bool reserve(struct segment_batch *batch, size_t bytes)
         capacity *= 2;
     void *grown;
     if (capacity > SEGMENT_RECORDS_MAX ||
-        posix_memalign(&grown, SEGMENT_PAGE_BYTES, capacity) != 0) {
+        posix_memalign(&grown, SEGMENT_ALIGN_MAX_BYTES, capacity) != 0) {
         batch->lacks_memory = true;
         return false;
     }
@@ -117,12 +117,12 @@ uint64_t segment_batch_first_seq(const struct segment_batch *batch)
     return store_get_key64(batch->bytes + SEGMENT_HEAD_BYTES);
 }
 
-enum gfs_err segment_batch_end(struct segment_batch *batch, uint64_t salt,
+enum gfs_err segment_batch_end(struct segment_batch *batch, uint64_t salt, size_t align_bytes,
                                const uint8_t **ret_pages, size_t *ret_len_bytes)
 {
     const struct segment_head head = {.count = batch->count,
                                       .records_bytes = (uint32_t)batch->used_bytes};
-    size_t len = segment_head_pages_bytes(&head);
+    size_t len = round_up(segment_head_pages_bytes(&head), align_bytes);
     if (batch->lacks_memory || !reserve(batch, len))
         return GFS_ERR_NO_MEMORY;
     uint8_t *bytes = batch->bytes;

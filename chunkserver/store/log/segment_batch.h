@@ -35,8 +35,9 @@ void segment_batch_clear(struct segment_batch *batch);
 /* segment_batch_end reports any lack of memory. */
 void segment_batch_add(struct segment_batch *batch, const uint8_t key[STORE_RECORD_KEY_BYTES],
                        const void *value, size_t value_bytes);
-/* The whole commit, to be written at a page boundary; valid until clear. NO_MEMORY. */
-enum gfs_err segment_batch_end(struct segment_batch *batch, uint64_t salt,
+/* The whole commit, padded with zeros to a multiple of align_bytes (segment_file_alignment); valid
+ * until clear. NO_MEMORY. */
+enum gfs_err segment_batch_end(struct segment_batch *batch, uint64_t salt, size_t align_bytes,
                                const uint8_t **ret_pages, size_t *ret_len_bytes) GFS_MUST_CHECK;
 
 struct segment_head {

@@ -20,9 +20,11 @@
 #define SEGMENT_ADVICE_BYTES (512u << 10) /* Linux's limit per advice, on many disks */
 
 struct segment_file {
-    int fd; /* of readers */
+    int fd; /* of readers, and of writes that are not direct */
+    size_t align_bytes;
     /* the writer's */
-    int writes; /* direct where that works; -1: none yet */
+    int writes;    /* for direct writes; -1: none yet */
+    bool buffered; /* the file system cannot do them */
     uint64_t taken_bytes;
     _Atomic uint64_t size_bytes;
     char path[SEGMENT_PATH_MAX];
@@ -37,6 +39,26 @@ static void path_of(const char *dir, char ret_path[SEGMENT_PATH_MAX])
 static void note_path_of(const char *dir, char ret_path[SEGMENT_PATH_MAX])
 {
     snprintf(ret_path, SEGMENT_PATH_MAX, "%s/" SEGMENT_NOTE_NAME, dir);
+}
+
+/* Kernels before 6.1 and some file systems do not answer. Pages are tried then, and a refused write
+ * is repeated through the page cache. */
+static void alignment_ask(struct segment_file *file)
+{
+    file->align_bytes = SEGMENT_PAGE_BYTES;
+#ifdef STATX_DIOALIGN
+    struct statx info;
+    if (statx(file->fd, "", AT_EMPTY_PATH, STATX_DIOALIGN, &info) != 0 ||
+        !(info.stx_mask & STATX_DIOALIGN)) {
+        return;
+    }
+    uint32_t needed = info.stx_dio_offset_align > info.stx_dio_mem_align ? info.stx_dio_offset_align
+                                                                         : info.stx_dio_mem_align;
+    file->buffered = info.stx_dio_offset_align == 0 || needed > SEGMENT_ALIGN_MAX_BYTES;
+    while (!file->buffered && file->align_bytes < needed) {
+        file->align_bytes *= 2;
+    }
+#endif
 }
 
 enum gfs_err segment_file_open(const char *dir, bool make, struct segment_file **ret_file)
@@ -60,6 +82,7 @@ enum gfs_err segment_file_open(const char *dir, bool make, struct segment_file *
         return err;
     }
     atomic_init(&file->size_bytes, (uint64_t)info.st_size);
+    alignment_ask(file);
     *ret_file = file;
     return GFS_OK;
 }
@@ -100,16 +123,22 @@ uint64_t segment_file_size(const struct segment_file *file)
     return atomic_load(&((struct segment_file *)file)->size_bytes);
 }
 
+size_t segment_file_alignment(const struct segment_file *file)
+{
+    return file->align_bytes;
+}
+
 /* ---- writing -----------------------------------------------------------------------------------
  */
 
 static enum gfs_err writer_open(struct segment_file *file)
 {
-    if (file->writes < 0)
-        file->writes = open(file->path, O_WRONLY | O_DIRECT | O_CLOEXEC);
-    if (file->writes < 0 && errno == EINVAL) /* tmpfs, for one */
-        file->writes = open(file->path, O_WRONLY | O_CLOEXEC);
-    return file->writes < 0 ? errno_to_err(errno) : GFS_OK;
+    if (file->writes >= 0 || file->buffered) {
+        return GFS_OK;
+    }
+    file->writes = open(file->path, O_WRONLY | O_DIRECT | O_CLOEXEC);
+    file->buffered = file->writes < 0 && errno == EINVAL;
+    return file->writes >= 0 || file->buffered ? GFS_OK : errno_to_err(errno);
 }
 
 /* Best effort: otherwise the write allocates the blocks, and reports a full disk. */
@@ -119,12 +148,12 @@ static void take_ahead(struct segment_file *file, uint64_t end)
     if (end <= file->taken_bytes || end >= SEGMENT_FULL_BYTES)
         return;
     file->taken_bytes = end;
-    if (fstatvfs(file->writes, &space) != 0)
+    if (fstatvfs(file->fd, &space) != 0)
         return;
     uint64_t free_bytes = (uint64_t)space.f_bavail * space.f_frsize;
     if (free_bytes / SEGMENT_AHEAD_SHARE < SEGMENT_AHEAD_BYTES)
         return;
-    if (fallocate(file->writes, FALLOC_FL_KEEP_SIZE, (off_t)end, (off_t)SEGMENT_AHEAD_BYTES) == 0)
+    if (fallocate(file->fd, FALLOC_FL_KEEP_SIZE, (off_t)end, (off_t)SEGMENT_AHEAD_BYTES) == 0)
         file->taken_bytes = end + SEGMENT_AHEAD_BYTES;
 }
 
@@ -137,14 +166,21 @@ enum gfs_err segment_file_write(struct segment_file *file, uint64_t at, const vo
         return err;
     take_ahead(file, at + len_bytes);
     for (size_t done = 0; done < len_bytes;) {
-        ssize_t wrote = pwrite(file->writes, bytes + done, len_bytes - done, (off_t)(at + done));
+        bool direct =
+            !file->buffered && ((uintptr_t)bytes | at | len_bytes | done) % file->align_bytes == 0;
+        ssize_t wrote = pwrite(direct ? file->writes : file->fd, bytes + done, len_bytes - done,
+                               (off_t)(at + done));
+        if (wrote < 0 && errno == EINVAL && direct) {
+            file->buffered = true;
+            continue;
+        }
         if (wrote < 0 && errno == EINTR)
             continue;
         if (wrote <= 0)
             return wrote == 0 ? GFS_ERR_IO : errno_to_err(errno);
         done += (size_t)wrote;
     }
-    if (sync && fdatasync(file->writes) != 0)
+    if (sync && fdatasync(file->fd) != 0)
         return errno == ENOSPC ? GFS_ERR_NO_SPACE : GFS_ERR_IO;
     if (at + len_bytes > atomic_load(&file->size_bytes))
         atomic_store(&file->size_bytes, at + len_bytes);

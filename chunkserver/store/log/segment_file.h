@@ -15,8 +15,9 @@
 
 #include "gfs_err.h"
 
-#define SEGMENT_PAGE_BYTES 4096u
-#define SEGMENT_FULL_BYTES (256ull << 20) /* the commit that reaches it is the last */
+#define SEGMENT_PAGE_BYTES      4096u
+#define SEGMENT_ALIGN_MAX_BYTES 65536u /* larger sectors are written through the page cache */
+#define SEGMENT_FULL_BYTES      (256ull << 20) /* the commit that reaches it is the last */
 
 struct segment_file;
 
@@ -31,8 +32,11 @@ bool segment_file_is_in(const char *dir);
 enum gfs_err segment_file_remove(const char *dir) GFS_MUST_CHECK;
 
 uint64_t segment_file_size(const struct segment_file *file);
-/* Writes whole pages; offset and memory must be page-aligned. After IO or NO_SPACE the range's
- * contents are unknown. */
+/* What the file system asks of direct writes: a power of two from SEGMENT_PAGE_BYTES to
+ * SEGMENT_ALIGN_MAX_BYTES. */
+size_t segment_file_alignment(const struct segment_file *file);
+/* Writes whole pages; directly if offset, length and memory have the file's alignment. After IO or
+ * NO_SPACE the range's contents are unknown. */
 enum gfs_err segment_file_write(struct segment_file *file, uint64_t at, const void *pages,
                                 size_t len_bytes, bool sync) GFS_MUST_CHECK;
 /* Truncates to size_bytes and syncs. IO, LOCAL. */
