@@ -53,6 +53,8 @@ struct store_options {
     /* The watermark advances after this many bytes, which bounds the replay at the next open and
      * the gaps in the log that recovery must explain. 0: 256 MiB */
     uint64_t replay_max_bytes;
+    /* One step of compaction moves about this much at most. 0: a quarter of the free space */
+    uint64_t compact_step_bytes;
     bool sync; /* false only in the power-cut rig, to show what is lost */
     /* From the open on, all data on another medium than data_log is moved there: see
      * store_conversion. Nothing may be submitted. */

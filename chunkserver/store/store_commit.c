@@ -10,6 +10,7 @@
  * committer if the error was only a lack of space or descriptors. Until then it refuses new work,
  * and reads go on.
  */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -23,8 +24,9 @@
 /* After a small batch of several mutations, wait briefly for more: fewer syncs. */
 #define STORE_GATHER_US    500u
 #define STORE_GATHER_BYTES (128u << 10)
-/* Free space needed to reopen the index, which turns its log into tables. */
-#define STORE_MEND_BYTES (24u << 20)
+/* Free space needed to reopen the index, which turns its log into tables and may merge some. */
+#define STORE_MEND_BYTES     (24u << 20)
+#define STORE_MEND_MIN_BYTES (256u << 10)
 
 static bool batch_has_room(const struct store *store, uint64_t bytes)
 {
@@ -188,6 +190,19 @@ static enum gfs_err batch_apply(struct store *store)
     return batch_show(store);
 }
 
+/* A small index needs less. */
+static uint64_t mend_bytes(const struct store *store)
+{
+    char path[STORE_PATH_MAX + 16];
+    struct kv_usage usage;
+    snprintf(path, sizeof(path), "%s/" STORE_INDEX_NAME, store->path);
+    if (kv_usage(path, &usage) != GFS_OK) {
+        return STORE_MEND_BYTES;
+    }
+    uint64_t bytes = 3 * usage.log_bytes + usage.table_bytes + STORE_MEND_MIN_BYTES;
+    return bytes < STORE_MEND_BYTES ? bytes : STORE_MEND_BYTES;
+}
+
 /* Opens an index again that could not be written, and brings it up to the log. */
 static enum gfs_err index_mend(struct store *store)
 {
@@ -195,7 +210,7 @@ static enum gfs_err index_mend(struct store *store)
     if (store->failed || !store_err_passes(err))
         return GFS_OK;
     if (err == GFS_ERR_NO_SPACE &&
-        (store_space_refresh(store) != GFS_OK || store->free_bytes < STORE_MEND_BYTES)) {
+        (store_space_refresh(store) != GFS_OK || store->available_bytes < mend_bytes(store))) {
         store->full = true;
         return err;
     }
@@ -228,29 +243,64 @@ static enum gfs_err batch_prepare(struct store *store)
     return GFS_OK;
 }
 
-/* Compaction has emptied a database: nothing refers to it any more. */
+static enum gfs_err tail_uncount(struct store *store, const struct store_drop *drop)
+{
+    struct store_db *db = drop->db;
+    struct kv_batch *batch = kv_batch_new();
+    if (batch == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    uint64_t total = __atomic_load_n(&db->total_bytes, __ATOMIC_RELAXED);
+    uint64_t live = __atomic_load_n(&db->live_bytes, __ATOMIC_RELAXED);
+    __atomic_store_n(&db->total_bytes, total > drop->total_bytes ? total - drop->total_bytes : 0,
+                     __ATOMIC_RELAXED);
+    __atomic_store_n(&db->live_bytes, live - drop->live_bytes, __ATOMIC_RELAXED);
+    store_index_put_db(batch, db);
+    enum gfs_err err = store_index_write(store->index, batch);
+    kv_batch_free(batch);
+    /* The counters are hints, and the next batch handles a failed index. */
+    (void)err;
+    return GFS_OK;
+}
+
+/* Compaction has emptied a database or its tail: nothing refers to that any more. Readers that may
+ * still do so hold an older set than the one published here. */
 static void db_drop(struct store *store)
 {
     pthread_mutex_lock(&store->queue_lock);
-    struct store_db *db = store->drop_db;
+    struct store_drop drop = store->drop;
     pthread_mutex_unlock(&store->queue_lock);
+    struct store_db *db = drop.db;
     if (db == NULL)
         return;
-    enum gfs_err err = store_index_forget_db(store->index, db->first_seq);
-    struct store_set *set = err == GFS_OK ? store_log_without(&store->log, db) : NULL;
-    if (err == GFS_OK && set == NULL)
-        err = GFS_ERR_NO_MEMORY;
+    struct store_set *set = store_log_without(&store->log, drop.whole ? db : NULL);
+    enum gfs_err err = set == NULL  ? GFS_ERR_NO_MEMORY
+                       : drop.whole ? store_index_forget_db(store->index, db->first_seq)
+                                    : tail_uncount(store, &drop);
     if (err == GFS_OK) {
         pthread_rwlock_wrlock(&store->publish);
-        store->used_bytes -= db->used_bytes;
+        store->used_bytes -= drop.whole ? db->used_bytes : 0;
         store_log_publish(&store->log, set);
         pthread_rwlock_unlock(&store->publish);
+    } else {
+        store_set_unref(set);
     }
     pthread_mutex_lock(&store->queue_lock);
-    store->drop_db = NULL;
+    store->drop.db = NULL;
     store->drop_err = err;
     pthread_cond_broadcast(&store->synced);
     pthread_mutex_unlock(&store->queue_lock);
+}
+
+/* What a SHARE writes besides live data: maps, and bytes between the extents. */
+static void overhead_count(struct store *store)
+{
+    for (size_t i = 0; i < store->item_count; i++) {
+        const struct store_task *task = store->items[i].task;
+        if (task != NULL && task->kind == STORE_TASK_SHARE && store->items[i].err == GFS_OK) {
+            store->log.active->overhead_bytes += store_share_overhead(task);
+        }
+    }
 }
 
 static enum gfs_err batch_commit(struct store *store)
@@ -267,6 +317,7 @@ static enum gfs_err batch_commit(struct store *store)
     store->sync_us = clock_now_us() - from_us;
     metrics_took(&store->commit_times, store->sync_us);
     store->bytes_logged += bytes;
+    overhead_count(store);
     err = batch_apply(store);
     if (err == GFS_OK) {
         store_delta_find_crowded(&store->delta, store_crowd_add, store);
@@ -344,6 +395,9 @@ static void batch_run(struct store *store)
     store->record_count = 0;
     store->batch_us = clock_now_us();
     store->sync_us = 0;
+    if (atomic_exchange(&store->delete_waits, false)) {
+        store_reserve_use(&store->reserve);
+    }
     db_drop(store);
     bool rolls = roll_take(store);
     enum gfs_err err = index_mend(store);
@@ -375,7 +429,7 @@ void *store_committer_main(void *arg)
     struct store *store = arg;
     for (;;) {
         pthread_mutex_lock(&store->queue_lock);
-        while (store->queue_first == NULL && store->task_first == NULL && store->drop_db == NULL &&
+        while (store->queue_first == NULL && store->task_first == NULL && store->drop.db == NULL &&
                !store->roll && !store->stopping &&
                (store->crowded_count == 0 || store->failed || store->full))
             pthread_cond_wait(&store->queue_wake, &store->queue_lock);

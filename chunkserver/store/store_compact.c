@@ -1,6 +1,7 @@
 /*
  * Compaction: what still lives in a sealed database is appended to the log again, then the
- * database is removed whole.
+ * database is removed whole. The same is done with only its tail when space is short
+ * (store_reclaim.c).
  *
  *   1 pass over its headers: blocks with bytes in it are rewritten, through the committer like any
  *     mutation, unless they changed meanwhile; again, until a pass finds none. What copies share
@@ -18,16 +19,12 @@
 #include <string.h>
 
 #include "common/loop/loop.h"
-#include "store_choice.h"
 #include "store_impl.h"
 
 #define STORE_COMPACT_PASSES     16
 #define STORE_COMPACT_WINDOW     4  /* rewrites in flight: paced by the commits they wait for */
 #define STORE_COMPACT_WINDOW_LOW 16 /* when space is short */
 #define STORE_COMPACT_WINDOW_ALL 64 /* during a conversion */
-/* A database that could not be emptied (damaged, say) is skipped for this long, so that others get
- * their turn. */
-#define STORE_COMPACT_REST_US 10000000u
 /* Rate limit while there are readers or writers, unless space is short. */
 #define STORE_COMPACT_BUSY_BYTES_S (16u << 20)
 
@@ -35,8 +32,15 @@ struct store_compact {
     struct store *store;
     struct store_set *set;
     struct store_db *db;
+    struct store_compact_plan plan;
     unsigned window;
-    uint64_t submitted; /* in this pass */
+    /* Submitted together: a small commit wastes most of a page of a segment. */
+    struct store_task *gathered;
+    struct store_task **gathered_tail;
+    unsigned gathered_count;
+    uint64_t sent_bytes;
+    uint64_t submitted;     /* in this pass */
+    uint64_t corrupt_bytes; /* likewise: of chunks that are not worth moving */
     /* chunks that are copies, ordered by family */
     struct store_member *members;
     size_t member_count;
@@ -52,13 +56,18 @@ static bool compact_stopped(struct store_compact *compact)
     pthread_mutex_lock(&compact->lock);
     bool stop = compact->err != GFS_OK;
     pthread_mutex_unlock(&compact->lock);
-    return stop || store_is_stopping(compact->store);
+    return stop || store_is_stopping(compact->store) ||
+           compact->store->available_bytes < compact->plan.floor_bytes;
 }
 
 /* ---- tasks ----------------------------------------------------------------------------------- */
 
 static void task_free(struct store_task *task)
 {
+    if (task->kind == STORE_TASK_SHARE) {
+        store_share_free(task);
+        return;
+    }
     free(task->data);
     free(task->extents);
     free(task);
@@ -75,18 +84,39 @@ static void task_done(struct store_task *task, enum gfs_err err)
     compact->inflight--;
     pthread_cond_signal(&compact->wake);
     pthread_mutex_unlock(&compact->lock);
-    if (task->kind == STORE_TASK_SHARE)
-        store_share_free(task);
-    else
-        task_free(task);
+    task_free(task);
 }
 
-static void inflight_wait(struct store_compact *compact, unsigned below)
+/* Waits for the tasks in flight, then submits those that were gathered. */
+static void gathered_submit(struct store_compact *compact)
 {
     pthread_mutex_lock(&compact->lock);
-    while (compact->inflight >= below)
+    while (compact->inflight > 0)
         pthread_cond_wait(&compact->wake, &compact->lock);
+    compact->inflight = compact->gathered_count;
     pthread_mutex_unlock(&compact->lock);
+    if (compact->gathered != NULL) {
+        store_tasks_submit(compact->store, compact->gathered);
+    }
+    compact->gathered = NULL;
+    compact->gathered_count = 0;
+}
+
+static void tasks_finish(struct store_compact *compact)
+{
+    gathered_submit(compact);
+    gathered_submit(compact);
+}
+
+/* Each fragment of a block leads to a task for it, and in one batch all of them would succeed. */
+static bool is_gathered(const struct store_compact *compact, const struct store_task *task)
+{
+    const struct store_task *other = compact->gathered;
+    while (other != NULL && (other->handle != task->handle || other->block != task->block ||
+                             other->kind != task->kind)) {
+        other = other->next;
+    }
+    return other != NULL && task->kind != STORE_TASK_CARRY;
 }
 
 /* Throttles the rewrite if there were reads or writes since the last one. */
@@ -101,15 +131,20 @@ static void others_first(struct store_compact *compact, uint32_t bytes)
 
 static void task_send(struct store_compact *compact, struct store_task *take_task)
 {
+    if (is_gathered(compact, take_task)) {
+        task_free(take_task);
+        return;
+    }
     others_first(compact, take_task->length_bytes);
     take_task->done = task_done;
     take_task->arg = compact;
-    inflight_wait(compact, compact->window);
-    pthread_mutex_lock(&compact->lock);
-    compact->inflight++;
-    pthread_mutex_unlock(&compact->lock);
+    *(compact->gathered != NULL ? compact->gathered_tail : &compact->gathered) = take_task;
+    compact->gathered_tail = &take_task->next;
     compact->submitted++;
-    store_task_submit(compact->store, take_task);
+    compact->sent_bytes += take_task->length_bytes;
+    if (++compact->gathered_count == compact->window) {
+        gathered_submit(compact);
+    }
 }
 
 /* ---- moving of blocks ------------------------------------------------------------------------ */
@@ -126,7 +161,18 @@ static bool entry_find(struct store *store, uint64_t handle, struct store_entry 
 
 static bool in_db(const struct store_compact *compact, uint64_t seq)
 {
-    return seq >= compact->db->first_seq && seq <= compact->db->upto_seq;
+    return seq >= compact->plan.from_seq && seq <= compact->db->upto_seq;
+}
+
+static bool is_whole(const struct store_compact *compact)
+{
+    return compact->plan.from_seq == compact->db->first_seq;
+}
+
+/* 0 while whole blocks may be written, which takes more space than their fragments here free. */
+static uint64_t only_from_seq(const struct store_compact *compact)
+{
+    return compact->sent_bytes < compact->plan.merge_bytes ? 0 : compact->plan.from_seq;
 }
 
 /* A corrupt chunk is not worth moving: it is repaired from elsewhere. But a conversion moves it
@@ -159,6 +205,8 @@ static enum gfs_err block_move(struct store_compact *compact, uint64_t handle, u
     task->handle = handle;
     task->block = block;
     task->extent_count = count;
+    task->only_from_seq = only_from_seq(compact);
+    task->only_upto_seq = compact->db->upto_seq;
     task->extents = malloc(count * sizeof(*extents));
     if (task->extents == NULL) {
         task_free(task);
@@ -189,13 +237,17 @@ static enum gfs_err handles_move(struct store_compact *compact, const struct sto
 {
     struct store_task *task = NULL;
     bool alike = true;
-    enum gfs_err err = store_share_make(compact->store, record, handles, count, &alike, &task);
+    uint64_t from_seq = only_from_seq(compact);
+    uint64_t upto_seq = compact->db->upto_seq;
+    enum gfs_err err =
+        store_share_make(compact->store, record, handles, count, from_seq, upto_seq, &alike, &task);
     if (err == GFS_OK && task != NULL && !alike) {
         /* Moves of the blocks' other records may be in flight: wait, then look again. */
         store_share_free(task);
         task = NULL;
-        inflight_wait(compact, 1);
-        err = store_share_make(compact->store, record, handles, count, &alike, &task);
+        tasks_finish(compact);
+        err = store_share_make(compact->store, record, handles, count, from_seq, upto_seq, &alike,
+                               &task);
     }
     if (err == GFS_ERR_CORRUPT)
         return GFS_OK;
@@ -240,7 +292,7 @@ static enum gfs_err scan_each(struct store_compact *compact, store_compact_each 
 {
     struct store_scan scan;
     struct store_record record;
-    enum gfs_err err = store_scan_start(&scan, compact->db, 0);
+    enum gfs_err err = store_scan_start(&scan, compact->db, compact->plan.from_seq);
     if (err != GFS_OK)
         return err;
     while ((err = store_scan_next(&scan, &record)) == GFS_OK || err == GFS_ERR_CORRUPT) {
@@ -254,7 +306,7 @@ static enum gfs_err scan_each(struct store_compact *compact, store_compact_each 
             break;
     }
     store_scan_release(&scan);
-    inflight_wait(compact, 1);
+    tasks_finish(compact);
     if (err == GFS_ERR_NOT_FOUND)
         err = GFS_OK;
     return err != GFS_OK ? err : compact->err;
@@ -262,7 +314,15 @@ static enum gfs_err scan_each(struct store_compact *compact, store_compact_each 
 
 static enum gfs_err write_each(struct store_compact *compact, const struct store_record *record)
 {
-    return record->kind == STORE_RECORD_WRITE ? record_move(compact, record) : GFS_OK;
+    struct store_entry entry;
+    if (record->kind != STORE_RECORD_WRITE) {
+        return GFS_OK;
+    }
+    if (entry_find(compact->store, record->handle, &entry) &&
+        !is_worth_moving(compact->store, &entry)) {
+        compact->corrupt_bytes += record->length_bytes;
+    }
+    return record_move(compact, record);
 }
 
 /* Under the publish lock, so a copy in progress is seen entirely or not at all. */
@@ -282,7 +342,7 @@ static enum gfs_err blocks_move(struct store_compact *compact)
         compact->members = NULL;
         enum gfs_err err =
             store_members_collect(compact->store, &compact->members, &compact->member_count);
-        compact->submitted = 0;
+        compact->submitted = compact->corrupt_bytes = 0;
         if (err == GFS_OK)
             err = scan_each(compact, write_each);
         if (err != GFS_OK)
@@ -324,7 +384,9 @@ static enum gfs_err meta_each(struct store_compact *compact, const struct store_
                    record->kind == STORE_RECORD_COPY || append;
     uint64_t as_of = record->flags & STORE_RECORD_CARRIED ? record->as_of : record->seq;
     struct store_task *task;
-    if (append || (lasting && store_set_has_older(compact->set, as_of))) {
+    bool has_older = store_set_has_older(compact->set, as_of) ||
+                     (!is_whole(compact) && as_of > compact->db->first_seq);
+    if (append || (lasting && has_older)) {
         task = calloc(1, sizeof(*task));
         if (task == NULL)
             return GFS_ERR_NO_MEMORY;
@@ -347,14 +409,17 @@ static enum gfs_err meta_each(struct store_compact *compact, const struct store_
     return GFS_OK;
 }
 
-/* Has the committer take the database out of the set, and waits for that. */
+/* Has the committer publish a set without the database or its tail, and waits for that. */
 static enum gfs_err db_drop(struct store_compact *compact)
 {
     struct store *store = compact->store;
     pthread_mutex_lock(&store->queue_lock);
-    store->drop_db = compact->db;
+    store->drop = (struct store_drop){.db = compact->db,
+                                      .whole = is_whole(compact),
+                                      .total_bytes = compact->plan.tail_bytes,
+                                      .live_bytes = compact->corrupt_bytes};
     pthread_cond_signal(&store->queue_wake);
-    while (store->drop_db != NULL)
+    while (store->drop.db != NULL)
         pthread_cond_wait(&store->synced, &store->queue_lock);
     enum gfs_err err = store->drop_err;
     pthread_mutex_unlock(&store->queue_lock);
@@ -369,42 +434,11 @@ static enum gfs_err compact_run(struct store_compact *compact)
         err = scan_each(compact, meta_each);
     if (err == GFS_OK)
         err = store_watermark_advance(store);
+    if (err == GFS_OK && !is_whole(compact))
+        err = store_db_end_mark(compact->db, compact->plan.from_seq - 1);
     if (err != GFS_OK)
         return err;
     return db_drop(compact);
-}
-
-/* ---- choice ---------------------------------------------------------------------------------- */
-
-static bool is_low(const struct store *store)
-{
-    return store->free_bytes < 2 * store->opts.free_min_bytes;
-}
-
-/* What to do next, and with which database. */
-static enum store_choice_what victim_pick(struct store *store, const struct store_set *set,
-                                          bool quiet, struct store_db **ret_db)
-{
-    struct store_choice_db *dbs = calloc(set->count + 1, sizeof(*dbs));
-    enum store_choice_what what = STORE_CHOICE_NONE;
-    size_t at = 0;
-    if (dbs != NULL) {
-        for (size_t i = 0; i < set->count; i++) {
-            store_db_count(set->dbs[i], &dbs[i]);
-            dbs[i].aside = dbs[i].aside || clock_now_us() < set->dbs[i]->rests_until_us;
-        }
-        const struct store_choice choice = {
-            .dbs = dbs,
-            .count = set->count,
-            .quiet = quiet,
-            .low = is_low(store),
-            .free_bytes = store->free_bytes,
-        };
-        what = store_choose(&choice, &at);
-    }
-    *ret_db = what == STORE_CHOICE_EMPTY ? set->dbs[at] : NULL;
-    free(dbs);
-    return what;
 }
 
 enum gfs_err store_compact_roll(struct store *store)
@@ -434,15 +468,17 @@ static unsigned window_of(const struct store *store)
 {
     if (store->opts.convert)
         return STORE_COMPACT_WINDOW_ALL;
-    return is_low(store) ? STORE_COMPACT_WINDOW_LOW : STORE_COMPACT_WINDOW;
+    return store_is_low(store) ? STORE_COMPACT_WINDOW_LOW : STORE_COMPACT_WINDOW;
 }
 
-enum gfs_err store_compact_db(struct store *store, struct store_set *set, struct store_db *db)
+enum gfs_err store_compact_db(struct store *store, struct store_set *set, struct store_db *db,
+                              const struct store_compact_plan *plan)
 {
     struct store_compact compact = {
         .store = store,
         .set = set,
         .db = db,
+        .plan = *plan,
         .window = window_of(store),
         .lock = PTHREAD_MUTEX_INITIALIZER,
         .wake = PTHREAD_COND_INITIALIZER,
@@ -450,27 +486,10 @@ enum gfs_err store_compact_db(struct store *store, struct store_set *set, struct
     __atomic_add_fetch(&db->refs, 1, __ATOMIC_ACQ_REL);
     enum gfs_err err = compact_run(&compact);
     free(compact.members);
-    db->rests_until_us = clock_now_us() + STORE_COMPACT_REST_US;
-    if (err == GFS_OK)
+    db->has_dead_tail = db->has_dead_tail || err == GFS_OK;
+    if (err == GFS_OK && is_whole(&compact))
         store->doomed_db = db;
     else
         store_db_unref(db);
     return err;
-}
-
-bool store_compact_step(struct store *store, bool quiet)
-{
-    /* A failed destroy is harmless: the next open finds no live data in it, and tries again. */
-    if (store_compact_destroy(store) == GFS_ERR_BUSY)
-        return false;
-    pthread_rwlock_rdlock(&store->publish);
-    struct store_set *set = store_log_pin(&store->log);
-    pthread_rwlock_unlock(&store->publish);
-    struct store_db *db;
-    enum store_choice_what what = victim_pick(store, set, quiet, &db);
-    bool dropped = what == STORE_CHOICE_EMPTY && store_compact_db(store, set, db) == GFS_OK;
-    store_set_unref(set);
-    if (what == STORE_CHOICE_CLOSE)
-        return store_compact_roll(store) == GFS_OK;
-    return dropped && store_compact_destroy(store) != GFS_ERR_BUSY;
 }

@@ -174,7 +174,9 @@ static enum gfs_err next_move(struct store *store, uint64_t *from_seq)
         goto out; /* the next call picks it again, no longer last in the set */
     }
     *from_seq = set->dbs[at]->first_seq + 1;
-    err = store_compact_db(store, set, set->dbs[at]);
+    err = store_compact_db(store, set, set->dbs[at],
+                           &(struct store_compact_plan){.from_seq = set->dbs[at]->first_seq,
+                                                        .merge_bytes = UINT64_MAX});
 out:
     store_set_unref(set);
     return err;

@@ -78,3 +78,32 @@ enum gfs_err store_extents_decode(const uint8_t *at, size_t len_bytes,
     *ret_count = count;
     return GFS_OK;
 }
+
+uint32_t store_extents_bytes(const struct store_extent *extents, size_t count, uint64_t from_seq,
+                             uint64_t upto_seq)
+{
+    uint32_t bytes = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (extents[i].seq >= from_seq && extents[i].seq <= upto_seq) {
+            bytes += extents[i].length_bytes;
+        }
+    }
+    return bytes;
+}
+
+struct store_extent store_extents_run(const struct store_extent *extents, size_t count,
+                                      uint64_t from_seq, uint64_t upto_seq, size_t *at)
+{
+    struct store_extent run = {0};
+    for (; *at < count; ++*at) {
+        const struct store_extent *extent = &extents[*at];
+        bool moves = extent->seq >= from_seq && extent->seq <= upto_seq;
+        if (run.length_bytes == 0) {
+            run.start_bytes = extent->start_bytes;
+        } else if (!moves || extent->start_bytes != run.start_bytes + run.length_bytes) {
+            break;
+        }
+        run.length_bytes += moves ? extent->length_bytes : 0;
+    }
+    return run;
+}

@@ -20,8 +20,10 @@
 #include "store_choice.h"
 #include "store_delta.h"
 #include "store_index.h"
+#include "store_reserve.h"
 #include "store_table.h"
 
+#define STORE_INDEX_NAME "index"
 /* If this file exists, the next open rebuilds the index. */
 #define STORE_REBUILD_NAME "rebuild"
 
@@ -36,6 +38,7 @@ enum store_task_kind {
     STORE_TASK_SHARE,   /* rewrites shared bytes once, and points each holder at them */
     STORE_TASK_CARRY,   /* a record that must outlive its database */
     STORE_TASK_STATE,   /* a chunk's state again; with `corrupt` it is marked */
+    STORE_TASK_NOTHING, /* only makes the committer run a batch */
 };
 
 /* A chunk whose block refers to the bytes of a SHARE. In `after` seq 0 is the record to be written.
@@ -59,6 +62,9 @@ struct store_task {
     /* REWRITE */
     struct store_extent *extents; /* as they were read */
     size_t extent_count;
+    /* Not 0: only the extents of these records are written, not the whole block. */
+    uint64_t only_from_seq;
+    uint64_t only_upto_seq;
     /* SHARE */
     struct store_holder *holders;
     size_t holder_count;
@@ -94,12 +100,21 @@ struct store_doubt {
     uint32_t version;
 };
 
+/* What compaction has emptied. The committer takes it out of the set and the counters. */
+struct store_drop {
+    struct store_db *db; /* NULL: nothing waits */
+    bool whole;          /* else its tail, which had these bytes: */
+    uint64_t total_bytes;
+    uint64_t live_bytes; /* of corrupt chunks, which are not moved */
+};
+
 #define STORE_SETTLE_SLOTS 16u
 
 struct store {
     char path[STORE_PATH_MAX];
     struct store_options opts;
     struct store_index *index;
+    struct store_reserve reserve;
     /* handles, found by recovery to have lost something; until the threads start */
     uint64_t *recovered;
     size_t recovered_count;
@@ -129,7 +144,7 @@ struct store {
     uint64_t completed_count;
     bool stopping;
     bool keeper_stopping;
-    struct store_db *drop_db; /* to be taken out of the set by the committer */
+    struct store_drop drop;
     enum gfs_err drop_err;
     bool roll; /* the active database is to be closed */
     enum gfs_err roll_err;
@@ -172,6 +187,7 @@ struct store {
     uint64_t paced_ops;      /* seen by the last rewrite */
 
     /* any thread */
+    _Atomic bool delete_waits; /* one was submitted since the last batch began */
     _Atomic bool settled_held;
     _Atomic bool failed;
     _Atomic enum gfs_err failure; /* what made it fail */
@@ -190,8 +206,9 @@ struct store {
     _Atomic uint64_t used_bytes;
     _Atomic uint64_t chunk_count;
     _Atomic uint64_t capacity_bytes;
-    _Atomic uint64_t free_bytes;
-    _Atomic uint64_t looked_logged; /* bytes_logged when free_bytes was looked at */
+    _Atomic uint64_t free_bytes;      /* with what the reserve holds */
+    _Atomic uint64_t available_bytes; /* without */
+    _Atomic uint64_t looked_logged;   /* bytes_logged when free_bytes was looked at */
 };
 
 /* store_state.c */
@@ -207,6 +224,8 @@ void store_rebuild_mark(const struct store *store);
 /* Handles a failed index read: returns a transient error as is; else fails the store, with IO. */
 enum gfs_err store_index_unread(struct store *store, enum gfs_err err) GFS_MUST_CHECK;
 void store_task_submit(struct store *store, struct store_task *task);
+/* The same for a list of tasks, which then share commits. */
+void store_tasks_submit(struct store *store, struct store_task *first);
 /* Blocks until the committer has stored the mark, or failed to. A caller that gets CORRUPT may
  * start a repair at once, and a repair reads all blocks only if the chunk is marked. */
 void store_mark_corrupt(struct store *store, uint64_t handle);
@@ -214,6 +233,8 @@ void store_mark_corrupt(struct store *store, uint64_t handle);
 void store_mark_all_corrupt(struct store *store, const uint64_t *handles, size_t count);
 /* Chunks that recovery found to have lost something are marked in the log too. */
 void store_marks_write_down(struct store *store);
+/* If a write to the index has failed, has the committer reopen it. Blocks. */
+enum gfs_err store_index_mend_wait(struct store *store) GFS_MUST_CHECK;
 /* Queues a block to be merged before the next batch. arg is the store. On the committer. */
 void store_crowd_add(void *arg, uint64_t handle, uint32_t block);
 /* What the database's counters say just now. */
@@ -224,6 +245,8 @@ void store_counters_refresh(struct store *store, uint64_t from_seq);
 /* Moves the watermark, so that replay starts after the last applied record. */
 enum gfs_err store_watermark_advance(struct store *store) GFS_MUST_CHECK;
 enum gfs_err store_space_refresh(struct store *store) GFS_MUST_CHECK;
+/* The store will soon be read-only, or is. */
+bool store_is_low(const struct store *store);
 /* Records that all writes up to upto_seq are on every replica, or were in doubt at the open. Keeper
  * only. */
 enum gfs_err store_settled_put(struct store *store, uint64_t upto_seq) GFS_MUST_CHECK;
@@ -272,10 +295,15 @@ enum gfs_err store_shared_count(struct store *store) GFS_MUST_CHECK;
 
 /* store_share.c: makes a task that moves a record once for all given chunks that refer to it; NULL
  * if none does. alike: their blocks are identical, so the whole block moves; else each keeps its
- * other extents as they were read. CORRUPT: unreadable; the chunks are marked. */
+ * other extents as they were read. merge_from_seq: not 0 if space is short; a block then moves
+ * whole only if most of it is in the records from there to merge_upto_seq. CORRUPT: unreadable; the
+ * chunks are marked. */
 enum gfs_err store_share_make(struct store *store, const struct store_record *record,
-                              const uint64_t *handles, size_t count, bool *ret_alike,
+                              const uint64_t *handles, size_t count, uint64_t merge_from_seq,
+                              uint64_t merge_upto_seq, bool *ret_alike,
                               struct store_task **ret_task) GFS_MUST_CHECK;
+/* Of the bytes that a staged SHARE wrote, at most so many are live in no chunk. */
+uint64_t store_share_overhead(const struct store_task *task);
 void store_share_free(struct store_task *task);
 
 /* store_recover.c: opens index and log and brings the index up to the log's end. */
@@ -287,14 +315,22 @@ void store_aside_watch(struct store *store);
 /* store_keeper.c */
 void *store_keeper_main(void *arg);
 
-/* store_compact.c: one step of compaction, if needed. True: something was done. quiet: nobody
+/* store_reclaim.c: one step of compaction, if needed. True: something was done. quiet: nobody
  * writes. */
-bool store_compact_step(struct store *store, bool quiet);
-/* Has the committer close the database that it appends to, and make another. */
+bool store_reclaim_step(struct store *store, bool quiet);
+
+struct store_compact_plan {
+    uint64_t from_seq;    /* the records from here on; the database's first: all of it */
+    uint64_t tail_bytes;  /* their data, if they are not all */
+    uint64_t merge_bytes; /* until so much was written, blocks move whole, fragments merged */
+    uint64_t floor_bytes; /* with less space available it gives up */
+};
+/* store_compact.c: has the committer close the database that it appends to, and make another. */
 enum gfs_err store_compact_roll(struct store *store) GFS_MUST_CHECK;
-/* Empties a database of the set that is not appended to, and takes it out of the store's set. */
-enum gfs_err store_compact_db(struct store *store, struct store_set *set,
-                              struct store_db *db) GFS_MUST_CHECK;
+/* Empties a database of the set that is not appended to, and takes it out of the store's set; or
+ * its tail, which store_db_truncate then frees. */
+enum gfs_err store_compact_db(struct store *store, struct store_set *set, struct store_db *db,
+                              const struct store_compact_plan *plan) GFS_MUST_CHECK;
 /* Removes the database that was taken out last, if any. BUSY: a reader holds it. */
 enum gfs_err store_compact_destroy(struct store *store) GFS_MUST_CHECK;
 

@@ -93,6 +93,13 @@ size_t store_extents_overlay(struct store_extent *extents, size_t count, struct 
 enum gfs_err store_extents_decode(const uint8_t *at, size_t len_bytes,
                                   struct store_extent *ret_extents,
                                   size_t *ret_count) GFS_MUST_CHECK;
+/* The bytes of the extents whose records are in [from_seq, upto_seq]. Pure. */
+uint32_t store_extents_bytes(const struct store_extent *extents, size_t count, uint64_t from_seq,
+                             uint64_t upto_seq);
+/* The next range of adjacent extents of those records, from extent *at on; *at moves behind it.
+ * Length 0: there is none. Pure. */
+struct store_extent store_extents_run(const struct store_extent *extents, size_t count,
+                                      uint64_t from_seq, uint64_t upto_seq, size_t *at);
 /* Removes what lies in [from, block end) and comes from records before `before_seq`. Pure. */
 size_t store_extents_cut(struct store_extent *extents, size_t count, uint32_t from_bytes,
                          uint64_t before_seq);

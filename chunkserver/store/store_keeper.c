@@ -121,7 +121,7 @@ static void space_win(struct store *store)
 {
     do {
         shared_watch(store);
-    } while (store_compact_step(store, is_quiet(store)) && store_space_refresh(store) == GFS_OK);
+    } while (store_reclaim_step(store, is_quiet(store)) && store_space_refresh(store) == GFS_OK);
 }
 
 /* Replay time depends on the number of records as well as their bytes. */
@@ -165,10 +165,14 @@ void *store_keeper_main(void *arg)
     if (store->opts.convert)
         store_convert_run(store);
     while (!keeper_wait(store)) {
-        if (!keeper_look(store))
-            continue;
-        store_aside_watch(store);
-        space_win(store);
+        if (keeper_look(store)) {
+            store_aside_watch(store);
+        }
+        /* Also when the index could not be written: that may be for lack of space. */
+        if (!store->failed) {
+            space_win(store);
+            store_reserve_refill(&store->reserve);
+        }
     }
     return NULL;
 }

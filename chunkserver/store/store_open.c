@@ -56,6 +56,7 @@ static struct store *store_new(const char *path, const struct store_options *opt
     store->queue_tail = &store->queue_first;
     store->task_tail = &store->task_first;
     store_table_init(&store->table);
+    store_reserve_init(&store->reserve, store->path, o);
     store->lost_pages = kv_fault_count();
     store->settled_held = store->opts.convert;
     return store;
@@ -71,6 +72,7 @@ static void store_free(struct store *store)
     store_log_release(&store->log);
     store_index_close(store->index);
     store_table_release(&store->table);
+    store_reserve_release(&store->reserve);
     free(store->doubts);
     pthread_rwlock_destroy(&store->publish);
     pthread_mutex_destroy(&store->table_lock);
@@ -119,9 +121,12 @@ enum gfs_err store_open(const char *path, const struct store_options *opts,
     struct store *store = store_new(path, opts);
     if (store == NULL)
         return GFS_ERR_NO_MEMORY;
+    store_reserve_use(&store->reserve); /* recovery writes too */
     enum gfs_err err = store_recover(store);
-    if (err == GFS_OK)
+    if (err == GFS_OK) {
+        store_reserve_refill(&store->reserve);
         err = store_space_refresh(store);
+    }
     if (err != GFS_OK)
         goto out;
     store_marks_write_down(store);

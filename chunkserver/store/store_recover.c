@@ -28,8 +28,6 @@
 
 #include "common/base/base.h"
 
-#define STORE_INDEX_NAME "index"
-
 static void path_in(const struct store *store, const char *name, char ret_path[STORE_PATH_MAX + 16])
 {
     snprintf(ret_path, STORE_PATH_MAX + 16, "%s/%s", store->path, name);
@@ -295,8 +293,8 @@ static enum gfs_err log_open(struct store *store, struct store_replay *replay)
     for (size_t i = 0; err == GFS_OK && i < store->log.set->count; i++) {
         struct store_db *db = store->log.set->dbs[i];
         store->damage.databases += !store_db_is_usable(db) && !db->bad_before;
-        if (!replay->rebuild)
-            err = store_index_load_db(store->index, db);
+        /* Also with watermark 0: the replay subtracts the extents that it finds in the index. */
+        err = store_index_load_db(store->index, db);
     }
     replay->aside = store->damage.databases > 0;
     /* Also with watermark 0: a database that the index names did exist. */
@@ -359,7 +357,8 @@ static enum gfs_err recover_finish(struct store *store, struct store_replay *rep
     if (replay->gap && replay->gap_last > last)
         last = replay->gap_last;
     const struct store_db *end = set->count > 0 ? set->dbs[set->count - 1] : NULL;
-    bool fresh = end == NULL || !store_db_is_usable(end) || end->suspect || replay->gap;
+    bool fresh =
+        end == NULL || !store_db_is_usable(end) || end->suspect || end->end_seq != 0 || replay->gap;
     /* An empty last database has a first sequence of its own to begin with. */
     if (end != NULL && last < end->first_seq - 1)
         last = end->first_seq - 1;

@@ -123,12 +123,13 @@ static bool scan_is_over(enum gfs_err err)
     return err == GFS_ERR_NOT_FOUND || err == GFS_ERR_SHORT;
 }
 
-/* Was the next database created right after this one? Then it shows where this one ends. */
+/* Was the next database created right after this one? Then it shows where this one ends, as an
+ * end marker does. */
 static enum gfs_err end_is_known(const struct store_replay *replay, size_t at, bool *ret_known)
 {
     const struct store_set *set = replay->store->log.set;
-    *ret_known = !replay->rebuild;
-    if (!replay->rebuild || at + 1 >= set->count || !store_db_is_usable(set->dbs[at + 1]))
+    *ret_known = !replay->rebuild || set->dbs[at]->end_seq != 0;
+    if (*ret_known || at + 1 >= set->count || !store_db_is_usable(set->dbs[at + 1]))
         return GFS_OK;
     struct store_scan scan;
     struct store_record head;

@@ -24,6 +24,24 @@ void store_share_free(struct store_task *task)
     free(task);
 }
 
+uint64_t store_share_overhead(const struct store_task *task)
+{
+    uint64_t bytes = 0;
+    uint32_t live = 0;
+    for (size_t i = 0; i < task->holder_count; i++) {
+        const struct store_holder *holder = &task->holders[i];
+        uint32_t moved = 0;
+        for (size_t k = 0; k < holder->after_count; k++) {
+            moved +=
+                holder->after[k].seq != holder->before[k].seq ? holder->after[k].length_bytes : 0;
+        }
+        live = moved > live ? moved : live;
+        /* A map has one entry for each extent, and a header that is shorter than one. */
+        bytes += (holder->after_count + 1) * STORE_EXTENT_BYTES;
+    }
+    return bytes + task->length_bytes - live;
+}
+
 static bool refers(const struct store_extent *extents, size_t count, uint64_t seq)
 {
     for (size_t i = 0; i < count; i++) {
@@ -108,6 +126,15 @@ static bool is_alike(const struct store_task *task)
     return true;
 }
 
+/* Moving the whole block writes at most twice what these records have of it. */
+static bool is_mostly_in(const struct store_holder *holder, uint64_t from_seq, uint64_t upto_seq)
+{
+    const struct store_extent *last = &holder->before[holder->before_count - 1];
+    uint32_t span = last->start_bytes + last->length_bytes - holder->before[0].start_bytes;
+    return 2 * store_extents_bytes(holder->before, holder->before_count, from_seq, upto_seq) >=
+           span;
+}
+
 static void after_whole(struct store_task *task)
 {
     for (size_t i = 0; i < task->holder_count; i++) {
@@ -156,7 +183,8 @@ static enum gfs_err bytes_read(struct store *store, struct store_task *task, uin
 }
 
 enum gfs_err store_share_make(struct store *store, const struct store_record *record,
-                              const uint64_t *handles, size_t count, bool *ret_alike,
+                              const uint64_t *handles, size_t count, uint64_t merge_from_seq,
+                              uint64_t merge_upto_seq, bool *ret_alike,
                               struct store_task **ret_task)
 {
     struct store_task *task = calloc(1, sizeof(*task));
@@ -178,7 +206,9 @@ enum gfs_err store_share_make(struct store *store, const struct store_record *re
     bool mixed = any_shares(&task->holders[0], task->holders + front, task->holder_count - front);
     holders_cut(task, front);
     task->handle = task->holders[0].handle;
-    *ret_alike = !mixed && is_alike(task);
+    *ret_alike =
+        !mixed && is_alike(task) &&
+        (merge_from_seq == 0 || is_mostly_in(&task->holders[0], merge_from_seq, merge_upto_seq));
     if (*ret_alike) {
         const struct store_holder *first = &task->holders[0];
         err = bytes_read(store, task, record->family, first->before, first->before_count);

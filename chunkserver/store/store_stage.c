@@ -8,6 +8,7 @@
 
 /* Extents in a block at which writers have to wait for it to be merged. */
 #define STORE_EXTENTS_BUSY 1024
+#define STORE_RUNS_MAX     256u /* records of one rewrite */
 
 static enum gfs_err stage_record(struct store *store, struct store_record *record, const void *data)
 {
@@ -286,6 +287,39 @@ static enum gfs_err stage_moved(struct store *store, const struct store_task *ta
     return stage_record(store, &record, task->data);
 }
 
+static struct store_extent task_run_next(const struct store_task *task, size_t *at)
+{
+    return store_extents_run(task->extents, task->extent_count, task->only_from_seq,
+                             task->only_upto_seq, at);
+}
+
+static enum gfs_err stage_runs(struct store *store, const struct store_task *task,
+                               const struct store_delta_chunk *chunk)
+{
+    size_t runs = 0;
+    size_t at = 0;
+    while (task_run_next(task, &at).length_bytes > 0) {
+        runs++;
+    }
+    if (runs > STORE_RUNS_MAX) {
+        return stage_moved(store, task, chunk);
+    }
+    enum gfs_err err = GFS_OK;
+    for (at = 0; runs > 0 && err == GFS_OK; runs--) {
+        struct store_extent run = task_run_next(task, &at);
+        struct store_task part = {.block = task->block,
+                                  .data = task->data + (run.start_bytes - task->start_bytes),
+                                  .start_bytes = run.start_bytes,
+                                  .length_bytes = run.length_bytes,
+                                  .crc = task->crc};
+        if (part.length_bytes != task->length_bytes) {
+            part.crc = crc32c(0, part.data, part.length_bytes);
+        }
+        err = stage_moved(store, &part, chunk);
+    }
+    return err;
+}
+
 static enum gfs_err stage_rewrite(struct store *store, struct store_item *item)
 {
     const struct store_task *task = item->task;
@@ -302,7 +336,8 @@ static enum gfs_err stage_rewrite(struct store *store, struct store_item *item)
         item->err = GFS_ERR_BUSY;
         return GFS_OK;
     }
-    return stage_moved(store, task, chunk);
+    return task->only_from_seq != 0 ? stage_runs(store, task, chunk)
+                                    : stage_moved(store, task, chunk);
 }
 
 static enum gfs_err stage_map(struct store *store, const struct store_delta_chunk *chunk,
@@ -547,6 +582,8 @@ enum gfs_err store_stage_item(struct store *store, struct store_item *item)
         return stage_carry(store, item);
     case STORE_TASK_STATE:
         return stage_state(store, item);
+    case STORE_TASK_NOTHING:
+        return GFS_OK;
     }
     item->err = GFS_ERR_INVAL;
     return GFS_OK;

@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "store_impl.h"
@@ -144,6 +143,9 @@ enum gfs_err store_submit(struct store *store, struct store_mutation *mutation)
         return GFS_ERR_READ_ONLY;
     uint64_t bytes = (write ? mutation->length_bytes : 0) + sizeof(*mutation);
     mutation->next = NULL;
+    if (mutation->op == STORE_OP_DELETE) {
+        store->delete_waits = true;
+    }
     pthread_mutex_lock(&store->queue_lock);
     if (store->queue_bytes > 0 && store->queue_bytes + bytes > store->opts.queue_max_bytes) {
         pthread_mutex_unlock(&store->queue_lock);
@@ -160,14 +162,21 @@ enum gfs_err store_submit(struct store *store, struct store_mutation *mutation)
     return GFS_OK;
 }
 
+void store_tasks_submit(struct store *store, struct store_task *first)
+{
+    pthread_mutex_lock(&store->queue_lock);
+    *store->task_tail = first;
+    while (*store->task_tail != NULL) {
+        store->task_tail = &(*store->task_tail)->next;
+    }
+    pthread_cond_signal(&store->queue_wake);
+    pthread_mutex_unlock(&store->queue_lock);
+}
+
 void store_task_submit(struct store *store, struct store_task *task)
 {
     task->next = NULL;
-    pthread_mutex_lock(&store->queue_lock);
-    *store->task_tail = task;
-    store->task_tail = &task->next;
-    pthread_cond_signal(&store->queue_wake);
-    pthread_mutex_unlock(&store->queue_lock);
+    store_tasks_submit(store, task);
 }
 
 static void mark_done(struct store_task *task, enum gfs_err err)
@@ -175,10 +184,11 @@ static void mark_done(struct store_task *task, enum gfs_err err)
     free(task);
 }
 
-/* A corruption mark that a caller waits for. */
+/* A task that a caller waits for. */
 struct marking {
     struct store_task task;
     bool done;
+    enum gfs_err err;
 };
 
 static void marking_done(struct store_task *task, enum gfs_err err)
@@ -187,22 +197,37 @@ static void marking_done(struct store_task *task, enum gfs_err err)
     struct store *store = task->arg;
     pthread_mutex_lock(&store->queue_lock);
     marking->done = true;
+    marking->err = err;
     pthread_cond_broadcast(&store->synced);
     pthread_mutex_unlock(&store->queue_lock);
 }
 
-void store_mark_corrupt(struct store *store, uint64_t handle)
+static enum gfs_err task_wait(struct store *store, struct store_task task)
 {
-    struct marking marking = {.task = {.kind = STORE_TASK_STATE,
-                                       .handle = handle,
-                                       .corrupt = true,
-                                       .done = marking_done,
-                                       .arg = store}};
+    struct marking marking = {.task = task};
+    marking.task.done = marking_done;
+    marking.task.arg = store;
     store_task_submit(store, &marking.task);
     pthread_mutex_lock(&store->queue_lock);
     while (!marking.done)
         pthread_cond_wait(&store->synced, &store->queue_lock);
     pthread_mutex_unlock(&store->queue_lock);
+    return marking.err;
+}
+
+void store_mark_corrupt(struct store *store, uint64_t handle)
+{
+    (void)task_wait(store, (struct store_task){.kind = STORE_TASK_STATE,
+                                               .handle = handle,
+                                               .corrupt = true});
+}
+
+enum gfs_err store_index_mend_wait(struct store *store)
+{
+    if (store_index_write_err(store->index) == GFS_OK) {
+        return GFS_OK;
+    }
+    return task_wait(store, (struct store_task){.kind = STORE_TASK_NOTHING});
 }
 
 /* A corruption mark that nobody waits for. */
@@ -353,6 +378,7 @@ void store_db_count(struct store_db *db, struct store_choice_db *ret_count)
         .live_bytes = (int64_t)__atomic_load_n(&db->live_bytes, __ATOMIC_RELAXED),
         .shared_bytes = __atomic_load_n(&db->shared_bytes, __ATOMIC_RELAXED),
         .total_bytes = __atomic_load_n(&db->total_bytes, __ATOMIC_RELAXED),
+        .overhead_bytes = db->overhead_bytes,
         .aside = !store_db_is_usable(db),
     };
 }
@@ -396,15 +422,22 @@ enum gfs_err store_watermark_advance(struct store *store)
 
 enum gfs_err store_space_refresh(struct store *store)
 {
-    struct statvfs fs;
+    struct store_space space;
     uint64_t logged = store->bytes_logged;
-    if (statvfs(store->path, &fs) != 0)
-        return GFS_ERR_LOCAL;
-    store->capacity_bytes = (uint64_t)fs.f_blocks * fs.f_frsize;
-    store->free_bytes = (uint64_t)fs.f_bavail * fs.f_frsize;
+    enum gfs_err err = store_reserve_space(&store->reserve, &space);
+    if (err != GFS_OK)
+        return err;
+    store->capacity_bytes = space.capacity_bytes;
+    store->available_bytes = space.available_bytes;
+    store->free_bytes = space.available_bytes + space.held_bytes;
     store->looked_logged = logged;
     store->full = store->free_bytes < store->opts.free_min_bytes;
     return GFS_OK;
+}
+
+bool store_is_low(const struct store *store)
+{
+    return store->free_bytes / 2 < store->opts.free_min_bytes;
 }
 
 bool store_is_stopping(struct store *store)

@@ -482,7 +482,7 @@ static enum gfs_err kv_flush_once(struct kv *kv, uint64_t log, bool *ret_flushed
     static const char last[] = "\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff";
     struct kv_files files;
     kv_compact(kv, last, sizeof(last), last, sizeof(last));
-    enum gfs_err err = kv_files_list(kv->path, &files);
+    enum gfs_err err = kv_files_list(kv->path, false, &files);
     if (err == GFS_OK) {
         *ret_flushed = files.oldest_log > log;
     }
@@ -513,7 +513,7 @@ enum gfs_err kv_flush(struct kv *kv)
 {
     struct kv_files before;
     bool flushed = false;
-    enum gfs_err err = kv_files_list(kv->path, &before);
+    enum gfs_err err = kv_files_list(kv->path, false, &before);
     for (int i = 0; i < KV_FLUSH_SHARED_TRIES && err == GFS_OK && !flushed; i++) {
         err = kv_flush_once(kv, before.newest_log, &flushed);
     }
@@ -532,6 +532,43 @@ enum gfs_err kv_flush(struct kv *kv)
 void kv_compact(struct kv *kv, const void *from, size_t from_bytes, const void *to, size_t to_bytes)
 {
     leveldb_compact_range(kv->db, from, from_bytes, to, to_bytes);
+}
+
+static int kv_table_order(const void *a, const void *b)
+{
+    uint64_t left = ((const struct kv_table *)a)->first_key;
+    uint64_t right = ((const struct kv_table *)b)->first_key;
+    return left < right ? -1 : left > right;
+}
+
+enum gfs_err kv_tables(struct kv *kv, struct kv_table **ret_tables, size_t *ret_count)
+{
+    char *text = leveldb_property_value(kv->db, "leveldb.sstables");
+    /* A line that describes a table is longer than its entry. */
+    struct kv_table *tables = text != NULL ? malloc(strlen(text) + sizeof(*tables)) : NULL;
+    size_t count = 0;
+    char *rest = text;
+    for (const char *line; tables != NULL && (line = strsep(&rest, "\n")) != NULL;) {
+        count += kv_files_parse_table(line, &tables[count].first_key, &tables[count].bytes);
+    }
+    leveldb_free(text);
+    if (tables == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    qsort(tables, count, sizeof(*tables), kv_table_order);
+    *ret_tables = tables;
+    *ret_count = count;
+    return GFS_OK;
+}
+
+enum gfs_err kv_usage(const char *path, struct kv_usage *ret_usage)
+{
+    struct kv_files files;
+    enum gfs_err err = kv_files_list(path, true, &files);
+    if (err == GFS_OK) {
+        *ret_usage = (struct kv_usage){files.log_bytes, files.table_bytes};
+    }
+    return err;
 }
 
 uint64_t kv_approximate_bytes(struct kv *kv, const void *from, size_t from_bytes, const void *to,

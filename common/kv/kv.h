@@ -166,6 +166,19 @@ enum gfs_err kv_flush(struct kv *kv) GFS_MUST_CHECK;
 /* Compacts [from, to); NULL is an open end. Slow. Its failure shows at the next write. */
 void kv_compact(struct kv *kv, const void *from, size_t from_bytes, const void *to,
                 size_t to_bytes);
+struct kv_table {
+    uint64_t first_key; /* its first eight bytes, big-endian; they must not be encrypted */
+    uint64_t bytes;
+};
+/* The current tables, ordered by first key. *ret_tables is malloc'd. NO_MEMORY. */
+enum gfs_err kv_tables(struct kv *kv, struct kv_table **ret_tables,
+                       size_t *ret_count) GFS_MUST_CHECK;
+struct kv_usage {
+    uint64_t log_bytes;
+    uint64_t table_bytes; /* also of obsolete tables that are not removed yet */
+};
+/* The sizes of the files of a database, open or not. */
+enum gfs_err kv_usage(const char *path, struct kv_usage *ret_usage) GFS_MUST_CHECK;
 /* Bytes of tables for [from, to), without what is in memory. */
 uint64_t kv_approximate_bytes(struct kv *kv, const void *from, size_t from_bytes, const void *to,
                               size_t to_bytes);

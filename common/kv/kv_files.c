@@ -1,10 +1,12 @@
 #include "kv_files.h"
 
+#include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/base/base.h"
@@ -16,7 +18,7 @@ static enum gfs_err kv_files_err(int number)
     return err == GFS_ERR_LOCAL ? GFS_ERR_IO : err;
 }
 
-enum gfs_err kv_files_list(const char *path, struct kv_files *ret_files)
+enum gfs_err kv_files_list(const char *path, bool with_sizes, struct kv_files *ret_files)
 {
     DIR *dir = opendir(path);
     if (dir == NULL) {
@@ -28,7 +30,14 @@ enum gfs_err kv_files_list(const char *path, struct kv_files *ret_files)
     while ((err = dir_next(dir, &name)) == GFS_OK && name != NULL) {
         char *suffix;
         uint64_t number = strtoull(name, &suffix, 10);
-        if (suffix != name && strcmp(suffix, ".log") == 0) {
+        bool is_log = strcmp(suffix, ".log") == 0;
+        struct stat info;
+        /* LevelDB may remove a file meanwhile. */
+        if (with_sizes && (is_log || strcmp(suffix, ".ldb") == 0) &&
+            fstatat(dirfd(dir), name, &info, 0) == 0) {
+            *(is_log ? &files.log_bytes : &files.table_bytes) += (uint64_t)info.st_size;
+        }
+        if (suffix != name && is_log) {
             files.oldest_log = number < files.oldest_log ? number : files.oldest_log;
             files.newest_log = number > files.newest_log ? number : files.newest_log;
         }
@@ -50,4 +59,41 @@ enum gfs_err kv_files_create_err(const char *path)
     }
     close(fd);
     return GFS_OK;
+}
+
+/* LevelDB writes unprintable bytes as \xNN, and does not escape a backslash. */
+static const char *key_byte_parse(const char *at, uint8_t *ret_byte)
+{
+    if (at[0] == '\\' && at[1] == 'x' && isxdigit((uint8_t)at[2]) && isxdigit((uint8_t)at[3])) {
+        const char digits[] = {at[2], at[3], '\0'};
+        *ret_byte = (uint8_t)strtoul(digits, NULL, 16);
+        if (*ret_byte < ' ' || *ret_byte > '~') {
+            return at + 4;
+        }
+    }
+    *ret_byte = (uint8_t)at[0];
+    return at[0] != '\0' ? at + 1 : at;
+}
+
+/* " NUMBER:BYTES['FIRST KEY' @ ..." */
+bool kv_files_parse_table(const char *line, uint64_t *ret_first_key, uint64_t *ret_bytes)
+{
+    char *end;
+    if (line[0] != ' ' || strtoull(line, &end, 10) == 0 || *end != ':') {
+        return false;
+    }
+    uint64_t bytes = strtoull(end + 1, &end, 10);
+    if (strncmp(end, "['", 2) != 0) {
+        return false;
+    }
+    const char *at = end + 2;
+    uint64_t key = 0;
+    for (size_t i = 0; i < sizeof(key); i++) {
+        uint8_t byte;
+        at = key_byte_parse(at, &byte);
+        key = key << 8 | byte;
+    }
+    *ret_first_key = key;
+    *ret_bytes = bytes;
+    return true;
 }

@@ -2,6 +2,8 @@
 #ifndef COMMON_KV_FILES_H
 #define COMMON_KV_FILES_H
 
+#include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #include "gfs_err.h"
@@ -9,10 +11,15 @@
 struct kv_files {
     uint64_t oldest_log; /* file numbers; UINT64_MAX and 0 if there is no log */
     uint64_t newest_log;
+    uint64_t log_bytes; /* these two only with_sizes */
+    uint64_t table_bytes;
 };
 
-enum gfs_err kv_files_list(const char *path, struct kv_files *ret_files) GFS_MUST_CHECK;
+enum gfs_err kv_files_list(const char *path, bool with_sizes,
+                           struct kv_files *ret_files) GFS_MUST_CHECK;
 /* Why no file can be created in the directory; GFS_OK if one can, or if that is unknown. */
 enum gfs_err kv_files_create_err(const char *path) GFS_MUST_CHECK;
+/* Parses one line of the property "leveldb.sstables". False: it describes no table. */
+bool kv_files_parse_table(const char *line, uint64_t *ret_first_key, uint64_t *ret_bytes);
 
 #endif

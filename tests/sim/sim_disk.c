@@ -1,5 +1,6 @@
 /* sim_disk: the disk as a whole: databases by path, space, waiting, faults. See sim_disk.h. */
 #include "sim_disk.h"
+#include "chunkserver/store/store.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -232,4 +233,17 @@ void sim_disk_wipe(struct sim_disk *disk)
 bool sim_disk_rots(const struct sim_disk *disk)
 {
     return disk->damages > disk->wipes;
+}
+
+typeof(store_open) __real_store_open, __wrap_store_open;
+
+/* The disks are too large to run short. In half of the seeds compaction takes small steps as if
+ * they did. */
+enum gfs_err __wrap_store_open(const char *path, const struct store_options *opts,
+                               struct store **ret_store)
+{
+    struct store_options stepwise = *opts;
+
+    stepwise.compact_step_bytes = sim->options.seed % 2 ? opts->data_db_max_bytes / 8 : 0;
+    return __real_store_open(path, &stepwise, ret_store);
 }

@@ -14,6 +14,7 @@
 #define KV_FLUSH_MAX_US  20000u
 #define KV_OPEN_MAX_US   5000u
 #define KV_READ_MAX_US   60u
+#define KV_TABLE_KEYS    5u
 #define KV_READ_1000     60u /* reads that go to the disk */
 
 struct kv {
@@ -323,6 +324,37 @@ enum gfs_err kv_flush(struct kv *kv)
 void kv_compact(struct kv *kv, const void *from, size_t from_bytes, const void *to, size_t to_bytes)
 {
     (void)(kv_flush(kv) != GFS_OK);
+}
+
+/* Every few records count as a table, wherever commits end. */
+enum gfs_err kv_tables(struct kv *kv, struct kv_table **ret_tables, size_t *ret_count)
+{
+    struct kv_table *tables = calloc(kv->db->key_count / KV_TABLE_KEYS + 1, sizeof(*tables));
+    size_t keys = 0;
+
+    assert(tables);
+    for (const struct sim_key *key = kv->db->head.next[0]; key; key = key->next[0]) {
+        const struct sim_version *version = sim_version_at(key, kv->db->visible_number);
+        struct kv_table *table = &tables[keys / KV_TABLE_KEYS];
+
+        if (!version) {
+            continue;
+        }
+        for (size_t i = 0; keys % KV_TABLE_KEYS == 0 && i < sizeof(table->first_key); i++) {
+            table->first_key = table->first_key << 8 | key->bytes[i];
+        }
+        table->bytes += key->len_bytes + version->len_bytes;
+        keys++;
+    }
+    *ret_tables = tables;
+    *ret_count = (keys + KV_TABLE_KEYS - 1) / KV_TABLE_KEYS;
+    return GFS_OK;
+}
+
+enum gfs_err kv_usage(const char *path, struct kv_usage *ret_usage)
+{
+    *ret_usage = (struct kv_usage){0};
+    return GFS_OK;
 }
 
 uint64_t kv_approximate_bytes(struct kv *kv, const void *from, size_t from_bytes, const void *to,

@@ -12,6 +12,7 @@
 
 #include "common/base/base.h"
 #include "common/kv/kv.h"
+#include "leveldb_tail.h"
 #include "store_db.h"
 #include "store_medium.h"
 
@@ -330,6 +331,9 @@ const struct store_medium store_medium_leveldb = {
     .destroy = leveldb_destroy,
     .seal = leveldb_seal,
     .is_full = leveldb_is_full,
+    .tail_find = leveldb_tail_find,
+    .truncate = leveldb_tail_truncate,
+    .needs_reopen = leveldb_tail_needs_reopen,
     .stage = leveldb_stage,
     .append = leveldb_append,
     .read = leveldb_read,

@@ -103,6 +103,20 @@ static enum gfs_err learnt_all(const struct store_db *db)
     return err == GFS_OK && !segment_saw_all(db->body) ? GFS_ERR_IO : err;
 }
 
+static enum gfs_err segment_medium_tail_find(struct store_db *db, uint64_t max_bytes,
+                                             uint64_t available_bytes, uint64_t *ret_seq)
+{
+    (void)available_bytes;
+    enum gfs_err err = learnt_all(db);
+    return err == GFS_OK ? segment_tail_find(db->body, db->upto_seq, max_bytes, ret_seq) : err;
+}
+
+static enum gfs_err segment_medium_truncate(struct store_db *db, uint64_t from_seq)
+{
+    enum gfs_err err = learnt_all(db);
+    return err == GFS_OK ? segment_truncate(db->body, from_seq) : err;
+}
+
 static enum gfs_err segment_medium_read(struct store_db *db, uint64_t seq,
                                         struct store_pin *ret_pin)
 {
@@ -231,6 +245,8 @@ const struct store_medium store_medium_segment = {
     .destroy = segment_file_remove,
     .seal = segment_medium_seal,
     .is_full = segment_medium_is_full,
+    .tail_find = segment_medium_tail_find,
+    .truncate = segment_medium_truncate,
     .stage = segment_medium_stage,
     .append = segment_medium_append,
     .read = segment_medium_read,

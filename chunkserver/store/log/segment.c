@@ -504,3 +504,73 @@ void segment_read_ahead(const struct segment *segment, uint64_t seq, size_t byte
 {
     segment_file_read_ahead(segment->file, place_of(segment, seq - segment->first_seq), bytes);
 }
+
+/* ---- truncating ------------------------------------------------------------------------------ */
+
+/* Where the commit begins whose first record is number i. NOT_FOUND: it is the first of none. */
+static enum gfs_err commit_start(const struct segment *segment, uint64_t i, uint64_t *ret_at)
+{
+    uint8_t bytes[SEGMENT_HEAD_BYTES] = {0};
+    struct segment_head head;
+    size_t len;
+    uint64_t place = place_of(segment, i);
+    if (place % SEGMENT_PAGE_BYTES != SEGMENT_HEAD_BYTES) {
+        return GFS_ERR_NOT_FOUND;
+    }
+    uint64_t at = place - SEGMENT_HEAD_BYTES;
+    enum gfs_err err = segment_file_read(segment->file, at, bytes, sizeof(bytes), &len);
+    if (err != GFS_OK) {
+        return err;
+    }
+    if (segment_head_decode(bytes, segment->salt, &head) != GFS_OK ||
+        head.first_seq != segment->first_seq + i) {
+        return GFS_ERR_NOT_FOUND;
+    }
+    *ret_at = at;
+    return GFS_OK;
+}
+
+enum gfs_err segment_tail_find(const struct segment *segment, uint64_t upto_seq, uint64_t max_bytes,
+                               uint64_t *ret_seq)
+{
+    uint64_t next_seq = segment_next_seq(segment);
+    uint64_t count = (upto_seq < next_seq ? upto_seq + 1 : next_seq) - segment->first_seq;
+    uint64_t size = segment_file_size(segment->file);
+    uint64_t from = size > max_bytes ? size - max_bytes : 0;
+    uint64_t first = 0;
+    uint64_t at;
+    while (first < count && place_of(segment, first) < from) {
+        first++;
+    }
+    /* The first commit from there on, or else the last one before. */
+    enum gfs_err err = GFS_ERR_NOT_FOUND;
+    uint64_t i = 0;
+    for (uint64_t tried = 0; tried < count && err == GFS_ERR_NOT_FOUND; tried++) {
+        i = first + tried < count ? first + tried : count - 1 - tried;
+        err = commit_start(segment, i, &at);
+    }
+    if (err != GFS_OK && err != GFS_ERR_NOT_FOUND) {
+        return err;
+    }
+    *ret_seq = segment->first_seq + (err == GFS_OK ? i : 0);
+    return GFS_OK;
+}
+
+enum gfs_err segment_truncate(struct segment *segment, uint64_t from_seq)
+{
+    uint64_t at;
+    if (from_seq >= segment_next_seq(segment)) {
+        return GFS_OK;
+    }
+    enum gfs_err err = commit_start(segment, from_seq - segment->first_seq, &at);
+    if (err != GFS_OK) {
+        return err == GFS_ERR_NOT_FOUND ? GFS_ERR_CORRUPT : err;
+    }
+    err = segment_file_cut(segment->file, at);
+    if (segment_file_size(segment->file) == at) {
+        segment->count = from_seq - segment->first_seq;
+        segment->end_bytes = at;
+        places_note(segment);
+    }
+    return err;
+}

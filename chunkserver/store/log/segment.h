@@ -42,6 +42,13 @@ enum gfs_err segment_learn(struct segment *segment, bool may_be_torn) GFS_MUST_C
 /* NO_MEMORY: nothing was written. After any failure it is not appended to any more. */
 enum gfs_err segment_append(struct segment *segment, struct segment_batch *batch,
                             bool sync) GFS_MUST_CHECK;
+/* The first record of the last commits up to upto_seq that together take at most max_bytes; at
+ * least one commit. Needs segment_learn. */
+enum gfs_err segment_tail_find(const struct segment *segment, uint64_t upto_seq, uint64_t max_bytes,
+                               uint64_t *ret_seq) GFS_MUST_CHECK;
+/* Removes the commits from from_seq on, durably. CORRUPT: no commit is known to begin there.
+ * REQUIRES: segment_learn; nobody appends, or reads those records. */
+enum gfs_err segment_truncate(struct segment *segment, uint64_t from_seq) GFS_MUST_CHECK;
 /* False: some heads were unreadable, so missing records may exist. Needs segment_learn. */
 bool segment_saw_all(const struct segment *segment);
 bool segment_is_full(const struct segment *segment, uint64_t max_bytes);

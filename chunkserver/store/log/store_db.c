@@ -92,6 +92,83 @@ void store_db_seal(struct store_db *db)
     store_shelf_leave(db);
 }
 
+static void marker_path(const struct store_db *db, uint64_t end_seq, char ret_path[STORE_PATH_MAX])
+{
+    int dir_bytes = (int)(strrchr(db->path, '/') - db->path);
+    snprintf(ret_path, STORE_PATH_MAX, "%.*s/" STORE_END_PREFIX "%016llx-%016llx", dir_bytes,
+             db->path, (unsigned long long)db->first_seq, (unsigned long long)end_seq);
+}
+
+void store_db_end_at(struct store_db *db, uint64_t upto_seq)
+{
+    bool is_marked = db->end_seq != 0 && db->end_seq < upto_seq;
+    __atomic_store_n(&db->upto_seq, is_marked ? db->end_seq : upto_seq, __ATOMIC_RELEASE);
+}
+
+enum gfs_err store_db_end_mark(struct store_db *db, uint64_t end_seq)
+{
+    char from[STORE_PATH_MAX];
+    char to[STORE_PATH_MAX];
+    marker_path(db, db->end_seq, from);
+    marker_path(db, end_seq, to);
+    if (db->end_seq == 0) {
+        int fd = open(to, O_CREAT | O_WRONLY | O_CLOEXEC, 0644);
+        if (fd < 0) {
+            return errno_to_err(errno);
+        }
+        close(fd);
+    } else if (rename(from, to) != 0) {
+        return errno_to_err(errno);
+    }
+    db->end_seq = end_seq;
+    return GFS_OK;
+}
+
+/* As store_shelf_enter, for a sealed database that is to be written. */
+static enum gfs_err enter_writable(struct store_db *db, uint64_t available_bytes)
+{
+    enum gfs_err err = store_shelf_enter(db);
+    if (err != GFS_OK || db->medium->needs_reopen == NULL ||
+        !db->medium->needs_reopen(db, available_bytes)) {
+        return err;
+    }
+    store_shelf_leave(db);
+    store_shelf_close_idle(db);
+    return store_shelf_enter(db);
+}
+
+enum gfs_err store_db_tail_find(struct store_db *db, uint64_t max_bytes, uint64_t available_bytes,
+                                uint64_t *ret_seq)
+{
+    enum gfs_err err = enter_writable(db, available_bytes);
+    if (err != GFS_OK) {
+        return err;
+    }
+    err = db->medium->tail_find(db, max_bytes, available_bytes, ret_seq);
+    store_shelf_leave(db);
+    return err;
+}
+
+enum gfs_err store_db_truncate(struct store_db *db, uint64_t available_bytes)
+{
+    char dir[STORE_PATH_MAX];
+    snprintf(dir, sizeof(dir), "%s", db->path);
+    *strrchr(dir, '/') = '\0';
+    store_db_end_at(db, db->upto_seq);
+    /* A power cut must not leave the truncation without its marker. */
+    enum gfs_err err = store_dir_sync(dir);
+    if (err == GFS_OK) {
+        err = enter_writable(db, available_bytes);
+    }
+    if (err != GFS_OK) {
+        return err;
+    }
+    err = db->medium->truncate(db, db->end_seq + 1);
+    store_shelf_leave(db);
+    db->has_dead_tail = err != GFS_OK;
+    return err;
+}
+
 void store_db_set_aside(struct store_db *db)
 {
     char to[STORE_PATH_MAX + sizeof(STORE_BAD_SUFFIX)];
@@ -115,6 +192,11 @@ enum gfs_err store_db_destroy(struct store_db *take_db)
     enum gfs_err err = rename(take_db->path, to) == 0 ? store_db_unlist(take_db) : GFS_ERR_LOCAL;
     if (err == GFS_OK)
         err = store_dir_sync(parent);
+    if (err == GFS_OK && take_db->end_seq != 0) {
+        char marker[STORE_PATH_MAX];
+        marker_path(take_db, take_db->end_seq, marker);
+        (void)unlink(marker); /* else the next start removes it */
+    }
     if (err == GFS_OK)
         err = take_db->medium->destroy(to);
     store_db_unref(take_db);

@@ -217,7 +217,7 @@ enum gfs_err store_log_prepare(struct store_log *log, struct store_set **ret_set
         return err;
     }
     if (set->count > 0)
-        __atomic_store_n(&set->dbs[set->count - 1]->upto_seq, log->next_seq - 1, __ATOMIC_RELEASE);
+        store_db_end_at(set->dbs[set->count - 1], log->next_seq - 1);
     set->dbs[set->count++] = db;
     log->active = db;
     log->rolls = false;

@@ -64,7 +64,7 @@ void store_log_roll(struct store_log *log);
 /* Call before staging: ensures a database to append to. *ret_set is a new set to publish with
  * store_log_publish, or NULL if nothing changed. */
 enum gfs_err store_log_prepare(struct store_log *log, struct store_set **ret_set) GFS_MUST_CHECK;
-/* A set without the database; NULL when memory is out. */
+/* A new set without the database, which may be NULL. NULL when memory is out. */
 struct store_set *store_log_without(struct store_log *log, const struct store_db *db);
 /* Under the publish lock. */
 void store_log_publish(struct store_log *log, struct store_set *take_set);

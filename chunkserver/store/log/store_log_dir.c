@@ -122,7 +122,7 @@ static void set_arrange(struct store_set *set)
 {
     qsort(set->dbs, set->count, sizeof(set->dbs[0]), set_order);
     for (size_t i = 0; i + 1 < set->count; i++)
-        set->dbs[i]->upto_seq = set->dbs[i + 1]->first_seq - 1;
+        store_db_end_at(set->dbs[i], set->dbs[i + 1]->first_seq - 1);
 }
 
 enum gfs_err store_log_dir_add_gone(struct store_log *log, uint64_t first_seq)
@@ -177,9 +177,44 @@ static enum gfs_err absent_unlist(struct store_log *log, uint64_t first_seq)
     return err;
 }
 
+/* Applies the end markers to the set. With `prune`, removes those that apply to no database. */
+static enum gfs_err markers_read(const struct store_log *log, const struct store_set *set,
+                                 bool prune)
+{
+    DIR *dir = opendir(log->path);
+    if (dir == NULL) {
+        return GFS_ERR_LOCAL;
+    }
+    enum gfs_err err;
+    const char *name;
+    while ((err = dir_next(dir, &name)) == GFS_OK && name != NULL) {
+        uint64_t first_seq, end_seq;
+        const char *rest;
+        if (!name_parse(name, STORE_END_PREFIX, &first_seq, &rest) ||
+            !name_parse(rest, "-", &end_seq, &rest) || *rest != '\0' || end_seq < first_seq) {
+            continue;
+        }
+        struct store_db *db = store_set_find(set, first_seq);
+        bool applies = db != NULL && db->first_seq == first_seq;
+        if (applies && (db->end_seq == 0 || end_seq <= db->end_seq)) {
+            db->end_seq = end_seq;
+            db->has_dead_tail = true;
+            store_db_end_at(db, db->upto_seq);
+        } else if (prune) {
+            char path[STORE_PATH_MAX + 64];
+            snprintf(path, sizeof(path), "%s/%.48s", log->path, name);
+            (void)unlink(path);
+        }
+    }
+    closedir(dir);
+    return err;
+}
+
 enum gfs_err store_log_dir_relist(struct store_log *log)
 {
     enum gfs_err err = absent_each(log, absent_unlist);
+    if (err == GFS_OK)
+        err = markers_read(log, log->set, true);
     for (size_t i = 0; err == GFS_OK && i < log->set->count; i++) {
         const struct store_db *db = log->set->dbs[i];
         err = store_db_is_usable(db) ? store_db_list(db) : store_db_unlist(db);
@@ -255,7 +290,7 @@ static enum gfs_err set_open(struct store_log *log, struct store_set *set)
         if (err != GFS_ERR_NOT_FOUND)
             return err;
         if (i > 0)
-            set->dbs[i - 1]->upto_seq = db->upto_seq;
+            store_db_end_at(set->dbs[i - 1], db->upto_seq);
         set->count--;
         memmove(&set->dbs[i], &set->dbs[i + 1], (set->count - i) * sizeof(set->dbs[0]));
         err = set_add(log, &log->empty, db);
@@ -284,7 +319,9 @@ enum gfs_err store_log_dir_load(struct store_log *log)
     if (err != GFS_OK)
         goto out;
     set_arrange(set);
-    err = set_open(log, set);
+    err = markers_read(log, set, false);
+    if (err == GFS_OK)
+        err = set_open(log, set);
     if (err != GFS_OK)
         goto out;
     log->set = set;

@@ -16,6 +16,7 @@
 #define STORE_BAD_SUFFIX  ".bad" /* did not open: kept for inspection, out of the way */
 #define STORE_DATA_PREFIX "data-"
 #define STORE_HAS_PREFIX  "has-"
+#define STORE_END_PREFIX  "end-"
 
 struct store_medium;
 struct store_shelf;
@@ -23,6 +24,10 @@ struct store_shelf;
 struct store_db {
     uint64_t first_seq;
     uint64_t upto_seq; /* below the next database's first; UINT64_MAX while the last */
+    /* the keeper's */
+    uint64_t end_seq;           /* as its end marker says; 0: it has none */
+    bool has_dead_tail;         /* its files may hold records behind end_seq */
+    uint64_t truncate_after_us; /* not 0: a truncation failed, and waits until then */
     /* the shelf's */
     struct store_shelf *shelf;
     struct store_db *prev, *next;
@@ -33,18 +38,19 @@ struct store_db {
     const struct store_medium *medium; /* known once it was open */
     void *body;                        /* the medium's; NULL: closed */
 
-    int refs;                /* atomic */
-    uint64_t live_bytes;     /* atomic; referenced by the index: a hint */
-    int64_t shared_bytes;    /* atomic; live bytes counted again for copies: a hint */
-    uint64_t total_bytes;    /* atomic; of data appended: a hint */
-    uint64_t used_bytes;     /* publish lock; its part of the store's */
-    uint64_t counted_seq;    /* committer; records up to it are in total_bytes */
-    bool touched;            /* committer; counters changed since they were last written */
-    bool bad_before;         /* aside, and its losses are recorded */
-    bool is_gone;            /* the index knows of it, the directory does not */
-    bool is_needed;          /* a good chunk has bytes in it; only known when one is gone */
-    bool suspect;            /* damage was found when it was opened */
-    uint64_t rests_until_us; /* keeper; no compaction before this time */
+    int refs;                        /* atomic */
+    uint64_t live_bytes;             /* atomic; referenced by the index: a hint */
+    int64_t shared_bytes;            /* atomic; live bytes counted again for copies: a hint */
+    uint64_t total_bytes;            /* atomic; of data appended: a hint */
+    _Atomic uint64_t overhead_bytes; /* not live, but written by compaction since the open */
+    uint64_t used_bytes;             /* publish lock; its part of the store's */
+    uint64_t counted_seq;            /* committer; records up to it are in total_bytes */
+    bool touched;                    /* committer; counters changed since they were last written */
+    bool bad_before;                 /* aside, and its losses are recorded */
+    bool is_gone;                    /* the index knows of it, the directory does not */
+    bool is_needed;                  /* a good chunk has bytes in it; only known when one is gone */
+    bool suspect;                    /* damage was found when it was opened */
+    uint64_t rests_until_us;         /* keeper; no compaction before this time */
     char path[STORE_PATH_MAX];
 };
 

@@ -31,6 +31,14 @@ struct store_medium {
     void (*seal)(struct store_db *db);
     bool (*is_full)(const struct store_db *db, uint64_t max_bytes);
 
+    /* As store_db_tail_find. */
+    enum gfs_err (*tail_find)(struct store_db *db, uint64_t max_bytes, uint64_t available_bytes,
+                              uint64_t *ret_seq);
+    /* Frees the records from from_seq on, which nobody reads. A crash may leave any of them. */
+    enum gfs_err (*truncate)(struct store_db *db, uint64_t from_seq);
+    /* A write has failed, and a reopen that fits into the space makes it writable. May be NULL. */
+    bool (*needs_reopen)(const struct store_db *db, uint64_t available_bytes);
+
     /* Adds a record to this medium's part of the batch. The value is copied. */
     void (*stage)(struct store_batch *batch, const uint8_t key[STORE_RECORD_KEY_BYTES],
                   const void *value, size_t value_bytes);

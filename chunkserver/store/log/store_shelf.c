@@ -117,6 +117,16 @@ void store_shelf_trim(struct store_shelf *shelf)
     pthread_mutex_unlock(&shelf->lock);
 }
 
+void store_shelf_close_idle(struct store_db *db)
+{
+    pthread_mutex_lock(&db->shelf->lock);
+    move_wait(db);
+    if (db->body != NULL && db->users == 0) {
+        db_close(db);
+    }
+    pthread_mutex_unlock(&db->shelf->lock);
+}
+
 void store_shelf_add(struct store_shelf *shelf, struct store_db *db)
 {
     shelf->refs++;

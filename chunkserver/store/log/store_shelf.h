@@ -27,6 +27,8 @@ void store_shelf_remove(struct store_db *db);
  * NOT_FOUND set the database aside, so later calls give CORRUPT; others change nothing. */
 enum gfs_err store_shelf_enter(struct store_db *db) GFS_MUST_CHECK;
 void store_shelf_leave(struct store_db *db);
+/* Closes a sealed database unless it is in use. Blocks. */
+void store_shelf_close_idle(struct store_db *db);
 /* Closes idle databases above the limit. Blocks. */
 void store_shelf_trim(struct store_shelf *shelf);
 size_t store_shelf_open_count(struct store_shelf *shelf);
