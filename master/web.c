@@ -41,7 +41,8 @@ struct web_op {
     struct http_request *request;
     const struct web_call *call;
     ProtobufCMessage *msg;
-    bool sent_on; /* to the master that leads */
+    Gfs__CheckPlace place; /* of an FSCK request */
+    bool sent_on;          /* to the master that leads */
 };
 
 int web_write(FILE *out)
@@ -91,6 +92,16 @@ static ProtobufCMessage *msg_of(const struct web_call *call, const struct http_r
         }
     }
     return msg;
+}
+
+/* The page checks files only: it cannot ask for the later steps, which are for administrators. */
+static void set_place(struct web_op *op)
+{
+    const char *inode = http_query(op->request, "inode"), *chunk = http_query(op->request, "chunk");
+    gfs__check_place__init(&op->place);
+    op->place.inode = inode != NULL ? (uint32_t)strtoul(inode, NULL, 10) : 0;
+    op->place.chunk = chunk != NULL ? (uint32_t)strtoul(chunk, NULL, 10) : 0;
+    ((Gfs__FsckRequest *)op->msg)->place = &op->place;
 }
 
 /* ---- the answer ---------------------------------------------------------------------------- */
@@ -165,7 +176,13 @@ void web_ask(struct web *web, struct http_request *take_request)
         http_answer(take_request, HTTP_UNAVAILABLE_STATUS, NULL, 0);
         return;
     }
-    *op = (struct web_op){web, take_request, call, msg_of(call, take_request), false};
+    *op = (struct web_op){.web = web,
+                          .request = take_request,
+                          .call = call,
+                          .msg = msg_of(call, take_request)};
+    if (op->msg != NULL && call->type == GFS_MSG_FSCK) {
+        set_place(op);
+    }
     if (op->msg == NULL) {
         op_end(op, &no_memory);
     } else if (web->rights != NULL &&

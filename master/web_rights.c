@@ -45,6 +45,8 @@ enum gfs_err web_rights_check(const struct namespace *ns, enum gfs_msg type,
         return check_readdir(ns, (const Gfs__ReaddirRequest *)msg);
     case GFS_MSG_CHUNKS:
         return check_chunks(ns, (const Gfs__ChunksRequest *)msg);
+    case GFS_MSG_FSCK:
+        return at(ns, ((const Gfs__FsckRequest *)msg)->path, NS_DEED_READ);
     default:
         return GFS_ERR_ACCESS;
     }
@@ -54,6 +56,18 @@ static void hide_path(const struct namespace *ns, ProtobufCBinaryData *path)
 {
     if (at(ns, *path, NS_DEED_READ) != GFS_OK) {
         path->len = 0;
+    }
+}
+
+/* Also hides a readable file whose name cannot be found by listing directories. */
+static void hide_unlisted_path(const struct namespace *ns, ProtobufCBinaryData *path)
+{
+    hide_path(ns, path);
+    for (size_t end = 1; end < path->len; end++) {
+        if (path->data[end] == '/' &&
+            at(ns, (ProtobufCBinaryData){end, path->data}, NS_DEED_READ) != GFS_OK) {
+            path->len = 0;
+        }
     }
 }
 
@@ -84,6 +98,11 @@ void web_rights_hide(const struct namespace *ns, enum gfs_msg type, const Protob
         const Gfs__RepairReply *repair = (const Gfs__RepairReply *)reply;
         for (size_t i = 0; i < repair->n_copies; i++) {
             hide_path(ns, &repair->copies[i]->path);
+        }
+    } else if (type == GFS_MSG_FSCK) {
+        const Gfs__FsckReply *fsck = (const Gfs__FsckReply *)reply;
+        for (size_t i = 0; i < fsck->n_found; i++) {
+            hide_unlisted_path(ns, &fsck->found[i]->path);
         }
     } else if (type == GFS_MSG_EVENTS) {
         const Gfs__EventsReply *events = (const Gfs__EventsReply *)reply;

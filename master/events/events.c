@@ -42,11 +42,17 @@ struct events {
 static const struct {
     const char *name;
     enum event_level level;
+    const char *summary;
 } KINDS[EVENT_KINDS] = {
-#define EVENT(name, text, level, help) {#text, EVENT_LEVEL_##level},
+#define EVENT(name, text, level, help) {#text, EVENT_LEVEL_##level, help},
 #include "events.tbl"
 #undef EVENT
 };
+
+const char *event_summary(enum event_kind kind)
+{
+    return KINDS[kind].summary;
+}
 
 const char *event_name(enum event_kind kind)
 {

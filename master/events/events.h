@@ -54,6 +54,7 @@ enum gfs_err events_new(const struct events_limits *limits,
 void events_free(struct events *events);
 
 const char *event_name(enum event_kind kind);
+const char *event_summary(enum event_kind kind);
 enum event_level event_level(enum event_kind kind);
 
 /* now_ms: of a clock that does not step. Without memory the event is forgotten. */

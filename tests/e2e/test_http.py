@@ -198,6 +198,15 @@ def test_with_credentials_the_page_shows_what_everybody_may_see(authority, make_
     events = api(cluster.master, "events?last=30&limit=30")[1]["events"]
     assert [event["text"] for event in events if event["name"] == "snapshot"] == [""]
     assert told("top?history=true") == told("repair") == (200, None)
+    cluster.ok("mkdir", "/unlisted")
+    cluster.put_bytes(b"1", "/unlisted/f")
+    cluster.ok("chmod", "711", "/unlisted")
+    cluster.servers[0].kill()
+    assert told("fsck?path=/secret") == (503, "ACCESS")
+    found = wait_until(lambda: api(cluster.master, "fsck?path=/")[1].get("found"), "degraded chunks")
+    assert sorted(chunk["path"] for chunk in found) == ["", "", "", "/open/f"]
+    entry, = api(cluster.master, "readdir?path=/open&count_replicas=true")[1]["entries"]
+    assert entry["replicas_counted"] and entry["replicas"] == 2
 
 
 def test_of_many_chunkservers_the_page_is_told_those_that_need_a_look(make_cluster):

@@ -1,6 +1,7 @@
 """The master's page, in a browser without a screen."""
 
 import os
+import re
 import subprocess
 
 from browser import Browser
@@ -26,21 +27,30 @@ def test_the_page_shows_the_cluster(make_cluster):
     cluster.put_bytes(random_bytes(3 * MIB), "/movie.mkv")
     shown = page(cluster)
     assert "All is well: 3 chunkservers up, every chunk at its goal" in shown
-    assert "movie.mkv" in shown and "3.1 MB" in shown
+    assert re.search(r"Cluster [0-9a-f-]{36} · version [0-9.]+ · master up for \d+ s", shown)
+    assert cluster.master.addr in shown and "3 of 3 replicas" in shown and "1.0 KiB/s" in shown
+    assert all(f">{name}</th>" in shown for name in ("Machine", "Capacity", "Role", "Event", "Name", "Replicas"))
+    assert f"Chunkserver {cluster.servers[0].addr} registered" in shown
+    assert shown.index('id="events"') < shown.index('id="files"')
+    assert "movie.mkv" in shown and "3.0 MiB" in shown
     for server in cluster.servers:
         assert server.addr in shown
     assert shown.count('class="replica "') == 0
     shown = page(cluster, "/movie.mkv")
-    assert shown.count('class="replica "') == 3 and "1 chunks of at most" in shown
+    assert shown.count('class="replica "') == 3 and "1 chunk of at most" in shown
     assert "NOT_FOUND" in page(cluster, "/missing")
     cluster.ok("mkdir", "-p", "/shows/one")
     cluster.put_bytes(random_bytes(5 * MIB), "/shows/one/a")
     shown = page(cluster)
-    assert "shows/" in shown and "5.2 MB" in shown and "by size" in shown
+    assert "shows/" in shown and "5.0 MiB" in shown and "by size" in shown
     cluster.servers[0].kill()
     wait_until(lambda: cluster.count_up() == 2, "one is down")
     shown = page(cluster)
-    assert "1 chunkserver down" in shown and "chunkserver down" in shown
+    assert "1 chunkserver down" in shown and f"Chunkserver {cluster.servers[0].addr} closed its" in shown
+    assert re.search(r"Down since \d{4}-\d\d-\d\d \d\d:\d\d:\d\d \(\d+ s\)", shown)
+    degraded, listing = (re.search(f'id="{part}".*?</section>', shown)[0] for part in ("degraded", "files"))
+    assert "/shows/one/a" in degraded and degraded.count("2 of 3 replicas, degraded") == 2
+    assert listing.count("2 of 3 replicas, degraded") == 1 and "3 of 3" not in shown
 
 
 def test_it_fits_on_a_phone(make_cluster):

@@ -163,6 +163,10 @@ void service_top(struct service *service, struct rpc_request *take_request)
         journal_stat(service->parts.journal, &stat);
         gfs__top_reply__init(reply);
         reply->uptime_ms = loop_now_ms() - service->started_ms;
+        char cluster_id[37];
+        uuid_format(service->parts.cluster_id, cluster_id);
+        reply->cluster_id = (char *)op_copy(op, cluster_id, sizeof(cluster_id)).data;
+        reply->version = (char *)GFS_VERSION_TEXT;
         reply->busy_us = service->top->busy_us;
         if (((const Gfs__TopRequest *)take_request->msg)->history) {
             service_history_fill(op, reply);

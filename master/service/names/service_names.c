@@ -1,8 +1,10 @@
 /* Requests about names: lookup, listing, directories, removal, renaming. */
+#include "master/repair/repair.h"
 #include "master/service/chunks/chunks.h"
 #include "names.h"
 
-#define LIST_PAGE_MAX 256u /* entries in one reply: a millisecond or two with cold caches */
+#define LIST_PAGE_MAX   256u   /* entries in one reply: a millisecond or two with cold caches */
+#define LIST_CHUNKS_MAX 20000u /* whose replicas are counted for one reply */
 
 void service_lookup(struct service *service, struct rpc_request *take_request)
 {
@@ -26,6 +28,33 @@ void service_lookup(struct service *service, struct rpc_request *take_request)
         ns_anonymous_touch(service->parts.ns, inode, ns_uptime_ms(service->parts.ns));
     }
     op_finish(op);
+}
+
+static void count_replicas(const struct service *service, const struct ns_entry *entries,
+                           Gfs__ReaddirReply *reply)
+{
+    struct repair_view view;
+    service_repair_view(service, &view);
+    uint32_t chunks_left = LIST_CHUNKS_MAX;
+    for (size_t i = 0; i < reply->n_entries; i++) {
+        Gfs__DirEntry *entry = reply->entries[i];
+        if (entry->attr->chunk_count > chunks_left) {
+            continue;
+        }
+        chunks_left -= entry->attr->chunk_count;
+        for (uint32_t index = 0; index < entry->attr->chunk_count; index++) {
+            const struct chunk *chunk = ns_chunk_at(service->parts.ns, entries[i].inode, index);
+            if (chunk == NULL || chunk->length_bytes == 0) {
+                continue;
+            }
+            struct repair_health health;
+            repair_health(&view, chunk, &health);
+            if (!entry->replicas_counted || health.good.count < entry->replicas) {
+                entry->replicas = health.good.count;
+            }
+            entry->replicas_counted = true;
+        }
+    }
 }
 
 void service_readdir(struct service *service, struct rpc_request *take_request)
@@ -54,7 +83,10 @@ void service_readdir(struct service *service, struct rpc_request *take_request)
     }
     struct op *op = op_new(service, take_request);
     if (op != NULL) {
-        (void)op_make_listing(op, entries, count, more);
+        Gfs__ReaddirReply *reply = op_make_listing(op, entries, count, more);
+        if (reply != NULL && msg->count_replicas) {
+            count_replicas(service, entries, reply);
+        }
         op_finish(op);
     }
 }

@@ -121,6 +121,10 @@ void service_events_fill(struct op *op, const struct event *event, Gfs__Event *r
     ret_event->name = (char *)(uintptr_t)event_name(event->kind);
     ret_event->level = (uint32_t)event_level(event->kind);
     ret_event->text = op_copy(op, event->text, strlen(event->text));
+    if (op->request->type == GFS_MSG_EVENTS &&
+        ((const Gfs__EventsRequest *)op->request->msg)->summaries) {
+        ret_event->summary = (char *)(uintptr_t)event_summary(event->kind);
+    }
 }
 
 static void fill_events(struct op *op, uint64_t from, uint32_t limit, Gfs__EventsReply *reply)

@@ -216,6 +216,9 @@ void service_fill_server(struct op *op, const struct registry_server *server, Gf
     if (server->duty == REGISTRY_DRAINING) {
         fill_drain(server, info);
     }
+    if (!server->up && now_ms > server->down_since_ms) {
+        info->down_for_ms = now_ms - server->down_since_ms;
+    }
     info->heartbeat_age_ms = now_ms > server->heard_ms ? now_ms - server->heard_ms : 0;
 }
 
