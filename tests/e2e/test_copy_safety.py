@@ -281,6 +281,9 @@ def test_the_checksum_of_a_hole_is_that_of_zeros(cluster):
     dense = cluster.ok("--json", "put", "--print-crc", "-", "/dense", stdin=read("f")).json()
     assert cluster.json("checksum", "/sparse")["crc32c"] == dense["crc32c"]
     assert cluster.get_bytes("/sparse") == read("f")
+    cluster.ok("cp", "/dense", "/copied")
+    assert cluster.get_bytes("/copied") == read("f")
+    assert cluster.json("stat", "/copied")["chunks"][0]["length"] == 2 * MIB + 131_072
     assert [chunk["length"] for chunk in cluster.json("stat", "/sparse")["chunks"]][:2] == [0, 0]
 
 

@@ -85,13 +85,18 @@ static struct modes_old old_of(const struct copies *copies, const struct side_en
     return (struct modes_old){limits, there->mode, there->gid};
 }
 
-struct side_entry copies_wanted(const struct copies *copies, const struct side_entry *entry,
+struct side_entry copies_wanted(struct copies *copies, const struct side_entry *entry,
                                 const struct side_entry *there)
 {
     const struct modes_old old = old_of(copies, entry, there);
     struct side_entry wanted = *entry;
     wanted.name = NULL;
     wanted.mode = entry->kind == SIDE_LINK ? ACCESSPERMS : modes_limit(entry->mode, &old);
+    /* Asked only when needed: it takes the leader, which get --shadow does without. */
+    if (entry->kind == SIDE_FILE && (entry->mode & SIDE_SET_ID_BITS) && !copies->is_identified) {
+        copies->from->identify(&copies->context, &copies->uid, &copies->gid);
+        copies->is_identified = true;
+    }
     /* A copy belongs to us. Another user's setuid program must not come to run as us. */
     if (entry->kind != SIDE_FILE || !(entry->mode & S_ISUID) || entry->uid == copies->uid) {
         wanted.uid = GFS_OWNER_KEEP;
@@ -184,9 +189,6 @@ static void copies_run(void *arg, unsigned worker, void *take_job)
 
 enum ctl_exit copies_begin(struct copies *copies, const char *source, const char *name)
 {
-    if (copies->from->identify(&copies->context, &copies->uid, &copies->gid) != CTL_OK) {
-        return CTL_FAILED;
-    }
     pthread_mutex_init(&copies->lock, NULL);
     progress_begin(&copies->progress, copies->context.ctl->shows_progress, name, UINT64_MAX);
     copies->progress.tree = &copies->tree;

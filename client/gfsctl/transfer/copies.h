@@ -31,6 +31,7 @@ struct copies {
     struct jobs *jobs;
 
     /* used only by the tree walk */
+    bool is_identified;
     uint32_t uid, gid; /* ours, on the source's side */
     struct copies_dir *dirs;
     size_t dir_count, dir_max;
@@ -55,7 +56,7 @@ void copies_remove(struct copies *copies, char *take_path);
 size_t copies_note_dir(struct copies *copies, const char *path, const struct side_entry *wanted,
                        const struct side_entry *now);
 /* What the copy of `entry` should be like, given what is there now. */
-struct side_entry copies_wanted(const struct copies *copies, const struct side_entry *entry,
+struct side_entry copies_wanted(struct copies *copies, const struct side_entry *entry,
                                 const struct side_entry *there);
 void copies_say(const struct copies *copies, const char *what, const char *path);
 

@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -14,32 +13,17 @@
 
 #define GET_BLOCK_BYTES 4096u /* the smallest hole */
 
-static bool is_zeros(const char *data, size_t len_bytes)
+/* Returns the errno. */
+static int write_sparse(int fd, struct source_piece piece)
 {
-    return data[0] == 0 && memcmp(data, data + 1, len_bytes - 1) == 0;
-}
-
-/* Writes the runs of blocks that are not all zeros. Returns the errno. */
-static int write_sparse(int fd, const struct source_piece *piece)
-{
-    size_t run = 0; /* where the unwritten data begins */
-    for (size_t at = 0; piece->data && at < piece->len_bytes;) {
-        size_t len =
-            MIN(GET_BLOCK_BYTES - (piece->offset + at) % GET_BLOCK_BYTES, piece->len_bytes - at);
-        bool is_hole = is_zeros(piece->data + at, len);
-        size_t run_end = is_hole ? at : at + len;
-        at += len;
-        if ((is_hole || at == piece->len_bytes) && run_end > run) {
-            int error = lseek(fd, (off_t)(piece->offset + run), SEEK_SET) < 0
-                            ? errno
-                            : sink_write_all(fd, piece->data + run, run_end - run);
-            if (error) {
-                return error;
-            }
-        }
-        run = is_hole ? at : run;
+    struct source_piece run;
+    int error = 0;
+    while (!error && source_take_nonzero(&piece, GET_BLOCK_BYTES, &run)) {
+        error = lseek(fd, (off_t)run.offset, SEEK_SET) < 0
+                    ? errno
+                    : sink_write_all(fd, run.data, run.len_bytes);
     }
-    return 0;
+    return error;
 }
 
 static enum ctl_exit get_copy(struct source *source, const struct sink *sink, bool is_sparse,
@@ -52,8 +36,9 @@ static enum ctl_exit get_copy(struct source *source, const struct sink *sink, bo
     source->finds_holes &= is_sparse;
     progress_begin(&progress, shows_progress && source->ctl->shows_progress,
                    ctl_basename(source->name), source->size_bytes);
+    source->progress = &progress;
     while ((result = source_next(source, UINT64_MAX, &piece)) == CTL_OK && piece.len_bytes > 0) {
-        error = is_sparse ? write_sparse(sink->fd, &piece)
+        error = is_sparse ? write_sparse(sink->fd, piece)
                           : sink_write_all(sink->fd, piece.data, piece.len_bytes);
         if (error) {
             break;
@@ -64,6 +49,7 @@ static enum ctl_exit get_copy(struct source *source, const struct sink *sink, bo
         ftruncate(sink->fd, (off_t)source->offset) != 0) {
         error = errno;
     }
+    source->progress = NULL;
     progress_end(&progress, source->offset, result != CTL_OK || error);
     return error ? sink_fail(source->ctl, sink, error) : result;
 }

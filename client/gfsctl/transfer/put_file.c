@@ -1,5 +1,7 @@
 #include "put_file.h"
 
+#include "gfs_limits.h"
+
 struct put_target put_target_for(const struct source *source, const char *path,
                                  const struct gfs_attr *old)
 {
@@ -64,11 +66,29 @@ enum ctl_exit put_open(const struct ctl *ctl, const struct put_target *target, c
     return CTL_OK;
 }
 
+/* Moves *written_end to the end of what it writes. The cluster returns holes within a chunk as
+ * zeros, so those are found by content. */
+static enum gfs_err write_piece(const struct source *source, struct gfs_file *file,
+                                struct source_piece piece, uint64_t *written_end)
+{
+    struct source_piece run;
+    enum gfs_err err = GFS_OK;
+    if (piece.data && !source->file) {
+        *written_end = piece.offset + piece.len_bytes;
+        return gfs_pwrite(file, piece.offset, piece.data, piece.len_bytes);
+    }
+    while (err == GFS_OK && source_take_nonzero(&piece, GFS_BLOCK_SIZE_BYTES, &run)) {
+        *written_end = run.offset + run.len_bytes;
+        err = gfs_pwrite(file, run.offset, run.data, run.len_bytes);
+    }
+    return err;
+}
+
 enum ctl_exit put_copy(struct source *source, struct gfs_file *file, uint64_t max_bytes,
                        struct progress *progress)
 {
     struct source_piece piece;
-    bool ends_in_hole = false;
+    uint64_t written_end = source->offset;
     enum gfs_err err = GFS_OK;
     for (uint64_t sent = 0; err == GFS_OK && sent < max_bytes;) {
         if (source_next(source, UINT64_MAX, &piece) != CTL_OK) {
@@ -77,14 +97,11 @@ enum ctl_exit put_copy(struct source *source, struct gfs_file *file, uint64_t ma
         if (piece.len_bytes == 0) {
             break;
         }
-        ends_in_hole = !piece.data;
-        if (piece.data) {
-            err = gfs_pwrite(file, piece.offset, piece.data, piece.len_bytes);
-            sent += piece.len_bytes;
-        }
+        err = write_piece(source, file, piece, &written_end);
+        sent += piece.data ? piece.len_bytes : 0;
         progress_update(progress, source->offset);
     }
-    if (err == GFS_OK && ends_in_hole) {
+    if (err == GFS_OK && written_end < source->offset) {
         err = gfs_ftruncate(file, source->offset);
     }
     return err == GFS_OK ? CTL_OK : ctl_fail_gfs(source->ctl, err, NULL);
@@ -101,8 +118,11 @@ enum ctl_exit put_store(struct source *source, const struct put_target *target)
     }
     progress_begin(&progress, target->shows_progress, ctl_basename(target->path),
                    source->is_stream ? UINT64_MAX : source->size_bytes);
-    if (put_copy(source, file, UINT64_MAX, &progress) != CTL_OK ||
-        source_verify(source) != CTL_OK || interrupt_pending()) {
+    source->progress = &progress;
+    bool is_complete = put_copy(source, file, UINT64_MAX, &progress) == CTL_OK &&
+                       source_verify(source) == CTL_OK && !interrupt_pending();
+    source->progress = NULL;
+    if (!is_complete) {
         progress_end(&progress, source->offset, true);
         gfs_abandon(file);
         return CTL_FAILED;

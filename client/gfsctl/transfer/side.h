@@ -49,9 +49,8 @@ struct side_file {
 };
 
 struct side {
-    /* The user and group that this process acts as. */
-    enum ctl_exit (*identify)(const struct side_context *context, uint32_t *ret_uid,
-                              uint32_t *ret_gid);
+    /* The user and group that this process acts as; GFS_OWNER_KEEP if unknown. */
+    void (*identify)(const struct side_context *context, uint32_t *ret_uid, uint32_t *ret_gid);
     /* Without a name. */
     enum ctl_exit (*look)(const struct side_context *context, const char *path,
                           struct side_entry *ret_entry);

@@ -18,17 +18,15 @@ static void describe(const struct gfs_attr *attr, struct side_entry *ret_entry)
     ret_entry->gid = attr->gid;
 }
 
-static enum ctl_exit identify(const struct side_context *context, uint32_t *ret_uid,
-                              uint32_t *ret_gid)
+static void identify(const struct side_context *context, uint32_t *ret_uid, uint32_t *ret_gid)
 {
     struct gfs_identity identity;
-    enum gfs_err err = gfs_whoami(context->ctl->fs, &identity);
-    if (err != GFS_OK) {
-        return ctl_fail_gfs(context->ctl, err, NULL);
+    if (gfs_whoami(context->ctl->fs, &identity) != GFS_OK) {
+        *ret_uid = *ret_gid = GFS_OWNER_KEEP;
+        return;
     }
     *ret_uid = identity.is_proven ? identity.uid : geteuid();
     *ret_gid = identity.is_proven ? identity.gids[0] : getegid();
-    return CTL_OK;
 }
 
 static enum ctl_exit look(const struct side_context *context, const char *path,

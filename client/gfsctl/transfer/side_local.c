@@ -52,12 +52,10 @@ static int open_path(const struct side_context *context, const char *path, int f
     return fd;
 }
 
-static enum ctl_exit identify(const struct side_context *context, uint32_t *ret_uid,
-                              uint32_t *ret_gid)
+static void identify(const struct side_context *context, uint32_t *ret_uid, uint32_t *ret_gid)
 {
     *ret_uid = geteuid();
     *ret_gid = getegid();
-    return CTL_OK;
 }
 
 static enum ctl_exit look(const struct side_context *context, const char *path,

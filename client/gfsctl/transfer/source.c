@@ -110,8 +110,16 @@ void source_close(struct source *source)
     free(source->buffer);
 }
 
+static void wipe_progress(const struct source *source)
+{
+    if (source->progress) {
+        progress_end(source->progress, source->offset, true);
+    }
+}
+
 static enum ctl_exit fail_changed(const struct source *source)
 {
+    wipe_progress(source);
     return ctl_fail(source->ctl,
                     "%s: changed while it was being read, and was not copied; try again",
                     source->name);
@@ -119,9 +127,11 @@ static enum ctl_exit fail_changed(const struct source *source)
 
 static enum ctl_exit fail_errno(const struct source *source)
 {
+    int error = errno;
+    wipe_progress(source);
     return interrupt_pending()
                ? CTL_FAILED
-               : ctl_fail(source->ctl, "%s: %s; it was not copied", source->name, strerror(errno));
+               : ctl_fail(source->ctl, "%s: %s; it was not copied", source->name, strerror(error));
 }
 
 /* ---- local files ---- */
@@ -227,7 +237,11 @@ static enum ctl_exit cluster_next(struct source *source, uint64_t end, struct so
         err = gfs_read(source->file, source->buffer, piece->len_bytes, &len);
         piece->len_bytes = len;
     }
-    return err == GFS_OK ? CTL_OK : ctl_fail_gfs(source->ctl, err, NULL);
+    if (err != GFS_OK) {
+        wipe_progress(source);
+        return ctl_fail_gfs(source->ctl, err, NULL);
+    }
+    return CTL_OK;
 }
 
 /* ---- both ---- */
@@ -252,6 +266,31 @@ enum ctl_exit source_next(struct source *source, uint64_t end, struct source_pie
     source->offset += piece.len_bytes;
     *ret_piece = piece;
     return CTL_OK;
+}
+
+/* Takes blocks off *rest while they are all zeros, or while they are not. */
+static void take_blocks(struct source_piece *rest, size_t block_bytes, bool are_zeros)
+{
+    while (rest->len_bytes > 0) {
+        size_t len = MIN(block_bytes - rest->offset % block_bytes, rest->len_bytes);
+        if (are_zeros != (rest->data[0] == 0 && memcmp(rest->data, rest->data + 1, len - 1) == 0)) {
+            return;
+        }
+        *rest = (struct source_piece){rest->offset + len, rest->len_bytes - len, rest->data + len};
+    }
+}
+
+bool source_take_nonzero(struct source_piece *rest, size_t block_bytes,
+                         struct source_piece *ret_run)
+{
+    if (!rest->data) {
+        return false;
+    }
+    take_blocks(rest, block_bytes, true);
+    *ret_run = *rest;
+    take_blocks(rest, block_bytes, false);
+    ret_run->len_bytes -= rest->len_bytes;
+    return ret_run->len_bytes > 0;
 }
 
 enum ctl_exit source_sum(struct source *source, uint64_t end)

@@ -16,6 +16,8 @@ struct source {
     bool is_stream;        /* has no size, and is read once: standard input, a pipe, a device */
     bool finds_holes;      /* the caller may clear it, to get holes as zeros */
 
+    struct progress *progress; /* the caller may set it: wiped before an error is printed */
+
     /* When it was opened. */
     uint64_t size_bytes;
     int64_t mtime_ms;
@@ -51,6 +53,10 @@ void source_close(struct source *source);
 
 /* The next piece before `end`. Fails silently when the user interrupts. */
 enum ctl_exit source_next(struct source *source, uint64_t end, struct source_piece *ret_piece);
+/* Takes the first run of blocks that are not all zeros off *rest. False: there is none. Blocks are
+ * aligned in the file. */
+bool source_take_nonzero(struct source_piece *rest, size_t block_bytes,
+                         struct source_piece *ret_run);
 /* Reads on to `end`, or to the end of the file, only for source->crc. */
 enum ctl_exit source_sum(struct source *source, uint64_t end);
 /* crc: of the bytes before `offset`. REQUIRES: not a stream. */
