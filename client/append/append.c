@@ -95,6 +95,7 @@ static void push_done(void *arg, const struct rpc_answer *answer)
 {
     struct item *item = arg;
     struct round *round = item->round;
+    push_chain_note(round->append->fs, answer->err);
     pthread_mutex_lock(&round->lock);
     if (--item->parts_left == 0) {
         round->pushing_bytes -= item->frame->len_bytes;
@@ -160,12 +161,13 @@ static uint32_t first_block_bytes(const struct item *item)
 }
 
 /* Counts the replies that this push will get. Returns the part size. */
-static uint32_t push_expect(struct item *item, uint32_t pushed_to)
+static uint32_t push_expect(struct item *item, uint32_t pushed_to, bool is_congested)
 {
     struct round *round = item->round;
     uint32_t length_bytes = (uint32_t)item->frame->len_bytes;
     pthread_mutex_lock(&round->lock);
-    uint32_t part_bytes = push_pace_part_bytes(&round->append->pace);
+    uint32_t part_bytes =
+        is_congested ? GFS_BLOCK_SIZE_BYTES : push_pace_part_bytes(&round->append->pace);
     item->parts_left = (length_bytes + part_bytes - 1) / part_bytes;
     item->pushed_to = pushed_to;
     item->push_began_ms = loop_now_ms();
@@ -175,12 +177,31 @@ static uint32_t push_expect(struct item *item, uint32_t pushed_to)
     return part_bytes;
 }
 
+/* Waits for the answer to the first part. If that is a refusal, the push ends here. */
+static bool push_is_accepted(struct item *item, uint32_t unsent_parts)
+{
+    struct round *round = item->round;
+    pthread_mutex_lock(&round->lock);
+    while (item->parts_left > unsent_parts) {
+        pthread_cond_wait(&round->changed, &round->lock);
+    }
+    bool is_accepted = item->err == GFS_OK;
+    if (!is_accepted) {
+        item->parts_left = 0;
+        round->pending -= unsent_parts;
+        round->pushing_bytes -= item->frame->len_bytes;
+    }
+    pthread_mutex_unlock(&round->lock);
+    return is_accepted;
+}
+
 static void send_push(struct gfs *fs, struct item *item)
 {
     const struct write_lease *lease = &item->round->append->lease;
     struct push_chain chain;
     push_chain_choose(fs, lease, APPEND_PRIMARY, &chain);
-    uint32_t part_bytes = push_expect(item, chain.first);
+    bool is_congested = push_chain_is_congested(fs);
+    uint32_t part_bytes = push_expect(item, chain.first, is_congested);
     Gfs__PushRequest msg = GFS__PUSH_REQUEST__INIT;
     uint32_t length_bytes = (uint32_t)item->frame->len_bytes;
     msg.data_id = (ProtobufCBinaryData){.len = FS_ID_BYTES, .data = item->data_id};
@@ -189,6 +210,10 @@ static void send_push(struct gfs *fs, struct item *item)
     push_chain_tell(&chain, &msg);
     while (msg.offset < length_bytes) {
         uint32_t left = length_bytes - msg.offset;
+        if (is_congested && msg.offset == part_bytes &&
+            !push_is_accepted(item, (left + part_bytes - 1) / part_bytes)) {
+            return;
+        }
         uint32_t part = left < part_bytes ? left : part_bytes;
         struct rpc_piece piece = {.data = item->frame->data + msg.offset, .len_bytes = part};
         struct rpc_payload payload = {.pieces = &piece,

@@ -40,6 +40,7 @@ struct gfs {
     uint32_t shadow_oldest_ms;  /* age of the stalest follower reply */
     uint32_t read_bytes_per_ms; /* recent rate of large reads; 0: unknown */
     uint64_t retries, hedges;   /* see gfs_stats */
+    uint64_t push_busy_ms;      /* when a push was last refused with BUSY; 0: never */
 
     /* under lock */
     pthread_mutex_t lock;

@@ -1,5 +1,7 @@
 #include "push_chain.h"
 
+#define PUSH_CHAIN_CONGESTED_MS 30000u
+
 void push_chain_choose(const struct gfs *fs, const struct write_lease *lease, uint32_t turn,
                        struct push_chain *ret_chain)
 {
@@ -27,4 +29,17 @@ void push_chain_tell(struct push_chain *chain, Gfs__PushRequest *msg)
     msg->n_chain = chain->rest_count;
     msg->chain_hosts = chain->rest_hosts;
     msg->n_chain_hosts = chain->has_hosts ? chain->rest_count : 0;
+}
+
+void push_chain_note(struct gfs *fs, enum gfs_err err)
+{
+    if (err == GFS_ERR_BUSY) {
+        __atomic_store_n(&fs->push_busy_ms, loop_now_ms(), __ATOMIC_RELAXED);
+    }
+}
+
+bool push_chain_is_congested(const struct gfs *fs)
+{
+    uint64_t busy_ms = __atomic_load_n(&fs->push_busy_ms, __ATOMIC_RELAXED);
+    return busy_ms != 0 && loop_now_ms() < busy_ms + PUSH_CHAIN_CONGESTED_MS;
 }

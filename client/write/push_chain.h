@@ -30,4 +30,11 @@ void push_chain_choose(const struct gfs *fs, const struct write_lease *lease, ui
 /* The message then points into the chain. */
 void push_chain_tell(struct push_chain *chain, Gfs__PushRequest *msg);
 
+/* Records a server's answer to a part of a push. */
+void push_chain_note(struct gfs *fs, enum gfs_err err);
+/* Whether push buffers were full lately. A push should then send one block, which reserves space
+ * for all of it along the chain, and the rest only once that is accepted. Otherwise refused data
+ * uses up the network and the CPU that accepted data needs. */
+bool push_chain_is_congested(const struct gfs *fs);
+
 #endif

@@ -15,7 +15,7 @@
 
 /* After this many inconclusive probes in a row, blame the primary. */
 #define WRITE_PROBES_MAX 3
-/* Caps the failure count while there is no leader, so that backoff stays below 160 ms. */
+/* Caps the failure count when tries should be frequent, so that backoff stays below 160 ms. */
 #define WRITE_SEEK_TRIES 4
 
 void write_window_init(struct write_window *window, uint32_t mutation_max, uint32_t timeout_ms)
@@ -104,12 +104,6 @@ bool write_window_has_uncommitted(const struct write_window *window,
         is_writing |= mutation->chunk == chunk && mutation->state == WRITE_MUTATION_WRITING;
     }
     return chunk->dirty || is_writing;
-}
-
-bool write_window_is_overdue(const struct write_window *window, const struct write_chunk *chunk,
-                             uint64_t now_ms)
-{
-    return chunk->stuck_since_ms != 0 && now_ms > chunk->stuck_since_ms + window->timeout_ms / 2;
 }
 
 bool write_window_has_room(const struct write_window *window, uint32_t chunk_index)
@@ -366,6 +360,10 @@ static void mutation_failed(struct write_window *window, struct write_mutation *
     switch (result->err) {
     case GFS_ERR_BUSY:
     case GFS_ERR_NO_MEMORY:
+        /* Backoff favours newcomers. A writer that is about to starve tries more often. */
+        if (write_window_is_overdue(window, chunk, at.now_ms) && chunk->tries >= WRITE_SEEK_TRIES) {
+            chunk->tries = WRITE_SEEK_TRIES - 1;
+        }
         mutation->state = state;
         mutation->wait_until_ms = chunk_backoff(window, chunk, result->err, result->hint_ms, at);
         return;

@@ -163,8 +163,11 @@ uint32_t write_window_failed_version(const struct write_chunk *chunk);
 bool write_window_has_uncommitted(const struct write_window *window,
                                   const struct write_chunk *chunk);
 /* Whether the chunk has made no progress for more than half of the timeout. */
-bool write_window_is_overdue(const struct write_window *window, const struct write_chunk *chunk,
-                             uint64_t now_ms);
+static inline bool write_window_is_overdue(const struct write_window *window,
+                                           const struct write_chunk *chunk, uint64_t now_ms)
+{
+    return chunk->stuck_since_ms != 0 && now_ms > chunk->stuck_since_ms + window->timeout_ms / 2;
+}
 void write_window_leased(struct write_window *window, struct write_chunk *chunk,
                          const struct write_lease *lease, struct write_moment at);
 void write_window_lease_failed(struct write_window *window, struct write_chunk *chunk,

@@ -88,7 +88,9 @@ struct mutation_op {
     struct writer *writer;
     struct writer_mutation *mutation;
     uint32_t attempt;
-    uint32_t parts_left;
+    uint32_t parts_left; /* sent and not answered */
+    uint32_t sent_bytes;
+    uint32_t turn; /* selects the chain of a push */
     uint64_t began_ms;
     struct write_result result; /* the first failure */
     uint32_t asked;             /* index into the lease's replicas */
@@ -134,17 +136,24 @@ static void op_end(struct mutation_op *op)
     writer_unlock_unref(writer);
 }
 
+static void push_parts(struct mutation_op *op, bool only_one_block);
+
 static void push_done(void *arg, const struct rpc_answer *answer)
 {
     struct mutation_op *op = arg;
     struct writer *writer = op->writer;
     pthread_mutex_lock(&writer->lock);
     op_note(op, "push to", answer);
+    push_chain_note(writer->fs, answer->err);
+    const struct write_mutation *core = &op->mutation->core;
+    if (op->result.err == GFS_OK && op->attempt == core->attempt) {
+        push_parts(op, false);
+    }
     if (--op->parts_left > 0) {
         pthread_mutex_unlock(&writer->lock);
         return;
     }
-    if (op->result.err == GFS_OK)
+    if (op->result.err == GFS_OK && op->sent_bytes == core->length_bytes)
         push_pace_note(&writer->pace, op->mutation->core.length_bytes,
                        loop_now_ms() - op->began_ms);
     write_window_pushed(&writer->window, &op->mutation->core, op->attempt, &op->result,
@@ -192,6 +201,33 @@ static uint32_t part_bytes_at(uint32_t chunk_offset, uint32_t left_bytes, uint32
     return bytes < left_bytes ? bytes : left_bytes;
 }
 
+/* Sends what has not been sent yet. The lock is held, so no answer is handled meanwhile. */
+static void push_parts(struct mutation_op *op, bool only_one_block)
+{
+    struct writer_mutation *mutation = op->mutation;
+    const struct write_mutation *core = &mutation->core;
+    if (op->sent_bytes == core->length_bytes) {
+        return;
+    }
+    struct push_chain chain;
+    push_chain_choose(op->writer->fs, &core->chunk->lease, op->turn, &chain);
+    Gfs__PushRequest msg = GFS__PUSH_REQUEST__INIT;
+    msg.data_id = (ProtobufCBinaryData){.len = FS_ID_BYTES, .data = mutation->id};
+    msg.total_length = core->length_bytes;
+    msg.first_block_bytes = GFS_BLOCK_SIZE_BYTES - core->offset_bytes % GFS_BLOCK_SIZE_BYTES;
+    push_chain_tell(&chain, &msg);
+    uint32_t max_bytes =
+        only_one_block ? GFS_BLOCK_SIZE_BYTES : push_pace_part_bytes(&op->writer->pace);
+    do {
+        msg.offset = op->sent_bytes;
+        uint32_t part_bytes = part_bytes_at(core->offset_bytes + msg.offset,
+                                            core->length_bytes - msg.offset, max_bytes);
+        op->sent_bytes += part_bytes;
+        op->parts_left++;
+        push_part(op, &msg, part_bytes);
+    } while (!only_one_block && op->sent_bytes < core->length_bytes);
+}
+
 static bool goes_inline(const struct writer_mutation *mutation)
 {
     return mutation->core.length_bytes <= GFS_WRITE_INLINE_MAX_BYTES;
@@ -224,25 +260,9 @@ void writer_send_push(struct writer *writer, struct writer_mutation *mutation)
         return;
     }
     fs_make_data_id(writer->fs, mutation->id);
-    Gfs__PushRequest msg = GFS__PUSH_REQUEST__INIT;
-    msg.data_id = (ProtobufCBinaryData){.len = FS_ID_BYTES, .data = mutation->id};
-    msg.total_length = mutation->core.length_bytes;
-    msg.first_block_bytes =
-        GFS_BLOCK_SIZE_BYTES - mutation->core.offset_bytes % GFS_BLOCK_SIZE_BYTES;
-    push_chain_tell(&chain, &msg);
-    uint32_t length_bytes = mutation->core.length_bytes;
-    uint32_t offset_bytes = mutation->core.offset_bytes;
-    uint32_t max_bytes = push_pace_part_bytes(&writer->pace);
+    op->turn = turn;
     op->began_ms = loop_now_ms();
-    for (uint32_t at = 0; at < length_bytes; op->parts_left++)
-        at += part_bytes_at(offset_bytes + at, length_bytes - at, max_bytes);
-    /* The answers are taken under the lock, which we hold: op stays while parts are sent. */
-    while (msg.offset < length_bytes) {
-        uint32_t part_bytes =
-            part_bytes_at(offset_bytes + msg.offset, length_bytes - msg.offset, max_bytes);
-        push_part(op, &msg, part_bytes);
-        msg.offset += part_bytes;
-    }
+    push_parts(op, push_chain_is_congested(writer->fs));
 }
 
 static void write_done(void *arg, const struct rpc_answer *answer)

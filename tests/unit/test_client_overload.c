@@ -59,6 +59,24 @@ static void a_writer_waits_for_the_sake_of_others_for_half_of_its_time(void **st
     write_window_release(&window);
 }
 
+static void a_writer_that_is_about_to_starve_tries_more_often(void **state)
+{
+    struct write_window window;
+    struct write_mutation m = mutation_of(0, MIB);
+    const struct write_result busy = {.err = GFS_ERR_BUSY};
+    uint32_t tries[2] = {0};
+    leased(&window, &m, 1);
+    for (uint64_t now_ms = 10; now_ms < TIMEOUT_MS;) {
+        tries[now_ms > TIMEOUT_MS / 2]++;
+        write_window_pushed(&window, &m, m.attempt, &busy, at(now_ms));
+        expect_nothing(&window, now_ms);
+        now_ms = window.wake_ms;
+        expect(&window, now_ms, WRITE_EFFECT_PUSH);
+    }
+    assert_true(tries[1] > 3 * tries[0]);
+    write_window_release(&window);
+}
+
 /* ---- a cluster that serves one request now and then ---------------------------------------- */
 
 #define SLOW_TIMEOUT_MS 2000u
@@ -146,6 +164,70 @@ static void a_batch_continues_while_some_get_through(void **state)
     assert_int_equal(err, GFS_OK);
 }
 
+/* ---- full push buffers --------------------------------------------------------------------- */
+
+#define REFUSED_PUSHES 4u
+#define PUSH_BYTES     (256u << 10)
+
+static uint32_t refused_pushes;
+static size_t refused_bytes;
+static uint8_t refused_id[FS_ID_BYTES];
+
+/* Refuses all parts of the first few pushes. */
+static bool refuse_pushes(int server, struct rpc_request *request)
+{
+    if (request->type != GFS_MSG_PUSH) {
+        return serve_slowly(server, request);
+    }
+    const Gfs__PushRequest *msg = (const void *)request->msg;
+    if (msg->offset == 0 && refused_pushes < REFUSED_PUSHES) {
+        refused_pushes++;
+        memcpy(refused_id, msg->data_id.data, FS_ID_BYTES);
+    }
+    if (memcmp(refused_id, msg->data_id.data, FS_ID_BYTES) != 0) {
+        return false;
+    }
+    refused_bytes += request->payload->len_bytes;
+    rpc_reply_error(request, GFS_ERR_BUSY, 0, NULL);
+    return true;
+}
+
+static void push_into_full_buffers(bool is_append)
+{
+    static uint8_t data[PUSH_BYTES], got[PUSH_BYTES];
+    size_t got_bytes;
+    uint64_t offset;
+    for (size_t i = 0; i < PUSH_BYTES; i++) {
+        data[i] = (uint8_t)(i + i / 1000);
+    }
+    struct gfs_file *file = create(fake.fs);
+    refused_pushes = 0;
+    refused_bytes = 0;
+    slow_type = GFS_MSG_APPEND;
+    intercept(refuse_pushes);
+    if (is_append) {
+        assert_int_equal(gfs_append(file, data, PUSH_BYTES - GFS_RECORD_HEADER_BYTES, &offset),
+                         GFS_OK);
+    } else {
+        assert_int_equal(gfs_write(file, data, PUSH_BYTES), GFS_OK);
+        assert_int_equal(gfs_pread(file, 0, got, PUSH_BYTES, &got_bytes), GFS_OK);
+        assert_memory_equal(got, data, PUSH_BYTES);
+    }
+    assert_int_equal(gfs_close(file), GFS_OK);
+    intercept(NULL);
+    assert_int_equal(refused_bytes, PUSH_BYTES + (REFUSED_PUSHES - 1) * GFS_BLOCK_SIZE_BYTES);
+}
+
+static void after_a_refusal_a_write_risks_one_block(void **state)
+{
+    push_into_full_buffers(false);
+}
+
+static void after_a_refusal_an_append_risks_one_block(void **state)
+{
+    push_into_full_buffers(true);
+}
+
 /* ---- suspicion ----------------------------------------------------------------------------- */
 
 static int failing_server;
@@ -213,6 +295,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_batch_continues_while_some_get_through, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_reader_trusts_a_server_that_answers_again, set_up,
+                                        tear_down),
+        cmocka_unit_test(a_writer_that_is_about_to_starve_tries_more_often),
+        cmocka_unit_test_setup_teardown(after_a_refusal_a_write_risks_one_block, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(after_a_refusal_an_append_risks_one_block, set_up,
                                         tear_down),
         cmocka_unit_test(only_unreachable_servers_are_probed_one_ping_at_a_time),
     };
