@@ -377,6 +377,8 @@ def run(tools, mutant, seeds):
         texts[file] = text.replace(old, new)
     folder = os.path.join(ROOT, BUILD, "mutants", slug(name))
     options = ["--masters", "3"] if mutant in GROUP_MUTANTS else []
+    if name.startswith("overload:"):
+        options = ["--faults", "overload"]
     os.makedirs(folder, exist_ok=True)
     program = tools.build(texts, folder)
     began = time.monotonic()

@@ -14,6 +14,7 @@
 #define WORK_CONNECT_US     (300 * SIM_MS)
 #define WORK_GRACE_US       (90 * SIM_S) /* after the faults: then every error is one too many */
 #define WORK_PER_CLIENT_MAX 6u
+#define WORK_FRESH_WRITERS  4u
 
 static struct work the_work;
 static uint64_t healed_us;
@@ -174,7 +175,7 @@ static void run_one(struct worker *worker)
         [WORK_NAME] = work_name_run,     [WORK_OWN] = work_own_run,
         [WORK_COPY] = work_copy_run,     [WORK_QUOTA] = work_quota_run,
         [WORK_DUTY] = work_duty_run,     [WORK_MASTERS] = work_masters_run,
-        [WORK_THEFT] = work_theft_run,
+        [WORK_THEFT] = work_theft_run,   [WORK_FRESH] = work_fresh_run,
     };
 
     runs[worker->kind](worker);
@@ -303,6 +304,9 @@ void work_begin(void)
         begin_operator(WORK_MASTERS);
     if (sim_has_users())
         begin_operator(WORK_THEFT);
+    for (uint32_t i = 0; sim_overload_is_only_fault() && i < WORK_FRESH_WRITERS; i++) {
+        begin_operator(WORK_FRESH);
+    }
 }
 
 bool work_is_over(void)

@@ -11,6 +11,7 @@
  *     duty     drains servers, or says that they will be away              work_duty.c
  *     theft    uses what the client of another user knows of chunks        work_theft.c
  *     masters  replaces masters of a group, says who leads                 work_masters.c
+ *     fresh    writes to new chunks and syncs late, under overload         work_fresh.c
  *
  * Every operation is in the history (history.h) with its call and its return; one that was under
  * way when its client was killed, or that failed in a way that tells nothing, stays open. At the
@@ -28,7 +29,7 @@
 #define WORK_FILES_MAX   12u /* shared ones, copies included */
 #define WORK_LOGS_MAX    8u
 #define WORK_REGIONS     12u
-#define WORK_WORKERS_MAX 24u
+#define WORK_WORKERS_MAX 28u
 #define WORK_PENDING_MAX 4u
 #define WORK_PATH_BYTES  40u
 #define WORK_TIMEOUT_MS  15000u
@@ -46,6 +47,7 @@ enum work_kind {
     WORK_DUTY,    /* one worker at most */
     WORK_MASTERS, /* likewise */
     WORK_THEFT,   /* likewise */
+    WORK_FRESH,
     WORK_KINDS,
 };
 
@@ -135,6 +137,7 @@ void work_quota_run(struct worker *worker);
 void work_duty_run(struct worker *worker);
 void work_masters_run(struct worker *worker);
 void work_theft_run(struct worker *worker);
+void work_fresh_run(struct worker *worker);
 
 /* work_rogue.c */
 void work_rogue_play(void);
