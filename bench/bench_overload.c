@@ -37,6 +37,7 @@ struct overload_level {
     size_t count;
     double mb_per_s[BENCH_ROUNDS_MAX];
     double longest_call_s;
+    uint64_t written_bytes, sent_bytes;
     uint64_t server_bytes, master_bytes; /* the most memory seen */
 };
 
@@ -59,8 +60,27 @@ static int remove_entry(const char *path, const struct stat *stat, int type, str
     return walk->level > 0 ? remove(path) : 0;
 }
 
+/* File data that the client sent, retries included; 0 if memory is out. */
+static uint64_t sent_bytes(struct gfs *fs)
+{
+    struct gfs_stats *stats;
+    uint64_t sum = 0;
+    if (gfs_stats(fs, &stats) != GFS_OK) {
+        return 0;
+    }
+    for (size_t i = 0; i < stats->request_count; i++) {
+        sum += stats->requests[i].sent_bytes;
+    }
+    gfs_free(stats);
+    return sum;
+}
+
 static void note_results(struct overload_level *level, struct bench_rig *rig)
 {
+    for (unsigned i = 0; i < rig->clients.count; i++) {
+        level->sent_bytes += sent_bytes(rig->clients.items[i].fs);
+    }
+    level->written_bytes += bench_clients_bytes(&rig->clients);
     level->mb_per_s[level->count++] = rig->mb_per_s;
     level->longest_call_s = MAX(level->longest_call_s, bench_samples_quantile(&rig->samples, 1));
     level->server_bytes = MAX(level->server_bytes, rig->cluster.memory.server_anonymous);
@@ -117,6 +137,8 @@ static void report_level(cJSON *report, const char *name, struct overload_level 
     cJSON *object = bench_report_object(report, name);
     bench_report_number(object, "clients", level->writers);
     bench_report_number(object, "mb_per_s", bench_median(level->mb_per_s, level->count));
+    bench_report_number(object, "sent_per_byte",
+                        (double)level->sent_bytes / (double)level->written_bytes);
     bench_report_number(object, "longest_call_ms", level->longest_call_s * 1000);
     bench_report_number(object, "chunkserver_mib", (double)level->server_bytes / BENCH_MIB);
     bench_report_number(object, "master_mib", (double)level->master_bytes / BENCH_MIB);
