@@ -24,11 +24,9 @@ static void why_draining(const struct service *service, const struct registry_se
     } else if (left->blocked > 0) {
         char advice[SHORTAGE_TEXT_BYTES];
         shortage_describe(left->shortage, &service->registry, NULL, advice);
-        int used =
-            snprintf(ret_why, SERVICE_WHY_BYTES,
-                     "draining: blocked: %" PRIu64 " of %" PRIu64 " chunks have nowhere to go: ",
-                     left->blocked, left->chunks);
-        snprintf(ret_why + used, SERVICE_WHY_BYTES - (size_t)used, "%s", advice);
+        snprintf(ret_why, SERVICE_WHY_BYTES,
+                 "draining: blocked: %" PRIu64 " of %" PRIu64 " chunks have nowhere to go: %.140s",
+                 left->blocked, left->chunks, advice);
     } else if (!server->up && !server->known) {
         snprintf(ret_why, SERVICE_WHY_BYTES,
                  "draining: it is down, and was not here since the master started");
