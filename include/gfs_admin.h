@@ -50,6 +50,18 @@ GFS_API enum gfs_err gfs_rebuild(struct gfs *fs, bool go,
 /* Status of orphaned replicas. give_up: stop keeping them. */
 GFS_API enum gfs_err gfs_orphans(struct gfs *fs, bool give_up,
                                  struct gfs_orphans *ret_orphans) GFS_MUST_CHECK;
+/* Whether the master's metadata is current. */
+enum gfs_metadata_state {
+    GFS_METADATA_CURRENT = 0,
+    GFS_METADATA_UNCONFIRMED = 1, /* chunkservers have yet to report: nothing is deleted */
+    GFS_METADATA_OUTDATED = 2,    /* chunkservers have seen newer metadata: read-only */
+};
+#define GFS_ROLLBACK_TEXT_BYTES 1024u
+/* ret_state: an enum gfs_metadata_state. ret_text, cut to text_bytes: what keeps the master from
+ * writing or deleting, and what to do; "" if nothing does. accept: if the metadata is outdated, go
+ * on with it for good, and keep the chunks that it does not know as orphans. */
+GFS_API enum gfs_err gfs_rollback(struct gfs *fs, bool accept, uint32_t *ret_state, char *ret_text,
+                                  size_t text_bytes) GFS_MUST_CHECK;
 GFS_API void gfs_free(void *memory);
 
 /* ---- repair -------------------------------------------------------------------------------- */

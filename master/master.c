@@ -184,21 +184,47 @@ static uint32_t highest_epoch(struct namespace *ns)
     return highest;
 }
 
-static bool start_service(struct master *master)
+/* Takes the next epoch and a range of handles, durably. */
+static bool begin_run(struct master *master, uint32_t *ret_epoch)
 {
-    struct journal_options journal_options = {0};
-    uint32_t epoch;
-    enum gfs_err err;
-    if (master->group != NULL) {
-        journal_options.commit_max_bytes = GROUP_COMMIT_MAX_BYTES;
-        err = group_epoch_next(master->group, highest_epoch(master->metadata.ns), &epoch);
-    } else {
-        err = epoch_next(master->options->data, highest_epoch(master->metadata.ns), &epoch);
+    enum gfs_err err = lineage_load(master->kv, master->metadata.ns, &master->lineage);
+    if (err != GFS_OK) {
+        return master_complain("metadata", err, "the records of earlier runs");
     }
+    uint32_t least = highest_epoch(master->metadata.ns);
+    if (least < lineage_last_epoch(master->lineage)) {
+        least = lineage_last_epoch(master->lineage);
+    }
+    err = master->group != NULL ? group_epoch_next(master->group, least, ret_epoch)
+                                : epoch_next(master->options->data, least, ret_epoch);
     if (err != GFS_OK) {
         return master_complain("EPOCH", err, NULL);
     }
-    err = tell_inbox_new(&master->inbox);
+    const struct lineage_start start = {
+        .id = random_u64(),
+        .random = random_u64(),
+        .now_ms = wall_ms(),
+        .epoch = *ret_epoch,
+        .announced = master->group != NULL, /* a leader leaves its term on the chunkservers */
+    };
+    struct changes changes;
+    changes_init(&changes);
+    master->backend = lineage_backend(master->lineage, &master->backend);
+    err = commit_now(master, &changes, lineage_begin(master->lineage, &start, &changes));
+    return err == GFS_OK ? true : master_complain("metadata", err, NULL);
+}
+
+static bool start_service(struct master *master)
+{
+    struct journal_options journal_options = {0};
+    uint32_t epoch = 0;
+    if (!begin_run(master, &epoch)) {
+        return false;
+    }
+    if (master->group != NULL) {
+        journal_options.commit_max_bytes = GROUP_COMMIT_MAX_BYTES;
+    }
+    enum gfs_err err = tell_inbox_new(&master->inbox);
     if (err != GFS_OK) {
         return master_complain("memory", err, NULL);
     }
@@ -219,8 +245,10 @@ static bool start_service(struct master *master)
         .journal = master->journal,
         .random_seed = random_u64(),
         .epoch = epoch,
+        .version_offset = (uint32_t)(random_u64() % LEASE_OFFSET_LIMIT),
         .data_dir = master->options->data,
         .inbox = master->inbox,
+        .lineage = master->lineage,
         .slow = &master->slow,
         .audit = master->audit,
     };

@@ -68,6 +68,7 @@ struct master {
     size_t net_count;
     struct metadata metadata;
     struct journal_backend backend;
+    struct lineage *lineage;
     struct tell_inbox *inbox;
     struct journal *journal;
     struct service *service;

@@ -92,6 +92,7 @@ void master_release(struct master *master)
     }
     group_free(master->group);
     tell_inbox_free(master->inbox);
+    lineage_free(master->lineage);
     metadata_release(&master->metadata);
     token_mint_free(master->mint);
     kv_close(master->kv);

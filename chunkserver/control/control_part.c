@@ -7,6 +7,12 @@ static const struct cs_handler handlers[] = {
     {.type = GFS_MSG_DELETE_CHUNKS, .serve = delete_chunks_serve},
 };
 
+static void drop(struct chunkserver *cs)
+{
+    cs_shadow_drop(cs);
+    cs_mark_drop(cs);
+}
+
 const struct cs_part control_part = {CS_HANDLERS(handlers), .init = cs_master_init,
-                                     .go = cs_master_go, .release = cs_master_release,
-                                     .drop = cs_shadow_drop};
+                                     .go = cs_master_go,    .release = cs_master_release,
+                                     .tick = cs_mark_tick,  .drop = drop};

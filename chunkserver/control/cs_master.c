@@ -238,8 +238,8 @@ static void cluster_join(struct chunkserver *cs, const uint8_t cluster_id[GFS_UU
 
 static void register_send(struct chunkserver *cs);
 
-/* The master's term is later than ours: from now on only its orders count. Registering waits until
- * the term is on disk. */
+/* The master's term is later than ours, or ours was given up in a rollback: from now on only its
+ * orders count. Registering waits until the term is on disk. */
 static void term_raise(struct chunkserver *cs, uint32_t term)
 {
     uint32_t before = cs->dir->term;
@@ -328,6 +328,12 @@ static void register_ok(struct chunkserver *cs, const Gfs__RegisterReply *reply)
     }
     cs->master.heartbeat_ms = reply->heartbeat_ms >= 10 ? reply->heartbeat_ms : 1000;
     cs->master.lease_ms = reply->lease_ms;
+    cs->master.outdated = reply->outdated;
+    if (reply->outdated) {
+        log_event(LOG_ERROR, "master_outdated", "master=%s hint=\"see gfsctl rollback\"",
+                  cs->master_addr);
+    }
+    cs_mark_take(cs, reply->mark);
     cs_keys_take(cs, reply->token_keys, reply->n_token_keys);
     if (uuid_is_zero(cs->dir->cluster_id))
         cluster_join(cs, reply->cluster_id.data);
@@ -347,12 +353,16 @@ static void register_done(void *arg, const struct rpc_answer *answer)
         free(call);
         return;
     }
-    if (err == GFS_OK && answer->term < cs->dir->term)
+    bool is_outdated = err == GFS_OK && reply->outdated;
+    bool resets_term = err == GFS_OK && reply->resets_term;
+    bool takes_term = resets_term || (answer->term > cs->dir->term && !is_outdated);
+
+    if (err == GFS_OK && answer->term < cs->dir->term && !is_outdated && !resets_term)
         err = GFS_ERR_NOT_LEADER;
     if (err == GFS_OK && is_other_cluster(cs, reply))
         err = GFS_ERR_OTHER_CLUSTER;
     cs->master.calling = false;
-    if (is_ours && answer->term > cs->dir->term && (err == GFS_OK || err == GFS_ERR_OLD_TERM))
+    if (is_ours && takes_term && (err == GFS_OK || err == GFS_ERR_OLD_TERM))
         term_raise(cs, answer->term);
     else if (is_ours && err == GFS_OK)
         register_ok(cs, reply);
@@ -381,6 +391,7 @@ static void heartbeat_ok(struct chunkserver *cs, const Gfs__HeartbeatReply *repl
 
     master->failures = 0;
     master->used_since_ms = master->beat_sent_ms;
+    cs_mark_take(cs, reply->mark);
     cs_keys_take(cs, reply->token_keys, reply->n_token_keys);
     for (size_t i = 0; i < reply->n_extended; i++)
         mutation_extend(cs->mutations, reply->extended[i],
@@ -534,6 +545,8 @@ enum gfs_err cs_master_init(struct chunkserver *cs)
     enum gfs_err err = loop_timer_init(&cs->master.timer, cs->control.loop, master_timer);
 
     cs->master.heartbeat_ms = 1000;
+    if (err == GFS_OK)
+        err = cs_mark_load(cs);
     if (err == GFS_OK)
         err = cs_masters_init(cs, &events);
     return err == GFS_OK ? cs_shadow_init(cs) : err;

@@ -18,6 +18,7 @@
 #define CS_MASTERS_SEEK_MS  100u
 #define CS_MASTERS_TURNS    4u /* between two heartbeats: its master may stand still */
 #define CS_MASTERS_LEARN_MS 5000u
+#define CS_MASTERS_OLD_MS   2000u
 
 struct master_ping {
     struct chunkserver *cs;
@@ -61,6 +62,26 @@ static void tell_old(struct chunkserver *cs)
     }
 }
 
+/* A group that was rolled back has an old term, and learns of the rollback only from a server that
+ * registers. So when no other leader appears, the old one is tried. The term on disk still decides
+ * whose orders count. */
+static void try_old_leader(struct chunkserver *cs)
+{
+    struct cs_masters *masters = &cs->masters;
+    bool has_old = false;
+
+    for (uint32_t i = 0; i < masters->list.count && !masters->was_known; i++) {
+        has_old = has_old || masters_is_old(&masters->list, i);
+    }
+    if (!has_old) {
+        masters->old_since_ms = 0;
+    } else if (masters->old_since_ms == 0) {
+        masters->old_since_ms = loop_now_ms();
+    } else if (loop_now_ms() - masters->old_since_ms >= CS_MASTERS_OLD_MS) {
+        masters->list.term = 0;
+    }
+}
+
 /* Acts on new information about the masters. */
 static void follow(struct chunkserver *cs)
 {
@@ -77,6 +98,7 @@ static void follow(struct chunkserver *cs)
     cs->masters.told_old = cs->masters.told_old && !cs->masters.was_known;
     if (!cs->masters.was_known)
         tell_old(cs);
+    try_old_leader(cs);
     if (cs->masters.was_known && is_news)
         cs->masters.events->leads(cs, masters_now(list));
 }

@@ -34,6 +34,7 @@ void cs_register_fill(struct chunkserver *cs, Gfs__RegisterRequest *msg)
         msg->cluster_id.len = GFS_UUID_BYTES;
     }
     msg->term = cs->dir->term;
+    msg->mark = (Gfs__HistoryMark *)cs_mark_get(cs);
     msg->addr = cs->advertise;
     msg->rack = (char *)cs->options->rack;
     msg->machine = (char *)cs->options->host;

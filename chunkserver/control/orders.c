@@ -120,6 +120,7 @@ void set_version_serve(struct chunkserver *cs, struct rpc_request *take_request)
     enum gfs_err err = set_version_check(cs, msg, &from_version, &join);
 
     if (err == GFS_OK) {
+        cs_mark_take(cs, msg->mark);
         order = set_version_make(cs, take_request, msg, from_version, join);
         err = order ? store_submit(cs->store, &order->mutation) : GFS_ERR_NO_MEMORY;
     }

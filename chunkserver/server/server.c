@@ -106,7 +106,7 @@ void cs_give_up(struct chunkserver *cs)
 
 enum gfs_err cs_answer_err(const struct chunkserver *cs, const struct rpc_answer *answer)
 {
-    if (answer->err == GFS_OK && answer->term != atomic_load(&cs->term))
+    if (answer->err == GFS_OK && answer->term != atomic_load(&cs->term) && !cs->master.outdated)
         return GFS_ERR_NOT_LEADER;
     return answer->err;
 }

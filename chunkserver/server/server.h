@@ -64,6 +64,7 @@ struct cs_master {
     bool calling;           /* a REGISTER or HEARTBEAT is under way */
     bool reporting;
     bool stamping;
+    bool outdated;       /* the master serves only reads: its term and marks are not taken */
     uint32_t generation; /* of the registration: late answers of an older one are ignored */
     uint32_t failures;   /* since the last good answer */
     uint32_t refusals;   /* of REGISTERs, by leaders of refused_term */
@@ -84,6 +85,8 @@ struct cs_master {
 };
 
 struct chunkserver;
+struct cs_mark;
+struct Gfs__HistoryMark;
 
 /* Callbacks for the masters' replies: cs_master.c. */
 struct cs_masters_events {
@@ -99,6 +102,7 @@ struct cs_masters {
     bool told[MASTERS_MAX]; /* logged as belonging to another cluster */
     bool was_known;         /* the leader was known */
     bool told_old;          /* logged that a master has an old term */
+    uint64_t old_since_ms;  /* since then only such a master leads; 0: no */
     struct loop_timer timer;
     struct loop *names; /* resolves the names in --master; NULL: there are none */
     bool naming;
@@ -195,6 +199,7 @@ struct chunkserver {
     struct vitals vitals;
     struct peers peers;
     struct cs_master master;
+    struct cs_mark *mark;
     struct cs_masters masters;
     struct cs_shadows shadows;
     struct cs_append append;
@@ -239,6 +244,13 @@ void cs_reply(struct chunkserver *cs, struct rpc_request *take_request,
 void cs_reply_empty(struct chunkserver *cs, struct rpc_request *take_request);
 void cs_reply_error(struct chunkserver *cs, struct rpc_request *take_request, enum gfs_err err,
                     const char *detail);
+/* cs_mark.c: the latest position in the master's history that this server was sent. */
+enum gfs_err cs_mark_load(struct chunkserver *cs) GFS_MUST_CHECK; /* blocks on the disk */
+const struct Gfs__HistoryMark *cs_mark_get(const struct chunkserver *cs);
+/* From the master that the server is registered with. NULL and older marks are ignored. */
+void cs_mark_take(struct chunkserver *cs, const struct Gfs__HistoryMark *sent);
+void cs_mark_tick(struct chunkserver *cs);
+void cs_mark_drop(struct chunkserver *cs); /* blocks on the disk */
 /* The error of a master's answer; a success from another term becomes NOT_LEADER. */
 enum gfs_err cs_answer_err(const struct chunkserver *cs, const struct rpc_answer *answer);
 /* The cs_net that owns this loop. */

@@ -130,6 +130,9 @@ static void call_done(void *arg, const struct rpc_answer *rpc_answer)
     enum gfs_err answer_err = cs_answer_err(cs, rpc_answer);
 
     cs->append.calling = false;
+    if (answer_err == GFS_OK) {
+        cs_mark_take(cs, reply->mark);
+    }
     for (size_t i = 0; answer_err == GFS_OK && i < call->count; i++) {
         struct append_lease *lease = lease_find(&cs->append, call->chunks[i].handle);
         enum gfs_err err =

@@ -103,6 +103,42 @@ enum gfs_err gfs_orphans(struct gfs *fs, bool give_up, struct gfs_orphans *ret_o
     return call_master(fs, &call);
 }
 
+struct rollback_answer {
+    uint32_t state;
+    char text[GFS_ROLLBACK_TEXT_BYTES];
+};
+
+static enum gfs_err take_rollback(void *arg, const ProtobufCMessage *msg)
+{
+    const Gfs__RollbackReply *reply = (const Gfs__RollbackReply *)msg;
+    struct rollback_answer *answer = arg;
+    answer->state = reply->outdated    ? GFS_METADATA_OUTDATED
+                    : reply->confirmed ? GFS_METADATA_CURRENT
+                                       : GFS_METADATA_UNCONFIRMED;
+    snprintf(answer->text, sizeof(answer->text), "%s", reply->text);
+    return GFS_OK;
+}
+
+enum gfs_err gfs_rollback(struct gfs *fs, bool accept, uint32_t *ret_state, char *ret_text,
+                          size_t text_bytes)
+{
+    Gfs__RollbackRequest msg = GFS__ROLLBACK_REQUEST__INIT;
+    struct rollback_answer answer;
+    struct call call = {
+        .type = accept ? GFS_MSG_ROLLBACK_ACCEPT : GFS_MSG_ROLLBACK,
+        .msg = &msg.base,
+        .take = take_rollback,
+        .arg = &answer,
+        .what = "rollback",
+    };
+    enum gfs_err err = call_master(fs, &call);
+    if (err == GFS_OK) {
+        *ret_state = answer.state;
+        snprintf(ret_text, text_bytes, "%s", answer.text);
+    }
+    return err;
+}
+
 static enum gfs_err take_rebuild(void *arg, const ProtobufCMessage *msg)
 {
     const Gfs__RebuildReply *reply = (const Gfs__RebuildReply *)msg;

@@ -286,11 +286,21 @@ const struct ctl_command ctl_commands[] = {
      0, 1, 1, NULL, rebuild_backup},
     {"orphans", "[give-up]", "count chunks that belong to no file, kept after a restore",
      "A master that was restored from a backup or rebuilt does not know about files created "
-     "since. Therefore it keeps chunks that belong to none of its files. give-up ends that: they "
-     "are then deleted as usual.",
+     "since. Therefore it keeps chunks that belong to none of its files. Any master keeps them "
+     "if they are a large share of a chunkserver's chunks. give-up ends that: they are then "
+     "deleted as usual.",
      "gfsctl orphans\n"
      "gfsctl orphans give-up",
      0, 0, 1, rebuild_check_orphans, rebuild_orphans},
+    {"rollback", "[accept]", "show whether the master's metadata is outdated, or accept that",
+     "A master that was started on an old copy of its directory is read-only and deletes nothing; "
+     "the exit status is then 1. Start it on the right directory if you still have that. accept "
+     "goes on with the present metadata instead: the changes that it lacks are given up, and "
+     "chunks "
+     "that belong to none of its files are kept as orphans.",
+     "gfsctl rollback\n"
+     "gfsctl rollback accept",
+     0, 0, 1, rollback_check, rollback_run},
     {"servers", "", "list the chunkservers",
      "Includes servers that are down, until they are forgotten. If a server has a problem, the "
      "line below it says which.",

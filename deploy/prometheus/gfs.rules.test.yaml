@@ -4,6 +4,27 @@ evaluation_interval: 1m
 tests:
   - interval: 1m
     input_series:
+      - {series: 'gfs_master_metadata_outdated{instance="m1"}', values: "0x10 1x60"}
+      - {series: 'gfs_master_deletion_held{instance="m1"}', values: "1x5 0x4 1x60"}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: GfsMetadataOutdated}
+      - eval_time: 13m
+        alertname: GfsMetadataOutdated
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: m1}
+            exp_annotations:
+              summary: "the master runs on an old copy of its directory: the cluster is read-only"
+              action: "start it on the right directory, or `gfsctl rollback accept`"
+      - {eval_time: 35m, alertname: GfsDeletionHeld}
+      - eval_time: 45m
+        alertname: GfsDeletionHeld
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: m1}
+            exp_annotations:
+              summary: "unused replicas are not being deleted"
+              action: "`gfsctl rollback` says why"
+  - interval: 1m
+    input_series:
       - {series: 'gfs_master_leads{instance="m1"}', values: "1x120"}
       - {series: 'gfs_master_chunks_lost{instance="m1"}', values: "0x10 2x110"}
       - {series: 'gfs_master_chunks_under_replicated{instance="m1"}', values: "0x10 50x110"}

@@ -9,6 +9,20 @@ groups:
         annotations:
           summary: "{{ $value }} chunks have no good replica on a server that is up"
           action: "start the chunkservers that are down; `gfsctl fsck` names the files"
+      - alert: GfsMetadataOutdated
+        expr: gfs_master_metadata_outdated > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "the master runs on an old copy of its directory: the cluster is read-only"
+          action: "start it on the right directory, or `gfsctl rollback accept`"
+      - alert: GfsDeletionHeld
+        expr: gfs_master_deletion_held > 0 or gfs_master_orphans_held > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "unused replicas are not being deleted"
+          action: "`gfsctl rollback` says why"
       - alert: GfsNoMasterLeads
         expr: (sum(gfs_master_leads) or vector(0)) == 0
         for: 1m

@@ -5,7 +5,7 @@
 
 #define TALLY_FIRST_CHUNKS 8u
 #define TALLY_HALF         (TALLY_STRIPES_MAX / 2)
-/* Handles jump when a master is restored. No new stripe spans the gap: it could not be searched. */
+/* Handles jump at each start of a master. No new stripe spans the gap: it could not be searched. */
 #define TALLY_LEAP (1u << 24)
 
 void tally_init(struct tally *tally)
@@ -51,9 +51,58 @@ static void join_pairs(struct tally *tally)
     tally->stripe_chunks *= 2;
 }
 
+/* The first leap that ends at the handle or later; leap_count: none does. */
+static uint32_t leap_from(const struct tally *tally, uint64_t handle)
+{
+    uint32_t low = 0;
+    for (uint32_t high = tally->leap_count; low < high;) {
+        uint32_t middle = (low + high) / 2;
+        if (tally->leaps[middle].last < handle) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+uint64_t tally_after_leap(const struct tally *tally, uint64_t handle)
+{
+    uint32_t at = leap_from(tally, handle);
+    bool is_in = at < tally->leap_count && tally->leaps[at].first <= handle;
+    return is_in ? tally->leaps[at].last + 1 : handle;
+}
+
+uint64_t tally_width(const struct tally *tally, struct tally_span span)
+{
+    uint64_t width = span.last - span.first;
+    for (uint32_t at = leap_from(tally, span.first);
+         at < tally->leap_count && tally->leaps[at].first <= span.last; at++) {
+        const struct tally_span *leap = &tally->leaps[at];
+        uint64_t first = leap->first > span.first ? leap->first : span.first;
+        uint64_t last = leap->last < span.last ? leap->last : span.last;
+        width -= first <= last ? last - first : 0;
+    }
+    return width;
+}
+
+/* highest: of the handles before this one. */
+static void note_leap(struct tally *tally, uint64_t handle, uint64_t highest)
+{
+    if (handle <= highest) {
+        uint32_t at = leap_from(tally, handle);
+        if (at < tally->leap_count && tally->leaps[at].first <= handle) {
+            tally->leaps[at].first = handle + 1; /* it may become empty */
+        }
+    } else if (handle - highest >= TALLY_LEAP && tally->leap_count < TALLY_LEAPS_MAX) {
+        tally->leaps[tally->leap_count++] = (struct tally_span){highest + 1, handle - 1};
+    }
+}
+
 void tally_cover(struct tally *tally, uint64_t handle)
 {
     struct tally_span *span = &tally->stripes[tally->stripe_count - 1];
+    note_leap(tally, handle, span->last);
     if (handle <= span->last) { /* out of turn, perhaps between two stripes */
         span = &tally->stripes[tally_stripe_of(tally, handle)];
         span->last = handle > span->last ? handle : span->last;

@@ -45,6 +45,7 @@
 #include "gfs_limits.h"
 
 #define LEASE_EPOCH_SHIFT       12
+#define LEASE_OFFSET_LIMIT      (1u << (LEASE_EPOCH_SHIFT - 1))
 #define LEASE_VERSION_FIRST     1u /* of a fresh chunk */
 #define LEASE_CHUNK_WAITERS_MAX 256u
 #define LEASE_TABLE_MAX         2000000u
@@ -58,6 +59,9 @@ struct lease_options {
                               lower) grants nothing */
     uint32_t waiters_max;  /* of all chunks together */
     uint32_t epoch;        /* higher at every start of the master */
+    /* Where a chunk's versions begin within an epoch; below LEASE_OFFSET_LIMIT. It is random: a
+     * master on a copy of the directory has the same epoch. */
+    uint32_t version_offset;
 };
 
 /* The shell embeds it in what it keeps of a request. */

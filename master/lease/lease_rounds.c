@@ -17,7 +17,7 @@ static bool take_version(struct lease_table *table, struct lease *lease)
 {
     uint32_t last = lease->tried > lease->from_version ? lease->tried : lease->from_version;
     uint32_t base = table->options.epoch << LEASE_EPOCH_SHIFT;
-    uint32_t version = last < base ? base : last + 1;
+    uint32_t version = last < base ? base + table->options.version_offset : last + 1;
     if (last == UINT32_MAX || version >> LEASE_EPOCH_SHIFT > table->options.epoch) {
         table->epoch_wanted = true;
         return false;

@@ -21,7 +21,6 @@
 #include "policy.h"
 
 #define NS_ID_MAX      ((1ull << 48) - 1)
-#define NS_ID_RANGE    (1u << 20)
 #define NS_LENGTH_MAX  ((1ull << 51) - 1)
 #define NS_OWNERS_MAX  65536u /* an inode has 16 bits for it */
 #define NS_ACLS_MAX    32768u /* owners with an ACL; leaves room for new users */

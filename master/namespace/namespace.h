@@ -29,6 +29,7 @@
 #define NS_ROOT_INODE      1u
 #define NS_FILE_CHUNKS_MAX (1u << 20)
 #define NS_LIST_MAX        1000u
+#define NS_ID_RANGE        (1u << 20) /* ids that a start claims */
 
 struct namespace;
 struct inode;
@@ -110,6 +111,10 @@ void ns_cluster_id(const struct namespace *ns, uint8_t ret_id[GFS_UUID_BYTES]);
 struct chunkmap *ns_chunkmap(struct namespace *ns);
 /* Handles from here on were never given out. */
 uint64_t ns_handle_limit(const struct namespace *ns);
+uint64_t ns_handle_next(const struct namespace *ns);
+/* Claims a range of handles from `next` on. REQUIRES: next >= ns_handle_next. TOO_LARGE. */
+enum gfs_err ns_skip_handles(struct namespace *ns, uint64_t next,
+                             struct changes *changes) GFS_MUST_CHECK;
 void ns_counters(const struct namespace *ns, struct ns_counters *ret_counters);
 
 /* ---- reading ------------------------------------------------------------------------------- */

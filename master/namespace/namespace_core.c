@@ -170,6 +170,25 @@ uint64_t ns_handle_limit(const struct namespace *ns)
     return ns->handle_ids.limit;
 }
 
+uint64_t ns_handle_next(const struct namespace *ns)
+{
+    return ns->handle_ids.next;
+}
+
+enum gfs_err ns_skip_handles(struct namespace *ns, uint64_t next, struct changes *changes)
+{
+    assert(next >= ns->handle_ids.next);
+    if (next > NS_HANDLE_MAX - NS_ID_RANGE) {
+        return GFS_ERR_TOO_LARGE;
+    }
+    enum gfs_err err = changes_reserve(changes, RECORD_SUPER_MAX_BYTES);
+    if (err == GFS_OK) {
+        ns->handle_ids = (struct ns_ids){next, next + NS_ID_RANGE};
+        record_put_super(ns, changes);
+    }
+    return err;
+}
+
 struct chunkmap *ns_chunkmap(struct namespace *ns)
 {
     return &ns->chunkmap;

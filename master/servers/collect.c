@@ -17,6 +17,13 @@ struct suspect {
     uint32_t index_next;
     uint32_t older, newer;
     uint16_t slot;
+    uint16_t round; /* collect->round when it was added; any other: it is confirmed */
+};
+
+struct share {
+    uint64_t limit;
+    uint32_t count; /* of the server's suspects that are not confirmed */
+    bool exceeded;  /* stays set while the count shrinks by age */
 };
 
 struct due_chunk {
@@ -35,7 +42,9 @@ struct collect {
     struct slab suspects;
     struct index index; /* of them; it grows without a pause, however many there are */
     uint32_t oldest, newest;
+    uint16_t round; /* counts confirmations */
     struct due due[REGISTRY_SERVERS_MAX];
+    struct share shares[REGISTRY_SERVERS_MAX];
 };
 
 static uint64_t hash_of(uint16_t slot, uint64_t handle)
@@ -56,6 +65,9 @@ enum gfs_err collect_new(uint64_t quarantine_ms, struct collect **ret_collect)
         return GFS_ERR_NO_MEMORY;
     }
     collect->quarantine_ms = quarantine_ms;
+    for (size_t i = 0; i < REGISTRY_SERVERS_MAX; i++) {
+        collect->shares[i].limit = COLLECT_NO_LIMIT;
+    }
     slab_init(&collect->suspects, sizeof(struct suspect));
     index_init(&collect->index, &collect->suspects, offsetof(struct suspect, index_next),
                hash_suspect, NULL);
@@ -94,7 +106,9 @@ static void add_suspect(struct collect *collect, uint16_t slot, uint64_t handle,
     *suspect_at(collect, ref) = (struct suspect){.handle = handle,
                                                  .first_ms = now_ms,
                                                  .older = collect->newest,
-                                                 .slot = slot};
+                                                 .slot = slot,
+                                                 .round = collect->round};
+    collect->shares[slot].count++;
     index_insert(&collect->index, hash_of(slot, handle), ref);
     if (collect->newest != 0) {
         suspect_at(collect, collect->newest)->newer = ref;
@@ -107,6 +121,10 @@ static void add_suspect(struct collect *collect, uint16_t slot, uint64_t handle,
 static void drop_suspect(struct collect *collect, uint32_t ref)
 {
     const struct suspect *suspect = suspect_at(collect, ref);
+    struct share *share = &collect->shares[suspect->slot];
+    if (suspect->round == collect->round && share->count > 0 && --share->count == 0) {
+        share->exceeded = false;
+    }
     if (suspect->older != 0) {
         suspect_at(collect, suspect->older)->newer = suspect->newer;
     } else {
@@ -139,6 +157,49 @@ void collect_hold(struct collect *collect, bool held)
     collect->held = held;
 }
 
+void collect_set_limit(struct collect *collect, uint16_t slot, uint64_t limit)
+{
+    struct share *share = &collect->shares[slot];
+    share->limit = limit;
+    share->exceeded = share->exceeded && limit != COLLECT_NO_LIMIT;
+}
+
+void collect_confirm(struct collect *collect)
+{
+    collect->round++;
+    for (size_t i = 0; i < REGISTRY_SERVERS_MAX; i++) {
+        collect->shares[i].count = 0;
+        collect->shares[i].exceeded = false;
+    }
+}
+
+size_t collect_unconfirmed(const struct collect *collect, uint16_t slot)
+{
+    return collect->shares[slot].exceeded ? collect->shares[slot].count : 0;
+}
+
+size_t collect_unconfirmed_all(const struct collect *collect)
+{
+    size_t count = 0;
+    for (size_t slot = 0; slot < REGISTRY_SERVERS_MAX; slot++) {
+        count += collect_unconfirmed(collect, (uint16_t)slot);
+    }
+    return count;
+}
+
+/* With the table full, the server may have any number of unknown chunks. */
+static bool is_within_limit(struct collect *collect, const struct suspect *suspect)
+{
+    struct share *share = &collect->shares[suspect->slot];
+    if (suspect->round != collect->round || share->limit == COLLECT_NO_LIMIT) {
+        return true;
+    }
+    if (share->count > share->limit || collect->index.count >= COLLECT_QUARANTINE_MAX) {
+        share->exceeded = true;
+    }
+    return !share->exceeded;
+}
+
 void collect_unknown(struct collect *collect, uint16_t slot, uint64_t handle, uint64_t now_ms)
 {
     uint32_t ref = find_suspect(collect, slot, handle);
@@ -146,6 +207,7 @@ void collect_unknown(struct collect *collect, uint16_t slot, uint64_t handle, ui
         add_suspect(collect, slot, handle, now_ms);
     } else if (!collect->held &&
                now_ms - suspect_at(collect, ref)->first_ms >= collect->quarantine_ms &&
+               is_within_limit(collect, suspect_at(collect, ref)) &&
                collect_add(collect, slot, handle, COLLECT_ANY_VERSION) == GFS_OK) {
         drop_suspect(collect, ref);
     }
@@ -192,6 +254,12 @@ void collect_done(struct collect *collect, uint16_t slot, bool deleted)
     assert(slot < REGISTRY_SERVERS_MAX);
     struct due *due = &collect->due[slot];
     if (deleted && due->out > 0) {
+        for (size_t i = 0; i < due->out; i++) { /* reported while they waited for deletion */
+            uint32_t ref = find_suspect(collect, slot, due->chunks[i].handle);
+            if (ref != 0) {
+                drop_suspect(collect, ref);
+            }
+        }
         due->count -= due->out;
         memmove(due->chunks, due->chunks + due->out, due->count * sizeof(due->chunks[0]));
     }

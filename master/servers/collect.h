@@ -9,6 +9,9 @@
  * delete names the version at which the replica is of no use: should the server be given the chunk
  * again before the order is carried out, that one is of a later version and stays. What is
  * forgotten here (full tables, a server that goes down) is reported again and starts over.
+ *
+ * If more of a server's chunks are unknown than its limit allows, they stay in quarantine until
+ * collect_confirm: the metadata is more likely to be wrong than the server.
  */
 #ifndef MASTER_COLLECT_H
 #define MASTER_COLLECT_H
@@ -23,6 +26,7 @@
 #define COLLECT_DUE_MAX        100000u /* of one server */
 #define COLLECT_QUARANTINE_MAX 1000000u
 #define COLLECT_ANY_VERSION    UINT32_MAX
+#define COLLECT_NO_LIMIT       UINT64_MAX
 
 struct collect;
 
@@ -33,6 +37,13 @@ void collect_set_quarantine(struct collect *collect, uint64_t quarantine_ms);
 
 /* While it is held, what is unknown stays in quarantine. */
 void collect_hold(struct collect *collect, bool held);
+/* How many unknown chunks of the server are deleted without confirmation. At first: no limit. */
+void collect_set_limit(struct collect *collect, uint16_t slot, uint64_t limit);
+/* What is in quarantine now may be deleted, however much it is. */
+void collect_confirm(struct collect *collect);
+/* The chunks that wait for collect_confirm, of one server and of all. */
+size_t collect_unconfirmed(const struct collect *collect, uint16_t slot);
+size_t collect_unconfirmed_all(const struct collect *collect);
 /* The server reported a chunk that nobody knows. */
 void collect_unknown(struct collect *collect, uint16_t slot, uint64_t handle, uint64_t now_ms);
 /* The server is to delete it, if it has it at that version or an older one. BUSY: it has too many

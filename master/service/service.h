@@ -25,6 +25,7 @@
 #include "master/events/events.h"
 #include "master/journal/journal.h"
 #include "master/lease/lease.h"
+#include "master/lineage/lineage.h"
 #include "master/namespace/tree.h"
 #include "master/servers/servers.h"
 #include "master/service/shadow/shadow.h"
@@ -63,10 +64,12 @@ struct service_parts {
     struct journal *journal;
     uint8_t cluster_id[GFS_UUID_BYTES];
     uint64_t random_seed;
-    uint32_t epoch;       /* of this start: see lease.h */
-    const char *data_dir; /* where epochs are kept */
-    struct kv *kv;        /* what the journal writes to: for service_new and backups; may be NULL */
+    uint32_t epoch;          /* of this start: see lease.h */
+    uint32_t version_offset; /* likewise */
+    const char *data_dir;    /* where epochs are kept */
+    struct kv *kv; /* what the journal writes to: for service_new and backups; may be NULL */
     struct tell_inbox *inbox; /* filled by the journal; NULL: chunkservers get no records */
+    struct lineage *lineage;  /* its run has begun; NULL: chunkservers get no marks */
     struct token_mint *mint;  /* makes tokens for chunkserver access; NULL: no credentials */
     struct rpc_slow *slow;    /* set by the option slow_request_ms; may be NULL */
     struct audit *audit;      /* set by the option audit; may be NULL */

@@ -59,6 +59,7 @@ void service_orphans(struct service *service, struct rpc_request *take_request)
     }
     const struct ns_origin *origin = ns_origin(service->parts.ns);
     Gfs__OrphansReply *reply = op_alloc(op, 1, sizeof(*reply));
+    bool were_kept = origin->keeps_unknown || collect_unconfirmed_all(service->collect) > 0;
     if (msg->give_up && origin->keeps_unknown) {
         enum gfs_err err = ns_give_up_unknown(service->parts.ns, &service->changes);
         if (err != GFS_OK) {
@@ -66,12 +67,18 @@ void service_orphans(struct service *service, struct rpc_request *take_request)
             return;
         }
         collect_hold(service->collect, service->saw_impossible);
-        service_event(service, EVENT_ORPHANS_GIVEN_UP, "count=%zu",
-                      collect_quarantined(service->collect));
+    }
+    if (msg->give_up && !service->saw_impossible) {
+        collect_confirm(service->collect);
+        if (were_kept) {
+            service_event(service, EVENT_ORPHANS_GIVEN_UP, "count=%zu",
+                          collect_quarantined(service->collect));
+        }
     }
     if (reply != NULL) {
         gfs__orphans_reply__init(reply);
-        reply->kept = origin->keeps_unknown;
+        reply->kept = origin->keeps_unknown || service->saw_impossible ||
+                      collect_unconfirmed_all(service->collect) > 0;
         reply->replicas = collect_quarantined(service->collect);
         reply->origin = origin->kind;
         reply->as_of_ms = origin->as_of_ms;

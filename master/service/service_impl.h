@@ -18,12 +18,21 @@ void service_options_free(struct service *service);
 /* ---- service_backup.c ---- */
 void service_backup_init(struct service *service);
 
+/* ---- service_rollback.c ---- */
+/* Call after the known servers are loaded. */
+void service_rollback_init(struct service *service);
+void service_rollback_tick(struct service *service);
+/* False: the request needs metadata that is known to be current, and has been refused. */
+bool service_rollback_admits(struct service *service, struct rpc_request *take_request);
+
 /* ---- service_maintain.c ---- */
 enum gfs_err service_maintain_init(struct service *service) GFS_MUST_CHECK;
 
 /* ---- handlers, by file ---- */
 /* service_backup.c */
 service_handler_fn service_backup, service_orphans;
+/* service_rollback.c */
+service_handler_fn service_rollback, service_rollback_accept;
 /* service_masters.c */
 service_handler_fn service_masters, service_masters_change;
 /* service_options.c */

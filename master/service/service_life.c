@@ -28,6 +28,8 @@ static service_handler_fn *const HANDLERS[] = {
     [GFS_MSG_REPAIR] = service_repair_show,
     [GFS_MSG_BACKUP] = service_backup,
     [GFS_MSG_ORPHANS] = service_orphans,
+    [GFS_MSG_ROLLBACK] = service_rollback,
+    [GFS_MSG_ROLLBACK_ACCEPT] = service_rollback_accept,
     [GFS_MSG_UNDELETE] = service_undelete,
     [GFS_MSG_TRASH] = service_trash,
     [GFS_MSG_PURGE] = service_purge,
@@ -78,6 +80,7 @@ static void handle(struct service *service, struct rpc_request *take_request)
     } else if (!service_client_heard(service, take_request)) {
         service_refuse(take_request, GFS_ERR_CONN, "the client has a newer connection");
     } else if (service_authorize(service, take_request) &&
+               service_rollback_admits(service, take_request) &&
                !service_looks_at_tree(service, take_request, handler)) {
         uint32_t type = take_request->type; /* the handler may free the request */
         uint64_t began_us = service->request_us = clock_now_us();
@@ -216,6 +219,7 @@ static enum gfs_err init_leases(struct service *service)
         .min_replicas = (uint32_t)options->min_replicas,
         .waiters_max = (uint32_t)options->ops_max,
         .epoch = service->parts.epoch,
+        .version_offset = service->parts.version_offset,
     };
     return lease_table_new(&lease_options, &service->leases);
 }
@@ -281,6 +285,7 @@ enum gfs_err service_new(const struct service_parts *parts, struct service **ret
         return err;
     }
     service_clock_init(service);
+    service_rollback_init(service);
     tell_rebuilt(service);
     service_event(service, EVENT_MASTER_STARTED, "epoch=%u version=%s", parts->epoch,
                   GFS_VERSION_TEXT);
@@ -329,6 +334,7 @@ void service_free(struct service *service)
     service_wait_free(service);
     service_cow_free(service);
     service_settle_free(service);
+    service_lengths_free(service);
     service_removed_free(service);
     service_repair_free(service);
     service_heat_free(service);

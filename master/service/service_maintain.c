@@ -127,6 +127,9 @@ static void collect_released(struct journal_wait *wait, enum gfs_err err)
     struct service *service =
         (struct service *)((char *)wait - offsetof(struct service, tick_wait));
     service->tick_waiting = false;
+    if (!service_may_delete(service)) {
+        return;
+    }
     if (err == GFS_OK) {
         uint64_t done = collect_queue(service, CHUNK_QUEUE_AT_ONCE, RELEASE_SLICE);
         (void)collect_queue(service, CHUNK_QUEUE_LATER, RELEASE_SLICE - done);
@@ -198,15 +201,19 @@ static void on_tick(struct loop_timer *timer)
         service_clock_tick(service);
         service_drop_silent(service);
         service_duty_tick(service);
-        service_drain_tick(service);
+        service_rollback_tick(service);
         lease_tick(service->leases, now_ms);
-        service_settle_tick(service);
-        service_removed_tick(service);
-        reap(service);
-        service_cut(service);
-        service_trash_tick(service);
-        drop_anonymous(service);
-        begin_collect(service);
+        if (!service->saw_impossible) {
+            service_lengths_tick(service);
+            service_drain_tick(service);
+            service_settle_tick(service);
+            service_removed_tick(service);
+            reap(service);
+            service_cut(service);
+            service_trash_tick(service);
+            drop_anonymous(service);
+            begin_collect(service);
+        }
         service_events_save(service);
         op_reads_tick(service);
         service_count_slice(service);
@@ -218,7 +225,7 @@ static void on_tick(struct loop_timer *timer)
             collect_tick(service->collect, now_ms);
         }
         if (lease_epoch_wanted(service->leases)) {
-            service_epoch_begin(service);
+            service_epoch_begin(service, 0);
         }
         service_run_effects(service);
     }

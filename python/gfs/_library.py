@@ -72,6 +72,7 @@ CALLS = {
     "gfs_backup_read": (P, P, P),
     "gfs_rebuild": (P, BOOL, P),
     "gfs_orphans": (P, BOOL, P),
+    "gfs_rollback": (P, BOOL, P, P, SIZE),
     "gfs_repair_status": (P, P),
     "gfs_repair_status_blocked": (P, P, P, SIZE),
     "gfs_policy_get": (P, T, P),

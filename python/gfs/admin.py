@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from ctypes import (POINTER, byref, c_bool, c_char_p, c_size_t, c_uint64, c_void_p, cast, sizeof,
-                    string_at)
+from ctypes import (POINTER, byref, c_bool, c_char_p, c_size_t, c_uint32, c_uint64, c_void_p, cast,
+                    create_string_buffer, sizeof, string_at)
 from typing import Any, Iterable, Iterator
 
 from . import admin_values as values
@@ -63,6 +63,13 @@ class Admin:
 
     def orphans(self, give_up: bool = False) -> values.Orphans:
         return self._filled(lib.gfs_orphans, values.Orphans, give_up)
+
+    def rollback(self, accept: bool = False) -> tuple[str, str]:
+        """Whether the master's metadata is "current", "unconfirmed" or "outdated", and what keeps
+        the master from writing or deleting. accept: go on with outdated metadata for good."""
+        state, text = c_uint32(), create_string_buffer(1024)
+        call(lib.gfs_rollback, self._handle, accept, byref(state), text, len(text))
+        return ("current", "unconfirmed", "outdated")[state.value], text.value.decode()
 
     def repair_status(self) -> values.Repair:
         return self._made(lib.gfs_repair_status, values.Repair)

@@ -27,6 +27,7 @@ import os
 import random
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -55,6 +56,7 @@ REPAIR_GRACE_S = 60  # the default
 # when the round's files are read, a copy that a fault broke is tried again after a pause.
 REPAIR_SLACK_S = 30
 LASTING_FILES = 6
+ROLLBACK_S = 3  # how long masters run on old copies
 FAKETIME = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1"
 MASTER_OPTIONS = ["--heartbeat-ms", "200", "--dead-missed", "15", "--startup-wait-ms", "1000",
                   "--lease-ms", "4000", "--lease-margin-ms", "500", "--collect-delay-s", "2", "--trash-s", "5",
@@ -118,6 +120,7 @@ class Rig:
         self.healed = self.began
         self.may_rot = True
         self.lasting = {}
+        self.alarms = 0  # events "metadata_outdated" that a rollback explains
         self.masters = self.add_masters(masters)
         self.masters_addr = ",".join(node.daemon.addr for node in self.masters)
         self.servers = []
@@ -286,6 +289,56 @@ class Rig:
         self.fault_counts["Lost"] = self.fault_counts.get("Lost", 0) + 1
         self.say(f"Lost {node.name} for good")
 
+    # ---- the masters' disks go back in time ----------------------------------------------------
+    def copy_masters(self):
+        """Snapshots of the running masters' directories, all of one moment."""
+        for node in self.masters:
+            node.daemon.signal(signal.SIGSTOP)
+        for node in self.masters:
+            shutil.copytree(node.daemon.data, node.daemon.data + ".old")
+        for node in self.masters:
+            node.daemon.signal(signal.SIGCONT)
+
+    def swap_masters(self, put_in, keep_as):
+        for node in self.masters:
+            node.daemon.kill()
+        for node in self.masters:
+            os.rename(node.daemon.data, node.daemon.data + keep_as)
+            os.rename(node.daemon.data + put_in, node.daemon.data)
+            node.daemon.start()
+        self.wait_up()
+
+    def count_in_masters(self, event):
+        count = 0
+        for node in self.masters:
+            with open(node.daemon.log_path, errors="replace") as log:
+                count += sum(f"event={event} " in line for line in log)
+        return count
+
+    def wait_metadata(self, state):
+        wait_until(lambda: f"metadata: {state}" in self.ctl("rollback").stdout,
+                   f"the metadata is {state}", HEAL_S)
+
+    def roll_back(self):
+        """The masters run on the copies for a while; the round's history is checked afterwards."""
+        if self.count_in_masters("metadata_outdated") != self.alarms:
+            raise Wrong("a master took its metadata for outdated, and no disk went back in time")
+        self.swap_masters(".old", ".right")
+        deletions = self.count_in_masters("chunks_deleted")
+        self.wait_metadata("outdated")
+        if self.ctl("mkdir", "/outdated").returncode == 0:
+            raise Wrong("a master with outdated metadata has accepted a change")
+        pause(ROLLBACK_S)
+        if self.count_in_masters("chunks_deleted") != deletions:
+            raise Wrong("a master with outdated metadata has deleted chunks")
+        self.swap_masters(".right", ".old")
+        self.alarms = self.count_in_masters("metadata_outdated")
+        self.wait_metadata("current")
+        for node in self.masters:
+            shutil.rmtree(node.daemon.data + ".old")
+        self.fault_counts["Rollback"] = self.fault_counts.get("Rollback", 0) + 1
+        self.say("Rollback of all masters, and back")
+
     # ---- a round -------------------------------------------------------------------------------
     def client_args(self, mode, number, history):
         return [os.path.join(BUILD, "tests", "chaos_client"), mode, "--master",
@@ -296,6 +349,9 @@ class Rig:
                      for node in self.clients]
         final = os.path.join(self.folder, f"round{number}.final.history")
         procs = []
+        rolls_back = number % 3 == 0
+        if rolls_back:
+            self.copy_masters()
         made = self.tool(*self.client_args("make", number, final))
         if made.returncode != 0:
             raise Wrong(f"the round's files could not be made: {made.stderr}")
@@ -318,6 +374,8 @@ class Rig:
                 if proc.poll() is None:
                     proc.kill()
                     proc.wait()
+        if rolls_back:
+            self.roll_back()
         self.check_round(number, histories, final)
 
     def check_round(self, number, histories, final):

@@ -117,7 +117,7 @@ def test_a_replica_left_behind_after_the_backup_is_not_believed(make_cluster):
     wait_until(lambda: cluster.replicas("/log", "stale") == [[cluster.servers[0]]],
                "the replica that was left behind is stale")
     assert len(cluster.replicas("/log")[0]) == 2
-    assert cluster.ok("cat", "--records", "/log").text == "first\n"
+    assert cluster.ok("cat", "--records", "/log").text == "first\nsecond\n"
     cluster.ok("append", "/log", stdin=b"third")
     assert "third" in cluster.ok("cat", "--records", "/log").text
 

@@ -182,7 +182,7 @@ void check_after_event(void)
     const struct sim_node *node = sim->ran;
     struct chunkserver *cs;
 
-    if (!node || !node->up)
+    if (!node || !node->up || sim->rolled_back)
         return;
     cs = sim_chunkserver_of(node);
     if (cs) {
@@ -193,6 +193,9 @@ void check_after_event(void)
     }
     if (node->role != SIM_MASTER)
         return;
+    if (sim_service_of(node) && sim_service_of(node)->saw_impossible) {
+        sim_fail("%s takes its metadata for outdated, and no disk went back in time", node->name);
+    }
     check_group(node);
     check_clocks(node);
     if (sim_service_of(node) && sim->check->served[node->number] != node->incarnation + 1) {

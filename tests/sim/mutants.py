@@ -25,6 +25,29 @@ FAILED = re.compile(r"seed (\d+): FAILED.*")
 
 # name, then for each file: file, text, replacement. The bug in words is the name
 MUTANTS = [
+    ("rollback: the marks of chunkservers are not checked", "master/service/op/service_lineage.c",
+     "lineage != NULL ? lineage_judge(lineage, msg->mark) : LINEAGE_KNOWN",
+     "lineage != NULL ? LINEAGE_KNOWN : LINEAGE_KNOWN"),
+    ("rollback: a chunkserver forgets its mark at a restart", "chunkserver/server/cs_mark.c",
+     "        mark->latest = unpack(&mark->file);\n", ""),
+    ("rollback: handles that no run issued prove nothing", "master/lineage/lineage.c",
+     "    return low < lineage->count && handle >=", "    return false && handle >="),
+    ("rollback: a start on a copy issues the same handles", "master/lineage/lineage.c",
+     "is_new_cluster ? next : first_handle(", "is_new_cluster || !is_origin ? next : first_handle("),
+    ("rollback: the master deletes before the chunkservers have reported",
+     "master/service/op/service_lineage.c",
+     "return service->lineage.confirmed && !service->saw_impossible;",
+     "return !service->saw_impossible;"),
+    ("rollback: an outdated master copies its metadata", "master/service/op/service_lineage.c",
+     "return service->lineage.exports && !service->saw_impossible;", "return true;"),
+    ("rollback: the later version of a fork replaces the right one",
+     "master/service/chunks/service_report.c",
+     "    if (origin == NULL || !origin->forked) {", "    if (origin == NULL || true) {"),
+    ("rollback: later appends stay hidden", "master/service/chunks/service_lengths.c",
+     "        grow(service, chunk, length->shortest_bytes);\n", ""),
+    ("rollback: a copy on write uses a handle that is not recorded",
+     "master/service/chunks/service_cow.c",
+     "        err = lineage_reserve_handle(cow->to_handle, &service->changes);\n", ""),
     ("overload: a chunk with acknowledged bytes is replaced",
      "master/service/chunks/service_chunks.c", " && !should_keep(op, chunk)", ""),
     ("overload: a chunk is replaced under another writer", "master/service/chunks/service_chunks.c",
@@ -237,6 +260,8 @@ MUTANTS = [
 ]
 # Of a group of masters: tests/sim finds them in clusters with three.
 GROUP_MUTANTS = [
+    ("rollback: chunkservers never try a leader with an old term",
+     "chunkserver/control/cs_masters.c", "        masters->list.term = 0;\n", ""),
     ("the clock of leases stands still during a suspend", "common/loop/clock.c",
      "clock_gettime(CLOCK_BOOTTIME, &now)", "clock_gettime(CLOCK_MONOTONIC, &now)"),
     ("a master answers before a majority has the change", "master/raft/raft_core_lead.c",

@@ -129,7 +129,8 @@ struct sim {
     struct sim_node nodes[SIM_NODES_MAX];
     uint32_t node_count, master_count, server_count, client_count;
     struct sim_link links[SIM_NODES_MAX][SIM_NODES_MAX]; /* [from][to] */
-    bool healed; /* faults are over: what is checked at the end must come true */
+    bool healed;      /* faults are over: what is checked at the end must come true */
+    bool rolled_back; /* by a scene, which has its own checks */
     struct work *work;
     struct check *check;
 };
@@ -204,6 +205,8 @@ void sim_leave(struct sim_node *node);
 struct sim_node *sim_master_out(void);
 bool sim_master_take_out(struct sim_node *node);
 void sim_master_is_in(void); /* again */
+/* The disks of all masters were exchanged: a leader with an earlier term counts again. */
+void sim_forget_terms(void);
 /* Its disk is new. */
 void sim_master_empty(struct sim_node *node);
 /* While up, else NULL. For invariants, which only look. */

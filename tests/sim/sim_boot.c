@@ -138,6 +138,7 @@ static void draw_master_options(void)
     args_number(args, "startup_wait_ms", draw(500, 3000));
     args_number(args, "collect_delay_s", draw(1, 8));
     args_number(args, "collect_quarantine_s", draw(1, 8));
+    args_number(args, "collect_unknown_percent", 0); /* no operator confirms */
     args_number(args, "anonymous_ttl_s", draw(60, 200));
     args_number(args, "repair_grace_s", draw(0, 6));
     args_number(args, "repair_target_rate", 1u << draw(21, 26));
@@ -284,6 +285,11 @@ struct sim_node *sim_master(void)
         boot.led_term = self->master.group->lead_term;
     }
     return found;
+}
+
+void sim_forget_terms(void)
+{
+    boot.led_term = 0;
 }
 
 struct sim_node *sim_server(uint32_t i)

@@ -247,3 +247,29 @@ enum gfs_err __wrap_store_open(const char *path, const struct store_options *opt
     stepwise.compact_step_bytes = sim->options.seed % 2 ? opts->data_db_max_bytes / 8 : 0;
     return __real_store_open(path, &stepwise, ret_store);
 }
+
+struct sim_disk *sim_disk_copy(const struct sim_disk *disk)
+{
+    struct sim_disk *copy = sim_disk_new(disk->node);
+    struct sim_file **last = &copy->files;
+
+    for (const struct sim_file *file = disk->files; file; file = file->next) {
+        *last = sim_copy(file, sizeof(*file));
+        last = &(*last)->next;
+    }
+    for (const struct sim_db *db = disk->dbs; db; db = db->next) {
+        struct sim_db *to = sim_db_add(copy, db->path);
+
+        assert(!db->pages);
+        to->last_number = to->visible_number = db->last_number;
+        for (const struct sim_key *key = db->head.next[0]; key; key = key->next[0]) {
+            const struct sim_version *version = sim_version_at(key, db->last_number);
+
+            if (version) {
+                sim_db_apply(copy, to, key->bytes, key->len_bytes, version->bytes,
+                             version->len_bytes);
+            }
+        }
+    }
+    return copy;
+}

@@ -101,6 +101,8 @@ struct sim_disk *sim_disk_new(struct sim_node *node);
 /* The disk is replaced by an empty one; the process has ended. Only that of the one server of which
  * things may be lost, or of a minority of masters. */
 void sim_disk_wipe(struct sim_disk *disk);
+/* A snapshot, as a process that is killed now would leave the disk. Of a master: no segments. */
+struct sim_disk *sim_disk_copy(const struct sim_disk *disk);
 /* Something that is stored is corrupt, or was. */
 bool sim_disk_rots(const struct sim_disk *disk);
 /* The process has ended. */

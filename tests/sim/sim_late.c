@@ -120,7 +120,7 @@ bool sim_late_answered(const struct sim_frame *frame)
     error = frame->kind == SIM_FRAME_ERROR
                 ? gfs__error_reply__unpack(NULL, frame->message_bytes, frame->message)
                 : NULL;
-    if (!error || error->code != GFS_ERR_OLD_TERM)
+    if ((!error || error->code != GFS_ERR_OLD_TERM) && !sim->rolled_back) /* terms begin anew */
         sim_fail("a late order of an earlier term, %s, was not refused",
                  rpc_table_find(frame->type)->name);
     gfs__error_reply__free_unpacked(error, NULL);

@@ -139,6 +139,8 @@ void work_masters_run(struct worker *worker);
 void work_theft_run(struct worker *worker);
 void work_fresh_run(struct worker *worker);
 
+/* work_rollback.c */
+void work_rollback_play(void);
 /* work_rogue.c */
 void work_rogue_play(void);
 

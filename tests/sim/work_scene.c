@@ -12,13 +12,14 @@
 #include "sim_disk.h"
 #include "work.h"
 
-#define SCENE_PATH      "/scene"
-#define SCENE_COPY      "/scene-copy"
-#define SCENE_DIR       "/scene-dir"
-#define SCENE_BYTES     20000u /* several pages */
-#define SCENE_CUT_BYTES 1000u
-#define SCENE_STEP_US   (30 * SIM_MS) /* for a few messages and a sync */
-#define SCENE_LOOK_US   100u          /* no write to a disk is faster */
+#define SCENE_PATH            "/scene"
+#define SCENE_COPY            "/scene-copy"
+#define SCENE_DIR             "/scene-dir"
+#define SCENE_BYTES           20000u /* several pages */
+#define SCENE_CUT_BYTES       1000u
+#define SCENE_STEP_US         (30 * SIM_MS) /* for a few messages and a sync */
+#define SCENE_LOOK_US         100u          /* no write to a disk is faster */
+#define SCENE_ROLLBACK_ONE_IN 3u            /* seeds that end with a rollback */
 
 static struct {
     bool begun, over;
@@ -227,6 +228,9 @@ static void scene_main(void *arg)
     gfs_abandon(scene.file);
     gfs_disconnect(scene.other);
     gfs_disconnect(scene.fs);
+    if (sim->options.seed % SCENE_ROLLBACK_ONE_IN == 0) {
+        work_rollback_play();
+    }
     scene.over = true;
 }
 

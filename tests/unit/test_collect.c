@@ -164,6 +164,43 @@ static void a_longer_quarantine_holds_for_what_is_in_it(void **state)
     assert_int_equal(collect_take(collect, 1, handles, versions), 1);
 }
 
+static void report_unknown(uint16_t slot, uint64_t first, uint64_t count, uint64_t now_ms)
+{
+    for (uint64_t handle = first; handle < first + count; handle++) {
+        collect_unknown(collect, slot, handle, now_ms);
+    }
+}
+
+static void too_many_unknown_chunks_wait_for_a_confirmation(void **state)
+{
+    collect_set_limit(collect, 1, 5);
+    collect_set_limit(collect, 2, 5);
+    for (uint64_t now_ms = 0; now_ms <= QUARANTINE_MS; now_ms += QUARANTINE_MS) {
+        report_unknown(1, 100, 6, now_ms);
+        report_unknown(2, 100, 5, now_ms);
+    }
+    assert_int_equal(collect_due_count(collect, 1), 0);
+    assert_int_equal(collect_due_count(collect, 2), 5);
+    assert_int_equal(collect_unconfirmed_all(collect), 6);
+
+    collect_confirm(collect);
+    report_unknown(1, 200, 6, QUARANTINE_MS); /* the operator has not seen these */
+    report_unknown(1, 200, 6, 2 * QUARANTINE_MS);
+    report_unknown(1, 100, 6, 2 * QUARANTINE_MS);
+    assert_int_equal(collect_take(collect, 1, handles, versions), 6);
+    assert_int_equal(handles[0], 100);
+    assert_int_equal(collect_unconfirmed(collect, 1), 6);
+}
+
+static void chunks_that_were_deleted_do_not_count_as_unknown(void **state)
+{
+    assert_int_equal(collect_add(collect, 1, 77, COLLECT_ANY_VERSION), GFS_OK);
+    collect_unknown(collect, 1, 77, 0);
+    assert_int_equal(collect_take(collect, 1, handles, versions), 1);
+    collect_done(collect, 1, true);
+    assert_int_equal(collect_quarantined(collect), 0);
+}
+
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -177,6 +214,8 @@ int main(void)
         T(server_that_goes_down_starts_over),
         T(old_suspicions_are_forgotten),
         T(reports_are_judged),
+        T(too_many_unknown_chunks_wait_for_a_confirmation),
+        T(chunks_that_were_deleted_do_not_count_as_unknown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -53,6 +53,7 @@ enum ctl_exit cluster_df(struct ctl *ctl)
         out_add_u64(trash, "directories", fs.trash_directories);
         out_add_u64(trash, "size", fs.trash_bytes);
         out_add(object, "trash", trash);
+        rollback_show(ctl, object);
         out_json(object);
         return CTL_OK;
     }
@@ -69,5 +70,6 @@ enum ctl_exit cluster_df(struct ctl *ctl)
            fs.trash_directories);
     printf("servers  %u up, %u down\n", fs.servers_up, fs.servers_down);
     df_hosts_human(&hosts);
+    rollback_show(ctl, NULL);
     return CTL_OK;
 }

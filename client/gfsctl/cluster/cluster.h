@@ -12,6 +12,12 @@ enum ctl_exit rebuild_check_orphans(struct ctl *ctl);
 enum ctl_exit rebuild_check_run(struct ctl *ctl);
 enum ctl_exit rebuild_run(struct ctl *ctl);
 enum ctl_exit rebuild_orphans(struct ctl *ctl);
+/* rollback.c */
+enum ctl_exit rollback_check(struct ctl *ctl);
+enum ctl_exit rollback_run(struct ctl *ctl);
+/* For df: prints what keeps the master from writing or deleting, or adds the metadata's state to
+ * `object` if that is not NULL. A master of an older release gives neither. */
+void rollback_show(const struct ctl *ctl, cJSON *object);
 enum ctl_exit cluster_df(struct ctl *ctl);
 enum ctl_exit masters_check(struct ctl *ctl);
 enum ctl_exit masters_run(struct ctl *ctl);

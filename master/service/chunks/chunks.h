@@ -27,6 +27,8 @@ void service_fresh_begin(struct service *service, struct fresh *take_fresh, stru
 Gfs__Lease *op_make_lease(struct op *op, const struct lease_grant *grant);
 /* The safety margin at the end of a lease, which the holder does not use. */
 uint32_t service_margin_ms(const struct service *service);
+
+/* ---- service_start.c ---- */
 /* True during the startup wait, while chunkservers may still report their replicas. */
 bool service_is_starting(const struct service *service);
 /* True if some server has yet to report to this master: it may hold a replica of any chunk. */
@@ -126,6 +128,18 @@ void service_repair_free(struct service *service);
 void service_count_slice(struct service *service);
 /* Counts all chunks at once, unless there are too many. */
 void service_count_replicas(struct service *service);
+
+/* ---- service_append.c ---- */
+/* Makes the chunk, and its file, so long. The change is left in service->changes. */
+enum gfs_err service_append_commit(struct service *service, const struct chunk *chunk,
+                                   uint32_t length_bytes, uint64_t *ret_inode) GFS_MUST_CHECK;
+
+/* ---- service_lengths.c ---- */
+/* A good replica of the chunk was reported. */
+void service_lengths_note(struct service *service, const struct chunk *chunk, uint16_t slot,
+                          const Gfs__ChunkState *state);
+void service_lengths_tick(struct service *service);
+void service_lengths_free(struct service *service);
 
 /* ---- handlers, by file ---- */
 /* service_append.c */

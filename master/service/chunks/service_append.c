@@ -22,19 +22,10 @@ static bool find_index(const struct service *service, const struct inode *inode,
     return false;
 }
 
-static enum gfs_err append_one(struct service *service, uint16_t slot,
-                               const Gfs__AppendedChunk *told, uint64_t *ret_inode)
+enum gfs_err service_append_commit(struct service *service, const struct chunk *chunk,
+                                   uint32_t length_bytes, uint64_t *ret_inode)
 {
-    struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), told->handle);
-    uint32_t version, index;
-    uint16_t holder;
-    if (chunk == NULL || chunk_released(chunk)) {
-        return GFS_ERR_STALE_HANDLE;
-    }
-    if (!lease_holder(service->leases, told->handle, &version, &holder) || holder != slot ||
-        version != told->version || chunk->version != version || chunk->references != 1) {
-        return GFS_ERR_STALE_VERSION;
-    }
+    uint32_t index = 0;
     struct inode *inode = ns_chunk_owner(service->parts.ns, chunk);
     struct inode_attr attr;
     if (inode == NULL || ns_is_removed(service->parts.ns, inode)) {
@@ -44,17 +35,45 @@ static enum gfs_err append_one(struct service *service, uint16_t slot,
     if (!find_index(service, inode, &attr, chunk, &index)) {
         return GFS_ERR_STALE_HANDLE;
     }
-    if (told->length > attr.chunk_size_bytes) {
+    if (length_bytes > attr.chunk_size_bytes) {
         return GFS_ERR_INVAL;
     }
     const struct ns_commit_chunk commit = {.index = index,
-                                           .handle = told->handle,
-                                           .version = told->version,
-                                           .length_bytes = told->length};
+                                           .handle = chunk->handle,
+                                           .version = chunk->version,
+                                           .length_bytes = length_bytes};
     *ret_inode = attr.inode;
     return ns_commit_appended(service->parts.ns, inode,
-                              (uint64_t)index * attr.chunk_size_bytes + told->length, &commit, 1,
+                              (uint64_t)index * attr.chunk_size_bytes + length_bytes, &commit, 1,
                               service_wall_ms(), &service->changes);
+}
+
+static enum gfs_err append_one(struct service *service, uint16_t slot,
+                               const Gfs__AppendedChunk *told, uint64_t *ret_inode)
+{
+    struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), told->handle);
+    uint32_t version;
+    uint16_t holder;
+    if (chunk == NULL || chunk_released(chunk)) {
+        return GFS_ERR_STALE_HANDLE;
+    }
+    if (!lease_holder(service->leases, told->handle, &version, &holder) || holder != slot ||
+        version != told->version || chunk->version != version || chunk->references != 1) {
+        return GFS_ERR_STALE_VERSION;
+    }
+    return service_append_commit(service, chunk, told->length, ret_inode);
+}
+
+/* The primary learns of the commit before the records are acknowledged. */
+static void add_mark(struct op *op)
+{
+    Gfs__AppendedReply *reply = op_alloc(op, 1, sizeof(*reply));
+    struct lineage_mark *mark = op_alloc(op, 1, sizeof(*mark));
+    if (reply != NULL && mark != NULL) {
+        *reply = *(const Gfs__AppendedReply *)op->reply;
+        reply->mark = service_lineage_mark(op->service, mark);
+        op->reply = &reply->base;
+    }
 }
 
 static void append_all(struct op *op, uint16_t slot, const Gfs__AppendedRequest *msg)
@@ -76,6 +95,7 @@ static void append_all(struct op *op, uint16_t slot, const Gfs__AppendedRequest 
     reply->n_errors = msg->n_chunks;
     op->reply = &reply->base;
     size_t count = msg->n_chunks; /* the message may be gone after this */
+    op->sending = add_mark;
     op_commit(op);
     for (size_t i = 0; i < count; i++) {
         if (inodes[i] != 0) {

@@ -261,28 +261,45 @@ static void copy_on(struct service_cow *cow, struct cow_replica *replica)
     rpc_call(server->link, &args);
 }
 
-static void copy_all(struct service_cow *cow, const struct lease_chunk *state)
+/* A replica with a handle that was never issued durably would prove the metadata outdated. */
+static void handle_durable(struct journal_wait *wait, enum gfs_err err)
 {
-    struct service *service = cow->service;
-    enum gfs_err err = ns_take_handle(service->parts.ns, &service->changes, &cow->to_handle);
-    if (err != GFS_OK) {
-        end_cow(cow, err);
-        return;
-    }
-    journal_append(service->parts.journal, &service->changes, NULL);
-    HASH_ADD(hh_copy, service->copies, to_handle, sizeof(cow->to_handle), cow);
-    cow->version = state->version;
-    cow->count = state->count;
-    cow->pending = 1; /* keeps the copy from ending inside this loop */
-    for (uint8_t i = 0; i < state->count; i++) {
-        cow->replicas[i] = (struct cow_replica){.slot = state->replicas[i]};
-        if (state->bad >> i & 1) {
-            cow->replicas[i].err = GFS_ERR_CORRUPT;
-        } else {
+    struct service_cow *cow =
+        (struct service_cow *)((char *)wait - offsetof(struct service_cow, wait));
+    for (uint8_t i = 0; i < cow->count; i++) {
+        if (err != GFS_OK || cow->service->saw_impossible) {
+            cow->replicas[i].err = GFS_ERR_CANCELLED;
+        } else if (cow->replicas[i].err == GFS_OK) {
             copy_on(cow, &cow->replicas[i]);
         }
     }
     copy_ended(cow);
+}
+
+static void copy_all(struct service_cow *cow, const struct lease_chunk *state)
+{
+    struct service *service = cow->service;
+    enum gfs_err err = ns_take_handle(service->parts.ns, &service->changes, &cow->to_handle);
+    if (err == GFS_OK) {
+        err = lineage_reserve_handle(cow->to_handle, &service->changes);
+    }
+    if (err != GFS_OK) {
+        journal_append(service->parts.journal, &service->changes, NULL);
+        end_cow(cow, err);
+        return;
+    }
+    HASH_ADD(hh_copy, service->copies, to_handle, sizeof(cow->to_handle), cow);
+    cow->version = state->version;
+    cow->count = state->count;
+    cow->pending = 1; /* until all calls are made */
+    for (uint8_t i = 0; i < state->count; i++) {
+        cow->replicas[i] = (struct cow_replica){
+            .slot = state->replicas[i],
+            .err = state->bad >> i & 1 ? GFS_ERR_CORRUPT : GFS_OK,
+        };
+    }
+    cow->wait.done = handle_durable;
+    journal_append_aside(service->parts.journal, &service->changes, &cow->wait);
 }
 
 /* ---- settling the source ------------------------------------------------------------------- */

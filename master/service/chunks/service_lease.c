@@ -84,6 +84,7 @@ static void call_server(struct service *service, const struct lease_effect *effe
                         enum gfs_msg type, const ProtobufCMessage *msg)
 {
     const struct registry_server *server = registry_get(&service->registry, effect->slot);
+    bool is_up = server != NULL && server->up;
     struct lease_call made = {
         .service = service,
         .type = type,
@@ -92,7 +93,7 @@ static void call_server(struct service *service, const struct lease_effect *effe
         .slot = effect->slot,
         .answer.err = GFS_ERR_CONN,
     };
-    struct lease_call *call = server != NULL && server->up ? malloc(sizeof(*call)) : NULL;
+    struct lease_call *call = is_up && !service->saw_impossible ? malloc(sizeof(*call)) : NULL;
     if (call == NULL) {
         call_outcome(service, &made);
         return;
@@ -140,6 +141,7 @@ static void send_set_version(struct service *service, const struct lease_effect 
     msg.length = effect->cut ? effect->length_bytes : 0;
     msg.create = effect->create;
     msg.join = effect->join;
+    msg.mark = service_lineage_order_mark(service, &(struct lineage_mark){0});
     call_server(service, effect, GFS_MSG_SET_VERSION, &msg.base);
 }
 
@@ -564,37 +566,4 @@ Gfs__Lease *op_make_lease(struct op *op, const struct lease_grant *grant)
     lease->replicas = list;
     lease->n_replicas = grant->count;
     return op->err == GFS_OK ? lease : NULL;
-}
-
-bool service_is_starting(const struct service *service)
-{
-    uint64_t age_ms = loop_now_ms() - service->started_ms;
-    return age_ms < service->parts.options->startup_wait_ms;
-}
-
-/* True shortly after a start without server records: unknown servers may still register. */
-static bool knows_nobody(const struct service *service)
-{
-    return service->known_at_start == 0 &&
-           loop_now_ms() - service->started_ms < SERVICE_STRANGERS_MS;
-}
-
-bool service_awaits_reports(const struct service *service)
-{
-    uint64_t now_ms = loop_now_ms();
-    for (size_t i = 0; i < service->registry.count; i++) {
-        const struct registry_server *server = service->registry.servers[i];
-        if (!server->known &&
-            (server->up || registry_may_come_back(server, now_ms, SERVICE_COMES_BACK_MS))) {
-            return true;
-        }
-    }
-    return knows_nobody(service);
-}
-
-bool service_awaits_replicas(const struct service *service, const struct lease_chunk *chunk,
-                             uint32_t goal)
-{
-    return chunk->count < goal && service_is_starting(service) &&
-           !lease_is_live(service->leases, chunk->handle) && service_awaits_reports(service);
 }

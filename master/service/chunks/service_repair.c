@@ -392,6 +392,10 @@ static void on_timer(struct loop_timer *timer)
     if (service->stopping || journal_failed(service->parts.journal)) {
         return;
     }
+    if (service->saw_impossible) {
+        loop_timer_arm(&self->timer, WALK_AGAIN_MS);
+        return;
+    }
     service_repair_view(service, &view);
     repair_turn(self->core, &view);
     for (uint32_t i = 0; i < EFFECTS_A_TURN; i++) {

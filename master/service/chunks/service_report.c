@@ -66,7 +66,7 @@ static void believe(struct service *service, struct chunk *chunk, uint16_t slot,
 
 void service_delete_replica(struct service *service, struct chunk *chunk, uint16_t slot)
 {
-    if (ns_origin(service->parts.ns)->keeps_unknown) {
+    if (ns_origin(service->parts.ns)->keeps_unknown || !service_may_delete(service)) {
         return;
     }
     /* A failed round may have left the replica with a later version than the chunk's. */
@@ -81,7 +81,7 @@ void service_delete_replica(struct service *service, struct chunk *chunk, uint16
 /* A stale replica is of no use once there are as many good ones as there should be. */
 static void judge_stale(struct service *service, struct chunk *chunk, uint16_t slot)
 {
-    if (service_good_replicas(service, chunk, slot) >= chunk->goal && !service->saw_impossible &&
+    if (service_good_replicas(service, chunk, slot) >= chunk->goal && service_may_delete(service) &&
         !ns_origin(service->parts.ns)->keeps_unknown &&
         !lease_is_live(service->leases, chunk->handle)) {
         service_delete_replica(service, chunk, slot);
@@ -101,21 +101,72 @@ static void tell_corrupt(struct service *service, const struct chunk *chunk, uin
                   (unsigned long long)chunk->handle, registry_get(&service->registry, slot)->addr);
 }
 
-/* The master cannot tell whether its own history or the server's is wrong, so it deletes nothing
- * more until it restarts. */
-static void tell_impossible(struct service *service, struct registry_server *server,
-                            const Gfs__ChunkState *state)
+static bool has_own_replica(const struct service *service, const struct chunk *chunk, uint16_t slot)
 {
-    service->saw_impossible = true;
-    collect_hold(service->collect, true);
-    if (server->impossible_handle == 0) {
-        server->impossible_handle = state->handle;
-        server->impossible_version = state->version;
-        service_event(
-            service, EVENT_IMPOSSIBLE_CHUNK,
-            "handle=%016llx version=%u epoch=%u addr=%s hint=\"the master's directory is an "
-            "old copy, or the chunkserver's is of another cluster; nothing is deleted\"",
-            (unsigned long long)state->handle, state->version, service->parts.epoch, server->addr);
+    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    for (uint32_t i = 0; i < chunk->location_count; i++) {
+        struct chunk_location location = chunk_location(map, chunk, i);
+        if (location.state == CHUNK_LOCATION_OK && location.server != slot &&
+            !service->lineage.diverged[location.server]) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/*
+ * For a replica with a later version than the chunk's. After a fork, that does not mean that it has
+ * this history's writes: it counts only if no replica of the chunk's version is left.
+ */
+static enum report_verdict judge_later(struct service *service, const struct chunk *chunk,
+                                       uint16_t slot, enum report_verdict verdict)
+{
+    if (service->saw_impossible) {
+        bool is_foreign = service->lineage.forked && service->lineage.diverged[slot];
+        if (verdict == REPORT_BELIEVE || (verdict == REPORT_OK && is_foreign)) {
+            return is_foreign ? REPORT_STALE : REPORT_EARLY;
+        }
+        return verdict;
+    }
+    const struct lineage_run *origin =
+        verdict == REPORT_BELIEVE ? service_lineage_origin(service) : NULL;
+    if (origin == NULL || !origin->forked) {
+        return verdict;
+    }
+    if (has_own_replica(service, chunk, slot)) {
+        return REPORT_STALE;
+    }
+    if (!service->lineage.confirmed) {
+        service->lineage.deferred = true;
+        return REPORT_STALE;
+    }
+    return REPORT_BELIEVE;
+}
+
+/* An empty replica may be left of a chunk whose creation never became durable. */
+static bool was_never_issued(const struct service *service, const Gfs__ChunkState *state)
+{
+    return state->handle >= ns_handle_limit(service->parts.ns) ||
+           (service->parts.lineage != NULL && state->length > 0 &&
+            lineage_skipped(service->parts.lineage, state->handle));
+}
+
+static void note_unknown(struct service *service, uint16_t slot, uint64_t handle)
+{
+    const struct master_options *options = service->parts.options;
+    const struct registry_server *server = registry_get(&service->registry, slot);
+    uint64_t limit = server->load.chunk_count * options->collect_unknown_percent / 100;
+    limit = limit > options->collect_unknown_min ? limit : options->collect_unknown_min;
+    bool was_held = collect_unconfirmed(service->collect, slot) > 0;
+    collect_set_limit(service->collect, slot,
+                      options->collect_unknown_percent > 0 ? limit : COLLECT_NO_LIMIT);
+    collect_unknown(service->collect, slot, handle, loop_now_ms());
+    if (!was_held && collect_unconfirmed(service->collect, slot) > 0) {
+        service_event(service, EVENT_ORPHANS_HELD,
+                      "addr=%s unknown=%zu chunks=%llu hint=\"if no files are missing: gfsctl "
+                      "orphans give-up\"",
+                      server->addr, collect_unconfirmed(service->collect, slot),
+                      (unsigned long long)server->load.chunk_count);
     }
 }
 
@@ -142,7 +193,7 @@ static enum report_verdict apply(struct service *service, uint16_t slot,
     struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), state->handle);
     struct report_chunk known = {
         .known = chunk != NULL,
-        .never_given = chunk == NULL && state->handle >= ns_handle_limit(service->parts.ns),
+        .never_given = chunk == NULL && was_never_issued(service, state),
     };
     if (chunk != NULL) {
         known.released = chunk_released(chunk);
@@ -159,10 +210,14 @@ static enum report_verdict apply(struct service *service, uint16_t slot,
     };
     enum report_verdict verdict = report_judge(&known, &replica, service->parts.epoch);
     verdict = distrust(service, slot, state->handle, verdict);
+    if (chunk != NULL && state->version > chunk->version) {
+        verdict = judge_later(service, chunk, slot, verdict);
+    }
     switch (verdict) {
     case REPORT_OK:
         set_location(service, chunk, slot, CHUNK_LOCATION_OK);
         service_keepers_adopt(service, chunk);
+        service_lengths_note(service, chunk, slot, state);
         break;
     case REPORT_STALE:
         judge_stale(service, chunk, slot);
@@ -176,17 +231,20 @@ static enum report_verdict apply(struct service *service, uint16_t slot,
         break;
     case REPORT_BELIEVE:
         believe(service, chunk, slot, state->version);
+        if (chunk->version == state->version) {
+            service_lengths_note(service, chunk, slot, state);
+        }
         break;
     case REPORT_RELEASED:
         set_location(service, chunk, slot, CHUNK_LOCATION_OK);
         break;
     case REPORT_UNKNOWN:
         if (!service_cow_makes(service, state->handle)) {
-            collect_unknown(service->collect, slot, state->handle, loop_now_ms());
+            note_unknown(service, slot, state->handle);
         }
         break;
     case REPORT_IMPOSSIBLE:
-        tell_impossible(service, registry_get(&service->registry, slot), state);
+        service_lineage_impossible(service, registry_get(&service->registry, slot), state);
         break;
     case REPORT_EARLY:
         break;
@@ -267,7 +325,8 @@ static bool next_chunk(const struct chunkmap *map, struct service_sweep *sweep,
         return false;
     }
     struct tally_span *span = &sweep->spans[sweep->span_count - 1];
-    sweep->span_count -= span->first == span->last;
+    span->first = tally_after_leap(&map->tally, span->first);
+    sweep->span_count -= span->first >= span->last;
     *ret_chunk = chunkmap_find(map, span->first++);
     return true;
 }
@@ -397,7 +456,7 @@ static void plan_sweep(const struct chunkmap *map, struct service_sweep *sweep)
         span.last = span.last < msg->last ? span.last : msg->last;
         if (span.first <= span.last && !tally_is(&map->tally, sweep->slot, stripe, listed)) {
             sweep->spans[sweep->span_count++] = span;
-            handles += span.last - span.first;
+            handles += tally_width(&map->tally, span);
         }
     }
     sweep->by_walk = handles > map->live_count;

@@ -390,11 +390,12 @@ void service_trash_tick(struct service *service)
     if (journal_full(service->parts.journal)) {
         return;
     }
-    if (ns_history_keep(ns, keep > 0, service_wall_ms(), &service->changes) == GFS_OK) {
+    if (ns_history_keep(ns, keep > 0, service_wall_ms(), &service->changes) == GFS_OK &&
+        service_may_delete(service)) {
         uint32_t look = EXPIRE_LOOK - trim(service);
         ns_trash_expire(ns, keep, look, service_wall_ms(), &service->changes);
     }
-    if (service->tick_count % PRESSURE_TICKS == 0) {
+    if (service->tick_count % PRESSURE_TICKS == 0 && service_may_delete(service)) {
         make_space(service);
     }
     if (!changes_empty(&service->changes)) {

@@ -6,6 +6,7 @@
 #define MASTER_SERVICE_OP_ROOM_H
 
 #include "service_keepers.h"
+#include "service_lineage.h"
 #include "service_op.h"
 #include "service_reads.h"
 #include "token_fill.h"

@@ -44,7 +44,7 @@ static void *write_next_epoch(void *arg)
     return NULL;
 }
 
-void service_epoch_begin(struct service *service)
+void service_epoch_begin(struct service *service, uint32_t least)
 {
     if (service->epoch_under_way != NULL) {
         return;
@@ -54,7 +54,7 @@ void service_epoch_begin(struct service *service)
         return; /* the next tick tries again */
     }
     next->service = service;
-    next->epoch = service->parts.epoch;
+    next->epoch = least > service->parts.epoch ? least : service->parts.epoch;
     next->task.fn = epoch_arrived;
     if (pthread_create(&next->thread, NULL, write_next_epoch, next) != 0) {
         free(next);

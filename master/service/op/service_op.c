@@ -126,6 +126,9 @@ static bool op_may_tell(const struct op *op)
 
 static void op_answer(struct op *op, bool leads)
 {
+    if (leads && op->err == GFS_OK && op->sending != NULL) {
+        op->sending(op);
+    }
     if (!leads) {
         rpc_reply_not_leader(op->request, NULL, "this master lost touch with the others");
     } else if (op->err == GFS_OK) {

@@ -9,6 +9,7 @@
 #include "chunk.pb-c.h"
 #include "control.pb-c.h"
 #include "explain.pb-c.h"
+#include "lineage_state.h"
 #include "master.pb-c.h"
 #include "master/backup/backup.h"
 #include "master/service/service.h"
@@ -29,6 +30,7 @@ struct service_tell;
 struct service_cow;
 struct service_snapshot;
 struct service_last;
+struct service_length;
 struct service_recount;
 struct service_set_options;
 struct service_settle;
@@ -103,8 +105,10 @@ struct service {
     uint32_t drain_at; /* cursor of the walk that counts chunks left to drain */
     bool drain_counting;
     struct shortage_count drain_shortages; /* of that walk */
-    bool saw_impossible;                   /* a chunkserver's report was judged REPORT_IMPOSSIBLE */
-    struct service_last *last;             /* the one walk of service_last.c */
+    bool saw_impossible; /* a chunkserver has proved that the metadata is outdated */
+    struct service_lineage lineage;
+    struct service_length *lengths; /* chunks whose replicas are longer, after a restore */
+    struct service_last *last;      /* the one walk of service_last.c */
     struct service_tell *tell;
     struct service_recount *recount;    /* NULL: never asked for */
     struct service_settle *settles;     /* chunks to be reconciled */
@@ -162,6 +166,7 @@ struct op {
     struct op *leaving_next;
     void (*leased)(struct op *op, enum gfs_err err, const struct lease_grant *grant);
     void (*copied)(struct op *op, enum gfs_err err); /* after service_cow_begin */
+    void (*sending)(struct op *op); /* completes op->reply once the changes are durable */
     struct op *cow_next;
     /* A read in service->reads */
     struct read_needs needs;
@@ -346,8 +351,8 @@ extern const char *const service_states[SERVICE_STATES];
 unsigned service_state_of(const struct registry_server *server);
 
 /* ---- service_epoch.c ---- */
-/* Writes the next epoch on another thread, then switches to it. */
-void service_epoch_begin(struct service *service);
+/* Writes the next epoch, above `least`, on another thread, then switches to it. */
+void service_epoch_begin(struct service *service, uint32_t least);
 /* Blocks until it is written. */
 void service_epoch_join(struct service *service);
 void service_epoch_free(struct service *service);

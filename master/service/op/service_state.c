@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/process/process.h"
+#include "service_lineage.h"
 #include "service_op.h"
 
 #define WARNINGS_MAX  20u /* daemons that are named */
@@ -111,7 +112,7 @@ Gfs__BlockedCopies *service_blocked_copies(struct op *op, const struct shortage_
 }
 
 struct warnings {
-    char text[(WARNINGS_MAX + 1) * WARNING_BYTES];
+    char text[SERVICE_LINEAGE_TEXT_BYTES + (WARNINGS_MAX + 1) * WARNING_BYTES];
     size_t count;
 };
 
@@ -152,6 +153,11 @@ char *service_warnings(struct op *op)
     if (service_journal_warning(op->service, warnings.text)) {
         *strchr(warnings.text, '\0') = '\n';
         warnings.count++;
+    }
+    char *line = strchr(warnings.text, '\0');
+    service_lineage_text(op->service, line);
+    if (line[0] != '\0') {
+        *strchr(line, '\0') = '\n';
     }
     warn_of(&warnings, "the master", credential_state(options->auth, options->insecure));
     for (size_t i = 0; i < op->service->registry.count; i++) {

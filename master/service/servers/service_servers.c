@@ -114,9 +114,19 @@ static void tell_refused(struct service *service, const struct registry_claim *c
                   holder != NULL ? holder->addr : "", holder_text, gfs_err_name(err));
 }
 
+static bool has_abandoned_term(const struct service *service, const struct rpc_request *request)
+{
+    return service_lineage_resets_term(service, (const void *)request->msg,
+                                       rpc_conn_term(request->conn));
+}
+
 static void reply_registered(struct service *service, struct rpc_request *take_request)
 {
     Gfs__RegisterReply reply = GFS__REGISTER_REPLY__INIT;
+    struct lineage_mark mark;
+    reply.mark = service_lineage_mark(service, &mark);
+    reply.outdated = service->saw_impossible;
+    reply.resets_term = !reply.outdated && has_abandoned_term(service, take_request);
     reply.cluster_id.data = service->parts.cluster_id;
     reply.cluster_id.len = GFS_UUID_BYTES;
     reply.heartbeat_ms = (uint32_t)service->parts.options->heartbeat_ms;
@@ -162,10 +172,32 @@ static void tell_term(struct service *service, const struct rpc_request *request
               ours, theirs, theirs);
 }
 
+/* Checks the server's mark and term. False: the request has been answered. An outdated master takes
+ * servers of any term, to serve reads. */
+static bool fits_history(struct service *service, struct rpc_request *take_request,
+                         enum lineage_verdict *ret_verdict)
+{
+    const Gfs__RegisterRequest *msg = (const void *)take_request->msg;
+    if (!service_lineage_check(service, msg, rpc_conn_term(take_request->conn), ret_verdict)) {
+        /* A server with an earlier term must not take this master's yet. */
+        if (msg->term < rpc_conn_term(take_request->conn) ||
+            !is_of_other_term(take_request, msg->term)) {
+            service_refuse(take_request, GFS_ERR_STARTING, "this master checks that it leads");
+        }
+        return false;
+    }
+    if ((service->saw_impossible && msg->mark != NULL) ||
+        has_abandoned_term(service, take_request)) {
+        return true;
+    }
+    tell_term(service, take_request, msg->term);
+    return !is_of_other_term(take_request, msg->term);
+}
+
 void service_register(struct service *service, struct rpc_request *take_request)
 {
     const Gfs__RegisterRequest *msg = (const void *)take_request->msg;
-    tell_term(service, take_request, msg->term);
+    enum lineage_verdict verdict = LINEAGE_KNOWN;
     const char *fault = msg->shadow
                             ? "this master leads"
                             : service_register_fault(service->parts.options, take_request, msg);
@@ -173,8 +205,9 @@ void service_register(struct service *service, struct rpc_request *take_request)
         service_refuse(take_request, GFS_ERR_INVAL, fault);
         return;
     }
-    if (is_of_other_term(take_request, msg->term))
+    if (!fits_history(service, take_request, &verdict)) {
         return;
+    }
     struct registry_claim claim = service_register_claim(take_request);
     char text[37];
     uuid_format(msg->server_id.data, text);
@@ -215,6 +248,7 @@ void service_register(struct service *service, struct rpc_request *take_request)
     }
     service_event(service, EVENT_CHUNKSERVER_UP, "server=%s addr=%s rack=\"%s\" chunks=%llu", text,
                   server->addr, server->rack, (unsigned long long)msg->chunk_count);
+    service->lineage.diverged[server->slot] |= verdict != LINEAGE_KNOWN;
     service_tell_server_up(service, server->slot);
     service_records_save(service); /* before it gets chunks: the next leader must know it */
     reply_registered(service, take_request);
@@ -275,11 +309,13 @@ static void reply_heartbeat(struct service *service, struct rpc_request *take_re
     Gfs__HeartbeatReply reply = GFS__HEARTBEAT_REPLY__INIT;
     uint64_t now_ms = loop_now_ms();
     for (size_t i = 0; extended != NULL && i < count; i++) {
-        if (service_removed_extends(service, msg->extend[i]) &&
+        if (!service->saw_impossible && service_removed_extends(service, msg->extend[i]) &&
             lease_extend(service->leases, msg->extend[i], slot, now_ms)) {
             extended[reply.n_extended++] = msg->extend[i];
         }
     }
+    struct lineage_mark mark;
+    reply.mark = service_lineage_mark(service, &mark);
     reply.extended = extended;
     reply.lease_ms = (uint32_t)service->parts.options->lease_ms;
     reply.margin_ms = service_margin_ms(service);

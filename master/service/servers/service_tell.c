@@ -151,7 +151,8 @@ static bool send(struct service_tell *tell, enum call_kind kind, uint16_t slot,
                  const Gfs__TellRequest *msg)
 {
     const struct registry_server *server = registry_get(&tell->service->registry, slot);
-    struct tell_call *call = server->up ? calloc(1, sizeof(*call)) : NULL;
+    struct tell_call *call =
+        server->up && service_may_export(tell->service) ? calloc(1, sizeof(*call)) : NULL;
     if (call == NULL) {
         return false;
     }
@@ -455,9 +456,11 @@ static void look_at_servers(struct service_tell *tell, uint64_t now_ms)
 static void step(struct service_tell *tell)
 {
     uint64_t now_ms = loop_now_ms();
-    if (tell->service->stopping || tell->job_under_way) {
+    if (tell->service->stopping || tell->job_under_way || !service_may_export(tell->service)) {
         return;
     }
+    uint64_t least = (uint64_t)tell->service->parts.epoch << TELL_EPOCH_SHIFT;
+    tell->stamp = tell->stamp > least ? tell->stamp : least;
     if (tell_somebody(tell, now_ms)) {
         return;
     }
@@ -493,7 +496,6 @@ enum gfs_err service_tell_init(struct service *service)
     }
     service->tell = tell;
     tell->service = service;
-    tell->stamp = (uint64_t)service->parts.epoch << TELL_EPOCH_SHIFT;
     enum gfs_err err = tell_new(&tell->tell);
     if (err == GFS_OK) {
         err = tell_reader_new(service->parts.loop, service->parts.kv, service->parts.options->auth,

@@ -1,0 +1,84 @@
+/* rollback: whether the master's metadata is outdated, and the command that accepts it. */
+#include <stdio.h>
+#include <string.h>
+
+#include "client/gfsctl/core/core.h"
+#include "cluster.h"
+
+struct status {
+    uint32_t state;
+    char text[GFS_ROLLBACK_TEXT_BYTES];
+};
+
+static enum gfs_err ask(const struct ctl *ctl, bool accept, struct status *ret_status)
+{
+    return gfs_rollback(ctl->fs, accept, &ret_status->state, ret_status->text,
+                        sizeof(ret_status->text));
+}
+
+static const char *state_name(uint32_t state)
+{
+    switch (state) {
+    case GFS_METADATA_OUTDATED:
+        return "outdated";
+    case GFS_METADATA_UNCONFIRMED:
+        return "unconfirmed";
+    default:
+        return "current";
+    }
+}
+
+static void add_status(cJSON *object, const struct status *status)
+{
+    out_add_text(object, "metadata", state_name(status->state));
+    out_add_text(object, "metadata_warning", status->text);
+}
+
+void rollback_show(const struct ctl *ctl, cJSON *object)
+{
+    struct status status;
+    if (ask(ctl, false, &status) != GFS_OK) {
+        return;
+    }
+    if (object != NULL) {
+        add_status(object, &status);
+    } else if (status.text[0] != '\0') {
+        printf("warning  %s\n", status.text);
+    }
+}
+
+enum ctl_exit rollback_check(struct ctl *ctl)
+{
+    if (ctl->arg_count == 0 || strcmp(ctl->args[0], "accept") == 0) {
+        return CTL_OK;
+    }
+    return ctl_usage(ctl, "\"%s\" is not accept", ctl->args[0]);
+}
+
+enum ctl_exit rollback_run(struct ctl *ctl)
+{
+    bool accept = ctl->arg_count > 0;
+    struct status status;
+    enum gfs_err err = ask(ctl, false, &status);
+    if (err == GFS_OK && accept) {
+        if (status.state != GFS_METADATA_OUTDATED) {
+            return ctl_fail(ctl, "nothing to accept: no chunkserver has reported newer metadata");
+        }
+        err = ask(ctl, true, &status);
+    }
+    if (err != GFS_OK) {
+        return ctl_fail_gfs(ctl, err, NULL);
+    }
+    if (ctl->json) {
+        cJSON *object = out_object();
+        add_status(object, &status);
+        out_json(object);
+    } else if (accept) {
+        printf("rollback accepted; chunks that belong to no file are kept until gfsctl orphans "
+               "give-up\n");
+    } else {
+        printf("metadata: %s\n%s%s", state_name(status.state), status.text,
+               status.text[0] != '\0' ? "\n" : "");
+    }
+    return status.state == GFS_METADATA_OUTDATED ? CTL_FAILED : CTL_OK;
+}

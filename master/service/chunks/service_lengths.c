@@ -1,0 +1,150 @@
+/*
+ * After a restore or an accepted rollback, replicas may be longer than the metadata says: records
+ * were appended after the backup. An acknowledged record is on every replica of the chunk's
+ * version, so the chunk grows to the length of the shortest one. What only some replicas have was
+ * never acknowledged.
+ *
+ * The length is committed when `goal` replicas have been reported, or when the master has stopped
+ * waiting for reports.
+ */
+#include <stdlib.h>
+#include <uthash.h>
+
+#include "chunks.h"
+
+#define LENGTHS_MAX   1000000U
+#define LENGTHS_SLICE 2000U /* chunks in one tick */
+
+struct service_length {
+    uint64_t handle;
+    uint32_t version;
+    uint32_t shortest_bytes;
+    uint16_t cuts;
+    uint16_t count;
+    uint16_t slots[GFS_GOAL_MAX]; /* the servers that have reported it */
+    UT_hash_handle hh;
+};
+
+static void forget(struct service *service, struct service_length *take_length)
+{
+    HASH_DEL(service->lengths, take_length);
+    free(take_length);
+}
+
+/* True if no master since the restore has let anybody write the chunk. */
+static bool is_from_before(const struct service *service, const struct chunk *chunk)
+{
+    const struct ns_origin *origin = ns_origin(service->parts.ns);
+    if (!origin->keeps_unknown || chunk->version >> LEASE_EPOCH_SHIFT >= origin->epoch) {
+        return false;
+    }
+    const struct lineage_run *first = service_lineage_origin(service);
+    return first != NULL && chunk->handle < first->first_handle;
+}
+
+static struct service_length *add(struct service *service, const struct chunk *chunk)
+{
+    struct service_length *length =
+        HASH_COUNT(service->lengths) < LENGTHS_MAX ? calloc(1, sizeof(*length)) : NULL;
+    if (length != NULL) { /* otherwise it is reported again */
+        length->handle = chunk->handle;
+        length->cuts = chunk->cuts;
+        HASH_ADD(hh, service->lengths, handle, sizeof(length->handle), length);
+    }
+    return length;
+}
+
+void service_lengths_note(struct service *service, const struct chunk *chunk, uint16_t slot,
+                          const Gfs__ChunkState *state)
+{
+    struct service_length *length = NULL;
+    HASH_FIND(hh, service->lengths, &chunk->handle, sizeof(chunk->handle), length);
+    if ((length == NULL && state->length <= chunk->length_bytes) || service->saw_impossible ||
+        !is_from_before(service, chunk)) {
+        return;
+    }
+    length = length != NULL ? length : add(service, chunk);
+    if (length == NULL) {
+        return;
+    }
+    if (length->version != chunk->version) { /* a later one was believed */
+        length->version = chunk->version;
+        length->count = 0;
+    }
+    if (length->count == 0 || state->length < length->shortest_bytes) {
+        length->shortest_bytes = state->length;
+    }
+    bool is_new = length->count < GFS_GOAL_MAX;
+    for (uint16_t i = 0; i < length->count; i++) {
+        is_new = is_new && length->slots[i] != slot;
+    }
+    if (is_new) {
+        length->slots[length->count++] = slot;
+    }
+}
+
+static void grow(struct service *service, const struct chunk *chunk, uint32_t length_bytes)
+{
+    uint64_t inode = 0;
+    enum gfs_err err = service_append_commit(service, chunk, length_bytes, &inode);
+    if (err == GFS_OK) {
+        journal_append(service->parts.journal, &service->changes, NULL);
+        service_wait_wake(service, inode);
+        service_event(service, EVENT_LATER_APPENDS_FOUND, "handle=%016llx length=%u",
+                      (unsigned long long)chunk->handle, length_bytes);
+    }
+}
+
+/* False: more reports are awaited. */
+static bool decide(struct service *service, const struct service_length *length, bool awaited)
+{
+    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    const struct chunk *chunk = chunkmap_find(map, length->handle);
+    if (chunk == NULL || chunk->references != 1 || chunk->cuts != length->cuts ||
+        length->shortest_bytes <= chunk->length_bytes) {
+        return true;
+    }
+    if (length->count < chunk->goal && awaited) {
+        return false;
+    }
+    /* A good replica that was not counted was no longer than the chunk. A round since the reports
+     * has only added to what the replicas had. */
+    if (chunk->version == length->version
+            ? length->count >= chunk_count_locations(map, chunk, CHUNK_LOCATION_OK)
+            : !is_from_before(service, chunk)) {
+        grow(service, chunk, length->shortest_bytes);
+    }
+    return true;
+}
+
+void service_lengths_tick(struct service *service)
+{
+    uint32_t known = 0;
+    if (service->lengths == NULL) {
+        return;
+    }
+    bool awaited = service_is_starting(service) && service_lineage_missing(service, &known) > 0;
+    uint32_t count = HASH_COUNT(service->lengths);
+    for (uint32_t i = 0; i < count && i < LENGTHS_SLICE && service->lengths != NULL &&
+                         !journal_full(service->parts.journal);
+         i++) {
+        struct service_length *length = service->lengths;
+        if (decide(service, length, awaited)) {
+            forget(service, length);
+        } else { /* to the end of the list */
+            HASH_DEL(service->lengths, length);
+            HASH_ADD(hh, service->lengths, handle, sizeof(length->handle), length);
+        }
+    }
+}
+
+void service_lengths_free(struct service *service)
+{
+    struct service_length *length = service->lengths;
+    HASH_CLEAR(hh, service->lengths);
+    while (length != NULL) {
+        struct service_length *next = length->hh.next;
+        free(length);
+        length = next;
+    }
+}

@@ -1,0 +1,35 @@
+/* Shortly after a start, chunkservers that have not reported yet are waited for. */
+#include "chunks.h"
+
+bool service_is_starting(const struct service *service)
+{
+    uint64_t age_ms = loop_now_ms() - service->started_ms;
+    return age_ms < service->parts.options->startup_wait_ms;
+}
+
+/* True shortly after a start without server records: unknown servers may still register. */
+static bool knows_nobody(const struct service *service)
+{
+    return service->known_at_start == 0 &&
+           loop_now_ms() - service->started_ms < SERVICE_STRANGERS_MS;
+}
+
+bool service_awaits_reports(const struct service *service)
+{
+    uint64_t now_ms = loop_now_ms();
+    for (size_t i = 0; i < service->registry.count; i++) {
+        const struct registry_server *server = service->registry.servers[i];
+        if (!server->known &&
+            (server->up || registry_may_come_back(server, now_ms, SERVICE_COMES_BACK_MS))) {
+            return true;
+        }
+    }
+    return knows_nobody(service);
+}
+
+bool service_awaits_replicas(const struct service *service, const struct lease_chunk *chunk,
+                             uint32_t goal)
+{
+    return chunk->count < goal && service_is_starting(service) &&
+           !lease_is_live(service->leases, chunk->handle) && service_awaits_reports(service);
+}

@@ -1,0 +1,232 @@
+/*
+ * What a master with outdated metadata refuses, and how an operator ends that state:
+ * op/service_lineage.h.
+ */
+#include <string.h>
+
+#include "rebuild.pb-c.h"
+#include "service_impl.h"
+
+/* How often the other history may have started since the last epoch that was seen of it. */
+#define EPOCHS_AHEAD 1000U
+#define REFUSAL                                                                               \
+    "chunkservers have seen newer metadata. Start the master on the right directory, or run " \
+    "'gfsctl rollback accept'"
+
+static bool needs_current_metadata(const struct rpc_request *request)
+{
+    switch (request->type) {
+    case GFS_MSG_CREATE:
+    case GFS_MSG_PUBLISH:
+    case GFS_MSG_ABANDON:
+    case GFS_MSG_MKDIR:
+    case GFS_MSG_REMOVE:
+    case GFS_MSG_RENAME:
+    case GFS_MSG_SETATTR:
+    case GFS_MSG_TRUNCATE:
+    case GFS_MSG_COMMIT:
+    case GFS_MSG_SNAPSHOT:
+    case GFS_MSG_UNDELETE:
+    case GFS_MSG_PURGE:
+    case GFS_MSG_LEASE:
+    case GFS_MSG_APPENDED:
+    case GFS_MSG_POLICY_SET:
+    case GFS_MSG_DRAIN:
+        return true;
+    case GFS_MSG_BACKUP: /* it would pass for the newest backup; a follower may still copy */
+        return request->peer_role == GFS_ROLE_CLIENT;
+    default:
+        return false;
+    }
+}
+
+/* In the first moments after a restore, files are about to grow to what their replicas have. */
+static bool awaits_lengths(const struct service *service, const struct rpc_request *request)
+{
+    bool shows_length = request->type == GFS_MSG_LOOKUP || request->type == GFS_MSG_CHUNKS ||
+                        request->type == GFS_MSG_READDIR;
+    return shows_length && service_is_starting(service) && service->parts.lineage != NULL &&
+           lineage_is_first_run(service->parts.lineage) &&
+           ns_origin(service->parts.ns)->kind == NS_ORIGIN_BACKUP &&
+           (!service->lineage.confirmed || service->lengths != NULL);
+}
+
+bool service_rollback_admits(struct service *service, struct rpc_request *take_request)
+{
+    if (awaits_lengths(service, take_request)) {
+        service_refuse(take_request, GFS_ERR_STARTING, "chunkservers are reporting");
+        return false;
+    }
+    if (!service->saw_impossible || !needs_current_metadata(take_request)) {
+        return true;
+    }
+    if (service->lineage.accepting) {
+        service_refuse(take_request, GFS_ERR_STARTING, "a rollback is being accepted");
+    } else {
+        service_refuse(take_request, GFS_ERR_OUTDATED, REFUSAL);
+    }
+    return false;
+}
+
+/* ---- accepting ----------------------------------------------------------------------------- */
+
+/* The servers register again: they take the new mark, and their replicas are judged anew. */
+static void drop_servers(struct service *service)
+{
+    for (size_t i = 0; i < service->registry.count; i++) {
+        struct registry_server *server = service->registry.servers[i];
+        if (server->up) {
+            struct rpc_conn *conn = server->link;
+            rpc_conn_close(conn);
+            service_forget_link(service, conn);
+        }
+    }
+}
+
+static void on_accepted(struct journal_wait *wait, enum gfs_err err)
+{
+    struct service *service =
+        (struct service *)((char *)wait - offsetof(struct service, lineage.wait));
+    struct service_lineage *state = &service->lineage;
+    if (err != GFS_OK || service->stopping) {
+        return;
+    }
+    service_event(service, EVENT_ROLLBACK_ACCEPTED, "epoch=%u forked=%d", service->parts.epoch,
+                  state->forked);
+    service->saw_impossible = false;
+    state->accepting = state->committing = state->forked = false;
+    state->confirmed = state->exports = state->told_wait = false;
+    state->since_ms = loop_now_ms();
+    service->first_epoch = service->parts.epoch;
+    service->started_ms = loop_now_ms(); /* as after a start, replicas are waited for */
+    for (size_t i = 0; i < service->registry.count; i++) {
+        service->registry.servers[i]->known = false;
+    }
+    drop_servers(service);
+}
+
+static enum gfs_err begin_run(struct service *service)
+{
+    struct service_lineage *state = &service->lineage;
+    const struct ns_origin *before = ns_origin(service->parts.ns);
+    bool is_restore = service_lineage_is_restore(service);
+    const struct ns_origin origin = {
+        .kind = is_restore ? before->kind : NS_ORIGIN_BACKUP,
+        .as_of_ms = is_restore ? before->as_of_ms : lineage_as_of_ms(service->parts.lineage),
+        .epoch = service->parts.epoch,
+        .keeps_unknown = true,
+    };
+    const struct lineage_start start = {
+        .id = placement_random(&service->random_state),
+        .random = placement_random(&service->random_state),
+        .now_ms = service_wall_ms(),
+        .epoch = service->parts.epoch,
+        .above_handle = state->seen_handle,
+        .announced = true,
+        .accepted = true,
+        .forked = state->forked && !is_restore,
+    };
+    enum gfs_err err = ns_begin_again(service->parts.ns, &origin, &service->changes);
+    if (err == GFS_OK) {
+        err = ns_start(service->parts.ns, &service->changes);
+    }
+    return err == GFS_OK ? lineage_begin(service->parts.lineage, &start, &service->changes) : err;
+}
+
+static void accept_step(struct service *service)
+{
+    struct service_lineage *state = &service->lineage;
+    uint32_t last = lineage_last_epoch(service->parts.lineage);
+    uint32_t least = (state->seen_epoch > last ? state->seen_epoch : last) + EPOCHS_AHEAD;
+    if (service->parts.epoch <= least) {
+        service_epoch_begin(service, least);
+        return;
+    }
+    if (journal_full(service->parts.journal)) {
+        return;
+    }
+    enum gfs_err err = begin_run(service);
+    state->committing = err == GFS_OK;
+    state->wait.done = on_accepted;
+    journal_append(service->parts.journal, &service->changes,
+                   state->committing ? &state->wait : NULL);
+    if (err != GFS_OK) {
+        state->accepting = false;
+        log_event(LOG_ERROR, "rollback_not_accepted", "err=%s", gfs_err_name(err));
+    }
+}
+
+/* ---- confirmation -------------------------------------------------------------------------- */
+
+static void confirm_step(struct service *service)
+{
+    struct service_lineage *state = &service->lineage;
+    uint32_t known = 0;
+    uint32_t missing = service_lineage_missing(service, &known);
+    uint64_t age_ms = loop_now_ms() - state->since_ms;
+    const struct master_options *options = service->parts.options;
+    state->confirmed =
+        missing == 0 || (missing * 2 <= known && age_ms >= options->rollback_wait_s * 1000);
+    if (state->confirmed && state->deferred) {
+        state->deferred = false;
+        drop_servers(service);
+    }
+    if (!state->confirmed && !state->told_wait &&
+        age_ms >= options->startup_wait_ms + options->heartbeat_ms * options->dead_missed) {
+        state->told_wait = true;
+        service_event(service, EVENT_DELETION_WAITS, "servers_missing=%u servers=%u", missing,
+                      known);
+    }
+    if (!state->exports && (state->confirmed || (state->told_wait && missing * 2 < known))) {
+        state->exports = true;
+        state->partial = missing > 0;
+    }
+}
+
+void service_rollback_tick(struct service *service)
+{
+    const struct service_lineage *state = &service->lineage;
+    if (state->accepting && !state->committing) {
+        accept_step(service);
+    } else if (!state->confirmed && !service->saw_impossible) {
+        confirm_step(service);
+    }
+}
+
+void service_rollback_init(struct service *service)
+{
+    service->lineage.since_ms = loop_now_ms();
+    confirm_step(service);
+}
+
+/* ---- requests ------------------------------------------------------------------------------ */
+
+void service_rollback(struct service *service, struct rpc_request *take_request)
+{
+    struct op *op = op_new(service, take_request);
+    if (op == NULL) {
+        return;
+    }
+    Gfs__RollbackReply *reply = op_alloc(op, 1, sizeof(*reply));
+    char *text = op_alloc(op, SERVICE_LINEAGE_TEXT_BYTES, 1);
+    if (reply != NULL && text != NULL) {
+        gfs__rollback_reply__init(reply);
+        service_lineage_text(service, text);
+        reply->outdated = service->saw_impossible;
+        reply->confirmed = service->lineage.confirmed;
+        reply->text = text;
+        op->reply = &reply->base;
+    }
+    op_finish(op);
+}
+
+/* The client repeats the request until the acceptance is durable. */
+void service_rollback_accept(struct service *service, struct rpc_request *take_request)
+{
+    if (service->saw_impossible && service->parts.lineage != NULL) {
+        service->lineage.accepting = true;
+        service_refuse(take_request, GFS_ERR_STARTING, "a rollback is being accepted");
+    } else {
+        service_rollback(service, take_request);
+    }
+}
