@@ -19,92 +19,97 @@
 const struct args_option args_options[CTL_OPTION_COUNT] = {
     [CTL_OPTION_GOAL] = {0, "goal", "N", "number of replicas, 1 to 16 (default: the directory's)"},
     [CTL_OPTION_CHUNK_SIZE] = {0, "chunk-size", "BYTES",
-                               "a power of two, 1M to 1G (default 64M); K, M, G are understood"},
+                               "chunk size, a power of two from 1M to 1G (default 64M)"},
     [CTL_OPTION_FORCE] = {'f', "force", NULL, "replace an existing file"},
-    [CTL_OPTION_LONG] = {'l', "long", NULL, "permissions, goal, owner, group, size, time and name"},
-    [CTL_OPTION_RECURSIVE] = {'R', "recursive", NULL, "include everything below it"},
+    [CTL_OPTION_LONG] = {'l', "long", NULL, "show permissions, goal, owner, group, size and time"},
+    [CTL_OPTION_RECURSIVE] = {'R', "recursive", NULL, "include subdirectories"},
     [CTL_OPTION_TREE] = {'r', "recursive", NULL,
-                         "a directory with everything below it, atomically"},
-    [CTL_OPTION_BELOW] = {'r', "recursive", NULL, "a directory with everything below it"},
+                         "include directories and their contents, atomically"},
+    [CTL_OPTION_BELOW] = {'r', "recursive", NULL, "copy directories and their contents"},
     [CTL_OPTION_PARENTS] = {'p', "parents", NULL,
-                            "create missing parents; an existing directory is no error"},
+                            "create missing parents; ignore existing directories"},
     [CTL_OPTION_LINES] = {0, "lines", NULL, "each line is a record, without its newline"},
     [CTL_OPTION_RECORDS] = {0, "records", NULL,
-                            "the payloads of appended records, each followed by a newline"},
+                            "print the payload of each record, followed by a newline"},
     [CTL_OPTION_FOLLOW] = {'f', "follow", NULL, "continue with new data, until interrupted"},
     [CTL_OPTION_WAIT] = {0, "wait", NULL,
                          "wait until it is done; the drain continues if this is interrupted"},
-    [CTL_OPTION_FOR] = {0, "for", "TIME", "how long: 90s, 30m, 2h or 1d"},
+    [CTL_OPTION_FOR] = {0, "for", "TIME", "duration, such as 90s, 1h30m or 7d"},
     [CTL_OPTION_END] = {0, "end", NULL, "end the maintenance now"},
     [CTL_OPTION_MISSED] = {0, "force", NULL, "even if chunks are left without a replica"},
     [CTL_OPTION_ANYWAY] = {0, "force", NULL, "even if the cluster cannot satisfy it now"},
     [CTL_OPTION_BIN] = {0, "bin", "DIR",
-                        "where the daemons' programs are (default: beside gfsctl)"},
+                        "directory of the daemons' executables (default: beside gfsctl)"},
     [CTL_OPTION_LAST] = {'n', "last", "N", "number of lines, records or events"},
-    [CTL_OPTION_NOW] = {0, "now", NULL, "delete for good, without the trash"},
+    [CTL_OPTION_NOW] = {0, "now", NULL, "delete permanently, skipping the trash"},
     [CTL_OPTION_DOWN] = {0, "down", "SERVER|host:NAME|rack:NAME",
-                         "what would be down; may be repeated"},
+                         "servers to assume down; may be repeated"},
     [CTL_OPTION_ONCE] = {0, "once", NULL, "print once, after a second, and exit"},
-    [CTL_OPTION_IGNORE] = {'f', "force", NULL, "what is not there is no error"},
-    [CTL_OPTION_NAME] = {0, "name", "PATTERN", "whose name matches: '*.log', 'a?c', '[0-9]*'"},
-    [CTL_OPTION_TYPE] = {0, "type", "f|d|l", "files only, or directories, or symbolic links"},
-    [CTL_OPTION_SIZE] = {0, "size", "+SIZE|-SIZE", "files larger, or smaller, than that: +100M"},
-    [CTL_OPTION_NEWER] = {0, "newer", "TIME", "changed since: '2 days ago', 2026-11-28"},
+    [CTL_OPTION_IGNORE] = {'f', "force", NULL, "ignore missing files"},
+    [CTL_OPTION_NAME] = {0, "name", "PATTERN", "match names against '*.log', 'a?c', '[0-9]*'"},
+    [CTL_OPTION_TYPE] = {0, "type", "f|d|l", "match only files, directories or symbolic links"},
+    [CTL_OPTION_SIZE] = {0, "size", "+SIZE|-SIZE",
+                         "match files larger (+) or smaller (-) than SIZE: +100M"},
+    [CTL_OPTION_NEWER] = {0, "newer", "TIME",
+                          "match if modified after TIME: yesterday, '2 days ago'"},
     [CTL_OPTION_PRINT0] = {'0', "print0", NULL, "end each path with a zero byte, for xargs -0"},
-    [CTL_OPTION_HUMAN] = {'h', "human", NULL, "sizes for people, 1.5 GiB"},
-    [CTL_OPTION_ITSELF] = {'d', "directory", NULL, "the directory itself, not what is in it"},
-    [CTL_OPTION_BY_TIME] = {'t', "by-time", NULL, "sort by time, the newest first"},
-    [CTL_OPTION_BY_SIZE] = {'S', "by-size", NULL, "sort by size, the largest first"},
-    [CTL_OPTION_REVERSE] = {'r', "reverse", NULL, "the other way round"},
+    [CTL_OPTION_HUMAN] = {'h', "human", NULL, "print sizes with units, such as 1.5 GiB"},
+    [CTL_OPTION_ITSELF] = {'d', "directory", NULL, "list the directory itself, not its contents"},
+    [CTL_OPTION_BY_TIME] = {'t', "by-time", NULL, "sort by time, newest first"},
+    [CTL_OPTION_BY_SIZE] = {'S', "by-size", NULL, "sort by size, largest first"},
+    [CTL_OPTION_REVERSE] = {'r', "reverse", NULL, "reverse the sort order"},
     [CTL_OPTION_DELETE] = {0, "delete", NULL, "remove from TARGET what is not in SOURCE"},
     [CTL_OPTION_DRY_RUN] = {0, "dry-run", NULL, "change nothing, print what would be done"},
     [CTL_OPTION_BY_CRC] = {0, "checksum", NULL,
                            "compare the CRC-32C of files of the same size, whatever their time"},
     [CTL_OPTION_RESUME] = {0, "resume", NULL,
-                           "keep what was copied when stopped, and go on there the next time"},
+                           "keep partial data, and continue an interrupted copy"},
     [CTL_OPTION_PRINT_CRC] = {0, "print-crc", NULL, "print the CRC-32C and the size of the file"},
-    [CTL_OPTION_COLOR] = {0, "color", "[=WHEN]", "directories in color: auto, always or never"},
-    [CTL_OPTION_ONE_A_LINE] = {'1', "one-per-line", NULL, "one name a line, which is the default"},
+    [CTL_OPTION_COLOR] = {0, "color", "[=WHEN]", "color directories: auto, always or never"},
+    [CTL_OPTION_ONE_A_LINE] = {'1', "one-per-line", NULL, "print one name per line (the default)"},
     [CTL_OPTION_FIRST] = {'n', "first", "N", "number of lines"},
-    [CTL_OPTION_BYTES] = {'c', "bytes", "SIZE", "so many bytes, not lines; K, M, G are understood"},
-    [CTL_OPTION_EXISTS] = {'e', "exists", NULL, "whether it exists"},
-    [CTL_OPTION_IS_DIR] = {'d', "directory", NULL, "whether it is a directory"},
-    [CTL_OPTION_IS_FILE] = {'f', "file", NULL, "whether it is a file"},
-    [CTL_OPTION_IS_EMPTY] = {'z', "empty", NULL, "whether it is a file without a byte"},
+    [CTL_OPTION_BYTES] = {'c', "bytes", "SIZE", "number of bytes instead of lines: 512, 1M"},
+    [CTL_OPTION_EXISTS] = {'e', "exists", NULL, "true if PATH exists"},
+    [CTL_OPTION_IS_DIR] = {'d', "directory", NULL, "true if PATH is a directory"},
+    [CTL_OPTION_IS_FILE] = {'f', "file", NULL, "true if PATH is a file"},
+    [CTL_OPTION_IS_EMPTY] = {'z', "empty", NULL, "true if PATH is an empty file"},
     [CTL_OPTION_ASK] = {'I', "ask", NULL,
                         "at a terminal, ask once before removing trees or more than three names"},
-    [CTL_OPTION_SUM] = {'s', "summarize", NULL, "one line for each PATH"},
-    [CTL_OPTION_DEPTH] = {'d', "max-depth", "N", "a line for each directory at most N levels down"},
-    [CTL_OPTION_FORMAT] = {'c', "format", "FORMAT", "print this for each PATH, see above"},
-    [CTL_OPTION_ALL] = {'a', "all", NULL, "names that begin with a dot too, which is the default"},
-    [CTL_OPTION_REPLACES] = {'f', "force", NULL, "replace an existing file, which is the default"},
-    [CTL_OPTION_PRINT] = {0, "print", NULL, "one path a line, which is the default"},
+    [CTL_OPTION_SUM] = {'s', "summarize", NULL, "print only a total for each PATH"},
+    [CTL_OPTION_DEPTH] = {'d', "max-depth", "N",
+                          "print a total for each directory up to N levels down"},
+    [CTL_OPTION_FORMAT] = {'c', "format", "FORMAT", "print FORMAT for each PATH; see above"},
+    [CTL_OPTION_ALL] = {'a', "all", NULL, "include names that begin with a dot (the default)"},
+    [CTL_OPTION_REPLACES] = {'f', "force", NULL, "replace an existing file (the default)"},
+    [CTL_OPTION_PRINT] = {0, "print", NULL, "print one path per line (the default)"},
     [CTL_OPTION_ROLE] = {0, "role", "ROLE", "master, chunkserver or gateway"},
-    [CTL_OPTION_GROUPS] = {0, "groups", "A,B", "groups of the user; admin: may administrate"},
-    [CTL_OPTION_UID] = {0, "uid", "N", "number of the user, by which files are his"},
-    [CTL_OPTION_GIDS] = {0, "gids", "N,N", "numbers of his groups; the first is that of new files"},
+    [CTL_OPTION_GROUPS] = {0, "groups", "A,B",
+                           "the user's groups; admin is the administrators' group"},
+    [CTL_OPTION_UID] = {0, "uid", "N", "the user's numeric id"},
+    [CTL_OPTION_GIDS] = {0, "gids", "N,N", "the user's numeric group ids, primary group first"},
     [CTL_OPTION_TO] = {0, "to", "NEW", "restore under this path"},
     [CTL_OPTION_AT] = {0, "at", "TIME",
-                       "as of this time: '2 hours ago', 2026-11-28T10:30:00Z, '2026-11-28 10:30'"},
+                       "as of this time: '2 hours ago', 10:00, '2026-11-28 10:30 UTC'"},
     [CTL_OPTION_SHADOW] = {0, "shadow", "[=SECONDS]",
-                           "allow answers of followers that are at most this old (default 5)"},
+                           "let followers answer with metadata up to this old (default 5)"},
 };
 
 const struct args_option args_globals[ARGS_GLOBAL_COUNT] = {
     [ARGS_MASTER] =
         {0, "master", "ADDR:PORT",
-         "the master (default: $GFS_MASTER, else 127.0.0.1:7400); of a group all: a:7400,b:7400"},
+         "the master, or a group as a:7400,b:7400 (default: $GFS_MASTER, else 127.0.0.1:7400)"},
     [ARGS_CLUSTER] = {0, "cluster", "NAME",
-                      "a cluster that ~/.config/gfs.conf names; see gfsctl help clusters"},
+                      "use a cluster from ~/.config/gfs.conf; see gfsctl help clusters"},
     [ARGS_CREDENTIAL] = {0, "credential", "FILE",
-                         "who you are, for a cluster that asks (default: $GFS_CREDENTIAL, "
+                         "credential to authenticate with (default: $GFS_CREDENTIAL, "
                          "~/.gfs/credential, /etc/gfs/credential)"},
     [ARGS_CWD] = {0, "cwd", "PATH", "resolve relative paths from this directory of the cluster"},
-    [ARGS_TIMEOUT] = {0, "timeout", "SECONDS", "when to give up (default 30)"},
+    [ARGS_TIMEOUT] = {0, "timeout", "SECONDS",
+                      "timeout of each request: 10, 500ms, 2m (default 30)"},
     [ARGS_PROGRESS] = {0, "progress", "WHEN", "show progress on stderr: auto, always or never"},
     [ARGS_JSON] = {0, "json", NULL, "print JSON for programs; see docs/gfsctl.md"},
-    [ARGS_TRACE] = {0, "trace", NULL, "then say where the time went, on which servers"},
-    [ARGS_HELP] = {0, "help", NULL, "this, or the help of COMMAND"},
+    [ARGS_TRACE] = {0, "trace", NULL, "print the time spent in each request and server"},
+    [ARGS_HELP] = {0, "help", NULL, "print this help, or that of COMMAND"},
     [ARGS_VERSION] = {0, "version", NULL, "print the version"},
     [ARGS_MARKDOWN] = {0, "help-markdown", NULL, NULL},
 };
@@ -126,7 +131,7 @@ static enum ctl_exit args_set_chunk_size(struct ctl *ctl, const char *text)
 static enum ctl_exit args_add_down(struct ctl *ctl, const char *text)
 {
     if (!*text)
-        return ctl_usage(ctl, "--down: it names no server");
+        return ctl_usage(ctl, "--down needs a server");
     if (ctl->down_count == CTL_DOWN_MAX)
         return ctl_usage(ctl, "--down: at most %d times", CTL_DOWN_MAX);
     ctl->down[ctl->down_count++] = text;
@@ -339,15 +344,48 @@ static int args_find_letter(const struct ctl *ctl, char letter)
     return i;
 }
 
+static void args_try_option(struct nearest *nearest, const char **completed, const char *name)
+{
+    nearest_try(nearest, name);
+    if (!*completed && nearest->word_bytes >= 3 &&
+        !strncmp(name, nearest->word, nearest->word_bytes)) {
+        *completed = name;
+    }
+}
+
+/* The long option that `name` misspells or abbreviates; NULL: none. */
+static const char *args_meant(const struct ctl *ctl, const char *name, size_t len)
+{
+    struct nearest nearest = nearest_to(name, len);
+    const char *completed = NULL;
+    for (int i = 0; i < CTL_OPTION_COUNT; i++) {
+        if (args_allowed(ctl, i)) {
+            args_try_option(&nearest, &completed, args_options[i].name);
+        }
+    }
+    for (size_t i = 0; i < ARGS_GLOBAL_SHOWN; i++) {
+        args_try_option(&nearest, &completed, args_globals[i].name);
+    }
+    return nearest.best ? nearest.best : completed;
+}
+
 /* name: the `len` bytes that follow `dashes`. */
 static enum ctl_exit args_unknown(const struct ctl *ctl, const char *dashes, const char *name,
                                   size_t len)
 {
-    if (!ctl->command)
-        return ctl_usage(ctl, "unknown option %s%.*s", dashes, (int)len, name);
-    const char *hint = habits_hint(ctl->command->name, name, len);
-    return ctl_usage(ctl, "%s has no option %s%.*s%s%s", ctl->command->name, dashes, (int)len, name,
-                     hint ? "; " : "", hint ? hint : "");
+    const char *hint = ctl->command ? habits_hint(ctl->command->name, name, len) : NULL;
+    const char *meant = args_meant(ctl, name, len);
+    char advice[128] = "";
+    if (hint) {
+        snprintf(advice, sizeof advice, "; %s", hint);
+    } else if (meant) {
+        snprintf(advice, sizeof advice, " (did you mean --%s?)", meant);
+    }
+    if (!ctl->command) {
+        return ctl_usage(ctl, "unknown option %s%.*s%s", dashes, (int)len, name, advice);
+    }
+    return ctl_usage(ctl, "%s has no option %s%.*s%s", ctl->command->name, dashes, (int)len, name,
+                     advice);
 }
 
 static enum ctl_exit args_long(struct ctl *ctl, struct args_cursor *cursor, const char *name)
@@ -376,7 +414,8 @@ static enum ctl_exit args_old_style(struct ctl *ctl, struct args_cursor *cursor,
         int i = args_find_name(ctl, name, len);
         if (i < CTL_OPTION_COUNT)
             return args_take(ctl, cursor, i, NULL);
-        if (ctl->command && habits_hint(ctl->command->name, name, len))
+        if ((ctl->command && habits_hint(ctl->command->name, name, len)) ||
+            (len > 3 && args_meant(ctl, name, len)))
             return args_unknown(ctl, "-", name, len);
     }
     *ret_known = false;
@@ -414,13 +453,17 @@ static enum ctl_exit args_operand(struct ctl *ctl, const char *word)
         ctl->help = true;
         return CTL_OK;
     }
-    ctl->command = ctl_command_find(word);
-    ctl->topic = ctl->help && !ctl->command ? topics_find(word) : NULL;
+    ctl->topic = ctl->help ? topics_find(word) : NULL;
+    ctl->command = ctl->topic ? NULL : ctl_command_find(word);
     if (ctl->command || ctl->topic)
         return CTL_OK;
     struct nearest nearest = nearest_to(word, strlen(word));
     for (size_t i = 0; i < ctl_command_count; i++)
         nearest_try(&nearest, ctl_commands[i].name);
+    for (size_t i = 0; i < topics_count && ctl->help; i++) {
+        nearest_try(&nearest, topics[i].name);
+    }
+    nearest_try(&nearest, "help");
     const char *meant = habits_command(word) ? habits_command(word) : nearest.best;
     return ctl_usage(ctl,
                      meant ? "unknown command '%s' (did you mean %s?)" : "unknown command '%s'",
@@ -448,7 +491,7 @@ enum ctl_exit args_parse(struct ctl *ctl, int argc, char **argv)
         return result;
     const struct ctl_command *command = ctl->command;
     if (!command)
-        return ctl_usage(ctl, "a command is missing");
+        return ctl_usage(ctl, "missing command");
     if (ctl_has(ctl, CTL_OPTION_SHADOW) && !args_allowed(ctl, CTL_OPTION_SHADOW))
         return ctl_usage(ctl, "%s has no option --shadow", command->name);
     if (ctl->arg_count < command->args_min ||

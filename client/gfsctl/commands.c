@@ -7,6 +7,7 @@
 #include "client/gfsctl/transfer/transfer.h"
 #include "client/gfsctl/users/users.h"
 #include "complete.h"
+#include "help.h"
 #include "shell.h"
 
 /* The keys, out of their table. */
@@ -26,45 +27,40 @@ static const char policy_keys_text[] =
 const struct ctl_command ctl_commands[] = {
     {"put",
      "[-r] [--goal N] [--chunk-size BYTES] [--force] [--resume] [--print-crc] LOCAL...|- PATH",
-     "store a local file, or with -r a tree",
-     "LOCAL may be - for standard input, of any length. If PATH is a directory or ends in /, as it "
-     "must for several files, the file keeps its name. An existing file is replaced only with "
-     "--force. The file appears under its name when it is complete and on stable storage of every "
-     "replica; a put that fails or is killed leaves nothing there. If the goal is above the number "
-     "of servers, the file gets as many replicas as there are servers.\n\n"
-     "With --resume the data goes to .NAME.gfspart first. That stays if the put is stopped, and "
-     "the "
-     "next one with --resume continues it, after comparing checksums.\n\n"
-     "With -r, LOCAL is a directory and is stored with everything below it: files, empty "
-     "directories, symbolic links, permissions and times. Files that are there already and are the "
-     "same are left alone, so `gfsctl put -r photos /backup/` can be repeated, and goes on where "
-     "it was stopped. What cannot be stored, such as a pipe, is named, and the exit status is then "
-     "1.",
+     "upload files, or with -r directory trees",
+     "LOCAL may be - for standard input, of any length. If PATH is a directory, the file keeps "
+     "its name. A PATH that ends in / is a directory, and is created with its parents. An "
+     "existing file is replaced only with --force. The file appears under its name when it is "
+     "complete and on stable storage of every replica; a put that fails or is killed leaves "
+     "nothing there. If the goal exceeds the number of servers, the file gets one replica on "
+     "each.\n\n"
+     "With --resume the data is written to .NAME.gfspart first. That file remains if the put is "
+     "interrupted, and the next put --resume continues it after comparing checksums.\n\n"
+     "-r copies files, empty directories, symbolic links, permissions and times. Unchanged files "
+     "are skipped, so repeating the command resumes it. Special files, such as pipes, are "
+     "reported and make the exit status 1.",
      "gfsctl put movie.mkv /films/\n"
-     "tar c docs | gfsctl put --goal 2 - /backup/docs.tar\n"
-     "gfsctl put --force new.conf /etc/app.conf\n"
+     "gfsctl put --force movie.mkv /films/\n"
+     "gfsctl put -r photos /backup/\n"
      "gfsctl put --resume disk.img /backup/\n"
-     "gfsctl put -r photos /backup/",
+     "tar c docs | gfsctl put --goal 2 - /backup/docs.tar",
      COMMANDS_HAS(BELOW) | COMMANDS_HAS(GOAL) | COMMANDS_HAS(CHUNK_SIZE) | COMMANDS_HAS(FORCE) |
          COMMANDS_HAS(RESUME) | COMMANDS_HAS(PRINT_CRC) | CTL_INTO,
      2, -1, put_check, put_run},
     {"get", "[-r] [--resume] [--at TIME] [--shadow[=SECONDS]] PATH... [LOCAL|-]",
-     "fetch a file, or with -r a tree",
-     "The data is written to a temporary file .NAME.gfsget.PID beside LOCAL, which is synced and "
-     "renamed when complete, so LOCAL is never partial. If LOCAL is a directory, the file keeps "
-     "its name; - is standard output. An existing LOCAL is replaced; a symbolic link, a pipe or a "
-     "device is written to. Of a symbolic link in the cluster the file it leads to is fetched. "
-     "--at fetches the file that "
-     "had this name at that time. That fails if the file was modified since (append, truncate, "
-     "writes in place), because old data is kept only for files that were replaced or removed.\n\n"
-     "With --resume the data goes to .NAME.gfspart, which stays if the get is stopped. The next "
-     "one "
-     "with --resume continues it, and compares checksums at the end.\n\n"
-     "With -r, PATH is a directory and is fetched with everything below it, into LOCAL if that "
-     "exists. Files that are there already with the same size and time are left alone. Symbolic "
-     "links "
-     "stay links.",
-     "gfsctl get /films/movie.mkv .\n"
+     "download files, or with -r directory trees",
+     "LOCAL defaults to the current directory; - is standard output. If LOCAL is a directory, "
+     "the file keeps its name. A LOCAL that ends in / is created with its parents. The data is "
+     "written to a temporary file .NAME.gfsget.PID, which is synced and renamed, so LOCAL is "
+     "never partial. An existing file is replaced; if LOCAL itself is a symbolic link, a pipe or "
+     "a device, it is written to. A symbolic link in the cluster is followed.\n\n"
+     "--at fetches the file that had this name at that time. It fails if the file was modified "
+     "in place since then, because old data is kept only for replaced or removed files.\n\n"
+     "With --resume the data is written to .NAME.gfspart. That file remains if the get is "
+     "interrupted, and the next get --resume continues it and compares checksums at the end.\n\n"
+     "-r copies the directory PATH, into LOCAL if that exists. Files with the same size and time "
+     "are skipped. Symbolic links are copied as links.",
+     "gfsctl get /films/movie.mkv\n"
      "gfsctl get -r /backup/photos .\n"
      "gfsctl get /backup/docs.tar - | tar t\n"
      "gfsctl get --at '2 hours ago' /etc/app.conf app.conf.before",
@@ -72,36 +68,34 @@ const struct ctl_command ctl_commands[] = {
          CTL_INTO | CTL_GLOB,
      1, -1, get_check, get_run},
     {"mirror", "[--delete] [--dry-run] [--checksum] SOURCE TARGET",
-     "make a tree of the cluster like a local one, or a local one like the cluster's",
-     "One of the two is local, and the other, written gfs:/PATH, in the cluster. What is in the "
-     "directory SOURCE is copied into the directory TARGET, unless it is there with the same size "
-     "and time. If only the time differs, checksums are compared before anything is sent. With "
-     "--delete, what is not in SOURCE is removed from TARGET; in the cluster it goes to the trash. "
-     "An empty SOURCE is refused then. "
-     "After an interruption, the next run goes on where this one stopped. What cannot be copied, "
-     "such as a pipe, is named, and the exit status is then 1.",
-     "gfsctl mirror photos gfs:/backup/photos\n"
+     "synchronize a directory tree to or from the cluster",
+     "One operand is local, and the other is in the cluster, written gfs:/PATH. The contents of "
+     "SOURCE are copied into TARGET; a TARGET that ends in / is created with its parents. Files "
+     "with the same size and time are skipped. If only the time differs, checksums are compared "
+     "before any data is sent. --delete removes files from TARGET that are not in SOURCE; in the "
+     "cluster they go to the trash. --delete refuses an empty SOURCE. Repeating an interrupted "
+     "command resumes it. Special files, such as pipes, are reported and make the exit status 1.",
+     "gfsctl mirror photos gfs:/backup/photos/\n"
      "gfsctl mirror --delete --dry-run photos gfs:/backup/photos\n"
      "gfsctl mirror --checksum gfs:/backup/photos photos",
      COMMANDS_HAS(DELETE) | COMMANDS_HAS(DRY_RUN) | COMMANDS_HAS(BY_CRC), 2, 2, mirror_check,
      mirror_run},
-    {"cat", "[--records] [--at TIME] [--shadow[=SECONDS]] PATH...",
-     "write files to standard output", NULL,
+    {"cat", "[--records] [--at TIME] [--shadow[=SECONDS]] PATH...", "print files", NULL,
      "gfsctl cat '/logs/2026-*' | wc -l\n"
      "gfsctl cat --records /events | jq .",
      COMMANDS_HAS(RECORDS) | COMMANDS_HAS(AT) | COMMANDS_HAS(SHADOW) | CTL_EACH | CTL_GLOB, 1, -1,
      NULL, cat_run},
     {"head", "[-n N|-c SIZE] [--at TIME] [--shadow[=SECONDS]] PATH...",
-     "write the beginning of files to standard output", "The first 10 lines.",
+     "print the beginning of files", "Prints the first 10 lines, unless -n or -c is given.",
      "gfsctl head /logs/a\n"
      "gfsctl head -c 1M /films/movie.mkv | file -",
      COMMANDS_HAS(FIRST) | COMMANDS_HAS(BYTES) | COMMANDS_HAS(AT) | COMMANDS_HAS(SHADOW) |
          CTL_EACH | CTL_GLOB,
      1, -1, NULL, head_run},
-    {"tail", "[-f] [--records] [-n N|-c SIZE] PATH...", "write the end of files to standard output",
-     "The last 10 lines, or with --records the last 10 appended records. With -f it continues "
-     "with new data as soon as every replica has it, and ends with an error when the file is "
-     "removed.",
+    {"tail", "[-f] [--records] [-n N|-c SIZE] PATH...",
+     "print the end of files, or follow a growing file",
+     "Prints the last 10 lines, or with --records the last 10 records. -f then prints new data "
+     "as soon as every replica has it, and fails when the file is removed.",
      "gfsctl tail -n 100 /logs/a\n"
      "gfsctl tail -f --records /events | jq .",
      COMMANDS_HAS(FOLLOW) | COMMANDS_HAS(RECORDS) | COMMANDS_HAS(LAST) | COMMANDS_HAS(BYTES) |
@@ -117,14 +111,15 @@ const struct ctl_command ctl_commands[] = {
      "producer | gfsctl append --lines /events",
      COMMANDS_HAS(LINES), 1, 1, NULL, append_run},
     {"ls", "[-lahRdtSr1] [--color[=WHEN]] [--at TIME] [--shadow[=SECONDS]] [PATH...]",
-     "list directories (default /)",
-     "Prints one name per line, in byte order. -l prints type and permissions, goal, owner, group, "
-     "size, time of change and name, and where a symbolic link points. --at shows the names at "
-     "that time, as far back as the master's option trash-s "
-     "reaches. Files that were removed, replaced or moved since are listed where they were, "
-     "unless they were removed with --now or purged. Sizes and times are the present ones, "
-     "except for replaced files; --json has `changed_since` for files that were written to "
-     "since.",
+     "list directories",
+     "Prints one name per line, in byte order. PATH defaults to /, or to the working directory. "
+     "-l adds the type and permissions, goal, owner, group, size, modification time and link "
+     "target.\n\n"
+     "--at lists the names that existed at that time, as far back as the master's option "
+     "trash_s. Files that were removed, replaced or moved since then appear at their old paths, "
+     "unless they were purged or removed with --now. Sizes and times are the current ones, "
+     "except for replaced files; --json marks files that were modified since with "
+     "`changed_since`.",
      "gfsctl ls /\n"
      "gfsctl ls -lR /films\n"
      "gfsctl ls -lht /logs\n"
@@ -136,130 +131,131 @@ const struct ctl_command ctl_commands[] = {
          COMMANDS_HAS(SHADOW),
      0, -1, NULL, list_run},
     {"find", "[--name PATTERN] [--type f|d|l] [--size +SIZE|-SIZE] [--newer TIME] [PATH...]",
-     "list what is below a directory and as wanted",
-     "Prints one path per line, each directory before what is in it. Conditions are combined. "
-     "-name, -type and the others may have one dash, as in find(1).",
+     "search a directory tree by name, size, type or time",
+     "Prints one path per line, each directory before its contents. A path must meet all "
+     "conditions. Options may have a single dash, as in find(1).",
      "gfsctl find --name '*.log' --size +100M /logs\n"
      "gfsctl find --type f --newer '1 day ago' /films\n"
-     "gfsctl find -0 --name '*.tmp' / | xargs -0 gfsctl rm",
+     "gfsctl find -0 --name '*.tmp' /logs | xargs -0r gfsctl rm",
      COMMANDS_HAS(NAME) | COMMANDS_HAS(TYPE) | COMMANDS_HAS(SIZE) | COMMANDS_HAS(NEWER) |
          COMMANDS_HAS(PRINT0) | COMMANDS_HAS(PRINT) | COMMANDS_HAS(AT) | COMMANDS_HAS(SHADOW),
      0, -1, find_check, find_run},
     {"stat", "[--format FORMAT] [--at TIME] [--shadow[=SECONDS]] PATH...",
-     "show a file with its chunks and replicas",
-     "For each chunk: handle, version, length, number of good replicas, and where they are. In "
-     "FORMAT, as in stat(1), %n is the path, %s the size, %F the type, %a the permissions, %u and "
-     "%g the owner, %i the inode, %y and %Y the time of change, for people and in seconds, %z and "
-     "%Z that of the attributes, %r the goal, %c the number of chunks, %B their size, %% a %.",
+     "show a file's attributes, chunks and replicas",
+     "Prints the handle, version and length of each chunk, and the state and location of its "
+     "replicas. FORMAT works as in stat(1): %n path, %s size, %F type, %a permissions, %u owner, "
+     "%g group, %i inode, %y modification time, %z change time, %Y and %Z the same in seconds, "
+     "%r goal, %c number of chunks, %B chunk size, %% a percent sign.",
      "gfsctl stat /films/movie.mkv\n"
      "gfsctl stat --format '%s %n' '/films/*'\n"
      "gfsctl --json stat /films/movie.mkv | jq '.chunks[].replicas[].addr'",
      COMMANDS_HAS(FORMAT) | COMMANDS_HAS(AT) | COMMANDS_HAS(SHADOW) | CTL_EACH | CTL_GLOB, 1, -1,
      stat_check, stat_run},
     {"test", "-e|-d|-f|-z [--at TIME] [--shadow[=SECONDS]] PATH",
-     "answer by the exit status whether a path is there",
-     "0 is yes, 1 is no, and 2 that it could not be found out. If PATH is a pattern, whether that "
-     "is so for any path that matches.",
+     "check whether a path exists, for scripts",
+     "The exit status is 0 if the condition holds, 1 if it does not, and 2 on an error. For a "
+     "pattern, one matching path is enough.",
      "gfsctl test -e /done && echo done\n"
      "until gfsctl test -f '/results/part-*'; do sleep 10; done",
      COMMANDS_HAS(EXISTS) | COMMANDS_HAS(IS_DIR) | COMMANDS_HAS(IS_FILE) | COMMANDS_HAS(IS_EMPTY) |
          COMMANDS_HAS(AT) | COMMANDS_HAS(SHADOW) | CTL_LOCAL,
      1, 1, test_check, test_run},
-    {"mkdir", "[-p] PATH...", "make directories", NULL, "gfsctl mkdir -p /films/2026",
+    {"mkdir", "[-p] PATH...", "create directories", NULL, "gfsctl mkdir -p /films/2026",
      COMMANDS_HAS(PARENTS) | CTL_EACH, 1, -1, NULL, names_mkdir},
-    {"rm", "[-r] [-f] [-I] [--now] PATH...", "remove files, or with -r whole trees at once",
-     "Files go to the trash, and gfsctl undelete brings them back, for three days unless the "
-     "master's option trash-s says otherwise. With --now the space is freed as soon as the "
-     "chunkservers have deleted the chunks.",
+    {"rm", "[-r] [-f] [-I] [--now] PATH...", "move files or directory trees to the trash",
+     "gfsctl undelete restores them for three days, or as long as the option or policy trash_s "
+     "says. With --now they skip the trash, and their space is freed as soon as the chunkservers "
+     "have deleted the chunks.",
      "gfsctl rm /films/movie.mkv\n"
      "gfsctl rm -r --now /films",
      COMMANDS_HAS(TREE) | COMMANDS_HAS(IGNORE) | COMMANDS_HAS(ASK) | COMMANDS_HAS(NOW) | CTL_EACH,
      1, -1, names_check_rm, names_rm},
-    {"undelete", "[-r] [--to NEW] PATH",
-     "bring back a file or directory that was removed or replaced",
-     "Takes the newest entry of the trash with that path, or the file in a removed directory. "
-     "Use -r for directories, with everything below them: it also brings back the newest entry of "
-     "each free path below PATH, however long ago that was removed, and prints what it restored "
-     "and what it left. Nothing is replaced. Missing parent directories are "
-     "created. If the name is in use, give another one with --to.",
-     "gfsctl undelete /films/movie.mkv\n"
-     "gfsctl undelete -r --to /films.old /films",
+    {"undelete", "[-r] [--to NEW] PATH", "restore a removed or replaced file or directory",
+     "Restores the newest trash entry with that path, or the file inside a removed directory. -r "
+     "restores a directory with its contents, and also the newest entry of every unused path "
+     "below PATH, however old; it prints what it restored and what it skipped. Missing parent "
+     "directories are created. Existing files are never replaced: if the name is in use, choose "
+     "another with --to.",
+     "gfsctl rm /films/movie.mkv; gfsctl undelete /films/movie.mkv\n"
+     "gfsctl rm -r /films; gfsctl undelete -r --to /films.old /films",
      COMMANDS_HAS(TREE) | COMMANDS_HAS(TO), 1, 1, NULL, undelete_run},
     {"trash", "ls|purge [PATH]", "list or empty the trash",
-     "ls prints when an entry was removed, its contents, by which client, and its path, oldest "
-     "first. purge deletes entries for good. With PATH, only entries at or below it. If PATH is "
-     "inside a directory that was removed as a whole, ls shows that directory too, and purge "
-     "leaves it and fails.",
+     "ls prints each entry's removal time, size, number of files, client and path, oldest first. "
+     "purge deletes entries permanently. PATH limits both to entries at or below it. If PATH is "
+     "inside a directory that was removed as a whole, ls shows that directory, and purge fails "
+     "without deleting it.",
      "gfsctl trash ls /films\n"
      "gfsctl --json trash ls | jq '.[].path'\n"
      "gfsctl trash purge",
      0, 1, 2, trash_check, trash_run},
-    {"mv", "FROM... TO", "rename a file or directory, atomically",
+    {"mv", "FROM... TO", "move or rename files and directories atomically",
      "If TO is a directory, FROM is moved into it. An existing file at TO is replaced.",
      "gfsctl mv /films /movies\n"
-     "gfsctl mv /a /b /archive",
+     "gfsctl mv /logs/a /logs/b /archive",
      COMMANDS_HAS(REPLACES) | CTL_INTO, 2, -1, NULL, names_mv},
     {"cp", "FROM... TO", "copy files within the cluster",
      "The copy has the goal and chunk size of FROM and appears when it is complete. If TO is a "
-     "directory, the copy is made in it. An existing file at TO is replaced. Of a symbolic link "
-     "the file it leads to is copied. Whole trees are copied by gfsctl snapshot.",
+     "directory, the copy is made in it. An existing file at TO is replaced. A symbolic link is "
+     "followed. To copy a directory tree, use gfsctl snapshot.",
      "gfsctl cp /etc/app.conf /backup/", COMMANDS_HAS(REPLACES) | CTL_INTO | CTL_GLOB, 2, -1, NULL,
      copy_run},
-    {"touch", "PATH...", "set the modification time, or create empty files", NULL,
+    {"touch", "PATH...", "create empty files, or update modification times", NULL,
      "gfsctl touch /done", CTL_EACH, 1, -1, NULL, names_touch},
-    {"chmod", "[-R] MODE PATH...", "set permissions",
-     "MODE is octal, or as chmod(1) takes it. Permissions count in clusters that ask for "
-     "credentials; see gfsctl help security.",
+    {"chmod", "[-R] MODE PATH...", "change permissions",
+     "MODE is octal or symbolic, as in chmod(1). Permissions are enforced only in clusters that "
+     "require credentials; see gfsctl help security.",
      "gfsctl chmod 640 /etc/app.conf\n"
      "gfsctl chmod -R u=rwX,go=rX /films",
      COMMANDS_HAS(RECURSIVE), 2, -1, owner_check_mode, owner_chmod},
-    {"chown", "[-R] OWNER[:GROUP]|:GROUP PATH...", "set the owner",
-     "A file belongs to whoever made it. The cluster keeps numbers; names are those of its "
-     "authority (gfsctl help security) or of this machine. Where credentials are asked for, only "
-     "users of the group admin give files away.",
+    {"chown", "[-R] OWNER[:GROUP]|:GROUP PATH...", "change the owner or group",
+     "A new file belongs to the user who created it. The cluster stores numeric ids; names are "
+     "looked up in the CA's names file (gfsctl help security), then on this machine. In a "
+     "cluster that requires credentials, only the group admin may change a file's owner.",
      "gfsctl chown ann:staff /films/movie.mkv\n"
      "gfsctl chown -R 1000 /home/ann",
      COMMANDS_HAS(RECURSIVE), 2, -1, owner_check, owner_chown},
-    {"getfacl", "PATH...", "show the access control list",
-     "It says which users and groups may what beside the owner, as getfacl(1) prints it: user::rwx "
-     "is the owner, and the mask the most that the others may. The entries of a directory that "
-     "begin with default: are what new files and directories in it begin with.",
+    {"getfacl", "PATH...", "show access control lists",
+     "The format is that of getfacl(1). user:: is the owner, and the mask limits the permissions "
+     "of named users and of groups. New files and subdirectories inherit a directory's default: "
+     "entries.",
      "gfsctl getfacl /films", CTL_GLOB, 1, -1, NULL, facl_get},
-    {"setfacl", "[-R] ENTRY,... PATH...", "change the access control list",
-     "ENTRY is user:NAME:RIGHTS or group:NAME:RIGHTS, such as u:ann:rw or g:staff:r-x; d: before "
-     "it "
-     "makes it one for new files in that directory. An ENTRY without RIGHTS is removed; none "
-     "removes all, d:none those for new files. Names are as for chown, or numbers. Rights "
-     "count in clusters that ask for credentials; see gfsctl help security.",
+    {"setfacl", "[-R] ENTRY,... PATH...", "change access control lists",
+     "ENTRY is user:NAME:PERMISSIONS or group:NAME:PERMISSIONS, such as u:ann:rw or g:staff:r-x. "
+     "The prefix d: makes it a default entry, which new files in the directory inherit. An ENTRY "
+     "without PERMISSIONS removes that entry, none removes all entries, and d:none the default "
+     "ones. NAME is a name as for chown, or a numeric id. Permissions are enforced only in "
+     "clusters that require credentials; see gfsctl help security.",
      "gfsctl setfacl u:ann:rw /films/list\n"
      "gfsctl setfacl -R g:staff:rx,d:g:staff:rx /films\n"
      "gfsctl setfacl u:ann /films/list\n"
      "gfsctl setfacl none /films/list",
      COMMANDS_HAS(RECURSIVE), 2, -1, facl_check, facl_set},
-    {"snapshot", "FROM TO", "copy a file or a tree as of one moment, sharing its data",
-     "TO must not exist. Both sides can be written to afterwards; only chunks that are written "
-     "to are then copied.",
+    {"snapshot", "FROM TO", "make a copy-on-write snapshot of a file or tree",
+     "TO must not exist. Both sides stay writable, and a chunk is copied only when one side "
+     "writes to it.",
      "gfsctl snapshot /films /films.monday", 0, 2, 2, NULL, integrity_snapshot},
-    {"truncate", "SIZE PATH", "cut or extend a file to SIZE bytes",
-     "SIZE may end in K, M, G or T. Space that is added reads as zeros.",
+    {"truncate", "SIZE PATH", "shrink or extend a file",
+     "SIZE is in bytes, or has a unit: 500M, 10GiB, 1.5T. The added range reads as zeros.",
      "gfsctl truncate 0 /logs/a", 0, 2, 2, names_check_size, names_truncate},
     {"setgoal", "[-R] N PATH", "set the number of replicas",
-     "N is 1 to 16. For a directory it applies to new files in it; -R also changes everything "
-     "below it.",
+     "N is 1 to 16. On a directory it sets the goal of new files; -R also changes the existing "
+     "files below it.",
      "gfsctl setgoal 2 /scratch\n"
      "gfsctl setgoal -R 3 /films",
      COMMANDS_HAS(RECURSIVE), 2, 2, names_check_goal, names_setgoal},
     {"policy", "get|set|explain PATH [KEY=VALUE...]",
-     "show or set the policy of a directory for its files", policy_keys_text,
-     "gfsctl policy set /scratch goal=2 chunk_size=4M\n"
+     "show or set a directory's replication, placement and quota policy", policy_keys_text,
+     "gfsctl policy set /scratch goal=2 chunk_size=4M trash_s=12h\n"
      "gfsctl policy set /scratch chunk_size=\n"
+     "gfsctl policy set /scratch quota_bytes=1.5TiB\n"
      "gfsctl policy set /db label=ssd racks=2\n"
      "gfsctl policy get /scratch\n"
-     "gfsctl policy explain /scratch/a/b",
+     "gfsctl policy explain /scratch/a",
      COMMANDS_HAS(ANYWAY), 2, -1, policy_check, policy_run},
-    {"du", "[-sh] [--max-depth N] [PATH...]", "add up the sizes of all files below (default /)",
-     "Prints a sentence, and with any of the options lines as du(1) does: the size, in bytes "
-     "unless -h is given, a tab and the path. Replicas count only for --json: stored.",
+    {"du", "[-sh] [--max-depth N] [PATH...]", "show the total size of directory trees",
+     "PATH defaults to /, or to the working directory. Without options it prints a summary. With "
+     "any option it prints lines as du(1) does: the size (in bytes unless -h is given), a tab "
+     "and the path. These sizes exclude replicas; the member `stored` of --json includes them.",
      "gfsctl du /films\n"
      "gfsctl du -sh '/home/*'\n"
      "gfsctl du --max-depth 1 / | sort -n",
@@ -267,7 +263,7 @@ const struct ctl_command ctl_commands[] = {
      du_check, du_run},
     {"df", "[-h]", "show the cluster's space and health", NULL, "gfsctl df", COMMANDS_HAS(HUMAN), 0,
      0, NULL, cluster_df},
-    {"repair", "", "show running and waiting copies, and how long they will take",
+    {"repair", "", "show the progress of re-replication",
      "Repair is automatic: lost replicas are copied again and superfluous ones are deleted. "
      "CLASS is the reason, most urgent first: last_copy (one good replica left), two_copies, "
      "below_goal, drain (its server is being drained), spread (on too few racks or machines, or "
@@ -284,11 +280,10 @@ const struct ctl_command ctl_commands[] = {
      "gfsctl backup /var/backups/gfs\n"
      "gfsctl backup - | ssh other 'cat >gfs.backup'",
      0, 1, 1, NULL, rebuild_backup},
-    {"orphans", "[give-up]", "count chunks that belong to no file, kept after a restore",
-     "A master that was restored from a backup or rebuilt does not know about files created "
-     "since. Therefore it keeps chunks that belong to none of its files. Any master keeps them "
-     "if they are a large share of a chunkserver's chunks. give-up ends that: they are then "
-     "deleted as usual.",
+    {"orphans", "[give-up]", "show or release chunks that belong to no file",
+     "A master that was restored from a backup or rebuilt does not know about newer files, so it "
+     "keeps chunks that belong to no file. Any master keeps such chunks if they are a large "
+     "share of a chunkserver's chunks. give-up lets the master delete them.",
      "gfsctl orphans\n"
      "gfsctl orphans give-up",
      0, 0, 1, rebuild_check_orphans, rebuild_orphans},
@@ -314,11 +309,11 @@ const struct ctl_command ctl_commands[] = {
      "gfsctl drain host:10.0.0.2\n"
      "gfsctl drain --wait 7c9e6679",
      COMMANDS_HAS(WAIT), 1, 1, NULL, servers_drain},
-    {"undrain", "SERVER", "take a chunkserver back into service",
+    {"undrain", "SERVER", "return a drained chunkserver to service",
      "Replicas that were moved are not moved back.", "gfsctl undrain 10.0.0.2:7401", 0, 1, 1, NULL,
      servers_undrain},
     {"maintenance", "--for TIME|--end [--force] SERVER",
-     "announce that a chunkserver will be away for a while",
+     "announce planned downtime of a chunkserver",
      "During that time the server gets no new chunks, and its replicas are not copied elsewhere. "
      "It ends by itself. If chunks would be left without a replica on a server that is up and "
      "not in maintenance, the command is refused, unless --force is given. host:NAME means all "
@@ -329,24 +324,23 @@ const struct ctl_command ctl_commands[] = {
      COMMANDS_HAS(FOR) | COMMANDS_HAS(END) | COMMANDS_HAS(MISSED), 1, 1, servers_check_maintenance,
      servers_maintenance},
     {"forget", "[--force] SERVER", "remove a lost chunkserver from the list",
-     "The server must be down. Its replicas are then copied elsewhere without further waiting. "
-     "If it has the only known replica of some chunks, the command is refused, unless --force is "
-     "given. A forgotten server that comes back is refused, unless it is started with "
-     "--rejoin.",
+     "The server must be down. Its chunks are then re-replicated without further delay. If it "
+     "holds the only known replica of a chunk, the command is refused unless --force is given. A "
+     "forgotten server cannot register again unless it is started with --rejoin.",
      "gfsctl forget 7c9e6679", COMMANDS_HAS(MISSED), 1, 1, NULL, servers_forget},
-    {"rebuild", "[go]", "show the metadata copies on chunkservers, or the progress of a rebuild",
-     "The master copies its metadata records to chunkservers in the background. If its directory "
-     "is lost, gfs-master --rebuild-from-chunkservers creates a new one from them. During a "
-     "rebuild this command shows its progress, and go makes it stop waiting for more "
+    {"rebuild", "[go]", "show the state of the metadata export, or of a rebuild",
+     "The master copies its metadata records to the chunkservers in the background. If its "
+     "directory is lost, gfs-master --rebuild-from-chunkservers creates a new one from these "
+     "copies. During a rebuild this command shows the progress, and go stops the wait for more "
      "chunkservers.",
      "gfsctl rebuild\n"
      "gfsctl rebuild go",
      0, 0, 1, rebuild_check_run, rebuild_run},
-    {"checksum", "PATH...", "print the CRC-32C and the size of a file",
+    {"checksum", "PATH...", "print the CRC-32C and size of files",
      "Combines the block checksums that the chunkservers keep, after they have verified them. "
      "The file's data is not transferred.",
      "gfsctl checksum /films/movie.mkv", CTL_EACH | CTL_GLOB, 1, -1, NULL, integrity_checksum},
-    {"scrub", "SERVER|PATH", "read and check every stored block now",
+    {"scrub", "SERVER|PATH", "verify the checksums of a chunkserver or file now",
      "Checks all chunks of a chunkserver, or all replicas of a file. Bad replicas are repaired "
      "from a good one. SERVER is an id, the unique beginning of an id, or an address. Exit "
      "status 1 if something bad was found. Chunkservers also do this slowly in the background "
@@ -354,28 +348,27 @@ const struct ctl_command ctl_commands[] = {
      "gfsctl scrub 10.0.0.2:7401\n"
      "gfsctl scrub /films/movie.mkv",
      0, 1, 1, integrity_check_scrub, integrity_scrub},
-    {"drill", "[--bin DIR] list|all|NAME...",
-     "cause failures in a throw-away cluster, and check that it recovers",
-     "Each drill starts its own master and chunkservers on this machine, stores and reads files, "
-     "causes a failure, reports what happened, and ends with a verdict: whether all expectations "
-     "held. It cleans up after itself and touches no other cluster. It needs no root, about 200 "
-     "MiB in $TMPDIR, and at most a minute. Timeouts are shorter than in a real cluster: a "
-     "server counts as down within 2 s. Exit status 0 only if everything held.",
+    {"drill", "[--bin DIR] list|all|NAME...", "run failure drills on a temporary cluster",
+     "Each drill starts its own master and chunkservers on this machine, writes and reads files, "
+     "injects a failure and reports whether the cluster recovered as expected. It cleans up "
+     "afterwards and touches no other cluster. It needs about 200 MiB in $TMPDIR and at most a "
+     "minute, and no root privileges. Timeouts are shorter than in a real cluster: a server is "
+     "declared down within 2 s. The exit status is 0 only if all drills pass.",
      "gfsctl drill list\n"
      "gfsctl drill kill-server flip-bytes\n"
      "gfsctl --json drill all | jq '.[] | {drill, held, took_ms}'",
      COMMANDS_HAS(BIN) | CTL_LOCAL, 1, -1, drill_check, drill_run},
-    {"tree", "PATH...", "draw the tree below a directory", NULL, "gfsctl tree /films",
-     CTL_EACH | CTL_GLOB, 1, -1, NULL, tree_tree},
+    {"tree", "PATH...", "print a directory tree", NULL, "gfsctl tree /films", CTL_EACH | CTL_GLOB,
+     1, -1, NULL, tree_tree},
     {"masters", "[add ADDR|remove ADDR|ID|transfer [ADDR|ID]]",
-     "list the masters, or change their group",
-     "Prints one line per master; any of them answers. INDEX is the last change in that master's "
-     "database, LAG how many changes it is behind, AGE_MS how long ago it was last heard of. "
-     "ROLE is leader, follower, candidate (it asks for votes), learner (it is being added, and has "
-     "no vote yet) or new (it is in no group yet). STATE is up, or the reason why it does not "
-     "answer. add takes a new master into the group, "
-     "which must have been started with an empty --data, and ends when it has all metadata; "
-     "remove takes one out; transfer makes another one the leader.",
+     "list, add or remove masters, or transfer leadership",
+     "Prints one line per master; any of them can answer. INDEX is the last change in that "
+     "master's database, LAG the number of changes it is behind, and AGE_MS the time since its "
+     "last message. ROLE is leader, follower, candidate (in an election), learner (being added, "
+     "without a vote) or new (in no group yet). STATE is up, or the reason why it does not "
+     "answer.\n\n"
+     "add adds a master that was started with an empty --data, and returns when it has all "
+     "metadata. remove removes a master from the group. transfer makes another master the leader.",
      "gfsctl masters\n"
      "gfsctl masters remove 10.0.0.3:7400\n"
      "gfsctl --json masters | jq -r '.[] | select(.role == \"leader\").addr'",
@@ -388,27 +381,28 @@ const struct ctl_command ctl_commands[] = {
      0, 0, 0, NULL, admin_options},
     {"set", "OPTION VALUE", "change an option of the running master",
      "The new value takes effect at once and survives restarts of the master. It overrides the "
-     "master's command line and file until gfsctl unset. Sizes take K, M, G, T.",
-     "gfsctl set collect_delay_s 3600\n"
+     "master's command line and configuration file until gfsctl unset. Values may have units; "
+     "see gfsctl help values.",
+     "gfsctl set collect_delay_s 1h\n"
+     "gfsctl set repair_target_rate 64MB/s\n"
      "gfsctl set log_level debug",
      0, 2, 2, NULL, admin_set},
-    {"unset", "OPTION", "reset an option to the value the master was started with", NULL,
+    {"unset", "OPTION", "reset an option to its value at the master's start", NULL,
      "gfsctl unset collect_delay_s", 0, 1, 1, NULL, admin_unset},
-    {"events", "[-f] [-n N]", "show what the cluster did by itself",
-     "Servers that came and went, bad replicas, chunks below their goal, deletions, changed "
-     "options: in order of time, from a bounded log that survives restarts. Prints all of them, "
-     "or the last N; with -f the last 10 and then new ones, until interrupted. --json prints an "
-     "array; with -f one object per line.",
+    {"events", "[-f] [-n N]", "show the cluster's event log",
+     "Events include chunkservers going up or down, bad replicas, under-replicated chunks, "
+     "deletions and option changes. The log has a fixed size and survives restarts. Prints all "
+     "events, or the last N, oldest first; -f prints the last 10 and then new ones until "
+     "interrupted. --json prints an array, or with -f one object per line.",
      "gfsctl events -n 20\n"
      "gfsctl --json events -f | jq 'select(.level != \"info\")'",
      COMMANDS_HAS(FOLLOW) | COMMANDS_HAS(LAST), 0, 0, NULL, admin_events},
     {"fsck", "[PATH...]", "find damaged or misplaced chunks, and their files",
-     "Checks a file, or all files below a directory (default /), for chunks with too few or too "
-     "many good replicas, with none, with corrupt ones, and chunks that are on fewer racks, "
-     "machines or servers with their label than possible. Also lists orphans: chunks on servers "
-     "that "
-     "belong to no file, and are deleted after a while. It changes nothing and reads no file "
-     "data; use scrub for that. Exit status 0 if all files are fine, else 1.",
+     "Checks a file, or all files below a directory (default /). It reports chunks that are "
+     "under-replicated, over-replicated, lost or corrupt, and chunks that could be spread over "
+     "more racks, machines or servers with their label. It also lists orphans: chunks that "
+     "belong to no file and are deleted after a delay. It changes nothing and reads no file "
+     "data; gfsctl scrub does that. The exit status is 0 if all files are healthy, else 1.",
      "gfsctl fsck\n"
      "gfsctl --json fsck /films | jq '.lost[].paths[]'",
      CTL_EACH | CTL_GLOB, 0, -1, NULL, fsck_run},
@@ -428,34 +422,34 @@ const struct ctl_command ctl_commands[] = {
      "gfsctl whatif --down 10.0.0.2:7401\n"
      "gfsctl whatif --down rack:r1 --down 7c9e",
      COMMANDS_HAS(DOWN), 0, 0, whatif_check, whatif_run},
-    {"top", "[--once]", "show the current load: operations, servers, clients",
+    {"top", "[--once]", "show the current load by operation, server and client",
      "Rates are those of the last second. BUSY is the share of the master's metadata thread that "
      "an operation uses. Refreshed every second until interrupted.",
      "gfsctl top\n"
      "gfsctl --json top --once | jq '.operations[0]'",
      COMMANDS_HAS(ONCE), 0, 0, NULL, top_run},
-    {"whoami", "", "show whom the cluster takes you for",
-     "The name and the groups are those of your credential, the numbers decide which files are "
-     "yours. See gfsctl help security.",
+    {"whoami", "", "show the user and groups that the cluster sees",
+     "The name and groups come from your credential. The numeric ids determine which files you "
+     "own. See gfsctl help security.",
      "gfsctl whoami", 0, 0, 0, NULL, whoami_run},
-    {"access", "PATH [USER]", "show what somebody may do with PATH, and why not",
-     "USER is a name as for chown, or UID:GID,GID. Without it, that is you. Only users of "
-     "the group admin may ask about others.",
+    {"access", "PATH [USER]", "explain a user's permissions on a path",
+     "USER is a name as for chown, or UID:GID,GID; the default is you. Only the group admin may "
+     "ask about other users.",
      "gfsctl access /films/a.mkv\n"
      "gfsctl access /films bob",
      0, 1, 2, NULL, whoami_access},
-    {"security", "init|issue|user|list|revoke|renew DIR [NAME...]",
-     "make and list the credentials of a cluster",
-     "DIR is the cluster's authority: who can read it can be anybody, so keep it off the cluster. "
-     "init DIR [CLUSTER] makes it. issue DIR --role ROLE HOST... and user add DIR NAME write a "
-     "credential each, DIR/ROLE-HOST.cred and DIR/NAME.cred, and print its path; it is valid for a "
-     "year, or as --for says. A user's files are known by --uid and --gids; without them, by those "
-     "of the account NAME on this machine, or else by numbers that nobody has yet. Each of "
-     "--groups "
-     "adds that group's number. DIR/names lists them all, and is no secret. renew writes "
-     "new ones for all, or for NAME. revoke DIR NAME ends "
-     "those of NAME: masters and chunkservers learn it from their own credentials, which are "
-     "written again, and are to be copied to them. See gfsctl help security.",
+    {"security", "init|issue|user|list|revoke|renew DIR [NAME...]", "create and manage credentials",
+     "DIR holds the cluster's certificate authority (CA). Anyone who can read it can impersonate "
+     "any user or server, so keep it off the cluster's machines.\n\n"
+     "init DIR [CLUSTER] creates the CA. issue DIR --role ROLE HOST... writes "
+     "DIR/ROLE-HOST.cred, and user add DIR NAME writes DIR/NAME.cred; both print the path. A "
+     "credential is valid for a year, or as long as --for says.\n\n"
+     "--uid and --gids set a user's numeric ids. They default to those of the account NAME on "
+     "this machine, or else to unused numbers. Each of --groups adds that group's id. DIR/names "
+     "lists all names and ids, and is not secret.\n\n"
+     "renew reissues all credentials, or those of NAME. revoke DIR NAME revokes the credentials "
+     "of NAME. It records that in the credentials of the masters and chunkservers, which you "
+     "must then copy to them again. See gfsctl help security.",
      "gfsctl security init authority films\n"
      "gfsctl security issue authority --role chunkserver node1 node2 node3\n"
      "gfsctl security user add authority ann --groups admin\n"
@@ -464,24 +458,24 @@ const struct ctl_command ctl_commands[] = {
      COMMANDS_HAS(ROLE) | COMMANDS_HAS(GROUPS) | COMMANDS_HAS(UID) | COMMANDS_HAS(GIDS) |
          COMMANDS_HAS(FOR) | CTL_LOCAL,
      2, -1, NULL, security_run},
-    {"shell", "", "read commands, with history and completion",
-     "A line is a command of gfsctl and its arguments, without gfsctl before it; quotes are as in "
-     "sh. The tab key completes commands, options and paths, the arrow keys bring back earlier "
-     "lines, and Ctrl-C ends the command, not the shell. exit or Ctrl-D leaves. If standard input "
-     "is "
-     "no terminal, the exit status is that of the last command.",
+    {"shell", "", "run commands interactively, with history and completion",
+     "Type gfsctl commands without the word gfsctl; quoting works as in sh. cd [PATH|-] changes "
+     "the working directory in the cluster, pwd prints it, and relative paths start from it. Tab "
+     "completes commands, options and paths, and the arrow keys recall earlier lines. Ctrl-C "
+     "interrupts the running command; exit or Ctrl-D leaves the shell. If standard input is not "
+     "a terminal, the exit status is that of the last command.",
      "gfsctl shell\n"
      "gfsctl --cluster home shell <commands",
      0, 0, 0, NULL, shell_run},
-    {"complete", "-- WORD...", "print what may follow, for the completion of shells",
-     "WORD... is the command line behind gfsctl, as far as it is written; the last one, which may "
-     "be "
-     "empty, is to be completed. Prints a candidate a line, with a tab and an explanation behind "
-     "it, "
-     "and :files if it may be a local file.",
+    {"complete", "-- WORD...", "print completions, for the scripts of bash, zsh and fish",
+     "WORD... is the command line after gfsctl, without quoting. The last word, which may be "
+     "empty, is the one to complete. Prints one candidate per line, followed by a tab and a "
+     "description. The line :files means that local files are candidates too.",
      "gfsctl complete -- ls --re\n"
      "gfsctl complete -- ls /films/",
      CTL_LOCAL, 1, -1, NULL, complete_run},
+    {"version", "", "print the version of gfsctl", NULL, "gfsctl version", CTL_LOCAL, 0, 0, NULL,
+     help_version},
 };
 
 const size_t ctl_command_count = sizeof ctl_commands / sizeof *ctl_commands;

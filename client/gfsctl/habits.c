@@ -3,7 +3,7 @@
 #include <string.h>
 
 #define HABITS_TREE "gfsctl snapshot FROM TO copies a whole tree at once"
-#define HABITS_ASK  "it replaces what is there; ask before with gfsctl test -e"
+#define HABITS_ASK  "an existing file is replaced; check first with gfsctl test -e"
 #define HABITS_PIPE "give the paths to another command: gfsctl find -0 ... | xargs -0 gfsctl rm"
 
 static const struct {
@@ -20,11 +20,11 @@ static const struct {
     {"rm", "i", "-I asks once"},
     {"put", "a", "-r keeps permissions and times"},
     {"get", "a", "-r keeps permissions and times"},
-    {"get", "f", "it replaces what is there"},
+    {"get", "f", "an existing file is always replaced"},
     {"tail", "F", "-f follows a file until it is removed"},
     {"ls", "i", "gfsctl stat -c '%i %n' prints inodes"},
     {"setfacl", "m", "gfsctl setfacl u:ann:rw PATH"},
-    {"setfacl", "x", "an entry without rights is removed: gfsctl setfacl u:ann PATH"},
+    {"setfacl", "x", "an entry without permissions is removed: gfsctl setfacl u:ann PATH"},
     {"setfacl", "b", "gfsctl setfacl none PATH"},
     {"setfacl", "k", "gfsctl setfacl d:none PATH"},
     {"find", "exec", HABITS_PIPE},
@@ -49,7 +49,10 @@ static const char *const names[][2] = {
     {"sync", "mirror"},     {"rsync", "mirror"},     {"rmdir", "rm"},    {"del", "rm"},
     {"dir", "ls"},          {"list", "ls"},          {"upload", "put"},  {"download", "get"},
     {"info", "stat"},       {"status", "df"},        {"ping", "df"},     {"health", "df"},
-    {"md5sum", "checksum"}, {"restore", "undelete"}, {"chgrp", "chown"},
+    {"md5sum", "checksum"}, {"restore", "undelete"}, {"chgrp", "chown"}, {"delete", "rm"},
+    {"remove", "rm"},       {"unlink", "rm"},        {"erase", "rm"},    {"copy", "cp"},
+    {"move", "mv"},         {"rename", "mv"},        {"search", "find"}, {"quota", "policy"},
+    {"cd", "shell"},        {"pwd", "shell"},
 };
 
 const char *habits_command(const char *name)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "args.h"
+#include "groups.h"
 #include "topics.h"
 
 #define HELP_WIDTH         78
@@ -11,8 +12,8 @@
 #define HELP_OPTION_WIDTH  100
 
 static const char help_exits[] =
-    "Exit status: 0 done; 1 the service or a local file failed, said in one line on stderr;\n"
-    "2 wrong usage. On SIGINT, SIGTERM, SIGHUP or a closed pipe it dies of the signal.\n";
+    "Exit status: 0 success; 1 failure, explained in one line on stderr; 2 wrong usage.\n"
+    "SIGINT, SIGTERM, SIGHUP and a closed pipe terminate gfsctl with that signal.\n";
 
 /* Every line of text with `prefix` before it. */
 static void help_lines(const char *text, const char *prefix)
@@ -60,13 +61,26 @@ static void help_global_options(void)
         help_option(&args_globals[i]);
 }
 
+static void help_list_command(const char *title, const struct ctl_command *command)
+{
+    if (title) {
+        printf("\n%s:\n", title);
+    }
+    printf("  %-11s %s\n", command->name, command->summary);
+}
+
+enum ctl_exit help_version(struct ctl *ctl)
+{
+    printf("gfsctl %s\n", gfs_version());
+    return CTL_OK;
+}
+
 void help_program(void)
 {
     puts("Usage: gfsctl [OPTION...] COMMAND [ARGUMENT...]\n\n"
-         "Stores and fetches files in a chunk storage cluster.\n\nCommands:");
-    for (size_t i = 0; i < ctl_command_count; i++)
-        printf("  %-11s %s\n", ctl_commands[i].name, ctl_commands[i].summary);
-    puts("\nTopics of gfsctl help:");
+         "Stores and fetches files in a chunk storage cluster.");
+    groups_each(help_list_command);
+    puts("\nMore help: gfsctl help COMMAND, or gfsctl help TOPIC:");
     for (size_t i = 0; i < topics_count; i++)
         printf("  %-11s %s\n", topics[i].name, topics[i].summary);
     puts("\nOptions, before or after the command:");
@@ -124,25 +138,26 @@ void help_command(const struct ctl_command *command)
     printf("\n%s", help_exits);
 }
 
-void help_markdown(void)
+static void help_markdown_command(const char *title, const struct ctl_command *command)
 {
     char name[48];
-    for (size_t i = 0; i < ctl_command_count; i++) {
-        const struct ctl_command *command = &ctl_commands[i];
-        printf("### `gfsctl %s%s%s`\n\n", command->name, *command->usage ? " " : "",
-               command->usage);
-        help_summary(command);
-        puts("");
-        for (int o = 0; o < CTL_OPTION_COUNT; o++) {
-            if (!(command->options >> o & 1))
-                continue;
+    printf("### `gfsctl %s%s%s`\n\n", command->name, *command->usage ? " " : "", command->usage);
+    help_summary(command);
+    puts("");
+    for (int o = 0; o < CTL_OPTION_COUNT; o++) {
+        if (command->options >> o & 1) {
             help_option_name(&args_options[o], "", name, sizeof name);
             printf("- `%s`: %s\n", name, args_options[o].help);
         }
-        puts(command->options & ~CTL_FLAGS ? "\n```sh" : "```sh");
-        help_lines(command->examples, "");
-        puts("```\n");
     }
+    puts(command->options & ~CTL_FLAGS ? "\n```sh" : "```sh");
+    help_lines(command->examples, "");
+    puts("```\n");
+}
+
+void help_markdown(void)
+{
+    groups_each(help_markdown_command);
     for (size_t i = 0; i < topics_count; i++) {
         printf("### `gfsctl help %s`\n\n%c%s.\n", topics[i].name, topics[i].summary[0] - 'a' + 'A',
                topics[i].summary + 1);
@@ -158,4 +173,7 @@ void help_topic(const struct topic *topic)
     help_wrapped(topic->text);
     puts("");
     help_lines(topic->examples, "  ");
+    if (ctl_command_find(topic->name)) {
+        printf("\nFor the command of this name, see gfsctl %s --help.\n", topic->name);
+    }
 }

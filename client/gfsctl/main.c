@@ -27,13 +27,13 @@ static enum ctl_exit main_run(struct ctl *ctl)
     trace_end(ctl);
     uint32_t age_ms = gfs_shadow_age_ms(ctl->fs);
     if (age_ms != 0)
-        fprintf(stderr, "gfsctl: as of %u.%03u s ago, from a master that follows\n", age_ms / 1000,
+        fprintf(stderr, "gfsctl: as of %u.%03u s ago, from a follower\n", age_ms / 1000,
                 age_ms % 1000);
     gfs_disconnect(ctl->fs);
     return result;
 }
 
-static bool main_help(const struct ctl *ctl)
+static bool main_help(struct ctl *ctl)
 {
     if (ctl->topic)
         help_topic(ctl->topic);
@@ -42,7 +42,7 @@ static bool main_help(const struct ctl *ctl)
     else if (ctl->help)
         help_program();
     else if (ctl->version)
-        printf("gfsctl %s\n", gfs_version());
+        help_version(ctl);
     else if (ctl->markdown)
         help_markdown();
     else

@@ -81,12 +81,12 @@ static void print_span(const struct gfs_span *span)
 {
     fprintf(stderr, "%9.1f %8.1f %8.1f %8.1f %8.1f %8.1f %8.1f  %*s%s %s", ms(span->began_us),
             ms(span->took_us), ms(network_us(span)), ms(span->queue_us), ms(span->store_us),
-            ms(span->sync_us), ms(span->network_us), (int)(2 * span->depth), "", span->name,
-            span->server);
+            ms(span->sync_us), ms(span->network_us), (int)(2 * span->depth), "",
+            OUT_SAFE(span->name), OUT_SAFE(span->server));
     if (span->error)
         fprintf(stderr, " %s", gfs_err_name((enum gfs_err)span->error));
     else if (!span->served_us)
-        fputs(" (the server does not tell)", stderr);
+        fputs(" (no timings from the server)", stderr);
     fputc('\n', stderr);
 }
 
@@ -96,15 +96,14 @@ static void print_table(const struct gfs_trace *trace)
     struct request *requests = requests_of(trace, &count);
     shown = count > TRACE_SHOWN ? keep_slowest(requests, count) : count;
     fprintf(stderr,
-            "trace %016" PRIx64 ", in ms\n%9s %8s %8s %8s %8s %8s %8s  request, and those made "
-            "for it\n",
+            "trace %016" PRIx64 ", in ms\n%9s %8s %8s %8s %8s %8s %8s  request and subrequests\n",
             trace->id, "at", "took", "network", "queue", "store", "sync", "others");
     for (size_t i = 0; i < shown; i++)
         for (size_t j = 0; j < requests[i].count; j++)
             print_span(&requests[i].spans[j]);
     if (shown < count)
-        fprintf(stderr, "of %zu requests the slowest %u of each kind%s\n", count, TRACE_EACH,
-                trace->left_out ? "; later ones were not kept" : "");
+        fprintf(stderr, "%zu requests; the slowest %u of each kind are shown%s\n", count,
+                TRACE_EACH, trace->left_out ? "; later ones were not kept" : "");
     free(requests);
 }
 

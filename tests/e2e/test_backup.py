@@ -188,5 +188,5 @@ def test_a_directory_that_has_metadata_is_left_alone(make_cluster):
     assert "no backup is in" in refused("--data", os.path.join(cluster.folder, "new"),
                                         "--restore", empty)
     assert not os.path.exists(os.path.join(cluster.folder, "new"))
-    assert "into a directory" in cluster.fails("backup", os.path.join(empty, "missing")).err
+    assert "give an existing directory" in cluster.fails("backup", os.path.join(empty, "missing")).err
     assert cluster.ok("ls", "/").lines == ["a", "b"]

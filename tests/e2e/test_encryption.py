@@ -328,4 +328,4 @@ def test_a_put_keeps_to_it_over_a_restart_of_the_master(mixed):
 def test_a_drain_says_that_no_encrypting_server_is_left(mixed):
     mixed.put_bytes(MARK, "/secret/f")
     mixed.ok("drain", mixed.servers[2].addr)
-    wait_until(lambda: "nowhere to go" in mixed.ok("servers").text, "that it is blocked")
+    wait_until(lambda: "cannot be moved" in mixed.ok("servers").text, "that it is blocked")

@@ -243,7 +243,7 @@ def test_whatif_racks_were_down(one):
 
 
 @pytest.mark.parametrize("args, code, words", [
-    ([], 2, "which servers"), (["--down", ""], 2, "names no server"),
+    ([], 2, "name the servers"), (["--down", ""], 2, "--down needs a server"),
     (["--down", "rack:none"], 1, "rack"), (["--down", "10.9.8.7:1"], 1, "10.9.8.7:1"),
 ])
 def test_whatif_of_nobody(one, args, code, words):

@@ -177,7 +177,7 @@ def test_what_would_cost_the_majority_is_refused(group):
     leader = group.wait_leader()
     others = [master for master in group.masters if master is not leader]
     assert "the group has no master 127.0.0.1:1" in group.fails("masters", "remove", "127.0.0.1:1").err
-    assert "neither add" in group.ctl("masters", "dance").err
+    assert "use add, remove or transfer" in group.ctl("masters", "dance").err
     others[0].kill()
 
     def refused():

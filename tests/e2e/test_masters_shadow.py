@@ -37,11 +37,11 @@ def test_each_follower_answers_stat_ls_cat_and_get(group, folder):
             result = shadow(group, master, "cat", "/d/f")
             return result.code == 0 and result.out == data and result
         told = wait_until(has_all, f"{master.name} knows the file and where it is", 30)
-        assert re.search(r"as of 0*\d+\.\d{3} s ago, from a master that follows", told.err)
+        assert re.search(r"as of 0*\d+\.\d{3} s ago, from a follower", told.err)
         assert shadow(group, master, "ls", "/d").lines == ["f"]
         for words in (["--shadow", "ls", "/d"], ["ls", "--shadow", "/d"], ["--shadow=20", "ls", "/d"]):
             result = group.ctl("--master", master.addr, *words)
-            assert result.lines == ["f"] and "from a master that follows" in result.err, result
+            assert result.lines == ["f"] and "from a follower" in result.err, result
         assert group.ctl("--shadow", "rm", "/d/f").code == 2
         assert str(len(data)) in shadow(group, master, "stat", "/d/f").text
         local = os.path.join(folder, "copy")
@@ -51,7 +51,7 @@ def test_each_follower_answers_stat_ls_cat_and_get(group, folder):
         gone = shadow(group, master, "stat", "/d/none")
         assert gone.code == 1 and "no such file" in gone.err
         # Who does not ask for it is sent to the leader.
-        assert "from a master that follows" not in group.ok("stat", "/d/f").err
+        assert "from a follower" not in group.ok("stat", "/d/f").err
 
 
 def test_reads_go_on_without_a_majority_until_they_would_be_too_old(group):

@@ -226,4 +226,4 @@ def test_several_operands_end_at_a_master_that_is_gone(cluster, tmp_path):
         cluster.master.kill()
     _, said = put.communicate(timeout=20 * SLOW)
     cluster.master.start()
-    assert put.returncode == 1 and said.count(b"\n") == 1 and b", go on with this name" in said
+    assert put.returncode == 1 and said.count(b"\n") == 1 and b", continue from this name" in said

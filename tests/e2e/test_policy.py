@@ -188,7 +188,7 @@ def test_racks_that_are_not_there_are_told(make_cluster):
     said = cluster.json("policy", "explain", "/a")
     assert said["counted"] and said["unmet"] == [] and said["too_few_racks"] == 0
     assert said["other_goal"] == 1 and said["other_chunk_size"] == 1
-    assert "1 files have another goal" in cluster.ok("policy", "explain", "/a").text
+    assert "1 file with another goal" in cluster.ok("policy", "explain", "/a").text
     cluster.servers[2].kill()
     cluster.wait_servers_up(2)
     said = cluster.json("policy", "explain", "/a")
@@ -207,7 +207,7 @@ def test_fsck_tells_of_policies_that_cannot_be_met(cluster):
     assert done.code == 1 and [item["path"] for item in done.json()["policies"]] == ["/a/b"], done
     assert "goal=5" in done.json()["policies"][0]["unmet"]
     done = cluster.fails("fsck")
-    assert "1 policies cannot be met" in done.err and "/a/b: its policy" in done.text
+    assert "1 policy cannot be met" in done.err and "/a/b: its policy" in done.text
     cluster.ok("policy", "set", "/a/b", "goal=2")
     assert cluster.json("fsck")["policies"] == []
 
@@ -285,7 +285,7 @@ def test_replicas_are_on_servers_with_the_label(make_cluster):
     cluster.servers[2].kill()
     cluster.put_bytes(b"new", "/fast/deep/new")
     assert cluster.servers[3] in cluster.replicas("/fast/deep/new")[0]
-    assert "1 chunkservers with it" in cluster.ok("policy", "explain", "/fast/deep").text
+    assert "1 chunkserver with it" in cluster.ok("policy", "explain", "/fast/deep").text
     cluster.servers[2].start()
     wait_until(lambda: on("/fast/deep/new", cluster.servers[2:4]), "it has moved", 30)
     wait_until(lambda: cluster.ctl("fsck").code == 0, "all is as it should be", 30)

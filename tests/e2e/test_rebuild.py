@@ -187,7 +187,7 @@ def test_two_of_five_servers_are_lost_with_the_master(make_cluster):
     assert report["names_unknown"] == 0 and report["chunks_lost"] == 0, report
     for number in range(10):
         assert cluster.get_bytes(f"/d{number}/f") == random_bytes(1000, number)
-    assert "nothing to begin" in cluster.fails("rebuild", "go").err
+    assert "is not being rebuilt" in cluster.fails("rebuild", "go").err
 
 
 def test_chunks_that_nobody_was_told_of_are_kept(make_cluster):

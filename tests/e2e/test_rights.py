@@ -259,7 +259,7 @@ def test_a_cluster_without_credentials_asks_nobody(make_cluster, monkeypatch):
     monkeypatch.setattr(Daemon, "credentials", {})
     monkeypatch.setenv("GFS_CREDENTIAL", "")
     cluster = make_cluster()
-    assert "everybody may do everything" in cluster.ok("whoami").text
+    assert "permissions are not enforced" in cluster.ok("whoami").text
     cluster.ok("mkdir", "/d")
     cluster.ok("chmod", "000", "/d")
     cluster.ok("touch", "/d/f")

@@ -111,8 +111,8 @@ def test_a_drain_that_has_nowhere_to_go_says_so(cluster):
     drain = cluster.popen("drain", "--wait", server.addr, stdout=-1, stderr=-1)
     try:
         line = drain.stderr.readline().decode()
-        assert "1 of 1 chunks have nowhere to go" in line, line
-        assert "1 of 1 chunks have nowhere to go" in cluster.ok("why", server.addr).text
+        assert "1 of 1 chunk cannot be moved" in line, line
+        assert "1 of 1 chunk cannot be moved" in cluster.ok("why", server.addr).text
         shown = info(cluster, server)
         assert shown["drain"]["chunks"] == shown["drain"]["blocked_chunks"] == 1
         assert not shown["drain"]["drained"]

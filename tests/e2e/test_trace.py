@@ -51,7 +51,7 @@ def test_a_trace_is_a_table_for_people(make_cluster):
     assert re.fullmatch(r"trace [0-9a-f]{16}, in ms", lines[0]) and "request" in lines[1]
     rows = [LINE.match(line) for line in lines[2:-1]]
     # A ping may be among them.
-    assert all(rows) and re.fullmatch("of 5[0-9] requests the slowest 5 of each kind", lines[-1])
+    assert all(rows) and re.fullmatch("5[0-9] requests; the slowest 5 of each kind are shown", lines[-1])
     began = [float(row[1]) for row in rows if not row[8] and row[9] != "PING"]
     assert len(began) == 5 and began == sorted(began)
     assert cluster.ok("ls", "/").err == ""

@@ -214,10 +214,10 @@ def test_bytes_that_were_changed_since_are_not_passed_for_older_ones(make_cluste
             assert f"/{name}: the file was modified after that time" in refused.err, refused
             assert not refused.out, refused
         assert not os.path.exists(local)
-        assert "written to since then" in cluster.ok("stat", *then, f"/{name}").text
+        assert "modified since then" in cluster.ok("stat", *then, f"/{name}").text
     for name in ("kept", "replaced"):
         assert cluster.ok("get", *then, f"/{name}", "-").out == b"before"
-        assert "written to" not in cluster.ok("stat", *then, f"/{name}").text
+        assert "modified since" not in cluster.ok("stat", *then, f"/{name}").text
     changed = {entry["name"]: entry["changed_since"] for entry in cluster.json("ls", *then, "/")}
     assert changed == {"appended": True, "cut": True, "kept": False, "replaced": False}
     assert "changed_since" not in cluster.json("stat", "/cut")

@@ -195,7 +195,7 @@ def test_a_link_that_is_read_alone_is_followed(cluster, tmp_path):
     cluster.ok("cp", "/copy/d/link", "/copied")
     assert cluster.json("stat", "/copied")["type"] == "file" and cluster.get_bytes("/copied") == b"bytes"
     assert "/none, which is not in the cluster" in cluster.fails("get", "/copy/lost", tmp_path).err
-    assert "without end" in cluster.fails("cat", "/copy/round").err
+    assert "too many levels of symbolic links" in cluster.fails("cat", "/copy/round").err
     assert "link -> ../again" in cluster.ok("ls", "-l", "/copy/d").text
     assert "/copy/d/link -> ../again: link" in cluster.ok("stat", "/copy/d/link").text
     assert cluster.json("stat", "/copy/d/link")["target"] == "../again"

@@ -95,7 +95,7 @@ def test_a_user_is_warned_of_the_end_of_his_credential(secure, authority):
     for command in ("whoami", "servers"):
         assert secure.ok("--credential", authority.user("bob", "--for", "32d"), command).err == ""
         told = secure.ok("--credential", authority.user("bob", "--for", "20d"), command).err
-        assert re.search("your credential ends in (19|20) days", told)
+        assert re.search("your credential expires in (19|20) days", told)
 
 
 def test_names_that_are_too_long_are_refused(authority):

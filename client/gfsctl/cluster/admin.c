@@ -30,7 +30,8 @@ static enum ctl_exit admin_change(struct ctl *ctl, const char *value)
         out_add_text(object, "before", change.before);
         out_json(object);
     } else {
-        printf("%s = %s (was %s)\n", ctl->args[0], change.value, change.before);
+        printf("%s = %s (was %s)\n", OUT_SAFE(ctl->args[0]), OUT_SAFE(change.value),
+               OUT_SAFE(change.before));
     }
     return CTL_OK;
 }
@@ -80,11 +81,11 @@ enum ctl_exit admin_options(struct ctl *ctl)
             admin_option_json(&list, option);
             continue;
         }
-        printf("%-24s ", option->name);
+        printf("%-24s ", OUT_SAFE(option->name));
         out_name(ctl, option->value);
         printf("%*s %-8s %-5s %s\n",
                (int)strlen(option->value) < 22 ? 22 - (int)strlen(option->value) : 0, "",
-               admin_source(option->source), option->live ? "yes" : "no", option->range);
+               admin_source(option->source), option->live ? "yes" : "no", OUT_SAFE(option->range));
     }
     if (ctl->json)
         out_list_end(&list);
@@ -144,7 +145,7 @@ void admin_event_human(const struct ctl *ctl, const struct gfs_event *event, con
 {
     char time[OUT_TIME_TEXT_BYTES];
     out_time(event->time_ms, time);
-    printf("%s%s %-5s %s ", indent, time, admin_level(event->level), event->name);
+    printf("%s%s %-5s %s ", indent, time, admin_level(event->level), OUT_SAFE(event->name));
     out_name(ctl, event->text);
     putchar('\n');
 }

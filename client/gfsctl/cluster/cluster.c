@@ -16,9 +16,9 @@ static void df_hosts_human(const struct gfs_host_counts *hosts)
     if (hosts->up + hosts->down == 1) {
         puts("note     all chunkservers are on one machine: the data does not survive its loss");
     } else if (hosts->chunks_on_one_host > 0) {
-        printf("note     %" PRIu64
-               " chunks are on one machine only and would not survive its loss\n",
-               hosts->chunks_on_one_host);
+        printf("note     %s %s on one machine only and would not survive its loss\n",
+               OUT_COUNT(hosts->chunks_on_one_host, "chunk"),
+               hosts->chunks_on_one_host == 1 ? "is" : "are");
     }
 }
 
@@ -62,12 +62,12 @@ enum ctl_exit cluster_df(struct ctl *ctl)
     out_size(fs.used_bytes, used);
     out_size(free_bytes, rest);
     printf("space    %s used of %s, %s free, all replicas counted\n", used, capacity, rest);
-    printf("files    %" PRIu64 " in %" PRIu64 " directories\n", fs.files, fs.directories);
+    printf("files    %" PRIu64 " in %s\n", fs.files, OUT_COUNT(fs.directories, "directory"));
     printf("chunks   %" PRIu64 ", %" PRIu64 " under-replicated, %" PRIu64 " lost\n", fs.chunks,
            fs.under_replicated_chunks, fs.lost_chunks);
     out_size(fs.trash_bytes, rest);
-    printf("trash    %s in %" PRIu64 " files and %" PRIu64 " directories\n", rest, fs.trash_files,
-           fs.trash_directories);
+    printf("trash    %s in %s and %s\n", rest, OUT_COUNT(fs.trash_files, "file"),
+           OUT_COUNT(fs.trash_directories, "directory"));
     printf("servers  %u up, %u down\n", fs.servers_up, fs.servers_down);
     df_hosts_human(&hosts);
     rollback_show(ctl, NULL);

@@ -216,8 +216,8 @@ static void fsck_miscounts_human(const struct fsck *fsck)
             printf("chunk %016" PRIx64, miscount->handle);
         else
             out_name(fsck->ctl, fsck->miscounts[i].path);
-        printf(": %" PRIu64 " %s are kept count of, and there are %" PRIu64 "\n", miscount->says,
-               fsck_counted(miscount->kind), miscount->is);
+        printf(": the counter of %s is %" PRIu64 ", but should be %" PRIu64 "\n",
+               fsck_counted(miscount->kind), miscount->says, miscount->is);
     }
 }
 
@@ -276,7 +276,7 @@ static void fsck_entry_human(const struct ctl *ctl, const struct fsck_entry *ent
         if (entry->replicas[i].state == GFS_REPLICA_OK)
             continue;
         printf("%s %s on %s", gap, out_replica_state(entry->replicas[i].state),
-               entry->replicas[i].addr);
+               OUT_SAFE(entry->replicas[i].addr));
         gap = ",";
     }
     putchar('\n');
@@ -304,12 +304,12 @@ static void fsck_human(const struct fsck *fsck)
         fsck_entry_human(fsck->ctl, entry);
     for (size_t i = 0; i < fsck->policy->fault_count; i++) {
         out_name(fsck->ctl, fsck->policy->faults[i].path);
-        printf(": its policy cannot be met: %s\n", fsck->policy->faults[i].text);
+        printf(": its policy cannot be met: %s\n", OUT_SAFE(fsck->policy->faults[i].text));
     }
     fsck_miscounts_human(fsck);
     fsck_counts(fsck, true, counts, sizeof counts);
-    printf("%" PRIu64 " files with %" PRIu64 " chunks: %s; %zu orphans\n", fsck->check.files,
-           fsck->check.chunks, counts, fsck->orphan_count);
+    printf("%s with %s: %s; %s\n", OUT_COUNT(fsck->check.files, "file"),
+           OUT_COUNT(fsck->check.chunks, "chunk"), counts, OUT_COUNT(fsck->orphan_count, "orphan"));
 }
 
 enum ctl_exit fsck_run(struct ctl *ctl)
@@ -326,12 +326,11 @@ enum ctl_exit fsck_run(struct ctl *ctl)
         fsck_counts(&fsck, false, counts, sizeof counts);
         result = ctl_fail(ctl, "%s: not healthy: chunks %s; see gfsctl why", path, counts);
     } else if (result == CTL_OK && fsck.policy->fault_count > 0) {
-        result =
-            ctl_fail(ctl, "%s: not healthy: %zu policies cannot be met; see gfsctl policy explain",
-                     path, fsck.policy->fault_count);
+        result = ctl_fail(ctl, "%s: not healthy: %s cannot be met; see gfsctl policy explain", path,
+                          OUT_COUNT(fsck.policy->fault_count, "policy"));
     } else if (result == CTL_OK && fsck.miscount_count > 0) {
-        result = ctl_fail(ctl, "%s: not healthy: %zu counts of the master differ from its tree",
-                          path, fsck.miscount_count);
+        result = ctl_fail(ctl, "%s: not healthy: the master has %s", path,
+                          OUT_COUNT(fsck.miscount_count, "wrong counter"));
     }
     fsck_release(&fsck);
     return result;

@@ -10,7 +10,7 @@ void journal_warning_print(struct ctl *ctl)
     }
     if (text[0] != '\0') {
         fflush(stdout);
-        fprintf(stderr, "gfsctl: warning: %s\n", text);
+        fprintf(stderr, "gfsctl: warning: %s\n", OUT_SAFE(text));
     }
     gfs_free(text);
 }

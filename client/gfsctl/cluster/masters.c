@@ -44,9 +44,9 @@ static enum ctl_exit masters_list(struct ctl *ctl)
             master_json(&list, master, id);
         else
             printf("%-16s %-22s %-9s %6" PRIu64 " %12" PRIu64 " %8" PRIu64 " %7" PRIu64 " %s\n",
-                   id[0] != '\0' ? id : "-", master->addr,
-                   master->role[0] != '\0' ? master->role : "-", master->term, master->index,
-                   master->lag, master->age_ms, master->state);
+                   id[0] != '\0' ? id : "-", OUT_SAFE(master->addr),
+                   master->role[0] != '\0' ? OUT_SAFE(master->role) : "-", master->term,
+                   master->index, master->lag, master->age_ms, master->state);
     }
     if (ctl->json)
         out_list_end(&list);
@@ -67,8 +67,9 @@ enum ctl_exit masters_check(struct ctl *ctl)
         return CTL_OK;
     if (strcmp(ctl->args[0], "add") != 0 && strcmp(ctl->args[0], "remove") != 0 &&
         strcmp(ctl->args[0], "transfer") != 0)
-        return ctl_usage(ctl, "\"%s\" is neither add, remove nor transfer", ctl->args[0]);
-    return ctl->arg_count == 2 ? CTL_OK : ctl_usage(ctl, "%s which master?", ctl->args[0]);
+        return ctl_usage(ctl, "unknown action '%s'; use add, remove or transfer", ctl->args[0]);
+    return ctl->arg_count == 2 ? CTL_OK
+                               : ctl_usage(ctl, "%s needs the address of a master", ctl->args[0]);
 }
 
 static bool masters_leads(struct gfs *fs, const char *master)

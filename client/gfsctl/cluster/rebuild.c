@@ -55,8 +55,7 @@ static enum ctl_exit backup_to_stdout(const struct ctl *ctl, struct gfs_backup *
 
 static enum ctl_exit backup_failed(const struct ctl *ctl, const char *dir)
 {
-    return ctl_fail(ctl, "%s: %s; the backup goes into a directory that exists", dir,
-                    strerror(errno));
+    return ctl_fail(ctl, "%s: %s; give an existing directory", dir, strerror(errno));
 }
 
 static enum ctl_exit backup_parts(const struct ctl *ctl, struct gfs_backup *backup, const char *dir,
@@ -128,7 +127,7 @@ enum ctl_exit rebuild_check_orphans(struct ctl *ctl)
 {
     if (ctl->arg_count == 0 || strcmp(ctl->args[0], "give-up") == 0)
         return CTL_OK;
-    return ctl_usage(ctl, "\"%s\" is not give-up", ctl->args[0]);
+    return ctl_usage(ctl, "unknown action '%s'; use give-up", ctl->args[0]);
 }
 
 static const char *origin_text(uint32_t origin)
@@ -159,8 +158,8 @@ enum ctl_exit rebuild_orphans(struct ctl *ctl)
         out_json(object);
         return CTL_OK;
     }
-    printf("%" PRIu64 " replicas of chunks that no file has, %s\n", orphans.replicas,
-           orphans.kept ? "kept until gfsctl orphans give-up" : "deleted when they stay unknown");
+    printf("%s without a file, %s\n", OUT_COUNT(orphans.replicas, "replica"),
+           orphans.kept ? "kept until gfsctl orphans give-up" : "deleted after a delay");
     if (orphans.origin != GFS_ORIGIN_OWN) {
         char text[OUT_TIME_TEXT_BYTES];
         out_time(orphans.as_of_ms, text);
@@ -175,7 +174,7 @@ enum ctl_exit rebuild_check_run(struct ctl *ctl)
 {
     if (ctl->arg_count == 0 || strcmp(ctl->args[0], "go") == 0)
         return CTL_OK;
-    return ctl_usage(ctl, "\"%s\" is not go", ctl->args[0]);
+    return ctl_usage(ctl, "unknown action '%s'; use go", ctl->args[0]);
 }
 
 static void rebuild_json(const struct gfs_rebuild *rebuild)
@@ -202,15 +201,16 @@ enum ctl_exit rebuild_run(struct ctl *ctl)
     if (err != GFS_OK)
         return ctl_fail_gfs(ctl, err, NULL);
     if (ctl->arg_count > 0 && !rebuild.rebuilding)
-        return ctl_fail(ctl, "this master is not being rebuilt: there is nothing to begin");
+        return ctl_fail(ctl, "this master is not being rebuilt");
     if (ctl->json)
         rebuild_json(&rebuild);
     else if (rebuild.rebuilding)
-        printf("rebuilding: %u chunkservers, %u have told all: %" PRIu64 " records, %" PRIu64
-               " replicas\n",
-               rebuild.servers, rebuild.servers_done, rebuild.facts, rebuild.replicas);
+        printf("rebuilding: %s, %u finished: %s, %s\n", OUT_COUNT(rebuild.servers, "chunkserver"),
+               rebuild.servers_done, OUT_COUNT(rebuild.facts, "record"),
+               OUT_COUNT(rebuild.replicas, "replica"));
     else
-        printf("chunkservers were told %" PRIu64 " records, %" PRIu64 " wait%s\n", rebuild.told,
-               rebuild.waiting, rebuild.pass ? ", some are told all anew" : "");
+        printf("%s copied to chunkservers, %" PRIu64 " pending%s\n",
+               OUT_COUNT(rebuild.told, "metadata record"), rebuild.waiting,
+               rebuild.pass ? "; a full copy is in progress" : "");
     return CTL_OK;
 }

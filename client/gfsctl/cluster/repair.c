@@ -102,15 +102,16 @@ static void repair_left_human(const struct gfs_repair *repair, const struct gfs_
     out_size(repair->left_bytes, left);
     out_size(repair->rate, rate);
     if (blocked->chunks > 0) {
-        printf("left     %" PRIu64 " chunks, %s, at %s a second; %s blocked\n", repair->left_chunks,
-               left, rate, blocked->chunks < repair->left_chunks ? "partly" : "all");
-        printf("blocked  %" PRIu64 " chunks: %s\n", blocked->chunks, blocked->advice);
+        printf("left     %s, %s, at %s a second; %s blocked\n",
+               OUT_COUNT(repair->left_chunks, "chunk"), left, rate,
+               blocked->chunks < repair->left_chunks ? "partly" : "all");
+        printf("blocked  %s: %s\n", OUT_COUNT(blocked->chunks, "chunk"), OUT_SAFE(blocked->advice));
         return;
     }
     if (repair->eta_known)
         repair_span(repair->eta_s, span);
-    printf("left     %" PRIu64 " chunks, %s, at %s a second; time left: %s\n", repair->left_chunks,
-           left, rate, span);
+    printf("left     %s, %s, at %s a second; time left: %s\n",
+           OUT_COUNT(repair->left_chunks, "chunk"), left, rate, span);
 }
 
 static void repair_copy_human(const struct ctl *ctl, const struct gfs_repair_copy *copy)
@@ -118,10 +119,10 @@ static void repair_copy_human(const struct ctl *ctl, const struct gfs_repair_cop
     char done[OUT_SIZE_TEXT_BYTES], all[OUT_SIZE_TEXT_BYTES];
     out_size(copy->bytes, done);
     out_size(copy->chunk_bytes, all);
-    printf("%016" PRIx64 " %-9s %-10s ", copy->handle, copy->state, copy->why);
+    printf("%016" PRIx64 " %-9s %-10s ", copy->handle, OUT_SAFE(copy->state), OUT_SAFE(copy->why));
     if (copy->from[0] != '\0')
-        printf("%s -> ", copy->from);
-    printf("%s  %s of %s  ", copy->to, done, all);
+        printf("%s -> ", OUT_SAFE(copy->from));
+    printf("%s  %s of %s  ", OUT_SAFE(copy->to), done, all);
     out_name(ctl, copy->path);
     putchar('\n');
 }
@@ -132,20 +133,18 @@ static void repair_human(const struct ctl *ctl, const struct gfs_repair *repair,
     char bytes[OUT_SIZE_TEXT_BYTES];
     repair_left_human(repair, blocked);
     out_size(repair->bytes_copied, bytes);
-    printf("done     %" PRIu64 " copies, %s; %" PRIu64 " failed, %" PRIu64
-           " not needed in the end; %" PRIu64 " superfluous replicas removed\n",
-           repair->copies_done, bytes, repair->copies_failed, repair->copies_dropped,
-           repair->superfluous_removed);
-    printf("waiting  %" PRIu64
-           " chunks, since a server went away or the master started lately; %" PRIu64
-           " chunks have no good replica\n",
-           repair->awaited, repair->lost);
+    printf("done     %s, %s; %" PRIu64 " failed, %" PRIu64 " cancelled; %s removed\n",
+           OUT_COUNT(repair->copies_done, "copy"), bytes, repair->copies_failed,
+           repair->copies_dropped, OUT_COUNT(repair->superfluous_removed, "superfluous replica"));
+    printf("waiting  %s, in the grace period after a server failure or the master's start; %s "
+           "without a good replica\n",
+           OUT_COUNT(repair->awaited, "chunk"), OUT_COUNT(repair->lost, "chunk"));
     printf("\n%-10s %10s %11s %10s %10s\n", "CLASS", "CHUNKS", "TO COPY", "QUEUED", "BLOCKED");
     for (size_t i = 0; i < repair->class_count; i++) {
         const struct gfs_repair_class *cls = &repair->classes[i];
         out_size(cls->bytes, bytes);
-        printf("%-10s %10" PRIu64 " %11s %10" PRIu64 " %10" PRIu64 "\n", cls->name, cls->chunks,
-               bytes, cls->queued, cls->blocked);
+        printf("%-10s %10" PRIu64 " %11s %10" PRIu64 " %10" PRIu64 "\n", OUT_SAFE(cls->name),
+               cls->chunks, bytes, cls->queued, cls->blocked);
     }
     if (repair->copy_count > 0)
         putchar('\n');

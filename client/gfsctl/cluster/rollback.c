@@ -43,7 +43,7 @@ void rollback_show(const struct ctl *ctl, cJSON *object)
     if (object != NULL) {
         add_status(object, &status);
     } else if (status.text[0] != '\0') {
-        printf("warning  %s\n", status.text);
+        printf("warning  %s\n", OUT_SAFE(status.text));
     }
 }
 
@@ -52,7 +52,7 @@ enum ctl_exit rollback_check(struct ctl *ctl)
     if (ctl->arg_count == 0 || strcmp(ctl->args[0], "accept") == 0) {
         return CTL_OK;
     }
-    return ctl_usage(ctl, "\"%s\" is not accept", ctl->args[0]);
+    return ctl_usage(ctl, "unknown action '%s'; use accept", ctl->args[0]);
 }
 
 enum ctl_exit rollback_run(struct ctl *ctl)
@@ -77,7 +77,7 @@ enum ctl_exit rollback_run(struct ctl *ctl)
         printf("rollback accepted; chunks that belong to no file are kept until gfsctl orphans "
                "give-up\n");
     } else {
-        printf("metadata: %s\n%s%s", state_name(status.state), status.text,
+        printf("metadata: %s\n%s%s", state_name(status.state), OUT_SAFE(status.text),
                status.text[0] != '\0' ? "\n" : "");
     }
     return status.state == GFS_METADATA_OUTDATED ? CTL_FAILED : CTL_OK;

@@ -88,15 +88,15 @@ static void servers_human(const struct ctl *ctl, const struct gfs_server_info *s
     char capacity[OUT_SIZE_TEXT_BYTES], used[OUT_SIZE_TEXT_BYTES];
     out_size(server->capacity_bytes, capacity);
     out_size(server->used_bytes, used);
-    printf("%s %-21s %-14s %11s %11s %8" PRIu64 " %-7s ", server->id, server->addr,
+    printf("%s %-21s %-14s %11s %11s %8" PRIu64 " %-7s ", server->id, OUT_SAFE(server->addr),
            servers_state(server), used, capacity, server->chunks,
-           *server->data_log ? server->data_log : "-");
+           *server->data_log ? OUT_SAFE(server->data_log) : "-");
     host = *host ? host : "-";
     out_name(ctl, host);
     printf("%*s ", host_width - (int)strlen(host), "");
     out_name(ctl, server->rack);
     if (*server->labels)
-        printf(" [%s]", server->labels);
+        printf(" [%s]", OUT_SAFE(server->labels));
     putchar('\n');
     if (*server->why) {
         printf("  ");
@@ -113,7 +113,7 @@ static enum ctl_exit servers_warn(struct ctl *ctl)
         return ctl_fail_gfs(ctl, err, NULL);
     fflush(stdout);
     for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest))
-        fprintf(stderr, "gfsctl: warning: %s\n", line);
+        fprintf(stderr, "gfsctl: warning: %s\n", OUT_SAFE(line));
     gfs_free(text);
     connect_warn_of_end(ctl);
     return CTL_OK;
@@ -200,7 +200,7 @@ static enum ctl_exit servers_host_done(const struct ctl *ctl, const char *host, 
         out_add_text(entry, "done", state);
         out_append(servers, entry);
         if (!ctl->json) {
-            printf("%s at %s: %s\n", server->id, server->addr, state);
+            printf("%s at %s: %s\n", server->id, OUT_SAFE(server->addr), state);
         }
     }
     out_add_text(object, "host", host);
@@ -232,7 +232,7 @@ static enum ctl_exit servers_done(const struct ctl *ctl, enum gfs_err err,
         out_add(object, "done", cJSON_CreateString(what));
         out_json(object);
     } else {
-        printf("%s at %s: %s\n", ref->id, *ref->addr ? ref->addr : "?", what);
+        printf("%s at %s: %s\n", ref->id, *ref->addr ? OUT_SAFE(ref->addr) : "?", what);
     }
     return CTL_OK;
 }
@@ -295,11 +295,11 @@ static void servers_progress(const struct ctl *ctl, const struct gfs_server_info
         out_size(drain->bytes, size);
         if (drain->eta_ms != UINT64_MAX)
             snprintf(eta, sizeof eta, ", about %" PRIu64 " s", drain->eta_ms / 1000 + 1);
-        fprintf(stderr, "\r%s: %" PRIu64 " chunks left, %s%s\033[K", server->addr, drain->chunks,
-                size, eta);
+        fprintf(stderr, "\r%s: %s left, %s%s\033[K", OUT_SAFE(server->addr),
+                OUT_COUNT(drain->chunks, "chunk"), size, eta);
     } else if (blocked && strcmp(told, server->why)) {
-        fprintf(stderr, "%s%s: %s\n", ctl->shows_progress ? "\r\033[K" : "", server->addr,
-                server->why);
+        fprintf(stderr, "%s%s: %s\n", ctl->shows_progress ? "\r\033[K" : "", OUT_SAFE(server->addr),
+                OUT_SAFE(server->why));
         snprintf(told, sizeof server->why, "%s", server->why);
     }
 }
@@ -319,10 +319,10 @@ static enum ctl_exit servers_wait_drained(struct ctl *ctl, const struct gfs_serv
         servers_progress(ctl, &server, told);
         usleep(SERVERS_POLL_US);
         if (interrupt_pending())
-            return ctl_fail(ctl, "interrupted; the drain of %s goes on", name);
+            return ctl_fail(ctl, "interrupted; the drain of %s continues", name);
     }
     return err != GFS_OK ? ctl_fail_gfs(ctl, err, NULL)
-                         : ctl_fail(ctl, "%s: its drain was ended by somebody else", name);
+                         : ctl_fail(ctl, "%s: the drain was cancelled by another client", name);
 }
 
 enum ctl_exit servers_drain(struct ctl *ctl)

@@ -167,8 +167,9 @@ static void top_servers_human(const struct gfs_top *now)
         const struct gfs_server_load *server = &now->servers[i];
         out_size(server->used_bytes, used);
         out_size(server->capacity_bytes, capacity);
-        printf("%-22s %-12s %10u %11s %11s %8" PRIu64 "  %s\n", server->addr, server->state,
-               server->requests, used, capacity, server->chunks, server->rack);
+        printf("%-22s %-12s %10u %11s %11s %8" PRIu64 "  %s\n", OUT_SAFE(server->addr),
+               OUT_SAFE(server->state), server->requests, used, capacity, server->chunks,
+               OUT_SAFE(server->rack));
     }
 }
 
@@ -176,18 +177,19 @@ static void top_human(const struct gfs_top *before, const struct gfs_top *now)
 {
     struct top_rate *ops = top_rates(before, now, now->op_count, top_op_rate);
     struct top_rate *clients = top_rates(before, now, now->client_count, top_client_rate);
-    printf("master up %" PRIu64 " s, %.1f %% busy; %" PRIu64 " requests wait, %" PRIu64
-           " leases; chunks: %" PRIu64 " under-replicated, %" PRIu64 " lost\n",
-           now->uptime_ms / 1000, 100 * top_busy(before, now), now->waiting, now->leases,
-           now->under_replicated_chunks, now->lost_chunks);
+    printf("master up %" PRIu64 " s, %.1f %% busy; %s waiting, %s; chunks: %" PRIu64
+           " under-replicated, %" PRIu64 " lost\n",
+           now->uptime_ms / 1000, 100 * top_busy(before, now), OUT_COUNT(now->waiting, "request"),
+           OUT_COUNT(now->leases, "lease"), now->under_replicated_chunks, now->lost_chunks);
     top_servers_human(now);
-    printf("\n%-22s %12s %12s %8s\n", "OPERATION", "PER SECOND", "IN ALL", "BUSY");
+    printf("\n%-22s %12s %12s %8s\n", "OPERATION", "PER SECOND", "TOTAL", "BUSY");
     for (size_t i = 0; i < now->op_count && i < TOP_ROWS_MAX; i++)
-        printf("%-22s %12.1f %12" PRIu64 " %6.1f %%\n", ops[i].name, ops[i].per_s, ops[i].count,
-               100 * ops[i].busy);
-    printf("\n%-22s %12s %12s\n", "CLIENT", "PER SECOND", "IN ALL");
+        printf("%-22s %12.1f %12" PRIu64 " %6.1f %%\n", OUT_SAFE(ops[i].name), ops[i].per_s,
+               ops[i].count, 100 * ops[i].busy);
+    printf("\n%-22s %12s %12s\n", "CLIENT", "PER SECOND", "TOTAL");
     for (size_t i = 0; i < now->client_count && i < TOP_ROWS_MAX; i++)
-        printf("%-22s %12.1f %12" PRIu64 "\n", clients[i].name, clients[i].per_s, clients[i].count);
+        printf("%-22s %12.1f %12" PRIu64 "\n", OUT_SAFE(clients[i].name), clients[i].per_s,
+               clients[i].count);
     free(ops);
     free(clients);
 }

@@ -78,9 +78,9 @@ static void why_chunk_human(const struct ctl *ctl, const struct gfs_checked_chun
                             const struct hosts *hosts)
 {
     uint32_t machines = hosts_of_replicas(hosts, chunk->replicas, chunk->replica_count);
-    printf("  chunk %016" PRIx64 ": %u of %u replicas good, on %u rack%s and %u host%s",
-           chunk->handle, chunk->good, chunk->goal, chunk->racks, chunk->racks == 1 ? "" : "s",
-           machines, machines == 1 ? "" : "s");
+    printf("  chunk %016" PRIx64 ": %u of %s good, on %u rack%s and %u host%s", chunk->handle,
+           chunk->good, OUT_COUNT(chunk->goal, "replica"), chunk->racks,
+           chunk->racks == 1 ? "" : "s", machines, machines == 1 ? "" : "s");
     if (*chunk->path) {
         printf(", of ");
         out_name(ctl, chunk->path);
@@ -88,7 +88,7 @@ static void why_chunk_human(const struct ctl *ctl, const struct gfs_checked_chun
     putchar('\n');
     for (uint32_t i = 0; i < chunk->replica_count; i++) {
         printf("    %-7s %s %s ", out_replica_state(chunk->replicas[i].state),
-               chunk->replicas[i].server, chunk->replicas[i].addr);
+               chunk->replicas[i].server, OUT_SAFE(chunk->replicas[i].addr));
         out_name(ctl, hosts_of_server(hosts, chunk->replicas[i].server));
         putchar('\n');
     }
@@ -97,16 +97,16 @@ static void why_chunk_human(const struct ctl *ctl, const struct gfs_checked_chun
 static void why_lines_human(const char *head, const char *const *lines, size_t count)
 {
     for (size_t i = 0; i < count; i++)
-        printf("  %s: %s\n", head, lines[i]);
+        printf("  %s: %s\n", head, OUT_SAFE(lines[i]));
 }
 
 static void why_human(const struct ctl *ctl, const struct gfs_why *why, const struct hosts *hosts)
 {
-    printf("%s ", why->kind);
+    printf("%s ", OUT_SAFE(why->kind));
     out_name(ctl, why->name);
-    printf(": %s\n", why->verdict);
+    printf(": %s\n", OUT_SAFE(why->verdict));
     for (size_t i = 0; i < why->fact_count; i++) {
-        printf("%s%s ", i == 0 ? "  " : ", ", why->facts[i].name);
+        printf("%s%s ", i == 0 ? "  " : ", ", OUT_SAFE(why->facts[i].name));
         out_name(ctl, why->facts[i].value);
     }
     if (why->fact_count)
@@ -114,12 +114,11 @@ static void why_human(const struct ctl *ctl, const struct gfs_why *why, const st
     for (size_t i = 0; i < why->chunk_count && i < WHY_SHOWN_CHUNKS; i++)
         why_chunk_human(ctl, &why->chunks[i], hosts);
     if (why->bad_chunks > WHY_SHOWN_CHUNKS)
-        printf("  ... of %" PRIu64 " chunks that are not as they should be; see gfsctl fsck\n",
-               why->bad_chunks);
+        printf("  ... of %" PRIu64 " unhealthy chunks; see gfsctl fsck\n", why->bad_chunks);
     why_lines_human("planned", why->planned, why->planned_count);
     why_lines_human("blocked", why->blocked, why->blocked_count);
     if (why->history_count)
-        puts("  what happened lately:");
+        puts("  recent events:");
     for (size_t i = 0; i < why->history_count; i++)
         admin_event_human(ctl, &why->history[i], "    ");
 }
@@ -212,12 +211,13 @@ static void whatif_repair_human(const struct gfs_whatif *whatif, const struct gf
     out_size(whatif->copy_bytes, bytes);
     out_size(whatif->rate_bytes, rate);
     out_size(whatif->free_bytes, space);
-    printf("repair: %s to copy, to %u chunkservers with %s free", bytes, whatif->servers_left,
-           space);
+    printf("repair: %s to copy, to %s with %s free", bytes,
+           OUT_COUNT(whatif->servers_left, "chunkserver"), space);
     if (whatif->copy_bytes > whatif->free_bytes)
         printf(": TOO LITTLE");
     if (blocked->chunks > 0)
-        printf("\nblocked: %" PRIu64 " chunks: %s\n", blocked->chunks, blocked->advice);
+        printf("\nblocked: %s: %s\n", OUT_COUNT(blocked->chunks, "chunk"),
+               OUT_SAFE(blocked->advice));
     else if (seconds == UINT64_MAX)
         puts(whatif->servers_left == 0 ? "" : "; no limit on its rate is set");
     else if (seconds > 0)
@@ -232,11 +232,12 @@ static void whatif_human(const struct ctl *ctl, const struct gfs_whatif *whatif,
 {
     printf("were down:");
     for (size_t i = 0; i < whatif->server_count; i++)
-        printf(" %s%s", whatif->servers[i].addr,
+        printf(" %s%s", OUT_SAFE(whatif->servers[i].addr),
                whatif->servers[i].state == GFS_REPLICA_OK ? "" : " (is down already)");
-    printf("\n%" PRIu64 " of %" PRIu64 " chunks would have fewer replicas: %" PRIu64
-           " lost, %" PRIu64 " unavailable for writing, %" PRIu64 " with one copy left\n",
-           whatif->affected, whatif->chunks, whatif->lost, whatif->unavailable, whatif->endangered);
+    printf("\n%" PRIu64 " of %s would have fewer replicas: %" PRIu64 " lost, %" PRIu64
+           " unavailable for writing, %" PRIu64 " with one copy left\n",
+           whatif->affected, OUT_COUNT(whatif->chunks, "chunk"), whatif->lost, whatif->unavailable,
+           whatif->endangered);
     whatif_repair_human(whatif, blocked);
     for (size_t i = 0; i < whatif->example_count; i++) {
         const struct gfs_whatif_chunk *example = &whatif->examples[i];
@@ -251,7 +252,7 @@ enum ctl_exit whatif_check(struct ctl *ctl)
 {
     return ctl_has(ctl, CTL_OPTION_DOWN)
                ? CTL_OK
-               : ctl_usage(ctl, "which servers? --down SERVER|host:NAME|rack:NAME");
+               : ctl_usage(ctl, "name the servers with --down SERVER|host:NAME|rack:NAME");
 }
 
 enum ctl_exit whatif_run(struct ctl *ctl)

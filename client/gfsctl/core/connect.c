@@ -7,6 +7,7 @@
 
 #include "common/masters/masters.h"
 #include "common/process/process.h"
+#include "out.h"
 #include "profile.h"
 
 #define CONNECT_ASK_MS 5000u
@@ -86,7 +87,7 @@ static enum ctl_exit connect_by(struct ctl *ctl, const struct profile *profile)
     const struct gfs_options opts = connect_options(ctl, profile);
     const char *master = choose_master(ctl, profile);
     if (master && !*master)
-        return ctl_usage(ctl, "--cluster: gfs.conf names no master of %s", ctl->cluster);
+        return ctl_usage(ctl, "--cluster: gfs.conf sets no master for %s", ctl->cluster);
     if (mixes_clusters(ctl, profile)) {
         return ctl_usage(ctl,
                          "the paths name two clusters, %s and the default one; write every path as "
@@ -99,8 +100,8 @@ static enum ctl_exit connect_by(struct ctl *ctl, const struct profile *profile)
     if (err != GFS_OK)
         return ctl_fail_line(ctl, err, gfs_last_error(), NULL);
     if (gfs_connect_note(ctl->fs)[0])
-        fprintf(stderr, "gfsctl: warning: of the masters given, these are of no use: %s\n",
-                gfs_connect_note(ctl->fs));
+        fprintf(stderr, "gfsctl: warning: ignoring unusable masters: %s\n",
+                OUT_SAFE(gfs_connect_note(ctl->fs)));
     return CTL_OK;
 }
 
@@ -122,8 +123,8 @@ void connect_warn_of_end(const struct ctl *ctl)
     if (end_s == 0 || left_days >= CREDENTIAL_WARN_DAYS)
         return;
     fflush(stdout);
-    fprintf(stderr, "gfsctl: warning: your credential ends in %d days: gfsctl security renew\n",
-            (int)left_days);
+    fprintf(stderr, "gfsctl: warning: your credential expires in %s; run gfsctl security renew\n",
+            OUT_COUNT(left_days > 0 ? (uint64_t)left_days : 0, "day"));
 }
 
 bool connect_is_silence(enum gfs_err err)

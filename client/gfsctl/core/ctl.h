@@ -193,7 +193,7 @@ enum ctl_exit ctl_fail_gfs(const struct ctl *ctl, enum gfs_err err, const char *
 /* The same for a saved error text. Always prints a line, even if the command has given up. */
 enum ctl_exit ctl_fail_line(const struct ctl *ctl, enum gfs_err err, const char *text,
                             const char *hint);
-#define CTL_HINT_NO_DIR "make its directory with gfsctl mkdir -p"
+#define CTL_HINT_NO_DIR "create its directory with gfsctl mkdir -p"
 /* Gives up the remaining work after a failure that would recur. ctl_fail_gfs does this itself when
  * the cluster is unreachable. */
 void ctl_give_up(const struct ctl *ctl);
@@ -202,8 +202,8 @@ void ctl_give_up(const struct ctl *ctl);
 enum ctl_exit ctl_fail_rest(const struct ctl *ctl, const char *text, const char *awaited);
 /* Whether the command has given up or was interrupted. */
 bool ctl_is_over(const struct ctl *ctl);
-#define CTL_GO_ON_NAMES "go on with this name"
-#define CTL_GO_ON_TREE  "repeat the command: it goes on where it stopped"
+#define CTL_GO_ON_NAMES "continue from this name"
+#define CTL_GO_ON_TREE  "repeat the command to resume"
 /* A line on stderr that points to --help. Always CTL_USAGE. */
 enum ctl_exit ctl_usage(const struct ctl *ctl, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));

@@ -16,7 +16,7 @@ static void ctl_print_line(const struct ctl *ctl, const struct ctl_command *comm
         return;
     char *clean = ctl_escape(text, true);
     fprintf(stderr, "gfsctl: %s%s%s%s%s\n", command ? command->name : "", command ? ": " : "",
-            clean, hint ? "; " : "", hint ? hint : "");
+            clean, hint ? "; " : "", hint ? OUT_SAFE(hint) : "");
     free(clean);
 }
 
@@ -47,37 +47,12 @@ enum ctl_exit ctl_usage(const struct ctl *ctl, const char *fmt, ...)
     return CTL_USAGE;
 }
 
-static const char *ctl_hint(enum gfs_err err)
+/* For errors that come from the state of the cluster, not from the request. */
+static const char *ctl_hint_cluster(enum gfs_err err)
 {
     switch (err) {
-    case GFS_ERR_NOT_FOUND:
-        return "check the name with gfsctl ls";
-    case GFS_ERR_NO_SUCH_SERVER:
-        return "see gfsctl servers";
-    case GFS_ERR_AMBIGUOUS:
-        return "give more of the id";
-    case GFS_ERR_SERVER_UP:
-    case GFS_ERR_UNSAFE:
-        return NULL; /* the detail says it */
-    case GFS_ERR_CHANGED:
-        return "older bytes are kept only of files that were replaced or removed; without --at it "
-               "is read as it is now";
-    case GFS_ERR_EXISTS:
-        return "choose another name or remove it first";
-    case GFS_ERR_NOT_DIR:
-    case GFS_ERR_BAD_PATH:
-    case GFS_ERR_NAME_TOO_LONG:
-    case GFS_ERR_INVAL:
-        return "correct it and try again";
-    case GFS_ERR_IS_DIR:
-        return "name a file";
-    case GFS_ERR_PERM:
-    case GFS_ERR_LOOP:
-        return "choose another path";
-    case GFS_ERR_NOT_EMPTY:
-        return "empty it first, or use gfsctl rm -r";
     case GFS_ERR_NOT_LEADER:
-        return "start the masters that are away, or see --master and $GFS_MASTER";
+        return "start the masters that are down, or check --master and $GFS_MASTER";
     case GFS_ERR_CONN:
     case GFS_ERR_STARTING:
     case GFS_ERR_STOPPING:
@@ -85,7 +60,7 @@ static const char *ctl_hint(enum gfs_err err)
     case GFS_ERR_TIMEOUT:
     case GFS_ERR_BUSY:
     case GFS_ERR_UNSETTLED:
-        return "try again, or allow more with --timeout";
+        return "try again, or raise --timeout";
     case GFS_ERR_NO_SERVERS:
         return "see gfsctl servers";
     case GFS_ERR_NO_SPACE:
@@ -97,24 +72,59 @@ static const char *ctl_hint(enum gfs_err err)
     case GFS_ERR_SHORT:
     case GFS_ERR_IO:
         return "see gfsctl stat and gfsctl servers, and bring back a server that holds it";
+    default:
+        return "see the daemons' logs";
+    }
+}
+
+static const char *ctl_hint(enum gfs_err err)
+{
+    switch (err) {
+    case GFS_ERR_NOT_FOUND:
+        return "check the name with gfsctl ls";
+    case GFS_ERR_NO_SUCH_SERVER:
+        return "see gfsctl servers";
+    case GFS_ERR_AMBIGUOUS:
+        return "give more digits of the id";
+    case GFS_ERR_SERVER_UP:
+    case GFS_ERR_UNSAFE:
+        return NULL; /* the detail says it */
+    case GFS_ERR_CHANGED:
+        return "old data is kept only for replaced or removed files; omit --at to read the current "
+               "data";
+    case GFS_ERR_EXISTS:
+        return "choose another name or remove it first";
+    case GFS_ERR_NOT_DIR:
+    case GFS_ERR_NAME_TOO_LONG:
+    case GFS_ERR_INVAL:
+        return "correct it and try again";
+    case GFS_ERR_BAD_PATH:
+        return "begin it with /, or use gfsctl shell or --cwd for relative paths";
+    case GFS_ERR_IS_DIR:
+        return "name a file";
+    case GFS_ERR_PERM:
+    case GFS_ERR_LOOP:
+        return "choose another path";
+    case GFS_ERR_NOT_EMPTY:
+        return "empty it first, or use gfsctl rm -r";
     case GFS_ERR_BAD_RECORD:
-        return "without --records its bytes are shown as they are";
+        return "omit --records to print the raw bytes";
     case GFS_ERR_TOO_LARGE:
         return "make it smaller";
     case GFS_ERR_STALE_HANDLE:
-        return "it was removed meanwhile; start over";
+        return "run the command again";
     case GFS_ERR_QUOTA:
-        return "remove something, or raise it with gfsctl policy set";
+        return "remove files, or raise the quota with gfsctl policy set";
     case GFS_ERR_CANNOT_MEET:
-        return "change it, or insist with --force";
+        return "change the policy, or set it anyway with --force";
     case GFS_ERR_ACCESS:
     case GFS_ERR_CREDENTIAL:
         return "see gfsctl whoami and gfsctl help security";
     case GFS_ERR_VERSION:
     case GFS_ERR_PROTO:
-        return "check that client and servers are of one release";
+        return "check that the client and the servers run compatible releases";
     default:
-        return "see the daemons' logs";
+        return ctl_hint_cluster(err);
     }
 }
 

@@ -84,7 +84,7 @@ char *links_follow(const struct ctl *ctl, const char *path)
         at = next;
     }
     if (at)
-        ctl_fail(ctl, "%s: leads from one symbolic link to the next without end", path);
+        ctl_fail(ctl, "%s: too many levels of symbolic links", path);
     free(at);
     return NULL;
 }

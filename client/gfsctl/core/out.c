@@ -17,6 +17,23 @@ void out_name(const struct ctl *ctl, const char *name)
     free(text);
 }
 
+const char *out_safe(char buffer[OUT_SAFE_BYTES], const char *text)
+{
+    escape_text(buffer, OUT_SAFE_BYTES, text);
+    return buffer;
+}
+
+const char *out_count(char buffer[OUT_COUNT_BYTES], uint64_t count, const char *noun)
+{
+    int len = (int)strlen(noun);
+    bool takes_ies =
+        count != 1 && len > 1 && noun[len - 1] == 'y' && !strchr("aeou", noun[len - 2]);
+    const char *ending = takes_ies ? "ies" : "s";
+    snprintf(buffer, OUT_COUNT_BYTES, "%" PRIu64 " %.*s%s", count, takes_ies ? len - 1 : len, noun,
+             count == 1 ? "" : ending);
+    return buffer;
+}
+
 bool out_has_color(const struct ctl *ctl)
 {
     const char *refused = getenv("NO_COLOR"), *term = getenv("TERM");

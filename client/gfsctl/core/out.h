@@ -19,6 +19,16 @@
 /* Prints a name to stdout by the rule above. */
 void out_name(const struct ctl *ctl, const char *name);
 
+/* A peer's text, escaped for use as an argument of printf. Lives until the end of the block. */
+#define OUT_SAFE(text) out_safe((char[OUT_SAFE_BYTES]){""}, text)
+#define OUT_SAFE_BYTES 8192
+const char *out_safe(char buffer[OUT_SAFE_BYTES], const char *text);
+
+/* "1 file", "2 files", "2 directories". Lives until the end of the block. */
+#define OUT_COUNT(count, noun) out_count((char[OUT_COUNT_BYTES]){""}, count, noun)
+#define OUT_COUNT_BYTES        64
+const char *out_count(char buffer[OUT_COUNT_BYTES], uint64_t count, const char *noun);
+
 /* "e3069283 9 /path" */
 void out_checksum(const struct ctl *ctl, const char *path, uint32_t crc, uint64_t size_bytes);
 

@@ -42,7 +42,7 @@ enum ctl_exit profile_load(const char *cluster, struct profile *ret_profile)
     char *path = profile_path();
     char *argv[] = {name, option, path, NULL};
     if (cluster && !path) {
-        fputs("gfsctl: --cluster: there is no $HOME with a .config/gfs.conf\n", stderr);
+        fputs("gfsctl: --cluster: cannot find gfs.conf because $HOME is not set\n", stderr);
         return CTL_USAGE;
     }
     bool has_file = path && (cluster || access(path, F_OK) == 0);

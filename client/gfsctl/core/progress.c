@@ -62,14 +62,14 @@ static void progress_draw_tree(const struct progress_tree *tree, uint64_t elapse
 {
     fprintf(stderr, " %" PRIu64, tree->files);
     if (tree->total_files == 0) {
-        fputs(" files", stderr);
+        fputs(tree->files == 1 ? " file" : " files", stderr);
         return;
     }
     double part = progress_work(tree->files, tree->bytes) /
                   progress_work(tree->total_files, tree->total_bytes);
     if (part > 1) /* the source has grown */
         part = 1;
-    fprintf(stderr, "/%" PRIu64 " files %3d%%", tree->total_files, (int)(part * 100));
+    fprintf(stderr, "/%s %3d%%", OUT_COUNT(tree->total_files, "file"), (int)(part * 100));
     if (part > 0 && part < 1)
         progress_draw_left((double)elapsed_ms / 1000 * (1 - part) / part);
 }

@@ -33,8 +33,8 @@ static void du_tell(const struct ctl *ctl, const char *path, const struct du_sum
     else if (ctl_has(ctl, CTL_OPTION_SUM) || ctl_has(ctl, CTL_OPTION_DEPTH))
         printf("%" PRIu64 "\t", sum->size_bytes);
     else
-        printf("%s in %" PRIu64 " files and %" PRIu64 " directories, %s with all replicas\t", size,
-               sum->files, sum->directories, stored);
+        printf("%s in %s and %s, %s with all replicas\t", size, OUT_COUNT(sum->files, "file"),
+               OUT_COUNT(sum->directories, "directory"), stored);
     out_name(ctl, path);
     putchar('\n');
 }
@@ -78,7 +78,7 @@ static enum ctl_exit du_visit(const struct ctl *ctl, const char *path, const str
 enum ctl_exit du_check(struct ctl *ctl)
 {
     if (ctl->depth > INT32_MAX)
-        return ctl_usage(ctl, "--max-depth: there are no paths that long");
+        return ctl_usage(ctl, "--max-depth is larger than the depth of any path");
     return ctl_has(ctl, CTL_OPTION_SUM) && ctl->depth > 0
                ? ctl_usage(ctl, "-s is the same as --max-depth 0; give one of them")
                : CTL_OK;

@@ -34,7 +34,7 @@ enum ctl_exit find_check(struct ctl *ctl)
         return ctl_usage(ctl, "--size: '%s' is not +SIZE or -SIZE, such as +100M or -1.5GiB",
                          ctl->size);
     if (ctl->type && (!ctl->type[0] || ctl->type[1] || !strchr("fdl", ctl->type[0])))
-        return ctl_usage(ctl, "--type: '%s' is none of f, d and l", ctl->type);
+        return ctl_usage(ctl, "--type: invalid type '%s'; use f, d or l", ctl->type);
     return CTL_OK;
 }
 

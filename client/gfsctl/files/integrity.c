@@ -162,8 +162,8 @@ static enum ctl_exit scrub_server(struct ctl *ctl, const char *server)
         out_json(object);
     } else {
         out_size(scrub.bytes_done, size);
-        printf("%s: %" PRIu64 " chunks checked, %s, %" PRIu64 " bad\n", addr, scrub.chunks_done,
-               size, scrub.bad_chunks);
+        printf("%s: %s checked, %s, %" PRIu64 " bad\n", OUT_SAFE(addr),
+               OUT_COUNT(scrub.chunks_done, "chunk"), size, scrub.bad_chunks);
     }
     return scrub_found(ctl, addr, scrub.bad_chunks, "chunk");
 }
@@ -182,7 +182,7 @@ static enum ctl_exit scrub_file(struct ctl *ctl, const char *path)
         out_json(object);
     } else {
         out_name(ctl, path);
-        printf(": %" PRIu64 " replicas of chunks checked, %" PRIu64 " bad\n", replicas, bad);
+        printf(": %s checked, %" PRIu64 " bad\n", OUT_COUNT(replicas, "replica"), bad);
     }
     return scrub_found(ctl, path, bad, "replica");
 }

@@ -60,7 +60,8 @@ static void list_entry_human(const struct ctl *ctl, const char *dir, const char 
             out_size(attr->size_bytes, size);
         else
             snprintf(size, sizeof size, "%" PRIu64, attr->size_bytes);
-        printf("%s %2u %-8s %-8s %14s %s ", mode, attr->goal, user, group, size, mtime);
+        printf("%s %2u %-8s %-8s %14s %s ", mode, attr->goal, OUT_SAFE(user), OUT_SAFE(group), size,
+               mtime);
     }
     bool is_dir = attr->type == GFS_TYPE_DIR, has_color = is_dir && out_has_color(ctl);
     fputs(has_color ? OUT_COLOR_DIR : "", stdout);

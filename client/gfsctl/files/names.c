@@ -18,7 +18,7 @@ enum ctl_exit names_mkdir(struct ctl *ctl)
     if (err == GFS_OK)
         return CTL_OK;
     return ctl_fail_gfs(ctl, err,
-                        err == GFS_ERR_NOT_FOUND ? "make its parents too with gfsctl mkdir -p"
+                        err == GFS_ERR_NOT_FOUND ? "create its parents with gfsctl mkdir -p"
                                                  : NULL);
 }
 
@@ -48,7 +48,9 @@ enum ctl_exit names_rm(struct ctl *ctl)
     if (err == GFS_OK || (err == GFS_ERR_NOT_FOUND && ctl_has(ctl, CTL_OPTION_IGNORE)))
         return CTL_OK;
     return ctl_fail_gfs(ctl, err,
-                        err == GFS_ERR_IS_DIR ? "use gfsctl rm -r for it and all below it" : NULL);
+                        err == GFS_ERR_IS_DIR
+                            ? "use gfsctl rm -r to remove a directory and its contents"
+                            : NULL);
 }
 
 enum ctl_exit names_mv(struct ctl *ctl)

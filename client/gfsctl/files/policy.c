@@ -122,9 +122,9 @@ static void policy_print_value(const struct gfs_policy_value *value)
 {
     const struct policy_key *key = policy_find(value->key, strlen(value->key));
     if (key && key->type == POLICY_WORD)
-        printf("%s=%s", value->key, value->word);
+        printf("%s=%s", OUT_SAFE(value->key), OUT_SAFE(value->word));
     else
-        printf("%s=%" PRIu64, value->key, value->value);
+        printf("%s=%" PRIu64, OUT_SAFE(value->key), value->value);
 }
 
 static bool policy_verb(const struct ctl *ctl, const char *verb)
@@ -142,7 +142,7 @@ enum ctl_exit policy_check(struct ctl *ctl)
         return CTL_OK;
     }
     if (!policy_verb(ctl, "set"))
-        return ctl_usage(ctl, "'%s' is none of get, set and explain", ctl->args[0]);
+        return ctl_usage(ctl, "unknown action '%s'; use get, set or explain", ctl->args[0]);
     if (ctl->arg_count < 3)
         return ctl_usage(ctl, "set needs KEY=VALUE; keys:%s", policy_names);
     for (int i = 2; i < ctl->arg_count && result == CTL_OK; i++)
@@ -200,29 +200,30 @@ static void policy_explain_human(const struct ctl *ctl, const struct gfs_policy 
     }
     for (size_t i = 0; i < policy->quota_count; i++) {
         const struct gfs_policy_quota *quota = &policy->quotas[i];
-        printf("%s=%" PRIu64 " from ", quota->key, quota->limit);
+        printf("%s=%" PRIu64 " from ", OUT_SAFE(quota->key), quota->limit);
         out_name(ctl, quota->from);
-        printf(", of which %" PRIu64 " are used%s\n", quota->used,
+        printf(", of which %" PRIu64 " %s used%s\n", quota->used, quota->used == 1 ? "is" : "are",
                quota->used > quota->limit ? ": over quota" : "");
     }
     for (size_t i = 0; i < policy->unmet_count; i++)
-        printf("cannot be met now: %s\n", policy->unmet[i]);
+        printf("cannot be met now: %s\n", OUT_SAFE(policy->unmet[i]));
     for (size_t i = policy->unmet_count; i < policy->fault_count; i++) {
         out_name(ctl, policy->faults[i].path);
-        printf(": cannot be met now: %s\n", policy->faults[i].text);
+        printf(": cannot be met now: %s\n", OUT_SAFE(policy->faults[i].text));
     }
-    printf("below it: %" PRIu64 " bytes, %" PRIu64 " files and directories\n", policy->used_bytes,
-           policy->used_files);
+    printf("below it: %s, %" PRIu64 " %s\n", OUT_COUNT(policy->used_bytes, "byte"),
+           policy->used_files,
+           policy->used_files == 1 ? "file or directory" : "files and directories");
     if (policy->other_goal)
-        printf("%" PRIu64 " files have another goal: gfsctl setgoal changes that\n",
-               policy->other_goal);
+        printf("%s with another goal; change it with gfsctl setgoal\n",
+               OUT_COUNT(policy->other_goal, "file"));
     if (policy->other_chunk_size)
-        printf("%" PRIu64 " files have another chunk size, which stays\n",
-               policy->other_chunk_size);
+        printf("%s with another chunk size, which cannot be changed\n",
+               OUT_COUNT(policy->other_chunk_size, "file"));
     if (policy->too_few_racks)
-        printf("%" PRIu64 " chunks are on fewer racks\n", policy->too_few_racks);
+        printf("%s on too few racks\n", OUT_COUNT(policy->too_few_racks, "chunk"));
     if (!policy->counted)
-        puts("there was no time to look at all files: allow more with --timeout");
+        puts("not all files were checked; raise --timeout");
 }
 
 static void policy_add_from(cJSON *item, const char *from)

@@ -76,15 +76,16 @@ static void stat_human_chunk(const struct gfs_chunk_info *chunk)
         return;
     }
     uint32_t ok = stat_ok_replicas(chunk);
-    printf("  chunk %u: %016" PRIx64 " version %u, %u bytes, %u of %u replicas ok%s\n",
-           chunk->index, chunk->handle, chunk->version, chunk->length_bytes, ok, chunk->goal,
+    printf("  chunk %u: %016" PRIx64 " version %u, %s, %u of %s ok%s\n", chunk->index,
+           chunk->handle, chunk->version, OUT_COUNT(chunk->length_bytes, "byte"), ok,
+           OUT_COUNT(chunk->goal, "replica"),
            ok >= chunk->goal ? ""
            : ok              ? " (under-replicated)"
-                             : " (LOST while they are away)");
+                             : " (LOST until a replica returns)");
     for (uint32_t i = 0; i < chunk->replica_count; i++) {
         const struct gfs_replica *replica = &chunk->replicas[i];
-        printf("    %-7s %s %s\n", out_replica_state(replica->state), replica->server,
-               replica->addr);
+        printf("    %-7s %s %s\n", out_replica_state(replica->state), OUT_SAFE(replica->server),
+               OUT_SAFE(replica->addr));
     }
 }
 
@@ -98,15 +99,15 @@ static void stat_human(const struct ctl *ctl, const char *path, const struct gfs
     links_print(ctl, path, attr);
     printf(": %s", out_type(attr));
     if (attr->type == GFS_TYPE_DIR && !chunks->is_hidden)
-        printf(", %u entries", attr->entry_count);
+        printf(", %s", OUT_COUNT(attr->entry_count, "entry"));
     if (attr->type != GFS_TYPE_DIR)
-        printf(", %" PRIu64 " bytes (%s)", attr->size_bytes, size);
+        printf(", %s (%s)", OUT_COUNT(attr->size_bytes, "byte"), size);
     printf("\n  goal %u, chunk size %u, mode %04o, uid %u, gid %u, modified %s\n", attr->goal,
            attr->chunk_size_bytes, attr->mode & 07777, attr->uid, attr->gid, mtime);
     if (ctl_changed_since(ctl, attr))
-        puts("  written to since then: size and chunks are those of now");
+        puts("  modified since then: the size and chunks are the current ones");
     if (chunks->is_hidden)
-        puts("  what it holds is shown only to who may read it");
+        puts("  read permission is needed to see its contents");
     size_t short_count = 0;
     for (size_t i = 0; i < chunks->count; i++) {
         const struct gfs_chunk_info *chunk = &chunks->items[i];
@@ -114,14 +115,14 @@ static void stat_human(const struct ctl *ctl, const char *path, const struct gfs
         short_count += chunk->handle && stat_ok_replicas(chunk) < chunk->goal;
     }
     if (short_count)
-        printf("  %zu of %zu chunks have fewer good replicas than the goal\n", short_count,
-               chunks->count);
+        printf("  %zu of %s %s fewer good replicas than the goal\n", short_count,
+               OUT_COUNT(chunks->count, "chunk"), short_count == 1 ? "has" : "have");
 }
 
 enum ctl_exit stat_check(struct ctl *ctl)
 {
     char wrong = ctl->format ? format_wrong(ctl->format) : 0;
-    return wrong ? ctl_usage(ctl, "--format: %%%c means nothing", wrong) : CTL_OK;
+    return wrong ? ctl_usage(ctl, "--format: unknown directive %%%c", wrong) : CTL_OK;
 }
 
 /* The master reports 0 entries for a directory that we may not read, so try to list it. */

@@ -15,7 +15,7 @@ enum ctl_exit trash_check(struct ctl *ctl)
 {
     return is_purge(ctl) || !strcmp(ctl->args[0], "ls")
                ? CTL_OK
-               : ctl_usage(ctl, "'%s' is neither ls nor purge", ctl->args[0]);
+               : ctl_usage(ctl, "unknown action '%s'; use ls or purge", ctl->args[0]);
 }
 
 static void entry_json(struct out_list *list, const struct gfs_trash_entry *entry)
@@ -38,7 +38,7 @@ static void entry_human(const struct ctl *ctl, const struct gfs_trash_entry *ent
     char removed[OUT_TIME_TEXT_BYTES], size[OUT_SIZE_TEXT_BYTES];
     out_time(entry->removed_ms, removed);
     out_size(entry->size_bytes, size);
-    printf("%s %11s %8" PRIu64 " %-24s ", removed, size, entry->files, entry->by);
+    printf("%s %11s %8" PRIu64 " %-24s ", removed, size, entry->files, OUT_SAFE(entry->by));
     out_name(ctl, entry->path);
     puts(entry->attr.type == GFS_TYPE_DIR ? "/" : "");
 }

@@ -34,8 +34,8 @@ struct undelete {
 static enum ctl_exit fail(const struct ctl *ctl, enum gfs_err err, const char *text)
 {
     return ctl_fail_line(ctl, err, text,
-                         err == GFS_ERR_IS_DIR      ? "use gfsctl undelete -r for all below it"
-                         : err == GFS_ERR_EXISTS    ? "bring it back elsewhere with --to"
+                         err == GFS_ERR_IS_DIR   ? "use gfsctl undelete -r to restore a directory"
+                         : err == GFS_ERR_EXISTS ? "restore it under another name with --to"
                          : err == GFS_ERR_NOT_FOUND ? "see gfsctl trash ls"
                                                     : NULL);
 }
@@ -185,7 +185,7 @@ static enum ctl_exit restore_all(struct undelete *job)
     if (is_missed || (job->restored == 0 && (err == GFS_ERR_EXISTS || job->count == 0)))
         return fail(ctl, err, why);
     if (job->restored == 0)
-        return ctl_fail(ctl, "%s: all the names are in use; bring them back elsewhere with --to",
+        return ctl_fail(ctl, "%s: all the names are in use; restore them elsewhere with --to",
                         path);
     return CTL_OK;
 }

@@ -63,13 +63,12 @@ static enum ctl_exit fail_unknown(const struct ctl *ctl, const char *kind, const
     const char *path = get_known()->path;
     if (path[0])
         return ctl_usage(ctl,
-                         "neither %s nor this machine knows a %s '%s'; give a number, or copy the "
-                         "authority's file 'names' there again",
+                         "neither %s nor this machine has a %s '%s'; give a numeric id, or update "
+                         "that copy of the CA's names file",
                          path, kind, name);
-    return ctl_usage(ctl,
-                     "this machine knows no %s '%s'; give a number, or copy the file 'names' of "
-                     "the cluster's authority to ~/.gfs/names",
-                     kind, name);
+    return ctl_usage(
+        ctl, "unknown %s '%s'; give a numeric id, or copy the CA's names file to ~/.gfs/names",
+        kind, name);
 }
 
 /* With a roster that cannot be read, an account of this machine might be taken for another user. */

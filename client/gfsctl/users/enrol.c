@@ -107,9 +107,9 @@ static enum ctl_exit find_own_ids(struct enrol *enrol)
     if (!subject->ids.has_uid)
         (void)accounts_find_local(subject->name, &subject->ids);
     if (ctl->uid && !auth_uid_parse(ctl->uid, &subject->ids))
-        return ctl_usage(ctl, "--uid: '%s' is no number of a user", ctl->uid);
+        return ctl_usage(ctl, "--uid: invalid user id '%s'; write it as 1000", ctl->uid);
     if (ctl->gids && !auth_gids_parse(ctl->gids, &subject->ids))
-        return ctl_usage(ctl, "--gids: '%s' are not up to %u numbers with commas between them",
+        return ctl_usage(ctl, "--gids: invalid list '%s'; give up to %u group ids, as in 1000,50",
                          ctl->gids, AUTH_GIDS_MAX);
     uint32_t id = free_id(enrol);
     if (!subject->ids.has_uid) {
@@ -119,10 +119,9 @@ static enum ctl_exit find_own_ids(struct enrol *enrol)
     if (!ctl->gids && subject->ids.gid_count == 0)
         add_own_group(enrol, id);
     if (!ctl->uid && subject->ids.uid == 0 && !auth_is_in_group(subject, AUTH_GROUP_ADMIN))
-        return ctl_usage(ctl,
-                         "%s has number 0 on this machine, whose files are the administrators': "
-                         "say --uid N",
-                         subject->name);
+        return ctl_usage(
+            ctl, "%s has uid 0 on this machine, which is reserved for administrators; pass --uid N",
+            subject->name);
     return CTL_OK;
 }
 
@@ -136,7 +135,8 @@ static enum ctl_exit add_named_groups(struct enrol *enrol)
         if (ids->gid_count > 0 && auth_has_gid(ids, gid))
             continue;
         if (ids->gid_count == AUTH_GIDS_MAX)
-            return ctl_usage(enrol->ctl, "a user is in %u groups at most: say fewer, or --gids",
+            return ctl_usage(enrol->ctl,
+                             "a user can be in at most %u groups; give fewer, or pass --gids",
                              AUTH_GIDS_MAX);
         ids->gids[ids->gid_count++] = gid;
     }

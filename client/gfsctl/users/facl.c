@@ -62,12 +62,13 @@ static enum ctl_exit parse_entry(const struct ctl *ctl, char *text, struct gfs_a
     while (end && kind < FACL_KINDS && !is_word(at, (size_t)(end - at), kinds[kind].name))
         kind++;
     if (!end || kind == FACL_KINDS)
-        return ctl_usage(ctl, "'%s' is no entry, such as u:ann:rw, d:g:staff:rx or none", text);
+        return ctl_usage(ctl, "invalid entry '%s'; write it as u:ann:rw, d:g:staff:rx or none",
+                         text);
     char *name = end + 1, *rights = strchr(name, ':');
     if (rights)
         *rights++ = '\0';
     if (rights && !parse_rights(rights, &entry.rights))
-        return ctl_usage(ctl, "'%s' are no rights, such as rwx or 5", rights);
+        return ctl_usage(ctl, "invalid permissions '%s'; write them as rwx or 5", rights);
     entry.kind = *name ? kinds[kind].named : kinds[kind].kind;
     enum ctl_exit result = CTL_OK;
     if (*name && entry.kind == GFS_ACL_USER)
@@ -165,12 +166,13 @@ static void print_entries(const char *path, const struct gfs_attr *attr,
     const char *kind;
     char name[OWNER_NAME_BYTES], rights[4];
     owner_user(attr->uid, name);
-    printf("# file: %s\n# owner: %s\n", path, name);
+    printf("# file: %s\n# owner: %s\n", path, OUT_SAFE(name));
     owner_group(attr->gid, name);
-    printf("# group: %s\n", name);
+    printf("# group: %s\n", OUT_SAFE(name));
     for (size_t i = 0; i < count; i++) {
         entry_texts(&entries[i], &kind, name, rights);
-        printf("%s%s:%s:%s\n", entries[i].is_default ? "default:" : "", kind, name, rights);
+        printf("%s%s:%s:%s\n", entries[i].is_default ? "default:" : "", kind, OUT_SAFE(name),
+               rights);
     }
 }
 

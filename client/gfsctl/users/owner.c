@@ -109,7 +109,7 @@ enum ctl_exit owner_check_mode(struct ctl *ctl)
     uint32_t mode, keep;
     return owner_parse_mode(ctl->args[0], 0, &mode, &keep)
                ? CTL_OK
-               : ctl_usage(ctl, "'%s' are no permissions, such as 640 or u+x,go-w", ctl->args[0]);
+               : ctl_usage(ctl, "invalid mode '%s'; write it as 640 or u+x,go-w", ctl->args[0]);
 }
 
 struct owner_change {
@@ -196,7 +196,7 @@ static enum ctl_exit find_first_group(const struct ctl *ctl, const char *user, u
     enum ctl_exit result = name ? accounts_find_user(ctl, name, &ids) : CTL_OK;
     free(name);
     if (result == CTL_OK && ids.gid_count == 0)
-        return ctl_usage(ctl, "this machine knows no group of user %s", user);
+        return ctl_usage(ctl, "user %s has no primary group on this machine", user);
     if (result == CTL_OK)
         *ret_gid = ids.gids[0];
     return result;
@@ -211,7 +211,8 @@ static enum ctl_exit parse_owner(const struct ctl *ctl, uint32_t *ret_uid, uint3
     if (group)
         *group++ = '\0';
     if (!*user && (!group || !*group))
-        result = ctl_usage(ctl, "'%s' is no OWNER, OWNER:GROUP or :GROUP", ctl->args[0]);
+        result = ctl_usage(ctl, "invalid owner '%s'; write it as OWNER, OWNER:GROUP or :GROUP",
+                           ctl->args[0]);
     if (*user)
         result = owner_find_user(ctl, user, ret_uid);
     if (result == CTL_OK && group && *group)

@@ -105,9 +105,9 @@ static void print_issued(const struct ctl *ctl, const struct auth_issued *issued
         if (subject->ids.has_uid)
             snprintf(uid, sizeof uid, "%u", subject->ids.uid);
         roster_gids_text(&subject->ids, gids);
-        printf("%-24s %-12s %-20s %-7s %-20s %s  %s\n", subject->name,
-               auth_role_name(subject->role), subject->groups[0] ? subject->groups : "-", uid, gids,
-               until, state_of(issued));
+        printf("%-24s %-12s %-20s %-7s %-20s %s  %s\n", OUT_SAFE(subject->name),
+               auth_role_name(subject->role), subject->groups[0] ? OUT_SAFE(subject->groups) : "-",
+               uid, gids, until, state_of(issued));
         return;
     }
     cJSON *object = out_object();
@@ -221,6 +221,6 @@ enum ctl_exit security_run(struct ctl *ctl)
                              words == 2 ? " " : "", words == 2 ? verb->words[1] : "", verb->needs);
         return verb->run(ctl, ctl->args + words, count);
     }
-    return ctl_usage(ctl, "\"%s\" is neither init, issue, user, list, revoke nor renew",
+    return ctl_usage(ctl, "unknown action '%s'; use init, issue, user, list, revoke or renew",
                      ctl->args[0]);
 }

@@ -33,14 +33,14 @@ enum ctl_exit whoami_run(struct ctl *ctl)
         return CTL_OK;
     }
     if (!identity.is_proven) {
-        printf("%s (this cluster asks for no credential: everybody may do everything)\n",
-               identity.name);
+        printf("%s (this cluster requires no credentials, so permissions are not enforced)\n",
+               OUT_SAFE(identity.name));
         return CTL_OK;
     }
-    printf("%s uid=%u gids=", identity.name, identity.uid);
+    printf("%s uid=%u gids=", OUT_SAFE(identity.name), identity.uid);
     for (uint32_t i = 0; i < identity.gid_count; i++)
         printf("%s%u", i ? "," : "", identity.gids[i]);
-    printf(" groups=%s%s\n", identity.groups,
+    printf(" groups=%s%s\n", OUT_SAFE(identity.groups),
            identity.may_all       ? " (may do everything)"
            : identity.is_squashed ? " (an administrator elsewhere, nobody from here: --root-squash)"
                                   : "");
@@ -62,7 +62,7 @@ static enum ctl_exit find_user(const struct ctl *ctl, const char *text,
     if (!auth_uid_parse(copy, &ids))
         result = accounts_find_user(ctl, text, &ids);
     else if (gids && !auth_gids_parse(gids, &ids))
-        result = ctl_usage(ctl, "'%s' is no name, nor UID:GID,GID", text);
+        result = ctl_usage(ctl, "invalid user '%s'; give a name or UID:GID,GID", text);
     free(copy);
     if (result != CTL_OK)
         return result;
@@ -74,7 +74,8 @@ static enum ctl_exit find_user(const struct ctl *ctl, const char *text,
 static void print_right(const struct ctl *ctl, const struct gfs_right *right, struct out_list *list)
 {
     if (!ctl->json) {
-        printf("%-7s %s%s\n", right->name, right->is_allowed ? "yes" : "no, ", right->why);
+        printf("%-7s %s%s\n", right->name, right->is_allowed ? "yes" : "no, ",
+               OUT_SAFE(right->why));
         return;
     }
     cJSON *object = out_object();

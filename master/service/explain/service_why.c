@@ -124,7 +124,8 @@ static void chunk_verdict(struct why *why, const struct chunk *chunk,
     } else if (health->misplaced == REPAIR_MISPLACED_RACKS) {
         why_verdict(why, "its replicas are on fewer racks (%u) than they could be", health->racks);
     } else {
-        why_verdict(why, "as it should be: %u of %u replicas are good", health->good, chunk->goal);
+        why_verdict(why, "as it should be: %u of %u %s good", health->good, chunk->goal,
+                    chunk->goal == 1 ? "replica is" : "replicas are");
     }
 }
 
@@ -271,14 +272,16 @@ static void drain_reasons(struct why *why, const struct drain *drain)
     if (drain->left.blocked > 0) {
         char advice[SHORTAGE_TEXT_BYTES];
         shortage_describe(drain->left.shortage, &why->op->service->registry, NULL, advice);
-        why_blocked(why, "%" PRIu64 " of %" PRIu64 " chunks have nowhere to go: %s",
-                    drain->left.blocked, drain->left.chunks, advice);
+        why_blocked(why, "%" PRIu64 " of %" PRIu64 " chunk%s cannot be moved: %s",
+                    drain->left.blocked, drain->left.chunks, drain->left.chunks == 1 ? "" : "s",
+                    advice);
     } else if (drain->left.chunks > 0 && drain_eta_ms(drain) != DRAIN_ETA_UNKNOWN) {
-        why_planned(why, "%" PRIu64 " chunks are left, about %" PRIu64 " s", drain->left.chunks,
-                    (drain_eta_ms(drain) + 999) / 1000);
+        why_planned(why, "%" PRIu64 " chunk%s left, about %" PRIu64 " s", drain->left.chunks,
+                    drain->left.chunks == 1 ? " is" : "s are", (drain_eta_ms(drain) + 999) / 1000);
     }
     if (drain->left.open > 0) {
-        why_blocked(why, "%" PRIu64 " chunks are being written there", drain->left.open);
+        why_blocked(why, "%" PRIu64 " chunk%s being written there", drain->left.open,
+                    drain->left.open == 1 ? " is" : "s are");
     }
 }
 

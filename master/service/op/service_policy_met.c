@@ -100,8 +100,9 @@ bool service_label_unmet(const struct service *service, const char *word, uint64
     if (servers >= goal) {
         return false;
     }
-    snprintf(ret_text, text_bytes, "label=%s with goal=%llu, and %llu chunkservers with it are up",
-             word, (unsigned long long)goal, (unsigned long long)servers);
+    snprintf(ret_text, text_bytes, "label=%s with goal=%llu, and %llu %s up", word,
+             (unsigned long long)goal, (unsigned long long)servers,
+             servers == 1 ? "chunkserver with it is" : "chunkservers with it are");
     return true;
 }
 

@@ -26,22 +26,23 @@ static void why_draining(const struct service *service, const struct registry_se
         char advice[SHORTAGE_TEXT_BYTES];
         shortage_describe(left->shortage, &service->registry, NULL, advice);
         snprintf(ret_why, SERVICE_WHY_BYTES,
-                 "draining: blocked: %" PRIu64 " of %" PRIu64 " chunks have nowhere to go: %.140s",
-                 left->blocked, left->chunks, advice);
+                 "draining: blocked: %" PRIu64 " of %" PRIu64 " chunk%s cannot be moved: %.140s",
+                 left->blocked, left->chunks, left->chunks == 1 ? "" : "s", advice);
     } else if (!server->up && !server->known) {
         snprintf(ret_why, SERVICE_WHY_BYTES,
                  "draining: it is down, and was not here since the master started");
     } else if (!server->up && left->chunks > 0) {
         snprintf(ret_why, SERVICE_WHY_BYTES,
-                 "draining: it is down; %" PRIu64 " chunks are left, of which others' replicas are "
-                 "copied, and what only it has waits for it",
-                 left->chunks);
+                 "draining: it is down; %" PRIu64
+                 " chunk%s left; chunks without another replica wait for its return",
+                 left->chunks, left->chunks == 1 ? " is" : "s are");
     } else if (left->chunks > 0) {
-        snprintf(ret_why, SERVICE_WHY_BYTES, "draining: %" PRIu64 " chunks are left%s",
-                 left->chunks, left->open > 0 ? ", some of them are being written" : "");
+        snprintf(ret_why, SERVICE_WHY_BYTES, "draining: %" PRIu64 " chunk%s left%s", left->chunks,
+                 left->chunks == 1 ? " is" : "s are",
+                 left->open > 0 ? ", some of them are being written" : "");
     } else if (left->open > 0) {
-        snprintf(ret_why, SERVICE_WHY_BYTES, "draining: %" PRIu64 " chunks are being written",
-                 left->open);
+        snprintf(ret_why, SERVICE_WHY_BYTES, "draining: %" PRIu64 " chunk%s being written",
+                 left->open, left->open == 1 ? " is" : "s are");
     } else {
         snprintf(ret_why, SERVICE_WHY_BYTES, "draining: its full report is waited for");
     }
