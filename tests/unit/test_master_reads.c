@@ -341,6 +341,48 @@ static void test_reads_go_on_when_changes_fill_the_master(void **state)
     assert_int_equal(lookup("/a/0", &inode, &length), GFS_OK);
 }
 
+/* ---- work in slices ---- */
+
+static struct {
+    struct service_work work;
+    struct loop_timer probe; /* fires only after the loop has polled its sockets */
+    unsigned slices;
+    sem_t ended;
+} job;
+
+static void count_slice(struct service_work *work)
+{
+    if (job.slices++ == 0) {
+        loop_timer_arm(&job.probe, 0);
+    }
+}
+
+static void end_job(struct loop_timer *timer)
+{
+    service_work_end(rig.service, &job.work);
+    loop_timer_release(timer);
+    sem_post(&job.ended);
+}
+
+static void begin_job(void)
+{
+    job.work.slice = count_slice;
+    if (loop_timer_init(&job.probe, rig.loop, end_job) != GFS_OK) {
+        abort(); /* not the test's thread: no assert */
+    }
+    service_work_begin(rig.service, &job.work);
+}
+
+static void test_requests_are_read_between_slices(void **state)
+{
+    sem_init(&job.ended, 0, 0);
+    rig_on_loop(begin_job);
+    while (sem_wait(&job.ended) != 0) {
+    }
+    sem_destroy(&job.ended);
+    assert_in_range(job.slices, 1, 2);
+}
+
 int main(void)
 {
 #define READS_TEST(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown)
@@ -353,6 +395,7 @@ int main(void)
         READS_TEST(test_lengths),
         READS_TEST(test_a_new_version),
         READS_TEST(test_reads_go_on_when_changes_fill_the_master),
+        READS_TEST(test_requests_are_read_between_slices),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

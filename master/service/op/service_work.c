@@ -35,7 +35,10 @@ static void run_one(struct loop_task *task)
         return;
     }
     work->slice(work);
-    post(service);
+    /* Not posted: the loop would run hundreds of slices before it looks at its sockets again. */
+    if (service->works != NULL) {
+        loop_timer_arm(&service->work_timer, 0);
+    }
 }
 
 static void on_timer(struct loop_timer *timer)
