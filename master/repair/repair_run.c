@@ -548,8 +548,9 @@ void repair_joined(struct repair *repair, const struct repair_view *view, uint64
     } else if (err == GFS_ERR_STALE_HANDLE || ++copy->joins >= JOINS_MAX) {
         fail_copy(repair, view, copy);
     } else {
-        /* Perhaps a good one did not answer: in the end the round goes on without it. */
-        copy->strict = copy->joins < JOINS_STRICT;
+        /* Perhaps a good one did not answer: in the end the round goes on without it. Not for a
+         * chunk that has its goal: that replica may be the only one on its machine. */
+        copy->strict = copy->joins < JOINS_STRICT || copy->cls >= REPAIR_SPREAD;
         copy->again_ms = view->now_ms + JOIN_AGAIN_MS;
     }
 }

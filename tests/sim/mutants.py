@@ -216,8 +216,10 @@ MUTANTS = [
     ("an undelete repeated by the network is done twice", "master/service/names/service_trash.c",
      "bool repeated = op_find_done(", "bool repeated = false && op_find_done("),
     ("a trim asks nobody for proof", "master/service/chunks/service_repair.c",
-     "    state.least = state.goal;\n    if (state.count < state.least) {\n        return "
-     "GFS_ERR_NO_REPLICA;\n    }\n    struct repair_round *round = round_new(service, effect, trimmed);",
+     "    if (state.count < state.goal) {\n        return GFS_ERR_NO_REPLICA;\n    }\n"
+     "    state.least = state.count; "
+     "/* one that does not answer may be the only one on its machine */\n"
+     "    struct repair_round *round = round_new(service, effect, trimmed);",
      "    service_delete_replica(service, (struct chunk *)chunk, effect->target);\n"
      "    struct repair_round *round = round_new(service, effect, trimmed);"),
     ("an operation repeated by the network is done twice", "master/service/names/service_names.c",

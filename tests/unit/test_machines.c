@@ -132,6 +132,27 @@ static void replicas_on_one_machine_are_moved_apart(void **state)
     rig_end(&rig);
 }
 
+/* A round that went on without a silent replica would make that replica stale. */
+static void a_move_never_gives_up_a_good_replica(void **state)
+{
+    struct rig rig;
+    struct repair_effect effect;
+    begin(&rig, 3, 2);
+    add_chunk(&rig, 1, 0, 3);
+    look_at_all(&rig);
+    assert_true(next(&rig, &effect));
+    carry_out(&rig, &effect);
+    unsigned rounds = 0;
+    for (; next(&rig, &effect) && effect.kind == REPAIR_EFFECT_JOIN; rounds++) {
+        struct repair_view view = view_of(&rig);
+        assert_true(effect.strict);
+        repair_joined(rig.repair, &view, effect.handle, GFS_ERR_TIMEOUT);
+        rig.now_ms += 1000;
+    }
+    assert_int_equal(rounds, 8);
+    rig_end(&rig);
+}
+
 static void a_full_machine_still_counts_as_used(void **state)
 {
     struct rig rig;
@@ -274,6 +295,7 @@ int main(void)
         cmocka_unit_test(a_record_without_a_machine_gets_the_default),
         cmocka_unit_test(new_chunks_are_spread_over_racks_then_machines),
         cmocka_unit_test(replicas_on_one_machine_are_moved_apart),
+        cmocka_unit_test(a_move_never_gives_up_a_good_replica),
         cmocka_unit_test(a_full_machine_still_counts_as_used),
         cmocka_unit_test(a_cluster_on_one_machine_is_healthy),
         cmocka_unit_test(a_replica_is_replaced_on_its_own_machine),

@@ -343,10 +343,10 @@ static enum gfs_err begin_trim(struct service *service, const struct repair_effe
         return GFS_ERR_STALE_HANDLE;
     }
     service_lease_chunk(service, chunk, &effect->target, 1, &state);
-    state.least = state.goal;
-    if (state.count < state.least) {
+    if (state.count < state.goal) {
         return GFS_ERR_NO_REPLICA;
     }
+    state.least = state.count; /* one that does not answer may be the only one on its machine */
     struct repair_round *round = round_new(service, effect, trimmed);
     if (round == NULL) {
         return GFS_ERR_NO_MEMORY;
