@@ -7,7 +7,8 @@ import subprocess
 import pytest
 
 from cluster import BIN, MIB, random_bytes
-from waiting import SLOW, wait_until
+from test_copy_safety import run_paused
+from waiting import SLOW
 
 NOBODY = "65534"
 
@@ -41,22 +42,14 @@ def test_put_of_an_unreadable_local_file(cluster, folder, monkeypatch):
     assert not cluster.exists("/f")
 
 
-def test_a_local_file_that_shrinks_during_put(cluster, folder):
+def test_a_local_file_that_shrinks_during_put(cluster, folder, monkeypatch):
+    monkeypatch.chdir(folder)
     local = os.path.join(folder, "shrinking")
     with open(local, "wb") as file:
-        file.truncate(2 << 30)
-    put = cluster.popen("put", local, "/f", stderr=subprocess.PIPE)
-    fd_dir = f"/proc/{put.pid}/fd"
-
-    def is_open():
-        try:
-            return local in [os.readlink(os.path.join(fd_dir, fd)) for fd in os.listdir(fd_dir)]
-        except FileNotFoundError:  # one was closed while we looked
-            return False
-    wait_until(is_open, "put opened the file")
-    os.truncate(local, 1000)
-    err = put.communicate(timeout=60 * SLOW)[1].decode()
-    assert put.returncode == 1 and local in err, err
+        file.write(random_bytes(5 * MIB))
+    err, code = run_paused(cluster, ["put", local, "/f"], "read", local,
+                           lambda: os.truncate(local, 1000))
+    assert code == 1 and local in err, err
     assert not cluster.exists("/f")
 
 
