@@ -77,6 +77,31 @@ static void a_writer_that_is_about_to_starve_tries_more_often(void **state)
     write_window_release(&window);
 }
 
+/* The window's error when the master has no servers after one failed a half-written chunk. */
+static enum gfs_err without_servers_after(enum gfs_err err)
+{
+    struct write_window window;
+    struct write_mutation m[2] = {mutation_of(0, MIB), mutation_of(MIB, MIB)};
+    const struct write_result failed = {.err = err, .blamed = 1};
+    const struct write_result no_servers = {.err = GFS_ERR_NO_SERVERS};
+    struct write_chunk *chunk = leased(&window, m, 2);
+    write_window_pushed(&window, &m[0], m[0].attempt, &ok, at(3));
+    expect(&window, 3, WRITE_EFFECT_WRITE);
+    assert_true(write_window_written(&window, &m[0], m[0].attempt, &ok, at(4)));
+    write_window_pushed(&window, &m[1], m[1].attempt, &failed, at(5));
+    expect(&window, 5, WRITE_EFFECT_LEASE);
+    write_window_lease_failed(&window, chunk, &no_servers, at(6));
+    write_window_release(&window);
+    return window.err;
+}
+
+static void a_cluster_that_fills_up_fails_the_writer_at_once(void **state)
+{
+    assert_int_equal(without_servers_after(GFS_ERR_READ_ONLY), GFS_ERR_NO_SERVERS);
+    assert_int_equal(without_servers_after(GFS_ERR_NO_SPACE), GFS_ERR_NO_SERVERS);
+    assert_int_equal(without_servers_after(GFS_ERR_CONN), GFS_OK);
+}
+
 /* ---- a cluster that serves one request now and then ---------------------------------------- */
 
 #define SLOW_TIMEOUT_MS 2000u
@@ -300,6 +325,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(after_a_refusal_a_write_risks_one_block, set_up, tear_down),
         cmocka_unit_test_setup_teardown(after_a_refusal_an_append_risks_one_block, set_up,
                                         tear_down),
+        cmocka_unit_test(a_cluster_that_fills_up_fails_the_writer_at_once),
         cmocka_unit_test(only_unreachable_servers_are_probed_one_ping_at_a_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
