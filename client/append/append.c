@@ -483,6 +483,11 @@ static enum gfs_err append_items(struct append *append, struct item *items, size
             continue;
         }
         append_lease_failed(append, round.err, round.blamed);
+        /* Backoff favours newcomers. An appender that is about to starve tries more often. */
+        if (round.err == GFS_ERR_BUSY && retry.tries >= RETRY_FREQUENT_TRIES &&
+            retry_left_ms(&retry, loop_now_ms()) < append->fs->opts.timeout_ms / 2) {
+            retry.tries = RETRY_FREQUENT_TRIES - 1;
+        }
         /* NO_LEASE and the like heal at the master: any class but a final one is tried again. */
         if (!fs_retry(append->fs, &retry, GFS_ERR_BUSY, round.hint_ms, &wait_ms)) {
             err = append_failed(append, round.err, &round);

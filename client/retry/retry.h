@@ -20,6 +20,8 @@
 
 #define RETRY_WAIT_MIN_MS 20u
 #define RETRY_WAIT_MAX_MS 1000u
+/* Caps the failure count when tries should be frequent, so that backoff stays below 160 ms. */
+#define RETRY_FREQUENT_TRIES 4u
 
 struct retry {
     uint64_t deadline_ms;

@@ -15,8 +15,6 @@
 
 /* After this many inconclusive probes in a row, blame the primary. */
 #define WRITE_PROBES_MAX 3
-/* Caps the failure count when tries should be frequent, so that backoff stays below 160 ms. */
-#define WRITE_SEEK_TRIES 4
 
 void write_window_init(struct write_window *window, uint32_t mutation_max, uint32_t timeout_ms)
 {
@@ -361,8 +359,9 @@ static void mutation_failed(struct write_window *window, struct write_mutation *
     case GFS_ERR_BUSY:
     case GFS_ERR_NO_MEMORY:
         /* Backoff favours newcomers. A writer that is about to starve tries more often. */
-        if (write_window_is_overdue(window, chunk, at.now_ms) && chunk->tries >= WRITE_SEEK_TRIES) {
-            chunk->tries = WRITE_SEEK_TRIES - 1;
+        if (write_window_is_overdue(window, chunk, at.now_ms) &&
+            chunk->tries >= RETRY_FREQUENT_TRIES) {
+            chunk->tries = RETRY_FREQUENT_TRIES - 1;
         }
         mutation->state = state;
         mutation->wait_until_ms = chunk_backoff(window, chunk, result->err, result->hint_ms, at);
@@ -477,8 +476,8 @@ void write_window_lease_failed(struct write_window *window, struct write_chunk *
         chunk->failed_count = 0;
     /* A leader change is brief and says nothing about the chunk: keep the backoff short. */
     if ((result->err == GFS_ERR_CONN || result->err == GFS_ERR_NOT_LEADER) &&
-        chunk->tries >= WRITE_SEEK_TRIES)
-        chunk->tries = WRITE_SEEK_TRIES - 1;
+        chunk->tries >= RETRY_FREQUENT_TRIES)
+        chunk->tries = RETRY_FREQUENT_TRIES - 1;
     chunk->wait_until_ms = chunk_backoff(window, chunk, result->err, result->hint_ms, at);
 }
 
