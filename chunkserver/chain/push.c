@@ -108,6 +108,7 @@ static void push_serve(struct chunkserver *cs, struct rpc_request *take_request)
             .total_bytes = msg->total_length,
             .first_block_bytes = msg->first_block_bytes,
             .hops_left = (uint32_t)msg->n_chain,
+            .is_urgent = msg->urgent,
             .crcs = msg->crcs,
             .crc_count = msg->n_crcs,
             .buf = take_request->payload,

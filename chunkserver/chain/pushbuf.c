@@ -188,17 +188,22 @@ static void refused_note(struct pushbuf *pushbuf, const struct pushbuf_part *par
     refused->offset_bytes = part->offset_bytes;
 }
 
-static uint64_t room_bytes(const struct pushbuf *pushbuf, uint32_t hops_left)
+/* A writer that frees space usually takes it again at once. Only a higher limit for urgent parts
+ * gives those that wait a turn. */
+static uint64_t room_bytes(const struct pushbuf *pushbuf, const struct pushbuf_part *part)
 {
     uint64_t half = pushbuf->limits.bytes_max / 2;
 
-    return half + half / (1 + (uint64_t)hops_left);
+    if (part->is_urgent && part->hops_left > 0) {
+        return half + half / 4 * 3;
+    }
+    return half + half / (1 + (uint64_t)part->hops_left);
 }
 
 static bool make_room(struct pushbuf *pushbuf, const struct pushbuf_part *part, uint64_t now_ms)
 {
     const struct pushbuf_limits *limits = &pushbuf->limits;
-    uint64_t room = room_bytes(pushbuf, part->hops_left);
+    uint64_t room = room_bytes(pushbuf, part);
     struct pushbuf_refused *refused = refused_find(pushbuf, part->id);
 
     if (refused && part->offset_bytes > refused->offset_bytes)

@@ -39,6 +39,7 @@ struct pushbuf_part {
     uint32_t total_bytes;
     uint32_t first_block_bytes; /* where the first block boundary falls, 1 .. 64 KiB */
     uint32_t hops_left;         /* servers it goes on to from here */
+    bool is_urgent;             /* may use space that is closed to other parts with hops left */
     const uint32_t *crcs;       /* of each block piece of buf */
     size_t crc_count;
     struct buf *buf;

@@ -320,6 +320,7 @@ static enum gfs_err write_keep_payload(struct write_op *write, const struct writ
         .total_bytes = data->length_bytes,
         .first_block_bytes = data->first_block_bytes,
         .hops_left = (uint32_t)data->hops_left,
+        .is_urgent = true, /* or urgent pushes would shut small writes out */
         .crcs = data->crcs,
         .crc_count = data->crc_count,
         .buf = write->request->payload,

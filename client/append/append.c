@@ -47,7 +47,8 @@ struct item {
     bool done;
     uint64_t offset;
     bool in_round;
-    bool is_sent; /* its APPEND was sent in this round */
+    bool is_sent;      /* its APPEND was sent in this round */
+    uint32_t refusals; /* rounds in which it got BUSY */
 
     /* under the round's lock */
     enum gfs_err err; /* of the step under way; the first failure */
@@ -207,6 +208,7 @@ static void send_push(struct gfs *fs, struct item *item)
     msg.data_id = (ProtobufCBinaryData){.len = FS_ID_BYTES, .data = item->data_id};
     msg.total_length = length_bytes;
     msg.first_block_bytes = first_block_bytes(item);
+    msg.urgent = item->refusals >= PUSH_CHAIN_URGENT_REFUSALS;
     push_chain_tell(&chain, &msg);
     while (msg.offset < length_bytes) {
         uint32_t left = length_bytes - msg.offset;
@@ -415,6 +417,8 @@ static enum gfs_err take_answers(struct append *append, struct item *items, size
         } else if (item->err == GFS_ERR_CHUNK_FULL) {
             item->index = APPEND_NOWHERE;
             append->leased = false;
+        } else if (item->err == GFS_ERR_BUSY) {
+            item->refusals++;
         } else if (gfs_err_class(item->err) == GFS_ERR_CLASS_FINAL) {
             fatal = item->err;
         }

@@ -13,6 +13,9 @@
 #include "client/session/session.h"
 #include "write_window.h"
 
+/* Data that was refused with BUSY this often is pushed as urgent. */
+#define PUSH_CHAIN_URGENT_REFUSALS 6u
+
 struct push_chain {
     uint32_t first;           /* index of the lease's replica that we push to */
     char *rest[GFS_GOAL_MAX]; /* the later hops; they point into the lease */

@@ -153,6 +153,7 @@ static void push_done(void *arg, const struct rpc_answer *answer)
         pthread_mutex_unlock(&writer->lock);
         return;
     }
+    op->mutation->refusals += op->result.err == GFS_ERR_BUSY;
     if (op->result.err == GFS_OK && op->sent_bytes == core->length_bytes)
         push_pace_note(&writer->pace, op->mutation->core.length_bytes,
                        loop_now_ms() - op->began_ms);
@@ -215,6 +216,7 @@ static void push_parts(struct mutation_op *op, bool only_one_block)
     msg.data_id = (ProtobufCBinaryData){.len = FS_ID_BYTES, .data = mutation->id};
     msg.total_length = core->length_bytes;
     msg.first_block_bytes = GFS_BLOCK_SIZE_BYTES - core->offset_bytes % GFS_BLOCK_SIZE_BYTES;
+    msg.urgent = mutation->refusals >= PUSH_CHAIN_URGENT_REFUSALS;
     push_chain_tell(&chain, &msg);
     uint32_t max_bytes =
         only_one_block ? GFS_BLOCK_SIZE_BYTES : push_pace_part_bytes(&op->writer->pace);

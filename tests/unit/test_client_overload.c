@@ -4,6 +4,7 @@
 #include <poll.h>
 
 #include "client/session/session.h"
+#include "client/write/push_chain.h"
 #include "fake_cluster.h"
 
 /* ---- the write window ---------------------------------------------------------------------- */
@@ -191,11 +192,11 @@ static void a_batch_continues_while_some_get_through(void **state)
 
 /* ---- full push buffers --------------------------------------------------------------------- */
 
-#define REFUSED_PUSHES 4u
+#define REFUSED_PUSHES PUSH_CHAIN_URGENT_REFUSALS
 #define PUSH_BYTES     (256u << 10)
 
 static uint32_t refused_pushes;
-static size_t refused_bytes;
+static size_t refused_bytes, urgent_bytes;
 static uint8_t refused_id[FS_ID_BYTES];
 
 /* Refuses all parts of the first few pushes. */
@@ -205,6 +206,7 @@ static bool refuse_pushes(int server, struct rpc_request *request)
         return serve_slowly(server, request);
     }
     const Gfs__PushRequest *msg = (const void *)request->msg;
+    urgent_bytes += msg->urgent ? request->payload->len_bytes : 0;
     if (msg->offset == 0 && refused_pushes < REFUSED_PUSHES) {
         refused_pushes++;
         memcpy(refused_id, msg->data_id.data, FS_ID_BYTES);
@@ -227,7 +229,7 @@ static void push_into_full_buffers(bool is_append)
     }
     struct gfs_file *file = create(fake.fs);
     refused_pushes = 0;
-    refused_bytes = 0;
+    refused_bytes = urgent_bytes = 0;
     slow_type = GFS_MSG_APPEND;
     intercept(refuse_pushes);
     if (is_append) {
@@ -241,6 +243,7 @@ static void push_into_full_buffers(bool is_append)
     assert_int_equal(gfs_close(file), GFS_OK);
     intercept(NULL);
     assert_int_equal(refused_bytes, PUSH_BYTES + (REFUSED_PUSHES - 1) * GFS_BLOCK_SIZE_BYTES);
+    assert_int_equal(urgent_bytes, PUSH_BYTES); /* the last try, and no other */
 }
 
 static void after_a_refusal_a_write_risks_one_block(void **state)

@@ -396,6 +396,25 @@ static void many_small_ones_are_bounded_by_number(void **state)
     pushbuf_free(pushbuf);
 }
 
+static void urgent_data_gets_in_where_other_data_is_refused(void **state)
+{
+    struct pushbuf *pushbuf = pushbuf_new(&limits);
+    struct made made;
+
+    assert_int_equal(add_on_its_way(pushbuf, 1, 0, 65536, 2 * MIB, 2), GFS_OK);
+    assert_int_equal(add_on_its_way(pushbuf, 2, 0, 65536, MIB, 2), GFS_ERR_BUSY);
+    make_part(&made, 3, 0, 65536, MIB, 65536);
+    made.part.hops_left = 2;
+    made.part.is_urgent = true;
+    assert_int_equal(pushbuf_add(pushbuf, &made.part, 0), GFS_OK);
+    /* The end of the buffer stays with data that has reached the end of its chain. */
+    made.part.id[0] = 4;
+    assert_int_equal(pushbuf_add(pushbuf, &made.part, 0), GFS_ERR_BUSY);
+    assert_int_equal(add_on_its_way(pushbuf, 5, 0, 65536, MIB, 0), GFS_OK);
+    buf_unref(made.part.buf);
+    pushbuf_free(pushbuf);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -415,7 +434,7 @@ int main(void)
         cmocka_unit_test(what_a_later_clock_put_in_is_not_old),
         cmocka_unit_test(old_data_goes_when_asked),
         cmocka_unit_test(many_small_ones_are_bounded_by_number),
+        cmocka_unit_test(urgent_data_gets_in_where_other_data_is_refused),
     };
-
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
