@@ -105,8 +105,8 @@ const struct ctl_command ctl_commands[] = {
      "The record is appended as a whole and exactly once, at an offset that the service chooses, "
      "whoever else appends to the file at the same time. It may have at most a quarter of the "
      "file's chunk size. With --lines each line is a record and is appended as soon as it is "
-     "read. A missing file is created. --json prints the offset of each record; tail and cat read "
-     "records with --records.",
+     "read. A missing file is created; a file of plain bytes is refused. --json prints the offset "
+     "of each record; tail and cat read records with --records.",
      "date | gfsctl append /events\n"
      "producer | gfsctl append --lines /events",
      COMMANDS_HAS(LINES), 1, 1, NULL, append_run},
@@ -231,7 +231,8 @@ const struct ctl_command ctl_commands[] = {
      "gfsctl setfacl none /films/list",
      COMMANDS_HAS(RECURSIVE), 2, -1, facl_check, facl_set},
     {"snapshot", "FROM TO", "make a copy-on-write snapshot of a file or tree",
-     "TO must not exist. Both sides stay writable, and a chunk is copied only when one side "
+     "TO must not exist, unless it ends in /: then it is a directory, created if needed, and the "
+     "snapshot goes into it. Both sides stay writable, and a chunk is copied only when one side "
      "writes to it.",
      "gfsctl snapshot /films /films.monday", 0, 2, 2, NULL, integrity_snapshot},
     {"truncate", "SIZE PATH", "shrink or extend a file",
