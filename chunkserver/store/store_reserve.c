@@ -105,6 +105,9 @@ void store_reserve_use(struct store_reserve *reserve)
     if (reserve->exists) {
         if (reserve->held_bytes > 0 && space_get(reserve, &space) == GFS_OK &&
             space.available_bytes < reserve->size_bytes) {
+            if (reserve->held_bytes > reserve->lent_bytes) {
+                reserve->lent_bytes = reserve->held_bytes;
+            }
             file_resize(reserve, 0);
         }
         reserve->needed_until_us = clock_now_us() + STORE_RESERVE_KEEP_US;
@@ -112,16 +115,22 @@ void store_reserve_use(struct store_reserve *reserve)
     pthread_mutex_unlock(&reserve->lock);
 }
 
-/* A new file takes at most half of what is free. One that was in use takes back nearly all, before
- * another program does. */
+static uint64_t above(uint64_t bytes, uint64_t floor)
+{
+    return bytes - min_of(bytes, floor);
+}
+
+/* What it held before is taken back at nearly any cost, before another program takes it. More is
+ * taken only if some space is left for others. */
 static uint64_t refill_bytes(const struct store_reserve *reserve, uint64_t available)
 {
-    if (!reserve->exists) {
-        bool is_due = available >= 2 * reserve->size_bytes && available < STORE_RESERVE_FROM_BYTES;
-        return is_due ? reserve->size_bytes : 0;
+    if (!reserve->exists && available >= STORE_RESERVE_FROM_BYTES) {
+        return 0;
     }
-    uint64_t spare = available - min_of(available, STORE_RESERVE_UNIT);
-    return min_of(reserve->size_bytes, reserve->held_bytes + spare);
+    uint64_t held = reserve->held_bytes;
+    uint64_t again = min_of(reserve->lent_bytes, held + above(available, STORE_RESERVE_UNIT));
+    uint64_t grown = min_of(reserve->size_bytes, held + above(available, reserve->size_bytes / 2));
+    return again > grown ? again : grown;
 }
 
 void store_reserve_refill(struct store_reserve *reserve)

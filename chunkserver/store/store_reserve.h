@@ -21,6 +21,7 @@ struct store_reserve {
     uint64_t size_bytes;  /* when complete; 0: no file is kept */
     pthread_mutex_t lock; /* guards the file and what follows */
     uint64_t held_bytes;
+    uint64_t lent_bytes; /* the most that it held before it was emptied */
     bool exists;
     uint64_t needed_until_us; /* no refill before this time */
 };

@@ -100,10 +100,11 @@ static void deleting_half_makes_room_in_a_directory_without_a_reserve(void **sta
     struct rig *rig = *state;
     uint64_t end = fill(rig, 1);
     store_close(rig->store);
-    rig_run("rm %s/reserve", rig->path, NULL);
+    rig_run("cd %s && rm reserve && head -c 1M /dev/zero > other", rig->path, NULL);
     rig_open(rig);
+    assert_int_equal(reserve_bytes(rig), FREE_MIN / 2);
     delete_every(rig, 2, end);
-    room_for(rig, 12 * MIB, end);
+    room_for(rig, 11 * MIB, end);
     expect_rest(rig, 2, end);
 }
 
