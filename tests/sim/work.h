@@ -144,6 +144,9 @@ void work_rollback_play(void);
 /* work_rogue.c */
 void work_rogue_play(void);
 
+/* work_late_grant.c */
+void work_late_grant_play(struct gfs *fs);
+
 /* work_lost.c */
 void work_lost_begin(void);
 

@@ -210,12 +210,17 @@ static void play_torn_commit(void)
     check_read();
 }
 
+static void play_late_grant(void)
+{
+    work_late_grant_play(scene.fs);
+}
+
 /* ---- which one ---- */
 
 static void scene_main(void *arg)
 {
-    static void (*const plays[])(void) = {play_moved_chunk, play_early_cut, play_torn_commit,
-                                          work_rogue_play, play_early_read};
+    static void (*const plays[])(void) = {play_late_grant,  play_moved_chunk, play_early_cut,
+                                          play_torn_commit, work_rogue_play,  play_early_read};
     /* Without fresh_reads, unlike the workers: locations are remembered. */
     struct gfs_options options = {.timeout_ms = WORK_TIMEOUT_MS};
 
