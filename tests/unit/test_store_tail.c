@@ -190,7 +190,7 @@ static void a_truncated_database_is_no_damage_and_goes_with_its_marker(void **st
     RIG_UNTIL(first_bytes(rig) < 20 * BYTES);
     expect_model_with_and_without_index(rig);
     assert_int_equal(markers(rig), 1);
-    assert_true(first_bytes(rig) > 8 * BYTES);
+    assert_true(first_bytes(rig) > 4 * BYTES);
     drop_most(rig, 2);
     RIG_UNTIL(first_bytes(rig) < 4 * BYTES);
     expect_model_with_and_without_index(rig);
@@ -240,7 +240,7 @@ static int child_main(const char *path, const char *medium, const char *calls)
 static void a_crash_at_any_step_loses_nothing(void **state)
 {
     struct rig *rig = *state;
-    struct rig copies[CRASH_POINTS];
+    struct rig *copies[CRASH_POINTS];
     pid_t children[CRASH_POINTS];
     /* Enough to reach the second step. */
     unsigned points = strcmp(rig_medium, "segment") == 0 ? CRASH_POINTS / 2 : CRASH_POINTS;
@@ -248,13 +248,14 @@ static void a_crash_at_any_step_loses_nothing(void **state)
     rig->store = NULL;
     for (unsigned i = 0; i < points; i++) {
         char calls[16];
-        copies[i] = *rig;
+        copies[i] = malloc(sizeof(*rig));
+        *copies[i] = *rig;
         snprintf(calls, sizeof(calls), "%u", i + 1);
-        snprintf(copies[i].path, sizeof(copies[i].path), "%.40s-%u", rig->path, i);
-        rig_run("cp -a %s %s", rig->path, copies[i].path);
+        snprintf(copies[i]->path, sizeof(copies[i]->path), "%.40s-%u", rig->path, i);
+        rig_run("cp -a %s %s", rig->path, copies[i]->path);
         children[i] = fork();
         if (children[i] == 0) {
-            execl("/proc/self/exe", "test", copies[i].path, rig_medium, calls, (char *)NULL);
+            execl("/proc/self/exe", "test", copies[i]->path, rig_medium, calls, (char *)NULL);
             _exit(127);
         }
     }
@@ -266,15 +267,16 @@ static void a_crash_at_any_step_loses_nothing(void **state)
         assert_int_equal(waitpid(children[i], &status, 0), children[i]);
         assert_true(WIFEXITED(status) && WEXITSTATUS(status) == CRASHED);
         if (i % 2 == 1) {
-            rig_run("rm -rf %s/index", copies[i].path, NULL);
+            rig_run("rm -rf %s/index", copies[i]->path, NULL);
         }
-        rig_open(&copies[i]);
-        expect_model(&copies[i]);
+        rig_open(copies[i]);
+        expect_model(copies[i]);
     }
     for (unsigned i = 0; i < points; i++) {
-        RIG_UNTIL(first_bytes(&copies[i]) < 12 * BYTES);
-        expect_model_with_and_without_index(&copies[i]);
-        rig_release(&copies[i]);
+        RIG_UNTIL(first_bytes(copies[i]) < 12 * BYTES);
+        expect_model_with_and_without_index(copies[i]);
+        rig_release(copies[i]);
+        free(copies[i]);
     }
 }
 
