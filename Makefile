@@ -142,10 +142,10 @@ $(LIBGFS_A): $(CLIENT_O) $(COMMON_O) $(PROTO_O)
 	$(call say,AR)
 	$(Q)$(AR) rcs $@ $^
 
-$(LIBGFS_SO).0: $(CLIENT_O) $(COMMON_A)
+$(LIBGFS_SO).0: client/libgfs.map $(CLIENT_O) $(COMMON_A)
 	$(call say,LINK)
-	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -shared -Wl,-soname,libgfs.so.0 -Wl,--no-undefined -o $@ $^ \
-	    -Wl,--as-needed $(PKG_LIBS)
+	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -shared -Wl,-soname,libgfs.so.0 -Wl,--no-undefined \
+	    -Wl,--version-script=$< -o $@ $(filter-out $<,$^) -Wl,--as-needed $(PKG_LIBS)
 $(LIBGFS_SO): $(LIBGFS_SO).0
 	$(Q)ln -sf $(<F) $@
 
@@ -287,7 +287,7 @@ submake = $(MAKE) --no-print-directory -j$(JOBS)
 ASAN_FLAGS = BUILD=$(BUILD)/asan SANITIZE=address,undefined OPT="-O1 -g1" WERROR=-Werror
 # Tests whose packages (pandas, dask, a browser, Prometheus) a minute goes by for: make test-python.
 DATA_TESTS = python_data mapreduce_dask web_page prometheus
-# Not part of `make test`: these, and what needs the programs of the release before.
+# Not part of `make test`: these, and what needs the programs of the earlier releases.
 APART = $(DATA_TESTS) rolling_upgrade
 # What is about speed says nothing under a sanitizer.
 # Python would have to be under it as well.
@@ -427,23 +427,28 @@ docs: $(BUILD)/.deps-build $(BUILD)/.deps-lint
 	@BUILD=$(BUILD) $(PYTHON) tools/docs.py
 
 # ---- the binary interface of libgfs -------------------------------------------------------------
-# What programs built with the last release rely on: ABI has it, as `make abi` wrote it then. Functions may be
-# added; anything else needs another soname, or, before the release, another `make abi`.
+# ABI describes the library of the last release, commit 5c86678, linked with client/libgfs.map: abidiff
+# compares two functions only if their symbol versions agree. Functions may be added; any other
+# change needs another soname. Without full debug information no type would be compared.
 .PHONY: abi abi-check
 ABI := client/libgfs.abi
 write_abi = abidw --headers-dir include --drop-private-types --exported-interfaces-only --no-show-locs \
-            --no-corpus-path --no-comp-dir-path --out-file $(1) $(LIBGFS_SO).0
+            --no-corpus-path --no-comp-dir-path --out-file $(1) $(LIBGFS_SO).0 && \
+            { grep -q "class-decl name='gfs_attr'" $(1) || \
+              { echo "$@: $(LIBGFS_SO).0 has no type information; build it with OPT=-g" >&2; exit 1; }; }
 abi: $(BUILD)/.deps-packages $(LIBGFS_SO).0
-	$(Q)$(call write_abi,$(ABI))
+	$(Q)$(call write_abi,$(BUILD)/libgfs.abi)
+	$(Q)cp $(BUILD)/libgfs.abi $(ABI)
 abi-check: $(BUILD)/.deps-packages $(LIBGFS_SO).0
 	$(Q)$(call write_abi,$(BUILD)/libgfs.abi)
 	$(Q)abidiff --no-added-syms $(ABI) $(BUILD)/libgfs.abi
 
-# Data directories of the release before, for test_kept_data.py: written anew at each release.
+# Records a release for the tests of `make test`: its data, command lines, headers and programs.
 .PHONY: kept-data
+RELEASE ?= $(shell tail -n 1 tests/upgrade/releases)
 kept-data: $(BUILD)/.deps-build
-	@BUILD=$(BUILD) tools/before.sh
-	@BUILD=$(abspath $(BUILD))/before $(PYTHON) -B tests/e2e/kept.py tests/upgrade/data.tar.xz
+	@BUILD=$(BUILD) tools/before.sh $(RELEASE)
+	@BUILD=$(abspath $(BUILD))/releases/$(RELEASE)/build $(PYTHON) -B tests/e2e/kept.py $(RELEASE)
 
 # ---- running it --------------------------------------------------------------------------------
 .PHONY: demo mapreduce-demo cluster cluster-stop
@@ -523,7 +528,7 @@ help:
 	@echo "make test-secure   the end-to-end tests with credentials everywhere; DATA_LOG=segment: on segments"
 	@echo "make test-python   pandas, dask and zarr on the cluster, MapReduce on workers; installs them"
 	@echo "make test-python-current  the same with current releases of them: CURRENT_PYTHON=ENV/bin/python"
-	@echo "make test-upgrade  a cluster goes from the release before to this one under load, in every order"
+	@echo "make test-upgrade  builds the earlier releases; rolling upgrades from each, under load, in every order"
 	@echo "make test-stalls   nothing holds the master's loop for 20 ms, with FILES=2000000"
 	@echo "make fresh         the README's commands in a minimal Debian 12 (root; tools/fresh.sh --full: all tests)"
 	@echo "make test-asan     the same under AddressSanitizer and UBSan; test-tsan: ThreadSanitizer"

@@ -289,6 +289,7 @@ GFS_API void gfs_abandon(struct gfs_file *file);
 GFS_API void gfs_seek(struct gfs_file *file, uint64_t offset);
 /* gfs_sync, then gfs_truncate of this file, which is open for WRITE and may be ATOMIC. */
 GFS_API enum gfs_err gfs_ftruncate(struct gfs_file *file, uint64_t size_bytes) GFS_MUST_CHECK;
+/* Functions get the caller's sizeof with this struct, so that later releases can add fields. */
 struct gfs_extent {
     uint64_t offset;
     uint64_t len_bytes;
@@ -297,7 +298,7 @@ struct gfs_extent {
  * zeros. A hole that is followed by data in the same chunk is part of an extent. Free *ret_extents
  * with gfs_free. */
 GFS_API enum gfs_err gfs_extents(struct gfs_file *file, struct gfs_extent **ret_extents,
-                                 size_t *ret_count) GFS_MUST_CHECK;
+                                 size_t extent_size, size_t *ret_count) GFS_MUST_CHECK;
 /* Attributes of an open file, asked of the master. */
 GFS_API enum gfs_err gfs_fstat(struct gfs_file *file, struct gfs_attr *ret_attr) GFS_MUST_CHECK;
 

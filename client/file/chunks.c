@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "blocked.h"
 #include "client/session/session.h"
 #include "file.h"
 #include "master.pb-c.h"
@@ -187,7 +188,8 @@ enum gfs_err gfs_chunks(struct gfs *fs, const char *path, struct gfs_chunk_info 
     return file_chunks_at(fs, path, ret_chunks, NULL, ret_count);
 }
 
-enum gfs_err gfs_extents(struct gfs_file *file, struct gfs_extent **ret_extents, size_t *ret_count)
+enum gfs_err gfs_extents(struct gfs_file *file, struct gfs_extent **ret_extents, size_t extent_size,
+                         size_t *ret_count)
 {
     struct gfs_chunk_info *chunks = NULL;
     size_t chunk_count = 0, count = 0;
@@ -206,10 +208,15 @@ enum gfs_err gfs_extents(struct gfs_file *file, struct gfs_extent **ret_extents,
         }
     }
     free(chunks);
-    if (extents == NULL) {
+    char *sized = extents == NULL ? NULL : calloc(count + 1, extent_size);
+    for (size_t i = 0; sized != NULL && i < count; i++) {
+        copy_sized(sized + i * extent_size, extent_size, &extents[i], sizeof(*extents));
+    }
+    free(extents);
+    if (sized == NULL) {
         return failure_set(GFS_ERR_NO_MEMORY, "extents of %s: out of memory", file->path);
     }
-    *ret_extents = extents;
+    *ret_extents = (struct gfs_extent *)sized;
     *ret_count = count;
     return GFS_OK;
 }

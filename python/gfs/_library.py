@@ -44,7 +44,7 @@ CALLS = {
     "gfs_rename_new": (P, T, T),
     "gfs_truncate": (P, T, U64),
     "gfs_ftruncate": (P, U64),
-    "gfs_extents": (P, P, P),
+    "gfs_extents": (P, P, SIZE, P),
     "gfs_set_mtime": (P, T, I64),
     "gfs_set_mtime_exact": (P, T, I64),
     "gfs_set_mode": (P, T, U32),

@@ -1,34 +1,55 @@
-"""Data directories of the release before, kept in tests/upgrade/data.tar.xz: how they are made, and read.
+"""Records a release in tests/upgrade/NAME (make kept-data RELEASE=NAME), and reads its data.
 
-    BUILD=build/before kept.py tests/upgrade/data.tar.xz      (make kept-data)
+    data.tar.xz      data directories that its daemons wrote, and what its gfsctl saw in them
+    interface.json   its options, and the outcome of tests/upgrade/commands.txt
+    source.tar.xz    its public headers, two programs that use them, and its Python package
 """
 
 import hashlib
 import json
 import os
-import subprocess
 import sys
 import tarfile
 import tempfile
 
+import released
 from cluster import MIB, Cluster
-from daemon import BIN, ROOT
+from daemon import BUILD
 from masters import GroupCluster
+from released import FIRST
 
-PACKED = os.path.join(ROOT, "tests", "upgrade", "data.tar.xz")
+SOURCES = ["include/gfs.h", "include/gfs_admin.h", "include/gfs_err.h", "include/gfs_err.tbl",
+           "tests/e2e/programs/api.c", "client/examples/copy.c", "python/gfs"]
 # A group's masters know each other by their addresses, so these have to be free.
 MASTERS = [f"127.71.70.{number}:7400" for number in (1, 2, 3)]
 REPAIRS = ["--repair-grace-s", "0"]  # a server that starts late misses a version
+KEY = ["--data-key-command", "echo " + "0123456789abcdef" * 4]
 RECORDS = [f"record {number}" for number in range(50)]
 
 
+def kinds(release):
+    return ["single"] if release == FIRST else ["single", "group", "encrypted"]
+
+
 def new_cluster(name, folder):
-    """single: a master, and chunkservers on LevelDB; group: three masters, and segments."""
+    """single: a master, and chunkservers on LevelDB; group: three masters, and segments;
+    encrypted: a master, two chunkservers on LevelDB and one on segments, all with a data key."""
     path = os.path.join(folder, name)
-    if name == "single":
-        return Cluster(path, master_options=REPAIRS)
-    return GroupCluster(path, addrs=MASTERS, master_options=REPAIRS,
-                        server_options=["--data-log", "segment"])
+    if name == "group":
+        return GroupCluster(path, addrs=MASTERS, master_options=REPAIRS,
+                            server_options=["--data-log", "segment"])
+    key = KEY if name == "encrypted" else []
+    cluster = Cluster(path, master_options=REPAIRS + key, server_options=key)
+    cluster.server_options += ["--data-log", "leveldb"]
+    return cluster
+
+
+def as_first_release(cluster):
+    """Removes the options that FIRST does not have."""
+    for args in (cluster.master.args, cluster.server_options):
+        for flag in ("--repair-grace-s", "--data-log"):
+            while flag in args:
+                del args[args.index(flag):args.index(flag) + 2]
 
 
 def text_of(size):
@@ -36,23 +57,27 @@ def text_of(size):
     return b"".join(b"%015d\n" % number for number in range(size // 16 + 1))[:size]
 
 
-def fill(cluster):
+def fill(cluster, release, name):
     """What a cluster has after a while: files of all sizes, holes, records, snapshots, a trash."""
+    large = 20_000 if name == "encrypted" else 2 * MIB + 12_345  # ciphertext does not compress
     cluster.ok("mkdir", "-p", "/docs/empty")
-    for size in (0, 1, 70_000, 2 * MIB + 12_345):
+    for size in (0, 1, 70_000, large):
         cluster.put_bytes(text_of(size), f"/docs/{size}", "--chunk-size", "1M")
     cluster.ok("snapshot", "/docs", "/before")
-    cluster.ok("truncate", "1500000", f"/docs/{2 * MIB + 12_345}")
-    cluster.ok("truncate", "3M", f"/docs/{2 * MIB + 12_345}")
+    cluster.ok("truncate", large * 2 // 3, f"/docs/{large}")
+    cluster.ok("truncate", "3M", f"/docs/{large}")
     cluster.ok("touch", "/records")
     cluster.ok("append", "--lines", "/records", stdin="".join(f"{r}\n" for r in RECORDS).encode())
-    cluster.ok("policy", "set", "/docs", "goal=2", "quota_bytes=1G")
+    if release != FIRST:
+        cluster.ok("policy", "set", "/docs", "goal=2", "quota_bytes=1G")
+        cluster.ok("set", "collect_delay_s", "77")
+        cluster.ok("chown", "1234:2345", "/docs/70000")
+        cluster.ok("setfacl", "u:4321:rw", "/docs/70000")
     cluster.put_bytes(b"two", "/docs/two")
     cluster.ok("rm", "/docs/1")
-    cluster.ok("set", "collect_delay_s", "77")
 
 
-def seen(cluster):
+def seen(cluster, release):
     """All that has to be the same in the next release."""
     def below(path):
         for entry in cluster.json("ls", path):
@@ -62,43 +87,86 @@ def seen(cluster):
     files = {entry["path"]: [entry["type"], entry["size"], entry["goal"], round(entry["mtime"], 3)]
              for entry in below("/")}
     for path, known in files.items():
+        stat = cluster.json("stat", path)
+        known += [stat[key] for key in ("mode", "uid", "gid", "inode")]
         if known[0] == "file":
             known.append(hashlib.sha256(cluster.get_bytes(path)).hexdigest())
-    options = {option["name"]: option["value"] for option in cluster.json("options")}
-    return {"files": files, "records": cluster.ok("cat", "--records", "/records").lines,
-            "policy": cluster.ok("policy", "get", "/docs").text, "set": options["collect_delay_s"]}
+    found = {"files": files, "records": cluster.ok("cat", "--records", "/records").lines}
+    if release != FIRST:
+        options = {option["name"]: option["value"] for option in cluster.json("options")}
+        found.update(policy=cluster.ok("policy", "get", "/docs").text,
+                     acl=cluster.ok("getfacl", "/docs/70000").text, set=options["collect_delay_s"])
+    return found
 
 
-def start(cluster):
+def start(cluster, name):
     """Its chunkservers are found again: they have their directories."""
+    if name == "encrypted":
+        cluster.first_count = 2
     cluster.start()
+    if name == "encrypted":
+        cluster.add_server("--data-log", "segment")
+        cluster.wait_servers_up(3)
     if isinstance(cluster, GroupCluster):
         cluster.wait_leader()
 
 
-def make(out_path):
-    with tempfile.TemporaryDirectory(prefix="gfs-kept-") as folder:
-        was = {}
-        for name in ("single", "group"):
-            cluster = new_cluster(name, folder)
-            try:
-                start(cluster)
-                fill(cluster)
-                was[name] = seen(cluster)
+def pack(release, name, folder, paths):
+    def keep(info):
+        is_log = info.name.endswith((".log", ".out")) and info.name.count("/") == 1
+        return None if is_log or "__pycache__" in info.name else info
+    with tarfile.open(released.recorded(release, name), "w:xz") as tar:
+        for path in paths:
+            if os.path.exists(os.path.join(folder, path)):
+                tar.add(os.path.join(folder, path), path, filter=keep)
+
+
+def released_cluster(release, name, folder):
+    cluster = new_cluster(name, folder)
+    if release == FIRST:
+        as_first_release(cluster)
+    return cluster
+
+
+def record_data(release, folder):
+    was = {}
+    for name in kinds(release):
+        cluster = released_cluster(release, name, folder)
+        try:
+            start(cluster, name)
+            fill(cluster, release, name)
+            was[name] = seen(cluster, release)
+            if name != "single":  # which is killed, so that its logs have to be replayed
                 wrong = cluster.finish()
                 assert not wrong, wrong
-            finally:
-                cluster.kill_all()
-        said = subprocess.run([os.path.join(BIN, "gfsctl"), "--version"], check=True,
-                              capture_output=True, text=True)
-        was["version"] = said.stdout.strip()
-        with open(os.path.join(folder, "seen.json"), "w") as file:
-            json.dump(was, file, indent=1)
-        with tarfile.open(out_path, "w:xz", preset=9) as tar:
-            tar.add(folder, ".", filter=lambda info: None if info.name.endswith((".log", ".out"))
-                    and os.path.dirname(info.name).count("/") == 1 else info)
-    print(f"{out_path}: {os.path.getsize(out_path)} bytes, by {was['version']}")
+        finally:
+            cluster.kill_all()
+    with open(os.path.join(folder, "seen.json"), "w") as file:
+        json.dump(was, file, indent=1)
+    pack(release, "data.tar.xz", folder, ["seen.json", *was])
+
+
+def record_interface(release, folder):
+    cluster = released_cluster(release, "single", folder)
+    try:
+        commands = {line: outcome for line, outcome
+                    in released.run_commands(cluster.start(), released.command_lines())
+                    if outcome["status"] == (1 if line.startswith("!") else 0)}
+    finally:
+        cluster.kill_all()
+    with open(released.recorded(release, "interface.json"), "w") as file:
+        json.dump({"flags": sorted(released.flags()), "commands": commands}, file, indent=1)
+        file.write("\n")
+
+
+def record(release):
+    """BUILD is the build directory in the release's source tree."""
+    os.makedirs(os.path.join(released.UPGRADE, release), exist_ok=True)
+    for step in (record_data, record_interface):
+        with tempfile.TemporaryDirectory(prefix="gfs-kept-") as folder:
+            step(release, folder)
+    pack(release, "source.tar.xz", os.path.dirname(BUILD), SOURCES)
 
 
 if __name__ == "__main__":
-    make(sys.argv[1])
+    record(sys.argv[1])

@@ -1,9 +1,8 @@
-"""Today's programs on data directories that the release before left."""
+"""Today's programs on data directories that the earlier releases left."""
 
 import json
 import os
 import subprocess
-import tarfile
 import time
 
 import pytest
@@ -12,33 +11,31 @@ import kept
 from cluster import random_bytes
 from daemon import BIN
 from masters import GroupCluster
+from released import FIRST, RELEASES, unpack
 from waiting import SLOW, wait_until
 
 
-@pytest.fixture
-def before(folder):
-    with tarfile.open(kept.PACKED) as tar:
-        tar.extractall(folder)
+@pytest.mark.parametrize("release, name", [(release, name) for release in RELEASES
+                                           for name in kept.kinds(release)])
+def test_everything_is_there_and_goes_on(folder, release, name):
+    unpack(release, "data.tar.xz", folder)
     with open(os.path.join(folder, "seen.json")) as file:
-        return json.load(file)
-
-
-@pytest.mark.parametrize("name", ["single", "group"])
-def test_everything_is_there_and_goes_on(before, folder, name):
+        before = json.load(file)
     cluster = kept.new_cluster(name, folder)
     try:
         for daemon in cluster.daemons():
-            if daemon.program == "gfs-master":  # its trash is as old as the release before
+            if daemon.program == "gfs-master":  # its trash is as old as the release
                 daemon.args += ["--trash-s", str(365 * 86400)]
-        kept.start(cluster)
-        assert kept.seen(cluster) == before[name]
+        kept.start(cluster, name)
+        assert kept.seen(cluster, release) == before[name]
         wait_until(lambda: cluster.ctl("fsck", "/").code == 0, "all is well", 60)
         data = random_bytes(200_000)
         cluster.put_bytes(data, "/new")
         cluster.ok("append", "--lines", "/records", stdin=b"one more\n")
         age_s = time.time() - os.path.getmtime(os.path.join(folder, "seen.json"))
-        if age_s < 364 * 86400:  # no trash is kept longer
+        if release != FIRST and age_s < 364 * 86400:  # no trash is kept longer
             cluster.ok("undelete", "/docs/1")
+            assert cluster.get_bytes("/docs/1") == kept.text_of(1)
         if isinstance(cluster, GroupCluster):
             cluster.wait_leader().kill()
             cluster.wait_leader()
@@ -57,8 +54,9 @@ def test_everything_is_there_and_goes_on(before, folder, name):
     ("gfs-chunkserver", "server0/STAMP", "format=2\nrole=chunkserver\n"),
     ("gfs-chunkserver", "server0/store/FORMAT", "gfs-store 2\n"),
 ])
-def test_a_later_format_is_refused_and_left_as_it_is(before, folder, daemon, path, text):
+def test_a_later_format_is_refused_and_left_as_it_is(folder, daemon, path, text):
     """What a downgrade meets, once a format has moved."""
+    unpack(RELEASES[-1], "data.tar.xz", folder)
     path = os.path.join(folder, "single", path)
     with open(path, "w") as file:
         file.write(text)

@@ -75,6 +75,7 @@ def test_a_file_truncated_while_it_is_written(cluster, folder):
 def test_the_shared_library_exports_gfs_names_only():
     lines = run(["nm", "-D", "--defined-only", os.path.join(LIB, "libgfs.so")]).splitlines()
     names = {line.split()[-1].split("@")[0] for line in lines}
+    names = {name for name in names if not re.fullmatch(r"GFS_\d+", name)}  # the version nodes
     assert names and all(re.match("gfs_[a-z]", name) for name in names), sorted(names)
     for part in ("gfs.h", "gfs_admin.h"):
         with open(os.path.join(ROOT, "include", part)) as header:

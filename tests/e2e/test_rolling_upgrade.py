@@ -1,8 +1,10 @@
-"""From the release before to this one, program by program, while clients of both are at work.
+"""From each earlier release to this one, program by program, while clients of both are at work.
 
-`make test-upgrade` builds the release before into BUILD/before.
+`make test-upgrade` builds the releases into BUILD/releases.
 """
 
+import contextlib
+import glob
 import itertools
 import os
 import random
@@ -11,13 +13,21 @@ import threading
 
 import pytest
 
-from daemon import BIN, BUILD
+import kept
+import released
+from authority import Authority, credentials
+from daemon import BIN, BUILD, ROOT
 from masters import GroupCluster
-from waiting import SLOW, pause, wait_until
+from released import FIRST, RELEASES
+from waiting import SLOW, wait_until
 
-BEFORE = os.path.join(BUILD, "before", "bin")
+LATER = [release for release in RELEASES if release != FIRST]
 ROLES = ("masters", "chunkservers", "clients")
 KEPT_FILES = 30
+
+
+def built(release, *path):
+    return os.path.join(BUILD, "releases", release, "build", *path)
 
 
 class Clients:
@@ -105,6 +115,12 @@ def change(cluster, clients, role, programs):
     """One after the other, the master that leads last."""
     if role == "clients":
         clients.change_to(programs)
+    elif role == "masters" and not isinstance(cluster, GroupCluster):
+        cluster.master.terminate()
+        cluster.master.bin = programs
+        cluster.master.start()
+        cluster.wait_servers_up(len(cluster.servers))
+        clients.work()
     elif role == "masters":
         leader = cluster.wait_leader()
         for master in sorted(cluster.masters, key=lambda master: master is leader):
@@ -120,21 +136,32 @@ def change(cluster, clients, role, programs):
             server.start()
             cluster.wait_servers_up(len(cluster.servers))
             clients.work()
-            wait_until(lambda: cluster.json("df")["under_replicated_chunks"] == 0, "all at their goal", 60)
+            if cluster.daemons()[0].bin != built(FIRST, "bin"):  # that master repairs nothing
+                wait_until(lambda: cluster.json("df")["under_replicated_chunks"] == 0,
+                           "all at their goal", 60)
 
 
-def make_cluster(folder):
-    group = GroupCluster(os.path.join(folder, "group"), servers=0,
-                         master_options=["--repair-grace-s", "0"])
-    for master in group.masters:
-        master.bin = BEFORE
-    group.master.start()
-    group.wait_leader()
-    for _ in range(4):
-        group.add_server(start=False).bin = BEFORE
-        group.servers[-1].start()
-    group.wait_servers_up(4)
-    return group
+@contextlib.contextmanager
+def running(folder, release, servers=4, group=True, master_options=(), server_options=()):
+    """A cluster of a release's daemons: a group of masters, if the release has groups."""
+    if group and release != FIRST:
+        cluster = GroupCluster(os.path.join(folder, "group"), server_options=server_options,
+                               master_options=[*master_options, *kept.REPAIRS])
+    else:
+        cluster = kept.released_cluster(release, "single", folder)
+    try:
+        for master in cluster.daemons():
+            master.bin = built(release, "bin")
+        cluster.master.start()
+        for _ in range(servers):
+            cluster.add_server(start=False).bin = built(release, "bin")
+            cluster.servers[-1].start()
+        cluster.wait_servers_up(servers)
+        yield cluster
+        wrong = cluster.finish()
+    finally:
+        cluster.kill_all()
+    assert not wrong, wrong
 
 
 def check(cluster, clients):
@@ -145,31 +172,81 @@ def check(cluster, clients):
     wait_until(lambda: cluster.ctl("fsck", "/").code == 0, "all is well", 60)
 
 
-@pytest.mark.parametrize("order", itertools.permutations(ROLES), ids="-".join)
-def test_any_order(folder, order):
-    """The last one goes all the way back, too: no format has moved."""
-    cluster = make_cluster(folder)
-    clients = None
+def upgrade(cluster, release, order, and_back=False):
+    clients = Clients(cluster, built(release, "bin"))
     try:
-        clients = Clients(cluster, BEFORE)
         clients.work()
-        for role in order:
-            change(cluster, clients, role, BIN)
-        if order == tuple(reversed(ROLES)):
+        for programs in [BIN, built(release, "bin")] if and_back else [BIN]:
             for role in order:
-                change(cluster, clients, role, BEFORE)
+                change(cluster, clients, role, programs)
         check(cluster, clients)
-        wrong = cluster.finish()
     finally:
-        if clients:
-            clients.is_over = True
-        cluster.kill_all()
-    assert not wrong, wrong
+        clients.is_over = True
 
 
-def test_they_are_two_releases():
+@pytest.mark.parametrize("order", itertools.permutations(ROLES), ids="-".join)
+@pytest.mark.parametrize("release", RELEASES)
+def test_any_order(folder, release, order):
+    """One order goes all the way back to the last release, too: no format has moved."""
+    with running(folder, release) as cluster:
+        upgrade(cluster, release, order, release == RELEASES[-1] and order == ROLES[::-1])
+
+
+@pytest.mark.parametrize("order", [ROLES, ROLES[::-1]], ids="-".join)
+@pytest.mark.parametrize("release", LATER)
+def test_with_credentials_encryption_and_segments(folder, monkeypatch, release, order):
+    """The release issues the credentials."""
+    monkeypatch.setattr("authority.GFSCTL", built(release, "bin", "gfsctl"))
+    authority = Authority(os.path.join(folder, "authority"))
+    monkeypatch.setenv("GFS_CREDENTIAL", authority.user("ann", "--groups", "admin"))
+    options = {name: given + kept.KEY for name, given in credentials(authority).items()}
+    options["server_options"] += ["--data-log", "segment"]
+    with running(folder, release, **options) as cluster:
+        upgrade(cluster, release, order, release == RELEASES[-1] and order == ROLES)
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_released_gfsctl_with_these_daemons(cluster, monkeypatch, release):
+    monkeypatch.setattr("cluster.BIN", built(release, "bin"))
+    released.check_commands(cluster, release)
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_this_gfsctl_with_released_daemons(folder, release):
+    with running(folder, release, servers=3, group=False) as cluster:
+        released.check_commands(cluster, release)
+
+
+@pytest.mark.parametrize("release", LATER)
+def test_released_python_and_library_with_these_daemons(cluster, release):
+    released.check_python(cluster, built(release, "..", "python"), built(release, "lib"))
+
+
+@pytest.mark.parametrize("release", LATER)
+def test_this_python_with_released_daemons(folder, release):
+    with running(folder, release, servers=3, group=False) as cluster:
+        released.check_python(cluster, os.path.join(ROOT, "python"), os.path.join(BUILD, "lib"))
+
+
+@pytest.mark.parametrize("release", LATER)
+def test_released_gfsctl_linked_with_its_shared_library_runs_with_this_one(cluster, folder,
+                                                                           monkeypatch, release):
+    """gfsctl uses nearly every function and struct of the library."""
+    objects = glob.glob(built(release, "obj", "client", "gfsctl", "**", "*.o"), recursive=True)
+    needs = subprocess.check_output(["pkg-config", "--libs", "libssl", "libcrypto", "libisal",
+                                     "libcjson", "libprotobuf-c", "libevent_core"], text=True)
+    subprocess.run(["gcc", "-o", os.path.join(folder, "gfsctl"), *objects,
+                    built(release, "lib", "libgfs.so"), built(release, "lib", "libgfs.a"),
+                    *needs.split(), "-ledit", "-lm"], check=True)
+    monkeypatch.setenv("LD_LIBRARY_PATH", os.path.join(BUILD, "lib"))
+    monkeypatch.setattr("cluster.BIN", folder)
+    released.check_commands(cluster, release)
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_they_are_two_releases(release):
     """Else the others say nothing."""
     for program in ("gfs-master", "gfs-chunkserver", "gfsctl"):
-        with open(os.path.join(BEFORE, program), "rb") as old, \
+        with open(built(release, "bin", program), "rb") as old, \
                 open(os.path.join(BIN, program), "rb") as new:
             assert old.read() != new.read(), program

@@ -206,7 +206,8 @@ static enum ctl_exit local_next(struct source *source, uint64_t end, struct sour
 static enum gfs_err cluster_find(struct source *source, uint64_t end, struct source_piece *piece)
 {
     if (!source->extents) {
-        enum gfs_err err = gfs_extents(source->file, &source->extents, &source->extent_count);
+        enum gfs_err err = gfs_extents(source->file, &source->extents, sizeof(*source->extents),
+                                       &source->extent_count);
         if (err != GFS_OK) {
             return err;
         }

@@ -1,0 +1,118 @@
+"""The earlier releases, and what tests/upgrade/NAME records of their interfaces."""
+
+import json
+import os
+import re
+import shlex
+import subprocess
+import sys
+import tarfile
+
+from daemon import BIN, ROOT
+from waiting import SLOW
+
+UPGRADE = os.path.join(ROOT, "tests", "upgrade")
+with open(os.path.join(UPGRADE, "releases")) as listing:
+    RELEASES = listing.read().split()
+# It has a single master and LevelDB only: no repair, trash, policies, credentials or Python.
+# Its struct layouts differ, so its programs need recompiling.
+FIRST = "ca73e0e"
+TEXT = b"first line\nsecond line\n"
+
+
+def recorded(release, name):
+    return os.path.join(UPGRADE, release, name)
+
+
+def unpack(release, name, folder):
+    with tarfile.open(recorded(release, name)) as tar:
+        tar.extractall(folder)
+    return folder
+
+
+def json_keys(value, path=""):
+    """Every key with its type, as "[].addr: str". What `fields` and `facts` hold varies."""
+    if isinstance(value, dict):
+        members = {} if path.endswith((".fields", ".facts")) else value
+        return {f"{path}: object"}.union(*(json_keys(member, f"{path}.{key}")
+                                           for key, member in members.items()))
+    if isinstance(value, list):
+        return {f"{path}: array"}.union(*(json_keys(item, f"{path}[]") for item in value or [None]))
+    kinds = {int: "number", float: "number", str: "string", bool: "boolean", type(None): "null"}
+    return {f"{path}: {kinds[type(value)]}"}
+
+
+def missing_keys(old, new):
+    """Null, and the items of an empty array, match any type: they depend on the cluster's state."""
+    types = dict(key.split(": ") for key in new)
+    below_null = tuple(path + separator for path, kind in types.items() if kind == "null"
+                       for separator in ":.[")
+    return [key for key in old if key not in new and not key.startswith(below_null)
+            and not (key.endswith(": null") and key.removesuffix(": null") in types)]
+
+
+def command_lines():
+    with open(os.path.join(UPGRADE, "commands.txt")) as file:
+        return [line.strip() for line in file if not line.startswith("#")]
+
+
+def run_commands(cluster, lines):
+    """Yields each line with its outcome; tests/upgrade/commands.txt describes both."""
+    work = os.path.join(cluster.folder, "work")
+    os.makedirs(os.path.join(work, "tree"))
+    os.mkdir(os.path.join(work, "backups"))
+    for name in ("file", "tree/a"):
+        with open(os.path.join(work, name), "wb") as file:
+            file.write(TEXT)
+    for line in lines:
+        args = shlex.split(line.lstrip("=!").replace("SERVER", cluster.servers[0].addr))
+        result = cluster.ctl(*args, stdin=TEXT, cwd=work)
+        outcome = {"status": result.code}
+        if line.startswith("="):
+            outcome["output"] = result.text
+        elif "--json" in args and result.out:
+            outcome["keys"] = sorted(json_keys(result.json()))
+        yield line, outcome
+
+
+def interface(release):
+    with open(recorded(release, "interface.json")) as file:
+        return json.load(file)
+
+
+def check_commands(cluster, release):
+    """The release's command lines end as they did with it. JSON may have more keys."""
+    commands = interface(release)["commands"]
+    wrong = []
+    for line, outcome in run_commands(cluster, commands):
+        expected = commands[line]
+        missing = missing_keys(expected.pop("keys", ()), outcome.pop("keys", ()))
+        if missing or outcome != expected:
+            wrong.append(f"{line}: {outcome}, was {expected}; missing keys: {missing}")
+    assert not wrong, "\n".join(wrong)
+
+
+def check_python(cluster, package_dir, library_dir):
+    env = dict(os.environ, PYTHONPATH=package_dir,
+               GFS_LIBRARY=os.path.join(library_dir, "libgfs.so.0"))
+    done = subprocess.run([sys.executable, "-B", os.path.join(UPGRADE, "python_user.py"),
+                           cluster.master.addr], env=env, capture_output=True, text=True,
+                          timeout=60 * SLOW)
+    assert (done.returncode, done.stdout) == (0, "ok\n"), done.stderr
+
+
+def flags():
+    """Every option of the daemons, and every gfsctl command with its options, from the help."""
+    def output(program, flag):
+        return subprocess.check_output([os.path.join(BIN, program), flag], text=True)
+    found = set()
+    for program in ("gfs-master", "gfs-chunkserver", "gfsctl", "gfs-bench"):
+        found.update(f"{program} {flag}"
+                     for flag in re.findall(r"^ +(--[\w-]+)", output(program, "--help"), re.M))
+    for section in output("gfsctl", "--help-markdown").split("### `gfsctl ")[1:]:
+        command = "gfsctl " + re.match(r"[\w-]+", section)[0]
+        found.add(command)
+        for spellings in re.findall(r"^- `(-[^`]*)`", section, re.M):
+            found.update(f"{command} {flag}"
+                         for flag in re.findall(r"(?:^|, )(-[\w-]+)", spellings))
+    return found
