@@ -10,6 +10,7 @@ ends, and never when it is closed because of an exception. A copy is a snapshot:
 
 from __future__ import annotations
 
+import contextlib
 import datetime
 import functools
 import io
@@ -27,7 +28,7 @@ from fsspec.spec import AbstractFileSystem
 from fsspec.transaction import Transaction
 from fsspec.utils import isfilelike, stringify_path
 
-from . import _paths
+from . import _local_files, _paths
 from ._fsspec_files import BlockReader, CompressedWriter, Reader, TextWriter, Writer, info_of
 from .client import Client, _new_mode, check_options, connect, default_master
 from .file import RawFile
@@ -80,6 +81,13 @@ def _cut(file: RawFile, start: int | None, end: int | None) -> bytes:
     if start < 0 or end is None or end < 0 or end - start > COPY_BYTES:
         start, end, _ = slice(start, end).indices(file.stat().size_bytes)
     return file.pread(max(0, end - start), start)
+
+
+def _copy(source: Any, target: Any, callback: Any) -> None:
+    buffer = memoryview(bytearray(COPY_BYTES))
+    while got := source.readinto(buffer):
+        target.write(buffer[:got])
+        callback.relative_update(got)
 
 
 def _transfer(transfer_file: Any, pairs: list[tuple], callback: Any, options: dict) -> None:
@@ -407,7 +415,8 @@ class GFSFileSystem(AbstractFileSystem):
     def get(self, rpath: Any, lpath: Any, recursive: bool = False, callback: Any = _DEFAULT_CALLBACK,
             maxdepth: int | None = None, **kwargs: Any) -> None:
         pairs = _paths.transfers(self, rpath, LocalFileSystem(), lpath, recursive, maxdepth)
-        _transfer(self.get_file, pairs, callback, kwargs)
+        root = None if isinstance(lpath, (list, tuple)) else LocalFileSystem._strip_protocol(lpath).rstrip("/")
+        _transfer(self.get_file, pairs, callback, {**kwargs, "root": root})
 
     def put(self, lpath: Any, rpath: Any, recursive: bool = False, callback: Any = _DEFAULT_CALLBACK,
             maxdepth: int | None = None, **kwargs: Any) -> None:
@@ -415,27 +424,19 @@ class GFSFileSystem(AbstractFileSystem):
         _transfer(self.put_file, pairs, callback, kwargs)
 
     def get_file(self, rpath: Any, lpath: Any, callback: Any = _DEFAULT_CALLBACK, outfile: Any = None,
-                 **kwargs: Any) -> None:
-        """Into a local file or a file-like object, through one buffer."""
+                 root: str | None = None, **kwargs: Any) -> None:
+        """Into a local file or a file-like object, through one buffer. No link below `root` is followed."""
         if isfilelike(lpath):
             outfile = lpath
         elif self.isdir(rpath):
-            os.makedirs(lpath, exist_ok=True)
-            return
+            with _local_files.directory(os.fspath(lpath), root):
+                return
         with self.client.open_raw(self._strip_protocol(rpath)) as source:
             attr = source.stat()
             callback.set_size(attr.size_bytes)
-            if outfile is None:
-                os.makedirs(os.path.dirname(lpath) or ".", exist_ok=True)
-            target = outfile or open(lpath, "wb", opener=functools.partial(os.open, mode=attr.mode & 0o777))
-            try:
-                buffer = memoryview(bytearray(COPY_BYTES))
-                while got := source.readinto(buffer):
-                    target.write(buffer[:got])
-                    callback.relative_update(got)
-            finally:
-                if outfile is None:
-                    target.close()
+            with (contextlib.nullcontext(outfile) if outfile is not None else
+                  _local_files.replacement(os.fspath(lpath), attr.mode & 0o777, root)) as target:
+                _copy(source, target, callback)
 
     def cat_ranges(self, paths: list, starts: Any, ends: Any, max_gap: int | None = None,
                    on_error: str = "return", **kwargs: Any) -> list:
@@ -485,8 +486,7 @@ class GFSFileSystem(AbstractFileSystem):
         if mine & 0o044 != 0o044 and not kwargs.get("permissions"):  # the usual mode would show it to more users
             kwargs["permissions"] = mine & (self._mode_of(self._strip_protocol(rpath)) or _new_mode(0o777) or 0o755)
         with open(lpath, "rb", buffering=0) as source, self._target(rpath, mode, kwargs) as target:
-            callback.set_size(os.fstat(source.fileno()).st_size)
-            buffer = memoryview(bytearray(COPY_BYTES))
-            while got := source.readinto(buffer):
-                target.write(buffer[:got])
-                callback.relative_update(got)
+            before = os.fstat(source.fileno())
+            callback.set_size(before.st_size)
+            _copy(source, target, callback)
+            _local_files.check_unchanged(source.fileno(), before, lpath)

@@ -3,11 +3,13 @@
 import contextlib
 import gzip
 import os
+import pathlib
 import pickle
 import sys
 
 import fsspec
 import pytest
+from fsspec.callbacks import Callback
 
 from cluster import MIB, random_bytes
 from daemon import ROOT
@@ -157,3 +159,40 @@ def test_several_clusters(fs, url, cluster, make_cluster, monkeypatch):
         monkeypatch.setenv("GFS_MASTER", one.master.addr)
         with fsspec.open("gfs:///f") as file:
             assert file.read() == data
+
+
+def test_get_follows_no_link_below_its_target(fs, folder):
+    fs.mkdir("/tree/sub")
+    fs.pipe({"/tree/file": b"new", "/tree/sub/file": b"new"})
+    outside, target = pathlib.Path(folder, "outside"), pathlib.Path(folder, "target")
+    outside.mkdir()
+    target.mkdir()
+    (outside / "file").write_bytes(b"untouched")
+    (target / "file").symlink_to(outside / "file")
+    (target / "sub").symlink_to(outside)
+    with pytest.raises(NotADirectoryError):
+        fs.get("/tree/", str(target), recursive=True)
+    assert (outside / "file").read_bytes() == b"untouched"
+    assert (target / "file").read_bytes() == b"new"
+
+
+def test_an_unfinished_transfer_replaces_nothing(fs, folder):
+    local = pathlib.Path(folder, "local", "f")
+    local.parent.mkdir()
+    local.write_bytes(b"local")
+    fs.pipe_file("/f", b"remote")
+
+    class Failing(Callback):
+        def relative_update(self, inc=1):
+            raise KeyError
+
+    class Rewriting(Callback):
+        def relative_update(self, inc=1):
+            local.write_bytes(b"new")
+
+    with pytest.raises(KeyError):
+        fs.get_file("/f", local, callback=Failing())
+    assert local.read_bytes() == b"local" and os.listdir(local.parent) == ["f"]
+    with pytest.raises(OSError, match="changed while it was read"):
+        fs.put_file(local, "/f", callback=Rewriting())
+    assert fs.cat_file("/f") == b"remote"

@@ -1,0 +1,65 @@
+"""The local side of get and put."""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import os
+import secrets
+import stat
+from typing import BinaryIO, Iterator
+
+
+@contextlib.contextmanager
+def directory(path: str, root: str | None = None) -> Iterator[int]:
+    """Creates a directory with its parents and opens it. No link below `root` is followed."""
+    names = []
+    if root is not None and path.startswith(root.rstrip("/") + "/"):
+        path, names = root, path[len(root):].split("/")
+    os.makedirs(path or ".", exist_ok=True)
+    descriptor = os.open(path or ".", os.O_PATH | os.O_DIRECTORY)
+    try:
+        for name in filter(None, names):
+            with contextlib.suppress(FileExistsError):
+                os.mkdir(name, dir_fd=descriptor)
+            parent, descriptor = descriptor, os.open(
+                name, os.O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=descriptor)
+            os.close(parent)
+        yield descriptor
+    finally:
+        os.close(descriptor)
+
+
+@contextlib.contextmanager
+def replacement(path: str, mode: int, root: str | None = None) -> Iterator[BinaryIO]:
+    """A file that replaces `path` if the block succeeds, with no permission that either lacks.
+
+    A path that the caller named may be a link or a device; one below `root` is simply replaced.
+    """
+    if root is None or path == root:
+        if os.path.exists(path) and not os.path.isfile(path):
+            with open(path, "wb") as device:
+                yield device
+            return
+        path, root = os.path.realpath(path), None
+    above, name = os.path.split(path)
+    temporary = f".gfs-{secrets.token_hex(8)}"
+    with directory(above, root) as parent:
+        with contextlib.suppress(FileNotFoundError):
+            old = os.lstat(name, dir_fd=parent).st_mode
+            mode &= old if stat.S_ISREG(old) else mode
+        descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode, dir_fd=parent)
+        try:
+            with open(descriptor, "wb") as file:
+                yield file
+            os.rename(temporary, name, src_dir_fd=parent, dst_dir_fd=parent)
+        except BaseException:
+            os.unlink(temporary, dir_fd=parent)
+            raise
+
+
+def check_unchanged(descriptor: int, before: os.stat_result, path: str) -> None:
+    after = os.fstat(descriptor)
+    changed = (after.st_size, after.st_mtime_ns) != (before.st_size, before.st_mtime_ns)
+    if changed and stat.S_ISREG(before.st_mode):
+        raise OSError(errno.EAGAIN, "the file changed while it was read; nothing was stored", path)
