@@ -114,3 +114,25 @@ def test_a_group(folder, small_disk, full):
         assert not group.finish()
     finally:
         group.kill_all()
+
+
+def test_a_denial_is_not_shown_before_the_permissions_are_durable(folder, small_disk, authority):
+    disk = small_disk("24m")
+    cluster = Cluster(os.path.join(folder, "secure"), servers=0,
+                      master_options=["--credential", authority.issue("master")])
+    cluster.master.data = os.path.join(disk, "master")
+    bob = ("--credential", authority.user("bob", "--uid", "100001"))
+    try:
+        cluster.master.start()
+        cluster.ok("mkdir", "-p", "/open", *(f"/d/{number}" for number in range(200)))
+        cluster.ok(*bob, "stat", "/d/0")
+        fill(disk)
+        change = cluster.popen("--timeout", "120", "chmod", "-R", "700", "/d")
+        wait_until(lambda: "event=journal_stalled" in cluster.master.log(50), "the journal stalls")
+        assert "pending change" in cluster.fails(*bob, "--timeout", "1", "stat", "/d/0").err
+        cluster.ok(*bob, "ls", "/open")
+        free(disk)
+        assert change.wait(120) == 0
+        assert "permission denied" in cluster.fails(*bob, "stat", "/d/0").err
+    finally:
+        cluster.kill_all()
