@@ -44,6 +44,11 @@ def page(master, path):
         return reply.read().decode()
 
 
+def status(cluster, command):
+    """With this --timeout, any request of the command that waits for the journal fails the test."""
+    return cluster.ok("--timeout", "600", command, timeout_s=25)
+
+
 def check_reads(cluster):
     assert cluster.ok("cat", "/a").out == b"a"
     cluster.ok("stat", "/a")
@@ -63,10 +68,10 @@ def test_a_single_master(folder, small_disk):
         wait_until(lambda: "event=journal_stalled" in cluster.master.log(50), "the journal stalls")
         check_reads(cluster)
         for command in ("df", "servers", "events", "masters", "repair"):
-            assert FULL in cluster.ok(command).err, command
+            assert FULL in status(cluster, command).err, command
         assert "journal_stalled" in cluster.ok("events").text
-        for command in ("options", "fsck", "whoami"):
-            cluster.ok(command)
+        for command in ("options", "fsck", "whoami", "rollback", "rebuild"):
+            status(cluster, command)
         for path in ("/healthz", "/readyz", "/api/servers"):
             assert FULL in page(cluster.master, path), path
         assert "\ngfs_master_journal_stalled_seconds 0\n" not in page(cluster.master, "/metrics")
@@ -104,7 +109,7 @@ def test_a_group(folder, small_disk, full):
                 {master.addr for master in filled})
         check_reads(group)
         for command in ("servers", "events", "repair"):
-            assert "metadata cannot be written" in group.ok(command).err, command
+            assert "metadata cannot be written" in status(group, command).err, command
         assert "pending change" in group.fails("--timeout", "1", "ls", "/d").err
 
         for master in filled:
