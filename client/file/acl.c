@@ -87,11 +87,11 @@ enum gfs_err gfs_change_acl(struct gfs *fs, const char *path, const struct gfs_a
 {
     uint64_t entries[ACL_ENTRIES_MAX];
     if (count == 0 || count > ACL_ENTRIES_MAX)
-        return failure_set(GFS_ERR_INVAL, "change access control list of %s: 1 to %u entries",
+        return failure_set(GFS_ERR_INVAL, "change access control list of %s: give 1 to %u entries",
                            path != NULL ? path : "", ACL_ENTRIES_MAX);
     for (size_t i = 0; i < count; i++) {
         if (changes[i].rights > GFS_ACL_REMOVE || changes[i].kind > GFS_ACL_OTHER)
-            return failure_set(GFS_ERR_INVAL, "change access control list of %s: entry %zu is none",
+            return failure_set(GFS_ERR_INVAL, "change access control list of %s: entry %zu is invalid",
                                path != NULL ? path : "", i);
         entries[i] = acl_entry(changes[i].kind | (changes[i].is_default ? ACL_DEFAULT : 0),
                                changes[i].id, changes[i].rights);

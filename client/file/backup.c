@@ -62,7 +62,7 @@ enum gfs_err gfs_backup_read(struct gfs_backup *backup, const void **ret_data,
         return err;
     if (backup->data == NULL ||
         crc32c(0, backup->data->data, backup->data->len_bytes) != backup->crc)
-        return failure_set(GFS_ERR_CORRUPT, "backup: part %u came with wrong bytes", backup->part);
+        return failure_set(GFS_ERR_CORRUPT, "backup: part %u arrived corrupt", backup->part);
     backup->part++;
     *ret_data = backup->data->data;
     *ret_len_bytes = backup->data->len_bytes;

@@ -297,7 +297,7 @@ enum gfs_err gfs_why(struct gfs *fs, const char *what, struct gfs_why **ret_why)
     Gfs__WhyRequest msg = GFS__WHY_REQUEST__INIT;
     struct gfs_why *why = NULL;
     if (what == NULL || *what == '\0')
-        return failure_set(GFS_ERR_INVAL, "why: a chunk, a path or a server is to be named");
+        return failure_set(GFS_ERR_INVAL, "why: name a chunk, a path or a server");
     msg.what = call_bytes(what);
     struct call call = {.type = GFS_MSG_WHY,
                         .msg = &msg.base,

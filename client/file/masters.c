@@ -81,8 +81,7 @@ static enum gfs_err masters_change(struct gfs *fs, enum masters_change change, c
         return failure_set(err, "masters: the group has no master %s", master);
     if (err == GFS_ERR_TIMEOUT && change == MASTERS_ADD)
         return failure_set(err,
-                           "masters %s: not added yet: a new master copies the metadata first, "
-                           "which goes on; say it again to wait for it",
+                           "masters %s: not added yet: the new master is still copying the metadata; repeat the command to wait for it",
                            master);
     return err;
 }
@@ -128,7 +127,7 @@ enum gfs_err gfs_master_transfer(struct gfs *fs, const char *master)
     }
     err = best != NULL
               ? masters_change(fs, MASTERS_TRANSFER, best->addr)
-              : failure_set(GFS_ERR_CANNOT_MEET, "masters: no other master is up that could lead");
+              : failure_set(GFS_ERR_CANNOT_MEET, "masters: no follower is available to become the leader");
     gfs_free(masters);
     return err;
 }

@@ -250,7 +250,7 @@ enum gfs_err gfs_set_mtime_exact(struct gfs *fs, const char *path, int64_t mtime
 enum gfs_err gfs_set_mode(struct gfs *fs, const char *path, uint32_t mode)
 {
     return mode <= 07777 ? gfs_change_mode(fs, path, mode, 0, false, NULL)
-                         : failure_set(GFS_ERR_INVAL, "set permissions of %s: %o are none",
+                         : failure_set(GFS_ERR_INVAL, "set permissions of %s: %o is not a valid mode",
                                        path != NULL ? path : "", mode);
 }
 
@@ -258,7 +258,7 @@ enum gfs_err gfs_change_mode(struct gfs *fs, const char *path, uint32_t mode, ui
                              bool recursive, uint64_t *ret_changed)
 {
     if ((mode & ~(07777 | GFS_MODE_X(0111))) != 0 || keep > 07777)
-        return failure_set(GFS_ERR_INVAL, "set permissions of %s: %o are none",
+        return failure_set(GFS_ERR_INVAL, "set permissions of %s: %o is not a valid mode",
                            path != NULL ? path : "", keep > 07777 ? keep : mode);
     Gfs__SetattrRequest msg = GFS__SETATTR_REQUEST__INIT;
     msg.set_mode = true;

@@ -155,7 +155,7 @@ static enum gfs_err policy_fill(const char *path, const struct gfs_policy_change
         while (key < POLICY_KEYS && strcmp(policy_keys[key].name, changes[i].key) != 0)
             key++;
         if (key == POLICY_KEYS)
-            return failure_set(GFS_ERR_INVAL, "set policy of %s: no key is named %s", path,
+            return failure_set(GFS_ERR_INVAL, "set policy of %s: unknown key %s", path,
                                changes[i].key);
         gfs__policy_change__init(&items[i]);
         items[i].key = policy_keys[key].number;

@@ -134,7 +134,8 @@ struct shell_input *shell_input_new(const struct ctl *ctl)
     el_set(input->editor, EL_PROMPT, prompt);
     el_set(input->editor, EL_HIST, history, input->history);
     el_set(input->editor, EL_GETCFN, read_character);
-    el_set(input->editor, EL_ADDFN, "gfsctl-complete", "complete the word", on_tab);
+    /* el_set would leak its copies of the two texts. */
+    el_wset(input->editor, EL_ADDFN, L"gfsctl-complete", L"complete the word", on_tab);
     el_set(input->editor, EL_BIND, "^I", "gfsctl-complete", NULL);
     el_set(input->editor, EL_BIND, "^R", "em-inc-search-prev", NULL);
     el_set(input->editor, EL_BIND, "\\e[1~", "ed-move-to-beg", NULL);

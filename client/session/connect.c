@@ -40,7 +40,7 @@ static enum gfs_err options_fill(struct gfs_options *opts, const struct gfs_opti
         opts->shadow_age_ms = FS_SHADOW_AGE_MS;
     if (opts->shadow_reads && (opts->at_ms != 0 || opts->fresh_reads))
         return failure_set(GFS_ERR_INVAL,
-                           "connect: shadow_reads go with neither at_ms nor fresh_reads");
+                           "connect: shadow_reads cannot be combined with at_ms or fresh_reads");
     if (opts->write_window > GFS_CLIENT_WINDOW_MAX || opts->read_window > GFS_CLIENT_WINDOW_MAX)
         return failure_set(GFS_ERR_INVAL, "connect: a window is at most %d requests",
                            GFS_CLIENT_WINDOW_MAX);
@@ -242,8 +242,7 @@ enum gfs_err gfs_connect(const char *master, const struct gfs_options *opts, str
     err = masters_parse(master, &fs->leader.masters, fs->leader.bad);
     if (err != GFS_OK) {
         failure_set(err,
-                    "connect %.200s: %s; a master's address is HOST:PORT, of several "
-                    "(9 at most) A,B,C",
+                    "connect %.200s: %s; write a master as HOST:PORT, or up to 9 as A,B,C",
                     master,
                     err == GFS_ERR_INVAL ? "not an address" : "the name cannot be resolved");
         goto out;

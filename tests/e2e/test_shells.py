@@ -127,7 +127,7 @@ def test_a_completed_name_arrives_unchanged(make_cluster, tmp_path, shell):
     cluster.ok("mkdir", folder)
     typed = ["gfs:/ö\\ d\\$r/", "'/ö d$r/", '"/ö d\\$r/']
     paths = [f"{folder}/{way}{name}" for way in range(len(typed)) for name in ODD_NAMES]
-    cluster.ok("touch", *paths, f"{folder}/end")
+    cluster.ok("touch", *paths, f"{folder}/z$(touch ran) 1", f"{folder}/z$(touch ran) 2")
     (tmp_path / "local $file").touch()
     argv, setup = START[shell]
     typist = Typist(cluster, tmp_path, argv, LC_ALL="C.UTF-8")
@@ -141,6 +141,7 @@ def test_a_completed_name_arrives_unchanged(make_cluster, tmp_path, shell):
         for way, begin in enumerate(typed):
             for name in ODD_NAMES:
                 typist.types(f"{gfsctl}stat --format %F%F {begin}{way}{name[0]}\t\n", "filefile")
+            typist.types(f"{gfsctl}stat --format %F%F {begin}z\t1\t\n", "filefile")  # ambiguous
         typist.types(f"{gfsctl}put --print-crc loc\t /\n", "00000000 0")
     finally:
         typist.proc.kill()
