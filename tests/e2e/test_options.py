@@ -72,6 +72,8 @@ def bad_values(name, option):
         if "power of two" in option["help"]:
             bad.append(str(number(option["default"]) - 1))
         return bad
+    if name == "host":  # empty by default, and as long as a DNS name
+        return ["x" * 254]
     if option["unit"] in ANY_TEXT:
         return [""] if name == "data" else []
     return BAD_BY_UNIT[option["unit"]]
