@@ -91,7 +91,8 @@ enum gfs_err gfs_change_acl(struct gfs *fs, const char *path, const struct gfs_a
                            path != NULL ? path : "", ACL_ENTRIES_MAX);
     for (size_t i = 0; i < count; i++) {
         if (changes[i].rights > GFS_ACL_REMOVE || changes[i].kind > GFS_ACL_OTHER)
-            return failure_set(GFS_ERR_INVAL, "change access control list of %s: entry %zu is invalid",
+            return failure_set(GFS_ERR_INVAL,
+                               "change access control list of %s: entry %zu is invalid",
                                path != NULL ? path : "", i);
         entries[i] = acl_entry(changes[i].kind | (changes[i].is_default ? ACL_DEFAULT : 0),
                                changes[i].id, changes[i].rights);

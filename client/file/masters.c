@@ -81,7 +81,8 @@ static enum gfs_err masters_change(struct gfs *fs, enum masters_change change, c
         return failure_set(err, "masters: the group has no master %s", master);
     if (err == GFS_ERR_TIMEOUT && change == MASTERS_ADD)
         return failure_set(err,
-                           "masters %s: not added yet: the new master is still copying the metadata; repeat the command to wait for it",
+                           "masters %s: not added yet: the new master is still copying the "
+                           "metadata; repeat the command to wait for it",
                            master);
     return err;
 }
@@ -125,9 +126,9 @@ enum gfs_err gfs_master_transfer(struct gfs *fs, const char *master)
             (best == NULL || masters[i].lag < best->lag))
             best = &masters[i];
     }
-    err = best != NULL
-              ? masters_change(fs, MASTERS_TRANSFER, best->addr)
-              : failure_set(GFS_ERR_CANNOT_MEET, "masters: no follower is available to become the leader");
+    err = best != NULL ? masters_change(fs, MASTERS_TRANSFER, best->addr)
+                       : failure_set(GFS_ERR_CANNOT_MEET,
+                                     "masters: no follower is available to become the leader");
     gfs_free(masters);
     return err;
 }

@@ -249,9 +249,10 @@ enum gfs_err gfs_set_mtime_exact(struct gfs *fs, const char *path, int64_t mtime
 
 enum gfs_err gfs_set_mode(struct gfs *fs, const char *path, uint32_t mode)
 {
-    return mode <= 07777 ? gfs_change_mode(fs, path, mode, 0, false, NULL)
-                         : failure_set(GFS_ERR_INVAL, "set permissions of %s: %o is not a valid mode",
-                                       path != NULL ? path : "", mode);
+    return mode <= 07777
+               ? gfs_change_mode(fs, path, mode, 0, false, NULL)
+               : failure_set(GFS_ERR_INVAL, "set permissions of %s: %o is not a valid mode",
+                             path != NULL ? path : "", mode);
 }
 
 enum gfs_err gfs_change_mode(struct gfs *fs, const char *path, uint32_t mode, uint32_t keep,

@@ -241,8 +241,7 @@ enum gfs_err gfs_connect(const char *master, const struct gfs_options *opts, str
         goto out;
     err = masters_parse(master, &fs->leader.masters, fs->leader.bad);
     if (err != GFS_OK) {
-        failure_set(err,
-                    "connect %.200s: %s; write a master as HOST:PORT, or up to 9 as A,B,C",
+        failure_set(err, "connect %.200s: %s; write a master as HOST:PORT, or up to 9 as A,B,C",
                     master,
                     err == GFS_ERR_INVAL ? "not an address" : "the name cannot be resolved");
         goto out;

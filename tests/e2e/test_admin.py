@@ -55,7 +55,7 @@ def test_an_option_is_set_kept_and_unset(cluster):
 @pytest.mark.parametrize("name, value, words", [
     ("collect_delay_s", "x", ["collect_delay_s", "x", "not a duration"]),
     ("collect_delay_s", "31536001", ["out of range", "0 to 31536000"]),
-    ("min_replicas", "0", ["out of range"]), ("min_replicas", "", ["not a duration"]),
+    ("min_replicas", "0", ["out of range"]), ("min_replicas", "", ["not a whole number"]),
     ("log_level", "loud", ["debug, info, warn or error"]),
     ("no_such", "1", ["no_such", "not an option", "collect_delay_s", "log_level"]),
     ("listen", "127.0.0.1:1", ["listen", "at start only", "collect_delay_s", " and more; see"]),
