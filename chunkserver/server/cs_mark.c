@@ -98,7 +98,7 @@ void cs_mark_tick(struct chunkserver *cs)
         return;
     }
     mark->written = mark->file;
-    mark->job = (struct storepool_job){.fn = save_run};
+    mark->job = (struct storepool_job){.fn = save_run, .unwatched = true};
     mark->task.fn = save_done;
     mark->saving = storepool_submit(cs->pool, &mark->job) == GFS_OK;
     mark->unsaved = !mark->saving;

@@ -129,11 +129,12 @@ static void *ahead_run(void *arg)
             continue;
         }
         key = job->key;
+        bool watched = !job->unwatched;
         unlock_and_wake(pool);
         job->fn(job);
         pthread_mutex_lock(&pool->lock);
         key_done(pool, key);
-        pool->progress[0].ended++;
+        pool->progress[0].ended += watched;
     }
     pthread_cond_broadcast(&pool->wake);
     pthread_mutex_unlock(&pool->lock);
@@ -156,10 +157,11 @@ static void *background_run(void *arg)
             pthread_cond_wait(&pool->wake_background, &pool->lock);
             continue;
         }
+        bool watched = !job->unwatched;
         pthread_mutex_unlock(&pool->lock);
         job->fn(job);
         pthread_mutex_lock(&pool->lock);
-        pool->progress[1].ended++;
+        pool->progress[1].ended += watched;
     }
     pthread_mutex_unlock(&pool->lock);
     return NULL;
@@ -232,7 +234,7 @@ static void queue_drop(struct storepool *pool, struct storepool_queue *queue,
         job->next = *dropped;
         *dropped = job;
         queue->queued--;
-        pool->progress[job->background].begun--;
+        pool->progress[job->background].begun -= !job->unwatched;
     }
 }
 
@@ -272,7 +274,7 @@ enum gfs_err storepool_submit(struct storepool *pool, struct storepool_job *job)
         *queue->last = job;
         queue->last = &job->next;
         queue->queued++;
-        pool->progress[job->background].begun++;
+        pool->progress[job->background].begun += !job->unwatched;
         if (job->background)
             pthread_cond_signal(&pool->wake_background);
     }

@@ -29,6 +29,7 @@ struct storepool_job {
     void (*dropped)(struct storepool_job *job); /* see storepool_drop; NULL: stays queued */
     uint64_t key;                               /* 0: none */
     bool background;
+    bool unwatched; /* left out of storepool_progress: its end says nothing about the store */
     struct storepool_job *next; /* the pool's */
 };
 
