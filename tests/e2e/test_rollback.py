@@ -294,6 +294,24 @@ def test_a_restore_shows_later_appends_and_can_be_repeated(cluster, folder):
     assert logged(cluster.master, "metadata_outdated") == 0
 
 
+@pytest.mark.parametrize("goal", [1, 3])
+def test_a_report_during_a_truncation_does_not_grow_a_restored_chunk(make_cluster, folder, goal):
+    cluster = make_cluster(servers=goal, master_options=QUICK + ["--goal", str(goal)],
+                           server_options=["--report-interval-ms", "10"])
+    paths = [f"/f{number}" for number in range(30)]
+    for path in paths:
+        cluster.put_bytes(b"kept, and cut off", path)
+    backup = os.path.join(folder, "backups")
+    os.mkdir(backup)
+    cluster.ok("backup", backup)
+    restore(cluster, backup)
+    wait_state(cluster, "current")
+    for path in paths:
+        cluster.ok("truncate", "4", path)
+    assert [cluster.get_bytes(path) for path in paths] == [b"kept"] * len(paths)
+    assert logged(cluster.master, "later_appends_found") == 0
+
+
 def test_a_large_share_of_unknown_chunks_needs_a_confirmation(make_cluster):
     cluster = make_cluster(servers=1, server_options=REPORTS,
                            master_options=QUICK + ["--goal", "1", "--collect-unknown-min", "2"])

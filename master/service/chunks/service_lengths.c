@@ -59,8 +59,9 @@ void service_lengths_note(struct service *service, const struct chunk *chunk, ui
 {
     struct service_length *length = NULL;
     HASH_FIND(hh, service->lengths, &chunk->handle, sizeof(chunk->handle), length);
+    /* While a chunk is being truncated, its replicas are longer until they are cut. */
     if ((length == NULL && state->length <= chunk->length_bytes) || service->saw_impossible ||
-        !is_from_before(service, chunk)) {
+        chunk->truncating || !is_from_before(service, chunk)) {
         return;
     }
     length = length != NULL ? length : add(service, chunk);
