@@ -175,9 +175,13 @@ static enum gfs_err note_change(struct progress *progress, const struct change *
     if (has_handle && record_get_u64(change->key + 1) >= progress->run.next_handle) {
         progress->run.next_handle = record_get_u64(change->key + 1) + 1;
     }
-    /* Every master writes these kinds, so they would make a fork of an idle start on a copy. */
+    /* A master writes these without any change to files, also while it is outdated. They would make
+     * a fork of an idle start on a copy. */
+    bool is_uptime = kind == RECORD_KIND_PAST && change->key_bytes == RECORD_NAME_KEY_BYTES &&
+                     record_get_u64(change->key + 1) == 0;
     bool is_routine = kind == RECORD_KIND_EVENT || kind == RECORD_KIND_SERVER ||
-                      kind == RECORD_KIND_HEAT || kind == RECORD_KIND_SUPER;
+                      kind == RECORD_KIND_HEAT || kind == RECORD_KIND_SUPER ||
+                      kind == RECORD_KIND_OPTION || is_uptime;
     progress->changed = progress->changed || has_handle || !is_routine;
     return GFS_OK;
 }

@@ -140,6 +140,31 @@ def test_an_accepted_rollback_keeps_orphans_and_later_appends(cluster):
     assert state(cluster) == "current"
 
 
+def test_options_and_the_uptime_of_an_old_copy_are_no_fork(cluster):
+    """After a fork, the replica that missed the later append would be the one that counts."""
+    master, (unaware, *aware) = cluster.master, cluster.servers
+    cluster.put_bytes(b"x", "/trash")
+    cluster.ok("rm", "/trash")
+    cluster.ok("append", "/log", stdin=b"one")
+    unaware.terminate()
+    copy_of(master)
+    cluster.ok("append", "/log", stdin=b"two")
+    stop_servers(aware)
+    swap(master, "old", "right")
+    master.start()
+    cluster.ok("set", "trash_s", "10")  # the uptime is saved every second
+    wait_until(lambda: logged(master, "deletion_waits"), "some seconds of uptime", 30)
+    for server in aware:
+        server.start()
+    wait_state(cluster, "outdated")
+    unaware.start()
+    cluster.wait_servers_up(3)
+    assert "has run on an old copy" not in cluster.ctl("rollback").text
+    cluster.ok("rollback", "accept")
+    wait_state(cluster, "current")
+    assert records(cluster, "/log") == ["one", "two"]
+
+
 def test_changes_of_names_alone_are_missed_too(cluster):
     """The copy would delete from the trash what was brought back since."""
     master = cluster.master
