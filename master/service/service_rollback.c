@@ -51,8 +51,46 @@ static bool awaits_lengths(const struct service *service, const struct rpc_reque
            (!service->lineage.confirmed || service->lengths != NULL);
 }
 
+/* True if the request may destroy bytes of replicas in place. */
+static bool overwrites(const struct service *service, const struct rpc_request *request)
+{
+    if (request->type != GFS_MSG_LEASE) {
+        return request->type == GFS_MSG_TRUNCATE;
+    }
+    const Gfs__LeaseRequest *msg = (const void *)request->msg;
+    struct inode *inode = NULL;
+    if (msg->append || msg->index >= NS_FILE_CHUNKS_MAX ||
+        ns_inode(service->parts.ns, msg->inode, &inode) != GFS_OK) {
+        return false;
+    }
+    struct inode_attr attr;
+    ns_attr(service->parts.ns, inode, &attr);
+    const struct chunk *chunk =
+        attr.type == INODE_FILE ? ns_chunk_at(service->parts.ns, inode, msg->index) : NULL;
+    return chunk != NULL && chunk->references == 1 && chunk->length_bytes > 0;
+}
+
+/* The few servers that are here may be those that missed the latest changes. */
+static bool is_in_minority(const struct service *service)
+{
+    uint32_t known = 0;
+    if (service->saw_impossible || loop_now_ms() - service->lineage.since_ms >=
+                                       service->parts.options->rollback_wait_s * 1000) {
+        return false;
+    }
+    return service_lineage_missing(service, &known) * 2 > known &&
+           service->registry.up_count * 2 < known;
+}
+
 bool service_rollback_admits(struct service *service, struct rpc_request *take_request)
 {
+    if (!service->lineage.confirmed && overwrites(service, take_request) &&
+        is_in_minority(service)) {
+        service_refuse(take_request, GFS_ERR_STARTING,
+                       "no data is overwritten while most chunkservers have not registered since "
+                       "the master started: see 'gfsctl rollback'");
+        return false;
+    }
     if (awaits_lengths(service, take_request)) {
         service_refuse(take_request, GFS_ERR_STARTING, "chunkservers are reporting");
         return false;

@@ -298,6 +298,7 @@ class Rig:
             shutil.copytree(node.daemon.data, node.daemon.data + ".old")
         for node in self.masters:
             node.daemon.signal(signal.SIGCONT)
+            subprocess.run(["sync", "--file-system", node.disk.path], check=True)  # power may fail
 
     def swap_masters(self, put_in, keep_as):
         for node in self.masters:

@@ -210,6 +210,7 @@ def test_a_fork_on_servers_that_did_not_know_loses_nothing_of_the_right_history(
     cluster.ok("append", "/log", stdin=b"fork")
     cluster.put_bytes(b"wrong", "/wrong")
     assert handle(cluster, "/wrong") != right
+    assert "no data is overwritten" in cluster.fails("--timeout", "1", "truncate", "1", "/kept").err
     cluster.ok("rm", "--now", "/kept")
     wait_until(lambda: logged(master, "deletion_waits"), "the wait told")
     assert cluster.chunk_total() == 3 and cluster.json("rebuild")["told"] == 0
