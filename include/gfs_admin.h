@@ -59,7 +59,8 @@ enum gfs_metadata_state {
 #define GFS_ROLLBACK_TEXT_BYTES 1024u
 /* ret_state: an enum gfs_metadata_state. ret_text, cut to text_bytes: what keeps the master from
  * writing or deleting, and what to do; "" if nothing does. accept: if the metadata is outdated, go
- * on with it for good, and keep the chunks that it does not know as orphans. */
+ * on with it for good, and keep the chunks that it does not know as orphans. VERSION: the master
+ * is of an older release. */
 GFS_API enum gfs_err gfs_rollback(struct gfs *fs, bool accept, uint32_t *ret_state, char *ret_text,
                                   size_t text_bytes) GFS_MUST_CHECK;
 GFS_API void gfs_free(void *memory);

@@ -5,6 +5,7 @@
 #include "client/session/session.h"
 #include "common/base/base.h"
 #include "common/process/process.h"
+#include "master.pb-c.h"
 #include "rebuild.pb-c.h"
 
 struct gfs_backup {
@@ -110,30 +111,45 @@ struct rollback_answer {
 
 static enum gfs_err take_rollback(void *arg, const ProtobufCMessage *msg)
 {
-    const Gfs__RollbackReply *reply = (const Gfs__RollbackReply *)msg;
+    const Gfs__StatfsReply *reply = (const Gfs__StatfsReply *)msg;
     struct rollback_answer *answer = arg;
-    answer->state = reply->outdated    ? GFS_METADATA_OUTDATED
-                    : reply->confirmed ? GFS_METADATA_CURRENT
-                                       : GFS_METADATA_UNCONFIRMED;
-    snprintf(answer->text, sizeof(answer->text), "%s", reply->text);
+    answer->state = reply->metadata_state;
+    snprintf(answer->text, sizeof(answer->text), "%s", reply->metadata_warning);
     return GFS_OK;
+}
+
+/* The state comes with STATFS: a master of an older release drops a client that sends a request
+ * which it does not know. */
+static enum gfs_err ask_rollback(struct gfs *fs, struct rollback_answer *ret_answer)
+{
+    Gfs__StatfsRequest msg = GFS__STATFS_REQUEST__INIT;
+    struct call call = {
+        .type = GFS_MSG_STATFS,
+        .msg = &msg.base,
+        .take = take_rollback,
+        .arg = ret_answer,
+        .what = "rollback",
+    };
+    enum gfs_err err = call_master(fs, &call);
+    if (err == GFS_OK && ret_answer->state == GFS__METADATA_STATE__METADATA_NOT_CHECKED) {
+        return failure_set(GFS_ERR_VERSION, "the master's release does not check for rollbacks");
+    }
+    return err;
 }
 
 enum gfs_err gfs_rollback(struct gfs *fs, bool accept, uint32_t *ret_state, char *ret_text,
                           size_t text_bytes)
 {
     Gfs__RollbackRequest msg = GFS__ROLLBACK_REQUEST__INIT;
+    struct call call = {.type = GFS_MSG_ROLLBACK_ACCEPT, .msg = &msg.base, .what = "rollback"};
     struct rollback_answer answer;
-    struct call call = {
-        .type = accept ? GFS_MSG_ROLLBACK_ACCEPT : GFS_MSG_ROLLBACK,
-        .msg = &msg.base,
-        .take = take_rollback,
-        .arg = &answer,
-        .what = "rollback",
-    };
-    enum gfs_err err = call_master(fs, &call);
+    enum gfs_err err = ask_rollback(fs, &answer);
+    if (err == GFS_OK && accept && answer.state == GFS__METADATA_STATE__METADATA_OUTDATED) {
+        err = call_master(fs, &call);
+        err = err == GFS_OK ? ask_rollback(fs, &answer) : err;
+    }
     if (err == GFS_OK) {
-        *ret_state = answer.state;
+        *ret_state = answer.state - 1;
         snprintf(ret_text, text_bytes, "%s", answer.text);
     }
     return err;

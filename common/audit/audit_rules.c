@@ -59,7 +59,6 @@ struct audit_rule {
 #define RULE_BACKUP NO
 #define RULE_ORPHANS WITH(give_up)
 #define RULE_REBUILD WITH(go)
-#define RULE_ROLLBACK NO
 #define RULE_ROLLBACK_ACCEPT CHANGE
 #define RULE_REPAIR NO
 #define RULE_SCRUB WITH(start)

@@ -49,7 +49,6 @@
 #define RPC_TABLE_RebuildRequest &gfs__rebuild_request__descriptor
 #define RPC_TABLE_RebuildReply &gfs__rebuild_reply__descriptor
 #define RPC_TABLE_RollbackRequest &gfs__rollback_request__descriptor
-#define RPC_TABLE_RollbackReply &gfs__rollback_reply__descriptor
 #define RPC_TABLE_OrphansRequest &gfs__orphans_request__descriptor
 #define RPC_TABLE_OrphansReply &gfs__orphans_reply__descriptor
 #define RPC_TABLE_EmptyReply &gfs__empty_reply__descriptor

@@ -32,7 +32,7 @@ enum gfs_err service_maintain_init(struct service *service) GFS_MUST_CHECK;
 /* service_backup.c */
 service_handler_fn service_backup, service_orphans;
 /* service_rollback.c */
-service_handler_fn service_rollback, service_rollback_accept;
+service_handler_fn service_rollback_accept;
 /* service_masters.c */
 service_handler_fn service_masters, service_masters_change;
 /* service_options.c */

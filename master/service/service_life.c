@@ -28,7 +28,6 @@ static service_handler_fn *const HANDLERS[] = {
     [GFS_MSG_REPAIR] = service_repair_show,
     [GFS_MSG_BACKUP] = service_backup,
     [GFS_MSG_ORPHANS] = service_orphans,
-    [GFS_MSG_ROLLBACK] = service_rollback,
     [GFS_MSG_ROLLBACK_ACCEPT] = service_rollback_accept,
     [GFS_MSG_UNDELETE] = service_undelete,
     [GFS_MSG_TRASH] = service_trash,

@@ -2,9 +2,6 @@
  * What a master with outdated metadata refuses, and how an operator ends that state:
  * op/service_lineage.h.
  */
-#include <string.h>
-
-#include "rebuild.pb-c.h"
 #include "service_impl.h"
 
 /* How often the other history may have started since the last epoch that was seen of it. */
@@ -239,32 +236,17 @@ void service_rollback_init(struct service *service)
 
 /* ---- requests ------------------------------------------------------------------------------ */
 
-void service_rollback(struct service *service, struct rpc_request *take_request)
-{
-    struct op *op = op_new(service, take_request);
-    if (op == NULL) {
-        return;
-    }
-    Gfs__RollbackReply *reply = op_alloc(op, 1, sizeof(*reply));
-    char *text = op_alloc(op, SERVICE_LINEAGE_TEXT_BYTES, 1);
-    if (reply != NULL && text != NULL) {
-        gfs__rollback_reply__init(reply);
-        service_lineage_text(service, text);
-        reply->outdated = service->saw_impossible;
-        reply->confirmed = service->lineage.confirmed;
-        reply->text = text;
-        op->reply = &reply->base;
-    }
-    op_finish(op);
-}
-
 /* The client repeats the request until the acceptance is durable. */
 void service_rollback_accept(struct service *service, struct rpc_request *take_request)
 {
     if (service->saw_impossible && service->parts.lineage != NULL) {
         service->lineage.accepting = true;
         service_refuse(take_request, GFS_ERR_STARTING, "a rollback is being accepted");
-    } else {
-        service_rollback(service, take_request);
+        return;
+    }
+    struct op *op = op_new(service, take_request);
+    if (op != NULL) {
+        op_answer_empty(op);
+        op_finish(op);
     }
 }

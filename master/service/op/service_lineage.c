@@ -102,6 +102,23 @@ void service_lineage_text(const struct service *service, char ret_text[SERVICE_L
     }
 }
 
+void service_lineage_fill(struct op *op, Gfs__StatfsReply *reply)
+{
+    const struct service *service = op->service;
+    char *text = op_alloc(op, SERVICE_LINEAGE_TEXT_BYTES, 1);
+    if (text != NULL) {
+        service_lineage_text(service, text);
+        reply->metadata_warning = text;
+    }
+    if (service->saw_impossible) {
+        reply->metadata_state = GFS__METADATA_STATE__METADATA_OUTDATED;
+    } else if (service->lineage.confirmed) {
+        reply->metadata_state = GFS__METADATA_STATE__METADATA_CURRENT;
+    } else {
+        reply->metadata_state = GFS__METADATA_STATE__METADATA_UNCONFIRMED;
+    }
+}
+
 /* ---- marks --------------------------------------------------------------------------------- */
 
 Gfs__HistoryMark *service_lineage_order_mark(struct service *service, struct lineage_mark *ret_mark)

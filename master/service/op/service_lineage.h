@@ -13,11 +13,13 @@
 #ifndef MASTER_SERVICE_LINEAGE_H
 #define MASTER_SERVICE_LINEAGE_H
 
+#include "master.pb-c.h"
 #include "master/lineage/lineage.h"
 #include "master/servers/servers.h"
 
 #define SERVICE_LINEAGE_TEXT_BYTES 700U
 
+struct op;
 struct service;
 
 /* True if replicas and the trash may be deleted. */
@@ -29,6 +31,8 @@ bool service_may_export(const struct service *service);
 uint32_t service_lineage_missing(const struct service *service, uint32_t *ret_known);
 /* What keeps the master from writing or deleting, and what to do; "": nothing. */
 void service_lineage_text(const struct service *service, char ret_text[SERVICE_LINEAGE_TEXT_BYTES]);
+/* Adds the state and that text to the reply. */
+void service_lineage_fill(struct op *op, Gfs__StatfsReply *reply);
 
 /* The mark for a reply to a chunkserver; NULL: none. A run that has changed nothing sends none, so
  * that an idle start on the wrong directory leaves no trace. */

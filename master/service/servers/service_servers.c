@@ -464,6 +464,7 @@ void service_statfs(struct service *service, struct rpc_request *take_request)
         reply->on_one_host = service->on_one_machine;
         registry_count_machines(&service->registry, &reply->hosts_up, &reply->hosts_down);
         reply->memory_bytes = counters.memory_bytes;
+        service_lineage_fill(op, reply);
         op->reply = &reply->base;
     }
     op_finish(op);
