@@ -136,7 +136,7 @@ def change(cluster, clients, role, programs):
             server.start()
             cluster.wait_servers_up(len(cluster.servers))
             clients.work()
-            if cluster.daemons()[0].bin != built(FIRST, "bin"):  # that master repairs nothing
+            if all(daemon.bin != built(FIRST, "bin") for daemon in cluster.daemons()):  # no repair
                 wait_until(lambda: cluster.json("df")["under_replicated_chunks"] == 0,
                            "all at their goal", 60)
 
@@ -176,7 +176,7 @@ def upgrade(cluster, release, order, and_back=False):
     clients = Clients(cluster, built(release, "bin"))
     try:
         clients.work()
-        for programs in [BIN, built(release, "bin")] if and_back else [BIN]:
+        for programs in [BIN, built(release, "bin"), BIN] if and_back else [BIN]:
             for role in order:
                 change(cluster, clients, role, programs)
         check(cluster, clients)
@@ -187,7 +187,7 @@ def upgrade(cluster, release, order, and_back=False):
 @pytest.mark.parametrize("order", itertools.permutations(ROLES), ids="-".join)
 @pytest.mark.parametrize("release", RELEASES)
 def test_any_order(folder, release, order):
-    """One order goes all the way back to the last release, too: no format has moved."""
+    """One order also goes back to the last release, and forward again: no format has moved."""
     with running(folder, release) as cluster:
         upgrade(cluster, release, order, release == RELEASES[-1] and order == ROLES[::-1])
 
@@ -203,6 +203,38 @@ def test_with_credentials_encryption_and_segments(folder, monkeypatch, release, 
     options["server_options"] += ["--data-log", "segment"]
     with running(folder, release, **options) as cluster:
         upgrade(cluster, release, order, release == RELEASES[-1] and order == ROLES)
+
+
+def test_masters_of_two_releases_take_turns_as_leader(folder):
+    """None takes the metadata for outdated, and a file stays in the trash."""
+    with running(folder, RELEASES[-1]) as cluster:
+        clients = Clients(cluster, BIN)
+        try:
+            change(cluster, clients, "chunkservers", BIN)
+            old, *new = cluster.masters
+            for master in new:
+                master.terminate()
+                master.bin = BIN
+                master.start()
+                cluster.wait_whole()
+            turns = [new[0], old, new[1], old, new[0]]
+            for turn, master in enumerate(turns):
+                if cluster.wait_leader() is not master:
+                    cluster.ok("masters", "transfer", master.addr)
+                clients.work()
+                cluster.put_bytes(b"%d" % turn, f"/removed{turn}")
+                cluster.ok("rm", f"/removed{turn}")
+            for turn in range(len(turns)):
+                cluster.ok("undelete", f"/removed{turn}")
+                assert cluster.get_bytes(f"/removed{turn}") == b"%d" % turn
+            check(cluster, clients)
+        finally:
+            clients.is_over = True
+
+
+def test_a_single_master_goes_forward_back_and_forward(folder):
+    with running(folder, RELEASES[-1], group=False) as cluster:
+        upgrade(cluster, RELEASES[-1], ROLES, and_back=True)
 
 
 @pytest.mark.parametrize("release", RELEASES)
