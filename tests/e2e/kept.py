@@ -1,6 +1,6 @@
 """Records a release in tests/upgrade/NAME (make kept-data RELEASE=NAME), and reads its data.
 
-    data.tar.xz      data directories that its daemons wrote, and what its gfsctl saw in them
+    data.tar.xz      data directories that its daemons wrote, a backup, and what its gfsctl saw in them
     interface.json   its options, and the outcome of tests/upgrade/commands.txt
     source.tar.xz    its public headers, two programs that use them, and its Python package
 """
@@ -71,8 +71,8 @@ def fill(cluster, release, name):
     if release != FIRST:
         cluster.ok("policy", "set", "/docs", "goal=2", "quota_bytes=1G")
         cluster.ok("set", "collect_delay_s", "77")
-        cluster.ok("chown", "1234:2345", "/docs/70000")
-        cluster.ok("setfacl", "u:4321:rw", "/docs/70000")
+        cluster.ok("chown", "54321:54322", "/docs/70000")
+        cluster.ok("setfacl", "u:54323:rw", "/docs/70000")
     cluster.put_bytes(b"two", "/docs/two")
     cluster.ok("rm", "/docs/1")
 
@@ -136,6 +136,9 @@ def record_data(release, folder):
             start(cluster, name)
             fill(cluster, release, name)
             was[name] = seen(cluster, release)
+            if name == "single" and release != FIRST:
+                with open(os.path.join(folder, "backup"), "wb") as file:
+                    file.write(cluster.ok("backup", "-").out)
             if name != "single":  # which is killed, so that its logs have to be replayed
                 wrong = cluster.finish()
                 assert not wrong, wrong
@@ -143,7 +146,7 @@ def record_data(release, folder):
             cluster.kill_all()
     with open(os.path.join(folder, "seen.json"), "w") as file:
         json.dump(was, file, indent=1)
-    pack(release, "data.tar.xz", folder, ["seen.json", *was])
+    pack(release, "data.tar.xz", folder, ["seen.json", "backup", *was])
 
 
 def record_interface(release, folder):

@@ -17,6 +17,7 @@ with open(os.path.join(UPGRADE, "releases")) as listing:
 # It has a single master and LevelDB only: no repair, trash, policies, credentials or Python.
 # Its struct layouts differ, so its programs need recompiling.
 FIRST = "ca73e0e"
+LATER = [release for release in RELEASES if release != FIRST]
 TEXT = b"first line\nsecond line\n"
 
 

@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import subprocess
 import time
 
@@ -11,7 +12,7 @@ import kept
 from cluster import random_bytes
 from daemon import BIN
 from masters import GroupCluster
-from released import FIRST, RELEASES, unpack
+from released import FIRST, LATER, RELEASES, unpack
 from waiting import SLOW, wait_until
 
 
@@ -43,6 +44,24 @@ def test_everything_is_there_and_goes_on(folder, release, name):
             cluster.master.restart()
         assert cluster.get_bytes("/new") == data
         assert cluster.ok("cat", "--records", "/records").lines == [*kept.RECORDS, "one more"]
+        wrong = cluster.finish()
+    finally:
+        cluster.kill_all()
+    assert not wrong, wrong
+
+
+@pytest.mark.parametrize("release", LATER)
+def test_a_backup_is_restored(folder, release):
+    unpack(release, "data.tar.xz", folder)
+    with open(os.path.join(folder, "seen.json")) as file:
+        before = json.load(file)
+    cluster = kept.new_cluster("single", folder)
+    shutil.rmtree(cluster.master.data)
+    subprocess.run([os.path.join(BIN, "gfs-master"), "--data", cluster.master.data, "--restore",
+                    os.path.join(folder, "backup")], check=True, timeout=30 * SLOW)
+    try:
+        kept.start(cluster, "single")
+        assert kept.seen(cluster, release) == before["single"]
         wrong = cluster.finish()
     finally:
         cluster.kill_all()

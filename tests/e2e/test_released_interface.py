@@ -10,13 +10,12 @@ import pytest
 import released
 from cluster import random_bytes
 from daemon import BUILD, ROOT
-from released import FIRST, RELEASES
+from released import FIRST, LATER, RELEASES
 from waiting import SLOW
 
 INCLUDE = os.path.join(ROOT, "include")
 LIB = os.path.join(BUILD, "lib")
 SANITIZE = [f"-fsanitize={os.environ['SANITIZE']}"] if os.environ.get("SANITIZE") else []
-LATER = [release for release in RELEASES if release != FIRST]
 FIRST_FROZEN = LATER[0]
 
 

@@ -18,10 +18,9 @@ import released
 from authority import Authority, credentials
 from daemon import BIN, BUILD, ROOT
 from masters import GroupCluster
-from released import FIRST, RELEASES
+from released import FIRST, LATER, RELEASES
 from waiting import SLOW, wait_until
 
-LATER = [release for release in RELEASES if release != FIRST]
 ROLES = ("masters", "chunkservers", "clients")
 KEPT_FILES = 30
 
