@@ -461,7 +461,7 @@ mapreduce-demo: $(BUILD)/.deps-build $(BUILD)/.deps-python
 	@BUILD=$(BUILD) $(PYTHON) -B tools/mapreduce_demo.py
 cluster: $(BUILD)/.deps-build
 	@$(submake) all
-	@BUILD=$(BUILD) MASTERS=$(MASTERS) tools/cluster.sh start
+	@BUILD=$(BUILD) MASTERS=$(if $(filter file,$(origin MASTERS)),,$(MASTERS)) tools/cluster.sh start
 cluster-stop:
 	@BUILD=$(BUILD) tools/cluster.sh stop
 

@@ -264,8 +264,9 @@ class Rates(threading.Thread):
 
     def __init__(self, cluster):
         super().__init__()
-        self.urls = [f"http://{re.search('http on (.*)', out.read_text())[1]}/metrics"
-                     for out in cluster.glob("chunkserver*.out")]
+        outputs = [pathlib.Path(f"/proc/{int(pid.read_text())}/fd/1")
+                   for pid in cluster.glob("chunkserver*.pid")]
+        self.urls = [f"http://{re.search('http on (.*)', out.read_text())[1]}/metrics" for out in outputs]
         self.totals = []
         self.over = threading.Event()
 
@@ -321,7 +322,8 @@ def slowed(demo, job, output, **options):
 def paper(args, folder):
     """The MapReduce paper's grep, and its sort: as it is, with a slow worker, with one killed."""
     demo = Demo(folder)
-    demo.env["SERVER_OPTIONS"] = "--http 127.0.0.1:0"
+    (folder / "cluster").mkdir(exist_ok=True)
+    (folder / "cluster" / "chunkserver.conf").write_text("http = 127.0.0.1:0\n")
     sort = dataclasses.replace(terasort.job, reducers=SORT_REDUCERS)
     grep.PATTERN = re.compile(b"^AZ[A-M]")
     try:

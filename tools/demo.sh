@@ -16,7 +16,8 @@ MIN_FREE_KIB=$((16 * DEMO_MIB * 1024))
 WORK=$(mktemp -d "$BUILD/demo-XXXXXX")
 export CLUSTER_DIR="$WORK/cluster" QUIET=1 SERVERS=4
 # A server that went away is waited for a minute by default; here nobody wants to sit so long.
-export MASTER_OPTIONS="--repair-grace-s 3"
+mkdir "$CLUSTER_DIR"
+echo "repair_grace_s = 3" >"$CLUSTER_DIR/master.conf"
 MASTERS=${MASTERS:-1}
 export MASTERS
 HEAL_TIMEOUT_S=120
@@ -99,7 +100,7 @@ done
 
 step="starting the cluster"
 say "$MASTERS master(s), four chunkservers"
-"$HERE/cluster.sh" start
+"$HERE/cluster.sh" start --no-restart
 GFS_MASTER=$(cat "$CLUSTER_DIR/master.addr")
 export GFS_MASTER
 gfsctl=$BUILD/bin/gfsctl

@@ -40,6 +40,13 @@ const struct args_option args_options[CTL_OPTION_COUNT] = {
     [CTL_OPTION_ANYWAY] = {0, "force", NULL, "even if the cluster cannot satisfy it now"},
     [CTL_OPTION_BIN] = {0, "bin", "DIR",
                         "directory of the daemons' executables (default: beside gfsctl)"},
+    [CTL_OPTION_LISTEN] = {0, "listen", "ADDR:PORT",
+                           "the master's address (default 127.0.0.1:7400); port 0: any"},
+    [CTL_OPTION_SERVERS] = {0, "servers", "N",
+                            "number of chunkservers (default 3, or one for each DIR)"},
+    [CTL_OPTION_MASTERS] = {0, "masters", "N", "number of masters: 1 (default), 3, 5, 7 or 9"},
+    [CTL_OPTION_INSECURE] = {0, "insecure", NULL, "serve other machines without credentials"},
+    [CTL_OPTION_NO_RESTART] = {0, "no-restart", NULL, "do not restart a daemon that ends"},
     [CTL_OPTION_LAST] = {'n', "last", "N", "number of lines, records or events"},
     [CTL_OPTION_NOW] = {0, "now", NULL, "delete permanently, skipping the trash"},
     [CTL_OPTION_DOWN] = {0, "down", "SERVER|host:NAME|rack:NAME",
@@ -197,6 +204,12 @@ static const char **args_text(struct ctl *ctl, enum ctl_option option)
     switch (option) {
     case CTL_OPTION_BIN:
         return &ctl->bin;
+    case CTL_OPTION_LISTEN:
+        return &ctl->listen;
+    case CTL_OPTION_SERVERS:
+        return &ctl->servers;
+    case CTL_OPTION_MASTERS:
+        return &ctl->masters;
     case CTL_OPTION_TO:
         return &ctl->to;
     case CTL_OPTION_NAME:
@@ -284,7 +297,7 @@ static enum ctl_exit args_take(struct ctl *ctl, struct args_cursor *cursor, enum
                                const char *inline_value)
 {
     const struct args_option *text = &args_options[option];
-    ctl->options |= (uint64_t)1 << option;
+    ctl->options |= CTL_BIT(option);
     if (!text->value)
         return inline_value ? ctl_usage(ctl, "--%s takes no value", text->name) : CTL_OK;
     if (option == CTL_OPTION_SHADOW)
@@ -438,7 +451,7 @@ static enum ctl_exit args_letters(struct ctl *ctl, struct args_cursor *cursor, c
         else if (args_options[i].value)
             return args_take(ctl, cursor, i, letter[1] ? letter + 1 : NULL);
         else
-            ctl->options |= (uint64_t)1 << i;
+            ctl->options |= CTL_BIT(i);
     }
     return CTL_OK;
 }

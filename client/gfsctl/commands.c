@@ -4,6 +4,7 @@
 #include "client/gfsctl/cluster/cluster.h"
 #include "client/gfsctl/drill/drills.h"
 #include "client/gfsctl/files/files.h"
+#include "client/gfsctl/serve/serve.h"
 #include "client/gfsctl/transfer/transfer.h"
 #include "client/gfsctl/users/users.h"
 #include "complete.h"
@@ -22,7 +23,7 @@ static const char policy_keys_text[] =
     ".";
 #undef POLICY
 
-#define COMMANDS_HAS(option) ((uint64_t)1 << CTL_OPTION_##option)
+#define COMMANDS_HAS(option) CTL_BIT(CTL_OPTION_##option)
 
 const struct ctl_command ctl_commands[] = {
     {"put",
@@ -349,6 +350,19 @@ const struct ctl_command ctl_commands[] = {
      "gfsctl scrub 10.0.0.2:7401\n"
      "gfsctl scrub /films/movie.mkv",
      0, 1, 1, integrity_check_scrub, integrity_scrub},
+    {"serve", "[--listen ADDR:PORT] [--servers N] [--masters N] DIR...",
+     "run a complete cluster on this machine",
+     "Runs a master, three chunkservers and the status page in the foreground, with their data "
+     "and logs in DIR. With several DIRs, such as one on each disk, each gets one chunkserver. A "
+     "daemon that ends is restarted. Ctrl-C stops all of them, and the next start continues with "
+     "their data.\n\n"
+     "The daemons read DIR/master.conf and DIR/chunkserver.conf if these exist. See docs/serve.md.",
+     "gfsctl serve data\n"
+     "gfsctl serve --listen 127.0.0.1:0 --masters 3 --servers 4 trial\n"
+     "gfsctl serve /srv/disk1/gfs /srv/disk2/gfs /srv/disk3/gfs",
+     COMMANDS_HAS(LISTEN) | COMMANDS_HAS(SERVERS) | COMMANDS_HAS(MASTERS) | COMMANDS_HAS(INSECURE) |
+         COMMANDS_HAS(NO_RESTART) | COMMANDS_HAS(BIN) | CTL_LOCAL,
+     1, -1, NULL, serve_run},
     {"drill", "[--bin DIR] list|all|NAME...", "run failure drills on a temporary cluster",
      "Each drill starts its own master and chunkservers on this machine, writes and reads files, "
      "injects a failure and reports whether the cluster recovered as expected. It cleans up "

@@ -18,7 +18,7 @@ static const struct {
     {"Monitor and diagnose",
      {"df", "servers", "top", "events", "repair", "fsck", "scrub", "why", "whatif", "drill"}},
     {"Administer the cluster",
-     {"drain", "undrain", "maintenance", "forget", "masters", "options", "set", "unset"}},
+     {"serve", "drain", "undrain", "maintenance", "forget", "masters", "options", "set", "unset"}},
     {"Back up and recover metadata", {"backup", "rebuild", "rollback", "orphans"}},
 };
 

@@ -74,7 +74,7 @@ static enum ctl_exit add(void *arg, const char *path, const struct gfs_attr *att
 
 enum ctl_exit operands_run(struct ctl *ctl)
 {
-    uint64_t how = ctl->command->options;
+    unsigned __int128 how = ctl->command->options;
     bool has_target = (how & CTL_INTO) && ctl->arg_count > 1;
     int count = has_target ? ctl->arg_count - 1 : ctl->arg_count;
     const char *target = has_target ? ctl->args[count] : "."; /* get PATH */

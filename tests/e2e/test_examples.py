@@ -105,6 +105,8 @@ class Reader:
                 assert REFUSED[command] in self.cluster.fails(*command.split()[1:]).err
             elif command == "gfsctl masters transfer":  # refused until the new master has settled
                 wait_until(lambda: self.cluster.ctl("masters", "transfer").code == 0, command)
+            elif command.startswith("gfsctl serve "):
+                self.serve(command)
             elif ENDLESS.match(command):
                 self.follow(command)
             else:
@@ -135,7 +137,8 @@ class Reader:
     def follow(self, command):
         """Stops the command after its first line, and gives that to the rest of the pipeline."""
         first, _, rest = command.partition(" | ")
-        with subprocess.Popen(shlex.split(first), env=self.env, stdout=subprocess.PIPE) as proc:
+        with subprocess.Popen(shlex.split(first), env=self.env, cwd=self.home,
+                              stdout=subprocess.PIPE) as proc:
             try:
                 assert select.select([proc.stdout], [], [], 30 * SLOW)[0], command
                 line = proc.stdout.readline()
@@ -143,6 +146,10 @@ class Reader:
             finally:
                 proc.kill()
         self.run(rest or "true", line)
+
+    def serve(self, command):
+        """On a free port; test_serve.py tests the default address."""
+        self.follow(command.partition("#")[0] + " --listen 127.0.0.1:0")
 
     def start_daemon(self, words):
         """It must begin to serve, or end with success. "..." stands for the usual options."""

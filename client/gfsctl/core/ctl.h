@@ -81,15 +81,22 @@ enum ctl_option {
     CTL_OPTION_ALL,      /* ls -a */
     CTL_OPTION_REPLACES, /* mv -f, cp -f */
     CTL_OPTION_PRINT,
+    CTL_OPTION_LISTEN,
+    CTL_OPTION_SERVERS,
+    CTL_OPTION_MASTERS,
+    CTL_OPTION_INSECURE,
+    CTL_OPTION_NO_RESTART,
     CTL_OPTION_COUNT
 };
+#define CTL_BIT(number) ((unsigned __int128)1 << (number))
 /* Flags in a command's mask. CTL_LOCAL: it needs no cluster, or connects itself, so ctl->fs is
  * NULL. See operands.h for the others. */
-#define CTL_GLOB  (1ull << 60)
-#define CTL_LOCAL (1ull << 61)
-#define CTL_EACH  (1ull << 62)
-#define CTL_INTO  (1ull << 63)
+#define CTL_GLOB  CTL_BIT(124)
+#define CTL_LOCAL CTL_BIT(125)
+#define CTL_EACH  CTL_BIT(126)
+#define CTL_INTO  CTL_BIT(127)
 #define CTL_FLAGS (CTL_GLOB | CTL_LOCAL | CTL_EACH | CTL_INTO)
+_Static_assert(CTL_BIT(CTL_OPTION_COUNT) <= CTL_GLOB, "the options overlap the flags");
 
 /* --color, --progress */
 enum ctl_when {
@@ -107,7 +114,7 @@ struct ctl_command {
     const char *summary;
     const char *text; /* paragraphs for --help, or NULL */
     const char *examples;
-    uint64_t options; /* mask of 1 << enum ctl_option */
+    unsigned __int128 options; /* mask of 1 << enum ctl_option */
     int args_min;
     int args_max;                            /* -1: any number */
     enum ctl_exit (*check)(struct ctl *ctl); /* operands, before connecting; NULL: nothing to do */
@@ -137,9 +144,9 @@ struct ctl {
     const struct topic *topic; /* of help; NULL: none */
     const char **args;         /* operands; borrowed from argv */
     int arg_count;
-    unsigned number;  /* operands.h: operand number, from 1; 0: there is only one */
-    uint64_t options; /* mask of those given */
-    uint32_t goal;    /* of --goal and setgoal; 0: not given */
+    unsigned number;           /* operands.h: operand number, from 1; 0: there is only one */
+    unsigned __int128 options; /* mask of those given */
+    uint32_t goal;             /* of --goal and setgoal; 0: not given */
     uint32_t chunk_size_bytes;
     uint64_t last;                  /* of tail -n, head -n */
     uint64_t bytes;                 /* of -c */
@@ -148,6 +155,8 @@ struct ctl {
     const char *role, *groups;      /* of security; NULL: not given */
     const char *uid, *gids;         /* likewise */
     const char *bin;                /* of --bin; NULL: not given */
+    const char *listen;             /* of serve; NULL: not given */
+    const char *servers, *masters;  /* likewise */
     uint64_t for_ms;                /* of maintenance --for */
     const char *to;                 /* of undelete; NULL: not given */
     int64_t at_ms;                  /* of --at; 0: not given */

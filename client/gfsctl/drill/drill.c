@@ -68,14 +68,14 @@ static enum ctl_exit drill_one(struct ctl *ctl, const struct drill_act *act, con
 
 enum ctl_exit drill_run(struct ctl *ctl)
 {
-    char bin[DRILL_PATH_BYTES];
+    char bin[CHILD_PATH_BYTES];
     struct out_list list = {0};
     int failed = 0, played = 0;
     if (strcasecmp(ctl->args[0], "list") == 0) {
         drill_list(ctl);
         return CTL_OK;
     }
-    if (drill_bin(ctl, ctl->bin, bin) != CTL_OK)
+    if (child_find_programs(ctl, bin) != CTL_OK)
         return CTL_FAILED;
     interrupt_install();
     bool all = strcmp(ctl->args[0], "all") == 0;

@@ -3,13 +3,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
-#include <netinet/in.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -74,138 +71,25 @@ static enum ctl_exit keeper_start(struct drill_cluster *cluster)
     return CTL_OK;
 }
 
-enum ctl_exit drill_bin(struct ctl *ctl, const char *bin, char ret_bin[DRILL_PATH_BYTES])
-{
-    static const char *const programs[] = {"gfs-master", "gfs-chunkserver"};
-    char self[DRILL_PATH_BYTES] = "";
-    if (bin == NULL) {
-        ssize_t len = readlink("/proc/self/exe", self, sizeof self - 1);
-        char *slash = len > 0 ? strrchr(self, '/') : NULL;
-        if (slash == NULL)
-            return ctl_fail(ctl, "cannot tell where this program is; give --bin DIR");
-        *slash = 0;
-        bin = self;
-    }
-    if (snprintf(ret_bin, DRILL_PATH_BYTES, "%s", bin) >= DRILL_PATH_BYTES - 32)
-        return ctl_fail(ctl, "%.40s...: the path is too long", bin);
-    for (size_t i = 0; i < 2; i++) {
-        char path[DRILL_PATH_BYTES + 32];
-        snprintf(path, sizeof path, "%s/%s", ret_bin, programs[i]);
-        if (access(path, X_OK) != 0)
-            return ctl_fail(ctl,
-                            "%s: %s; say with --bin DIR where gfs-master and gfs-chunkserver "
-                            "are",
-                            path, strerror(errno));
-    }
-    return CTL_OK;
-}
-
 /* ---- daemons ----------------------------------------------------------------------------------
  */
 
-struct drill_daemon *drill_daemon(struct drill_cluster *cluster, int i)
+struct child *drill_daemon(struct drill_cluster *cluster, int i)
 {
     return i <= DRILL_MASTER ? &cluster->masters[DRILL_MASTER - i] : &cluster->servers[i];
 }
 
-/* In the child; only what is safe between fork and exec. */
-static void daemon_exec(char *const *argv, int out, int log, pid_t parent)
-{
-    setsid(); /* a Ctrl-C is for gfsctl, which ends us */
-    prctl(PR_SET_PDEATHSIG, SIGKILL);
-    if (getppid() != parent)
-        _exit(127);
-    signal(SIGPIPE, SIG_DFL);
-    dup2(out, STDOUT_FILENO);
-    dup2(log, STDERR_FILENO);
-    execv(argv[0], argv);
-    _exit(127);
-}
-
-/* more: options beside its own, or NULL. */
-static enum ctl_exit daemon_spawn(struct drill_cluster *cluster, struct drill_daemon *daemon,
-                                  const char *const *more)
-{
-    char program[DRILL_PATH_BYTES + 32], out_path[DRILL_PATH_BYTES + 8],
-        log_path[DRILL_PATH_BYTES + 8];
-    const char *argv[3 * DRILL_OPTIONS_MAX + 6];
-    const char *const *const lists[] = {daemon->usual, daemon->options, more};
-    int count = 0;
-    snprintf(program, sizeof program, "%s/%s", cluster->bin, daemon->program);
-    snprintf(out_path, sizeof out_path, "%s.out", daemon->data);
-    snprintf(log_path, sizeof log_path, "%s.log", daemon->data);
-    argv[count++] = program;
-    argv[count++] = "--data";
-    argv[count++] = daemon->data;
-    argv[count++] = "--listen";
-    argv[count++] = daemon->addr[0] ? daemon->addr : "127.0.0.1:0";
-    for (size_t l = 0; l < sizeof lists / sizeof *lists; l++)
-        for (int i = 0; lists[l] != NULL && i < DRILL_OPTIONS_MAX && lists[l][i] != NULL; i++)
-            argv[count++] = lists[l][i];
-    argv[count] = NULL;
-    int out = open(out_path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
-    int log = open(log_path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
-    pid_t parent = getpid();
-    pid_t pid = out < 0 || log < 0 ? -1 : fork();
-    if (pid == 0)
-        daemon_exec((char *const *)argv, out, log, parent);
-    int error = errno;
-    if (out >= 0)
-        close(out);
-    if (log >= 0)
-        close(log);
-    if (pid < 0)
-        return ctl_fail(cluster->ctl, "%s: cannot be started: %s", daemon->program,
-                        strerror(error));
-    daemon->pid = pid;
-    daemon->is_stopped = false;
-    return CTL_OK;
-}
-
-/* Takes the address out of the line "listening on ADDR:PORT". */
-static bool daemon_listens(struct drill_daemon *daemon)
-{
-    char path[DRILL_PATH_BYTES + 8], line[128] = "";
-    snprintf(path, sizeof path, "%s.out", daemon->data);
-    FILE *file = fopen(path, "re");
-    if (file == NULL)
-        return false;
-    bool whole = fgets(line, sizeof line, file) != NULL && strchr(line, '\n') != NULL;
-    fclose(file);
-    char addr[64];
-    if (!whole || sscanf(line, "listening on %63s", addr) != 1)
-        return false;
-    memcpy(daemon->addr, addr, sizeof addr);
-    return true;
-}
-
-/* The last line of its log, for the error. */
-static void daemon_last_words(const struct drill_daemon *daemon, char *ret_line, size_t line_bytes)
-{
-    char path[DRILL_PATH_BYTES + 8], line[512];
-    snprintf(path, sizeof path, "%s.log", daemon->data);
-    FILE *file = fopen(path, "re");
-    snprintf(ret_line, line_bytes, "no log");
-    while (file != NULL && fgets(line, sizeof line, file) != NULL) {
-        line[strcspn(line, "\n")] = 0;
-        snprintf(ret_line, line_bytes, "%s", line);
-    }
-    if (file != NULL)
-        fclose(file);
-}
-
 enum ctl_exit drill_start(struct drill_cluster *cluster, int i)
 {
-    struct drill_daemon *daemon = drill_daemon(cluster, i);
-    enum ctl_exit result = daemon_spawn(cluster, daemon, NULL);
+    struct child *daemon = drill_daemon(cluster, i);
+    enum ctl_exit result = child_spawn(cluster->ctl, daemon, NULL);
     if (result != CTL_OK)
         return result;
     uint64_t until_ms = drill_now_ms() + DRILL_START_MS;
-    while (!daemon_listens(daemon)) {
-        if (waitpid(daemon->pid, NULL, WNOHANG) == daemon->pid) {
-            char line[512];
-            daemon->pid = 0;
-            daemon_last_words(daemon, line, sizeof line);
+    while (!child_is_listening(daemon)) {
+        if (!child_is_running(daemon)) {
+            char line[CHILD_LINE_BYTES];
+            child_describe_end(daemon, line);
             return ctl_fail(cluster->ctl, "%s did not start: %s", daemon->name, line);
         }
         if (interrupt_pending())
@@ -220,49 +104,36 @@ enum ctl_exit drill_start(struct drill_cluster *cluster, int i)
 
 enum ctl_exit drill_run_once(struct drill_cluster *cluster, int i, const char *const *options)
 {
-    struct drill_daemon *daemon = drill_daemon(cluster, i);
-    int status = -1;
-    enum ctl_exit result = daemon_spawn(cluster, daemon, options);
+    struct child *daemon = drill_daemon(cluster, i);
+    enum ctl_exit result = child_spawn(cluster->ctl, daemon, options);
     if (result != CTL_OK)
         return result;
-    while (waitpid(daemon->pid, &status, 0) < 0 && errno == EINTR) {
-    }
-    daemon->pid = 0;
-    if (WIFEXITED(status) && WEXITSTATUS(status) == 0)
+    child_wait(daemon);
+    if (WIFEXITED(daemon->status) && WEXITSTATUS(daemon->status) == 0)
         return CTL_OK;
-    char line[512];
-    daemon_last_words(daemon, line, sizeof line);
+    char line[CHILD_LINE_BYTES];
+    child_describe_end(daemon, line);
     return ctl_fail(cluster->ctl, "%s %s: %s", daemon->program, options[0], line);
 }
 
 void drill_kill(struct drill_cluster *cluster, int i)
 {
-    struct drill_daemon *daemon = drill_daemon(cluster, i);
-    if (daemon->pid == 0)
-        return;
-    kill(daemon->pid, SIGKILL);
-    while (waitpid(daemon->pid, NULL, 0) < 0 && errno == EINTR) {
-    }
-    daemon->pid = 0;
+    child_kill(drill_daemon(cluster, i));
 }
 
 void drill_freeze(struct drill_cluster *cluster, int i)
 {
-    struct drill_daemon *daemon = drill_daemon(cluster, i);
-    kill(daemon->pid, SIGSTOP);
-    daemon->is_stopped = true;
+    child_signal(drill_daemon(cluster, i), SIGSTOP);
 }
 
 void drill_thaw(struct drill_cluster *cluster, int i)
 {
-    struct drill_daemon *daemon = drill_daemon(cluster, i);
-    kill(daemon->pid, SIGCONT);
-    daemon->is_stopped = false;
+    child_signal(drill_daemon(cluster, i), SIGCONT);
 }
 
 enum ctl_exit drill_wipe(struct drill_cluster *cluster, int i)
 {
-    const struct drill_daemon *daemon = drill_daemon(cluster, i);
+    const struct child *daemon = drill_daemon(cluster, i);
     if (!remove_tree(daemon->data))
         return ctl_fail(cluster->ctl, "%s: cannot be removed: %s", daemon->data, strerror(errno));
     return CTL_OK;
@@ -270,38 +141,6 @@ enum ctl_exit drill_wipe(struct drill_cluster *cluster, int i)
 
 /* ---- the cluster ------------------------------------------------------------------------------
  */
-
-static void daemon_init(struct drill_cluster *cluster, struct drill_daemon *daemon,
-                        const char *program, const char *const *usual)
-{
-    daemon->usual = usual;
-    daemon->program = program;
-    char dir[DRILL_DIR_BYTES];
-    memcpy(dir, cluster->dir, sizeof dir);
-    snprintf(daemon->data, sizeof daemon->data, "%s/%s", dir, daemon->name);
-}
-
-/* Free ports: the masters of a group are told each other's before any of them runs. */
-static enum ctl_exit choose_addrs(struct drill_cluster *cluster)
-{
-    int fds[DRILL_MASTERS_MAX];
-    int count = 0;
-    bool chosen = true;
-    for (; count < cluster->master_count && chosen; count++) {
-        struct sockaddr_in addr = {.sin_family = AF_INET,
-                                   .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-        socklen_t len = sizeof addr;
-        fds[count] = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-        chosen = fds[count] >= 0 && bind(fds[count], (struct sockaddr *)&addr, len) == 0 &&
-                 getsockname(fds[count], (struct sockaddr *)&addr, &len) == 0;
-        snprintf(cluster->masters[count].addr, sizeof cluster->masters[count].addr, "127.0.0.1:%u",
-                 ntohs(addr.sin_port));
-    }
-    int error = errno;
-    while (count-- > 0)
-        close(fds[count]);
-    return chosen ? CTL_OK : ctl_fail(cluster->ctl, "no free port: %s", strerror(error));
-}
 
 static enum ctl_exit start_masters(struct drill_cluster *cluster)
 {
@@ -319,29 +158,24 @@ static enum ctl_exit start_masters(struct drill_cluster *cluster)
     const size_t count = sizeof usual / sizeof *usual - 1;
     bool is_group = cluster->master_count > 1;
     memcpy(cluster->master_usual, usual, sizeof usual);
+    for (int i = 0; i < cluster->master_count; i++) {
+        char name[CHILD_NAME_BYTES];
+        snprintf(name, sizeof name, i == 0 ? "master" : "master%d", i + 1);
+        child_init(&cluster->masters[i], cluster->bin, "gfs-master", cluster->dir, name);
+        cluster->masters[i].usual = cluster->master_usual;
+    }
+    enum ctl_exit result = CTL_OK;
     if (is_group) {
-        enum ctl_exit result = choose_addrs(cluster);
-        if (result != CTL_OK)
-            return result;
+        result = ports_assign(cluster->ctl, "127.0.0.1:0", cluster->masters, cluster->master_count);
+        ports_list(cluster->masters, cluster->master_count, cluster->master_list);
         cluster->master_usual[count] = "--peers";
         cluster->master_usual[count + 1] = cluster->master_list;
     }
-    for (int i = 0; is_group && i < cluster->master_count; i++) {
-        size_t used = strlen(cluster->master_list);
-        snprintf(cluster->master_list + used, sizeof cluster->master_list - used, "%s%s",
-                 i > 0 ? "," : "", cluster->masters[i].addr);
+    for (int i = 0; i < cluster->master_count && result == CTL_OK; i++) {
+        result = drill_start(cluster, DRILL_MASTER - i);
     }
-    for (int i = 0; i < cluster->master_count; i++) {
-        struct drill_daemon *master = &cluster->masters[i];
-        snprintf(master->name, sizeof master->name, i == 0 ? "master" : "master%d", i + 1);
-        daemon_init(cluster, master, "gfs-master", cluster->master_usual);
-        enum ctl_exit result = drill_start(cluster, DRILL_MASTER - i);
-        if (result != CTL_OK)
-            return result;
-    }
-    if (!is_group)
-        memcpy(cluster->master_list, cluster->masters[0].addr, sizeof cluster->masters[0].addr);
-    return CTL_OK;
+    ports_list(cluster->masters, cluster->master_count, cluster->master_list);
+    return result;
 }
 
 /* A group takes a moment to have a leader. */
@@ -385,9 +219,11 @@ enum ctl_exit drill_cluster_init(struct drill_cluster *cluster, struct ctl *ctl,
 enum ctl_exit drill_add_server(struct drill_cluster *cluster, const char *const *options)
 {
     int i = cluster->server_count;
-    struct drill_daemon *daemon = &cluster->servers[i];
-    snprintf(daemon->name, sizeof daemon->name, "chunkserver%d", i + 1);
-    daemon_init(cluster, daemon, "gfs-chunkserver", cluster->server_usual);
+    struct child *daemon = &cluster->servers[i];
+    char name[CHILD_NAME_BYTES];
+    snprintf(name, sizeof name, "chunkserver%d", i + 1);
+    child_init(daemon, cluster->bin, "gfs-chunkserver", cluster->dir, name);
+    daemon->usual = cluster->server_usual;
     daemon->options = options;
     cluster->server_count++;
     return drill_start(cluster, i);

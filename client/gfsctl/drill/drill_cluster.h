@@ -18,44 +18,29 @@
 #include <sys/types.h>
 
 #include "client/gfsctl/core/core.h"
+#include "client/gfsctl/serve/serve.h"
 
 #define DRILL_SERVERS_MAX 8
-#define DRILL_OPTIONS_MAX 24
 #define DRILL_MASTERS_MAX 3
 #define DRILL_MASTER      (-1) /* the next ones of a group: -2, -3 */
 #define DRILL_PATH_BYTES  512
 #define DRILL_DIR_BYTES   400
 
-struct drill_daemon {
-    const char *program;
-    char name[32]; /* below the directory: data NAME, log NAME.log */
-    char data[DRILL_PATH_BYTES];
-    char addr[64];              /* kept over restarts; empty before the first start */
-    pid_t pid;                  /* 0: not running */
-    bool is_stopped;            /* by SIGSTOP */
-    const char *const *usual;   /* options beside --data and --listen, NULL at the end */
-    const char *const *options; /* more of them, or NULL */
-};
-
 struct drill_cluster {
     struct ctl *ctl;
-    char bin[DRILL_PATH_BYTES];
+    char bin[CHILD_PATH_BYTES];
     char dir[DRILL_DIR_BYTES];
     int keeper_fd;
     pid_t keeper;
-    struct drill_daemon masters[DRILL_MASTERS_MAX];
+    struct child masters[DRILL_MASTERS_MAX];
     int master_count;
-    char master_list[DRILL_MASTERS_MAX * 64]; /* all masters' addresses */
-    const char *master_usual[DRILL_OPTIONS_MAX + 1];
-    struct drill_daemon servers[DRILL_SERVERS_MAX];
+    char master_list[PORTS_LIST_BYTES]; /* all masters' addresses */
+    const char *master_usual[CHILD_OPTIONS_MAX + 1];
+    struct child servers[DRILL_SERVERS_MAX];
     int server_count;
-    const char *server_usual[DRILL_OPTIONS_MAX + 1];
+    const char *server_usual[CHILD_OPTIONS_MAX + 1];
     struct gfs *fs;
 };
-
-/* Where the daemons' programs are: bin, or where this program is. The line is printed on failure.
- */
-enum ctl_exit drill_bin(struct ctl *ctl, const char *bin, char ret_bin[DRILL_PATH_BYTES]);
 
 /* Makes the directory and starts a master, or a group of them. On failure the line was printed;
  * release the cluster anyway. */
@@ -70,7 +55,7 @@ void drill_cluster_release(struct drill_cluster *cluster);
 /* Options beside the usual ones from its next start on. */
 void drill_set_options(struct drill_cluster *cluster, int i, const char *const *options);
 /* i: a chunkserver, or DRILL_MASTER and below. */
-struct drill_daemon *drill_daemon(struct drill_cluster *cluster, int i);
+struct child *drill_daemon(struct drill_cluster *cluster, int i);
 /* Waits until it serves. */
 enum ctl_exit drill_start(struct drill_cluster *cluster, int i);
 /* Runs its program once, to its end, with these extra options: gfs-master --restore. */

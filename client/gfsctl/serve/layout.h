@@ -1,0 +1,39 @@
+/*
+ * layout: which daemons `gfsctl serve` runs, and where their data is. The directories themselves
+ * are the record: every DIR/master, DIR/masterN and DIR/chunkserverN that exists is started, in
+ * whatever order the DIRs are given. Missing ones are added as the options ask.
+ */
+#ifndef GFSCTL_LAYOUT_H
+#define GFSCTL_LAYOUT_H
+
+#include "child.h"
+#include "client/gfsctl/core/core.h"
+#include "ports.h"
+
+#define LAYOUT_SERVERS_MAX 64
+#define LAYOUT_DIR_BYTES   (CHILD_PATH_BYTES - CHILD_NAME_BYTES)
+
+struct layout_dir {
+    char path[LAYOUT_DIR_BYTES]; /* absolute */
+    int lock_fd;
+    int server_count;
+};
+
+struct layout {
+    char bin[CHILD_PATH_BYTES];
+    struct layout_dir dirs[LAYOUT_SERVERS_MAX];
+    int dir_count;
+    const char *home; /* the DIR with the masters and the configuration files */
+    bool is_new;      /* no master has data yet */
+    struct child children[PORTS_MASTERS_MAX + LAYOUT_SERVERS_MAX]; /* masters first */
+    int master_count;
+    int child_count;
+};
+
+/* Creates and locks the DIRs of the command line, and fills children except for their addresses
+ * and options. masters, servers: 0 if not given. Prints the error; release it in any case.
+ * REQUIRES: *layout is zeroed. */
+enum ctl_exit layout_open(struct layout *layout, const struct ctl *ctl, int masters, int servers);
+void layout_release(struct layout *layout);
+
+#endif

@@ -1,0 +1,64 @@
+#include "ports.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+/* A group keeps its ports, so they lie below the range that the kernel gives to connections. */
+#define PORTS_GROUP_FIRST 10000
+#define PORTS_GROUP_RANGE 10000
+#define PORTS_GROUP_TRIES 100
+
+void ports_replace(const char *addr, int port, char ret_addr[ADDR_TEXT_MAX_BYTES])
+{
+    char replaced[ADDR_TEXT_MAX_BYTES];
+    const char *colon = strrchr(addr, ':');
+    assert(colon != NULL);
+    snprintf(replaced, sizeof replaced, "%.*s:%d", (int)(colon - addr), addr, port);
+    memcpy(ret_addr, replaced, sizeof replaced);
+}
+
+bool ports_is_free(const char *addr)
+{
+    char bound[ADDR_TEXT_MAX_BYTES];
+    int fd = -1;
+    if (addr_listen(addr, 1, &fd, bound) != GFS_OK) {
+        return false;
+    }
+    close(fd);
+    return true;
+}
+
+enum ctl_exit ports_assign(const struct ctl *ctl, const char *first, struct child *masters,
+                           int count)
+{
+    int port = addr_port(first);
+    if (port + count - 1 > PORTS_MAX) {
+        return ctl_fail(ctl, "%s: %d masters need %d consecutive ports", first, count, count);
+    }
+    for (int i = 0; i < count; i++) {
+        ports_replace(first, port + i, masters[i].addr);
+    }
+    for (int i = 0, tries = 0; port == 0 && i < count; tries++) {
+        if (tries == PORTS_GROUP_TRIES) {
+            return ctl_fail(ctl, "%s: no free port: %s", first, strerror(errno));
+        }
+        /* Processes that start at the same time try different ports. */
+        unsigned offset = ((unsigned)getpid() * 101u + (unsigned)tries) % PORTS_GROUP_RANGE;
+        ports_replace(first, PORTS_GROUP_FIRST + (int)offset, masters[i].addr);
+        i += ports_is_free(masters[i].addr);
+    }
+    return CTL_OK;
+}
+
+void ports_list(const struct child *masters, int count, char ret_list[PORTS_LIST_BYTES])
+{
+    assert(count >= 1 && count <= PORTS_MASTERS_MAX);
+    int used = 0;
+    for (int i = 0; i < count; i++) {
+        used += snprintf(ret_list + used, (size_t)(PORTS_LIST_BYTES - used), "%s%s",
+                         i > 0 ? "," : "", masters[i].addr);
+    }
+}

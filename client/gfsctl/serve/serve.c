@@ -1,0 +1,375 @@
+/*
+ * The command: chooses addresses and options, starts the masters and then the chunkservers, waits
+ * until the cluster accepts writes, and supervises it.
+ *
+ * HOME/master.addr lists the masters' addresses. A group needs them at every start, because its
+ * members cannot move; for a single master the file is only a convenience for scripts.
+ */
+#include "serve.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/loop/loop.h"
+#include "gfs_limits.h"
+#include "layout.h"
+#include "supervisor.h"
+
+#define SERVE_DEFAULT_ADDR  "127.0.0.1:7400"
+#define SERVE_PAGE_OFFSET   80 /* from the master's port: 7480 */
+#define SERVE_GOAL_DEFAULT  3
+#define SERVE_POLL_US       20000
+#define SERVE_PORT_WAIT_US  500000
+#define SERVE_SLOW_START_US 15000000
+#define SERVE_HEARTBEAT_US  2500000
+#define SERVE_CALL_MS       2000
+
+struct serve_role {
+    char config[CHILD_PATH_BYTES]; /* empty: there is no file */
+    const char *options[CHILD_OPTIONS_MAX + 1];
+    int count;
+};
+
+struct serve {
+    struct ctl *ctl;
+    struct layout layout;
+    char listen[ADDR_TEXT_MAX_BYTES]; /* numeric */
+    char addr_file[CHILD_PATH_BYTES];
+    char masters[PORTS_LIST_BYTES];
+    char goal[16];
+    struct serve_role master, server;
+};
+
+static enum ctl_exit parse_count(const struct ctl *ctl, const char *label, const char *text,
+                                 int max, int *ret_count)
+{
+    uint64_t count = 0;
+    enum ctl_exit result = text ? number_count(ctl, label, text, 1, (uint64_t)max, &count) : CTL_OK;
+    *ret_count = (int)count;
+    return result;
+}
+
+static enum ctl_exit parse_listen(struct serve *serve)
+{
+    const struct ctl *ctl = serve->ctl;
+    const char *text = ctl->listen ? ctl->listen : SERVE_DEFAULT_ADDR;
+    if (addr_resolve(text, GFS_PORT_MASTER_DEFAULT, serve->listen) != GFS_OK) {
+        return ctl_usage(ctl, "--listen: invalid address '%s'; write it as " SERVE_DEFAULT_ADDR,
+                         text);
+    }
+    if (addr_is_wildcard(serve->listen)) {
+        return ctl_usage(ctl,
+                         "--listen %s: name one address of this machine, because clients are "
+                         "sent to the chunkservers at that address",
+                         text);
+    }
+    return CTL_OK;
+}
+
+static enum ctl_exit load_group_addrs(struct serve *serve)
+{
+    struct layout *layout = &serve->layout;
+    char list[PORTS_LIST_BYTES + 1] = "", *rest = NULL;
+    FILE *file = fopen(serve->addr_file, "re");
+    if (file != NULL) {
+        list[fread(list, 1, sizeof list - 1, file)] = '\0';
+        fclose(file);
+    }
+    for (int i = 0; i < layout->master_count; i++) {
+        const char *addr = strtok_r(i == 0 ? list : NULL, ", \n", &rest);
+        if (addr == NULL || addr_resolve(addr, 0, layout->children[i].addr) != GFS_OK) {
+            return ctl_fail(serve->ctl, "%s must list the addresses of the %d masters",
+                            serve->addr_file, layout->master_count);
+        }
+    }
+    const char *first = layout->children[0].addr;
+    if (serve->ctl->listen != NULL && addr_port(serve->listen) == 0) {
+        ports_replace(serve->listen, addr_port(first), serve->listen);
+    }
+    if (serve->ctl->listen != NULL && strcmp(serve->listen, first) != 0) {
+        return ctl_fail(serve->ctl,
+                        "the group of masters in %s keeps its address, %s; leave out --listen",
+                        layout->home, first);
+    }
+    return CTL_OK;
+}
+
+/* Waits a moment, for the children of a supervisor that was just killed. */
+static enum ctl_exit check_port(const struct serve *serve, const char *addr)
+{
+    uint64_t deadline_us = clock_now_us() + SERVE_PORT_WAIT_US;
+    while (!ports_is_free(addr)) {
+        if (errno != EADDRINUSE || clock_now_us() > deadline_us) {
+            return ctl_fail(serve->ctl, "cannot listen on %s: %s; choose another with --listen",
+                            addr, strerror(errno));
+        }
+        clock_sleep_us(SERVE_POLL_US);
+    }
+    return CTL_OK;
+}
+
+static enum ctl_exit choose_addrs(struct serve *serve)
+{
+    struct layout *layout = &serve->layout;
+    struct child *children = layout->children;
+    enum ctl_exit result = CTL_OK;
+    if (layout->master_count == 1) {
+        memcpy(children[0].addr, serve->listen, sizeof serve->listen);
+    } else if (layout->is_new) {
+        result = ports_assign(serve->ctl, serve->listen, children, layout->master_count);
+    } else {
+        result = load_group_addrs(serve);
+    }
+    for (int i = 0; i < layout->master_count && result == CTL_OK; i++) {
+        int port = addr_port(children[i].addr);
+        bool has_page_port = port != 0 && port + SERVE_PAGE_OFFSET <= PORTS_MAX;
+        result = check_port(serve, children[i].addr);
+        ports_replace(children[i].addr, has_page_port ? port + SERVE_PAGE_OFFSET : 0,
+                      children[i].http);
+        if (!ports_is_free(children[i].http)) {
+            ports_replace(children[i].addr, 0, children[i].http);
+        }
+    }
+    for (int i = layout->master_count; i < layout->child_count; i++) {
+        ports_replace(children[0].addr, 0, children[i].addr);
+    }
+    ports_list(children, layout->master_count, serve->masters);
+    return result;
+}
+
+static void add_option(struct serve_role *role, const char *name, const char *value)
+{
+    role->options[role->count++] = name;
+    role->options[role->count++] = value;
+}
+
+static void init_role(const struct serve *serve, struct serve_role *role, const char *file)
+{
+    snprintf(role->config, sizeof role->config, "%s/%s", serve->layout.home, file);
+    if (access(role->config, F_OK) == 0) {
+        add_option(role, "--config", role->config);
+    } else {
+        role->config[0] = '\0';
+    }
+    if (ctl_has(serve->ctl, CTL_OPTION_INSECURE)) {
+        role->options[role->count++] = "--insecure";
+    }
+}
+
+static enum ctl_exit choose_options(struct serve *serve)
+{
+    struct layout *layout = &serve->layout;
+    int servers = layout->child_count - layout->master_count;
+    init_role(serve, &serve->master, "master.conf");
+    init_role(serve, &serve->server, "chunkserver.conf");
+    if (!addr_is_loopback(layout->children[0].addr) && serve->master.config[0] == '\0' &&
+        !ctl_has(serve->ctl, CTL_OPTION_INSECURE)) {
+        return ctl_fail(serve->ctl,
+                        "anyone who reaches %s could read and change everything; pass --insecure, "
+                        "or set credential in master.conf and chunkserver.conf in %s",
+                        layout->children[0].addr, layout->home);
+    }
+    if (servers < SERVE_GOAL_DEFAULT) {
+        snprintf(serve->goal, sizeof serve->goal, "%d", servers);
+        add_option(&serve->master, "--goal", serve->goal);
+    }
+    if (layout->master_count > 1) {
+        add_option(&serve->master, "--peers", serve->masters);
+    }
+    add_option(&serve->server, "--master", serve->masters);
+    for (int i = 0; i < layout->child_count; i++) {
+        layout->children[i].usual =
+            i < layout->master_count ? serve->master.options : serve->server.options;
+    }
+    return CTL_OK;
+}
+
+static bool save_addrs(const struct serve *serve)
+{
+    char line[PORTS_LIST_BYTES + 1];
+    int len = snprintf(line, sizeof line, "%s\n", serve->masters);
+    return whole_file_replace(serve->addr_file, 0644, line, (size_t)len);
+}
+
+static enum ctl_exit start_daemons(struct serve *serve)
+{
+    struct layout *layout = &serve->layout;
+    int masters = layout->master_count;
+    if (masters > 1 && layout->is_new && !save_addrs(serve)) {
+        return ctl_fail(serve->ctl, "%s: %s", serve->addr_file, strerror(errno));
+    }
+    if (supervisor_start(serve->ctl, layout->children, masters) != CTL_OK) {
+        return CTL_FAILED;
+    }
+    if (masters == 1) {
+        ports_list(layout->children, 1, serve->masters);
+        save_addrs(serve);
+    }
+    return supervisor_start(serve->ctl, layout->children + masters, layout->child_count - masters);
+}
+
+/* Whether the master has registered all our chunkservers. */
+static bool are_registered(const struct serve *serve, struct gfs *fs)
+{
+    const struct layout *layout = &serve->layout;
+    struct gfs_server_info *servers = NULL;
+    size_t count = 0;
+    if (gfs_servers(fs, &servers, &count) != GFS_OK) {
+        return false;
+    }
+    int missing = layout->child_count - layout->master_count;
+    for (int i = layout->master_count; i < layout->child_count; i++) {
+        for (size_t s = 0; s < count; s++) {
+            missing -= servers[s].up && strcmp(servers[s].addr, layout->children[i].addr) == 0;
+        }
+    }
+    gfs_free(servers);
+    return missing <= 0;
+}
+
+/* The user's own credential may be for another cluster, so it is tried second. */
+static struct gfs *try_connect(const struct serve *serve)
+{
+    struct gfs_options options = {.timeout_ms = SERVE_CALL_MS, .credential = ""};
+    struct gfs *fs = NULL;
+    if (gfs_connect(serve->masters, &options, &fs) == GFS_OK) {
+        return fs;
+    }
+    options.credential = serve->ctl->credential;
+    bool may_need_one = serve->master.config[0] != '\0';
+    return may_need_one && gfs_connect(serve->masters, &options, &fs) == GFS_OK ? fs : NULL;
+}
+
+static enum ctl_exit wait_until_ready(struct serve *serve)
+{
+    struct layout *layout = &serve->layout;
+    uint64_t warn_us = clock_now_us() + SERVE_SLOW_START_US;
+    struct gfs *fs = NULL;
+    enum ctl_exit result;
+    while ((result = supervisor_check(serve->ctl, layout->children, layout->child_count)) ==
+           CTL_OK) {
+        fs = fs != NULL ? fs : try_connect(serve);
+        if (fs != NULL && are_registered(serve, fs)) {
+            break;
+        }
+        if (clock_now_us() > warn_us) {
+            warn_us = UINT64_MAX;
+            ctl_fail(serve->ctl, "still waiting (%s); the logs are in %s",
+                     fs != NULL ? "not all chunkservers have registered" : gfs_last_error(),
+                     layout->home);
+        }
+        clock_sleep_us(SERVE_POLL_US);
+    }
+    gfs_disconnect(fs);
+    return result;
+}
+
+static void warn_of_full_disks(const struct serve *serve)
+{
+    struct gfs *fs = try_connect(serve);
+    struct gfs_server_info *servers = NULL;
+    size_t count = 0;
+    if (fs != NULL && gfs_servers(fs, &servers, &count) == GFS_OK) {
+        for (size_t i = 0; i < count; i++) {
+            if (servers[i].up && servers[i].read_only) {
+                ctl_fail(serve->ctl,
+                         "warning: chunkserver %s is read-only; free some disk space, or lower "
+                         "free_min in %s/chunkserver.conf",
+                         OUT_SAFE(servers[i].addr), serve->layout.home);
+            }
+        }
+        gfs_free(servers);
+    }
+    gfs_disconnect(fs);
+}
+
+static void supervise(struct serve *serve)
+{
+    struct layout *layout = &serve->layout;
+    bool restarts = !ctl_has(serve->ctl, CTL_OPTION_NO_RESTART);
+    /* The master learns of a full disk from the first heartbeat, not at registration. */
+    supervisor_watch(serve->ctl, layout->children, layout->child_count, restarts,
+                     clock_now_us() + SERVE_HEARTBEAT_US);
+    if (!supervisor_is_stopping()) {
+        warn_of_full_disks(serve);
+    }
+    supervisor_watch(serve->ctl, layout->children, layout->child_count, restarts, UINT64_MAX);
+}
+
+static void announce(const struct serve *serve)
+{
+    const struct layout *layout = &serve->layout;
+    const struct child *first = &layout->children[0];
+    int servers = layout->child_count - layout->master_count;
+    if (serve->ctl->json) {
+        cJSON *object = out_object();
+        out_add_text(object, "listen", first->addr);
+        out_add_text(object, "master", serve->masters);
+        out_add_text(object, "http", first->http);
+        out_add_u64(object, "masters", (uint64_t)layout->master_count);
+        out_add_u64(object, "servers", (uint64_t)servers);
+        out_json(object);
+    } else {
+        const char *usual = getenv("GFS_MASTER");
+        usual = usual != NULL && usual[0] != '\0' ? usual : SERVE_DEFAULT_ADDR;
+        char option[PORTS_LIST_BYTES + 16] = "";
+        if (strcmp(usual, serve->masters) != 0) {
+            const char *quote = strchr(serve->masters, '[') != NULL ? "'" : "";
+            snprintf(option, sizeof option, " --master %s%s%s", quote, serve->masters, quote);
+        }
+        printf("listening on %s\nstatus page: http://%s/\n", first->addr, first->http);
+        printf("%s and %s; Ctrl-C stops them. Try in another terminal:\n",
+               OUT_COUNT(layout->master_count, "master"), OUT_COUNT(servers, "chunkserver"));
+        printf("  echo hello | gfsctl%s put --force - /hello.txt\n", option);
+        printf("  gfsctl%s cat /hello.txt\n", option);
+    }
+    fflush(stdout);
+}
+
+static enum ctl_exit run_cluster(struct serve *serve)
+{
+    const struct ctl *ctl = serve->ctl;
+    struct layout *layout = &serve->layout;
+    snprintf(serve->addr_file, sizeof serve->addr_file, "%s/master.addr", layout->home);
+    if (choose_addrs(serve) != CTL_OK || choose_options(serve) != CTL_OK) {
+        return CTL_FAILED;
+    }
+    supervisor_catch_signals();
+    if (start_daemons(serve) == CTL_OK && wait_until_ready(serve) == CTL_OK) {
+        announce(serve);
+        supervise(serve);
+    }
+    enum ctl_exit result = supervisor_is_stopping() ? CTL_OK : CTL_FAILED;
+    /* Masters first, so that they do not begin to repair the loss of the chunkservers. */
+    supervisor_stop(ctl, layout->children, layout->master_count);
+    supervisor_stop(ctl, layout->children + layout->master_count,
+                    layout->child_count - layout->master_count);
+    return result;
+}
+
+enum ctl_exit serve_run(struct ctl *ctl)
+{
+    int masters = 0, servers = 0;
+    if (parse_count(ctl, "--masters", ctl->masters, PORTS_MASTERS_MAX, &masters) != CTL_OK ||
+        parse_count(ctl, "--servers", ctl->servers, LAYOUT_SERVERS_MAX, &servers) != CTL_OK) {
+        return CTL_USAGE;
+    }
+    if (masters > 0 && masters % 2 == 0) {
+        return ctl_usage(ctl, "--masters must be 1, 3, 5, 7 or 9");
+    }
+    if (ctl->master != NULL) {
+        return ctl_usage(ctl, "serve has no --master; use --listen ADDR:PORT or --masters N");
+    }
+    struct serve *serve = ctl_alloc(sizeof *serve);
+    memset(serve, 0, sizeof *serve);
+    serve->ctl = ctl;
+    enum ctl_exit result = parse_listen(serve);
+    result = result == CTL_OK ? layout_open(&serve->layout, ctl, masters, servers) : result;
+    result = result == CTL_OK ? run_cluster(serve) : result;
+    layout_release(&serve->layout);
+    free(serve);
+    return result;
+}
