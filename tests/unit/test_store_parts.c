@@ -207,10 +207,10 @@ static void a_map_of_extents_comes_back_part_by_part(void **state)
 #define MIB (1ll << 20)
 
 static enum store_choice_what choose(const struct store_choice_db *dbs, size_t count, bool quiet,
-                                     bool low, uint64_t free_bytes, size_t *ret_at)
+                                     bool low, uint64_t writable_bytes, size_t *ret_at)
 {
     const struct store_choice choice = {
-        .dbs = dbs, .count = count, .quiet = quiet, .low = low, .free_bytes = free_bytes};
+        .dbs = dbs, .count = count, .quiet = quiet, .low = low, .writable_bytes = writable_bytes};
     *ret_at = SIZE_MAX;
     return store_choose(&choice, ret_at);
 }
@@ -242,7 +242,7 @@ static void the_emptiest_is_emptied_and_at_rest_until_little_is_dead(void **stat
     assert_int_equal(at, 1);
 }
 
-static void what_does_not_fit_or_cannot_be_read_is_not_begun(void **state)
+static void the_emptiest_readable_one_is_begun_even_if_it_does_not_fit(void **state)
 {
     struct store_choice_db dbs[] = {
         {.live_bytes = 20 * MIB, .total_bytes = 100 * MIB},
@@ -252,8 +252,9 @@ static void what_does_not_fit_or_cannot_be_read_is_not_begun(void **state)
     };
     size_t at;
     assert_int_equal(choose(dbs, 4, false, true, 10 * MIB, &at), STORE_CHOICE_EMPTY);
-    assert_int_equal(at, 1);
-    assert_int_equal(choose(dbs, 4, false, true, 1 * MIB, &at), STORE_CHOICE_NONE);
+    assert_int_equal(at, 0);
+    assert_int_equal(choose(dbs, 4, false, true, 0, &at), STORE_CHOICE_EMPTY);
+    assert_int_equal(at, 0);
     assert_int_equal(choose(dbs, 4, false, false, 30 * MIB, &at), STORE_CHOICE_EMPTY);
     assert_int_equal(at, 0);
 }
@@ -282,7 +283,7 @@ int main(void)
         cmocka_unit_test(the_table_agrees_with_a_plain_array),
         cmocka_unit_test(a_map_of_extents_comes_back_part_by_part),
         cmocka_unit_test(the_emptiest_is_emptied_and_at_rest_until_little_is_dead),
-        cmocka_unit_test(what_does_not_fit_or_cannot_be_read_is_not_begun),
+        cmocka_unit_test(the_emptiest_readable_one_is_begun_even_if_it_does_not_fit),
         cmocka_unit_test(what_is_counted_twice_is_alive_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
