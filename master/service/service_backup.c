@@ -66,9 +66,9 @@ void service_orphans(struct service *service, struct rpc_request *take_request)
             op_fail(op, err, SERVICE_RETRY_MS, NULL);
             return;
         }
-        collect_hold(service->collect, service->saw_impossible);
+        collect_hold(service->collect, false);
     }
-    if (msg->give_up && !service->saw_impossible) {
+    if (msg->give_up) {
         collect_confirm(service->collect);
         if (were_kept) {
             service_event(service, EVENT_ORPHANS_GIVEN_UP, "count=%zu",
@@ -84,5 +84,9 @@ void service_orphans(struct service *service, struct rpc_request *take_request)
         reply->as_of_ms = origin->as_of_ms;
         op->reply = &reply->base;
     }
-    op_commit(op);
+    if (msg->give_up) {
+        op_commit(op);
+    } else {
+        op_finish(op);
+    }
 }

@@ -2,6 +2,7 @@
  * What a master with outdated metadata refuses, and how an operator ends that state:
  * op/service_lineage.h.
  */
+#include "rebuild.pb-c.h"
 #include "service_impl.h"
 
 /* How often the other history may have started since the last epoch that was seen of it. */
@@ -30,6 +31,8 @@ static bool needs_current_metadata(const struct rpc_request *request)
     case GFS_MSG_POLICY_SET:
     case GFS_MSG_DRAIN:
         return true;
+    case GFS_MSG_ORPHANS:
+        return ((const Gfs__OrphansRequest *)request->msg)->give_up;
     case GFS_MSG_BACKUP: /* it would pass for the newest backup; a follower may still copy */
         return request->peer_role == GFS_ROLE_CLIENT;
     default:

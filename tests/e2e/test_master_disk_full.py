@@ -70,7 +70,7 @@ def test_a_single_master(folder, small_disk):
         for command in ("df", "servers", "events", "masters", "repair"):
             assert FULL in status(cluster, command).err, command
         assert "journal_stalled" in cluster.ok("events").text
-        for command in ("options", "fsck", "whoami", "rollback", "rebuild"):
+        for command in ("options", "fsck", "whoami", "rollback", "rebuild", "orphans"):
             status(cluster, command)
         for path in ("/healthz", "/readyz", "/api/servers"):
             assert FULL in page(cluster.master, path), path

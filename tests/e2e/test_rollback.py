@@ -90,7 +90,8 @@ def test_an_old_copy_is_read_only_and_the_right_directory_works_again(cluster, c
     wait_until(lambda: logged(master, "impossible_chunk") == 3, "every server's chunk named")
     assert cluster.get_bytes("/before") == b"before"
     for change in (["put", "-", "/new"], ["mkdir", "/d"], ["rm", "--now", "/before"],
-                   ["truncate", "1", "/before"], ["append", "/log"], ["backup", "-"]):
+                   ["truncate", "1", "/before"], ["append", "/log"], ["backup", "-"],
+                   ["orphans", "give-up"]):
         error = cluster.fails(*change, stdin=b"x").err
         assert "outdated" in error and "right directory" in error and "rollback accept" in error
     assert "gfsctl rollback accept" in cluster.ok("df").text

@@ -134,6 +134,7 @@ static const struct read_kind {
     [GFS_MSG_EVENTS] = {needs_nothing, true},    [GFS_MSG_MASTERS] = {needs_nothing, true},
     [GFS_MSG_OPTIONS] = {needs_nothing, true},   [GFS_MSG_WHATIF] = {needs_nothing, true},
     [GFS_MSG_TOP] = {needs_nothing, true},       [GFS_MSG_REBUILD] = {needs_nothing, true},
+    [GFS_MSG_ORPHANS] = {needs_nothing, true},
 };
 
 bool service_is_read(enum gfs_msg type)
