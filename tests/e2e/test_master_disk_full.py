@@ -90,6 +90,30 @@ def test_a_single_master(folder, small_disk):
         cluster.kill_all()
 
 
+def test_a_chunkserver_restart_leaves_files_readable(folder, small_disk):
+    """Its latest chunks are in doubt, and reconciling them needs a new version in the journal."""
+    disk = small_disk("24m")
+    cluster = Cluster(os.path.join(folder, "single"), servers=3)
+    cluster.master.data = os.path.join(disk, "master")
+    master = cluster.master
+    try:
+        prepare(cluster.start())
+        fill(disk)
+        change = begin_large_change(cluster)
+        wait_until(lambda: "event=journal_stalled" in master.log(50), "the journal stalls")
+        cluster.servers[0].kill()
+        cluster.servers[0].start()
+        wait_until(lambda: master.log(200).count("event=chunkserver_reported") == 4, "its report")
+        assert FULL in cluster.fails("--timeout", "1", "mkdir", "/e").err  # lasts several ticks
+        check_reads(cluster)
+
+        free(disk)
+        assert change.communicate(timeout=120)[1] == b""
+        wait_until(lambda: "event=chunk_settle" in master.log(200), "the chunks are reconciled")
+    finally:
+        cluster.kill_all()
+
+
 @pytest.mark.parametrize("full", ["leader", "followers"])
 def test_a_group(folder, small_disk, full):
     group = GroupCluster(os.path.join(folder, "group"), servers=1, master_options=["--goal", "1"])

@@ -155,6 +155,10 @@ void service_settle_tick(struct service *service)
     uint64_t now_ms = loop_now_ms();
     uint32_t begun = 0;
     bool awaited = service_awaits_reports(service);
+    struct journal_stall stall;
+    if (service->settles != NULL && journal_stalled(service->parts.journal, &stall)) {
+        return; /* a version that cannot be saved would make the settled replicas unreadable too */
+    }
     if (service->settle_next == NULL) {
         service->settle_next = service->settles;
     }
