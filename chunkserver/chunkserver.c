@@ -164,8 +164,8 @@ static void watch_store(struct chunkserver *cs)
     atomic_store(&cs->read_only, stat.read_only || stat.failed);
     if (stat.failed && !master->was_failed)
         log_event(LOG_ERROR, "store_failed",
-                  "dir=\"%s\" err=%s hint=\"the disk refused a write; reads go on\"", cs->dir->path,
-                  gfs_err_name(stat.failure));
+                  "dir=\"%s\" err=%s hint=\"the disk refused a write; reads continue\"",
+                  cs->dir->path, gfs_err_name(stat.failure));
     else if (stat.read_only != master->was_read_only)
         log_event(LOG_WARN, stat.read_only ? "read_only" : "writable",
                   "free_bytes=%llu free_min=%llu", (unsigned long long)stat.free_bytes,
@@ -357,8 +357,8 @@ static void choose_congestion(struct chunkserver *cs)
     cs->congestion = name;
     if (!rpc_has_congestion(name))
         log_event(LOG_WARN, "tcp_congestion",
-                  "name=%s hint=\"the kernel does not offer it to this user, so the system's is "
-                  "used; add it to net.ipv4.tcp_allowed_congestion_control\"",
+                  "name=%s hint=\"not available to this user, so the system default is used; add "
+                  "it to net.ipv4.tcp_allowed_congestion_control\"",
                   name);
 }
 

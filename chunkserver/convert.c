@@ -25,7 +25,7 @@ enum gfs_err convert_look(const struct cs_options *options, char *ret_detail)
         return GFS_OK;
     if (errno == ENOENT) {
         snprintf(ret_detail, CONVERT_DETAIL_BYTES,
-                 "no chunkserver has kept data here: there is nothing to convert");
+                 "not a chunkserver's data directory: there is nothing to convert");
         return GFS_ERR_NOT_FOUND;
     }
     snprintf(ret_detail, CONVERT_DETAIL_BYTES, "cannot find %.200s: %s", path, strerror(errno));
@@ -36,8 +36,8 @@ static void tell_damage(const struct cs_options *options, struct store_damage da
 {
     if (damage.databases > 0 || damage.chunks > 0)
         fprintf(stderr,
-                "%s: %zu databases cannot be opened, and %zu chunks have lost something: once the "
-                "server runs, the master has them copied from others\n",
+                "%s: %zu databases cannot be opened, and %zu chunks have lost data; the master "
+                "will re-replicate them once the server runs\n",
                 options->data, damage.databases, damage.chunks);
 }
 
@@ -69,15 +69,15 @@ static void explain(const struct cs_options *options, const struct store_convers
 
     if (err == GFS_ERR_NO_SPACE && end->free_bytes < end->need_bytes)
         snprintf(rest, rest_bytes,
-                 "the next needs %llu MiB of free space, and there are %llu: make room, and run "
+                 "the next needs %llu MiB of free space, but %llu are free; free space and run "
                  "this again",
                  mib(end->need_bytes), mib(end->free_bytes));
     else if (err == GFS_ERR_CORRUPT)
         snprintf(rest, rest_bytes,
-                 "the others are damaged and stay as they are: start the server, and the master "
-                 "has their chunks repaired");
+                 "the others are damaged and were not converted; start the server, and the master "
+                 "will repair their chunks");
     else
-        snprintf(rest, rest_bytes, "%s: nothing is lost, and the same command goes on",
+        snprintf(rest, rest_bytes, "%s: nothing is lost; repeat the command to resume",
                  err == GFS_ERR_CANCELLED ? "stopped" : gfs_err_text(err));
 }
 

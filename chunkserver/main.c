@@ -274,7 +274,7 @@ static void log_start(const struct main_state *state)
         cs_store_tell_damage(damage.databases, damage.chunks);
     if (damage.index_rebuilt)
         log_event(LOG_WARN, "index_rebuilt",
-                  "hint=\"it was missing or damaged, and is made of the data\"");
+                  "hint=\"it was missing or damaged, and was rebuilt from the data\"");
 }
 
 /* --convert */
@@ -381,7 +381,8 @@ int main(int argc, char **argv)
     if (!prepare_reload(&state, argc, argv))
         return 1;
     if (kv_fault_survive() != GFS_OK)
-        log_event(LOG_WARN, "no_proc", "hint=\"a page the disk cannot give will end the server\"");
+        log_event(LOG_WARN, "no_proc",
+                  "hint=\"a disk read error in a mapped file will terminate the server\"");
     converts = state.options.convert[0] != '\0';
     exit_code = converts ? convert(&state) : run(&state);
     http_free(state.http);

@@ -36,7 +36,7 @@ static int write_ready(void *arg, FILE *out)
     why = atomic_load(&cs->stopping)             ? "it is stopping"
           : store.failed                         ? "its disk has failed"
           : atomic_load(&cs->hangs)              ? "its disk does not answer"
-          : !atomic_load(&cs->master.registered) ? "no master knows it"
+          : !atomic_load(&cs->master.registered) ? "not registered with a master"
                                                  : NULL;
     fprintf(out, "%s\n", why ? why : "ok");
     return why ? HTTP_UNAVAILABLE_STATUS : HTTP_OK_STATUS;

@@ -7,7 +7,7 @@
 #include "common/process/process.h"
 #include "master/service/service.h"
 
-#define CHECK_CONFIG_AUDIT_DIR "--audit-dir must be there, and writable"
+#define CHECK_CONFIG_AUDIT_DIR "--audit-dir must exist and be writable"
 
 bool check_config_audit_dir(const struct master_options *options);
 /* dir: as startup_check found it. */

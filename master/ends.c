@@ -50,9 +50,8 @@ bool ends_rebuild(const struct master_options *options)
     };
     char detail[REBUILD_DETAIL_BYTES] = "";
     if (options->peers[0] != '\0' || options->join[0] != '\0') {
-        fprintf(stderr,
-                "gfs-master: rebuild: what is rebuilt is a single master: leave out --peers "
-                "and --join, and add the others when it serves (gfsctl masters add)\n");
+        fprintf(stderr, "gfs-master: rebuild: a rebuild creates a single master: leave out --peers "
+                        "and --join, and add the others when it serves (gfsctl masters add)\n");
         return false;
     }
     signal(SIGPIPE, SIG_IGN);

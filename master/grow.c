@@ -67,7 +67,7 @@ static void asked_task(struct loop_task *task)
 bool grow_takes(struct grow *grow, struct rpc_request *request)
 {
     if (request->type == GFS_MSG_MASTER_HELLO) {
-        rpc_reply_error(request, GFS_ERR_INVAL, 0, "a single master, of no group");
+        rpc_reply_error(request, GFS_ERR_INVAL, 0, "a single master, not in a group");
         return true;
     }
     if (!group_adds(request)) {

@@ -332,7 +332,8 @@ static bool start_loop(struct program *program)
     /* The database has no other copy: better to exit than to compact a table with a part
      * missing. */
     if (kv_fault_tell() != GFS_OK)
-        log_event(LOG_WARN, "no_proc", "hint=\"a lost page of a table will not be told\"");
+        log_event(LOG_WARN, "no_proc",
+                  "hint=\"disk read errors in mapped tables will not be reported\"");
     program->watch = (struct credential_watch){.on_read = on_credential_read, .arg = program};
     enum gfs_err err = loop_new("meta", loop);
     if (err == GFS_OK) {

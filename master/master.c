@@ -16,9 +16,9 @@
 #define DAMAGE_ALONE                                                             \
     "; check the disk, keep this directory, and start with an empty --data and " \
     "--rebuild-from-chunkservers, or --restore a backup"
-#define DAMAGE_IN_GROUP                                                                          \
-    "; check the disk and replace this master: gfsctl masters remove, an empty --data, masters " \
-    "add"
+#define DAMAGE_IN_GROUP                                                                       \
+    "; check the disk and replace this master: run gfsctl masters remove, empty --data, run " \
+    "masters add"
 
 bool master_complain(const char *what, enum gfs_err err, const char *detail)
 {
@@ -157,7 +157,7 @@ static bool load(struct master *master)
     }
     if (memcmp(master->dir.cluster_id, cluster_id, GFS_UUID_BYTES) != 0) {
         return master_complain("metadata", GFS_ERR_OTHER_CLUSTER,
-                               "it is not of the stamp's cluster");
+                               "its cluster id differs from STAMP's");
     }
     return true;
 }

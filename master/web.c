@@ -166,7 +166,7 @@ void web_ask(struct web *web, struct http_request *take_request)
 {
     static const struct rpc_answer no_memory = {.err = GFS_ERR_NO_MEMORY, .detail = ""};
     static const struct rpc_answer refused = {
-        .err = GFS_ERR_ACCESS, .detail = "this page shows what everybody may see: use gfsctl"};
+        .err = GFS_ERR_ACCESS, .detail = "this page shows only world-readable data: use gfsctl"};
     const struct web_call *call = calls;
     while (strcmp(call->path, http_path(take_request)) != 0) {
         call++; /* pages.c has a page for each */

@@ -39,7 +39,7 @@ void cs_keys_take(struct chunkserver *cs, Gfs__TokenKey *const *keys, size_t cou
         else
             token_ring_keep(cs->tokens, keys[i]->id, loop_now_ms() + keys[i]->left_ms);
         if (err != GFS_OK)
-            log_event(LOG_WARN, "token_key", "error=%s hint=\"it is told again soon\"",
+            log_event(LOG_WARN, "token_key", "error=%s hint=\"the master will send it again\"",
                       gfs_err_name(err));
     }
 }

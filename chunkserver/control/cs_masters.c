@@ -56,7 +56,7 @@ static void tell_old(struct chunkserver *cs)
             continue;
         cs->masters.told_old = true;
         log_event(LOG_WARN, "master_of_old_term",
-                  "master=%s term=%u obeyed=%u hint=\"where no later master is left, start it with "
+                  "master=%s term=%u obeyed=%u hint=\"if no newer master remains, start it with "
                   "--term %u\"",
                   one->addr, one->term, list->term, list->term);
     }

@@ -140,7 +140,7 @@ static void proved(struct loop_task *task)
     uint64_t total = ((uint64_t)pull->length_bytes + GFS_BLOCK_SIZE_BYTES - 1) >> GFS_BLOCK_SHIFT;
 
     if (clone->err != GFS_OK) {
-        clone_fail(clone, clone->err, "the copy cannot be read again");
+        clone_fail(clone, clone->err, "the copy cannot be read back");
         return;
     }
     clone->place->block = pull->block;
@@ -184,7 +184,7 @@ static void pulled(struct pull *pull, enum gfs_err err)
 
     clone->err = GFS_OK;
     if (err != GFS_OK)
-        clone_fail(clone, err, "between the source and here");
+        clone_fail(clone, err, "in transit from the source");
     else if (pull->block > pull->first_block)
         on_storage_thread(clone, prove);
     else
@@ -228,7 +228,7 @@ static void range_told(void *arg, const struct rpc_answer *answer)
     enum gfs_err err = range_take(clone, answer);
 
     if (err != GFS_OK) {
-        clone_fail(clone, err, "the source has it no more as it should be");
+        clone_fail(clone, err, "the source no longer has a valid replica");
         return;
     }
     on_storage_thread(clone, compare);

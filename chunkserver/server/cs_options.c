@@ -48,7 +48,7 @@ static bool cs_options_check(const void *values, char *ret_why)
     if (options->convert[0] && options->data_log[0] &&
         strcmp(options->convert, options->data_log) != 0) {
         snprintf(ret_why, CONFIG_WHY_BYTES,
-                 "--convert: \"%s\" is not what --data-log says, and the server would write to %s "
+                 "--convert: \"%s\" differs from --data-log, and the server would write to %s "
                  "again: change --data-log, or leave it out",
                  options->convert, options->data_log);
         return false;
@@ -68,7 +68,8 @@ static bool cs_options_check(const void *values, char *ret_why)
     if (label_list_has(options->labels, LABEL_ENCRYPTED) ||
         (count == LABEL_LIST_MAX && (options->data_key[0] || options->data_key_command[0]))) {
         snprintf(ret_why, CONFIG_WHY_BYTES,
-                 "--labels: \"%s\" comes by itself with --data-key, as one of at most %u",
+                 "--labels: \"%s\" is added automatically with --data-key, and counts toward the "
+                 "limit of %u",
                  LABEL_ENCRYPTED_WORD, LABEL_LIST_MAX);
         return false;
     }

@@ -64,7 +64,7 @@ enum gfs_err cs_store_open(const struct cs_options *options, const char *dir,
 void cs_store_tell_damage(size_t databases, size_t chunks)
 {
     log_event(LOG_ERROR, "data_damaged",
-              "databases=%zu chunks=%zu hint=\"the master has the chunks copied from other "
-              "servers; a database that cannot be opened is kept as store/NAME.bad\"",
+              "databases=%zu chunks=%zu hint=\"the master will re-replicate the chunks; a database "
+              "that cannot be opened is kept as store/NAME.bad\"",
               databases, chunks);
 }

@@ -71,7 +71,7 @@ void vitals_failing(const struct vitals *vitals, char ret_reason[VITALS_REASON_B
     ret_reason[0] = '\0';
     if (vitals->last.failed)
         snprintf(ret_reason, VITALS_REASON_BYTES,
-                 "a write or sync of it failed; what it holds may still be read");
+                 "a write or sync failed; its data may still be readable");
     else if (vitals->last.hangs)
         snprintf(ret_reason, VITALS_REASON_BYTES, "it does not answer");
     else if (vitals->bad)

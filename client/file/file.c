@@ -76,7 +76,7 @@ static enum gfs_err check_flags(const char *path, int flags, const struct gfs_cr
                       GFS_OPEN_TRUNCATE | GFS_OPEN_ATOMIC;
     const char *wrong = NULL;
     if ((flags & ~known) != 0 || (flags & (GFS_OPEN_READ | GFS_OPEN_WRITE)) == 0)
-        wrong = "flags must hold READ or WRITE and nothing unknown";
+        wrong = "flags must include READ or WRITE and nothing unknown";
     else if (!(flags & GFS_OPEN_WRITE) && (flags & (GFS_OPEN_TRUNCATE | GFS_OPEN_ATOMIC)))
         wrong = "TRUNCATE and ATOMIC need WRITE";
     else if (!(flags & GFS_OPEN_CREATE) && (flags & (GFS_OPEN_EXCLUSIVE | GFS_OPEN_ATOMIC)))
@@ -131,7 +131,7 @@ enum gfs_err gfs_open(struct gfs *fs, const char *path, int flags,
     if (err == GFS_OK)
         err = check_flags(path, flags, create_opts);
     if (err == GFS_OK && fs->opts.at_ms != 0 && flags != GFS_OPEN_READ)
-        err = failure_set(GFS_ERR_INVAL, "open %s: the past can only be read", path);
+        err = failure_set(GFS_ERR_INVAL, "open %s: a view of an earlier time is read-only", path);
     if (err == GFS_OK && fs->opts.shadow_reads && flags != GFS_OPEN_READ)
         err = failure_set(GFS_ERR_INVAL, "open %s: with shadow_reads files can only be read", path);
     if (err != GFS_OK)

@@ -150,7 +150,7 @@ with_new_tokens(struct gfs *fs, const char *path,
     } while (err == GFS_ERR_TOKEN &&
              (++tries < INTEGRITY_TRIES || back_off(fs, &retry, GFS_ERR_BUSY)));
     return err != GFS_ERR_TOKEN ? err
-                                : failure_set(GFS_ERR_BUSY, "%s: the file changes meanwhile", path);
+                                : failure_set(GFS_ERR_BUSY, "%s: the file is being modified", path);
 }
 
 struct sum {

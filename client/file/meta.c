@@ -197,7 +197,8 @@ enum gfs_err gfs_truncate(struct gfs *fs, const char *path, uint64_t size_bytes)
 {
     struct gfs_attr attr;
     if (fs->opts.at_ms != 0)
-        return failure_set(GFS_ERR_INVAL, "truncate %s: the past can only be read", path);
+        return failure_set(GFS_ERR_INVAL, "truncate %s: a view of an earlier time is read-only",
+                           path);
     enum gfs_err err = lookup(fs, "truncate", path, &attr);
     if (err != GFS_OK)
         return err;

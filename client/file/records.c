@@ -131,7 +131,7 @@ enum gfs_err gfs_wait(struct gfs_file *file, uint64_t offset, uint32_t timeout_m
             return err;
         if (loop_now_ms() >= until_ms)
             return failure_set(GFS_ERR_TIMEOUT,
-                               "wait for %s: no bytes behind offset %" PRIu64 " within %u ms",
+                               "wait for %s: no data after offset %" PRIu64 " within %u ms",
                                file->path, offset, timeout_ms);
     }
 }
@@ -151,10 +151,10 @@ static enum gfs_err check_records(const struct gfs_file *file, const struct gfs_
                            file->path);
     for (size_t i = 0; i < count; i++)
         if (records[i].len_bytes > gfs_record_max(file))
-            return failure_set(GFS_ERR_TOO_LARGE,
-                               "append %s: a record of %zu bytes; the file takes %zu at most, a "
-                               "quarter of its chunk size",
-                               file->path, records[i].len_bytes, gfs_record_max(file));
+            return failure_set(
+                GFS_ERR_TOO_LARGE,
+                "append %s: a record of %zu bytes; the limit is %zu, a quarter of its chunk size",
+                file->path, records[i].len_bytes, gfs_record_max(file));
     return GFS_OK;
 }
 

@@ -56,7 +56,7 @@ enum gfs_err gfs_trace_begin(struct gfs *fs)
     pthread_mutex_unlock(&fs->lock);
     if (err != GFS_OK) {
         rpc_trace_unref(trace);
-        return failure_set(err, "trace: one has begun already");
+        return failure_set(err, "trace: a trace is already active");
     }
     rpc_client_trace(fs->rpc, trace);
     return GFS_OK;
@@ -84,7 +84,7 @@ enum gfs_err gfs_trace_end(struct gfs *fs, struct gfs_trace **ret_trace)
     fs->trace = NULL;
     pthread_mutex_unlock(&fs->lock);
     if (trace == NULL)
-        return failure_set(GFS_ERR_NOT_FOUND, "trace: none has begun");
+        return failure_set(GFS_ERR_NOT_FOUND, "trace: no trace is active");
     rpc_client_trace(fs->rpc, NULL);
     struct rpc_span *spans;
     uint64_t left_out;

@@ -292,8 +292,7 @@ const struct ctl_command ctl_commands[] = {
     {"rollback", "[accept]", "show whether the master's metadata is outdated, or accept that",
      "A master that was started on an old copy of its directory is read-only and deletes nothing; "
      "the exit status is then 1. Start it on the right directory if you still have that. accept "
-     "goes on with the present metadata instead: the changes that it lacks are given up, and "
-     "chunks "
+     "continues with the current metadata instead: the changes that it lacks are lost, and chunks "
      "that belong to none of its files are kept as orphans.",
      "gfsctl rollback\n"
      "gfsctl rollback accept",

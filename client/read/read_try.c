@@ -51,8 +51,8 @@ static void try_take(struct read_try *try, const struct rpc_answer *answer)
     const Gfs__ReadReply *reply = (const Gfs__ReadReply *)answer->msg;
     if (answer->payload_bytes != try->bytes || reply->n_crcs > BLOCK_CRC_MAX) {
         try->err = GFS_ERR_SHORT;
-        snprintf(try->detail, sizeof(try->detail), "%zu bytes came, not %u", answer->payload_bytes,
-                 try->bytes);
+        snprintf(try->detail, sizeof(try->detail), "received %zu bytes, expected %u",
+                 answer->payload_bytes, try->bytes);
         return;
     }
     try->version = reply->version;

@@ -290,7 +290,7 @@ static void slot_begin(struct read_slot *slot)
         if (slot->err == GFS_OK)
             slot->err = GFS_ERR_NO_REPLICA;
         snprintf(slot->detail, sizeof(slot->detail), "%s",
-                 slot->err == GFS_ERR_NO_REPLICA ? "the master knows of none"
+                 slot->err == GFS_ERR_NO_REPLICA ? "the master lists no replica"
                                                  : gfs_err_text(slot->err));
     }
 }
@@ -387,7 +387,7 @@ static enum gfs_err slot_verify(struct read_slot *slot, struct read_try *try)
     enum gfs_err err = block_crc_verify(try->dest, slot->piece.chunk_offset, slot->real_bytes,
                                         try->crcs, try->crc_count);
     if (err != GFS_OK)
-        snprintf(try->detail, sizeof(try->detail), "the checksum does not hold");
+        snprintf(try->detail, sizeof(try->detail), "checksum mismatch");
     return err;
 }
 

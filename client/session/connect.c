@@ -146,7 +146,7 @@ static enum gfs_err runtime_start(struct gfs *fs, const char *masters)
     if (err == GFS_OK)
         err = loop_new("gfs", &fs->loop);
     if (err != GFS_OK)
-        return failure_set(err, "connect: cannot make an event loop: %s", gfs_err_text(err));
+        return failure_set(err, "connect: cannot create an event loop: %s", gfs_err_text(err));
     struct rpc_identity identity = {.role = GFS_ROLE_CLIENT, .auth = fs->auth};
     memcpy(identity.peer_id, fs->client_id, GFS_UUID_BYTES);
     user_fill(identity.user);

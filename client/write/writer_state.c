@@ -75,7 +75,7 @@ static const char *writer_hint(enum gfs_err err)
     case GFS_ERR_NO_REPLICA:
     case GFS_ERR_NO_SPACE:
     case GFS_ERR_READ_ONLY:
-        return "; see `gfsctl servers` for the chunkservers that are up and have room";
+        return "; see `gfsctl servers` for the chunkservers that are up and have free space";
     case GFS_ERR_CONN:
     case GFS_ERR_TIMEOUT:
         return "; are gfs-master and the chunkservers running?";
@@ -99,6 +99,6 @@ enum gfs_err writer_failed(struct writer *writer)
 
 void writer_note_lost(struct writer *writer, enum gfs_err err)
 {
-    snprintf(writer->detail, sizeof(writer->detail), "it was %s before what was written to it %s",
-             err == GFS_ERR_STALE_VERSION ? "truncated" : "placed anew", "could be committed");
+    snprintf(writer->detail, sizeof(writer->detail), "it was %s before the written data %s",
+             err == GFS_ERR_STALE_VERSION ? "truncated" : "reallocated", "could be committed");
 }

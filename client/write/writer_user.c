@@ -160,7 +160,7 @@ static enum gfs_err writer_check_room(struct writer *writer, uint64_t end_bytes)
     if (writer->window.err == GFS_OK) {
         writer->window.err = GFS_ERR_QUOTA;
         snprintf(writer->detail, sizeof(writer->detail),
-                 "over quota: when it was begun there was room for %llu bytes",
+                 "over quota: the remaining quota was %llu bytes when it was created",
                  (unsigned long long)writer->room_bytes);
     }
     enum gfs_err err = writer_failed(writer);

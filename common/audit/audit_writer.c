@@ -77,9 +77,10 @@ static void tell_failure(struct audit_writer *writer, bool has_failed, int why)
         return;
     writer->has_failed = has_failed;
     if (has_failed)
-        log_event(LOG_ERROR, "audit_failed",
-                  "path=\"%s\" why=\"%s\" hint=\"until it can be written, lines are left out\"",
-                  writer->file.path, strerror(why));
+        log_event(
+            LOG_ERROR, "audit_failed",
+            "path=\"%s\" why=\"%s\" hint=\"audit records are dropped until it can be written\"",
+            writer->file.path, strerror(why));
     else
         log_event(LOG_INFO, "audit_goes_on", "path=\"%s\"", writer->file.path);
 }

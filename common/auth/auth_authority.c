@@ -66,7 +66,7 @@ static enum gfs_err authority_read(struct authority *authority, char *ret_detail
     snprintf(path, sizeof(path), "%.*s/authority.pem", (int)PATH_DIR_MAX, authority->dir);
     if (stat(path, &st) < 0 && errno == ENOENT)
         return fail(ret_detail, authority->dir,
-                    "no authority here: gfsctl security init makes one");
+                    "no certificate authority here; create one with gfsctl security init");
     err = auth_pem_read(path, &authority->pem, ret_detail);
     if (err)
         return err;
@@ -123,14 +123,17 @@ enum gfs_err auth_authority_make(const char *dir, const char *cluster,
     enum gfs_err err;
 
     if (!auth_name_is_valid(cluster))
-        return fail(ret_detail, cluster, "no name: letters, digits and . _ - @ : only, 64 at most");
+        return fail(ret_detail, cluster,
+                    "invalid name; use up to 64 letters, digits and . _ - @ :");
     if (strlen(dir) > PATH_DIR_MAX)
         return fail(ret_detail, dir, strerror(ENAMETOOLONG));
     if (mkdir(dir, 0700) < 0 && errno != EEXIST)
         return fail(ret_detail, dir, strerror(errno));
     snprintf(path, sizeof(path), "%s/authority.pem", dir);
     if (access(path, F_OK) == 0) {
-        fail(ret_detail, dir, "there is an authority already: without it no credential counts");
+        fail(ret_detail, dir,
+             "a certificate authority exists already; replacing it would invalidate all "
+             "credentials");
         return GFS_ERR_EXISTS;
     }
     strcpy(self.subject.cluster, cluster);
@@ -173,11 +176,12 @@ static enum gfs_err check_subject(const struct auth_subject *subject, char *ret_
 {
     if (!auth_name_is_valid(subject->name))
         return fail(ret_detail, subject->name,
-                    "no name: letters, digits and . _ - @ : only, 64 at most");
+                    "invalid name; use up to 64 letters, digits and . _ - @ :");
     if (!auth_groups_are_valid(subject->groups))
-        return fail(ret_detail, subject->groups, "no groups: names with commas between them");
+        return fail(ret_detail, subject->groups, "invalid groups; separate the names with commas");
     if (is_like_a_daemon(subject))
-        return fail(ret_detail, subject->name, "no name of a user: it would be taken for a daemon");
+        return fail(ret_detail, subject->name,
+                    "invalid user name: it could be mistaken for a daemon's");
     return GFS_OK;
 }
 
@@ -327,7 +331,7 @@ enum gfs_err auth_revoke(const char *dir, const char *name, size_t *ret_count,
         return err;
     count = mark(&authority, name);
     if (count == 0) {
-        fail(ret_detail, name, "nobody of that name has a credential that counts");
+        fail(ret_detail, name, "no valid credential has that name");
         err = GFS_ERR_NOT_FOUND;
     } else {
         err = auth_issued_write(dir, authority.list, authority.count, ret_detail);

@@ -36,16 +36,16 @@ static bool explain_above(X509_STORE_CTX *context, const char *whose, char *ret_
     const char *what;
 
     if (is_above && error == X509_V_ERR_CERT_HAS_EXPIRED) {
-        what = "authority expired at";
+        what = "authority certificate expired at";
         limit = X509_get0_notAfter(cert);
     } else if (is_above && error == X509_V_ERR_CERT_NOT_YET_VALID) {
-        what = "authority begins at";
+        what = "authority certificate is not valid until";
         limit = X509_get0_notBefore(cert);
     } else if (list && error == X509_V_ERR_CRL_HAS_EXPIRED) {
         what = "revocation list expired at";
         limit = X509_CRL_get0_nextUpdate(list);
     } else if (list && error == X509_V_ERR_CRL_NOT_YET_VALID) {
-        what = "revocation list begins at";
+        what = "revocation list is not valid until";
         limit = X509_CRL_get0_lastUpdate(list);
     } else {
         return false;
@@ -53,8 +53,8 @@ static bool explain_above(X509_STORE_CTX *context, const char *whose, char *ret_
     format_time(auth_time_s(limit), at);
     format_time((int64_t)time(NULL), now);
     snprintf(ret_detail, AUTH_DETAIL_BYTES,
-             "%s cannot be checked: its %s %s, and it is %s here: put a valid one into the "
-             "credential here, or set the clock",
+             "%s cannot be checked: its %s %s, and the time here is %s; update it in the local "
+             "credential, or set the clock",
              whose, what, at, now);
     return true;
 }
@@ -77,14 +77,15 @@ static void explain(int error, const X509 *cert, const char *whose, char *ret_de
     case X509_V_ERR_CERT_HAS_EXPIRED:
         format_time(auth_time_s(X509_get0_notAfter(cert)), at);
         snprintf(ret_detail, AUTH_DETAIL_BYTES,
-                 "%s expired at %s, and it is %s here: renew it (gfsctl security renew), or set "
-                 "the clock",
+                 "%s expired at %s, and the time here is %s: renew it (gfsctl security renew), or "
+                 "set the clock",
                  whose, at, now);
         return;
     case X509_V_ERR_CERT_NOT_YET_VALID:
         format_time(auth_time_s(X509_get0_notBefore(cert)), at);
         snprintf(ret_detail, AUTH_DETAIL_BYTES,
-                 "%s is valid from %s on, and it is %s here: is a clock wrong?", whose, at, now);
+                 "%s is not valid until %s, and the time here is %s: is a clock wrong?", whose, at,
+                 now);
         return;
     case X509_V_ERR_CERT_REVOKED:
         snprintf(ret_detail, AUTH_DETAIL_BYTES, "%s was revoked", whose);
@@ -95,10 +96,10 @@ static void explain(int error, const X509 *cert, const char *whose, char *ret_de
     case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
     case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
     case X509_V_ERR_CERT_SIGNATURE_FAILURE:
-        snprintf(ret_detail, AUTH_DETAIL_BYTES, "%s is not of this cluster's authority", whose);
+        snprintf(ret_detail, AUTH_DETAIL_BYTES, "%s was not issued by this cluster's CA", whose);
         return;
     default:
-        snprintf(ret_detail, AUTH_DETAIL_BYTES, "%s is of no use: %s", whose,
+        snprintf(ret_detail, AUTH_DETAIL_BYTES, "%s is invalid: %s", whose,
                  X509_verify_cert_error_string(error));
     }
 }

@@ -151,7 +151,7 @@ static enum gfs_err load_file(const char *path, struct auth_loaded **ret_loaded,
     if (loaded && loaded->context) {
         err = check_own(path, &pem, loaded, ret_detail);
     } else {
-        snprintf(ret_detail, AUTH_DETAIL_BYTES, "%.200s: libssl does not take it", path);
+        snprintf(ret_detail, AUTH_DETAIL_BYTES, "%.200s: rejected by libssl", path);
         err = GFS_ERR_CREDENTIAL;
     }
     auth_pem_release(&pem);

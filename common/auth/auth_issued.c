@@ -79,7 +79,7 @@ enum gfs_err auth_issued_read(const char *dir, struct auth_issued **ret_list, si
         fclose(file);
     if (err) {
         snprintf(ret_detail, AUTH_DETAIL_BYTES, "%.200s, line %zu: %s", path, count + 1,
-                 err == GFS_ERR_BAD_FORMAT ? "not as it was written" : gfs_err_text(err));
+                 err == GFS_ERR_BAD_FORMAT ? "the line is damaged" : gfs_err_text(err));
         free(list);
         return err;
     }

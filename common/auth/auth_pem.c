@@ -121,15 +121,15 @@ enum gfs_err auth_pem_read(const char *path, struct auth_pem *ret_pem,
     setvbuf(file, buffer, _IOFBF, sizeof(buffer));
     err = check_file(fileno(file), path, ret_detail);
     if (!err && !read_pem(file, &pem))
-        err = fail(ret_detail, path, "not a credential: it is no PEM file");
+        err = fail(ret_detail, path, "not a credential: it is not a PEM file");
     if (!err && !read_masters_key(file, &pem))
-        err = fail(ret_detail, path, "its " PEM_MASTERS_KEY " is not of 32 bytes");
+        err = fail(ret_detail, path, "its " PEM_MASTERS_KEY " is not 32 bytes long");
     fclose(file);
     OPENSSL_cleanse(buffer, sizeof(buffer));
     if (!err && (!pem.key || !pem.cert))
         err = fail(ret_detail, path, "not a credential: it has no private key and certificate");
     if (!err && X509_check_private_key(pem.cert, pem.key) != 1)
-        err = fail(ret_detail, path, "its private key is not that of its certificate");
+        err = fail(ret_detail, path, "its private key does not match its certificate");
     if (err)
         auth_pem_release(&pem);
     else

@@ -209,8 +209,8 @@ enum gfs_err auth_subject_of(const X509 *cert, struct auth_subject *ret_subject,
     if (!is_valid || !subject.cluster[0] || !subject.name[0] ||
         !auth_role_parse(role, &subject.role)) {
         snprintf(ret_detail, AUTH_DETAIL_BYTES,
-                 "the certificate does not say whose it is: its subject needs O=CLUSTER, CN=NAME "
-                 "and OU=master, chunkserver, gateway or user, each once");
+                 "the certificate does not identify its owner: its subject needs O=CLUSTER, "
+                 "CN=NAME and OU=master, chunkserver, gateway or user, each once");
         return GFS_ERR_CREDENTIAL;
     }
     *ret_subject = subject;

@@ -267,7 +267,7 @@ enum gfs_err auth_tls_check(struct auth_tls *tls, struct auth_subject *ret_subje
 
     tls->peer_until_s = 0;
     if (!cert) {
-        snprintf(ret_detail, AUTH_DETAIL_BYTES, "it showed no certificate");
+        snprintf(ret_detail, AUTH_DETAIL_BYTES, "it presented no certificate");
         return GFS_ERR_CREDENTIAL;
     }
     err = auth_subject_of(cert, &subject, ret_detail);

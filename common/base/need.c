@@ -9,7 +9,7 @@
 
 void *need_memory(size_t bytes)
 {
-    static const char text[] = "out of memory for a second: this program ends, start it again\n";
+    static const char text[] = "out of memory; exiting\n";
     for (unsigned tries = 0; tries < NEED_TRIES; tries++) {
         void *memory = malloc(bytes);
         if (memory != NULL) {

@@ -205,7 +205,7 @@ static void on_bus(int signo, siginfo_t *info, void *context)
                 return;
             }
         }
-        say("the disk cannot give a page of ");
+        say("disk read error in a page of ");
         say(map.name);
         say("\n");
     }

@@ -361,5 +361,5 @@ void masters_add_strays(const struct masters *masters, char inout_text[MASTERS_T
 
     for (uint32_t i = 0; i < masters->count; i++)
         if (omits >> i & 1 && masters->list[i].failed && !masters->list[i].foreign)
-            text_add(inout_text, &masters->list[i], "does not answer, and is not of the group");
+            text_add(inout_text, &masters->list[i], "does not answer, and is not in the group");
 }

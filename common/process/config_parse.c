@@ -181,7 +181,7 @@ static bool config_parse_lines(struct config_parse *parse, const char *path, FIL
             has_section |= is_wanted;
         } else if (line == CONFIG_LINE_UNREADABLE || (is_wanted && line != CONFIG_LINE_SETTING)) {
             config_complain(parse, "%s%s", where,
-                            file.problem ? file.problem : "a line is `name = value`");
+                            file.problem ? file.problem : "expected `name = value`");
             return false;
         } else if (is_wanted && !config_parse_setting(parse, &file, where)) {
             return false;

@@ -171,8 +171,8 @@ void config_print_help(const struct config_program *program)
     }
     printf("  %-32s %s\n", "--config FILE", "read options from FILE, lines `name = value`");
     printf("  %-32s %s\n", "--check-config",
-           "check that it could start, print the effective values, and exit");
-    printf("  %-32s %s\n", "--help", "print this and exit");
+           "check the configuration, print the effective values, and exit");
+    printf("  %-32s %s\n", "--help", "print this help and exit");
     printf("  %-32s %s\n", "--version", "print the version and exit");
     printf("\nThe command line wins over the file. Write sizes as " VALUE_SIZE_FORMS
            ",\nand durations (S, MS) as " VALUE_DURATION_FORMS " or as a number in that unit.\n");

@@ -22,7 +22,7 @@ static void warn_of_end(struct auth *auth)
         log_event(LOG_WARN, "credential_ends", "days=%lld what=\"%s\" hint=\"%s\"",
                   (long long)left_days, parts[part],
                   part == AUTH_PART_CERTIFICATE ? "gfsctl security renew"
-                                                : "put a newer one into all credentials");
+                                                : "update it in all credentials");
 }
 
 static bool is_reachable(const char *listen)
@@ -46,15 +46,15 @@ static enum gfs_err do_without(const struct credential_wanted *wanted, char *ret
     if (!serves && !is_reachable(wanted->http))
         return GFS_OK;
     if (wanted->insecure) {
-        log_event(LOG_WARN, "insecure",
-                  "listen=%s hint=\"whoever reaches this address can %s: "
-                  "see gfsctl help security\"",
-                  addr, harm);
+        log_event(
+            LOG_WARN, "insecure",
+            "listen=%s hint=\"anyone who can reach this address can %s: see gfsctl help security\"",
+            addr, harm);
         return GFS_OK;
     }
     snprintf(ret_detail, CREDENTIAL_DETAIL_BYTES,
-             "whoever reaches %.100s could %s: give it --credential FILE "
-             "(gfsctl help security), or --insecure where nobody else can",
+             "anyone who can reach %.100s could %s: pass --credential FILE (gfsctl help security), "
+             "or --insecure on a trusted network",
              addr, harm);
     return GFS_ERR_PERM;
 }
@@ -114,8 +114,8 @@ void credential_renew(struct credential_watch *watch)
     err = auth_reload(auth, detail);
     watch->on_read(watch->arg, err, err ? detail : "");
     if (err) {
-        log_event(LOG_ERROR, "credential_failed", "why=\"%s\" hint=\"the one before stays in use\"",
-                  detail);
+        log_event(LOG_ERROR, "credential_failed",
+                  "why=\"%s\" hint=\"the previous credential stays in use\"", detail);
         return;
     }
     log_event(LOG_INFO, "credential_read", "days=%lld",

@@ -46,7 +46,7 @@ enum gfs_err daemon_dir_make(const char *path, char *ret_detail)
 
     if (mkdir(path, 0750) < 0) {
         if (errno != EEXIST || stat(path, &st) < 0)
-            return daemon_fail(GFS_ERR_LOCAL, "cannot make directory", path, ret_detail);
+            return daemon_fail(GFS_ERR_LOCAL, "cannot create directory", path, ret_detail);
         if (!S_ISDIR(st.st_mode)) {
             errno = ENOTDIR;
             return daemon_fail(GFS_ERR_LOCAL, "cannot use", path, ret_detail);
@@ -54,7 +54,7 @@ enum gfs_err daemon_dir_make(const char *path, char *ret_detail)
         return GFS_OK;
     }
     if (!whole_file_sync_name(path))
-        return daemon_fail(GFS_ERR_LOCAL, "cannot sync the directory above", path, ret_detail);
+        return daemon_fail(GFS_ERR_LOCAL, "cannot sync the parent directory", path, ret_detail);
     return GFS_OK;
 }
 
@@ -67,7 +67,7 @@ enum gfs_err daemon_dir_look(const char *path, char *ret_detail)
     const char *above = dirname(copy);
     if (stat(path, &st) < 0 &&
         (errno != ENOENT || access(above, W_OK | X_OK) < 0 || stat(above, &st) < 0))
-        return daemon_fail(GFS_ERR_LOCAL, "cannot make directory", path, ret_detail);
+        return daemon_fail(GFS_ERR_LOCAL, "cannot create directory", path, ret_detail);
     if (!S_ISDIR(st.st_mode)) {
         errno = ENOTDIR;
         return daemon_fail(GFS_ERR_LOCAL, "cannot use", path, ret_detail);
@@ -174,7 +174,7 @@ static enum gfs_err daemon_parse_stamp(struct daemon_dir *dir, const char *stamp
     if (!daemon_stamp_get(stamp, "format", value, sizeof(value)) || strcmp(value, want) != 0) {
         snprintf(ret_detail, DAEMON_DETAIL_BYTES,
                  "data directory %.120s has format %.10s, which another release wrote; this one "
-                 "knows %s: start that release again",
+                 "supports %s: start that release again",
                  dir->path, value, want);
         return GFS_ERR_BAD_FORMAT;
     }
@@ -188,13 +188,13 @@ static enum gfs_err daemon_parse_stamp(struct daemon_dir *dir, const char *stamp
         !uuid_parse(value, dir->cluster_id) ||
         !daemon_stamp_get(stamp, "server", value, sizeof(value)) ||
         !uuid_parse(value, dir->server_id)) {
-        snprintf(ret_detail, DAEMON_DETAIL_BYTES, "data directory %.150s has a damaged stamp",
+        snprintf(ret_detail, DAEMON_DETAIL_BYTES, "data directory %.150s has a damaged STAMP file",
                  dir->path);
         return GFS_ERR_BAD_FORMAT;
     }
     if (daemon_stamp_get(stamp, "term", value, sizeof(value)) &&
         !daemon_stamp_number(value, &dir->term)) {
-        snprintf(ret_detail, DAEMON_DETAIL_BYTES, "data directory %.150s has a damaged stamp",
+        snprintf(ret_detail, DAEMON_DETAIL_BYTES, "data directory %.150s has a damaged STAMP file",
                  dir->path);
         return GFS_ERR_BAD_FORMAT;
     }
@@ -239,7 +239,7 @@ static enum gfs_err daemon_check_fresh(const struct daemon_dir *dir, char *ret_d
     if (daemon_has(dir, DAEMON_STAMP_NAME) || !daemon_is_foreign(dir->path))
         return GFS_OK;
     snprintf(ret_detail, DAEMON_DETAIL_BYTES,
-             "directory %.150s holds other files and no stamp: give an empty one", dir->path);
+             "directory %.150s holds other files and no STAMP file: give an empty one", dir->path);
     return GFS_ERR_BAD_FORMAT;
 }
 
@@ -300,7 +300,7 @@ enum gfs_err daemon_dir_check(const struct daemon_dir *dir, const char *path, ch
         return daemon_fail(GFS_ERR_LOCAL, "cannot find", full, ret_detail);
     snprintf(ret_detail, DAEMON_DETAIL_BYTES,
              "%.120s is missing, but the directory's STAMP says that data was kept here: mount its "
-             "disk, or empty the directory to begin anew",
+             "disk, or empty the directory to start over",
              full);
     return GFS_ERR_LOCAL;
 }

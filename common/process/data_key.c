@@ -78,7 +78,7 @@ static enum gfs_err read_lines(FILE *from, const char *name, struct wrapping *re
                     "a line is not a key of 64 hexadecimal digits (openssl rand -hex 32)",
                     ret_detail);
     return ret_keys->count > 0 ? GFS_OK
-                               : fail(GFS_ERR_CREDENTIAL, name, "it gives no key", ret_detail);
+                               : fail(GFS_ERR_CREDENTIAL, name, "no key found", ret_detail);
 }
 
 static enum gfs_err read_file(const char *path, struct wrapping *ret_keys, char *ret_detail)
@@ -168,8 +168,7 @@ static enum gfs_err read_key(const char *path, const struct wrapping *keys, bool
         text[len - 1] = '\0';
     if ((!is_old && strncmp(text, KEY_FORMAT, strlen(KEY_FORMAT)) != 0) ||
         !take_hex(text + strlen(KEY_FORMAT), wrapped, WRAPPED_BYTES))
-        return fail(GFS_ERR_BAD_FORMAT, path, "not as it was written, or of a later release",
-                    ret_detail);
+        return fail(GFS_ERR_BAD_FORMAT, path, "damaged, or written by a later release", ret_detail);
     if (keys->count == 0)
         return fail(GFS_ERR_CREDENTIAL, path,
                     "this directory is encrypted: give --data-key or --data-key-command",
@@ -180,8 +179,8 @@ static enum gfs_err read_key(const char *path, const struct wrapping *keys, bool
         return dry_run || (i == 0 && !is_old) ? GFS_OK : write_key(path, ret_key, keys, ret_detail);
     }
     return fail(GFS_ERR_CREDENTIAL, path,
-                "it was encrypted with another data key than those given; without that its data is "
-                "lost",
+                "it was encrypted with another data key than those given; its data cannot be read "
+                "without that key",
                 ret_detail);
 }
 
@@ -196,7 +195,7 @@ static enum gfs_err make_key(const struct data_key_wanted *wanted, const char *p
     snprintf(content, sizeof(content), "%.4000s/%s", wanted->dir, wanted->content);
     if (access(content, F_OK) == 0 || errno != ENOENT)
         return fail(GFS_ERR_LOCAL, wanted->dir,
-                    "it holds data in clear, and only an empty directory begins encrypted; see "
+                    "it holds unencrypted data, and encryption needs an empty directory; see "
                     "docs/security.md",
                     ret_detail);
     if (dry_run) {

@@ -44,8 +44,7 @@ void reload_run(struct reload *reload)
     unsigned differ = 0;
 
     if (config_parse_again(program, reload->argc, reload->argv, reload->next, why) != GFS_OK) {
-        log_event(LOG_ERROR, "reload_failed", "why='%s' hint=\"all options stay as they are\"",
-                  why);
+        log_event(LOG_ERROR, "reload_failed", "why='%s' hint=\"no option was changed\"", why);
         return;
     }
     for (size_t i = 0; i < program->option_count; i++) {

@@ -179,7 +179,7 @@ static void rpc_call_refuse_host(struct rpc_conn *conn, struct rpc_call *take_ca
 static bool rpc_call_may_ask(struct rpc_conn *conn, const struct rpc_type *type)
 {
     if (conn->secure && !rpc_table_serves(type, conn->peer_role)) {
-        rpc_conn_fail(conn, GFS_ERR_CREDENTIAL, "%s is %s %s, which is not to be asked for %s",
+        rpc_conn_fail(conn, GFS_ERR_CREDENTIAL, "%s is %s %s, which does not serve %s",
                       conn->peer_addr, auth_role_name(conn->secure->subject.role),
                       conn->secure->subject.name, type->name);
         return false;

@@ -459,7 +459,7 @@ static enum gfs_err rpc_io_connect(struct rpc_conn *conn)
     }
     conn->fd = socket(addr.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (conn->fd < 0) {
-        rpc_conn_fail(conn, GFS_ERR_CONN, "cannot make a socket: %s", strerror(errno));
+        rpc_conn_fail(conn, GFS_ERR_CONN, "cannot create a socket: %s", strerror(errno));
         return GFS_ERR_CONN;
     }
     if (conn->keeps_below && (uint32_t)conn->fd >= conn->owner->limits.conn_below) {

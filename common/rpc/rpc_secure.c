@@ -59,9 +59,10 @@ static bool is_in_clear(struct rpc_conn *conn)
 static enum gfs_err go_on_in_clear(struct rpc_conn *conn, bool *ret_done)
 {
     if (conn->is_outgoing) {
-        rpc_conn_fail(conn, GFS_ERR_CREDENTIAL,
-                      "%s runs without credentials: leave ours out, or give it one (--credential)",
-                      conn->peer_addr);
+        rpc_conn_fail(
+            conn, GFS_ERR_CREDENTIAL,
+            "%s runs without credentials: connect without one, or start it with --credential",
+            conn->peer_addr);
         return GFS_ERR_CREDENTIAL;
     }
     *ret_done = true;
@@ -72,8 +73,8 @@ static enum gfs_err go_on_in_clear(struct rpc_conn *conn, bool *ret_done)
     auth_tls_free(conn->secure->tls);
     conn->secure->tls = NULL;
     snprintf(conn->secure->refusal, sizeof(conn->secure->refusal),
-             "this server asks for a credential; pass --credential FILE or set GFS_CREDENTIAL, and "
-             "upgrade a program that is too old for that");
+             "authentication required; pass --credential FILE or set GFS_CREDENTIAL, and upgrade "
+             "programs that are too old to use one");
     return GFS_OK;
 }
 
@@ -134,7 +135,7 @@ enum gfs_err rpc_secure_check(const struct rpc_conn *conn, enum gfs_role said,
     }
     if (is_proven(secure->subject.role, said) && !(conn->is_outgoing && said == GFS_ROLE_CLIENT))
         return GFS_OK;
-    snprintf(ret_detail, AUTH_DETAIL_BYTES, "the certificate of %s %s is not one of a %s",
+    snprintf(ret_detail, AUTH_DETAIL_BYTES, "the certificate of %s %s is not valid for a %s",
              auth_role_name(secure->subject.role), secure->subject.name, names[said]);
     return GFS_ERR_CREDENTIAL;
 }

@@ -8,8 +8,8 @@
 #include "rpc_conn.h"
 #include "rpc_trace.h"
 
-#define RPC_SERVE_NO_ADMIN        "this is for users of the group " AUTH_GROUP_ADMIN
-#define RPC_SERVE_SQUASHED        "administrators may do this only from where --root-squash trusts them"
+#define RPC_SERVE_NO_ADMIN        "requires membership of the group " AUTH_GROUP_ADMIN
+#define RPC_SERVE_SQUASHED        "administrators may do this only from networks listed in --root-squash"
 #define RPC_SERVE_ARENA_MIN_BYTES 512
 #define RPC_SERVE_ARENA_MAX_BYTES 8192
 
@@ -180,7 +180,7 @@ static enum gfs_err rpc_serve_check(struct rpc_conn *conn, const struct rpc_type
     }
     if (!rpc_table_allows(type, conn->peer_role) ||
         (!conn->owner->events.on_request && type->type != GFS_MSG_PING)) {
-        rpc_secure_denied(conn, type->name, "not for this role", false);
+        rpc_secure_denied(conn, type->name, "not allowed for this role", false);
         rpc_conn_fail(conn, GFS_ERR_CONN, "%s may not send %s", conn->peer_addr, type->name);
         return GFS_ERR_PERM;
     }

@@ -95,8 +95,8 @@ static bool answer(struct backup_given *given, struct rpc_request *take_request)
     if (err != GFS_OK) {
         given->err = err;
         rpc_reply_error(take_request, err, 0,
-                        err == GFS_ERR_INVAL ? "the parts of a backup are asked for in order"
-                                             : "the backup ends here: begin another");
+                        err == GFS_ERR_INVAL ? "the parts of a backup must be requested in order"
+                                             : "the backup was aborted; start a new one");
         return err == GFS_ERR_INVAL;
     }
     Gfs__BackupReply reply = GFS__BACKUP_REPLY__INIT;
@@ -144,7 +144,7 @@ static void *run(void *arg)
     given->request = NULL;
     pthread_mutex_unlock(&given->lock);
     if (late != NULL) {
-        rpc_reply_error(late, GFS_ERR_STOPPING, 0, "the backup ends here: begin another");
+        rpc_reply_error(late, GFS_ERR_STOPPING, 0, "the backup was aborted; start a new one");
     }
     backup_source_free(given->source);
     buf_unref(given->part);
@@ -203,10 +203,10 @@ static void hand_over(struct backup_given *given, struct rpc_request *take_reque
     pthread_mutex_unlock(&given->lock);
     if (ended) {
         rpc_reply_error(take_request, GFS_ERR_STALE_HANDLE, 0,
-                        "this backup is over: begin another");
+                        "this backup has ended; start a new one");
     } else if (busy) {
         rpc_reply_error(take_request, GFS_ERR_BUSY, GIVE_RETRY_MS,
-                        "this backup is being asked for already");
+                        "a request for this backup is already pending");
     }
 }
 
@@ -263,7 +263,7 @@ static void begin(struct backup_giver *giver, struct rpc_request *take_request)
         pthread_cond_destroy(&given->changed);
         pthread_mutex_destroy(&given->lock);
         free(given);
-        rpc_reply_error(take_request, GFS_ERR_NO_MEMORY, GIVE_RETRY_MS, "no thread can be made");
+        rpc_reply_error(take_request, GFS_ERR_NO_MEMORY, GIVE_RETRY_MS, "cannot create a thread");
         return;
     }
     DL_APPEND(giver->list, given);
@@ -281,7 +281,7 @@ void backup_give(struct backup_giver *giver, struct rpc_request *take_request)
     DL_SEARCH_SCALAR(giver->list, given, id, msg->id);
     if (given == NULL) {
         rpc_reply_error(take_request, GFS_ERR_STALE_HANDLE, 0,
-                        "this backup is over: begin another");
+                        "this backup has ended; start a new one");
         return;
     }
     hand_over(given, take_request);

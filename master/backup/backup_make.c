@@ -71,7 +71,8 @@ static enum gfs_err make(const struct backup_from *from, struct backup_out *out,
     char stamp[WHOLE_FILE_PATH_BYTES];
     snprintf(stamp, sizeof(stamp), "%.4000s/STAMP", data_dir);
     if (access(stamp, F_OK) != 0) {
-        snprintf(ret_detail, BACKUP_DETAIL_BYTES, "%.200s is no master's data directory", data_dir);
+        snprintf(ret_detail, BACKUP_DETAIL_BYTES, "%.200s is not a master's data directory",
+                 data_dir);
         return GFS_ERR_NOT_FOUND;
     }
     enum gfs_err err = daemon_dir_open(&dir, data_dir, ROLE, ret_detail);

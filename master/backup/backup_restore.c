@@ -38,7 +38,7 @@ static enum gfs_err read_exactly(struct restore *restore, void *ret_data, size_t
             return wrong(restore, GFS_ERR_LOCAL, strerror(errno));
         }
         if (got == 0) {
-            return wrong(restore, GFS_ERR_CORRUPT, "the backup is cut short");
+            return wrong(restore, GFS_ERR_CORRUPT, "the backup is truncated");
         }
         at += got;
         len_bytes -= (size_t)got;
@@ -54,10 +54,11 @@ static enum gfs_err read_head(struct restore *restore)
         return err;
     }
     err = backup_get_head(bytes, &restore->out->head);
-    return err == GFS_OK ? err
-                         : wrong(restore, err,
-                                 err == GFS_ERR_BAD_FORMAT ? "not a backup that this program knows"
-                                                           : "the backup is damaged at its begin");
+    return err == GFS_OK
+               ? err
+               : wrong(restore, err,
+                       err == GFS_ERR_BAD_FORMAT ? "not a backup, or of an unsupported format"
+                                                 : "the backup is damaged in its header");
 }
 
 static enum gfs_err read_block(struct restore *restore, uint32_t number,
@@ -123,7 +124,7 @@ static enum gfs_err write_all(struct restore *restore)
     struct backup_end end;
     backup_get_end(restore->data, &end);
     if (end.keys != restore->seen.keys || end.bytes != restore->seen.bytes) {
-        return wrong(restore, GFS_ERR_CORRUPT, "the backup has other records than its end says");
+        return wrong(restore, GFS_ERR_CORRUPT, "the backup's records do not match its trailer");
     }
     restore->out->keys = end.keys;
     return GFS_OK;

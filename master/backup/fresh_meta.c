@@ -51,20 +51,20 @@ enum gfs_err fresh_meta_begin(struct fresh_meta *fresh, const uint8_t cluster_id
 {
     if (!uuid_is_zero(fresh->dir.cluster_id) &&
         memcmp(fresh->dir.cluster_id, cluster_id, GFS_UUID_BYTES) != 0) {
-        return failed(fresh, GFS_ERR_OTHER_CLUSTER, "its STAMP is of another cluster");
+        return failed(fresh, GFS_ERR_OTHER_CLUSTER, "its STAMP belongs to another cluster");
     }
     enum gfs_err err;
     if (access(fresh->part, F_OK) == 0) { /* broken off */
         err = kv_destroy(fresh->part, NULL);
         if (err != GFS_OK) {
-            return failed(fresh, err, "cannot remove what an earlier try left");
+            return failed(fresh, err, "cannot remove the files of an earlier attempt");
         }
         rmdir(fresh->part);
     }
     memcpy(fresh->dir.cluster_id, cluster_id, GFS_UUID_BYTES);
     err = daemon_dir_stamp(&fresh->dir, ROLE);
     if (err != GFS_OK) {
-        return failed(fresh, err, "cannot write the stamp");
+        return failed(fresh, err, "cannot write the STAMP file");
     }
     struct kv_options options = {
         .create = true,

@@ -49,8 +49,8 @@ static bool form_of_group(const struct form *form, uint64_t now_ms, struct form_
         }
         form_plan(ret_plan, FORM_REFUSE, i);
         snprintf(ret_plan->words, sizeof(ret_plan->words),
-                 "%s is of a group that does not know this data directory: it was emptied, or is "
-                 "another one's",
+                 "the group of %s does not know this data directory: it was emptied, or is another "
+                 "master's",
                  form->members.addr[i]);
         refused = true;
     }

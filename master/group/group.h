@@ -31,9 +31,9 @@
 #include "master/journal/journal.h"
 
 #define GROUP_DETAIL_BYTES 256u
-#define GROUP_LOG_LOST                                                \
-    "this directory is of a master of a group, and has lost its log " \
-    "(raft): gfsctl masters remove, an empty --data, masters add"
+#define GROUP_LOG_LOST                                                                        \
+    "this group member has lost its log (raft): run gfsctl masters remove, start it with an " \
+    "empty --data, then run gfsctl masters add"
 
 struct changes;
 struct group;

@@ -51,17 +51,17 @@ static const char *change_words(enum change_what what, enum gfs_err err)
             return "it does not answer, is too far behind, or its database is damaged: gfsctl "
                    "masters shows who can lead";
         }
-        return "without it there would be no majority of masters that answer";
+        return "without it, no majority of masters would be up";
     case GFS_ERR_EXISTS:
         return "the group has a master at that address: remove that one first";
     case GFS_ERR_INVAL:
         return what == CHANGE_REMOVE
-                   ? "it leads: hand leadership over first (gfsctl masters transfer)"
+                   ? "it is the leader: transfer leadership first (gfsctl masters transfer)"
                    : NULL;
     case GFS_ERR_TIMEOUT:
-        return what == CHANGE_ADD
-                   ? "it does not answer, or has not caught up: is it running? Then say it again"
-                   : NULL;
+        return what == CHANGE_ADD ? "it does not answer, or has not caught up: check that it is "
+                                    "running, and repeat the command"
+                                  : NULL;
     default:
         return NULL;
     }
@@ -149,7 +149,7 @@ static void change_met(void *arg, const struct rpc_answer *answer)
     }
     if (answer->err == GFS_ERR_OTHER_CLUSTER) {
         change_end(op, GFS_ERR_INVAL,
-                   "the master there is of another cluster: start it with an empty --data");
+                   "the master there belongs to another cluster: start it with an empty --data");
         return;
     }
     if (answer->err != GFS_OK) {
@@ -165,7 +165,7 @@ static void change_met(void *arg, const struct rpc_answer *answer)
     op->id = hello->id;
     if (hello->group != 0 && hello->group != stat.group_id) {
         change_end(op, GFS_ERR_INVAL,
-                   "the master there is of another group: start it with an empty --data");
+                   "the master there belongs to another group: start it with an empty --data");
     } else if (strcmp(hello->addr, op->addr) != 0) {
         change_end(op, GFS_ERR_INVAL,
                    "the master there has another --listen: both have to be the same address");
@@ -187,7 +187,7 @@ static void change_placed(void *arg, const char *addr)
     Gfs__MasterHello hello;
     if (addr[0] == '\0' || op->group->node == NULL) {
         change_end(op, addr[0] == '\0' ? GFS_ERR_INVAL : GFS_ERR_STOPPING,
-                   addr[0] == '\0' ? "its name is not known" : NULL);
+                   addr[0] == '\0' ? "its host name cannot be resolved" : NULL);
         return;
     }
     strcpy(op->at, addr);
@@ -209,7 +209,7 @@ static void change_add(struct group *group, struct change_op *take_op)
         err = group_look_up(group, take_op->addr, change_placed, take_op);
     }
     if (err != GFS_OK) {
-        change_end(take_op, err, err == GFS_ERR_INVAL ? "that is no HOST:PORT" : NULL);
+        change_end(take_op, err, err == GFS_ERR_INVAL ? "the address is not HOST:PORT" : NULL);
     }
 }
 
@@ -237,7 +237,8 @@ void group_invited(struct group *group, struct rpc_request *take_request)
     }
     if (msg->id != group->form.self_id) {
         free(op);
-        change_refuse(take_request, GFS_ERR_INVAL, "another master was there a moment ago: again");
+        change_refuse(take_request, GFS_ERR_INVAL,
+                      "the master at that address has just changed; try again");
         return;
     }
     *op = (struct change_op){.group = group, .request = take_request};

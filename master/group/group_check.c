@@ -15,7 +15,7 @@ enum gfs_err group_read_list(const struct group_options *options, struct members
     if (options->join[0] != '\0') {
         return members_parse_join(options->join, options->listen, ret_members, ret_detail);
     }
-    snprintf(ret_detail, GROUP_DETAIL_BYTES, "it is of no group yet: give --peers, or --join");
+    snprintf(ret_detail, GROUP_DETAIL_BYTES, "it is not in a group yet: give --peers, or --join");
     return GFS_ERR_INVAL;
 }
 

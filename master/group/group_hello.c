@@ -244,11 +244,10 @@ bool group_see_left_out(struct group *group, uint64_t now_ms)
         return false;
     }
     if (by[0] != '\0') {
-        log_event(
-            LOG_ERROR, "group_refused",
-            "for=\"this master was taken out of the group, says %s, which leads it: stop it, or "
-            "gfsctl masters add\"",
-            by);
+        log_event(LOG_ERROR, "group_refused",
+                  "for=\"this master was removed from the group that %s leads: stop it, or run "
+                  "gfsctl masters add\"",
+                  by);
     }
     strcpy(group->left_out_by, by);
     return true;

@@ -238,10 +238,9 @@ static enum gfs_err make_parts(struct group *group, char *ret_detail)
 static void warn_of_list(const struct group *group, const struct members *given)
 {
     if (group->options.peers[0] != '\0' && !members_same(given, &group->form.members)) {
-        log_event(
-            LOG_WARN, "peers_differ",
-            "hint=\"the group has other members than --peers, which is for the first start: it "
-            "may be left out\"");
+        log_event(LOG_WARN, "peers_differ",
+                  "hint=\"the group's members differ from --peers, which applies only to the first "
+                  "start and can be omitted\"");
     }
 }
 
@@ -252,11 +251,10 @@ static bool is_elsewhere(const struct group *group, const struct raft_node_stat 
     for (size_t i = 0; i < stat->peer_count; i++) {
         const struct raft_node_member *member = &stat->peers[i].member;
         if (member->id == stat->self_id && strcmp(member->address, group->options.listen) != 0) {
-            snprintf(
-                ret_detail, GROUP_DETAIL_BYTES,
-                "the group has the master of this directory at %.80s: a master keeps its "
-                "--listen, and a copy of one is no other; a new one begins with an empty --data",
-                member->address);
+            snprintf(ret_detail, GROUP_DETAIL_BYTES,
+                     "this directory belongs to the group's master at %.80s: a master cannot "
+                     "change its --listen or be copied; start a new one with an empty --data",
+                     member->address);
             return true;
         }
     }
@@ -325,7 +323,7 @@ enum gfs_err group_new(const struct group_options *options, const struct group_e
     if (err == GFS_ERR_CORRUPT) {
         size_t used = strlen(ret_detail);
         snprintf(ret_detail + used, GROUP_DETAIL_BYTES - used,
-                 "; it votes for nobody: gfsctl masters remove, an empty --data, masters add");
+                 "; it cannot vote: run gfsctl masters remove, empty --data, run masters add");
     }
     if (err != GFS_OK) {
         group_free(group);

@@ -251,8 +251,8 @@ enum gfs_err group_peers_begin(struct group *group, const struct members *member
     for (uint32_t i = 0; i < first.count; i++) {
         struct group_peer *peer = group->peers[i];
         if (addr_resolve(peer->name, GFS_PORT_MASTER_DEFAULT, peer->addr) != GFS_OK) {
-            log_event(LOG_WARN, "master_unknown", "addr=%s hint=\"its name is not known\"",
-                      peer->name);
+            log_event(LOG_WARN, "master_unknown",
+                      "addr=%s hint=\"its host name cannot be resolved\"", peer->name);
             peer->addr[0] = '\0';
             peer->asked_ms = loop_now_ms();
         }

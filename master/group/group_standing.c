@@ -13,7 +13,8 @@ void group_redirect(struct group *group, struct rpc_request *take_request)
     bool loading = group->leading && !atomic_load(&group->lost);
     pthread_mutex_unlock(&group->lock);
     if (loading) {
-        rpc_reply_error(take_request, GFS_ERR_STARTING, GROUP_LOADING_MS, "the new leader loads");
+        rpc_reply_error(take_request, GFS_ERR_STARTING, GROUP_LOADING_MS,
+                        "the new leader is loading");
     } else {
         rpc_reply_not_leader(take_request, leader, why[0] != '\0' ? why : NULL);
     }

@@ -105,7 +105,8 @@ static void status_ask(struct status *status, uint32_t at, const Gfs__MasterHell
     struct group_peer *peer = group->peers[at];
     struct status_call *call = peer->addr[0] != '\0' ? malloc(sizeof(*call)) : NULL;
     if (call == NULL) {
-        snprintf(status->of[at].state, sizeof(status->of[at].state), "its name is not known");
+        snprintf(status->of[at].state, sizeof(status->of[at].state),
+                 "its host name cannot be resolved");
         return;
     }
     *call = (struct status_call){status, at, loop_now_ms()};
@@ -180,13 +181,13 @@ void group_why(struct group *group, const struct raft_node_stat *stat, uint64_t 
     uint32_t up = members->self < members->count;
     char missing[GROUP_WHY_BYTES / 2] = "";
     if (stat->group_id == 0) {
-        snprintf(ret_text, GROUP_WHY_BYTES, "this master is of no group yet, it waits for: %.250s",
-                 group->told);
+        snprintf(ret_text, GROUP_WHY_BYTES,
+                 "this master is not in a group yet; waiting for: %.250s", group->told);
         return;
     }
     if (group->left_out_by[0] != '\0') {
         snprintf(ret_text, GROUP_WHY_BYTES,
-                 "this master was taken out of the group, which %s leads: stop it, or add it again",
+                 "this master was removed from the group that %s leads: stop it, or add it again",
                  group->left_out_by);
         return;
     }

@@ -9,17 +9,17 @@ static enum gfs_err members_add(struct members *members, const char *text, size_
     char addr[ADDR_TEXT_MAX_BYTES];
     int shown = len_bytes > 80 ? 80 : (int)len_bytes;
     if (len_bytes == 0 || len_bytes >= sizeof(addr)) {
-        snprintf(ret_detail, MEMBERS_DETAIL_BYTES, "\"%.*s\" is no address", shown, text);
+        snprintf(ret_detail, MEMBERS_DETAIL_BYTES, "\"%.*s\" is not an address", shown, text);
         return GFS_ERR_INVAL;
     }
     memcpy(addr, text, len_bytes);
     addr[len_bytes] = '\0';
     if (!addr_is_valid(addr) || strchr(addr, ':') == NULL) {
-        snprintf(ret_detail, MEMBERS_DETAIL_BYTES, "\"%s\" is no HOST:PORT", addr);
+        snprintf(ret_detail, MEMBERS_DETAIL_BYTES, "\"%s\" is not HOST:PORT", addr);
         return GFS_ERR_INVAL;
     }
     if (members_find(members, addr) < members->count) {
-        snprintf(ret_detail, MEMBERS_DETAIL_BYTES, "%s is there twice", addr);
+        snprintf(ret_detail, MEMBERS_DETAIL_BYTES, "%s is listed twice", addr);
         return GFS_ERR_INVAL;
     }
     if (members->count == MEMBERS_MAX) {
@@ -55,9 +55,10 @@ enum gfs_err members_parse(const char *text, const char *self, struct members *r
         return err;
     }
     if (members.count < 3 || members.count % 2 == 0) {
-        snprintf(ret_detail, MEMBERS_DETAIL_BYTES,
-                 "%u masters: a group has 3, 5, 7 or 9, since an even one bears no more losses",
-                 members.count);
+        snprintf(
+            ret_detail, MEMBERS_DETAIL_BYTES,
+            "%u masters: a group has 3, 5, 7 or 9, since an even number tolerates no more failures",
+            members.count);
         return GFS_ERR_INVAL;
     }
     members.self = members_find(&members, self);

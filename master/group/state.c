@@ -165,8 +165,7 @@ static enum gfs_err state_take(const char *data_dir, struct state_point *point,
     }
     if (err != GFS_OK) {
         snprintf(ret_detail, STATE_DETAIL_BYTES,
-                 "the state of another master cannot be put in "
-                 "place: %s",
+                 "cannot install the metadata copied from another master: %s",
                  err == GFS_ERR_LOCAL ? strerror(errno) : gfs_err_text(err));
     } else {
         log_event(LOG_INFO, "state_taken", "index=%llu", (unsigned long long)index);

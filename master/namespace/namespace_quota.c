@@ -123,7 +123,7 @@ void ns_refusal_text(const struct namespace *ns, char *ret_text, size_t text_byt
     if (bytes > sizeof(path)) {
         begin = bytes = 0;
     }
-    snprintf(ret_text, text_bytes, "%s%.*s has quota_%s=%llu, uses %llu, and %llu more are wanted",
+    snprintf(ret_text, text_bytes, "%s%.*s has quota_%s=%llu, uses %llu, and %llu more are needed",
              begin > 0 ? "..." : "", (int)(bytes - begin), (const char *)path + begin,
              refusal->key == POLICY_QUOTA_BYTES ? "bytes" : "files",
              (unsigned long long)refusal->limit, (unsigned long long)refusal->used,

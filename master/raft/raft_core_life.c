@@ -142,7 +142,7 @@ static bool check_alive(struct raft_core *core)
     if (!core->failed && core->raft.state == RAFT_UNAVAILABLE) {
         core->failed = true;
         core->io.on_failed(core->io.arg, GFS_ERR_CORRUPT,
-                           "the log contradicts the group's, or memory is out");
+                           "the log conflicts with the group's, or out of memory");
     }
     if (core->members_doubted && raft_core_disk_is_idle(core)) {
         core->members_doubted = false;
@@ -151,7 +151,7 @@ static bool check_alive(struct raft_core *core)
     if (!core->failed && core->members_gone && raft_core_disk_is_idle(core)) {
         core->failed = true;
         core->io.on_failed(core->io.arg, GFS_ERR_STOPPING,
-                           "a change of the group was taken back: to be started again");
+                           "a membership change was rolled back; restart required");
     }
     return !core->failed;
 }

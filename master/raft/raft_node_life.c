@@ -233,7 +233,7 @@ static void node_entered(struct raft_node *node, struct raft_node_entering *ente
         err = node_begin(node, &entering->loaded);
     }
     if (err != GFS_OK && !is_lack(err)) {
-        node_fail(node, err, "the log cannot be begun");
+        node_fail(node, err, "the log cannot be created");
     }
     raft_node_end_entering(entering, err);
 }

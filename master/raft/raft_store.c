@@ -332,8 +332,8 @@ enum gfs_err raft_store_open(const char *dir, struct raft_store **ret_store, cha
     err = identify(store);
     if (err != GFS_OK) {
         snprintf(ret_text, text_bytes, "%s",
-                 err == GFS_ERR_CORRUPT      ? "it does not say whose log it is"
-                 : err == GFS_ERR_BAD_FORMAT ? "its format is of another release"
+                 err == GFS_ERR_CORRUPT      ? "the log does not identify its master"
+                 : err == GFS_ERR_BAD_FORMAT ? "its format belongs to another release"
                                              : gfs_err_text(err));
         raft_store_close(store);
         return err;

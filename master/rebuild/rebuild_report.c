@@ -12,7 +12,7 @@
 #define REPORT_NAME "REBUILD-REPORT"
 #define REPORT_LAST                                                                          \
     "names, removals and attributes of the last quarter of a second before the loss may be " \
-    "missing, and those that waited to be told by then"
+    "missing, as may those not yet copied to chunkservers by then"
 
 static void add_number(cJSON *object, const char *name, uint64_t value)
 {

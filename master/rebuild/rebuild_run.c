@@ -102,7 +102,7 @@ static void on_facts(void *arg, const struct rpc_answer *answer)
     rebuild->unproven_count += reply->n_facts - proven;
     if (proven < reply->n_facts) {
         log_event(LOG_WARN, "facts_unproven",
-                  "addr=%s count=%zu hint=\"forged, or told under another authority: left out\"",
+                  "addr=%s count=%zu hint=\"forged, or exported under another CA; ignored\"",
                   server->addr, reply->n_facts - proven);
     }
     if (reply->n_facts > 0) {
@@ -158,12 +158,12 @@ static void forget_conn(struct server *server)
 static const char *cluster_fault(struct rebuild *rebuild, const Gfs__RegisterRequest *msg)
 {
     if (msg->cluster_id.len != GFS_UUID_BYTES || uuid_is_zero(msg->cluster_id.data)) {
-        return "being rebuilt: a chunkserver without a cluster has nothing to tell";
+        return "being rebuilt: a new chunkserver has no metadata copies";
     }
     if (!uuid_is_zero(rebuild->cluster_id)) {
         return memcmp(rebuild->cluster_id, msg->cluster_id.data, GFS_UUID_BYTES) == 0
                    ? NULL
-                   : "being rebuilt, of another cluster";
+                   : "being rebuilt for another cluster";
     }
     char text[37];
     memcpy(rebuild->cluster_id, msg->cluster_id.data, GFS_UUID_BYTES);
@@ -304,7 +304,7 @@ static void on_request(void *arg, struct rpc_request *take_request)
         serve_status(rebuild, take_request);
     } else if (take_request->peer_role != GFS_ROLE_CHUNKSERVER) {
         rpc_reply_error(take_request, GFS_ERR_STARTING, CLIENT_MS,
-                        "the master is being rebuilt: gfsctl rebuild shows how far it is");
+                        "the master is being rebuilt: gfsctl rebuild shows the progress");
     } else if (!known) {
         rpc_reply_error(take_request, GFS_ERR_UNKNOWN_SERVER, CLIENT_MS, "register first");
     } else if (take_request->type == GFS_MSG_HEARTBEAT) {
@@ -359,7 +359,7 @@ static void tell_given_up(const struct rebuild *rebuild)
     for (size_t i = 0; i < rebuild->server_count; i++) {
         if (!is_done(rebuild->servers[i])) {
             log_event(LOG_WARN, "chunkserver_given_up",
-                      "addr=%s hint=\"it went away before it had told all\"",
+                      "addr=%s hint=\"it disconnected before sending all metadata copies\"",
                       rebuild->servers[i]->addr);
         }
     }
@@ -386,7 +386,7 @@ static void on_timer(struct loop_timer *timer)
                   (unsigned long long)rebuild->report_count,
                   rebuild->server_count > 0 || rebuild->term > 0
                       ? ""
-                      : " hint=\"in place of a group of masters: --term, with its last term\"");
+                      : " hint=\"to replace a group of masters, pass its last term as --term\"");
     }
     loop_timer_arm(timer, TICK_MS);
 }
@@ -452,8 +452,8 @@ static enum gfs_err finish(struct rebuild *rebuild, char *ret_detail)
 {
     if (rebuild->fact_count == 0 && rebuild->unproven_count > 0) {
         snprintf(ret_detail, REBUILD_DETAIL_BYTES,
-                 "nothing that the chunkservers keep was sealed with this master's key: it needs a "
-                 "credential of the authority that the lost master had, or none if that had none");
+                 "no metadata copy on the chunkservers matches this master's key: use a credential "
+                 "from the lost master's CA, or none if that master had none");
         return GFS_ERR_CREDENTIAL;
     }
     struct rebuild_input input = {

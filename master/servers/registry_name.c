@@ -90,7 +90,7 @@ enum gfs_err registry_by_name(const struct registry *registry, const char *name,
         return GFS_OK;
     }
     if (hits->count == 0) {
-        snprintf(ret_detail, REGISTRY_NAME_DETAIL_BYTES, "no id begins with it, none is at it");
+        snprintf(ret_detail, REGISTRY_NAME_DETAIL_BYTES, "no id or address matches");
         return GFS_ERR_NO_SUCH_SERVER;
     }
     list_hits(registry, name, hits == &at, ret_detail);

@@ -20,7 +20,7 @@ static void on_news(void *arg, const struct backup_news *news)
         break;
     case BACKUP_FAILED:
         service_event(service, EVENT_BACKUP_FAILED, "id=%llu parts=%u why=\"%s\"", id, news->parts,
-                      news->err != GFS_OK ? gfs_err_text(news->err) : "nobody asks for the rest");
+                      news->err != GFS_OK ? gfs_err_text(news->err) : "the client stopped reading");
         break;
     }
 }

@@ -129,7 +129,8 @@ bool service_option_reload(struct service *service, const char *name, const char
         return false;
     }
     if (set->set[option - OPTIONS]) {
-        snprintf(ret_why, CONFIG_REASON_BYTES, "gfsctl set it; gfsctl unset %s ends that", name);
+        snprintf(ret_why, CONFIG_REASON_BYTES,
+                 "overridden by gfsctl set; undo with gfsctl unset %s", name);
         return false;
     }
     if (config_set_live(&master_options_program, service->parts.options, name, text, ret_why) !=

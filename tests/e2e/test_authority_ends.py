@@ -52,7 +52,7 @@ def test_what_ends_first_is_warned_of_and_named(authority, folder, make, what):
     assert before.returncode == 0
     assert f'event=credential_ends days=4 what="{what}"' in before.stderr
     after = check(credential, folder, "+9d")
-    told = re.search(f"its {what}.* expired at (.{{10}}).* it is (.{{10}})", after.stderr)
+    told = re.search(f"its {what}.* expired at (.{{10}}).* time here is (.{{10}})", after.stderr)
     assert after.returncode != 0 and told, after.stderr
     assert told[1] < told[2]  # not the certificate's date, a year ahead
 

@@ -182,7 +182,7 @@ def test_a_directory_that_has_metadata_is_left_alone(make_cluster):
     other = make_cluster(servers=1)
     other.master.terminate()
     os.rename(os.path.join(other.master.data, "meta"), os.path.join(other.folder, "unmounted"))
-    assert "of another cluster" in refused("--data", other.master.data, "--restore", name)
+    assert "belongs to another cluster" in refused("--data", other.master.data, "--restore", name)
     empty = os.path.join(cluster.folder, "empty")
     os.mkdir(empty)
     assert "no backup is in" in refused("--data", os.path.join(cluster.folder, "new"),

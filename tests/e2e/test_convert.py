@@ -108,7 +108,7 @@ def test_a_server_may_run_in_the_middle(make_cluster):
                           stderr=subprocess.PIPE, text=True) as half:
         wait_until(lambda: OTHER in media(server), "a database on the other medium")
         half.terminate()
-        assert "the same command goes on" in half.stderr.read()
+        assert "repeat the command to resume" in half.stderr.read()
         assert half.wait(20 * SLOW) == 1
     assert media(server) == {HAS, OTHER}
     server.start()

@@ -98,7 +98,7 @@ def test_a_running_cluster_is_switched_over(open_cluster, authority, monkeypatch
     if not isinstance(cluster, GroupCluster):
         # A round that the restarts made necessary would raise the version, as the thief wants to.
         handle = cluster.json("stat", PATH)["chunks"][0]["handle"]
-        wait_until(lambda: not re.search(b"to be compared|round is under way",
+        wait_until(lambda: not re.search(b"will be compared|change is in progress",
                                          cluster.ok("why", handle).out), "the chunk is settled")
         Thief(cluster, authority).claims_in_vain()
 
@@ -119,7 +119,7 @@ def test_the_end_is_warned_of_until_the_file_changes(authority, make_cluster):
             end = re.search(rb"^gfs_credential_end_time_seconds (.*)", answer.read(), re.M)[1]
         return round((float(end) - time.time()) / 86400)
 
-    wait_until(lambda: cluster.ok("servers").err.count("ends in 19 days") == 2, "two warnings")
+    wait_until(lambda: cluster.ok("servers").err.count("expires in 19 days") == 2, "two warnings")
     assert [days_left(daemon) for daemon in cluster.daemons()] == [20, 20]
     authority.run("renew", authority.path, "node")
     wait_until(lambda: not cluster.ok("servers").err, "no warning")

@@ -97,7 +97,7 @@ def test_nor_does_the_audit_log(make_cluster, authority, key, folder, elsewhere)
 
 def test_a_directory_for_the_audit_log_that_is_not_there(folder):
     master = Daemon("gfs-master", "master", folder, ["--audit-dir", os.path.join(folder, "nothing")])
-    assert master.spawn().wait() == 1 and "--audit-dir must be there" in master.log()
+    assert master.spawn().wait() == 1 and "--audit-dir must exist" in master.log()
 
 
 def derived(key, sealed, info):
@@ -206,7 +206,7 @@ def test_a_key_by_a_command_and_data_that_is_there_in_clear(make_cluster, key):
     assert cluster.get_bytes(f"/{NAME}/{NAME}") == data
     cluster.master.terminate()
     cluster.master.args += ["--data-key", key]
-    assert "in clear" in refusal(cluster.master)
+    assert "unencrypted data" in refusal(cluster.master)
     cluster.master.args = cluster.master.args[:-2]
     cluster.master.start()
 

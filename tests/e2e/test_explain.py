@@ -162,7 +162,7 @@ def test_why_of_a_chunk_a_path_and_a_server(still):
     handle = still.json("stat", "/d/f")["chunks"][0]["handle"]
     good = still.json("why", "/d/f")
     assert (good["kind"], good["name"], good["bad_chunks"]) == ("file", "/d/f", 0)
-    assert good["state"].startswith("as it should be") and not good["chunks"]
+    assert good["state"].startswith("healthy") and not good["chunks"]
     dead = still.replicas("/d/f")[0][1]
     dead.kill()
     still.wait_servers_up(3)

@@ -130,7 +130,7 @@ def test_ready_means_that_it_can_be_used(make_cluster):
     assert get(cluster.master, "/readyz") == (200, "ok\n")
     wait_until(lambda: get(server, "/readyz") == (200, "ok\n"), "it has the master's answer")
     cluster.master.kill()
-    wait_until(lambda: get(server, "/readyz") == (503, "no master knows it\n"), "it is not ready")
+    wait_until(lambda: get(server, "/readyz") == (503, "not registered with a master\n"), "it is not ready")
     assert get(server, "/healthz") == (200, "ok\n")
     cluster.master.start()
     wait_until(lambda: get(server, "/readyz")[0] == 200, "it is ready again")

@@ -121,14 +121,14 @@ def test_a_leader_that_is_removed_hands_over_first(group):
                {master.addr for master in others}, "the others are the group")
     assert group.ok("ls", "/").lines == ["before"]
     # It is told, and sends on whoever knows no other one.
-    wait_until(lambda: "taken out of the group" in leader.log(50), "it says so")
+    wait_until(lambda: "removed from the group" in leader.log(50), "it says so")
     assert group.ok("--master", leader.addr, "ls", "/").lines == ["before"]
     assert len(group.master_list(leader)) == 2
     assert "has no master" in group.fails("masters", "remove", leader.addr).err
     for master in others:
         master.kill()
     gone = group.fails("--master", leader.addr, "--timeout", "2", "ls", "/").err
-    assert "taken out of the group" in gone
+    assert "removed from the group" in gone
 
 
 def test_a_master_votes_for_one_that_was_added_while_it_was_down(group):

@@ -46,7 +46,7 @@ def test_two_masters_more_as_the_manual_says(group):
             # Until then it waits, and says for what.
             new = group.masters[-1]
             wait_until(lambda: "gfsctl masters add" in new.log(50), "it waits to be added")
-            assert "no group yet" in group.ctl("--master", new.addr, "--timeout", "1", "ls", "/").err
+            assert "not in a group yet" in group.ctl("--master", new.addr, "--timeout", "1", "ls", "/").err
         group.do(words, addrs)
     assert len(group.masters) == 5
     group.wait_whole()

@@ -43,7 +43,7 @@ def test_a_wrong_address_is_told_and_a_member_that_is_down_is_not(group, nobody)
     down.kill()
     result = group.ctl("--master", f"{nobody[0]},{down.addr},{leader.addr}", "mkdir", "/d")
     assert result.code == 0 and down.addr not in result.err
-    assert f"{nobody[0]} (does not answer, and is not of the group)" in result.err
+    assert f"{nobody[0]} (does not answer, and is not in the group)" in result.err
     down.start()
 
 

@@ -65,7 +65,7 @@ def test_reads_go_on_without_a_majority_until_they_would_be_too_old(group):
     def is_refused():
         result = group.ctl("--timeout", "3", "ls", "/", "--shadow", "0.5")
         return result.code == 1 and "too far behind" in result.err and result.err
-    assert re.search(r"\d+ ms old, and 500 were asked for",
+    assert re.search(r"\d+ ms old, and the limit is 500\b",
                      wait_until(is_refused, "a clear error", 20))
     for master in group.masters:
         if not master.is_alive():

@@ -42,7 +42,7 @@ def test_one_with_a_damaged_log_says_so_and_is_replaced(group):
     bad = group.follower()
     bad.kill()
     damage(bad, "raft")
-    ends_saying(bad, "CORRUPT", bad.data + "/raft", "votes for nobody", "masters remove")
+    ends_saying(bad, "CORRUPT", bad.data + "/raft", "cannot vote", "masters remove")
     group.ok("mkdir", "/b")
     shutil.rmtree(bad.data)
     group.ok("masters", "remove", bad.addr)
@@ -79,9 +79,9 @@ def test_one_that_lost_its_log_is_not_taken_for_the_only_master(group):
     shutil.rmtree(os.path.join(bad.data, "raft"))
     before = bad.args
     bad.args = group.options
-    ends_saying(bad, "of a group", "lost its log", "masters remove")
+    ends_saying(bad, "group member", "lost its log", "masters remove")
     bad.args = before
-    ends_saying(bad, "of a group", "lost its log", "masters remove")
+    ends_saying(bad, "group member", "lost its log", "masters remove")
     shutil.rmtree(bad.data)
     group.ok("masters", "remove", bad.addr)
     bad.start()
@@ -110,7 +110,7 @@ def test_a_master_of_another_cluster_is_not_added(group, folder):
         other.ok("mkdir", "/b")
         other.wait_whole()
         add = ["masters", "add", other.masters[0].addr]
-        wait_until(lambda: "of another cluster" in group.fails(*add).err, "both know their clusters")
+        wait_until(lambda: "to another cluster" in group.fails(*add).err, "both know their clusters")
         # Nor does it come by itself.
         stray = other.follower()
         stray.kill()
@@ -133,7 +133,7 @@ def test_a_single_master_in_the_list_is_named(folder):
                          ["--peers", f"{one},{other},{single.addr}"])
         founder.addr = addr
         founders.append(founder.spawn())
-    why = f'event=group_waits for="{single.addr} (a single master, of no group)"'
+    why = f'event=group_waits for="{single.addr} (a single master, not in a group)"'
     try:
         wait_until(lambda: all(why in founder.log(10) for founder in founders), "both say why")
     finally:

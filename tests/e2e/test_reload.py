@@ -90,7 +90,7 @@ def test_what_would_not_start_is_no_good_configuration(tmp_path):
     for program in ("gfs-master", "gfs-chunkserver"):
         wrong += [(program, ["--data", data, *public], "--credential FILE"),
                   (program, ["--data", data, "--credential", str(tmp_path / "none")], "none"),
-                  (program, ["--data", f'"{data}"'], "cannot make directory")]
+                  (program, ["--data", f'"{data}"'], "cannot create directory")]
     for program, options, says in wrong:
         done = subprocess.run([os.path.join(BIN, program), "--check-config", *options], capture_output=True,
                               text=True, timeout=60)

@@ -121,7 +121,7 @@ def test_a_group_of_masters(group, folder, monkeypatch):
                           capture_output=True, text=True, timeout=30 * SLOW)
     assert done.returncode == 0, done.stderr
     monkeypatch.setenv("GFS_CREDENTIAL", "")
-    assert "asks for a credential" in group.fails("ls", "/").err
+    assert "authentication required" in group.fails("ls", "/").err
 
 
 # ---- who is refused --------------------------------------------------------------------------------
@@ -133,9 +133,9 @@ def refused(cluster, credential, *args):
 def test_clients_with_a_wrong_credential(secure, authority, folder, monkeypatch):
     with monkeypatch.context() as without:
         without.setenv("GFS_CREDENTIAL", "")
-        assert "asks for a credential" in secure.fails("ls", "/").err
+        assert "authentication required" in secure.fails("ls", "/").err
     other = Authority(os.path.join(folder, "other"))
-    assert "not of this cluster's authority" in refused(secure, other.user("ann"))
+    assert "not issued by this cluster's CA" in refused(secure, other.user("ann"))
     brief = authority.user("brief", "--for", "1s")
     wait_until(lambda: "expired at" in secure.ctl("--credential", brief, "ls", "/").err, "its end")
     assert "renew" in refused(secure, brief)
@@ -183,7 +183,7 @@ def test_daemons_with_a_wrong_credential(secure, authority, folder, monkeypatch)
         assert "credential of user bob" in daemon.log()
     # One of another cluster, and one without, are told why and not taken.
     foreign = Authority(os.path.join(folder, "other")).issue("chunkserver")
-    for options, why in ((["--credential", foreign], "authority"), ([], "asks for a credential")):
+    for options, why in ((["--credential", foreign], "cluster's CA"), ([], "authentication required")):
         daemon = Daemon("gfs-chunkserver", f"stranger{len(options)}", folder,
                         ["--master", secure.master.addr, "--free-min", "16M", *options]).start()
         try:
@@ -267,7 +267,7 @@ def test_credentials_of_another_authority(folder, make_cluster, monkeypatch):
     other = make("other", "/O=music/OU=user/CN=ann", "clientAuth")
     assert "is for cluster" in refused(cluster, other)
     nobody = make("nobody", "/O=films/CN=ann", "clientAuth")
-    assert "does not say whose it is" in refused(cluster, nobody)
+    assert "does not identify its owner" in refused(cluster, nobody)
 
 
 def test_the_manual_for_three_machines(folder, monkeypatch):

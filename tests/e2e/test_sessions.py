@@ -87,7 +87,7 @@ def test_a_certificate_that_signs_itself_is_refused(lone, folder):
     with wire.connect(lone.master.port, credential=own) as sock:
         sock.sendall(wire.hello() + wire.frame(MKDIR, wire.field(1, b"/d")))
         _, flags, message, _ = wire.read_frame(sock)
-        assert flags & wire.FLAG_ERROR and b"ann is not of this cluster's authority" in message
+        assert flags & wire.FLAG_ERROR and b"ann was not issued by this cluster's CA" in message
         assert wire.read_frame(sock) is None
     assert not lone.exists("/d")
 

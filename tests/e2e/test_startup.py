@@ -88,7 +88,8 @@ def test_the_check_finds_a_wrong_directory(make_cluster, folder):
     for daemon, other in ((master, server), (server, master)):
         assert_refused(command(daemon.program, other.data), "another kind of server", folder)
         assert_refused(command(daemon.program, folder), "holds other files", folder)
-        assert_refused(command(daemon.program, daemon.data, "--data-key", key), "in clear", folder)
+        assert_refused(command(daemon.program, daemon.data, "--data-key", key),
+                       "unencrypted data", folder)
     assert_refused(command(master.program, master.data, "--join", "127.0.0.1:1"), "single master",
                    folder)
     database, = glob.glob(f"{server.data}/store/data-*")

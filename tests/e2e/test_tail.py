@@ -162,7 +162,7 @@ def test_a_file_that_is_cut(cluster):
     follower.wait_for(b"a long line that goes away\n")
     cluster.ok("truncate", 6, "/f")
     # It goes on at the end that it finds when it looks: the bytes before are not said again.
-    assert b"was cut to 6 bytes" in follower.process.stderr.readline()
+    assert b"truncated to 6 bytes" in follower.process.stderr.readline()
     cluster.ok("truncate", 9, "/f")
     follower.wait_for(b"a long line that goes away\n\0\0\0")
     follower.end()

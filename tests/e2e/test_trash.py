@@ -180,8 +180,8 @@ def test_the_namespace_as_it_was(make_cluster):
     assert cluster.json("stat", *began, "/d/f")["size"] == 5
     cluster.fails("stat", *changed, "/d/sub/g")
     cluster.fails("cat", *empty, "/d/f")
-    assert "known from" in cluster.fails("ls", "--at", "2 days ago", "/").err
-    assert "to come" in cluster.fails("ls", "--at", f"@{time.time() + 1000:.0f}", "/").err
+    assert "history begins at" in cluster.fails("ls", "--at", "2 days ago", "/").err
+    assert "in the future" in cluster.fails("ls", "--at", f"@{time.time() + 1000:.0f}", "/").err
     assert cluster.ctl("ls", "--at", "yesterday-ish", "/").code == 2
     cluster.master.kill()
     cluster.master.start()
@@ -280,7 +280,7 @@ def test_a_directory_that_has_forgotten_names_says_so(make_cluster):
     cluster.ok("policy", "set", "/scratch", "trash_s=1000")
     for restart in (True, False):
         for command, path in (("ls", "/scratch"), ("ls", "/short"), ("cat", "/short/f")):
-            assert "of that directory is known from" in cluster.fails(command, *before, path).err
+            assert "of that directory begins at" in cluster.fails(command, *before, path).err
         assert cluster.ok("ls", *after, "/scratch").lines == ["keep", "x"]
         assert cluster.ok("ls", *before, "/scratch/keep").lines == ["f"]
         assert cluster.ok("cat", *before, "/a/x", "/scratch/keep/f").out == b"datadata"
@@ -306,7 +306,7 @@ def test_what_is_kept_longer_than_the_option_says_can_be_read_as_long(make_clust
     assert cluster.ok("cat", *before, "/long/k").out == b"kept"
     for command, when, path in (("cat", before, "/f"), ("cat", before, "/new/k"),
                                 ("cat", early, "/long/k"), ("ls", before, "/")):
-        assert "known from" in cluster.fails(command, *when, path).err
+        assert "begins at" in cluster.fails(command, *when, path).err
 
 
 def test_a_tree_that_was_removed_file_by_file_comes_back(make_cluster):

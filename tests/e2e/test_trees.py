@@ -141,7 +141,7 @@ def test_a_copy_ends_when_the_master_is_gone_and_can_go_on(cluster, tmp_path):
     _, said = put.communicate(timeout=30 * SLOW)
     cluster.master.start()
     assert put.returncode == 1 and said.count(b"\n") == 1, said
-    assert f", go on with gfsctl mirror '{source}' 'gfs:/copy'" in said.decode()
+    assert f", resume with gfsctl mirror '{source}' 'gfs:/copy'" in said.decode()
     told = cluster.json("mirror", source, "gfs:/copy")
     assert told["files"] + told["unchanged"] == 2000 and told["unchanged"] > 0
 
@@ -158,7 +158,7 @@ def test_a_copy_ends_when_no_chunkserver_is_left(cluster, tmp_path):
     for command, go_on in ((["get", "-r", "/copy", tmp_path / "back"], f"mirror 'gfs:/copy' '{tmp_path}/back'"),
                            (["put", "-r", source, "/again"], f"mirror '{source}' 'gfs:/again'")):
         failed = cluster.fails("--timeout", "1", *command)
-        assert failed.err.count("\n") == 1 and f", go on with gfsctl {go_on}" in failed.err, failed
+        assert failed.err.count("\n") == 1 and f", resume with gfsctl {go_on}" in failed.err, failed
 
 
 @pytest.mark.root
@@ -170,7 +170,7 @@ def test_get_ends_when_the_local_disk_is_full(cluster, tmp_path, small_disk):
     cluster.ok("put", "-r", source, "/copy")
     back = os.path.join(small_disk("2m"), "back")
     failed = cluster.fails("get", "-r", "/copy", back)
-    assert failed.err.count("\n") == 1 and "No space left on device; when the local disk has room" in failed.err
+    assert failed.err.count("\n") == 1 and "No space left on device; when the local disk has free space" in failed.err
     assert all(os.path.getsize(os.path.join(back, name)) == 50_000 for name in os.listdir(back))
 
 

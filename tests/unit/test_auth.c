@@ -62,7 +62,7 @@ static void the_authority_keeps_its_key_to_itself(void **state)
     assert_int_equal(stat(path, &st), 0);
     assert_int_equal(st.st_mode & 07777, 0600);
     assert_int_equal(auth_authority_make(authority_dir, "films", detail), GFS_ERR_EXISTS);
-    refuses(path, GFS_ERR_CREDENTIAL, "does not say whose it is");
+    refuses(path, GFS_ERR_CREDENTIAL, "does not identify its owner");
 }
 
 static void a_file_that_others_may_read_is_refused(void **state)
@@ -110,7 +110,7 @@ static void what_is_no_credential_is_refused(void **state)
              "cd %s && (sed '/END PRIVATE/q' ann.cred; sed '1,/END PRIVATE/d' bob.cred) >x",
              authority_dir);
     assert_int_equal(system(both), 0);
-    refuses(path, GFS_ERR_CREDENTIAL, "not that of its certificate");
+    refuses(path, GFS_ERR_CREDENTIAL, "does not match its certificate");
 }
 
 static void names_that_would_be_misread_are_not_issued(void **state)

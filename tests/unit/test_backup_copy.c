@@ -177,7 +177,7 @@ static void a_master_that_began_anew_has_nothing_to_go_on_with(void **state)
     char detail[BACKUP_DETAIL_BYTES] = "";
     rig->forgets = true;
     assert_int_equal(copy(rig, detail), GFS_ERR_STALE_HANDLE);
-    assert_non_null(strstr(detail, "begin another"));
+    assert_non_null(strstr(detail, "start a new one"));
 }
 
 int main(void)

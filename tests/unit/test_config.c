@@ -233,7 +233,7 @@ static void only_the_section_that_is_wanted_counts(void **state)
     config_release(&program, &values);
     program.section = "two";
     assert_int_equal(PARSE(&values, "--data=/d", "--config", path), CONFIG_EXIT_USAGE);
-    assert_non_null(strstr(said, ":6: a line is"));
+    assert_non_null(strstr(said, ":6: expected `name = value`"));
     program.section = "three";
     assert_int_equal(PARSE(&values, "--data=/d", "--config", path), CONFIG_EXIT_USAGE);
     assert_non_null(strstr(said, "there is no [three]"));

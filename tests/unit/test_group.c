@@ -24,13 +24,13 @@
 static void test_a_list_of_masters_and_lists_that_are_none(void **state)
 {
     static const char *const bad[][2] = {
-        {"", "is no address"},
-        {"a:1,,c:3", "is no address"},
+        {"", "is not an address"},
+        {"a:1,,c:3", "is not an address"},
         {"a:1,b:2", "3, 5, 7 or 9"},
         {"a:1,b:2,c:3,d:4", "3, 5, 7 or 9"},
-        {"a:1,b:2,b:2", "b:2 is there twice"},
-        {"a:1,b,c:3", "no HOST:PORT"},
-        {"a:1,b:2,x y:3", "no HOST:PORT"},
+        {"a:1,b:2,b:2", "b:2 is listed twice"},
+        {"a:1,b,c:3", "not HOST:PORT"},
+        {"a:1,b:2,x y:3", "not HOST:PORT"},
         {"b:1,c:2,d:3", "--listen a:1 is not among them"},
         {"a:1,a:2,a:3,a:4,a:5,a:6,a:7,a:8,a:9,a:10,a:11", "more than 9"},
     };

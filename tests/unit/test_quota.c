@@ -73,10 +73,10 @@ static void test_a_quota_on_what_is_there_holds_at_once(void **state)
     assert_int_equal(extend(&fx, "/q/a/b/f", 1500), GFS_OK);
     assert_int_equal(extend(&fx, "/q/a/b/f", 1501), GFS_ERR_QUOTA);
     ns_refusal_text(fx.ns, text, sizeof(text));
-    assert_string_equal(text, "/q has quota_bytes=1500, uses 1500, and 1 more are wanted");
+    assert_string_equal(text, "/q has quota_bytes=1500, uses 1500, and 1 more are needed");
     assert_int_equal(fixture_mkdir(&fx, "/q/a/c", false), GFS_ERR_QUOTA);
     ns_refusal_text(fx.ns, text, sizeof(text));
-    assert_string_equal(text, "/q/a has quota_files=2, uses 2, and 1 more are wanted");
+    assert_string_equal(text, "/q/a has quota_files=2, uses 2, and 1 more are needed");
     assert_int_equal(fixture_mkdir(&fx, "/q/c", false), GFS_OK);
     assert_int_equal(fixture_rename(&fx, "/q/c", "/q/a/c", false), GFS_ERR_QUOTA);
     assert_int_equal(fixture_rename(&fx, "/q/a/b/f", "/q/a/f", false), GFS_OK);

@@ -176,7 +176,7 @@ static void nobody_without_a_credential(void **state)
     server_auth = load(issue(AUTH_ROLE_MASTER, "node1", ""));
     serve_as(GFS_ROLE_MASTER, server_auth, NULL, tell_user);
     call_as(GFS_ROLE_CLIENT, NULL);
-    is_refused(GFS_ERR_CREDENTIAL, "asks for a credential");
+    is_refused(GFS_ERR_CREDENTIAL, "authentication required");
 }
 
 static void a_server_without_one_is_told_apart(void **state)
@@ -198,7 +198,7 @@ static void nobody_of_another_authority(void **state)
     serve_as(GFS_ROLE_MASTER, server_auth, NULL, tell_user);
     call_as(GFS_ROLE_CLIENT, client_auth);
     /* Each refuses the other one; the client is the first to know. */
-    is_refused(GFS_ERR_CREDENTIAL, "master node1 is not of this cluster's authority");
+    is_refused(GFS_ERR_CREDENTIAL, "master node1 was not issued by this cluster's CA");
     authority_end();
     strcpy(authority_dir, ours);
 }
@@ -307,7 +307,7 @@ static void no_user_as_a_chunkserver(void **state)
     client_auth = load(issue(AUTH_ROLE_USER, "ann", "admin"));
     serve_as(GFS_ROLE_MASTER, server_auth, NULL, tell_user);
     call_as(GFS_ROLE_CHUNKSERVER, client_auth);
-    is_refused(GFS_ERR_CREDENTIAL, "user ann is not one of a chunkserver");
+    is_refused(GFS_ERR_CREDENTIAL, "user ann is not valid for a chunkserver");
 }
 
 static void no_user_as_a_master(void **state)
@@ -325,7 +325,7 @@ static void no_chunkserver_as_a_master(void **state)
     client_auth = load(issue(AUTH_ROLE_USER, "ann", ""));
     serve_as(GFS_ROLE_MASTER, server_auth, NULL, tell_user);
     call_as(GFS_ROLE_CLIENT, client_auth);
-    is_refused(GFS_ERR_CREDENTIAL, "chunkserver node2 is not one of a master");
+    is_refused(GFS_ERR_CREDENTIAL, "chunkserver node2 is not valid for a master");
 }
 
 static void no_master_request_to_who_says_to_be_a_chunkserver(void **state)
@@ -334,7 +334,7 @@ static void no_master_request_to_who_says_to_be_a_chunkserver(void **state)
     client_auth = load(issue(AUTH_ROLE_USER, "ann", ""));
     serve_as(GFS_ROLE_CHUNKSERVER, server_auth, NULL, tell_user);
     call_as(GFS_ROLE_CLIENT, client_auth);
-    is_refused(GFS_ERR_CREDENTIAL, "not to be asked for LOOKUP");
+    is_refused(GFS_ERR_CREDENTIAL, "does not serve LOOKUP");
 }
 
 /* ---- rubbish --------------------------------------------------------------------------------- */

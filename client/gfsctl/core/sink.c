@@ -103,7 +103,7 @@ enum ctl_exit sink_fail(const struct ctl *ctl, const struct sink *sink, int erro
     if (ctl->go_on && (error == ENOSPC || error == EDQUOT)) {
         char text[PATH_MAX + 64];
         snprintf(text, sizeof text, "%s: %s", sink->name, strerror(error));
-        return ctl_fail_rest(ctl, text, "when the local disk has room");
+        return ctl_fail_rest(ctl, text, "when the local disk has free space");
     }
     const char *hint = error == ENOSPC || error == EDQUOT || error == EFBIG
                            ? "; the local disk is full: free space or choose another place"

@@ -145,8 +145,8 @@ static enum ctl_exit tail_check_cut(struct tail *tail)
         return ctl_fail_gfs(tail->ctl, err, NULL);
     if (err != GFS_OK || attr.size_bytes >= tail->at) /* the master may be away for a while */
         return CTL_OK;
-    (void)ctl_fail(tail->ctl, "%s: was cut to %" PRIu64 " bytes; going on from there", tail->path,
-                   attr.size_bytes);
+    (void)ctl_fail(tail->ctl, "%s: truncated to %" PRIu64 " bytes; continuing from there",
+                   tail->path, attr.size_bytes);
     tail->at = attr.size_bytes;
     return CTL_OK;
 }
@@ -172,7 +172,7 @@ enum ctl_exit tail_check(struct ctl *ctl)
 {
     if (ctl_has(ctl, CTL_OPTION_BYTES) &&
         (ctl_has(ctl, CTL_OPTION_RECORDS) || ctl_has(ctl, CTL_OPTION_LAST)))
-        return ctl_usage(ctl, "-c counts neither lines nor records; leave it out");
+        return ctl_usage(ctl, "-c cannot be combined with -n or --records");
     if (ctl_has(ctl, CTL_OPTION_FOLLOW) && ctl->arg_count > 1)
         return ctl_usage(ctl, "-f follows one file");
     return CTL_OK;

@@ -237,7 +237,7 @@ char *merge_go_on(const struct merge *merge)
 {
     char *text = ctl_alloc(4 * (strlen(merge->from) + strlen(merge->to)) + 64);
     char *end =
-        append_operand(stpcpy(text, "go on with gfsctl mirror"), merge->copies->from, merge->from);
+        append_operand(stpcpy(text, "resume with gfsctl mirror"), merge->copies->from, merge->from);
     append_operand(end, merge->copies->to, merge->to);
     return text;
 }

@@ -41,9 +41,10 @@ enum ctl_exit whoami_run(struct ctl *ctl)
     for (uint32_t i = 0; i < identity.gid_count; i++)
         printf("%s%u", i ? "," : "", identity.gids[i]);
     printf(" groups=%s%s\n", OUT_SAFE(identity.groups),
-           identity.may_all       ? " (may do everything)"
-           : identity.is_squashed ? " (an administrator elsewhere, nobody from here: --root-squash)"
-                                  : "");
+           identity.may_all ? " (may do everything)"
+           : identity.is_squashed
+               ? " (--root-squash maps this administrator to nobody on this network)"
+               : "");
     connect_warn_of_end(ctl);
     return CTL_OK;
 }

@@ -61,7 +61,7 @@ static bool finish(struct service_snapshot *snapshot)
     enum gfs_err err =
         ns_access(service->parts.ns, &user, msg->to.data, msg->to.len, NS_DEED_PLACE, &denial);
     if (err != GFS_OK) {
-        snapshot_fail(snapshot, err, "the rights to where it goes have changed");
+        snapshot_fail(snapshot, err, "the target's permissions have changed");
         return true;
     }
     err = service_snapshot_touch_name(service, msg->to, &new_bytes);
@@ -273,7 +273,7 @@ void service_snapshot(struct service *service, struct rpc_request *take_request)
     if (snapshot != NULL) {
         struct op *first = snapshot->op;
         snapshot->op = op;
-        op_fail(first, GFS_ERR_BUSY, 0, "asked for again meanwhile");
+        op_fail(first, GFS_ERR_BUSY, 0, "superseded by a retry");
         return;
     }
     struct ns_snapshot checked;

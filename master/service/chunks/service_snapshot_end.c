@@ -4,7 +4,7 @@
 
 #include "service_snapshot.h"
 
-#define SNAPSHOT_LOOP "a snapshot cannot lie inside of what it is made of"
+#define SNAPSHOT_LOOP "a snapshot cannot be inside its source"
 
 void snapshot_works(struct service_snapshot *snapshot, bool on)
 {

@@ -138,7 +138,7 @@ static enum ns_visit look_visit(void *arg, struct inode *inode)
 bool snapshot_begin_look(struct service_snapshot *snapshot)
 {
     if (snapshot->looks++ >= SNAPSHOT_LOOKS_MAX) {
-        snapshot_fail(snapshot, GFS_ERR_BUSY, "servers come and go meanwhile");
+        snapshot_fail(snapshot, GFS_ERR_BUSY, "chunkservers keep changing state");
         return false;
     }
     ns_walk_release(&snapshot->look);
@@ -207,11 +207,10 @@ static void fail_chunk(struct service_snapshot *snapshot, enum gfs_err err, uint
     char path[120] = "";
     size_t bytes = owner != NULL ? ns_path(ns, owner, path, sizeof(path)) : 0;
     char detail[240];
-    snprintf(
-        detail, sizeof(detail),
-        "%.*s (chunk %016llx) was being written, and too few of its replicas can be reached to "
-        "end that",
-        (int)(bytes < sizeof(path) ? bytes : 0), path, (unsigned long long)handle);
+    snprintf(detail, sizeof(detail),
+             "%.*s (chunk %016llx) was being written, and too few of its replicas are reachable to "
+             "end the lease",
+             (int)(bytes < sizeof(path) ? bytes : 0), path, (unsigned long long)handle);
     snapshot_fail(snapshot, err, detail);
 }
 

@@ -136,7 +136,7 @@ void service_fsck(struct service *service, struct rpc_request *take_request)
                            ? GFS_ERR_STARTING
                            : ns_lookup(service->parts.ns, msg->path.data, msg->path.len, &top);
     if (err != GFS_OK) {
-        op_fail(op, err, 0, err == GFS_ERR_STARTING ? "chunkservers are still to report" : NULL);
+        op_fail(op, err, 0, err == GFS_ERR_STARTING ? "chunkservers have not reported yet" : NULL);
         return;
     }
     fsck_run(op, top, msg->place != NULL ? msg->place : &beginning);

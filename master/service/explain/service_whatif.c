@@ -62,7 +62,7 @@ static enum gfs_err mark_down(struct whatif *whatif, const Gfs__WhatifRequest *m
 {
     if (msg->n_down == 0 || msg->n_down > REGISTRY_SERVERS_MAX) {
         snprintf(whatif->op->detail, sizeof(whatif->op->detail), "%s",
-                 msg->n_down == 0 ? "no server is named" : "more servers are named than can be");
+                 msg->n_down == 0 ? "no server is named" : "too many servers are named");
         return GFS_ERR_INVAL;
     }
     for (size_t i = 0; i < msg->n_down; i++) {

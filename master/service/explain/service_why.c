@@ -104,10 +104,9 @@ static void chunk_verdict(struct why *why, const struct chunk *chunk,
 {
     uint32_t found = health->found;
     if (chunk->length_bytes == 0) {
-        why_verdict(why, "nothing was committed to it: there is nothing to lose");
+        why_verdict(why, "empty: no data was committed to it");
     } else if (found & 1u << GFS__CHECK_FOUND__FOUND_LOST) {
-        why_verdict(why,
-                    "lost while its servers are away: no replica is good on a server that is up");
+        why_verdict(why, "lost until its servers return: no server that is up has a good replica");
     } else if (found & 1u << GFS__CHECK_FOUND__FOUND_UNDER) {
         why_verdict(why, "under-replicated: %u of %u replicas are good", health->good, chunk->goal);
     } else if (found & 1u << GFS__CHECK_FOUND__FOUND_CORRUPT) {
@@ -124,7 +123,7 @@ static void chunk_verdict(struct why *why, const struct chunk *chunk,
     } else if (health->misplaced == REPAIR_MISPLACED_RACKS) {
         why_verdict(why, "its replicas are on fewer racks (%u) than they could be", health->racks);
     } else {
-        why_verdict(why, "as it should be: %u of %u %s good", health->good, chunk->goal,
+        why_verdict(why, "healthy: %u of %u %s good", health->good, chunk->goal,
                     chunk->goal == 1 ? "replica is" : "replicas are");
     }
 }
@@ -143,11 +142,11 @@ static void chunk_facts(struct why *why, const struct chunk *chunk)
                  registry_get(&service->registry, primary)->addr);
     } else {
         why_fact(why, "lease", "%s",
-                 lease_is_moving(service->leases, chunk->handle) ? "a round is under way" : "none");
+                 lease_is_moving(service->leases, chunk->handle) ? "a version change is in progress"
+                                                                 : "none");
     }
     if (service_settle_is_wanted(service, chunk->handle)) {
-        why_planned(why,
-                    "its replicas are to be compared, and those that differ brought up to date");
+        why_planned(why, "its replicas will be compared and resynchronized");
     }
 }
 
@@ -162,7 +161,7 @@ static void why_chunk(struct why *why, const struct chunk *chunk)
     why->reply->kind = (char *)(uintptr_t) "chunk";
     why->reply->name = op_copy(op, name, WHY_HANDLE_CHARS);
     if (chunk_released(chunk)) {
-        why_verdict(why, "no file has it any more");
+        why_verdict(why, "it no longer belongs to a file");
         why_planned(why, "deletion of its replicas, %" PRIu64 " s after the file's removal",
                     chunk->released_s != 0 ? op->service->parts.options->collect_delay_s : 0);
         return;
@@ -224,7 +223,7 @@ static void why_path(struct why *why, const struct inode *inode)
     if (attr.type == INODE_DIR) {
         why->reply->kind = (char *)(uintptr_t) "directory";
         why_fact(why, "entries", "%u", attr.entry_count);
-        why_verdict(why, "a directory: gfsctl fsck tells of all below it");
+        why_verdict(why, "a directory: use gfsctl fsck to check its files");
         return;
     }
     why->reply->kind = (char *)(uintptr_t) "file";
@@ -233,10 +232,10 @@ static void why_path(struct why *why, const struct inode *inode)
     why_fact(why, "chunks", "%u", attr.chunk_count);
     file_chunks(why, inode, attr.chunk_count);
     if (why->reply->bad_chunks == 0) {
-        why_verdict(why, "as it should be: every chunk has its replicas");
+        why_verdict(why, "healthy: every chunk has its replicas");
     } else if (why->reply->bad_chunks > 1) {
-        why_verdict(why, "%" PRIu64 " of %u chunks are not as they should be",
-                    why->reply->bad_chunks, attr.chunk_count);
+        why_verdict(why, "%" PRIu64 " of %u chunks are unhealthy", why->reply->bad_chunks,
+                    attr.chunk_count);
     }
 }
 
@@ -265,10 +264,10 @@ static void server_facts(struct why *why, const struct registry_server *server)
 static void drain_reasons(struct why *why, const struct drain *drain)
 {
     if (drain->drained) {
-        why_planned(why, "nothing: it is drained and can be stopped; gfsctl undrain takes it back");
+        why_planned(why, "nothing: it is drained and can be stopped; gfsctl undrain reverses this");
         return;
     }
-    why_planned(why, "its replicas go to other chunkservers; gfsctl undrain takes it back");
+    why_planned(why, "its replicas go to other chunkservers; gfsctl undrain reverses this");
     if (drain->left.blocked > 0) {
         char advice[SHORTAGE_TEXT_BYTES];
         shortage_describe(drain->left.shortage, &why->op->service->registry, NULL, advice);
@@ -293,14 +292,15 @@ static void server_reasons(struct why *why, const struct registry_server *server
                     "it is down: start it again, or gfsctl forget it if it will not come back");
     }
     if (server->up && !server->reported) {
-        why_blocked(why, "its first full report has not ended: what it holds is not known yet");
+        why_blocked(why, "its first chunk report is incomplete: its replicas are not known yet");
     }
     if (server->load.hangs) {
-        why_blocked(why, "its disk answers nothing: no new chunks, and no leases");
+        why_blocked(why, "its disk does not respond: no new chunks, and no leases");
     } else if (server->up && registry_is_failing(server)) {
         why_blocked(why, "its disk fails: no new chunks, and no leases: %s", server->load.failing);
-        why_planned(why, "what it has is copied to other chunkservers, from others where they have "
-                         "it; replace the disk");
+        why_planned(
+            why,
+            "its chunks are re-replicated, from other replicas where possible; replace the disk");
     }
     if (server->displaced) {
         why_blocked(why, "an empty server at its address was refused: is its disk not mounted? If "
@@ -310,13 +310,13 @@ static void server_reasons(struct why *why, const struct registry_server *server
         why_blocked(why, "its disk is nearly full: no new chunks");
     }
     if (server->slow) {
-        why_blocked(why, "it is slow for long: no new chunks, and it is no primary");
+        why_blocked(why, "it is persistently slow: no new chunks, and no leases");
     }
     if (server->duty == REGISTRY_DRAINING) {
         drain_reasons(why, &server->drain);
     }
     if (server->duty == REGISTRY_MAINTENANCE && server->maintenance_until_ms > now_ms) {
-        why_planned(why, "maintenance for another %" PRIu64 " s: its replicas are waited for",
+        why_planned(why, "maintenance for another %" PRIu64 " s: re-replication is deferred",
                     (server->maintenance_until_ms - now_ms) / 1000);
     }
 }
@@ -406,7 +406,7 @@ static enum gfs_err explain_what(struct why *why, const Gfs__WhyRequest *msg)
         why_server(why, registry_get(&service->registry, selection.slot));
     } else if (err == GFS_ERR_NO_SUCH_SERVER && machine_of_argument(name) == NULL) {
         snprintf(op->detail, sizeof(op->detail),
-                 "\"%.40s\" is no path, no chunk's handle and no chunkserver", name);
+                 "no chunkserver, chunk handle or path matches \"%.40s\"", name);
     }
     return err;
 }

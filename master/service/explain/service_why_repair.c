@@ -24,11 +24,11 @@ static void say_copy(const struct service *service, const struct repair_copy *co
                     (loop_now_ms() - copy->began_ms) / 1000);
         break;
     case REPAIR_JOINING:
-        why_planned(why, "the copy on %s is complete; a round of all replicas makes it good",
+        why_planned(why, "the copy on %s is complete; it becomes valid at the next version change",
                     addr_of(service, copy->target));
         break;
     case REPAIR_TRIMMING:
-        why_planned(why, "the replica on %s is one too many; a round without it is under way",
+        why_planned(why, "the replica on %s is surplus; a version change is removing it",
                     addr_of(service, copy->target));
         break;
     }
@@ -55,7 +55,7 @@ static void say_awaited(const struct service *service, const struct repair_view 
                         const struct chunk *chunk, struct why *why)
 {
     if (view->now_ms < view->limits.others_from_ms) {
-        why_blocked(why, "the master started lately: copies begin in %" PRIu64 " s",
+        why_blocked(why, "the master started recently: copies begin in %" PRIu64 " s",
                     (view->limits.others_from_ms - view->now_ms) / 1000 + 1);
     }
     for (uint32_t i = 0; i < chunk->location_count; i++) {
@@ -66,10 +66,10 @@ static void say_awaited(const struct service *service, const struct repair_view 
             continue;
         }
         if (server->duty == REGISTRY_MAINTENANCE && view->now_ms < server->maintenance_until_ms) {
-            why_blocked(why, "%s is in maintenance for another %" PRIu64 " s and is waited for",
+            why_blocked(why, "%s is in maintenance for another %" PRIu64 " s; repair is deferred",
                         server->addr, (server->maintenance_until_ms - view->now_ms) / 1000);
         } else if (view->now_ms < until_ms) {
-            why_blocked(why, "%s went away lately and is waited for, another %" PRIu64 " s",
+            why_blocked(why, "%s went down recently; repair waits another %" PRIu64 " s",
                         server->addr, (until_ms - view->now_ms) / 1000 + 1);
         }
     }
@@ -91,13 +91,13 @@ static void say_class(const struct service *service, const struct repair_view *v
         say_awaited(service, view, chunk, why);
         break;
     case REPAIR_SURPLUS:
-        why_planned(why, "one replica is to go: class %s", repair_class_name(verdict->cls));
+        why_planned(why, "one replica will be deleted: class %s", repair_class_name(verdict->cls));
         break;
     default:
-        why_planned(why, "another replica is to be made: class %s",
+        why_planned(why, "another replica will be created: class %s",
                     repair_class_name(verdict->cls));
         if (!say_shortage(view, chunk, verdict, why) && view->now_ms < view->limits.last_from_ms) {
-            why_blocked(why, "the master started lately: copies begin in %" PRIu64 " s",
+            why_blocked(why, "the master started recently: copies begin in %" PRIu64 " s",
                         (view->limits.last_from_ms - view->now_ms) / 1000 + 1);
         }
     }

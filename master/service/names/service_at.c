@@ -34,14 +34,14 @@ static enum gfs_err check_time(struct op *op, int64_t at_ms, bool is_proven)
     int64_t since_ms;
     char text[40];
     if (is_future(at_ms)) {
-        snprintf(op->detail, sizeof(op->detail), "that time is still to come");
+        snprintf(op->detail, sizeof(op->detail), "that time is in the future");
         return GFS_ERR_INVAL;
     }
     if (is_proven) {
         return GFS_OK;
     }
     if (!ns_history_begin(service->parts.ns, &since_ms) || keep_ms == 0) {
-        snprintf(op->detail, sizeof(op->detail), "the past is not kept: option trash-s is 0");
+        snprintf(op->detail, sizeof(op->detail), "no history is kept: option trash-s is 0");
         return GFS_ERR_INVAL;
     }
     if (since_ms < now_ms - keep_ms || is_future(since_ms)) {
@@ -49,7 +49,7 @@ static enum gfs_err check_time(struct op *op, int64_t at_ms, bool is_proven)
     }
     if (at_ms < since_ms) {
         put_time(since_ms + 999, text, sizeof(text));
-        snprintf(op->detail, sizeof(op->detail), "the past is known from %s on", text);
+        snprintf(op->detail, sizeof(op->detail), "history begins at %s", text);
         return GFS_ERR_INVAL;
     }
     return GFS_OK;
@@ -64,7 +64,7 @@ static enum gfs_err check_dir_time(struct op *op, int64_t at_ms, int64_t known_m
     }
     put_time(known_ms + 999, text, sizeof(text));
     snprintf(op->detail, sizeof(op->detail),
-             "the past of that directory is known from %s on, because of a policy trash_s", text);
+             "history of that directory begins at %s, because of its trash_s policy", text);
     return GFS_ERR_INVAL;
 }
 

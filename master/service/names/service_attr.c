@@ -143,7 +143,7 @@ void service_setattr(struct service *service, struct rpc_request *take_request)
                            ? GFS_ERR_INVAL
                            : ns_lookup(service->parts.ns, msg->path.data, msg->path.len, &inode);
     if (err == GFS_OK && gives_file_defaults(service, inode, msg)) {
-        op_fail(op, GFS_ERR_INVAL, 0, "only directories have entries for new files");
+        op_fail(op, GFS_ERR_INVAL, 0, "only directories can have default ACL entries");
         return;
     }
     if (err == GFS_OK) {

@@ -294,7 +294,8 @@ void service_abandon(struct service *service, struct rpc_request *take_request)
 static void truncate_cut(struct op *op, enum gfs_err err, const struct lease_grant *grant)
 {
     if (err != GFS_OK) {
-        op_fail(op, err, 0, "the file is shorter, but no replica of its last chunk was cut yet");
+        op_fail(op, err, 0,
+                "the file is shorter, but no replica of its last chunk is truncated yet");
         return;
     }
     op_answer_empty(op);

@@ -316,7 +316,7 @@ void service_purge(struct service *service, struct rpc_request *take_request)
     }
     struct purge_work *purge = service->purge_count < PURGES_MAX ? calloc(1, sizeof(*purge)) : NULL;
     if (purge == NULL) {
-        op_fail(op, GFS_ERR_BUSY, 0, "the trash is being purged by too many");
+        op_fail(op, GFS_ERR_BUSY, 0, "too many purges are in progress");
         return;
     }
     service->purge_count++;

@@ -250,7 +250,7 @@ static const char *explain(const struct look *look, const struct rpc_request *re
     char text[SERVICE_ACCESS_BYTES];
     if (look->denial.what == NULL) {
         return err == GFS_ERR_NOT_FOUND ? SERVICE_NOT_IN_TRASH
-               : is_squashed(request)   ? "from here you are nobody, by --root-squash"
+               : is_squashed(request)   ? "--root-squash maps you to nobody here"
                                         : look->why;
     }
     service_denial_text(&look->denial, look->path, text);

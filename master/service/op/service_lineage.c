@@ -7,7 +7,7 @@
 
 #define WAYS_OUT                                                                               \
     "stop the master and start it on the right directory, or run 'gfsctl rollback accept' to " \
-    "go on with this metadata"
+    "continue with this metadata"
 
 bool service_may_delete(const struct service *service)
 {
@@ -74,7 +74,7 @@ static void held_text(const struct service *service, char ret_text[SERVICE_LINEA
         if (count > 0 && !server->forgotten) {
             (void)snprintf(ret_text, SERVICE_LINEAGE_TEXT_BYTES,
                            "%zu of the %llu chunks on %.63s belong to no file, too many to delete "
-                           "unasked: if no files are missing, run 'gfsctl orphans give-up'",
+                           "automatically: if no files are missing, run 'gfsctl orphans give-up'",
                            count, (unsigned long long)server->load.chunk_count, server->addr);
             return;
         }
@@ -234,8 +234,8 @@ void service_lineage_impossible(struct service *service, struct registry_server 
         server->impossible_version = state->version;
         service_event(
             service, EVENT_IMPOSSIBLE_CHUNK,
-            "handle=%016llx version=%u epoch=%u addr=%s hint=\"the master's directory is an "
-            "old copy, or the chunkserver's is of another cluster; nothing is deleted\"",
+            "handle=%016llx version=%u epoch=%u addr=%s hint=\"the master's directory is an old "
+            "copy, or the chunkserver's belongs to another cluster; nothing is deleted\"",
             (unsigned long long)state->handle, state->version, service->parts.epoch, server->addr);
     }
 }

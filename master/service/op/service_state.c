@@ -21,7 +21,7 @@ static void why_draining(const struct service *service, const struct registry_se
         snprintf(ret_why, SERVICE_WHY_BYTES, "drained: nothing is left, it can be stopped%s",
                  server->up ? "" : " and forgotten");
     } else if (!drain->counted) {
-        snprintf(ret_why, SERVICE_WHY_BYTES, "draining: what it has is being counted");
+        snprintf(ret_why, SERVICE_WHY_BYTES, "draining: counting its replicas");
     } else if (left->blocked > 0) {
         char advice[SHORTAGE_TEXT_BYTES];
         shortage_describe(left->shortage, &service->registry, NULL, advice);
@@ -30,7 +30,7 @@ static void why_draining(const struct service *service, const struct registry_se
                  left->blocked, left->chunks, left->chunks == 1 ? "" : "s", advice);
     } else if (!server->up && !server->known) {
         snprintf(ret_why, SERVICE_WHY_BYTES,
-                 "draining: it is down, and was not here since the master started");
+                 "draining: it is down, and has not registered since the master started");
     } else if (!server->up && left->chunks > 0) {
         snprintf(ret_why, SERVICE_WHY_BYTES,
                  "draining: it is down; %" PRIu64
@@ -44,7 +44,7 @@ static void why_draining(const struct service *service, const struct registry_se
         snprintf(ret_why, SERVICE_WHY_BYTES, "draining: %" PRIu64 " chunk%s being written",
                  left->open, left->open == 1 ? " is" : "s are");
     } else {
-        snprintf(ret_why, SERVICE_WHY_BYTES, "draining: its full report is waited for");
+        snprintf(ret_why, SERVICE_WHY_BYTES, "draining: waiting for its full report");
     }
 }
 
@@ -127,12 +127,12 @@ static void warn_of(struct warnings *warnings, const char *who, struct credentia
     char *line = strchr(warnings->text, '\0');
     if (state.is_open) {
         snprintf(line, WARNING_BYTES,
-                 "%.63s runs with %s: whoever reaches it can read and change everything\n", who,
-                 state.until_s != 0 ? "--switching" : "--insecure");
+                 "%.63s runs with %s: anyone who can reach it can read and change everything\n",
+                 who, state.until_s != 0 ? "--switching" : "--insecure");
     } else {
         snprintf(line, WARNING_BYTES,
-                 "the credential of %.63s ends in %" PRId64 " days: gfsctl security renew\n", who,
-                 left_s / DAY_S);
+                 "the credential of %.63s expires in %" PRId64 " days: gfsctl security renew\n",
+                 who, left_s / DAY_S);
     }
 }
 
@@ -171,7 +171,7 @@ char *service_warnings(struct op *op)
         }
     }
     if (warnings.count > WARNINGS_MAX) {
-        snprintf(strchr(warnings.text, '\0'), WARNING_BYTES, "and %zu servers more\n",
+        snprintf(strchr(warnings.text, '\0'), WARNING_BYTES, "and %zu more servers\n",
                  warnings.count - WARNINGS_MAX);
     }
     return copy_text(op, warnings.text);

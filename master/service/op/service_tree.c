@@ -36,7 +36,7 @@ static enum ns_visit visit(void *arg, struct inode *inode)
 {
     struct service_tree *tree = arg;
     const struct namespace *ns = tree->service->parts.ns;
-    const char *why = "something below it is another's";
+    const char *why = "a file below it belongs to another user";
     bool may = false;
     switch (tree->request->type) {
     case GFS_MSG_REMOVE:
@@ -44,7 +44,7 @@ static enum ns_visit visit(void *arg, struct inode *inode)
         break;
     case GFS_MSG_SNAPSHOT:
         may = ns_access_file(ns, &tree->user, inode_id(inode), false) == GFS_OK;
-        why = may ? SERVICE_SNAPSHOT_STAYS : "something below it may not be read";
+        why = may ? SERVICE_SNAPSHOT_STAYS : "you may not read a file below it";
         may = may &&
               (inode_id(inode) == tree->walk.top || ns_could_take(ns, &tree->user, NULL, inode));
         break;
@@ -164,7 +164,7 @@ bool service_looks_at_tree(struct service *service, struct rpc_request *request,
     DL_COUNT(service->trees, tree, count);
     tree = count < TREES_MAX ? calloc(1, sizeof(*tree)) : NULL;
     if (tree == NULL) {
-        service_refuse(request, GFS_ERR_BUSY, "too many trees are being looked at");
+        service_refuse(request, GFS_ERR_BUSY, "too many trees are being checked");
         return true;
     }
     tree->work.slice = slice;

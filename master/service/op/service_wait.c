@@ -274,7 +274,7 @@ void service_wait(struct service *service, struct rpc_request *take_request)
     uint64_t until_ms = now_ms + msg->timeout_ms;
     until_ms = until_ms < take_request->deadline_ms ? until_ms : take_request->deadline_ms;
     if (!add_waiter(service->waits, take_request, msg->inode, msg->offset, until_ms)) {
-        service_refuse(take_request, GFS_ERR_BUSY, "too many wait for files to grow");
+        service_refuse(take_request, GFS_ERR_BUSY, "too many clients are waiting for appends");
         return;
     }
     arm(service->waits, until_ms);

@@ -166,7 +166,7 @@ void service_maintenance(struct service *service, struct rpc_request *take_reque
         return;
     }
     if (msg->for_ms == 0 || msg->for_ms > SERVICE_MAINTENANCE_MAX_MS) {
-        op_fail(op, GFS_ERR_INVAL, 0, "a maintenance is from 1 ms to 365 days long");
+        op_fail(op, GFS_ERR_INVAL, 0, "maintenance must last from 1 ms to 365 days");
         return;
     }
     op->for_ms = msg->for_ms;
@@ -280,8 +280,8 @@ void service_forget(struct service *service, struct rpc_request *take_request)
     } else if (!server->known && service->lost > 0) {
         char detail[sizeof(op->detail)];
         snprintf(detail, sizeof(detail),
-                 "%llu chunks have no replica now, and it may have some: it was not here since the "
-                 "master started; --force does it all the same",
+                 "%llu chunks have no replica now, and it may have some: it has not registered "
+                 "since the master started; use --force to proceed anyway",
                  (unsigned long long)service->lost);
         op_fail(op, GFS_ERR_UNSAFE, 0, detail);
     } else {

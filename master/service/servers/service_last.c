@@ -54,7 +54,7 @@ static void refuse(struct op *op, const struct service_last *last)
         used += (size_t)snprintf(text + used, sizeof(text) - used, " %016llx",
                                  (unsigned long long)last->named[i]);
     }
-    snprintf(text + used, sizeof(text) - used, "%s; --force does it all the same",
+    snprintf(text + used, sizeof(text) - used, "%s; use --force to proceed anyway",
              last->count > LAST_NAMED ? " ..." : "");
     op_fail(op, GFS_ERR_UNSAFE, 0, text);
 }
@@ -105,7 +105,7 @@ void service_last_begin(struct op *take_op, service_last_keeps_fn *keeps,
     struct service *service = take_op->service;
     if (service->last != NULL || service_is_starting(service)) {
         op_fail(take_op, service->last != NULL ? GFS_ERR_BUSY : GFS_ERR_STARTING, 0,
-                service->last != NULL ? "another server is being looked at" : NULL);
+                service->last != NULL ? "another server is being checked" : NULL);
         return;
     }
     struct service_last *last = calloc(1, sizeof(*last));

@@ -28,7 +28,7 @@ const char *service_register_fault(const struct master_options *options,
         return "the server id is not a UUID";
     }
     if (memcmp(msg->server_id.data, request->peer_id, GFS_UUID_BYTES) != 0) {
-        return "the server id is not the one of the hello";
+        return "the server id differs from the handshake's";
     }
     if (!text_fits(msg->addr, REGISTRY_ADDR_MAX_BYTES) || msg->addr[0] == '\0') {
         return "the address is missing or too long";
@@ -43,7 +43,7 @@ const char *service_register_fault(const struct master_options *options,
     size_t label_count;
     if (!text_fits(msg->labels, LABEL_LIST_BYTES) ||
         !label_parse_list(msg->labels, labels, &label_count)) {
-        return "the labels are no list of at most 8 words of 1 to 31 of a-z, 0-9, - and _";
+        return "the labels are not a list of at most 8 words of 1 to 31 of a-z, 0-9, - and _";
     }
     if (options->require_encryption && !label_list_has(msg->labels, LABEL_ENCRYPTED)) {
         return "this cluster requires encryption: start with an empty directory and --data-key";
@@ -88,10 +88,9 @@ static void refuse_registration(struct rpc_request *take_request,
         snprintf(detail, sizeof(detail), "%s is at %s, this one is at %s; a copied --data?", text,
                  holder->addr, msg->addr);
     } else if (err == GFS_ERR_CREDENTIAL && holder != NULL) {
-        snprintf(
-            detail, sizeof(detail),
-            "%s is a chunkserver of %s: its directory serves only with a credential of that name",
-            text, holder->host);
+        snprintf(detail, sizeof(detail),
+                 "%s is a chunkserver of %s: its directory requires a credential with that name",
+                 text, holder->host);
     } else if (err == GFS_ERR_ADDRESS_HELD && holder != NULL) {
         snprintf(detail, sizeof(detail),
                  "%s is known at %s, with chunks, and this one is new and empty: is its disk not "
@@ -149,11 +148,10 @@ static bool is_of_other_term(struct rpc_request *take_request, uint32_t theirs)
         service_refuse(take_request, GFS_ERR_OLD_TERM, NULL);
         return true;
     }
-    snprintf(
-        detail, sizeof(detail),
-        "the chunkserver has obeyed masters of term %u, this one has %u; where no later one is "
-        "left, start it with --term %u",
-        theirs, ours, theirs);
+    snprintf(detail, sizeof(detail),
+             "the chunkserver has seen a master of term %u, this one has %u; if no newer one "
+             "remains, start it with --term %u",
+             theirs, ours, theirs);
     rpc_reply_not_leader(take_request, NULL, detail);
     return true;
 }
@@ -167,8 +165,8 @@ static void tell_term(struct service *service, const struct rpc_request *request
     }
     service->term_told = theirs;
     log_event(LOG_WARN, "term_too_low",
-              "term=%u servers_obeyed=%u hint=\"chunkservers stay down: where no later master is "
-              "left, start this one with --term %u\"",
+              "term=%u servers_obeyed=%u hint=\"chunkservers stay down: if no newer master "
+              "remains, start this one with --term %u\"",
               ours, theirs, theirs);
 }
 
@@ -182,7 +180,8 @@ static bool fits_history(struct service *service, struct rpc_request *take_reque
         /* A server with an earlier term must not take this master's yet. */
         if (msg->term < rpc_conn_term(take_request->conn) ||
             !is_of_other_term(take_request, msg->term)) {
-            service_refuse(take_request, GFS_ERR_STARTING, "this master checks that it leads");
+            service_refuse(take_request, GFS_ERR_STARTING,
+                           "this master is confirming its leadership");
         }
         return false;
     }

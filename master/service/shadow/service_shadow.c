@@ -213,7 +213,7 @@ bool shadow_takes(const struct rpc_request *request)
 static void handle(struct shadow *shadow, struct rpc_request *take_request)
 {
     if (shadow->over) {
-        service_refuse(take_request, GFS_ERR_NOT_LEADER, "this master begins to lead");
+        service_refuse(take_request, GFS_ERR_NOT_LEADER, "this master is becoming the leader");
         return;
     }
     if (shadow->ns == NULL) {

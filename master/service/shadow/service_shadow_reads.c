@@ -218,13 +218,13 @@ static bool is_too_old(const struct shadow *shadow, struct rpc_request *take_req
 {
     uint64_t as_of_ms = shadow->parts.as_of_ms(shadow->parts.arg), now_ms = loop_now_ms();
     uint64_t age_ms = now_ms > as_of_ms ? now_ms - as_of_ms : 0;
-    char detail[160] = "it has not heard of a leader since it started";
+    char detail[160] = "it has not heard from a leader since it started";
     if (as_of_ms != 0 && age_ms <= oldest_ms(take_request)) {
         *ret_age_ms = age_ms > 0 ? (uint32_t)age_ms : 1;
         return false;
     }
     if (as_of_ms != 0) {
-        snprintf(detail, sizeof(detail), "what it knows is %llu ms old, and %u were asked for",
+        snprintf(detail, sizeof(detail), "its metadata is %llu ms old, and the limit is %u",
                  (unsigned long long)age_ms, oldest_ms(take_request));
     }
     service_refuse(take_request, GFS_ERR_BEHIND, detail);
