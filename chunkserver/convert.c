@@ -35,10 +35,9 @@ enum gfs_err convert_look(const struct cs_options *options, char *ret_detail)
 static void tell_damage(const struct cs_options *options, struct store_damage damage)
 {
     if (damage.databases > 0 || damage.chunks > 0)
-        fprintf(stderr,
-                "%s: %zu databases cannot be opened, and %zu chunks have lost data; the master "
-                "will re-replicate them once the server runs\n",
-                options->data, damage.databases, damage.chunks);
+        log_plain("%s: %zu databases cannot be opened, and %zu chunks have lost data; the master "
+                  "will re-replicate them once the server runs",
+                  options->data, damage.databases, damage.chunks);
 }
 
 static struct store_conversion follow(const struct cs_options *options, struct store *store)
@@ -53,8 +52,8 @@ static struct store_conversion follow(const struct cs_options *options, struct s
         if (now.ended || clock_now_us() - told_us < CONVERT_TELL_US)
             continue;
         told_us = clock_now_us();
-        fprintf(stderr, "%s: %llu of about %llu MiB moved to %s\n", options->data,
-                mib(now.moved_bytes), mib(now.live_bytes), options->convert);
+        log_plain("%s: %llu of about %llu MiB moved to %s", options->data, mib(now.moved_bytes),
+                  mib(now.live_bytes), options->convert);
     }
     return now;
 }

@@ -291,8 +291,8 @@ static int convert(struct main_state *state)
     if (err == GFS_OK)
         err = convert_run(&state->options, detail);
     if (err != GFS_OK)
-        fprintf(stderr, "gfs-chunkserver: %s: %s\n", state->options.data,
-                detail[0] ? detail : gfs_err_text(err));
+        log_plain("gfs-chunkserver: %s: %s", state->options.data,
+                  detail[0] ? detail : gfs_err_text(err));
     return err == GFS_OK ? 0 : 1;
 }
 
@@ -306,8 +306,8 @@ static int run(struct main_state *state)
         return 0;
     }
     if (err != GFS_OK) {
-        fprintf(stderr, "gfs-chunkserver: %s: %s\n", state->options.data,
-                detail[0] ? detail : gfs_err_text(err));
+        log_plain("gfs-chunkserver: %s: %s", state->options.data,
+                  detail[0] ? detail : gfs_err_text(err));
         log_event(LOG_ERROR, "start_failed", "error=%s detail=\"%s\"", gfs_err_name(err), detail);
         return 1;
     }
@@ -350,7 +350,7 @@ static bool check_here(const void *values, char ret_why[CONFIG_WHY_BYTES])
     }
     enum gfs_err err = network_check(options, ret_why);
     if (err == GFS_ERR_CONN) {
-        fprintf(stderr, "gfs-chunkserver: warning: the start would wait: %s\n", ret_why);
+        log_plain("gfs-chunkserver: warning: the start would wait: %s", ret_why);
     }
     return err == GFS_OK || err == GFS_ERR_CONN;
 }

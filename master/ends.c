@@ -1,7 +1,6 @@
 #include "ends.h"
 
 #include <signal.h>
-#include <stdio.h>
 
 #include "common/process/process.h"
 #include "master/backup/backup.h"
@@ -14,10 +13,10 @@ bool ends_backup(const struct master_options *options)
     const struct backup_from from = {options->data, options->listen, options->auth};
     enum gfs_err err = backup_make(&from, options->backup, name, detail);
     if (err != GFS_OK) {
-        fprintf(stderr, "gfs-master: backup: %s\n", detail[0] != '\0' ? detail : gfs_err_text(err));
+        log_plain("gfs-master: backup: %s", detail[0] != '\0' ? detail : gfs_err_text(err));
         return false;
     }
-    fprintf(stderr, "gfs-master: backup: %s\n", name);
+    log_plain("gfs-master: backup: %s", name);
     return true;
 }
 
@@ -27,13 +26,12 @@ bool ends_restore(const struct master_options *options)
     char detail[BACKUP_DETAIL_BYTES] = "", cluster[37];
     enum gfs_err err = backup_restore(options->data, options->restore, &restored, detail);
     if (err != GFS_OK) {
-        fprintf(stderr, "gfs-master: restore: %s\n",
-                detail[0] != '\0' ? detail : gfs_err_text(err));
+        log_plain("gfs-master: restore: %s", detail[0] != '\0' ? detail : gfs_err_text(err));
         return false;
     }
     uuid_format(restored.head.cluster_id, cluster);
-    fprintf(stderr, "gfs-master: restore: %s now has %llu keys of cluster %s from %s\n",
-            options->data, (unsigned long long)restored.keys, cluster, restored.name);
+    log_plain("gfs-master: restore: %s now has %llu keys of cluster %s from %s", options->data,
+              (unsigned long long)restored.keys, cluster, restored.name);
     return true;
 }
 
@@ -50,8 +48,8 @@ bool ends_rebuild(const struct master_options *options)
     };
     char detail[REBUILD_DETAIL_BYTES] = "";
     if (options->peers[0] != '\0' || options->join[0] != '\0') {
-        fprintf(stderr, "gfs-master: rebuild: a rebuild creates a single master: leave out --peers "
-                        "and --join, and add the others when it serves (gfsctl masters add)\n");
+        log_plain("gfs-master: rebuild: a rebuild creates a single master: leave out --peers "
+                  "and --join, and add the others when it serves (gfsctl masters add)");
         return false;
     }
     signal(SIGPIPE, SIG_IGN);
@@ -60,8 +58,7 @@ bool ends_rebuild(const struct master_options *options)
     log_set_json(options->log_format);
     enum gfs_err err = rebuild_run(&rebuild_options, detail);
     if (err != GFS_OK) {
-        fprintf(stderr, "gfs-master: rebuild: %s\n",
-                detail[0] != '\0' ? detail : gfs_err_text(err));
+        log_plain("gfs-master: rebuild: %s", detail[0] != '\0' ? detail : gfs_err_text(err));
     }
     return err == GFS_OK;
 }

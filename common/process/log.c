@@ -11,7 +11,8 @@
 #include "common/base/base.h"
 #include "log_json.h"
 
-#define LOG_LINE_BYTES 2048
+#define LOG_LINE_BYTES  2048
+#define LOG_PLAIN_BYTES 9216 /* two paths and a sentence */
 
 static atomic_int log_least = LOG_INFO;
 static atomic_bool log_is_json;
@@ -102,6 +103,19 @@ void log_event(enum log_level level, const char *event, const char *fmt, ...)
         log_write(json, len);
         return;
     }
+    line[len++] = '\n';
+    log_write(line, len);
+}
+
+void log_plain(const char *fmt, ...)
+{
+    char text[LOG_PLAIN_BYTES], line[LOG_PLAIN_BYTES];
+    va_list args;
+
+    va_start(args, fmt);
+    vsnprintf(text, sizeof(text), fmt, args);
+    va_end(args);
+    size_t len = escape_text(line, sizeof(line), text);
     line[len++] = '\n';
     log_write(line, len);
 }

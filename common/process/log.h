@@ -26,5 +26,8 @@ const char *log_level_name(enum log_level level);
  * are replaced. */
 void log_event(enum log_level level, const char *event, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
+/* Writes one line for a person to stderr, without time or level, whatever the log's format. The
+ * text is escaped as by escape_text, and the newline is added. */
+void log_plain(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 
 #endif

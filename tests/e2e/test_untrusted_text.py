@@ -5,6 +5,9 @@ import pty
 import re
 import subprocess
 
+import pytest
+
+from daemon import BIN
 from waiting import wait_until
 
 ODD = "\x1b]0;x\x07\x9b2J\x7f\u202e"
@@ -55,6 +58,25 @@ def test_control_characters_reach_no_terminal_and_no_log(make_cluster, tmp_path)
     for log in logs + [os.path.join(cluster.master.data, "audit.log")]:
         with open(log, errors="surrogateescape") as file:
             assert not UNSAFE.search(file.read()), log
+
+
+@pytest.mark.usefixtures("no_credentials")
+@pytest.mark.parametrize("program, options", [
+    ("gfs-master", ["--backup", "-"]),
+    ("gfs-master", ["--restore", "missing" + ODD]),
+    ("gfs-master", ["--rebuild-from-chunkservers"]),
+    ("gfs-chunkserver", ["--convert", "segment"]),
+    ("gfs-chunkserver", ["--master", "127.0.0.1:1"]),
+], ids=["backup", "restore", "rebuild", "convert", "start"])
+def test_a_daemon_escapes_the_paths_in_its_errors(tmp_path, program, options):
+    data = tmp_path / ("d" + ODD)
+    data.mkdir()
+    (data / "foreign").touch()
+    argv = [os.path.abspath(os.path.join(BIN, program)), "--data", data, "--listen", "127.0.0.1:0"]
+    done = subprocess.run(argv + options, cwd=tmp_path, capture_output=True, timeout=60)
+    said = done.stderr.decode(errors="surrogateescape")
+    assert done.returncode == 1 and not UNSAFE.search(said), said
+    assert re.search(f"^{program}: .*{re.escape(SHOWN)}.*\n", said, re.MULTILINE), said
 
 
 def test_one_of_a_kind_is_singular(make_cluster, tmp_path):
