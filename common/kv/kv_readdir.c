@@ -10,10 +10,12 @@
 #include <dirent.h>
 #include <dlfcn.h>
 #include <errno.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "common/base/base.h"
 #include "kv.h"
 
 static struct dirent *(*next_readdir)(DIR *dir);
@@ -33,7 +35,9 @@ __attribute__((visibility("default"))) struct dirent *readdir(DIR *dir)
     errno = 0;
     struct dirent *entry = next_readdir(dir);
     if (entry == NULL && errno != 0) {
-        fprintf(stderr, "cannot list %s: %m; check the disk and start again\n", path);
+        char safe[ESCAPE_BYTES(PATH_MAX)];
+        escape_text(safe, sizeof(safe), path);
+        fprintf(stderr, "cannot list %s: %m; check the disk and start again\n", safe);
         _exit(EXIT_FAILURE);
     }
     return entry;

@@ -149,12 +149,17 @@ def test_paths_up_to_4096_bytes(cluster):
     assert "longer than 4096" in cluster.fails("stat", path + "/" + "f" * 250 + "/12345").err
 
 
-@pytest.mark.parametrize("path", ["relative", "/a/../b", "/a/./b", "/..", "/.", ""])
+@pytest.mark.parametrize("path", ["relative", "/a/./b", "/..", "/.", ""])
 def test_bad_paths_are_refused(cluster, path):
     for command in (["put", "-", path], ["mkdir", path]):
         result = cluster.ctl(*command)
         assert result.code in (1, 2) and result.err.count("\n") == 1, result
     assert cluster.ok("ls", "/").out == b""
+
+
+def test_dot_and_dot_dot_are_resolved(cluster):
+    cluster.put_bytes(b"data", "/a/.././b")
+    assert cluster.ok("ls", "/").lines == ["b"]
 
 
 def test_names_of_any_bytes(cluster):

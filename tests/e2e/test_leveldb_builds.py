@@ -38,7 +38,7 @@ def test_a_failed_listing_loses_no_log(make_cluster, programs):
     cluster = make_cluster(servers=0)
     master = cluster.master
     master.bin = programs
-    for call in range(1, 7):
+    for call in range(1, 13):
         cluster.ok("mkdir", f"/d{call}")
         master.kill()
         master.prefix = ["strace", "-D", "-o", os.devnull, "-P", f"{master.data}/meta",
@@ -48,4 +48,4 @@ def test_a_failed_listing_loses_no_log(make_cluster, programs):
         master.prefix = []
         master.restart()
         cluster.ok("stat", f"/d{call}")
-    assert "cannot list" in master.log(100)
+    assert "cannot list" in master.log(200)
