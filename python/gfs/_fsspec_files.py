@@ -9,7 +9,7 @@ from typing import Any
 from fsspec.spec import AbstractBufferedFile
 
 from . import _unwinding
-from .file import BUFFER_BYTES, Buffered, RawFile
+from .file import Buffered, RawFile
 from .values import Attr, OpenFlags
 
 WRITE_BUFFER_BYTES = 1 << 20
@@ -42,10 +42,10 @@ class Reader(Buffered):
 
     mode = "rb"
 
-    def __init__(self, fs: Any, raw: RawFile):
-        super().__init__(io.BufferedReader(raw, BUFFER_BYTES))
+    def __init__(self, buffer: Any, fs: Any = None):
+        super().__init__(buffer)
         self.fs = fs
-        self.path = raw.name
+        self.path = self.raw.name
 
     def __reduce__(self) -> tuple[Any, ...]:
         return _reopen, (self.fs, self.path, self._buffer.tell())

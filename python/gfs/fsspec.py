@@ -31,7 +31,7 @@ from fsspec.utils import isfilelike, stringify_path
 from . import _local_files, _paths
 from ._fsspec_files import BlockReader, CompressedWriter, Reader, TextWriter, Writer, info_of
 from .client import Client, _new_mode, check_options, connect, default_master
-from .file import RawFile
+from .file import BUFFER_BYTES, RawFile
 from .values import OpenFlags
 
 COPY_BYTES = 4 << 20
@@ -374,7 +374,7 @@ class GFSFileSystem(AbstractFileSystem):
         if mode == "rb" and kwargs.get("cache_type") == "none":
             return BlockReader(self, self.client.open_raw(path), block_size)
         if mode == "rb":
-            return Reader(self, self.client.open_raw(path))
+            return Reader(io.BufferedReader(self.client.open_raw(path), BUFFER_BYTES), self)
         if mode not in _WRITE:
             raise ValueError(f"mode {mode!r}: rb, wb, xb or ab here; Client.open has the others")
         raw = self._create(path, _WRITE[mode], **_create_options(kwargs))
