@@ -142,7 +142,7 @@ enum gfs_err gfs_rollback(struct gfs *fs, bool accept, uint32_t *ret_state, char
 {
     Gfs__RollbackRequest msg = GFS__ROLLBACK_REQUEST__INIT;
     struct call call = {.type = GFS_MSG_ROLLBACK_ACCEPT, .msg = &msg.base, .what = "rollback"};
-    struct rollback_answer answer;
+    struct rollback_answer answer = {0};
     enum gfs_err err = ask_rollback(fs, &answer);
     if (err == GFS_OK && accept && answer.state == GFS__METADATA_STATE__METADATA_OUTDATED) {
         err = call_master(fs, &call);

@@ -6,10 +6,10 @@
 bool machine_name_is_valid(const char *name)
 {
     size_t len = 0;
-    while (name[len] > ' ' && name[len] <= '~') {
+    while (len < MACHINE_NAME_BYTES - 1 && name[len] > ' ' && name[len] <= '~') {
         len++;
     }
-    return name[len] == '\0' && len < MACHINE_NAME_BYTES;
+    return name[len] == '\0';
 }
 
 void machine_name(const char *name, const char *addr, char ret_name[MACHINE_NAME_BYTES])

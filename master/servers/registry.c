@@ -302,7 +302,7 @@ static int by_value(const void *one, const void *other)
 void registry_count_machines(const struct registry *registry, uint32_t *ret_up, uint32_t *ret_down)
 {
     /* Sorted by machine, and within a machine the servers that are up come first. */
-    uint64_t keys[REGISTRY_SERVERS_MAX];
+    uint64_t keys[REGISTRY_SERVERS_MAX] = {0};
     size_t count = 0;
     for (size_t i = 0; i < registry->count; i++) {
         const struct registry_server *server = registry->servers[i];

@@ -463,7 +463,8 @@ static void test_who_is_unfit_is_not_elected(void **state)
     WAIT(group, group->answers == 2 && leader_of(group) != NULL);
     assert_int_equal(group->answer, GFS_OK);
     assert_ptr_not_equal(leader_of(group), ill);
-    struct member *next = leader_of(group); /* it votes still: two are enough */
+    /* It votes still, so two are enough; but only for a log that is as long as its own. */
+    struct member *next = settled(group);
     stop(next);
     next->role = RAFT_NODE_NEW;
     WAIT(group, leader_of(group) != NULL);

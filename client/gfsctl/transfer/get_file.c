@@ -36,6 +36,7 @@ static enum ctl_exit get_copy(struct source *source, const struct sink *sink, bo
     source->finds_holes &= is_sparse;
     progress_begin(&progress, shows_progress && source->ctl->shows_progress,
                    ctl_basename(source->name), source->size_bytes);
+    /* cppcheck-suppress autoVariables ; it is reset below */
     source->progress = &progress;
     while ((result = source_next(source, UINT64_MAX, &piece)) == CTL_OK && piece.len_bytes > 0) {
         error = is_sparse ? write_sparse(sink->fd, piece)
