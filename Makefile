@@ -321,6 +321,9 @@ RUN_TESTS = $(PYTHON) tools/run_tests.py
 test: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) tests $(BUILD)/tests/sim
 	@BUILD=$(BUILD) $(RUN_TESTS) --name test unit replay sim e2e $(APART:%=--skip %)
+.PHONY: test-long
+test-long:
+	@BUILD=$(BUILD) .ci/run long
 test-unit: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) unit replayers
 	@BUILD=$(BUILD) $(RUN_TESTS) --name test-unit unit replay
@@ -524,6 +527,7 @@ help:
 	@echo "make mapreduce-demo  the programs of the MapReduce paper on 200 MB of this machine's documentation"
 	@echo "make cluster       leave a local cluster running; make cluster-stop ends it; MASTERS=3: a group of masters"
 	@echo "make test          unit tests, 500 seeds of the simulator, end-to-end tests (test-unit, test-e2e: one of them)"
+	@echo "make test-long     campaigns too long for CI: fresh machine, sweep, fuzzing, upgrades, planted bugs (root)"
 	@echo "make test-e2e      ONLY=\"tail records\": only tests/e2e/test_tail.py and test_records.py"
 	@echo "make test-secure   the end-to-end tests with credentials everywhere; DATA_LOG=segment: on segments"
 	@echo "make test-python   pandas, dask and zarr on the cluster, MapReduce on workers; installs them"

@@ -31,12 +31,14 @@ PROGRAM_TIMEOUT_S = 300 if SANITIZE else 120
 E2E_TIMEOUT_S = 1200 if SANITIZE else 300
 # Tests wait longer than they compute, three times as long without a sanitizer.
 E2E_WORKERS = 2 * (os.cpu_count() or 2) + 1
-UNIT_WORKERS = (os.cpu_count() or 2) + 1
+UNIT_WORKERS = (os.cpu_count() or 2) + 2
 # Files whose tests take long go first and in parts, so that none runs alone at the end.
 E2E_LONG = {"server_faults": 4, "integrity": 2, "rolling_upgrade": 3, "partitions": 2, "corruption": 2, "hostile": 1,
             "full_links": 1, "drill": 1, "repair": 1, "interrupt": 1, "tail": 1, "records": 1,
-            "snapshot": 1, "namespace": 1, "credentials_change": 2}
-UNIT_LONG = ("test_store_compact", "test_store_faults", "test_rpc_silence")  # these begin
+            "snapshot": 1, "namespace": 1, "credentials_change": 2, "masters_change": 2, "stolen_server": 1,
+            "rollback": 1, "rights": 1, "python": 1}
+UNIT_LONG = ("test_store_compact", "test_store_faults", "test_store_full", "test_store_tail",
+             "test_rpc_silence")  # these begin
 PYTEST_NO_TESTS = 5
 AGAIN_MAX = 6
 SANITIZER_SAYS = re.compile(r"(ERROR|WARNING|SUMMARY): \w*Sanitizer|runtime error:")
