@@ -215,7 +215,9 @@ static void queue_out(struct raft_core *core, const struct raft_message *message
         .to = message->server_id,
         .stamp_ms = message->type == RAFT_IO_APPEND_ENTRIES ? core->now_ms : 0,
     };
-    if (message->type == RAFT_IO_APPEND_ENTRIES_RESULT && core->proof.is_set) {
+    /* A stamp from an earlier term was read from another clock, and must not extend a lease. */
+    if (message->type == RAFT_IO_APPEND_ENTRIES_RESULT && core->proof.is_set &&
+        core->proof.term == message->append_entries_result.term) {
         head.stamp_ms = core->proof.stamp_ms;
     }
     if (message->type == RAFT_IO_APPEND_ENTRIES_RESULT) {

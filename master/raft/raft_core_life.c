@@ -206,9 +206,10 @@ static void hear(struct raft_core *core, const struct raft_core_in *in)
     if (in->message.type == RAFT_IO_APPEND_ENTRIES_RESULT) {
         peer->fitness = in->head.fitness;
     }
+    /* Members of older releases may return the stamp of an earlier leader. */
     if (in->message.type == RAFT_IO_APPEND_ENTRIES_RESULT && core->raft.state == RAFT_LEADER &&
         in->message.append_entries_result.term == core->raft.current_term &&
-        in->head.stamp_ms > peer->acked_ms) {
+        in->head.stamp_ms > peer->acked_ms && in->head.stamp_ms <= core->now_ms) {
         peer->acked_ms = in->head.stamp_ms;
     }
 }

@@ -68,6 +68,17 @@ void sim_check_acknowledged(struct sim_proposal *proposal)
     }
 }
 
+/* The stamp in an answer extends the lease of that term's leader, so it is from its clock. */
+static void check_stamp(const struct sim_node *node, uint64_t term, uint64_t stamp_ms)
+{
+    struct sim *sim = node->sim;
+    uint64_t leader = term < SIM_TERMS_MAX ? sim->leader_of[term] : 0;
+    if (leader != 0 && stamp_ms > sim_clock(&sim->nodes[leader - 1])) {
+        sim_fail(sim, "m%zu returns a stamp from the future of m%llu", node->number + 1,
+                 (unsigned long long)leader);
+    }
+}
+
 /* A vote is asked for and given by what is on disk: term, vote, and the log it was compared with.
  */
 void sim_check_vote(struct sim_node *node, const void *bytes, size_t len_bytes)
@@ -77,6 +88,9 @@ void sim_check_vote(struct sim_node *node, const void *bytes, size_t len_bytes)
     if (raft_wire_decode(bytes, len_bytes, &head, &message) != GFS_OK) {
         sim_fail(node->sim, "m%zu sends what cannot be read", node->number + 1);
         return;
+    }
+    if (message.type == RAFT_IO_APPEND_ENTRIES_RESULT) {
+        check_stamp(node, message.append_entries_result.term, head.stamp_ms);
     }
     const struct sim_disk *disk = &node->disk;
     const struct raft_request_vote *asks = &message.request_vote;

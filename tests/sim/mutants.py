@@ -301,6 +301,8 @@ GROUP_MUTANTS = [
 ]
 # Of the replicated log: tests/raft_sim finds them. The first four are the rules of raft_core.h.
 RAFT_MUTANTS = [
+    ("a lease rests on an earlier leader's clock", "master/raft/raft_core_io.c",
+     " &&\n        core->proof.term == message->append_entries_result.term) {", ") {"),
     ("a new leader begins without an entry of its term", "master/raft/raft_core_lead.c",
      "        if (raft_barrier(&core->raft, &core->barrier, barrier_done) == 0) {\n"
      "            core->lead_term = core->raft.current_term;\n"
