@@ -159,6 +159,7 @@ struct sum {
     const char *path;
     uint32_t crc;
     uint64_t len_bytes;
+    bool awaits_replica; /* of the last chunk that was looked at */
 };
 
 static void sum_add(struct sum *sum, uint32_t crc, uint64_t len_bytes)
@@ -188,6 +189,18 @@ static enum gfs_err sum_block_bytes(struct sum *sum, uint32_t len_bytes)
     return err;
 }
 
+/* A new leader, or one that suspects busy servers, may list no replica for a moment. */
+static bool has_only_absent_replicas(const struct gfs_chunk_info *chunk)
+{
+    for (uint32_t i = 0; i < chunk->replica_count; i++) {
+        if (chunk->replicas[i].state == GFS_REPLICA_OK ||
+            chunk->replicas[i].state == GFS_REPLICA_CORRUPT) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* The first `committed` bytes of the chunk. */
 static enum gfs_err sum_chunk(struct sum *sum, const struct gfs_chunk_info *chunk,
                               const struct token_pass *passes, uint32_t committed)
@@ -195,6 +208,7 @@ static enum gfs_err sum_chunk(struct sum *sum, const struct gfs_chunk_info *chun
     struct digest digest = {0};
     enum gfs_err err = GFS_OK;
     if (committed > 0) {
+        sum->awaits_replica = has_only_absent_replicas(chunk);
         struct retry retry;
         retry_init(&retry, loop_now_ms(), sum->fs->opts.timeout_ms);
         do { /* NO_REPLICA is the master's verdict, which asking the same servers cannot change */
@@ -256,6 +270,7 @@ static enum gfs_err sum_once(struct gfs *fs, const char *path, void *out)
     gfs_abandon(sum.file);
     if (err == GFS_OK)
         *ret_sum = (struct sum){.crc = sum.crc, .len_bytes = attr.size_bytes};
+    ret_sum->awaits_replica = err == GFS_ERR_NO_REPLICA && sum.awaits_replica;
     return err;
 }
 
@@ -263,7 +278,12 @@ enum gfs_err gfs_checksum(struct gfs *fs, const char *path, uint32_t *ret_crc,
                           uint64_t *ret_size_bytes)
 {
     struct sum sum = {0};
-    enum gfs_err err = with_new_tokens(fs, path, sum_once, &sum);
+    struct retry retry;
+    enum gfs_err err;
+    retry_init(&retry, loop_now_ms(), fs->opts.timeout_ms);
+    do {
+        err = with_new_tokens(fs, path, sum_once, &sum);
+    } while (err == GFS_ERR_NO_REPLICA && sum.awaits_replica && back_off(fs, &retry, GFS_ERR_BUSY));
     if (err == GFS_OK) {
         *ret_crc = sum.crc;
         *ret_size_bytes = sum.len_bytes;
