@@ -444,6 +444,7 @@ void writer_send_lease(struct writer *writer, struct write_chunk *chunk)
     msg.failed = failed;
     msg.n_failed = chunk->failed_count;
     msg.failed_version = write_window_failed_version(chunk);
+    msg.failed_handle = msg.failed_version != 0 ? chunk->lease.handle : 0;
     msg.has_uncommitted = write_window_has_uncommitted(&writer->window, chunk);
     /* Nobody else writes to an anonymous file. Consideration for others ends in time for this
      * writer to continue on a new chunk. */

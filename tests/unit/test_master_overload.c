@@ -58,6 +58,30 @@ static void an_empty_chunk_is_replaced_even_with_suspected_servers(void **state)
     assert_false(is_kept);
 }
 
+/* Two writers complain about the same chunk. Its replacement has the same version. */
+static void a_late_complaint_does_not_replace_the_new_chunk(void **state)
+{
+    struct rig_answer answers[3];
+    Gfs__Lease *leases[3];
+    Gfs__LeaseRequest msg = GFS__LEASE_REQUEST__INIT;
+    ProtobufCBinaryData failed[] = {{GFS_UUID_BYTES, rig.servers[0].id},
+                                    {GFS_UUID_BYTES, rig.servers[1].id}};
+    msg.inode = make_file("/f");
+    for (size_t i = 0; i < 3; i++) {
+        assert_int_equal(rig_call(GFS_MSG_LEASE, &msg, &answers[i]), GFS_OK);
+        leases[i] = ((Gfs__LeaseReply *)answers[i].msg)->lease;
+        msg.failed = failed;
+        msg.n_failed = 2;
+        msg.failed_version = leases[0]->version;
+        msg.failed_handle = leases[0]->handle;
+    }
+    assert_int_not_equal(leases[1]->handle, leases[0]->handle);
+    assert_int_equal(leases[2]->handle, leases[1]->handle);
+    for (size_t i = 0; i < 3; i++) {
+        rig_free_msg(&answers[i]);
+    }
+}
+
 static void fill_two_servers(void)
 {
     for (size_t i = 0; i < 2; i++) {
@@ -103,6 +127,7 @@ int main(void)
         TEST(a_chunk_that_others_may_have_written_is_kept),
         TEST(an_empty_chunk_is_replaced_even_with_suspected_servers),
         TEST(full_servers_are_not_waited_for),
+        TEST(a_late_complaint_does_not_replace_the_new_chunk),
         TEST(a_suspected_server_that_answers_a_ping_is_trusted_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

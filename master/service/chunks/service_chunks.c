@@ -491,7 +491,13 @@ void service_lease(struct service *service, struct rpc_request *take_request)
         op_fail(op, err, 0, NULL);
         return;
     }
-    ask(op, msg->failed_version);
+    const struct chunk *chunk = ns_chunk_at(service->parts.ns, inode, op->index);
+    bool is_replaced =
+        msg->failed_handle != 0 && chunk != NULL && chunk->handle != msg->failed_handle;
+    if (is_replaced) {
+        op->exclude_count = 0;
+    }
+    ask(op, is_replaced ? 0 : msg->failed_version);
 }
 
 /* ---- a replica failed a reader ------------------------------------------------------------- */
