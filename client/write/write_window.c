@@ -443,6 +443,7 @@ void write_window_leased(struct write_window *window, struct write_chunk *chunk,
     }
     bool same = chunk->lease.handle == lease->handle && chunk->lease.version == lease->version;
     bool pushes_serve = write_lease_has_same_replicas(&chunk->lease, lease);
+    chunk->handle_ms = chunk->lease.handle == lease->handle ? chunk->handle_ms : at.now_ms;
     chunk->lease = *lease;
     if (same && chunk->failed_count > 0) {
         /* A member was found to have failed while we asked: ask again, without it. */

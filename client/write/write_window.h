@@ -64,6 +64,7 @@ struct write_chunk {
     enum gfs_err last_err;
     uint64_t wait_until_ms;
     uint64_t stuck_since_ms;  /* 0: making progress */
+    uint64_t handle_ms;       /* since when its leases have had this handle */
     uint32_t pending;         /* mutations */
     uint32_t acked_end_bytes; /* end of the uncommitted bytes */
     uint64_t acks;
@@ -167,6 +168,13 @@ static inline bool write_window_is_overdue(const struct write_window *window,
                                            const struct write_chunk *chunk, uint64_t now_ms)
 {
     return chunk->stuck_since_ms != 0 && now_ms > chunk->stuck_since_ms + window->timeout_ms / 2;
+}
+/* Whether this very chunk, not one that it replaced, has been useless for half of the timeout. */
+static inline bool write_window_needs_replacement(const struct write_window *window,
+                                                  const struct write_chunk *chunk, uint64_t now_ms)
+{
+    return write_window_is_overdue(window, chunk, now_ms) &&
+           now_ms > chunk->handle_ms + window->timeout_ms / 2;
 }
 void write_window_leased(struct write_window *window, struct write_chunk *chunk,
                          const struct write_lease *lease, struct write_moment at);

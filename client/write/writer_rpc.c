@@ -448,8 +448,8 @@ void writer_send_lease(struct writer *writer, struct write_chunk *chunk)
     msg.has_uncommitted = write_window_has_uncommitted(&writer->window, chunk);
     /* Nobody else writes to an anonymous file. Consideration for others ends in time for this
      * writer to continue on a new chunk. */
-    msg.may_be_shared =
-        !writer->anonymous && !write_window_is_overdue(&writer->window, chunk, loop_now_ms());
+    msg.may_be_shared = !writer->anonymous &&
+                        !write_window_needs_replacement(&writer->window, chunk, loop_now_ms());
     uint32_t timeout_ms = writer->fs->opts.timeout_ms;
     struct rpc_call_args args = {
         .type = GFS_MSG_LEASE,

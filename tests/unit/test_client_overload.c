@@ -57,6 +57,14 @@ static void a_writer_waits_for_the_sake_of_others_for_half_of_its_time(void **st
     write_window_pushed(&window, &m, m.attempt, &silent, at(10));
     assert_false(write_window_is_overdue(&window, chunk, 10 + TIMEOUT_MS / 2));
     assert_true(write_window_is_overdue(&window, chunk, 11 + TIMEOUT_MS / 2));
+    assert_true(write_window_needs_replacement(&window, chunk, 11 + TIMEOUT_MS / 2));
+    /* The master has copied or replaced the chunk meanwhile: the new one gets its own time. */
+    struct write_lease other = chunk->lease;
+    other.handle++;
+    expect(&window, TIMEOUT_MS / 4, WRITE_EFFECT_LEASE);
+    write_window_leased(&window, chunk, &other, at(TIMEOUT_MS / 4));
+    assert_false(write_window_needs_replacement(&window, chunk, 11 + TIMEOUT_MS / 2));
+    assert_true(write_window_needs_replacement(&window, chunk, 1 + TIMEOUT_MS * 3 / 4));
     write_window_release(&window);
 }
 
