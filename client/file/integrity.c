@@ -136,7 +136,7 @@ static enum gfs_err chunk_digest(struct gfs *fs, const char *path,
 }
 
 /* A chunk being written may get a new version after the master's reply, which invalidates our
- * token: then ask the master again. */
+ * token, and a replica may move to another server: then ask the master again. */
 static enum gfs_err
 with_new_tokens(struct gfs *fs, const char *path,
                 enum gfs_err (*once)(struct gfs *fs, const char *path, void *out), void *out)
@@ -147,8 +147,9 @@ with_new_tokens(struct gfs *fs, const char *path,
     retry_init(&retry, loop_now_ms(), fs->opts.timeout_ms);
     do { /* a few tries at least: one of a large file may outlast the timeout */
         err = once(fs, path, out);
-    } while (err == GFS_ERR_TOKEN &&
-             (++tries < INTEGRITY_TRIES || back_off(fs, &retry, GFS_ERR_BUSY)));
+    } while ((err == GFS_ERR_TOKEN || err == GFS_ERR_NO_CHUNK) &&
+             (++tries < INTEGRITY_TRIES ||
+              (err == GFS_ERR_TOKEN && back_off(fs, &retry, GFS_ERR_BUSY))));
     return err != GFS_ERR_TOKEN ? err
                                 : failure_set(GFS_ERR_BUSY, "%s: the file is being modified", path);
 }
