@@ -275,6 +275,39 @@ static void test_a_file_that_cannot_be_settled_is_named(void **state)
     assert_non_null(strstr(answer.detail, "/f "));
 }
 
+/* Its lease could not be ended, so its writer could still change the snapshot. */
+static void test_a_chunk_that_was_skipped_as_empty_may_not_get_data(void **state)
+{
+    struct rig_answer leased, answer;
+    Gfs__Lease *empty;
+    Gfs__CreateRequest create = GFS__CREATE_REQUEST__INIT;
+    uint64_t file = 0, length = 0;
+    make_dir("/d");
+    create.path = rig_bytes("/d/a");
+    create.goal = 1;
+    create.chunk_size = GFS_CHUNK_SIZE_MIN_BYTES;
+    assert_int_equal(rig_do(GFS_MSG_CREATE, &create), GFS_OK);
+    assert_int_equal(lookup("/d/a", &file, &length), GFS_OK);
+    assert_int_equal(lease(file, &leased, &empty), GFS_OK);
+    write_file(make_file("/d/b"), 1000);
+    close_server(empty->replicas[0]->server.data[0] - 1U);
+    rig_hold_raises(true); /* the snapshot waits for /d/b */
+    Gfs__SnapshotRequest msg = GFS__SNAPSHOT_REQUEST__INIT;
+    msg.from = rig_bytes("/d");
+    msg.to = rig_bytes("/s");
+    rig_begin(rig.client, GFS_MSG_SNAPSHOT, &msg, &answer);
+    for (int turns = 0; turns < 8; turns++) {
+        assert_int_equal(lookup("/d/a", &file, &length), GFS_OK);
+    }
+    assert_true(rig_write(empty, 700));
+    assert_int_equal(commit(file, empty->handle, empty->version, 700), GFS_OK);
+    rig_hold_raises(false);
+    assert_int_equal(rig_end(&answer), GFS_ERR_NO_REPLICA);
+    assert_non_null(strstr(answer.detail, "/d/a "));
+    rig_free_msg(&answer);
+    rig_free_msg(&leased);
+}
+
 /* No lease may be out by now. But it may have a write that nobody acknowledged, and come back. */
 static void test_one_that_has_been_away_for_long_cannot_change_a_snapshot(void **state)
 {
@@ -515,6 +548,7 @@ int main(void)
         TEST(test_a_file_that_cannot_be_settled_is_named),
         TEST(test_one_that_has_been_away_for_long_cannot_change_a_snapshot),
         TEST(test_an_empty_chunk_is_shared_and_copied),
+        TEST(test_a_chunk_that_was_skipped_as_empty_may_not_get_data),
         TEST(test_a_replica_that_was_away_is_stale_for_the_snapshot_too),
         TEST(test_a_copy_that_fails_changes_nothing),
         TEST(test_those_who_ask_at_once_share_one_copy),

@@ -144,6 +144,13 @@ static bool step(struct service_snapshot *snapshot)
         snapshot_fail(snapshot, GFS_ERR_BUSY, "the leases below it did not end in time");
         return false;
     }
+    if (snapshot->looked && snapshot->settling == 0) {
+        snapshot_recheck_empty(snapshot);
+    }
+    if (snapshot->no_memory) {
+        snapshot_fail(snapshot, GFS_ERR_NO_MEMORY, snapshot_detail(GFS_ERR_NO_MEMORY));
+        return false;
+    }
     if (snapshot->settling > 0 || snapshot->todo_next < snapshot->todo_count) {
         if (snapshot->looked || snapshot->todo_count - snapshot->todo_next >= SNAPSHOT_TODO_MAX) {
             snapshot_works(snapshot, false);

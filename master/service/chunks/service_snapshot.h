@@ -15,6 +15,8 @@
 struct settled_chunk {
     uint64_t handle;
     uint32_t version;
+    bool is_listed; /* as empty */
+    struct settled_chunk *next_empty;
     UT_hash_handle hh;
 };
 
@@ -38,6 +40,7 @@ struct service_snapshot {
     size_t todo_count, todo_cap, todo_next;
     bool no_memory;
     struct settled_chunk *settled;
+    struct settled_chunk *empty; /* those of them that were skipped because they were empty */
     uint32_t settling;
     void (*on_settled)(struct service_snapshot *snapshot); /* per round; may free the snapshot */
     uint32_t looks;
@@ -62,6 +65,8 @@ void snapshot_release(struct service_snapshot *take_snapshot);
 bool snapshot_begin_look(struct service_snapshot *snapshot);
 bool snapshot_look_slice(struct service_snapshot *snapshot);
 void snapshot_settle_some(struct service_snapshot *snapshot);
+/* Queues the chunks that were skipped as empty and have data by now. */
+void snapshot_recheck_empty(struct service_snapshot *snapshot);
 /* Extends the deadline; called on progress. */
 void snapshot_more_time(struct service_snapshot *snapshot);
 /* The inode was created or moved, perhaps into the source tree. */

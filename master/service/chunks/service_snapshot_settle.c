@@ -214,19 +214,22 @@ static void fail_chunk(struct service_snapshot *snapshot, enum gfs_err err, uint
     snapshot_fail(snapshot, err, detail);
 }
 
-static void note_settled(struct service_snapshot *snapshot, const struct chunk *chunk)
+/* NULL: out of memory. */
+static struct settled_chunk *note_settled(struct service_snapshot *snapshot,
+                                          const struct chunk *chunk)
 {
     struct settled_chunk *settled;
     HASH_FIND(hh, snapshot->settled, &chunk->handle, sizeof(chunk->handle), settled);
     if (settled == NULL) {
         settled = calloc(1, sizeof(*settled));
         if (settled == NULL) {
-            return; /* harmless: it is settled again */
+            return NULL; /* harmless: it is settled again */
         }
         settled->handle = chunk->handle;
         HASH_ADD(hh, snapshot->settled, handle, sizeof(settled->handle), settled);
     }
     settled->version = chunk->version;
+    return settled;
 }
 
 /* An empty chunk needs no settling: nothing can be committed to it once it is shared, and the
@@ -234,6 +237,35 @@ static void note_settled(struct service_snapshot *snapshot, const struct chunk *
 static bool is_empty(const struct chunk *chunk)
 {
     return chunk->length_bytes == 0;
+}
+
+/* Its lease goes on, so it may still get data before the snapshot shares it. */
+static void skip_empty(struct service_snapshot *snapshot, const struct chunk *chunk)
+{
+    struct settled_chunk *settled = note_settled(snapshot, chunk);
+    if (settled == NULL) {
+        snapshot->look_again = true;
+    } else if (!settled->is_listed) {
+        settled->is_listed = true;
+        LL_PREPEND2(snapshot->empty, settled, next_empty);
+    }
+}
+
+void snapshot_recheck_empty(struct service_snapshot *snapshot)
+{
+    struct chunkmap *chunks = ns_chunkmap(snapshot->service->parts.ns);
+    for (struct settled_chunk **at = &snapshot->empty; *at != NULL;) {
+        struct settled_chunk *settled = *at;
+        const struct chunk *chunk = chunkmap_find(chunks, settled->handle);
+        if (chunk == NULL || is_empty(chunk)) {
+            at = &settled->next_empty;
+            continue;
+        }
+        *at = settled->next_empty;
+        settled->is_listed = false;
+        settled->version = 0;
+        add_todo(snapshot, settled->handle);
+    }
 }
 
 /* Extends the deadline; called on progress. */
@@ -252,8 +284,11 @@ static void settle_ended(struct op *op, enum gfs_err err, const struct lease_gra
     const struct chunk *chunk = chunkmap_find(ns_chunkmap(snapshot->service->parts.ns), handle);
     snapshot->settling--;
     if (chunk != NULL && !chunk_released(chunk)) {
-        if (err == GFS_OK || (err == GFS_ERR_NO_REPLICA && is_empty(chunk))) {
+        if (err == GFS_OK) {
             note_settled(snapshot, chunk);
+            snapshot_more_time(snapshot);
+        } else if (err == GFS_ERR_NO_REPLICA && is_empty(chunk)) {
+            skip_empty(snapshot, chunk);
             snapshot_more_time(snapshot);
         } else if (err == GFS_ERR_BUSY) {
             add_todo(snapshot, handle);
@@ -279,7 +314,7 @@ static enum gfs_err settle_one(struct service_snapshot *snapshot, uint64_t handl
         return GFS_ERR_BUSY;
     }
     if (state.count == 0 && is_empty(chunk)) {
-        note_settled(snapshot, chunk);
+        skip_empty(snapshot, chunk);
         return GFS_OK;
     }
     struct settle *settle = calloc(1, sizeof(*settle));
@@ -297,7 +332,7 @@ static enum gfs_err settle_one(struct service_snapshot *snapshot, uint64_t handl
     }
     free(settle);
     if (err == GFS_ERR_NO_REPLICA && is_empty(chunk)) {
-        note_settled(snapshot, chunk);
+        skip_empty(snapshot, chunk);
         return GFS_OK;
     }
     /* Only a previous master can have granted this lease: wait for it to expire. */
