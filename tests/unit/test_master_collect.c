@@ -146,7 +146,7 @@ static void nothing_unknown_is_deleted_once_the_impossible_was_seen(void **state
     Gfs__OrphansRequest msg = GFS__ORPHANS_REQUEST__INIT;
     msg.give_up = true;
     rig_on_loop(come_from_a_backup);
-    assert_int_equal(rig_do(GFS_MSG_ORPHANS, &msg), GFS_OK);
+    assert_int_equal(rig_do(GFS_MSG_ORPHANS, &msg), GFS_ERR_OUTDATED);
     rig_on_loop(report_orphan_for_long);
     assert_false(found);
 }
