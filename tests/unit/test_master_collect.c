@@ -131,6 +131,7 @@ static void come_from_a_backup(void)
     assert_int_equal(ns_begin_again(rig.fx.ns, &origin, &service->changes), GFS_OK);
     journal_append(rig.journal, &service->changes, NULL);
     service->saw_impossible = true;
+    collect_hold(service->collect, true);
 }
 
 static void report_orphan_for_long(void)
