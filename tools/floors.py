@@ -5,7 +5,7 @@
 
 A file says its floor in its opening comment ("Floor 4."); a .c file has its header's. Where none is
 said: include/ is 0, role files are 6, main.c and client/gfsctl/ are 7, tests/ and bench/ are 8. A
-file of common/ must say it. Cores reach no clock, socket, disk or thread.
+file of common/ must say it. cores.py checks that cores do no I/O.
 """
 
 import os
@@ -25,8 +25,6 @@ LIBRARIES = [
     (r"<leveldb/", r"common/kv/[^/]*\.[ch]$|bench/[^/]*engine[^/]*\.c$"),
     (r"<openssl/", r"common/(auth|seal|token)/[^/]*\.[ch]$"),
 ]
-CORE_FORBIDDEN = re.compile(r"<(unistd|time|fcntl|pthread|signal|sys/[a-z]+|netinet/[a-z]+|"
-                            r"arpa/[a-z]+)\.h>|\"common/(loop|rpc|kv|process|http)/")
 INCLUDE = re.compile(r'^\s*#\s*include\s+([<"][^>"]+[>"])')
 HEAD_LINES = 40
 
@@ -68,8 +66,6 @@ def check_include(path, include, floors, files):
     for pattern, allowed in LIBRARIES:
         if re.search(pattern, include) and not re.search(allowed, path):
             return f"{include} belongs in {allowed}"
-    if floors[path] == 5 and CORE_FORBIDDEN.search(include):
-        return f"a core includes {include}: cores are pure state machines"
     if include.startswith("<"):
         return None
     target = resolve(include.strip('"'), path, files)

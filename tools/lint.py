@@ -12,6 +12,7 @@ import sys
 import time
 
 import calls
+import cores
 import floors
 import lint_new
 import rooms
@@ -64,6 +65,11 @@ def check_cppcheck():
 def check_floors():
     """Nothing includes upward, across roles, or a library outside its place."""
     return floors.check(ROOT, tracked(".c", ".h"))
+
+
+def check_cores():
+    """Cores do no I/O."""
+    return cores.check(ROOT, tracked(".c", ".h"))
 
 
 def check_rooms():
@@ -150,8 +156,8 @@ def check_release():
     return findings + [f"debian/control: Build-Depends lacks {name}" for name in sorted(missing)]
 
 
-CHECKS = [check_format, check_floors, check_rooms, check_calls, check_sizes, check_unfinished, check_scripts,
-          check_release, check_cppcheck, *lint_new.CHECKS]
+CHECKS = [check_format, check_floors, check_cores, check_rooms, check_calls, check_sizes, check_unfinished,
+          check_scripts, check_release, check_cppcheck, *lint_new.CHECKS]
 
 
 def main():

@@ -9,6 +9,7 @@ from daemon import ROOT
 
 sys.path.insert(0, os.path.join(ROOT, "tools"))
 
+import cores  # noqa: E402
 import rooms  # noqa: E402
 
 DOORS = ["master/a/a.h", "master/b/b.h", "master/a/one/one.h", "master/a/two/two.h"]
@@ -43,3 +44,20 @@ def test_doors_may_be_used(folder):
 def test_what_is_forbidden_is_found(folder, includes, words):
     found = findings(folder, includes)
     assert len(found) == 1 and words in found[0]
+
+
+@pytest.mark.parametrize("path, text, finding", [
+    ("master/namespace/new.c", "#include <unistd.h>", "a core includes <unistd.h>"),
+    ("master/repair/new.c", '#include "common/loop/loop.h"', "a core includes"),
+    ("master/lease/new.c", "/* Floor 6. */ int n = rand();", "a core calls rand"),
+    ("master/backup/new.c", "/* Floor 5. */\n#include <time.h>", "a core includes <time.h>"),
+    ("master/lease/new.c", "snprintf(text, 8, ops->open());", None),
+    ("master/namespace/image.c", '#include "common/kv/kv.h"', None),
+    ("master/backup/new.c", "#include <time.h>", None),
+])
+def test_io_in_a_core_is_found(folder, path, text, finding):
+    os.makedirs(os.path.join(folder, os.path.dirname(path)))
+    with open(os.path.join(folder, path), "w") as out:
+        out.write(text + "\n")
+    found = cores.check(folder, [path])
+    assert [finding in line for line in found] == ([True] if finding else [])
