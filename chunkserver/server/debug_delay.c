@@ -110,7 +110,7 @@ uint32_t debug_delay_ms(struct debug_delay *delay, uint64_t handle)
         return 0;
     pthread_mutex_lock(&delay->lock);
     for (size_t i = 0; i < delay->list.count; i++)
-        if (delay->list.items[i].handle == handle)
+        if (delay->list.items[i].handle == handle || delay->list.items[i].handle == 0)
             delay_ms = delay->list.items[i].delay_ms;
     pthread_mutex_unlock(&delay->lock);
     return delay_ms;

@@ -1,7 +1,7 @@
 /*
  * debug_delay: chunks whose reads are slowed down on purpose, for experiments with a slow disk.
  * Floor 6. Thread-safe. Text: "HANDLE:MS" (16 hex digits : milliseconds), separated by commas or
- * white space.
+ * white space. Handle 0 stands for every chunk.
  */
 #ifndef CHUNKSERVER_DEBUG_DELAY_H
 #define CHUNKSERVER_DEBUG_DELAY_H

@@ -129,6 +129,9 @@ static void delays_are_set_by_handle(void **state)
     assert_int_equal(debug_delay_set(delay, "1:1x"), GFS_ERR_INVAL);
     assert_int_equal(debug_delay_set(delay, "1:600001"), GFS_ERR_INVAL);
     assert_int_equal(debug_delay_ms(delay, 0xff), 250);
+    assert_int_equal(debug_delay_set(delay, "0:9 ff:250"), GFS_OK);
+    assert_int_equal(debug_delay_ms(delay, 0x10), 9);
+    assert_int_equal(debug_delay_ms(delay, 0xff), 250);
     assert_int_equal(debug_delay_set(delay, ""), GFS_OK);
     assert_int_equal(debug_delay_ms(delay, 0xff), 0);
     assert_int_equal(debug_delay_load(delay, "/nonexistent/delays"), GFS_ERR_LOCAL);

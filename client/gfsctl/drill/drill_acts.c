@@ -15,7 +15,6 @@
 #define ACT_WAIT_S    30
 #define ACT_HANG_MS   "1000"
 #define ACT_DELAY_MS  5000
-#define ACT_DELAYS    30
 #define ACT_DOWN_S    10
 #define ACT_REPAIR_S  60
 #define ACT_PAUSE_MAX 8000 /* of one operation of a user */
@@ -322,23 +321,11 @@ static enum ctl_exit act_stop_process(struct drill *drill)
     return act_end(drill);
 }
 
-/* Delays the server's reads of already stored files by delay_ms; 0: no delay. */
+/* Delays all of the server's reads by delay_ms; 0: no delay. */
 static enum ctl_exit delay_reads(struct drill *drill, int server, unsigned delay_ms)
 {
-    char text[ACT_DELAYS * 40] = "";
-    size_t len = 0;
-    for (int i = 0; i < ACT_DELAYS && delay_ms > 0; i++) {
-        char path[32];
-        struct gfs_chunk_info *chunks;
-        size_t count;
-        drill_load_path(DRILL_LOAD_FILES - 1 - i, path);
-        if (gfs_chunks(drill->cluster.fs, path, &chunks, &count) != GFS_OK)
-            continue;
-        if (count > 0)
-            len += (size_t)snprintf(text + len, sizeof text - len, "%016" PRIx64 ":%u\n",
-                                    chunks[0].handle, delay_ms);
-        gfs_free(chunks);
-    }
+    char text[32];
+    snprintf(text, sizeof text, "0:%u\n", delay_ms);
     TRY(drill_write_file(&drill->cluster, "delays", text));
     kill(drill->cluster.servers[server].pid, SIGHUP);
     return CTL_OK;
