@@ -4,14 +4,16 @@
 
 Suites: unit (every cmocka program in BUILD/tests), replay (every fuzz target over its corpus), sim
 (SIM_SEEDS seeds of BUILD/tests/sim, 50 of them a test), e2e (pytest in tests/e2e against the
-programs in BUILD/bin). A program that crashes or hangs counts as a failure. Up to AGAIN_MAX unit
-programs and as many end-to-end tests that failed beside others are run again one by one: what passes
-then is told as unsteady, since a machine too slow for a test's time limits is no fault of the
-service; what a sanitizer said stays a failure. With CI set, a skipped test counts as a failure too.
-The numbers also go to BUILD/results-NAME.json.
+programs in BUILD/bin). A program that crashes or hangs counts as a failure, and with CI set so does a
+skipped test. The numbers also go to BUILD/results-NAME.json.
+
+A test is rerun, alone and at most RERUNS times, only if it is marked as depending on timing and
+failed by exceeding a time limit: see assert_in_time in tests/unit/timing.h, and the `timing` marker
+in tests/e2e/conftest.py. The summary names it. A sanitizer's report is never a time-out.
 """
 
 import argparse
+import functools
 import glob
 import json
 import os
@@ -40,7 +42,9 @@ E2E_LONG = {"server_faults": 4, "integrity": 2, "rolling_upgrade": 3, "partition
 UNIT_LONG = ("test_store_compact", "test_store_faults", "test_store_full", "test_store_tail",
              "test_rpc_silence")  # these begin
 PYTEST_NO_TESTS = 5
-AGAIN_MAX = 6
+RERUNS = 2
+RERUN_TESTS_MAX = 6  # more time-outs than this in a suite are not chance
+UNIT_TIMED_OUT = re.compile(r'^not ok .*\n# "in time" && ', re.M)
 SANITIZER_SAYS = re.compile(r"(ERROR|WARNING|SUMMARY): \w*Sanitizer|runtime error:")
 LEAK_SAID = re.compile(r"ERROR: LeakSanitizer|SUMMARY: AddressSanitizer: \d+ byte\(s\) leaked")
 SIM_SEEDS = int(os.environ.get("SIM_SEEDS", "500"))
@@ -54,8 +58,8 @@ class Tally:
         self.failed = 0
         self.skipped = 0
         self.failures = []
-        self.again = []  # failed tests that may be run again: a way to name each to pytest
-        self.unsteady = []
+        self.timed_out = []  # (failures, a function that runs them again)
+        self.rerun = []  # passed when rerun
 
     def fail(self, what):
         self.failed += 1
@@ -66,8 +70,8 @@ class Tally:
         self.failed += other.failed
         self.skipped += other.skipped
         self.failures += other.failures
-        self.again += other.again
-        self.unsteady += other.unsteady
+        self.timed_out += other.timed_out
+        self.rerun += other.rerun
 
 
 def environment():
@@ -122,22 +126,25 @@ def run_unit_program(program):
         print(f"--- {name} ({how})\n{out}", flush=True)
         # cmocka jumps out of a test that fails, which leaks; a real leak shows in the next run too.
         said = LEAK_SAID.sub("", out) if "\nnot ok " in out else out
-        if not SANITIZER_SAYS.search(said):
-            tally.again.append((tally.failures[:], program))
+        only_time_outs = len(UNIT_TIMED_OUT.findall(out)) == tally.failed
+        if only_time_outs and (code or 0) > 0 and not SANITIZER_SAYS.search(said):
+            tally.timed_out.append((tally.failures[:], lambda: run_unit_program(program)))
     return tally
 
 
-def run_again(tally, run):
-    """Those that failed beside others, one by one: see above. run: of what tally.again names."""
-    if len(tally.again) > AGAIN_MAX:
+def rerun_timed_out(tally):
+    if len(tally.timed_out) > RERUN_TESTS_MAX:
         return
-    for failures, what in tally.again:
-        alone = run(what)
+    for failures, run in tally.timed_out:
+        for _ in range(RERUNS):
+            alone = run()
+            if not alone.timed_out:
+                break
         if alone.passed and not alone.failed:
             tally.failures = [name for name in tally.failures if name not in failures]
             tally.failed -= len(failures)
             tally.passed += len(failures)
-            tally.unsteady += failures
+            tally.rerun += failures
 
 
 def run_many(job, items):
@@ -157,7 +164,6 @@ def suite_unit(args):
     tally = run_many(run_unit_program, [p for p in programs if os.path.basename(p) in known])
     for missing in sorted(known - {os.path.basename(p) for p in programs}):
         tally.fail(f"{missing}: not built")
-    run_again(tally, run_unit_program)
     return tally
 
 
@@ -181,13 +187,15 @@ def suite_replay(args):
                                      for s in sources])
 
 
-def read_report(report, path, out, tally):
+def read_report(report, path, extra, out, tally):
     for case in ElementTree.parse(report).iter("testcase"):
         name = f"{case.get('classname', '').split('.')[-1]}: {case.get('name')}"
         if case.find("failure") is not None or case.find("error") is not None:
             tally.fail(name)
-            if not SANITIZER_SAYS.search(out):
-                tally.again.append(([name], f"{path}::{case.get('name')}"))
+            timed_out = case.find("properties/property[@name='rerun']") is not None
+            if timed_out and not SANITIZER_SAYS.search(out):
+                test = f"{path}::{case.get('name')}"
+                tally.timed_out.append(([name], functools.partial(run_e2e_file, test, "1/1", extra)))
         elif case.find("skipped") is not None:
             tally.skipped += 1
             print(f"skipped {name}: {case.find('skipped').get('message')}")
@@ -217,7 +225,7 @@ def run_e2e_file(path, part, extra):
             out = proc.communicate()[0].decode(errors="replace")
             tally.fail(f"{name}: not done after {E2E_TIMEOUT_S} s")
     if os.path.exists(report):
-        read_report(report, path, out, tally)
+        read_report(report, path.partition("::")[0], extra, out, tally)
     elif proc.returncode != PYTEST_NO_TESTS:
         tally.fail(f"{name}: pytest ended with {proc.returncode} and no report")
     left_out = re.search(r"(\d+) deselected", out)
@@ -247,7 +255,6 @@ def suite_e2e(args):
         tally = Tally()
         for result in pool.map(lambda job: run_e2e_file(job[1], job[2], args.pytest), sorted(jobs)):
             tally.add(result)
-    run_again(tally, lambda test: run_e2e_file(test, "1/1", args.pytest))
     if tally.passed + tally.failed + tally.skipped == 0:
         tally.fail("e2e: ran no test")
     return tally
@@ -291,6 +298,7 @@ def main():
         began = time.monotonic()
         print(f"== {args.name}: {suite}", flush=True)
         tally = SUITES[suite](args)
+        rerun_timed_out(tally)
         print(f"== {args.name}: {suite}: {tally.passed} passed, {tally.failed} failed, "
               f"{tally.skipped} skipped in {time.monotonic() - began:.0f} s", flush=True)
         total.add(tally)
@@ -299,10 +307,11 @@ def main():
         total.failed += total.skipped
     for failure in total.failures:
         print(f"FAILED {failure}")
-    for name in total.unsteady:
-        print(f"UNSTEADY {name}: failed beside others, passed alone")
+    for name in total.rerun:
+        print(f"RERUN {name}: timed out, then passed alone")
     with open(os.path.join(BUILD, f"results-{args.name}.json"), "w") as out:
-        json.dump({"passed": total.passed, "failed": total.failed, "failures": total.failures}, out)
+        json.dump({"passed": total.passed, "failed": total.failed, "rerun": "; ".join(total.rerun),
+                   "failures": total.failures}, out)
     print(f"{args.name}: {'FAIL' if total.failed else 'PASS'}")
     skipped = f", {total.skipped} skipped" if total.skipped else ""
     print(f"{total.passed} passed, {total.failed} failed{skipped}")

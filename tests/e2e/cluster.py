@@ -7,7 +7,7 @@ import random
 import subprocess
 
 from daemon import BIN, Daemon
-from waiting import SLOW, wait_until
+from waiting import SLOW, TimedOut, wait_until
 
 MIB = 1 << 20
 BLOCK = 65536
@@ -101,6 +101,8 @@ class Cluster:
 
     def ok(self, *args, **options):
         result = self.ctl(*args, **options)
+        if result.code == 1 and "timed out" in result.err:
+            raise TimedOut(result)
         assert result.code == 0, result
         return result
 

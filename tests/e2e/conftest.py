@@ -15,7 +15,7 @@ import wire  # noqa: E402
 from authority import Authority, credentials  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from daemon import BUILD, Daemon  # noqa: E402
-from waiting import SLOW  # noqa: E402
+from waiting import SLOW, TimedOut  # noqa: E402
 
 # A shell's background jobs ignore SIGINT and so would all that we start; what is handled here, the
 # programs under test get with its default action.
@@ -25,6 +25,7 @@ signal.signal(signal.SIGINT, signal.default_int_handler)
 os.environ["GFS_CREDENTIAL"] = os.environ["GFS_NAMES"] = ""
 
 TEST_TIMEOUT_S = 90
+TIME_OUTS = (TimedOut, subprocess.TimeoutExpired, TimeoutError)
 
 
 # What `make` builds and tests use: bin/ and lib/ below BUILD.
@@ -42,6 +43,7 @@ def pytest_configure(config):
     if os.environ.get("SECURE"):
         begin_secure(config)
     config.addinivalue_line("markers", "root: needs root, for mounts or other users")
+    config.addinivalue_line("markers", "timing: depends on timers; rerun after a time-out")
 
 
 def begin_secure(config):
@@ -74,14 +76,20 @@ def pytest_collection_modifyitems(config, items):
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item, call):
     outcome = yield
-    setattr(item, "report_" + call.when, outcome.get_result())
+    report = outcome.get_result()
+    setattr(item, "report_" + call.when, report)
+    if call.when == "teardown":  # the report whose properties reach tools/run_tests.py
+        if getattr(item, "timed_out", False) and not report.failed:
+            report.user_properties.append(("rerun", "timed out"))
+    elif report.failed and call.excinfo and item.get_closest_marker("timing"):
+        item.timed_out = call.excinfo.errisinstance(TIME_OUTS)
 
 
 @pytest.fixture(autouse=True)
 def deadline():
     """A test that hangs fails."""
     def late(signo, frame):
-        raise AssertionError(f"the test took more than {TEST_TIMEOUT_S * SLOW} s")
+        raise TimedOut(f"the test took more than {TEST_TIMEOUT_S * SLOW} s")
     old = signal.signal(signal.SIGALRM, late)
     signal.alarm(TEST_TIMEOUT_S * SLOW)
     yield

@@ -11,6 +11,8 @@ import pytest
 from daemon import ROOT
 from waiting import wait_until
 
+pytestmark = pytest.mark.timing
+
 
 def options(cluster):
     return {option["name"]: option for option in cluster.json("options")}

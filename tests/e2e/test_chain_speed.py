@@ -13,6 +13,8 @@ from daemon import BIN
 from hosts import HostCluster, Switch
 from waiting import SLOW
 
+pytestmark = pytest.mark.timing
+
 MBIT = 20
 SECONDS = 3
 

@@ -11,6 +11,8 @@ from daemon import BIN
 from test_encryption import new_key
 from waiting import SLOW, wait_until
 
+pytestmark = pytest.mark.timing
+
 HAS = SERVER_OPTIONS[-1]
 OTHER = {"leveldb": "segment", "segment": "leveldb"}[HAS]
 SMALL = ["--data-db-max-bytes", "16M", "--write-buffer", "4M"]  # several databases

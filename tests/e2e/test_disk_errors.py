@@ -8,6 +8,8 @@ import pytest
 from cluster import MIB, random_bytes
 from waiting import SLOW, wait_until
 
+pytestmark = pytest.mark.timing
+
 IMAGE_BYTES = 256 * MIB
 FILES = 4
 MASTER = ["--repair-grace-s", str(5 * SLOW)]  # longer than a restart takes

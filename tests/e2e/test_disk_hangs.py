@@ -13,7 +13,9 @@ import pytest
 
 import wire
 from cluster import MIB, random_bytes
-from waiting import SLOW, wait_until
+from waiting import SLOW, assert_in_time, wait_until
+
+pytestmark = pytest.mark.timing
 
 HANG_MS = 1000 * SLOW
 DELAY_MS = 6000 * SLOW
@@ -89,7 +91,7 @@ def test_with_the_default_options_it_is_out_within_10_s(make_cluster, folder):
         began = time.monotonic()
         wait_until(is_out, "the master knows that it hangs", 30)
         # By when the last "no" was asked for: how long gfsctl takes here does not count.
-        assert asked[-2] - began < 10 * SLOW
+        assert_in_time(asked[-2] - began, 10)
         put_elsewhere(cluster, slow, "/n")
     slow.kill()
 
@@ -236,7 +238,7 @@ def test_leases_move_off_a_disk_that_hangs(frozen_disk, make_cluster):
             wait_until(lambda: len(writers.pauses) > done + len(logs), "they go on")
     finally:
         freeze(False)
-    assert max(writers.pauses) < 10 * SLOW
+    assert_in_time(max(writers.pauses), 10)
     wait_hangs(cluster, hung, False)
 
 

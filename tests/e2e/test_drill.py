@@ -12,6 +12,8 @@ import pytest
 from daemon import BIN
 from waiting import SLOW, wait_until
 
+pytestmark = pytest.mark.timing
+
 GFSCTL = os.path.join(BIN, "gfsctl")
 FINISH_S = 60
 

@@ -18,6 +18,8 @@ from daemon import BIN, BUILD, ROOT, Daemon
 from masters import new_addr
 from waiting import SLOW, wait_until
 
+pytestmark = pytest.mark.timing
+
 # Too slow to repeat here: test_drill.py, test_demo.py and test_mapreduce.py run them.
 ELSEWHERE = re.compile(r"make |gfs-mapreduce |gfsctl (--json )?drill (?!list)")
 # For a master that has lost its metadata; a healthy one must say that it has not.

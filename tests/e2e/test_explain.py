@@ -9,6 +9,8 @@ from cluster import random_bytes
 from daemon import ROOT
 from waiting import wait_until
 
+pytestmark = pytest.mark.timing
+
 ARRAYS = ("under_replicated", "over_replicated", "lost", "corrupt", "orphans", "misplaced", "policies",
           "miscounted")
 # Repair waits so long that nothing heals while it is looked at.

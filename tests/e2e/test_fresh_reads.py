@@ -10,6 +10,8 @@ from daemon import BUILD, ROOT
 from test_libgfs import build_with_pkg_config
 from waiting import SLOW, wait_until
 
+pytestmark = pytest.mark.timing
+
 # Less than a server that went away is waited for.
 READ_MS = 4000
 

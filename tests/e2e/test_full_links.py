@@ -15,7 +15,7 @@ from waiting import SLOW, wait_until
 FINISH_S = 60
 STILL_S = 10
 
-pytestmark = pytest.mark.root
+pytestmark = [pytest.mark.root, pytest.mark.timing]
 
 
 @pytest.fixture

@@ -3,8 +3,12 @@
 import subprocess
 from contextlib import contextmanager
 
+import pytest
+
 from cluster import MIB, random_bytes
 from waiting import SLOW, wait_until
+
+pytestmark = pytest.mark.timing
 
 
 def hot(cool_s):

@@ -13,6 +13,8 @@ import wire
 from cluster import BIN, MIB, random_bytes
 from waiting import SLOW, wait_until
 
+pytestmark = pytest.mark.timing
+
 GROWTH_MAX_BYTES = 200 * MIB * SLOW  # sanitizers multiply memory, too
 CONNECTIONS = 150
 SILENT_S = 20

@@ -17,6 +17,8 @@ from daemon import BIN, ROOT
 from masters import GroupCluster, in_use
 from waiting import wait_until
 
+pytestmark = pytest.mark.timing
+
 HTTP = ["--http", "127.0.0.1:0"]
 SAMPLE = re.compile(r'([a-z_]+)(?:\{((?:[a-z]+="[^"\\]*",?)+)\})? (\S+)')
 STRANGERS = 400

@@ -8,6 +8,8 @@ import wire
 from authority import credentials
 from waiting import wait_until
 
+pytestmark = pytest.mark.timing
+
 MKDIR, APPEND = 105, 204
 RECORD = 8  # bytes
 

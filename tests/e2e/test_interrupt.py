@@ -11,6 +11,8 @@ import pytest
 from cluster import MIB, random_bytes
 from waiting import SLOW, wait_until
 
+pytestmark = pytest.mark.timing
+
 # A put without a name whose client is silent is collected after this.
 TTL_OPTIONS = ["--anonymous-ttl-s", "2", "--collect-delay-s", "0"]
 

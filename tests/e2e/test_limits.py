@@ -11,6 +11,8 @@ from cluster import MIB, random_bytes
 from daemon import BIN
 from waiting import SLOW, wait_until
 
+pytestmark = pytest.mark.timing
+
 STRANGERS = 1010  # for each server; a shell's limit is 1,024
 FILES = 6
 HELLO_S = 5

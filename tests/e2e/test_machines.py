@@ -3,6 +3,8 @@
 import os
 import sys
 
+import pytest
+
 from daemon import BUILD, ROOT
 from test_http import HTTP
 from test_web_page import page
@@ -12,6 +14,8 @@ sys.path.insert(0, os.path.join(ROOT, "python"))
 os.environ.setdefault("GFS_LIBRARY", os.path.join(BUILD, "lib", "libgfs.so"))
 
 import gfs  # noqa: E402
+
+pytestmark = pytest.mark.timing
 
 FILES = 12
 

@@ -13,13 +13,15 @@ import pytest
 
 from cluster import MIB
 from daemon import BUILD, ROOT
-from waiting import SLOW, pause, wait_until
+from waiting import SLOW, assert_in_time, pause, wait_until
 
 PYTHON = os.path.join(ROOT, "python")
 sys.path.insert(0, PYTHON)
 
 import gfs  # noqa: E402
 from gfs.mapreduce import Job, PoolError  # noqa: E402
+
+pytestmark = pytest.mark.timing
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 ENV = dict(os.environ, BUILD=BUILD, PYTHONPATH=PYTHON, PYTHONDONTWRITEBYTECODE="1",
@@ -213,7 +215,7 @@ def test_a_worker_that_does_not_answer_holds_nothing_up(fs, crew):
     try:
         began = time.monotonic()
         Job(count_one, total, combine=total).run("/in", "/out", scheduler=crew.address)
-        assert time.monotonic() - began < 20 * SLOW
+        assert_in_time(time.monotonic() - began, 20)
     finally:
         for process in frozen:
             process.resume()

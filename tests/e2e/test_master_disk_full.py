@@ -10,7 +10,7 @@ from cluster import Cluster
 from masters import GroupCluster
 from waiting import wait_until
 
-pytestmark = pytest.mark.root
+pytestmark = [pytest.mark.root, pytest.mark.timing]
 FULL = "disk is full"
 
 

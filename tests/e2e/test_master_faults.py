@@ -9,7 +9,9 @@ import time
 import pytest
 
 from cluster import MIB, random_bytes
-from waiting import SLOW, pause, wait_until
+from waiting import SLOW, assert_in_time, pause, wait_until
+
+pytestmark = pytest.mark.timing
 
 WORKERS = 4
 KILLS = 5
@@ -80,7 +82,7 @@ def test_a_master_that_accepts_and_says_nothing_is_given_up_in_time(cluster):
         began = time.monotonic()
         result = cluster.ctl("--master", addr, "--timeout", "2", "ls", "/")
         assert result.code == 1 and addr in result.err
-        assert time.monotonic() - began < 10 * SLOW
+        assert_in_time(time.monotonic() - began, 10)
 
 
 class Worker:

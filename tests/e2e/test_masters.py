@@ -12,6 +12,8 @@ from daemon import BIN
 from masters import GroupCluster, in_use
 from waiting import SLOW, wait_until
 
+pytestmark = pytest.mark.timing
+
 
 def test_the_only_master_is_its_leader(cluster):
     (master,) = cluster.json("masters")

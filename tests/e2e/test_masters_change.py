@@ -13,6 +13,8 @@ from daemon import BIN
 from masters import GroupCluster, in_use, manual, new_addr
 from waiting import wait_until
 
+pytestmark = pytest.mark.timing
+
 
 @pytest.fixture
 def group(folder):

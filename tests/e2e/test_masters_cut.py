@@ -10,7 +10,7 @@ from hosts import HostGroup, Switch
 from masters import in_use
 from waiting import wait_until
 
-pytestmark = pytest.mark.root
+pytestmark = [pytest.mark.root, pytest.mark.timing]
 
 LOG_ENTRIES = 16
 FILES = 100000  # their metadata takes seconds to copy

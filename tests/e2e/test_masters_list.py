@@ -11,6 +11,8 @@ from daemon import Daemon
 from masters import GroupCluster, in_use
 from waiting import SLOW
 
+pytestmark = pytest.mark.timing
+
 
 @pytest.fixture
 def nobody():

@@ -8,6 +8,8 @@ import pytest
 
 from masters import GroupCluster, in_use
 
+pytestmark = pytest.mark.timing
+
 TURNS = 4
 
 

@@ -9,7 +9,9 @@ import time
 import pytest
 
 from test_records import each_once, make_file, payloads
-from waiting import SLOW, wait_until
+from waiting import SLOW, assert_in_time, wait_until
+
+pytestmark = pytest.mark.timing
 
 LEASE_MS = 3000
 
@@ -148,7 +150,7 @@ def test_a_lost_server_stalls_a_stream_no_longer_than_promised(make_cluster, rol
         victim.signal(signal.SIGSTOP)
     wait_until(lambda: len(stream.times) > before + 50, "it flows again", 30)
     stream.finish()
-    assert stream.longest_stall_s() <= bound_s * SLOW
+    assert_in_time(stream.longest_stall_s(), bound_s)
     each_once(cluster, stream.records)
     if how == "frozen":
         victim.signal(signal.SIGCONT)

@@ -4,8 +4,12 @@ import json
 import os
 import shutil
 
+import pytest
+
 from cluster import MIB, random_bytes
 from waiting import wait_until
+
+pytestmark = pytest.mark.timing
 
 FAST = ["--collect-delay-s", "0", "--collect-quarantine-s", "1"]
 SERVER_FAST = ["--report-interval-ms", "200"]

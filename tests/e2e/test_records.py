@@ -9,6 +9,8 @@ import pytest
 from cluster import MIB, random_bytes
 from waiting import SLOW, wait_until
 
+pytestmark = pytest.mark.timing
+
 HEADER = 32
 RECORD_MAX = MIB // 4 - HEADER  # of a file with chunks of 1 MiB
 

@@ -9,6 +9,8 @@ from daemon import BUILD, ROOT
 from test_libgfs import build_with_pkg_config
 from waiting import wait_until
 
+pytestmark = pytest.mark.timing
+
 LENGTH = 200_000
 
 

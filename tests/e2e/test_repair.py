@@ -5,6 +5,8 @@ import pytest
 from cluster import MIB, random_bytes
 from waiting import wait_until
 
+pytestmark = pytest.mark.timing
+
 QUICK = ["--repair-grace-s", "1"]
 
 

@@ -13,6 +13,8 @@ from cluster import MIB, random_bytes
 from daemon import Daemon
 from waiting import wait_until
 
+pytestmark = pytest.mark.timing
+
 BOB, EVE = "100001", "100002"
 
 

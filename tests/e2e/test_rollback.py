@@ -13,6 +13,8 @@ from daemon import with_clock
 from masters import GroupCluster, in_use
 from waiting import wait_until
 
+pytestmark = pytest.mark.timing
+
 QUICK = ["--collect-quarantine-s", "1", "--collect-delay-s", "0", "--startup-wait-ms", "300"]
 REPORTS = ["--report-interval-ms", "100"]
 

@@ -21,6 +21,8 @@ from masters import GroupCluster
 from released import FIRST, LATER, RELEASES
 from waiting import SLOW, wait_until
 
+pytestmark = pytest.mark.timing
+
 ROLES = ("masters", "chunkservers", "clients")
 KEPT_FILES = 30
 

@@ -15,6 +15,8 @@ from daemon import BIN, ROOT, Daemon
 from masters import GroupCluster, in_use, new_addr
 from waiting import SLOW, pause, wait_until
 
+pytestmark = pytest.mark.timing
+
 MANUAL = os.path.join(ROOT, "docs", "security.md")
 
 

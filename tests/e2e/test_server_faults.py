@@ -10,6 +10,8 @@ import pytest
 from cluster import MIB, random_bytes
 from waiting import SLOW, wait_until
 
+pytestmark = pytest.mark.timing
+
 FINISH_S = 60
 
 

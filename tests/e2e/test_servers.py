@@ -3,8 +3,12 @@
 import os
 import shutil
 
+import pytest
+
 from cluster import MIB, random_bytes
 from waiting import wait_until
+
+pytestmark = pytest.mark.timing
 
 
 def info(cluster, server):

@@ -10,6 +10,8 @@ from cluster import random_bytes
 from test_servers import info
 from waiting import wait_until
 
+pytestmark = pytest.mark.timing
+
 SLOW_OPTIONS = ["--slow-ms", "50", "--slow-after-s", "1"]
 
 

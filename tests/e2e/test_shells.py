@@ -9,6 +9,8 @@ import pytest
 from daemon import BIN, ROOT
 from waiting import SLOW, wait_until
 
+pytestmark = pytest.mark.timing
+
 BASH = """. "$SCRIPT"; COMP_WORDS=(gfsctl "$@"); COMP_CWORD=$#; _gfsctl; printf '%s\\n' "${COMPREPLY[@]}" """
 # Completion is there for a line that is being typed only, so its builtins print.
 ZSH = """compadd() { print -r -- "$@[-1]" } ; _files() { print -r -- FILES }
@@ -79,7 +81,7 @@ class Typist:
         try:
             wait_until(lambda: self.sees(until), f"{until!r} on the terminal")
         except AssertionError as error:
-            raise AssertionError(f"{error}; typed {text!r}, saw {self.seen[-400:]!r}") from None
+            raise type(error)(f"{error}; typed {text!r}, saw {self.seen[-400:]!r}") from None
 
 
 def test_the_shell_runs_completes_and_remembers(cluster, tmp_path):

@@ -2,8 +2,12 @@
 
 import os
 
+import pytest
+
 from cluster import MIB, random_bytes
 from waiting import wait_until
+
+pytestmark = pytest.mark.timing
 
 FILES = 8
 

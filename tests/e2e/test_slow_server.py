@@ -8,7 +8,9 @@ import pytest
 
 from cluster import MIB, random_bytes
 from link import Link
-from waiting import SLOW, wait_until
+from waiting import assert_in_time, wait_until
+
+pytestmark = pytest.mark.timing
 
 DELAY_S = 3
 CHUNKS = 24
@@ -37,7 +39,7 @@ def test_a_get_does_not_wait_for_a_slow_server(slow_cluster):
     began = time.monotonic()
     assert cluster.get_bytes("/f") == data
     # One read that waits for that server takes as long; a third of all would go to it.
-    assert time.monotonic() - began < DELAY_S * SLOW
+    assert_in_time(time.monotonic() - began, DELAY_S)
     # Slow is not bad: nothing is reported, nothing is cut out.
     cluster.wait_replicas_ok("/f", 3)
 

@@ -9,6 +9,8 @@ import pytest
 from cluster import MIB, random_bytes
 from waiting import SLOW, wait_until
 
+pytestmark = pytest.mark.timing
+
 
 class Follower:
     """A tail -f whose output is gathered as it comes."""

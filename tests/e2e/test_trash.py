@@ -11,6 +11,8 @@ import pytest
 from cluster import MIB, random_bytes
 from waiting import pause, wait_until
 
+pytestmark = pytest.mark.timing
+
 FAST = ["--collect-delay-s", "0", "--collect-quarantine-s", "1"]
 ALONE = ["--goal", "1", "--min-replicas", "1"]
 SERVER_FAST = ["--report-interval-ms", "200"]

@@ -4,11 +4,15 @@ import os
 import re
 import subprocess
 
+import pytest
+
 from browser import Browser
 from cluster import MIB, random_bytes
 from masters import GroupCluster, in_use
 from test_http import HTTP
 from waiting import SLOW, wait_until
+
+pytestmark = pytest.mark.timing
 
 HOSTILE = ["<script>document.title='taken'<", "<img src=x onerror=\"document.title='taken'\">", "&lt;b>"]
 

@@ -8,6 +8,15 @@ SLOW = 4 if os.environ.get("SANITIZE") else 1
 POLL_S = 0.02
 
 
+class TimedOut(AssertionError):
+    """A time limit was exceeded: the only failure after which a test marked `timing` is rerun."""
+
+
+def assert_in_time(seconds, limit_s):
+    if seconds >= limit_s * SLOW:
+        raise TimedOut(f"took {seconds:.2f} s, the limit is {limit_s * SLOW} s")
+
+
 def pause(seconds=POLL_S):
     threading.Event().wait(seconds)
 
@@ -20,5 +29,5 @@ def wait_until(condition, what, timeout_s=15):
         if value:
             return value
         if time.monotonic() > deadline:
-            raise AssertionError(f"not within {timeout_s * SLOW} s: {what}")
+            raise TimedOut(f"not within {timeout_s * SLOW} s: {what}")
         pause()

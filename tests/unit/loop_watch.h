@@ -7,6 +7,7 @@
 
 #define RIG_CALL_MS 300000 /* one call may be about millions of files, on a busy machine */
 #include "master_rig.h"
+#include "timing.h"
 
 #include <time.h>
 
@@ -59,7 +60,7 @@ static inline void watch_end(const char *what)
     }
     sem_destroy(&watch.ended);
     printf("%s: longest turn of the loop %.1f ms\n", what, watch.longest_ms);
-    assert_true(watch.longest_ms < TURN_MAX_MS);
+    assert_in_time(watch.longest_ms < TURN_MAX_MS);
 }
 
 static inline enum gfs_err keep_nothing(void *arg, const struct changes *const *list, size_t count)

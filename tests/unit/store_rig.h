@@ -22,6 +22,7 @@
 #include "chunkserver/store/store.h"
 #include "common/base/crc.h"
 #include "common/seal/seal.h"
+#include "timing.h"
 
 #define RIG_UNUSED    __attribute__((unused))
 #define RIG_PIECES    257
@@ -264,7 +265,7 @@ static RIG_UNUSED void rig_fill(uint8_t *data, size_t length, uint64_t seed)
         int tries_left = 2000;                   \
         while (!(condition) && --tries_left > 0) \
             poll(NULL, 0, 10);                   \
-        assert_true(tries_left > 0);             \
+        assert_in_time(tries_left > 0);          \
     } while (0)
 
 static RIG_UNUSED bool rig_is_corrupt(struct rig *rig, uint64_t handle)

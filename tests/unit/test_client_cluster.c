@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "fake_cluster.h"
+#include "timing.h"
 
 /* ---- helpers ------------------------------------------------------------------------------- */
 
@@ -343,7 +344,7 @@ static void a_read_does_not_wait_for_a_replica_that_is_late(void **state)
             assert_int_equal(got[i], 0xee);
         assert_int_equal(gfs_close(file), GFS_OK);
         gfs_disconnect(fs);
-        assert_true(loop_now_ms() - began_ms < 15000);
+        assert_in_time(loop_now_ms() - began_ms < 15000);
         free(data);
         free(got);
     }

@@ -12,6 +12,7 @@
 #include "common/rpc/rpc.h"
 #include "gfs.h"
 #include "master.pb-c.h"
+#include "timing.h"
 
 #define MASTERS 3
 
@@ -160,7 +161,7 @@ static void a_dead_leader_is_followed_by_the_next(void **state)
     stand(1, 8, 2);
     uint64_t begin_ms = loop_now_ms();
     assert_int_equal(served_by(), 2);
-    assert_true(loop_now_ms() - begin_ms < 1000);
+    assert_in_time(loop_now_ms() - begin_ms < 1000);
 }
 
 struct stall {
@@ -209,7 +210,8 @@ static void a_leader_that_stands_still_is_left_for_the_next(void **state)
     /* On a busy machine it takes longer, or a late pong to the connect tells the news at once. */
     for (uint32_t term = 9; term < 19 && (took_ms < 200 || took_ms > 780); term += 2)
         took_ms = leave_ms(term);
-    assert_in_range(took_ms, 200, 780); /* its connection would be given up after 800 */
+    assert_true(took_ms >= 200);
+    assert_in_time(took_ms <= 780); /* its connection would be given up after 800 */
 }
 
 static void what_a_leader_of_the_past_says_is_not_believed(void **state)

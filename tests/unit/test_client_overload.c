@@ -6,6 +6,7 @@
 #include "client/session/session.h"
 #include "client/write/push_chain.h"
 #include "fake_cluster.h"
+#include "timing.h"
 
 /* ---- the write window ---------------------------------------------------------------------- */
 
@@ -301,7 +302,7 @@ static void a_reader_trusts_a_server_that_answers_again(void **state)
     intercept(fail_one_read);
     uint64_t failed_ms = loop_now_ms();
     do {
-        assert_true(loop_now_ms() < failed_ms + 10000);
+        assert_in_time(loop_now_ms() < failed_ms + 10000);
         assert_int_equal(gfs_pread(file, 0, bytes, sizeof(bytes), &got_bytes), GFS_OK);
         poll(NULL, 0, 1);
     } while (stays_suspected(failed_ms));

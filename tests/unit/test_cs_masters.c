@@ -16,6 +16,7 @@
 
 #include "chunkserver/chunkserver.h"
 #include "control.pb-c.h"
+#include "timing.h"
 
 #define MASTERS 3
 
@@ -122,7 +123,7 @@ static uint64_t wait_registered(const struct fake *fake)
     uint64_t begun_ms = loop_now_ms();
 
     while (!atomic_load(&fake->registered)) {
-        assert_true(loop_now_ms() < begun_ms + 10000);
+        assert_in_time(loop_now_ms() < begun_ms + 10000);
         clock_sleep_us(1000);
     }
     return loop_now_ms() - begun_ms;
@@ -197,9 +198,10 @@ static void a_leader_that_loads_is_asked_with_pauses_and_found_at_once(void **st
     lead(1, 8);
     clock_sleep_us(1000000); /* what is sent in a second is counted */
     int refused = atomic_load(&fakes[1].refused);
-    assert_in_range(refused, 3, 25);
+    assert_in_time(refused >= 3);
+    assert_true(refused <= 25);
     atomic_store(&fakes[1].serves, true);
-    assert_in_range(wait_registered(&fakes[1]), 0, 400);
+    assert_in_time(wait_registered(&fakes[1]) <= 400);
     server_end(&server);
 }
 

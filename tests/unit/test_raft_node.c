@@ -14,6 +14,7 @@
 #include "master/raft/raft_conf.h"
 #include "master/raft/raft_node.h"
 #include "master/raft/raft_store.h"
+#include "timing.h"
 
 #define MEMBERS  3
 #define GROUP    4711
@@ -148,7 +149,7 @@ static bool turn(struct group *group, uint64_t until_ms)
     do {                                               \
         uint64_t until_ms_ = loop_now_ms() + LIMIT_MS; \
         while (!(condition)) {                         \
-            assert_true(turn(group, until_ms_));       \
+            assert_in_time(turn(group, until_ms_));    \
         }                                              \
     } while (0)
 

@@ -131,7 +131,7 @@ static void nobody_there_is_said_at_once(void **state)
     begin_ms = loop_now_ms();
     begin(&result, addr, &args);
     assert_int_equal(finish(&result), GFS_ERR_CONN);
-    assert_true(loop_now_ms() - begin_ms < 5000);
+    assert_in_time(loop_now_ms() - begin_ms < 5000);
     assert_non_null(strstr(result.detail, addr));
     args.timeout_ms = 10; /* within the pause after the failure */
     begin(&result, addr, &args);
@@ -203,7 +203,7 @@ static void a_restarted_server_is_found_again(void **state)
     start_server(addr, NULL);
     do {
         begin(&result, addr, &args);
-        assert_true(loop_now_ms() - begin_ms < WAIT_MAX_MS);
+        assert_in_time(loop_now_ms() - begin_ms < WAIT_MAX_MS);
     } while (finish(&result) == GFS_ERR_CONN);
     assert_int_equal(result.err, GFS_OK);
 }

@@ -74,12 +74,12 @@ static void one_that_stands_still_is_given_up_with_all_calls(void **state)
         assert_non_null(strstr(results[i].detail, "not even a ping"));
     }
     assert_true(loop_now_ms() - began_ms >= SILENCE_MS);
-    assert_true(loop_now_ms() - began_ms < 5000);
+    assert_in_time(loop_now_ms() - began_ms < 5000);
     /* Its kernel takes connections still: the hello has no more time than that now. */
     began_ms = loop_now_ms();
     begin(&again, rpc_server_addr(t.server), &args);
     assert_int_equal(finish(&again), GFS_ERR_CONN);
-    assert_true(loop_now_ms() - began_ms < 5000);
+    assert_in_time(loop_now_ms() - began_ms < 5000);
     thaw();
     args = ping_args();
     WAIT_FOR(call(&again, &args) == GFS_OK);
@@ -259,7 +259,7 @@ static void a_call_goes_on_while_the_peer_passes_data_on(void **state)
     }
     assert_int_equal(finish(&result), GFS_ERR_TIMEOUT);
     assert_true(loop_now_ms() >= atomic_load(&moves.moved_ms) + args.timeout_ms);
-    assert_true(loop_now_ms() - began_ms < 6 * args.timeout_ms);
+    assert_in_time(loop_now_ms() - began_ms < 6 * args.timeout_ms);
     let_go();
 }
 
