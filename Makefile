@@ -86,6 +86,12 @@ MASTER_A := $(BUILD)/lib/libmaster.a
 CS_A     := $(BUILD)/lib/libchunkserver.a
 LIBGFS_A := $(BUILD)/lib/libgfs.a
 LIBGFS_SO := $(BUILD)/lib/libgfs.so
+# All that the shared library needs beside client/. `pip install` compiles and requires no more than
+# this (python/gfs_compile.py).
+LIBGFS_PKGS     := libevent_core libssl libcrypto libprotobuf-c libisal
+LIBGFS_COMMON_O := $(filter $(addprefix $(BUILD)/obj/common/,auth/% base/% loop/% masters/% rpc/% \
+                   process/uuid.o),$(COMMON_O))
+LIBGFS_COMMON_A := $(BUILD)/lib/libgfs-common.a
 
 BIN   := $(BUILD)/bin
 PROGS := $(BIN)/gfs-master $(BIN)/gfs-chunkserver $(BIN)/gfsctl $(BIN)/gfs-bench
@@ -129,7 +135,8 @@ $(BUILD)/obj/%.o: %.c | $(PROTO_H)
 $(COMMON_A): $(COMMON_O) $(PROTO_O)
 $(MASTER_A): $(MASTER_O)
 $(CS_A): $(CS_O)
-$(COMMON_A) $(MASTER_A) $(CS_A):
+$(LIBGFS_COMMON_A): $(LIBGFS_COMMON_O) $(PROTO_O)
+$(COMMON_A) $(MASTER_A) $(CS_A) $(LIBGFS_COMMON_A):
 	@mkdir -p $(@D)
 	@rm -f $@
 	$(call say,AR)
@@ -142,10 +149,11 @@ $(LIBGFS_A): $(CLIENT_O) $(COMMON_O) $(PROTO_O)
 	$(call say,AR)
 	$(Q)$(AR) rcs $@ $^
 
-$(LIBGFS_SO).0: client/libgfs.map $(CLIENT_O) $(COMMON_A)
+$(LIBGFS_SO).0: client/libgfs.map $(CLIENT_O) $(LIBGFS_COMMON_A)
 	$(call say,LINK)
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -shared -Wl,-soname,libgfs.so.0 -Wl,--no-undefined \
-	    -Wl,--version-script=$< -o $@ $(filter-out $<,$^) -Wl,--as-needed $(PKG_LIBS)
+	    -Wl,--version-script=$< -o $@ $(filter-out $<,$^) -Wl,--as-needed \
+	    $$(pkg-config --libs $(LIBGFS_PKGS)) -lpthread -lm
 $(LIBGFS_SO): $(LIBGFS_SO).0
 	$(Q)ln -sf $(<F) $@
 
@@ -292,7 +300,7 @@ APART = $(DATA_TESTS) rolling_upgrade
 # What is about speed says nothing under a sanitizer.
 # Python would have to be under it as well.
 ASAN_SKIPS = full_links chain_speed options python python_abi python_fsspec python_fsspec_files python_ranges \
-             mapreduce growth read_ahead
+             mapreduce growth read_ahead install
 # Only these end-to-end tests, as ONLY; .ci/run names those in which most of the code meets faults.
 ASAN_ONLY ?=
 # End-to-end tests in which threads of a daemon meet in every way there is; ThreadSanitizer finds in the
@@ -488,19 +496,18 @@ install: all $(BUILD)/install/gfs.pc
 	    $(DESTDIR)$(PREFIX)/share/fish/vendor_completions.d/gfsctl.fish
 	install -m 644 deploy/*.conf deploy/prometheus/gfs.rules.yaml \
 	    deploy/grafana/gfs.dashboard.json $(DOCDIR)
-	for page in README.md CHANGELOG.md docs/*.md docs/*/*.*; do \
-	    install -D -m 644 $$page $(DOCDIR)/$$page || exit; \
-	done
+	tools/install_docs.sh "$(DOCDIR)" README.md CHANGELOG.md docs deploy/compose.yaml deploy/kubernetes
 	for unit in deploy/*.service deploy/*.target; do \
 	    sed 's|@PREFIX@|$(PREFIX)|' $$unit > $(DESTDIR)$(UNITDIR)/$${unit##*/} || exit; \
 	    chmod 644 $(DESTDIR)$(UNITDIR)/$${unit##*/} || exit; \
 	done
 	if command -v $(PYTHON) >/dev/null; then \
-	    $(PYTHON) -B python/gfs_wheel.py install "$(DESTDIR)" "$(PREFIX)" && \
+	    $(PYTHON) -B python/gfs_wheel.py install "$(DESTDIR)" "$(PREFIX)" "$(LIBDIR)" && \
 	    BUILD=$(BUILD) $(PYTHON) -B tools/man.py "$(DESTDIR)$(PREFIX)/share/man"; \
 	else \
 	    echo "install: no $(PYTHON): the Python package is left out"; \
 	fi
+	if [ -z "$(DESTDIR)" ] && [ -w /etc/ld.so.cache ]; then PATH="$$PATH:/sbin" ldconfig; fi
 
 # Removes what `make install` with the same variables writes, as a second one into an empty directory tells.
 uninstall:

@@ -1,7 +1,8 @@
 """libgfs.so: where it is, whether it fits, and the types of its functions.
 
-It is looked for in $GFS_LIBRARY (a file), in the build directory of the source tree that this
-package lies in, in the lib/ below which it is installed, and where the system's linker looks.
+It is looked for in $GFS_LIBRARY (a file), in this package (a wheel includes it), in the build
+directory of the source tree that this package lies in, in the lib/ below which it is installed, and
+where the system's linker looks.
 """
 
 from __future__ import annotations
@@ -15,6 +16,9 @@ from ._checks import checked
 from ._version import VERSION
 
 SONAME = "libgfs.so.0"
+# The Debian packages of the libraries that libgfs is linked with.
+RUNTIME_PACKAGES = {"libevent_core": "libevent-core-2.1-7", "libssl": "libssl3", "libcrypto": "libssl3",
+                    "libprotobuf-c": "libprotobuf-c1", "libisal": "libisal2"}
 
 P, T = c_void_p, c_char_p  # a pointer; a text of bytes
 U32, U64, I64, SIZE, INT, BOOL = c_uint32, c_uint64, c_int64, c_size_t, c_int, c_bool
@@ -132,10 +136,11 @@ def places() -> list[str]:
     """Where the library may be, in the order they are tried."""
     if os.environ.get("GFS_LIBRARY"):
         return [os.environ["GFS_LIBRARY"]]
-    tree = pathlib.Path(__file__).resolve().parents[2]
+    package = pathlib.Path(__file__).resolve().parent
+    tree = package.parents[1]
     near = [tree / os.environ.get("BUILD", "build") / "lib"] if (tree / "include/gfs.h").exists() \
         else [tree.parent]  # lib/python3.11/dist-packages/gfs
-    return [str(place / SONAME) for place in near if (place / SONAME).exists()] + \
+    return [str(place / SONAME) for place in (package, *near) if (place / SONAME).exists()] + \
         [SONAME, f"/usr/local/lib/{SONAME}"]
 
 
@@ -151,6 +156,10 @@ def load() -> ctypes.CDLL:
         except OSError as error:
             reasons.append(str(error))
     if found is None:
+        if reasons[0].startswith(tuple(RUNTIME_PACKAGES)):
+            packages = " ".join(sorted(set(RUNTIME_PACKAGES.values())))
+            raise ImportError(f"gfs: {SONAME} needs {reasons[0]}. On Debian, as root: "
+                              f"apt-get install {packages}")
         raise ImportError(f"gfs: no {SONAME}: {'; '.join(reasons)}. Install it (make install, "
                           "ldconfig) or name it in GFS_LIBRARY")
     found.gfs_version.restype = T

@@ -116,4 +116,6 @@ def test_an_installed_copy_is_complete(cluster, folder):
                    env={**env, "PYTHONPATH": packages})
         assert said.strip() == f"{installed}/lib/libgfs.so.0"
         assert "gfs-mapreduce run" in run([f"{installed}/bin/gfs-mapreduce", "run", "--help"],
-                                          env={**env, "PYTHONPATH": packages})
+                                          env={**env, "PYTHONPATH": "", "PYTHONDONTWRITEBYTECODE": "1"})
+    for path in ("README.md", "deploy/compose.yaml", "deploy/kubernetes/gfs.yaml"):
+        assert os.path.exists(os.path.join(installed, "share/doc/gfs", path)), path

@@ -392,9 +392,11 @@ def test_pip_installs_it_without_a_network(folder, cluster):
     subprocess.run([sys.executable, "-m", "venv", venv], check=True)
     env = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
     env |= {"PIP_INDEX_URL": "http://127.0.0.1:1/", "PIP_DISABLE_PIP_VERSION_CHECK": "1"}
-    subprocess.run([f"{venv}/bin/pip", "install", "-q", os.path.join(ROOT, "python")], check=True, env=env)
-    env["GFS_LIBRARY"] = os.path.join(BUILD, "lib", "libgfs.so")
-    out = subprocess.run([f"{venv}/bin/python", "-c", "import gfs; print(gfs.__file__); "
+    env.pop("GFS_LIBRARY", None)
+    library = os.path.join(BUILD, "lib", "libgfs.so")  # tools/fresh_install.sh lets pip compile it
+    subprocess.run([f"{venv}/bin/pip", "install", "-q", f"--config-settings=library={library}",
+                    os.path.join(ROOT, "python")], check=True, env=env)
+    out = subprocess.run([f"{venv}/bin/python", "-c", "import gfs; print(gfs._library.lib._name); "
                           f"print(gfs.connect('{cluster.master.addr}').listdir())"],
                          env=env, cwd=folder, check=True, capture_output=True, text=True).stdout
     assert out.startswith(venv) and out.endswith("[]\n")
