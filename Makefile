@@ -65,6 +65,7 @@ PROTOS    := $(wildcard include/proto/*.proto)
 PROTO_C   := $(PROTOS:include/proto/%.proto=$(BUILD)/proto/%.pb-c.c)
 PROTO_H   := $(PROTO_C:.c=.h)
 PROTO_O   := $(PROTO_C:.c=.o)
+MSG_H     := $(BUILD)/proto/msg_descriptors.h $(BUILD)/proto/msg_requests.h
 
 obj = $(patsubst %.c,$(BUILD)/obj/%.o,$(1))
 # Every source in the rooms of a folder, two deep at most.
@@ -127,7 +128,14 @@ $(BUILD)/proto/%.pb-c.o: $(BUILD)/proto/%.pb-c.c
 	$(call say,CC)
 	$(Q)$(CC) $(CPPFLAGS) $(CFLAGS) $(PKG_CFLAGS) -c -o $@ $<
 
-$(BUILD)/obj/%.o: %.c | $(PROTO_H)
+$(BUILD)/proto/msg_descriptors.h: $(PROTOS)
+$(MSG_H): $(BUILD)/proto/msg_%.h: tools/msg_tables.awk include/gfs_msg.tbl
+	@mkdir -p $(@D)
+	$(call say,GEN)
+	$(Q)LC_ALL=C awk -v table=$* -v protos="$(basename $(notdir $(filter %.proto,$^)))" \
+	    -f $< include/gfs_msg.tbl >$@
+
+$(BUILD)/obj/%.o: %.c | $(PROTO_H) $(MSG_H)
 	@mkdir -p $(@D)
 	$(call say,CC)
 	$(Q)$(CC) $(CPPFLAGS) $(CFLAGS) $(PKG_CFLAGS) -MMD -MP -c -o $@ $<

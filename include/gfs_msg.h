@@ -3,7 +3,7 @@
 #define GFS_MSG_H
 
 enum gfs_msg {
-#define GFS_MSG(name, number, request, reply, from, to, right) GFS_MSG_##name = number,
+#define GFS_MSG(name, number, request, reply, from, to, right, audit) GFS_MSG_##name = number,
 #include "gfs_msg.tbl"
 #undef GFS_MSG
 };
@@ -20,8 +20,8 @@ enum gfs_msg_right {
 static inline enum gfs_msg_right gfs_msg_right(enum gfs_msg type)
 {
     switch (type) {
-#define GFS_MSG(name, number, request, reply, from, to, right) \
-    case GFS_MSG_##name:                                       \
+#define GFS_MSG(name, number, request, reply, from, to, right, audit) \
+    case GFS_MSG_##name:                                              \
         return GFS_RIGHT_##right;
 #include "gfs_msg.tbl"
 #undef GFS_MSG

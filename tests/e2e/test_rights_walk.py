@@ -19,7 +19,7 @@ NOT_FOUND, ACCESS, CORRUPT = 2, 17, 42
 AT_MS, SHADOW_MS, AGE_MS = 30, 40, 40  # fields
 
 with open(os.path.join(ROOT, "include", "gfs_msg.tbl")) as table:
-    LINES = re.findall(r"^GFS_MSG\((\w+),\s*(\d+),[^)]*?(\w+)\)", table.read(), re.M)
+    LINES = re.findall(r"^GFS_MSG\((\w+),\s*(\d+),(?:[^,]*,){4}\s*(\w+),", table.read(), re.M)
 NUMBERS = {name: int(number) for name, number, _ in LINES}
 
 

@@ -21,7 +21,7 @@ struct session {
 };
 
 static const enum gfs_msg types[] = {
-#define GFS_MSG(name, number, request, reply, from, to, right) GFS_MSG_##name,
+#define GFS_MSG(name, number, request, reply, from, to, right, audit) GFS_MSG_##name,
 #include "gfs_msg.tbl"
 #undef GFS_MSG
 };

@@ -91,7 +91,7 @@ static void oversize_and_unknown_flags_are_refused(void **state)
 
 static void the_table_has_every_type_with_its_messages(void **state)
 {
-#define GFS_MSG(label, number, request_name, reply_name, roles, asked, right)         \
+#define GFS_MSG(label, number, request_name, reply_name, roles, asked, right, audit)  \
     assert_non_null(rpc_table_find(number));                                          \
     assert_string_equal(rpc_table_find(number)->name, #label);                        \
     assert_string_equal(rpc_table_find(number)->request->name, "gfs." #request_name); \

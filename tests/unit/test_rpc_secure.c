@@ -431,7 +431,8 @@ struct message {
     const char *from, *to;
 };
 static const struct message messages[] = {
-#define GFS_MSG(name, number, request, reply, askers, asked, right) {GFS_MSG_##name, askers, asked},
+#define GFS_MSG(name, number, request, reply, askers, asked, right, audit) \
+    {GFS_MSG_##name, askers, asked},
 #include "gfs_msg.tbl"
 #undef GFS_MSG
 };

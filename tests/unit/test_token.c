@@ -222,11 +222,11 @@ static void no_message_passes_without_its_token(void **state)
 {
     size_t asked = 0;
 
-#define GFS_MSG(name, number, request, reply, from, to, right)    \
-    if (strchr(to, 'S') && GFS_RIGHT_##right != GFS_RIGHT_NONE) { \
-        only_its_token_does(GFS_MSG_##name, &ann);                \
-        only_its_token_does(GFS_MSG_##name, &node2);              \
-        asked++;                                                  \
+#define GFS_MSG(name, number, request, reply, from, to, right, audit) \
+    if (strchr(to, 'S') && GFS_RIGHT_##right != GFS_RIGHT_NONE) {     \
+        only_its_token_does(GFS_MSG_##name, &ann);                    \
+        only_its_token_does(GFS_MSG_##name, &node2);                  \
+        asked++;                                                      \
     }
 #include "gfs_msg.tbl"
 #undef GFS_MSG

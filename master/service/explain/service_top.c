@@ -23,8 +23,8 @@ struct service_top {
 static const char *type_name(uint32_t type)
 {
     switch (type) {
-#define GFS_MSG(name, number, request, reply, from, to, right) \
-    case number:                                               \
+#define GFS_MSG(name, number, request, reply, from, to, right, audit) \
+    case number:                                                      \
         return #name;
 #include "gfs_msg.tbl"
 #undef GFS_MSG
