@@ -14,6 +14,7 @@ import time
 import calls
 import cores
 import floors
+import links
 import lint_new
 import rooms
 
@@ -156,8 +157,15 @@ def check_release():
     return findings + [f"debian/control: Build-Depends lacks {name}" for name in sorted(missing)]
 
 
+def check_links():
+    """The manual has no dead link, and the pages that other files name exist."""
+    sources = [path for path in tracked("")
+               if not path.endswith(".md") and not path.startswith(("docs/", "tests/upgrade/"))]
+    return links.check(ROOT, tracked(".md")) + links.check_citations(ROOT, sources)
+
+
 CHECKS = [check_format, check_floors, check_cores, check_rooms, check_calls, check_sizes, check_unfinished,
-          check_scripts, check_release, check_cppcheck, *lint_new.CHECKS]
+          check_scripts, check_release, check_links, check_cppcheck, *lint_new.CHECKS]
 
 
 def main():

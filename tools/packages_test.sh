@@ -176,10 +176,10 @@ gfsctl get /copy - | cmp - /before/gfsctl
 END
 }
 
-# The commands of docs/operations.md, "A first cluster", block by block, and whether what it says is so.
+# The commands of docs/operations/first-cluster.md, block by block, and whether what it says is so.
 manual_block() { # NUMBER
-    sed -n '/^## A first cluster/,/^## What/p' "$ROOT/docs/operations.md" |
-        awk -v wanted="$1" '/^```$/ { on = 0 } on { print } /^```sh$/ { on = ++count == wanted }'
+    awk -v wanted="$1" '/^```$/ { on = 0 } on { print } /^```sh$/ { on = ++count == wanted }' \
+        "$ROOT/docs/operations/first-cluster.md"
 }
 manual_does() { # NUMBER WHAT-THE-PAGE-SAYS, then steps on standard input
     echo "==== $(manual_block "$1" | head -n 1) ..."
@@ -280,7 +280,7 @@ run_checks() {
     check "a chunkserver starts once it has a directory" chunkserver_starts_with_its_directory || true
     check "both read their files again" reloaded || true
     check "upgrade: both go on, settings stay" upgraded || true
-    check "docs/operations.md: a first cluster" manual_is_true || true
+    check "docs/operations/first-cluster.md" manual_is_true || true
     check "libgfs-dev, python3-gfs" libraries_work || true
     check "remove leaves settings and data" removed || true
     check "purge leaves data" purged || true

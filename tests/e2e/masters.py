@@ -10,15 +10,15 @@ from waiting import wait_until
 
 NUMBERS = itertools.count(1)
 PORT = 7400
-DOCS = os.path.join(os.path.dirname(__file__), "..", "..", "docs", "operations.md")
+DOCS = os.path.join(os.path.dirname(__file__), "..", "..", "docs", "operations", "masters.md")
 
 
 def manual(title):
-    """The commands that docs/operations.md gives under that title, as lists of words."""
+    """The commands that docs/operations/masters.md gives under that heading, as lists of words."""
     with open(DOCS) as file:
         text = file.read()
-    block = text[text.index(f"**{title}**"):]
-    lines = re.search(r"\n\n((    .*\n)+)", block)[1].splitlines()
+    block = text[text.index(f"\n## {title.rstrip('.')}\n"):]
+    lines = re.search(r"```sh\n(.*?)```", block, re.S)[1].splitlines()
     return [line.split() for line in lines]
 
 

@@ -1,4 +1,4 @@
-"""Runs the examples of the README and of --help, as written, on a new cluster.
+"""Runs the examples of the README, docs/features.md and --help, as written, on a new cluster.
 
 Only addresses, ids, local absolute paths and a time before the cluster's start are replaced. The
 examples of the README and of `gfsctl --help` run in order on an empty cluster. Each command's own
@@ -208,9 +208,10 @@ def test_the_first_examples_of_the_readme_and_of_help(make_reader):
         reader.types(example)
 
 
-def test_the_features_of_the_readme(make_reader):
+def test_the_table_of_features(make_reader):
     reader = make_reader(4)
-    table = readme().partition("\n## Features\n")[2].partition("\n## ")[0]
+    with open(os.path.join(ROOT, "docs", "features.md")) as file:
+        table = file.read()
     cells = re.findall(r"^\| .*? \| (.*) \|$", table.replace("\\|", "¦"), re.M)
     examples = [code.replace("¦", "|") for cell in cells for code in re.findall("`(.*?)`", cell)]
     assert len(examples) > 40
@@ -226,7 +227,7 @@ def test_the_features_of_the_readme(make_reader):
 
 def test_the_examples_with_credentials(make_reader):
     reader = make_reader(0)
-    block = re.search(r"```\n(gfsctl security init.*?)```", readme(), re.S)[1]
+    block = re.search(r"```sh\n(gfsctl security init.*?)```", readme(), re.S)[1]
     reader.names["10.0.0.1:7400"] = new_addr()
     for line in block.splitlines():
         reader.types(" ".join(line.split()))

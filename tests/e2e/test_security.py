@@ -276,7 +276,7 @@ def test_the_manual_for_three_machines(folder, monkeypatch):
     """Its commands, with addresses of this machine and files below our folder."""
     with open(MANUAL) as file:
         text = file.read().split("## A cluster of three machines")[1].split("\n## ")[0]
-    commands = re.findall(r"^    (.*)$", text, re.M)
+    commands = "".join(re.findall(r"```sh\n(.*?)```", text, re.S)).splitlines()
     addrs = {f"10.0.0.{number}": new_addr().split(":")[0] for number in (1, 2, 3)}
     hosts = {addr: f"node{number}" for number, addr in enumerate(addrs.values(), 1)}
     daemons = []

@@ -49,14 +49,15 @@ def test_users_that_are_added_at_once(authority):
 
 
 def test_the_manual_on_names(secure, authority, folder, monkeypatch):
-    with open(os.path.join(ROOT, "docs", "security.md")) as file:
-        text = file.read().split("### Names and numbers")[1].split("\n##")[0]
+    with open(os.path.join(ROOT, "docs", "security", "permissions.md")) as file:
+        text = file.read().split("## Adding users and groups")[1].split("\n##")[0]
     monkeypatch.setenv("HOME", folder)
     monkeypatch.setenv("PATH", BIN + ":" + os.environ["PATH"])
-    monkeypatch.setenv("GFS_MASTER", secure.master.addr)
     monkeypatch.delenv("GFS_NAMES")
     os.mkdir(os.path.join(folder, ".gfs"))
-    done = subprocess.run(["sh", "-ec", "\n".join(re.findall(r"^    (.*)$", text, re.M))], cwd=folder,
+    script = "".join(re.findall(r"```sh\n(.*?)```", text, re.S))
+    assert "export GFS_MASTER=10.0.0.1:7400\n" in script
+    done = subprocess.run(["sh", "-ec", script.replace("10.0.0.1:7400", secure.master.addr)], cwd=folder,
                           capture_output=True, text=True, timeout=60 * SLOW)
     assert done.returncode == 0, done.stderr
     for line in ("write   yes", "# owner: bob", "# group: bob", "default:user:eve:r-x"):
