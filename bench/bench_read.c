@@ -11,8 +11,9 @@
 #include "bench_report.h"
 #include "bench_rig.h"
 
-#define BENCH_READ_FILE_BYTES  (512ull << 20)
-#define BENCH_READ_WARM_ROUNDS 3 /* any replica may be chosen: one round does not warm them all */
+#define BENCH_READ_FILE_BYTES (512ull << 20)
+/* Any replica may be chosen, and a segment is cached only from its second read on. */
+#define BENCH_READ_WARM_ROUNDS 12
 
 struct bench_read {
     struct bench_rig rig;

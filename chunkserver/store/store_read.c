@@ -18,15 +18,31 @@
 
 static const uint8_t STORE_ZEROS[GFS_BLOCK_SIZE_BYTES];
 
+/* A piece that lies within one record. */
+struct store_whole {
+    struct store_extent extent; /* no length: the piece is a hole, or merged */
+    uint32_t from;              /* in the block */
+};
+
 struct store_read {
     struct store_read_info info;
     struct store_set *set;
     struct store_piece *pieces; /* one a block */
     struct store_pin *pins;     /* likewise; unused ones are zero */
     void **buffers;             /* likewise */
+    struct store_whole *wholes; /* likewise */
     size_t block_count;
     uint64_t family;
 };
+
+static bool record_matches(const struct store_record *record, uint64_t family, uint32_t block,
+                           const struct store_extent *extent)
+{
+    uint32_t start = record->offset_bytes % GFS_BLOCK_SIZE_BYTES;
+    return record->kind == STORE_RECORD_WRITE && record->family == family &&
+           record->offset_bytes >> GFS_BLOCK_SHIFT == block && start <= extent->start_bytes &&
+           start + record->length_bytes >= extent->start_bytes + extent->length_bytes;
+}
 
 /* Pins an extent's record, and checks that it matches the index. */
 static enum gfs_err extent_pin(const struct store_set *set, uint64_t family, uint32_t block,
@@ -36,11 +52,7 @@ static enum gfs_err extent_pin(const struct store_set *set, uint64_t family, uin
     enum gfs_err err = store_log_read(set, extent->seq, &pin);
     if (err != GFS_OK)
         return err;
-    const struct store_record *record = &pin.record;
-    uint32_t start = record->offset_bytes % GFS_BLOCK_SIZE_BYTES;
-    if (record->kind != STORE_RECORD_WRITE || record->family != family ||
-        record->offset_bytes >> GFS_BLOCK_SHIFT != block || start > extent->start_bytes ||
-        start + record->length_bytes < extent->start_bytes + extent->length_bytes) {
+    if (!record_matches(&pin.record, family, block, extent)) {
         store_pin_release(&pin);
         return GFS_ERR_CORRUPT;
     }
@@ -119,7 +131,7 @@ enum gfs_err store_block_assemble(const struct store_set *set, uint64_t family, 
     return GFS_OK;
 }
 
-/* Fills piece i with [from, to) of the block. */
+/* Fills piece i with [from, to) of the block, or leaves that to wholes_fill. */
 static enum gfs_err piece_fill(struct store_read *read, size_t i, uint32_t block,
                                const struct store_extent *extents, size_t count, uint32_t from,
                                uint32_t to)
@@ -136,12 +148,7 @@ static enum gfs_err piece_fill(struct store_read *read, size_t i, uint32_t block
     }
     const struct store_extent *extent = &extents[first];
     if (extent->start_bytes <= from && extent->start_bytes + extent->length_bytes >= to) {
-        struct store_pin *pin = &read->pins[i];
-        enum gfs_err err = extent_pin(read->set, read->family, block, extent, pin);
-        if (err != GFS_OK)
-            return err;
-        piece->data = pin->data + (from - pin_start(pin));
-        piece->crc = pin_crc(pin, from, to);
+        read->wholes[i] = (struct store_whole){*extent, from};
         return GFS_OK;
     }
     uint8_t *buf = malloc(to - from);
@@ -151,6 +158,68 @@ static enum gfs_err piece_fill(struct store_read *read, size_t i, uint32_t block
     piece->data = buf;
     return block_merge(read->set, read->family, block, extents + first, count - first, from, to,
                        buf, &piece->crc);
+}
+
+/* How many pieces from i on lie in consecutive records. */
+static size_t run_count(const struct store_read *read, size_t i)
+{
+    const struct store_whole *wholes = &read->wholes[i];
+    size_t count = 1;
+    while (i + count < read->block_count && wholes[count].extent.length_bytes > 0 &&
+           wholes[count].extent.seq == wholes[0].extent.seq + count) {
+        count++;
+    }
+    return count;
+}
+
+/* Fills piece i from its record, which a run may have pinned. left_bytes: of the read after it. */
+static enum gfs_err whole_fill(struct store_read *read, size_t i, uint32_t block,
+                               uint32_t left_bytes)
+{
+    const struct store_whole *whole = &read->wholes[i];
+    struct store_piece *piece = &read->pieces[i];
+    struct store_pin *pin = &read->pins[i];
+    if (pin->db == NULL) {
+        uint64_t from_us = clock_now_us();
+        enum gfs_err err = store_log_read(read->set, whole->extent.seq, pin);
+        if (err != GFS_OK) {
+            return err;
+        }
+        if (clock_now_us() - from_us >= STORE_READ_SLOW_US) {
+            store_pin_read_ahead(pin, left_bytes);
+        }
+    }
+    if (!record_matches(&pin->record, read->family, block, &whole->extent)) {
+        return GFS_ERR_CORRUPT;
+    }
+    piece->data = pin->data + (whole->from - pin_start(pin));
+    piece->crc = pin_crc(pin, whole->from, whole->from + piece->length_bytes);
+    return GFS_OK;
+}
+
+static enum gfs_err wholes_fill(struct store_read *read, uint32_t first_block, uint32_t left_bytes)
+{
+    uint64_t faults = kv_fault_count();
+    bool has_new_crc = false;
+    size_t run_end = 0;
+    for (size_t i = 0; i < read->block_count; i++) {
+        const struct store_extent *extent = &read->wholes[i].extent;
+        left_bytes -= read->pieces[i].length_bytes;
+        if (extent->length_bytes == 0) {
+            continue;
+        }
+        if (i >= run_end) {
+            run_end = i + run_count(read, i);
+            store_log_read_run(read->set, extent->seq, run_end - i, &read->pins[i]);
+        }
+        enum gfs_err err = whole_fill(read, i, first_block + (uint32_t)i, left_bytes);
+        if (err != GFS_OK) {
+            return err;
+        }
+        has_new_crc |= read->pieces[i].length_bytes != read->pins[i].record.length_bytes;
+    }
+    /* The CRC of part of a record may be that of a page that was lost after the record's check. */
+    return has_new_crc && kv_fault_count() != faults ? GFS_ERR_IO : GFS_OK;
 }
 
 static enum gfs_err read_blocks(struct store *store, struct store_read *read,
@@ -173,17 +242,14 @@ static enum gfs_err read_blocks(struct store *store, struct store_read *read,
         uint32_t from = offset > start ? offset - (uint32_t)start : 0;
         uint64_t to = end - start;
         to = to < GFS_BLOCK_SIZE_BYTES ? to : GFS_BLOCK_SIZE_BYTES;
-        uint64_t from_us = clock_now_us();
         enum gfs_err piece_err =
             piece_fill(read, i, block, extents, found ? count : 0, from, (uint32_t)to);
         if (piece_err != GFS_OK)
             return piece_err;
-        if (clock_now_us() - from_us >= STORE_READ_SLOW_US)
-            store_pin_read_ahead(&read->pins[i], end - (start + to));
         if (found)
             err = store_block_iter_next(iter, &at_handle, &at_block, extents, &count);
     }
-    return GFS_OK;
+    return wholes_fill(read, offset >> GFS_BLOCK_SHIFT, length);
 }
 
 static enum gfs_err read_new(uint32_t offset, uint32_t length, struct store_read **ret_read)
@@ -197,7 +263,9 @@ static enum gfs_err read_new(uint32_t offset, uint32_t length, struct store_read
     read->pieces = calloc(read->block_count + 1, sizeof(*read->pieces));
     read->pins = calloc(read->block_count + 1, sizeof(*read->pins));
     read->buffers = calloc(read->block_count + 1, sizeof(*read->buffers));
-    if (read->pieces == NULL || read->pins == NULL || read->buffers == NULL) {
+    read->wholes = calloc(read->block_count + 1, sizeof(*read->wholes));
+    if (read->pieces == NULL || read->pins == NULL || read->buffers == NULL ||
+        read->wholes == NULL) {
         store_read_release(read);
         return GFS_ERR_NO_MEMORY;
     }
@@ -217,6 +285,7 @@ void store_read_release(struct store_read *read)
     free(read->pieces);
     free(read->pins);
     free(read->buffers);
+    free(read->wholes);
     free(read);
 }
 

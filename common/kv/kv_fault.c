@@ -64,13 +64,14 @@ static bool tail_is(const char *text, size_t len, const char *tail)
     return len >= tail_len && memcmp(text + len - tail_len, tail, tail_len) == 0;
 }
 
-/* Takes directory/file of a table's path; false when it is no table. */
+/* Takes directory/file of the path of a table or a segment; false for other files. */
 static bool name_take(const char *path, char ret_name[KV_FAULT_NAME_BYTES])
 {
     size_t len = strlen(path);
     if (tail_is(path, len, " (deleted)"))
         len -= strlen(" (deleted)");
-    if (!tail_is(path, len, ".ldb") && !tail_is(path, len, ".sst"))
+    if (!tail_is(path, len, ".ldb") && !tail_is(path, len, ".sst") &&
+        !tail_is(path, len, "/segment"))
         return false;
     size_t from = len;
     for (unsigned slashes = 0; from > 0; from--) {

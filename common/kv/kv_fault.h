@@ -6,9 +6,10 @@
  * by filler that LevelDB cannot parse as entries; the read continues and fails, at the latest at a
  * checksum. Data may then only seem missing or wrong: check kv_fault_in before calling it corrupt.
  *
- * Only shared, read-only mappings of LevelDB's tables are handled. A fault in the program, its
- * libraries or swapped memory, a hardware memory error or a SIGBUS sent by a process still kills
- * the process. So does a fault in a table if only kv_fault_tell was called.
+ * Only shared, read-only mappings of LevelDB's tables and of a chunkserver's segments are handled.
+ * A fault in the program, its libraries or swapped memory, a hardware memory error or a SIGBUS sent
+ * by a process still kills the process. So does a fault in a table if only kv_fault_tell was
+ * called.
  *
  * The record of faults is process-wide, like mappings and signals. It is never cleared: the filler
  * stays until LevelDB closes the table, which we cannot observe.

@@ -170,7 +170,7 @@ enum gfs_err segment_file_cut(struct segment_file *file, uint64_t size_bytes)
     return GFS_OK;
 }
 
-void segment_file_read_ahead(const struct segment_file *file, uint64_t at, size_t len_bytes)
+void segment_file_read_ahead(struct segment_file *file, uint64_t at, size_t len_bytes)
 {
 }
 
@@ -199,6 +199,23 @@ enum gfs_err segment_file_read(const struct segment_file *file, uint64_t at, voi
     *ret_len_bytes = len_bytes < left ? len_bytes : left;
     memcpy(ret_bytes, db->pages + at, *ret_len_bytes);
     return GFS_OK;
+}
+
+/* The pages move when the file grows, so they cannot stand for a mapping. */
+const uint8_t *segment_file_cached(struct segment_file *file, uint64_t at, size_t len_bytes)
+{
+    return NULL;
+}
+
+bool segment_file_note_read(struct segment_file *file, uint64_t at, size_t len_bytes)
+{
+    return true;
+}
+
+bool segment_file_read_direct(const struct segment_file *file, uint64_t at, void *ret_bytes,
+                              size_t len_bytes, size_t *ret_len_bytes)
+{
+    return segment_file_read(file, at, ret_bytes, len_bytes, ret_len_bytes) == GFS_OK;
 }
 
 bool sim_segment_flip(struct sim_db *db)

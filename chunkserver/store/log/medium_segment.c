@@ -1,13 +1,14 @@
 /*
  * medium_segment: a database of the data log as one file, see segment.h. Written once, where
- * LevelDB writes everything into its log and again into a table; read by pread, so that an
- * unreadable page fails only that read.
+ * LevelDB writes everything into its log and again into a table. segment_pin.h
+ * describes how records are read.
  */
 #include <stdlib.h>
 
 #include "common/base/base.h"
 #include "segment.h"
 #include "segment_file.h"
+#include "segment_pin.h"
 #include "store_db.h"
 #include "store_medium.h"
 
@@ -120,39 +121,14 @@ static enum gfs_err segment_medium_truncate(struct store_db *db, uint64_t from_s
 static enum gfs_err segment_medium_read(struct store_db *db, uint64_t seq,
                                         struct store_pin *ret_pin)
 {
-    size_t len;
     enum gfs_err err = learnt(db);
-    if (err != GFS_OK)
-        return err;
-    uint8_t *bytes = malloc(RECORD_MAX_BYTES);
-    if (bytes == NULL)
-        return GFS_ERR_NO_MEMORY;
-    struct store_pin pin = {.db = db, .hold = bytes};
-    err = segment_read(db->body, seq, bytes, RECORD_MAX_BYTES, &len);
-    if (err == GFS_OK) {
-        pin.data = bytes + STORE_RECORD_KEY_BYTES;
-        if (len < STORE_RECORD_KEY_BYTES ||
-            store_record_decode(bytes, STORE_RECORD_KEY_BYTES, &pin.record) != GFS_OK ||
-            pin.record.seq != seq || len < STORE_RECORD_KEY_BYTES + pin.record.length_bytes ||
-            crc32c(0, pin.data, pin.record.length_bytes) != pin.record.data_crc)
-            err = GFS_ERR_CORRUPT;
-    }
-    if (err != GFS_OK) {
-        free(bytes);
-        return err == GFS_ERR_NOT_FOUND ? GFS_ERR_CORRUPT : err;
-    }
-    *ret_pin = pin;
-    return GFS_OK;
+    return err == GFS_OK ? segment_pin_one(db, seq, ret_pin) : err;
 }
 
-static void segment_medium_read_ahead(const struct store_pin *pin, size_t bytes)
+static size_t segment_medium_read_run(struct store_db *db, uint64_t first_seq, size_t count,
+                                      struct store_pin *ret_pins)
 {
-    segment_read_ahead(pin->db->body, pin->record.seq, pin->record.length_bytes + bytes);
-}
-
-static void segment_medium_unpin(void *hold)
-{
-    free(hold);
+    return learnt(db) == GFS_OK ? segment_pin_run(db, first_seq, count, ret_pins) : 0;
 }
 
 static enum gfs_err segment_medium_last_seq(const struct store_db *db, uint64_t *ret_seq)
@@ -250,8 +226,9 @@ const struct store_medium store_medium_segment = {
     .stage = segment_medium_stage,
     .append = segment_medium_append,
     .read = segment_medium_read,
-    .read_ahead = segment_medium_read_ahead,
-    .unpin = segment_medium_unpin,
+    .read_run = segment_medium_read_run,
+    .read_ahead = segment_pin_read_ahead,
+    .unpin = segment_pin_release,
     .last_seq = segment_medium_last_seq,
     .scan_start = segment_medium_scan_start,
     .scan_next = segment_medium_scan_next,

@@ -483,16 +483,28 @@ static enum gfs_err read_sealed(const struct segment *segment, uint64_t at, uint
     return GFS_OK;
 }
 
-enum gfs_err segment_read(const struct segment *segment, uint64_t seq, void *ret_bytes,
-                          size_t max_bytes, size_t *ret_len_bytes)
+bool segment_locate(const struct segment *segment, uint64_t seq, uint64_t *ret_at,
+                    uint64_t *ret_end)
 {
     uint64_t i = seq - segment->first_seq;
     uint64_t count = segment_next_seq(segment) - segment->first_seq;
-    uint64_t at = i < count ? place_of(segment, i) : 0;
-    if (at == 0)
+    uint64_t next = i < count && i + 1 < count ? place_of(segment, i + 1) : 0;
+    *ret_at = i < count ? place_of(segment, i) : 0;
+    *ret_end = next > *ret_at ? next : UINT64_MAX;
+    return *ret_at != 0;
+}
+
+struct segment_file *segment_file_of(const struct segment *segment)
+{
+    return segment->file;
+}
+
+enum gfs_err segment_read(const struct segment *segment, uint64_t seq, void *ret_bytes,
+                          size_t max_bytes, size_t *ret_len_bytes)
+{
+    uint64_t at, end;
+    if (!segment_locate(segment, seq, &at, &end))
         return segment_saw_all(segment) ? GFS_ERR_NOT_FOUND : GFS_ERR_IO;
-    uint64_t next = i + 1 < count ? place_of(segment, i + 1) : 0;
-    uint64_t end = next > at ? next : UINT64_MAX;
     if (seal_installed() != NULL)
         return read_sealed(segment, at, end, ret_bytes, max_bytes, ret_len_bytes);
     if (end - at < max_bytes)

@@ -24,6 +24,7 @@
 #include "segment_batch.h"
 
 struct segment;
+struct segment_file;
 
 /* Creates a segment with its first commit; durable on return. */
 enum gfs_err segment_make(const char *dir, uint64_t first_seq, struct segment_batch *first,
@@ -58,6 +59,11 @@ uint64_t segment_next_seq(const struct segment *segment);
  * was lost; IO: unknown whether it exists. Needs segment_learn. */
 enum gfs_err segment_read(const struct segment *segment, uint64_t seq, void *ret_bytes,
                           size_t max_bytes, size_t *ret_len_bytes) GFS_MUST_CHECK;
+/* The range of the file that holds the record and what follows it up to the next one, or up to
+ * UINT64_MAX. False: its place is not known. Needs segment_learn. */
+bool segment_locate(const struct segment *segment, uint64_t seq, uint64_t *ret_at,
+                    uint64_t *ret_end);
+struct segment_file *segment_file_of(const struct segment *segment);
 /* A hint: `bytes` bytes from the start of a record just read will be read soon. */
 void segment_read_ahead(const struct segment *segment, uint64_t seq, size_t bytes);
 

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -18,10 +19,17 @@
 #define SEGMENT_AHEAD_BYTES  (8ull << 20)
 #define SEGMENT_AHEAD_SHARE  64           /* of the free space, at most */
 #define SEGMENT_ADVICE_BYTES (512u << 10) /* Linux's limit per advice, on many disks */
+/* Leaves room for the last commit. Anything past the mapping is read with pread. */
+#define SEGMENT_MAP_BYTES     (SEGMENT_FULL_BYTES + (64u << 20))
+#define SEGMENT_READ_UNITS    (SEGMENT_MAP_BYTES / SEGMENT_DIRECT_MIN_BYTES)
+#define SEGMENT_MINCORE_PAGES 512u
 
 struct segment_file {
     int fd; /* of readers, and of writes that are not direct */
     size_t align_bytes;
+    /* any thread */
+    _Atomic(uint8_t *) map; /* made on first use */
+    atomic_bool was_read[SEGMENT_READ_UNITS];
     /* the writer's */
     int writes;    /* for direct writes; -1: none yet */
     bool buffered; /* the file system cannot do them */
@@ -91,6 +99,9 @@ void segment_file_close(struct segment_file *file)
 {
     if (file == NULL)
         return;
+    if (file->map != NULL) {
+        munmap(file->map, SEGMENT_MAP_BYTES);
+    }
     if (file->writes >= 0)
         close(file->writes);
     if (file->fd >= 0)
@@ -260,10 +271,89 @@ enum gfs_err segment_file_read(const struct segment_file *file, uint64_t at, voi
     return GFS_OK;
 }
 
-void segment_file_read_ahead(const struct segment_file *file, uint64_t at, size_t len_bytes)
+static uint8_t *map_get(struct segment_file *file)
+{
+    uint8_t *map = atomic_load(&file->map);
+    if (map != NULL) {
+        return map;
+    }
+    uint8_t *made = mmap(NULL, SEGMENT_MAP_BYTES, PROT_READ, MAP_SHARED, file->fd, 0);
+    if (made == MAP_FAILED) {
+        return NULL;
+    }
+    if (atomic_compare_exchange_strong(&file->map, &map, made)) {
+        return made;
+    }
+    munmap(made, SEGMENT_MAP_BYTES);
+    return map;
+}
+
+static bool is_resident(uint8_t *map, uint64_t at, uint64_t end)
+{
+    unsigned char states[SEGMENT_MINCORE_PAGES];
+    size_t page_bytes = (size_t)getpagesize();
+    for (at -= at % page_bytes; at < end; at += sizeof(states) * page_bytes) {
+        size_t count = (size_t)(end - at + page_bytes - 1) / page_bytes;
+        count = count < sizeof(states) ? count : sizeof(states);
+        if (mincore(map + at, count * page_bytes, states) != 0) {
+            return false;
+        }
+        for (size_t i = 0; i < count; i++) {
+            if (!(states[i] & 1)) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+const uint8_t *segment_file_cached(struct segment_file *file, uint64_t at, size_t len_bytes)
+{
+    uint64_t end = at + len_bytes;
+    if (end > SEGMENT_MAP_BYTES || end > segment_file_size(file)) {
+        return NULL;
+    }
+    uint8_t *map = map_get(file);
+    return map != NULL && is_resident(map, at, end) ? map + at : NULL;
+}
+
+static atomic_bool *was_read_at(struct segment_file *file, uint64_t at)
+{
+    return &file->was_read[at / SEGMENT_DIRECT_MIN_BYTES % SEGMENT_READ_UNITS];
+}
+
+/* Neighbouring ranges share the units at their ends, so the middle one stands for the range. */
+bool segment_file_note_read(struct segment_file *file, uint64_t at, size_t len_bytes)
+{
+    return !atomic_exchange(was_read_at(file, at + len_bytes / 2), true);
+}
+
+/* A descriptor for each read costs little beside the read, and none is held by idle segments. */
+bool segment_file_read_direct(const struct segment_file *file, uint64_t at, void *ret_bytes,
+                              size_t len_bytes, size_t *ret_len_bytes)
+{
+    int fd = open(file->path, O_RDONLY | O_DIRECT | O_CLOEXEC);
+    if (fd < 0) {
+        return false;
+    }
+    ssize_t got = pread(fd, ret_bytes, len_bytes, (off_t)at);
+    close(fd);
+    if (got < 0) {
+        return false;
+    }
+    *ret_len_bytes = (size_t)got;
+    return true;
+}
+
+void segment_file_read_ahead(struct segment_file *file, uint64_t at, size_t len_bytes)
 {
     uint64_t size = segment_file_size(file); /* past it a direct write may be under way */
     uint64_t end = at + len_bytes < size ? at + len_bytes : size;
+    /* A direct read would fetch the same bytes a second time. */
+    for (uint64_t unit = at - at % SEGMENT_DIRECT_MIN_BYTES; unit < end;
+         unit += SEGMENT_DIRECT_MIN_BYTES) {
+        atomic_store(was_read_at(file, unit), true);
+    }
     for (; at < end; at += SEGMENT_ADVICE_BYTES) {
         uint64_t step = end - at < SEGMENT_ADVICE_BYTES ? end - at : SEGMENT_ADVICE_BYTES;
         posix_fadvise(file->fd, (off_t)at, (off_t)step, POSIX_FADV_WILLNEED);

@@ -15,9 +15,10 @@
 
 #include "gfs_err.h"
 
-#define SEGMENT_PAGE_BYTES      4096u
-#define SEGMENT_ALIGN_MAX_BYTES 65536u /* larger sectors are written through the page cache */
-#define SEGMENT_FULL_BYTES      (256ull << 20) /* the commit that reaches it is the last */
+#define SEGMENT_PAGE_BYTES       4096u
+#define SEGMENT_ALIGN_MAX_BYTES  65536u /* larger sectors are written through the page cache */
+#define SEGMENT_FULL_BYTES       (256ull << 20) /* the commit that reaches it is the last */
+#define SEGMENT_DIRECT_MIN_BYTES (256u << 10)   /* shorter reads go through the page cache */
 
 struct segment_file;
 
@@ -44,8 +45,19 @@ enum gfs_err segment_file_cut(struct segment_file *file, uint64_t size_bytes) GF
 /* Fewer bytes than asked for only at the end of the file. */
 enum gfs_err segment_file_read(const struct segment_file *file, uint64_t at, void *ret_bytes,
                                size_t len_bytes, size_t *ret_len_bytes) GFS_MUST_CHECK;
+/* The range in a mapping of the file, valid until the file is closed. NULL unless all of it is in
+ * the page cache. A page that is evicted later and cannot be read again raises SIGBUS: see
+ * kv_fault.h. */
+const uint8_t *segment_file_cached(struct segment_file *file, uint64_t at, size_t len_bytes);
+/* Notes a read of at least SEGMENT_DIRECT_MIN_BYTES. False if the range was read or read ahead
+ * before, since the file was opened. */
+bool segment_file_note_read(struct segment_file *file, uint64_t at, size_t len_bytes);
+/* As segment_file_read, but bypasses the page cache. False: any error, or the file system cannot do
+ * it. REQUIRES: offset, length and memory have the file's alignment. */
+bool segment_file_read_direct(const struct segment_file *file, uint64_t at, void *ret_bytes,
+                              size_t len_bytes, size_t *ret_len_bytes);
 /* A hint; does not wait for the disk. */
-void segment_file_read_ahead(const struct segment_file *file, uint64_t at, size_t len_bytes);
+void segment_file_read_ahead(struct segment_file *file, uint64_t at, size_t len_bytes);
 /* Writes a note beside the file: data that can be rebuilt from it. The note is never synced, so it
  * may be missing or damaged later. */
 void segment_file_note(const struct segment_file *file, const void *bytes, size_t len_bytes);

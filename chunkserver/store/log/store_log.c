@@ -1,5 +1,6 @@
 #include "store_log.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -244,6 +245,23 @@ enum gfs_err store_log_read(const struct store_set *set, uint64_t seq, struct st
     if (err != GFS_OK)
         store_shelf_leave(db);
     return err;
+}
+
+size_t store_log_read_run(const struct store_set *set, uint64_t first_seq, size_t count,
+                          struct store_pin *ret_pins)
+{
+    struct store_db *db = store_set_find(set, first_seq);
+    if (db == NULL || !db->was_open || db->medium->read_run == NULL ||
+        db != store_set_find(set, first_seq + count - 1) || store_shelf_enter(db) != GFS_OK) {
+        return 0;
+    }
+    size_t pinned = db->medium->read_run(db, first_seq, count, ret_pins);
+    for (size_t i = 0; i < pinned; i++) {
+        enum gfs_err err = store_shelf_enter(db); /* for the pin; the database is open */
+        assert(err == GFS_OK);
+    }
+    store_shelf_leave(db);
+    return pinned;
 }
 
 enum gfs_err store_log_read_head(const struct store_set *set, uint64_t seq,

@@ -78,6 +78,11 @@ bool store_set_has_older(const struct store_set *set, uint64_t seq);
  * NO_MEMORY, NO_SPACE: the lookup itself failed. */
 enum gfs_err store_log_read(const struct store_set *set, uint64_t seq,
                             struct store_pin *ret_pin) GFS_MUST_CHECK;
+/* Reads and verifies up to `count` consecutive records at once, where the medium does that faster
+ * than one by one. Returns how many of the first it has pinned. It reports no errors: the caller
+ * reads the others with store_log_read. */
+size_t store_log_read_run(const struct store_set *set, uint64_t first_seq, size_t count,
+                          struct store_pin *ret_pins);
 /* Reads only the record's header. */
 enum gfs_err store_log_read_head(const struct store_set *set, uint64_t seq,
                                  struct store_record *ret_record) GFS_MUST_CHECK;

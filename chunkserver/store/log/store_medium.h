@@ -46,8 +46,10 @@ struct store_medium {
      * any more. */
     enum gfs_err (*append)(struct store_db *db, const struct store_batch *batch, bool sync);
 
-    /* As store_log_read, store_pin_read_ahead, store_db_last_seq and store_scan_*. */
+    /* As store_log_read(_run), store_pin_read_ahead, store_db_last_seq and store_scan_*. */
     enum gfs_err (*read)(struct store_db *db, uint64_t seq, struct store_pin *ret_pin);
+    size_t (*read_run)(struct store_db *db, uint64_t first_seq, size_t count,
+                       struct store_pin *ret_pins); /* may be NULL */
     void (*read_ahead)(const struct store_pin *pin, size_t bytes);
     void (*unpin)(void *hold);
     enum gfs_err (*last_seq)(const struct store_db *db, uint64_t *ret_seq);
