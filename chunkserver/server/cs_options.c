@@ -53,6 +53,11 @@ static bool cs_options_check(const void *values, char *ret_why)
                  options->convert, options->data_log);
         return false;
     }
+    if (options->merge_extents == 1) {
+        snprintf(ret_why, CONFIG_WHY_BYTES,
+                 "--merge-extents: a block of 1 extent needs no merging; use 0, or 2 to 256");
+        return false;
+    }
     if (!machine_name_is_valid(options->host)) {
         snprintf(ret_why, CONFIG_WHY_BYTES,
                  "--host: \"%.100s\" is not a name of " MACHINE_NAME_RULE, options->host);

@@ -46,6 +46,8 @@ enum gfs_err cs_store_open(const struct cs_options *options, const char *dir,
         .write_buffer_bytes = options->write_buffer,
         .free_min_bytes = options->free_min,
         .replay_max_bytes = options->replay_max,
+        .merge_extents = convert ? 0 : options->merge_extents,
+        .merge_idle_ms = options->merge_idle_ms,
         /* Longer than it takes to see that a mutation does not settle by itself. */
         .unsettled_ms = options->apply_timeout_ms + CS_UNSETTLED_EXTRA_MS + CS_UNSETTLED_KEPT_MS,
         .sync = !options->debug_no_sync,

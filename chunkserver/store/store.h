@@ -55,7 +55,11 @@ struct store_options {
     uint64_t replay_max_bytes;
     /* One step of compaction moves about this much at most. 0: a quarter of the free space */
     uint64_t compact_step_bytes;
-    bool sync; /* false only in the power-cut rig, to show what is lost */
+    /* Blocks of at least this many extents are merged in the background. 0: never; else 2 or more
+     */
+    uint64_t merge_extents;
+    uint64_t merge_idle_ms; /* without reads and writes for this long, unread ones too. 0: 10 s */
+    bool sync;              /* false only in the power-cut rig, to show what is lost */
     /* From the open on, all data on another medium than data_log is moved there: see
      * store_conversion. Nothing may be submitted. */
     bool convert;
@@ -93,8 +97,9 @@ struct store_stat {
     uint64_t completed;  /* of them */
     bool read_only;      /* free space is below the watermark, or the store has failed */
     bool failed;
-    enum gfs_err failure; /* what made it fail */
-    uint64_t lost_pages;  /* of tables, by this process; see kv_fault.h */
+    enum gfs_err failure;  /* what made it fail */
+    uint64_t merged_bytes; /* written to merge fragmented blocks */
+    uint64_t lost_pages;   /* of tables, by this process; see kv_fault.h */
     uint64_t open_databases;
     uint64_t late_databases; /* found damaged and set aside since the open */
     uint64_t late_chunks;    /* marked corrupt for that, besides those readers found */

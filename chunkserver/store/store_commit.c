@@ -321,6 +321,7 @@ static enum gfs_err batch_commit(struct store *store)
     err = batch_apply(store);
     if (err == GFS_OK) {
         store_delta_find_crowded(&store->delta, store_crowd_add, store);
+        store_backlog_note_writes(store->backlog, &store->delta);
         return GFS_OK;
     }
     if (store->behind)

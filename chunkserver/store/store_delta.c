@@ -422,6 +422,17 @@ void store_delta_find_crowded(const struct store_delta *delta, store_delta_crowd
     }
 }
 
+void store_delta_find_fragmented(const struct store_delta *delta, size_t min_count,
+                                 store_delta_crowded found, void *arg)
+{
+    for (const struct store_delta_block *block = delta->blocks; block != NULL;
+         block = block->hh.next) {
+        if (block->dirty && store_extents_are_fragmented(block->extents, block->count, min_count)) {
+            found(arg, block->key.handle, (uint32_t)block->key.block);
+        }
+    }
+}
+
 enum gfs_err store_delta_write(struct store_delta *delta, uint64_t applied_seq)
 {
     struct store_delta_block *block;

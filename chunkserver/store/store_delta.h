@@ -80,6 +80,9 @@ enum gfs_err store_delta_map(struct store_delta *delta, uint64_t handle,
 typedef void (*store_delta_crowded)(void *arg, uint64_t handle, uint32_t block);
 void store_delta_find_crowded(const struct store_delta *delta, store_delta_crowded crowded,
                               void *arg);
+/* Likewise for every changed block that store_extents_are_fragmented reports. */
+void store_delta_find_fragmented(const struct store_delta *delta, size_t min_count,
+                                 store_delta_crowded found, void *arg);
 enum gfs_err store_delta_write(struct store_delta *delta, uint64_t applied_seq) GFS_MUST_CHECK;
 /* The same, after the index was opened again. */
 enum gfs_err store_delta_write_again(struct store_delta *delta) GFS_MUST_CHECK;

@@ -107,3 +107,25 @@ struct store_extent store_extents_run(const struct store_extent *extents, size_t
     }
     return run;
 }
+
+bool store_extents_equal(const struct store_extent *left, size_t left_count,
+                         const struct store_extent *right, size_t right_count)
+{
+    bool same = left_count == right_count;
+    for (size_t i = 0; same && i < left_count; i++) {
+        same = left[i].seq == right[i].seq && left[i].start_bytes == right[i].start_bytes &&
+               left[i].length_bytes == right[i].length_bytes;
+    }
+    return same;
+}
+
+bool store_extents_are_fragmented(const struct store_extent *extents, size_t count,
+                                  size_t min_count)
+{
+    if (count < 2 || count < min_count) {
+        return false;
+    }
+    const struct store_extent *last = &extents[count - 1];
+    uint32_t span = last->start_bytes + last->length_bytes - extents[0].start_bytes;
+    return 2 * store_extents_bytes(extents, count, 0, UINT64_MAX) > span;
+}

@@ -17,6 +17,7 @@
 #include "chunkserver/store/log/store_log.h"
 #include "common/metrics/metrics.h"
 #include "store.h"
+#include "store_backlog.h"
 #include "store_choice.h"
 #include "store_delta.h"
 #include "store_index.h"
@@ -187,6 +188,9 @@ struct store {
     uint64_t paced_ops;      /* seen by the last rewrite */
 
     /* any thread */
+    struct store_merger *merger;
+    struct store_backlog *backlog; /* NULL: merging is off */
+    _Atomic uint64_t merged_bytes;
     _Atomic bool delete_waits; /* one was submitted since the last batch began */
     _Atomic bool settled_held;
     _Atomic bool failed;
@@ -268,7 +272,7 @@ enum gfs_err store_block_assemble(const struct store_set *set, uint64_t family, 
                                   uint32_t *ret_crc) GFS_MUST_CHECK;
 
 /* store_read.c: reads a snapshot of a chunk, block by block. any: even if it is corrupt or
- * incoming. CORRUPT does not mark the chunk. */
+ * incoming, and always from the log. CORRUPT does not mark the chunk. */
 enum gfs_err store_read_any(struct store *store, uint64_t handle, uint32_t min_version, bool any,
                             uint32_t offset_bytes, uint32_t length_bytes,
                             struct store_read **ret_read) GFS_MUST_CHECK;
@@ -305,6 +309,11 @@ enum gfs_err store_share_make(struct store *store, const struct store_record *re
 /* Of the bytes that a staged SHARE wrote, at most so many are live in no chunk. */
 uint64_t store_share_overhead(const struct store_task *task);
 void store_share_free(struct store_task *task);
+
+/* store_merge.c: with opts.merge_extents, makes store->backlog and starts the merger. */
+enum gfs_err store_merger_start(struct store *store) GFS_MUST_CHECK;
+/* REQUIRES: the committer runs, or nothing was ever read or written. */
+void store_merger_stop(struct store *store);
 
 /* store_recover.c: opens index and log and brings the index up to the log's end. */
 enum gfs_err store_recover(struct store *store) GFS_MUST_CHECK;

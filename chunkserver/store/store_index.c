@@ -161,11 +161,8 @@ static enum gfs_err index_get(struct store_index *index, const void *key, size_t
     enum gfs_err err = index_enter(index);
     if (err != GFS_OK)
         return err;
-    struct kv_value value;
-    err = kv_get(index->kv, key, key_bytes, &value);
+    err = kv_get(index->kv, key, key_bytes, ret_value);
     index_leave(index);
-    if (err == GFS_OK)
-        *ret_value = value;
     return err;
 }
 
@@ -225,12 +222,8 @@ static void mark_put(struct kv_batch *batch, const char *key, uint64_t seq)
     kv_batch_put(batch, key, KEY_MARK_BYTES, value, sizeof(value));
 }
 
-enum gfs_err store_index_advance(struct store_index *index, uint64_t seq)
+enum gfs_err store_index_flush(struct store_index *index)
 {
-    struct kv_batch *batch = kv_batch_new();
-    if (batch == NULL)
-        return GFS_ERR_NO_MEMORY;
-    mark_put(batch, KEY_WATERMARK, seq);
     enum gfs_err err = index_enter(index);
     if (err == GFS_OK) {
         err = kv_flush(index->kv);
@@ -241,7 +234,15 @@ enum gfs_err store_index_advance(struct store_index *index, uint64_t seq)
         pthread_mutex_unlock(&index->write_lock);
         index_leave(index);
     }
+    return err;
+}
+
+enum gfs_err store_index_advance(struct store_index *index, uint64_t seq)
+{
+    struct kv_batch *batch = kv_batch_new();
+    enum gfs_err err = batch != NULL ? store_index_flush(index) : GFS_ERR_NO_MEMORY;
     if (err == GFS_OK) {
+        mark_put(batch, KEY_WATERMARK, seq);
         err = index_write(index, batch, true);
     }
     kv_batch_free(batch);

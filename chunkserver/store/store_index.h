@@ -56,6 +56,8 @@ struct store_index_marks {
 };
 enum gfs_err store_index_marks(struct store_index *index,
                                struct store_index_marks *ret_marks) GFS_MUST_CHECK;
+/* Writes the memtable into a synced table. */
+enum gfs_err store_index_flush(struct store_index *index) GFS_MUST_CHECK;
 /* Flushes the index into synced tables, then moves the watermark to seq, synced. */
 enum gfs_err store_index_advance(struct store_index *index, uint64_t seq) GFS_MUST_CHECK;
 /* Fills the table from the index. */
@@ -96,6 +98,12 @@ enum gfs_err store_extents_decode(const uint8_t *at, size_t len_bytes,
 /* The bytes of the extents whose records are in [from_seq, upto_seq]. Pure. */
 uint32_t store_extents_bytes(const struct store_extent *extents, size_t count, uint64_t from_seq,
                              uint64_t upto_seq);
+bool store_extents_equal(const struct store_extent *left, size_t left_count,
+                         const struct store_extent *right, size_t right_count);
+/* True if there are at least min_count extents and they cover more than half of their span. Merging
+ * stores the holes between them as zeros. Pure. */
+bool store_extents_are_fragmented(const struct store_extent *extents, size_t count,
+                                  size_t min_count);
 /* The next range of adjacent extents of those records, from extent *at on; *at moves behind it.
  * Length 0: there is none. Pure. */
 struct store_extent store_extents_run(const struct store_extent *extents, size_t count,

@@ -36,6 +36,7 @@ static struct store *store_new(const char *path, const struct store_options *opt
     o->write_buffer_bytes = o->write_buffer_bytes != 0 ? o->write_buffer_bytes : 64u << 20;
     o->replay_max_bytes = o->replay_max_bytes != 0 ? o->replay_max_bytes : 256u << 20;
     o->unsettled_ms = o->unsettled_ms != 0 ? o->unsettled_ms : 10000;
+    o->merge_idle_ms = o->merge_idle_ms != 0 ? o->merge_idle_ms : 10000;
     o->free_min_bytes = o->free_min_bytes != 0 ? o->free_min_bytes : 1ull << 30;
 
     /* Readers come all the time; the committer must not starve. */
@@ -68,6 +69,7 @@ static void store_free(struct store *store)
         store_db_unref(store->sealed_db);
     if (store->doomed_db != NULL)
         store_db_unref(store->doomed_db);
+    store_backlog_free(store->backlog);
     store_delta_release(&store->delta);
     store_log_release(&store->log);
     store_index_close(store->index);
@@ -129,6 +131,11 @@ enum gfs_err store_open(const char *path, const struct store_options *opts,
     }
     if (err != GFS_OK)
         goto out;
+    /* It has no work until the first read or commit. */
+    err = store_merger_start(store);
+    if (err != GFS_OK) {
+        goto out;
+    }
     store_marks_write_down(store);
     if (pthread_create(&store->committer, NULL, store_committer_main, store) != 0) {
         err = GFS_ERR_NO_MEMORY;
@@ -142,6 +149,7 @@ enum gfs_err store_open(const char *path, const struct store_options *opts,
     *ret_store = store;
     return GFS_OK;
 out:
+    store_merger_stop(store);
     free(store->recovered);
     store->recovered = NULL;
     store_free(store);
@@ -152,7 +160,8 @@ void store_close(struct store *store)
 {
     if (store == NULL)
         return;
-    /* The keeper waits for its tasks: it ends while the committer still runs. */
+    /* The merger and the keeper wait for their tasks: they end while the committer still runs. */
+    store_merger_stop(store);
     keeper_stop(store);
     committer_stop(store);
     /* Spares the next open a replay; a failure here only means that it replays. */

@@ -1,7 +1,7 @@
 /*
  * Reads: extents of the blocks from a snapshot of the index, records pinned, CRCs verified. A block
  * that one record covers is returned in place; one with several fragments, or with holes among
- * them, is merged into a buffer.
+ * them, is merged into a buffer, unless store_merge.c has it in memory already.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -20,8 +20,9 @@ static const uint8_t STORE_ZEROS[GFS_BLOCK_SIZE_BYTES];
 
 /* A piece that lies within one record. */
 struct store_whole {
-    struct store_extent extent; /* no length: the piece is a hole, or merged */
-    uint32_t from;              /* in the block */
+    struct store_extent extent;  /* no length: the piece is a hole, or merged */
+    uint32_t from;               /* in the block */
+    struct store_merged *merged; /* a reference, if the piece is in the backlog */
 };
 
 struct store_read {
@@ -32,6 +33,8 @@ struct store_read {
     void **buffers;             /* likewise */
     struct store_whole *wholes; /* likewise */
     size_t block_count;
+    struct store_backlog *backlog; /* NULL: every byte comes from the log */
+    uint64_t handle;
     uint64_t family;
 };
 
@@ -82,6 +85,10 @@ static enum gfs_err block_merge(const struct store_set *set, uint64_t family, ui
 {
     uint32_t at = from;
     uint32_t crc = 0;
+    enum gfs_err err = GFS_OK;
+    /* Overwrites split a record into many extents; the longest record is fetched and checked once.
+     */
+    struct store_pin kept = {0};
     for (size_t i = 0; i < count; i++) {
         uint32_t start = extents[i].start_bytes > from ? extents[i].start_bytes : from;
         uint32_t end = extents[i].start_bytes + extents[i].length_bytes;
@@ -90,18 +97,30 @@ static enum gfs_err block_merge(const struct store_set *set, uint64_t family, ui
             continue;
         memset(buf + (at - from), 0, start - at);
         crc = crc32c(crc, STORE_ZEROS, start - at);
-        struct store_pin pin;
-        enum gfs_err err = extent_pin(set, family, block, &extents[i], &pin);
-        if (err != GFS_OK)
-            return err;
-        crc = crc32c_combine(crc, pin_crc(&pin, start, end), end - start);
-        memcpy(buf + (start - from), pin.data + (start - pin_start(&pin)), end - start);
-        store_pin_release(&pin);
+        struct store_pin pin = {0};
+        bool again = kept.record.seq == extents[i].seq &&
+                     record_matches(&kept.record, family, block, &extents[i]);
+        err = again ? GFS_OK : extent_pin(set, family, block, &extents[i], &pin);
+        if (err != GFS_OK) {
+            break;
+        }
+        const struct store_pin *source = again ? &kept : &pin;
+        crc = crc32c_combine(crc, pin_crc(source, start, end), end - start);
+        memcpy(buf + (start - from), source->data + (start - pin_start(source)), end - start);
+        if (pin.record.length_bytes > kept.record.length_bytes) {
+            store_pin_release(&kept);
+            kept = pin;
+        } else {
+            store_pin_release(&pin);
+        }
         at = end;
     }
-    memset(buf + (at - from), 0, to - at);
-    *ret_crc = crc32c(crc, STORE_ZEROS, to - at);
-    return GFS_OK;
+    store_pin_release(&kept);
+    if (err == GFS_OK) {
+        memset(buf + (at - from), 0, to - at);
+        *ret_crc = crc32c(crc, STORE_ZEROS, to - at);
+    }
+    return err;
 }
 
 enum gfs_err store_block_assemble(const struct store_set *set, uint64_t family, uint32_t block,
@@ -148,8 +167,20 @@ static enum gfs_err piece_fill(struct store_read *read, size_t i, uint32_t block
     }
     const struct store_extent *extent = &extents[first];
     if (extent->start_bytes <= from && extent->start_bytes + extent->length_bytes >= to) {
-        read->wholes[i] = (struct store_whole){*extent, from};
+        read->wholes[i] = (struct store_whole){.extent = *extent, .from = from};
         return GFS_OK;
+    }
+    if (read->backlog != NULL) {
+        size_t needed = 1;
+        while (first + needed < count && extents[first + needed].start_bytes < to) {
+            needed++;
+        }
+        struct store_merged *merged =
+            store_backlog_note_read(read->backlog, read->handle, block, extents, count, needed);
+        read->wholes[i].merged = merged;
+        if (merged != NULL && store_merged_slice(merged, from, to, piece)) {
+            return GFS_OK;
+        }
     }
     uint8_t *buf = malloc(to - from);
     if (buf == NULL)
@@ -281,6 +312,9 @@ void store_read_release(struct store_read *read)
         store_pin_release(&read->pins[i]);
     for (size_t i = 0; i < read->block_count && read->buffers != NULL; i++)
         free(read->buffers[i]);
+    for (size_t i = 0; i < read->block_count && read->wholes != NULL; i++) {
+        store_merged_unref(read->wholes[i].merged);
+    }
     store_set_unref(read->set);
     free(read->pieces);
     free(read->pins);
@@ -350,6 +384,8 @@ enum gfs_err store_read_any(struct store *store, uint64_t handle, uint32_t min_v
     enum gfs_err err = read_new(offset_bytes, length_bytes, &read);
     if (err != GFS_OK)
         return err;
+    read->backlog = any ? NULL : store->backlog;
+    read->handle = handle;
     err = moment_take(store, handle, read, &iter, &chunk);
     if (any)
         chunk.corrupt = chunk.incoming = false;

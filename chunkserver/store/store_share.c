@@ -114,13 +114,9 @@ static bool is_alike(const struct store_task *task)
     const struct store_holder *first = &task->holders[0];
     for (size_t i = 1; i < task->holder_count; i++) {
         const struct store_holder *other = &task->holders[i];
-        if (other->before_count != first->before_count)
+        if (!store_extents_equal(other->before, other->before_count, first->before,
+                                 first->before_count)) {
             return false;
-        for (size_t k = 0; k < first->before_count; k++) {
-            if (other->before[k].seq != first->before[k].seq ||
-                other->before[k].start_bytes != first->before[k].start_bytes ||
-                other->before[k].length_bytes != first->before[k].length_bytes)
-                return false;
         }
     }
     return true;

@@ -265,16 +265,6 @@ static enum gfs_err stage_delete(struct store *store, struct store_item *item)
 
 /* ---- tasks ----------------------------------------------------------------------------------- */
 
-static bool extents_same(const struct store_extent *left, size_t left_count,
-                         const struct store_extent *right, size_t right_count)
-{
-    bool same = left_count == right_count;
-    for (size_t i = 0; same && i < left_count; i++)
-        same = left[i].seq == right[i].seq && left[i].start_bytes == right[i].start_bytes &&
-               left[i].length_bytes == right[i].length_bytes;
-    return same;
-}
-
 /* The task's bytes again, as a record of the chunk. */
 static enum gfs_err stage_moved(struct store *store, const struct store_task *task,
                                 const struct store_delta_chunk *chunk)
@@ -332,7 +322,7 @@ static enum gfs_err stage_rewrite(struct store *store, struct store_item *item)
     if (err != GFS_OK)
         return err;
     if (!chunk->exists || count == 0 ||
-        !extents_same(extents, count, task->extents, task->extent_count)) {
+        !store_extents_equal(extents, count, task->extents, task->extent_count)) {
         item->err = GFS_ERR_BUSY;
         return GFS_OK;
     }
@@ -384,7 +374,8 @@ static enum gfs_err stage_share(struct store *store, struct store_item *item)
             err = store_delta_block(&store->delta, holder->handle, task->block, &extents, &count);
         if (err != GFS_OK)
             return err;
-        if (!chunk->exists || !extents_same(extents, count, holder->before, holder->before_count))
+        if (!chunk->exists ||
+            !store_extents_equal(extents, count, holder->before, holder->before_count))
             continue;
         bool first = seq == 0;
         if (first) {

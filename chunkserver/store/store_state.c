@@ -358,6 +358,7 @@ void store_stat(struct store *store, struct store_stat *ret_stat)
         .read_only = failed || store->full,
         .failed = failed,
         .failure = store->failure,
+        .merged_bytes = store->merged_bytes,
         .lost_pages = kv_fault_count(),
         .open_databases = store_log_open_count(&store->log),
         .late_databases = store->late_databases,

@@ -1,13 +1,20 @@
 #include "crc.h"
 
 #include <isa-l/crc.h>
+#include <stdbool.h>
 
 /* ISA-L takes an int length. */
 #define CRC_STEP_MAX_BYTES (1u << 30)
 /* CRC-32C's polynomial, bit-reflected: the highest power of x is the lowest bit. */
 #define CRC_POLY 0x82f63b78u
 #define CRC_ONE  0x80000000u /* x^0 */
-#define CRC_X8   0x00800000u /* x^8: one byte */
+
+/* x^(8 * 2^i) modulo the polynomial; each is the square of the one before. */
+static const uint32_t CRC_POWERS[] = {
+    0x00800000, 0x00008000, 0x82f63b78, 0x6ea2d55c, 0x18b8ea18, 0x510ac59a,
+    0xb82be955, 0xb8fdb1e7, 0x88e56f72, 0x74c360a4, 0xe4172b16, 0x0d65762a,
+    0x35d73a62, 0x28461564, 0xbf455269, 0xe2ea32dc, 0xfe7740e6,
+};
 
 uint32_t crc32c(uint32_t crc, const void *data, size_t len_bytes)
 {
@@ -38,14 +45,15 @@ static uint32_t crc_multiply(uint32_t a, uint32_t b)
 /* Appending n zero bytes multiplies a CRC by x^(8n); the conditioning of the two CRCs cancels. */
 uint32_t crc32c_combine(uint32_t crc_a, uint32_t crc_b, size_t len_b_bytes)
 {
-    uint32_t power = CRC_X8;
-    uint32_t shift = CRC_ONE;
-    for (size_t n = len_b_bytes; n > 0; n >>= 1) {
-        if (n & 1)
-            shift = crc_multiply(shift, power);
-        power = crc_multiply(power, power);
+    uint32_t power = 0;
+    for (size_t i = 0, n = len_b_bytes; n > 0; i++, n >>= 1) {
+        bool known = i < sizeof(CRC_POWERS) / sizeof(CRC_POWERS[0]);
+        power = known ? CRC_POWERS[i] : crc_multiply(power, power);
+        if (n & 1) {
+            crc_a = crc_multiply(crc_a, power);
+        }
     }
-    return crc_multiply(crc_a, shift) ^ crc_b;
+    return crc_a ^ crc_b;
 }
 
 uint32_t crc32c_zeros(uint32_t crc, size_t len_bytes)

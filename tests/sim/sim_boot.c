@@ -171,6 +171,8 @@ static void draw_server_options(void)
     args_number(args, "push_ttl_s", draw(2, 15));
     args_number(args, "free_min", 1u << 20);
     args_number(args, "replay_max", 1u << draw(16, 22));
+    args_number(args, "merge_extents", 2 + sim->options.seed / 2 % 3);
+    args_number(args, "merge_idle_ms", 100u << sim->options.seed % 5);
     boot.data_db_max_bytes = 1u << draw(19, 23);
     boot.data_log = (const char *const[]){"leveldb", "segment", ""}[draw(0, 2)];
 }

@@ -37,11 +37,20 @@ static void continuation_and_combination_equal_one_pass(void **state)
     }
 }
 
+static void every_power_of_two_combines(void **state)
+{
+    static const uint8_t zeros[1 << 20];
+    for (size_t length = 1; length <= sizeof(zeros); length *= 2) {
+        assert_int_equal(crc32c_zeros(0xe3069283u, length), crc32c(0xe3069283u, zeros, length));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(known_answers),
         cmocka_unit_test(continuation_and_combination_equal_one_pass),
+        cmocka_unit_test(every_power_of_two_combines),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
