@@ -335,6 +335,7 @@ static void batch_done(struct store *store, enum gfs_err err)
     uint64_t now_us = clock_now_us();
     uint64_t completed = 0;
     uint64_t bytes = 0;
+    loop_defer_wakes(); /* the whole batch is acknowledged in one turn of the loop */
     for (size_t i = 0; i < store->item_count; i++) {
         struct store_item *item = &store->items[i];
         enum gfs_err item_err = err != GFS_OK ? err : item->err;
@@ -351,6 +352,7 @@ static void batch_done(struct store *store, enum gfs_err err)
         item->mutation->sync_us = (uint32_t)store->sync_us;
         item->mutation->done(item->mutation, item_err);
     }
+    loop_flush_wakes();
     store->gathers = completed > 1 && bytes < STORE_GATHER_BYTES;
     pthread_mutex_lock(&store->queue_lock);
     store->completed_count += completed;

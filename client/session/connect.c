@@ -145,6 +145,9 @@ static enum gfs_err runtime_start(struct gfs *fs, const char *masters)
     enum gfs_err err = rpc_stats_new(&fs->stats);
     if (err == GFS_OK)
         err = loop_new("gfs", &fs->loop);
+    if (err == GFS_OK) {
+        err = keep_alive_init(&fs->keep_alive, fs->loop, &fs->leader);
+    }
     if (err != GFS_OK)
         return failure_set(err, "connect: cannot create an event loop: %s", gfs_err_text(err));
     struct rpc_identity identity = {.role = GFS_ROLE_CLIENT, .auth = fs->auth};
@@ -267,6 +270,8 @@ void gfs_disconnect(struct gfs *fs)
         return;
     if (fs->rpc != NULL)
         rpc_client_free(fs->rpc);
+    loop_drain(fs->loop);
+    keep_alive_release(&fs->keep_alive);
     loop_free(fs->loop);
     auth_free(fs->auth);
     rpc_stats_free(fs->stats);

@@ -13,6 +13,7 @@
 #include "common/rpc/rpc.h"
 #include "gfs.h"
 #include "gfs_limits.h"
+#include "keep_alive.h"
 #include "leader.h"
 
 #define FS_ID_BYTES 16 /* of an op_id and a data_id */
@@ -32,7 +33,8 @@ struct gfs {
     size_t host_count;
     char rack[64]; /* of this host; empty: not known */
 
-    struct leader leader; /* has its own lock */
+    struct leader leader;         /* has its own lock */
+    struct keep_alive keep_alive; /* likewise */
 
     /* any thread, atomic */
     uint64_t counter;

@@ -49,6 +49,8 @@ struct writer {
     bool anonymous;                      /* the master drops it without keep-alives */
     uint64_t producer;                   /* with a mutation's sequence, identifies a retry */
 
+    struct keep_alive_file keep_alive; /* if anonymous; owned by fs->keep_alive */
+
     /* user threads, under user_lock */
     pthread_mutex_t user_lock;
     struct writer_mutation *filling;
@@ -74,7 +76,6 @@ struct writer {
     struct loop_task task;
     struct loop_task free_task;
     struct loop_timer timer;
-    struct loop_timer keep_timer;
     bool timers_made;
 };
 
@@ -112,7 +113,6 @@ void writer_send_lease(struct writer *writer, struct write_chunk *chunk);
 void writer_send_probe(struct writer *writer, struct write_chunk *chunk);
 void writer_send_push(struct writer *writer, struct writer_mutation *mutation);
 void writer_send_write(struct writer *writer, struct writer_mutation *mutation);
-void writer_send_keep_alive(struct writer *writer);
 /* The replicas to blame for this answer from replica `asked`; bit i: replica i. */
 uint32_t writer_blame(const struct write_lease *lease, uint32_t asked,
                       const struct rpc_answer *answer);

@@ -288,7 +288,10 @@ static void write_done(void *arg, const struct rpc_answer *answer)
     if (write_window_written(&writer->window, &mutation->core, op->attempt, &op->result,
                              writer_moment(writer))) {
         writer_mutation_unref(mutation);
+        /* Unlocked, or the woken thread would block on the lock at once. */
+        pthread_mutex_unlock(&writer->lock);
         pthread_cond_broadcast(&writer->changed);
+        pthread_mutex_lock(&writer->lock);
     }
     op_end(op);
 }
@@ -500,25 +503,4 @@ void writer_send_probe(struct writer *writer, struct write_chunk *chunk)
         };
         rpc_client_call(writer->fs->rpc, chunk->lease.replicas[i].addr, &args);
     }
-}
-
-/* ---- keep-alive ---------------------------------------------------------------------------- */
-
-static void keep_alive_done(void *arg, const struct rpc_answer *answer)
-{
-}
-
-void writer_send_keep_alive(struct writer *writer)
-{
-    if (writer->abandoned)
-        return;
-    Gfs__CommitRequest msg = GFS__COMMIT_REQUEST__INIT;
-    msg.inode = writer->inode;
-    struct rpc_call_args args = {
-        .type = GFS_MSG_COMMIT,
-        .msg = &msg.base,
-        .timeout_ms = LEASE_TIMEOUT_MS,
-        .done = keep_alive_done,
-    };
-    leader_call(&writer->fs->leader, &args);
 }

@@ -10,7 +10,6 @@ static void writer_destroy(struct writer *writer)
 {
     if (writer->timers_made) {
         loop_timer_release(&writer->timer);
-        loop_timer_release(&writer->keep_timer);
     }
     struct write_mutation *mutation = writer->window.mutations;
     while (mutation != NULL) {
@@ -42,7 +41,7 @@ void writer_unlock_unref(struct writer *take)
     pthread_mutex_unlock(&take->lock);
     if (!last)
         return;
-    if (loop_is_current(take->fs->loop)) {
+    if (!take->timers_made || loop_is_current(take->fs->loop)) {
         writer_destroy(take);
     } else {
         take->free_task.fn = writer_free_task;

@@ -8,8 +8,6 @@
 #include "client/retry/retry.h"
 #include "client/session/session.h"
 
-/* Keep-alive interval of an anonymous file: well below any sensible anonymous_ttl_s. */
-#define WRITER_KEEP_MS 10000
 /* Buffers of small files begin this small. */
 #define WRITER_SMALL_BYTES GFS_BLOCK_SIZE_BYTES
 
@@ -25,33 +23,17 @@ static void writer_timer_fired(struct loop_timer *timer)
     pthread_mutex_unlock(&writer->lock);
 }
 
-static void writer_keep_fired(struct loop_timer *timer)
-{
-    struct writer *writer = (struct writer *)((char *)timer - offsetof(struct writer, keep_timer));
-    pthread_mutex_lock(&writer->lock);
-    writer_send_keep_alive(writer);
-    pthread_mutex_unlock(&writer->lock);
-    loop_timer_arm(&writer->keep_timer, WRITER_KEEP_MS);
-}
-
 /* Lock held. Without timers no retry would come: the window fails then. */
 static void writer_make_timers(struct writer *writer)
 {
     if (writer->timers_made)
         return;
     enum gfs_err err = loop_timer_init(&writer->timer, writer->fs->loop, writer_timer_fired);
-    if (err == GFS_OK) {
-        err = loop_timer_init(&writer->keep_timer, writer->fs->loop, writer_keep_fired);
-        if (err != GFS_OK)
-            loop_timer_release(&writer->timer);
-    }
     if (err != GFS_OK) {
         writer->window.err = err;
         return;
     }
     writer->timers_made = true;
-    if (writer->anonymous)
-        loop_timer_arm(&writer->keep_timer, WRITER_KEEP_MS);
 }
 
 static void writer_task(struct loop_task *task)
@@ -136,9 +118,10 @@ enum gfs_err writer_new(struct gfs *fs, const char *path, uint64_t inode, uint32
     pthread_mutex_lock(&writer->lock);
     if (lease != NULL)
         err = write_window_seed(&writer->window, 0, lease);
-    if (err == GFS_OK && anonymous)
-        writer_post(writer); /* the keep-alive timer */
     pthread_mutex_unlock(&writer->lock);
+    if (anonymous) {
+        keep_alive_add(&fs->keep_alive, &writer->keep_alive, inode);
+    }
     if (err != GFS_OK) {
         writer_free(writer);
         return failure_set(err, "open %s: %s", path, gfs_err_text(err));
@@ -172,6 +155,9 @@ void writer_free(struct writer *writer)
 {
     if (writer == NULL)
         return;
+    if (writer->anonymous) {
+        keep_alive_remove(&writer->fs->keep_alive, &writer->keep_alive);
+    }
     pthread_mutex_lock(&writer->lock);
     writer->abandoned = true;
     if (writer->filling != NULL)
@@ -205,11 +191,13 @@ static enum gfs_err writer_submit(struct writer *writer, struct writer_mutation 
         if (err != GFS_OK)
             failure_set(err, "write %s: %s", writer->path, gfs_err_text(err));
     }
+    loop_defer_wakes();
     if (err == GFS_OK)
         writer_pump(writer);
     else
         writer_mutation_unref(mutation);
     pthread_mutex_unlock(&writer->lock);
+    loop_flush_wakes();
     return err;
 }
 

@@ -26,6 +26,7 @@
 
 #define LOOP_NAME_BYTES        16
 #define LOOP_CALLBACKS_A_ROUND 256
+#define LOOP_DEFERRED_MAX      8 /* further loops are woken at once */
 
 struct loop_signal {
     struct loop_signal *next;
@@ -53,6 +54,12 @@ struct loop {
 };
 
 static _Thread_local const struct loop *loop_of_this_thread;
+
+static _Thread_local struct {
+    unsigned depth;
+    unsigned count;
+    struct loop *loops[LOOP_DEFERRED_MAX];
+} loop_deferred;
 
 static void loop_run_tasks(struct loop *loop)
 {
@@ -264,10 +271,29 @@ void loop_post(struct loop *loop, struct loop_task *task)
     } while (!atomic_compare_exchange_weak(&loop->mailbox, &head, task));
     if (head)
         return;
-    if (loop_is_current(loop))
+    if (loop_is_current(loop)) {
         event_active(loop->wake_event, 0, 0);
-    else
+    } else if (loop_deferred.depth > 0 && loop_deferred.count < LOOP_DEFERRED_MAX) {
+        loop_deferred.loops[loop_deferred.count++] = loop;
+    } else {
         loop_wake(loop);
+    }
+}
+
+void loop_defer_wakes(void)
+{
+    loop_deferred.depth++;
+}
+
+void loop_flush_wakes(void)
+{
+    assert(loop_deferred.depth > 0);
+    if (--loop_deferred.depth > 0) {
+        return;
+    }
+    while (loop_deferred.count > 0) {
+        loop_wake(loop_deferred.loops[--loop_deferred.count]);
+    }
 }
 
 uint64_t loop_now_ms(void)

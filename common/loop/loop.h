@@ -45,6 +45,11 @@ bool loop_turn(struct loop *loop);
 bool loop_is_current(const struct loop *loop);
 /* Any thread. Runs task->fn on the loop's thread, in the order of posting. */
 void loop_post(struct loop *loop, struct loop_task *task);
+/* Between these two calls, which nest, this thread's posts wake no other thread: each loop is woken
+ * once at the end. Use them around a batch of posts, and around a post under a lock that the task
+ * needs. REQUIRES: the thread does not wait for a loop in between. */
+void loop_defer_wakes(void);
+void loop_flush_wakes(void);
 /* clock_now_us in milliseconds; any thread. */
 uint64_t loop_now_ms(void);
 struct event_base *loop_base(struct loop *loop);

@@ -101,6 +101,7 @@ void rpc_client_call(struct rpc_client *client, const char *addr, const struct r
     struct rpc_conn *conn;
     enum gfs_err err;
 
+    loop_defer_wakes();
     pthread_mutex_lock(&client->owner.lock);
     err = call->fail_err;
     if (!err)
@@ -108,6 +109,7 @@ void rpc_client_call(struct rpc_client *client, const char *addr, const struct r
     if (!err && !rpc_conn_push(conn, &call->out))
         err = GFS_ERR_CONN;
     pthread_mutex_unlock(&client->owner.lock);
+    loop_flush_wakes();
     if (err)
         rpc_call_fail_later(call, client->loop, err);
 }

@@ -54,6 +54,7 @@ bool rpc_conn_push(struct rpc_conn *conn, struct rpc_out *take_out)
     bool closed;
 
     take_out->next = NULL;
+    loop_defer_wakes();
     pthread_mutex_lock(&conn->lock);
     closed = conn->closed;
     if (!closed) {
@@ -66,7 +67,24 @@ bool rpc_conn_push(struct rpc_conn *conn, struct rpc_out *take_out)
             rpc_conn_post(conn);
     }
     pthread_mutex_unlock(&conn->lock);
+    loop_flush_wakes();
     return !closed;
+}
+
+bool rpc_conn_defer_output(struct rpc_conn *conn)
+{
+    if (conn->state != RPC_CONN_OPEN || conn->is_paused || conn->moves_to) {
+        return false;
+    }
+    pthread_mutex_lock(&conn->lock);
+    bool defers = conn->inbox_first != NULL && !conn->wants_close;
+
+    if (defers) {
+        conn->in_turn = false;
+        rpc_conn_post(conn);
+    }
+    pthread_mutex_unlock(&conn->lock);
+    return defers;
 }
 
 static void rpc_conn_on_control_gone(struct rpc_out *out, void *arg)

@@ -426,8 +426,11 @@ static void rpc_io_on_readable(evutil_socket_t fd, short what, void *arg)
     struct rpc_conn *conn = arg;
 
     conn->in_turn = true;
-    rpc_io_end_turn(conn,
-                    conn->state == RPC_CONN_SHAKING ? rpc_io_shake(conn) : rpc_io_receive(conn));
+    enum gfs_err err = conn->state == RPC_CONN_SHAKING ? rpc_io_shake(conn) : rpc_io_receive(conn);
+
+    if (err || !rpc_conn_defer_output(conn)) {
+        rpc_io_end_turn(conn, err);
+    }
 }
 
 static void rpc_io_on_writable(evutil_socket_t fd, short what, void *arg)

@@ -206,7 +206,11 @@ static void *journal_run(void *arg)
         } else {
             journal->error = err;
         }
+        loop_defer_wakes(); /* the loop's task needs the lock */
         journal_post_wake(journal);
+        pthread_mutex_unlock(&journal->lock);
+        loop_flush_wakes();
+        pthread_mutex_lock(&journal->lock);
         if (err != GFS_OK) {
             break;
         }

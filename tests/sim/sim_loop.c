@@ -180,6 +180,15 @@ void loop_post(struct loop *loop, struct loop_task *task)
     wake_soon(loop);
 }
 
+/* A simulated wake-up costs nothing. */
+void loop_defer_wakes(void)
+{
+}
+
+void loop_flush_wakes(void)
+{
+}
+
 uint64_t loop_now_ms(void)
 {
     assert(sim->current);

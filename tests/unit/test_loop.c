@@ -251,6 +251,42 @@ static void a_drained_loop_may_still_be_posted_to(void **state)
     loop_free(loop);
 }
 
+static atomic_int deferred_runs;
+
+static void on_deferred(struct loop_task *task)
+{
+    atomic_fetch_add(&deferred_runs, 1);
+}
+
+static void deferred_wakes_reach_every_loop(void **state)
+{
+    enum { LOOPS = 12 }; /* more than can be deferred */
+    struct loop *loops[LOOPS];
+    struct loop_task tasks[2 * LOOPS];
+
+    for (int i = 0; i < LOOPS; i++) {
+        assert_int_equal(loop_new("test", &loops[i]), GFS_OK);
+        assert_int_equal(loop_start(loops[i]), GFS_OK);
+    }
+    for (int round = 1; round <= 2; round++) { /* in the second one, all loops have begun to wait */
+        loop_defer_wakes();
+        for (int i = 0; i < 2 * LOOPS; i++) {
+            tasks[i].fn = on_deferred;
+            loop_defer_wakes();
+            loop_post(loops[i % LOOPS], &tasks[i]);
+            loop_flush_wakes();
+        }
+        loop_flush_wakes();
+        for (int i = 0; i < 60000 && atomic_load(&deferred_runs) < round * 2 * LOOPS; i++) {
+            clock_sleep_us(1000);
+        }
+        assert_int_equal(atomic_load(&deferred_runs), round * 2 * LOOPS);
+    }
+    for (int i = 0; i < LOOPS; i++) {
+        loop_free(loops[i]);
+    }
+}
+
 int main(void)
 {
     event_set_mem_functions(malloc, memory_resize, free);
@@ -264,6 +300,7 @@ int main(void)
         cmocka_unit_test(a_turn_runs_a_loop_that_nobody_runs),
         cmocka_unit_test(a_turn_leaves_a_started_loop_to_its_thread),
         cmocka_unit_test(a_drained_loop_may_still_be_posted_to),
+        cmocka_unit_test(deferred_wakes_reach_every_loop),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
