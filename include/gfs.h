@@ -248,7 +248,8 @@ GFS_API enum gfs_err gfs_create(struct gfs *fs, const char *path,
 /*
  * Reads at the file's position (gfs_read) or at `offset` (gfs_pread), up to len bytes. Fewer bytes
  * come back only at the end of the file; 0 at or past it. Every byte was checked against the
- * writer's CRC-32C. On an error *ret_len is untouched, buf may hold anything.
+ * writer's CRC-32C. On an error *ret_len is untouched, buf may hold anything. A read returns what
+ * was written through the same `file`, synced or not; it is no substitute for gfs_sync.
  */
 GFS_API enum gfs_err gfs_read(struct gfs_file *file, void *buf, size_t len_bytes,
                               size_t *ret_len_bytes) GFS_MUST_CHECK;
@@ -299,7 +300,7 @@ struct gfs_extent {
  * with gfs_free. */
 GFS_API enum gfs_err gfs_extents(struct gfs_file *file, struct gfs_extent **ret_extents,
                                  size_t extent_size, size_t *ret_count) GFS_MUST_CHECK;
-/* Attributes of an open file, asked of the master. */
+/* Attributes of an open file, asked of the master. The size includes its own unsynced writes. */
 GFS_API enum gfs_err gfs_fstat(struct gfs_file *file, struct gfs_attr *ret_attr) GFS_MUST_CHECK;
 
 GFS_API enum gfs_err gfs_stat(struct gfs *fs, const char *path,

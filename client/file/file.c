@@ -8,6 +8,7 @@
 
 #include "client/session/session.h"
 #include "file.h"
+#include "unsynced.h"
 
 #define FILE_ABANDON_TIMEOUT_MS 2000u
 
@@ -163,6 +164,9 @@ enum gfs_err gfs_open(struct gfs *fs, const char *path, int flags,
         err = writer_new(fs, path, file->inode, reply.attr.chunk_size_bytes,
                          (flags & GFS_OPEN_ATOMIC) != 0, reply.leased ? &reply.lease : NULL,
                          &file->writer);
+    if (file->writer != NULL) {
+        unsynced_attach(&file->reader, file->writer);
+    }
     if (err == GFS_OK && (flags & GFS_OPEN_ATOMIC))
         writer_set_room(file->writer, reply.room_bytes);
     if (err != GFS_OK)
@@ -181,18 +185,17 @@ enum gfs_err gfs_create(struct gfs *fs, const char *path,
 
 /* ---- read ---------------------------------------------------------------------------------- */
 
-/* Readers see what this file object wrote, whoever synced it. */
-static enum gfs_err file_settle(struct gfs_file *file, uint64_t *ret_commits)
+/* Readers see what this file object wrote, synced or not. */
+static enum gfs_err file_begin_read(struct gfs_file *file, uint64_t *ret_commits,
+                                    bool *ret_unsynced)
 {
     *ret_commits = 0;
+    *ret_unsynced = false;
     if (!(file->flags & GFS_OPEN_READ))
         return failure_set(GFS_ERR_INVAL, "read %s: the file is not open for reading", file->path);
     if (file->writer == NULL)
         return GFS_OK;
-    enum gfs_err err = writer_settle(file->writer, ret_commits);
-    if (err == GFS_OK)
-        reader_note_commits(&file->reader, *ret_commits);
-    return err;
+    return unsynced_check(&file->reader, file->writer, ret_commits, ret_unsynced);
 }
 
 static enum gfs_err check_range(const struct gfs_file *file, uint64_t offset, size_t len_bytes)
@@ -207,9 +210,14 @@ enum gfs_err gfs_pread(struct gfs_file *file, uint64_t offset, void *buf, size_t
                        size_t *ret_len_bytes)
 {
     uint64_t commits;
+    bool unsynced = false;
     enum gfs_err err = check_range(file, offset, len_bytes);
     if (err == GFS_OK)
-        err = file_settle(file, &commits);
+        err = file_begin_read(file, &commits, &unsynced);
+    if (unsynced) {
+        const struct gfs_range range = {.offset = offset, .buf = buf, .len_bytes = len_bytes};
+        return unsynced_read(&file->reader, file->writer, &range, ret_len_bytes);
+    }
     uint64_t size_bytes = 0;
     if (err == GFS_OK && file->fs->opts.fresh_reads)
         err = reader_refresh(&file->reader, offset);
@@ -227,17 +235,39 @@ enum gfs_err gfs_pread(struct gfs_file *file, uint64_t offset, void *buf, size_t
     return err;
 }
 
+static enum gfs_err pread_each(struct gfs_file *file, const struct gfs_range *ranges, size_t count,
+                               size_t *ret_lens_bytes)
+{
+    size_t *lens_bytes = calloc(count, sizeof(*lens_bytes));
+    if (lens_bytes == NULL) {
+        return failure_set(GFS_ERR_NO_MEMORY, "read %s: out of memory", file->path);
+    }
+    enum gfs_err err = GFS_OK;
+    for (size_t i = 0; i < count && err == GFS_OK; i++) {
+        err = unsynced_read(&file->reader, file->writer, &ranges[i], &lens_bytes[i]);
+    }
+    if (err == GFS_OK) {
+        memcpy(ret_lens_bytes, lens_bytes, count * sizeof(*lens_bytes));
+    }
+    free(lens_bytes);
+    return err;
+}
+
 enum gfs_err gfs_pread_many(struct gfs_file *file, const struct gfs_range *ranges, size_t count,
                             size_t *ret_lens_bytes)
 {
     uint64_t commits;
+    bool unsynced = false;
     uint64_t size_bytes = 0;
     uint64_t end = 0;
-    enum gfs_err err = file_settle(file, &commits);
+    enum gfs_err err = file_begin_read(file, &commits, &unsynced);
     for (size_t i = 0; i < count && err == GFS_OK; i++) {
         err = check_range(file, ranges[i].offset, ranges[i].len_bytes);
         if (err == GFS_OK && ranges[i].offset + ranges[i].len_bytes > end)
             end = ranges[i].offset + ranges[i].len_bytes;
+    }
+    if (err == GFS_OK && count > 0 && unsynced) {
+        return pread_each(file, ranges, count, ret_lens_bytes);
     }
     if (err == GFS_OK && count > 0 && file->fs->opts.fresh_reads)
         err = reader_refresh(&file->reader, ranges[0].offset);
@@ -253,17 +283,18 @@ enum gfs_err gfs_pread_many(struct gfs_file *file, const struct gfs_range *range
 enum gfs_err gfs_read(struct gfs_file *file, void *buf, size_t len_bytes, size_t *ret_len_bytes)
 {
     uint64_t commits;
+    bool unsynced = false;
     size_t got_bytes = 0;
     pthread_mutex_lock(&file->position_lock);
     enum gfs_err err = check_range(file, file->position, len_bytes);
     if (err == GFS_OK)
-        err = file_settle(file, &commits);
+        err = file_begin_read(file, &commits, &unsynced);
     if (err == GFS_OK && commits != file->ahead_commits) {
         readahead_reset(&file->ahead);
         file->ahead_commits = commits;
     }
     /* What was read ahead may be older than this call. */
-    if (err == GFS_OK && file->fs->opts.fresh_reads)
+    if (err == GFS_OK && (unsynced || file->fs->opts.fresh_reads))
         err = gfs_pread(file, file->position, buf, len_bytes, &got_bytes);
     else if (err == GFS_OK)
         err = readahead_read(&file->ahead, file->position, buf, len_bytes, &got_bytes);
@@ -284,7 +315,13 @@ void gfs_seek(struct gfs_file *file, uint64_t offset)
 
 enum gfs_err gfs_fstat(struct gfs_file *file, struct gfs_attr *ret_attr)
 {
-    return reader_stat(&file->reader, ret_attr);
+    /* Taken first: a sync in between moves the length from the writer to the master. */
+    uint64_t end_bytes = file->writer != NULL ? writer_unsynced_end(file->writer) : 0;
+    enum gfs_err err = reader_stat(&file->reader, ret_attr);
+    if (err == GFS_OK && end_bytes > ret_attr->size_bytes) {
+        ret_attr->size_bytes = end_bytes;
+    }
+    return err;
 }
 
 /* ---- write --------------------------------------------------------------------------------- */

@@ -30,6 +30,7 @@ struct location {
     int refs; /* atomic */
     uint32_t index;
     uint32_t version;
+    uint32_t cuts;            /* as in a lease */
     uint64_t handle;          /* 0: a hole */
     uint32_t length_bytes;    /* committed */
     uint64_t file_size_bytes; /* of the file, when this was told */

@@ -75,6 +75,7 @@ static enum gfs_err location_take(struct locations_reply *out, const Gfs__ChunkI
         return GFS_ERR_NO_MEMORY;
     location->index = chunk->index;
     location->version = chunk->version;
+    location->cuts = chunk->cuts;
     location->handle = chunk->handle;
     location->length_bytes = chunk->length;
     location->file_size_bytes = out->attr.size_bytes;
@@ -221,7 +222,7 @@ static enum gfs_err slot_locate(struct read_slot *slot)
     location_unref(slot->location);
     slot->location = location;
     slot->tries = (struct read_tries){0};
-    slot->real_bytes = read_plan_real_bytes(&slot->piece, location);
+    slot->real_bytes = reader_real_bytes(reader, &slot->piece, location);
     return GFS_OK;
 }
 

@@ -29,6 +29,9 @@ struct reader {
     const char *path; /* the file's, for error texts */
     uint64_t inode;
     uint32_t chunk_size_bytes;
+    /* How long a chunk is by the file's own uncommitted writes. May be NULL. */
+    uint32_t (*stored_bytes)(void *arg, const struct location *location);
+    void *stored_arg;
 
     pthread_mutex_t lock; /* of the rest */
     struct location_cache cache;
@@ -66,7 +69,8 @@ void reader_release(struct reader *reader);
 uint64_t reader_size(struct reader *reader);
 /* Asks the master for the attributes; what was known of locations stays. */
 enum gfs_err reader_stat(struct reader *reader, struct gfs_attr *ret_attr) GFS_MUST_CHECK;
-/* commits: our own commits of the file so far. Drops all cached locations if it has changed. */
+/* commits: the generation of the file's own writer. Drops all cached locations if it has changed.
+ */
 void reader_note_commits(struct reader *reader, uint64_t commits);
 /* Forgets what is known and asks the master: for a read that must not be older than its call. */
 enum gfs_err reader_refresh(struct reader *reader, uint64_t offset) GFS_MUST_CHECK;
@@ -74,6 +78,20 @@ enum gfs_err reader_refresh(struct reader *reader, uint64_t offset) GFS_MUST_CHE
  * size. */
 enum gfs_err reader_size_for(struct reader *reader, uint64_t end,
                              uint64_t *ret_size_bytes) GFS_MUST_CHECK;
+
+/* read_plan_real_bytes, with the file's own uncommitted writes. */
+static inline uint32_t reader_real_bytes(const struct reader *reader,
+                                         const struct read_piece *piece,
+                                         const struct location *location)
+{
+    struct location own = {.handle = location->handle, .length_bytes = location->length_bytes};
+    uint32_t stored_bytes =
+        reader->stored_bytes != NULL ? reader->stored_bytes(reader->stored_arg, location) : 0;
+    if (stored_bytes > own.length_bytes) {
+        own.length_bytes = stored_bytes;
+    }
+    return read_plan_real_bytes(piece, &own);
+}
 
 /* Sends the request for the piece; dest is the library's until read_slot_finish. */
 void read_slot_start(struct read_slot *slot, struct reader *reader, struct read_group *group,

@@ -46,6 +46,7 @@ static enum gfs_err take_place(struct writer *writer, const struct relocate_repl
                                bool *ret_changed)
 {
     pthread_mutex_lock(&writer->lock);
+    writer->generation++;
     *ret_changed = !write_window_is_there(&writer->window, reply->index, &reply->there);
     enum gfs_err err = write_window_relocated(&writer->window, reply->index, &reply->there);
     if (err != GFS_OK) {
@@ -194,10 +195,10 @@ enum gfs_err writer_commit(struct writer *writer, const struct writer_commit_arg
         if (err == GFS_OK) {
             pthread_mutex_lock(&writer->lock);
             write_window_committed(&writer->window, list, count);
+            writer->generation++;
             pthread_mutex_unlock(&writer->lock);
             if (length_bytes > writer->committed_end_bytes)
                 writer->committed_end_bytes = length_bytes;
-            writer->commits++;
             return GFS_OK;
         }
         uint32_t wait_ms;

@@ -8,5 +8,6 @@
 #include "push_pace.h"
 #include "write_window.h"
 #include "writer.h"
+#include "writer_view.h"
 
 #endif

@@ -58,15 +58,15 @@ struct writer {
     uint64_t end_bytes;           /* end of all writes: the file's minimum length */
     uint64_t committed_end_bytes; /* how much of that the master knows */
     uint64_t room_bytes;          /* writing beyond it fails */
-    uint64_t commits;             /* so far */
 
     /* under lock */
     pthread_mutex_t lock;
     pthread_cond_t changed;
     struct write_window window;
     struct push_pace pace;
-    uint32_t pushes;   /* so far */
-    uint64_t sequence; /* the last one given */
+    uint32_t pushes;     /* so far */
+    uint64_t sequence;   /* the last one given */
+    uint64_t generation; /* see writer_generation */
     int refs;
     bool abandoned;
     bool task_posted;
@@ -94,9 +94,6 @@ enum gfs_err writer_write(struct writer *writer, uint64_t offset, const void *da
 enum gfs_err writer_sync(struct writer *writer) GFS_MUST_CHECK;
 /* Waits until all is durable, then PUBLISH under the writer's path. */
 enum gfs_err writer_publish(struct writer *writer, bool replace) GFS_MUST_CHECK;
-/* Before a read: syncs if any write is uncommitted. Returns the number of commits so far: data read
- * before the latest commit may be stale. */
-enum gfs_err writer_settle(struct writer *writer, uint64_t *ret_commits) GFS_MUST_CHECK;
 
 /* ---- between writer*.c --------------------------------------------------------------------- */
 

@@ -347,18 +347,6 @@ static enum gfs_err writer_drain(struct writer *writer)
     return err;
 }
 
-/* Whether something was written that the master was not told of. user_lock held. */
-static bool writer_is_dirty(struct writer *writer)
-{
-    struct write_commit commit;
-    pthread_mutex_lock(&writer->lock);
-    bool dirty = writer->filling != NULL || writer->window.mutation_count > 0 ||
-                 writer->end_bytes > writer->committed_end_bytes ||
-                 write_window_commit_list(&writer->window, &commit, 1) > 0;
-    pthread_mutex_unlock(&writer->lock);
-    return dirty;
-}
-
 /* user_lock held. */
 static enum gfs_err writer_sync_all(struct writer *writer)
 {
@@ -373,16 +361,6 @@ enum gfs_err writer_sync(struct writer *writer)
 {
     pthread_mutex_lock(&writer->user_lock);
     enum gfs_err err = writer_sync_all(writer);
-    pthread_mutex_unlock(&writer->user_lock);
-    return err;
-}
-
-enum gfs_err writer_settle(struct writer *writer, uint64_t *ret_commits)
-{
-    pthread_mutex_lock(&writer->user_lock);
-    enum gfs_err err = writer_is_dirty(writer) ? writer_sync_all(writer) : GFS_OK;
-    if (err == GFS_OK)
-        *ret_commits = writer->commits;
     pthread_mutex_unlock(&writer->user_lock);
     return err;
 }

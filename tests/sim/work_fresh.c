@@ -27,10 +27,25 @@ static uint64_t offset_of(const struct worker *worker, uint32_t piece)
     return ((uint64_t)worker->index * FRESH_PIECES + piece) * 2 * FRESH_PIECE_BYTES;
 }
 
+static void verify(const struct worker *worker, struct gfs_file *file, const char *path,
+                   const uint8_t written[FRESH_PIECE_BYTES])
+{
+    for (uint32_t i = 0; i < FRESH_PIECES; i++) {
+        uint8_t read[FRESH_PIECE_BYTES];
+        size_t read_bytes = 0;
+
+        require(gfs_pread(file, offset_of(worker, i), read, sizeof(read), &read_bytes), "read",
+                path);
+        if (read_bytes != sizeof(read) || memcmp(read, written, sizeof(read)) != 0) {
+            sim_fail("piece %u of worker %u in %s is not what it wrote", i, worker->index, path);
+        }
+    }
+}
+
 static void write_and_verify(struct worker *worker, const char *path)
 {
     const struct gfs_create_options create = work_create_options();
-    uint8_t written[FRESH_PIECE_BYTES], read[FRESH_PIECE_BYTES];
+    uint8_t written[FRESH_PIECE_BYTES];
     struct gfs_file *file = NULL;
     int flags = GFS_OPEN_READ | GFS_OPEN_WRITE | GFS_OPEN_CREATE;
 
@@ -40,16 +55,11 @@ static void write_and_verify(struct worker *worker, const char *path)
         require(gfs_pwrite(file, offset_of(worker, i), written, sizeof(written)), "write", path);
         sim_sleep_us(work_draw(FRESH_PAUSE_US));
     }
-    require(gfs_sync(file), "sync", path);
-    for (uint32_t i = 0; i < FRESH_PIECES; i++) {
-        size_t read_bytes = 0;
-
-        require(gfs_pread(file, offset_of(worker, i), read, sizeof(read), &read_bytes), "read",
-                path);
-        if (read_bytes != sizeof(read) || memcmp(read, written, sizeof(read)) != 0) {
-            sim_fail("piece %u of worker %u in %s is not what it synced", i, worker->index, path);
-        }
+    if (work_draw(4) == 0) {
+        verify(worker, file, path, written);
     }
+    require(gfs_sync(file), "sync", path);
+    verify(worker, file, path, written);
     require(gfs_close(file), "close", path);
 }
 

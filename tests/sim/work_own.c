@@ -261,14 +261,14 @@ static void do_trash(struct own *own)
 static void do_read(struct own *own)
 {
     uint32_t from = (uint32_t)work_draw(own->size + 1000);
-    enum gfs_err err;
+    enum gfs_err err = compare(own->file, own->path, own->bytes, own->size, from,
+                               1 + (uint32_t)work_draw(OWN_WRITE_MAX));
 
-    do_sync(own);
-    if (!own->file)
-        return;
-    err = compare(own->file, own->path, own->bytes, own->size, from,
-                  1 + (uint32_t)work_draw(OWN_WRITE_MAX));
-    work_judge(own->worker, err, "read", own->path);
+    if (err != GFS_OK && !own->synced) { /* it may be the error of a write */
+        give_up(own, err, "reading unsynced writes");
+    } else {
+        work_judge(own->worker, err, "read", own->path);
+    }
 }
 
 static void do_checksum(struct own *own)

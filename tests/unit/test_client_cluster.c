@@ -392,6 +392,41 @@ static void reads_see_what_was_written_and_synced_since(void **state)
     free(data);
 }
 
+static void reads_return_unsynced_writes_and_commit_nothing(void **state)
+{
+    uint8_t *data = pattern(BIG_BYTES);
+    uint8_t *got = malloc(BIG_BYTES + 10);
+    size_t got_bytes = 0;
+    struct gfs_file *file = create(0);
+    assert_int_equal(gfs_write(file, data, BIG_BYTES), GFS_OK);
+    /* More writes than a window holds: the first ones have left the writer's memory. */
+    for (size_t i = 0; i < 2 * GFS_CLIENT_WINDOW_MAX; i++) {
+        size_t at = 1000 + i % 100 * 10;
+        memset(data + at, (int)i, 5);
+        assert_int_equal(gfs_pwrite(file, at, data + at, 5), GFS_OK);
+    }
+    assert_int_equal(gfs_pread(file, 0, got, BIG_BYTES + 10, &got_bytes), GFS_OK);
+    assert_int_equal(got_bytes, BIG_BYTES);
+    assert_memory_equal(got, data, BIG_BYTES);
+    gfs_seek(file, 990);
+    assert_int_equal(gfs_read(file, got, 2000, &got_bytes), GFS_OK);
+    assert_memory_equal(got, data + 990, 2000);
+    const struct gfs_range ranges[] = {{.offset = 1272, .buf = got, .len_bytes = 7},
+                                       {.offset = BIG_BYTES - 1, .buf = got + 7, .len_bytes = 5}};
+    size_t lens_bytes[2];
+    assert_int_equal(gfs_pread_many(file, ranges, 2, lens_bytes), GFS_OK);
+    assert_true(lens_bytes[0] == 7 && lens_bytes[1] == 1 && got[7] == data[BIG_BYTES - 1]);
+    assert_memory_equal(got, data + 1272, 7);
+    struct gfs_attr attr;
+    assert_int_equal(gfs_fstat(file, &attr), GFS_OK);
+    assert_int_equal(attr.size_bytes, BIG_BYTES);
+    assert_int_equal(seen(&fake.commits), 0);
+    assert_int_equal(gfs_close(file), GFS_OK);
+    check_content(data, BIG_BYTES);
+    free(got);
+    free(data);
+}
+
 static pthread_t stalled;
 
 /* Longer than a reader believes what the master told. */
@@ -524,6 +559,7 @@ int main(void)
         TEST(reads_in_order_and_out_of_order_give_the_same),
         TEST(a_write_that_was_lost_fails_what_comes_after_it),
         TEST(reads_see_what_was_written_and_synced_since),
+        TEST(reads_return_unsynced_writes_and_commit_nothing),
         TEST(a_reader_that_stands_still_gets_the_bytes_all_the_same),
         TEST(threads_share_a_file),
         TEST(a_read_does_not_wait_for_a_replica_that_is_late),

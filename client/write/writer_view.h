@@ -1,0 +1,40 @@
+/*
+ * writer_view: what a read of the same open file needs to know about unsynced writes. Floor 6.
+ *
+ * An unsynced write is in one of two places. Until every replica has acknowledged it, its bytes are
+ * in the writer's memory: a view holds references to them. After that they are on the replicas,
+ * possibly beyond the length that the master knows: writer_stored_bytes tells how far.
+ */
+#ifndef CLIENT_WRITER_VIEW_H
+#define CLIENT_WRITER_VIEW_H
+
+#include "writer.h"
+
+struct writer_view_piece {
+    uint64_t offset; /* in the file */
+    uint64_t end;
+    struct buf *data;
+};
+
+struct writer_view {
+    uint64_t generation; /* as writer_generation */
+    uint64_t end_bytes;  /* of the unsynced writes; 0: there are none */
+    size_t piece_count;
+    struct writer_view_piece pieces[WRITE_WINDOW_MAX + 1]; /* oldest first */
+};
+
+/* Sends nothing and waits for no server. Fails with the writer's error if writes were lost. */
+enum gfs_err writer_view_take(struct writer *writer, struct writer_view *ret_view) GFS_MUST_CHECK;
+void writer_view_release(struct writer_view *view);
+/* The end_bytes of a view; 0 if writes were lost. */
+uint64_t writer_unsynced_end(struct writer *writer);
+
+/* Grows whenever chunk locations that were fetched earlier may hide this writer's data. */
+uint64_t writer_generation(struct writer *writer);
+/* The end of the acknowledged, uncommitted bytes in a chunk; 0: none. `there` has the handle,
+ * version and cuts that the master gave the reader. If they do not fit the writer's lease, the
+ * result is 0 and the generation grows. */
+uint32_t writer_stored_bytes(struct writer *writer, uint32_t chunk_index,
+                             const struct write_lease *there);
+
+#endif
