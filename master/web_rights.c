@@ -5,56 +5,34 @@
 #include "admin.pb-c.h"
 #include "explain.pb-c.h"
 #include "master.pb-c.h"
+#include "master/service/service.h"
 #include "repair.pb-c.h"
 
 static const struct auth_ids nobody = {.has_uid = true, .uid = AUTH_ID_NOBODY};
 static const struct ns_user everybody = {&nobody};
 
-static enum gfs_err at(const struct namespace *ns, ProtobufCBinaryData path, enum ns_deed deed)
+enum gfs_err web_rights_check(struct namespace *ns, enum gfs_msg type, const ProtobufCMessage *msg)
 {
-    struct ns_denial denial;
-    return ns == NULL ? GFS_ERR_ACCESS
-                      : ns_access(ns, &everybody, path.data, path.len, deed, &denial);
-}
-
-static enum gfs_err check_lookup(const struct namespace *ns, const Gfs__LookupRequest *msg)
-{
-    return msg->at_ms != 0 ? GFS_ERR_ACCESS : at(ns, msg->path, NS_DEED_FIND);
-}
-
-static enum gfs_err check_readdir(const struct namespace *ns, const Gfs__ReaddirRequest *msg)
-{
-    return msg->at_ms != 0 || msg->past ? GFS_ERR_ACCESS : at(ns, msg->path, NS_DEED_READ);
-}
-
-static enum gfs_err check_chunks(const struct namespace *ns, const Gfs__ChunksRequest *msg)
-{
-    return ns == NULL ? GFS_ERR_ACCESS : ns_access_file(ns, &everybody, msg->inode, false);
-}
-
-enum gfs_err web_rights_check(const struct namespace *ns, enum gfs_msg type,
-                              const ProtobufCMessage *msg)
-{
-    if (gfs_msg_right(type) != GFS_RIGHT_FILE) {
-        return GFS_OK;
-    }
-    switch (type) {
-    case GFS_MSG_LOOKUP:
-        return check_lookup(ns, (const Gfs__LookupRequest *)msg);
-    case GFS_MSG_READDIR:
-        return check_readdir(ns, (const Gfs__ReaddirRequest *)msg);
-    case GFS_MSG_CHUNKS:
-        return check_chunks(ns, (const Gfs__ChunksRequest *)msg);
-    case GFS_MSG_FSCK:
-        return at(ns, ((const Gfs__FsckRequest *)msg)->path, NS_DEED_READ);
-    default:
+    if (type == GFS_MSG_READDIR && ((const Gfs__ReaddirRequest *)msg)->past) {
         return GFS_ERR_ACCESS;
     }
+    return service_authorize_public(ns, &everybody, type, msg);
+}
+
+static bool is_readable(const struct namespace *ns, ProtobufCBinaryData path)
+{
+    struct ns_resolved at;
+    struct ns_denial denial;
+    if (ns == NULL) {
+        return false;
+    }
+    ns_resolve(ns, path.data, path.len, &at);
+    return ns_access(ns, &everybody, &at, NS_ACCESS_READ, &denial) == GFS_OK;
 }
 
 static void hide_path(const struct namespace *ns, ProtobufCBinaryData *path)
 {
-    if (at(ns, *path, NS_DEED_READ) != GFS_OK) {
+    if (!is_readable(ns, *path)) {
         path->len = 0;
     }
 }
@@ -64,8 +42,7 @@ static void hide_unlisted_path(const struct namespace *ns, ProtobufCBinaryData *
 {
     hide_path(ns, path);
     for (size_t end = 1; end < path->len; end++) {
-        if (path->data[end] == '/' &&
-            at(ns, (ProtobufCBinaryData){end, path->data}, NS_DEED_READ) != GFS_OK) {
+        if (path->data[end] == '/' && !is_readable(ns, (ProtobufCBinaryData){end, path->data})) {
             path->len = 0;
         }
     }

@@ -12,7 +12,7 @@
 
 /* ns NULL: it has no metadata yet, nothing is known of any file. Requests of other kinds: GFS_OK.
  */
-enum gfs_err web_rights_check(const struct namespace *ns, enum gfs_msg type,
+enum gfs_err web_rights_check(struct namespace *ns, enum gfs_msg type,
                               const ProtobufCMessage *msg) GFS_MUST_CHECK;
 /* Removes from a reply the paths and directory totals that not everybody may see. */
 void web_rights_hide(const struct namespace *ns, enum gfs_msg type, const ProtobufCMessage *reply);

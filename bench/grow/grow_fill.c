@@ -53,13 +53,18 @@ static enum gfs_err fill_file(struct namespace *ns, uint64_t file, uint64_t file
     struct chunk *chunk;
     bool created;
     grow_path(file, files, path);
-    struct ns_mkdir_args dir = {.path = path, .path_bytes = (size_t)(strrchr(path, '/') - path)};
-    struct ns_create_args args = {.path = path, .path_bytes = strlen(path), .goal = 1};
+    const struct ns_mkdir_args dir = {0};
+    const struct ns_create_args args = {.goal = 1};
     struct ns_commit_chunk commit = {0, file + 1, FILL_VERSION, GROW_FILE_BYTES};
-    enum gfs_err err =
-        file < fill_dirs(files) ? ns_mkdir(ns, &dir, FILL_TIME_MS, changes, &inode) : GFS_OK;
+    struct ns_resolved at;
+    enum gfs_err err = GFS_OK;
+    if (file < fill_dirs(files)) {
+        ns_resolve(ns, path, (size_t)(strrchr(path, '/') - path), &at);
+        err = ns_mkdir(ns, &at, &dir, FILL_TIME_MS, changes, &inode);
+    }
+    ns_resolve(ns, path, strlen(path), &at);
     if (err == GFS_OK)
-        err = ns_create(ns, &args, FILL_TIME_MS, changes, &inode, &created);
+        err = ns_create(ns, &at, &args, FILL_TIME_MS, changes, &inode, &created);
     if (err == GFS_OK)
         err = ns_chunk_create(ns, inode, 0, changes, &chunk);
     if (err == GFS_OK)

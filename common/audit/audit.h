@@ -16,6 +16,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "audit_rules.h"
 #include "common/rpc/rpc.h"
 #include "gfs_err.h"
 

@@ -132,93 +132,88 @@ bool ns_may_list(const struct namespace *ns, const struct ns_user *user, const s
 
 /* ---- paths --------------------------------------------------------------------------------- */
 
-/* How far a path leads, with the rights to go there. */
-struct walk {
-    struct inode *dir;   /* the last directory that was gone into; NULL: none */
-    struct inode *inode; /* what is there; NULL: nothing has this name */
-    size_t dir_bytes;    /* of the path */
-    size_t bytes;
-};
-
-static enum gfs_err deny(struct ns_denial *ret_denial, const char *what, size_t path_bytes)
+/* depth: the denial is about so many components of the path. */
+static enum gfs_err deny(const struct ns_resolved *at, uint32_t depth, const char *what,
+                         struct ns_denial *ret_denial)
 {
-    *ret_denial = (struct ns_denial){what, path_bytes};
+    struct path prefix = at->path;
+    struct path_name name;
+    for (uint32_t i = 0; i < depth; i++) {
+        path_next(&prefix, &name);
+    }
+    *ret_denial = (struct ns_denial){what, prefix.at};
     return GFS_ERR_ACCESS;
 }
 
-static enum gfs_err go(const struct namespace *ns, const struct ns_user *user, struct path *path,
-                       struct walk *ret_walk, struct ns_denial *ret_denial)
+/* The denial names the highest directory that may not be searched, so it reveals nothing below. */
+static enum gfs_err check_search(const struct namespace *ns, const struct ns_user *user,
+                                 const struct ns_resolved *at, struct ns_denial *ret_denial)
 {
-    struct walk walk = {.inode = inode_at(ns, ns->root)};
-    struct path_name name;
-    while (walk.inode != NULL && walk.inode->is_dir && path_next(path, &name)) {
-        if (!may(ns, user, walk.inode, MAY_SEARCH)) {
-            return deny(ret_denial, "search", walk.bytes);
+    uint32_t denied = at->depth;
+    const struct inode *dir = at->dir;
+    for (uint32_t depth = at->depth; depth > 0; depth--) {
+        if (!may(ns, user, dir, MAY_SEARCH)) {
+            denied = depth - 1;
         }
-        walk.dir = walk.inode;
-        walk.dir_bytes = walk.bytes;
-        walk.bytes = (size_t)(name.data + name.len_bytes - path->data);
-        walk.inode = entries_find(ns, walk.dir, &name);
+        dir = inode_at(ns, dir->parent);
     }
-    *ret_walk = walk;
-    return GFS_OK;
+    return denied < at->depth ? deny(at, denied, "search", ret_denial) : GFS_OK;
 }
 
 static enum gfs_err check_names(const struct namespace *ns, const struct ns_user *user,
-                                const struct walk *walk, struct ns_denial *ret_denial)
+                                const struct ns_resolved *at, struct ns_denial *ret_denial)
 {
-    if (walk->dir == NULL) {
+    if (at->dir == NULL) {
         return GFS_OK;
     }
-    if (!may_change(ns, user, walk->dir)) {
-        return deny(ret_denial, "write to", walk->dir_bytes);
+    if (!may_change(ns, user, at->dir)) {
+        return deny(at, at->depth - 1, "write to", ret_denial);
     }
-    if (walk->inode != NULL && is_kept_by_sticky(ns, user, walk->dir, walk->inode)) {
-        return deny(ret_denial, "own", walk->bytes);
+    if (at->entry != NULL && is_kept_by_sticky(ns, user, at->dir, at->entry)) {
+        return deny(at, at->depth, "own", ret_denial);
     }
     return GFS_OK;
 }
 
-static enum gfs_err check_deed(const struct namespace *ns, const struct ns_user *user,
-                               const struct walk *walk, enum ns_deed deed,
+static enum gfs_err check_mode(const struct namespace *ns, const struct ns_user *user,
+                               const struct ns_resolved *at, enum ns_access_mode mode,
                                struct ns_denial *ret_denial)
 {
-    bool is_there = walk->inode != NULL;
-    switch (deed) {
-    case NS_DEED_FIND:
+    bool is_there = at->entry != NULL;
+    switch (mode) {
+    case NS_ACCESS_STAT:
         return GFS_OK;
-    case NS_DEED_READ:
-        return !is_there || may_hold(ns, user, walk->inode, MAY_READ)
+    case NS_ACCESS_READ:
+        return !is_there || may_hold(ns, user, at->entry, MAY_READ)
                    ? GFS_OK
-                   : deny(ret_denial, "read", walk->bytes);
-    case NS_DEED_WRITE:
-        return !is_there ? check_names(ns, user, walk, ret_denial)
-               : may_hold(ns, user, walk->inode, MAY_WRITE)
+                   : deny(at, at->depth, "read", ret_denial);
+    case NS_ACCESS_WRITE:
+        return !is_there ? check_names(ns, user, at, ret_denial)
+               : may_hold(ns, user, at->entry, MAY_WRITE)
                    ? GFS_OK
-                   : deny(ret_denial, "write to", walk->bytes);
-    case NS_DEED_MAKE:
-        return is_there ? GFS_OK : check_names(ns, user, walk, ret_denial);
-    case NS_DEED_PLACE:
-        return check_names(ns, user, walk, ret_denial);
-    case NS_DEED_TAKE:
-        return is_there ? check_names(ns, user, walk, ret_denial) : GFS_OK;
-    case NS_DEED_OWN:
-        return !is_there || ns_owns(ns, user, walk->inode) ? GFS_OK
-                                                           : deny(ret_denial, "own", walk->bytes);
+                   : deny(at, at->depth, "write to", ret_denial);
+    case NS_ACCESS_CREATE:
+        return is_there ? GFS_OK : check_names(ns, user, at, ret_denial);
+    case NS_ACCESS_REPLACE:
+        return check_names(ns, user, at, ret_denial);
+    case NS_ACCESS_REMOVE:
+        return is_there ? check_names(ns, user, at, ret_denial) : GFS_OK;
+    case NS_ACCESS_OWNER:
+        return !is_there || ns_owns(ns, user, at->entry) ? GFS_OK
+                                                         : deny(at, at->depth, "own", ret_denial);
     }
-    return deny(ret_denial, "own", walk->bytes);
+    return deny(at, at->depth, "own", ret_denial);
 }
 
-enum gfs_err ns_access(const struct namespace *ns, const struct ns_user *user, const void *path,
-                       size_t path_bytes, enum ns_deed deed, struct ns_denial *ret_denial)
+enum gfs_err ns_access(const struct namespace *ns, const struct ns_user *user,
+                       const struct ns_resolved *at, enum ns_access_mode mode,
+                       struct ns_denial *ret_denial)
 {
-    struct path walked;
-    struct walk walk;
-    if (user->ids == NULL || path_init(&walked, path, path_bytes) != GFS_OK) {
+    if (user->ids == NULL) {
         return GFS_OK;
     }
-    enum gfs_err err = go(ns, user, &walked, &walk, ret_denial);
-    return err == GFS_OK ? check_deed(ns, user, &walk, deed, ret_denial) : err;
+    enum gfs_err err = check_search(ns, user, at, ret_denial);
+    return err == GFS_OK ? check_mode(ns, user, at, mode, ret_denial) : err;
 }
 
 /* ---- inodes -------------------------------------------------------------------------------- */
@@ -237,24 +232,23 @@ enum gfs_err ns_access_file(const struct namespace *ns, const struct ns_user *us
 }
 
 enum gfs_err ns_access_move(const struct namespace *ns, const struct ns_user *user,
-                            const struct ns_way *from, const struct ns_way *to)
+                            const struct ns_resolved *from, const struct ns_resolved *to)
 {
-    bool is_moved_dir = from->inode != NULL && from->inode->is_dir && from->dir != to->dir;
+    bool is_moved_dir = ns_resolved_has_name(from) && ns_resolved_has_name(to) &&
+                        from->inode != NULL && from->inode->is_dir && from->dir != to->dir;
     return !is_moved_dir || may(ns, user, from->inode, MAY_WRITE) ? GFS_OK : GFS_ERR_ACCESS;
 }
 
-void ns_new_owner(const struct namespace *ns, const struct ns_user *user, const void *path,
-                  size_t path_bytes, uint32_t *inout_uid, uint32_t *inout_gid)
+void ns_new_owner(const struct namespace *ns, const struct ns_user *user,
+                  const struct ns_resolved *at, uint32_t *inout_uid, uint32_t *inout_gid)
 {
-    struct ns_way way;
     if (user->ids != NULL) {
         *inout_uid = auth_uid(user->ids);
     }
     if (user->ids != NULL && !auth_has_gid(user->ids, *inout_gid)) {
         *inout_gid = auth_first_gid(user->ids);
     }
-    if (ns_find_way(ns, path, path_bytes, &way) == GFS_OK &&
-        (way.dir->mode & NS_MODE_SETGID) != 0) {
-        *inout_gid = ns->owners[way.dir->owner].gid;
+    if (ns_resolved_has_name(at) && (at->dir->mode & NS_MODE_SETGID) != 0) {
+        *inout_gid = ns->owners[at->dir->owner].gid;
     }
 }

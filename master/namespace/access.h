@@ -19,14 +19,14 @@ struct ns_user {
     const struct auth_ids *ids;
 };
 
-enum ns_deed {
-    NS_DEED_FIND,  /* stat it */
-    NS_DEED_READ,  /* read a file, or list a directory with attributes */
-    NS_DEED_WRITE, /* write a file or directory; create it if missing */
-    NS_DEED_MAKE,  /* create this name if it is free */
-    NS_DEED_PLACE, /* create or replace this name */
-    NS_DEED_TAKE,  /* remove the name */
-    NS_DEED_OWN,   /* an operation only for the owner */
+enum ns_access_mode {
+    NS_ACCESS_STAT,    /* stat it */
+    NS_ACCESS_READ,    /* read a file, or list a directory with attributes */
+    NS_ACCESS_WRITE,   /* write a file or directory; create it if missing */
+    NS_ACCESS_CREATE,  /* create this name if it is free */
+    NS_ACCESS_REPLACE, /* create or replace this name */
+    NS_ACCESS_REMOVE,  /* remove the name */
+    NS_ACCESS_OWNER,   /* an operation only for the owner */
 };
 
 /* Why not. */
@@ -36,15 +36,16 @@ struct ns_denial {
 };
 
 /* ACCESS: denied. A bad or missing path is left for the operation itself to refuse. */
-enum gfs_err ns_access(const struct namespace *ns, const struct ns_user *user, const void *path,
-                       size_t path_bytes, enum ns_deed deed,
+enum gfs_err ns_access(const struct namespace *ns, const struct ns_user *user,
+                       const struct ns_resolved *at, enum ns_access_mode mode,
                        struct ns_denial *ret_denial) GFS_MUST_CHECK;
 /* The same for a file's contents, by inode. A missing file is left for the operation to refuse. */
 enum gfs_err ns_access_file(const struct namespace *ns, const struct ns_user *user,
                             uint64_t inode_id, bool to_write) GFS_MUST_CHECK;
 /* A directory that gets another parent has to be written to, too. */
 enum gfs_err ns_access_move(const struct namespace *ns, const struct ns_user *user,
-                            const struct ns_way *from, const struct ns_way *to) GFS_MUST_CHECK;
+                            const struct ns_resolved *from,
+                            const struct ns_resolved *to) GFS_MUST_CHECK;
 bool ns_owns(const struct namespace *ns, const struct ns_user *user, const struct inode *inode);
 /* Whether the user may search this directory; its ancestors are not checked. */
 bool ns_may_search(const struct namespace *ns, const struct ns_user *user, const struct inode *dir);
@@ -60,9 +61,9 @@ bool ns_may_see(const struct namespace *ns, const struct ns_user *user, const st
 /* The same, and the user could find its name by listing from `top` down. */
 bool ns_may_list(const struct namespace *ns, const struct ns_user *user, const struct inode *top,
                  const struct inode *inode);
-/* Owner and group of a file or directory that the user creates at path. The group is that of a
+/* Owner and group of a file or directory that the user creates there. The group is that of a
  * setgid directory, else the requested one if the user is in it, else the user's first. */
-void ns_new_owner(const struct namespace *ns, const struct ns_user *user, const void *path,
-                  size_t path_bytes, uint32_t *inout_uid, uint32_t *inout_gid);
+void ns_new_owner(const struct namespace *ns, const struct ns_user *user,
+                  const struct ns_resolved *at, uint32_t *inout_uid, uint32_t *inout_gid);
 
 #endif

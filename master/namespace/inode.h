@@ -232,9 +232,8 @@ void ns_list_remove(struct namespace *ns, struct ns_inode_list *list, struct ino
 
 void ns_set_length(struct namespace *ns, struct inode *file, uint64_t length_bytes);
 int64_t ns_clamp_time(int64_t time_ms);
-/* The directory that holds the path's last component, which must exist. */
-enum gfs_err ns_resolve_parent(const struct namespace *ns, const struct path *path,
-                               struct inode **ret_parent) GFS_MUST_CHECK;
+/* GFS_OK if only the last component may be missing; else why the path does not lead to it. */
+enum gfs_err ns_check_parent(const struct ns_resolved *at) GFS_MUST_CHECK;
 
 /* ---- namespace_cut.c ----------------------------------------------------------------------- */
 /* Gives back what the file has from this index on. Room for ns_cut_room_bytes of as many. Chunk 0

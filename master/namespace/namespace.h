@@ -130,15 +130,20 @@ enum gfs_err ns_inode_live(const struct namespace *ns, uint64_t inode_id,
 void ns_attr(const struct namespace *ns, const struct inode *inode, struct inode_attr *ret_attr);
 uint64_t inode_id(const struct inode *inode);
 
-/* How far a path resolves: the last directory reached, and the final or first missing name. */
-struct ns_way {
-    struct inode *dir;
-    struct path_name name; /* in the path */
-    struct inode *inode;   /* NULL: it is not there */
+/* A path and how far it leads. It borrows the path's bytes, and is valid until a name changes. */
+struct ns_resolved {
+    enum gfs_err err;      /* as from ns_lookup */
+    struct inode *inode;   /* what the path names; NULL unless err is GFS_OK */
+    struct inode *dir;     /* the last directory searched; NULL: the root, or a malformed path */
+    struct path_name name; /* the component looked up there: the last, unless the walk failed */
+    struct inode *entry;   /* what that name refers to, or the root; NULL: nothing */
+    uint32_t depth;        /* components looked up */
+    struct path path;      /* zeroed if malformed */
 };
-/* NOT_FOUND: the path is the root. BAD_PATH, NAME_TOO_LONG, NOT_DIR. */
-enum gfs_err ns_find_way(const struct namespace *ns, const void *path, size_t path_bytes,
-                         struct ns_way *ret_way) GFS_MUST_CHECK;
+void ns_resolve(const struct namespace *ns, const void *path, size_t path_bytes,
+                struct ns_resolved *ret_at);
+/* True if `name` in `dir` is the path's last component, or the first one that is missing. */
+bool ns_resolved_has_name(const struct ns_resolved *at);
 /* The inode's path, from the root or from the top of what was removed. Returns its length in bytes;
  * writes it when that is at most `cap`. */
 size_t ns_path(const struct namespace *ns, const struct inode *inode, void *ret_path, size_t cap);
@@ -167,8 +172,6 @@ struct ns_bin {
 };
 
 struct ns_create_args {
-    const void *path; /* anonymous: where it will be published; only its directory is looked at */
-    size_t path_bytes;
     uint32_t goal;             /* 0: the directory's; above GFS_GOAL_MAX: INVAL */
     uint64_t expected_bytes;   /* QUOTA when that is too much already */
     uint32_t chunk_size_bytes; /* 0: default; not a power of two in limits: INVAL */
@@ -178,48 +181,47 @@ struct ns_create_args {
     bool exclusive; /* EXISTS if it is there; else an existing file is returned unchanged */
     bool anonymous; /* no name until ns_publish */
 };
-/* IS_DIR, NOT_FOUND (no parent), EXISTS, BUSY, ... An anonymous file with `exclusive` fails early
- * with EXISTS when the name is taken already. */
-enum gfs_err ns_create(struct namespace *ns, const struct ns_create_args *args, int64_t now_ms,
-                       struct changes *changes, struct inode **ret_inode,
-                       bool *ret_created) GFS_MUST_CHECK;
+/* IS_DIR, NOT_FOUND (no parent), EXISTS, BUSY, ... For an anonymous file, `at` is where it will
+ * be published; with `exclusive` it fails early with EXISTS when the name is taken already. */
+enum gfs_err ns_create(struct namespace *ns, const struct ns_resolved *at,
+                       const struct ns_create_args *args, int64_t now_ms, struct changes *changes,
+                       struct inode **ret_inode, bool *ret_created) GFS_MUST_CHECK;
 /* Gives an anonymous file its name, atomically. An existing file is replaced when `replace`, else
  * EXISTS; a directory there: IS_DIR. Not anonymous (any more): INVAL. A commit that belongs to it
  * is done before with ns_commit into the same changes: check with ns_publish_check first, so that
  * neither happens when the other cannot. */
-enum gfs_err ns_publish(struct namespace *ns, struct inode *inode, const void *path,
-                        size_t path_bytes, bool replace, const struct ns_bin *bin, int64_t now_ms,
+enum gfs_err ns_publish(struct namespace *ns, struct inode *inode, const struct ns_resolved *at,
+                        bool replace, const struct ns_bin *bin, int64_t now_ms,
                         struct changes *changes) GFS_MUST_CHECK;
 enum gfs_err ns_publish_check(const struct namespace *ns, const struct inode *inode,
-                              const void *path, size_t path_bytes, bool replace) GFS_MUST_CHECK;
+                              const struct ns_resolved *at, bool replace) GFS_MUST_CHECK;
 /* Drops an anonymous file and its chunks. INVAL when it is not anonymous. */
 enum gfs_err ns_abandon(struct namespace *ns, struct inode *inode, int64_t now_ms,
                         struct changes *changes) GFS_MUST_CHECK;
 /* parents: as mkdir -p. The root or an existing directory is EXISTS without parents. mode 0: 0755
  */
 struct ns_mkdir_args {
-    const void *path;
-    size_t path_bytes;
     uint32_t mode;
     uint32_t uid;
     uint32_t gid;
     bool parents;
 };
-enum gfs_err ns_mkdir(struct namespace *ns, const struct ns_mkdir_args *args, int64_t now_ms,
-                      struct changes *changes, struct inode **ret_inode) GFS_MUST_CHECK;
+enum gfs_err ns_mkdir(struct namespace *ns, const struct ns_resolved *at,
+                      const struct ns_mkdir_args *args, int64_t now_ms, struct changes *changes,
+                      struct inode **ret_inode) GFS_MUST_CHECK;
 /*
  * directory: the caller means a directory (a file: NOT_DIR); without it a directory is IS_DIR,
  * unless recursive. recursive: a file, or a directory with all below it; the tree disappears at
  * once and atomically. What has no bin is given back by ns_reap in slices. The root: PERM.
  */
-enum gfs_err ns_remove(struct namespace *ns, const void *path, size_t path_bytes, bool directory,
+enum gfs_err ns_remove(struct namespace *ns, const struct ns_resolved *at, bool directory,
                        bool recursive, const struct ns_bin *bin, int64_t now_ms,
                        struct changes *changes) GFS_MUST_CHECK;
 /* Atomic. At `to`: a file is replaced by a file, an empty directory by a directory (as POSIX:
  * IS_DIR, NOT_DIR, NOT_EMPTY); no_replace: EXISTS. LOOP: `to` is inside `from`. Onto itself: OK.
  * from_bin is for the name that it had, to_bin for what it replaces. */
-enum gfs_err ns_rename(struct namespace *ns, const void *from, size_t from_bytes, const void *to,
-                       size_t to_bytes, bool no_replace, const struct ns_bin *from_bin,
+enum gfs_err ns_rename(struct namespace *ns, const struct ns_resolved *from,
+                       const struct ns_resolved *to, bool no_replace, const struct ns_bin *from_bin,
                        const struct ns_bin *to_bin, int64_t now_ms,
                        struct changes *changes) GFS_MUST_CHECK;
 /* Gives back up to `max` inodes of removed trees. false: there is nothing left to reap. */
@@ -440,8 +442,8 @@ enum gfs_err ns_snapshot_admits(const struct namespace *ns, const struct ns_snap
 void ns_snapshot_enters(const struct namespace *ns, struct ns_snapshot *snapshot,
                         const struct inode *inode);
 /* After the last ns_snapshot_run: gives the copy its name. EXISTS, LOOP, NOT_FOUND, ... */
-enum gfs_err ns_snapshot_finish(struct namespace *ns, struct ns_snapshot *snapshot, const void *to,
-                                size_t to_bytes, int64_t now_ms,
+enum gfs_err ns_snapshot_finish(struct namespace *ns, struct ns_snapshot *snapshot,
+                                const struct ns_resolved *to, int64_t now_ms,
                                 struct changes *changes) GFS_MUST_CHECK;
 /* A copy without a name goes to the trash. */
 void ns_snapshot_release(struct namespace *ns, struct ns_snapshot *snapshot);

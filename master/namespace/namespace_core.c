@@ -277,79 +277,51 @@ void ns_drop_inode(struct namespace *ns, struct inode *inode)
     slab_free(&ns->inodes, ref);
 }
 
-/* ---- lookup -------------------------------------------------------------------------------- */
-/* Steps down from `dir` by one name. */
-static enum gfs_err ns_step(const struct namespace *ns, const struct path_name *name,
-                            struct inode **inout_inode)
+void ns_resolve(const struct namespace *ns, const void *path, size_t path_bytes,
+                struct ns_resolved *ret_at)
 {
-    if (!(*inout_inode)->is_dir) {
-        return GFS_ERR_NOT_DIR;
+    *ret_at = (struct ns_resolved){0};
+    ret_at->err = path_init(&ret_at->path, path, path_bytes);
+    if (ret_at->err != GFS_OK) {
+        return;
     }
-    struct inode *next = entries_find(ns, *inout_inode, name);
-    if (next == NULL) {
-        return GFS_ERR_NOT_FOUND;
+    struct path walk = ret_at->path;
+    struct inode *entry = inode_at(ns, ns->root);
+    while (ret_at->depth < walk.depth && entry != NULL && entry->is_dir) {
+        path_next(&walk, &ret_at->name);
+        ret_at->depth++;
+        ret_at->dir = entry;
+        entry = entries_find(ns, entry, &ret_at->name);
     }
-    *inout_inode = next;
-    return GFS_OK;
+    ret_at->entry = entry;
+    if (entry == NULL) {
+        ret_at->err = GFS_ERR_NOT_FOUND;
+    } else if (ret_at->depth < walk.depth) {
+        ret_at->err = GFS_ERR_NOT_DIR;
+    } else {
+        ret_at->inode = entry;
+    }
 }
 
-enum gfs_err ns_lookup(const struct namespace *ns, const void *path_data, size_t path_bytes,
+enum gfs_err ns_lookup(const struct namespace *ns, const void *path, size_t path_bytes,
                        struct inode **ret_inode)
 {
-    struct path path;
-    enum gfs_err err = path_init(&path, path_data, path_bytes);
-    if (err != GFS_OK) {
-        return err;
+    struct ns_resolved at;
+    ns_resolve(ns, path, path_bytes, &at);
+    if (at.err == GFS_OK) {
+        *ret_inode = at.inode;
     }
-    struct inode *inode = inode_at(ns, ns->root);
-    struct path_name name;
-    while (err == GFS_OK && path_next(&path, &name)) {
-        err = ns_step(ns, &name, &inode);
-    }
-    if (err == GFS_OK) {
-        *ret_inode = inode;
-    }
-    return err;
+    return at.err;
 }
 
-enum gfs_err ns_resolve_parent(const struct namespace *ns, const struct path *path,
-                               struct inode **ret_parent)
+bool ns_resolved_has_name(const struct ns_resolved *at)
 {
-    struct path walk = *path;
-    struct inode *inode = inode_at(ns, ns->root);
-    struct path_name name;
-    for (uint32_t i = 0; i + 1 < path->depth; i++) {
-        path_next(&walk, &name);
-        enum gfs_err err = ns_step(ns, &name, &inode);
-        if (err != GFS_OK) {
-            return err;
-        }
-    }
-    if (!inode->is_dir) {
-        return GFS_ERR_NOT_DIR;
-    }
-    *ret_parent = inode;
-    return GFS_OK;
+    return at->dir != NULL && at->err != GFS_ERR_NOT_DIR;
 }
 
-enum gfs_err ns_find_way(const struct namespace *ns, const void *path_data, size_t path_bytes,
-                         struct ns_way *ret_way)
+enum gfs_err ns_check_parent(const struct ns_resolved *at)
 {
-    struct path path;
-    enum gfs_err err = path_init(&path, path_data, path_bytes);
-    if (err == GFS_OK && path.depth == 0) {
-        err = GFS_ERR_NOT_FOUND;
-    }
-    struct ns_way way = {.inode = inode_at(ns, ns->root)};
-    while (err == GFS_OK && way.inode != NULL && path_next(&path, &way.name)) {
-        way.dir = way.inode;
-        err = way.dir->is_dir ? GFS_OK : GFS_ERR_NOT_DIR;
-        way.inode = err == GFS_OK ? entries_find(ns, way.dir, &way.name) : NULL;
-    }
-    if (err == GFS_OK) {
-        *ret_way = way;
-    }
-    return err;
+    return at->err == GFS_ERR_NOT_FOUND && at->depth == at->path.depth ? GFS_OK : at->err;
 }
 
 size_t ns_path(const struct namespace *ns, const struct inode *inode, void *ret_path, size_t cap)

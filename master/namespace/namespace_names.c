@@ -126,22 +126,22 @@ static enum gfs_err ns_create_room(struct namespace *ns, const struct ns_create_
     return quota_check(ns, parent, NULL, &growth);
 }
 
-enum gfs_err ns_create(struct namespace *ns, const struct ns_create_args *args, int64_t now_ms,
-                       struct changes *changes, struct inode **ret_inode, bool *ret_created)
+/* Checks that a file could have this path. */
+static enum gfs_err ns_check_file_name(const struct ns_resolved *at)
 {
-    struct path path;
-    struct inode *parent = NULL;
-    enum gfs_err err = path_init(&path, args->path, args->path_bytes);
-    if (err == GFS_OK && path.depth == 0) {
-        err = GFS_ERR_IS_DIR;
-    }
-    if (err == GFS_OK) {
-        err = ns_resolve_parent(ns, &path, &parent);
-    }
+    return at->err == GFS_OK && at->depth == 0 ? GFS_ERR_IS_DIR : ns_check_parent(at);
+}
+
+enum gfs_err ns_create(struct namespace *ns, const struct ns_resolved *at,
+                       const struct ns_create_args *args, int64_t now_ms, struct changes *changes,
+                       struct inode **ret_inode, bool *ret_created)
+{
+    enum gfs_err err = ns_check_file_name(at);
     if (err != GFS_OK) {
         return err;
     }
-    struct inode *there = entries_find(ns, parent, &path.last);
+    struct inode *parent = at->dir;
+    struct inode *there = at->inode;
     if (there != NULL) {
         if (args->exclusive) {
             return GFS_ERR_EXISTS;
@@ -160,49 +160,24 @@ enum gfs_err ns_create(struct namespace *ns, const struct ns_create_args *args, 
     if (err != GFS_OK) {
         return err;
     }
-    err = ns_make_file(ns, into, &path.last, args, parent, now_ms, changes, ret_inode);
+    err = ns_make_file(ns, into, &at->name, args, parent, now_ms, changes, ret_inode);
     if (err == GFS_OK) {
         *ret_created = true;
     }
     return err;
 }
 
-/* Where a publish goes. *ret_there: the file it replaces, or NULL. */
-static enum gfs_err ns_publish_resolve(const struct namespace *ns, const struct inode *inode,
-                                       const void *path_data, size_t path_bytes, bool replace,
-                                       struct path *ret_path, struct inode **ret_parent,
-                                       struct inode **ret_there)
+enum gfs_err ns_publish_check(const struct namespace *ns, const struct inode *inode,
+                              const struct ns_resolved *at, bool replace)
 {
-    if (!inode->anonymous) {
-        return GFS_ERR_INVAL;
-    }
-    enum gfs_err err = path_init(ret_path, path_data, path_bytes);
-    if (err == GFS_OK && ret_path->depth == 0) {
-        err = GFS_ERR_IS_DIR;
-    }
-    if (err == GFS_OK) {
-        err = ns_resolve_parent(ns, ret_path, ret_parent);
-    }
-    if (err != GFS_OK) {
+    enum gfs_err err = inode->anonymous ? ns_check_file_name(at) : GFS_ERR_INVAL;
+    if (err != GFS_OK || at->inode == NULL) {
         return err;
     }
-    *ret_there = entries_find(ns, *ret_parent, &ret_path->last);
-    if (*ret_there == NULL) {
-        return GFS_OK;
-    }
-    if ((*ret_there)->is_dir) {
+    if (at->inode->is_dir) {
         return GFS_ERR_IS_DIR;
     }
     return replace ? GFS_OK : GFS_ERR_EXISTS;
-}
-
-enum gfs_err ns_publish_check(const struct namespace *ns, const struct inode *inode,
-                              const void *path_data, size_t path_bytes, bool replace)
-{
-    struct path path;
-    struct inode *parent;
-    struct inode *there;
-    return ns_publish_resolve(ns, inode, path_data, path_bytes, replace, &path, &parent, &there);
 }
 
 /* Takes away the name of what is to be removed or replaced, and keeps it or gives it back. */
@@ -216,28 +191,26 @@ static void ns_displace(struct namespace *ns, struct inode *there, struct ns_mem
     }
 }
 
-enum gfs_err ns_publish(struct namespace *ns, struct inode *inode, const void *path_data,
-                        size_t path_bytes, bool replace, const struct ns_bin *bin, int64_t now_ms,
+enum gfs_err ns_publish(struct namespace *ns, struct inode *inode, const struct ns_resolved *at,
+                        bool replace, const struct ns_bin *bin, int64_t now_ms,
                         struct changes *changes)
 {
-    struct path path;
-    struct inode *parent;
-    struct inode *there;
+    struct inode *parent = at->dir;
+    struct inode *there = at->inode;
     struct ns_memo memo = {0};
-    enum gfs_err err =
-        ns_publish_resolve(ns, inode, path_data, path_bytes, replace, &path, &parent, &there);
+    enum gfs_err err = ns_publish_check(ns, inode, at, replace);
     if (err == GFS_OK) {
         err = quota_check_move(ns, inode, NULL, parent, there);
     }
     if (err == GFS_OK) {
-        err = entries_reserve(ns, path.last.len_bytes, 1);
+        err = entries_reserve(ns, at->name.len_bytes, 1);
     }
     if (err == GFS_OK) {
         err = changes_reserve(changes, 3 * RECORD_INODE_MAX_BYTES + 2 * RECORD_NAME_MAX_BYTES +
                                            RECORD_CHUNK_MAX_BYTES + RECORD_PAST_MAX_BYTES);
     }
     if (err == GFS_OK && there != NULL) {
-        err = ns_memo_init(ns, bin, &path, true, 1, &memo);
+        err = ns_memo_init(ns, bin, &at->path, true, 1, &memo);
     }
     if (err != GFS_OK) {
         return err;
@@ -251,7 +224,7 @@ enum gfs_err ns_publish(struct namespace *ns, struct inode *inode, const void *p
     inode->label_at = 0;
     inode->ctime_ms = ns_clamp_time(now_ms);
     ns_set_since(ns, inode, now_ms);
-    entries_insert(ns, parent, &path.last, inode);
+    entries_insert(ns, parent, &at->name, inode);
     record_put_inode(ns, inode, changes);
     record_put_name(ns, inode, changes);
     ns_dir_changed(ns, parent, now_ms, changes);
@@ -314,45 +287,32 @@ static struct inode *ns_make_dir(struct namespace *ns, struct inode *parent,
     return inode;
 }
 
-enum gfs_err ns_mkdir(struct namespace *ns, const struct ns_mkdir_args *args, int64_t now_ms,
-                      struct changes *changes, struct inode **ret_inode)
+enum gfs_err ns_mkdir(struct namespace *ns, const struct ns_resolved *at,
+                      const struct ns_mkdir_args *args, int64_t now_ms, struct changes *changes,
+                      struct inode **ret_inode)
 {
-    struct path path;
-    enum gfs_err err = path_init(&path, args->path, args->path_bytes);
-    if (err != GFS_OK) {
-        return err;
-    }
-    struct inode *inode = inode_at(ns, ns->root);
-    struct path rest = path;
-    struct path_name name;
-    uint32_t found = 0;
-    while (path_next(&path, &name)) {
-        if (!inode->is_dir) {
-            return GFS_ERR_NOT_DIR;
-        }
-        struct inode *next = entries_find(ns, inode, &name);
-        if (next == NULL) {
-            break;
-        }
-        inode = next;
-        rest = path;
-        found++;
-    }
-    uint32_t missing = path.depth - found;
-    if (missing == 0) {
-        if (!args->parents || !inode->is_dir) {
+    if (at->err == GFS_OK) {
+        if (!args->parents || !at->inode->is_dir) {
             return GFS_ERR_EXISTS;
         }
-        *ret_inode = inode;
+        *ret_inode = at->inode;
         return GFS_OK;
     }
+    if (at->err != GFS_ERR_NOT_FOUND) {
+        return at->err;
+    }
+    struct inode *inode = at->dir;
+    struct path rest = at->path;
+    struct path_name name;
+    rest.at = (size_t)(at->name.data - rest.data);
+    uint32_t missing = rest.depth - at->depth + 1;
     if (missing > 1 && !args->parents) {
         return GFS_ERR_NOT_FOUND;
     }
     uint32_t mode = args->mode;
     uint16_t owner = 0;
     struct quota_growth growth = {.inodes = missing};
-    err = quota_check(ns, inode, NULL, &growth);
+    enum gfs_err err = quota_check(ns, inode, NULL, &growth);
     if (err == GFS_OK) {
         err = ns_mkdir_reserve(ns, &rest, missing, changes);
     }
@@ -385,33 +345,29 @@ static enum gfs_err ns_remove_check(const struct namespace *ns, const struct ino
     return inode->is_dir && inode->count > 0 && !recursive ? GFS_ERR_NOT_EMPTY : GFS_OK;
 }
 
-enum gfs_err ns_remove(struct namespace *ns, const void *path_data, size_t path_bytes,
-                       bool directory, bool recursive, const struct ns_bin *bin, int64_t now_ms,
+enum gfs_err ns_remove(struct namespace *ns, const struct ns_resolved *at, bool directory,
+                       bool recursive, const struct ns_bin *bin, int64_t now_ms,
                        struct changes *changes)
 {
-    struct path path;
-    struct inode *inode;
+    struct inode *inode = at->inode;
     struct ns_memo memo;
-    enum gfs_err err = ns_lookup(ns, path_data, path_bytes, &inode);
+    enum gfs_err err = at->err;
     if (err == GFS_OK) {
         err = ns_remove_check(ns, inode, directory, recursive);
-    }
-    if (err == GFS_OK) {
-        err = path_init(&path, path_data, path_bytes);
     }
     if (err == GFS_OK) {
         err = changes_reserve(changes, 2 * RECORD_INODE_MAX_BYTES + RECORD_NAME_MAX_BYTES +
                                            RECORD_CHUNK_MAX_BYTES + RECORD_PAST_MAX_BYTES);
     }
     if (err == GFS_OK) {
-        err = ns_memo_init(ns, bin, &path, true, 1, &memo);
+        err = ns_memo_init(ns, bin, &at->path, true, 1, &memo);
     }
     if (err != GFS_OK) {
         return err;
     }
-    struct inode *parent = inode_at(ns, inode->parent);
+    assert(inode_at(ns, inode->parent) == at->dir);
     ns_displace(ns, inode, &memo, now_ms, changes);
-    ns_dir_changed(ns, parent, now_ms, changes);
+    ns_dir_changed(ns, at->dir, now_ms, changes);
     return GFS_OK;
 }
 
@@ -450,72 +406,62 @@ static void ns_move(struct namespace *ns, struct inode *inode, struct ns_memo *t
     ns_dir_changed(ns, to_dir, now_ms, changes);
 }
 
-/* Where a rename goes. *ret_there: what it replaces, or NULL, or the inode itself. */
-static enum gfs_err ns_rename_resolve(const struct namespace *ns, const struct inode *inode,
-                                      const struct path *to, bool no_replace,
-                                      struct inode **ret_dir, struct inode **ret_there)
+/* Checks both paths of a rename. It may still be onto itself. */
+static enum gfs_err ns_rename_check_paths(const struct namespace *ns,
+                                          const struct ns_resolved *from,
+                                          const struct ns_resolved *to, bool no_replace)
 {
-    if (inode_ref(ns, inode) == ns->root) {
-        return GFS_ERR_LOOP;
+    if (from->err != GFS_OK) {
+        return from->err;
+    }
+    if (to->err != GFS_OK && to->dir == NULL) {
+        return to->err; /* malformed */
+    }
+    if (from->depth == 0) {
+        return to->depth == 0 ? GFS_OK : GFS_ERR_LOOP;
     }
     if (to->depth == 0) {
-        return inode->is_dir ? GFS_ERR_NOT_EMPTY : GFS_ERR_IS_DIR;
+        return from->inode->is_dir ? GFS_ERR_NOT_EMPTY : GFS_ERR_IS_DIR;
     }
-    enum gfs_err err = ns_resolve_parent(ns, to, ret_dir);
+    enum gfs_err err = ns_check_parent(to);
     if (err != GFS_OK) {
         return err;
     }
-    if (ns_is_below(ns, *ret_dir, inode->id)) {
+    if (ns_is_below(ns, to->dir, from->inode->id)) {
         return GFS_ERR_LOOP;
     }
-    *ret_there = entries_find(ns, *ret_dir, &to->last);
-    if (*ret_there == inode) {
+    if (to->inode == from->inode) {
         return no_replace ? GFS_ERR_EXISTS : GFS_OK;
     }
-    return ns_rename_check(inode, *ret_there, no_replace);
+    return ns_rename_check(from->inode, to->inode, no_replace);
 }
 
-enum gfs_err ns_rename(struct namespace *ns, const void *from, size_t from_bytes, const void *to,
-                       size_t to_bytes, bool no_replace, const struct ns_bin *from_bin,
+enum gfs_err ns_rename(struct namespace *ns, const struct ns_resolved *from,
+                       const struct ns_resolved *to, bool no_replace, const struct ns_bin *from_bin,
                        const struct ns_bin *to_bin, int64_t now_ms, struct changes *changes)
 {
-    struct inode *inode;
-    struct inode *to_dir = NULL;
-    struct inode *there = NULL;
-    struct path from_path;
-    struct path to_path;
+    struct inode *inode = from->inode;
+    struct inode *to_dir = to->dir;
+    struct inode *there = to->inode;
     struct ns_memo moved = {0};
     struct ns_memo replaced = {0};
-    enum gfs_err err = ns_lookup(ns, from, from_bytes, &inode);
-    if (err == GFS_OK) {
-        err = path_init(&from_path, from, from_bytes);
-    }
-    if (err == GFS_OK) {
-        err = path_init(&to_path, to, to_bytes);
-    }
-    if (err != GFS_OK) {
-        return err;
-    }
-    if (from_path.depth + to_path.depth == 0) {
-        return GFS_OK;
-    }
-    err = ns_rename_resolve(ns, inode, &to_path, no_replace, &to_dir, &there);
+    enum gfs_err err = ns_rename_check_paths(ns, from, to, no_replace);
     if (err != GFS_OK || there == inode) {
         return err;
     }
     err = quota_check_move(ns, inode, inode_at(ns, inode->parent), to_dir, there);
     if (err == GFS_OK) {
-        err = entries_reserve(ns, to_path.last.len_bytes, 1);
+        err = entries_reserve(ns, to->name.len_bytes, 1);
     }
     if (err == GFS_OK) {
         err = changes_reserve(changes, 5 * RECORD_INODE_MAX_BYTES + 3 * RECORD_NAME_MAX_BYTES +
                                            RECORD_CHUNK_MAX_BYTES + 2 * RECORD_PAST_MAX_BYTES);
     }
     if (err == GFS_OK) {
-        err = ns_memo_init(ns, from_bin, &from_path, false, 2, &moved);
+        err = ns_memo_init(ns, from_bin, &from->path, false, 2, &moved);
     }
     if (err == GFS_OK && there != NULL) {
-        err = ns_memo_init(ns, to_bin, &to_path, true, 2, &replaced);
+        err = ns_memo_init(ns, to_bin, &to->path, true, 2, &replaced);
     }
     if (err != GFS_OK) {
         ns_memo_release(&moved);
@@ -524,6 +470,6 @@ enum gfs_err ns_rename(struct namespace *ns, const void *from, size_t from_bytes
     if (there != NULL) {
         ns_displace(ns, there, &replaced, now_ms, changes);
     }
-    ns_move(ns, inode, &moved, to_dir, &to_path.last, now_ms, changes);
+    ns_move(ns, inode, &moved, to_dir, &to->name, now_ms, changes);
     return GFS_OK;
 }

@@ -373,14 +373,14 @@ static enum gfs_err make_above(struct namespace *ns, const struct ns_undelete_ar
 {
     bool in_place = args->to == NULL;
     const struct ns_mkdir_args above = {
-        .path = to->data,
-        .path_bytes = (size_t)(to->last.data - to->data),
         .mode = in_place ? ABOVE_MODE : 0,
         .uid = in_place ? ns->owners[inode->owner].uid : args->uid,
         .gid = in_place ? ns->owners[inode->owner].gid : args->gid,
         .parents = true,
     };
-    enum gfs_err err = ns_mkdir(ns, &above, now_ms, changes, ret_dir);
+    struct ns_resolved at;
+    ns_resolve(ns, to->data, (size_t)(to->last.data - to->data), &at);
+    enum gfs_err err = ns_mkdir(ns, &at, &above, now_ms, changes, ret_dir);
     struct inode *dir = inode_at(ns, ns->root);
     struct path walk = *to;
     struct path_name name;

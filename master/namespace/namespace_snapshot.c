@@ -42,40 +42,32 @@ uint64_t ns_removals(const struct namespace *ns)
     return ns->past.next_seq + 1;
 }
 
-static enum gfs_err snapshot_resolve(const struct namespace *ns, const void *from,
-                                     size_t from_bytes, const void *to, size_t to_bytes,
-                                     struct inode **ret_from, struct path *ret_to,
-                                     struct inode **ret_to_dir)
+/* Checks that a copy of the inode can get this name. */
+static enum gfs_err snapshot_check_target(const struct namespace *ns, uint64_t top_id,
+                                          const struct ns_resolved *to)
 {
-    enum gfs_err err = ns_lookup(ns, from, from_bytes, ret_from);
-    if (err == GFS_OK) {
-        err = path_init(ret_to, to, to_bytes);
-    }
-    if (err == GFS_OK && ret_to->depth == 0) {
-        err = GFS_ERR_EXISTS;
-    }
-    if (err == GFS_OK) {
-        err = ns_resolve_parent(ns, ret_to, ret_to_dir);
-    }
+    enum gfs_err err = ns_check_parent(to);
     if (err != GFS_OK) {
         return err;
     }
-    if (ns_is_below(ns, *ret_to_dir, (*ret_from)->id)) {
+    if (to->dir != NULL && ns_is_below(ns, to->dir, top_id)) {
         return GFS_ERR_LOOP;
     }
-    return entries_find(ns, *ret_to_dir, &ret_to->last) != NULL ? GFS_ERR_EXISTS : GFS_OK;
+    return to->inode != NULL ? GFS_ERR_EXISTS : GFS_OK;
 }
 
 enum gfs_err ns_snapshot_begin(struct namespace *ns, const void *from, size_t from_bytes,
                                const void *to, size_t to_bytes, struct ns_snapshot *ret_snapshot)
 {
-    struct path to_path;
+    struct ns_resolved target;
     struct inode *top;
-    struct inode *to_dir;
-    enum gfs_err err =
-        snapshot_resolve(ns, from, from_bytes, to, to_bytes, &top, &to_path, &to_dir);
+    enum gfs_err err = ns_lookup(ns, from, from_bytes, &top);
     if (err == GFS_OK) {
-        err = quota_check_move(ns, top, NULL, to_dir, NULL);
+        ns_resolve(ns, to, to_bytes, &target);
+        err = snapshot_check_target(ns, top->id, &target);
+    }
+    if (err == GFS_OK) {
+        err = quota_check_move(ns, top, NULL, target.dir, NULL);
     }
     if (err == GFS_OK) {
         *ret_snapshot = (struct ns_snapshot){0};
@@ -404,28 +396,19 @@ enum gfs_err ns_snapshot_run(struct namespace *ns, struct ns_snapshot *snapshot,
 }
 
 /* ---- its end -------------------------------------------------------------------------------- */
-enum gfs_err ns_snapshot_finish(struct namespace *ns, struct ns_snapshot *snapshot, const void *to,
-                                size_t to_bytes, int64_t now_ms, struct changes *changes)
+enum gfs_err ns_snapshot_finish(struct namespace *ns, struct ns_snapshot *snapshot,
+                                const struct ns_resolved *to, int64_t now_ms,
+                                struct changes *changes)
 {
     assert(snapshot->built);
-    struct path to_path;
-    struct inode *to_dir;
+    struct inode *to_dir = to->dir;
     struct inode *copy = inode_find(ns, snapshot->copy);
-    enum gfs_err err = path_init(&to_path, to, to_bytes);
-    if (err == GFS_OK) {
-        err = ns_resolve_parent(ns, &to_path, &to_dir);
-    }
-    if (err == GFS_OK && ns_is_below(ns, to_dir, snapshot->walk.top)) {
-        err = GFS_ERR_LOOP;
-    }
-    if (err == GFS_OK && entries_find(ns, to_dir, &to_path.last) != NULL) {
-        err = GFS_ERR_EXISTS;
-    }
+    enum gfs_err err = snapshot_check_target(ns, snapshot->walk.top, to);
     if (err == GFS_OK) {
         err = quota_check_move(ns, copy, NULL, to_dir, NULL);
     }
     if (err == GFS_OK) {
-        err = entries_reserve(ns, to_path.last.len_bytes, 1);
+        err = entries_reserve(ns, to->name.len_bytes, 1);
     }
     if (err == GFS_OK) {
         err = changes_reserve(changes, 2 * RECORD_INODE_MAX_BYTES + RECORD_NAME_MAX_BYTES);
@@ -436,7 +419,7 @@ enum gfs_err ns_snapshot_finish(struct namespace *ns, struct ns_snapshot *snapsh
     copy->trash = 0;
     copy->ctime_ms = ns_clamp_time(now_ms);
     ns_set_since(ns, copy, now_ms);
-    entries_insert(ns, to_dir, &to_path.last, copy);
+    entries_insert(ns, to_dir, &to->name, copy);
     record_put_inode(ns, copy, changes);
     record_put_name(ns, copy, changes);
     ns_dir_changed(ns, to_dir, now_ms, changes);

@@ -1,7 +1,7 @@
 /*
  * service: the master's requests and timers. Door of master/service. Floor 6.
  *
- *   net threads: frames, protobuf --loop_post--> the metadata loop: one handler a message type
+ *   net threads: frames, protobuf --loop_post--> the metadata loop: pipeline/pipeline.h
  *                                                 |  changes          |  lease effects
  *                                                 v                   v
  *                                              journal           chunkservers, on the
@@ -101,6 +101,11 @@ bool service_journal_warning(const struct service *service, char ret_text[SERVIC
  * Call on the loop's thread. */
 bool service_option_reload(struct service *service, const char *name, const char *text,
                            char ret_why[CONFIG_REASON_BYTES]);
+/* Authorizes a request of the status page for `user`, who owns nothing: a report that is otherwise
+ * for a file's owner needs read permission. ns NULL: no metadata is loaded. The loop's thread. */
+enum gfs_err service_authorize_public(struct namespace *ns, const struct ns_user *user,
+                                      enum gfs_msg type,
+                                      const ProtobufCMessage *msg) GFS_MUST_CHECK;
 /* No request waits for anything any more. */
 bool service_is_idle(const struct service *service);
 /* rpc_events; arg is the service. */

@@ -36,7 +36,7 @@ void service_backup_init(struct service *service)
     };
 }
 
-void service_backup(struct service *service, struct rpc_request *take_request)
+static void serve_backup(struct service *service, struct rpc_request *take_request)
 {
     if (service->parts.kv == NULL) {
         service_refuse(take_request, GFS_ERR_INVAL, "this master keeps no database");
@@ -45,9 +45,11 @@ void service_backup(struct service *service, struct rpc_request *take_request)
     backup_give(&service->backups, take_request);
 }
 
+const struct request_type request_backup = {.serve = serve_backup};
+
 /* ---- chunks that no file has --------------------------------------------------------------- */
 
-void service_orphans(struct service *service, struct rpc_request *take_request)
+static void serve_orphans(struct service *service, struct rpc_request *take_request)
 {
     const Gfs__OrphansRequest *msg = (const void *)take_request->msg;
     if (msg->give_up && service_is_full(service, take_request)) {
@@ -90,3 +92,5 @@ void service_orphans(struct service *service, struct rpc_request *take_request)
         op_finish(op);
     }
 }
+
+const struct request_type request_orphans = {.flags = REQUEST_STATUS, .serve = serve_orphans};

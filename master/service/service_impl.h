@@ -8,6 +8,7 @@
 #include "master/service/explain/explain.h"
 #include "master/service/names/names.h"
 #include "master/service/op/op.h"
+#include "master/service/pipeline/pipeline.h"
 #include "master/service/servers/servers.h"
 
 /* ---- service_options.c ---- */
@@ -23,19 +24,9 @@ void service_backup_init(struct service *service);
 void service_rollback_init(struct service *service);
 void service_rollback_tick(struct service *service);
 /* False: the request needs metadata that is known to be current, and has been refused. */
-bool service_rollback_admits(struct service *service, struct rpc_request *take_request);
+bool service_rollback_admits(struct service *service, const struct request *request);
 
 /* ---- service_maintain.c ---- */
 enum gfs_err service_maintain_init(struct service *service) GFS_MUST_CHECK;
-
-/* ---- handlers, by file ---- */
-/* service_backup.c */
-service_handler_fn service_backup, service_orphans;
-/* service_rollback.c */
-service_handler_fn service_rollback_accept;
-/* service_masters.c */
-service_handler_fn service_masters, service_masters_change;
-/* service_options.c */
-service_handler_fn service_set_option, service_options;
 
 #endif

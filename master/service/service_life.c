@@ -9,66 +9,23 @@
 
 /* ---- dispatch ------------------------------------------------------------------------------ */
 
-static service_handler_fn *const HANDLERS[] = {
-    [GFS_MSG_LOOKUP] = service_lookup,
-    [GFS_MSG_READDIR] = service_readdir,
-    [GFS_MSG_CREATE] = service_create,
-    [GFS_MSG_PUBLISH] = service_publish,
-    [GFS_MSG_ABANDON] = service_abandon,
-    [GFS_MSG_MKDIR] = service_mkdir,
-    [GFS_MSG_REMOVE] = service_remove,
-    [GFS_MSG_RENAME] = service_rename,
-    [GFS_MSG_SETATTR] = service_setattr,
-    [GFS_MSG_TRUNCATE] = service_truncate,
-    [GFS_MSG_COMMIT] = service_commit,
-    [GFS_MSG_SNAPSHOT] = service_snapshot,
-    [GFS_MSG_WAIT] = service_wait,
-    [GFS_MSG_STATFS] = service_statfs,
-    [GFS_MSG_SERVERS] = service_servers,
-    [GFS_MSG_REPAIR] = service_repair_show,
-    [GFS_MSG_BACKUP] = service_backup,
-    [GFS_MSG_ORPHANS] = service_orphans,
-    [GFS_MSG_ROLLBACK_ACCEPT] = service_rollback_accept,
-    [GFS_MSG_UNDELETE] = service_undelete,
-    [GFS_MSG_TRASH] = service_trash,
-    [GFS_MSG_PURGE] = service_purge,
-    [GFS_MSG_REBUILD] = service_rebuild,
-    [GFS_MSG_CHUNKS] = service_chunks,
-    [GFS_MSG_LEASE] = service_lease,
-    [GFS_MSG_POLICY_GET] = service_policy_get,
-    [GFS_MSG_POLICY_SET] = service_policy_set,
-    [GFS_MSG_REPORT_BAD] = service_report_bad,
-    [GFS_MSG_REGISTER] = service_register,
-    [GFS_MSG_HEARTBEAT] = service_heartbeat,
-    [GFS_MSG_CHUNK_REPORT] = service_chunk_report,
-    [GFS_MSG_APPENDED] = service_appended,
-    [GFS_MSG_SET_OPTION] = service_set_option,
-    [GFS_MSG_OPTIONS] = service_options,
-    [GFS_MSG_EVENTS] = service_events,
-    [GFS_MSG_MASTERS] = service_masters,
-    [GFS_MSG_MASTERS_CHANGE] = service_masters_change,
-    [GFS_MSG_FSCK] = service_fsck,
-    [GFS_MSG_WHY] = service_why,
-    [GFS_MSG_WHATIF] = service_whatif,
-    [GFS_MSG_TOP] = service_top,
-    [GFS_MSG_WHOAMI] = service_whoami,
-    [GFS_MSG_ACCESS] = service_access,
-    [GFS_MSG_DRAIN] = service_drain,
-    [GFS_MSG_UNDRAIN] = service_undrain,
-    [GFS_MSG_MAINTENANCE] = service_maintenance,
-    [GFS_MSG_END_MAINTENANCE] = service_end_maintenance,
-    [GFS_MSG_FORGET] = service_forget,
-};
-
-static service_handler_fn *handler_of(enum gfs_msg type)
+static void admit(struct service *service, struct rpc_request *take_request)
 {
-    return (size_t)type < sizeof(HANDLERS) / sizeof(HANDLERS[0]) ? HANDLERS[type] : NULL;
+    struct request request;
+    request_init(&request, service->parts.ns, take_request);
+    if (pipeline_authorize(service, &request) && service_rollback_admits(service, &request) &&
+        pipeline_authorize_tree(service, &request, 0)) {
+        uint32_t type = take_request->type; /* the handler may free the request */
+        uint64_t began_us = service->request_us = clock_now_us();
+        service_clock_advance(service);
+        pipeline_execute(service, &request);
+        service_top_end(service, type, began_us);
+    }
 }
 
 static void handle(struct service *service, struct rpc_request *take_request)
 {
-    service_handler_fn *handler = handler_of(take_request->type);
-    if (handler == NULL) {
+    if (request_type_of(take_request->type) == NULL) {
         service_refuse(take_request, GFS_ERR_PROTO, "not a request to a master");
     } else if (service->stopping) {
         service_refuse(take_request, GFS_ERR_STOPPING, NULL);
@@ -78,14 +35,8 @@ static void handle(struct service *service, struct rpc_request *take_request)
         service_refuse(take_request, GFS_ERR_TIMEOUT, "waited too long at the master");
     } else if (!service_client_heard(service, take_request)) {
         service_refuse(take_request, GFS_ERR_CONN, "the client has a newer connection");
-    } else if (service_authorize(service, take_request) &&
-               service_rollback_admits(service, take_request) &&
-               !service_looks_at_tree(service, take_request, handler)) {
-        uint32_t type = take_request->type; /* the handler may free the request */
-        uint64_t began_us = service->request_us = clock_now_us();
-        service_clock_advance(service);
-        handler(service, take_request);
-        service_top_end(service, type, began_us);
+    } else {
+        admit(service, take_request);
     }
 }
 

@@ -2,19 +2,16 @@
 #include "group.pb-c.h"
 #include "service_impl.h"
 
-void service_masters(struct service *service, struct rpc_request *take_request)
+static enum gfs_err apply_masters(struct op *op, struct request *request)
 {
-    struct op *op = op_new(service, take_request);
-    if (op == NULL) {
-        return;
-    }
+    struct service *service = op->service;
     Gfs__MastersReply *reply = op_alloc(op, 1, sizeof(*reply));
     Gfs__MasterInfo *info = op_alloc(op, 1, sizeof(*info));
     Gfs__MasterInfo **list = op_alloc(op, 1, sizeof(Gfs__MasterInfo *));
     if (reply != NULL && info != NULL && list != NULL) {
         gfs__masters_reply__init(reply);
         gfs__master_info__init(info);
-        info->addr = (char *)rpc_conn_local_addr(take_request->conn);
+        info->addr = (char *)rpc_conn_local_addr(op->request->conn);
         info->role = (char *)"leader";
         info->index = journal_durable(service->parts.journal);
         info->state = (char *)"up";
@@ -23,11 +20,18 @@ void service_masters(struct service *service, struct rpc_request *take_request)
         reply->n_masters = 1;
         op->reply = &reply->base;
     }
-    op_finish(op);
+    return GFS_OK;
 }
 
-void service_masters_change(struct service *service, struct rpc_request *take_request)
+const struct request_type request_masters = {.flags = REQUEST_STATUS, .apply = apply_masters};
+
+static void serve_masters_change(struct service *service, struct rpc_request *take_request)
 {
     service_refuse(take_request, GFS_ERR_INVAL,
                    "this is the only master: add another one first (gfsctl masters add)");
 }
+
+const struct request_type request_masters_change = {
+    .flags = REQUEST_WHILE_OUTDATED,
+    .serve = serve_masters_change,
+};

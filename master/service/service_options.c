@@ -229,7 +229,7 @@ static void refuse_value(struct rpc_request *take_request, enum gfs_err err, con
     service_refuse(take_request, err, detail);
 }
 
-void service_set_option(struct service *service, struct rpc_request *take_request)
+static void serve_set_option(struct service *service, struct rpc_request *take_request)
 {
     const Gfs__SetOptionRequest *msg = (const void *)take_request->msg;
     char before[OPTIONS_TEXT_BYTES] = "", value[OPTIONS_TEXT_BYTES], reason[CONFIG_REASON_BYTES];
@@ -260,6 +260,11 @@ void service_set_option(struct service *service, struct rpc_request *take_reques
     op_commit(op);
 }
 
+const struct request_type request_set_option = {
+    .flags = REQUEST_WHILE_OUTDATED,
+    .serve = serve_set_option,
+};
+
 static char *copy_text(struct op *op, const char *text)
 {
     char *copy = (char *)op_copy(op, text, strlen(text) + 1).data;
@@ -287,12 +292,8 @@ static void fill_option(struct op *op, const struct config_option *option, Gfs__
                                                     : GFS__OPTION_SOURCE__OPTION_START;
 }
 
-void service_options(struct service *service, struct rpc_request *take_request)
+static enum gfs_err apply_options(struct op *op, struct request *request)
 {
-    struct op *op = op_new(service, take_request);
-    if (op == NULL) {
-        return;
-    }
     Gfs__OptionsReply *reply = op_alloc(op, 1, sizeof(*reply));
     Gfs__Option **pointers = op_alloc(op, OPTIONS_COUNT, sizeof(*pointers));
     Gfs__Option *infos = op_alloc(op, OPTIONS_COUNT, sizeof(*infos));
@@ -306,5 +307,7 @@ void service_options(struct service *service, struct rpc_request *take_request)
         reply->n_options = OPTIONS_COUNT;
         op->reply = &reply->base;
     }
-    op_finish(op);
+    return GFS_OK;
 }
+
+const struct request_type request_options = {.flags = REQUEST_STATUS, .apply = apply_options};

@@ -11,40 +11,22 @@
     "chunkservers have seen newer metadata. Start the master on the right directory, or run " \
     "'gfsctl rollback accept'"
 
-static bool needs_current_metadata(const struct rpc_request *request)
+static bool needs_current_metadata(const struct request *request)
 {
-    switch (request->type) {
-    case GFS_MSG_CREATE:
-    case GFS_MSG_PUBLISH:
-    case GFS_MSG_ABANDON:
-    case GFS_MSG_MKDIR:
-    case GFS_MSG_REMOVE:
-    case GFS_MSG_RENAME:
-    case GFS_MSG_SETATTR:
-    case GFS_MSG_TRUNCATE:
-    case GFS_MSG_COMMIT:
-    case GFS_MSG_SNAPSHOT:
-    case GFS_MSG_UNDELETE:
-    case GFS_MSG_PURGE:
-    case GFS_MSG_LEASE:
-    case GFS_MSG_APPENDED:
-    case GFS_MSG_POLICY_SET:
-    case GFS_MSG_DRAIN:
-        return true;
+    switch (request->rpc->type) {
     case GFS_MSG_ORPHANS:
         return ((const Gfs__OrphansRequest *)request->msg)->give_up;
     case GFS_MSG_BACKUP: /* it would pass for the newest backup; a follower may still copy */
-        return request->peer_role == GFS_ROLE_CLIENT;
+        return request->rpc->peer_role == GFS_ROLE_CLIENT;
     default:
-        return false;
+        return (request->type->flags & (REQUEST_READ_ONLY | REQUEST_WHILE_OUTDATED)) == 0;
     }
 }
 
 /* In the first moments after a restore, files are about to grow to what their replicas have. */
-static bool awaits_lengths(const struct service *service, const struct rpc_request *request)
+static bool awaits_lengths(const struct service *service, const struct request *request)
 {
-    bool shows_length = request->type == GFS_MSG_LOOKUP || request->type == GFS_MSG_CHUNKS ||
-                        request->type == GFS_MSG_READDIR;
+    bool shows_length = (request->type->flags & REQUEST_SHOWS_LENGTHS) != 0;
     return shows_length && service_is_starting(service) && service->parts.lineage != NULL &&
            lineage_is_first_run(service->parts.lineage) &&
            ns_origin(service->parts.ns)->kind == NS_ORIGIN_BACKUP &&
@@ -82,8 +64,9 @@ static bool is_in_minority(const struct service *service)
            service->registry.up_count * 2 < known;
 }
 
-bool service_rollback_admits(struct service *service, struct rpc_request *take_request)
+bool service_rollback_admits(struct service *service, const struct request *request)
 {
+    struct rpc_request *take_request = request->rpc;
     if (!service->lineage.confirmed && overwrites(service, take_request) &&
         is_in_minority(service)) {
         service_refuse(take_request, GFS_ERR_STARTING,
@@ -91,11 +74,11 @@ bool service_rollback_admits(struct service *service, struct rpc_request *take_r
                        "the master started: see 'gfsctl rollback'");
         return false;
     }
-    if (awaits_lengths(service, take_request)) {
+    if (awaits_lengths(service, request)) {
         service_refuse(take_request, GFS_ERR_STARTING, "chunkservers are reporting");
         return false;
     }
-    if (!service->saw_impossible || !needs_current_metadata(take_request)) {
+    if (!service->saw_impossible || !needs_current_metadata(request)) {
         return true;
     }
     if (service->lineage.accepting) {
@@ -240,7 +223,7 @@ void service_rollback_init(struct service *service)
 /* ---- requests ------------------------------------------------------------------------------ */
 
 /* The client repeats the request until the acceptance is durable. */
-void service_rollback_accept(struct service *service, struct rpc_request *take_request)
+static void serve_rollback_accept(struct service *service, struct rpc_request *take_request)
 {
     if (service->saw_impossible && service->parts.lineage != NULL) {
         service->lineage.accepting = true;
@@ -253,3 +236,8 @@ void service_rollback_accept(struct service *service, struct rpc_request *take_r
         op_finish(op);
     }
 }
+
+const struct request_type request_rollback_accept = {
+    .flags = REQUEST_WHILE_OUTDATED,
+    .serve = serve_rollback_accept,
+};

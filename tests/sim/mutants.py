@@ -67,7 +67,7 @@ MUTANTS = [
     ("the master's journal answers before it is durable", "master/journal/journal_kv.c",
      "kv_write(arg, batch, true)", "kv_write(arg, batch, false)"),
     ("a read does not wait for the journal", "master/service/op/service_reads.c",
-     "        kind->needs(&read);\n", ""),
+     "        require_targets(&deps, request);\n", ""),
     ("a read does not wait for a rename above it", "master/namespace/pending.c",
      "        pending_mark_name(pending, id, name);\n", ""),
     ("a read does not wait for a new length", "master/namespace/pending.c",
@@ -90,7 +90,7 @@ MUTANTS = [
     ("any chunkserver may say what is settled", "chunkserver/server/rights.c",
      "return check_settle(tokens, who, (const Gfs__SettleRequest *)request->msg);", "return GFS_OK;"),
     ("whose a file is is not looked at by the master", "master/service/op/service_access.c",
-     "fn != NULL ? fn(&look) : GFS_ERR_ACCESS", "fn != NULL ? GFS_OK : GFS_ERR_ACCESS"),
+     "request->user.ids == NULL || gfs_msg_right(", "true || gfs_msg_right("),
     ("a server registers before its disk has the term", "chunkserver/control/cs_master.c",
      "if (cs_stamp_begin(cs, register_send))\n        return;", "register_send(cs);\n    return;"),
     ("a lease is used past its margin", "chunkserver/control/orders.c",
@@ -219,8 +219,8 @@ MUTANTS = [
      "        inode->kept = 1;\n        ns_past_count_in(ns, inode);\n    }\n}\n\nvoid ns_restore_past",
      "        inode->kept = 1;\n        ns_past_count_in(ns, inode);\n"
      "        ns_discard_tree(ns, inode, changes);\n    }\n}\n\nvoid ns_restore_past"),
-    ("an undelete repeated by the network is done twice", "master/service/names/service_trash.c",
-     "bool repeated = op_find_done(", "bool repeated = false && op_find_done("),
+    ("an undelete repeated by the network is done twice", "master/service/names/request_undelete.c",
+     "    request->op_id = msg->op_id;\n", ""),
     ("a trim asks nobody for proof", "master/service/chunks/service_repair.c",
      "    if (state.count < state.goal) {\n        return GFS_ERR_NO_REPLICA;\n    }\n"
      "    state.least = state.count; "
@@ -228,9 +228,9 @@ MUTANTS = [
      "    struct repair_round *round = round_new(service, effect, trimmed);",
      "    service_delete_replica(service, (struct chunk *)chunk, effect->target);\n"
      "    struct repair_round *round = round_new(service, effect, trimmed);"),
-    ("an operation repeated by the network is done twice", "master/service/names/service_names.c",
-     "return op_find_done(op, id, &result);",
-     "return false;"),
+    ("an operation repeated by the network is done twice", "master/service/pipeline/pipeline.c",
+     "request->op_id.len > 0 && op_find_done(",
+     "request->op_id.len > 0 && type->replay != NULL && op_find_done("),
     ("a tree that is moved below a quota is not counted first", "master/namespace/namespace_names.c",
      "    err = quota_check_move(ns, inode, inode_at(ns, inode->parent), to_dir, there);",
      "    err = GFS_OK;"),

@@ -85,23 +85,35 @@ static inline void fixture_close(struct fixture *fx)
     rmdir(fx->path);
 }
 
+static inline const struct ns_resolved *fixture_resolve(const struct namespace *ns,
+                                                        const char *path, size_t path_bytes,
+                                                        struct ns_resolved *ret_at)
+{
+    ns_resolve(ns, path, path_bytes, ret_at);
+    return ret_at;
+}
+
+/* The resolved path as an argument. */
+#define RESOLVED(ns, path, path_bytes) \
+    fixture_resolve(ns, path, path_bytes, &(struct ns_resolved){0})
+
 static inline enum gfs_err fixture_create(struct fixture *fx, const char *path, bool exclusive,
                                           bool anonymous, struct inode **ret_inode)
 {
-    struct ns_create_args args = {.path = path,
-                                  .path_bytes = strlen(path),
-                                  .chunk_size_bytes = GFS_CHUNK_SIZE_MIN_BYTES,
+    struct ns_create_args args = {.chunk_size_bytes = GFS_CHUNK_SIZE_MIN_BYTES,
                                   .exclusive = exclusive,
                                   .anonymous = anonymous};
     bool created;
-    return ns_create(fx->ns, &args, fx->now_ms, &fx->changes, ret_inode, &created);
+    return ns_create(fx->ns, RESOLVED(fx->ns, path, strlen(path)), &args, fx->now_ms, &fx->changes,
+                     ret_inode, &created);
 }
 
 static inline enum gfs_err fixture_mkdir(struct fixture *fx, const char *path, bool parents)
 {
-    struct ns_mkdir_args args = {.path = path, .path_bytes = strlen(path), .parents = parents};
+    struct ns_mkdir_args args = {.parents = parents};
     struct inode *inode;
-    return ns_mkdir(fx->ns, &args, fx->now_ms, &fx->changes, &inode);
+    return ns_mkdir(fx->ns, RESOLVED(fx->ns, path, strlen(path)), &args, fx->now_ms, &fx->changes,
+                    &inode);
 }
 
 static inline enum gfs_err fixture_lookup(struct fixture *fx, const char *path,
@@ -113,8 +125,8 @@ static inline enum gfs_err fixture_lookup(struct fixture *fx, const char *path,
 static inline enum gfs_err fixture_remove(struct fixture *fx, const char *path, bool directory,
                                           bool recursive)
 {
-    return ns_remove(fx->ns, path, strlen(path), directory, recursive, NULL, fx->now_ms,
-                     &fx->changes);
+    return ns_remove(fx->ns, RESOLVED(fx->ns, path, strlen(path)), directory, recursive, NULL,
+                     fx->now_ms, &fx->changes);
 }
 
 static inline void fixture_drop_released(struct fixture *fx)
@@ -130,8 +142,8 @@ static inline void fixture_drop_released(struct fixture *fx)
 static inline enum gfs_err fixture_rename(struct fixture *fx, const char *from, const char *to,
                                           bool no_replace)
 {
-    return ns_rename(fx->ns, from, strlen(from), to, strlen(to), no_replace, NULL, NULL, fx->now_ms,
-                     &fx->changes);
+    return ns_rename(fx->ns, RESOLVED(fx->ns, from, strlen(from)), RESOLVED(fx->ns, to, strlen(to)),
+                     no_replace, NULL, NULL, fx->now_ms, &fx->changes);
 }
 
 /* Returns how many were changed. */
@@ -161,7 +173,8 @@ static inline enum gfs_err fixture_snapshot(struct fixture *fx, const char *from
         err = ns_snapshot_run(fx->ns, &snapshot, 3, fx->now_ms, &fx->changes, &more);
     }
     if (err == GFS_OK) {
-        err = ns_snapshot_finish(fx->ns, &snapshot, to, strlen(to), fx->now_ms, &fx->changes);
+        err = ns_snapshot_finish(fx->ns, &snapshot, RESOLVED(fx->ns, to, strlen(to)), fx->now_ms,
+                                 &fx->changes);
     }
     ns_snapshot_release(fx->ns, &snapshot);
     return err;

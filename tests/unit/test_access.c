@@ -186,7 +186,7 @@ static void become_root(void)
 }
 
 /* What the kernel says to the deed; tries it, and undoes it. */
-static bool kernel_lets(const struct auth_ids *ids, const char *path, enum ns_deed deed)
+static bool kernel_lets(const struct auth_ids *ids, const char *path, enum ns_access_mode deed)
 {
     char moved[160];
     struct stat st;
@@ -195,18 +195,18 @@ static bool kernel_lets(const struct auth_ids *ids, const char *path, enum ns_de
 
     become(ids);
     switch (deed) {
-    case NS_DEED_FIND:
+    case NS_ACCESS_STAT:
         may = lstat(real(path), &st) == 0;
         break;
-    case NS_DEED_READ:
+    case NS_ACCESS_READ:
         may = faccessat(AT_FDCWD, real(path), strcmp(path, nodes[FILE_BIT]) ? R_OK | X_OK : R_OK,
                         AT_EACCESS) == 0;
         break;
-    case NS_DEED_WRITE:
+    case NS_ACCESS_WRITE:
         may = faccessat(AT_FDCWD, real(path), strcmp(path, nodes[FILE_BIT]) ? W_OK | X_OK : W_OK,
                         AT_EACCESS) == 0;
         break;
-    case NS_DEED_MAKE:
+    case NS_ACCESS_CREATE:
         fd = open(real(path), O_CREAT | O_EXCL | O_WRONLY, 0600);
         may = fd >= 0;
         if (may)
@@ -215,7 +215,7 @@ static bool kernel_lets(const struct auth_ids *ids, const char *path, enum ns_de
         if (may)
             unlink(real(path));
         return may;
-    case NS_DEED_OWN:
+    case NS_ACCESS_OWNER:
         may = chmod(real(path), marks[FILE_BIT].mode) == 0;
         break;
     default:
@@ -230,11 +230,11 @@ static bool kernel_lets(const struct auth_ids *ids, const char *path, enum ns_de
     return may;
 }
 
-static bool we_let(const struct auth_ids *ids, const char *path, enum ns_deed deed)
+static bool we_let(const struct auth_ids *ids, const char *path, enum ns_access_mode deed)
 {
     const struct ns_user user = {ids};
     struct ns_denial denial = {0};
-    enum gfs_err err = ns_access(fx.ns, &user, path, strlen(path), deed, &denial);
+    enum gfs_err err = ns_access(fx.ns, &user, RESOLVED(fx.ns, path, strlen(path)), deed, &denial);
 
     if (err != GFS_OK) {
         assert_int_equal(err, GFS_ERR_ACCESS);
@@ -244,7 +244,7 @@ static bool we_let(const struct auth_ids *ids, const char *path, enum ns_deed de
     return err == GFS_OK;
 }
 
-static void same(const struct auth_ids *ids, const char *path, enum ns_deed deed)
+static void same(const struct auth_ids *ids, const char *path, enum ns_access_mode deed)
 {
     bool kernel = kernel_lets(ids, path, deed), ours = we_let(ids, path, deed);
 
@@ -267,15 +267,15 @@ static void it_decides_as_the_kernel_does(void **state)
             mark(node);
         ids.gids[0] = pick(2001);
         ids.gids[1] = 2003;
-        same(&ids, "/a/b/f", NS_DEED_FIND);
-        same(&ids, "/a/b", NS_DEED_READ);
-        same(&ids, "/a/b", NS_DEED_WRITE);
-        same(&ids, "/a/b/new", NS_DEED_MAKE);
-        same(&ids, "/a/b/f", NS_DEED_TAKE);
-        same(&ids, "/a/b/f", NS_DEED_OWN);
+        same(&ids, "/a/b/f", NS_ACCESS_STAT);
+        same(&ids, "/a/b", NS_ACCESS_READ);
+        same(&ids, "/a/b", NS_ACCESS_WRITE);
+        same(&ids, "/a/b/new", NS_ACCESS_CREATE);
+        same(&ids, "/a/b/f", NS_ACCESS_REMOVE);
+        same(&ids, "/a/b/f", NS_ACCESS_OWNER);
         if (ids.uid != marks[FILE_BIT].uid) { /* owners may, see access.h */
-            same(&ids, "/a/b/f", NS_DEED_READ);
-            same(&ids, "/a/b/f", NS_DEED_WRITE);
+            same(&ids, "/a/b/f", NS_ACCESS_READ);
+            same(&ids, "/a/b/f", NS_ACCESS_WRITE);
         }
         changes_clear(&fx.changes);
     }
@@ -288,16 +288,20 @@ static void what_is_made_begins_as_the_kernel_has_it(void **state)
     srandom(5);
     for (int i = 0; i < TRIALS / 4; i++) {
         uint32_t mode = (uint32_t)random() & 0777;
-        struct ns_mkdir_args dir = {.path = "/a/b/d", .path_bytes = 6, .mode = mode ? mode : 0700};
-        struct ns_create_args file = {.path = "/a/b/g", .path_bytes = 6, .mode = dir.mode};
+        struct ns_mkdir_args dir = {.mode = mode ? mode : 0700};
+        struct ns_create_args file = {.mode = dir.mode};
         const char *const made[] = {"/a/b/d", "/a/b/g"};
         struct inode *inode;
         bool created;
 
         change_list("/a/b", ACL_DEFAULT);
         list_to_kernel("/a/b", ACL_DEFAULT);
-        assert_int_equal(ns_mkdir(fx.ns, &dir, 1, &fx.changes, &inode), GFS_OK);
-        assert_int_equal(ns_create(fx.ns, &file, 1, &fx.changes, &inode, &created), GFS_OK);
+        assert_int_equal(ns_mkdir(fx.ns, RESOLVED(fx.ns, "/a/b/d", 6), &dir, 1, &fx.changes,
+                                  &inode),
+                         GFS_OK);
+        assert_int_equal(ns_create(fx.ns, RESOLVED(fx.ns, "/a/b/g", 6), &file, 1, &fx.changes,
+                                   &inode, &created),
+                         GFS_OK);
         assert_int_equal(mkdir(real(made[0]), dir.mode), 0);
         int fd = open(real(made[1]), O_CREAT | O_EXCL | O_WRONLY, dir.mode);
         assert_true(fd >= 0);
@@ -311,7 +315,8 @@ static void what_is_made_begins_as_the_kernel_has_it(void **state)
             assert_int_equal(attr.mode, st.st_mode & 07777);
             list_is_the_kernels(made[j], 0);
             list_is_the_kernels(made[j], ACL_DEFAULT);
-            assert_int_equal(ns_remove(fx.ns, made[j], 6, j == 0, false, NULL, 1, &fx.changes),
+            assert_int_equal(ns_remove(fx.ns, RESOLVED(fx.ns, made[j], 6), j == 0, false, NULL, 1,
+                                       &fx.changes),
                              GFS_OK);
         }
         assert_int_equal(rmdir(real(made[0])), 0);
@@ -385,11 +390,11 @@ static void what_may_not_be_searched_does_not_say_what_it_has(void **state)
     const struct auth_ids bob = {.has_uid = true, .uid = 1002};
 
     set("/a", 1001, 0700);
-    assert_false(we_let(&bob, "/a/b", NS_DEED_FIND));
-    assert_false(we_let(&bob, "/a/nothing", NS_DEED_FIND));
-    assert_false(we_let(&bob, "/a/b/f/below", NS_DEED_FIND));
-    assert_true(we_let(&bob, "/a", NS_DEED_FIND));
-    assert_true(we_let(&bob, "/nothing", NS_DEED_FIND));
+    assert_false(we_let(&bob, "/a/b", NS_ACCESS_STAT));
+    assert_false(we_let(&bob, "/a/nothing", NS_ACCESS_STAT));
+    assert_false(we_let(&bob, "/a/b/f/below", NS_ACCESS_STAT));
+    assert_true(we_let(&bob, "/a", NS_ACCESS_STAT));
+    assert_true(we_let(&bob, "/nothing", NS_ACCESS_STAT));
 }
 
 static void new_files_belong_to_who_makes_them(void **state)
@@ -398,33 +403,36 @@ static void new_files_belong_to_who_makes_them(void **state)
     const struct ns_user user = {&ann}, all = {NULL};
     uint32_t uid = 7, gid = 20;
 
-    ns_new_owner(fx.ns, &all, "/a/x", 4, &uid, &gid);
+    ns_new_owner(fx.ns, &all, RESOLVED(fx.ns, "/a/x", 4), &uid, &gid);
     assert_int_equal(uid, 7);
-    ns_new_owner(fx.ns, &user, "/a/x", 4, &uid, &gid);
+    ns_new_owner(fx.ns, &user, RESOLVED(fx.ns, "/a/x", 4), &uid, &gid);
     assert_int_equal(uid, 1001);
     assert_int_equal(gid, 20);
     gid = 30; /* of which she is not */
-    ns_new_owner(fx.ns, &user, "/a/x", 4, &uid, &gid);
+    ns_new_owner(fx.ns, &user, RESOLVED(fx.ns, "/a/x", 4), &uid, &gid);
     assert_int_equal(gid, 10);
     struct ns_setattr_args args = {.set_mode = true,
                                    .mode = 0775 | NS_MODE_SETGID,
                                    .set_gid = true,
                                    .gid = 50};
     assert_int_equal(ns_setattr(fx.ns, find("/a"), &args, 1, &fx.changes), GFS_OK);
-    ns_new_owner(fx.ns, &user, "/a/x", 4, &uid, &gid);
+    ns_new_owner(fx.ns, &user, RESOLVED(fx.ns, "/a/x", 4), &uid, &gid);
     assert_int_equal(gid, 50);
 }
 
 static int begin(void **state)
 {
-    struct ns_mkdir_args dirs = {.path = "/a/b", .path_bytes = 4, .parents = true};
-    struct ns_create_args file = {.path = "/a/b/f", .path_bytes = 6};
+    struct ns_mkdir_args dirs = {.parents = true};
+    struct ns_create_args file = {0};
     struct inode *inode;
     bool created;
 
     fixture_open(&fx);
-    assert_int_equal(ns_mkdir(fx.ns, &dirs, 1, &fx.changes, &inode), GFS_OK);
-    assert_int_equal(ns_create(fx.ns, &file, 1, &fx.changes, &inode, &created), GFS_OK);
+    assert_int_equal(ns_mkdir(fx.ns, RESOLVED(fx.ns, "/a/b", 4), &dirs, 1, &fx.changes, &inode),
+                     GFS_OK);
+    assert_int_equal(ns_create(fx.ns, RESOLVED(fx.ns, "/a/b/f", 6), &file, 1, &fx.changes, &inode,
+                               &created),
+                     GFS_OK);
     strcpy(root, "/tmp/test_access-XXXXXX");
     assert_non_null(mkdtemp(root));
     assert_int_equal(chmod(root, 0755), 0);

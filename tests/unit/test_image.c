@@ -22,9 +22,12 @@ static void build(struct fixture *fx)
     assert_int_equal(fixture_create(fx, "/d/h", true, true, &inode), GFS_OK);
     const struct ns_bin bin = {.by = "10.0.0.1"};
     assert_int_equal(fixture_create(fx, "/d/t", true, false, &inode), GFS_OK);
-    assert_int_equal(ns_rename(fx->ns, "/d/t", 4, "/d/u", 4, true, &bin, &bin, 7, &fx->changes),
+    assert_int_equal(ns_rename(fx->ns, RESOLVED(fx->ns, "/d/t", 4), RESOLVED(fx->ns, "/d/u", 4),
+                               true, &bin, &bin, 7, &fx->changes),
                      GFS_OK);
-    assert_int_equal(ns_remove(fx->ns, "/d/u", 4, false, false, &bin, 7, &fx->changes), GFS_OK);
+    assert_int_equal(ns_remove(fx->ns, RESOLVED(fx->ns, "/d/u", 4), false, false, &bin, 7,
+                               &fx->changes),
+                     GFS_OK);
     assert_int_equal(opwindow_reserve(&fx->changes), GFS_OK);
     struct opwindow_result result = {105, 0, true, 0};
     opwindow_record(fx->window, "0123456789abcdef", 16, &result, &fx->changes);
@@ -239,7 +242,8 @@ static void test_anonymous_files_are_listed_by_silence(void **state)
     ns_anonymous_touch(fx.ns, first, fx.now_ms + 5);
     assert_ptr_equal(ns_anonymous_oldest(fx.ns, &seen_ms), second);
     assert_int_equal(ns_abandon(fx.ns, second, fx.now_ms, &fx.changes), GFS_OK);
-    assert_int_equal(ns_publish(fx.ns, first, "/d/x", 4, false, NULL, fx.now_ms, &fx.changes),
+    assert_int_equal(ns_publish(fx.ns, first, RESOLVED(fx.ns, "/d/x", 4), false, NULL, fx.now_ms,
+                                &fx.changes),
                      GFS_OK);
     assert_null(ns_anonymous_oldest(fx.ns, &seen_ms));
     assert_int_equal(ns_abandon(fx.ns, first, fx.now_ms, &fx.changes), GFS_ERR_INVAL);

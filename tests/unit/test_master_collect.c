@@ -66,7 +66,8 @@ static void remove_a_year_ahead(void)
     static const struct ns_bin no_trash = {.forgets = true};
     struct changes *changes = &rig.service->changes;
     int64_t wall_ms = service_wall_ms() + 365 * 86400000LL;
-    assert_int_equal(ns_remove(rig.fx.ns, "/f", 2, false, false, &no_trash, wall_ms, changes),
+    assert_int_equal(ns_remove(rig.fx.ns, RESOLVED(rig.fx.ns, "/f", 2), false, false, &no_trash,
+                               wall_ms, changes),
                      GFS_OK);
     journal_append(rig.journal, changes, NULL);
     found = chunkmap_released_first(ns_chunkmap(rig.fx.ns), CHUNK_QUEUE_LATER) != NULL;
@@ -93,12 +94,14 @@ static void remember_too_much(void)
     static const struct ns_bin bin = {.by = "", .keep_s = 100000};
     struct service *service = rig.service;
     struct changes *changes = &service->changes;
-    assert_int_equal(ns_remove(rig.fx.ns, "/f", 2, false, false, &bin, service_wall_ms(), changes),
+    assert_int_equal(ns_remove(rig.fx.ns, RESOLVED(rig.fx.ns, "/f", 2), false, false, &bin,
+                               service_wall_ms(), changes),
                      GFS_OK);
     journal_append(rig.journal, changes, NULL);
     for (uint32_t i = 0; i < PAST_MAX / 2; i++) {
         const char *from = i % 2 == 0 ? "/a" : "/b", *to = i % 2 == 0 ? "/b" : "/a";
-        assert_int_equal(ns_rename(rig.fx.ns, from, 2, to, 2, true, &bin, &bin, service_wall_ms(),
+        assert_int_equal(ns_rename(rig.fx.ns, RESOLVED(rig.fx.ns, from, 2),
+                                   RESOLVED(rig.fx.ns, to, 2), true, &bin, &bin, service_wall_ms(),
                                    changes),
                          GFS_OK);
         changes_clear(changes);

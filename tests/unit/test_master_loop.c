@@ -293,8 +293,8 @@ static void remove_one_of_flat(uint32_t i)
     const struct ns_bin bin = {.by = "ann"};
     char path[64];
     file_path(path, "/d", 2 * i);
-    assert_int_equal(ns_remove(rig.fx.ns, path, strlen(path), false, false, &bin, service_wall_ms(),
-                               &rig.fx.changes),
+    assert_int_equal(ns_remove(rig.fx.ns, RESOLVED(rig.fx.ns, path, strlen(path)), false, false,
+                               &bin, service_wall_ms(), &rig.fx.changes),
                      GFS_OK);
     changes_clear(&rig.fx.changes);
 }

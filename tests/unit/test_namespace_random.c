@@ -131,8 +131,8 @@ static void do_publish(struct world *world, const char *path)
     if (want == GFS_OK && there != NULL) {
         want = there->is_dir ? GFS_ERR_IS_DIR : replace ? GFS_OK : GFS_ERR_EXISTS;
     }
-    assert_int_equal(ns_publish(fx->ns, inode, path, strlen(path), replace, NULL, fx->now_ms,
-                                &fx->changes),
+    assert_int_equal(ns_publish(fx->ns, inode, RESOLVED(fx->ns, path, strlen(path)), replace, NULL,
+                                fx->now_ms, &fx->changes),
                      want);
     if (want == GFS_OK) {
         model_remove(model, path);

@@ -16,12 +16,14 @@ static int setup(void **state)
 {
     const struct ns_options options = {.seed = 1};
     const uint8_t cluster_id[GFS_UUID_BYTES] = {1};
-    const struct ns_create_args args = {.path = "/f", .path_bytes = 2};
+    const struct ns_create_args args = {0};
     bool created;
     changes_init(&changes);
     assert_int_equal(ns_new(&options, &ns), GFS_OK);
     assert_int_equal(ns_format(ns, cluster_id, 1, &changes), GFS_OK);
-    assert_int_equal(ns_create(ns, &args, 1, &changes, &file, &created), GFS_OK);
+    struct ns_resolved at;
+    ns_resolve(ns, "/f", 2, &at);
+    assert_int_equal(ns_create(ns, &at, &args, 1, &changes, &file, &created), GFS_OK);
     return 0;
 }
 

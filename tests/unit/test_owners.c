@@ -19,16 +19,17 @@ static int end(void **state)
 
 static enum gfs_err create(const char *path, uint32_t uid, struct inode **ret_inode)
 {
-    const struct ns_create_args args = {.path = path, .path_bytes = strlen(path), .uid = uid};
+    const struct ns_create_args args = {.uid = uid};
     bool created;
     changes_clear(&fx.changes);
-    return ns_create(fx.ns, &args, fx.now_ms, &fx.changes, ret_inode, &created);
+    return ns_create(fx.ns, RESOLVED(fx.ns, path, strlen(path)), &args, fx.now_ms, &fx.changes,
+                     ret_inode, &created);
 }
 
 static void remove_now(const char *path)
 {
-    assert_int_equal(ns_remove(fx.ns, path, strlen(path), false, false, NULL, fx.now_ms,
-                               &fx.changes),
+    assert_int_equal(ns_remove(fx.ns, RESOLVED(fx.ns, path, strlen(path)), false, false, NULL,
+                               fx.now_ms, &fx.changes),
                      GFS_OK);
 }
 

@@ -38,11 +38,13 @@ static void assert_said(struct fixture *fx, const char *path, enum policy_key ke
 
 static struct inode_attr make(struct fixture *fx, const char *path)
 {
-    struct ns_create_args args = {.path = path, .path_bytes = strlen(path), .exclusive = true};
+    struct ns_create_args args = {.exclusive = true};
     struct inode *inode;
     struct inode_attr attr;
     bool created;
-    assert_int_equal(ns_create(fx->ns, &args, fx->now_ms, &fx->changes, &inode, &created), GFS_OK);
+    assert_int_equal(ns_create(fx->ns, RESOLVED(fx->ns, path, strlen(path)), &args, fx->now_ms,
+                               &fx->changes, &inode, &created),
+                     GFS_OK);
     ns_attr(fx->ns, inode, &attr);
     return attr;
 }

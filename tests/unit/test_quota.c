@@ -102,25 +102,30 @@ static void test_a_file_that_replaces_another_needs_the_difference(void **state)
     assert_int_equal(extend(&fx, "/q/f", 1000), GFS_OK);
     assert_int_equal(set(&fx, "/q", POLICY_QUOTA_BYTES, false, 1200), GFS_OK);
     assert_int_equal(set(&fx, "/q", POLICY_QUOTA_FILES, false, 1), GFS_OK);
-    struct ns_create_args args = {.path = "/q/f",
-                                  .path_bytes = 4,
-                                  .anonymous = true,
-                                  .expected_bytes = 1201};
+    struct ns_create_args args = {.anonymous = true, .expected_bytes = 1201};
     bool created;
     size_t before = fx.changes.len_bytes;
-    assert_int_equal(ns_create(fx.ns, &args, 0, &fx.changes, &inode, &created), GFS_ERR_QUOTA);
+    assert_int_equal(ns_create(fx.ns, RESOLVED(fx.ns, "/q/f", 4), &args, 0, &fx.changes, &inode,
+                               &created),
+                     GFS_ERR_QUOTA);
     assert_int_equal(fx.changes.len_bytes, before);
     args.expected_bytes = 1200;
-    assert_int_equal(ns_create(fx.ns, &args, 0, &fx.changes, &inode, &created), GFS_OK);
+    assert_int_equal(ns_create(fx.ns, RESOLVED(fx.ns, "/q/f", 4), &args, 0, &fx.changes, &inode,
+                               &created),
+                     GFS_OK);
     assert_int_equal(ns_commit(fx.ns, inode, 1201, NULL, 0, 0, &fx.changes), GFS_OK);
-    assert_int_equal(ns_publish(fx.ns, inode, "/q/f", 4, true, NULL, 0, &fx.changes),
+    assert_int_equal(ns_publish(fx.ns, inode, RESOLVED(fx.ns, "/q/f", 4), true, NULL, 0,
+                                &fx.changes),
                      GFS_ERR_QUOTA);
     assert_use(&fx, "/q", 1000, 1);
     assert_int_equal(extend(&fx, "/q/f", 0), GFS_OK);
     assert_int_equal(set(&fx, "/q", POLICY_QUOTA_BYTES, false, 1201), GFS_OK);
-    assert_int_equal(ns_publish(fx.ns, inode, "/q/g", 4, true, NULL, 0, &fx.changes),
+    assert_int_equal(ns_publish(fx.ns, inode, RESOLVED(fx.ns, "/q/g", 4), true, NULL, 0,
+                                &fx.changes),
                      GFS_ERR_QUOTA);
-    assert_int_equal(ns_publish(fx.ns, inode, "/q/f", 4, true, NULL, 0, &fx.changes), GFS_OK);
+    assert_int_equal(ns_publish(fx.ns, inode, RESOLVED(fx.ns, "/q/f", 4), true, NULL, 0,
+                                &fx.changes),
+                     GFS_OK);
     assert_use(&fx, "/q", 1201, 1);
     uint64_t room;
     assert_true(ns_room(fx.ns, find(&fx, "/q/f"), POLICY_QUOTA_BYTES, &room));
@@ -211,8 +216,8 @@ static enum gfs_err make_published(struct fixture *fx, const char *path, uint64_
         err = ns_commit(fx->ns, inode, length_bytes, NULL, 0, fx->now_ms, &fx->changes);
     }
     if (err == GFS_OK) {
-        err =
-            ns_publish(fx->ns, inode, path, strlen(path), replace, NULL, fx->now_ms, &fx->changes);
+        err = ns_publish(fx->ns, inode, RESOLVED(fx->ns, path, strlen(path)), replace, NULL,
+                         fx->now_ms, &fx->changes);
         if (err != GFS_OK) {
             assert_int_equal(ns_abandon(fx->ns, inode, fx->now_ms, &fx->changes), GFS_OK);
         }

@@ -41,8 +41,9 @@ static void draw_path(struct world *world, char *ret_path)
 static bool may_change(struct world *world, const char *path)
 {
     struct fixture *fx = &world->fx;
-    struct ns_way way;
-    if (ns_find_way(fx->ns, path, strlen(path), &way) != GFS_OK) {
+    struct ns_resolved way;
+    ns_resolve(fx->ns, path, strlen(path), &way);
+    if (!ns_resolved_has_name(&way)) {
         return true;
     }
     bool is_populated = way.inode != NULL && ns_is_populated(way.inode);
@@ -236,8 +237,8 @@ static void play_round(struct world *world, bool stops)
                          GFS_OK);
     }
     if (!more) {
-        assert_int_equal(ns_snapshot_finish(fx->ns, &world->snapshot, "/s", 2, fx->now_ms,
-                                            &fx->changes),
+        assert_int_equal(ns_snapshot_finish(fx->ns, &world->snapshot, RESOLVED(fx->ns, "/s", 2),
+                                            fx->now_ms, &fx->changes),
                          GFS_OK);
     }
     ns_snapshot_release(fx->ns, &world->snapshot);

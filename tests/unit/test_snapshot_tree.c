@@ -143,7 +143,8 @@ static void finish(struct fixture *fx, struct ns_snapshot *begun, const char *to
 {
     while (run(fx, begun, 3)) {
     }
-    assert_int_equal(ns_snapshot_finish(fx->ns, begun, to, strlen(to), fx->now_ms, &fx->changes),
+    assert_int_equal(ns_snapshot_finish(fx->ns, begun, RESOLVED(fx->ns, to, strlen(to)), fx->now_ms,
+                                        &fx->changes),
                      GFS_OK);
     ns_snapshot_release(fx->ns, begun);
 }
@@ -266,7 +267,8 @@ static void test_a_restart_in_the_middle_leaves_nothing(void **state)
     make_file(&fx, "/s", first, 1);
     while (run(&fx, &begun, 3)) {
     }
-    assert_int_equal(ns_snapshot_finish(fx.ns, &begun, "/s", 2, fx.now_ms, &fx.changes),
+    assert_int_equal(ns_snapshot_finish(fx.ns, &begun, RESOLVED(fx.ns, "/s", 2), fx.now_ms,
+                                        &fx.changes),
                      GFS_ERR_EXISTS);
     ns_snapshot_release(fx.ns, &begun);
     reap(&fx);

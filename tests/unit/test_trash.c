@@ -73,7 +73,8 @@ static void test_its_time_ends_and_so_does_what_was_moved(void **state)
     fixture_open(&fx);
     make_file(&fx, "/a", 1);
     make_file(&fx, "/b", 2);
-    assert_int_equal(ns_rename(fx.ns, "/a", 2, "/b", 2, false, &BIN, &BIN, fx.now_ms, &fx.changes),
+    assert_int_equal(ns_rename(fx.ns, RESOLVED(fx.ns, "/a", 2), RESOLVED(fx.ns, "/b", 2), false,
+                               &BIN, &BIN, fx.now_ms, &fx.changes),
                      GFS_OK);
     assert_int_equal(ns_trash_find(fx.ns, "/b", 2, &entry, &inode), GFS_OK);
     assert_int_equal(entry.bytes, 2);
@@ -81,7 +82,8 @@ static void test_its_time_ends_and_so_does_what_was_moved(void **state)
     assert_memory_equal(entry.by, "10.0.0.9", entry.by_bytes);
     pass_time(&fx, 7000);
     const struct ns_bin longer = {.by = "", .keep_s = 20};
-    assert_int_equal(ns_remove(fx.ns, "/b", 2, false, false, &longer, fx.now_ms, &fx.changes),
+    assert_int_equal(ns_remove(fx.ns, RESOLVED(fx.ns, "/b", 2), false, false, &longer, fx.now_ms,
+                               &fx.changes),
                      GFS_OK);
     struct {
         int64_t after_ms;

@@ -149,8 +149,8 @@ static void do_remove(struct world *world)
     enum gfs_err want = model_lookup(&world->model, path);
     static const struct ns_bin no_trash = {.forgets = true};
     const struct ns_bin *bin = !now ? &BIN : world->fx.now_ms % 2 == 0 ? &no_trash : NULL;
-    assert_int_equal(ns_remove(world->fx.ns, path, strlen(path), false, true, bin, world->fx.now_ms,
-                               &world->fx.changes),
+    assert_int_equal(ns_remove(world->fx.ns, RESOLVED(world->fx.ns, path, strlen(path)), false,
+                               true, bin, world->fx.now_ms, &world->fx.changes),
                      want);
     if (want == GFS_OK && now) {
         forget_moments(world); /* it is not told of any more */
@@ -167,7 +167,8 @@ static void do_rename(struct world *world)
     draw_path(world, from);
     draw_path(world, to);
     enum gfs_err want = model_rename_check(model, from, to, false);
-    assert_int_equal(ns_rename(world->fx.ns, from, strlen(from), to, strlen(to), false, &BIN, &BIN,
+    assert_int_equal(ns_rename(world->fx.ns, RESOLVED(world->fx.ns, from, strlen(from)),
+                               RESOLVED(world->fx.ns, to, strlen(to)), false, &BIN, &BIN,
                                world->fx.now_ms, &world->fx.changes),
                      want);
     if (want != GFS_OK || strcmp(from, to) == 0) {

@@ -11,7 +11,8 @@ static const struct ns_bin BIN = {.by = "10.0.0.9"};
 
 static inline enum gfs_err discard(struct fixture *fx, const char *path)
 {
-    return ns_remove(fx->ns, path, strlen(path), false, true, &BIN, fx->now_ms, &fx->changes);
+    return ns_remove(fx->ns, RESOLVED(fx->ns, path, strlen(path)), false, true, &BIN, fx->now_ms,
+                     &fx->changes);
 }
 
 /* Both clocks go on, as for a master that serves. */

@@ -63,11 +63,11 @@ bool service_snapshot_holds(const struct service *service, const struct inode *i
 /* Call before changing an inode, so that running snapshots copy its old state. May return BUSY. */
 enum gfs_err service_snapshot_touch(struct service *service,
                                     const struct inode *inode) GFS_MUST_CHECK;
-/* Call before a name is added, removed or replaced; may return BUSY. If a name was added, call
- * service_snapshot_entered afterwards with *ret_new_bytes. */
-enum gfs_err service_snapshot_touch_name(struct service *service, ProtobufCBinaryData path,
-                                         size_t *ret_new_bytes) GFS_MUST_CHECK;
-void service_snapshot_entered(struct service *service, ProtobufCBinaryData path, size_t new_bytes);
+/* Call before a name is added, removed or replaced; may return BUSY. */
+enum gfs_err service_snapshot_touch_name(struct service *service,
+                                         const struct ns_resolved *at) GFS_MUST_CHECK;
+/* Call after a name was added, with the path as it resolved before. */
+void service_snapshot_entered(struct service *service, const struct ns_resolved *before);
 /* True if a snapshot is copying part of this tree. */
 bool service_snapshot_overlaps(const struct service *service, uint64_t top_id);
 /* The chunk needs a settle round: pending snapshots that include it must wait for one. */
@@ -140,17 +140,5 @@ void service_lengths_note(struct service *service, const struct chunk *chunk, ui
                           const Gfs__ChunkState *state);
 void service_lengths_tick(struct service *service);
 void service_lengths_free(struct service *service);
-
-/* ---- handlers, by file ---- */
-/* service_append.c */
-service_handler_fn service_appended;
-/* service_chunks.c */
-service_handler_fn service_chunks, service_lease, service_report_bad;
-/* service_repair_status.c */
-service_handler_fn service_repair_show;
-/* service_report.c */
-service_handler_fn service_chunk_report;
-/* service_snapshot.c */
-service_handler_fn service_snapshot;
 
 #endif

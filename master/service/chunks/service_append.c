@@ -105,7 +105,7 @@ static void append_all(struct op *op, uint16_t slot, const Gfs__AppendedRequest 
     free(inodes);
 }
 
-void service_appended(struct service *service, struct rpc_request *take_request)
+static void serve_appended(struct service *service, struct rpc_request *take_request)
 {
     const Gfs__AppendedRequest *msg = (const void *)take_request->msg;
     const struct registry_server *server = registry_find(&service->registry, take_request->peer_id);
@@ -123,3 +123,5 @@ void service_appended(struct service *service, struct rpc_request *take_request)
         append_all(op, slot, msg);
     }
 }
+
+const struct request_type request_appended = {.serve = serve_appended};

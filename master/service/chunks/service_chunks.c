@@ -1,197 +1,10 @@
-/* Requests about chunks: where they are, leases to write them, replicas that failed a reader. */
+/* Requests about chunks: leases to write them, replicas that failed a reader. */
 #include <stdio.h>
 #include <string.h>
 
 #include "chunks.h"
 #include "common/process/process.h"
 #include "master/servers/servers.h"
-
-/* ---- locations ----------------------------------------------------------------------------- */
-
-struct replica_list {
-    uint32_t count;
-    uint16_t slots[CHUNK_LOCATIONS_MAX];
-    Gfs__ReplicaState states[CHUNK_LOCATIONS_MAX];
-};
-
-static void list_add(struct replica_list *list, uint16_t slot, Gfs__ReplicaState state)
-{
-    if (list->count < CHUNK_LOCATIONS_MAX) {
-        list->slots[list->count] = slot;
-        list->states[list->count++] = state;
-    }
-}
-
-static void list_all(const struct service *service, const struct chunk *chunk,
-                     struct replica_list *ret_list)
-{
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
-    for (uint32_t i = 0; i < chunk->location_count; i++) {
-        struct chunk_location location = chunk_location(map, chunk, i);
-        list_add(ret_list, location.server, service_replica_state(&service->registry, &location));
-    }
-}
-
-/* Lists good replicas on servers that are up, slow or failing servers last. If there are none,
- * lists replicas that may still yield some bytes, which the reader verifies anyway: corrupt ones,
- * else those on servers that are down. */
-static void list_readable(struct service *service, const struct chunk *chunk,
-                          struct replica_list *ret_list)
-{
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
-    uint32_t turn = (uint32_t)placement_random(&service->random_state);
-    uint32_t version;
-    uint16_t primary = CHUNK_SERVER_MAX;
-    enum chunk_location_state state;
-    /* List the primary first: only it knows which writes all replicas have. */
-    if (lease_holder(service->leases, chunk->handle, &version, &primary) &&
-        registry_is_up(&service->registry, primary) &&
-        chunk_find_location(map, chunk, primary, &state) && state == CHUNK_LOCATION_OK) {
-        list_add(ret_list, primary, GFS__REPLICA_STATE__REPLICA_OK);
-    } else {
-        primary = CHUNK_SERVER_MAX;
-    }
-    for (int pass = 0; pass < 4 && (pass < 2 || ret_list->count == 0); pass++) {
-        for (uint32_t i = 0; i < chunk->location_count; i++) {
-            struct chunk_location location =
-                chunk_location(map, chunk, (i + turn % 64) % chunk->location_count);
-            const struct registry_server *server =
-                registry_get(&service->registry, location.server);
-            bool good = location.state == CHUNK_LOCATION_OK;
-            bool well = !server->slow && !registry_is_failing(server);
-            if (location.server == primary) {
-                continue;
-            }
-            bool fits = pass == 0   ? server->up && good && well
-                        : pass == 1 ? server->up && good && !well
-                        : pass == 2 ? server->up && location.state == CHUNK_LOCATION_CORRUPT
-                                    : !server->up && !server->forgotten && good;
-            if (fits) {
-                list_add(ret_list, location.server,
-                         service_replica_state(&service->registry, &location));
-            }
-        }
-    }
-}
-
-static bool fill_replicas(struct op *op, const struct replica_list *list, Gfs__ChunkInfo *info)
-{
-    if (list->count == 0) {
-        return true;
-    }
-    Gfs__Replica **pointers = op_alloc(op, list->count, sizeof(*pointers));
-    Gfs__Replica *replicas = op_alloc(op, list->count, sizeof(*replicas));
-    if (pointers == NULL || replicas == NULL) {
-        return false;
-    }
-    uint32_t over = lease_version_over(op->service->leases, info->handle, info->version);
-    for (uint32_t i = 0; i < list->count; i++) {
-        struct registry_server *server = registry_get(&op->service->registry, list->slots[i]);
-        gfs__replica__init(&replicas[i]);
-        replicas[i].server = op_copy(op, server->uuid, GFS_UUID_BYTES);
-        replicas[i].addr = (char *)op_copy(op, server->addr, strlen(server->addr) + 1).data;
-        replicas[i].host = (char *)op_copy(op, server->host, strlen(server->host) + 1).data;
-        replicas[i].rack = (char *)op_copy(op, server->rack, strlen(server->rack) + 1).data;
-        replicas[i].state = list->states[i];
-        const struct token_wanted wanted = {op->request->conn, server,        TOKEN_READ,
-                                            info->handle,      info->version, over};
-        uint8_t token[TOKEN_BYTES];
-        if (token_fill_make(op->service->parts.mint, &wanted, token).len > 0) {
-            replicas[i].token = op_copy(op, token, sizeof(token));
-        }
-        pointers[i] = &replicas[i];
-    }
-    info->replicas = pointers;
-    info->n_replicas = list->count;
-    return op->err == GFS_OK;
-}
-
-static bool fill_chunk(struct op *op, const struct chunk *chunk, bool all, Gfs__ChunkInfo *info)
-{
-    struct replica_list list = {.count = 0};
-    info->handle = chunk->handle;
-    info->version = chunk->version;
-    info->length = chunk->length_bytes;
-    info->goal = chunk->goal;
-    info->cuts = chunk->cuts;
-    info->family = ns_chunk_family(op->service->parts.ns, chunk);
-    if (all) {
-        list_all(op->service, chunk, &list);
-    } else {
-        list_readable(op->service, chunk, &list);
-    }
-    if (list.count == 0 && chunk->length_bytes > 0 && service_is_starting(op->service)) {
-        op->err = GFS_ERR_STARTING;
-        op->retry_ms = SERVICE_RETRY_MS;
-        return false;
-    }
-    return fill_replicas(op, &list, info);
-}
-
-/* Skips a bounded number of holes, and never the last chunk: every reply moves the client on. */
-static uint32_t first_to_list(const struct namespace *ns, const struct inode *inode,
-                              const Gfs__ChunksRequest *msg, uint32_t chunk_count)
-{
-    const uint32_t skip_max = msg->skip_holes ? 1u << 14 : 0;
-    uint32_t first = msg->first;
-    while (first - msg->first < skip_max && (uint64_t)first + 1 < chunk_count &&
-           ns_chunk_at(ns, inode, first) == NULL) {
-        first++;
-    }
-    return first;
-}
-
-static void fill_chunks(struct op *op, const struct inode *inode, const Gfs__ChunksRequest *msg)
-{
-    Gfs__ChunksReply *reply = op_alloc(op, 1, sizeof(*reply));
-    Gfs__Attr *attr = op_alloc(op, 1, sizeof(*attr));
-    if (reply == NULL || attr == NULL) {
-        return;
-    }
-    op_set_attr(op, inode, attr);
-    gfs__chunks_reply__init(reply);
-    reply->attr = attr;
-    uint32_t limit =
-        msg->limit == 0 || msg->limit > SERVICE_CHUNKS_MAX ? SERVICE_CHUNKS_MAX : msg->limit;
-    uint32_t first = first_to_list(op->service->parts.ns, inode, msg, attr->chunk_count);
-    uint32_t left = first < attr->chunk_count ? attr->chunk_count - first : 0;
-    uint32_t count = left < limit ? left : limit;
-    Gfs__ChunkInfo **pointers = op_alloc(op, count, sizeof(*pointers));
-    Gfs__ChunkInfo *infos = op_alloc(op, count, sizeof(*infos));
-    if (pointers == NULL || infos == NULL) {
-        return;
-    }
-    for (uint32_t i = 0; i < count; i++) {
-        gfs__chunk_info__init(&infos[i]);
-        infos[i].index = first + i;
-        pointers[i] = &infos[i];
-        const struct chunk *chunk = ns_chunk_at(op->service->parts.ns, inode, first + i);
-        if (chunk != NULL && !fill_chunk(op, chunk, msg->all_replicas, &infos[i])) {
-            return;
-        }
-    }
-    reply->chunks = pointers;
-    reply->n_chunks = count;
-    op->reply = &reply->base;
-}
-
-void service_chunks(struct service *service, struct rpc_request *take_request)
-{
-    const Gfs__ChunksRequest *msg = (const void *)take_request->msg;
-    struct op *op = op_new(service, take_request);
-    if (op == NULL) {
-        return;
-    }
-    struct inode *inode;
-    enum gfs_err err = ns_inode(service->parts.ns, msg->inode, &inode);
-    if (err != GFS_OK) {
-        op_fail(op, err, 0, NULL);
-        return;
-    }
-    ns_anonymous_touch(service->parts.ns, inode, ns_uptime_ms(service->parts.ns));
-    fill_chunks(op, inode, msg);
-    op_finish(op);
-}
 
 /* ---- leases -------------------------------------------------------------------------------- */
 
@@ -445,7 +258,7 @@ static enum gfs_err check_room(struct service *service, struct inode *inode,
     return ns_quota_check(service->parts.ns, inode, append_bytes > 0 ? append_bytes : 1);
 }
 
-void service_lease(struct service *service, struct rpc_request *take_request)
+static void serve_lease(struct service *service, struct rpc_request *take_request)
 {
     const Gfs__LeaseRequest *msg = (const void *)take_request->msg;
     if (msg->index >= NS_FILE_CHUNKS_MAX) {
@@ -500,6 +313,14 @@ void service_lease(struct service *service, struct rpc_request *take_request)
     ask(op, is_replaced ? 0 : msg->failed_version);
 }
 
+static void parse_lease(struct request *request)
+{
+    const Gfs__LeaseRequest *msg = request->msg;
+    request->file = (struct request_file){.access = REQUEST_FILE_WRITE, .id = msg->inode};
+}
+
+const struct request_type request_lease = {.parse = parse_lease, .serve = serve_lease};
+
 /* ---- a replica failed a reader ------------------------------------------------------------- */
 
 /* IO errors and lack of resources say nothing about the replica's data. */
@@ -511,13 +332,10 @@ static bool is_about_bytes(enum gfs_err err)
 /* Marks the replica corrupt, so it is not handed out while there is a better one. It stays known,
  * and is good again if its server later reports it intact. One reader's report is not enough to
  * condemn the last good replica. */
-void service_report_bad(struct service *service, struct rpc_request *take_request)
+static enum gfs_err apply_report_bad(struct op *op, struct request *request)
 {
-    const Gfs__ReportBadRequest *msg = (const void *)take_request->msg;
-    struct op *op = op_new(service, take_request);
-    if (op == NULL) {
-        return;
-    }
+    const Gfs__ReportBadRequest *msg = request->msg;
+    struct service *service = op->service;
     struct chunkmap *map = ns_chunkmap(service->parts.ns);
     struct chunk *chunk = chunkmap_find(map, msg->handle);
     const struct registry_server *server = msg->server.len == GFS_UUID_BYTES
@@ -534,11 +352,25 @@ void service_report_bad(struct service *service, struct rpc_request *take_reques
                       (unsigned long long)msg->handle, server->addr, gfs_err_name(error));
         enum gfs_err err = chunk_add_location(map, chunk, server->slot, CHUNK_LOCATION_CORRUPT);
         if (err != GFS_OK) {
-            op_fail(op, err, 0, NULL);
-            return;
+            return err;
         }
         service_settle_want(service, chunk->handle);
     }
-    op_answer_empty(op);
-    op_finish(op);
+    return GFS_OK;
 }
+
+/* Only a user who may read the chunk can report it as bad. */
+static enum gfs_err authorize_report_bad(struct request *request)
+{
+    const Gfs__ReportBadRequest *msg = request->msg;
+    const struct chunk *chunk = chunkmap_find(ns_chunkmap(request->ns), msg->handle);
+    const struct inode *owner = chunk != NULL ? ns_chunk_owner(request->ns, chunk) : NULL;
+    return owner == NULL ? GFS_OK
+                         : ns_access_file(request->ns, &request->user, inode_id(owner), false);
+}
+
+const struct request_type request_report_bad = {
+    .flags = REQUEST_READ_ONLY,
+    .authorize = authorize_report_bad,
+    .apply = apply_report_bad,
+};

@@ -89,12 +89,9 @@ static void fill_classes(struct op *op, const struct repair_status *status, Gfs_
     reply->n_classes = REPAIR_CLASSES;
 }
 
-void service_repair_show(struct service *service, struct rpc_request *take_request)
+static enum gfs_err apply_repair(struct op *op, struct request *request)
 {
-    struct op *op = op_new(service, take_request);
-    if (op == NULL) {
-        return;
-    }
+    struct service *service = op->service;
     Gfs__RepairReply *reply = op_alloc(op, 1, sizeof(*reply));
     if (reply != NULL) {
         const struct master_options *options = service->parts.options;
@@ -123,5 +120,7 @@ void service_repair_show(struct service *service, struct rpc_request *take_reque
         reply->cluster_rate = options->repair_cluster_rate;
         op->reply = &reply->base;
     }
-    op_finish(op);
+    return GFS_OK;
 }
+
+const struct request_type request_repair = {.flags = REQUEST_STATUS, .apply = apply_repair};

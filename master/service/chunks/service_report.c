@@ -462,7 +462,7 @@ static void plan_sweep(const struct chunkmap *map, struct service_sweep *sweep)
     sweep->by_walk = handles > map->live_count;
 }
 
-void service_chunk_report(struct service *service, struct rpc_request *take_request)
+static void serve_chunk_report(struct service *service, struct rpc_request *take_request)
 {
     const Gfs__ChunkReportRequest *msg = (const void *)take_request->msg;
     const char *fault = report_fault(msg);
@@ -494,3 +494,8 @@ void service_chunk_report(struct service *service, struct rpc_request *take_requ
     service->sweep_task.fn = run_sweeps;
     post_sweep(service);
 }
+
+const struct request_type request_chunk_report = {
+    .flags = REQUEST_WHILE_OUTDATED,
+    .serve = serve_chunk_report,
+};

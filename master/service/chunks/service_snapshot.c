@@ -30,6 +30,9 @@
 #define SNAPSHOTS_MAX       16u
 #define SNAPSHOT_PAUSE_MS   50u
 #define SNAPSHOT_COPY_SLICE 500u
+#define SNAPSHOT_STAYS                                                                         \
+    "a snapshot keeps owners and modes, so you could not remove this one: copy it, or ask an " \
+    "administrator"
 
 /* True if the operation is already done: the first try may finish while its retry is running. */
 static bool was_done(const struct op *op)
@@ -55,23 +58,23 @@ static bool finish(struct service_snapshot *snapshot)
         answer_done(snapshot_let_go(snapshot));
         return true;
     }
-    size_t new_bytes;
+    struct ns_resolved to;
     struct ns_denial denial;
     const struct ns_user user = service_user(snapshot->op->request);
-    enum gfs_err err =
-        ns_access(service->parts.ns, &user, msg->to.data, msg->to.len, NS_DEED_PLACE, &denial);
+    ns_resolve(service->parts.ns, msg->to.data, msg->to.len, &to);
+    enum gfs_err err = ns_access(service->parts.ns, &user, &to, NS_ACCESS_REPLACE, &denial);
     if (err != GFS_OK) {
         snapshot_fail(snapshot, err, "the target's permissions have changed");
         return true;
     }
-    err = service_snapshot_touch_name(service, msg->to, &new_bytes);
+    err = service_snapshot_touch_name(service, &to);
     if (err != GFS_OK) {
         return false; /* the target is in another snapshot, which has too many new entries */
     }
     err = opwindow_reserve(&service->changes);
     if (err == GFS_OK) {
-        err = ns_snapshot_finish(service->parts.ns, &snapshot->copy, msg->to.data, msg->to.len,
-                                 service_wall_ms(), &service->changes);
+        err = ns_snapshot_finish(service->parts.ns, &snapshot->copy, &to, service_wall_ms(),
+                                 &service->changes);
     }
     if (err != GFS_OK) {
         changes_clear(&service->changes);
@@ -84,7 +87,7 @@ static bool finish(struct service_snapshot *snapshot)
                   (const char *)msg->to.data, HASH_COUNT(snapshot->settled),
                   (unsigned long long)snapshot->copy.inodes);
     struct op *op = snapshot_let_go(snapshot);
-    service_snapshot_entered(service, msg->to, new_bytes);
+    service_snapshot_entered(service, &to);
     op_answer_empty(op);
     op_commit(op);
     return true;
@@ -265,18 +268,42 @@ static struct service_snapshot *find_first_try(const struct service *service,
     return NULL;
 }
 
-void service_snapshot(struct service *service, struct rpc_request *take_request)
+static void parse(struct request *request)
 {
-    const Gfs__SnapshotRequest *msg = (const void *)take_request->msg;
-    struct op *op = service_is_full(service, take_request) ? NULL : op_new(service, take_request);
-    if (op == NULL) {
-        return;
+    const Gfs__SnapshotRequest *msg = request->msg;
+    request_add_path(request, msg->from, NS_ACCESS_READ, REQUEST_READS);
+    request_add_path(request, msg->to, NS_ACCESS_REPLACE, REQUEST_READS);
+    request->op_id = msg->op_id;
+    request->recursive = true;
+}
+
+static enum gfs_err authorize(struct request *request)
+{
+    const struct inode *from = request->paths[0].at.inode;
+    const struct ns_resolved *to = &request->paths[1].at;
+    enum gfs_err err = request_authorize_targets(request);
+    if (err == GFS_OK && from != NULL && ns_resolved_has_name(to) &&
+        !ns_could_take(request->ns, &request->user, to->dir, from)) {
+        request->denied_why = SNAPSHOT_STAYS;
+        return GFS_ERR_ACCESS;
     }
-    if (was_done(op)) {
-        answer_done(op);
-        return;
+    return err;
+}
+
+static const char *authorize_below(const struct namespace *ns, const struct ns_user *user,
+                                   const struct inode *inode, bool is_top)
+{
+    if (ns_access_file(ns, user, inode_id(inode), false) != GFS_OK) {
+        return "you may not read a file below it";
     }
-    struct service_snapshot *snapshot = find_first_try(service, take_request, msg->op_id);
+    return is_top || ns_could_take(ns, user, NULL, inode) ? NULL : SNAPSHOT_STAYS;
+}
+
+static void start(struct op *op, struct request *request)
+{
+    const Gfs__SnapshotRequest *msg = request->msg;
+    struct service *service = op->service;
+    struct service_snapshot *snapshot = find_first_try(service, op->request, msg->op_id);
     if (snapshot != NULL) {
         struct op *first = snapshot->op;
         snapshot->op = op;
@@ -303,6 +330,13 @@ void service_snapshot(struct service *service, struct rpc_request *take_request)
         snapshot_works(snapshot, true);
     }
 }
+
+const struct request_type request_snapshot = {
+    .parse = parse,
+    .authorize = authorize,
+    .authorize_below = authorize_below,
+    .start = start,
+};
 
 void service_snapshot_stop(struct service *service)
 {

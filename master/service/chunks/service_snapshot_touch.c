@@ -31,33 +31,22 @@ enum gfs_err service_snapshot_touch(struct service *service, const struct inode 
     return err;
 }
 
-/* A name is about to be added, or its inode removed. */
-static enum gfs_err touch_entry(struct service *service, const struct ns_way *way)
+enum gfs_err service_snapshot_touch_name(struct service *service, const struct ns_resolved *at)
 {
-    bool is_populated = way->inode != NULL && ns_is_populated(way->inode);
+    if (service->snapshots == NULL || !ns_resolved_has_name(at)) {
+        return GFS_OK; /* the operation itself reports a bad path */
+    }
+    bool is_populated = at->inode != NULL && ns_is_populated(at->inode);
     enum gfs_err err =
-        way->inode != NULL && !is_populated ? service_snapshot_touch(service, way->inode) : GFS_OK;
+        at->inode != NULL && !is_populated ? service_snapshot_touch(service, at->inode) : GFS_OK;
     const struct service_snapshot *snapshot;
     DL_FOREACH (service->snapshots, snapshot) {
         if (snapshot->copying && err == GFS_OK) {
-            err = ns_snapshot_admits(service->parts.ns, &snapshot->copy, way->dir,
-                                     is_populated ? way->inode : NULL);
+            err = ns_snapshot_admits(service->parts.ns, &snapshot->copy, at->dir,
+                                     is_populated ? at->inode : NULL);
         }
     }
     return err;
-}
-
-enum gfs_err service_snapshot_touch_name(struct service *service, ProtobufCBinaryData path,
-                                         size_t *ret_new_bytes)
-{
-    struct ns_way way;
-    *ret_new_bytes = 0;
-    if ((service->snapshots == NULL && service->trees == NULL) ||
-        ns_find_way(service->parts.ns, path.data, path.len, &way) != GFS_OK) {
-        return GFS_OK; /* the operation itself reports a bad path */
-    }
-    *ret_new_bytes = (size_t)(way.name.data - path.data) + way.name.len_bytes;
-    return touch_entry(service, &way);
 }
 
 bool service_snapshot_overlaps(const struct service *service, uint64_t top_id)
@@ -75,11 +64,15 @@ bool service_snapshot_overlaps(const struct service *service, uint64_t top_id)
     return false;
 }
 
-void service_snapshot_entered(struct service *service, ProtobufCBinaryData path, size_t new_bytes)
+void service_snapshot_entered(struct service *service, const struct ns_resolved *before)
 {
     struct inode *inode;
     struct service_snapshot *snapshot;
-    if (new_bytes == 0 || ns_lookup(service->parts.ns, path.data, new_bytes, &inode) != GFS_OK) {
+    if ((service->snapshots == NULL && service->trees == NULL) || !ns_resolved_has_name(before)) {
+        return;
+    }
+    size_t new_bytes = (size_t)(before->name.data - before->path.data) + before->name.len_bytes;
+    if (ns_lookup(service->parts.ns, before->path.data, new_bytes, &inode) != GFS_OK) {
         return;
     }
     DL_FOREACH (service->snapshots, snapshot) {

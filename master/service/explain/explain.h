@@ -18,14 +18,4 @@ void service_top_end(struct service *service, uint32_t type, uint64_t began_us);
 void service_recount_tick(struct service *service);
 void service_recount_free(struct service *service);
 
-/* ---- handlers, by file ---- */
-/* service_fsck.c */
-service_handler_fn service_fsck;
-/* service_top.c */
-service_handler_fn service_top;
-/* service_whatif.c */
-service_handler_fn service_whatif;
-/* service_why.c */
-service_handler_fn service_why;
-
 #endif

@@ -3,6 +3,7 @@
  * stored counts (service_recount.c). Each request checks one slice and the caller keeps the cursor,
  * so a caller that goes away leaves no state here.
  */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -101,7 +102,6 @@ static void fsck_run(struct op *op, const struct inode *top, const Gfs__CheckPla
     fsck.reply = op_alloc(op, 1, sizeof(*fsck.reply));
     Gfs__CheckPlace *next = op_alloc(op, 1, sizeof(*next));
     if (fsck.reply == NULL || next == NULL) {
-        op_finish(op);
         return;
     }
     gfs__fsck_reply__init(fsck.reply);
@@ -120,24 +120,31 @@ static void fsck_run(struct op *op, const struct inode *top, const Gfs__CheckPla
                      service_recount_run(op, from->recount, fsck.reply);
     }
     op->reply = &fsck.reply->base;
-    op_finish(op);
 }
 
-void service_fsck(struct service *service, struct rpc_request *take_request)
+static void parse(struct request *request)
 {
-    static const Gfs__CheckPlace beginning = GFS__CHECK_PLACE__INIT;
-    const Gfs__FsckRequest *msg = (const void *)take_request->msg;
-    struct op *op = op_new(service, take_request);
-    if (op == NULL) {
-        return;
-    }
-    struct inode *top;
-    enum gfs_err err = explain_is_early(service)
-                           ? GFS_ERR_STARTING
-                           : ns_lookup(service->parts.ns, msg->path.data, msg->path.len, &top);
-    if (err != GFS_OK) {
-        op_fail(op, err, 0, err == GFS_ERR_STARTING ? "chunkservers have not reported yet" : NULL);
-        return;
-    }
-    fsck_run(op, top, msg->place != NULL ? msg->place : &beginning);
+    const Gfs__FsckRequest *msg = request->msg;
+    request_add_path(request, msg->path, NS_ACCESS_OWNER, REQUEST_READS);
 }
+
+static enum gfs_err apply(struct op *op, struct request *request)
+{
+    const Gfs__FsckRequest *msg = request->msg;
+    static const Gfs__CheckPlace beginning = GFS__CHECK_PLACE__INIT;
+    const struct ns_resolved *top = &request->paths[0].at;
+    if (explain_is_early(op->service)) {
+        snprintf(op->detail, sizeof(op->detail), "chunkservers have not reported yet");
+        return GFS_ERR_STARTING;
+    }
+    if (top->err == GFS_OK) {
+        fsck_run(op, top->inode, msg->place != NULL ? msg->place : &beginning);
+    }
+    return top->err;
+}
+
+const struct request_type request_fsck = {
+    .flags = REQUEST_STATUS | REQUEST_PUBLIC,
+    .parse = parse,
+    .apply = apply,
+};

@@ -151,12 +151,9 @@ static void fill_hot(struct op *op, Gfs__TopReply *reply)
     }
 }
 
-void service_top(struct service *service, struct rpc_request *take_request)
+static enum gfs_err apply_top(struct op *op, struct request *request)
 {
-    struct op *op = op_new(service, take_request);
-    if (op == NULL) {
-        return;
-    }
+    struct service *service = op->service;
     Gfs__TopReply *reply = op_alloc(op, 1, sizeof(*reply));
     if (reply != NULL) {
         struct journal_stat stat;
@@ -168,7 +165,7 @@ void service_top(struct service *service, struct rpc_request *take_request)
         reply->cluster_id = (char *)op_copy(op, cluster_id, sizeof(cluster_id)).data;
         reply->version = (char *)GFS_VERSION_TEXT;
         reply->busy_us = service->top->busy_us;
-        if (((const Gfs__TopRequest *)take_request->msg)->history) {
+        if (((const Gfs__TopRequest *)op->request->msg)->history) {
             service_history_fill(op, reply);
             fill_hot(op, reply);
         } else {
@@ -185,5 +182,7 @@ void service_top(struct service *service, struct rpc_request *take_request)
         reply->lost = service->lost;
         op->reply = &reply->base;
     }
-    op_finish(op);
+    return GFS_OK;
 }
+
+const struct request_type request_top = {.flags = REQUEST_STATUS, .apply = apply_top};

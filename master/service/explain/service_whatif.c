@@ -178,18 +178,14 @@ static void look_at_slice(struct whatif *whatif, uint32_t from)
     whatif->reply->next->inode = at;
 }
 
-void service_whatif(struct service *service, struct rpc_request *take_request)
+static enum gfs_err apply_whatif(struct op *op, struct request *request)
 {
-    const Gfs__WhatifRequest *msg = (const void *)take_request->msg;
-    struct op *op = op_new(service, take_request);
-    if (op == NULL) {
-        return;
-    }
+    const Gfs__WhatifRequest *msg = request->msg;
+    struct service *service = op->service;
     struct whatif whatif = {.op = op};
     enum gfs_err err = explain_is_early(service) ? GFS_ERR_STARTING : mark_down(&whatif, msg);
     if (err != GFS_OK) {
-        op_fail(op, err, 0, op->detail);
-        return;
+        return err;
     }
     whatif.reply = op_alloc(op, 1, sizeof(*whatif.reply));
     Gfs__CheckPlace *next = op_alloc(op, 1, sizeof(*next));
@@ -212,5 +208,7 @@ void service_whatif(struct service *service, struct rpc_request *take_request)
         whatif.reply->claims = op_copy(op, claims, sizeof(*claims));
         op->reply = &whatif.reply->base;
     }
-    op_finish(op);
+    return GFS_OK;
 }
+
+const struct request_type request_whatif = {.flags = REQUEST_STATUS, .apply = apply_whatif};

@@ -375,8 +375,9 @@ static bool parse_handle(const char *text, uint64_t *ret_handle)
 }
 
 /* A path begins with a slash; a handle is 16 hex digits; all else names a server. */
-static enum gfs_err explain_what(struct why *why, const Gfs__WhyRequest *msg)
+static enum gfs_err explain_what(struct why *why, const struct request *request)
 {
+    const Gfs__WhyRequest *msg = request->msg;
     struct op *op = why->op;
     struct service *service = op->service;
     char name[sizeof(MACHINE_PREFIX) + MACHINE_NAME_BYTES];
@@ -384,13 +385,12 @@ static enum gfs_err explain_what(struct why *why, const Gfs__WhyRequest *msg)
     snprintf(name, sizeof(name), "%.*s",
              (int)(msg->what.len < sizeof(name) ? msg->what.len : sizeof(name)),
              (const char *)msg->what.data);
-    if (msg->what.len > 0 && msg->what.data[0] == '/') {
-        struct inode *inode;
-        enum gfs_err err = ns_lookup(service->parts.ns, msg->what.data, msg->what.len, &inode);
-        if (err == GFS_OK) {
-            why_path(why, inode);
+    if (request->path_count > 0) {
+        const struct ns_resolved *at = &request->paths[0].at;
+        if (at->err == GFS_OK) {
+            why_path(why, at->inode);
         }
-        return err;
+        return at->err;
     }
     const struct chunk *chunk =
         parse_handle(name, &handle) ? chunkmap_find(ns_chunkmap(service->parts.ns), handle) : NULL;
@@ -411,25 +411,34 @@ static enum gfs_err explain_what(struct why *why, const Gfs__WhyRequest *msg)
     return err;
 }
 
-void service_why(struct service *service, struct rpc_request *take_request)
+static enum gfs_err apply_why(struct op *op, struct request *request)
 {
-    const Gfs__WhyRequest *msg = (const void *)take_request->msg;
-    struct op *op = op_new(service, take_request);
-    if (op == NULL) {
-        return;
-    }
+    struct service *service = op->service;
     service_events_save(service);
     struct why why;
     if (!why_init(&why, op)) {
-        op_finish(op);
-        return;
+        return op->err;
     }
-    enum gfs_err err = explain_is_early(service) ? GFS_ERR_STARTING : explain_what(&why, msg);
+    enum gfs_err err = explain_is_early(service) ? GFS_ERR_STARTING : explain_what(&why, request);
     if (err != GFS_OK) {
-        op_fail(op, err, 0, op->detail);
-        return;
+        return err;
     }
     fill_history(&why);
     op->reply = &why.reply->base;
-    op_finish(op);
+    return GFS_OK;
 }
+
+/* Only administrators may ask about a server, or a chunk by its handle. */
+static void parse_why(struct request *request)
+{
+    const Gfs__WhyRequest *msg = request->msg;
+    if (msg->what.len > 0 && msg->what.data[0] == '/') {
+        request_add_path(request, msg->what, NS_ACCESS_OWNER, REQUEST_READS);
+    }
+}
+
+const struct request_type request_why = {
+    .flags = REQUEST_STATUS | REQUEST_SHOWS_ATTR,
+    .parse = parse_why,
+    .apply = apply_why,
+};

@@ -7,6 +7,18 @@
 
 #include "master/service/op/op.h"
 
+#define SERVICE_FOREIGN_FILE "a file below it belongs to another user"
+
+/* ---- request_commit.c ---- */
+enum gfs_err service_commit(struct op *op, struct inode *inode, const Gfs__CommitRequest *msg,
+                            int64_t now_ms) GFS_MUST_CHECK;
+
+/* ---- service_at.c ---- */
+/* Resolves and authorizes a path as of at_ms; op->detail explains a time that is not covered.
+ * lists: the caller also needs all entries of the directory. */
+enum gfs_err service_lookup_at(struct op *op, ProtobufCBinaryData path, int64_t at_ms, bool lists,
+                               struct inode **ret_inode) GFS_MUST_CHECK;
+
 /* ---- service_cut.c ---- */
 /* Starts releasing the chunks that truncations cut off, if any are left. */
 void service_cut(struct service *service);
@@ -16,35 +28,15 @@ struct service_bin {
     struct ns_bin bin;
     char by[128];
 };
-/* How the trash keeps the file or directory that this request removes from `path`. */
-const struct ns_bin *service_bin(const struct service *service, const struct rpc_request *request,
-                                 ProtobufCBinaryData path, struct service_bin *store);
-/* The same for the source of a rename: only the old name is remembered. */
-const struct ns_bin *service_bin_moved(const struct service *service,
-                                       const struct rpc_request *request, ProtobufCBinaryData path,
-                                       struct service_bin *store);
+/* How the trash keeps what the request removes from this path. moves: it is the source of a rename,
+ * of which only the old name is remembered. */
+const struct ns_bin *service_bin(const struct op *op, const struct ns_resolved *at, bool moves,
+                                 struct service_bin *store);
 /* Frees trash entries that have expired. */
 void service_trash_tick(struct service *service);
 
 /* ---- service_policy_count.c ---- */
-/* Counts the tree below the inode, then sends op->reply, a Gfs__PolicyGetReply. */
-void service_policy_count(struct op *op, uint64_t inode);
-
-/* ---- handlers, by file ---- */
-/* service_attr.c */
-service_handler_fn service_setattr;
-/* service_files.c */
-service_handler_fn service_create, service_publish, service_abandon, service_commit,
-    service_truncate;
-/* service_names.c */
-service_handler_fn service_lookup, service_readdir, service_mkdir, service_remove, service_rename;
-/* service_policy.c */
-service_handler_fn service_policy_get, service_policy_set;
-/* service_whoami.c */
-service_handler_fn service_whoami, service_access;
-/* service_at.c: LOOKUP and READDIR with a time */
-service_handler_fn service_lookup_at, service_readdir_at;
-/* service_trash.c */
-service_handler_fn service_undelete, service_trash, service_purge;
+/* Counts the tree below the path, then sends op->reply, a Gfs__PolicyGetReply. */
+void service_policy_count(struct op *op, const struct request *request);
 
 #endif

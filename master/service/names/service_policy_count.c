@@ -133,7 +133,7 @@ static void count_stop(struct service_work *work)
     count_end((struct policy_count *)work, GFS_ERR_STOPPING);
 }
 
-void service_policy_count(struct op *op, uint64_t inode)
+void service_policy_count(struct op *op, const struct request *request)
 {
     struct policy_count *count = calloc(1, sizeof(*count));
     if (count == NULL) {
@@ -151,6 +151,6 @@ void service_policy_count(struct op *op, uint64_t inode)
         op_finish(op);
         return;
     }
-    ns_walk_init(&count->walk, inode);
+    ns_walk_init(&count->walk, inode_id(request->paths[0].at.inode));
     service_work_begin(op->service, &count->work);
 }

@@ -5,6 +5,7 @@
 #ifndef MASTER_SERVICE_OP_ROOM_H
 #define MASTER_SERVICE_OP_ROOM_H
 
+#include "request.h"
 #include "service_keepers.h"
 #include "service_lineage.h"
 #include "service_op.h"

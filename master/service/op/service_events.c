@@ -146,13 +146,10 @@ static void fill_events(struct op *op, uint64_t from, uint32_t limit, Gfs__Event
     }
 }
 
-void service_events(struct service *service, struct rpc_request *take_request)
+static enum gfs_err apply_events(struct op *op, struct request *request)
 {
-    const Gfs__EventsRequest *msg = (const void *)take_request->msg;
-    struct op *op = op_new(service, take_request);
-    if (op == NULL) {
-        return;
-    }
+    const Gfs__EventsRequest *msg = request->msg;
+    struct service *service = op->service;
     service_events_save(service);
     Gfs__EventsReply *reply = op_alloc(op, 1, sizeof(*reply));
     if (reply != NULL) {
@@ -162,5 +159,7 @@ void service_events(struct service *service, struct rpc_request *take_request)
                     msg->limit < EVENTS_PAGE_MAX ? msg->limit : EVENTS_PAGE_MAX, reply);
         op->reply = &reply->base;
     }
-    op_finish(op);
+    return GFS_OK;
 }
+
+const struct request_type request_events = {.flags = REQUEST_STATUS, .apply = apply_events};

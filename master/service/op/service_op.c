@@ -67,6 +67,14 @@ bool service_is_full(struct service *service, struct rpc_request *take_request)
     return false;
 }
 
+void op_init(struct op *op, const struct namespace *ns, struct rpc_request *take_request)
+{
+    memset(op, 0, offsetof(struct op, first));
+    op->ns = ns;
+    op->request = take_request;
+    msg_arena_init(&op->arena, op->first, sizeof(op->first), REPLY_MEMORY_MAX_BYTES);
+}
+
 struct op *op_new(struct service *service, struct rpc_request *take_request)
 {
     struct op *op = NULL;
@@ -78,10 +86,8 @@ struct op *op_new(struct service *service, struct rpc_request *take_request)
         service_refuse(take_request, GFS_ERR_BUSY, "too many requests wait at the master");
         return NULL;
     }
-    memset(op, 0, offsetof(struct op, first));
+    op_init(op, service->parts.ns, take_request);
     op->service = service;
-    op->request = take_request;
-    msg_arena_init(&op->arena, op->first, sizeof(op->first), REPLY_MEMORY_MAX_BYTES);
     service->op_count++;
     op->since_us = service->request_us;
     return op;
@@ -137,6 +143,7 @@ static void op_answer(struct op *op, bool leads)
         rpc_reply_error(op->request, op->err, op->retry_ms,
                         op->detail[0] != '\0' ? op->detail : NULL);
     }
+    assert(op->service->op_count > 0);
     op->service->op_count--;
     msg_arena_release(&op->arena);
     free(op);
@@ -289,7 +296,7 @@ void op_finish(struct op *op)
     }
 }
 
-static void set_failure(struct op *op, enum gfs_err err, uint32_t retry_ms, const char *detail)
+void op_set_failure(struct op *op, enum gfs_err err, uint32_t retry_ms, const char *detail)
 {
     op->err = err;
     op->retry_ms = retry_ms;
@@ -305,7 +312,7 @@ static void set_failure(struct op *op, enum gfs_err err, uint32_t retry_ms, cons
 
 void op_fail(struct op *op, enum gfs_err err, uint32_t retry_ms, const char *detail)
 {
-    set_failure(op, err, retry_ms, detail);
+    op_set_failure(op, err, retry_ms, detail);
     op_finish(op);
 }
 
@@ -317,12 +324,6 @@ void service_fail(struct service *service, struct rpc_request *take_request, enu
     if (op != NULL) {
         op_fail(op, err, 0, detail);
     }
-}
-
-void op_fail_in_part(struct op *op, enum gfs_err err, const char *detail)
-{
-    set_failure(op, err, 0, detail);
-    op_commit(op);
 }
 
 void op_commit(struct op *op)
@@ -339,35 +340,9 @@ void op_answer_empty(struct op *op)
     op->reply = &empty.base;
 }
 
-struct ns_user service_user(const struct rpc_request *request)
+void op_set_attr(const struct op *op, const struct inode *inode, Gfs__Attr *ret_attr)
 {
-    const struct auth_subject *who = rpc_conn_subject(request->conn);
-    bool may_all = who == NULL || who->role == AUTH_ROLE_MASTER ||
-                   request->peer_role != GFS_ROLE_CLIENT || auth_is_in_group(who, AUTH_GROUP_ADMIN);
-    return (struct ns_user){may_all ? NULL : &who->ids};
-}
-
-void op_new_owner(const struct op *op, ProtobufCBinaryData path, uint32_t *inout_uid,
-                  uint32_t *inout_gid)
-{
-    /* A privileged credential without a uid must not create files for nobody, whom many share. */
-    static const struct auth_ids root = {.has_uid = true, .gid_count = 1};
-    const struct auth_subject *who = rpc_conn_subject(op->request->conn);
-    struct ns_user owner = service_user(op->request);
-    if (who != NULL && owner.ids == NULL) {
-        owner.ids = who->ids.has_uid ? &who->ids : &root;
-    }
-    ns_new_owner(op->service->parts.ns, &owner, path.data, path.len, inout_uid, inout_gid);
-}
-
-void op_set_attr(struct op *op, const struct inode *inode, Gfs__Attr *ret_attr)
-{
-    service_fill_attr(op->service->parts.ns, op->request, inode, ret_attr);
-}
-
-void service_fill_attr(const struct namespace *ns, const struct rpc_request *request,
-                       const struct inode *inode, Gfs__Attr *ret_attr)
-{
+    const struct namespace *ns = op->ns;
     struct inode_attr attr;
     ns_attr(ns, inode, &attr);
     gfs__attr__init(ret_attr);
@@ -387,7 +362,7 @@ void service_fill_attr(const struct namespace *ns, const struct rpc_request *req
     if (attr.type != INODE_DIR) {
         return;
     }
-    const struct ns_user user = service_user(request);
+    const struct ns_user user = service_user(op->request);
     if (user.ids != NULL) {
         ret_attr->below_bytes = 0; /* it includes files that the user may not see */
         if (ns_access_file(ns, &user, attr.inode, false) != GFS_OK) {
@@ -396,46 +371,22 @@ void service_fill_attr(const struct namespace *ns, const struct rpc_request *req
     }
 }
 
-void op_make_lookup(struct op *op, const struct inode *inode)
+Gfs__Attr *op_make_attr(struct op *op, const struct inode *inode)
 {
-    Gfs__LookupReply *reply = op_alloc(op, 1, sizeof(*reply));
     Gfs__Attr *attr = op_alloc(op, 1, sizeof(*attr));
-    if (reply != NULL && attr != NULL) {
-        gfs__lookup_reply__init(reply);
+    if (attr != NULL) {
         op_set_attr(op, inode, attr);
-        reply->attr = attr;
-        op->reply = &reply->base;
-        const struct acl *acl = ns_acl(op->service->parts.ns, inode);
-        reply->acl = acl != NULL ? op_alloc(op, acl->count, sizeof(acl->entries[0])) : NULL;
-        if (reply->acl != NULL) {
-            reply->n_acl = acl->count;
-            memcpy(reply->acl, acl->entries, acl->count * sizeof(acl->entries[0]));
-        }
     }
+    return attr;
 }
 
-Gfs__ReaddirReply *op_make_listing(struct op *op, const struct ns_entry *entries, size_t count,
-                                   bool more)
+void *op_make_reply(struct op *op, const ProtobufCMessageDescriptor *descriptor)
 {
-    Gfs__ReaddirReply *reply = op_alloc(op, 1, sizeof(*reply));
-    Gfs__DirEntry **list = op_alloc(op, count, sizeof(*list));
-    Gfs__DirEntry *items = op_alloc(op, count, sizeof(*items));
-    Gfs__Attr *attrs = op_alloc(op, count, sizeof(*attrs));
-    if (reply == NULL || list == NULL || items == NULL || attrs == NULL) {
-        return NULL;
+    ProtobufCMessage *reply = op_alloc(op, 1, descriptor->sizeof_message);
+    if (reply != NULL) {
+        protobuf_c_message_init(descriptor, reply);
+        op->reply = reply;
     }
-    gfs__readdir_reply__init(reply);
-    for (size_t i = 0; i < count; i++) {
-        gfs__dir_entry__init(&items[i]);
-        items[i].name = op_copy(op, entries[i].name.data, entries[i].name.len_bytes);
-        op_set_attr(op, entries[i].inode, &attrs[i]);
-        items[i].attr = &attrs[i];
-        list[i] = &items[i];
-    }
-    reply->entries = list;
-    reply->n_entries = count;
-    reply->more = more;
-    op->reply = &reply->base;
     return reply;
 }
 

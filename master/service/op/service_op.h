@@ -14,6 +14,7 @@
 #include "master/backup/backup.h"
 #include "master/service/service.h"
 #include "repair.pb-c.h"
+#include "request.h"
 #include "rpc.pb-c.h"
 #include "service_reads.h"
 
@@ -137,9 +138,10 @@ struct service {
     uint64_t counting_replicas[CHUNK_LOCATION_STATES], replicas[CHUNK_LOCATION_STATES];
 };
 
-/* A request that waits: for the journal, or for a lease. */
+/* A request from its admission to its reply. It may wait: for the journal, or for a chunk. */
 struct op {
-    struct service *service;
+    struct service *service; /* NULL on a follower */
+    const struct namespace *ns;
     struct rpc_request *request;
     struct journal_wait wait;
     struct lease_waiter waiter;
@@ -148,22 +150,16 @@ struct op {
     enum gfs_err err;              /* if set, sent instead, with the next two */
     uint32_t retry_ms;
     char detail[RPC_DETAIL_MAX_BYTES];
-    /* LEASE, CREATE with a first chunk, TRUNCATE */
+    bool committed; /* the commit proves leadership: no need to confirm it */
+    void *state;    /* what one type of request keeps while it waits, from op_alloc */
+    /* The chunk that it waits for: a lease, a round or a copy on write. */
     uint64_t inode;
     uint64_t handle;
     uint32_t index;
     uint32_t tries;
-    uint32_t cut_bytes;    /* TRUNCATE: bytes of the last chunk to keep; 0: unknown */
-    uint32_t cuts;         /* cut_bytes is valid only while chunk->cuts equals this */
-    bool committed;        /* the commit proves leadership: no need to confirm it */
     uint8_t exclude_count; /* servers that failed the caller */
     uint16_t exclude[GFS_GOAL_MAX];
     bool has_uncommitted, may_be_shared; /* as in LeaseRequest */
-    /* DRAIN, MAINTENANCE, FORGET */
-    struct registry_selection servers;
-    uint64_t for_ms;
-    uint64_t wait_until_ms;
-    struct op *leaving_next;
     void (*leased)(struct op *op, enum gfs_err err, const struct lease_grant *grant);
     void (*copied)(struct op *op, enum gfs_err err); /* after service_cow_begin */
     void (*sending)(struct op *op); /* completes op->reply once the changes are durable */
@@ -175,9 +171,9 @@ struct op {
     uint64_t first[SERVICE_OP_FIRST_BYTES / 8];
 };
 
-typedef void service_handler_fn(struct service *service, struct rpc_request *take_request);
-
 /* ---- service_op.c: how requests end ---- */
+/* For an op that never waits. The caller replies, and releases op->arena. */
+void op_init(struct op *op, const struct namespace *ns, struct rpc_request *take_request);
 /* NULL: the request was answered BUSY. */
 struct op *op_new(struct service *service, struct rpc_request *take_request);
 /* Zeroed memory that lives as long as the op. NULL: out of memory; the reply becomes NO_MEMORY. */
@@ -192,8 +188,8 @@ void op_reads_tick(struct service *service);
 /* Answers waiting reads with STOPPING. Safe without op_reads_init. */
 void op_reads_stop(struct service *service);
 void op_fail(struct op *op, enum gfs_err err, uint32_t retry_ms, const char *detail);
-/* Like op_fail, but first commits the partial work in service->changes. */
-void op_fail_in_part(struct op *op, enum gfs_err err, const char *detail);
+/* As op_fail, but leaves it to the caller to end the op. */
+void op_set_failure(struct op *op, enum gfs_err err, uint32_t retry_ms, const char *detail);
 /* Call when a wait ends: charges the time waited to `spent`. */
 void op_spent(struct op *op, enum rpc_spent spent);
 /* Appends service->changes to the journal, then as op_finish. */
@@ -206,18 +202,12 @@ void service_fail(struct service *service, struct rpc_request *take_request, enu
                   const char *detail);
 /* True: the journal is full, and the request was answered BUSY. */
 bool service_is_full(struct service *service, struct rpc_request *take_request);
-/* Replaces the ids that a client asks for by those of its credential, if it has one. */
-void op_new_owner(const struct op *op, ProtobufCBinaryData path, uint32_t *inout_uid,
-                  uint32_t *inout_gid);
-void op_set_attr(struct op *op, const struct inode *inode, Gfs__Attr *ret_attr);
-/* Sets op->reply to the inode's attributes; leaves it unset if out of memory. */
-void op_make_lookup(struct op *op, const struct inode *inode);
-/* NULL: no memory. */
-Gfs__ReaddirReply *op_make_listing(struct op *op, const struct ns_entry *entries, size_t count,
-                                   bool more);
 /* Fills in the attributes that the requester may see. */
-void service_fill_attr(const struct namespace *ns, const struct rpc_request *request,
-                       const struct inode *inode, Gfs__Attr *ret_attr);
+void op_set_attr(const struct op *op, const struct inode *inode, Gfs__Attr *ret_attr);
+/* The same in the op's memory; NULL as from op_alloc. */
+Gfs__Attr *op_make_attr(struct op *op, const struct inode *inode);
+/* Sets op->reply to a new message with default values, and returns it; NULL as from op_alloc. */
+void *op_make_reply(struct op *op, const ProtobufCMessageDescriptor *descriptor);
 /* For timestamps that are shown. It may be wrong by any amount: measure ages by ns_uptime_ms. */
 int64_t service_wall_ms(void);
 ProtobufCBinaryData op_copy(struct op *op, const void *data, size_t len_bytes);
@@ -281,28 +271,12 @@ bool service_client_heard(struct service *service, const struct rpc_request *req
 /* Iterates over the clients; start with *inout_at = 0. NULL at the end. */
 const struct service_client *service_client_next(const struct service *service, size_t *inout_at);
 
-/* ---- service_access.c ---- */
-#define SERVICE_NOT_IN_TRASH "nothing in the trash had this path"
-#define SERVICE_ACCESS_BYTES 512u /* of the detail of a denial */
-struct ns_user service_user(const struct rpc_request *request);
-#define SERVICE_SNAPSHOT_STAYS                                                                 \
-    "a snapshot keeps owners and modes, so you could not remove this one: copy it, or ask an " \
-    "administrator"
-/* Formats a denial, such as "may not read /a". */
-void service_denial_text(const struct ns_denial *denial, ProtobufCBinaryData path,
-                         char ret_text[SERVICE_ACCESS_BYTES]);
-/* Appends a note to a denial if root_squash mapped the requester to nobody. */
-void service_explain_squashed(const struct rpc_request *request,
-                              char inout_text[SERVICE_ACCESS_BYTES]);
-/* Checks permissions. False: denied, and the request has been answered. */
-bool service_may(struct namespace *ns, struct rpc_request *take_request);
-/* The same on the leader, where a denial waits until the permissions behind it are durable. */
-bool service_authorize(struct service *service, struct rpc_request *take_request);
-
 /* ---- service_tree.c ---- */
-/* True: takes the request, checks permissions on its whole tree, then handles or refuses it. */
-bool service_looks_at_tree(struct service *service, struct rpc_request *take_request,
-                           service_handler_fn *handler);
+typedef void service_tree_done_fn(struct service *service, struct rpc_request *take_request,
+                                  uint64_t top_id);
+/* Checks permissions on the tree below `top` in slices, then refuses the request or calls done. */
+void service_tree_authorize(struct service *service, struct rpc_request *take_request,
+                            const struct inode *top, service_tree_done_fn *done);
 /* Call when an inode is created or moved, or its permissions change. */
 void service_tree_changed(struct service *service, struct inode *inode);
 
@@ -373,11 +347,5 @@ ProtobufCBinaryData service_policy_path(struct op *op, const struct inode *inode
 uint64_t service_chunk_label(const struct namespace *ns, const struct chunk *chunk);
 /* That label's name; "": none. */
 const char *service_chunk_label_word(const struct namespace *ns, const struct chunk *chunk);
-
-/* ---- handlers, by file ---- */
-/* service_events.c */
-service_handler_fn service_events;
-/* service_wait.c */
-service_handler_fn service_wait;
 
 #endif

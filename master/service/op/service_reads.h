@@ -16,6 +16,16 @@ struct read_needs {
     uint64_t wanted;   /* a status reply waits for them only briefly */
 };
 
+/* What a request_type's `depends` gets. */
+struct read_deps {
+    const struct namespace *ns;
+    const void *reply;         /* NULL: an error */
+    const struct inode *inode; /* at the request's last path, or its file; NULL: none */
+    uint64_t required;
+};
+/* Makes the reply wait for this journal entry, as from ns_pending_*. */
+void read_require(struct read_deps *deps, uint64_t sequence);
+
 /* True for requests that change no metadata. */
 bool service_is_read(enum gfs_msg type);
 /* REQUIRES: service_is_read. reply is NULL if the request failed. */

@@ -11,11 +11,11 @@
  * entries, the walk restarts. So everything the handler finds has been checked, in the same turn of
  * the loop or before. If the tree keeps changing, the request ends at its deadline.
  */
+#include <assert.h>
 #include <stdlib.h>
 #include <utlist.h>
 
 #include "common/process/process.h"
-#include "policy.pb-c.h"
 #include "service_op.h"
 
 #define TREE_SLICE 1000u
@@ -25,7 +25,7 @@ struct service_tree {
     struct service_work work;
     struct service *service;
     struct rpc_request *request;
-    service_handler_fn *handler;
+    service_tree_done_fn *done;
     struct ns_user user;
     struct ns_walk walk;
     const char *refused; /* the reason; NULL: not refused */
@@ -35,59 +35,16 @@ struct service_tree {
 static enum ns_visit visit(void *arg, struct inode *inode)
 {
     struct service_tree *tree = arg;
-    const struct namespace *ns = tree->service->parts.ns;
-    const char *why = "a file below it belongs to another user";
-    bool may = false;
-    switch (tree->request->type) {
-    case GFS_MSG_REMOVE:
-        may = ns_may_take(ns, &tree->user, inode);
-        break;
-    case GFS_MSG_SNAPSHOT:
-        may = ns_access_file(ns, &tree->user, inode_id(inode), false) == GFS_OK;
-        why = may ? SERVICE_SNAPSHOT_STAYS : "you may not read a file below it";
-        may = may &&
-              (inode_id(inode) == tree->walk.top || ns_could_take(ns, &tree->user, NULL, inode));
-        break;
-    default:
-        may = ns_owns(ns, &tree->user, inode);
-    }
-    if (!may) {
+    const struct request_type *type = request_type_of(tree->request->type);
+    const char *why = type->authorize_below(tree->service->parts.ns, &tree->user, inode,
+                                            inode_id(inode) == tree->walk.top);
+    if (why != NULL) {
         tree->refused = why;
     }
-    return may ? NS_VISIT_ON : NS_VISIT_STOP;
+    return why == NULL ? NS_VISIT_ON : NS_VISIT_STOP;
 }
 
 /* ---- the request --------------------------------------------------------------------------- */
-
-/* The path of the tree's top; NULL if the request is not for a whole tree. */
-static const ProtobufCBinaryData *tree_of(const struct rpc_request *request)
-{
-    if (request->type == GFS_MSG_REMOVE) {
-        const Gfs__RemoveRequest *msg = (const void *)request->msg;
-        return msg->recursive ? &msg->path : NULL;
-    }
-    if (request->type == GFS_MSG_SETATTR) {
-        const Gfs__SetattrRequest *msg = (const void *)request->msg;
-        return msg->recursive ? &msg->path : NULL;
-    }
-    if (request->type == GFS_MSG_SNAPSHOT) {
-        const Gfs__SnapshotRequest *msg = (const void *)request->msg;
-        return &msg->from;
-    }
-    return NULL;
-}
-
-/* NULL: there is nothing below the path to check. */
-static struct inode *find_top(const struct service *service, const struct rpc_request *request)
-{
-    const ProtobufCBinaryData *path = tree_of(request);
-    struct inode *top;
-    if (path == NULL || ns_lookup(service->parts.ns, path->data, path->len, &top) != GFS_OK ||
-        !ns_is_populated(top)) {
-        return NULL;
-    }
-    return top;
-}
 
 static struct rpc_request *let_go(struct service_tree *take_tree)
 {
@@ -110,23 +67,12 @@ static void refuse(struct service_tree *take_tree, enum gfs_err err)
     }
 }
 
-/* The whole tree passed: checks the path again, then runs the handler. */
 static void pass(struct service_tree *take_tree)
 {
     struct service *service = take_tree->service;
-    service_handler_fn *handler = take_tree->handler;
-    uint64_t looked_at = take_tree->walk.top;
-    struct rpc_request *request = let_go(take_tree);
-    if (!service_authorize(service, request)) {
-        return;
-    }
-    const struct inode *top = find_top(service, request);
-    if (top != NULL && inode_id(top) != looked_at &&
-        service_looks_at_tree(service, request, handler)) {
-        return;
-    }
-    service->request_us = clock_now_us();
-    handler(service, request);
+    service_tree_done_fn *done = take_tree->done;
+    uint64_t top_id = take_tree->walk.top;
+    done(service, let_go(take_tree), top_id);
 }
 
 static void slice(struct service_work *work)
@@ -151,32 +97,27 @@ static void stop(struct service_work *work)
     refuse((struct service_tree *)work, GFS_ERR_STOPPING);
 }
 
-bool service_looks_at_tree(struct service *service, struct rpc_request *request,
-                           service_handler_fn *handler)
+void service_tree_authorize(struct service *service, struct rpc_request *take_request,
+                            const struct inode *top, service_tree_done_fn *done)
 {
-    struct ns_user user = service_user(request);
-    const struct inode *top = user.ids != NULL ? find_top(service, request) : NULL;
-    if (top == NULL) {
-        return false;
-    }
+    assert(request_type_of(take_request->type)->authorize_below != NULL);
     size_t count;
     struct service_tree *tree;
     DL_COUNT(service->trees, tree, count);
     tree = count < TREES_MAX ? calloc(1, sizeof(*tree)) : NULL;
     if (tree == NULL) {
-        service_refuse(request, GFS_ERR_BUSY, "too many trees are being checked");
-        return true;
+        service_refuse(take_request, GFS_ERR_BUSY, "too many trees are being checked");
+        return;
     }
     tree->work.slice = slice;
     tree->work.stop = stop;
     tree->service = service;
-    tree->request = request;
-    tree->handler = handler;
-    tree->user = user;
+    tree->request = take_request;
+    tree->done = done;
+    tree->user = service_user(take_request);
     ns_walk_init(&tree->walk, inode_id(top));
     DL_APPEND(service->trees, tree);
     service_work_begin(service, &tree->work);
-    return true;
 }
 
 void service_tree_changed(struct service *service, struct inode *inode)

@@ -251,7 +251,7 @@ void service_wait_check(struct service *service)
 
 /* ---- the request --------------------------------------------------------------------------- */
 
-void service_wait(struct service *service, struct rpc_request *take_request)
+static void serve_wait(struct service *service, struct rpc_request *take_request)
 {
     const Gfs__WaitRequest *msg = (const void *)take_request->msg;
     const struct inode *inode = find_file(service, msg->inode);
@@ -279,6 +279,18 @@ void service_wait(struct service *service, struct rpc_request *take_request)
     }
     arm(service->waits, until_ms);
 }
+
+static void parse_wait(struct request *request)
+{
+    const Gfs__WaitRequest *msg = request->msg;
+    request->file = (struct request_file){.access = REQUEST_FILE_READ, .id = msg->inode};
+}
+
+const struct request_type request_wait = {
+    .flags = REQUEST_READ_ONLY,
+    .parse = parse_wait,
+    .serve = serve_wait,
+};
 
 /* ---- life ---------------------------------------------------------------------------------- */
 

@@ -7,6 +7,19 @@
 
 #include "master/service/op/op.h"
 
+/* op->state of DRAIN, MAINTENANCE, FORGET and their opposites. */
+struct service_duty {
+    struct registry_selection servers;
+    uint64_t for_ms;
+    uint64_t wait_until_ms; /* see service_leaving_add */
+    struct op *leaving_next;
+};
+
+static inline struct service_duty *service_duty_of(const struct op *op)
+{
+    return op->state;
+}
+
 /* ---- service_servers.c ---- */
 /* What is wrong with the request; NULL: nothing. */
 const char *service_register_fault(const struct master_options *options,
@@ -22,7 +35,7 @@ void service_drop_silent(struct service *service);
 /* True if a replica on this server counts as surviving the removal of the other server. */
 typedef bool service_last_keeps_fn(const struct registry_server *server);
 typedef void service_last_done_fn(struct op *take_op);
-/* Calls done if every chunk with a good replica on op->servers has another one elsewhere, on a
+/* Calls done if every chunk with a good replica on the op's servers has another one elsewhere, on a
  * server that `keeps` accepts. Otherwise answers UNSAFE and names the chunks. */
 void service_last_begin(struct op *take_op, service_last_keeps_fn *keeps,
                         service_last_done_fn *done);
@@ -31,8 +44,8 @@ void service_last_begin(struct op *take_op, service_last_keeps_fn *keeps,
 /* Counts a slice of the chunks left to drain, and moves leases off servers that should lose
  * them. */
 void service_drain_tick(struct service *service);
-/* Finishes the op once op->servers can stop without disturbing writes: none is primary of a lease
- * that could move, or is in a running round. After a timeout, finishes it anyway. */
+/* Finishes the op once the op's servers can stop without disturbing writes: none is primary of a
+ * lease that could move, or is in a running round. After a timeout, finishes it anyway. */
 void service_leaving_add(struct op *take_op);
 void service_leaving_stop(struct service *service);
 
@@ -49,14 +62,5 @@ void service_tell_free(struct service *service);
 bool service_tell_is_done(const struct service *service);
 /* The server has registered: check whether the records it keeps are current. */
 void service_tell_server_up(struct service *service, uint16_t slot);
-
-/* ---- handlers, by file ---- */
-/* service_duty.c */
-service_handler_fn service_drain, service_undrain, service_maintenance, service_end_maintenance,
-    service_forget;
-/* service_servers.c */
-service_handler_fn service_register, service_heartbeat, service_statfs, service_servers;
-/* service_tell.c */
-service_handler_fn service_rebuild;
 
 #endif

@@ -111,19 +111,20 @@ static void look_at_leases(struct service *service)
 
 void service_leaving_add(struct op *take_op)
 {
-    take_op->wait_until_ms = loop_now_ms() + DRAIN_LEAVING_MS;
-    take_op->leaving_next = take_op->service->leaving;
+    service_duty_of(take_op)->wait_until_ms = loop_now_ms() + DRAIN_LEAVING_MS;
+    service_duty_of(take_op)->leaving_next = take_op->service->leaving;
     take_op->service->leaving = take_op;
 }
 
 static bool can_go(const struct service *service, const struct op *op)
 {
-    if (loop_now_ms() >= op->wait_until_ms) {
+    if (loop_now_ms() >= service_duty_of(op)->wait_until_ms) {
         return true;
     }
     const struct registry_server *server;
     size_t at = 0;
-    while ((server = registry_next_selected(&service->registry, &op->servers, &at)) != NULL) {
+    while ((server = registry_next_selected(&service->registry, &service_duty_of(op)->servers,
+                                            &at)) != NULL) {
         if (server->up && (server->leases_to_move > 0 ||
                            lease_moves_with(service->leases, server->slot, DRAIN_LEASES_LOOK))) {
             return false;
@@ -139,10 +140,10 @@ static void answer_leaving(struct service *service)
     while (*at != NULL) {
         struct op *op = *at;
         if (can_go(service, op)) {
-            *at = op->leaving_next;
+            *at = service_duty_of(op)->leaving_next;
             op_finish(op);
         } else {
-            at = &op->leaving_next;
+            at = &service_duty_of(op)->leaving_next;
         }
     }
 }
@@ -151,7 +152,7 @@ void service_leaving_stop(struct service *service)
 {
     while (service->leaving != NULL) {
         struct op *op = service->leaving;
-        service->leaving = op->leaving_next;
+        service->leaving = service_duty_of(op)->leaving_next;
         op_fail(op, GFS_ERR_STOPPING, 0, NULL);
     }
 }

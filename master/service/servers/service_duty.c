@@ -11,25 +11,23 @@
 
 /* ---- requests ------------------------------------------------------------------------------ */
 
-/* The request's op, for the server or machine that it names; NULL: it was answered. */
-static struct op *begin(struct service *service, struct rpc_request *take_request, const char *name)
+/* Sets op->state to the server or machine that the request names. False: op was answered. */
+static bool select_servers(struct op *op, const char *name)
 {
-    char detail[REGISTRY_NAME_DETAIL_BYTES];
-    struct op *op = service_is_full(service, take_request) ? NULL : op_new(service, take_request);
-    if (op == NULL) {
-        return NULL;
-    }
-    enum gfs_err err = registry_select(&service->registry, name, &op->servers, detail);
+    char detail[REGISTRY_NAME_DETAIL_BYTES] = "";
+    struct service_duty *duty = op->state = op_alloc(op, 1, sizeof(*duty));
+    enum gfs_err err = duty != NULL
+                           ? registry_select(&op->service->registry, name, &duty->servers, detail)
+                           : GFS_ERR_NO_MEMORY;
     if (err != GFS_OK) {
         op_fail(op, err, 0, detail);
-        return NULL;
     }
-    return op;
+    return err == GFS_OK;
 }
 
 static struct registry_server *next_server(const struct op *op, size_t *inout_at)
 {
-    return registry_next_selected(&op->service->registry, &op->servers, inout_at);
+    return registry_next_selected(&op->service->registry, &service_duty_of(op)->servers, inout_at);
 }
 
 static void fill_reply(struct op *op, const struct registry_server *server)
@@ -61,7 +59,7 @@ static void keep(struct service *service, struct registry_server *server)
 typedef enum gfs_err change_fn(const struct op *op, struct registry_server *server,
                                const char **ret_why);
 
-/* Applies the change to op->servers and journals it. Servers of a machine that refuse it are
+/* Applies the change to the op's servers and journals it. Servers of a machine that refuse it are
  * skipped; the request fails if all do. False: op was answered. */
 static bool change_servers(struct op *op, change_fn *change)
 {
@@ -93,11 +91,9 @@ static bool change_servers(struct op *op, change_fn *change)
     return changed;
 }
 
-static void serve_change(struct service *service, struct rpc_request *take_request,
-                         const char *name, change_fn *change)
+static void serve_change(struct op *op, const char *name, change_fn *change)
 {
-    struct op *op = begin(service, take_request, name);
-    if (op != NULL && change_servers(op, change)) {
+    if (select_servers(op, name) && change_servers(op, change)) {
         op_finish(op);
     }
 }
@@ -109,11 +105,13 @@ static enum gfs_err drain_one(const struct op *op, struct registry_server *serve
     return GFS_OK;
 }
 
-void service_drain(struct service *service, struct rpc_request *take_request)
+static void start_drain(struct op *op, struct request *request)
 {
-    const Gfs__DrainRequest *msg = (const void *)take_request->msg;
-    serve_change(service, take_request, msg->server, drain_one);
+    const Gfs__DrainRequest *msg = request->msg;
+    serve_change(op, msg->server, drain_one);
 }
+
+const struct request_type request_drain = {.start = start_drain};
 
 static enum gfs_err undrain_one(const struct op *op, struct registry_server *server,
                                 const char **ret_why)
@@ -121,18 +119,23 @@ static enum gfs_err undrain_one(const struct op *op, struct registry_server *ser
     return duty_undrain(server, ret_why);
 }
 
-void service_undrain(struct service *service, struct rpc_request *take_request)
+static void start_undrain(struct op *op, struct request *request)
 {
-    const Gfs__UndrainRequest *msg = (const void *)take_request->msg;
-    serve_change(service, take_request, msg->server, undrain_one);
+    const Gfs__UndrainRequest *msg = request->msg;
+    serve_change(op, msg->server, undrain_one);
 }
+
+const struct request_type request_undrain = {
+    .flags = REQUEST_WHILE_OUTDATED,
+    .start = start_undrain,
+};
 
 /* ---- maintenance --------------------------------------------------------------------------- */
 
 static enum gfs_err maintain_one(const struct op *op, struct registry_server *server,
                                  const char **ret_why)
 {
-    return duty_maintain(server, loop_now_ms() + op->for_ms, ret_why);
+    return duty_maintain(server, loop_now_ms() + service_duty_of(op)->for_ms, ret_why);
 }
 
 static void maintain(struct op *op)
@@ -158,18 +161,17 @@ static bool keeps_during_maintenance(const struct registry_server *server)
     return server->up && !server->load.hangs && server->duty != REGISTRY_MAINTENANCE;
 }
 
-void service_maintenance(struct service *service, struct rpc_request *take_request)
+static void start_maintenance(struct op *op, struct request *request)
 {
-    const Gfs__MaintenanceRequest *msg = (const void *)take_request->msg;
-    struct op *op = begin(service, take_request, msg->server);
-    if (op == NULL) {
+    const Gfs__MaintenanceRequest *msg = request->msg;
+    if (!select_servers(op, msg->server)) {
         return;
     }
     if (msg->for_ms == 0 || msg->for_ms > SERVICE_MAINTENANCE_MAX_MS) {
         op_fail(op, GFS_ERR_INVAL, 0, "maintenance must last from 1 ms to 365 days");
         return;
     }
-    op->for_ms = msg->for_ms;
+    service_duty_of(op)->for_ms = msg->for_ms;
     if (msg->force || !any_in_service(op)) {
         maintain(op);
     } else {
@@ -177,17 +179,27 @@ void service_maintenance(struct service *service, struct rpc_request *take_reque
     }
 }
 
+const struct request_type request_maintenance = {
+    .flags = REQUEST_WHILE_OUTDATED,
+    .start = start_maintenance,
+};
+
 static enum gfs_err end_maintenance_one(const struct op *op, struct registry_server *server,
                                         const char **ret_why)
 {
     return duty_end_maintenance(server, ret_why);
 }
 
-void service_end_maintenance(struct service *service, struct rpc_request *take_request)
+static void start_end_maintenance(struct op *op, struct request *request)
 {
-    const Gfs__EndMaintenanceRequest *msg = (const void *)take_request->msg;
-    serve_change(service, take_request, msg->server, end_maintenance_one);
+    const Gfs__EndMaintenanceRequest *msg = request->msg;
+    serve_change(op, msg->server, end_maintenance_one);
 }
+
+const struct request_type request_end_maintenance = {
+    .flags = REQUEST_WHILE_OUTDATED,
+    .start = start_end_maintenance,
+};
 
 /* ---- forgetting ---------------------------------------------------------------------------- */
 
@@ -223,7 +235,8 @@ static void forget_slice(struct service_work *work)
 static void do_forget(struct op *op)
 {
     struct service *service = op->service;
-    struct registry_server *server = registry_get(&service->registry, op->servers.slot);
+    struct registry_server *server =
+        registry_get(&service->registry, service_duty_of(op)->servers.slot);
     struct service_forget *forget = calloc(1, sizeof(*forget));
     const char *why = NULL;
     enum gfs_err err = forget == NULL ? GFS_ERR_NO_MEMORY : duty_forget(server, &why);
@@ -259,18 +272,19 @@ static bool keeps_without(const struct registry_server *server)
     return !server->forgotten;
 }
 
-void service_forget(struct service *service, struct rpc_request *take_request)
+static void start_forget(struct op *op, struct request *request)
 {
-    const Gfs__ForgetRequest *msg = (const void *)take_request->msg;
-    struct op *op = begin(service, take_request, msg->server);
-    if (op == NULL) {
+    const Gfs__ForgetRequest *msg = request->msg;
+    const struct service *service = op->service;
+    if (!select_servers(op, msg->server)) {
         return;
     }
-    if (op->servers.machine_id != 0) {
+    if (service_duty_of(op)->servers.machine_id != 0) {
         op_fail(op, GFS_ERR_INVAL, 0, "forget takes one chunkserver at a time, not a host");
         return;
     }
-    const struct registry_server *server = registry_get(&service->registry, op->servers.slot);
+    const struct registry_server *server =
+        registry_get(&service->registry, service_duty_of(op)->servers.slot);
     const char *why = NULL;
     enum gfs_err err = duty_forget(server, &why);
     if (err != GFS_OK) {
@@ -288,6 +302,8 @@ void service_forget(struct service *service, struct rpc_request *take_request)
         service_last_begin(op, keeps_without, do_forget);
     }
 }
+
+const struct request_type request_forget = {.flags = REQUEST_WHILE_OUTDATED, .start = start_forget};
 
 /* ---- time ---------------------------------------------------------------------------------- */
 

@@ -36,7 +36,7 @@ static bool is_missed(const struct service_last *last, const struct chunk *chunk
         if (location.state != CHUNK_LOCATION_OK) {
             continue;
         }
-        if (registry_is_selected(&last->op->servers, server)) {
+        if (registry_is_selected(&service_duty_of(last->op)->servers, server)) {
             affected = true;
         } else if (last->keeps(server)) {
             return false;

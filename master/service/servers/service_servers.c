@@ -193,7 +193,7 @@ static bool fits_history(struct service *service, struct rpc_request *take_reque
     return !is_of_other_term(take_request, msg->term);
 }
 
-void service_register(struct service *service, struct rpc_request *take_request)
+static void serve_register(struct service *service, struct rpc_request *take_request)
 {
     const Gfs__RegisterRequest *msg = (const void *)take_request->msg;
     enum lineage_verdict verdict = LINEAGE_KNOWN;
@@ -252,6 +252,11 @@ void service_register(struct service *service, struct rpc_request *take_request)
     service_records_save(service); /* before it gets chunks: the next leader must know it */
     reply_registered(service, take_request);
 }
+
+const struct request_type request_register = {
+    .flags = REQUEST_WHILE_OUTDATED,
+    .serve = serve_register,
+};
 
 static void server_is_down(struct service *service, const struct registry_server *server,
                            const char *why)
@@ -383,7 +388,7 @@ static void look_whether_slow(struct service *service, struct registry_server *s
     }
 }
 
-void service_heartbeat(struct service *service, struct rpc_request *take_request)
+static void serve_heartbeat(struct service *service, struct rpc_request *take_request)
 {
     const Gfs__HeartbeatRequest *msg = (const void *)take_request->msg;
     struct registry_load load = {
@@ -433,14 +438,16 @@ void service_heartbeat(struct service *service, struct rpc_request *take_request
     reply_heartbeat(service, take_request, server->slot);
 }
 
+const struct request_type request_heartbeat = {
+    .flags = REQUEST_WHILE_OUTDATED,
+    .serve = serve_heartbeat,
+};
+
 /* ---- what clients ask ---------------------------------------------------------------------- */
 
-void service_statfs(struct service *service, struct rpc_request *take_request)
+static enum gfs_err apply_statfs(struct op *op, struct request *request)
 {
-    struct op *op = op_new(service, take_request);
-    if (op == NULL) {
-        return;
-    }
+    struct service *service = op->service;
     Gfs__StatfsReply *reply = op_alloc(op, 1, sizeof(*reply));
     if (reply != NULL) {
         struct ns_counters counters;
@@ -466,8 +473,10 @@ void service_statfs(struct service *service, struct rpc_request *take_request)
         service_lineage_fill(op, reply);
         op->reply = &reply->base;
     }
-    op_finish(op);
+    return GFS_OK;
 }
+
+const struct request_type request_statfs = {.flags = REQUEST_STATUS, .apply = apply_statfs};
 
 static int by_state(const void *a, const void *b)
 {
@@ -495,13 +504,10 @@ static size_t choose_servers(const struct registry *registry, uint32_t limit,
     return shown;
 }
 
-void service_servers(struct service *service, struct rpc_request *take_request)
+static enum gfs_err apply_servers(struct op *op, struct request *request)
 {
-    struct op *op = op_new(service, take_request);
-    if (op == NULL) {
-        return;
-    }
-    const Gfs__ServersRequest *msg = (const void *)take_request->msg;
+    struct service *service = op->service;
+    const Gfs__ServersRequest *msg = request->msg;
     const struct registry *registry = &service->registry;
     const struct registry_server **servers = op_alloc(op, registry->count, sizeof(*servers));
     Gfs__ServersReply *reply = op_alloc(op, 1, sizeof(*reply));
@@ -526,5 +532,7 @@ void service_servers(struct service *service, struct rpc_request *take_request)
         reply->n_servers = count;
         op->reply = &reply->base;
     }
-    op_finish(op);
+    return GFS_OK;
 }
+
+const struct request_type request_servers = {.flags = REQUEST_STATUS, .apply = apply_servers};

@@ -554,12 +554,9 @@ bool service_tell_is_done(const struct service *service)
            !some_want_all(tell);
 }
 
-void service_rebuild(struct service *service, struct rpc_request *take_request)
+static enum gfs_err apply_rebuild(struct op *op, struct request *request)
 {
-    struct op *op = op_new(service, take_request);
-    if (op == NULL) {
-        return;
-    }
+    struct service *service = op->service;
     const struct service_tell *tell = service->tell;
     Gfs__RebuildReply *reply = op_alloc(op, 1, sizeof(*reply));
     if (reply != NULL) {
@@ -572,5 +569,7 @@ void service_rebuild(struct service *service, struct rpc_request *take_request)
         }
         op->reply = &reply->base;
     }
-    op_finish(op);
+    return GFS_OK;
 }
+
+const struct request_type request_rebuild = {.flags = REQUEST_STATUS, .apply = apply_rebuild};

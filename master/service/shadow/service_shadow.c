@@ -192,13 +192,8 @@ static void serve_report(struct shadow *shadow, struct rpc_request *take_request
 
 bool shadow_takes(const struct rpc_request *request)
 {
+    struct request parsed;
     switch (request->type) {
-    case GFS_MSG_LOOKUP:
-        return ((const Gfs__LookupRequest *)request->msg)->shadow_ms > 0;
-    case GFS_MSG_READDIR:
-        return ((const Gfs__ReaddirRequest *)request->msg)->shadow_ms > 0;
-    case GFS_MSG_CHUNKS:
-        return ((const Gfs__ChunksRequest *)request->msg)->shadow_ms > 0;
     case GFS_MSG_REGISTER:
         return ((const Gfs__RegisterRequest *)request->msg)->shadow;
     case GFS_MSG_HEARTBEAT:
@@ -206,7 +201,11 @@ bool shadow_takes(const struct rpc_request *request)
     case GFS_MSG_CHUNK_REPORT:
         return ((const Gfs__ChunkReportRequest *)request->msg)->shadow;
     default:
-        return false;
+        if (request_type_of(request->type) == NULL) {
+            return false;
+        }
+        request_parse(&parsed, request->type, request->msg);
+        return parsed.stale_ms > 0;
     }
 }
 

@@ -3,6 +3,7 @@
  * chunks) and all recursive changes run in slices. Each slice is a separate journal change; after a
  * restart in the middle, the client's retry does the rest.
  */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "master/service/chunks/chunks.h"
@@ -17,15 +18,31 @@ struct goal_work {
     struct ns_goal change;
 };
 
-static void answer(struct op *op, uint64_t changed)
+static void set_reply(struct op *op, uint64_t changed)
 {
-    Gfs__SetattrReply *reply = op_alloc(op, 1, sizeof(*reply));
+    Gfs__SetattrReply *reply = op_make_reply(op, &gfs__setattr_reply__descriptor);
     if (reply != NULL) {
-        gfs__setattr_reply__init(reply);
         reply->changed = changed;
-        op->reply = &reply->base;
     }
-    op_commit(op);
+}
+
+static struct ns_setattr_args args_of(const Gfs__SetattrRequest *msg)
+{
+    return (struct ns_setattr_args){
+        .set_mtime = msg->set_mtime,
+        .mtime_is_exact = msg->mtime_is_exact,
+        .set_mode = msg->set_mode,
+        .set_uid = msg->set_uid,
+        .set_gid = msg->set_gid,
+        .mode = msg->mode,
+        .mode_keep = msg->mode_keep,
+        .mode_x = msg->mode_x,
+        .uid = msg->uid,
+        .gid = msg->gid,
+        .mtime_ms = msg->mtime_ms,
+        .acl = msg->acl,
+        .acl_count = msg->n_acl,
+    };
 }
 
 /* ---- goals --------------------------------------------------------------------------------- */
@@ -44,7 +61,8 @@ static void goal_end(struct goal_work *take_goal, enum gfs_err err)
     ns_goal_release(&take_goal->change);
     free(take_goal);
     if (err == GFS_OK) {
-        answer(op, changed);
+        set_reply(op, changed);
+        op_commit(op);
     } else {
         op_fail(op, err, 0, NULL);
     }
@@ -76,11 +94,11 @@ static void goal_stop(struct service_work *work)
     goal_end((struct goal_work *)work, GFS_ERR_STOPPING);
 }
 
-/* attr: other attributes to set on the inode and all below it. */
-static void begin_goal(struct op *op, uint64_t inode, const Gfs__SetattrRequest *msg,
-                       const struct ns_setattr_args *attr)
+static void begin_goal(struct op *op, const struct request *request)
 {
+    const Gfs__SetattrRequest *msg = request->msg;
     struct service *service = op->service;
+    journal_append(service->parts.journal, &service->changes, NULL);
     struct goal_work *goal = service->goal_count < GOALS_MAX ? calloc(1, sizeof(*goal)) : NULL;
     if (goal == NULL) {
         op_fail(op, GFS_ERR_BUSY, 0, "too many trees are being changed");
@@ -90,13 +108,40 @@ static void begin_goal(struct op *op, uint64_t inode, const Gfs__SetattrRequest 
     goal->work.slice = goal_slice;
     goal->work.stop = goal_stop;
     goal->op = op;
-    ns_goal_init(&goal->change, inode, msg->set_goal ? msg->goal : 0, msg->recursive);
-    goal->change.attr = *attr;
-    goal->change.user = service_user(op->request).ids;
+    ns_goal_init(&goal->change, inode_id(request->paths[0].at.inode), msg->set_goal ? msg->goal : 0,
+                 msg->recursive);
+    goal->change.attr = msg->recursive ? args_of(msg) : (struct ns_setattr_args){0};
+    goal->change.user = request->user.ids;
     service_work_begin(service, &goal->work);
 }
 
 /* ---- the request --------------------------------------------------------------------------- */
+
+static void parse(struct request *request)
+{
+    const Gfs__SetattrRequest *msg = request->msg;
+    request_add_path(request, msg->path, NS_ACCESS_OWNER, REQUEST_CHANGES_INODE);
+    request->recursive = msg->recursive;
+}
+
+/* A user cannot change the owner, and can set only a group that they belong to. */
+static enum gfs_err authorize(struct request *request)
+{
+    const Gfs__SetattrRequest *msg = request->msg;
+    const struct auth_ids *ids = request->user.ids;
+    if ((msg->set_uid && msg->uid != auth_uid(ids)) ||
+        (msg->set_gid && !auth_has_gid(ids, msg->gid))) {
+        return GFS_ERR_ACCESS;
+    }
+    return request_authorize_targets(request);
+}
+
+static const char *authorize_below(const struct namespace *ns, const struct ns_user *user,
+                                   const struct inode *inode, bool is_top)
+{
+    return ns_owns(ns, user, inode) ? NULL : SERVICE_FOREIGN_FILE;
+}
+
 /* True if the request sets default ACL entries on a file; only directories have them. */
 static bool gives_file_defaults(const struct service *service, const struct inode *inode,
                                 const Gfs__SetattrRequest *msg)
@@ -111,64 +156,50 @@ static bool gives_file_defaults(const struct service *service, const struct inod
     return i < msg->n_acl && !msg->recursive && attr.type != INODE_DIR;
 }
 
-void service_setattr(struct service *service, struct rpc_request *take_request)
+static enum gfs_err check(struct op *op, struct request *request)
 {
-    const Gfs__SetattrRequest *msg = (const void *)take_request->msg;
-    struct op *op = service_is_full(service, take_request) ? NULL : op_new(service, take_request);
-    if (op == NULL) {
-        return;
+    const Gfs__SetattrRequest *msg = request->msg;
+    const struct ns_resolved *at = &request->paths[0].at;
+    if ((msg->set_goal && (msg->goal < 1 || msg->goal > GFS_GOAL_MAX)) ||
+        (msg->set_mode && (msg->mode | msg->mode_x) > NS_MODE_MASK) ||
+        msg->n_acl > ACL_ENTRIES_MAX || (msg->recursive && msg->set_mtime)) {
+        return GFS_ERR_INVAL;
     }
-    const struct ns_setattr_args args = {
-        .set_mtime = msg->set_mtime,
-        .mtime_is_exact = msg->mtime_is_exact,
-        .set_mode = msg->set_mode,
-        .set_uid = msg->set_uid,
-        .set_gid = msg->set_gid,
-        .mode = msg->mode,
-        .mode_keep = msg->mode_keep,
-        .mode_x = msg->mode_x,
-        .uid = msg->uid,
-        .gid = msg->gid,
-        .mtime_ms = msg->mtime_ms,
-        .acl = msg->acl,
-        .acl_count = msg->n_acl,
-    };
+    if (at->err == GFS_OK && gives_file_defaults(op->service, at->inode, msg)) {
+        snprintf(op->detail, sizeof(op->detail), "only directories can have default ACL entries");
+        return GFS_ERR_INVAL;
+    }
+    return at->err;
+}
+
+static enum gfs_err apply(struct op *op, struct request *request)
+{
+    const Gfs__SetattrRequest *msg = request->msg;
+    struct service *service = op->service;
+    struct inode *inode = request->paths[0].at.inode;
+    const struct ns_setattr_args args = args_of(msg);
     bool sets_rights = ns_sets_rights(&args);
     bool sets = sets_rights || msg->set_mtime;
-    struct inode *inode;
-    bool is_wrong = (msg->set_goal && (msg->goal < 1 || msg->goal > GFS_GOAL_MAX)) ||
-                    (msg->set_mode && (msg->mode | msg->mode_x) > NS_MODE_MASK) ||
-                    msg->n_acl > ACL_ENTRIES_MAX || (msg->recursive && msg->set_mtime);
-    enum gfs_err err = is_wrong
-                           ? GFS_ERR_INVAL
-                           : ns_lookup(service->parts.ns, msg->path.data, msg->path.len, &inode);
-    if (err == GFS_OK && gives_file_defaults(service, inode, msg)) {
-        op_fail(op, GFS_ERR_INVAL, 0, "only directories can have default ACL entries");
-        return;
-    }
-    if (err == GFS_OK) {
-        err = service_snapshot_touch(service, inode);
-    }
-    if (err == GFS_OK && sets_rights && service_rights_full(service)) {
-        err = GFS_ERR_BUSY;
-    }
+    enum gfs_err err = sets_rights && service_rights_full(service) ? GFS_ERR_BUSY : GFS_OK;
     if (err == GFS_OK && sets && !msg->recursive) {
-        err = ns_setattr(service->parts.ns, inode, &args, service_wall_ms(), &service->changes);
+        err = ns_setattr(request->ns, inode, &args, service_wall_ms(), &service->changes);
         service_tree_changed(service, inode);
         if (sets_rights) {
             service_rights_changed(service, inode);
         }
     }
-    if (err != GFS_OK) {
-        changes_clear(&service->changes);
-        op_fail(op, err, 0, NULL);
-        return;
-    }
     if (msg->set_goal || (sets && msg->recursive)) {
-        journal_append(service->parts.journal, &service->changes, NULL);
-        begin_goal(op, inode_id(inode), msg,
-                   msg->recursive ? &args : &(const struct ns_setattr_args){0});
+        request->then = begin_goal;
     } else {
-        answer(op, sets);
+        set_reply(op, sets);
     }
+    return err;
 }
+
+const struct request_type request_setattr = {
+    .parse = parse,
+    .authorize = authorize,
+    .authorize_below = authorize_below,
+    .check = check,
+    .apply = apply,
+};

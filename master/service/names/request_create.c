@@ -1,0 +1,106 @@
+/* CREATE: makes a file, perhaps without a name yet, and perhaps with a lease on its first chunk. */
+#include "master/service/chunks/chunks.h"
+#include "names.h"
+
+static void parse(struct request *request)
+{
+    const Gfs__CreateRequest *msg = request->msg;
+    request_add_path(request, msg->path, msg->anonymous ? NS_ACCESS_REPLACE : NS_ACCESS_CREATE,
+                     msg->anonymous ? REQUEST_READS : REQUEST_ADDS_NAME);
+    request->op_id = msg->op_id;
+}
+
+/* The largest size that quotas allow the new file, plus 1; 0: no quota. */
+static uint64_t find_room(const struct namespace *ns, const struct ns_resolved *at)
+{
+    uint64_t room = 0;
+    if (!ns_resolved_has_name(at) || !ns_room(ns, at->dir, POLICY_QUOTA_BYTES, &room)) {
+        return 0;
+    }
+    struct inode_attr attr = {0};
+    if (at->inode != NULL) { /* replacing it frees its bytes */
+        ns_attr(ns, at->inode, &attr);
+    }
+    return room + attr.length_bytes + 1;
+}
+
+static void set_reply(struct op *op, const struct request *request)
+{
+    Gfs__CreateReply *reply = op_make_reply(op, &gfs__create_reply__descriptor);
+    if (reply != NULL) {
+        reply->attr = op_make_attr(op, request->file.inode);
+        reply->created = request->result.created;
+        reply->room = reply->created ? find_room(op->ns, &request->paths[0].at) : 0;
+    }
+}
+
+/* Answers with the file as it is now. */
+static enum gfs_err replay(struct op *op, struct request *request)
+{
+    enum gfs_err err = ns_inode_live(request->ns, request->result.inode, &request->file.inode);
+    if (err == GFS_OK) {
+        set_reply(op, request);
+    }
+    return err;
+}
+
+/* The file exists even if its first lease failed; the client then asks with LEASE. */
+static void create_leased(struct op *op, enum gfs_err err, const struct lease_grant *grant)
+{
+    if (err == GFS_OK && op->err == GFS_OK) {
+        Gfs__CreateReply *reply = (Gfs__CreateReply *)op->reply;
+        reply->lease = op_make_lease(op, grant);
+        if (reply->lease != NULL) {
+            reply->lease->chunk_size = reply->attr->chunk_size;
+        }
+    }
+    op_finish(op);
+}
+
+/* The first chunk goes into the same journal entry as the file. */
+static void add_first_chunk(struct op *take_op, const struct request *request)
+{
+    const Gfs__CreateRequest *msg = request->msg;
+    struct service *service = take_op->service;
+    struct inode *inode = request->file.inode;
+    struct fresh *fresh = NULL;
+    enum gfs_err err = GFS_OK;
+    if (request->result.created && msg->first_chunk && !service_snapshot_holds(service, inode)) {
+        err = service_fresh_prepare(service, inode, 0, NULL, 0, &fresh);
+    }
+    set_reply(take_op, request);
+    if (fresh == NULL || err != GFS_OK) {
+        op_commit(take_op);
+        return;
+    }
+    take_op->inode = inode_id(inode);
+    take_op->leased = create_leased;
+    service_fresh_begin(service, fresh, take_op);
+}
+
+static enum gfs_err apply(struct op *op, struct request *request)
+{
+    const Gfs__CreateRequest *msg = request->msg;
+    struct ns_create_args args = {
+        .goal = msg->goal,
+        .expected_bytes = msg->expected_bytes,
+        .chunk_size_bytes = msg->chunk_size,
+        .mode = msg->mode,
+        .uid = msg->uid,
+        .gid = msg->gid,
+        .exclusive = msg->exclusive,
+        .anonymous = msg->anonymous,
+    };
+    request_new_owner(request, &args.uid, &args.gid);
+    enum gfs_err err =
+        ns_create(request->ns, &request->paths[0].at, &args, service_wall_ms(),
+                  &op->service->changes, &request->file.inode, &request->result.created);
+    if (err == GFS_OK) {
+        ns_anonymous_touch(request->ns, request->file.inode, ns_uptime_ms(request->ns));
+        request->result.inode = inode_id(request->file.inode);
+        request->then = add_first_chunk;
+    }
+    return err;
+}
+
+const struct request_type request_create = {.parse = parse, .replay = replay, .apply = apply};

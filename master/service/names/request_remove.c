@@ -1,0 +1,33 @@
+/* REMOVE: moves a file or a tree to the trash, or deletes it at once. */
+#include "names.h"
+
+static void parse(struct request *request)
+{
+    const Gfs__RemoveRequest *msg = request->msg;
+    request_add_path(request, msg->path, NS_ACCESS_REMOVE, REQUEST_REMOVES_NAME);
+    request->op_id = msg->op_id;
+    request->recursive = msg->recursive;
+}
+
+static const char *authorize_below(const struct namespace *ns, const struct ns_user *user,
+                                   const struct inode *inode, bool is_top)
+{
+    return ns_may_take(ns, user, inode) ? NULL : SERVICE_FOREIGN_FILE;
+}
+
+static enum gfs_err apply(struct op *op, struct request *request)
+{
+    const Gfs__RemoveRequest *msg = request->msg;
+    const struct ns_resolved *at = &request->paths[0].at;
+    struct service_bin store;
+    const struct ns_bin *bin = msg->now ? NULL : service_bin(op, at, false, &store);
+    return ns_remove(request->ns, at, msg->directory, msg->recursive, bin, service_wall_ms(),
+                     &op->service->changes);
+}
+
+const struct request_type request_remove = {
+    .flags = REQUEST_UNLINKS,
+    .parse = parse,
+    .authorize_below = authorize_below,
+    .apply = apply,
+};

@@ -1,0 +1,192 @@
+/* TRUNCATE: sets a file's length, then cuts the replicas of the chunk that it now ends in. */
+#include <stdio.h>
+
+#include "master/service/chunks/chunks.h"
+#include "master/service/pipeline/pipeline.h"
+#include "names.h"
+
+/* op->state, except for a retry. */
+struct cut {
+    uint32_t keep_bytes; /* of the last chunk; 0: unknown */
+    uint32_t cuts;       /* keep_bytes is valid only while chunk->cuts equals this */
+};
+
+static void parse(struct request *request)
+{
+    const Gfs__TruncateRequest *msg = request->msg;
+    request->file =
+        (struct request_file){.access = REQUEST_FILE_WRITE, .id = msg->inode, .changes = true};
+    request->op_id = msg->op_id;
+}
+
+static void truncate_cut(struct op *op, enum gfs_err err, const struct lease_grant *grant)
+{
+    if (err != GFS_OK) {
+        op_fail(op, err, 0,
+                "the file is shorter, but no replica of its last chunk is truncated yet");
+        return;
+    }
+    op_answer_empty(op);
+    op_finish(op);
+}
+
+/* Cut replicas only after the truncation is durable. Otherwise a master crash could leave a file at
+ * its old length with its replicas cut. */
+static void truncate_durable(struct journal_wait *wait, enum gfs_err err)
+{
+    struct op *op = (struct op *)((char *)wait - offsetof(struct op, wait));
+    struct service *service = op->service;
+    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), op->handle);
+    if (err != GFS_OK || chunk == NULL || chunk_released(chunk) || !chunk->truncating) {
+        truncate_cut(op, err, NULL);
+        return;
+    }
+    struct lease_chunk state;
+    service_lease_chunk(service, chunk, NULL, 0, &state);
+    const struct cut *cut = op->state;
+    state.cut_bytes = cut != NULL && cut->cuts == chunk->cuts ? cut->keep_bytes : 0;
+    op->leased = truncate_cut;
+    err = lease_cut(service->leases, &state, &op->waiter);
+    if (err != GFS_OK) {
+        truncate_cut(op, err, NULL);
+        return;
+    }
+    service_run_effects(service);
+}
+
+static void cut_when_durable(struct op *take_op, const struct request *request)
+{
+    struct service *service = take_op->service;
+    take_op->wait.done = truncate_durable;
+    journal_append(service->parts.journal, &service->changes, &take_op->wait);
+}
+
+/* The chunk that this length ends inside; NULL at a chunk boundary or if there is none. */
+static struct chunk *chunk_across(const struct namespace *ns, const struct inode *inode,
+                                  uint64_t length_bytes)
+{
+    struct inode_attr attr;
+    ns_attr(ns, inode, &attr);
+    if (attr.type != INODE_FILE || length_bytes % attr.chunk_size_bytes == 0 ||
+        length_bytes / attr.chunk_size_bytes >= attr.chunk_count) {
+        return NULL;
+    }
+    return ns_chunk_at(ns, inode, (uint32_t)(length_bytes / attr.chunk_size_bytes));
+}
+
+/* The chunk whose replicas a truncation to this length would cut; NULL: none. */
+static struct chunk *find_cut(const struct namespace *ns, const struct inode *inode,
+                              uint64_t length_bytes)
+{
+    struct inode_attr attr;
+    ns_attr(ns, inode, &attr);
+    return length_bytes < attr.length_bytes ? chunk_across(ns, inode, length_bytes) : NULL;
+}
+
+/* The first try truncated the file, but perhaps not yet its replicas. Data written since stays. */
+static enum gfs_err replay(struct op *op, struct request *request)
+{
+    const Gfs__TruncateRequest *msg = request->msg;
+    const struct chunk *chunk = chunk_across(request->ns, request->file.inode, msg->length);
+    if (chunk != NULL && chunk->truncating && chunk->references == 1) {
+        op->handle = chunk->handle;
+        request->then = cut_when_durable;
+    }
+    return GFS_OK;
+}
+
+/* Checks first that the replicas can be cut, so that a failure changes nothing. */
+static enum gfs_err check(struct op *op, struct request *request)
+{
+    const Gfs__TruncateRequest *msg = request->msg;
+    const struct inode *inode = request->file.inode;
+    struct service *service = op->service;
+    const struct chunk *chunk = find_cut(service->parts.ns, inode, msg->length);
+    if (chunk == NULL) {
+        return GFS_OK;
+    }
+    if (lease_is_moving(service->leases, chunk->handle) || service_snapshot_holds(service, inode)) {
+        return GFS_ERR_BUSY;
+    }
+    struct lease_chunk state;
+    service_lease_chunk(service, chunk, NULL, 0, &state);
+    if (service_awaits_replicas(service, &state, chunk->goal)) {
+        return GFS_ERR_STARTING;
+    }
+    if (state.count == 0) {
+        snprintf(op->detail, sizeof(op->detail), "chunk %016llx has no reachable replica",
+                 (unsigned long long)chunk->handle);
+        return GFS_ERR_NO_REPLICA;
+    }
+    return GFS_OK;
+}
+
+/* Bytes of the last chunk to keep: uncommitted writes before the cut belong to the file and stay.
+ * Returns 0 (keep only committed bytes) if another truncation or another file is involved. */
+static uint32_t cut_keeps(const struct namespace *ns, const struct inode *inode,
+                          uint64_t length_bytes)
+{
+    const struct chunk *chunk = find_cut(ns, inode, length_bytes);
+    bool is_own = chunk != NULL && !chunk->truncating && ns_chunk_owner(ns, chunk) == inode;
+    return is_own ? (uint32_t)(length_bytes % chunk_size_bytes(chunk)) : 0;
+}
+
+static void copied(struct op *op, enum gfs_err err)
+{
+    if (err != GFS_OK) {
+        op_fail(op, err, 0, op->detail);
+    } else {
+        pipeline_resume(op);
+    }
+}
+
+/* The chunk to be cut is shared with a snapshot: the file needs its own first. */
+static void copy_chunk(struct op *take_op, const struct request *request)
+{
+    const Gfs__TruncateRequest *msg = request->msg;
+    struct inode_attr attr;
+    ns_attr(request->ns, request->file.inode, &attr);
+    take_op->inode = msg->inode;
+    take_op->index = (uint32_t)(msg->length / attr.chunk_size_bytes);
+    take_op->copied = copied;
+    service_cow_begin(take_op, find_cut(request->ns, request->file.inode, msg->length));
+}
+
+static enum gfs_err apply(struct op *op, struct request *request)
+{
+    const Gfs__TruncateRequest *msg = request->msg;
+    struct inode *inode = request->file.inode;
+    struct chunk *chunk = find_cut(request->ns, inode, msg->length);
+    if (chunk != NULL && chunk->references != 1) {
+        if (op->copied != NULL) {
+            snprintf(op->detail, sizeof(op->detail), "the chunk was shared again meanwhile");
+            return GFS_ERR_BUSY;
+        }
+        request->then = copy_chunk;
+        request->postponed = true;
+        return GFS_OK;
+    }
+    struct cut *cut = op->state = op_alloc(op, 1, sizeof(*cut));
+    if (cut == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    cut->keep_bytes = cut_keeps(request->ns, inode, msg->length);
+    chunk = NULL;
+    enum gfs_err err = ns_truncate(request->ns, inode, msg->length, service_wall_ms(),
+                                   &op->service->changes, &chunk);
+    if (err == GFS_OK && chunk != NULL) {
+        op->handle = chunk->handle;
+        cut->cuts = chunk->cuts;
+        request->then = cut_when_durable;
+    }
+    request->result.inode = msg->inode;
+    return err;
+}
+
+const struct request_type request_truncate = {
+    .flags = REQUEST_GROWS_FILE,
+    .parse = parse,
+    .replay = replay,
+    .check = check,
+    .apply = apply,
+};

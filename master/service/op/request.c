@@ -1,0 +1,91 @@
+#include "request.h"
+
+#include <assert.h>
+#include <string.h>
+
+#define MASTER_REQUEST(number, row) extern const struct request_type row;
+#include "msg_requests.h"
+#undef MASTER_REQUEST
+
+static const struct request_type *const TYPES[] = {
+    NULL,
+#define MASTER_REQUEST(number, row) [number] = &(row),
+#include "msg_requests.h"
+#undef MASTER_REQUEST
+};
+
+const struct request_type *request_type_of(enum gfs_msg type)
+{
+    return (size_t)type < sizeof(TYPES) / sizeof(TYPES[0]) ? TYPES[type] : NULL;
+}
+
+void request_parse(struct request *ret_request, enum gfs_msg type, const void *msg)
+{
+    memset(ret_request, 0, offsetof(struct request, paths));
+    ret_request->type = request_type_of(type);
+    ret_request->msg = msg;
+    assert(ret_request->type != NULL);
+    if (ret_request->type->parse != NULL) {
+        ret_request->type->parse(ret_request);
+    }
+}
+
+void request_add_path(struct request *request, ProtobufCBinaryData text, enum ns_access_mode access,
+                      enum request_effect effect)
+{
+    assert(request->path_count < REQUEST_PATHS_MAX);
+    struct request_path *path = &request->paths[request->path_count++];
+    path->text = text;
+    path->access = access;
+    path->effect = effect;
+}
+
+static void resolve(struct request *request, struct namespace *ns)
+{
+    request->ns = ns;
+    for (uint32_t i = 0; i < request->path_count; i++) {
+        struct request_path *path = &request->paths[i];
+        ns_resolve(ns, path->text.data, path->text.len, &path->at);
+    }
+}
+
+void request_init(struct request *ret_request, struct namespace *ns, struct rpc_request *rpc)
+{
+    request_parse(ret_request, rpc->type, rpc->msg);
+    ret_request->rpc = rpc;
+    ret_request->user = service_user(rpc);
+    resolve(ret_request, ns);
+}
+
+enum gfs_err request_find_file(struct request *request)
+{
+    struct request_file *file = &request->file;
+    if (file->access == REQUEST_NO_FILE) {
+        return GFS_OK;
+    }
+    enum gfs_err err = file->access == REQUEST_FILE_WRITE && !file->may_be_gone
+                           ? ns_inode_live(request->ns, file->id, &file->inode)
+                           : ns_inode(request->ns, file->id, &file->inode);
+    return file->may_be_gone ? GFS_OK : err;
+}
+
+enum gfs_err service_authorize_public(struct namespace *ns, const struct ns_user *user,
+                                      enum gfs_msg type, const ProtobufCMessage *msg)
+{
+    struct request request;
+    if (gfs_msg_right(type) != GFS_RIGHT_FILE) {
+        return GFS_OK;
+    }
+    request_parse(&request, type, msg);
+    if (ns == NULL || request.historic || (request.type->flags & REQUEST_PUBLIC) == 0) {
+        return GFS_ERR_ACCESS;
+    }
+    for (uint32_t i = 0; i < request.path_count; i++) {
+        if (request.paths[i].access == NS_ACCESS_OWNER) {
+            request.paths[i].access = NS_ACCESS_READ;
+        }
+    }
+    request.user = *user;
+    resolve(&request, ns);
+    return request_authorize_targets(&request);
+}

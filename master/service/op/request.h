@@ -1,0 +1,145 @@
+/*
+ * request: how a type of request is declared, and what the pipeline knows about one request.
+ * Floor 6. Part of op.h. master/service/pipeline/pipeline.h draws the stages.
+ *
+ * The row NAME of gfs_msg.tbl is served by `const struct request_type request_name`, which is
+ * defined beside its handler. Without that definition the master does not link.
+ */
+#ifndef MASTER_SERVICE_REQUEST_H
+#define MASTER_SERVICE_REQUEST_H
+
+#include "master/service/service.h"
+
+#define REQUEST_PATHS_MAX    2U
+#define SERVICE_ACCESS_BYTES 512U /* of the text of a denial */
+#define REQUEST_DENIAL_BYTES (SERVICE_ACCESS_BYTES + AUTH_NAME_BYTES)
+
+struct op;
+struct read_deps;
+
+/* What a request does to one of its paths. Running snapshots save the old state first. */
+enum request_effect {
+    REQUEST_READS,
+    REQUEST_CHANGES_INODE,
+    REQUEST_REMOVES_NAME,
+    REQUEST_ADDS_NAME, /* or replaces it */
+};
+
+struct request_path {
+    ProtobufCBinaryData text;
+    enum ns_access_mode access;
+    enum request_effect effect;
+    struct ns_resolved at;
+};
+
+/* A file that the request names by its inode number. */
+struct request_file {
+    enum { REQUEST_NO_FILE, REQUEST_FILE_READ, REQUEST_FILE_WRITE } access;
+    uint64_t id;
+    bool changes;        /* as REQUEST_CHANGES_INODE */
+    bool may_be_gone;    /* `inode` is then NULL; otherwise the request fails with STALE_HANDLE */
+    struct inode *inode; /* set by request_find_file */
+};
+
+/* What a master needs to list the replicas of a chunk. */
+struct replica_view {
+    const struct registry *registry;
+    struct token_mint *mint;
+    uint64_t *random_state;
+};
+
+/* Lives on the stack for one turn of the loop. What must last longer belongs to the op. */
+struct request {
+    const struct request_type *type;
+    const void *msg;
+    struct rpc_request *rpc; /* NULL for the status page */
+    struct namespace *ns;
+    struct ns_user user;
+    const struct replica_view *follower; /* NULL on the leader */
+    uint32_t age_ms;                     /* of a follower's metadata; 0 on the leader */
+
+    /* Set by `parse`. */
+    uint32_t stale_ms; /* a follower may answer if it is at most this far behind; 0: none may */
+    struct request_file file;
+    ProtobufCBinaryData op_id; /* makes a retry recognizable; empty: none */
+    bool historic;  /* about the trash or the past: the handler authorizes what it finds there */
+    bool recursive; /* about the whole tree below paths[0] */
+    uint32_t path_count;
+
+    /* Set by `apply`, and given to `replay`. */
+    struct opwindow_result result;
+    /* Set by `apply` or `replay` to go on waiting: it takes the op, and journals the changes. */
+    void (*then)(struct op *take_op, const struct request *request);
+    bool postponed; /* with `then`: nothing was applied yet */
+
+    /* Set by a denial. */
+    const struct request_path *denied_path; /* NULL: it is not about one path */
+    struct ns_denial denial;
+    const char *denied_why; /* without a path; may be NULL */
+
+    struct request_path paths[REQUEST_PATHS_MAX]; /* last: only path_count are initialized */
+};
+
+enum request_flag {
+    REQUEST_READ_ONLY = 1 << 0,      /* the reply waits only for changes that it can reveal */
+    REQUEST_SHOWS_TOTALS = 1 << 1,   /* any change may affect the reply: it waits briefly for all */
+    REQUEST_SHOWS_ATTR = 1 << 2,     /* of its paths */
+    REQUEST_SHOWS_LENGTHS = 1 << 3,  /* refused while file lengths are recovered after a restore */
+    REQUEST_PUBLIC = 1 << 4,         /* the status page may ask, about world-readable files */
+    REQUEST_WHILE_OUTDATED = 1 << 5, /* not read-only, yet allowed on outdated metadata */
+    REQUEST_GROWS_FILE = 1 << 6,     /* wakes the readers that follow its file */
+    REQUEST_UNLINKS = 1 << 7,        /* files with such readers may be gone afterwards */
+    REQUEST_STATUS = REQUEST_READ_ONLY | REQUEST_SHOWS_TOTALS,
+};
+
+/* An error's detail goes into op->detail. */
+typedef enum gfs_err request_stage_fn(struct op *op, struct request *request);
+
+/* Exactly one of apply, start and serve is set. Everything else is optional. */
+struct request_type {
+    unsigned flags;
+    /* Names the request's targets. It sees only request->msg, and runs on any thread. */
+    void (*parse)(struct request *request);
+    /* Replaces request_authorize_targets, which it usually calls. */
+    enum gfs_err (*authorize)(struct request *request);
+    /* Called for each inode of a recursive request's tree. Returns why it is denied, or NULL. */
+    const char *(*authorize_below)(const struct namespace *ns, const struct ns_user *user,
+                                   const struct inode *inode, bool is_top);
+    request_stage_fn *replay; /* answers a retry of a finished request; default: an empty reply */
+    request_stage_fn *check;  /* refuses the request before snapshots do work for it */
+    request_stage_fn *apply;  /* fills service->changes, and op->reply unless that is empty */
+    /* For work in slices or rounds: takes the op after deduplication. */
+    void (*start)(struct op *take_op, struct request *request);
+    /* For requests that decide themselves when they need an op: called after authorization. */
+    void (*serve)(struct service *service, struct rpc_request *take_request);
+    /* Of a read: requires the changes that its reply shows, other than those of its targets. */
+    void (*depends)(struct read_deps *deps);
+};
+
+/* ---- request.c ---- */
+/* NULL: not a request to the master's service. */
+const struct request_type *request_type_of(enum gfs_msg type);
+/* Parses a message. REQUIRES: request_type_of(type) != NULL. */
+void request_parse(struct request *ret_request, enum gfs_msg type, const void *msg);
+/* Parses the request, identifies its user and resolves its paths. */
+void request_init(struct request *ret_request, struct namespace *ns, struct rpc_request *rpc);
+/* For `parse`. */
+void request_add_path(struct request *request, ProtobufCBinaryData text, enum ns_access_mode access,
+                      enum request_effect effect);
+/* Sets file.inode. STALE_HANDLE: it is gone, or it is removed and was to be written. */
+enum gfs_err request_find_file(struct request *request) GFS_MUST_CHECK;
+
+/* ---- service_access.c ---- */
+struct ns_user service_user(const struct rpc_request *request);
+/* Checks the declared access to the file and the paths. A request without any is denied. */
+enum gfs_err request_authorize_targets(struct request *request) GFS_MUST_CHECK;
+/* Checks all permissions but those inside a tree. *ret_detail may be NULL or point to `buffer`. */
+enum gfs_err request_authorize(struct request *request, char buffer[REQUEST_DENIAL_BYTES],
+                               const char **ret_detail) GFS_MUST_CHECK;
+/* Formats a denial, such as "may not read /a", and notes if root_squash applies to the sender. */
+void service_denial_text(const struct rpc_request *request, const struct ns_denial *denial,
+                         ProtobufCBinaryData path, char ret_text[SERVICE_ACCESS_BYTES]);
+/* Replaces the ids that a client asks for by those of its credential, if it has one. */
+void request_new_owner(const struct request *request, uint32_t *inout_uid, uint32_t *inout_gid);
+
+#endif

@@ -1,0 +1,216 @@
+#include "pipeline.h"
+
+#include <assert.h>
+
+#include "common/audit/audit.h"
+#include "master/service/chunks/chunks.h"
+
+/* ---- authorize ----------------------------------------------------------------------------- */
+
+bool pipeline_authorize(struct service *service, struct request *request)
+{
+    char buffer[REQUEST_DENIAL_BYTES];
+    const char *detail = NULL;
+    enum gfs_err err = request_authorize(request, buffer, &detail);
+    if (err != GFS_OK) { /* the denial waits until the permissions behind it are durable */
+        service_fail(service, request->rpc, err, detail);
+    }
+    return err == GFS_OK;
+}
+
+/* Meanwhile the path may lead elsewhere, or have other permissions. */
+static void tree_checked(struct service *service, struct rpc_request *take_request, uint64_t top_id)
+{
+    struct request request;
+    request_init(&request, service->parts.ns, take_request);
+    if (pipeline_authorize(service, &request) &&
+        pipeline_authorize_tree(service, &request, top_id)) {
+        service->request_us = clock_now_us();
+        pipeline_execute(service, &request);
+    }
+}
+
+bool pipeline_authorize_tree(struct service *service, const struct request *request,
+                             uint64_t checked_top)
+{
+    if (!request->recursive || request->user.ids == NULL) {
+        return true;
+    }
+    assert(request->path_count > 0);
+    const struct inode *top = request->paths[0].at.inode;
+    if (top == NULL || !ns_is_populated(top) || inode_id(top) == checked_top) {
+        return true;
+    }
+    service_tree_authorize(service, request->rpc, top, tree_checked);
+    return false;
+}
+
+/* ---- stages with an op --------------------------------------------------------------------- */
+
+/* Gives the audit log a path for a change whose message has only an inode number. */
+static void name_for_audit(struct op *op, const struct request *request)
+{
+    struct rpc_request *rpc = op->request;
+    uint8_t path[GFS_PATH_MAX_BYTES];
+    if (request->file.inode == NULL || request->path_count > 0 || rpc->path.len > 0 ||
+        !audit_is_change(rpc->type, rpc->msg)) {
+        return;
+    }
+    size_t path_bytes = ns_path(request->ns, request->file.inode, path, sizeof(path));
+    if (path_bytes > 1 && path_bytes <= sizeof(path)) { /* else it has no name yet */
+        rpc->path = op_copy(op, path, path_bytes);
+    }
+}
+
+static enum gfs_err before_change(struct service *service, const struct request *request)
+{
+    enum gfs_err err = GFS_OK;
+    if (request->file.changes) {
+        err = service_snapshot_touch(service, request->file.inode);
+    }
+    for (uint32_t i = 0; err == GFS_OK && i < request->path_count; i++) {
+        const struct request_path *path = &request->paths[i];
+        if (path->effect == REQUEST_CHANGES_INODE) {
+            err = path->at.err != GFS_OK ? path->at.err
+                                         : service_snapshot_touch(service, path->at.inode);
+        } else if (path->effect != REQUEST_READS) {
+            err = service_snapshot_touch_name(service, &path->at);
+        }
+    }
+    if (err == GFS_OK && request->op_id.len > 0) {
+        err = opwindow_reserve(&service->changes);
+    }
+    return err;
+}
+
+/* Failures leave changes only if they stopped halfway, as an undelete that runs out of memory. */
+static void fail(struct op *take_op, enum gfs_err err)
+{
+    struct changes *changes = &take_op->service->changes;
+    op_set_failure(take_op, err, 0, take_op->detail[0] != '\0' ? take_op->detail : NULL);
+    if (changes_empty(changes)) {
+        changes_clear(changes); /* releases the room held for the operation id */
+        op_finish(take_op);
+    } else {
+        op_commit(take_op);
+    }
+}
+
+/* `end` is op_commit or op_finish. The message may be freed when this returns. */
+static void reply(struct op *take_op, const struct request *request, void (*end)(struct op *op))
+{
+    if (request->then != NULL) {
+        request->then(take_op, request);
+        return;
+    }
+    if (take_op->reply == NULL) {
+        op_answer_empty(take_op);
+    }
+    end(take_op);
+}
+
+static void commit(struct op *take_op, struct request *request)
+{
+    struct service *service = take_op->service;
+    for (uint32_t i = 0; i < request->path_count; i++) {
+        if (request->paths[i].effect == REQUEST_ADDS_NAME && !changes_empty(&service->changes)) {
+            service_snapshot_entered(service, &request->paths[i].at);
+        }
+    }
+    if (request->op_id.len > 0) {
+        request->result.kind = take_op->request->type;
+        op_record_done(take_op, request->op_id, &request->result);
+    }
+    reply(take_op, request, op_commit);
+    if ((request->type->flags & REQUEST_GROWS_FILE) != 0) {
+        service_wait_wake(service, request->file.id);
+    }
+    if ((request->type->flags & REQUEST_UNLINKS) != 0) {
+        service_wait_check(service);
+    }
+}
+
+static void change(struct op *take_op, struct request *request)
+{
+    struct service *service = take_op->service;
+    const struct request_type *type = request->type;
+    enum gfs_err err = type->check != NULL ? type->check(take_op, request) : GFS_OK;
+    if (err == GFS_OK) {
+        err = before_change(service, request);
+    }
+    size_t count_before = service->changes.count;
+    if (err == GFS_OK) {
+        err = type->apply(take_op, request);
+    }
+    if (err != GFS_OK) {
+        fail(take_op, err);
+    } else if (request->postponed) {
+        assert(request->then != NULL && service->changes.count == count_before);
+        changes_clear(&service->changes);
+        request->then(take_op, request);
+    } else {
+        commit(take_op, request);
+    }
+}
+
+/* Runs a stage that changes nothing, if there is one, and replies. */
+static void answer(struct op *take_op, struct request *request, request_stage_fn *stage)
+{
+    size_t count_before = take_op->service->changes.count;
+    enum gfs_err err = stage != NULL ? stage(take_op, request) : GFS_OK;
+    assert(take_op->service->changes.count == count_before);
+    if (err != GFS_OK) {
+        fail(take_op, err);
+    } else {
+        reply(take_op, request, op_finish);
+    }
+}
+
+static void run(struct op *take_op, struct request *request)
+{
+    const struct request_type *type = request->type;
+    assert((type->apply != NULL) != (type->start != NULL));
+    enum gfs_err err = request_find_file(request);
+    if (err != GFS_OK) {
+        fail(take_op, err);
+        return;
+    }
+    name_for_audit(take_op, request);
+    if (request->op_id.len > 0 && op_find_done(take_op, request->op_id, &request->result)) {
+        answer(take_op, request, type->replay);
+    } else if (type->start != NULL) {
+        type->start(take_op, request);
+    } else if ((type->flags & REQUEST_READ_ONLY) != 0) {
+        assert(type->check == NULL);
+        answer(take_op, request, type->apply);
+    } else {
+        change(take_op, request);
+    }
+}
+
+void pipeline_execute(struct service *service, struct request *request)
+{
+    const struct request_type *type = request->type;
+    if (type->serve != NULL) {
+        type->serve(service, request->rpc);
+        return;
+    }
+    if ((type->flags & REQUEST_READ_ONLY) == 0 && service_is_full(service, request->rpc)) {
+        return;
+    }
+    struct op *op = op_new(service, request->rpc);
+    if (op != NULL) {
+        run(op, request);
+    }
+}
+
+void pipeline_resume(struct op *take_op)
+{
+    struct request request;
+    if (journal_full(take_op->service->parts.journal)) {
+        fail(take_op, GFS_ERR_BUSY);
+        return;
+    }
+    request_init(&request, take_op->service->parts.ns, take_op->request);
+    run(take_op, &request);
+}

@@ -1,0 +1,33 @@
+/*
+ * pipeline: the stages of every request on the leader. Door of master/service/pipeline. Floor 6.
+ * The words in brackets are members of its struct request_type (op/request.h).
+ *
+ *   resolve        [parse] names paths, a file and an operation id; each path is walked once
+ *   authorize      declared access modes or [authorize]; trees in slices, by [authorize_below]
+ *   admit          outdated metadata (service_life.c) --> [serve]; a full journal; too many ops
+ *   deduplicate    a retry of a finished request --> [replay]; otherwise --> [start], or
+ *   before-change  [check], then running snapshots save what is about to change
+ *   apply          [apply] changes memory and fills service->changes
+ *   journal        the changes and the operation id, as one entry
+ *   notify         snapshots and tree checks of new names; readers that follow a file
+ *   audit, reply   once the entry is durable; the rpc layer audits by gfs_msg.tbl
+ *
+ * Invariant: whatever `apply` changed in memory is journaled, even if it then failed.
+ */
+#ifndef MASTER_SERVICE_PIPELINE_H
+#define MASTER_SERVICE_PIPELINE_H
+
+#include "master/service/op/op.h"
+
+/* These two return false if they have taken the request: it was refused, or its tree is being
+ * checked, after which it goes on by itself. */
+bool pipeline_authorize(struct service *service, struct request *request);
+/* checked_top: the tree below this inode has just been checked; 0: none. */
+bool pipeline_authorize_tree(struct service *service, const struct request *request,
+                             uint64_t checked_top);
+/* Runs the remaining stages of an authorized request. */
+void pipeline_execute(struct service *service, struct request *request);
+/* Runs a postponed request again, from deduplication on. */
+void pipeline_resume(struct op *take_op);
+
+#endif
