@@ -2,9 +2,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "client/session/session.h"
+#include "common/loop/loop.h"
 #include "group.pb-c.h"
+
+#define MASTERS_AGAIN_MS 100u
+#define MASTERS_ALONE_MS 2000u /* a group of one may list a new member a moment late */
 
 struct masters_list {
     struct gfs_master *masters;
@@ -110,25 +115,54 @@ enum gfs_err gfs_master_remove(struct gfs *fs, const char *master)
     return err == GFS_ERR_NOT_FOUND && was_there ? GFS_OK : err;
 }
 
-/* The client picks the target, so that a retry names the same master. */
-enum gfs_err gfs_master_transfer(struct gfs *fs, const char *master)
+/* The follower with the least lag among those that are up; NULL: none. */
+static const struct gfs_master *masters_best(const struct gfs_master *masters, size_t count)
 {
-    struct gfs_master *masters = NULL;
-    size_t count = 0;
-    if (master != NULL)
-        return masters_change(fs, MASTERS_TRANSFER, master);
-    enum gfs_err err = gfs_masters(fs, &masters, &count);
-    if (err != GFS_OK)
-        return err;
     const struct gfs_master *best = NULL;
     for (size_t i = 0; i < count; i++) {
         if (strcmp(masters[i].role, "follower") == 0 && strcmp(masters[i].state, "up") == 0 &&
             (best == NULL || masters[i].lag < best->lag))
             best = &masters[i];
     }
-    err = best != NULL ? masters_change(fs, MASTERS_TRANSFER, best->addr)
-                       : failure_set(GFS_ERR_CANNOT_MEET,
-                                     "masters: no follower is available to become the leader");
-    gfs_free(masters);
-    return err;
+    return best;
+}
+
+/* A master that was just added, or that just led, is restarting or does not know of its vote yet.
+ * So the search for a follower goes on for half of the timeout. */
+static uint32_t masters_patience_ms(const struct gfs *fs, const struct gfs_master *masters,
+                                    size_t count)
+{
+    if (count > 1) {
+        return fs->opts.timeout_ms / 2;
+    }
+    return count == 1 && masters[0].id != 0 ? MIN(fs->opts.timeout_ms / 2, MASTERS_ALONE_MS) : 0;
+}
+
+/* The client picks the target, so that a retry names the same master. */
+enum gfs_err gfs_master_transfer(struct gfs *fs, const char *master)
+{
+    if (master != NULL)
+        return masters_change(fs, MASTERS_TRANSFER, master);
+    uint64_t began_ms = loop_now_ms();
+    for (;;) {
+        struct gfs_master *masters = NULL;
+        size_t count = 0;
+        enum gfs_err err = gfs_masters(fs, &masters, &count);
+        if (err != GFS_OK) {
+            return err;
+        }
+        const struct gfs_master *best = masters_best(masters, count);
+        if (best != NULL) {
+            err = masters_change(fs, MASTERS_TRANSFER, best->addr);
+            gfs_free(masters);
+            return err;
+        }
+        uint32_t patience_ms = masters_patience_ms(fs, masters, count);
+        gfs_free(masters);
+        if (loop_now_ms() - began_ms >= patience_ms) {
+            return failure_set(GFS_ERR_CANNOT_MEET,
+                               "masters: no follower is available to become the leader");
+        }
+        call_sleep_ms(MASTERS_AGAIN_MS);
+    }
 }

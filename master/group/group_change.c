@@ -18,7 +18,7 @@
 #define CHANGE_AGAIN_MS  500u
 /* A new leader has not heard from every master yet, and the previous one is restarting. So a
  * removal or transfer waits this long for masters to answer before it is refused. */
-#define CHANGE_PATIENCE_MS 8000u
+#define CHANGE_PATIENCE_MS 60000u
 
 enum change_what {
     CHANGE_ADD = 1,
@@ -67,6 +67,17 @@ static const char *change_words(enum change_what what, enum gfs_err err)
     }
 }
 
+/* A transfer also ends when this master has lost the leadership and another one has won it. */
+static bool change_missed_target(const struct change_op *op)
+{
+    struct raft_node_stat stat;
+    if (op->id == 0 || op->group->node == NULL) {
+        return false;
+    }
+    raft_node_stat(op->group->node, &stat);
+    return stat.leader.id != op->id;
+}
+
 static void change_done(void *arg, enum gfs_err err)
 {
     static const Gfs__EmptyReply done = GFS__EMPTY_REPLY__INIT;
@@ -76,6 +87,11 @@ static void change_done(void *arg, enum gfs_err err)
         op->group->node != NULL && op->group->waiting_change == NULL) {
         op->group->waiting_change = op;
         return;
+    }
+    /* The outcome is open, and every change can be repeated: the client asks the next leader. */
+    if (err == GFS_ERR_CANCELLED ||
+        (err == GFS_OK && msg->what == CHANGE_TRANSFER && change_missed_target(op))) {
+        err = GFS_ERR_NOT_LEADER;
     }
     log_event(err == GFS_OK ? LOG_INFO : LOG_WARN, "group_changed",
               "what=%s master=%016llx addr=%s result=%s",

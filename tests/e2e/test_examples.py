@@ -105,8 +105,6 @@ class Reader:
                 self.start_daemon(shlex.split(command))
             elif command in REFUSED:
                 assert REFUSED[command] in self.cluster.fails(*command.split()[1:]).err
-            elif command == "gfsctl masters transfer":  # refused until the new master has settled
-                wait_until(lambda: self.cluster.ctl("masters", "transfer").code == 0, command)
             elif command.startswith("gfsctl serve "):
                 self.serve(command)
             elif ENDLESS.match(command):

@@ -167,6 +167,21 @@ def test_a_removal_waits_for_a_master_that_is_about_to_answer(group):
                "the two are the group")
 
 
+def test_a_transfer_to_any_master_waits_for_a_follower(patient_group):
+    """As right after an addition, when the new master restarts."""
+    group = patient_group
+    leader = group.wait_leader()
+    others = [master for master in group.masters if master is not leader]
+    for master in others:
+        master.kill()
+    transfer = group.popen("--timeout", "120", "masters", "transfer")
+    group.fails("--timeout", "1", "masters", "transfer")  # one with less time gives up meanwhile
+    for master in others:
+        master.start()
+    assert transfer.wait(180) == 0
+    group.wait_whole()
+
+
 def test_a_master_that_lost_leadership_keeps_its_process_name(group):
     leader = group.wait_leader()
     group.ok("masters", "transfer", group.follower().addr)

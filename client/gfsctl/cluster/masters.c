@@ -8,7 +8,8 @@
 #include "cluster.h"
 #include "journal_warning.h"
 
-#define ID_TEXT_BYTES 17
+#define ID_TEXT_BYTES  17
+#define REMOVE_RETRIES 5
 
 static void master_json(struct out_list *list, const struct gfs_master *master, const char *id)
 {
@@ -89,14 +90,18 @@ static bool masters_leads(struct gfs *fs, const char *master)
     return leads;
 }
 
-/* Removing the leader fails with INVAL: transfer leadership, then try again. */
+/* Removing the leader fails with INVAL: transfer leadership, then try again. Meanwhile the master
+ * may lose or win an election. */
 static enum gfs_err masters_remove(struct gfs *fs, const char *master)
 {
     enum gfs_err err = gfs_master_remove(fs, master);
-    if (err != GFS_ERR_INVAL || !masters_leads(fs, master)) /* it may have been elected meanwhile */
-        return err;
-    err = gfs_master_transfer(fs, NULL);
-    return err == GFS_OK ? gfs_master_remove(fs, master) : err;
+    for (unsigned i = 0; i < REMOVE_RETRIES && err == GFS_ERR_INVAL; i++) {
+        err = masters_leads(fs, master) ? gfs_master_transfer(fs, NULL) : GFS_OK;
+        if (err == GFS_OK) {
+            err = gfs_master_remove(fs, master);
+        }
+    }
+    return err;
 }
 
 enum ctl_exit masters_run(struct ctl *ctl)
