@@ -1,11 +1,12 @@
 #!/bin/bash
-# The README's commands on a fresh machine: a minimal Debian 12 with git, make and certificates, in
+# The README's commands on a fresh machine: a minimal Debian with git, make and certificates, in
 # a folder of its own, with processes and mounts of its own. Ends in "N passed, N failed".
 #
-#   tools/fresh.sh [--full]      (root)
+#   tools/fresh.sh [--full] [12|13]      (root; without a release: that of this machine)
 #
 # What is committed is cloned into a path with spaces; LC_ALL=C; the first python3 on PATH is one
 # that fails. First a user without sudo and without packages, then root, then that user again.
+# Last, fresh_install.sh installs the project and uses it without the checkout.
 # --full runs the whole of `make test` twice; without it only what tells a missing package.
 # The machine is made by machine.sh.
 set -eu
@@ -13,26 +14,31 @@ NAME=fresh
 ROOT=$(cd "$(dirname "$0")/.." && pwd)
 BUILD=${BUILD:-build}
 case $BUILD in /*) ;; *) BUILD=$ROOT/$BUILD ;; esac
-. "$ROOT/tools/machine.sh"
 # Tests that use what demo does not, every package, and a compiler of their own.
 ONLY="libgfs snapshot options"
 FULL=""
-if [ "${1:-}" = --full ]; then
-    FULL=full
+DEBIAN=""
+while [ "$#" -gt 0 ]; do
+    case $1 in
+    --full) FULL=full ;;
+    [0-9]*) DEBIAN=$1 ;;
+    *) break ;;
+    esac
     shift
-fi
+done
+. "$ROOT/tools/machine.sh"
 
 if [ "${1:-}" != inside ]; then
     if [ "$#" -gt 0 ]; then
-        echo "usage: $0 [--full]" >&2
+        echo "usage: $0 [--full] [12|13]" >&2
         exit 2
     fi
-    machine_enter ${FULL:+--full}
+    machine_enter ${FULL:+--full} "$DEBIAN"
 fi
 machine_inside "$2"
 
 build_machine() {
-    machine_make git,make,ca-certificates || return 1
+    machine_make git,make,ca-certificates,passwd || return 1
     printf '#!/bin/sh\necho "the first python3 on PATH was run" >&2\nexit 97\n' \
         >"$MACHINE/usr/local/bin/python3"
     chmod 755 "$MACHINE/usr/local/bin/python3"
@@ -66,6 +72,16 @@ try_what_was_told() {
     [ -n "$told" ] && as root "$told --simulate"
 }
 
+# The user's compiler would write the same objects as root's. Its make still checks the packages
+# and links everything.
+share_objects() {
+    to="$MACHINE/home/tester/a path with spaces/gfs/build"
+    mkdir -p "$to"
+    from="$MACHINE/root/a path with spaces/gfs/build"
+    cp -a "$from/obj" "$from/proto" "$to"
+    chroot "$MACHINE" chown -R tester: /home/tester
+}
+
 run_tests() { # USER SHORT
     if [ -n "$FULL" ]; then
         as "$1" "make test"
@@ -75,14 +91,16 @@ run_tests() { # USER SHORT
 }
 
 run_checks() {
-    check "a minimal Debian 12" build_machine || return 0
+    check "a minimal Debian $DEBIAN" build_machine || return 0
     check "a user without packages is told which" is_told_packages demo libleveldb-dev || true
     check "root: make demo" as root "make demo" || return 0
     check "a user is told the packages of tests" is_told_packages test python3-pytest || true
     check "... and apt takes the command given" try_what_was_told || true
     check "root: tests right after it, which install them" run_tests root "make test-e2e ONLY='$ONLY'" || true
+    share_objects
     check "a user: make demo" as tester "make demo" || true
     check "a user: tests" run_tests tester "make test-e2e ONLY='$ONLY'" || true
+    check "installed, and used without the checkout" as root tools/fresh_install.sh || true
 }
 
 run_checks

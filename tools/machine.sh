@@ -1,9 +1,18 @@
-# A minimal Debian 12 in a folder of its own, with processes and mounts of its own, for scripts that
-# source this: fresh.sh and packages_test.sh. They set NAME, ROOT and BUILD (absolute) first.
+# A minimal Debian in a folder of its own, with processes and mounts of its own, for scripts that
+# source this: fresh.sh and packages_test.sh. They set NAME, ROOT and BUILD (absolute) first, and
+# DEBIAN (12 or 13) unless they want that of this machine.
 #
 # FRESH_DIR is where the machine is built (/var/tmp), FRESH_CACHE keeps its packages for next time.
-SUITE=bookworm
-CACHE=${FRESH_CACHE:-/var/cache/gfs-fresh}
+HOST_SUITE=$(. /etc/os-release && echo "${VERSION_CODENAME:-}")
+case ${DEBIAN:-$HOST_SUITE} in
+12 | bookworm) DEBIAN=12 SUITE=bookworm ;;
+13 | trixie) DEBIAN=13 SUITE=trixie ;;
+*)
+    echo "$NAME: Debian 12 and 13 are supported, not ${DEBIAN:-$HOST_SUITE}" >&2
+    exit 2
+    ;;
+esac
+CACHE=${FRESH_CACHE:-/var/cache/gfs-fresh}/$SUITE
 passed=0
 failed=0
 
@@ -47,19 +56,20 @@ machine_inside() {
 
 mirror() {
     apt-get indextargets --format '$(REPO_URI) $(RELEASE) $(COMPONENT)' 'Created-By: Packages' |
-        sed -n "s/ $SUITE main\$//p" | head -n 1
+        sed -n "s/ $HOST_SUITE main\$//p" | head -n 1
 }
 
 machine_make() { # PACKAGE,...
     from=$(mirror)
     if [ -z "$from" ]; then
-        echo "$NAME: no source of $SUITE main in this machine's apt sources" >&2
+        echo "$NAME: no source of $HOST_SUITE main in this machine's apt sources" >&2
         return 1
     fi
     debootstrap --variant=minbase --include="$1" --cache-dir="$CACHE" "$SUITE" "$MACHINE" "$from" ||
         return 1
     apt-config dump | grep -E '^Acquire::(Check|http|Retries)' \
         >"$MACHINE/etc/apt/apt.conf.d/90host" || true
+    echo force-unsafe-io >"$MACHINE/etc/dpkg/dpkg.cfg.d/disposable"
     mount --bind "$MACHINE" "$MACHINE" # ip netns wants / to be a mount point
     mount -t proc proc "$MACHINE/proc"
     mount -t sysfs -o ro sysfs "$MACHINE/sys"
