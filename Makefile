@@ -114,6 +114,12 @@ $(BUILD)/.deps-%: tools/deps.sh tools/packages.txt
 	@tools/deps.sh $*
 	@touch $@
 
+# Whatever includes raft.h waits for the check of its version.
+$(BUILD)/.libraft: tools/libraft.sh | $(BUILD)/.deps-build
+	@tools/libraft.sh
+	@touch $@
+$(call obj,$(wildcard master/raft/*.c tests/raft/*.c)): | $(BUILD)/.libraft
+
 .PHONY: deps
 deps:
 	@tools/deps.sh build test lint
@@ -165,21 +171,33 @@ $(LIBGFS_SO).0: client/libgfs.map $(CLIENT_O) $(LIBGFS_COMMON_A)
 $(LIBGFS_SO): $(LIBGFS_SO).0
 	$(Q)ln -sf $(<F) $@
 
-$(BIN)/gfs-master $(SHARED)/gfs-master: \
+# For make test-mixed: the master again, with the libraft of the other Debian release. These objects
+# come first, so the linker leaves their namesakes in the archive.
+MIXED := $(BUILD)/mixed
+$(MIXED)/raft.h: tools/other_libraft.sh | $(BUILD)/.libraft
+	$(Q)tools/other_libraft.sh $(MIXED)
+$(BUILD)/obj/mixed/%.o: master/raft/%.c $(MIXED)/raft.h | $(PROTO_H)
+	@mkdir -p $(@D)
+	$(call say,CC)
+	$(Q)$(CC) -I$(MIXED) $(CPPFLAGS) $(CFLAGS) $(PKG_CFLAGS) -MMD -MP -c -o $@ $<
+$(MIXED)/gfs-master: RAFT_LIBS = $(MIXED)/libraft.a
+$(MIXED)/gfs-master: $(patsubst master/raft/%.c,$(BUILD)/obj/mixed/%.o,$(wildcard master/raft/*.c))
+
+$(BIN)/gfs-master $(SHARED)/gfs-master $(MIXED)/gfs-master: \
     $(call obj,$(addprefix master/,main.c check_config.c ends.c pages.c masters_seen.c web.c web_json.c web_rights.c)) \
     $(DAEMON_O) $(MASTER_A) $(COMMON_A)
 $(BUILD)/obj/master/web.o: master/web.html
 $(BIN)/gfs-chunkserver $(SHARED)/gfs-chunkserver: \
     $(call obj,chunkserver/main.c chunkserver/convert.c chunkserver/network.c chunkserver/pages.c) \
     $(DAEMON_O) $(CS_A) $(COMMON_A)
-$(BIN)/gfs-master $(BIN)/gfs-chunkserver $(SHARED_PROGS): $(READDIR_O)
+$(BIN)/gfs-master $(BIN)/gfs-chunkserver $(SHARED_PROGS) $(MIXED)/gfs-master: $(READDIR_O)
 $(BIN)/gfsctl: $(GFSCTL_O) $(LIBGFS_A)
 $(BIN)/gfs-bench: $(BENCH_O) $(CS_A) $(LIBGFS_A)
 $(BIN)/gfs-load: $(LOAD_O) $(LIBGFS_A)
 $(BIN)/gfs-connect: $(CONNECT_O) $(COMMON_A)
 $(BIN)/gfs-grow: $(GROW_O) $(MASTER_A) $(CS_A) $(LIBGFS_A)
 $(BIN)/gfs-master $(BIN)/gfs-chunkserver $(BIN)/gfs-bench: PROG_LIBS = $(LEVELDB_STATIC)
-$(PROGS) $(SHARED_PROGS) $(BIN)/gfs-load $(BIN)/gfs-connect $(BIN)/gfs-grow:
+$(PROGS) $(SHARED_PROGS) $(MIXED)/gfs-master $(BIN)/gfs-load $(BIN)/gfs-connect $(BIN)/gfs-grow:
 	@mkdir -p $(@D)
 	$(call say,LINK)
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(or $(PROG_LIBS),$(PKG_LIBS)) \
@@ -226,7 +244,7 @@ $(BUILD)/tests/check_history $(BUILD)/tests/chaos_client: $(LIBGFS_A)
 
 # The simulator of a group of masters, see tests/raft/raft_sim.h: the core alone.
 RAFT_SIM_O := $(call obj,$(wildcard tests/raft/raft_sim*.c))
-RAFT_CORE_O := $(call obj,$(wildcard master/raft/raft_co*.c) master/raft/raft_wire.c) \
+RAFT_CORE_O := $(call obj,$(wildcard master/raft/raft_co*.c master/raft/raft_lib*.c) master/raft/raft_wire.c) \
                $(BUILD)/proto/raft.pb-c.o $(call obj,common/base/err.c common/base/need.c)
 raft_sim_link = $(CC) $(CFLAGS) $(LDFLAGS) -o $(1) $(2) $(PKG_LIBS) $(RAFT_LIBS)
 $(BUILD)/tests/test_raft_sim: $(RAFT_SIM_O)
@@ -366,6 +384,10 @@ test-upgrade: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all
 	@BUILD=$(BUILD) tools/before.sh
 	@BUILD=$(BUILD) $(RUN_TESTS) --name test-upgrade e2e --only rolling_upgrade
+.PHONY: test-mixed
+test-mixed: $(BUILD)/.deps-build $(BUILD)/.deps-test
+	@$(submake) all $(MIXED)/gfs-master
+	@BUILD=$(BUILD) $(PYTHON) -B -m pytest -q -p no:cacheprovider tests/e2e/mixed_libraft.py
 # Not in CI, which has a tenth of the files.
 FILES ?= 2000000
 STALL_TESTS = $(BUILD)/tests/test_master_loop $(BUILD)/tests/test_master_loop_walks
@@ -389,7 +411,7 @@ test-tsan: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@PLAIN_BIN=$(abspath $(BIN)) BUILD=$(BUILD)/tsan SANITIZE=thread $(RUN_TESTS) --name test-tsan unit e2e \
 	    $(TSAN_ONLY:%=--only %) $(TSAN_SKIPS:%=--skip %)
 fresh:
-	@BUILD=$(BUILD) tools/fresh.sh
+	@BUILD=$(BUILD) tools/fresh.sh $(DEBIAN)
 fuzz: $(BUILD)/.deps-build $(BUILD)/.deps-lint
 	@$(submake) $(FUZZ_FLAGS) fuzzers
 	@BUILD=$(BUILD)/fuzz $(PYTHON) tools/run_fuzz.py --seconds $(FUZZ_SECONDS) $(ONLY)
@@ -548,8 +570,9 @@ help:
 	@echo "make test-python   pandas, dask and zarr on the cluster, MapReduce on workers; installs them"
 	@echo "make test-python-current  the same with current releases of them: CURRENT_PYTHON=ENV/bin/python"
 	@echo "make test-upgrade  builds the earlier releases; rolling upgrades from each, under load, in every order"
+	@echo "make test-mixed    a group of masters built with libraft 0.15 and with 0.22; downloads the other one"
 	@echo "make test-stalls   nothing holds the master's loop for 20 ms, with FILES=2000000"
-	@echo "make fresh         the README's commands in a minimal Debian 12 (root; tools/fresh.sh --full: all tests)"
+	@echo "make fresh         the README's commands in a minimal Debian, DEBIAN=12 or 13 (root; tools/fresh.sh --full: all tests)"
 	@echo "make test-asan     the same under AddressSanitizer and UBSan; test-tsan: ThreadSanitizer"
 	@echo "make fuzz          every fuzz target, FUZZ_SECONDS=60 in all, ONLY=\"hello token\"; fuzz-afl: with AFL++"
 	@echo "make powercut      power cuts on loop-mounted XFS and ext4, CUTS=20 each, MASTERS=3: of a group (root)"

@@ -1,18 +1,8 @@
 /*
- * raft_core: a member of the group as a machine: events in, effects out. libraft decides, and six
- * rules stand between it and the world, for what Debian's 0.15 does wrong:
- *
- * - A: no entry of an earlier term counts as committed before one of the leader's own term is on a
- *   majority: a new leader appends a no-op at once, and hears no answers of followers before that
- *   is on its own disk, so that libraft counts for this entry first.
- * - B: a follower acknowledges at most what the very message proved: previous index + its entries,
- *   and only to the leader of the term in which it came.
- * - C: a follower commits at most that too.
- * - D: votes are asked and given by what is on disk: a request waits until the disk is idle. So
- *   does an append that takes entries back, since libraft counts stored entries by writes.
- * - E: entries that the log has been cut of do not come to it again.
- * - F: a follower does not become a candidate while entries are on their way to its disk: libraft
- *   would forget the changes of the group among them.
+ * raft_core: a member of the group as a machine: events in, effects out. libraft decides;
+ * raft_lib.h hides its version. Decisions 25 and 60 list the defects of each version and the rules
+ * that correct them. Rule E holds for both: entries that were cut from the log do not come to
+ * libraft again.
  *
  * What libraft takes for done at once (its term, its vote, truncation) is queued in order with the
  * entries, and no message leaves before the term and vote it speaks of are durable.

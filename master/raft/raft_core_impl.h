@@ -2,9 +2,8 @@
 #ifndef MASTER_RAFT_CORE_IMPL_H
 #define MASTER_RAFT_CORE_IMPL_H
 
-#include <raft.h>
-
 #include "raft_core.h"
+#include "raft_lib.h"
 #include "raft_wire.h"
 
 #define RAFT_CORE_IN_MAX        256
@@ -37,20 +36,6 @@ struct raft_core_out {
     char address[RAFT_NODE_ADDRESS_MAX_BYTES];
 };
 
-/* A send whose callback is deferred until libraft's call has returned. */
-struct raft_core_sent {
-    struct raft_core_sent *next;
-    struct raft_io_send *req;
-    raft_io_send_cb cb;
-};
-
-/* A snapshot that libraft asked for. */
-struct raft_core_get {
-    struct raft_core_get *next;
-    struct raft_io_snapshot_get *req;
-    raft_io_snapshot_get_cb cb;
-};
-
 struct raft_core_peer {
     uint64_t id;
     uint64_t heard_ms; /* UINT64_MAX: never */
@@ -75,7 +60,6 @@ enum raft_core_step {
 };
 
 struct raft_core_change {
-    struct raft_change change;
     enum raft_core_step step;
     bool promotes;
     bool transfers;
@@ -87,15 +71,11 @@ struct raft_core_change {
 };
 
 struct raft_core {
-    struct raft raft;
-    struct raft_io rio;
-    struct raft_fsm fsm;
+    struct raft_lib lib;
     struct raft_core_io io;
     struct raft_core_options options;
     char address[RAFT_NODE_ADDRESS_MAX_BYTES];
     struct raft_loaded loaded;
-    raft_io_tick_cb tick;
-    raft_io_recv_cb recv;
     uint64_t now_ms;
     uint64_t began_ms;
     bool failed;
@@ -119,7 +99,6 @@ struct raft_core {
     uint64_t lent;          /* entries after it are kept until lent_until_ms */
     uint64_t lent_until_ms;
     struct raft_point point;
-    struct raft_core_get *gets;
 
     /* messages */
     struct raft_core_in *in_first;
@@ -129,7 +108,6 @@ struct raft_core {
     struct raft_core_out *out_first;
     struct raft_core_out *out_last;
     size_t out_count;
-    struct raft_core_sent *sent;
     struct raft_core_proof proof;
     uint64_t asked_term;   /* of the request for a pre-vote that is being answered */
     uint64_t disrupt_term; /* the one in which we may be elected over a leader */
@@ -140,8 +118,6 @@ struct raft_core {
     /* leading */
     uint64_t lead_term; /* 0: not */
     uint64_t barrier_index;
-    struct raft_barrier barrier;
-    struct raft_apply batch;
     uint64_t batch_end; /* index of the last entry of the batch in flight */
     struct raft_core_pending *pending_first;
     struct raft_core_pending *pending_last;
@@ -151,10 +127,7 @@ struct raft_core {
     struct raft_node_proposal *flying_last;
 
     struct raft_core_change change;
-    struct raft_transfer transfer;
     bool steps_down;
-    bool members_doubted; /* entries were taken back */
-    bool members_gone;    /* libraft's configuration was truncated from the log */
 
     /* applying */
     struct raft_node_entry list[RAFT_CORE_BATCH];
@@ -178,14 +151,31 @@ struct raft_core_pending {
 bool raft_core_disk_is_idle(const struct raft_core *core);
 /* Queued behind the others; NULL: no memory. */
 struct raft_op *raft_core_op(struct raft_core *core, enum raft_op_kind kind);
-/* NULL: not in memory. */
-const struct raft_entry *raft_core_entry(const struct raft_core *core, uint64_t index);
 struct raft_core_peer *raft_core_peer(struct raft_core *core, uint64_t id);
-void raft_core_enter_term(struct raft_core *core, uint64_t term);
+/* NULL: not a member. */
+const struct raft_server *raft_core_server(const struct raft_core *core, uint64_t id);
+/* 0: not known (any more). */
+uint64_t raft_core_term_at(const struct raft_core *core, uint64_t index);
+/* The first entry that libraft would take back for this; 0: none. */
+uint64_t raft_core_takes_back(const struct raft_core *core,
+                              const struct raft_append_entries *append);
+/* A vote request with an empty log, which only makes libraft enter the term. */
+struct raft_message raft_core_term_message(const struct raft_core *core, uint64_t term);
+/* The last configuration up to index, borrowed from the log or, if that was cut, from the point. */
+void raft_core_members_at(const struct raft_core *core, uint64_t index, struct raft_point *point);
+/* Cuts the log on disk before core->first. NULL: no memory. */
+struct raft_op *raft_core_queue_cut(struct raft_core *core);
+enum gfs_err raft_core_err(int rv);
+/* These only note the outcome, which raft_core_members then acts on. */
+void raft_core_changed(struct raft_core *core, int status);
+void raft_core_transferred(struct raft_core *core);
 
-/* raft_core_io.c */
-void raft_core_io_init(struct raft_core *core);
-void raft_core_complete_sends(struct raft_core *core);
+/* raft_core_io.c: 0 or RAFT_NOMEM; the operation or NULL */
+int raft_core_queue_term(struct raft_core *core, uint64_t term, uint64_t vote);
+struct raft_op *raft_core_queue_append(struct raft_core *core, const struct raft_entry *entries,
+                                       unsigned count);
+int raft_core_queue_truncate(struct raft_core *core, uint64_t index);
+void raft_core_send(struct raft_core *core, const struct raft_message *message);
 void raft_core_flush(struct raft_core *core);
 void raft_core_hand_over(struct raft_core *core);
 
@@ -193,28 +183,6 @@ void raft_core_hand_over(struct raft_core *core);
 void raft_core_lead(struct raft_core *core);
 void raft_core_deliver(struct raft_core *core);
 void raft_core_tell_role(struct raft_core *core);
-
-/* raft_core_cut.c */
-int raft_core_snapshot(struct raft_core *core, struct raft_buffer **ret_bufs, unsigned *ret_count);
-int raft_core_snapshot_put(struct raft_core *core, struct raft_io_snapshot_put *req,
-                           const struct raft_snapshot *snapshot, raft_io_snapshot_put_cb cb);
-int raft_core_snapshot_get(struct raft_core *core, struct raft_io_snapshot_get *req,
-                           raft_io_snapshot_get_cb cb);
-/* With no members, and one empty buffer. NULL: no memory. */
-struct raft_snapshot *raft_core_no_snapshot(void);
-void raft_core_complete_gets(struct raft_core *core);
-/* Takes the operation's point. */
-void raft_core_cut_done(struct raft_core *core, struct raft_op *op);
-/* Before libraft takes back entries from index on. */
-void raft_core_take_back_members(struct raft_core *core, uint64_t index);
-/* With the disk idle: libraft has taken up every change that the log has. */
-bool raft_core_has_members_of_log(const struct raft_core *core);
-/* Does this member lack entries that are not in our log any more? While we lead. */
-bool raft_core_is_behind(struct raft_core *core, uint64_t id);
-void raft_core_see_answer(struct raft_core *core, const struct raft_wire_head *head,
-                          const struct raft_append_entries_result *result);
-/* 0: not known (any more). */
-uint64_t raft_core_term_at(const struct raft_core *core, uint64_t index);
 
 /* raft_core_members.c */
 void raft_core_members(struct raft_core *core);

@@ -68,16 +68,12 @@ static void fly(struct raft_core *core, struct raft_node_proposal *proposal, uin
     core->flying_last = proposal;
 }
 
-static void batch_done(struct raft_apply *req, int status, void *result)
-{
-}
-
-/* One batch at a time: libraft commits only what its own disk has and a majority too, so with the
- * next one on its way already it would wait for that. */
+/* One batch at a time: libraft 0.15 commits only what its own disk has and a majority too, so with
+ * the next one on its way already it would wait for that. */
 static void submit(struct raft_core *core)
 {
     if (core->role != RAFT_NODE_LEADER || core->pending_first == NULL ||
-        core->raft.commit_index < core->batch_end || core->raft.transfer != NULL) {
+        raft_lib_committed(core) < core->batch_end || raft_lib_is_transferring(core)) {
         return;
     }
     struct raft_buffer bufs[RAFT_CORE_BATCH];
@@ -90,8 +86,8 @@ static void submit(struct raft_core *core)
         }
         bufs[count++] = (struct raft_buffer){.base = at->data, .len = at->size_bytes};
     }
-    uint64_t first = raft_last_index(&core->raft) + 1;
-    if (raft_apply(&core->raft, &core->batch, bufs, count, batch_done) != 0) {
+    uint64_t first = core->tail + 1;
+    if (raft_lib_submit(core, bufs, count) != 0) {
         return; /* short of memory, or about to lose the role: they wait, or end with it */
     }
     core->batch_end = first + count - 1;
@@ -127,16 +123,19 @@ static void end_pending(struct raft_core *core, enum gfs_err err)
     }
 }
 
-/* Committed proposals complete once applied; the outcome of the rest is unknown. */
+/* Committed proposals complete once applied; the outcome of the rest is unknown. The next leader
+ * may already have replaced an entry and committed its own. */
 static void lose(struct raft_core *core)
 {
+    uint64_t term = core->lead_term;
     core->lead_term = 0;
     core->barrier_index = 0;
     core->batch_end = 0;
     struct raft_node_proposal *kept = NULL;
     struct raft_node_proposal **end = &kept;
     struct raft_node_proposal *last = NULL;
-    while (core->flying_first != NULL && core->flying_first->index <= core->raft.last_applied) {
+    while (core->flying_first != NULL && core->flying_first->index <= raft_lib_committed(core) &&
+           raft_core_term_at(core, core->flying_first->index) == term) {
         last = *end = core->flying_first;
         core->flying_first = last->next;
         last->next = NULL;
@@ -155,21 +154,17 @@ void raft_core_end_proposals(struct raft_core *core)
 }
 
 /* ---- the no-op of a new leader (rule A) ------------------------------------------------------ */
-static void barrier_done(struct raft_barrier *req, int status)
-{
-}
-
 void raft_core_lead(struct raft_core *core)
 {
-    bool leads = core->raft.state == RAFT_LEADER;
-    if (core->lead_term != 0 && (!leads || core->raft.current_term != core->lead_term)) {
+    bool leads = raft_lib_state(core) == RAFT_LEADER;
+    if (core->lead_term != 0 && (!leads || raft_lib_term(core) != core->lead_term)) {
         lose(core);
     }
     if (leads && core->lead_term == 0) {
         /* Short of memory: at the next event again. */
-        if (raft_barrier(&core->raft, &core->barrier, barrier_done) == 0) {
-            core->lead_term = core->raft.current_term;
-            core->barrier_index = raft_last_index(&core->raft);
+        if (raft_lib_barrier(core) == 0) {
+            core->lead_term = raft_lib_term(core);
+            core->barrier_index = core->tail;
             for (size_t i = 0; i < core->peer_count; i++) {
                 core->peers[i].acked_ms = 0;
             }
@@ -184,7 +179,7 @@ void raft_core_deliver(struct raft_core *core)
 {
     /* Committed entries wait for our own disk: a log that ends before the applied index would look
      * damaged. */
-    uint64_t end = core->raft.last_applied;
+    uint64_t end = raft_lib_committed(core);
     end = end < core->durable_index ? end : core->durable_index;
     if (core->given != core->applied || core->given >= end) {
         return;
@@ -221,7 +216,7 @@ void raft_core_applied(struct raft_core *core, uint64_t now_ms, uint64_t index)
 /* ---- the role ------------------------------------------------------------------------------ */
 static bool has_vote(const struct raft_core *core)
 {
-    const struct raft_configuration *conf = &core->raft.configuration;
+    const struct raft_configuration *conf = raft_lib_members(core);
     for (unsigned i = 0; i < conf->n; i++) {
         if (conf->servers[i].id == core->options.self_id) {
             return conf->servers[i].role == RAFT_VOTER;
@@ -232,9 +227,9 @@ static bool has_vote(const struct raft_core *core)
 
 static enum raft_node_role role_now(const struct raft_core *core)
 {
-    switch (core->raft.state) {
+    switch (raft_lib_state(core)) {
     case RAFT_LEADER:
-        return core->lead_term == core->raft.current_term && core->applied >= core->barrier_index
+        return core->lead_term == raft_lib_term(core) && core->applied >= core->barrier_index
                    ? RAFT_NODE_LEADER
                    : RAFT_NODE_CANDIDATE;
     case RAFT_CANDIDATE:
@@ -250,12 +245,12 @@ void raft_core_tell_role(struct raft_core *core)
     struct raft_node_leader leader = {0};
     raft_id id = 0;
     const char *address = NULL;
-    raft_leader(&core->raft, &id, &address);
+    raft_lib_leader(core, &id, &address);
     if (id != 0 && address != NULL && (role == RAFT_NODE_LEADER || id != core->options.self_id)) {
         leader.id = id;
         strncpy(leader.address, address, sizeof(leader.address) - 1);
     }
-    uint64_t term = core->raft.current_term;
+    uint64_t term = raft_lib_term(core);
     if (role == core->role && term == core->role_term && leader.id == core->leader.id) {
         return;
     }
@@ -277,14 +272,14 @@ static int newer_first(const void *a, const void *b)
  * majority of such answers is a lease, shortened to allow for clock drift. */
 uint64_t raft_core_leads_until_ms(const struct raft_core *core)
 {
-    if (core->failed || core->role != RAFT_NODE_LEADER || core->raft.state != RAFT_LEADER ||
-        core->raft.current_term != core->lead_term || core->raft.transfer != NULL ||
+    if (core->failed || core->role != RAFT_NODE_LEADER || raft_lib_state(core) != RAFT_LEADER ||
+        raft_lib_term(core) != core->lead_term || raft_lib_is_transferring(core) ||
         core->steps_down) {
         return 0;
     }
     uint64_t acked[RAFT_NODE_MEMBERS_MAX];
     size_t voters = 0;
-    const struct raft_configuration *conf = &core->raft.configuration;
+    const struct raft_configuration *conf = raft_lib_members(core);
     for (unsigned i = 0; i < conf->n && voters < RAFT_NODE_MEMBERS_MAX; i++) {
         if (conf->servers[i].role != RAFT_VOTER) {
             continue;

@@ -1,6 +1,5 @@
 #include "raft_core.h"
 
-#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -47,8 +46,44 @@ static enum gfs_err check_loaded(const struct raft_loaded *loaded, uint64_t appl
                : GFS_OK;
 }
 
-static void closed(struct raft *raft)
+/* As in leave_term: a sole voter becomes leader as soon as it starts. */
+static bool votes_alone(const struct raft_core *core)
 {
+    const struct raft_loaded *loaded = &core->loaded;
+    struct raft_node_member members[RAFT_NODE_MEMBERS_MAX];
+    size_t count = 0;
+    if (core->point.index > 0 && raft_conf_decode(core->point.members, core->point.members_bytes,
+                                                  members, &count) != GFS_OK) {
+        return false;
+    }
+    for (size_t i = loaded->count; i-- > 0;) {
+        const struct raft_entry *entry = &loaded->entries[i];
+        if (entry->type == RAFT_CHANGE &&
+            raft_conf_decode(entry->buf.base, entry->buf.len, members, &count) != GFS_OK) {
+            return false;
+        }
+        if (entry->type == RAFT_CHANGE) {
+            break;
+        }
+    }
+    size_t voters = 0;
+    bool votes = false;
+    for (size_t i = 0; i < count; i++) {
+        voters += members[i].voter;
+        votes = votes || (members[i].voter && members[i].id == core->options.self_id);
+    }
+    return votes && voters == 1;
+}
+
+static int start(struct raft_core *core)
+{
+    struct raft *raft = &core->lib.raft;
+    raft_set_election_timeout(raft, core->options.election_ms);
+    raft_set_heartbeat_timeout(raft, core->options.heartbeat_ms);
+    raft_set_pre_vote(raft, true);
+    raft_set_max_catch_up_round_duration(raft, RAFT_CORE_CATCH_UP_MS);
+    int rv = votes_alone(core) ? raft_core_queue_term(core, core->disk_term + 1, 0) : 0;
+    return rv != 0 ? rv : raft_lib_start(core);
 }
 
 enum gfs_err raft_core_new(const struct raft_core_options *options, struct raft_loaded *take_loaded,
@@ -85,20 +120,13 @@ enum gfs_err raft_core_new(const struct raft_core_options *options, struct raft_
         }
     }
     core->role = RAFT_NODE_NEW;
-    raft_core_io_init(core);
-    int rv = raft_init(&core->raft, &core->rio, &core->fsm, options->self_id, core->address);
-    if (rv != 0) {
+    if (raft_lib_init(core) != 0) {
         raft_loaded_release(&core->loaded);
+        raft_free(core->point.members);
         free(core);
         return GFS_ERR_NO_MEMORY;
     }
-    core->rio.data = &core->raft;
-    raft_set_election_timeout(&core->raft, options->election_ms);
-    raft_set_heartbeat_timeout(&core->raft, options->heartbeat_ms);
-    raft_set_snapshot_threshold(&core->raft, UINT_MAX);
-    raft_set_pre_vote(&core->raft, true);
-    raft_set_max_catch_up_round_duration(&core->raft, RAFT_CORE_CATCH_UP_MS);
-    rv = raft_start(&core->raft);
+    int rv = start(core);
     if (rv != 0) {
         raft_core_free(core);
         return rv == RAFT_NOMEM ? GFS_ERR_NO_MEMORY : GFS_ERR_CORRUPT;
@@ -120,7 +148,7 @@ void raft_core_free(struct raft_core *core)
     }
     raft_core_end_proposals(core);
     raft_core_end_change(core, GFS_ERR_CANCELLED);
-    raft_close(&core->raft, closed);
+    raft_lib_close(core);
     while (core->in_first != NULL) {
         struct raft_core_in *in = core->in_first;
         core->in_first = in->next;
@@ -139,50 +167,30 @@ void raft_core_free(struct raft_core *core)
 
 static bool check_alive(struct raft_core *core)
 {
-    if (!core->failed && core->raft.state == RAFT_UNAVAILABLE) {
+    enum gfs_err err = core->failed ? GFS_OK : raft_lib_check(core);
+    if (err != GFS_OK) {
         core->failed = true;
-        core->io.on_failed(core->io.arg, GFS_ERR_CORRUPT,
-                           "the log conflicts with the group's, or out of memory");
-    }
-    if (core->members_doubted && raft_core_disk_is_idle(core)) {
-        core->members_doubted = false;
-        core->members_gone = core->members_gone || !raft_core_has_members_of_log(core);
-    }
-    if (!core->failed && core->members_gone && raft_core_disk_is_idle(core)) {
-        core->failed = true;
-        core->io.on_failed(core->io.arg, GFS_ERR_STOPPING,
-                           "a membership change was rolled back; restart required");
+        core->io.on_failed(core->io.arg, err,
+                           err == GFS_ERR_STOPPING
+                               ? "a membership change was rolled back; restart required"
+                               : "the log conflicts with the group's, or out of memory");
     }
     return !core->failed;
 }
 
 /* ---- messages ------------------------------------------------------------------------------ */
-/* The first entry that libraft would take back for this; 0: none. */
-static uint64_t takes_back(const struct raft_core *core, const struct raft_append_entries *append)
-{
-    for (unsigned i = 0; i < append->n_entries; i++) {
-        const struct raft_entry *have = raft_core_entry(core, append->prev_log_index + 1 + i);
-        if (have != NULL && have->term != append->entries[i].term) {
-            return append->prev_log_index + 1 + i;
-        }
-    }
-    return 0;
-}
-
-/* Rule D, and rule A's half: answers are not heard before our no-op is on disk. */
+/* Entries are not taken back while they are being written, and the election of a transfer needs
+ * the whole log on disk. */
 static bool must_wait(const struct raft_core *core, const struct raft_message *message)
 {
     switch (message->type) {
-    case RAFT_IO_REQUEST_VOTE:
     case RAFT_IO_TIMEOUT_NOW:
         return !raft_core_disk_is_idle(core);
     case RAFT_IO_APPEND_ENTRIES:
-        return takes_back(core, &message->append_entries) != 0 && !raft_core_disk_is_idle(core);
-    case RAFT_IO_APPEND_ENTRIES_RESULT:
-        return core->raft.state == RAFT_LEADER &&
-               (core->lead_term == 0 || core->durable_index < core->barrier_index);
+        return raft_core_takes_back(core, &message->append_entries) != 0 &&
+               !raft_core_disk_is_idle(core);
     default:
-        return false;
+        return raft_lib_must_wait(core, message);
     }
 }
 
@@ -192,8 +200,8 @@ static bool is_refused(const struct raft_core *core, const struct raft_message *
     if (message->type == RAFT_IO_REQUEST_VOTE) {
         return core->now_ms - core->began_ms < core->options.election_ms;
     }
-    return message->type == RAFT_IO_APPEND_ENTRIES && core->raft.state == RAFT_LEADER &&
-           message->append_entries.term == core->raft.current_term;
+    return message->type == RAFT_IO_APPEND_ENTRIES && raft_lib_state(core) == RAFT_LEADER &&
+           message->append_entries.term == raft_lib_term(core);
 }
 
 static void hear(struct raft_core *core, const struct raft_core_in *in)
@@ -207,41 +215,26 @@ static void hear(struct raft_core *core, const struct raft_core_in *in)
         peer->fitness = in->head.fitness;
     }
     /* Members of older releases may return the stamp of an earlier leader. */
-    if (in->message.type == RAFT_IO_APPEND_ENTRIES_RESULT && core->raft.state == RAFT_LEADER &&
-        in->message.append_entries_result.term == core->raft.current_term &&
+    if (in->message.type == RAFT_IO_APPEND_ENTRIES_RESULT && raft_lib_state(core) == RAFT_LEADER &&
+        in->message.append_entries_result.term == raft_lib_term(core) &&
         in->head.stamp_ms > peer->acked_ms && in->head.stamp_ms <= core->now_ms) {
         peer->acked_ms = in->head.stamp_ms;
     }
-}
-
-/* libraft refuses a vote where it does not find itself among the voters; but the candidate knows
- * better who has a vote, and counts no other. */
-static void take_vote_request(struct raft_core *core, struct raft_message *message)
-{
-    struct raft_server self = {.id = core->options.self_id,
-                               .address = core->address,
-                               .role = RAFT_VOTER};
-    struct raft_configuration kept = core->raft.configuration;
-    if (kept.n > 0) {
-        core->raft.configuration = (struct raft_configuration){.servers = &self, .n = 1};
-    }
-    core->recv(&core->rio, message);
-    core->raft.configuration = kept;
 }
 
 /* libraft takes entries that were cut for new ones (rule E). They are committed, so the message may
  * as well begin behind them. */
 static void skip_cut(const struct raft_core *core, struct raft_message *message)
 {
-    const struct raft_log *log = &core->raft.log;
+    struct raft_point snapshot = raft_lib_snapshot(core);
     struct raft_append_entries *append = &message->append_entries;
-    uint64_t known = log->snapshot.last_index;
-    if (append->prev_log_index > log->offset || append->prev_log_index >= known) {
+    uint64_t known = snapshot.index;
+    if (append->prev_log_index > raft_lib_offset(core) || append->prev_log_index >= known) {
         return;
     }
     uint64_t skipped = known - append->prev_log_index;
     append->prev_log_index = known;
-    append->prev_log_term = log->snapshot.last_term;
+    append->prev_log_term = snapshot.term;
     if (skipped >= append->n_entries) {
         raft_wire_release(message);
         append->entries = NULL;
@@ -257,7 +250,7 @@ static void prepare_append(struct raft_core *core, const struct raft_core_in *in
                            struct raft_message *message)
 {
     struct raft_append_entries *append = &message->append_entries;
-    if (append->term >= core->raft.current_term) {
+    if (append->term >= raft_lib_term(core)) {
         skip_cut(core, message);
     }
     if (append->n_entries > 0 && core->not_given_bytes > RAFT_CORE_NOT_GIVEN_BYTES) {
@@ -265,26 +258,17 @@ static void prepare_append(struct raft_core *core, const struct raft_core_in *in
         append->entries = NULL;
         append->n_entries = 0;
     }
-    uint64_t proved = append->prev_log_index + append->n_entries;
-    if (append->leader_commit > proved) {
-        append->leader_commit = proved; /* rule C */
-    }
     core->proof = (struct raft_core_proof){
         .is_set = true,
-        .index = proved,
+        .index = append->prev_log_index + append->n_entries,
         .term = append->term,
         .stamp_ms = in->head.stamp_ms,
     };
-    uint64_t back = takes_back(core, append);
-    if (back != 0 && append->term >= core->raft.current_term &&
-        raft_core_term_at(core, append->prev_log_index) == append->prev_log_term) {
-        raft_core_take_back_members(core, back);
-    }
 }
 
 static void tell_behind(struct raft_core *core, const struct raft_wire_head *head, uint64_t term)
 {
-    if (core->raft.state == RAFT_FOLLOWER && core->raft.current_term == term) {
+    if (raft_lib_state(core) == RAFT_FOLLOWER && raft_lib_term(core) == term) {
         struct raft_node_leader leader = {.id = head->from};
         memcpy(leader.address, head->from_address, sizeof(leader.address));
         core->io.on_behind(core->io.arg, &leader);
@@ -304,9 +288,6 @@ static void process(struct raft_core *core, struct raft_core_in *in)
         append_term = message->append_entries.term;
         prepare_append(core, in, message);
     }
-    if (message->type == RAFT_IO_APPEND_ENTRIES_RESULT) {
-        raft_core_see_answer(core, &in->head, &message->append_entries_result);
-    }
     if (message->type == RAFT_IO_REQUEST_VOTE && message->request_vote.pre_vote) {
         core->asked_term = message->request_vote.term;
     }
@@ -314,17 +295,7 @@ static void process(struct raft_core *core, struct raft_core_in *in)
         core->disrupt_term = message->timeout_now.term + 1;
     }
     message->server_address = in->head.from_address;
-    if (message->type == RAFT_IO_REQUEST_VOTE_RESULT &&
-        !message->request_vote_result.vote_granted &&
-        message->request_vote_result.term > core->raft.current_term + 1) {
-        /* A pre-vote candidate does not learn from a no that others are in a much later term, and
-         * would ask for ever. */
-        raft_core_enter_term(core, message->request_vote_result.term);
-    } else if (message->type == RAFT_IO_REQUEST_VOTE) {
-        take_vote_request(core, message);
-    } else {
-        core->recv(&core->rio, message); /* takes the entries */
-    }
+    raft_lib_receive(core, &in->head, message);
     core->proof.is_set = false;
     core->asked_term = 0;
     if (append_term != 0 && in->head.behind) {
@@ -385,8 +356,8 @@ void raft_core_receive(struct raft_core *core, uint64_t now_ms, const void *byte
  * led in this term, or this one with entries that its disk has since lost. */
 static void leave_term(struct raft_core *core)
 {
-    const struct raft_configuration *conf = &core->raft.configuration;
-    bool alone = core->raft.state == RAFT_FOLLOWER;
+    const struct raft_configuration *conf = raft_lib_members(core);
+    bool alone = raft_lib_state(core) == RAFT_FOLLOWER;
     bool votes = false;
     for (unsigned i = 0; i < conf->n; i++) {
         bool is_self = conf->servers[i].id == core->options.self_id;
@@ -394,24 +365,7 @@ static void leave_term(struct raft_core *core)
         alone = alone && (is_self || conf->servers[i].role != RAFT_VOTER);
     }
     if (alone && votes) {
-        raft_core_enter_term(core, core->raft.current_term + 1);
-    }
-}
-
-/* libraft forgets a silent leader only when it becomes a candidate. A non-voter never does, so it
- * would refuse its vote for ever, even to a candidate that already counts it as a voter and needs
- * it. */
-static void forget_leader(struct raft_core *core)
-{
-    struct raft *raft = &core->raft;
-    if (raft->state != RAFT_FOLLOWER || raft->follower_state.current_leader.id == 0) {
-        return;
-    }
-    const struct raft_core_peer *peer =
-        raft_core_peer(core, raft->follower_state.current_leader.id);
-    if (peer != NULL && peer->heard_ms != UINT64_MAX &&
-        core->now_ms - peer->heard_ms >= 2 * core->options.election_ms) {
-        raft->follower_state.current_leader.id = 0;
+        raft_lib_enter_term(core, raft_lib_term(core) + 1);
     }
 }
 
@@ -426,12 +380,12 @@ static void pump(struct raft_core *core)
     core->pumping = true;
     while (core->again && check_alive(core)) {
         core->again = false;
-        raft_core_complete_sends(core);
+        raft_lib_poll(core);
         raft_core_lead(core);
         raft_core_members(core);
-        raft_core_complete_sends(core);
+        raft_lib_poll(core);
         take_in(core);
-        raft_core_complete_sends(core);
+        raft_lib_poll(core);
         raft_core_hand_over(core);
         raft_core_flush(core);
         if (check_alive(core)) {
@@ -448,13 +402,46 @@ void raft_core_tick(struct raft_core *core, uint64_t now_ms)
     if (core->failed) {
         return;
     }
-    forget_leader(core);
-    /* Rule F: no candidate with entries on their way to the disk. */
-    if (core->raft.state != RAFT_FOLLOWER ||
-        (raft_core_disk_is_idle(core) && core->fitness != RAFT_NODE_UNFIT)) {
+    bool may_stand = raft_lib_before_tick(core) && core->fitness != RAFT_NODE_UNFIT;
+    if (raft_lib_state(core) != RAFT_FOLLOWER || may_stand) {
         leave_term(core);
         raft_core_watch_new(core);
-        core->tick(&core->rio);
+        raft_lib_tick(core);
+    }
+    pump(core);
+}
+
+static void op_done(struct raft_core *core, struct raft_op *op)
+{
+    if (op->kind == RAFT_OP_APPEND) {
+        core->durable_index = op->index + op->count - 1;
+        core->proof = (struct raft_core_proof){
+            .is_set = true,
+            .from_disk = true,
+            .index = core->durable_index,
+            .term = op->append_term,
+            .stamp_ms = op->stamp_ms,
+        };
+    }
+    if (op->kind == RAFT_OP_COMPACT) {
+        raft_free(core->point.members);
+        core->point = op->point;
+    }
+    raft_lib_persisted(core, op);
+    core->proof.is_set = false;
+}
+
+void raft_core_persisted(struct raft_core *core, uint64_t now_ms)
+{
+    core->now_ms = now_ms;
+    struct raft_ops ops = core->writing;
+    memset(&core->writing, 0, sizeof(core->writing));
+    while (ops.first != NULL && !core->failed) {
+        struct raft_op *op = ops.first;
+        ops.first = op->next;
+        core->durable++;
+        op_done(core, op);
+        free(op);
     }
     pump(core);
 }
@@ -469,23 +456,22 @@ void raft_core_set_fitness(struct raft_core *core, enum raft_node_fitness fitnes
 /* ---- what is known ------------------------------------------------------------------------- */
 void raft_core_stat(const struct raft_core *core, struct raft_node_stat *ret_stat)
 {
-    const struct raft *raft = &core->raft;
+    const struct raft_configuration *conf = raft_lib_members(core);
     memset(ret_stat, 0, sizeof(*ret_stat));
     ret_stat->self_id = core->options.self_id;
     ret_stat->group_id = core->options.group_id;
     ret_stat->role = core->role;
-    ret_stat->elected = raft->state == RAFT_LEADER;
-    ret_stat->is_changing =
-        core->change.step != RAFT_CORE_NO_CHANGE || raft->configuration_uncommitted_index != 0;
-    ret_stat->term = raft->current_term;
-    ret_stat->voted_for = raft->voted_for;
+    ret_stat->elected = raft_lib_state(core) == RAFT_LEADER;
+    ret_stat->is_changing = core->change.step != RAFT_CORE_NO_CHANGE || raft_lib_is_changing(core);
+    ret_stat->term = raft_lib_term(core);
+    ret_stat->voted_for = core->disk_vote;
     ret_stat->leader = core->leader;
     ret_stat->last_index = core->tail;
-    ret_stat->commit_index = raft->last_applied;
+    ret_stat->commit_index = raft_lib_committed(core);
     ret_stat->applied_index = core->applied;
     ret_stat->dropped = core->dropped;
-    for (unsigned i = 0; i < raft->configuration.n && i < RAFT_NODE_MEMBERS_MAX; i++) {
-        const struct raft_server *server = &raft->configuration.servers[i];
+    for (unsigned i = 0; i < conf->n && i < RAFT_NODE_MEMBERS_MAX; i++) {
+        const struct raft_server *server = &conf->servers[i];
         struct raft_node_peer_stat *stat = &ret_stat->peers[ret_stat->peer_count++];
         stat->member.id = server->id;
         stat->member.voter = server->role == RAFT_VOTER;
@@ -496,8 +482,8 @@ void raft_core_stat(const struct raft_core *core, struct raft_node_stat *ret_sta
                 stat->heard_ms = core->now_ms - core->peers[j].heard_ms;
             }
         }
-        if (raft->state == RAFT_LEADER) {
-            stat->match_index = raft->leader_state.progress[i].match_index;
+        if (raft_lib_state(core) == RAFT_LEADER) {
+            stat->match_index = raft_lib_match(core, server->id);
         }
         if (server->id == core->options.self_id) {
             stat->heard_ms = 0;

@@ -3,80 +3,21 @@
 
 #include "raft_core_impl.h"
 
-static enum gfs_err err_of(int rv)
-{
-    switch (rv) {
-    case 0:
-        return GFS_OK;
-    case RAFT_NOTLEADER:
-    case RAFT_LEADERSHIPLOST:
-        return GFS_ERR_NOT_LEADER;
-    case RAFT_CANTCHANGE:
-    case RAFT_BUSY:
-        return GFS_ERR_BUSY;
-    case RAFT_DUPLICATEID:
-    case RAFT_DUPLICATEADDRESS:
-        return GFS_ERR_EXISTS;
-    case RAFT_BADID:
-    case RAFT_NOTFOUND:
-        return GFS_ERR_NOT_FOUND;
-    case RAFT_NOMEM:
-        return GFS_ERR_NO_MEMORY;
-    case RAFT_NOCONNECTION:
-        return GFS_ERR_TIMEOUT;
-    default:
-        return GFS_ERR_CANCELLED;
-    }
-}
-
-static const struct raft_server *server_of(const struct raft_core *core, uint64_t id)
-{
-    const struct raft_configuration *conf = &core->raft.configuration;
-    for (unsigned i = 0; i < conf->n; i++) {
-        if (conf->servers[i].id == id) {
-            return &conf->servers[i];
-        }
-    }
-    return NULL;
-}
-
-/* libraft calls back from deep within: what follows is done by raft_core_members. */
-static void changed(struct raft_change *req, int status)
-{
-    struct raft_core_change *change = req->data;
-    if (change->step != RAFT_CORE_CHANGES || change->transfers) {
-        return;
-    }
-    change->err = err_of(status);
-    change->step = change->promotes && status == 0 ? RAFT_CORE_PROMOTES : RAFT_CORE_CHANGED;
-}
-
-static void transferred(struct raft_transfer *req)
-{
-    struct raft_core *core = req->data;
-    core->change.step = RAFT_CORE_CHANGED;
-    core->steps_down = core->raft.state == RAFT_LEADER;
-    core->change.err = core->steps_down ? GFS_ERR_TIMEOUT : GFS_OK;
-}
-
 /* After a failed transfer the target may still win the next term, ignoring our lease. So step
  * down. */
 static void step_down(struct raft_core *core)
 {
     core->steps_down = false;
-    if (core->raft.state == RAFT_LEADER) {
-        raft_core_enter_term(core, core->raft.current_term + 1);
+    if (raft_lib_state(core) == RAFT_LEADER) {
+        raft_lib_enter_term(core, raft_lib_term(core) + 1);
         core->again = true;
     }
 }
 
-/* libraft may still have a pointer to the change before. */
 static void set_change(struct raft_core *core, uint64_t id, raft_node_done *done, void *arg)
 {
-    struct raft_change held = core->change.change;
-    core->change = (struct raft_core_change){
-        .change = held, .id = id, .began_ms = core->now_ms, .done = done, .arg = arg};
-    core->change.change.data = &core->change;
+    core->change =
+        (struct raft_core_change){.id = id, .began_ms = core->now_ms, .done = done, .arg = arg};
 }
 
 static enum gfs_err begin(struct raft_core *core, uint64_t now_ms, uint64_t id,
@@ -97,7 +38,7 @@ static enum gfs_err end_begin(struct raft_core *core, int rv)
 {
     core->change.step = rv == 0 ? RAFT_CORE_CHANGES : RAFT_CORE_NO_CHANGE;
     core->pump(core);
-    return err_of(rv);
+    return raft_core_err(rv);
 }
 
 enum gfs_err raft_core_add(struct raft_core *core, uint64_t now_ms, uint64_t id,
@@ -107,20 +48,19 @@ enum gfs_err raft_core_add(struct raft_core *core, uint64_t now_ms, uint64_t id,
     if (err != GFS_OK) {
         return err;
     }
-    const struct raft_server *server = server_of(core, id);
+    const struct raft_server *server = raft_core_server(core, id);
     if (server != NULL && server->role == RAFT_VOTER) {
         return GFS_ERR_EXISTS;
     }
     if (id == 0 || strlen(address) >= RAFT_NODE_ADDRESS_MAX_BYTES ||
-        (server == NULL && core->raft.configuration.n >= RAFT_NODE_MEMBERS_MAX)) {
+        (server == NULL && raft_lib_members(core)->n >= RAFT_NODE_MEMBERS_MAX)) {
         return GFS_ERR_INVAL;
     }
     if (server != NULL) { /* an addition that a change of leaders has cut short */
-        return end_begin(core,
-                         raft_assign(&core->raft, &core->change.change, id, RAFT_VOTER, changed));
+        return end_begin(core, raft_lib_promote(core, id));
     }
     core->change.promotes = true;
-    return end_begin(core, raft_add(&core->raft, &core->change.change, id, address, changed));
+    return end_begin(core, raft_lib_add(core, id, address));
 }
 
 static bool answers(struct raft_core *core, uint64_t id)
@@ -133,7 +73,7 @@ static bool answers(struct raft_core *core, uint64_t id)
 /* Would the others still be a majority that answers? */
 static bool can_do_without(struct raft_core *core, uint64_t id)
 {
-    const struct raft_configuration *conf = &core->raft.configuration;
+    const struct raft_configuration *conf = raft_lib_members(core);
     unsigned voters = 0;
     unsigned answer = 0;
     for (unsigned i = 0; i < conf->n; i++) {
@@ -154,7 +94,7 @@ enum gfs_err raft_core_remove(struct raft_core *core, uint64_t now_ms, uint64_t 
     if (err != GFS_OK) {
         return err;
     }
-    if (server_of(core, id) == NULL) {
+    if (raft_core_server(core, id) == NULL) {
         return GFS_ERR_NOT_FOUND;
     }
     if (!can_do_without(core, id)) {
@@ -165,13 +105,13 @@ enum gfs_err raft_core_remove(struct raft_core *core, uint64_t now_ms, uint64_t 
          * log. */
         return GFS_ERR_INVAL;
     }
-    return end_begin(core, raft_remove(&core->raft, &core->change.change, id, changed));
+    return end_begin(core, raft_lib_remove(core, id));
 }
 
 static bool can_lead(struct raft_core *core, const struct raft_server *server)
 {
     return server->role == RAFT_VOTER && server->id != core->options.self_id &&
-           answers(core, server->id) && !raft_core_is_behind(core, server->id) &&
+           answers(core, server->id) && !raft_lib_is_behind(core, server->id) &&
            raft_core_peer(core, server->id)->fitness != RAFT_NODE_UNFIT;
 }
 
@@ -179,13 +119,13 @@ static bool can_lead(struct raft_core *core, const struct raft_server *server)
  * libraft might pick a dead member, leaving the group without a leader meanwhile. 0: none. */
 static uint64_t find_next(struct raft_core *core, uint64_t id)
 {
-    const struct raft_configuration *conf = &core->raft.configuration;
+    const struct raft_configuration *conf = raft_lib_members(core);
     uint64_t next = 0;
     uint64_t most = 0;
     enum raft_node_fitness best = RAFT_NODE_UNFIT;
     for (unsigned i = 0; i < conf->n; i++) {
         const struct raft_server *server = &conf->servers[i];
-        uint64_t has = core->raft.leader_state.progress[i].match_index;
+        uint64_t has = raft_lib_match(core, server->id);
         if ((id != 0 && server->id != id) || !can_lead(core, server)) {
             continue;
         }
@@ -203,13 +143,13 @@ enum gfs_err raft_core_transfer(struct raft_core *core, uint64_t now_ms, uint64_
                                 raft_node_done *done, void *arg)
 {
     core->now_ms = now_ms;
-    if (core->failed || core->role != RAFT_NODE_LEADER || core->raft.state != RAFT_LEADER) {
+    if (core->failed || core->role != RAFT_NODE_LEADER || raft_lib_state(core) != RAFT_LEADER) {
         return GFS_ERR_NOT_LEADER;
     }
     if (core->change.step != RAFT_CORE_NO_CHANGE && core->change.transfers) {
         return GFS_ERR_BUSY;
     }
-    if (id != 0 && server_of(core, id) == NULL) {
+    if (id != 0 && raft_core_server(core, id) == NULL) {
         return GFS_ERR_NOT_FOUND;
     }
     uint64_t next = find_next(core, id);
@@ -219,8 +159,7 @@ enum gfs_err raft_core_transfer(struct raft_core *core, uint64_t now_ms, uint64_
     raft_core_end_change(core, GFS_ERR_CANCELLED);
     set_change(core, next, done, arg);
     core->change.transfers = true;
-    core->transfer.data = core;
-    return end_begin(core, raft_transfer(&core->raft, &core->transfer, next, transferred));
+    return end_begin(core, raft_lib_transfer(core, next));
 }
 
 /* libraft has one limit for a new member that copies the state and for one that is dead. */
@@ -236,7 +175,7 @@ void raft_core_watch_new(struct raft_core *core)
     }
     bool is_silent = change->step == RAFT_CORE_CHANGES &&
                      core->now_ms - since_ms >= RAFT_CORE_SILENCE * core->options.election_ms;
-    raft_set_max_catch_up_round_duration(&core->raft, is_silent ? 0 : RAFT_CORE_CATCH_UP_MS);
+    raft_set_max_catch_up_round_duration(&core->lib.raft, is_silent ? 0 : RAFT_CORE_CATCH_UP_MS);
 }
 
 void raft_core_members(struct raft_core *core)
@@ -248,15 +187,15 @@ void raft_core_members(struct raft_core *core)
     if (change->step == RAFT_CORE_PROMOTES) {
         change->promotes = false;
         change->step = RAFT_CORE_CHANGES;
-        int rv = raft_assign(&core->raft, &change->change, change->id, RAFT_VOTER, changed);
+        int rv = raft_lib_promote(core, change->id);
         if (rv != 0) {
             change->step = RAFT_CORE_CHANGED;
-            change->err = err_of(rv);
+            change->err = raft_core_err(rv);
         }
         core->again = true;
     }
     if (change->step == RAFT_CORE_CHANGES && core->lead_term == 0 &&
-        core->raft.transfer == NULL) { /* lost in the middle */
+        !raft_lib_is_transferring(core)) { /* lost in the middle */
         change->step = RAFT_CORE_CHANGED;
         change->err = GFS_ERR_CANCELLED;
     }

@@ -5,6 +5,9 @@
 #include <string.h>
 
 #include "common/base/base.h"
+#include "raft_lib.h"
+
+#if RAFT_LIB == 15
 
 /* Allocating a send must not fail: if libraft cannot send an answer, it frees the entries of the
  * request twice. */
@@ -58,3 +61,12 @@ void raft_heap_use_zeroed(void)
     };
     raft_heap_set(&heap);
 }
+
+#else
+
+/* libraft 0.22 clears its padding, and the core stops at the first step that fails. */
+void raft_heap_use_zeroed(void)
+{
+}
+
+#endif

@@ -2,7 +2,7 @@
  * raft_node: one member of a group of masters, with its log on its disk. Door of master/raft.
  * Floor 6.
  *
- *   propose --> core (libraft behind six rules) ---> io.send --> the other members
+ *   propose --> core (libraft, see raft_lib.h) ----> io.send --> the other members
  *                 |                        ^
  *                 v                        | raft_node_receive
  *               disk thread, one synced LevelDB batch for all that waits

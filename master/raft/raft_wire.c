@@ -5,6 +5,7 @@
 
 #include "raft.pb-c.h"
 #include "raft_conf.h"
+#include "raft_lib.h"
 
 /* ---- to bytes ------------------------------------------------------------------------------ */
 static void raft_wire_fill(const struct raft_message *message, Gfs__RaftMsg *msg)
@@ -31,7 +32,7 @@ static void raft_wire_fill(const struct raft_message *message, Gfs__RaftMsg *msg
     case RAFT_IO_REQUEST_VOTE_RESULT:
         msg->term = message->request_vote_result.term;
         msg->granted = message->request_vote_result.vote_granted;
-        msg->pre_vote = message->request_vote_result.pre_vote == raft_tribool_true;
+        msg->pre_vote = message->request_vote_result.pre_vote == RAFT_LIB_TRUE;
         break;
     case RAFT_IO_TIMEOUT_NOW:
         msg->term = message->timeout_now.term;
@@ -201,8 +202,7 @@ static enum gfs_err raft_wire_take(const Gfs__RaftMsg *msg, struct raft_message 
     case RAFT_IO_REQUEST_VOTE_RESULT:
         message->request_vote_result.term = msg->term;
         message->request_vote_result.vote_granted = msg->granted;
-        message->request_vote_result.pre_vote =
-            msg->pre_vote ? raft_tribool_true : raft_tribool_false;
+        message->request_vote_result.pre_vote = msg->pre_vote ? RAFT_LIB_TRUE : RAFT_LIB_FALSE;
         return GFS_OK;
     case RAFT_IO_TIMEOUT_NOW:
         message->timeout_now.term = msg->term;

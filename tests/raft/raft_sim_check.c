@@ -9,7 +9,7 @@ static bool has_majority(const struct sim *sim, uint64_t index, uint64_t term)
         if (sim->nodes[i].core == NULL) {
             continue;
         }
-        const struct raft_configuration *conf = &sim->nodes[i].core->raft.configuration;
+        const struct raft_configuration *conf = &sim->nodes[i].core->lib.raft.configuration;
         size_t voters = 0;
         size_t count = 0;
         for (unsigned j = 0; j < conf->n; j++) {
@@ -41,7 +41,7 @@ void sim_check_applied(struct sim_node *node, const struct raft_node_entry *entr
     if (known->term == 0) {
         known->term = entry->term;
         known->digest = digest;
-        sim->committed_in[entry->index] = node->core->raft.current_term;
+        sim->committed_in[entry->index] = node->core->lib.raft.current_term;
         sim->committed_count = entry->index;
     }
     if (known->term != entry->term || known->digest != digest) {
@@ -102,7 +102,7 @@ void sim_check_vote(struct sim_node *node, const void *bytes, size_t len_bytes)
     }
     const struct raft_request_vote_result *gives = &message.request_vote_result;
     if (message.type == RAFT_IO_REQUEST_VOTE_RESULT && gives->vote_granted &&
-        gives->pre_vote != raft_tribool_true &&
+        gives->pre_vote != RAFT_LIB_TRUE &&
         (disk->term < gives->term || (disk->term == gives->term && disk->vote != head.to))) {
         sim_fail(node->sim, "m%zu has voted, and its disk does not know", node->number + 1);
     }
@@ -113,7 +113,7 @@ void sim_check_vote(struct sim_node *node, const void *bytes, size_t len_bytes)
 void sim_check_asked(struct sim_node *node)
 {
     const struct sim_disk *disk = &node->disk;
-    uint64_t last = raft_last_index(&node->core->raft);
+    uint64_t last = raft_last_index(&node->core->lib.raft);
     if (last == 0 && sim_disk_last(disk) == 0) {
         return; /* has joined, and is told what there is */
     }
@@ -126,9 +126,9 @@ void sim_check_asked(struct sim_node *node)
 /* Rule E. False: libraft must not get the message, it would corrupt its memory. */
 bool sim_check_append(struct sim_node *node, const struct raft_append_entries *append)
 {
-    const struct raft *raft = &node->core->raft;
+    const struct raft *raft = &node->core->lib.raft;
     if (append->term >= raft->current_term && append->prev_log_index == 0 &&
-        append->n_entries > 0 && raft->log.offset > 0) {
+        append->n_entries > 0 && raft_lib_offset(node->core) > 0) {
         sim_fail(node->sim, "m%zu takes entries again that it has cut", node->number + 1);
         return false;
     }
@@ -138,7 +138,7 @@ bool sim_check_append(struct sim_node *node, const struct raft_append_entries *a
 /* What is counted as stored is stored. */
 static void check_stored(const struct sim_node *node)
 {
-    uint64_t stored = node->core->raft.last_stored;
+    uint64_t stored = node->core->lib.raft.last_stored;
     if (stored == 0) {
         return; /* has joined, and is told what there is */
     }
@@ -155,7 +155,7 @@ static void check_leases(struct sim_node *leader)
     for (size_t i = 0; i < sim->members; i++) {
         const struct sim_node *node = &sim->nodes[i];
         if (node != leader && node->core != NULL &&
-            node->core->raft.current_term <= leader->core->raft.current_term &&
+            node->core->lib.raft.current_term <= leader->core->lib.raft.current_term &&
             raft_core_leads_until_ms(node->core) > sim_clock(node)) {
             sim_fail(sim, "m%zu leads while the lease of m%zu runs", leader->number + 1, i + 1);
         }
@@ -207,7 +207,7 @@ static void check_matching(struct sim *sim, const struct sim_disk *a, const stru
  */
 static void check_counted(struct sim_node *node)
 {
-    const struct raft *raft = &node->core->raft;
+    const struct raft *raft = &node->core->lib.raft;
     if (raft->state != RAFT_LEADER || node->sim->moves) {
         return; /* who votes alone has all that there is */
     }
@@ -222,26 +222,46 @@ static void check_counted(struct sim_node *node)
     }
 }
 
+#if RAFT_LIB == 15
 /* A candidate takes for the group what its log says. */
 static void check_members(struct sim_node *node)
 {
-    const struct raft *raft = &node->core->raft;
+    const struct raft *raft = &node->core->lib.raft;
     if (raft->state == RAFT_CANDIDATE && node->asked_term != raft->current_term) {
         node->asked_term = raft->current_term;
-        if (!raft_core_has_members_of_log(node->core)) {
+        if (!raft_lib_has_members_of_log(node->core)) {
             sim_fail(node->sim, "m%zu asks for votes of another group than its log says",
                      node->number + 1);
         }
     }
 }
+#else
+/* libraft uses the configuration that the log has, and knows where it is. */
+static void check_members(struct sim_node *node)
+{
+    const struct raft_lib *lib = &node->core->lib;
+    const struct raft_configuration *used = &lib->raft.configuration;
+    uint64_t index = lib->raft.configuration_uncommitted_index;
+    bool same =
+        used->n == lib->members.n &&
+        (index != 0 ? index : lib->raft.configuration_committed_index) == lib->members_index;
+    for (unsigned i = 0; same && i < used->n; i++) {
+        same = used->servers[i].id == lib->members.servers[i].id &&
+               used->servers[i].role == lib->members.servers[i].role;
+    }
+    if (!same) {
+        sim_fail(node->sim, "m%zu uses another group than its log says", node->number + 1);
+    }
+}
+#endif
 
 void sim_check_all(struct sim *sim)
 {
     for (size_t i = 0; i < sim->members; i++) {
         struct sim_node *node = &sim->nodes[i];
-        if (node->core != NULL && node->core->raft.state == RAFT_LEADER &&
-            sim->leader_of[node->core->raft.current_term] != node->number + 1) {
-            sim_check_leader(node, node->core->raft.current_term);
+        if (node->core != NULL && node->core->lib.raft.state == RAFT_LEADER &&
+            sim->leader_of[node->core->lib.raft.current_term] != node->number + 1) {
+            sim_check_leader(node, node->core->lib.raft.current_term);
         }
         if (node->core != NULL) {
             check_stored(node);
@@ -264,7 +284,7 @@ static bool is_member(const struct sim *sim, size_t number)
         if (node->core == NULL || node->core->role != RAFT_NODE_LEADER) {
             continue;
         }
-        const struct raft_configuration *conf = &node->core->raft.configuration;
+        const struct raft_configuration *conf = &node->core->lib.raft.configuration;
         for (unsigned j = 0; j < conf->n; j++) {
             if (conf->servers[j].id == sim->nodes[number].id &&
                 conf->servers[j].role == RAFT_VOTER) {

@@ -217,7 +217,7 @@ static bool can_lose(const struct sim *sim, const struct sim_node *lost)
         if (node == lost || node->core == NULL || node->core->role != RAFT_NODE_LEADER) {
             continue;
         }
-        const struct raft_configuration *conf = &node->core->raft.configuration;
+        const struct raft_configuration *conf = &node->core->lib.raft.configuration;
         size_t voters = 0;
         for (unsigned j = 0; j < conf->n; j++) {
             voters += conf->servers[j].role == RAFT_VOTER;

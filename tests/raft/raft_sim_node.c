@@ -116,7 +116,7 @@ static void on_role(void *arg, enum raft_node_role role, uint64_t term,
     if (role == RAFT_NODE_LEADER) {
         node->sim->result->elections++;
     }
-    if (node->core->raft.state == RAFT_LEADER && node->sim->storm) {
+    if (node->core->lib.raft.state == RAFT_LEADER && node->sim->storm) {
         topple(node);
     }
 }
@@ -137,6 +137,7 @@ static uint32_t on_random(void *arg, uint32_t below)
     return (uint32_t)sim_random(((struct sim_node *)arg)->sim, below);
 }
 
+#if RAFT_LIB == 15
 static void on_recv(struct raft_io *io, struct raft_message *message)
 {
     struct sim_node *node = ((struct raft_core *)io->impl)->io.arg;
@@ -150,6 +151,7 @@ static void on_recv(struct raft_io *io, struct raft_message *message)
     }
     node->recv(io, message);
 }
+#endif
 
 static void on_behind(void *arg, const struct raft_node_leader *leader)
 {
@@ -189,8 +191,10 @@ void sim_node_start(struct sim_node *node)
         node->core = NULL;
         return;
     }
-    node->recv = node->core->recv;
-    node->core->recv = on_recv;
+#if RAFT_LIB == 15 /* with 0.22, rule D is unnecessary and rule E is asserted */
+    node->recv = node->core->lib.recv;
+    node->core->lib.recv = on_recv;
+#endif
     sim_event(node->sim, SIM_TICK, node->number, sim_random(node->sim, 20000), NULL, 0);
 }
 
@@ -232,7 +236,7 @@ void sim_node_persisted(struct sim_node *node)
     sim_disk_write(node, node->writing);
     node->writing = NULL;
     raft_core_persisted(node->core, sim_clock(node));
-    if (node->echo != NULL && node->core->raft.log.offset > 0) {
+    if (node->echo != NULL && raft_lib_offset(node->core) > 0) {
         sim_event(node->sim, SIM_MESSAGE, node->number, 0, node->echo, node->echo_bytes);
         node->echo = NULL;
     }
@@ -303,7 +307,7 @@ void sim_node_change(struct sim_node *node)
     }
     uint64_t now_ms = sim_clock(node);
     size_t other = sim_random(sim, sim->members);
-    const struct raft_configuration *conf = &node->core->raft.configuration;
+    const struct raft_configuration *conf = &node->core->lib.raft.configuration;
     uint64_t what = sim_random(sim, 5);
     if (what == 2 && sim->emptied > 0 && sim->now_us - sim->emptied_us < 2000000) {
         return; /* that it is gone is not known yet: without one more there is no majority */

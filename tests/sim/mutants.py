@@ -273,7 +273,7 @@ GROUP_MUTANTS = [
     ("the clock of leases stands still during a suspend", "common/loop/clock.c",
      "clock_gettime(CLOCK_BOOTTIME, &now)", "clock_gettime(CLOCK_MONOTONIC, &now)"),
     ("a master answers before a majority has the change", "master/raft/raft_core_lead.c",
-     "    uint64_t end = core->raft.last_applied;\n",
+     "    uint64_t end = raft_lib_committed(core);\n",
      "    uint64_t end = core->durable_index;\n"),
     ("the log says that it is on disk before it is", "master/raft/raft_store.c",
      "kv_write(store->kv, batch, true)", "kv_write(store->kv, batch, false)"),
@@ -303,35 +303,12 @@ GROUP_MUTANTS = [
     ("what was heard of a server while following is taken for all it has",
      "master/servers/registry.c", "        registry->servers[i]->met = false;\n", ""),
 ]
-# Of the replicated log: tests/raft_sim finds them. The first four are the rules of raft_core.h.
+# Of the replicated log: tests/raft_sim finds them.
 RAFT_MUTANTS = [
     ("a lease rests on an earlier leader's clock", "master/raft/raft_core_io.c",
      " &&\n        core->proof.term == message->append_entries_result.term) {", ") {"),
-    ("a new leader begins without an entry of its term", "master/raft/raft_core_lead.c",
-     "        if (raft_barrier(&core->raft, &core->barrier, barrier_done) == 0) {\n"
-     "            core->lead_term = core->raft.current_term;\n"
-     "            core->barrier_index = raft_last_index(&core->raft);\n",
-     "        if (barrier_done != NULL) {\n"
-     "            core->lead_term = core->raft.current_term;\n"
-     "            core->barrier_index = 0;\n"),
-    ("a follower acknowledges what the message did not prove", "master/raft/raft_core_io.c",
-     "result->rejected == 0 && result->last_log_index > core->proof.index", "false"),
-    ("a follower commits what the message did not prove", "master/raft/raft_core_life.c",
-     "append->leader_commit > proved", "false"),
-    ("a vote is given by entries that are not on disk", "master/raft/raft_core_life.c",
-     "    case RAFT_IO_TIMEOUT_NOW:\n        return !raft_core_disk_is_idle(core);",
-     "    case RAFT_IO_TIMEOUT_NOW:\n        return false;"),
-    ("a vote is asked for by an old group", "master/raft/raft_core_life.c",
-     "(raft_core_disk_is_idle(core) && core->fitness != RAFT_NODE_UNFIT)", "true"),
-    ("a change of the group that was taken back stays", "master/raft/raft_core_life.c",
-     "core->members_gone || !raft_core_has_members_of_log(core)", "core->members_gone"),
-    # By rules D and F nobody stands or votes while entries are on their way to the disk: so F goes too.
-    ("a vote is asked for with what is not on disk", "master/raft/raft_core_io.c",
-     "return is_vote ? core->queued : core->term_op;", "return core->term_op;",
-     "master/raft/raft_core_life.c",
-     "(raft_core_disk_is_idle(core) && core->fitness", "(core->fitness"),
     ("a vote is forgotten", "master/raft/raft_core_io.c",
-     "    core->disk_vote = id;\n", "    core->disk_vote = 0;\n"),
+     "    core->disk_vote = vote;\n", "    core->disk_vote = 0;\n"),
     ("a message leaves before its term is on disk", "master/raft/raft_core_io.c",
      "return is_vote ? core->queued : core->term_op;", "return 0;"),
     ("an entry is applied twice", "master/raft/raft_core_life.c",
@@ -346,11 +323,48 @@ RAFT_MUTANTS = [
      "    if (!result->vote_granted && core->raft.current_term > core->asked_term) {",
      "    if (false) {"),
     ("an entry counts before a majority has it", "master/raft/raft_core_lead.c",
-     "    uint64_t end = core->raft.last_applied;\n",
+     "    uint64_t end = raft_lib_committed(core);\n",
      "    uint64_t end = core->durable_index;\n"),
     ("a lease runs longer than others wait", "master/raft/raft_core_lead.c",
      "core->options.election_ms * 8 / 10", "core->options.election_ms * 12 / 10"),
 ]
+# In the corrections that only one version of libraft needs.
+LIBRAFT_MUTANTS = {"0.15": [
+    ("a new leader begins without an entry of its term", "master/raft/raft_core_lead.c",
+     "        if (raft_lib_barrier(core) == 0) {\n"
+     "            core->lead_term = raft_lib_term(core);\n"
+     "            core->barrier_index = core->tail;\n",
+     "        if (true) {\n"
+     "            core->lead_term = raft_lib_term(core);\n"
+     "            core->barrier_index = 0;\n"),
+    ("a follower acknowledges what the message did not prove", "master/raft/raft_lib15_io.c",
+     "result->rejected == 0 && result->last_log_index > core->proof.index", "false"),
+    ("a follower commits what the message did not prove", "master/raft/raft_lib15.c",
+     "append->leader_commit > proved", "false"),
+    ("a vote is given by entries that are not on disk", "master/raft/raft_lib15.c",
+     "return !raft_core_disk_is_idle(core); /* rule D */", "return false;"),
+    ("a vote is asked for by an old group", "master/raft/raft_lib15.c",
+     "return raft_core_disk_is_idle(core); /* rule F */", "return true;"),
+    ("a change of the group that was taken back stays", "master/raft/raft_lib15.c",
+     "core->lib.members_gone || !raft_lib_has_members_of_log(core)", "core->lib.members_gone"),
+    # By rules D and F nobody stands or votes while entries are on their way to the disk: so F goes too.
+    ("a vote is asked for with what is not on disk", "master/raft/raft_core_io.c",
+     "return is_vote ? core->queued : core->term_op;", "return core->term_op;",
+     "master/raft/raft_lib15.c", "return raft_core_disk_is_idle(core); /* rule F */", "return true;"),
+], "0.22": [
+    ("a configuration is filed under another index", "master/raft/raft_lib22_events.c",
+     " && rest.entries[count].type != RAFT_CHANGE", ""),
+    ("a late rejection reaches libraft", "master/raft/raft_lib22_events.c",
+     "result->rejected > 0 && result->rejected <= match", "false"),
+    ("a member without a vote refuses to give one", "master/raft/raft_lib22_events.c",
+     "core->lib.members.n > 0 && (self == NULL || self->role != RAFT_VOTER)", "false"),
+    ("a replaced proposal is acknowledged", "master/raft/raft_core_lead.c",
+     "raft_core_term_at(core, core->flying_first->index) == term", "true"),
+    ("a late append lowers the commit index", "master/raft/raft_lib22_log.c",
+     "rv == 0 && raft_commit_index(&lib->raft) > lib->committed", "rv == 0"),
+]}
+RAFT_MUTANTS += LIBRAFT_MUTANTS[subprocess.run(["pkg-config", "--modversion", "raft"], check=True,
+                                               capture_output=True, text=True).stdout[:4]]
 
 
 def slug(name):
