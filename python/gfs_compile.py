@@ -13,7 +13,7 @@ import tempfile
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 SONAME = "libgfs.so.0"
 # What the Makefile reads to build the library.
-SOURCES = ("Makefile", "client", "common", "include", "python")
+SOURCES = ("Makefile", "client", "common", "include", "python", "tools")
 # Each with its Debian package. The modules are LIBGFS_PKGS of the Makefile.
 MODULES = {"libevent_core": "libevent-dev", "libssl": "libssl-dev", "libcrypto": "libssl-dev",
            "libprotobuf-c": "libprotobuf-c-dev", "libisal": "libisal-dev"}

@@ -56,6 +56,7 @@ def test_the_source_archive_builds_a_platform_wheel_from_the_library_alone(place
     with tarfile.open(next(place.glob("*.tar.gz"))) as archive:
         archive.extractall(place / "source")
     [tree] = (place / "source").iterdir()
+    (tree / "tools/deps.sh").write_text("#!/bin/sh\necho pip must not install packages; exit 1\n")
     before = sorted(tree.rglob("*"))
     compiler = place.parent / "cc"
     compiler.write_text(COMPILER)

@@ -119,3 +119,4 @@ def test_an_installed_copy_is_complete(cluster, folder):
                                           env={**env, "PYTHONPATH": "", "PYTHONDONTWRITEBYTECODE": "1"})
     for path in ("README.md", "deploy/compose.yaml", "deploy/kubernetes/gfs.yaml"):
         assert os.path.exists(os.path.join(installed, "share/doc/gfs", path)), path
+    run([sys.executable, "-B", os.path.join(ROOT, "tools", "links.py"), f"{installed}/share/doc/gfs"])
