@@ -42,6 +42,14 @@ else
     exit 1
 fi
 
+# bench/peers starts its own daemons. A machine that has a policy for services keeps it.
+policy=/usr/sbin/policy-rc.d
+if echo " $* " | grep -q " peers " && [ ! -e $policy ] && [ ! -L $policy ]; then
+    trap '$as_root rm -f $policy' EXIT
+    trap 'exit 1' HUP INT TERM
+    printf '#!/bin/sh\nexit 101\n' | $as_root install -m 755 /dev/stdin $policy
+fi
+
 echo "deps: installing$missing"
 install_missing() {
     $as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq -o DPkg::Lock::Timeout=600 \

@@ -1,0 +1,102 @@
+"""The targets of bench/peers: each is a ratio of two figures of one run."""
+
+import dataclasses
+from collections.abc import Iterator
+
+from peers_machine import MIB, REPLICAS, Figures
+
+BACKENDS = ("leveldb", "segment")
+PEERS = ("moosefs", "ceph")
+ROWS = ("bytes", "write", "read", "tls", "small", "single", "append")
+STREAM_BYTES_MIN = 64 * MIB
+
+
+@dataclasses.dataclass(frozen=True)
+class Target:
+    row: str
+    what: str
+    ratio: float | None  # None: a figure was not measured
+    target: float | None  # None: the ratio is shown for information
+    at_most: bool = False
+    has_met_alternative: bool = False
+
+    @property
+    def verdict(self) -> str:
+        if self.ratio is None:
+            return "not measured"
+        if self.target is None:
+            return "no target"
+        if self.ratio <= self.target if self.at_most else self.ratio >= self.target:
+            return "met"
+        return "not needed" if self.has_met_alternative else "missed"
+
+
+def ratio(figure: float | None, other: float | None) -> float | None:
+    return figure / other if figure is not None and other else None
+
+
+def best_peer(figures: dict[str, Figures], name: str) -> tuple[str, float | None]:
+    """A label that names the best of the peers that were measured, and its figure."""
+    measured = {peer: figures[peer][name] for peer in PEERS if name in figures.get(peer, {})}
+    if not measured:
+        return "best peer", None
+    best = max(measured, key=lambda peer: measured[peer])
+    return f"{'best' if len(measured) == len(PEERS) else 'only'} peer ({best})", measured[best]
+
+
+def tls_targets(backend: str, ours: Figures, cipher: float | None) -> Iterator[Target]:
+    """One of the first two has to be met."""
+    tls, clear = ours.get("tls_read_mb_per_s"), ours.get("read_mb_per_s")
+    either = [Target("tls", f"TLS read, {backend} / without TLS", ratio(tls, clear), 0.7),
+              Target("tls", f"or TLS read, {backend} / cipher alone", ratio(tls, cipher), 0.9)]
+    is_met = any(target.verdict == "met" for target in either)
+    yield from (dataclasses.replace(target, has_met_alternative=is_met) for target in either)
+    both = 1 / (1 / clear + 1 / cipher) if clear and cipher else None
+    yield Target("tls", f"TLS read, {backend} / clear read plus cipher", ratio(tls, both), None)
+
+
+def backend_targets(figures: dict[str, Figures], backend: str) -> Iterator[Target]:
+    ours, machine = figures[backend], figures.get("machine", {})
+    is_default = backend == "leveldb"
+
+    def if_default(target: float) -> float | None:
+        return target if is_default else None
+
+    yield Target("bytes", f"bytes to disk per byte and replica, {backend}",
+                 ours.get("disk_bytes_per_byte"), if_default(1.1), at_most=True)
+    write = ours.get("write_mb_per_s")
+    peer, rate = best_peer(figures, "write_mb_per_s")
+    yield Target("write", f"durable write, {backend} / {peer}", ratio(write, rate),
+                 1.1 if is_default else 1.3)
+    yield Target("write", f"durable write, {backend} / a third of the disk",
+                 ratio(write, ratio(machine.get("disk_mb_per_s"), REPLICAS)), if_default(0.8))
+    read = ours.get("read_mb_per_s")
+    peer, rate = best_peer(figures, "read_mb_per_s")
+    yield Target("read", f"sequential read, {backend} / {peer}", ratio(read, rate), 2)
+    yield Target("read", f"sequential read, {backend} / TCP stream with CRCs",
+                 ratio(read, ours.get("tcp_stream_mb_per_s")), 0.8)
+    yield from tls_targets(backend, ours, machine.get("cipher_mb_per_s"))
+    for row, what, name, other, target in (
+            ("small", "4 KiB files, 16 clients", "small_files_per_s", "ceph", 2.5),
+            ("single", "4 KiB files, one client", "single_files_per_s", "old", 1.5),
+            ("append", "appends, one producer", "appends_per_s", "old", 1.5)):
+        yield Target(row, f"{what}, {backend} / {other}",
+                     ratio(ours.get(name), figures.get(other, {}).get(name)), if_default(target))
+
+
+def targets(figures: dict[str, Figures], rows: list[str]) -> list[Target]:
+    found = [target for backend in BACKENDS if backend in figures
+             for target in backend_targets(figures, backend) if target.row in rows]
+    return sorted(found, key=lambda target: ROWS.index(target.row))
+
+
+def warnings(figures: dict[str, Figures], size: int, disk_mbs: int | None) -> Iterator[str]:
+    """Signs that a figure is misleading."""
+    if size < STREAM_BYTES_MIN and "disk_bytes_per_byte" in figures.get("leveldb", {}):
+        yield "leveldb: below --size 64M, tables may be written after the bytes were counted"
+    for system, found in figures.items():
+        if (share := found.get("read_share_from_disk", 0)) > 0.05:
+            yield f"{system}: the disk read {share:.0%} as much as the client; its cache was cold"
+        if disk_mbs and (stored := REPLICAS * found.get("write_mb_per_s", 0)) > 1.1 * disk_mbs:
+            yield (f"{system}: {stored:.0f} MB/s were stored on a disk limited to {disk_mbs}; "
+                   "the size is too small, or kernel threads wrote past the limit")

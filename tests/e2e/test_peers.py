@@ -1,0 +1,71 @@
+"""How bench/peers judges figures and checks its options. Nothing is measured here."""
+
+import os
+import subprocess
+import sys
+
+import pytest
+
+from daemon import ROOT
+
+sys.path.insert(0, os.path.join(ROOT, "bench"))
+
+from peers_targets import ROWS, targets, warnings  # noqa: E402
+
+FIGURES = {
+    "machine": {"disk_mb_per_s": 450, "cipher_mb_per_s": 700},
+    "leveldb": {"disk_bytes_per_byte": 1.05, "write_mb_per_s": 115, "read_mb_per_s": 1000,
+                "tcp_stream_mb_per_s": 1100, "tls_read_mb_per_s": 672, "small_files_per_s": 2000,
+                "single_files_per_s": 700, "appends_per_s": 1200},
+    "segment": {"write_mb_per_s": 115},
+    "moosefs": {"write_mb_per_s": 100, "read_mb_per_s": 400},
+    "ceph": {"write_mb_per_s": 90, "read_mb_per_s": 625, "small_files_per_s": 800},
+    "old": {"single_files_per_s": 500, "appends_per_s": 600},
+}
+
+
+def judged(figures, rows=ROWS):
+    return {target.what: (target.ratio and round(target.ratio, 2), target.verdict)
+            for target in targets(figures, rows) if target.target}
+
+
+def test_each_target_is_a_ratio_within_the_run():
+    assert {what: found for what, found in judged(FIGURES).items() if found[0]} == {
+        "bytes to disk per byte and replica, leveldb": (1.05, "met"),
+        "durable write, leveldb / best peer (moosefs)": (1.15, "met"),
+        "durable write, leveldb / a third of the disk": (0.77, "missed"),
+        "durable write, segment / best peer (moosefs)": (1.15, "missed"),
+        "sequential read, leveldb / best peer (ceph)": (1.6, "missed"),
+        "sequential read, leveldb / TCP stream with CRCs": (0.91, "met"),
+        "TLS read, leveldb / without TLS": (0.67, "not needed"),
+        "or TLS read, leveldb / cipher alone": (0.96, "met"),
+        "4 KiB files, 16 clients, leveldb / ceph": (2.5, "met"),
+        "4 KiB files, one client, leveldb / old": (1.4, "missed"),
+        "appends, one producer, leveldb / old": (2.0, "met"),
+    }
+
+
+def test_a_system_that_failed_or_was_left_out_meets_no_target():
+    figures = {"leveldb": FIGURES["leveldb"], "moosefs": {}, "ceph": FIGURES["ceph"]}
+    assert judged(figures, ["write", "append"]) == {
+        "durable write, leveldb / only peer (ceph)": (1.28, "met"),
+        "durable write, leveldb / a third of the disk": (None, "not measured"),
+        "appends, one producer, leveldb / old": (None, "not measured"),
+    }
+
+
+def test_misleading_figures_get_a_warning():
+    assert not list(warnings(FIGURES, 64 << 20, 450))
+    assert "below --size 64M" in next(warnings(FIGURES, 8 << 20, None))
+    assert "limited to 100" in next(warnings(FIGURES, 64 << 20, 100))
+    assert "cold" in next(warnings({"ceph": {"read_share_from_disk": 0.5}}, 64 << 20, None))
+
+
+@pytest.mark.parametrize("option, message", [
+    ("--size=5M", "not a multiple of 4M"), ("--rounds=0", "not a positive whole number"),
+    ("--systems=leveldb,hdfs", "'hdfs' is not one of"), ("--old=absent", "no gfs-bench in absent"),
+    ("--dir=absent", "absent is not a directory")])
+def test_a_bad_option_is_named(folder, option, message):
+    done = subprocess.run([sys.executable, "-B", os.path.join(ROOT, "bench", "peers"), option],
+                          cwd=folder, capture_output=True, text=True)
+    assert done.returncode == 2 and message in done.stderr
