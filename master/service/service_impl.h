@@ -28,5 +28,6 @@ bool service_rollback_admits(struct service *service, const struct request *requ
 
 /* ---- service_maintain.c ---- */
 enum gfs_err service_maintain_init(struct service *service) GFS_MUST_CHECK;
+void service_maintain_stop(struct service *service);
 
 #endif

@@ -153,7 +153,7 @@ static void begin(struct service *service, const struct service_parts *parts)
 /* Stops the parts that have timers; safe if some were never started. */
 static void stop_timed(struct service *service)
 {
-    loop_timer_release(&service->tick);
+    service_maintain_stop(service);
     op_reads_stop(service);
     service_tell_stop(service);
     service_wait_stop(service);
@@ -174,67 +174,42 @@ static enum gfs_err init_leases(struct service *service)
     return lease_table_new(&lease_options, &service->leases);
 }
 
+static enum gfs_err init_collect(struct service *service)
+{
+    enum gfs_err err =
+        collect_new(service->parts.options->collect_quarantine_s * 1000, &service->collect);
+    if (err == GFS_OK) {
+        collect_hold(service->collect, ns_origin(service->parts.ns)->keeps_unknown);
+    }
+    return err;
+}
+
+/* A module may use those before it. */
+static enum gfs_err (*const INITS[])(struct service *service) = {
+    init_leases,           op_reads_init,        init_collect,         service_work_init,
+    service_wait_init,     service_count_init,   service_drain_init,   service_settle_init,
+    service_sweep_init,    service_trash_init,   service_removed_init, service_records_load,
+    service_repair_init,   service_heat_init,    service_events_init,  service_top_init,
+    service_history_init,  service_clients_init, service_options_init, service_tell_init,
+    service_maintain_init, service_clock_init,
+};
+
 enum gfs_err service_new(const struct service_parts *parts, struct service **ret_service)
 {
-    const struct master_options *options = parts->options;
     struct service *service = calloc(1, sizeof(*service));
     if (service == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
     begin(service, parts);
-    enum gfs_err err = init_leases(service);
-    if (err == GFS_OK) {
-        err = op_reads_init(service);
-    }
-    if (err == GFS_OK) {
-        err = collect_new(options->collect_quarantine_s * 1000, &service->collect);
-    }
-    if (err == GFS_OK) {
-        collect_hold(service->collect, ns_origin(parts->ns)->keeps_unknown);
-        err = service_wait_init(service);
-    }
-    if (err == GFS_OK) {
-        err = service_removed_init(service);
-    }
-    if (err == GFS_OK) {
-        err = service_work_init(service);
-    }
-    if (err == GFS_OK) {
-        err = service_records_load(service);
-    }
-    if (err == GFS_OK) {
-        err = service_repair_init(service);
-    }
-    if (err == GFS_OK) {
-        err = service_heat_init(service);
-    }
-    if (err == GFS_OK) {
-        err = service_events_init(service);
-    }
-    if (err == GFS_OK) {
-        err = service_top_init(service);
-    }
-    if (err == GFS_OK) {
-        err = service_history_init(service);
-    }
-    if (err == GFS_OK) {
-        err = service_clients_init(service);
-    }
-    if (err == GFS_OK) {
-        err = service_options_init(service);
-    }
-    if (err == GFS_OK) {
-        err = service_tell_init(service);
-    }
-    if (err == GFS_OK) {
-        err = service_maintain_init(service); /* last: its first tick uses all the others */
+    enum gfs_err err = GFS_OK;
+    for (size_t i = 0; err == GFS_OK && i < sizeof(INITS) / sizeof(INITS[0]); i++) {
+        err = INITS[i](service);
     }
     if (err != GFS_OK) {
         stop_timed(service); /* in a group the loop goes on for a while */
         service_free(service);
         return err;
     }
-    service_clock_init(service);
     service_rollback_init(service);
     tell_rebuilt(service);
     service_event(service, EVENT_MASTER_STARTED, "epoch=%u version=%s", parts->epoch,
@@ -289,14 +264,12 @@ void service_free(struct service *service)
     service_repair_free(service);
     service_heat_free(service);
     service_options_free(service);
-    service_top_free(service);
-    service_history_free(service);
-    service_clients_free(service);
     service_recount_free(service);
     events_free(service->events);
     collect_free(service->collect);
     lease_table_free(service->leases);
     registry_release(&service->registry);
     changes_release(&service->changes);
+    service_free_blocks(service);
     free(service);
 }

@@ -13,6 +13,14 @@
 #define RELEASE_SLICE   2000u
 #define ANONYMOUS_SLICE 100u
 
+struct service_maintain {
+    struct service *service;
+    struct loop_timer timer;
+    struct journal_wait wait; /* until the releases of chunks are durable */
+    bool waiting;
+    uint64_t released[CHUNK_QUEUES]; /* queue lengths when that wait began */
+};
+
 /* ---- chunks to delete ---------------------------------------------------------------------- */
 
 struct delete_call {
@@ -111,7 +119,7 @@ static bool is_over(const struct service *service, const struct chunk *chunk)
 static uint64_t collect_queue(struct service *service, enum chunk_queue queue, uint64_t max)
 {
     uint64_t done = 0;
-    for (; done < max && done < service->tick_released[queue]; done++) {
+    for (; done < max && done < service->maintain->released[queue]; done++) {
         struct chunk *chunk = chunkmap_released_first(ns_chunkmap(service->parts.ns), queue);
         if (chunk == NULL || (queue == CHUNK_QUEUE_LATER && !is_over(service, chunk)) ||
             !collect_chunk(service, chunk)) {
@@ -125,8 +133,9 @@ static uint64_t collect_queue(struct service *service, enum chunk_queue queue, u
 static void collect_released(struct journal_wait *wait, enum gfs_err err)
 {
     struct service *service =
-        (struct service *)((char *)wait - offsetof(struct service, tick_wait));
-    service->tick_waiting = false;
+        ((struct service_maintain *)((char *)wait - offsetof(struct service_maintain, wait)))
+            ->service;
+    service->maintain->waiting = false;
     if (!service_may_delete(service)) {
         return;
     }
@@ -145,15 +154,15 @@ static void collect_released(struct journal_wait *wait, enum gfs_err err)
 
 static void begin_collect(struct service *service)
 {
-    if (service->tick_waiting) {
+    if (service->maintain->waiting) {
         return;
     }
-    service->tick_waiting = true;
+    service->maintain->waiting = true;
     for (enum chunk_queue queue = 0; queue < CHUNK_QUEUES; queue++) {
-        service->tick_released[queue] = ns_chunkmap(service->parts.ns)->released[queue].count;
+        service->maintain->released[queue] = ns_chunkmap(service->parts.ns)->released[queue].count;
     }
-    service->tick_wait.done = collect_released;
-    journal_barrier(service->parts.journal, &service->tick_wait);
+    service->maintain->wait.done = collect_released;
+    journal_barrier(service->parts.journal, &service->maintain->wait);
 }
 
 /* ---- files nobody wants -------------------------------------------------------------------- */
@@ -195,7 +204,9 @@ static void reap(struct service *service)
 
 static void on_tick(struct loop_timer *timer)
 {
-    struct service *service = (struct service *)((char *)timer - offsetof(struct service, tick));
+    struct service *service =
+        ((struct service_maintain *)((char *)timer - offsetof(struct service_maintain, timer)))
+            ->service;
     uint64_t now_ms = loop_now_ms();
     if (!journal_failed(service->parts.journal)) {
         service_clock_tick(service);
@@ -229,14 +240,26 @@ static void on_tick(struct loop_timer *timer)
         }
         service_run_effects(service);
     }
-    loop_timer_arm(&service->tick, TICK_MS);
+    loop_timer_arm(&service->maintain->timer, TICK_MS);
 }
 
 enum gfs_err service_maintain_init(struct service *service)
 {
-    enum gfs_err err = loop_timer_init(&service->tick, service->parts.loop, on_tick);
+    service->maintain = service_alloc(service, sizeof(*service->maintain));
+    if (service->maintain == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    service->maintain->service = service;
+    enum gfs_err err = loop_timer_init(&service->maintain->timer, service->parts.loop, on_tick);
     if (err == GFS_OK) {
-        loop_timer_arm(&service->tick, TICK_MS);
+        loop_timer_arm(&service->maintain->timer, TICK_MS);
     }
     return err;
+}
+
+void service_maintain_stop(struct service *service)
+{
+    if (service->maintain != NULL) {
+        loop_timer_release(&service->maintain->timer);
+    }
 }

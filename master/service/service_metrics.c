@@ -42,7 +42,8 @@ static void each_replica(FILE *out, const char *name, const struct figures *from
     for (size_t i = 0; i < CHUNK_LOCATION_STATES; i++) {
         char labels[48];
         snprintf(labels, sizeof(labels), "state=\"%s\"", names[i]);
-        metrics_value(out, name, labels, (double)from->service->replicas[i]);
+        metrics_value(out, name, labels,
+                      (double)service_replica_counts(from->service)->replicas[i]);
     }
 }
 

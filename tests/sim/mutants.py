@@ -51,7 +51,7 @@ MUTANTS = [
     ("overload: a chunk with acknowledged bytes is replaced",
      "master/service/chunks/service_chunks.c", " && !should_keep(op, chunk)", ""),
     ("overload: a chunk is replaced under another writer", "master/service/chunks/service_chunks.c",
-     "op->may_be_shared = msg->may_be_shared;", "op->may_be_shared = false;"),
+     "may_be_shared = msg->may_be_shared;", "may_be_shared = false;"),
     ("overload: a writer gives up after a few tries", "client/write/write_window.c",
      "if (at.now_ms >= deadline_ms)", "if (at.now_ms >= deadline_ms || chunk->tries > 4)"),
     ("overload: appenders and readers give up after a few tries", "client/retry/retry.c",
@@ -127,8 +127,8 @@ MUTANTS = [
     ("the trash expires by the wall clock", "master/namespace/namespace_past.c",
      "if (ns_past_age_ms(ns, past) >= keep_ms)", "if (now_ms - past->to_ms >= keep_ms)"),
     ("the uptime follows a step of the wall clock", "master/service/op/service_clock.c",
-     "    service->clock.wall_offset_ms = offset_ms;\n",
-     "    service->clock.wall_offset_ms = offset_ms;\n"
+     "    service->clock->wall_offset_ms = offset_ms;\n",
+     "    service->clock->wall_offset_ms = offset_ms;\n"
      "    ns_uptime_set(service->parts.ns, ns_uptime_ms(service->parts.ns) + step_ms);\n"),
     ("a copy on write is left out", "master/service/chunks/service_chunks.c",
      "if (chunk->references > 1) {", "if (false) {"),

@@ -209,7 +209,7 @@ static bool server_is_down(void)
 
 static bool work_is_done(void)
 {
-    return rig.service->works == NULL;
+    return service_work_count(rig.service, NULL) == 0;
 }
 
 static void test_duties_of_servers_do_not_hold_the_loop(void **state)

@@ -38,6 +38,7 @@ bool service_awaits_replicas(const struct service *service, const struct lease_c
                              uint32_t goal);
 
 /* ---- service_report.c ---- */
+enum gfs_err service_sweep_init(struct service *service) GFS_MUST_CHECK;
 void service_sweep_drop(struct service *service, uint16_t slot);
 void service_apply_report(struct service *service, uint16_t slot, const Gfs__ChunkState *state);
 /* Queues the replica for deletion. The caller knows it is useless at this or any older version. */
@@ -100,6 +101,7 @@ void service_settle_want(struct service *service, uint64_t handle);
 bool service_settle_is_wanted(const struct service *service, uint64_t handle);
 /* True if a round is wanted and has not waited so long that it seems blocked. */
 bool service_settle_is_likely(const struct service *service, uint64_t handle);
+enum gfs_err service_settle_init(struct service *service) GFS_MUST_CHECK;
 void service_settle_tick(struct service *service);
 void service_settle_free(struct service *service);
 
@@ -124,6 +126,13 @@ void service_repair_stop(struct service *service);
 void service_repair_free(struct service *service);
 
 /* ---- service_count.c: chunks below their goal, and lost ones ---- */
+struct replica_counts {
+    uint64_t under_replicated, lost, on_one_machine;
+    uint64_t replicas[CHUNK_LOCATION_STATES];
+};
+enum gfs_err service_count_init(struct service *service) GFS_MUST_CHECK;
+/* The result of the last complete walk. */
+const struct replica_counts *service_replica_counts(const struct service *service);
 /* Each tick: counts one slice of the chunks. */
 void service_count_slice(struct service *service);
 /* Counts all chunks at once, unless there are too many. */

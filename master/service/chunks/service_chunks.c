@@ -8,6 +8,19 @@
 
 /* ---- leases -------------------------------------------------------------------------------- */
 
+/* op->state of LEASE. */
+struct asker {
+    uint32_t tries;
+    uint8_t exclude_count; /* servers that failed the caller */
+    uint16_t exclude[GFS_GOAL_MAX];
+    bool has_uncommitted, may_be_shared; /* as in LeaseRequest */
+};
+
+static struct asker *asker_of(const struct op *op)
+{
+    return op->state;
+}
+
 static void ask(struct op *op, uint32_t failed_version);
 
 static void describe_no_servers(const struct service *service, const struct inode *inode,
@@ -32,9 +45,9 @@ static void ask_fresh(struct op *op, struct inode *inode)
         op_fail(op, GFS_ERR_BUSY, 0, "the journal's queue is full");
         return;
     }
-    enum gfs_err err =
-        service_fresh_prepare(service, inode, op->index, op->exclude, op->exclude_count, &fresh);
-    if (err == GFS_ERR_NO_SERVERS && op->exclude_count > 0) {
+    enum gfs_err err = service_fresh_prepare(service, inode, op->index, asker_of(op)->exclude,
+                                             asker_of(op)->exclude_count, &fresh);
+    if (err == GFS_ERR_NO_SERVERS && asker_of(op)->exclude_count > 0) {
         err = service_fresh_prepare(service, inode, op->index, NULL, 0, &fresh);
     }
     if (err == GFS_ERR_NO_SERVERS && service_is_starting(service)) {
@@ -73,8 +86,9 @@ static bool should_keep(const struct op *op, const struct chunk *chunk)
     for (uint32_t i = 0; i < chunk->location_count; i++) {
         struct chunk_location location = chunk_location(ns_chunkmap(service->parts.ns), chunk, i);
         const struct registry_server *server = registry_get(&service->registry, location.server);
-        bool is_awaited = op->has_uncommitted ||
-                          (op->may_be_shared && server->up && !registry_is_failing(server));
+        bool is_awaited =
+            asker_of(op)->has_uncommitted ||
+            (asker_of(op)->may_be_shared && server->up && !registry_is_failing(server));
         count += is_awaited && location.state == CHUNK_LOCATION_OK && !server->forgotten &&
                  !server->load.read_only;
     }
@@ -86,10 +100,10 @@ static void ask_without_replicas(struct op *op, struct inode *inode, const struc
 {
     if (service_is_starting(op->service)) {
         fail_lease(op, GFS_ERR_STARTING);
-    } else if (chunk->length_bytes == 0 && !should_keep(op, chunk) && op->tries++ == 0) {
+    } else if (chunk->length_bytes == 0 && !should_keep(op, chunk) && asker_of(op)->tries++ == 0) {
         ask_fresh(op, inode);
-    } else if (op->exclude_count > 0) {
-        op->exclude_count = 0;
+    } else if (asker_of(op)->exclude_count > 0) {
+        asker_of(op)->exclude_count = 0;
         ask(op, chunk->version);
     } else {
         service_repair_hurry(op->service, chunk->handle);
@@ -215,12 +229,12 @@ static void ask(struct op *op, uint32_t failed_version)
     }
     op->handle = chunk->handle;
     struct lease_chunk state;
-    service_lease_chunk(service, chunk, op->exclude, op->exclude_count, &state);
+    service_lease_chunk(service, chunk, asker_of(op)->exclude, asker_of(op)->exclude_count, &state);
     if (service_awaits_replicas(service, &state, chunk->goal)) {
         fail_lease(op, GFS_ERR_STARTING);
         return;
     }
-    if (op->exclude_count > 0 && failed_version == 0) {
+    if (asker_of(op)->exclude_count > 0 && failed_version == 0) {
         failed_version = chunk->version;
     }
     err = lease_ask(service->leases, &state, failed_version, &op->waiter, loop_now_ms());
@@ -269,18 +283,23 @@ static void serve_lease(struct service *service, struct rpc_request *take_reques
     if (op == NULL) {
         return;
     }
+    op->state = op_alloc(op, 1, sizeof(struct asker));
+    if (op->state == NULL) {
+        op_finish(op);
+        return;
+    }
     op->inode = msg->inode;
     op->index = msg->index;
     op->leased = lease_leased;
-    op->has_uncommitted = msg->has_uncommitted;
-    op->may_be_shared = msg->may_be_shared;
-    for (size_t i = 0; i < msg->n_failed && op->exclude_count < GFS_GOAL_MAX; i++) {
+    asker_of(op)->has_uncommitted = msg->has_uncommitted;
+    asker_of(op)->may_be_shared = msg->may_be_shared;
+    for (size_t i = 0; i < msg->n_failed && asker_of(op)->exclude_count < GFS_GOAL_MAX; i++) {
         const struct registry_server *server =
             msg->failed[i].len == GFS_UUID_BYTES
                 ? registry_find(&service->registry, msg->failed[i].data)
                 : NULL;
         if (server != NULL) {
-            op->exclude[op->exclude_count++] = server->slot;
+            asker_of(op)->exclude[asker_of(op)->exclude_count++] = server->slot;
             service_suspect(service, server);
         }
     }
@@ -308,7 +327,7 @@ static void serve_lease(struct service *service, struct rpc_request *take_reques
     bool is_replaced =
         msg->failed_handle != 0 && chunk != NULL && chunk->handle != msg->failed_handle;
     if (is_replaced) {
-        op->exclude_count = 0;
+        asker_of(op)->exclude_count = 0;
     }
     ask(op, is_replaced ? 0 : msg->failed_version);
 }

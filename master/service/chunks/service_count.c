@@ -1,11 +1,27 @@
 /* Counts under-replicated and lost chunks, in repeated walks over all chunks, a slice at a time. */
-#include <string.h>
-
 #include "chunks.h"
 #include "master/repair/repair.h"
 
 #define COUNT_SLICE       20000u
 #define COUNT_AT_ONCE_MAX 100000u /* most chunks to count while STATFS waits */
+
+struct service_count {
+    uint32_t at;
+    struct replica_counts partial; /* of the walk under way */
+    struct replica_counts last;
+    uint64_t told_under, told_lost; /* as last reported in events */
+};
+
+enum gfs_err service_count_init(struct service *service)
+{
+    service->count = service_alloc(service, sizeof(*service->count));
+    return service->count != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
+}
+
+const struct replica_counts *service_replica_counts(const struct service *service)
+{
+    return &service->count->last;
+}
 
 static void count_chunk(struct service *service, const struct repair_view *view,
                         const struct chunk *chunk)
@@ -16,41 +32,38 @@ static void count_chunk(struct service *service, const struct repair_view *view,
     struct repair_health health;
     repair_health(view, chunk, &health);
     for (uint32_t state = 0; state < CHUNK_LOCATION_STATES; state++) {
-        service->counting_replicas[state] += health.replicas[state];
+        service->count->partial.replicas[state] += health.replicas[state];
     }
-    service->counting_lost += health.lost;
-    service->counting_under += health.under;
-    service->counting_on_one_machine += health.on_one_machine;
+    service->count->partial.lost += health.lost;
+    service->count->partial.under_replicated += health.under;
+    service->count->partial.on_one_machine += health.on_one_machine;
 }
 
 /* Emits events for changed counts, but not during startup, when servers may still be coming. */
 static void tell_counts(struct service *service)
 {
-    uint64_t under = service->counting_under, lost = service->counting_lost;
+    uint64_t under = service->count->partial.under_replicated, lost = service->count->partial.lost;
     if (service_is_starting(service)) {
         return;
     }
-    if (lost > service->told_lost) {
+    if (lost > service->count->told_lost) {
         service_event(service, EVENT_CHUNKS_LOST, "lost=%llu before=%llu", (unsigned long long)lost,
-                      (unsigned long long)service->told_lost);
+                      (unsigned long long)service->count->told_lost);
     }
-    if (under > 0 && service->told_under == 0) {
+    if (under > 0 && service->count->told_under == 0) {
         service_event(service, EVENT_CHUNKS_UNDER, "under_replicated=%llu lost=%llu",
                       (unsigned long long)under, (unsigned long long)lost);
-    } else if (under == 0 && service->told_under > 0) {
+    } else if (under == 0 && service->count->told_under > 0) {
         service_event(service, EVENT_CHUNKS_AT_GOAL, "under_replicated=0 lost=0");
     }
-    service->told_under = under;
-    service->told_lost = lost;
+    service->count->told_under = under;
+    service->count->told_lost = lost;
 }
 
 static void begin_round(struct service *service)
 {
-    service->count_at = 0;
-    service->counting_under = 0;
-    service->counting_lost = 0;
-    service->counting_on_one_machine = 0;
-    memset(service->counting_replicas, 0, sizeof(service->counting_replicas));
+    service->count->at = 0;
+    service->count->partial = (struct replica_counts){0};
 }
 
 /* True: a whole round has ended. */
@@ -59,13 +72,10 @@ static bool count_slice(struct service *service, uint32_t max)
     struct repair_view view;
     service_repair_view(service, &view);
     for (uint32_t i = 0; i < max; i++) {
-        const struct chunk *chunk = chunkmap_walk(view.map, &service->count_at);
+        const struct chunk *chunk = chunkmap_walk(view.map, &service->count->at);
         if (chunk == NULL) {
             tell_counts(service);
-            service->under_replicated = service->counting_under;
-            service->lost = service->counting_lost;
-            service->on_one_machine = service->counting_on_one_machine;
-            memcpy(service->replicas, service->counting_replicas, sizeof(service->replicas));
+            service->count->last = service->count->partial;
             begin_round(service);
             return true;
         }

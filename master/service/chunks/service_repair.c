@@ -432,7 +432,7 @@ static void clean(struct service *service, struct chunk *chunk)
 static bool is_moving(const struct service *service, const struct chunk *chunk)
 {
     return (lease_count(service->leases) > 0 && lease_is_moving(service->leases, chunk->handle)) ||
-           (service->settle_count > 0 && service_settle_is_likely(service, chunk->handle));
+           service_settle_is_likely(service, chunk->handle);
 }
 
 static void on_walk(struct loop_timer *timer)

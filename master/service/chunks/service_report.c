@@ -30,6 +30,13 @@ struct service_sweep {
     struct tally_span spans[]; /* still to be looked at, the last one first */
 };
 
+struct service_sweeps {
+    struct service *service;
+    struct service_sweep *list; /* full reports being compared */
+    struct loop_task task;
+    bool posted;
+};
+
 /* ---- one replica --------------------------------------------------------------------------- */
 
 static void set_location(struct service *service, struct chunk *chunk, uint16_t slot,
@@ -288,7 +295,7 @@ static int compare_handle(const void *key, const void *element)
 
 static void end_sweep(struct service *service, struct service_sweep *take_sweep)
 {
-    DL_DELETE(service->sweeps, take_sweep);
+    DL_DELETE(service->sweeps->list, take_sweep);
     struct registry_server *server = registry_get(&service->registry, take_sweep->slot);
     if (take_sweep->ends_pass && !server->reported) {
         server->reported = true;
@@ -359,36 +366,47 @@ static bool sweep_slice(struct service *service, struct service_sweep *sweep)
 
 static void post_sweep(struct service *service)
 {
-    if (service->sweeps != NULL && !service->sweep_posted) {
-        service->sweep_posted = true;
-        loop_post(service->parts.loop, &service->sweep_task);
+    if (service->sweeps->list != NULL && !service->sweeps->posted) {
+        service->sweeps->posted = true;
+        loop_post(service->parts.loop, &service->sweeps->task);
     }
 }
 
 static void run_sweeps(struct loop_task *task)
 {
     struct service *service =
-        (struct service *)((char *)task - offsetof(struct service, sweep_task));
-    service->sweep_posted = false;
-    struct service_sweep *sweep = service->sweeps;
+        ((struct service_sweeps *)((char *)task - offsetof(struct service_sweeps, task)))->service;
+    service->sweeps->posted = false;
+    struct service_sweep *sweep = service->sweeps->list;
     if (sweep == NULL) {
         return;
     }
     if (sweep_slice(service, sweep)) {
         end_sweep(service, sweep);
     } else { /* round-robin */
-        DL_DELETE(service->sweeps, sweep);
-        DL_APPEND(service->sweeps, sweep);
+        DL_DELETE(service->sweeps->list, sweep);
+        DL_APPEND(service->sweeps->list, sweep);
     }
     post_sweep(service);
+}
+
+enum gfs_err service_sweep_init(struct service *service)
+{
+    service->sweeps = service_alloc(service, sizeof(*service->sweeps));
+    if (service->sweeps == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    service->sweeps->service = service;
+    service->sweeps->task.fn = run_sweeps;
+    return GFS_OK;
 }
 
 void service_sweep_drop(struct service *service, uint16_t slot)
 {
     struct service_sweep *sweep, *tmp;
-    DL_FOREACH_SAFE (service->sweeps, sweep, tmp) {
+    DL_FOREACH_SAFE (service->sweeps->list, sweep, tmp) {
         if (sweep->slot == slot) {
-            DL_DELETE(service->sweeps, sweep);
+            DL_DELETE(service->sweeps->list, sweep);
             service_refuse(sweep->request, GFS_ERR_UNKNOWN_SERVER, "register first");
             free(sweep);
         }
@@ -477,7 +495,7 @@ static void serve_chunk_report(struct service *service, struct rpc_request *take
     }
     size_t waiting;
     struct service_sweep *sweep;
-    DL_COUNT(service->sweeps, sweep, waiting);
+    DL_COUNT(service->sweeps->list, sweep, waiting);
     const struct chunkmap *map = ns_chunkmap(service->parts.ns);
     size_t bytes = sizeof(*sweep) + map->tally.stripe_count * sizeof(sweep->spans[0]);
     sweep = waiting < SWEEPS_MAX ? calloc(1, bytes) : NULL;
@@ -490,8 +508,7 @@ static void serve_chunk_report(struct service *service, struct rpc_request *take
     sweep->slot = server->slot;
     plan_sweep(map, sweep);
     sweep->ends_pass = msg->last == UINT64_MAX;
-    DL_APPEND(service->sweeps, sweep);
-    service->sweep_task.fn = run_sweeps;
+    DL_APPEND(service->sweeps->list, sweep);
     post_sweep(service);
 }
 

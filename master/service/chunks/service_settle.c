@@ -30,6 +30,17 @@ struct service_settle {
     UT_hash_handle hh;
 };
 
+struct service_settles {
+    struct service_settle *table; /* chunks to be reconciled */
+    struct service_settle *next;  /* where the next tick continues; NULL: at the first */
+};
+
+enum gfs_err service_settle_init(struct service *service)
+{
+    service->settles = service_alloc(service, sizeof(*service->settles));
+    return service->settles != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
+}
+
 void service_settle_want(struct service *service, uint64_t handle)
 {
     struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), handle);
@@ -37,15 +48,15 @@ void service_settle_want(struct service *service, uint64_t handle)
         chunk_doubt(chunk, true);
     }
     struct service_settle *settle;
-    HASH_FIND(hh, service->settles, &handle, sizeof(handle), settle);
+    HASH_FIND(hh, service->settles->table, &handle, sizeof(handle), settle);
     if (settle == NULL) {
-        settle = service->settle_count < SETTLE_MAX ? calloc(1, sizeof(*settle)) : NULL;
+        settle =
+            HASH_COUNT(service->settles->table) < SETTLE_MAX ? calloc(1, sizeof(*settle)) : NULL;
         if (settle == NULL) {
             return; /* it is reported again */
         }
         settle->handle = handle;
-        HASH_ADD(hh, service->settles, handle, sizeof(settle->handle), settle);
-        service->settle_count++;
+        HASH_ADD(hh, service->settles->table, handle, sizeof(settle->handle), settle);
     }
     if (!settle->wanted) {
         settle->since_ms = loop_now_ms();
@@ -57,21 +68,20 @@ void service_settle_want(struct service *service, uint64_t handle)
 bool service_settle_is_wanted(const struct service *service, uint64_t handle)
 {
     const struct service_settle *settle;
-    HASH_FIND(hh, service->settles, &handle, sizeof(handle), settle);
+    HASH_FIND(hh, service->settles->table, &handle, sizeof(handle), settle);
     return settle != NULL && settle->wanted;
 }
 
 bool service_settle_is_likely(const struct service *service, uint64_t handle)
 {
     const struct service_settle *settle;
-    HASH_FIND(hh, service->settles, &handle, sizeof(handle), settle);
+    HASH_FIND(hh, service->settles->table, &handle, sizeof(handle), settle);
     return settle != NULL && settle->wanted && loop_now_ms() < settle->since_ms + SETTLE_LIKELY_MS;
 }
 
 static void forget(struct service *service, struct service_settle *take_settle)
 {
-    HASH_DEL(service->settles, take_settle);
-    service->settle_count--;
+    HASH_DEL(service->settles->table, take_settle);
     free(take_settle);
 }
 
@@ -156,15 +166,15 @@ void service_settle_tick(struct service *service)
     uint32_t begun = 0;
     bool awaited = service_awaits_reports(service);
     struct journal_stall stall;
-    if (service->settles != NULL && journal_stalled(service->parts.journal, &stall)) {
+    if (service->settles->table != NULL && journal_stalled(service->parts.journal, &stall)) {
         return; /* a version that cannot be saved would make the settled replicas unreadable too */
     }
-    if (service->settle_next == NULL) {
-        service->settle_next = service->settles;
+    if (service->settles->next == NULL) {
+        service->settles->next = service->settles->table;
     }
-    for (uint32_t i = 0; i < SETTLE_LOOK && service->settle_next != NULL; i++) {
-        struct service_settle *settle = service->settle_next;
-        service->settle_next = settle->hh.next;
+    for (uint32_t i = 0; i < SETTLE_LOOK && service->settles->next != NULL; i++) {
+        struct service_settle *settle = service->settles->next;
+        service->settles->next = settle->hh.next;
         if (now_ms < settle->due_ms || begun >= SETTLE_AT_ONCE) {
             continue;
         }
@@ -183,8 +193,11 @@ void service_settle_tick(struct service *service)
 void service_settle_free(struct service *service)
 {
     struct service_settle *settle, *next;
-    service->settle_next = NULL;
-    HASH_ITER (hh, service->settles, settle, next) {
+    if (service->settles == NULL) {
+        return;
+    }
+    service->settles->next = NULL;
+    HASH_ITER (hh, service->settles->table, settle, next) {
         forget(service, settle);
     }
 }

@@ -9,7 +9,6 @@
 
 /* ---- service_top.c ---- */
 enum gfs_err service_top_init(struct service *service) GFS_MUST_CHECK;
-void service_top_free(struct service *service);
 /* Call after a request's handler; began_us is its start by clock_now_us. */
 void service_top_end(struct service *service, uint32_t type, uint64_t began_us);
 

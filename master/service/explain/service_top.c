@@ -35,13 +35,8 @@ static const char *type_name(uint32_t type)
 
 enum gfs_err service_top_init(struct service *service)
 {
-    service->top = calloc(1, sizeof(*service->top));
+    service->top = service_alloc(service, sizeof(*service->top));
     return service->top != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
-}
-
-void service_top_free(struct service *service)
-{
-    free(service->top);
 }
 
 void service_top_end(struct service *service, uint32_t type, uint64_t began_us)
@@ -178,8 +173,8 @@ static enum gfs_err apply_top(struct op *op, struct request *request)
         reply->journal_commits = stat.commits;
         reply->journal_bytes = stat.bytes;
         service_count_replicas(service);
-        reply->under_replicated = service->under_replicated;
-        reply->lost = service->lost;
+        reply->under_replicated = service_replica_counts(service)->under_replicated;
+        reply->lost = service_replica_counts(service)->lost;
         op->reply = &reply->base;
     }
     return GFS_OK;

@@ -24,6 +24,7 @@ enum gfs_err service_lookup_at(struct op *op, ProtobufCBinaryData path, int64_t 
 void service_cut(struct service *service);
 
 /* ---- service_trash.c ---- */
+enum gfs_err service_trash_init(struct service *service) GFS_MUST_CHECK;
 struct service_bin {
     struct ns_bin bin;
     char by[128];

@@ -33,7 +33,6 @@ static void purge_end(struct purge_work *take_purge, enum gfs_err err)
 {
     struct op *op = take_purge->op;
     struct ns_purge purge = take_purge->purge;
-    op->service->purge_count--;
     service_work_end(op->service, &take_purge->work);
     free(take_purge);
     if (err != GFS_OK) {
@@ -81,12 +80,12 @@ static void purge_stop(struct service_work *work)
 static void start(struct op *op, struct request *request)
 {
     struct service *service = op->service;
-    struct purge_work *purge = service->purge_count < PURGES_MAX ? calloc(1, sizeof(*purge)) : NULL;
+    struct purge_work *purge =
+        service_work_count(service, purge_slice) < PURGES_MAX ? calloc(1, sizeof(*purge)) : NULL;
     if (purge == NULL) {
         op_fail(op, GFS_ERR_BUSY, 0, "too many purges are in progress");
         return;
     }
-    service->purge_count++;
     purge->work.slice = purge_slice;
     purge->work.stop = purge_stop;
     purge->op = op;

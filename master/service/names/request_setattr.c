@@ -51,7 +51,6 @@ static void goal_end(struct goal_work *take_goal, enum gfs_err err)
 {
     struct op *op = take_goal->op;
     uint64_t changed = take_goal->change.changed;
-    op->service->goal_count--;
     service_work_end(op->service, &take_goal->work);
     struct inode *top;
     if (err != GFS_ERR_STOPPING && take_goal->change.recursive &&
@@ -99,12 +98,12 @@ static void begin_goal(struct op *op, const struct request *request)
     const Gfs__SetattrRequest *msg = request->msg;
     struct service *service = op->service;
     journal_append(service->parts.journal, &service->changes, NULL);
-    struct goal_work *goal = service->goal_count < GOALS_MAX ? calloc(1, sizeof(*goal)) : NULL;
+    struct goal_work *goal =
+        service_work_count(service, goal_slice) < GOALS_MAX ? calloc(1, sizeof(*goal)) : NULL;
     if (goal == NULL) {
         op_fail(op, GFS_ERR_BUSY, 0, "too many trees are being changed");
         return;
     }
-    service->goal_count++;
     goal->work.slice = goal_slice;
     goal->work.stop = goal_stop;
     goal->op = op;

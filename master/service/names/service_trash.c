@@ -12,6 +12,20 @@
 #define SETTLE_MS       60000u /* time for a store to free the space of deleted chunks */
 #define TRIMMED_TELL_MS 10000u /* least time between two trim events */
 
+struct service_trash {
+    struct pressure pressure;
+    struct service_trimmed {
+        uint64_t records, entries, files, bytes; /* trimmed from the trash, not yet in an event */
+        uint64_t tell_ms;                        /* earliest time for the next event */
+    } trimmed;
+};
+
+enum gfs_err service_trash_init(struct service *service)
+{
+    service->trash = service_alloc(service, sizeof(*service->trash));
+    return service->trash != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
+}
+
 /* ---- what goes there ----------------------------------------------------------------------- */
 
 /* Finds how long to keep this name. True: a policy sets it; false: the option does. A removed tree
@@ -68,7 +82,7 @@ static void make_space(struct service *service)
         used += server->up ? server->load.used_bytes : 0;
     }
     uint64_t wanted =
-        pressure_wants(&service->pressure, capacity, used, options->trash_free_min, now_ms);
+        pressure_wants(&service->trash->pressure, capacity, used, options->trash_free_min, now_ms);
     ns_counters(service->parts.ns, &before);
     if (wanted == 0 || before.kept_entries == 0 || service_is_starting(service)) {
         return;
@@ -76,7 +90,8 @@ static void make_space(struct service *service)
     uint64_t given = ns_trash_give_back(service->parts.ns, wanted, PRESSURE_LOOK, service_wall_ms(),
                                         &service->changes);
     ns_counters(service->parts.ns, &after);
-    pressure_gave(&service->pressure, given, options->collect_delay_s * 1000 + SETTLE_MS, now_ms);
+    pressure_gave(&service->trash->pressure, given, options->collect_delay_s * 1000 + SETTLE_MS,
+                  now_ms);
     service_event(service, EVENT_TRASH_GIVEN_BACK,
                   "free_min_percent=%llu entries=%llu files=%llu bytes=%llu",
                   (unsigned long long)options->trash_free_min,
@@ -88,7 +103,7 @@ static void make_space(struct service *service)
 /* Frees the oldest records early when there are too many removals and moves. Returns how many. */
 static uint32_t trim(struct service *service)
 {
-    struct service_trimmed *sum = &service->trimmed;
+    struct service_trimmed *sum = &service->trash->trimmed;
     struct ns_counters before, after;
     ns_counters(service->parts.ns, &before);
     uint32_t done =

@@ -17,13 +17,8 @@ struct service_clients {
 
 enum gfs_err service_clients_init(struct service *service)
 {
-    service->clients = calloc(1, sizeof(*service->clients));
+    service->clients = service_alloc(service, sizeof(*service->clients));
     return service->clients != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
-}
-
-void service_clients_free(struct service *service)
-{
-    free(service->clients);
 }
 
 uint64_t service_requester(const struct rpc_request *request)

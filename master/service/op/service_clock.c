@@ -13,15 +13,24 @@
 #define CLOCK_SAVE_MAX_MS 60000u
 #define CLOCK_STEP_MIN_MS 5000 /* smaller steps are not reported */
 
+struct service_clock {
+    uint64_t advanced_ms;    /* loop_now_ms when the uptime was last advanced */
+    int64_t saved_uptime_ms; /* 0: not saved by this master yet */
+    int64_t wall_offset_ms;  /* wall clock minus loop_now_ms, at the last tick */
+};
+
 static void report_step(struct service *service, int64_t step_ms, const char *when)
 {
     service_event(service, EVENT_CLOCK_STEPPED, "by_s=%+lld when=%s", (long long)(step_ms / 1000),
                   when);
 }
 
-void service_clock_init(struct service *service)
+enum gfs_err service_clock_init(struct service *service)
 {
-    struct service_clock *clock = &service->clock;
+    struct service_clock *clock = service->clock = service_alloc(service, sizeof(*clock));
+    if (clock == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
     int64_t wall_ms = service_wall_ms();
     struct event last;
     clock->advanced_ms = loop_now_ms();
@@ -32,17 +41,18 @@ void service_clock_init(struct service *service)
         last.time_ms - wall_ms >= CLOCK_STEP_MIN_MS) {
         report_step(service, wall_ms - last.time_ms, "start");
     }
+    return GFS_OK;
 }
 
 void service_clock_advance(struct service *service)
 {
     struct namespace *ns = service->parts.ns;
     uint64_t now_ms = loop_now_ms();
-    uint64_t passed_ms = now_ms - service->clock.advanced_ms;
+    uint64_t passed_ms = now_ms - service->clock->advanced_ms;
     if (passed_ms > CLOCK_ADVANCE_MAX_MS) {
         passed_ms = CLOCK_ADVANCE_MAX_MS;
     }
-    service->clock.advanced_ms = now_ms;
+    service->clock->advanced_ms = now_ms;
     ns_uptime_set(ns, ns_uptime_ms(ns) + (int64_t)passed_ms);
 }
 
@@ -52,11 +62,11 @@ static void save_uptime(struct service *service)
     uint64_t every_ms = service->parts.options->trash_s * 1000 / 10;
     every_ms = every_ms < CLOCK_SAVE_MIN_MS ? CLOCK_SAVE_MIN_MS : every_ms;
     every_ms = every_ms > CLOCK_SAVE_MAX_MS ? CLOCK_SAVE_MAX_MS : every_ms;
-    if (uptime_ms - service->clock.saved_uptime_ms >= (int64_t)every_ms &&
+    if (uptime_ms - service->clock->saved_uptime_ms >= (int64_t)every_ms &&
         !journal_full(service->parts.journal) &&
         ns_uptime_save(service->parts.ns, &service->changes) == GFS_OK) {
         journal_append_aside(service->parts.journal, &service->changes, NULL);
-        service->clock.saved_uptime_ms = uptime_ms;
+        service->clock->saved_uptime_ms = uptime_ms;
     }
 }
 
@@ -67,8 +77,8 @@ static void watch_wall_clock(struct service *service)
     if (loop_now_ms() - before_ms > CLOCK_ADVANCE_MAX_MS) {
         return; /* the process was stopped between the two readings */
     }
-    int64_t step_ms = offset_ms - service->clock.wall_offset_ms;
-    service->clock.wall_offset_ms = offset_ms;
+    int64_t step_ms = offset_ms - service->clock->wall_offset_ms;
+    service->clock->wall_offset_ms = offset_ms;
     if (llabs(step_ms) >= CLOCK_STEP_MIN_MS) {
         report_step(service, step_ms, "running");
     }

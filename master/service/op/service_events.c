@@ -14,7 +14,12 @@
 #define EVENTS_PAGE_MAX      1000u
 #define EVENTS_PAGE_BYTES    (256u << 10)
 #define EVENTS_BYTES_MIN_MAX (64u << 10)
-#define EVENTS_STALL_MS      5000u /* a commit that is merely slow is an event after this long */
+
+struct service_event_log {
+    struct changes changes; /* not service->changes, since events occur in the middle of requests */
+    bool stall_reported;    /* the last event about the journal was journal_stalled */
+};
+#define EVENTS_STALL_MS 5000u /* a commit that is merely slow is an event after this long */
 
 static enum log_level log_level_of(enum event_kind kind)
 {
@@ -46,14 +51,14 @@ static void watch_journal(struct service *service)
     struct journal_stall stall;
     char warning[SERVICE_WARNING_BYTES];
     bool stalled = journal_stalled(service->parts.journal, &stall);
-    if (stalled && !service->stall_reported &&
+    if (stalled && !service->event_log->stall_reported &&
         (stall.cause != GFS_ERR_TIMEOUT || stall.for_ms >= EVENTS_STALL_MS) &&
         service_journal_warning(service, warning)) {
-        service->stall_reported = true;
+        service->event_log->stall_reported = true;
         service_event(service, EVENT_JOURNAL_STALLED, "err=%s why=\"%s\"",
                       gfs_err_name(stall.cause), warning);
-    } else if (!stalled && service->stall_reported) {
-        service->stall_reported = false;
+    } else if (!stalled && service->event_log->stall_reported) {
+        service->event_log->stall_reported = false;
         service_event(service, EVENT_JOURNAL_RESUMED, "durable=%llu",
                       (unsigned long long)journal_durable(service->parts.journal));
     }
@@ -68,8 +73,8 @@ void service_events_save(struct service *service)
         journal_failed(service->parts.journal)) {
         return;
     }
-    if (events_save(service->events, &service->event_changes) == GFS_OK) {
-        journal_append_aside(service->parts.journal, &service->event_changes, NULL);
+    if (events_save(service->events, &service->event_log->changes) == GFS_OK) {
+        journal_append_aside(service->parts.journal, &service->event_log->changes, NULL);
     }
 }
 
@@ -106,7 +111,11 @@ enum gfs_err service_events_init(struct service *service)
     uint64_t max = service->parts.options->events_max;
     struct events_limits limits = {.count_max = (uint32_t)max,
                                    .bytes_max = max * EVENTS_BYTES_PER + EVENTS_BYTES_MIN_MAX};
-    changes_init(&service->event_changes);
+    service->event_log = service_alloc(service, sizeof(*service->event_log));
+    if (service->event_log == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    changes_init(&service->event_log->changes);
     enum gfs_err err = events_new(&limits, &service->events);
     return err == GFS_OK && service->parts.kv != NULL ? restore(service) : err;
 }

@@ -24,17 +24,12 @@ struct service_history {
 
 enum gfs_err service_history_init(struct service *service)
 {
-    service->history = calloc(1, sizeof(*service->history));
+    service->history = service_alloc(service, sizeof(*service->history));
     if (service->history == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
     service->history->began_ms = loop_now_ms();
     return GFS_OK;
-}
-
-void service_history_free(struct service *service)
-{
-    free(service->history);
 }
 
 void service_history_request(struct service *service)

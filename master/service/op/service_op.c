@@ -10,6 +10,30 @@
 /* The most that a reply may take while it is put together. */
 #define REPLY_MEMORY_MAX_BYTES (8u << 20)
 
+struct service_block {
+    struct service_block *next;
+    max_align_t data[];
+};
+
+void *service_alloc(struct service *service, size_t bytes)
+{
+    struct service_block *block = calloc(1, sizeof(*block) + bytes);
+    if (block == NULL) {
+        return NULL;
+    }
+    LL_PREPEND(service->blocks, block);
+    return block->data;
+}
+
+void service_free_blocks(struct service *service)
+{
+    while (service->blocks != NULL) {
+        struct service_block *block = service->blocks;
+        service->blocks = block->next;
+        free(block);
+    }
+}
+
 int64_t service_wall_ms(void)
 {
     struct timespec now;

@@ -26,23 +26,6 @@
 
 #define SERVICE_MAINTENANCE_MAX_MS (365ull * 86400 * 1000)
 
-struct service_sweep;
-struct service_tell;
-struct service_cow;
-struct service_snapshot;
-struct service_last;
-struct service_length;
-struct service_recount;
-struct service_set_options;
-struct service_settle;
-struct service_top;
-struct service_history;
-struct service_clients;
-struct service_waits;
-struct heat;
-struct service_repair;
-struct service_tree;
-
 /* Work in slices (service_work.c). slice and stop call service_work_end when it is over. */
 struct service_work {
     void (*slice)(struct service_work *work); /* a few milliseconds; the journal is not full */
@@ -51,92 +34,69 @@ struct service_work {
     struct service_work *prev, *next;
 };
 
-struct service_clock {
-    uint64_t advanced_ms;    /* loop_now_ms when the uptime was last advanced */
-    int64_t saved_uptime_ms; /* 0: not saved by this master yet */
-    int64_t wall_offset_ms;  /* wall clock minus loop_now_ms, at the last tick */
-};
-
 /* All fields: the metadata loop. */
 struct service {
+    /* Shared by all modules. */
     struct service_parts parts;
     struct registry registry;
     struct lease_table *leases;
     struct collect *collect;
-    struct service_sweep *sweeps; /* full reports being compared */
-    struct loop_task sweep_task;
-    bool sweep_posted;
-    struct service_work *works; /* run round-robin */
-    struct loop_task work_task;
-    bool work_posted;
-    struct loop_timer work_timer;
-    struct service_work cut; /* frees tails of truncated files; in `works` while `cuts` */
-    bool cuts;
-    uint32_t goal_count;        /* SETATTR of goals under way */
-    uint32_t purge_count;       /* PURGE under way */
-    struct service_tree *trees; /* permission checks under way */
-    struct pressure pressure;
-    struct service_trimmed {
-        uint64_t records, entries, files, bytes; /* trimmed from the trash, not yet in an event */
-        uint64_t tell_ms;                        /* earliest time for the next event */
-    } trimmed;
-    struct changes changes; /* of the current request; empty between requests */
     struct events *events;
-    struct changes event_changes; /* separate, since events occur in the middle of requests */
-    struct service_set_options *set_options;
-    struct service_top *top; /* counters */
-    struct service_history *history;
-    struct service_clients *clients;
+    struct changes changes; /* of the current request; empty between requests */
     uint64_t random_state;
     uint64_t request_us; /* when the current handler began */
     uint64_t started_ms;
-    struct service_clock clock;
+    uint64_t tick_count;
     uint32_t first_epoch; /* versions of earlier epochs came from a previous master */
     uint32_t op_count;
-    struct op *reads;    /* whose replies wait for the journal */
-    bool stall_reported; /* the last event about the journal was journal_stalled */
-    uint32_t term_told;  /* highest later term seen from a server and logged */
     bool stopping;
-    struct service_epoch *epoch_under_way;
-    struct service_cow *cows;           /* copies on write under way, by file and index */
-    struct service_cow *copies;         /* the same, by the handle of the new chunk */
-    struct service_snapshot *snapshots; /* under way */
-    struct service_waits *waits;
-    struct backup_giver backups;
-    uint32_t drain_at; /* cursor of the walk that counts chunks left to drain */
-    bool drain_counting;
-    struct shortage_count drain_shortages; /* of that walk */
+
+    /* What is known about the chunkservers as a whole. */
     bool saw_impossible; /* a chunkserver has proved that the metadata is outdated */
     struct service_lineage lineage;
-    struct service_length *lengths; /* chunks whose replicas are longer, after a restore */
-    struct service_last *last;      /* the one walk of service_last.c */
-    struct service_tell *tell;
-    struct service_recount *recount;    /* NULL: never asked for */
-    struct service_settle *settles;     /* chunks to be reconciled */
-    struct service_settle *settle_next; /* where the next tick continues; NULL: at the first */
-    uint32_t settle_count;
-    struct service_removed *removed;
-    struct service_repair *repair;
-    struct op *leaving; /* see service_leaving_add */
-    struct heat *heat;
-    bool heat_unsaved;       /* the hot chunks changed since they were last saved */
     uint64_t server_changes; /* counts servers coming and going */
     uint64_t came_back_ms;   /* when a server last registered */
     uint32_t known_at_start; /* number of servers loaded from records */
+    uint32_t term_told;      /* highest later term seen from a server and logged */
     /* By slot: the server may hold unacknowledged writes that this master does not know of. */
     bool unheard[REGISTRY_SERVERS_MAX];
-    struct loop_timer tick;
-    uint64_t tick_count;
-    struct journal_wait tick_wait;
-    bool tick_waiting;
-    uint64_t tick_released[CHUNK_QUEUES]; /* queue lengths when tick_wait began */
-    /* Replica counts for STATFS, from a walk in slices. */
-    uint32_t count_at;
-    uint64_t counting_under, counting_lost, counting_on_one_machine;
-    uint64_t under_replicated, lost, on_one_machine;
-    uint64_t told_under, told_lost; /* as last reported in events */
-    uint64_t counting_replicas[CHUNK_LOCATION_STATES], replicas[CHUNK_LOCATION_STATES];
+
+    /* The state of one module each. A type named service_* is defined only inside its module. */
+    struct service_block *blocks; /* from service_alloc */
+    struct op *reads;             /* whose replies wait for the journal */
+    struct backup_giver backups;
+    struct service_clients *clients;
+    struct service_clock *clock;
+    struct service_count *count;
+    struct service_cow *cows;   /* copies on write under way, by file and index */
+    struct service_cow *copies; /* the same, by the handle of the new chunk */
+    struct service_drain *drain;
+    struct service_epoch *epoch_under_way;
+    struct service_event_log *event_log;
+    struct heat *heat;
+    bool heat_unsaved; /* the hot chunks changed since they were last saved */
+    struct service_history *history;
+    struct service_last *last;      /* the one walk of service_last.c */
+    struct service_length *lengths; /* chunks whose replicas are longer, after a restore */
+    struct service_maintain *maintain;
+    struct service_recount *recount; /* NULL: never asked for */
+    struct service_removed *removed;
+    struct service_repair *repair;
+    struct service_set_options *set_options;
+    struct service_settles *settles;
+    struct service_snapshot *snapshots; /* under way */
+    struct service_sweeps *sweeps;
+    struct service_tell *tell;
+    struct service_top *top;
+    struct service_trash *trash;
+    struct service_tree *trees; /* permission checks under way */
+    struct service_waits *waits;
+    struct service_works *works;
 };
+
+/* Zeroed memory for a module's state, freed by service_free_blocks. NULL: out of memory. */
+void *service_alloc(struct service *service, size_t bytes);
+void service_free_blocks(struct service *service);
 
 /* A request from its admission to its reply. It may wait: for the journal, or for a chunk. */
 struct op {
@@ -152,17 +112,13 @@ struct op {
     char detail[RPC_DETAIL_MAX_BYTES];
     bool committed; /* the commit proves leadership: no need to confirm it */
     void *state;    /* what one type of request keeps while it waits, from op_alloc */
+    void (*sending)(struct op *op); /* completes op->reply once the changes are durable */
     /* The chunk that it waits for: a lease, a round or a copy on write. */
     uint64_t inode;
     uint64_t handle;
     uint32_t index;
-    uint32_t tries;
-    uint8_t exclude_count; /* servers that failed the caller */
-    uint16_t exclude[GFS_GOAL_MAX];
-    bool has_uncommitted, may_be_shared; /* as in LeaseRequest */
     void (*leased)(struct op *op, enum gfs_err err, const struct lease_grant *grant);
     void (*copied)(struct op *op, enum gfs_err err); /* after service_cow_begin */
-    void (*sending)(struct op *op); /* completes op->reply once the changes are durable */
     struct op *cow_next;
     /* A read in service->reads */
     struct read_needs needs;
@@ -221,7 +177,7 @@ Gfs__ReplicaState service_replica_state(const struct registry *registry,
 
 /* ---- service_clock.c ---- */
 /* Call after service_events_init. */
-void service_clock_init(struct service *service);
+enum gfs_err service_clock_init(struct service *service) GFS_MUST_CHECK;
 /* Brings ns_uptime_ms up to date. Called before each request. */
 void service_clock_advance(struct service *service);
 /* Advances and saves the uptime, and reports steps of the wall clock. */
@@ -239,7 +195,6 @@ void service_events_fill(struct op *op, const struct event *event, Gfs__Event *r
 
 /* ---- service_history.c ---- */
 enum gfs_err service_history_init(struct service *service) GFS_MUST_CHECK;
-void service_history_free(struct service *service);
 void service_history_request(struct service *service); /* counts one request */
 /* Adds the difference between a chunkserver's previous and current counters. */
 void service_history_heard(struct service *service, const struct registry_load *before,
@@ -257,7 +212,6 @@ struct service_client {
     uint64_t conn_number; /* of its newest connection */
 };
 enum gfs_err service_clients_init(struct service *service) GFS_MUST_CHECK;
-void service_clients_free(struct service *service);
 /* A number for the role and name in the requester's certificate; 0: there is none. Clients choose
  * their own ids, so an id counts only together with this number. */
 uint64_t service_requester(const struct rpc_request *request);
@@ -283,6 +237,8 @@ void service_tree_changed(struct service *service, struct inode *inode);
 /* ---- service_work.c ---- */
 void service_work_begin(struct service *service, struct service_work *work);
 void service_work_end(struct service *service, struct service_work *work);
+/* How many jobs with this slice function are under way; NULL: with any. */
+size_t service_work_count(const struct service *service, void (*slice)(struct service_work *work));
 enum gfs_err service_work_init(struct service *service) GFS_MUST_CHECK;
 void service_work_stop(struct service *service);
 

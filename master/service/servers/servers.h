@@ -41,6 +41,7 @@ void service_last_begin(struct op *take_op, service_last_keeps_fn *keeps,
                         service_last_done_fn *done);
 
 /* ---- service_drain.c ---- */
+enum gfs_err service_drain_init(struct service *service) GFS_MUST_CHECK;
 /* Counts a slice of the chunks left to drain, and moves leases off servers that should lose
  * them. */
 void service_drain_tick(struct service *service);

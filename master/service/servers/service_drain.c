@@ -16,6 +16,19 @@
 #define DRAIN_MOVES_MAX   16u    /* likewise */
 #define DRAIN_LEAVING_MS  10000u /* longest wait for a server's leases to move */
 
+struct service_drain {
+    struct op *leaving; /* see service_leaving_add */
+    bool counting;      /* a walk counts the chunks left to drain */
+    uint32_t at;
+    struct shortage_count shortages; /* of that walk */
+};
+
+enum gfs_err service_drain_init(struct service *service)
+{
+    service->drain = service_alloc(service, sizeof(*service->drain));
+    return service->drain != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
+}
+
 /* ---- leases -------------------------------------------------------------------------------- */
 
 /* Would a round now have other members, or another primary? */
@@ -112,8 +125,8 @@ static void look_at_leases(struct service *service)
 void service_leaving_add(struct op *take_op)
 {
     service_duty_of(take_op)->wait_until_ms = loop_now_ms() + DRAIN_LEAVING_MS;
-    service_duty_of(take_op)->leaving_next = take_op->service->leaving;
-    take_op->service->leaving = take_op;
+    service_duty_of(take_op)->leaving_next = take_op->service->drain->leaving;
+    take_op->service->drain->leaving = take_op;
 }
 
 static bool can_go(const struct service *service, const struct op *op)
@@ -136,7 +149,7 @@ static bool can_go(const struct service *service, const struct op *op)
 /* Call after look_at_leases. */
 static void answer_leaving(struct service *service)
 {
-    struct op **at = &service->leaving;
+    struct op **at = &service->drain->leaving;
     while (*at != NULL) {
         struct op *op = *at;
         if (can_go(service, op)) {
@@ -150,9 +163,9 @@ static void answer_leaving(struct service *service)
 
 void service_leaving_stop(struct service *service)
 {
-    while (service->leaving != NULL) {
-        struct op *op = service->leaving;
-        service->leaving = service_duty_of(op)->leaving_next;
+    while (service->drain->leaving != NULL) {
+        struct op *op = service->drain->leaving;
+        service->drain->leaving = service_duty_of(op)->leaving_next;
         op_fail(op, GFS_ERR_STOPPING, 0, NULL);
     }
 }
@@ -165,7 +178,7 @@ static bool is_blocked(struct service *service, const struct repair_view *view,
     struct repair_health health;
     repair_health(view, chunk, &health);
     uint32_t missing = health.staying.count < chunk->goal ? chunk->goal - health.staying.count : 0;
-    return repair_outlook(view, chunk, &health, missing, &service->drain_shortages).shortage !=
+    return repair_outlook(view, chunk, &health, missing, &service->drain->shortages).shortage !=
            SHORTAGE_NONE;
 }
 
@@ -199,7 +212,7 @@ static void end_count(struct service *service)
             continue;
         }
         server->counting.open = server->drain_open;
-        server->counting.shortage = shortage_worst(&service->drain_shortages);
+        server->counting.shortage = shortage_worst(&service->drain->shortages);
         bool all_known = server->known && !starting && (server->reported || !server->up);
         if (drain_counted(&server->drain, &server->counting, all_known, loop_now_ms())) {
             char text[37];
@@ -215,11 +228,11 @@ static void begin_count(struct service *service)
     for (size_t i = 0; i < service->registry.count; i++) {
         struct registry_server *server = service->registry.servers[i];
         server->drain_counting = server->duty == REGISTRY_DRAINING;
-        service->drain_counting = service->drain_counting || server->drain_counting;
+        service->drain->counting = service->drain->counting || server->drain_counting;
         memset(&server->counting, 0, sizeof(server->counting));
     }
-    service->drain_at = 0;
-    service->drain_shortages = (struct shortage_count){0};
+    service->drain->at = 0;
+    service->drain->shortages = (struct shortage_count){0};
 }
 
 static void count_slice(struct service *service)
@@ -227,10 +240,10 @@ static void count_slice(struct service *service)
     struct repair_view view;
     service_repair_view(service, &view);
     for (uint32_t i = 0; i < DRAIN_SLICE; i++) {
-        const struct chunk *chunk = chunkmap_walk(view.map, &service->drain_at);
+        const struct chunk *chunk = chunkmap_walk(view.map, &service->drain->at);
         if (chunk == NULL) {
             end_count(service);
-            service->drain_counting = false;
+            service->drain->counting = false;
             return;
         }
         count_chunk(service, &view, chunk);
@@ -248,10 +261,10 @@ void service_drain_tick(struct service *service)
         look_at_leases(service);
     }
     answer_leaving(service);
-    if (!service->drain_counting) {
+    if (!service->drain->counting) {
         begin_count(service);
     }
-    if (service->drain_counting) {
+    if (service->drain->counting) {
         count_slice(service);
     }
 }

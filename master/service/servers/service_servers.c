@@ -465,9 +465,9 @@ static enum gfs_err apply_statfs(struct op *op, struct request *request)
         reply->servers_up = (uint32_t)service->registry.up_count;
         reply->servers_down =
             (uint32_t)(registry_known_count(&service->registry) - service->registry.up_count);
-        reply->under_replicated = service->under_replicated;
-        reply->lost = service->lost;
-        reply->on_one_host = service->on_one_machine;
+        reply->under_replicated = service_replica_counts(service)->under_replicated;
+        reply->lost = service_replica_counts(service)->lost;
+        reply->on_one_host = service_replica_counts(service)->on_one_machine;
         registry_count_machines(&service->registry, &reply->hosts_up, &reply->hosts_down);
         reply->memory_bytes = counters.memory_bytes;
         service_lineage_fill(op, reply);
