@@ -320,7 +320,7 @@ RAFT_MUTANTS = [
     ("the log is cut before the state has it for good", "master/raft/raft_core_cut.c",
      "    core->saved = index;\n", "    core->saved = index = core->applied;\n"),
     ("two of different terms ask each other for ever", "master/raft/raft_core_io.c",
-     "    if (!result->vote_granted && core->raft.current_term > core->asked_term) {",
+     "    if (!result->vote_granted && raft_lib_term(core) > core->asked_term) {",
      "    if (false) {"),
     ("an entry counts before a majority has it", "master/raft/raft_core_lead.c",
      "    uint64_t end = raft_lib_committed(core);\n",
