@@ -143,7 +143,7 @@ class RawFile(io.RawIOBase):
 
     def close(self) -> None:
         """Waits until all is durable, and says so by not failing."""
-        if self.closed:
+        if self.closed or not hasattr(self, "_handle"):  # Python also finalizes one that failed to open
             return
         super().close()
         if self.flags & OpenFlags.ATOMIC or not self.writable():

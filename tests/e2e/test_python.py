@@ -154,6 +154,14 @@ def test_errors_are_oserrors_with_one_line(fs):
         gfs.connect("127.0.0.1:1", timeout_ms=100)
 
 
+def test_a_file_that_failed_to_open_can_be_finalized(fs):
+    """Python 3.13 prints whatever close raises in a finalizer."""
+    with pytest.raises(FileNotFoundError) as caught:
+        fs.open("/none", "rb")
+    owners = [entry.locals.get("self") for entry in caught.traceback]
+    next(owner for owner in owners if isinstance(owner, gfs.RawFile)).close()
+
+
 def test_names(fs):
     fs.mkdir("/tree/sub", parents=True)
     fs.write("/tree/one", b"1")
