@@ -21,6 +21,8 @@ if [ "${1:-}" != inside ]; then
 fi
 machine_inside "$2"
 BEFORE=0.0.9
+DOCKER="docker.io docker-compose"
+[ "$DEBIAN" = 12 ] || DOCKER="$DOCKER docker-cli" # a package of its own since Debian 13
 WAIT_S=120
 
 lintian_is_content() {
@@ -115,7 +117,7 @@ build_machine() {
     make_version_before || return 1
     # What they need is fetched now: the machine will have no network but its own.
     chroot "$MACHINE" sh -c "apt-get update && apt-get install --yes --no-install-recommends \
-        --download-only /new/*.deb gcc libc6-dev pkg-config docker.io docker-compose"
+        --download-only /new/*.deb gcc libc6-dev pkg-config $DOCKER"
 }
 
 installed() {
@@ -250,8 +252,8 @@ END
 # As the head of deploy/compose.yaml says.
 image_works() {
     cp "$BUILD/gfs-image.tar" "$ROOT/deploy/compose.yaml" "$MACHINE/new" || return 1
+    echo "apt-get install --yes --no-install-recommends $DOCKER" | steps || return 1
     steps <<'END'
-apt-get install --yes --no-install-recommends docker.io docker-compose
 cd /new
 docker load -i gfs-image.tar
 all_up() {
