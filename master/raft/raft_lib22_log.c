@@ -122,6 +122,10 @@ static void send_message(struct raft_core *core, struct raft_message *message)
     if (message->type == RAFT_APPEND_ENTRIES) {
         struct raft_append_entries *append = &message->append_entries;
         append->entries = (struct raft_entry *)raft_core_entry(core, append->prev_log_index + 1);
+        /* libraft takes a snapshot at index 1, as a former single master has it, for that entry. */
+        if (append->prev_log_index == 0 && core->lib.offset > 0) {
+            raft_lib_set_behind(core, message->server_id, true);
+        }
     }
     /* libraft leaves the index uninitialized in its answer to an earlier term. */
     if (message->type == RAFT_APPEND_ENTRIES_RESULT && !core->proof.from_disk &&

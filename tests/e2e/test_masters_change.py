@@ -109,7 +109,9 @@ def test_a_master_whose_change_of_the_group_is_taken_back_stays_up(patient_group
                    "another one leads", 30)
     finally:
         leader.signal(signal.SIGCONT)
-    wait_until(lambda: "event=group_taken_back" in leader.log(100), "it hears of that", 30)
+    if subprocess.run(["pkg-config", "--max-version=0.15.99", "raft"]).returncode == 0:  # 0.22 needs no restart
+        wait_until(lambda: "event=group_taken_back" in leader.log(100), "it hears of that", 30)
+    wait_until(lambda: len(group.master_list(leader)) == 3, "it counts three masters again", 30)
     group.wait_whole()
 
 
