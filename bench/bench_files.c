@@ -70,20 +70,25 @@ bool bench_files_write(struct bench_client *client, const char *path, uint32_t g
     return true;
 }
 
-static void bench_files_drain(struct bench_client *client, struct gfs_file *file, void *buffer,
+static void bench_files_drain(struct bench_client *client, struct gfs_file *file,
                               uint64_t len_bytes)
 {
-    uint64_t done = 0;
+    uint64_t done = 0, sampled = 0;
+    double begun_s = bench_now_s();
+    const void *data;
     size_t len;
     do {
-        double begun_s = bench_now_s();
-        if (gfs_read(file, buffer, BENCH_FILES_READ_BYTES, &len) != GFS_OK) {
+        if (gfs_read_borrow(file, UINT64_MAX, &data, &len) != GFS_OK) {
             bench_client_fail(client, "read");
             return;
         }
-        if (len)
-            bench_samples_add(&client->samples, bench_now_s() - begun_s);
         done += len;
+        if (len && (done - sampled >= BENCH_FILES_READ_BYTES || done == len_bytes)) {
+            double now_s = bench_now_s();
+            bench_samples_add(&client->samples, now_s - begun_s);
+            begun_s = now_s;
+            sampled = done;
+        }
     } while (len);
     if (done != len_bytes)
         snprintf(client->error, sizeof client->error, "read: %llu of %llu bytes came",
@@ -95,12 +100,10 @@ static void bench_files_drain(struct bench_client *client, struct gfs_file *file
 void bench_files_read(struct bench_client *client, const char *path, uint64_t len_bytes)
 {
     struct gfs_file *file;
-    void *buffer = aligned_alloc(4096, BENCH_FILES_READ_BYTES);
-    if (buffer && gfs_open(client->fs, path, GFS_OPEN_READ, NULL, &file) == GFS_OK) {
-        bench_files_drain(client, file, buffer, len_bytes);
+    if (gfs_open(client->fs, path, GFS_OPEN_READ, NULL, &file) == GFS_OK) {
+        bench_files_drain(client, file, len_bytes);
         gfs_abandon(file);
     } else {
         bench_client_fail(client, "open");
     }
-    free(buffer);
 }

@@ -26,7 +26,8 @@ bool bench_files_end(struct gfs *fs);   /* removes it with all below */
  */
 bool bench_files_write(struct bench_client *client, const char *path, uint32_t goal,
                        const void *data, size_t step_bytes, uint64_t len_bytes);
-/* Likewise reads a file, which must have len_bytes, in calls of BENCH_FILES_READ_BYTES. */
+/* Likewise reads a file, which must have len_bytes, with gfs_read_borrow. There is a sample for
+ * each BENCH_FILES_READ_BYTES. */
 void bench_files_read(struct bench_client *client, const char *path, uint64_t len_bytes);
 
 #endif

@@ -249,12 +249,24 @@ GFS_API enum gfs_err gfs_create(struct gfs *fs, const char *path,
  * Reads at the file's position (gfs_read) or at `offset` (gfs_pread), up to len bytes. Fewer bytes
  * come back only at the end of the file; 0 at or past it. Every byte was checked against the
  * writer's CRC-32C. On an error *ret_len is untouched, buf may hold anything. A read returns what
- * was written through the same `file`, synced or not; it is no substitute for gfs_sync.
+ * was written through the same `file`, synced or not; it is no substitute for gfs_sync. Sequential
+ * gfs_read calls of up to read_window * request_bytes are read ahead, and may miss what other open
+ * files have written since. gfs_pread never reads ahead, nor does any call with fresh_reads.
  */
 GFS_API enum gfs_err gfs_read(struct gfs_file *file, void *buf, size_t len_bytes,
                               size_t *ret_len_bytes) GFS_MUST_CHECK;
 GFS_API enum gfs_err gfs_pread(struct gfs_file *file, uint64_t offset, void *buf, size_t len_bytes,
                                size_t *ret_len_bytes) GFS_MUST_CHECK;
+/*
+ * The fastest way to read a file in order. Returns the next bytes at the file's position in the
+ * library's own buffer, valid until the next gfs_read, gfs_read_borrow or close of this file.
+ * max_bytes is all that the caller intends to read, UINT64_MAX for the whole file. One call returns
+ * at most request_bytes of it, and 0 only at the end of the file or for a max_bytes of 0. Requests
+ * for the rest stay in flight between calls, at most 2 * read_window of them. So, as with gfs_read,
+ * the bytes may miss what other open files have written since; a seek elsewhere discards them.
+ */
+GFS_API enum gfs_err gfs_read_borrow(struct gfs_file *file, uint64_t max_bytes,
+                                     const void **ret_data, size_t *ret_len_bytes) GFS_MUST_CHECK;
 struct gfs_range {
     uint64_t offset;
     void *buf;

@@ -118,6 +118,7 @@ static void file_free(struct gfs_file *file)
     readahead_release(&file->ahead);
     append_release(&file->append);
     free(file->records.data);
+    free(file->lent);
     writer_free(file->writer);
     reader_release(&file->reader);
     pthread_mutex_destroy(&file->position_lock);
@@ -280,27 +281,73 @@ enum gfs_err gfs_pread_many(struct gfs_file *file, const struct gfs_range *range
     return err;
 }
 
-enum gfs_err gfs_read(struct gfs_file *file, void *buf, size_t len_bytes, size_t *ret_len_bytes)
+/* Drops what was read ahead if this file has been written since. *ret_may: this read may use
+ * read-ahead, which may be older than the call. REQUIRES: position_lock. */
+static enum gfs_err file_check_ahead(struct gfs_file *file, bool *ret_may)
 {
     uint64_t commits;
-    bool unsynced = false;
-    size_t got_bytes = 0;
-    pthread_mutex_lock(&file->position_lock);
-    enum gfs_err err = check_range(file, file->position, len_bytes);
-    if (err == GFS_OK)
-        err = file_begin_read(file, &commits, &unsynced);
+    bool unsynced;
+    enum gfs_err err = file_begin_read(file, &commits, &unsynced);
     if (err == GFS_OK && commits != file->ahead_commits) {
         readahead_reset(&file->ahead);
         file->ahead_commits = commits;
     }
-    /* What was read ahead may be older than this call. */
-    if (err == GFS_OK && (unsynced || file->fs->opts.fresh_reads))
+    *ret_may = !unsynced && !file->fs->opts.fresh_reads;
+    return err;
+}
+
+enum gfs_err gfs_read(struct gfs_file *file, void *buf, size_t len_bytes, size_t *ret_len_bytes)
+{
+    size_t got_bytes = 0;
+    bool may_read_ahead = false;
+    pthread_mutex_lock(&file->position_lock);
+    enum gfs_err err = check_range(file, file->position, len_bytes);
+    if (err == GFS_OK)
+        err = file_check_ahead(file, &may_read_ahead);
+    if (err == GFS_OK && !may_read_ahead)
         err = gfs_pread(file, file->position, buf, len_bytes, &got_bytes);
     else if (err == GFS_OK)
         err = readahead_read(&file->ahead, file->position, buf, len_bytes, &got_bytes);
     if (err == GFS_OK) {
         file->position += got_bytes;
         *ret_len_bytes = got_bytes;
+    }
+    pthread_mutex_unlock(&file->position_lock);
+    return err;
+}
+
+/* gfs_read_borrow without read-ahead. REQUIRES: position_lock. */
+static enum gfs_err borrow_now(struct gfs_file *file, uint64_t max_bytes, const void **ret_data,
+                               size_t *ret_len_bytes)
+{
+    size_t request_bytes = file->fs->opts.request_bytes;
+    if (file->lent == NULL && (file->lent = malloc(request_bytes)) == NULL) {
+        return failure_set(GFS_ERR_NO_MEMORY, "read %s: out of memory", file->path);
+    }
+    size_t len_bytes = max_bytes < request_bytes ? (size_t)max_bytes : request_bytes;
+    enum gfs_err err = gfs_pread(file, file->position, file->lent, len_bytes, ret_len_bytes);
+    if (err == GFS_OK) {
+        *ret_data = file->lent;
+    }
+    return err;
+}
+
+enum gfs_err gfs_read_borrow(struct gfs_file *file, uint64_t max_bytes, const void **ret_data,
+                             size_t *ret_len_bytes)
+{
+    bool may_read_ahead = false;
+    pthread_mutex_lock(&file->position_lock);
+    enum gfs_err err = check_range(file, file->position, 0);
+    if (err == GFS_OK) {
+        err = file_check_ahead(file, &may_read_ahead);
+    }
+    if (err == GFS_OK && !may_read_ahead) {
+        err = borrow_now(file, max_bytes, ret_data, ret_len_bytes);
+    } else if (err == GFS_OK) {
+        err = readahead_borrow(&file->ahead, file->position, max_bytes, ret_data, ret_len_bytes);
+    }
+    if (err == GFS_OK) {
+        file->position += *ret_len_bytes;
     }
     pthread_mutex_unlock(&file->position_lock);
     return err;

@@ -34,6 +34,7 @@ struct gfs_file {
     uint64_t position;
     struct readahead ahead;
     uint64_t ahead_commits; /* the writer's commit count when read-ahead began */
+    uint8_t *lent;          /* gfs_read_borrow's buffer when it may not read ahead */
 
     struct append append;
     struct record_buffer records;

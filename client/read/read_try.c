@@ -31,6 +31,13 @@ void read_group_wait(struct read_group *group, uint64_t until_ms)
     clock_cond_wait_ms(&group->changed, &group->lock, until_ms > now_ms ? until_ms - now_ms : 0);
 }
 
+void read_rate_note(struct gfs *fs, uint64_t bytes, uint64_t began_ms)
+{
+    uint32_t rate = __atomic_load_n(&fs->read_bytes_per_ms, __ATOMIC_RELAXED);
+    rate = read_plan_rate(rate, bytes, loop_now_ms() - began_ms);
+    __atomic_store_n(&fs->read_bytes_per_ms, rate, __ATOMIC_RELAXED);
+}
+
 static void try_unref(struct read_try *try)
 {
     if (__atomic_sub_fetch(&try->refs, 1, __ATOMIC_ACQ_REL) > 0)
@@ -161,7 +168,10 @@ struct read_try *read_try_begin(struct gfs *fs, struct read_group *group,
     try->group = group;
     pthread_mutex_lock(&fs->lock);
     speed_begin(&fs->speed, replica->server, ask->bytes, loop_now_ms(), &try->speed);
+    /* A trace belongs to the first receiver, which a rate of 0 selects. */
+    uint32_t rate = fs->trace ? 0 : __atomic_load_n(&fs->read_bytes_per_ms, __ATOMIC_RELAXED);
     pthread_mutex_unlock(&fs->lock);
+    try->receiver = receivers_pick(&fs->receivers, ask->bytes, rate);
     Gfs__ReadRequest msg = GFS__READ_REQUEST__INIT;
     msg.handle = ask->location->handle;
     msg.version = ask->location->version;
@@ -179,7 +189,7 @@ struct read_try *read_try_begin(struct gfs *fs, struct read_group *group,
         .done = try_done,
         .arg = try,
     };
-    rpc_client_call(fs->rpc, replica->addr, &args);
+    rpc_client_call(try->receiver->rpc, replica->addr, &args);
     for (uint32_t i = 0; i < ask->location->replica_count; i++) {
         probe_if_due(fs, &ask->location->replicas[i]);
     }
@@ -200,8 +210,8 @@ static void try_detach(struct loop_task *task)
 {
     struct read_try *try = (struct read_try *)((char *)task - offsetof(struct read_try, detach));
     if (!read_try_is_done(try) &&
-        !rpc_client_detach(try->fs->rpc, try->location->replicas[try->replica].addr, try)) {
-        loop_post(try->fs->loop, &try->detach);
+        !rpc_client_detach(try->receiver->rpc, try->location->replicas[try->replica].addr, try)) {
+        loop_post(try->receiver->loop, &try->detach);
         return;
     }
     struct read_group *group = try->group;
@@ -217,7 +227,7 @@ void read_try_give_up(struct read_try *take_try)
     struct read_group *group = try->group;
     if (try->own == NULL && !read_try_is_done(try)) {
         try->detach.fn = try_detach;
-        loop_post(try->fs->loop, &try->detach);
+        loop_post(try->receiver->loop, &try->detach);
         pthread_mutex_lock(&group->lock);
         while (!try->detached)
             read_group_wait(group, UINT64_MAX);

@@ -41,6 +41,7 @@ struct read_ask {
 struct read_try {
     int refs; /* atomic: held by the starter, the call and a task */
     struct gfs *fs;
+    const struct receiver *receiver;
     struct location *location; /* a reference */
     int replica;
     uint32_t bytes;
@@ -65,6 +66,9 @@ void read_group_init(struct read_group *group);
 void read_group_release(struct read_group *group);
 /* Waits for a change until then, on loop_now_ms's clock; UINT64_MAX: for ever. Lock held. */
 void read_group_wait(struct read_group *group, uint64_t until_ms);
+
+/* Updates the client's estimate of its read rate: `bytes` were read since began_ms. */
+void read_rate_note(struct gfs *fs, uint64_t bytes, uint64_t began_ms);
 
 /* NULL when memory is out. */
 struct read_try *read_try_begin(struct gfs *fs, struct read_group *group,

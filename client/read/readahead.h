@@ -3,6 +3,9 @@
  * flight ahead of them, into buffers of our own; the caller's bytes are copied out of those. Reads
  * out of order, and large ones with nothing read ahead, go straight to the caller's memory.
  *
+ * gfs_read_borrow uses the same ring, and hands out the head's buffer instead of a copy. The head
+ * stays in the ring until the next call.
+ *
  *   ring of slots:   [ consumed | head: being copied out | in flight ... | free ]
  *
  * Not thread-safe: the file's position lock is held.
@@ -20,13 +23,16 @@ struct readahead_slot {
 struct readahead {
     struct reader *reader;
     struct read_group group;
-    struct readahead_slot *ring; /* opts.read_window of them, made on first use */
+    struct readahead_slot *ring; /* 2 * opts.read_window of them, made on first use */
     size_t head;
     size_t count;
     bool head_ready;      /* the head's bytes are in and verified */
     uint64_t next_offset; /* of the next request */
     uint64_t expected;    /* where the next read in order begins */
     uint32_t in_order;    /* reads so far */
+    /* what was borrowed since the last estimate of the rate */
+    uint64_t sample_began_ms;
+    uint64_t sample_bytes;
 };
 
 void readahead_init(struct readahead *ahead, struct reader *reader);
@@ -36,5 +42,8 @@ void readahead_reset(struct readahead *ahead);
 /* Sets the error text. */
 enum gfs_err readahead_read(struct readahead *ahead, uint64_t offset, uint8_t *dest,
                             size_t len_bytes, size_t *ret_len_bytes) GFS_MUST_CHECK;
+/* As gfs_read_borrow, at offset. Sets the error text. */
+enum gfs_err readahead_borrow(struct readahead *ahead, uint64_t offset, uint64_t max_bytes,
+                              const void **ret_data, size_t *ret_len_bytes) GFS_MUST_CHECK;
 
 #endif

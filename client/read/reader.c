@@ -589,10 +589,7 @@ enum gfs_err reader_read(struct reader *reader, uint64_t offset, uint8_t *dest, 
     enum gfs_err err =
         read_range(reader, offset, offset + len_bytes, dest, request_bytes, slots, window);
     free(slots);
-    if (err == GFS_OK) {
-        rate = __atomic_load_n(&fs->read_bytes_per_ms, __ATOMIC_RELAXED);
-        rate = read_plan_rate(rate, len_bytes, loop_now_ms() - began_ms);
-        __atomic_store_n(&fs->read_bytes_per_ms, rate, __ATOMIC_RELAXED);
-    }
+    if (err == GFS_OK)
+        read_rate_note(fs, len_bytes, began_ms);
     return err;
 }

@@ -162,6 +162,7 @@ static enum gfs_err runtime_start(struct gfs *fs, const char *masters)
     };
     err = rpc_client_new(fs->loop, &identity, &limits, &events, &fs->rpc);
     fs->leader.rpc = fs->rpc;
+    receivers_init(&fs->receivers, (struct receiver){fs->loop, fs->rpc}, &identity, &limits);
     if (err == GFS_OK)
         err = leader_follow_names(&fs->leader, masters);
     if (err == GFS_OK)
@@ -199,6 +200,11 @@ static enum gfs_err masters_meet(struct gfs *fs, const char *list)
     if (err != GFS_OK)
         return call_failed(fs, "connect", NULL, err, fs->leader.refusal);
     note_wrong(fs, list);
+    pthread_mutex_lock(&fs->leader.lock);
+    if (fs->leader.masters.count > 1) { /* as leader_settle does for fs->rpc */
+        memcpy(fs->receivers.identity.cluster_id, fs->leader.masters.cluster_id, GFS_UUID_BYTES);
+    }
+    pthread_mutex_unlock(&fs->leader.lock);
     return GFS_OK;
 }
 
@@ -268,6 +274,7 @@ void gfs_disconnect(struct gfs *fs)
 {
     if (fs == NULL)
         return;
+    receivers_release(&fs->receivers);
     if (fs->rpc != NULL)
         rpc_client_free(fs->rpc);
     loop_drain(fs->loop);

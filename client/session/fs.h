@@ -15,6 +15,7 @@
 #include "gfs_limits.h"
 #include "keep_alive.h"
 #include "leader.h"
+#include "receivers.h"
 
 #define FS_ID_BYTES 16 /* of an op_id and a data_id */
 
@@ -35,6 +36,7 @@ struct gfs {
 
     struct leader leader;         /* has its own lock */
     struct keep_alive keep_alive; /* likewise */
+    struct receivers receivers;
 
     /* any thread, atomic */
     uint64_t counter;

@@ -30,10 +30,11 @@
 #include "auth_int.h"
 
 #define TLS_RECORD_BYTES       16384u
-#define TLS_RECORD_EXTRA_BYTES 32u         /* head and tag */
-#define TLS_SMALL_BYTES        4096u       /* shorter pieces share records */
-#define TLS_BATCH_BYTES        (64u << 10) /* plaintext taken at once */
-#define TLS_KEY_RECORDS        (1u << 20)  /* at most 16 GiB */
+#define TLS_RECORD_EXTRA_BYTES 32u          /* head and tag */
+#define TLS_SMALL_BYTES        4096u        /* shorter pieces share records */
+#define TLS_BATCH_BYTES        (64u << 10)  /* plaintext taken at once, */
+#define TLS_BATCH_MAX_BYTES    (256u << 10) /* and while the socket keeps up */
+#define TLS_KEY_RECORDS        (1u << 20)   /* at most 16 GiB */
 #define TLS_CLEAR              "gfs-clear"
 #define TLS_CLEAR_LABEL        "EXPORTER-gfs-clear"
 
@@ -46,6 +47,7 @@ struct auth_tls {
     bool is_outgoing;
     struct auth_key_use key_use;
     struct auth_out out;
+    size_t batch_bytes;
     struct auth_clear *clear; /* NULL: it stays encrypted */
 };
 
@@ -171,6 +173,7 @@ enum gfs_err auth_tls_new(struct auth *auth, int fd, bool is_outgoing, struct au
     tls->out.fd = fd;
     tls->is_outgoing = is_outgoing;
     tls->key_use.limit = TLS_KEY_RECORDS;
+    tls->batch_bytes = TLS_BATCH_BYTES;
     tls->auth = auth;
     auth_renew_if_ended(auth);
     tls->begun = auth_get_loaded(auth);
@@ -389,15 +392,37 @@ static bool take_piece(struct auth_tls *tls, struct gather *gather, const void *
     return true;
 }
 
+/* How much of a piece a batch takes after `total` bytes. Only its end is cut, at a full record. */
+static size_t batch_share(const struct auth_tls *tls, size_t total, size_t piece_bytes)
+{
+    size_t records = (tls->batch_bytes - total + TLS_RECORD_BYTES - 1) / TLS_RECORD_BYTES;
+
+    return piece_bytes < records * TLS_RECORD_BYTES ? piece_bytes : records * TLS_RECORD_BYTES;
+}
+
 /* Reserve for the whole write at once; otherwise out would grow record by record. */
 static bool reserve_for(struct auth_tls *tls, const struct iovec *iov, int count)
 {
-    size_t bytes = 0;
+    size_t total = 0, records = 0;
 
-    for (int i = 0; i < count && bytes < TLS_BATCH_BYTES; i++)
-        bytes += (iov[i].iov_len < TLS_BATCH_BYTES ? iov[i].iov_len : TLS_BATCH_BYTES) +
-                 TLS_RECORD_EXTRA_BYTES;
-    return auth_out_reserve(&tls->out, bytes + bytes / TLS_RECORD_BYTES * TLS_RECORD_EXTRA_BYTES);
+    for (int i = 0; i < count && total < tls->batch_bytes; i++) {
+        size_t bytes = batch_share(tls, total, iov[i].iov_len);
+
+        total += bytes;
+        records += 1 + bytes / TLS_RECORD_BYTES;
+    }
+    return auth_out_reserve(&tls->out, total + records * TLS_RECORD_EXTRA_BYTES);
+}
+
+/* Larger batches save system calls and short packets. But urgent frames wait behind a batch, and a
+ * blocked connection holds its memory, so a batch grows only while the socket takes all of it. */
+static void batch_adapt(struct auth_tls *tls, size_t total, bool is_sent)
+{
+    if (!is_sent && tls->batch_bytes > TLS_BATCH_BYTES) {
+        tls->batch_bytes /= 2;
+    } else if (is_sent && total >= tls->batch_bytes && tls->batch_bytes < TLS_BATCH_MAX_BYTES) {
+        tls->batch_bytes *= 2;
+    }
 }
 
 ssize_t auth_tls_write(struct auth_tls *tls, const struct iovec *iov, int count)
@@ -417,8 +442,8 @@ ssize_t auth_tls_write(struct auth_tls *tls, const struct iovec *iov, int count)
     gather.used = 0;
     update_keys(tls);
     ERR_clear_error();
-    for (int i = 0; done && i < count && total < TLS_BATCH_BYTES; i++) {
-        size_t bytes = iov[i].iov_len < TLS_BATCH_BYTES ? iov[i].iov_len : TLS_BATCH_BYTES;
+    for (int i = 0; done && i < count && total < tls->batch_bytes; i++) {
+        size_t bytes = batch_share(tls, total, iov[i].iov_len);
 
         done = take_piece(tls, &gather, iov[i].iov_base, bytes);
         total += bytes;
@@ -430,7 +455,9 @@ ssize_t auth_tls_write(struct auth_tls *tls, const struct iovec *iov, int count)
         errno = EPROTO;
         return -1;
     }
-    return auth_out_send(&tls->out) || errno == EAGAIN ? (ssize_t)total : -1;
+    done = auth_out_send(&tls->out);
+    batch_adapt(tls, total, done);
+    return done || errno == EAGAIN ? (ssize_t)total : -1;
 }
 
 size_t auth_tls_unsent(const struct auth_tls *tls)

@@ -12,8 +12,7 @@
 #include "common/base/base.h"
 #include "gfs_limits.h"
 
-#define SOURCE_LOCAL_BUFFER_BYTES   (4u << 20)
-#define SOURCE_CLUSTER_BUFFER_BYTES (8u << 20)
+#define SOURCE_LOCAL_BUFFER_BYTES (4u << 20)
 /* A shorter local hole is sent as zeros: that is cheaper than one more request. */
 #define SOURCE_HOLE_MIN_BYTES GFS_BLOCK_SIZE_BYTES
 /* The kernel stamps files with a clock that ticks at least this often. */
@@ -95,7 +94,6 @@ enum ctl_exit source_open_cluster(const struct ctl *ctl, const char *path,
     source.mode = source.attr.mode & ACCESSPERMS;
     /* Listing the extents costs a request, which a small file is not worth. */
     source.finds_holes = source.size_bytes > GFS_CHUNK_SIZE_MIN_BYTES;
-    allocate_buffer(&source, SOURCE_CLUSTER_BUFFER_BYTES);
     *ret_source = source;
     return CTL_OK;
 }
@@ -233,9 +231,11 @@ static enum ctl_exit cluster_next(struct source *source, uint64_t end, struct so
 {
     enum gfs_err err = source->finds_holes ? cluster_find(source, end, piece) : GFS_OK;
     if (err == GFS_OK && piece->data) {
+        const void *data = NULL;
         size_t len = 0;
         gfs_seek(source->file, piece->offset);
-        err = gfs_read(source->file, source->buffer, piece->len_bytes, &len);
+        err = gfs_read_borrow(source->file, piece->len_bytes, &data, &len);
+        piece->data = data;
         piece->len_bytes = len;
     }
     if (err != GFS_OK) {
@@ -253,8 +253,12 @@ enum ctl_exit source_next(struct source *source, uint64_t end, struct source_pie
         end = MIN(end, source->size_bytes);
     }
     assert(source->offset <= end);
-    struct source_piece piece = {source->offset, MIN(end - source->offset, source->buffer_bytes),
-                                 source->buffer};
+    /* Data, until it turns out to be a hole. The cluster's comes in the library's buffers. */
+    struct source_piece piece = {source->offset, end - source->offset, ""};
+    if (!source->file) {
+        piece.len_bytes = MIN(piece.len_bytes, source->buffer_bytes);
+        piece.data = source->buffer;
+    }
     if (interrupt_pending()) {
         return CTL_FAILED;
     }
