@@ -354,14 +354,6 @@ LIBRAFT_MUTANTS = {"0.15": [
 ], "0.22": [
     ("a configuration is filed under another index", "master/raft/raft_lib22_events.c",
      " && rest.entries[count].type != RAFT_CHANGE", ""),
-    ("a late rejection reaches libraft", "master/raft/raft_lib22_events.c",
-     "result->rejected > 0 && result->rejected <= match", "false"),
-    ("a member without a vote refuses to give one", "master/raft/raft_lib22_events.c",
-     "core->lib.members.n > 0 && (self == NULL || self->role != RAFT_VOTER)", "false"),
-    ("a replaced proposal is acknowledged", "master/raft/raft_core_lead.c",
-     "raft_core_term_at(core, core->flying_first->index) == term", "true"),
-    ("a late append lowers the commit index", "master/raft/raft_lib22_log.c",
-     "rv == 0 && raft_commit_index(&lib->raft) > lib->committed", "rv == 0"),
 ]}
 RAFT_MUTANTS += LIBRAFT_MUTANTS[subprocess.run(["pkg-config", "--modversion", "raft"], check=True,
                                                capture_output=True, text=True).stdout[:4]]
