@@ -23,6 +23,7 @@
 
 struct journal_entry {
     struct changes changes;
+    bool is_lazy;
     struct journal_entry *next;
 };
 
@@ -48,6 +49,7 @@ struct journal {
     uint64_t commits;
     enum gfs_err error; /* of a commit: final */
     enum gfs_err lacks; /* what keeps a commit from being made; it is tried again */
+    bool is_wanted;     /* the queue is to be committed: it is not empty, and not only lazy */
     bool committing;
     uint64_t commit_began_us;
     bool stopping;
@@ -83,8 +85,10 @@ static struct journal_entry *journal_cut(struct journal *journal, size_t *ret_co
     struct journal_entry *first = journal->first;
     struct journal_entry *entry = first;
     size_t count = 0;
+    size_t eager_count = 0;
     uint64_t bytes = 0;
     for (;;) {
+        eager_count += !entry->is_lazy;
         journal->batch[count++] = &entry->changes;
         bytes += entry->changes.len_bytes;
         if (entry->next == NULL || count == journal->options.queue_max ||
@@ -96,7 +100,9 @@ static struct journal_entry *journal_cut(struct journal *journal, size_t *ret_co
     journal->first = entry->next;
     if (journal->first == NULL) {
         journal->last = NULL;
+        journal->is_wanted = false;
     }
+    journal->gathers = eager_count > 1 && bytes < JOURNAL_GATHER_BYTES;
     entry->next = NULL;
     *ret_count = count;
     *ret_bytes = bytes;
@@ -125,7 +131,7 @@ static void journal_post_wake(struct journal *journal)
 /* Under the lock, which it gives up meanwhile. */
 static void journal_await_work(struct journal *journal)
 {
-    while (journal->first == NULL && !journal->stopping) {
+    while (!journal->is_wanted && !journal->stopping) {
         pthread_cond_wait(&journal->work, &journal->lock);
     }
     if (journal->gathers && !journal->stopping) {
@@ -191,7 +197,6 @@ static void *journal_run(void *arg)
         uint64_t from_us = journal->commit_began_us = clock_now_us();
         journal->committing = true;
         pthread_mutex_unlock(&journal->lock);
-        journal->gathers = count > 1 && bytes < JOURNAL_GATHER_BYTES;
         enum gfs_err err = journal_commit(journal, count);
         if (err == GFS_OK) {
             metrics_took(&journal->times, clock_now_us() - from_us);
@@ -403,6 +408,17 @@ static void journal_wait_add(struct journal *journal, struct journal_wait *wait)
     journal->wait_last = wait;
 }
 
+void journal_hurry(struct journal *journal)
+{
+    pthread_mutex_lock(&journal->lock);
+    bool wakes = journal->first != NULL && !journal->is_wanted;
+    journal->is_wanted |= wakes;
+    pthread_mutex_unlock(&journal->lock);
+    if (wakes) {
+        pthread_cond_signal(&journal->work);
+    }
+}
+
 void journal_barrier(struct journal *journal, struct journal_wait *wait)
 {
     wait->sequence = journal->appended;
@@ -411,6 +427,7 @@ void journal_barrier(struct journal *journal, struct journal_wait *wait)
     } else if (journal->durable == journal->appended && journal->wait_first == NULL) {
         wait->done(wait, GFS_OK);
     } else {
+        journal_hurry(journal);
         journal_wait_add(journal, wait);
     }
 }
@@ -430,14 +447,8 @@ static void journal_lose(struct journal *journal, struct journal_wait *wait)
     }
 }
 
-void journal_append(struct journal *journal, struct changes *changes, struct journal_wait *wait)
-{
-    journal_append_aside(journal, changes, wait);
-    journal->told = journal->appended;
-}
-
-void journal_append_aside(struct journal *journal, struct changes *changes,
-                          struct journal_wait *wait)
+static void journal_enqueue(struct journal *journal, struct changes *changes,
+                            struct journal_wait *wait, bool is_lazy)
 {
     if (changes_empty(changes)) {
         if (wait != NULL) {
@@ -452,6 +463,7 @@ void journal_append_aside(struct journal *journal, struct changes *changes,
         return;
     }
     entry->changes = *changes;
+    entry->is_lazy = is_lazy;
     entry->next = NULL;
     changes_init(changes);
     journal->appended++;
@@ -464,17 +476,36 @@ void journal_append_aside(struct journal *journal, struct changes *changes,
     }
     pthread_mutex_lock(&journal->lock);
     journal->queued_bytes += entry->changes.len_bytes;
-    bool idle = journal->first == NULL;
-    if (idle) {
+    bool wakes = !is_lazy && !journal->is_wanted;
+    journal->is_wanted |= wakes;
+    if (journal->first == NULL) {
         journal->first = entry;
     } else {
         journal->last->next = entry;
     }
     journal->last = entry;
     pthread_mutex_unlock(&journal->lock);
-    if (idle) {
+    if (wakes) {
         pthread_cond_signal(&journal->work);
     }
+}
+
+void journal_append(struct journal *journal, struct changes *changes, struct journal_wait *wait)
+{
+    journal_enqueue(journal, changes, wait, false);
+    journal->told = journal->appended;
+}
+
+void journal_append_aside(struct journal *journal, struct changes *changes,
+                          struct journal_wait *wait)
+{
+    journal_enqueue(journal, changes, wait, false);
+}
+
+void journal_append_lazily(struct journal *journal, struct changes *changes,
+                           struct journal_wait *wait)
+{
+    journal_enqueue(journal, changes, wait, true);
 }
 
 uint64_t journal_told(const struct journal *journal)

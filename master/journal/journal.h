@@ -76,6 +76,11 @@ void journal_append(struct journal *journal, struct changes *changes, struct jou
  * wait for them. */
 void journal_append_aside(struct journal *journal, struct changes *changes,
                           struct journal_wait *wait);
+/* Like journal_append_aside, but begins no commit: the changes go with the next entry that does, or
+ * with the next journal_barrier or journal_hurry. */
+void journal_append_lazily(struct journal *journal, struct changes *changes,
+                           struct journal_wait *wait);
+void journal_hurry(struct journal *journal);
 /* Done when everything appended before is durable; at once, before it returns, if it is so now. */
 void journal_barrier(struct journal *journal, struct journal_wait *wait);
 uint64_t journal_appended(const struct journal *journal); /* last sequence given out */

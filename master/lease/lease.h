@@ -99,7 +99,8 @@ struct lease_effect {
     /* With cut. SET_VERSION: what replicas keep at most. JOURNAL: what all of them have kept; 0: at
      * most what is committed. */
     uint32_t length_bytes;
-    enum gfs_err err; /* ANSWER */
+    uint32_t agreed_bytes; /* JOURNAL: the length of every member */
+    enum gfs_err err;      /* ANSWER */
     struct lease_waiter *waiter;
 };
 
@@ -194,6 +195,9 @@ bool lease_moves_with(const struct lease_table *table, uint16_t slot, size_t mos
 /* The primary of the lease that is out. False: none is. */
 bool lease_holder(const struct lease_table *table, uint64_t handle, uint32_t *ret_version,
                   uint16_t *ret_slot);
+/* False: no lease is out, or it has expired. */
+bool lease_find_granted(const struct lease_table *table, uint64_t handle, uint64_t now_ms,
+                        struct lease_grant *ret_grant);
 /* Iterates over granted leases in order of expiry; *cursor starts as NULL. The table must not
  * change meanwhile. */
 bool lease_next_granted(const struct lease_table *table, const void **cursor,

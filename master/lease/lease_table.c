@@ -285,6 +285,21 @@ bool lease_holder(const struct lease_table *table, uint64_t handle, uint32_t *re
     return true;
 }
 
+bool lease_find_granted(const struct lease_table *table, uint64_t handle, uint64_t now_ms,
+                        struct lease_grant *ret_grant)
+{
+    const struct lease *lease = lease_find(table, handle);
+    if (lease == NULL || lease->state != LEASE_GRANTED || now_ms >= lease->expires_ms) {
+        return false;
+    }
+    *ret_grant = (struct lease_grant){.handle = handle,
+                                      .version = lease->version,
+                                      .remaining_ms = (uint32_t)(lease->expires_ms - now_ms),
+                                      .count = lease->count};
+    memcpy(ret_grant->members, lease->members, sizeof(lease->members));
+    return true;
+}
+
 bool lease_moves_with(const struct lease_table *table, uint16_t slot, size_t most)
 {
     const struct lease *lease = table->by_handle;

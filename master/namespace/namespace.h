@@ -180,6 +180,9 @@ struct ns_create_args {
     uint32_t gid;
     bool exclusive; /* EXISTS if it is there; else an existing file is returned unchanged */
     bool anonymous; /* no name until ns_publish */
+    /* An empty anonymous file, or NULL. If a new file would have the same attributes, this one is
+     * returned instead, and nothing is added to the changes. */
+    struct inode *spare;
 };
 /* IS_DIR, NOT_FOUND (no parent), EXISTS, BUSY, ... For an anonymous file, `at` is where it will
  * be published; with `exclusive` it fails early with EXISTS when the name is taken already. */

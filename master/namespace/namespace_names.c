@@ -94,12 +94,22 @@ static enum gfs_err ns_make_file(struct namespace *ns, struct inode *parent,
     if (err != GFS_OK) {
         return err;
     }
-    struct inode *inode = ns_add_inode(ns, ns_take_id(ns, &ns->inode_ids, changes), false);
+    uint32_t goal = args->goal != 0 ? args->goal : policy_goal(ns, from_dir);
+    bool encrypted = from_dir != NULL && ns_label(ns, from_dir) == LABEL_ENCRYPTED;
+    struct inode *inode = args->spare;
+    assert(inode == NULL || (parent == NULL && inode->anonymous));
+    if (inode != NULL && inode->goal == goal && inode->mode == mode && inode->owner == owner &&
+        1U << inode->chunk_shift == size && inode->encrypted == encrypted &&
+        inode->label_at == policy_label_at(ns, from_dir)) {
+        inode->mtime_ms = inode->ctime_ms = ns_clamp_time(now_ms); /* stored by ns_publish */
+        *ret_inode = inode;
+        return GFS_OK;
+    }
+    inode = ns_add_inode(ns, ns_take_id(ns, &ns->inode_ids, changes), false);
     ns_set_since(ns, inode, now_ms);
-    ns_init_inode(ns, inode, args->goal != 0 ? args->goal : policy_goal(ns, from_dir), mode, owner,
-                  now_ms);
+    ns_init_inode(ns, inode, goal, mode, owner, now_ms);
     inode->chunk_shift = (uint32_t)__builtin_ctz(size);
-    inode->encrypted = from_dir != NULL && ns_label(ns, from_dir) == LABEL_ENCRYPTED;
+    inode->encrypted = encrypted;
     if (parent != NULL) {
         entries_insert(ns, parent, name, inode);
         record_put_inode(ns, inode, changes);

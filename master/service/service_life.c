@@ -186,12 +186,12 @@ static enum gfs_err init_collect(struct service *service)
 
 /* A module may use those before it. */
 static enum gfs_err (*const INITS[])(struct service *service) = {
-    init_leases,           op_reads_init,        init_collect,         service_work_init,
-    service_wait_init,     service_count_init,   service_drain_init,   service_settle_init,
-    service_sweep_init,    service_trash_init,   service_removed_init, service_records_load,
-    service_repair_init,   service_heat_init,    service_events_init,  service_top_init,
-    service_history_init,  service_clients_init, service_options_init, service_tell_init,
-    service_maintain_init, service_clock_init,
+    init_leases,          op_reads_init,        init_collect,          service_work_init,
+    service_wait_init,    service_count_init,   service_drain_init,    service_settle_init,
+    service_sweep_init,   service_trash_init,   service_removed_init,  service_records_load,
+    service_repair_init,  service_heat_init,    service_events_init,   service_top_init,
+    service_history_init, service_clients_init, service_options_init,  service_tell_init,
+    service_lazy_init,    service_spares_init,  service_maintain_init, service_clock_init,
 };
 
 enum gfs_err service_new(const struct service_parts *parts, struct service **ret_service)
@@ -228,6 +228,11 @@ void service_stop(struct service *service)
     service_snapshot_stop(service);
     service_cow_stop(service);
     service_leaving_stop(service);
+    if (!service->saw_impossible && !journal_failed(service->parts.journal)) {
+        service_lazy_tick(service, service_settle_want);
+        service_spares_tick(service);
+    }
+    journal_hurry(service->parts.journal);
     lease_table_close(service->leases);
     service_run_effects(service);
     service_events_save(service);

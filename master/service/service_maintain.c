@@ -216,6 +216,8 @@ static void on_tick(struct loop_timer *timer)
         lease_tick(service->leases, now_ms);
         if (!service->saw_impossible) {
             service_lengths_tick(service);
+            service_lazy_tick(service, service_settle_want);
+            service_spares_tick(service);
             service_drain_tick(service);
             service_settle_tick(service);
             service_removed_tick(service);
@@ -226,6 +228,7 @@ static void on_tick(struct loop_timer *timer)
             begin_collect(service);
         }
         service_events_save(service);
+        journal_hurry(service->parts.journal);
         op_reads_tick(service);
         service_count_slice(service);
         if (++service->tick_count % TICKS_PER_S == 0) {

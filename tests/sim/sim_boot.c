@@ -16,7 +16,7 @@
 #include "sim_int.h"
 #include "sim_overload.h"
 
-#define BOOT_ARGS_MAX        32u
+#define BOOT_ARGS_MAX        40u
 #define BOOT_ARG_BYTES       160u
 #define BOOT_NET_MAX         2u
 #define BOOT_AGAIN_MIN_US    (100 * SIM_MS)
@@ -148,6 +148,8 @@ static void draw_master_options(void)
     args_number(args, "heat_cool_s", draw(1, 4));
     args_number(args, "slow_ms", draw(22, 60));
     args_number(args, "slow_after_s", draw(1, 3));
+    args_number(args, "spares_after", sim->options.seed / 2 % 3); /* runs are short here */
+    args_number(args, "lazy_lengths_after", sim->options.seed / 3 % 4);
     if (sim->master_count > 1)
         args_number(args, "election_ms", draw(150, 1000));
     if (sim->master_count > 1)

@@ -144,6 +144,10 @@ void work_rollback_play(void);
 /* work_rogue.c */
 void work_rogue_play(void);
 
+/* work_crash.c */
+void work_crash_play_spares(struct gfs *fs);
+void work_crash_play_appends(struct gfs *fs);
+
 /* work_late_grant.c */
 void work_late_grant_play(struct gfs *fs);
 

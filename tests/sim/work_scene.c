@@ -231,6 +231,9 @@ static void scene_main(void *arg)
             GFS_OK)
         plays[work_draw(sizeof(plays) / sizeof(plays[0]))]();
     gfs_abandon(scene.file);
+    if (scene.fs && sim->options.seed % SCENE_ROLLBACK_ONE_IN != 0 && work_draw(2)) {
+        (work_draw(2) ? work_crash_play_spares : work_crash_play_appends)(scene.fs);
+    }
     gfs_disconnect(scene.other);
     gfs_disconnect(scene.fs);
     if (sim->options.seed % SCENE_ROLLBACK_ONE_IN == 0) {

@@ -24,6 +24,8 @@ enum gfs_err service_fresh_prepare(struct service *service, struct inode *inode,
                                    const uint16_t *exclude, size_t exclude_count,
                                    struct fresh **ret_fresh) GFS_MUST_CHECK;
 void service_fresh_begin(struct service *service, struct fresh *take_fresh, struct op *op);
+/* The same for a chunk that nobody waits for: it begins no commit. */
+void service_fresh_begin_lazily(struct service *service, struct fresh *take_fresh);
 Gfs__Lease *op_make_lease(struct op *op, const struct lease_grant *grant);
 /* The safety margin at the end of a lease, which the holder does not use. */
 uint32_t service_margin_ms(const struct service *service);
@@ -138,10 +140,46 @@ void service_count_slice(struct service *service);
 /* Counts all chunks at once, unless there are too many. */
 void service_count_replicas(struct service *service);
 
-/* ---- service_append.c ---- */
+/* ---- service_grow.c ---- */
 /* Makes the chunk, and its file, so long. The change is left in service->changes. */
 enum gfs_err service_append_commit(struct service *service, const struct chunk *chunk,
                                    uint32_t length_bytes, uint64_t *ret_inode) GFS_MUST_CHECK;
+
+/* ---- service_spares.c ---- */
+enum gfs_err service_spares_init(struct service *service) GFS_MUST_CHECK;
+/* Call for each CREATE of an anonymous file with a first chunk, while service->changes is empty.
+ * Makes spares if many such requests come in a row. */
+void service_spares_restock(struct service *service, const struct ns_resolved *at,
+                            const struct ns_create_args *args);
+/* A spare for such a request, durable and with this lease; NULL: none is ready. */
+struct inode *service_spare_find(struct service *service, const struct ns_create_args *args,
+                                 struct lease_grant *ret_grant);
+/* Call after ns_create has succeeded with args->spare. */
+void service_spare_offered(struct service *service, const struct ns_create_args *args, bool taken);
+/* Each is one file and one chunk, which totals leave out. */
+uint64_t service_spare_count(const struct service *service);
+/* Drops old spares; all of them when the service stops. */
+void service_spares_tick(struct service *service);
+
+/* ---- service_lazy.c ---- */
+/* Loads the chunks whose lengths must be recovered. May return CORRUPT. */
+enum gfs_err service_lazy_init(struct service *service) GFS_MUST_CHECK;
+/* Call for each chunk of an APPENDED, with its result. True: the chunk is listed. */
+bool service_lazy_note_append(struct service *service, uint64_t handle, enum gfs_err err);
+/* Then op_commit, or a reply at once if the lengths can be recovered. */
+void service_lazy_commit(struct op *take_op, bool all_listed);
+/* True if some file, or this one, may have acknowledged records beyond its recorded length. */
+bool service_lazy_recovers_any(const struct service *service);
+bool service_lazy_recovers(const struct service *service, uint64_t inode);
+/* A good replica of this length was reported. */
+void service_lazy_note_report(struct service *service, const struct chunk *chunk, uint16_t slot,
+                              uint32_t length_bytes);
+/* Call before a round's version goes to the journal, while service->changes is empty. */
+void service_lazy_note_round(struct service *service, uint64_t handle, uint32_t version,
+                             uint32_t agreed_bytes);
+/* Also when the service stops. want_round is called for chunks whose recovery needs a round. */
+typedef void service_round_fn(struct service *service, uint64_t handle);
+void service_lazy_tick(struct service *service, service_round_fn *want_round);
 
 /* ---- service_lengths.c ---- */
 /* A good replica of the chunk was reported. */

@@ -1,52 +1,13 @@
 /*
  * APPENDED: a primary reports records that have reached every replica (decision 12). One journal
- * change makes all lengths in the message durable; then the primary answers its clients.
+ * change makes all lengths in the message durable; then the primary answers its clients. In a
+ * long run of appends the reply does not wait for that: see service_lazy.c.
  */
 #include <stdlib.h>
 
 #include "chunks.h"
 
 #define APPENDED_MAX 4096u
-
-/* Finds the chunk's index in its file. Searches from the end, where records are appended. */
-static bool find_index(const struct service *service, const struct inode *inode,
-                       const struct inode_attr *attr, const struct chunk *chunk,
-                       uint32_t *ret_index)
-{
-    for (uint32_t index = attr->chunk_count; index > 0; index--) {
-        if (ns_chunk_at(service->parts.ns, inode, index - 1) == chunk) {
-            *ret_index = index - 1;
-            return true;
-        }
-    }
-    return false;
-}
-
-enum gfs_err service_append_commit(struct service *service, const struct chunk *chunk,
-                                   uint32_t length_bytes, uint64_t *ret_inode)
-{
-    uint32_t index = 0;
-    struct inode *inode = ns_chunk_owner(service->parts.ns, chunk);
-    struct inode_attr attr;
-    if (inode == NULL || ns_is_removed(service->parts.ns, inode)) {
-        return GFS_ERR_STALE_HANDLE;
-    }
-    ns_attr(service->parts.ns, inode, &attr);
-    if (!find_index(service, inode, &attr, chunk, &index)) {
-        return GFS_ERR_STALE_HANDLE;
-    }
-    if (length_bytes > attr.chunk_size_bytes) {
-        return GFS_ERR_INVAL;
-    }
-    const struct ns_commit_chunk commit = {.index = index,
-                                           .handle = chunk->handle,
-                                           .version = chunk->version,
-                                           .length_bytes = length_bytes};
-    *ret_inode = attr.inode;
-    return ns_commit_appended(service->parts.ns, inode,
-                              (uint64_t)index * attr.chunk_size_bytes + length_bytes, &commit, 1,
-                              service_wall_ms(), &service->changes);
-}
 
 static enum gfs_err append_one(struct service *service, uint16_t slot,
                                const Gfs__AppendedChunk *told, uint64_t *ret_inode)
@@ -87,8 +48,10 @@ static void append_all(struct op *op, uint16_t slot, const Gfs__AppendedRequest 
         op_fail(op, GFS_ERR_NO_MEMORY, 0, NULL);
         return;
     }
+    bool all_listed = true;
     for (size_t i = 0; i < msg->n_chunks; i++) {
         errors[i] = (uint32_t)append_one(service, slot, msg->chunks[i], &inodes[i]);
+        all_listed &= service_lazy_note_append(service, msg->chunks[i]->handle, errors[i]);
     }
     gfs__appended_reply__init(reply);
     reply->errors = errors;
@@ -96,7 +59,7 @@ static void append_all(struct op *op, uint16_t slot, const Gfs__AppendedRequest 
     op->reply = &reply->base;
     size_t count = msg->n_chunks; /* the message may be gone after this */
     op->sending = add_mark;
-    op_commit(op);
+    service_lazy_commit(op, all_listed);
     for (size_t i = 0; i < count; i++) {
         if (inodes[i] != 0) {
             service_wait_wake(service, inodes[i]);

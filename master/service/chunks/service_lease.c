@@ -288,6 +288,7 @@ static enum gfs_err journal_version(struct service *service, const struct lease_
     if (chunk == NULL || chunk_released(chunk)) {
         return GFS_ERR_STALE_HANDLE;
     }
+    service_lazy_note_round(service, grant->handle, grant->version, effect->agreed_bytes);
     struct version_wait *version =
         service_keepers_reserve(service) ? malloc(sizeof(*version)) : NULL;
     if (version == NULL) {
@@ -530,6 +531,16 @@ void service_fresh_begin(struct service *service, struct fresh *take_fresh, stru
     if (err != GFS_OK && op != NULL) {
         op->leased(op, err, NULL);
     }
+    service_run_effects(service);
+}
+
+void service_fresh_begin_lazily(struct service *service, struct fresh *take_fresh)
+{
+    enum gfs_err err = lease_fresh(service->leases, take_fresh->handle, take_fresh->members,
+                                   take_fresh->count, NULL);
+    (void)err; /* the chunk then has no lease */
+    take_fresh->wait.done = fresh_durable;
+    journal_append_lazily(service->parts.journal, &service->changes, &take_fresh->wait);
     service_run_effects(service);
 }
 

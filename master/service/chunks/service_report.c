@@ -224,6 +224,7 @@ static enum report_verdict apply(struct service *service, uint16_t slot,
     case REPORT_OK:
         set_location(service, chunk, slot, CHUNK_LOCATION_OK);
         service_keepers_adopt(service, chunk);
+        service_lazy_note_report(service, chunk, slot, state->length);
         service_lengths_note(service, chunk, slot, state);
         break;
     case REPORT_STALE:

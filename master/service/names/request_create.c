@@ -44,15 +44,22 @@ static enum gfs_err replay(struct op *op, struct request *request)
     return err;
 }
 
-/* The file exists even if its first lease failed; the client then asks with LEASE. */
-static void create_leased(struct op *op, enum gfs_err err, const struct lease_grant *grant)
+static void add_lease(struct op *op, const struct lease_grant *grant)
 {
-    if (err == GFS_OK && op->err == GFS_OK) {
+    if (op->err == GFS_OK) {
         Gfs__CreateReply *reply = (Gfs__CreateReply *)op->reply;
         reply->lease = op_make_lease(op, grant);
         if (reply->lease != NULL) {
             reply->lease->chunk_size = reply->attr->chunk_size;
         }
+    }
+}
+
+/* The file exists even if its first lease failed; the client then asks with LEASE. */
+static void create_leased(struct op *op, enum gfs_err err, const struct lease_grant *grant)
+{
+    if (err == GFS_OK) {
+        add_lease(op, grant);
     }
     op_finish(op);
 }
@@ -78,7 +85,24 @@ static void add_first_chunk(struct op *take_op, const struct request *request)
     service_fresh_begin(service, fresh, take_op);
 }
 
-static enum gfs_err apply(struct op *op, struct request *request)
+/* The spare and its lease are durable, so the reply waits only for the path. No operation id is
+ * recorded: a retry gets another file, and the first one expires. */
+static void reply_with_spare(struct op *take_op, const struct request *request)
+{
+    const Gfs__CreateRequest *msg = request->msg;
+    const struct inode *there = NULL;
+    op_finish_after(take_op, ns_pending_path(request->ns, msg->path.data, msg->path.len, &there));
+}
+
+static void take_spare(struct op *op, struct request *request, const struct lease_grant *grant)
+{
+    set_reply(op, request);
+    add_lease(op, grant);
+    request->then = reply_with_spare;
+    request->postponed = true;
+}
+
+static struct ns_create_args args_of(const struct request *request)
 {
     const Gfs__CreateRequest *msg = request->msg;
     struct ns_create_args args = {
@@ -92,15 +116,51 @@ static enum gfs_err apply(struct op *op, struct request *request)
         .anonymous = msg->anonymous,
     };
     request_new_owner(request, &args.uid, &args.gid);
+    return args;
+}
+
+static bool may_use_spare(const Gfs__CreateRequest *msg)
+{
+    return msg->anonymous && msg->first_chunk;
+}
+
+static enum gfs_err restock(struct op *op, struct request *request)
+{
+    if (may_use_spare(request->msg)) {
+        const struct ns_create_args args = args_of(request);
+        service_spares_restock(op->service, &request->paths[0].at, &args);
+    }
+    return GFS_OK;
+}
+
+static enum gfs_err apply(struct op *op, struct request *request)
+{
+    struct ns_create_args args = args_of(request);
+    struct lease_grant grant = {0};
+    if (may_use_spare(request->msg)) {
+        args.spare = service_spare_find(op->service, &args, &grant);
+    }
     enum gfs_err err =
         ns_create(request->ns, &request->paths[0].at, &args, service_wall_ms(),
                   &op->service->changes, &request->file.inode, &request->result.created);
-    if (err == GFS_OK) {
-        ns_anonymous_touch(request->ns, request->file.inode, ns_uptime_ms(request->ns));
-        request->result.inode = inode_id(request->file.inode);
-        request->then = add_first_chunk;
+    if (err != GFS_OK) {
+        return err;
     }
-    return err;
+    ns_anonymous_touch(request->ns, request->file.inode, ns_uptime_ms(request->ns));
+    request->result.inode = inode_id(request->file.inode);
+    request->then = add_first_chunk;
+    if (args.spare != NULL) {
+        service_spare_offered(op->service, &args, request->file.inode == args.spare);
+    }
+    if (request->file.inode == args.spare) {
+        take_spare(op, request, &grant);
+    }
+    return GFS_OK;
 }
 
-const struct request_type request_create = {.parse = parse, .replay = replay, .apply = apply};
+const struct request_type request_create = {
+    .parse = parse,
+    .replay = replay,
+    .check = restock,
+    .apply = apply,
+};

@@ -235,6 +235,7 @@ static void read_finish(struct op *op)
     } else {
         op->since_us = clock_now_us();
         DL_APPEND2(service->reads, op, read_prev, read_next);
+        journal_hurry(service->parts.journal);
     }
 }
 
@@ -317,6 +318,16 @@ void op_finish(struct op *op)
         op->wait.done = op_durable;
         op->since_us = clock_now_us();
         journal_barrier(journal, &op->wait);
+    }
+}
+
+void op_finish_after(struct op *op, uint64_t sequence)
+{
+    const struct journal *journal = op->service->parts.journal;
+    if (!journal_failed(journal) && journal_durable(journal) >= sequence) {
+        op_send(op);
+    } else {
+        op_finish(op);
     }
 }
 

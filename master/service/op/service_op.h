@@ -76,7 +76,8 @@ struct service {
     struct heat *heat;
     bool heat_unsaved; /* the hot chunks changed since they were last saved */
     struct service_history *history;
-    struct service_last *last;      /* the one walk of service_last.c */
+    struct service_last *last; /* the one walk of service_last.c */
+    struct service_lazy *lazy;
     struct service_length *lengths; /* chunks whose replicas are longer, after a restore */
     struct service_maintain *maintain;
     struct service_recount *recount; /* NULL: never asked for */
@@ -85,6 +86,7 @@ struct service {
     struct service_set_options *set_options;
     struct service_settles *settles;
     struct service_snapshot *snapshots; /* under way */
+    struct service_spares *spares;
     struct service_sweeps *sweeps;
     struct service_tell *tell;
     struct service_top *top;
@@ -137,6 +139,8 @@ void *op_alloc(struct op *op, size_t count, size_t bytes);
 /* Sends op->reply or op->err once the changes that it can reveal are durable; frees the op. A read
  * waits for those it depends on (service_reads.h), any other request for all. */
 void op_finish(struct op *op);
+/* The same for a reply that reveals no change after this journal entry. */
+void op_finish_after(struct op *op, uint64_t sequence);
 /* Starts to track the journal's changes for op_finish. NO_MEMORY. */
 enum gfs_err op_reads_init(struct service *service) GFS_MUST_CHECK;
 /* Ends the waits of reads that a stalled journal would block. Called each tick. */

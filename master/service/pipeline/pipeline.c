@@ -188,9 +188,37 @@ static void run(struct op *take_op, struct request *request)
     }
 }
 
+/* After a crash, a file may have acknowledged records beyond its recorded length (decision 70). A
+ * listing waits for that only during the start. */
+static bool needs_unknown_length(const struct service *service, const struct request *request)
+{
+    enum gfs_msg type = request->rpc->type;
+    if (!service_lazy_recovers_any(service) || service->saw_impossible) {
+        return false;
+    }
+    if (type == GFS_MSG_READDIR) {
+        return service_is_starting(service);
+    }
+    if (type != GFS_MSG_LOOKUP && type != GFS_MSG_CREATE && type != GFS_MSG_CHUNKS &&
+        type != GFS_MSG_WAIT && type != GFS_MSG_TRUNCATE) {
+        return false;
+    }
+    struct inode *file = request->path_count > 0 ? request->paths[0].at.inode : NULL;
+    if (request->path_count == 0 && ns_inode_live(request->ns, request->file.id, &file) != GFS_OK) {
+        return false;
+    }
+    return file != NULL && service_lazy_recovers(service, inode_id(file));
+}
+
 void pipeline_execute(struct service *service, struct request *request)
 {
     const struct request_type *type = request->type;
+    if (needs_unknown_length(service, request)) {
+        service_refuse(request->rpc, GFS_ERR_STARTING,
+                       "the master stopped during appends and waits for the chunkservers to report "
+                       "the file's length; see gfsctl servers");
+        return;
+    }
     if (type->serve != NULL) {
         type->serve(service, request->rpc);
         return;
