@@ -1,5 +1,6 @@
 #include "append.h"
 
+#include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -63,6 +64,8 @@ struct item {
 struct round {
     pthread_mutex_t lock;
     pthread_cond_t changed;
+    sem_t answered; /* posted when nothing is pending any more, if is_awaited */
+    bool is_awaited;
     struct append *append;
     uint64_t deadline_ms; /* of the call that they are for */
     uint32_t pending;
@@ -73,6 +76,17 @@ struct round {
     enum gfs_err err; /* why it has to be tried again; GFS_OK: all is done */
     char detail[RPC_DETAIL_MAX_BYTES];
 };
+
+/* Ends an answer. The caller is woken after the unlock, or it would block on the lock at once. */
+static void round_unlock(struct round *round)
+{
+    bool wakes = round->is_awaited && round->pending == 0;
+    round->is_awaited &= !wakes;
+    pthread_mutex_unlock(&round->lock);
+    if (wakes) {
+        sem_post(&round->answered);
+    }
+}
 
 /* asked: an index into the lease's replicas. */
 static void round_answer(struct round *round, struct item *item, uint32_t asked,
@@ -105,7 +119,7 @@ static void push_done(void *arg, const struct rpc_answer *answer)
                            loop_now_ms() - item->push_began_ms);
     }
     round_answer(round, item, item->pushed_to, answer);
-    pthread_mutex_unlock(&round->lock);
+    round_unlock(round);
 }
 
 /* Notes the chunk's reported length, unless a larger one is known. The round's lock is held. */
@@ -127,7 +141,7 @@ static void append_done(void *arg, const struct rpc_answer *answer)
     if (answer->err == GFS_OK)
         note_length(round->append, ((const Gfs__AppendReply *)answer->msg)->length);
     round_answer(round, item, APPEND_PRIMARY, answer);
-    pthread_mutex_unlock(&round->lock);
+    round_unlock(round);
 }
 
 static void frame_release(void *arg)
@@ -145,9 +159,12 @@ static void round_begin_call(struct round *round)
 static void round_wait(struct round *round)
 {
     pthread_mutex_lock(&round->lock);
-    while (round->pending > 0)
-        pthread_cond_wait(&round->changed, &round->lock);
+    bool waits = round->pending > 0;
+    round->is_awaited = waits;
     pthread_mutex_unlock(&round->lock);
+    while (waits && sem_wait(&round->answered) != 0) {
+        /* a signal */
+    }
 }
 
 static bool goes_inline(const struct item *item)
@@ -287,11 +304,10 @@ static void ask_done(void *arg, const struct rpc_answer *answer)
     item->asked_err = answer->err;
     if (answer->err == GFS_ERR_NO_DATA || answer->err == GFS_ERR_BUSY) {
         round->pending--;
-        pthread_cond_signal(&round->changed);
     } else {
         round_answer(round, item, APPEND_PRIMARY, answer);
     }
-    pthread_mutex_unlock(&round->lock);
+    round_unlock(round);
 }
 
 /* Whether the chunk may be full by this item's turn. False for an item that may already be in
@@ -454,6 +470,7 @@ static enum gfs_err append_items(struct append *append, struct item *items, size
     struct retry retry;
     enum gfs_err err = GFS_OK;
     bool any;
+    sem_init(&round.answered, 0, 0);
     retry_init(&retry, loop_now_ms(), append->fs->opts.timeout_ms);
     for (size_t i = 0; i < count; i++)
         items[i].round = &round;
@@ -500,6 +517,7 @@ static enum gfs_err append_items(struct append *append, struct item *items, size
         if (retry.tries > 1)
             call_sleep_ms(wait_ms);
     }
+    sem_destroy(&round.answered);
     pthread_cond_destroy(&round.changed);
     pthread_mutex_destroy(&round.lock);
     return err;
