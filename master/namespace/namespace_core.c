@@ -288,8 +288,11 @@ void ns_resolve(const struct namespace *ns, const void *path, size_t path_bytes,
     struct path walk = ret_at->path;
     struct inode *entry = inode_at(ns, ns->root);
     while (ret_at->depth < walk.depth && entry != NULL && entry->is_dir) {
-        path_next(&walk, &ret_at->name);
-        ret_at->depth++;
+        if (++ret_at->depth < walk.depth) {
+            path_next(&walk, &ret_at->name);
+        } else {
+            ret_at->name = walk.last;
+        }
         ret_at->dir = entry;
         entry = entries_find(ns, entry, &ret_at->name);
     }

@@ -4,23 +4,6 @@
 
 #include "gfs_limits.h"
 
-bool path_next(struct path *path, struct path_name *ret_name)
-{
-    size_t at = path->at;
-    while (at < path->len_bytes && path->data[at] == '/') {
-        at++;
-    }
-    if (at == path->len_bytes) {
-        path->at = at;
-        return false;
-    }
-    const uint8_t *end = memchr(path->data + at, '/', path->len_bytes - at);
-    size_t stop = end != NULL ? (size_t)(end - path->data) : path->len_bytes;
-    *ret_name = (struct path_name){path->data + at, (uint32_t)(stop - at)};
-    path->at = stop;
-    return true;
-}
-
 static bool path_name_is_dots(const struct path_name *name)
 {
     return name->data[0] == '.' &&

@@ -11,6 +11,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #include "gfs_err.h"
 
@@ -30,7 +31,23 @@ struct path {
 
 enum gfs_err path_init(struct path *ret_path, const void *data, size_t len_bytes) GFS_MUST_CHECK;
 /* The next component; false after the last. */
-bool path_next(struct path *path, struct path_name *ret_name);
+static inline bool path_next(struct path *path, struct path_name *ret_name)
+{
+    size_t at = path->at;
+    while (at < path->len_bytes && path->data[at] == '/') {
+        at++;
+    }
+    if (at == path->len_bytes) {
+        path->at = at;
+        return false;
+    }
+    const uint8_t *end = memchr(path->data + at, '/', path->len_bytes - at);
+    size_t stop = end != NULL ? (size_t)(end - path->data) : path->len_bytes;
+    *ret_name = (struct path_name){path->data + at, (uint32_t)(stop - at)};
+    path->at = stop;
+    return true;
+}
+
 /* Like memcmp, a shorter name before the longer one it begins. */
 int path_name_compare(const struct path_name *a, const struct path_name *b);
 /* The path with single slashes and none at its end; the root: nothing. Returns its length, at most

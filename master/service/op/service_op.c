@@ -102,8 +102,9 @@ void op_init(struct op *op, const struct namespace *ns, struct rpc_request *take
 struct op *op_new(struct service *service, struct rpc_request *take_request)
 {
     struct op *op = NULL;
-    uint32_t reserve = service_is_read(take_request->type) ? SERVICE_READS_RESERVE : 0;
-    if (service->op_count < service->parts.options->ops_max + reserve) {
+    uint64_t max = service->parts.options->ops_max;
+    if (service->op_count < max ||
+        (service->op_count < max + SERVICE_READS_RESERVE && service_is_read(take_request->type))) {
         op = malloc(sizeof(*op));
     }
     if (op == NULL) {
@@ -126,15 +127,19 @@ void op_spent(struct op *op, enum rpc_spent spent)
     op->since_us = now_us;
 }
 
-void *op_alloc(struct op *op, size_t count, size_t bytes)
+static void *alloc_uninitialized(struct op *op, size_t bytes)
 {
-    void *memory = op->arena.allocator.alloc(op->arena.allocator.allocator_data, count * bytes + 1);
+    void *memory = op->arena.allocator.alloc(op->arena.allocator.allocator_data, bytes);
     if (memory == NULL) {
         op->err = GFS_ERR_NO_MEMORY;
-        return NULL;
     }
-    memset(memory, 0, count * bytes);
     return memory;
+}
+
+void *op_alloc(struct op *op, size_t count, size_t bytes)
+{
+    void *memory = alloc_uninitialized(op, count * bytes + 1);
+    return memory != NULL ? memset(memory, 0, count * bytes) : NULL;
 }
 
 ProtobufCBinaryData op_copy(struct op *op, const void *data, size_t len_bytes)
@@ -408,7 +413,7 @@ void op_set_attr(const struct op *op, const struct inode *inode, Gfs__Attr *ret_
 
 Gfs__Attr *op_make_attr(struct op *op, const struct inode *inode)
 {
-    Gfs__Attr *attr = op_alloc(op, 1, sizeof(*attr));
+    Gfs__Attr *attr = alloc_uninitialized(op, sizeof(*attr));
     if (attr != NULL) {
         op_set_attr(op, inode, attr);
     }
@@ -417,7 +422,7 @@ Gfs__Attr *op_make_attr(struct op *op, const struct inode *inode)
 
 void *op_make_reply(struct op *op, const ProtobufCMessageDescriptor *descriptor)
 {
-    ProtobufCMessage *reply = op_alloc(op, 1, descriptor->sizeof_message);
+    ProtobufCMessage *reply = alloc_uninitialized(op, descriptor->sizeof_message);
     if (reply != NULL) {
         protobuf_c_message_init(descriptor, reply);
         op->reply = reply;

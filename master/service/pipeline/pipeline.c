@@ -52,8 +52,7 @@ static void name_for_audit(struct op *op, const struct request *request)
 {
     struct rpc_request *rpc = op->request;
     uint8_t path[GFS_PATH_MAX_BYTES];
-    if (request->file.inode == NULL || request->path_count > 0 || rpc->path.len > 0 ||
-        !audit_is_change(rpc->type, rpc->msg)) {
+    if (rpc->path.len > 0 || !audit_is_change(rpc->type, rpc->msg)) {
         return;
     }
     size_t path_bytes = ns_path(request->ns, request->file.inode, path, sizeof(path));
@@ -175,7 +174,9 @@ static void run(struct op *take_op, struct request *request)
         fail(take_op, err);
         return;
     }
-    name_for_audit(take_op, request);
+    if (request->file.inode != NULL && request->path_count == 0) {
+        name_for_audit(take_op, request);
+    }
     if (request->op_id.len > 0 && op_find_done(take_op, request->op_id, &request->result)) {
         answer(take_op, request, type->replay);
     } else if (type->start != NULL) {
