@@ -48,6 +48,11 @@ def metrics(path):
     return f"## {METRICS[path]}\n| metric | kind | what |\n|---|---|---|\n" + "".join(lines)
 
 
+def escape_bars(row: re.Match[str]) -> str:
+    """In a table, a bar between two words would start a new cell, even inside backquotes."""
+    return re.sub(r"(?<=[^ \\])\|(?=[^ ])", r"\\|", row[0])
+
+
 def printed(program):
     if program == EVENTS:
         return events()
@@ -55,7 +60,7 @@ def printed(program):
         return metrics(program)
     done = subprocess.run([os.path.join(BUILD, "bin", program), "--help-markdown"], check=True,
                           capture_output=True, text=True)
-    return done.stdout.strip("\n") + "\n"
+    return re.sub(r"^\| .*", escape_bars, done.stdout.strip("\n"), flags=re.M) + "\n"
 
 
 def main():

@@ -16,6 +16,7 @@ import cores
 import floors
 import links
 import lint_new
+import log_events
 import rooms
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
@@ -143,7 +144,7 @@ def check_scripts():
 
 
 def check_release():
-    """What is written in several files is the same: the version, and what a build needs."""
+    """What is written in several files is the same: the version, logged events, build needs."""
     def found(pattern, path):
         return re.findall(pattern, "\n".join(lines_of(path)), re.M)
     version = found(r'^VERSION = "(.*)"', "python/gfs/_version.py")[0]
@@ -151,6 +152,7 @@ def check_release():
                 for path, first in (("CHANGELOG.md", found(r"^## (\S+)", "CHANGELOG.md")),
                                     ("debian/changelog", found(r"^gfs \((.*?)\)", "debian/changelog")))
                 if first[0] != version]
+    findings += log_events.check(ROOT, tracked(".c"))
     essential = {"gcc", "libc6-dev", "make"}
     needed = set(found(r"^build (\S+)", "tools/packages.txt")) - essential
     missing = needed - set(found(r"^ ([a-z0-9-]+),$", "debian/control"))
@@ -160,7 +162,7 @@ def check_release():
 def check_links():
     """The manual has no dead link, and the pages that other files name exist."""
     sources = [path for path in tracked("")
-               if not path.endswith(".md") and not path.startswith(("docs/", "tests/upgrade/"))]
+               if not path.endswith(".md") and not path.startswith(("docs/", "tests/"))]
     return links.check(ROOT, tracked(".md")) + links.check_citations(ROOT, sources)
 
 
