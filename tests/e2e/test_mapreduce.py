@@ -57,7 +57,8 @@ def texts(fs, size=3 * MIB):
     """Real text over several chunks and files; returns all of it."""
     with open(os.path.join(ROOT, "docs", "ARCHITECTURE.md"), "rb") as file:
         text = file.read()
-    large = text * (size // len(text)) + b"no \xff\xfe UTF-8, and no end of the line"
+    end = b"no \xff\xfe UTF-8, and no end of the line"
+    large = text * ((size - len(end)) // len(text)) + end
     fs.mkdir("/texts")
     fs.write("/texts/large", large, chunk_size=MIB)
     fs.write("/texts/small", b"one small file\n")
