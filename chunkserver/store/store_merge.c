@@ -27,7 +27,7 @@
 /* Blocks submitted together. Writers wait for them, but an idle store gains from large commits. */
 #define MERGE_STEP_BLOCKS      8u
 #define MERGE_STEP_BLOCKS_IDLE 128u
-#define MERGE_BUSY_BYTES_S     (16u << 20)
+#define MERGE_BUSY_BYTES_S     (8u << 20)
 #define MERGE_BUSY_MS          250u /* after the last read or write that the merger noticed */
 #define MERGE_POLL_MS          1000u
 /* Between two passes over a chunk, since some blocks may be fragmented again, or still. */

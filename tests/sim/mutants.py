@@ -139,6 +139,8 @@ MUTANTS = [
      "            chunk->truncating = 1;\n", ""),
     ("the watermark moves without a flush", "chunkserver/store/store_index.c",
      "        err = kv_flush(index->kv);\n", ""),
+    ("a merged block in memory is read after a write", "chunkserver/store/store_backlog.c",
+     "store_extents_equal(extents, count, merged->extents, merged->extent_count)", "true"),
     ("a compacted tail is cut one record too early", "chunkserver/store/store_compact.c",
      "compact->plan.from_seq - 1);", "compact->plan.from_seq - 2);"),
     ("a copy keeps its source's serials", "chunkserver/store/store_stage.c",
