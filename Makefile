@@ -332,7 +332,7 @@ ASAN_ONLY ?=
 # End-to-end tests in which threads of a daemon meet in every way there is; ThreadSanitizer finds in the
 # others what it finds in these.
 TSAN_ONLY = server_faults integrity records repair rebuild reclaim slow_server disk_hangs \
-            masters masters_failover masters_grow
+            masters masters_failover masters_grow net_threads
 # Of one thread, or about how long things take: nothing to be found there, slowly.
 TSAN_SKIPS = image master_loop master_loop_chunks master_loop_walks master_scale namespace_random \
              trash_random follow snapshot_random snapshot_tree quota repair repair_pace raft_sim trash chunkmap
@@ -371,6 +371,12 @@ test-secure: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all
 	@SECURE=1 BUILD=$(BUILD) $(RUN_TESTS) --name test-secure e2e $(ONLY:%=--only %) \
 	    $(APART:%=--skip %) $(SECURE_SKIPS:%=--skip %)
+# Every daemon with several network threads, which a machine with few cores does not start by default.
+.PHONY: test-threads
+test-threads: $(BUILD)/.deps-build $(BUILD)/.deps-test
+	@$(submake) all
+	@NET_THREADS=$(or $(NET_THREADS),3) BUILD=$(BUILD) $(RUN_TESTS) --name test-threads e2e \
+	    $(ONLY:%=--only %) $(APART:%=--skip %)
 test-python: $(BUILD)/.deps-build $(BUILD)/.deps-python
 	@$(submake) all
 	@BUILD=$(BUILD) $(RUN_TESTS) --name test-python e2e $(DATA_TESTS:%=--only %)
@@ -567,6 +573,7 @@ help:
 	@echo "make test-long     campaigns too long for CI: fresh machine, sweep, fuzzing, upgrades, planted bugs (root)"
 	@echo "make test-e2e      ONLY=\"tail records\": only tests/e2e/test_tail.py and test_records.py"
 	@echo "make test-secure   the end-to-end tests with credentials everywhere; DATA_LOG=segment: on segments"
+	@echo "make test-threads  the end-to-end tests with NET_THREADS=3 network threads in every daemon"
 	@echo "make test-python   pandas, dask and zarr on the cluster, MapReduce on workers; installs them"
 	@echo "make test-python-current  the same with current releases of them: CURRENT_PYTHON=ENV/bin/python"
 	@echo "make test-upgrade  builds the earlier releases; rolling upgrades from each, under load, in every order"

@@ -3,10 +3,17 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "chunkserver/store/store.h"
 #include "common/base/base.h"
 #include "debug_delay.h"
+
+/* The reasons are in docs/decisions/0009-threads-follow-the-usable-cores.md. */
+#define CS_NET_CORES_MIN  4u
+#define CS_NET_AUTO_MAX   8u
+#define CS_STORE_AUTO_MIN 4u
+#define CS_STORE_AUTO_MAX 32u
 
 static const struct config_option cs_option_list[] = {
 #define OPT(name, type, text, min, max, unit, help) \
@@ -16,6 +23,25 @@ static const struct config_option cs_option_list[] = {
 #include "chunkserver_options.tbl"
 #undef OPT
 };
+
+void cs_options_fit(struct cs_options *options, unsigned cores)
+{
+    if (options->net_threads == CONFIG_AUTO) {
+        options->net_threads = cores < CS_NET_CORES_MIN ? 0 : MIN(cores / 2, CS_NET_AUTO_MAX);
+    }
+    if (options->store_threads == CONFIG_AUTO) {
+        options->store_threads = MIN(MAX(cores / 2, CS_STORE_AUTO_MIN), CS_STORE_AUTO_MAX);
+    }
+}
+
+static void cs_options_derive(void *values)
+{
+    struct cs_options *options = values;
+
+    if (options->net_threads == CONFIG_AUTO || options->store_threads == CONFIG_AUTO) {
+        cs_options_fit(options, cores_usable());
+    }
+}
 
 static bool is_medium(const char *option, const char *value, char *ret_why)
 {
@@ -90,5 +116,6 @@ const struct config_program cs_options_program = {
                 "gfs-chunkserver --data DIR --convert segment",
     .options = cs_option_list,
     .option_count = sizeof cs_option_list / sizeof cs_option_list[0],
+    .derive = cs_options_derive,
     .check = cs_options_check,
 };

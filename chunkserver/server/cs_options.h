@@ -16,4 +16,7 @@ struct cs_options {
 
 extern const struct config_program cs_options_program;
 
+/* Sets the thread counts that are CONFIG_AUTO. Parsing does that for the cores of this process. */
+void cs_options_fit(struct cs_options *options, unsigned cores);
+
 #endif

@@ -10,6 +10,7 @@
 #include "addr.h"
 #include "block_crc.h"
 #include "buf.h"
+#include "cores.h"
 #include "crc.h"
 #include "dir_next.h"
 #include "errno_to.h"

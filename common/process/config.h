@@ -50,6 +50,10 @@ enum config_type {
 #define CONFIG_FIELD_POWER  uint64_t
 #define CONFIG_FIELD_BOOL   bool
 
+/* A U64 whose default is this word also accepts it, and the program's `derive` replaces it. */
+#define CONFIG_AUTO_TEXT "auto"
+#define CONFIG_AUTO      UINT64_MAX
+
 struct config_option {
     const char *name; /* with underscores */
     enum config_type type;
@@ -69,6 +73,8 @@ struct config_program {
     const char *examples; /* lines for --help */
     const struct config_option *options;
     size_t option_count;
+    /* Replaces each CONFIG_AUTO by a value for this machine, before `check`; may be NULL. */
+    void (*derive)(void *values);
     /* Checks that the table cannot express; may be NULL. False: ret_why says why, as in "--name:
      * "value" is not ..." */
     bool (*check)(const void *values, char ret_why[CONFIG_WHY_BYTES]);

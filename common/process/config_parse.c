@@ -357,6 +357,9 @@ static bool config_read(struct config_parse *parse, int argc, char **argv)
     }
     if (config_set_defaults(parse) && config_parse_args(parse, argc, argv, true) &&
         config_parse_args(parse, argc, argv, false) && config_has_required(parse)) {
+        if (program->derive) {
+            program->derive(parse->values);
+        }
         if (!program->check || program->check(parse->values, reason))
             return true;
         config_complain(parse, "%s", reason);

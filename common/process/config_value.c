@@ -123,6 +123,11 @@ static bool set_number(const struct config_option *option, uint64_t *field, cons
 {
     uint64_t value = 0;
 
+    if (option->default_text && strcmp(option->default_text, CONFIG_AUTO_TEXT) == 0 &&
+        strcasecmp(text, CONFIG_AUTO_TEXT) == 0) {
+        *field = CONFIG_AUTO;
+        return true;
+    }
     if (!parse_number(option, text, &value, ret_reason)) {
         return false;
     }

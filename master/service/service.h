@@ -35,10 +35,13 @@ struct master_options {
 #include "master_options.tbl"
 #undef OPT
     struct auth *auth; /* what --credential names; NULL: none */
+    bool net_threads_derived;
 };
 
 /* The table above as config_parse takes it. */
 extern const struct config_program master_options_program;
+/* What `auto` stands for with so many usable cores. */
+uint64_t master_options_net_threads(unsigned cores);
 
 struct kv;
 struct tell_inbox;

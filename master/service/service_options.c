@@ -8,14 +8,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/audit/audit.h"
+#include "common/base/base.h"
 #include "common/kv/kv.h"
 #include "common/process/process.h"
 #include "service_impl.h"
 #include "store.pb-c.h"
 
 #define OPTIONS_NAME_MAX_BYTES 64u
+#define OPTIONS_NET_CORES_MIN  8u
+#define OPTIONS_NET_AUTO_MAX   4u
 #define OPTIONS_TEXT_BYTES     CONFIG_VALUE_TEXT_BYTES
 
 static const struct config_option OPTIONS[] = {
@@ -30,6 +34,21 @@ static const struct config_option OPTIONS[] = {
 };
 #define OPTIONS_COUNT (sizeof(OPTIONS) / sizeof(OPTIONS[0]))
 
+/* The reasons are in docs/decisions/0009-threads-follow-the-usable-cores.md. */
+uint64_t master_options_net_threads(unsigned cores)
+{
+    return cores < OPTIONS_NET_CORES_MIN ? 0 : MIN(cores / 4, OPTIONS_NET_AUTO_MAX);
+}
+
+static void options_derive(void *values)
+{
+    struct master_options *options = values;
+    options->net_threads_derived = options->net_threads == CONFIG_AUTO;
+    if (options->net_threads_derived) {
+        options->net_threads = master_options_net_threads(cores_usable());
+    }
+}
+
 const struct config_program master_options_program = {
     .name = "gfs-master",
     .summary = "Holds the namespace of a cluster, places its chunks and grants leases on them.",
@@ -38,6 +57,7 @@ const struct config_program master_options_program = {
                 "--credential /etc/gfs/master.cred\n",
     .options = OPTIONS,
     .option_count = OPTIONS_COUNT,
+    .derive = options_derive,
 };
 
 struct service_set_options {
@@ -279,6 +299,9 @@ static void fill_option(struct op *op, const struct config_option *option, Gfs__
     config_format(option, &set->started, start);
     config_range(option, range);
     bool is_default = option->default_text != NULL && strcmp(start, option->default_text) == 0;
+    if (option->offset == offsetof(struct master_options, net_threads)) {
+        is_default = set->started.net_threads_derived;
+    }
     gfs__option__init(ret_option);
     ret_option->name = copy_text(op, option->name);
     ret_option->value = copy_text(op, value);

@@ -13,6 +13,9 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 BUILD = os.path.join(ROOT, os.environ.get("BUILD", "build"))
 BIN = os.path.join(BUILD, "bin")
 SHARED_BIN = os.path.join(BUILD, "shared")  # the daemons, with LevelDB as a shared library
+# NET_THREADS: of every daemon whose test gives no number. Without it a chunkserver has none, so that
+# tests do not depend on the machine's cores.
+NET_THREADS = os.environ.get("NET_THREADS")
 START_TIMEOUT_S = 20
 STOP_TIMEOUT_S = 20
 CANNOT_LISTEN = re.compile(r"event=start_failed.*=CONN\b")
@@ -75,8 +78,11 @@ class Daemon:
 
     def command(self, listen):
         lacks = self.credential and "--credential" not in self.args
+        has_threads = NET_THREADS or self.program == "gfs-chunkserver"
+        threads = ["--net-threads", NET_THREADS or "0"] if has_threads else []
         return (self.prefix + [os.path.join(self.bin, self.program), "--data", self.data, "--listen",
-                               listen] + self.args + (["--credential", self.credential] if lacks else []))
+                               listen] + threads + self.args +
+                (["--credential", self.credential] if lacks else []))
 
     def spawn(self):
         """Starts the process without waiting for it to serve."""

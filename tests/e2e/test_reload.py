@@ -51,7 +51,7 @@ def test_a_chunkserver_takes_over_what_can_change(make_cluster, tmp_path):
     write(config, "log_format = text\n")
     cluster = make_cluster(servers=1, server_options=["--config", config])
     server = cluster.servers[0]
-    write(config, "scrub_rate = 1M\nstore_threads = 8\n")
+    write(config, "scrub_rate = 1M\nstore_threads = 3\n")
     assert set(reload(server)) == {("option_changed", "scrub_rate"),
                                    ("option_needs_restart", "store_threads")}
     write(config, "scrub_rate = 1X\n")
