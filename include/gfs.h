@@ -32,8 +32,10 @@ struct gfs_dir;  /* an open directory listing */
 
 /* All fields 0 or NULL mean the default. Zero the struct first. */
 struct gfs_options {
-    uint32_t timeout_ms;   /* a call fails after this long without progress, default 30000 */
-    uint32_t write_window; /* mutations in flight per file, default 4, at most 64 */
+    uint32_t timeout_ms; /* a call fails after this long without progress, default 30000 */
+    /* Mutations in flight per file, at most 64. Default: 4, and for a fast sequential writer up to
+     * 20 MiB more that wait for the disks. */
+    uint32_t write_window;
     /* Read requests in flight per file, default 4, at most 64. A long read uses twice as many if
      * they complete within 20 ms. */
     uint32_t read_window;

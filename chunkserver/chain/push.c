@@ -25,13 +25,27 @@ struct push_forward {
     char next_addr[ADDR_TEXT_MAX_BYTES];
 };
 
+/* Streams get a third of the buffer beyond their ordinary windows. */
+static void push_reply(struct chunkserver *cs, struct rpc_request *take_request,
+                       bool rest_wants_more)
+{
+    Gfs__PushReply reply = GFS__PUSH_REPLY__INIT;
+    struct pushbuf_stat stat;
+
+    pushbuf_stat(cs->pushbuf, &stat);
+    reply.wants_more = rest_wants_more && stat.bytes < cs->options->push_buffer_bytes / 3 &&
+                       store_bulk_bytes(cs->store) != 0;
+    cs_reply(cs, take_request, &reply.base, NULL);
+}
+
 static void push_forwarded(void *arg, const struct rpc_answer *answer)
 {
     struct push_forward *forward = arg;
 
     forward->request->spent_us[RPC_SPENT_NETWORK] = (uint32_t)(clock_now_us() - forward->sent_us);
     if (answer->err == GFS_OK) {
-        cs_reply_empty(forward->cs, forward->request);
+        push_reply(forward->cs, forward->request,
+                   ((const Gfs__PushReply *)answer->msg)->wants_more);
     } else {
         const Gfs__PushRequest *msg = (const Gfs__PushRequest *)forward->request->msg;
         char detail[RPC_DETAIL_MAX_BYTES];
@@ -128,7 +142,7 @@ static void push_serve(struct chunkserver *cs, struct rpc_request *take_request)
     } else if (msg->n_chain > 0) {
         push_forward(cs, take_request, msg);
     } else {
-        cs_reply_empty(cs, take_request);
+        push_reply(cs, take_request, true);
     }
 }
 

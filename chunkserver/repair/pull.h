@@ -17,7 +17,7 @@
 #include "chunkserver/server/server.h"
 #include "chunkserver/store/store.h"
 
-#define PULL_RUN_BLOCKS 16u /* fetched with one READ */
+#define PULL_RUN_BLOCKS 64u /* fetched with one READ; enough for a bulk commit */
 #define PULL_CALL_MS    20000u
 
 struct pull {

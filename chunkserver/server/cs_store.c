@@ -6,7 +6,7 @@
 #include "common/process/process.h"
 
 #define CS_UNSETTLED_KEPT_MS 4000u
-#define CS_QUEUE_MARGIN      (8u << 20)
+#define CS_QUEUE_MARGIN      (72u << 20) /* mostly for 16 repair copies of 4 MiB each */
 
 static void describe_failure(const char *path, enum gfs_err err,
                              const struct store_missing *missing, char *ret_detail)
@@ -37,9 +37,11 @@ enum gfs_err cs_store_open(const struct cs_options *options, const char *dir,
 {
     const bool convert = options->convert[0] != '\0';
     struct store_missing missing = {0};
+    const uint64_t bulk_max_bytes = options->data_db_max_bytes / 4;
     const struct store_options store_options = {
         /* The queue holds all that the push buffer admits, so an ordered write is never refused. */
         .queue_max_bytes = options->push_buffer_bytes + CS_QUEUE_MARGIN,
+        .bulk_bytes = options->bulk_commit < bulk_max_bytes ? options->bulk_commit : bulk_max_bytes,
         .data_log = convert ? options->convert : options->data_log,
         .data_db_max_bytes = options->data_db_max_bytes,
         .data_dbs_open = options->data_dbs_open,

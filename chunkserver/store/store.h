@@ -45,6 +45,7 @@ struct store_options {
     const char *data_log;        /* medium of new data databases. NULL, "": same as the last one */
     uint64_t queue_max_bytes;    /* commit queue; full means BUSY. 0: 64 MiB */
     uint64_t batch_bytes;        /* aim of one commit. 0: 1 MiB */
+    uint64_t bulk_bytes;         /* aim of a bulk commit (store_plan.h). 0: none are made */
     uint64_t data_db_max_bytes;  /* a data database is sealed at this size. 0: 4 GiB */
     uint64_t data_dbs_open;      /* at most, but for those in use. 0: by the limit on open files */
     uint64_t write_buffer_bytes; /* LevelDB's, of a data database. 0: 64 MiB */
@@ -90,12 +91,13 @@ struct store_stat {
     uint64_t free_bytes;
     uint64_t used_bytes; /* live chunk data */
     uint64_t chunk_count;
-    uint64_t commits;    /* synced batches so far */
-    uint64_t commits_us; /* what they took together */
-    uint64_t bytes_user; /* data submitted so far */
-    uint64_t submitted;  /* mutations */
-    uint64_t completed;  /* of them */
-    bool read_only;      /* free space is below the watermark, or the store has failed */
+    uint64_t commits;      /* synced batches so far */
+    uint64_t bulk_commits; /* of them */
+    uint64_t commits_us;   /* what they took together */
+    uint64_t bytes_user;   /* data submitted so far */
+    uint64_t submitted;    /* mutations */
+    uint64_t completed;    /* of them */
+    bool read_only;        /* free space is below the watermark, or the store has failed */
     bool failed;
     enum gfs_err failure;  /* what made it fail */
     uint64_t merged_bytes; /* written to merge fragmented blocks */
@@ -185,6 +187,7 @@ struct store_mutation {
     bool create; /* the chunk may be missing: it is made */
     bool join;   /* SET_VERSION: the chunk becomes incoming, from whatever lower version */
     bool truncate;
+    bool more_follows;     /* WRITE: of a stream; it may wait a moment for the next ones */
     uint32_t offset_bytes; /* WRITE: in the chunk */
     uint32_t length_bytes; /* WRITE: sum of the pieces; truncate: new length */
     const struct store_piece *pieces;
@@ -253,6 +256,8 @@ void store_stat(struct store *store, struct store_stat *ret_stat);
 struct store_damage store_damage(const struct store *store);
 /* With `convert`: the progress. An interruption loses nothing, and the next run resumes. */
 struct store_conversion store_conversion(struct store *store);
+/* The aim of a bulk commit; 0 if none are made, as on a nearly full disk. Never blocks. */
+uint64_t store_bulk_bytes(const struct store *store);
 /* Latencies of the data log's synced commits. */
 const struct metrics_times *store_commit_times(const struct store *store);
 /* While held, everything written since counts as unsettled after a crash, however old. For when the

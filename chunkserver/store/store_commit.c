@@ -9,6 +9,10 @@
  * fails the records are durable but not visible. Recovery would apply them, and so does the
  * committer if the error was only a lack of space or descriptors. Until then it refuses new work,
  * and reads go on.
+ *
+ * A bulk commit (store_plan.h) is made durable by the flusher, and the next one is staged
+ * meanwhile, as if it were more of the same batch. They are applied and answered one by one, in
+ * order. If the first fails, so does the second.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,8 +21,6 @@
 #include "common/loop/loop.h"
 #include "store_impl.h"
 
-/* A delete of 64 MiB counts as a write of 256 KiB. */
-#define STORE_DELETE_WEIGHT 256
 /* Each record adds this to the watermark's byte count, so replay is bounded in records too. */
 #define STORE_RECORD_WEIGHT_BYTES 1024
 /* After a small batch of several mutations, wait briefly for more: fewer syncs. */
@@ -28,59 +30,20 @@
 #define STORE_MEND_BYTES     (24u << 20)
 #define STORE_MEND_MIN_BYTES (256u << 10)
 
-static bool batch_has_room(const struct store *store, uint64_t bytes)
+static bool is_bulk(enum store_plan plan)
 {
+    return plan == STORE_PLAN_BULK || plan == STORE_PLAN_AHEAD;
+}
+
+static bool batch_has_room(const struct store *store, enum store_plan plan, uint64_t bytes)
+{
+    const struct store_intake *intake = &store->intake;
+    uint64_t max_bytes = is_bulk(plan)
+                             ? store_plan_bulk_max_bytes(intake->bulk_bytes, intake->is_contended)
+                             : store->opts.batch_bytes;
     return store->item_count < STORE_BATCH_ITEMS_MAX &&
            store->record_count + STORE_PIECES_MAX <= STORE_BATCH_RECORDS_MAX &&
-           (store->item_count == 0 || bytes < store->opts.batch_bytes);
-}
-
-/* Index entries are work too: about as long as writing this many bytes. */
-static uint64_t delete_weight(const struct store *store, uint64_t handle)
-{
-    const struct store_entry *entry = store_table_find(&store->table, handle);
-    return entry != NULL ? entry->length_bytes / STORE_DELETE_WEIGHT : 0;
-}
-
-/* A copy lists its source's extents, which change only when a batch is applied. */
-static bool has_to_be_first(const struct store *store, const struct store_mutation *mutation)
-{
-    return (mutation->op == STORE_OP_COPY || mutation->op == STORE_OP_RECEIVE) &&
-           store->item_count > 0;
-}
-
-/*
- * The next thing to stage: tasks first, they are few. Never after a mutation of the same batch: a
- * rewrite compares extents, which change only when the batch is applied. False when nothing waits.
- */
-static bool queue_take(struct store *store, struct store_item *ret_item, uint64_t *bytes)
-{
-    bool taken = true;
-    bool tasks = store->item_count == 0 || store->items[store->item_count - 1].task != NULL;
-    pthread_mutex_lock(&store->queue_lock);
-    *ret_item = (struct store_item){0};
-    if (store->task_first != NULL && tasks) {
-        struct store_task *task = store->task_first;
-        ret_item->task = task;
-        store->task_first = task->next;
-        if (store->task_first == NULL)
-            store->task_tail = &store->task_first;
-        *bytes += task->length_bytes;
-    } else if (store->queue_first != NULL && !has_to_be_first(store, store->queue_first)) {
-        struct store_mutation *mutation = store->queue_first;
-        ret_item->mutation = mutation;
-        store->queue_first = mutation->next;
-        if (store->queue_first == NULL)
-            store->queue_tail = &store->queue_first;
-        if (mutation->op == STORE_OP_WRITE)
-            *bytes += mutation->length_bytes;
-        else if (mutation->op == STORE_OP_DELETE)
-            *bytes += delete_weight(store, mutation->handle);
-    } else {
-        taken = false;
-    }
-    pthread_mutex_unlock(&store->queue_lock);
-    return taken;
+           (store->item_count == 0 || bytes < max_bytes);
 }
 
 /* ---- merging of crowded blocks --------------------------------------------------------------- */
@@ -128,14 +91,19 @@ fail:
 static enum gfs_err batch_stage_one(struct store *store, struct store_item item)
 {
     store->items[store->item_count] = item;
-    return store_stage_item(store, &store->items[store->item_count++]);
+    enum gfs_err err = store_stage_item(store, &store->items[store->item_count++]);
+    if (err == GFS_OK) {
+        store_log_bulk_step(&store->log);
+    }
+    return err;
 }
 
 /* Until the batch is big enough or nothing waits. */
-static enum gfs_err batch_gather(struct store *store)
+static enum gfs_err batch_gather(struct store *store, enum store_plan plan)
 {
     uint64_t bytes = 0;
-    while (store->crowded_count > 0 && !store->full && batch_has_room(store, bytes)) {
+    while (plan != STORE_PLAN_AHEAD && store->crowded_count > 0 && !store->full &&
+           batch_has_room(store, plan, bytes)) {
         struct store_task *task = crowd_task(store, &store->crowded[--store->crowded_count]);
         if (task == NULL)
             continue;
@@ -145,7 +113,7 @@ static enum gfs_err batch_gather(struct store *store)
             return err;
     }
     struct store_item item;
-    while (batch_has_room(store, bytes) && queue_take(store, &item, &bytes)) {
+    while (batch_has_room(store, plan, bytes) && store_queue_take(store, plan, &item, &bytes)) {
         enum gfs_err err = batch_stage_one(store, item);
         if (err != GFS_OK)
             return err;
@@ -303,22 +271,13 @@ static void overhead_count(struct store *store)
     }
 }
 
-static enum gfs_err batch_commit(struct store *store)
+/* Applies the batch, whose records hold data_bytes and are durable. */
+static enum gfs_err batch_finish(struct store *store, uint64_t data_bytes)
 {
-    if (store->failed)
-        return GFS_ERR_IO;
-    if (store->record_count == 0)
-        return GFS_OK;
-    uint64_t bytes = store->log.staged_bytes + store->record_count * STORE_RECORD_WEIGHT_BYTES;
-    uint64_t from_us = clock_now_us();
-    enum gfs_err err = store_log_commit(&store->log);
-    if (err != GFS_OK)
-        return store_lack(store, err);
-    store->sync_us = clock_now_us() - from_us;
     metrics_took(&store->commit_times, store->sync_us);
-    store->bytes_logged += bytes;
+    store->bytes_logged += data_bytes + store->record_count * STORE_RECORD_WEIGHT_BYTES;
     overhead_count(store);
-    err = batch_apply(store);
+    enum gfs_err err = batch_apply(store);
     if (err == GFS_OK) {
         store_delta_find_crowded(&store->delta, store_crowd_add, store);
         store_backlog_note_writes(store->backlog, &store->delta);
@@ -328,6 +287,21 @@ static enum gfs_err batch_commit(struct store *store)
         return store_lack(store, err);
     store_fail_index(store, err);
     return GFS_ERR_IO;
+}
+
+static enum gfs_err batch_commit(struct store *store)
+{
+    if (store->failed)
+        return GFS_ERR_IO;
+    if (store->record_count == 0)
+        return GFS_OK;
+    uint64_t bytes = store->log.staged_bytes;
+    uint64_t from_us = clock_now_us();
+    enum gfs_err err = store_log_commit(&store->log);
+    if (err != GFS_OK)
+        return store_lack(store, err);
+    store->sync_us = clock_now_us() - from_us;
+    return batch_finish(store, bytes);
 }
 
 static void batch_done(struct store *store, enum gfs_err err)
@@ -366,7 +340,8 @@ static void batch_refuse(struct store *store, enum gfs_err err)
 {
     uint64_t bytes = 0;
     struct store_item item;
-    while (store->item_count < STORE_BATCH_ITEMS_MAX && queue_take(store, &item, &bytes))
+    while (store->item_count < STORE_BATCH_ITEMS_MAX &&
+           store_queue_take(store, STORE_PLAN_ORDINARY, &item, &bytes))
         store->items[store->item_count++] = item;
     store->crowded_count = 0; /* later writes to these blocks find them again */
     batch_done(store, err);
@@ -392,12 +367,104 @@ static void roll_end(struct store *store, enum gfs_err err)
     pthread_mutex_unlock(&store->queue_lock);
 }
 
-static void batch_run(struct store *store)
+static void batch_begin(struct store *store)
 {
     store->item_count = 0;
     store->record_count = 0;
     store->batch_us = clock_now_us();
     store->sync_us = 0;
+}
+
+static enum gfs_err batch_stage(struct store *store, enum store_plan plan)
+{
+    enum gfs_err err = batch_gather(store, plan);
+    if (err != GFS_OK && !store_err_passes(err)) {
+        store_fail_index(store, err);
+    }
+    return err;
+}
+
+/* ---- bulk commits ---------------------------------------------------------------------------- */
+
+/* The other batch becomes the one at hand. */
+static void batch_swap(struct store *store)
+{
+    struct store_other_batch other = store->other;
+    store->other = (struct store_other_batch){store->items, store->item_count, store->records,
+                                              store->record_count, store->batch_us};
+    store->items = other.items;
+    store->item_count = other.item_count;
+    store->records = other.records;
+    store->record_count = other.record_count;
+    store->batch_us = other.batch_us;
+}
+
+/* Leaves in the delta only what staging the batch at hand has put there. */
+static enum gfs_err batch_restate(struct store *store)
+{
+    enum gfs_err err = GFS_OK;
+    store_delta_clear(&store->delta, store->log.set);
+    for (size_t i = 0; i < store->record_count && err == GFS_OK; i++) {
+        err = store_delta_state(&store->delta, &store->records[i]);
+    }
+    return err;
+}
+
+static enum gfs_err bulk_stage(struct store *store, enum store_plan plan)
+{
+    store_log_bulk_begin(&store->log);
+    enum gfs_err err = batch_stage(store, plan);
+    return err == GFS_OK ? store_lack(store, store_log_bulk_end(&store->log)) : err;
+}
+
+/* Flushes and completes the batch at hand. True: another one was staged meanwhile and is at hand
+ * now; *ret_err says whether it may be flushed. */
+static bool bulk_flush(struct store *store, enum gfs_err *ret_err)
+{
+    uint64_t bytes = store->log.staged_bytes;
+    store_flusher_begin(store);
+    batch_swap(store);
+    bool has_next = store_log_has_room(&store->log) && store_queue_wait_ahead(store);
+    batch_begin(store);
+    enum gfs_err next_err = has_next ? bulk_stage(store, STORE_PLAN_AHEAD) : GFS_OK;
+    batch_swap(store);
+    enum gfs_err err = store_lack(store, store_flusher_wait(store));
+    if (err == GFS_OK && has_next) {
+        /* As in batch_apply: records that are durable cannot be left out of the index. */
+        store_fail(store, batch_restate(store));
+    }
+    if (err == GFS_OK) {
+        err = store->failed ? GFS_ERR_IO : batch_finish(store, bytes);
+    }
+    store->bulk_commits += err == GFS_OK;
+    batch_done(store, err);
+    batch_swap(store);
+    err = err != GFS_OK ? err : next_err;
+    *ret_err = err == GFS_OK && has_next ? batch_restate(store) : err;
+    return has_next;
+}
+
+static void bulk_run(struct store *store)
+{
+    enum gfs_err err = bulk_stage(store, STORE_PLAN_BULK);
+    bool is_at_hand = true;
+    while (is_at_hand && err == GFS_OK && store->record_count > 0) {
+        is_at_hand = bulk_flush(store, &err);
+    }
+    if (err != GFS_OK) {
+        store_log_abandon(&store->log);
+    }
+    store_log_unstage(&store->log);
+    if (is_at_hand) {
+        batch_done(store, err);
+    }
+}
+
+/* ---- the thread ------------------------------------------------------------------------------ */
+
+static void batch_run(struct store *store, enum store_plan plan)
+{
+    batch_begin(store);
     if (atomic_exchange(&store->delete_waits, false)) {
         store_reserve_use(&store->reserve);
     }
@@ -415,9 +482,11 @@ static void batch_run(struct store *store)
         roll_end(store, err);
     store_delta_clear(&store->delta, store->log.set);
     store->copied = false;
-    enum gfs_err stage_err = batch_gather(store);
-    if (stage_err != GFS_OK && !store_err_passes(stage_err))
-        store_fail_index(store, stage_err);
+    if (plan == STORE_PLAN_BULK && err == GFS_OK) {
+        bulk_run(store);
+        return;
+    }
+    enum gfs_err stage_err = batch_stage(store, plan);
     if (err == GFS_OK)
         err = stage_err;
     if (err == GFS_OK)
@@ -430,18 +499,11 @@ static void batch_run(struct store *store)
 void *store_committer_main(void *arg)
 {
     struct store *store = arg;
-    for (;;) {
-        pthread_mutex_lock(&store->queue_lock);
-        while (store->queue_first == NULL && store->task_first == NULL && store->drop.db == NULL &&
-               !store->roll && !store->stopping &&
-               (store->crowded_count == 0 || store->failed || store->full))
-            pthread_cond_wait(&store->queue_wake, &store->queue_lock);
-        bool end = store->stopping && store->queue_first == NULL && store->task_first == NULL;
-        pthread_mutex_unlock(&store->queue_lock);
-        if (end)
-            return NULL;
+    enum store_plan plan;
+    while ((plan = store_queue_wait(store)) != STORE_PLAN_WAIT) {
         if (store->gathers)
             clock_sleep_us(STORE_GATHER_US);
-        batch_run(store);
+        batch_run(store, plan);
     }
+    return NULL;
 }

@@ -21,10 +21,11 @@
 #include "common/loop/loop.h"
 #include "store_impl.h"
 
-#define STORE_COMPACT_PASSES     16
-#define STORE_COMPACT_WINDOW     4  /* rewrites in flight: paced by the commits they wait for */
-#define STORE_COMPACT_WINDOW_LOW 16 /* when space is short */
-#define STORE_COMPACT_WINDOW_ALL 64 /* during a conversion */
+#define STORE_COMPACT_PASSES      16
+#define STORE_COMPACT_WINDOW      4   /* rewrites in flight: paced by the commits they wait for */
+#define STORE_COMPACT_WINDOW_LOW  16  /* when space is short */
+#define STORE_COMPACT_WINDOW_ALL  64  /* during a conversion */
+#define STORE_COMPACT_WINDOW_BULK 256 /* while less than a bulk commit is gathered */
 /* Rate limit while there are readers or writers, unless space is short. */
 #define STORE_COMPACT_BUSY_BYTES_S (16u << 20)
 
@@ -38,6 +39,7 @@ struct store_compact {
     struct store_task *gathered;
     struct store_task **gathered_tail;
     unsigned gathered_count;
+    uint64_t gathered_bytes;
     uint64_t sent_bytes;
     uint64_t submitted;     /* in this pass */
     uint64_t corrupt_bytes; /* likewise: of chunks that are not worth moving */
@@ -100,6 +102,7 @@ static void gathered_submit(struct store_compact *compact)
     }
     compact->gathered = NULL;
     compact->gathered_count = 0;
+    compact->gathered_bytes = 0;
 }
 
 static void tasks_finish(struct store_compact *compact)
@@ -129,6 +132,14 @@ static void others_first(struct store_compact *compact, uint32_t bytes)
     store->paced_ops = ops;
 }
 
+static bool is_window_full(const struct store_compact *compact)
+{
+    uint64_t bulk_bytes = store_is_low(compact->store) ? 0 : store_bulk_bytes(compact->store);
+    return compact->gathered_count >= compact->window &&
+           (compact->gathered_bytes >= store_plan_bulk_min_bytes(bulk_bytes) ||
+            compact->gathered_count >= STORE_COMPACT_WINDOW_BULK);
+}
+
 static void task_send(struct store_compact *compact, struct store_task *take_task)
 {
     if (is_gathered(compact, take_task)) {
@@ -142,7 +153,9 @@ static void task_send(struct store_compact *compact, struct store_task *take_tas
     compact->gathered_tail = &take_task->next;
     compact->submitted++;
     compact->sent_bytes += take_task->length_bytes;
-    if (++compact->gathered_count == compact->window) {
+    compact->gathered_bytes += take_task->length_bytes;
+    compact->gathered_count++;
+    if (is_window_full(compact)) {
         gathered_submit(compact);
     }
 }

@@ -21,6 +21,7 @@
 #include "store_choice.h"
 #include "store_delta.h"
 #include "store_index.h"
+#include "store_plan.h"
 #include "store_reserve.h"
 #include "store_table.h"
 
@@ -109,6 +110,36 @@ struct store_drop {
     uint64_t live_bytes; /* of corrupt chunks, which are not moved */
 };
 
+/* What the committer remembers of its queue (store_queue.c). */
+struct store_intake {
+    uint64_t bulk_bytes;  /* store_bulk_bytes when the last plan was made */
+    uint64_t large_bytes; /* that were queued then */
+    uint64_t large_us;    /* when that last changed */
+    uint64_t contended_until_us;
+    bool is_contended;
+    bool was_overtaken;
+};
+
+/* While two bulk commits are in progress: the one that is not at hand. */
+struct store_other_batch {
+    struct store_item *items;
+    size_t item_count;
+    struct store_record *records;
+    size_t record_count;
+    uint64_t batch_us;
+};
+
+struct store_flusher {
+    pthread_t thread;
+    bool is_started;
+    /* under queue_lock */
+    pthread_cond_t wake;
+    bool stopping;
+    bool is_busy;
+    enum gfs_err err; /* of the last flush */
+    uint64_t took_us;
+};
+
 #define STORE_SETTLE_SLOTS 16u
 
 struct store {
@@ -143,6 +174,7 @@ struct store {
     uint64_t queue_bytes;
     uint64_t submitted_count;
     uint64_t completed_count;
+    unsigned sync_waiters; /* in store_sync */
     bool stopping;
     bool keeper_stopping;
     struct store_drop drop;
@@ -155,10 +187,15 @@ struct store {
     /* the committer's */
     pthread_t committer;
     struct store_delta delta;
-    struct store_item items[STORE_BATCH_ITEMS_MAX];
+    struct store_flusher flusher;
+    struct store_intake intake;
+    struct store_item *items; /* of the batch at hand */
     size_t item_count;
-    struct store_record records[STORE_BATCH_RECORDS_MAX];
+    struct store_record *records;
     size_t record_count;
+    struct store_other_batch other;
+    struct store_item item_space[2][STORE_BATCH_ITEMS_MAX];
+    struct store_record record_space[2][STORE_BATCH_RECORDS_MAX];
     struct store_crowd crowded[STORE_CROWDED_MAX];
     size_t crowded_count;
     bool behind;  /* the last batch is durable and in the delta, and not in the index yet */
@@ -201,6 +238,7 @@ struct store {
     uint64_t batch_us;       /* committer: when the batch at hand began */
     uint64_t sync_us;        /* committer: what its sync took */
     struct metrics_times commit_times;
+    _Atomic uint64_t bulk_commits;
     _Atomic uint64_t bytes_user;
     _Atomic uint64_t reads;
     _Atomic uint64_t bytes_logged;
@@ -260,6 +298,21 @@ bool store_is_stopping(struct store *store);
 /* store_stage.c: validates a mutation or task and stages its records. A returned error fails the
  * whole batch; the item's own error is in item->err. */
 enum gfs_err store_stage_item(struct store *store, struct store_item *item) GFS_MUST_CHECK;
+
+/* store_queue.c, on the committer: waits for work. STORE_PLAN_WAIT: the thread is to end. */
+enum store_plan store_queue_wait(struct store *store);
+/* Waits until the flusher is done or, true, the next bulk commit is to be staged. */
+bool store_queue_wait_ahead(struct store *store);
+/* The next item of the batch at hand; adds its weight to *bytes. False when nothing waits. */
+bool store_queue_take(struct store *store, enum store_plan plan, struct store_item *ret_item,
+                      uint64_t *bytes);
+
+/* store_flusher.c. Stopping one that was not started is fine. */
+enum gfs_err store_flusher_start(struct store *store) GFS_MUST_CHECK;
+void store_flusher_stop(struct store *store);
+/* On the committer: hands over the staged bulk commit, and waits until it is durable. */
+void store_flusher_begin(struct store *store);
+enum gfs_err store_flusher_wait(struct store *store) GFS_MUST_CHECK;
 
 /* store_commit.c */
 void *store_committer_main(void *arg);

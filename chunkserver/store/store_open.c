@@ -50,12 +50,16 @@ static struct store *store_new(const char *path, const struct store_options *opt
     pthread_condattr_t clock;
     pthread_condattr_init(&clock);
     pthread_condattr_setclock(&clock, CLOCK_MONOTONIC);
-    pthread_cond_init(&store->queue_wake, NULL);
+    pthread_cond_init(&store->queue_wake, &clock);
     pthread_cond_init(&store->keeper_wake, &clock);
     pthread_condattr_destroy(&clock);
     pthread_cond_init(&store->synced, NULL);
     store->queue_tail = &store->queue_first;
     store->task_tail = &store->task_first;
+    store->items = store->item_space[0];
+    store->records = store->record_space[0];
+    store->other.items = store->item_space[1];
+    store->other.records = store->record_space[1];
     store_table_init(&store->table);
     store_reserve_init(&store->reserve, store->path, o);
     store->lost_pages = kv_fault_count();
@@ -65,6 +69,7 @@ static struct store *store_new(const char *path, const struct store_options *opt
 
 static void store_free(struct store *store)
 {
+    store_flusher_stop(store);
     if (store->sealed_db != NULL)
         store_db_unref(store->sealed_db);
     if (store->doomed_db != NULL)
@@ -128,6 +133,9 @@ enum gfs_err store_open(const char *path, const struct store_options *opts,
     if (err == GFS_OK) {
         store_reserve_refill(&store->reserve);
         err = store_space_refresh(store);
+    }
+    if (err == GFS_OK && store->opts.bulk_bytes != 0) {
+        err = store_flusher_start(store);
     }
     if (err != GFS_OK)
         goto out;

@@ -19,7 +19,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -323,33 +322,6 @@ static enum gfs_err applied_put(struct store *store, uint64_t seq)
     return err;
 }
 
-struct first_advance {
-    struct store_index *index;
-    uint64_t seq;
-    enum gfs_err err;
-};
-
-static void *first_advance_run(void *arg)
-{
-    struct first_advance *first = arg;
-    thread_background();
-    first->err = store_index_advance(first->index, first->seq);
-    return NULL;
-}
-
-/* LevelDB compacts all databases of a process in one thread, which it starts when it needs it
- * first, with the priority of the thread that needs it. Reads wait for a core less when that is a
- * low one. */
-static enum gfs_err index_advance_first(struct store_index *index, uint64_t seq)
-{
-    struct first_advance first = {.index = index, .seq = seq};
-    pthread_t thread;
-    if (pthread_create(&thread, NULL, first_advance_run, &first) != 0)
-        return GFS_ERR_NO_MEMORY;
-    pthread_join(thread, NULL);
-    return first.err;
-}
-
 static enum gfs_err recover_finish(struct store *store, struct store_replay *replay)
 {
     const struct store_set *set = store->log.set;
@@ -369,8 +341,10 @@ static enum gfs_err recover_finish(struct store *store, struct store_replay *rep
     enum gfs_err err = applied_put(store, last);
     if (err == GFS_OK)
         err = gone_forget(store);
+    /* This starts LevelDB's only background thread, unless it runs already, with our priority.
+     * Bulk commits wait for that thread, so it must not inherit the keeper's low one. */
     if (err == GFS_OK)
-        err = index_advance_first(store->index, last);
+        err = store_index_advance(store->index, last);
     if (err != GFS_OK)
         return err;
     store->watermark_seq = last;

@@ -124,11 +124,19 @@ static enum gfs_err mutation_check(const struct store_mutation *mutation)
 
 /* Counts the bytes logged since the last check of free space: much is written in a second. Read
  * looked_logged first: bytes_logged only grows, so the difference cannot underflow. */
-static bool is_full(const struct store *store)
+static bool has_free(const struct store *store, uint64_t bytes)
 {
     uint64_t looked_bytes = store->looked_logged;
     uint64_t since_bytes = store->bytes_logged - looked_bytes;
-    return store->full || store->free_bytes < store->opts.free_min_bytes + since_bytes;
+    return !store->full && store->free_bytes >= store->opts.free_min_bytes + since_bytes + bytes;
+}
+
+uint64_t store_bulk_bytes(const struct store *store)
+{
+    uint64_t bytes = store->opts.bulk_bytes;
+    /* Two commits may be in progress, each in a log and in a table. */
+    bool fits = has_free(store, 4 * store_plan_bulk_max_bytes(bytes, false));
+    return store->opts.sync && !store->failed && fits ? bytes : 0;
 }
 
 enum gfs_err store_submit(struct store *store, struct store_mutation *mutation)
@@ -139,7 +147,7 @@ enum gfs_err store_submit(struct store *store, struct store_mutation *mutation)
     bool write = mutation->op == STORE_OP_WRITE || mutation->op == STORE_OP_REPAIR;
     if (store->failed)
         return GFS_ERR_IO;
-    if ((write || mutation->op == STORE_OP_RECEIVE) && is_full(store))
+    if ((write || mutation->op == STORE_OP_RECEIVE) && !has_free(store, 0))
         return GFS_ERR_READ_ONLY;
     uint64_t bytes = (write ? mutation->length_bytes : 0) + sizeof(*mutation);
     mutation->next = NULL;
@@ -275,8 +283,11 @@ enum gfs_err store_sync(struct store *store)
 {
     pthread_mutex_lock(&store->queue_lock);
     uint64_t upto = store->submitted_count;
+    store->sync_waiters++;
+    pthread_cond_signal(&store->queue_wake);
     while (store->completed_count < upto)
         pthread_cond_wait(&store->synced, &store->queue_lock);
+    store->sync_waiters--;
     pthread_mutex_unlock(&store->queue_lock);
     return store->failed ? GFS_ERR_IO : GFS_OK;
 }
@@ -351,6 +362,7 @@ void store_stat(struct store *store, struct store_stat *ret_stat)
         .used_bytes = store->used_bytes,
         .chunk_count = store->chunk_count,
         .commits = store->commit_times.count,
+        .bulk_commits = store->bulk_commits,
         .commits_us = store->commit_times.sum_us,
         .bytes_user = store->bytes_user,
         .submitted = submitted,

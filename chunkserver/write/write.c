@@ -102,6 +102,7 @@ static void write_local(struct chunkserver *cs, struct write_op *write)
     local->length_bytes = write->op.length_bytes;
     local->producer = write->op.seal ? 0 : write->op.producer;
     local->sequence = write->op.seal ? 0 : write->op.sequence;
+    local->more_follows = write->more_follows;
     local->once = !write->append;
     if (write->op.primary && write->append && !write->op.seal)
         err = write_cut(write);
@@ -158,6 +159,7 @@ static void apply_fill(const struct write_op *write, Gfs__ApplyRequest *msg)
     msg->producer = op->producer;
     msg->sequence = op->sequence;
     msg->append = write->append;
+    msg->more_follows = write->more_follows;
     msg->data_id.data = (uint8_t *)write->data_id;
     msg->data_id.len = sizeof write->data_id;
     if (!write->request->payload)
@@ -445,6 +447,7 @@ void write_serve(struct chunkserver *cs, struct rpc_request *take_request)
     write->op.offset_bytes = msg->offset;
     write->op.length_bytes = msg->length;
     write->op.sequence = msg->sequence;
+    write->more_follows = msg->more_follows;
     if (!write_set_producer(write, msg->producer)) {
         return;
     }
@@ -501,6 +504,7 @@ void apply_serve(struct chunkserver *cs, struct rpc_request *take_request)
     write->op.sequence = msg->sequence;
     write->op.seal = msg->seal;
     write->append = msg->append;
+    write->more_follows = msg->more_follows;
     write_have(cs, msg->handle, &have);
     /* Before our first registration, the order is meant for the previous server at this address. */
     err = uuid_is_zero(cs->dir->cluster_id) ? GFS_ERR_NO_CHUNK : apply_data(write, msg);

@@ -27,6 +27,7 @@ struct write_op {
     struct store_piece *pieces; /* of an append: cut at the chunk's blocks; NULL: as pushed */
     size_t piece_count;
     bool append; /* the core chose the offset */
+    bool more_follows;
     /* If set, called instead of the WRITE reply once the op has succeeded on every replica. */
     void (*finish)(struct chunkserver *cs, struct write_op *take_write);
 

@@ -245,6 +245,7 @@ enum gfs_err gfs_connect(const char *master, const struct gfs_options *opts, str
     uuid_make(producers);
     memcpy(&fs->producers, producers, sizeof(fs->producers));
     memcpy(&fs->chance, fs->client_id + 8, 8);
+    fs->widens_streams = opts == NULL || opts->write_window == 0;
     enum gfs_err err = options_fill(&fs->opts, opts);
     if (err != GFS_OK)
         goto out;

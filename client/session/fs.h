@@ -26,6 +26,7 @@ struct gfs {
     struct auth *auth; /* our credential; NULL: none */
     struct rpc_stats *stats;
     struct gfs_options opts; /* defaults filled in */
+    bool widens_streams;     /* write_window was left to us */
     uint8_t client_id[GFS_UUID_BYTES];
     /* Prefix of op_ids and data_ids; it would let others impersonate us, so only servers see it. */
     uint8_t secret_id[GFS_UUID_BYTES];
@@ -44,6 +45,7 @@ struct gfs {
     uint32_t shadow_oldest_ms;  /* age of the stalest follower reply */
     uint32_t read_bytes_per_ms; /* recent rate of large reads; 0: unknown */
     uint64_t retries, hedges;   /* see gfs_stats */
+    uint64_t writing_bytes;     /* of the WRITEs in flight */
     uint64_t push_busy_ms;      /* when a push was last refused with BUSY; 0: never */
 
     /* under lock */

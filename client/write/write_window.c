@@ -106,7 +106,7 @@ bool write_window_has_uncommitted(const struct write_window *window,
 
 bool write_window_has_room(const struct write_window *window, uint32_t chunk_index)
 {
-    return window->mutation_count < window->mutation_max &&
+    return window->mutation_count - write_window_exempt(window) < window->mutation_max &&
            !write_window_crowded(window, chunk_index);
 }
 
@@ -155,7 +155,7 @@ static bool window_may_push(const struct write_window *window)
     uint32_t under_way = 0;
     DL_FOREACH (window->mutations, mutation)
         under_way += mutation->state != WRITE_MUTATION_QUEUED;
-    return (under_way + 1) * WRITE_FLIGHT_1 <= window->flight_256th;
+    return (under_way - write_window_exempt(window) + 1) * WRITE_FLIGHT_1 <= window->flight_256th;
 }
 
 static void window_widen(struct write_window *window)
@@ -168,6 +168,7 @@ static void window_widen(struct write_window *window)
 
 static void window_narrow(struct write_window *window, uint64_t now_ms)
 {
+    write_stream_hold(&window->stream, now_ms);
     if (window->narrowed_ms != 0 && now_ms < window->narrowed_ms + WRITE_ROUND_MS)
         return;
     window->narrowed_ms = now_ms;

@@ -41,6 +41,7 @@
 #include "gfs_err.h"
 #include "gfs_limits.h"
 #include "write_lease.h"
+#include "write_stream.h"
 
 #define WRITE_WINDOW_MAX        GFS_CLIENT_WINDOW_MAX /* mutations */
 #define WRITE_WINDOW_CHUNKS_MAX 64                    /* with a lease, or not committed yet */
@@ -96,6 +97,7 @@ struct write_window {
     uint32_t flight_256th; /* in-flight limit, times 256: see write_window_next */
     uint64_t narrowed_ms;  /* when the limit was last lowered; 0: never */
     uint32_t timeout_ms;   /* without any progress on a chunk: give up */
+    struct write_stream stream;
     uint32_t mutation_count;
     uint32_t chunk_count;
     uint64_t seq;
@@ -138,6 +140,17 @@ void write_window_init(struct write_window *window, uint32_t mutation_max, uint3
 /* Frees the chunk records. The mutations are the shell's. */
 void write_window_release(struct write_window *window);
 
+/* The mutations that do not count against mutation_max: see write_stream.h. */
+static inline uint32_t write_window_exempt(const struct write_window *window)
+{
+    uint32_t count = 0;
+    for (const struct write_mutation *mutation = window->mutations;
+         mutation != NULL && count < window->stream.extra; mutation = mutation->next) {
+        count += mutation->state == WRITE_MUTATION_WRITING &&
+                 mutation->length_bytes >= WRITE_STREAM_LARGE_BYTES;
+    }
+    return count;
+}
 /* Whether a mutation of that chunk can be added: else wait for one to end, or, when
  * write_window_crowded, commit first. */
 bool write_window_has_room(const struct write_window *window, uint32_t chunk_index);

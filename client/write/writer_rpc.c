@@ -92,6 +92,7 @@ struct mutation_op {
     uint32_t sent_bytes;
     uint32_t turn; /* selects the chain of a push */
     uint64_t began_ms;
+    bool wants_more;            /* as the last reply to a push said */
     struct write_result result; /* the first failure */
     uint32_t asked;             /* index into the lease's replicas */
     char addr[ADDR_TEXT_MAX_BYTES];
@@ -138,6 +139,18 @@ static void op_end(struct mutation_op *op)
 
 static void push_parts(struct mutation_op *op, bool only_one_block);
 
+static void stream_note_push(const struct mutation_op *op)
+{
+    struct write_window *window = &op->writer->window;
+    uint64_t total_bytes = __atomic_load_n(&op->writer->fs->writing_bytes, __ATOMIC_RELAXED);
+    uint64_t now_ms = loop_now_ms();
+    if (op->result.err == GFS_OK && op->sent_bytes >= WRITE_STREAM_LARGE_BYTES) {
+        write_stream_pushed(&window->stream, write_window_exempt(window),
+                            op->wants_more && total_bytes < WRITE_STREAM_TOTAL_BYTES,
+                            now_ms - op->began_ms, now_ms);
+    }
+}
+
 static void push_done(void *arg, const struct rpc_answer *answer)
 {
     struct mutation_op *op = arg;
@@ -145,6 +158,7 @@ static void push_done(void *arg, const struct rpc_answer *answer)
     pthread_mutex_lock(&writer->lock);
     op_note(op, "push to", answer);
     push_chain_note(writer->fs, answer->err);
+    op->wants_more = answer->err == GFS_OK && ((const Gfs__PushReply *)answer->msg)->wants_more;
     const struct write_mutation *core = &op->mutation->core;
     if (op->result.err == GFS_OK && op->attempt == core->attempt) {
         push_parts(op, false);
@@ -153,6 +167,7 @@ static void push_done(void *arg, const struct rpc_answer *answer)
         pthread_mutex_unlock(&writer->lock);
         return;
     }
+    stream_note_push(op);
     op->mutation->refusals += op->result.err == GFS_ERR_BUSY;
     if (op->result.err == GFS_OK && op->sent_bytes == core->length_bytes)
         push_pace_note(&writer->pace, op->mutation->core.length_bytes,
@@ -274,6 +289,8 @@ static void write_done(void *arg, const struct rpc_answer *answer)
     struct writer_mutation *mutation = op->mutation;
     pthread_mutex_lock(&writer->lock);
     op_note(op, "write to", answer);
+    __atomic_sub_fetch(&writer->fs->writing_bytes, mutation->core.length_bytes, __ATOMIC_RELAXED);
+    write_stream_written(&writer->window.stream, loop_now_ms() - op->began_ms, loop_now_ms());
     const Gfs__WriteReply *reply =
         answer->err == GFS_OK ? (const Gfs__WriteReply *)answer->msg : NULL;
     if (reply != NULL && reply->n_failed > 0) {
@@ -294,6 +311,16 @@ static void write_done(void *arg, const struct rpc_answer *answer)
         pthread_mutex_lock(&writer->lock);
     }
     op_end(op);
+}
+
+static bool is_pushing(const struct write_window *window)
+{
+    const struct write_mutation *mutation = window->mutations;
+    while (mutation != NULL && mutation->state != WRITE_MUTATION_PUSHING &&
+           mutation->state != WRITE_MUTATION_PUSHED) {
+        mutation = mutation->next;
+    }
+    return mutation != NULL;
 }
 
 void writer_send_write(struct writer *writer, struct writer_mutation *mutation)
@@ -320,6 +347,9 @@ void writer_send_write(struct writer *writer, struct writer_mutation *mutation)
     msg.producer = writer->producer;
     msg.sequence = mutation->sequence;
     msg.retry = mutation->sent;
+    msg.more_follows = write_stream_has_more(&writer->window.stream, is_pushing(&writer->window));
+    op->began_ms = loop_now_ms();
+    __atomic_add_fetch(&writer->fs->writing_bytes, msg.length, __ATOMIC_RELAXED);
     msg.token = attr_give_token(&chunk->lease.token);
     if (mutation->sent)
         fs_count(&writer->fs->retries);

@@ -73,6 +73,9 @@ static void writer_pump(struct writer *writer)
             break;
         case WRITE_EFFECT_WRITE:
             writer_send_write(writer, (struct writer_mutation *)effect.mutation);
+            if (writer->window.stream.extra > 0) {
+                pthread_cond_broadcast(&writer->changed); /* it may have left room */
+            }
             break;
         }
     }
@@ -114,6 +117,13 @@ enum gfs_err writer_new(struct gfs *fs, const char *path, uint64_t inode, uint32
     pthread_mutex_init(&writer->lock, NULL);
     pthread_cond_init(&writer->changed, NULL);
     write_window_init(&writer->window, fs->opts.write_window, fs->opts.timeout_ms);
+    if (fs->widens_streams) {
+        /* Replicas recognize a retry among a writer's last GFS_APPEND_WINDOW writes. That matters
+         * only where others may have written since. */
+        uint32_t most = anonymous ? WRITE_WINDOW_MAX : GFS_APPEND_WINDOW;
+        write_stream_init(&writer->window.stream, most - fs->opts.write_window,
+                          fs->opts.request_bytes);
+    }
     enum gfs_err err = GFS_OK;
     pthread_mutex_lock(&writer->lock);
     if (lease != NULL)
@@ -171,6 +181,8 @@ static enum gfs_err writer_submit(struct writer *writer, struct writer_mutation 
 {
     uint32_t chunk_index = mutation->chunk_index;
     pthread_mutex_lock(&writer->lock);
+    struct write_stream *stream = &writer->window.stream;
+    stream->run = mutation->core.length_bytes == writer->filling_max_bytes ? stream->run + 1 : 0;
     enum gfs_err err = GFS_OK;
     while (err == GFS_OK && writer->window.err == GFS_OK &&
            !write_window_has_room(&writer->window, chunk_index)) {
@@ -339,6 +351,7 @@ static enum gfs_err writer_drain(struct writer *writer)
         return err;
     }
     pthread_mutex_lock(&writer->lock);
+    writer->window.stream.run = 0;
     while (writer->window.err == GFS_OK && writer->window.mutation_count > 0)
         pthread_cond_wait(&writer->changed, &writer->lock);
     if (writer->window.err != GFS_OK)

@@ -8,6 +8,7 @@
 #define HEADER_BYTES   7u
 #define MARKER_BYTES   12u /* an empty batch: sequence number and count */
 #define CRC_MASK_DELTA 0xa282ead8u
+#define TAG_DELETION   0u /* of an entry of a batch */
 #define TAG_COMPARATOR 1u /* of the fields of a manifest record, which come in this order */
 #define TAG_LOG_NUMBER 2u
 
@@ -104,6 +105,33 @@ void kv_log_scan(const uint8_t *data, size_t len_bytes, struct kv_log *ret_log)
         at += HEADER_BYTES + fragment.payload_bytes;
     }
     *ret_log = log;
+}
+
+size_t kv_log_first_provisional(const uint8_t *data, size_t len_bytes)
+{
+    size_t record_at = len_bytes; /* of the record whose first entry is still to come */
+    size_t tag_at = 0;            /* of that entry, from the next fragment's payload on */
+    for (size_t at = 0; at < len_bytes; at = skip_padding(at)) {
+        struct fragment fragment;
+        if (!read_fragment(data, len_bytes, at, &fragment)) {
+            record_at = len_bytes;
+            at += left_in_block(at);
+            continue;
+        }
+        if (fragment.begins) {
+            record_at = at;
+            tag_at = MARKER_BYTES;
+        }
+        if (record_at != len_bytes && tag_at < fragment.payload_bytes) {
+            if (data[at + HEADER_BYTES + tag_at] == TAG_DELETION) {
+                return record_at;
+            }
+            record_at = len_bytes;
+        }
+        tag_at -= record_at != len_bytes ? fragment.payload_bytes : 0;
+        at += HEADER_BYTES + fragment.payload_bytes;
+    }
+    return len_bytes;
 }
 
 bool kv_log_oldest_needed(const struct kv_log *manifest, uint64_t *ret_number)

@@ -26,6 +26,9 @@ struct kv_log {
 };
 
 void kv_log_scan(const uint8_t *data, size_t len_bytes, struct kv_log *ret_log);
+/* For a write-ahead log: the offset of the first record whose batch begins with a deletion, or
+ * len_bytes. It sees every record that LevelDB would, also behind damage. */
+size_t kv_log_first_provisional(const uint8_t *data, size_t len_bytes);
 /* For a manifest: the oldest write-ahead log that its last valid record needs. False: it names
  * none. */
 bool kv_log_oldest_needed(const struct kv_log *manifest, uint64_t *ret_number);

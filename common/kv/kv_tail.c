@@ -20,6 +20,7 @@
 struct pass {
     const char *dir;
     bool cuts;
+    bool keeps_copy; /* of what it cuts off */
     bool found_torn;
     char *text;
     size_t text_bytes;
@@ -85,6 +86,17 @@ static enum gfs_err load(const struct pass *pass, const char *name, struct file 
     return err;
 }
 
+static enum gfs_err cut_at(const struct pass *pass, const struct file *file, size_t offset)
+{
+    int fd = open(file->path, O_WRONLY | O_CLOEXEC);
+    bool done = fd >= 0 && ftruncate(fd, (off_t)offset) == 0 && fsync(fd) == 0;
+    enum gfs_err err = done ? GFS_OK : failed(pass, file->path);
+    if (fd >= 0) {
+        close(fd);
+    }
+    return err;
+}
+
 static enum gfs_err drop_tail(struct pass *pass, const struct file *file)
 {
     size_t offset = file->log.valid_bytes;
@@ -95,18 +107,13 @@ static enum gfs_err drop_tail(struct pass *pass, const struct file *file)
     /* The copy is for whoever investigates; a full disk must not prevent the start. */
     char copy[WHOLE_FILE_PATH_BYTES];
     snprintf(copy, sizeof(copy), "%s/TORN", pass->dir);
-    bool kept = whole_file_replace(copy, 0600, file->data + offset, file->len_bytes - offset);
+    bool kept = pass->keeps_copy &&
+                whole_file_replace(copy, 0600, file->data + offset, file->len_bytes - offset);
     log_event(LOG_WARN, "torn_tail_dropped",
               "file=\"%s\" offset=%zu bytes=%zu copy=\"%s\" hint=\"a crash interrupted the last "
               "write before it was acknowledged\"",
               file->path, offset, file->len_bytes - offset, kept ? copy : "");
-    int fd = open(file->path, O_WRONLY | O_CLOEXEC);
-    bool done = fd >= 0 && ftruncate(fd, (off_t)offset) == 0 && fsync(fd) == 0;
-    enum gfs_err err = done ? GFS_OK : failed(pass, file->path);
-    if (fd >= 0) {
-        close(fd);
-    }
-    return err;
+    return cut_at(pass, file, offset);
 }
 
 /* The lowest number of a log that is at least `least`; NO_LOG if there is none. */
@@ -185,7 +192,28 @@ static enum gfs_err check_logs(struct pass *pass, uint64_t number)
     return err;
 }
 
-static enum gfs_err run(struct pass *pass)
+static enum gfs_err cut_provisional(struct pass *pass, uint64_t number)
+{
+    enum gfs_err err;
+    while ((err = find_log(pass, number, &number)) == GFS_OK && number != NO_LOG) {
+        char name[NAME_BYTES];
+        struct file file;
+        snprintf(name, sizeof(name), "%06" PRIu64 ".log", number++);
+        err = load(pass, name, &file);
+        size_t offset = err == GFS_OK ? kv_log_first_provisional(file.data, file.len_bytes) : 0;
+        if (err == GFS_OK && offset < file.len_bytes) {
+            err = cut_at(pass, &file, offset);
+        }
+        free(file.data);
+        if (err != GFS_OK) {
+            break;
+        }
+    }
+    return err;
+}
+
+/* Checks the manifest, then has each_log go through the logs from the first one that it needs. */
+static enum gfs_err run(struct pass *pass, enum gfs_err (*each_log)(struct pass *, uint64_t))
 {
     struct file current;
     uint64_t first_log = 0;
@@ -200,20 +228,28 @@ static enum gfs_err run(struct pass *pass)
     if (err == GFS_ERR_NOT_FOUND) {
         return GFS_OK; /* kv_open judges what is missing */
     }
-    return err == GFS_OK ? check_logs(pass, first_log) : err;
+    return err == GFS_OK ? each_log(pass, first_log) : err;
 }
 
 enum gfs_err kv_check_tail(const char *path, char *ret_text, size_t text_bytes)
 {
-    struct pass pass = {.dir = path, .text_bytes = text_bytes};
+    struct pass pass = {.dir = path, .keeps_copy = true, .text_bytes = text_bytes};
     pass.text = ret_text;
-    enum gfs_err err = run(&pass);
+    enum gfs_err err = run(&pass, check_logs);
     if (err == GFS_OK && pass.found_torn) {
         pass.cuts = true;
-        err = run(&pass);
+        err = run(&pass, check_logs);
     }
     if (err == GFS_OK) {
         ret_text[0] = '\0';
     }
     return err;
+}
+
+enum gfs_err kv_drop_provisional(const char *path)
+{
+    char text[WHOLE_FILE_PATH_BYTES];
+    struct pass pass = {.dir = path, .cuts = true, .text = text, .text_bytes = sizeof(text)};
+    enum gfs_err err = run(&pass, cut_provisional);
+    return err == GFS_ERR_CORRUPT ? GFS_OK : err;
 }

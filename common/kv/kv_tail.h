@@ -31,4 +31,17 @@ enum gfs_err kv_mark_synced(struct kv *kv) GFS_MUST_CHECK;
  */
 enum gfs_err kv_check_tail(const char *path, char *ret_text, size_t text_bytes) GFS_MUST_CHECK;
 
+/*
+ * For a database whose writes are either synced or provisional. A provisional write is an unsynced
+ * batch that begins with a deletion. Neither it nor any later write is acknowledged until kv_flush
+ * has moved it into a table, and then its log is obsolete. A power cut may leave any part of such
+ * writes in the logs, even a later one without an earlier one, because LevelDB never syncs a log
+ * that it retires. That would look like damage.
+ *
+ * Call before kv_open. Cuts each log off at its first provisional write, and a torn record off the
+ * manifest. Leaves all damage to kv_open. OK also if there is no database.
+ * REQUIRES: no process has the database open.
+ */
+enum gfs_err kv_drop_provisional(const char *path) GFS_MUST_CHECK;
+
 #endif

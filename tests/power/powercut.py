@@ -47,7 +47,8 @@ CONVERT_S = 1  # the latest cut of a conversion
 SIZE_MAX_BYTES = 300_000
 OLDER_SAMPLE = 15
 SERVER_OPTIONS = ["--free-min", "1M", "--write-buffer", "1M", "--data-db-max-bytes", "16M",
-                  "--report-interval-ms", "200"]
+                  "--report-interval-ms", "200",
+                  "--bulk-commit", "512K"]  # so about half of the files are flushed, the rest logged
 MASTER_OPTIONS = ["--startup-wait-ms", "1000", "--collect-delay-s", "1", "--trash-s", "1"]
 
 

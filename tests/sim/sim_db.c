@@ -98,14 +98,15 @@ void sim_db_apply(struct sim_disk *disk, struct sim_db *db, const void *bytes, s
 
 /* ---- durability ------------------------------------------------------------------------------ */
 
-void sim_db_written(struct sim_db *db)
+void sim_db_written(struct sim_db *db, bool is_provisional)
 {
     if (db->pending_count == db->pending_capacity) {
         db->pending_capacity = db->pending_capacity ? 2 * db->pending_capacity : 64;
         db->pending = realloc(db->pending, db->pending_capacity * sizeof(*db->pending));
         assert(db->pending);
     }
-    db->pending[db->pending_count++] = (struct sim_pending){db->last_number, db->log};
+    db->pending[db->pending_count++] =
+        (struct sim_pending){db->last_number, db->log, is_provisional};
 }
 
 void sim_db_maybe_retire(struct sim_db *db)
@@ -166,8 +167,30 @@ void sim_db_lose(struct sim_db *db)
         sim_trace("%s loses %zu of %zu unsynced writes", db->path, lost_count, db->pending_count);
         versions_drop(db, lost, lost_count);
     }
-    db->pending_count = 0;
+    /* The next open still finds provisional writes in the logs. */
+    size_t kept = 0;
+    for (size_t i = 0; i < db->pending_count; i++) {
+        if (db->pending[i].is_provisional) {
+            db->pending[kept++] = db->pending[i];
+        }
+    }
+    db->pending_count = kept;
     free(lost);
+}
+
+bool sim_db_has_provisional(const struct sim_db *db)
+{
+    return db->pending_count > 0 && db->pending[db->pending_count - 1].is_provisional;
+}
+
+void sim_db_drop_provisional(struct sim_db *db)
+{
+    for (size_t i = 0; i < db->pending_count; i++) {
+        if (db->pending[i].is_provisional) {
+            sim_trace("%s drops a provisional write", db->path);
+            versions_drop(db, &db->pending[i].number, 1);
+        }
+    }
 }
 
 bool sim_db_flip(struct sim_db *db)

@@ -44,6 +44,7 @@ struct sim_key {
 struct sim_pending {
     uint64_t number;
     uint64_t log;
+    bool is_provisional; /* see kv_drop_provisional */
 };
 
 /* A page of a segment as it was before a write that is not synced. */
@@ -139,7 +140,10 @@ const struct sim_version *sim_version_at(const struct sim_key *key, uint64_t num
 void sim_db_apply(struct sim_disk *disk, struct sim_db *db, const void *key, size_t key_bytes,
                   const void *value, size_t value_bytes);
 /* The write last_number is in the log, and not durable. */
-void sim_db_written(struct sim_db *db);
+void sim_db_written(struct sim_db *db, bool is_provisional);
+bool sim_db_has_provisional(const struct sim_db *db);
+/* Undoes the provisional writes that no flush has covered. */
+void sim_db_drop_provisional(struct sim_db *db);
 void sim_db_maybe_retire(struct sim_db *db);
 /* Writes up to number are durable; log UINT64_MAX: of every log. */
 void sim_db_make_durable(struct sim_db *db, uint64_t number, uint64_t log);

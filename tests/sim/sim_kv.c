@@ -90,6 +90,18 @@ enum gfs_err kv_open(const char *path, const struct kv_options *opts, struct kv 
     return GFS_OK;
 }
 
+typeof(kv_drop_provisional) __wrap_kv_drop_provisional;
+
+enum gfs_err __wrap_kv_drop_provisional(const char *path)
+{
+    struct sim_db *db = sim_db_find(sim_disk_of_path(path), path);
+
+    if (db && !db->holder) {
+        sim_db_drop_provisional(db);
+    }
+    return GFS_OK;
+}
+
 void kv_close(struct kv *kv)
 {
     if (!kv)
@@ -224,13 +236,17 @@ static enum gfs_err write_locked(struct kv *kv, const struct kv_batch *batch, bo
         return err;
     if (err == GFS_ERR_NO_SPACE) /* the log's end is torn: nothing goes behind it */
         kv->failed = true;
+    if (sync && sim_db_has_provisional(db)) {
+        sim_fail("%s: a synced write follows a provisional one, and would be cut off", db->path);
+    }
     db->last_number++;
     for (size_t i = 0; i < batch->count; i++) {
         const struct kv_entry *entry = &batch->entries[i];
 
         sim_db_apply(kv->disk, db, entry->key, entry->key_bytes, entry->value, entry->value_bytes);
     }
-    sim_db_written(db);
+    sim_db_written(db, !sync && strstr(db->path, "/data-") && batch->count > 0 &&
+                           !batch->entries[0].value);
     if (err == GFS_OK && sync)
         err = sync_log(kv);
     if (err == GFS_OK)
@@ -310,8 +326,16 @@ enum gfs_err kv_delete_range(struct kv *kv, const void *from, size_t from_bytes,
 enum gfs_err kv_flush(struct kv *kv)
 {
     uint64_t number = kv->db->visible_number;
+    bool is_commit = sim_db_has_provisional(kv->db);
 
+    kv->db->log += is_commit; /* what is written meanwhile may survive without this */
     sim_disk_wait(kv->disk, KV_SYNC_MIN_US, KV_FLUSH_MAX_US);
+    if (is_commit && sim->current && kv->disk->fails_next_sync) {
+        kv->disk->fails_next_sync = false;
+        kv->disk->had_failure = true;
+        kv->failed = true;
+        return GFS_ERR_IO;
+    }
     if (sim->current && sim_disk_is_full(kv->disk, 0)) {
         kv->failed = true;
         kv->disk->had_failure = true;

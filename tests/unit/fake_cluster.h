@@ -269,7 +269,7 @@ static uint8_t *pushed(const ProtobufCBinaryData *id, bool make)
 static void on_push(struct rpc_request *request)
 {
     const Gfs__PushRequest *msg = (const void *)request->msg;
-    Gfs__EmptyReply reply = GFS__EMPTY_REPLY__INIT;
+    Gfs__PushReply reply = GFS__PUSH_REPLY__INIT;
     uint32_t at = GFS_BLOCK_SIZE_BYTES - msg->first_block_bytes + msg->offset;
     if (msg->total_length > CHUNK_BYTES ||
         msg->offset + request->payload->len_bytes > msg->total_length ||

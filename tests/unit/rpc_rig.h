@@ -86,7 +86,6 @@ static inline void on_called_back(void *arg, const struct rpc_answer *answer)
 
 static inline void on_request(void *arg, struct rpc_request *request)
 {
-    static const Gfs__EmptyReply empty = GFS__EMPTY_REPLY__INIT;
     static const Gfs__SetVersionRequest set_version = GFS__SET_VERSION_REQUEST__INIT;
     struct rpc_call_args args = {.type = GFS_MSG_SET_VERSION, .msg = &set_version.base};
 
@@ -99,7 +98,7 @@ static inline void on_request(void *arg, struct rpc_request *request)
         if (!request->payload ||
             memcmp(request->payload->data, t.pattern, request->payload->len_bytes) != 0)
             atomic_fetch_add(&t.wrong_bytes, 1);
-        rpc_reply(request, &empty.base, NULL);
+        rpc_reply(request, &((Gfs__PushReply)GFS__PUSH_REPLY__INIT).base, NULL);
         return;
     case GFS_MSG_WRITE:
         pthread_mutex_lock(&t.lock);

@@ -1,6 +1,10 @@
 /*
  * medium_leveldb: a database of the data log as a LevelDB: the header is the key, the data the
  * value. Keys only grow, so tables never overlap and are moved, not merged.
+ *
+ * A bulk commit is written without a sync and then flushed into a table. LevelDB deletes its log
+ * before the kernel has written it back, so the data reaches the disk once. Its writes are
+ * provisional (kv_tail.h): whatever a crash leaves of them in a log is dropped.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -15,6 +19,10 @@
 #include "leveldb_tail.h"
 #include "store_db.h"
 #include "store_medium.h"
+
+/* LevelDB maps 1,000 tables of a process and reads the others with pread. Bulk commits make smaller
+ * tables than a full write buffer, so one database could take all mappings. */
+#define LEVELDB_OPEN_FILES (256 + 10)
 
 /* A page of the database was unreadable, so missing or wrong records do not prove damage. */
 static bool is_lost(const struct store_db *db)
@@ -32,6 +40,7 @@ static struct kv_options options_of(const struct store_log_options *opts)
         .write_buffer_bytes = opts->write_buffer_bytes,
         .max_file_bytes = opts->write_buffer_bytes,
         .cache_bytes = 1 << 20,
+        .max_open_files = LEVELDB_OPEN_FILES,
         .clear = store_record_clear,
         .paranoid = true,
     };
@@ -126,7 +135,10 @@ static enum gfs_err open_strictly(struct store_db *db, const struct store_log_op
 static enum gfs_err leveldb_open(struct store_db *db, const struct store_log_options *opts)
 {
     struct kv *kv = NULL;
-    enum gfs_err err = open_strictly(db, opts, &kv);
+    enum gfs_err err = kv_drop_provisional(db->path);
+    if (err == GFS_OK) {
+        err = open_strictly(db, opts, &kv);
+    }
     if (err == GFS_OK) {
         db->body = kv;
         return GFS_OK;
@@ -164,12 +176,30 @@ static bool leveldb_is_full(const struct store_db *db, uint64_t max_bytes)
 static void leveldb_stage(struct store_batch *batch, const uint8_t key[STORE_RECORD_KEY_BYTES],
                           const void *value, size_t value_bytes)
 {
+    /* No record has this key. It sorts right before this one, so tables still do not overlap. */
+    if (batch->is_bulk && kv_batch_count(batch->kv) == 0) {
+        kv_batch_delete(batch->kv, key, STORE_RECORD_SEQ_BYTES);
+    }
     kv_batch_put(batch->kv, key, STORE_RECORD_KEY_BYTES, value, value_bytes);
 }
 
 static enum gfs_err leveldb_append(struct store_db *db, const struct store_batch *batch, bool sync)
 {
     return kv_write(db->body, batch->kv, sync);
+}
+
+static enum gfs_err leveldb_write_unsynced(struct store_db *db, const struct store_batch *batch)
+{
+    enum gfs_err err =
+        kv_batch_count(batch->kv) > 0 ? kv_write(db->body, batch->kv, false) : GFS_OK;
+    kv_batch_clear(batch->kv);
+    return err;
+}
+
+static enum gfs_err leveldb_flush(struct store_db *db, const struct store_batch *batch)
+{
+    (void)batch;
+    return kv_flush(db->body);
 }
 
 /* ---- reading -----------------------------------------------------------------------------------
@@ -336,6 +366,8 @@ const struct store_medium store_medium_leveldb = {
     .needs_reopen = leveldb_tail_needs_reopen,
     .stage = leveldb_stage,
     .append = leveldb_append,
+    .write = leveldb_write_unsynced,
+    .flush = leveldb_flush,
     .read = leveldb_read,
     .read_ahead = leveldb_read_ahead,
     .unpin = leveldb_unpin,

@@ -88,6 +88,11 @@ static enum gfs_err segment_medium_append(struct store_db *db, const struct stor
     return segment_append(db->body, batch->segment, sync);
 }
 
+static enum gfs_err segment_medium_flush(struct store_db *db, const struct store_batch *batch)
+{
+    return segment_append(db->body, batch->segment, true);
+}
+
 /* ---- reading -----------------------------------------------------------------------------------
  */
 
@@ -225,6 +230,7 @@ const struct store_medium store_medium_segment = {
     .truncate = segment_medium_truncate,
     .stage = segment_medium_stage,
     .append = segment_medium_append,
+    .flush = segment_medium_flush,
     .read = segment_medium_read,
     .read_run = segment_medium_read_run,
     .read_ahead = segment_pin_read_ahead,

@@ -9,6 +9,8 @@
 
 #define SEGMENT_MAGIC       0x4d474553u /* "SEGM" */
 #define SEGMENT_FIRST_BYTES (1u << 20)
+/* Taken in one step: pages cost nothing until they are used, and each move would use new ones. */
+#define SEGMENT_BULK_BYTES (32u << 20)
 
 enum {
     AT_MAGIC = 0,
@@ -41,7 +43,7 @@ static bool reserve(struct segment_batch *batch, size_t bytes)
         return true;
     size_t capacity = batch->capacity_bytes > 0 ? batch->capacity_bytes : SEGMENT_FIRST_BYTES;
     while (capacity < bytes)
-        capacity *= 2;
+        capacity = capacity == 2 * SEGMENT_FIRST_BYTES ? SEGMENT_BULK_BYTES : 2 * capacity;
     void *grown;
     if (capacity > SEGMENT_RECORDS_MAX ||
         posix_memalign(&grown, SEGMENT_ALIGN_MAX_BYTES, capacity) != 0) {

@@ -15,6 +15,9 @@
 #include "store_medium.h"
 #include "store_shelf.h"
 
+/* A bulk commit is written in parts that are still in the processor's cache. */
+#define STORE_LOG_STEP_BYTES (256u << 10)
+
 const struct store_medium *store_log_medium(const char *name)
 {
     return store_medium_named(name);
@@ -73,9 +76,11 @@ enum gfs_err store_log_open(struct store_log *log, const char *path,
     log->opts = *opts;
     log->batch.kv = kv_batch_new();
     log->batch.segment = segment_batch_new();
+    log->flush.batch.segment = segment_batch_new();
     log->shelf = store_shelf_new(opts);
     log->tried_seq = UINT64_MAX;
-    if (log->batch.kv == NULL || log->batch.segment == NULL || log->shelf == NULL)
+    if (log->batch.kv == NULL || log->batch.segment == NULL || log->flush.batch.segment == NULL ||
+        log->shelf == NULL)
         return GFS_ERR_NO_MEMORY;
     enum gfs_err err = store_log_dir_load(log);
     if (err == GFS_OK && log->opts.medium == NULL)
@@ -90,10 +95,11 @@ void store_log_release(struct store_log *log)
     store_set_unref(log->empty);
     kv_batch_free(log->batch.kv);
     segment_batch_free(log->batch.segment);
+    segment_batch_free(log->flush.batch.segment);
     store_shelf_unref(log->shelf);
     log->shelf = NULL;
     log->set = log->empty = NULL;
-    log->batch = (struct store_batch){0};
+    log->batch = log->flush.batch = (struct store_batch){0};
 }
 
 enum gfs_err store_log_add_gone(struct store_log *log, uint64_t first_seq)
@@ -177,6 +183,22 @@ void store_log_unstage(struct store_log *log)
     segment_batch_clear(log->batch.segment);
     log->staged_seq = log->next_seq;
     log->staged_bytes = 0;
+    log->batch.is_bulk = false;
+}
+
+void store_log_abandon(struct store_log *log)
+{
+    log->active = NULL;
+    store_log_unstage(log);
+}
+
+/* The records before end_seq are durable; `bytes` of their data were not before. */
+static void advance(struct store_log *log, uint64_t end_seq, uint64_t bytes)
+{
+    assert(log->next_seq < end_seq && end_seq <= log->staged_seq);
+    __atomic_add_fetch(&log->active->total_bytes, bytes, __ATOMIC_RELAXED);
+    log->next_seq = end_seq;
+    log->active->counted_seq = end_seq - 1;
 }
 
 enum gfs_err store_log_commit(struct store_log *log)
@@ -185,15 +207,69 @@ enum gfs_err store_log_commit(struct store_log *log)
         return GFS_OK;
     enum gfs_err err = log->active->medium->append(log->active, &log->batch, log->opts.sync);
     if (err != GFS_OK) {
-        log->active = NULL;
-        store_log_unstage(log);
+        store_log_abandon(log);
         return err;
     }
-    __atomic_add_fetch(&log->active->total_bytes, log->staged_bytes, __ATOMIC_RELAXED);
-    log->next_seq = log->staged_seq;
-    log->active->counted_seq = log->next_seq - 1;
+    advance(log, log->staged_seq, log->staged_bytes);
     store_log_unstage(log);
     return GFS_OK;
+}
+
+void store_log_bulk_begin(struct store_log *log)
+{
+    assert(log->active != NULL && log->staged_bytes == 0);
+    log->batch.is_bulk = true;
+    log->written_bytes = 0;
+    log->write_err = GFS_OK;
+}
+
+static void bulk_write(struct store_log *log)
+{
+    if (log->write_err == GFS_OK && log->active->medium->write != NULL) {
+        log->write_err = log->active->medium->write(log->active, &log->batch);
+    }
+    log->written_bytes = log->staged_bytes;
+}
+
+void store_log_bulk_step(struct store_log *log)
+{
+    if (log->batch.is_bulk && log->staged_bytes - log->written_bytes >= STORE_LOG_STEP_BYTES) {
+        bulk_write(log);
+    }
+}
+
+enum gfs_err store_log_bulk_end(struct store_log *log)
+{
+    bulk_write(log);
+    return log->write_err;
+}
+
+void store_log_flush_begin(struct store_log *log)
+{
+    struct segment_batch *spare = log->flush.batch.segment;
+    log->flush = (struct store_flush){.db = log->active,
+                                      .batch = {.segment = log->batch.segment, .is_bulk = true},
+                                      .end_seq = log->staged_seq,
+                                      .bytes = log->staged_bytes};
+    segment_batch_clear(spare);
+    log->batch.segment = spare;
+    log->staged_bytes = 0;
+}
+
+enum gfs_err store_log_flush(struct store_log *log)
+{
+    return log->flush.db->medium->flush(log->flush.db, &log->flush.batch);
+}
+
+void store_log_flush_end(struct store_log *log)
+{
+    advance(log, log->flush.end_seq, log->flush.bytes);
+}
+
+bool store_log_has_room(const struct store_log *log)
+{
+    return log->flush.bytes < log->opts.db_max_bytes &&
+           !log->active->medium->is_full(log->active, log->opts.db_max_bytes - log->flush.bytes);
 }
 
 void store_log_roll(struct store_log *log)

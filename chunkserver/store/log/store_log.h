@@ -59,6 +59,27 @@ uint64_t store_log_stage(struct store_log *log, struct store_record *record, con
 void store_log_unstage(struct store_log *log);
 /* Makes the staged records durable: all of them or, on failure, effectively none. */
 enum gfs_err store_log_commit(struct store_log *log) GFS_MUST_CHECK;
+
+/*
+ * A bulk commit takes the place of store_log_commit. After a failure of any step the caller must
+ * call store_log_abandon, once no flush is in progress.
+ *
+ *   bulk_begin, (stage..., bulk_step)..., bulk_end, flush_begin, flush, flush_end
+ *                                                              `-> bulk_begin of the next one
+ */
+void store_log_bulk_begin(struct store_log *log);
+/* Call between mutations: a crash may keep the records up to here. No effect in other commits. */
+void store_log_bulk_step(struct store_log *log);
+enum gfs_err store_log_bulk_end(struct store_log *log) GFS_MUST_CHECK;
+void store_log_flush_begin(struct store_log *log);
+/* Blocks; any one thread. On success the commit is durable. */
+enum gfs_err store_log_flush(struct store_log *log) GFS_MUST_CHECK;
+void store_log_flush_end(struct store_log *log);
+/* During a flush: may another commit follow in the same database? */
+bool store_log_has_room(const struct store_log *log);
+/* Gives up all records that are not known to be durable, and with them the active database. */
+void store_log_abandon(struct store_log *log);
+
 /* The active database is to be closed: the next store_log_prepare makes another. */
 void store_log_roll(struct store_log *log);
 /* Call before staging: ensures a database to append to. *ret_set is a new set to publish with

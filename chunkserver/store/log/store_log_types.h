@@ -77,6 +77,15 @@ struct segment_batch;
 struct store_batch {
     struct kv_batch *kv;
     struct segment_batch *segment;
+    bool is_bulk;
+};
+
+/* A bulk commit that is being made durable. */
+struct store_flush {
+    struct store_db *db;
+    struct store_batch batch; /* kv is NULL: LevelDB has those records already */
+    uint64_t end_seq;
+    uint64_t bytes;
 };
 
 struct store_log {
@@ -93,6 +102,9 @@ struct store_log {
     uint64_t next_seq;
     uint64_t staged_seq; /* next_seq with what is staged */
     uint64_t staged_bytes;
+    uint64_t written_bytes;   /* of them, handed to the medium by a bulk commit */
+    enum gfs_err write_err;   /* the first failure of that */
+    struct store_flush flush; /* fixed from store_log_flush_begin until the flush has returned */
 };
 
 /* A record read: the data stays valid until the pin is released. */

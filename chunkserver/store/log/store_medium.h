@@ -46,6 +46,12 @@ struct store_medium {
      * any more. */
     enum gfs_err (*append)(struct store_db *db, const struct store_batch *batch, bool sync);
 
+    /* A bulk commit, in two steps. `write` may take the staged records, several times, and is NULL
+     * if they stay in the batch. `flush` makes them durable; it runs on another thread, beside the
+     * writes of the next commit. A crash leaves the records of a prefix of the writes. */
+    enum gfs_err (*write)(struct store_db *db, const struct store_batch *batch);
+    enum gfs_err (*flush)(struct store_db *db, const struct store_batch *batch);
+
     /* As store_log_read(_run), store_pin_read_ahead, store_db_last_seq and store_scan_*. */
     enum gfs_err (*read)(struct store_db *db, uint64_t seq, struct store_pin *ret_pin);
     size_t (*read_run)(struct store_db *db, uint64_t first_seq, size_t count,
