@@ -7,12 +7,20 @@
 #include "common/loop/loop.h"
 #include "store_merge_queue.h"
 
+/* A read that the merger is about to reach waits for it instead of assembling the block as well. */
+#define BACKLOG_NEAR_BLOCKS 512u
+#define BACKLOG_WAIT_MS     300u
+
 struct store_backlog {
     size_t min_extents;
 
     pthread_mutex_t lock; /* over the rest; nothing is taken under it */
     pthread_cond_t wake;
+    pthread_cond_t progress;
     bool closed;
+    uint64_t handle;     /* taken last */
+    uint32_t next_block; /* the next one to be assembled, or STORE_BACKLOG_NO_BLOCK */
+    bool is_slow;        /* a wait for this chunk has timed out: no read waits again */
     struct store_merge_queue queue;
     struct store_merged *blocks[STORE_BACKLOG_BLOCKS]; /* by block number modulo the size */
 };
@@ -24,11 +32,13 @@ struct store_backlog *store_backlog_new(size_t min_extents)
         return NULL;
     }
     backlog->min_extents = min_extents;
+    backlog->next_block = STORE_BACKLOG_NO_BLOCK;
     pthread_mutex_init(&backlog->lock, NULL);
     pthread_condattr_t clock;
     pthread_condattr_init(&clock);
     pthread_condattr_setclock(&clock, CLOCK_MONOTONIC);
     pthread_cond_init(&backlog->wake, &clock);
+    pthread_cond_init(&backlog->progress, &clock);
     pthread_condattr_destroy(&clock);
     return backlog;
 }
@@ -38,6 +48,7 @@ void store_backlog_free(struct store_backlog *backlog)
     if (backlog != NULL) {
         pthread_mutex_destroy(&backlog->lock);
         pthread_cond_destroy(&backlog->wake);
+        pthread_cond_destroy(&backlog->progress);
         free(backlog);
     }
 }
@@ -66,6 +77,33 @@ void store_backlog_note_writes(struct store_backlog *backlog, const struct store
     }
 }
 
+static struct timespec time_after(uint64_t wait_ms)
+{
+    struct timespec until;
+    clock_gettime(CLOCK_MONOTONIC, &until);
+    uint64_t ns = (uint64_t)until.tv_nsec + wait_ms * 1000000;
+    until.tv_sec += (time_t)(ns / 1000000000);
+    until.tv_nsec = (long)(ns % 1000000000);
+    return until;
+}
+
+static bool is_near(const struct store_backlog *backlog, uint64_t handle, uint32_t block)
+{
+    return !backlog->is_slow && backlog->handle == handle && block >= backlog->next_block &&
+           block - backlog->next_block < BACKLOG_NEAR_BLOCKS;
+}
+
+/* REQUIRES: the lock is held. */
+static void block_wait(struct store_backlog *backlog, uint64_t handle, uint32_t block)
+{
+    struct timespec until = time_after(BACKLOG_WAIT_MS);
+    while (is_near(backlog, handle, block)) {
+        if (pthread_cond_timedwait(&backlog->progress, &backlog->lock, &until) != 0) {
+            backlog->is_slow = true;
+        }
+    }
+}
+
 struct store_merged *store_backlog_note_read(struct store_backlog *backlog, uint64_t handle,
                                              uint32_t block, const struct store_extent *extents,
                                              size_t count, size_t needed)
@@ -74,6 +112,9 @@ struct store_merged *store_backlog_note_read(struct store_backlog *backlog, uint
         return NULL;
     }
     pthread_mutex_lock(&backlog->lock);
+    if (needed >= backlog->min_extents && is_near(backlog, handle, block)) {
+        block_wait(backlog, handle, block);
+    }
     struct store_merged *merged = backlog->blocks[block % STORE_BACKLOG_BLOCKS];
     if (merged != NULL &&
         store_extents_equal(extents, count, merged->extents, merged->extent_count)) {
@@ -95,11 +136,7 @@ static void change_wait(struct store_backlog *backlog, uint64_t poll_ms)
         pthread_cond_wait(&backlog->wake, &backlog->lock);
         return;
     }
-    struct timespec until;
-    clock_gettime(CLOCK_MONOTONIC, &until);
-    uint64_t ns = (uint64_t)until.tv_nsec + poll_ms * 1000000;
-    until.tv_sec += (time_t)(ns / 1000000000);
-    until.tv_nsec = (long)(ns % 1000000000);
+    struct timespec until = time_after(poll_ms);
     pthread_cond_timedwait(&backlog->wake, &backlog->lock, &until);
 }
 
@@ -109,7 +146,10 @@ bool store_backlog_take(struct store_backlog *backlog, bool idle, uint64_t pause
     pthread_mutex_lock(&backlog->lock);
     bool taken = !backlog->closed && store_merge_queue_take(&backlog->queue, clock_now_us() / 1000,
                                                             idle, pause_ms, ret_handle);
-    if (!taken && !backlog->closed) {
+    if (taken) {
+        backlog->handle = *ret_handle;
+        backlog->is_slow = false;
+    } else if (!backlog->closed) {
         change_wait(backlog, poll_ms);
     }
     pthread_mutex_unlock(&backlog->lock);
@@ -120,6 +160,14 @@ void store_backlog_offer(struct store_backlog *backlog, uint32_t block, struct s
 {
     pthread_mutex_lock(&backlog->lock);
     backlog->blocks[block % STORE_BACKLOG_BLOCKS] = merged;
+    pthread_mutex_unlock(&backlog->lock);
+}
+
+void store_backlog_progress(struct store_backlog *backlog, uint32_t next_block)
+{
+    pthread_mutex_lock(&backlog->lock);
+    backlog->next_block = next_block;
+    pthread_cond_broadcast(&backlog->progress);
     pthread_mutex_unlock(&backlog->lock);
 }
 

@@ -10,7 +10,8 @@
 #include "store_merged.h"
 
 /* Blocks in memory at a time: a chunk of the default size. */
-#define STORE_BACKLOG_BLOCKS (GFS_CHUNK_SIZE_DEFAULT_BYTES >> GFS_BLOCK_SHIFT)
+#define STORE_BACKLOG_BLOCKS   (GFS_CHUNK_SIZE_DEFAULT_BYTES >> GFS_BLOCK_SHIFT)
+#define STORE_BACKLOG_NO_BLOCK UINT32_MAX
 
 struct store_backlog;
 
@@ -23,7 +24,8 @@ void store_backlog_free(struct store_backlog *backlog);
 /* Queues the chunks that have a fragmented block in the delta. */
 void store_backlog_note_writes(struct store_backlog *backlog, const struct store_delta *delta);
 /* For a read that needs `needed` of a block's `count` extents. Returns a reference to the block if
- * it is in memory. Otherwise NULL, and the chunk is queued if the read needs many. */
+ * it is in memory. Otherwise NULL, and the chunk is queued if the read needs many. Such a read
+ * waits briefly for a block that is about to be assembled. */
 struct store_merged *store_backlog_note_read(struct store_backlog *backlog, uint64_t handle,
                                              uint32_t block, const struct store_extent *extents,
                                              size_t count, size_t needed);
@@ -35,6 +37,8 @@ bool store_backlog_take(struct store_backlog *backlog, bool idle, uint64_t pause
 /* Offers a block to readers; NULL withdraws it. The caller keeps its reference until then. */
 void store_backlog_offer(struct store_backlog *backlog, uint32_t block,
                          struct store_merged *merged);
+/* The block of the chunk taken last that is assembled next, or STORE_BACKLOG_NO_BLOCK. */
+void store_backlog_progress(struct store_backlog *backlog, uint32_t next_block);
 /* From now on store_backlog_take returns false at once. */
 void store_backlog_close(struct store_backlog *backlog);
 bool store_backlog_is_closed(struct store_backlog *backlog);

@@ -338,13 +338,13 @@ static enum gfs_err step_write(struct store_merger *merger, size_t *slot)
     return err;
 }
 
-static enum gfs_err index_tidy(struct store_merger *merger)
+static size_t extents_count(const struct store_merger *merger)
 {
     size_t extents = 0;
     for (size_t slot = 0; slot < STORE_BACKLOG_BLOCKS; slot++) {
         extents += merger->blocks[slot] != NULL ? merger->blocks[slot]->extent_count : 0;
     }
-    return extents >= MERGE_FLUSH_EXTENTS ? store_index_flush(merger->store->index) : GFS_OK;
+    return extents;
 }
 
 /* True if a chunk was added to the family: the tasks would leave it with the old fragments. */
@@ -361,11 +361,11 @@ static enum gfs_err range_merge(struct store_merger *merger, uint32_t first_bloc
     enum gfs_err err = relatives_list(merger);
     for (uint32_t block = first_block; block < end_block && err == GFS_OK;
          block += MERGE_STEP_BLOCKS) {
+        store_backlog_progress(merger->store->backlog, block);
         err = may_continue(merger->store) ? step_assemble(merger, block) : GFS_ERR_CANCELLED;
     }
-    if (err == GFS_OK) {
-        err = index_tidy(merger);
-    }
+    store_backlog_progress(merger->store->backlog, STORE_BACKLOG_NO_BLOCK);
+    bool flushes = extents_count(merger) >= MERGE_FLUSH_EXTENTS;
     for (size_t slot = 0; slot < STORE_BACKLOG_BLOCKS && err == GFS_OK;) {
         if (may_continue(merger->store) && !family_grew(merger)) {
             err = step_write(merger, &slot);
@@ -374,7 +374,7 @@ static enum gfs_err range_merge(struct store_merger *merger, uint32_t first_bloc
         }
     }
     slots_clear(merger, 0, STORE_BACKLOG_BLOCKS);
-    return err;
+    return err == GFS_OK && flushes ? store_index_flush(merger->store->index) : err;
 }
 
 static void chunk_merge(struct store_merger *merger)
