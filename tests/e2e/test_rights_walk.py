@@ -172,3 +172,30 @@ def test_a_master_that_follows_refuses_too(group, authority):
         assert eve.ask(name, request)[0] == ACCESS, name
         # The check leaves a request for the past to its handler, which must not answer it here.
         assert eve.ask(name, request + wire.field(AT_MS, 1))[0] != 0, name
+
+
+def test_a_follower_shows_the_acl_and_skips_holes(group, authority, folder):
+    sparse = os.path.join(folder, "sparse")
+    with open(sparse, "wb") as file:
+        file.seek(2 << 20)
+        file.write(b"x")
+    group.ok("put", "--goal", "1", "--chunk-size", "1M", sparse, "/f")
+    group.ok("setfacl", f"u:{BOB}:r", "/f")
+    inode = group.json("stat", "/f")["inode"]
+    group.ok("mkdir", "/last")
+    follower = User(group.follower(), enrol(authority)[0])
+    shadow = wire.field(SHADOW_MS, 600_000)
+    wait_until(lambda: follower.ask("LOOKUP", message(b"/last") + shadow)[0] == 0, "it follows", 30)
+
+    def from_follower(name, *values):
+        reply = follower.call(NUMBERS[name], message(*values) + shadow)[0]
+        assert AGE_MS in reply
+        return reply
+
+    acl = 2  # a field
+    assert int(BOB).to_bytes(4, "little") in from_follower("LOOKUP", b"/f")[acl]
+    assert acl not in from_follower("LOOKUP", b"/last")
+    # Asks for one chunk from index 1, which is a hole.
+    for skip_holes, index in ((0, 1), (1, 2)):
+        chunk = from_follower("CHUNKS", inode, 1, 1, 0, skip_holes)[2]
+        assert wire.fields(chunk)[1] == index
