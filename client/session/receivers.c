@@ -1,14 +1,13 @@
 #include "receivers.h"
 
-#include <sched.h>
+#include "common/base/base.h"
 
 #define RECEIVERS_REQUEST_MIN_BYTES (256u << 10)
 
 /* Half of the cores: the caller's threads verify and consume the data. */
 static size_t count_for_cores(void)
 {
-    cpu_set_t cores;
-    size_t half = sched_getaffinity(0, sizeof(cores), &cores) == 0 ? CPU_COUNT(&cores) / 2 : 1;
+    size_t half = cores_usable() / 2;
     return half < 1 ? 1 : half < RECEIVERS_MAX ? half : RECEIVERS_MAX;
 }
 
