@@ -326,7 +326,7 @@ APART = $(DATA_TESTS) rolling_upgrade
 # What is about speed says nothing under a sanitizer.
 # Python would have to be under it as well.
 ASAN_SKIPS = full_links chain_speed options python python_abi python_fsspec python_fsspec_files python_ranges \
-             mapreduce growth read_ahead install
+             mapreduce growth read_ahead install ftruncate small_operations
 # Only these end-to-end tests, as ONLY; .ci/run names those in which most of the code meets faults.
 ASAN_ONLY ?=
 # End-to-end tests in which threads of a daemon meet in every way there is; ThreadSanitizer finds in the

@@ -450,7 +450,14 @@ enum gfs_err gfs_ftruncate(struct gfs_file *file, uint64_t size_bytes)
     if (err == GFS_OK) {
         err = writer_sync(file->writer);
     }
-    return err == GFS_OK ? file_truncate(file->fs, file->path, file->inode, size_bytes) : err;
+    if (err != GFS_OK) {
+        return err;
+    }
+    err = file_truncate(file->fs, file->path, file->inode, size_bytes);
+    /* Also after an error, which may have come after the truncation. */
+    writer_note_truncation(file->writer, size_bytes);
+    reader_limit_size(&file->reader, size_bytes);
+    return err;
 }
 
 /* ---- close --------------------------------------------------------------------------------- */

@@ -79,6 +79,16 @@ enum gfs_err reader_refresh(struct reader *reader, uint64_t offset) GFS_MUST_CHE
 enum gfs_err reader_size_for(struct reader *reader, uint64_t end,
                              uint64_t *ret_size_bytes) GFS_MUST_CHECK;
 
+/* After a truncation: a read beyond size_bytes asks the master for the size again. */
+static inline void reader_limit_size(struct reader *reader, uint64_t size_bytes)
+{
+    pthread_mutex_lock(&reader->lock);
+    if (reader->size_bytes > size_bytes) {
+        reader->size_bytes = size_bytes;
+    }
+    pthread_mutex_unlock(&reader->lock);
+}
+
 /* read_plan_real_bytes, with the file's own uncommitted writes. */
 static inline uint32_t reader_real_bytes(const struct reader *reader,
                                          const struct read_piece *piece,

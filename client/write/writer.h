@@ -92,6 +92,8 @@ enum gfs_err writer_write(struct writer *writer, uint64_t offset, const void *da
                           size_t len_bytes) GFS_MUST_CHECK;
 /* Waits until all is durable, then COMMIT. */
 enum gfs_err writer_sync(struct writer *writer) GFS_MUST_CHECK;
+/* Call after a sync and a truncation, so that later writes and commits build on the new length. */
+void writer_note_truncation(struct writer *writer, uint64_t size_bytes);
 /* Waits until all is durable, then PUBLISH under the writer's path. */
 enum gfs_err writer_publish(struct writer *writer, bool replace) GFS_MUST_CHECK;
 

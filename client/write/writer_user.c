@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "client/retry/retry.h"
 #include "client/session/session.h"
@@ -376,6 +377,21 @@ enum gfs_err writer_sync(struct writer *writer)
     enum gfs_err err = writer_sync_all(writer);
     pthread_mutex_unlock(&writer->user_lock);
     return err;
+}
+
+void writer_note_truncation(struct writer *writer, uint64_t size_bytes)
+{
+    pthread_mutex_lock(&writer->user_lock);
+    writer->end_bytes = MIN(writer->end_bytes, size_bytes);
+    writer->committed_end_bytes = MIN(writer->committed_end_bytes, size_bytes);
+    pthread_mutex_lock(&writer->lock);
+    /* The primary of a dropped chunk would go on accepting writes, and they would be lost. */
+    for (struct write_chunk *chunk = writer->window.chunks; chunk != NULL; chunk = chunk->next) {
+        chunk->lease.expires_ms = 0;
+    }
+    writer->generation++;
+    pthread_mutex_unlock(&writer->lock);
+    pthread_mutex_unlock(&writer->user_lock);
 }
 
 enum gfs_err writer_publish(struct writer *writer, bool replace)

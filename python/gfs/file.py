@@ -138,7 +138,7 @@ class RawFile(io.RawIOBase):
         call(lib.gfs_stat, self._handle.parent, name, byref(named))
         if take(named, Attr).inode != self.stat().inode:
             raise io.UnsupportedOperation(f"{self.name} is another file by now: it is not truncated")
-        call(lib.gfs_truncate, self._handle.parent, name, size)
+        call(lib.gfs_ftruncate, self._handle, size)
         return size
 
     def close(self) -> None:
