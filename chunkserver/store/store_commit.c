@@ -41,8 +41,11 @@ static bool batch_has_room(const struct store *store, enum store_plan plan, uint
     uint64_t max_bytes = is_bulk(plan)
                              ? store_plan_bulk_max_bytes(intake->bulk_bytes, intake->is_contended)
                              : store->opts.batch_bytes;
+    /* The limit on records also keeps a block below STORE_EXTENTS_MAX. Staging does not see the
+     * fragments of a commit that is being flushed, so they count too. */
+    size_t records = store->record_count + (plan == STORE_PLAN_AHEAD ? store->flush_fragments : 0);
     return store->item_count < STORE_BATCH_ITEMS_MAX &&
-           store->record_count + STORE_PIECES_MAX <= STORE_BATCH_RECORDS_MAX &&
+           records + STORE_PIECES_MAX <= STORE_BATCH_RECORDS_MAX &&
            (store->item_count == 0 || bytes < max_bytes);
 }
 
@@ -410,6 +413,17 @@ static enum gfs_err batch_restate(struct store *store)
     return err;
 }
 
+/* The records of the batch at hand that may add extents to a block. */
+static size_t batch_fragments(const struct store *store)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < store->record_count; i++) {
+        const struct store_record *record = &store->records[i];
+        count += record->kind == STORE_RECORD_WRITE && record->length_bytes < GFS_BLOCK_SIZE_BYTES;
+    }
+    return count;
+}
+
 static enum gfs_err bulk_stage(struct store *store, enum store_plan plan)
 {
     store_log_bulk_begin(&store->log);
@@ -423,6 +437,7 @@ static bool bulk_flush(struct store *store, enum gfs_err *ret_err)
 {
     uint64_t bytes = store->log.staged_bytes;
     store_flusher_begin(store);
+    store->flush_fragments = batch_fragments(store);
     batch_swap(store);
     bool has_next = store_log_has_room(&store->log) && store_queue_wait_ahead(store);
     batch_begin(store);

@@ -194,6 +194,7 @@ struct store {
     struct store_record *records;
     size_t record_count;
     struct store_other_batch other;
+    size_t flush_fragments; /* writes to part of a block in the commit that is being flushed */
     struct store_item item_space[2][STORE_BATCH_ITEMS_MAX];
     struct store_record record_space[2][STORE_BATCH_RECORDS_MAX];
     struct store_crowd crowded[STORE_CROWDED_MAX];

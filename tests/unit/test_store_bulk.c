@@ -235,6 +235,62 @@ static void test_compaction_makes_bulk_commits(void **state)
     rig_expect(rig, 1, 0, 8 * BLOCK, data);
 }
 
+static void tiny_done(struct store_mutation *mutation, enum gfs_err err)
+{
+    *(enum gfs_err *)mutation->arg = err;
+    sem_post(&t.done);
+}
+
+/* Each tiny write adds two extents to block 0. A commit that is staged ahead does not see those of
+ * the commit before it, and the two together must not overflow the block. */
+static void test_two_commits_do_not_overflow_a_block(void **state)
+{
+    enum { PIECES = 100, PIECE_BYTES = 640, TINY = 1022, STRIDE = 30 };
+    static struct job tiny[2 * TINY];
+    struct rig *rig = *state;
+    struct store_piece pieces[PIECES];
+    for (size_t i = 0; i < PIECES; i++) {
+        const uint8_t *bytes = data + i * PIECE_BYTES;
+        pieces[i] = (struct store_piece){bytes, PIECE_BYTES, crc32c(0, bytes, PIECE_BYTES)};
+    }
+    struct store_mutation write = {.op = STORE_OP_WRITE,
+                                   .handle = 1,
+                                   .version = 1,
+                                   .create = true,
+                                   .length_bytes = PIECES * PIECE_BYTES,
+                                   .pieces = pieces,
+                                   .piece_count = PIECES};
+    assert_int_equal(rig_submit(rig, &write), GFS_OK);
+    gate_close(rig);
+    for (uint32_t i = 0; i < 2 * TINY; i++) {
+        if (i % TINY == 0) {
+            job_add(rig, 1, BLOCK, BLOCK);
+        }
+        uint32_t at = i * STRIDE + 1;
+        tiny[i].piece = (struct store_piece){data + at, 1, crc32c(0, data + at, 1)};
+        tiny[i].mutation = (struct store_mutation){.op = STORE_OP_WRITE,
+                                                   .handle = 1,
+                                                   .version = 1,
+                                                   .offset_bytes = at,
+                                                   .length_bytes = 1,
+                                                   .pieces = &tiny[i].piece,
+                                                   .piece_count = 1,
+                                                   .done = tiny_done,
+                                                   .arg = &tiny[i].err};
+        assert_int_equal(store_submit(rig->store, &tiny[i].mutation), GFS_OK);
+    }
+    jobs_run();
+    for (size_t i = 0; i < 2 * TINY; i++) {
+        take(&t.done);
+    }
+    for (size_t i = 0; i < 2 * TINY; i++) {
+        assert_true(tiny[i].err == GFS_OK || tiny[i].err == GFS_ERR_BUSY);
+    }
+    rig_reopen(rig);
+    expect_no_damage(rig);
+    rig_expect(rig, 1, 0, PIECES * PIECE_BYTES, data);
+}
+
 /* ---- after a power cut ----------------------------------------------------------------------- */
 
 static void block_put(struct kv *kv, uint64_t seq, bool is_provisional)
@@ -267,7 +323,8 @@ static void open_with_hole(struct rig *rig, int percent)
     struct kv *kv;
     glob_t found;
     store_close(rig->store);
-    assert_int_equal(kv_open(t.db, &(struct kv_options){0}, &kv, NULL), GFS_OK);
+    const struct kv_options options = {.clear = store_record_clear};
+    assert_int_equal(kv_open(t.db, &options, &kv, NULL), GFS_OK);
     for (uint64_t seq = 3; seq <= 6; seq++) {
         block_put(kv, seq, seq >= 5);
     }
@@ -309,6 +366,7 @@ int main(void)
         TEST(test_a_write_does_not_wait_for_ever_for_the_next),
         TEST(test_a_small_write_overtakes_only_other_chunks),
         TEST(test_compaction_makes_bulk_commits),
+        TEST(test_two_commits_do_not_overflow_a_block),
     };
     const struct CMUnitTest leveldb[] = {
         TEST(test_nothing_is_acknowledged_without_its_flush),
@@ -316,7 +374,14 @@ int main(void)
         TEST(test_a_hole_in_an_unflushed_commit_is_no_damage),
         TEST(test_a_hole_before_an_unflushed_commit_is_damage),
     };
+    const struct CMUnitTest encrypted[] = {
+        TEST(test_a_stream_is_in_tables_when_it_is_acknowledged),
+    };
     rig_fill(data, sizeof(data), 1);
     int failed = cmocka_run_group_tests(leveldb, NULL, NULL);
-    return failed + rig_run_tests(both);
+    failed += rig_run_tests(both);
+    rig_encrypt();
+    rig_medium = "leveldb";
+    failed += cmocka_run_group_tests_name("encrypted", leveldb, NULL, NULL);
+    return failed + rig_run_tests(encrypted);
 }
