@@ -36,6 +36,12 @@ def test_a_ratio_is_of_the_two_rates(folder, kind, medium, others):
         for other in others}
 
 
+def test_a_small_writer_is_measured_beside_a_stream(folder):
+    report = bench(folder, "write", "--small-writer", "--clients", "2", "--size", "3000001")
+    assert report["bytes_per_round"] == 3000001
+    assert report["ops_per_s"] > 0 and 0 < report["p50_ms"] <= report["p99_ms"]
+
+
 def test_random_reads_have_their_sizes(folder):
     report = bench(folder, "random", "--size", "1M", "--files", "200", "--clients", "3")
     for size in 4096, 65536:
