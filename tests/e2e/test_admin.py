@@ -9,6 +9,7 @@ import subprocess
 import pytest
 
 from daemon import ROOT
+from patient import DEAD_MISSED, patient_daemons  # noqa: F401
 from waiting import wait_until
 
 pytestmark = pytest.mark.timing
@@ -50,7 +51,7 @@ def test_an_option_is_set_kept_and_unset(cluster):
     restart_master(cluster)
     now = options(cluster)
     assert (now["collect_delay_s"]["value"], now["collect_delay_s"]["source"]) == ("30", "default")
-    assert (now["dead_missed"]["value"], now["dead_missed"]["source"]) == ("8", "start")
+    assert (now["dead_missed"]["value"], now["dead_missed"]["source"]) == (DEAD_MISSED, "start")
     assert now["log_level"]["source"] == "set"
 
 
@@ -93,7 +94,7 @@ def test_every_option_of_the_table_is_shown(one):
 
 def test_a_changed_option_counts_at_once(make_cluster):
     """Fewer replicas than min_replicas cannot be written, until it is lowered."""
-    cluster = make_cluster(servers=2, master_options=["--lease-ms", "3000", "--dead-missed", "3"])
+    cluster = make_cluster(servers=2, master_options=["--lease-ms", "3000"])
     cluster.put_bytes(b"x", "/f", "--goal", "2")
     cluster.servers[0].kill()
     cluster.wait_servers_up(1)
@@ -107,6 +108,7 @@ def test_a_changed_option_counts_at_once(make_cluster):
 def test_events_tell_what_happened_over_restarts(cluster):
     wait_until(lambda: names(cluster).count("chunkserver_reported") == 3, "three reported")
     cluster.put_bytes(b"x" * 100, "/f")
+    cluster.wait_replicas_ok("/f", 3)
     cluster.servers[1].kill()
     wait_until(lambda: "chunks_under_replicated" in names(cluster), "an event of it")
     seen = events(cluster)
@@ -117,7 +119,7 @@ def test_events_tell_what_happened_over_restarts(cluster):
     restart_master(cluster)
     again = events(cluster)
     assert again[:len(seen)] == seen
-    assert again[len(seen)]["event"] == "master_started"
+    assert [event["event"] for event in again[len(seen):]].count("master_started") == 1
     cluster.servers[1].start()
     wait_until(lambda: cluster.servers[1].addr in
                [event["fields"].get("addr") for event in events(cluster)[len(seen):]

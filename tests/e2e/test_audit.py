@@ -11,6 +11,8 @@ from authority import credentials
 from daemon import BIN
 from waiting import wait_until
 
+pytestmark = pytest.mark.timing
+
 
 def lines(daemon):
     try:

@@ -8,6 +8,7 @@ import pytest
 
 from cluster import MIB, random_bytes
 from daemon import BIN, Daemon
+from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
 pytestmark = pytest.mark.timing
@@ -97,7 +98,7 @@ def test_what_came_after_the_backup_is_kept_until_it_is_given_up(make_cluster):
     cluster.wait_servers_up(3)
     wait_until(lambda: cluster.json("orphans")["replicas"] == 3, "the orphans are reported")
     assert cluster.json("orphans")["kept"]
-    assert cluster.chunk_total() == 3 + 3 + 9
+    wait_until(lambda: cluster.chunk_total() == 3 + 3 + 9, "all replicas, and the orphans")
     assert not cluster.ok("--json", "orphans", "give-up").json()["kept"]
     wait_until(lambda: cluster.chunk_total() == 3 + 9, "the orphans are deleted", 30)
     assert cluster.get_bytes("/old") == b"old"
@@ -118,7 +119,7 @@ def test_a_replica_left_behind_after_the_backup_is_not_believed(make_cluster):
     cluster.wait_servers_up(3)
     wait_until(lambda: cluster.replicas("/log", "stale") == [[cluster.servers[0]]],
                "the replica that was left behind is stale")
-    assert len(cluster.replicas("/log")[0]) == 2
+    wait_until(lambda: len(cluster.replicas("/log")[0]) == 2, "the other two are good")
     assert cluster.ok("cat", "--records", "/log").text == "first\nsecond\n"
     cluster.ok("append", "/log", stdin=b"third")
     assert "third" in cluster.ok("cat", "--records", "/log").text

@@ -71,7 +71,7 @@ def test_the_trash_outlives_steps_and_a_wrong_start(make_cluster, no_credentials
     remove(cluster, "/behind")
     clock.set("+0")
     await_expiry(cluster)
-    assert "by_s=+315" in cluster.ok("events").text
+    wait_event(cluster, "by_s=+315")
     for entry in cluster.json("trash", "ls"):
         assert abs(entry["until"] - time.time() - 3 * DAY_S) < 600, entry
     for path in "/before", "/ahead", "/behind":

@@ -3,8 +3,12 @@
 import os
 import subprocess
 
+import pytest
+
 from daemon import BIN
 from waiting import SLOW
+
+pytestmark = pytest.mark.timing
 
 
 def test_clusters_have_names(cluster, tmp_path):
@@ -16,15 +20,16 @@ def test_clusters_have_names(cluster, tmp_path):
                               text=True, timeout=60 * SLOW)
         return done.returncode, done.stdout + done.stderr
     cluster.ok("mkdir", "/here")
+    ls = "--timeout", "30", "ls"  # the file's one second is for the masters that are not there
     assert run("--cluster", "home", "ls")[0] == 2, "there is no file"
     config.write_text(f"timeout_s = 1\nmaster = 127.0.0.1:1\n\n[home]\nmaster = {cluster.master.addr}\n"
                       "[empty]\n[away]\nmaster = 127.0.0.1:2 # far\n")
-    assert run("ls") == (0, "here\n"), "the environment comes before the file's default"
+    assert run(*ls) == (0, "here\n"), "the environment comes before the file's default"
     assert "127.0.0.1:1" in run("ls", GFS_MASTER="")[1]
-    assert run("--cluster", "home", "ls", GFS_MASTER="127.0.0.1:1") == (0, "here\n")
+    assert run("--cluster", "home", *ls, GFS_MASTER="127.0.0.1:1") == (0, "here\n")
     code, said = run("--cluster", "away", "ls")
     assert code == 1 and "127.0.0.1:2" in said
-    assert run("--cluster", "away", "--master", cluster.master.addr, "ls") == (0, "here\n")
+    assert run("--cluster", "away", "--master", cluster.master.addr, *ls) == (0, "here\n")
     code, said = run("--cluster", "hone", "ls")
     assert code == 2 and "there is no [hone]" in said
     config.write_text("[home]\nmastr = x:1\n")

@@ -2,14 +2,16 @@
 
 import glob
 import os
+import re
 import subprocess
 
 import pytest
 
 from cluster import MIB, SERVER_OPTIONS, random_bytes
 from daemon import BIN
+from patient import patient_daemons  # noqa: F401
 from test_encryption import new_key
-from waiting import SLOW, wait_until
+from waiting import SLOW, TimedOut, wait_until
 
 pytestmark = pytest.mark.timing
 
@@ -17,6 +19,7 @@ HAS = SERVER_OPTIONS[-1]
 OTHER = {"leveldb": "segment", "segment": "leveldb"}[HAS]
 SMALL = ["--data-db-max-bytes", "16M", "--write-buffer", "4M"]  # several databases
 FAST = ["--repair-grace-s", "1"]  # a server that was away misses versions
+PROGRESS = re.compile(r": \d+ of about \d+ MiB moved to \w+$")  # only if it takes long
 
 
 def command(server, medium, *more):
@@ -32,6 +35,13 @@ def convert(server, medium, *more):
 def media(server):
     return {"segment" if os.path.exists(f"{path}/segment") else "leveldb"
             for path in glob.glob(f"{server.data}/store/data-*") if os.path.isdir(path)}
+
+
+def expect_unfinished(server):
+    """The signal has to arrive between the first database and the last."""
+    if media(server) == {OTHER}:
+        raise TimedOut("the conversion ended before the test could interrupt it")
+    assert media(server) == {HAS, OTHER}
 
 
 def fails(done, *words):
@@ -75,14 +85,16 @@ def test_one_of_three_is_converted_while_the_others_serve(make_cluster, folder, 
     with subprocess.Popen(command(server, OTHER, *key), stdout=subprocess.PIPE) as half:
         wait_until(lambda: OTHER in media(server), "a database on the other medium")
         half.kill()
-        assert half.stdout.read() == b""
-    assert media(server) == {HAS, OTHER}
+        said = half.stdout.read()
+    expect_unfinished(server)
+    assert said == b""
     cluster.put_bytes(b"written meanwhile", "/meanwhile")
     cluster.ok("append", "--lines", "/records", stdin=b"three\n")
     data["/meanwhile"] = b"written meanwhile"
 
     done = convert(server, OTHER, *key)
-    assert done.returncode == 0 and done.stderr == "", done
+    assert done.returncode == 0, done
+    assert all(PROGRESS.search(line) for line in done.stderr.splitlines()), done
     assert done.stdout.count("\n") == 1 and f"moved to {OTHER}" in done.stdout, done
     assert media(server) == {OTHER}
     again = convert(server, OTHER, *key)
@@ -110,9 +122,9 @@ def test_a_server_may_run_in_the_middle(make_cluster):
                           stderr=subprocess.PIPE, text=True) as half:
         wait_until(lambda: OTHER in media(server), "a database on the other medium")
         half.terminate()
-        assert "repeat the command to resume" in half.stderr.read()
-        assert half.wait(20 * SLOW) == 1
-    assert media(server) == {HAS, OTHER}
+        said = half.communicate(timeout=20 * SLOW)[1]
+    expect_unfinished(server)
+    assert half.returncode == 1 and "repeat the command to resume" in said, said
     server.start()
     cluster.wait_servers_up(1)
     expect_all(cluster, data)

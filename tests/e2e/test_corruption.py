@@ -7,6 +7,7 @@ import shutil
 import pytest
 
 from cluster import BLOCK, MIB, random_bytes
+from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
 pytestmark = pytest.mark.timing
@@ -46,18 +47,25 @@ def find_data(folder, sample):
 
 def flip_stored(server, data, offset):
     """Flips a bit of data[offset] wherever the server keeps it."""
-    places = find_data(server.data, data[offset:offset + SAMPLE_BYTES])
+    # A header of LevelDB's log may split one sample, but not both.
+    for begin in (offset, offset + SAMPLE_BYTES // 2):
+        places = find_data(server.data, data[begin:begin + SAMPLE_BYTES // 2])
+        if places:
+            break
     assert places, "the data is not found on disk as it was written"
     for path, position in places:
-        flip_bit(path, position)
+        try:
+            flip_bit(path, position)
+        except FileNotFoundError:  # the running server has moved the data meanwhile
+            return flip_stored(server, data, offset)
 
 
-def read_alone(cluster, server, path):
+def read_alone(cluster, server, path, timeout_s=4):
     """What get does when only this server is up: (exit code, bytes, stderr)."""
     for other in cluster.servers:
         if other is not server:
             other.kill()
-    result = cluster.ctl("--timeout", "4", "get", path, "-")
+    result = cluster.ctl("--timeout", timeout_s, "get", path, "-")
     for other in cluster.servers:
         if other is not server:
             other.start()
@@ -72,6 +80,7 @@ def test_a_flipped_bit_is_never_read(make_cluster, in_tables, stopped):
     cluster = make_cluster(servers=3, server_options=options)
     data = random_bytes(6 * MIB + 100)
     cluster.put_bytes(data, "/f", "--chunk-size", "1M")
+    cluster.wait_replicas_ok("/f", 3)
     bad = cluster.servers[0]
     if stopped:
         bad.kill()
@@ -97,6 +106,7 @@ def test_a_corrupt_replica_is_made_good_from_another(make_cluster):
     cluster = make_cluster(servers=3)
     data = random_bytes(MIB)
     cluster.put_bytes(data, "/f", "--chunk-size", "1M")
+    cluster.wait_replicas_ok("/f", 3)
     bad = cluster.servers[1]
     bad.kill()
     flip_stored(bad, data, 3 * BLOCK + 5)
@@ -108,7 +118,7 @@ def test_a_corrupt_replica_is_made_good_from_another(make_cluster):
         return "event=replica_sync" in cluster.master.log(1000)
     wait_until(is_repaired, "the bad replica is brought up to date", 30)
     cluster.wait_replicas_ok("/f", 3)
-    result = read_alone(cluster, bad, "/f")
+    result = read_alone(cluster, bad, "/f", timeout_s=30)
     assert result.code == 0 and result.out == data
 
 

@@ -17,6 +17,7 @@ from authority import credentials
 from cluster import MIB, random_bytes
 from daemon import ROOT
 from masters import GroupCluster, in_use
+from patient import patient_daemons, valid_for  # noqa: F401
 from test_stolen_server import DATA, PATH, Thief
 from waiting import SLOW, wait_until
 
@@ -84,7 +85,7 @@ def test_a_running_cluster_is_switched_over(open_cluster, authority, monkeypatch
     count += under_load(cluster, data, lambda: (restart_all("connect"), restart_all("no")))
     assert cluster.ok("cat", "--records", "/log").out == b"x\n" * count
     cluster.wait_replicas_ok("/f", 3)
-    assert not cluster.ok("servers").err
+    wait_until(lambda: not cluster.ok("servers").err, "no warning")
     logs = "".join(daemon.log(10000) for daemon in cluster.daemons())
     for chunk in cluster.json("stat", "/f")["chunks"]:
         def servers_in(event):
@@ -141,13 +142,17 @@ def test_a_chunkserver_leaves_a_revoked_master(authority, make_cluster):
 
 def test_a_connection_ends_with_its_credential(authority, make_cluster):
     cluster = make_cluster(servers=0, **credentials(authority))
-    peer = wire.Peer(cluster.master.port, wire.ROLE_CLIENT,
-                     authority.user("brief", "--for", f"{3 * SLOW}s"))
 
     def is_answered():
         peer.sock.sendall(wire.frame(wire.PING))
-        return wire.read_frame(peer.sock) is not None
+        try:
+            return wire.read_frame(peer.sock) is not None
+        except ConnectionResetError:  # it was closed with the ping unread
+            return False
 
-    assert is_answered()
+    with valid_for(3 * SLOW - 1):  # a certificate's times are whole seconds
+        peer = wire.Peer(cluster.master.port, wire.ROLE_CLIENT,
+                         authority.user("brief", "--for", f"{3 * SLOW}s"))
+        assert is_answered()
     wait_until(lambda: not is_answered(), "its end")
-    assert "expired" in cluster.master.log()
+    wait_until(lambda: "expired" in cluster.master.log(), "the reason in the log")

@@ -109,7 +109,7 @@ def test_a_chunkserver_of_another_cluster_is_refused(make_cluster):
         wait_until(lambda: "cluster" in stranger.log() and re.search("level=(error|warn)",
                                                                      stranger.log()),
                    "a refusal in the log")
-        assert len(ours.server_list()) == 1
+        assert len(ours.json("servers")) == 1
     finally:
         stranger.kill()
     # Its own cluster still takes it, data and all.
@@ -227,7 +227,7 @@ def test_a_chunkserver_waits_for_its_master(make_cluster):
 def test_a_chunkserver_is_its_uuid_not_its_address(cluster):
     data = random_bytes(MIB + 3)
     cluster.put_bytes(data, "/f", "--chunk-size", "1M")
-    before = {server["id"] for server in cluster.server_list()}
+    before = {server["id"] for server in cluster.json("servers")}
     moved = cluster.servers[1]
     old = moved.addr
     moved.kill()
@@ -235,7 +235,7 @@ def test_a_chunkserver_is_its_uuid_not_its_address(cluster):
     moved.data = shutil.move(moved.data, moved.data + "-moved")
     moved.start()
     wait_until(lambda: moved.addr in {s["addr"] for s in cluster.server_list()}, "the new address")
-    servers = cluster.server_list()
+    servers = cluster.json("servers")
     assert {server["id"] for server in servers} == before
     assert old == moved.addr or old not in {server["addr"] for server in servers}
     cluster.wait_servers_up(3)
@@ -248,7 +248,7 @@ def test_a_chunkserver_is_its_uuid_not_its_address(cluster):
 def test_a_killed_chunkserver_is_seen_down_and_up_again(cluster):
     cluster.servers[0].kill()
     wait_until(lambda: cluster.count_up() == 2, "it is down")
-    states = {server["addr"]: server["state"] for server in cluster.server_list()}
+    states = {server["addr"]: server["state"] for server in cluster.json("servers")}
     assert states[cluster.servers[0].addr] == "down"
     cluster.servers[0].start()
     cluster.wait_servers_up(3)

@@ -6,6 +6,7 @@ import subprocess
 import pytest
 
 from cluster import MIB, random_bytes
+from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
 pytestmark = pytest.mark.timing
@@ -74,7 +75,7 @@ def disk(folder):
 
 
 def why(cluster, server):
-    return next(one["why"] for one in cluster.server_list() if one["addr"] == server.addr)
+    return next(one["why"] for one in cluster.json("servers") if one["addr"] == server.addr)
 
 
 @pytest.mark.root

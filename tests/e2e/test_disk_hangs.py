@@ -13,21 +13,24 @@ import pytest
 
 import wire
 from cluster import MIB, random_bytes
+from patient import valid_for
 from waiting import SLOW, assert_in_time, wait_until
 
 pytestmark = pytest.mark.timing
 
 HANG_MS = 1000 * SLOW
-DELAY_MS = 6000 * SLOW
+READ_HANG_MS = 3000 + HANG_MS  # longer than a slow sync, which would end the test's setup
+DELAY_MS = READ_HANG_MS + 5000 * SLOW + 3000
 IO = 41
-OPTIONS = ["--disk-hang-ms", str(HANG_MS), "--scrub-rate", "0"]
+OPTIONS = ["--scrub-rate", "0"]
+MASTER = ["--dead-missed", "30"]  # a stall is no death
 IMAGE_BYTES = 256 * MIB
 SHUTDOWN = 0x8004587D  # _IOR('X', 125, __u32)
 SHUTDOWN_NO_LOG_FLUSH = 2
 
 
 def info(cluster, server):
-    return next(entry for entry in cluster.server_list() if entry["addr"] == server.addr)
+    return next(entry for entry in cluster.json("servers") if entry["addr"] == server.addr)
 
 
 def wait_hangs(cluster, server, wanted):
@@ -61,13 +64,14 @@ def put_elsewhere(cluster, server, prefix):
         assert all(server not in good for good in cluster.replicas(f"{prefix}{i}"))
 
 
-def add_slow_reader(cluster, delays, data, delay_ms):
+def add_slow_reader(cluster, delays, data, delay_ms, *options):
     """A third server, whose reads of /f take that long. Returns it, and the handle of the chunk."""
     with open(delays, "w"):
         pass
-    slow = cluster.add_server("--debug-delay-file", delays)
+    slow = cluster.add_server("--debug-delay-file", delays, *options)
     cluster.wait_servers_up(3)
     cluster.put_bytes(data, "/f")
+    cluster.wait_replicas_ok("/f", 3)
     handle = int(cluster.json("stat", "/f")["chunks"][0]["handle"], 16)
     with open(delays, "w") as file:
         file.write(f"{handle:016x}:{delay_ms}")
@@ -97,12 +101,12 @@ def test_with_the_default_options_it_is_out_within_10_s(make_cluster, folder):
 
 
 def test_reads_that_hang(make_cluster, folder):
-    cluster = make_cluster(servers=2, server_options=OPTIONS)
+    cluster = make_cluster(servers=2, master_options=MASTER, server_options=OPTIONS)
     delays = os.path.join(folder, "delays")
     data = random_bytes(300_000)
-    slow, handle = add_slow_reader(cluster, delays, data, DELAY_MS)
+    slow, handle = add_slow_reader(cluster, delays, data, DELAY_MS, "--disk-hang-ms", READ_HANG_MS)
 
-    with connected(slow) as sock:
+    with connected(slow) as sock, valid_for(DELAY_MS / 1000):
         # A chunk gets half of the four threads: the third waits, and is answered when it is told.
         sock.sendall(read_of(handle, 1) + read_of(handle, 2) + read_of(handle, 3))
         assert answer(sock) == (3, IO)
@@ -122,7 +126,7 @@ def test_reads_that_hang(make_cluster, folder):
         wait_hangs(cluster, slow, False)
         sock.sendall(read_of(handle, 5))
         assert answer(sock) == (5, 0)
-    assert "event=disk_answers" in slow.log()
+    wait_until(lambda: "event=disk_answers" in slow.log(1000), "its line in the log")
 
 
 @pytest.fixture
@@ -145,8 +149,9 @@ def frozen_disk(folder):
 def on_frozen_disk(frozen_disk, make_cluster):
     """A cluster whose third server is on the disk that freezes."""
     path, freeze = frozen_disk
-    cluster = make_cluster(servers=2, server_options=OPTIONS)
-    hung = cluster.add_server("--write-buffer", "4M", data=os.path.join(path, "data"))
+    cluster = make_cluster(servers=2, master_options=MASTER, server_options=OPTIONS)
+    hung = cluster.add_server("--disk-hang-ms", HANG_MS, "--write-buffer", "4M",
+                              data=os.path.join(path, "data"))
     cluster.wait_servers_up(3)
     return cluster, hung, freeze
 

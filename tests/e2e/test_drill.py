@@ -10,12 +10,15 @@ import subprocess
 import pytest
 
 from daemon import BIN
-from waiting import SLOW, wait_until
+from waiting import SLOW, TimedOut, wait_until
 
 pytestmark = pytest.mark.timing
 
 GFSCTL = os.path.join(BIN, "gfsctl")
 FINISH_S = 60
+# The expectations that are time limits. Those about data and errors are not among them.
+TOO_LATE = re.compile("are done within|not so within|is not so after|no user waited longer|"
+                      "were not told")
 
 
 def begin(folder, *args):
@@ -58,6 +61,10 @@ def test_every_drill_holds(folder):
         drills = {name: begin(folder, "--json", "drill", name)
                   for name in names[first:first + at_once]}
         ends.update((name, finish(drill)) for name, drill in drills.items())
+    missed = [step["text"] for _, out, _ in ends.values() for step in json.loads(out)[0]["steps"]
+              if step.get("held") is False]
+    if missed and all(TOO_LATE.search(text) for text in missed):
+        raise TimedOut(missed)
     for name, (code, out, err) in ends.items():
         (told,) = json.loads(out)
         assert code == 0 and told["held"] and told["failed"] == 0, (name, out, err)

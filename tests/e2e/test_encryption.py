@@ -13,6 +13,7 @@ from authority import credentials
 from cluster import MIB, Cluster
 from daemon import BIN, Daemon
 from masters import GroupCluster, in_use
+from patient import patient_daemons  # noqa: F401
 from test_rebuild import lose_master, rebuild, wait_told
 from waiting import SLOW, wait_until
 
@@ -55,8 +56,10 @@ def found(cluster, daemons=None):
     for daemon in daemons or cluster.daemons():
         for path, _, names in os.walk(daemon.data):
             for name in names:
-                with open(os.path.join(path, name), "rb") as file:
-                    everything += file.read()
+                try:
+                    everything += Path(path, name).read_bytes()
+                except FileNotFoundError:  # a log has become a table meanwhile
+                    return found(cluster, daemons)
     return {what for what in (MARK, NAME.encode()) if what in everything}
 
 

@@ -16,6 +16,7 @@ import pytest
 
 from daemon import BIN, BUILD, ROOT, Daemon
 from masters import new_addr
+from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
 pytestmark = pytest.mark.timing
@@ -84,7 +85,8 @@ class Reader:
         (home / "key").chmod(0o600)
 
     def call_7c9e(self, server):
-        ident = next(one["id"] for one in self.cluster.server_list() if one["addr"] == server.addr)
+        ident = next(one["id"] for one in self.cluster.json("servers")
+                     if one["addr"] == server.addr)
         self.names.update({"7c9e6679": ident[:8], "7c9e": ident[:8]})
 
     def translate(self, line):
@@ -248,7 +250,9 @@ def command_groups():
             for title, lines in re.findall(r"^(.*):\n((?:  .*\n)+)", text, re.M)}
 
 
-def test_the_examples_of_every_command(make_reader):
+@pytest.mark.parametrize("first, end", [(None, "setgoal"), ("setgoal", "drain"), ("drain", None)],
+                         ids=["files", "policies and monitoring", "administration"])
+def test_the_examples_of_every_command(make_reader, first, end):
     reader = make_reader(5)
     cluster = reader.cluster
     write_files(reader.home / "sample", SAMPLE_FILES)
@@ -258,9 +262,9 @@ def test_the_examples_of_every_command(make_reader):
     chunk = cluster.json("stat", "/sample/done")["chunks"][0]
     reader.names["0000000000000017"] = chunk["handle"]
     tops = cluster.ok("ls", "/sample").lines
-    names = [name for group in command_groups().values() for name in group]
+    names = list(dict.fromkeys(name for group in command_groups().values() for name in group))
     assert len(names) > 55
-    for name in dict.fromkeys(names):
+    for name in names[first and names.index(first):end and names.index(end)]:
         examples = help_examples("gfsctl", "help", name)
         if name == "security":  # the topic of that name is run with credentials, above
             examples = help_examples("gfsctl", name, "--help")

@@ -7,6 +7,7 @@ import pytest
 
 from cluster import random_bytes
 from daemon import ROOT
+from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
 pytestmark = pytest.mark.timing
@@ -48,8 +49,8 @@ def test_a_healthy_cluster_is_healthy(still):
     still.put_bytes(random_bytes(3 << 20), "/a/b/f", "--chunk-size", "1M")
     still.put_bytes(b"", "/a/empty")
     still.put_bytes(b"x", "/g", "--goal", "2")
-    report = healthy(still)
-    assert report and report["files"] == 3
+    report = wait_until(lambda: healthy(still), "all replicas are good")
+    assert report["files"] == 3
     assert report["chunks"] == still.json("df")["chunks"]  # with the empty one that a file begins with
     assert healthy(still, "/a")["chunks"] == report["chunks"] - 1
     assert healthy(still, "/g")["files"] == 1
@@ -66,6 +67,7 @@ def test_every_path_of_what_was_lost_is_named(still):
         still.ok("mkdir", "-p", f"/d{number % 3}")
         goals[path] = 1 + number % 3
         still.put_bytes(random_bytes(1000 + number), path, "--goal", str(goals[path]))
+    wait_until(lambda: healthy(still), "all replicas are good")
     still.ok("snapshot", "/d0", "/snap")
     dead = {server.addr for server in still.servers[2:]}
     at = {path: [{replica["addr"] for replica in chunk["replicas"]}
@@ -112,7 +114,7 @@ def flip(server, needle):
                     file.write(bytes([data[at] ^ 1]))
                     flipped += 1
                     at = data.find(needle, at + 1)
-    assert flipped > 0
+    return flipped > 0
 
 
 def test_a_corrupt_replica(still):
@@ -120,7 +122,8 @@ def test_a_corrupt_replica(still):
     still.put_bytes(data, "/f", "--goal", "1")
     server = still.replicas("/f")[0][0]
     server.kill()
-    flip(server, data[50000:50064])
+    # A header of LevelDB's log may split one sample, but not both.
+    assert flip(server, data[50000:50064]) or flip(server, data[50064:50128])
     server.start()
     still.wait_servers_up(4)
     still.ctl("scrub", server.addr)
@@ -143,7 +146,7 @@ def test_more_replicas_than_wanted(still):
 def test_fewer_racks_than_there_could_be(make_cluster):
     cluster = make_cluster(servers=3, racks=["a", "a", "a"], master_options=STILL)
     cluster.put_bytes(b"x", "/f", "--goal", "2")
-    assert healthy(cluster)
+    wait_until(lambda: healthy(cluster), "both replicas are good")
     spread = cluster.ctl("set", "repair_copies", "1")
     assert spread.code == 0
     cluster.add_server("--rack", "b")
@@ -161,6 +164,7 @@ def test_fewer_racks_than_there_could_be(make_cluster):
 def test_why_of_a_chunk_a_path_and_a_server(still):
     still.ok("mkdir", "/d")
     still.put_bytes(random_bytes(100000), "/d/f")
+    still.wait_replicas_ok("/d/f", 3)
     handle = still.json("stat", "/d/f")["chunks"][0]["handle"]
     good = still.json("why", "/d/f")
     assert (good["kind"], good["name"], good["bad_chunks"]) == ("file", "/d/f", 0)
@@ -178,7 +182,7 @@ def test_why_of_a_chunk_a_path_and_a_server(still):
     of_file = still.json("why", "/d/f")
     assert of_file["bad_chunks"] == 1 and of_file["chunks"][0]["handle"] == handle
     assert still.json("why", "/d")["kind"] == "directory"
-    server_id = [server["id"] for server in still.server_list() if server["addr"] == dead.addr][0]
+    server_id = [server["id"] for server in still.json("servers") if server["addr"] == dead.addr][0]
     for name in (dead.addr, server_id, server_id[:8]):
         of_server = still.json("why", name)
         assert (of_server["kind"], of_server["name"]) == ("server", server_id)

@@ -6,6 +6,9 @@ import subprocess
 import pytest
 
 from cluster import BLOCK, MIB, random_bytes
+from patient import patient_daemons  # noqa: F401
+
+pytestmark = pytest.mark.timing
 
 SIZES = [0, 1, BLOCK - 1, BLOCK, BLOCK + 1, MIB - 1, MIB, MIB + 1, 3 * MIB, 5 * MIB + 777]
 NAME_MAX = 255
@@ -44,7 +47,7 @@ def test_a_big_file_of_default_chunks(cluster, folder):
     cluster.ok("put", write_file(folder, data), "/big")
     stat = cluster.json("stat", "/big")
     assert stat["chunk_size"] == 64 * MIB and len(stat["chunks"]) == 2
-    assert [len(ok) for ok in cluster.replicas("/big")] == [3, 3]
+    cluster.wait_replicas_ok("/big", 3)
     assert cluster.get_bytes("/big") == data
 
 
@@ -173,6 +176,7 @@ def test_names_of_any_bytes(cluster):
 
 def test_goal_and_chunk_size_are_kept(cluster):
     cluster.put_bytes(random_bytes(3 * MIB), "/f", "--goal", "2", "--chunk-size", "2M")
+    cluster.wait_replicas_ok("/f", 2)
     stat = cluster.json("stat", "/f")
     assert stat["goal"] == 2 and stat["chunk_size"] == 2 * MIB
     assert [len(ok) for ok in cluster.replicas("/f")] == [2, 2]

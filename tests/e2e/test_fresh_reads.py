@@ -7,6 +7,7 @@ import pytest
 
 from cluster import MIB, Cluster, random_bytes
 from daemon import BUILD, ROOT
+from patient import patient_daemons, valid_for  # noqa: F401
 from test_libgfs import build_with_pkg_config
 from waiting import SLOW, wait_until
 
@@ -25,8 +26,9 @@ def fresh(folder):
     def read(cluster, path, length):
         argv = [program, cluster.master.addr, path, str(length), str(READ_MS * SLOW)]
         env = dict(os.environ, LD_LIBRARY_PATH=os.path.join(BUILD, "lib"))
-        done = subprocess.run(argv, capture_output=True, timeout=60 * SLOW, env=env)
-        assert done.returncode == 0, done.stderr.decode()
+        with valid_for(READ_MS * SLOW / 1000):
+            done = subprocess.run(argv, capture_output=True, timeout=60 * SLOW, env=env)
+            assert done.returncode == 0, done.stderr.decode()
         return done.stdout
 
     return read

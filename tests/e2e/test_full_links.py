@@ -14,6 +14,7 @@ from waiting import SLOW, wait_until
 
 FINISH_S = 60
 STILL_S = 10
+MASTER = ["--dead-missed", "30"]  # six seconds: longer than a stall, shorter than the default
 
 pytestmark = [pytest.mark.root, pytest.mark.timing]
 
@@ -24,8 +25,9 @@ def on_hosts(folder):
     switch = Switch()
     clusters = []
 
-    def make(**options):
-        clusters.append(HostCluster(os.path.join(folder, "cluster"), switch, **options))
+    def make(master_options=(), **options):
+        clusters.append(HostCluster(os.path.join(folder, "cluster"), switch,
+                                    master_options=[*MASTER, *master_options], **options))
         return clusters[0].start()
 
     yield make

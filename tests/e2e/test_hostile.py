@@ -11,6 +11,7 @@ import pytest
 
 import wire
 from cluster import BIN, MIB, random_bytes
+from patient import patient_daemons, valid_for  # noqa: F401
 from waiting import SLOW, wait_until
 
 pytestmark = pytest.mark.timing
@@ -174,8 +175,9 @@ def test_data_pushed_and_never_written_is_bounded_and_goes(make_cluster):
         _, flags, _, _ = wire.read_frame(sock)
         return not flags & wire.FLAG_ERROR
     with greeted(cluster.servers[0]) as sock:
-        taken = sum(push(sock, number) for number in range(256))  # 16 MiB
-        assert 0 < taken <= 128
+        with valid_for(3 * SLOW):
+            taken = sum(push(sock, number) for number in range(256))  # 16 MiB
+            assert 0 < taken <= 128
         wait_until(lambda: push(sock, 1000), "there is room again")
     check_serves(cluster, 6)
 

@@ -15,6 +15,7 @@ from authority import credentials
 from cluster import MIB, random_bytes
 from daemon import BIN, ROOT
 from masters import GroupCluster, in_use
+from patient import patient_daemons, valid_for  # noqa: F401
 from waiting import wait_until
 
 pytestmark = pytest.mark.timing
@@ -23,6 +24,7 @@ HTTP = ["--http", "127.0.0.1:0"]
 SAMPLE = re.compile(r'([a-z_]+)(?:\{((?:[a-z]+="[^"\\]*",?)+)\})? (\S+)')
 STRANGERS = 400
 FILES = 300
+CLIENT_SILENCE_S = 0.8  # then a client sends its data again
 
 
 def get(daemon, path):
@@ -103,21 +105,25 @@ def test_dashboard_and_alerts_ask_for_figures_that_there_are():
 
 def test_the_figures_follow_what_happens(make_cluster):
     cluster = make_cluster(master_options=HTTP, server_options=HTTP)
-    cluster.put_bytes(random_bytes(3 * MIB), "/f")
+    with valid_for(CLIENT_SILENCE_S):
+        cluster.put_bytes(random_bytes(3 * MIB), "/f")
+        for told in map(metrics, cluster.servers):
+            assert told["gfs_chunkserver_chunks"][""] == 1
+            assert told["gfs_chunkserver_written_bytes_total"][""] == 3 * MIB
+            assert told["gfs_received_bytes_total"]['type="PUSH"'] == 3 * MIB
+            commits = told["gfs_chunkserver_commit_seconds"]
+            assert 0 < commits["_count"] == commits['_bucketle="+Inf"'] and commits["_sum"] > 0
     cluster.get_bytes("/f")
     cluster.fails("stat", "/missing")
-    for server in cluster.servers:
-        told = metrics(server)
-        assert told["gfs_chunkserver_chunks"][""] == 1
-        assert told["gfs_chunkserver_written_bytes_total"][""] == 3 * MIB
-        assert told["gfs_received_bytes_total"]['type="PUSH"'] == 3 * MIB
-        commits = told["gfs_chunkserver_commit_seconds"]
-        assert 0 < commits["_count"] == commits['_bucketle="+Inf"'] and commits["_sum"] > 0
     told = metrics(cluster.master)
     assert told["gfs_master_files"][""] == 1 and told["gfs_master_file_bytes"][""] == 3 * MIB
     assert told["gfs_master_leads"][""] == 1
     assert told["gfs_requests_total"]['type="LOOKUP",result="error"'] >= 1
-    assert told["gfs_master_journal_commit_seconds"]["_count"] == told["gfs_master_journal_commits_total"][""]
+
+    def commits_agree():
+        now = metrics(cluster.master)
+        return now["gfs_master_journal_commit_seconds"]["_count"] == now["gfs_master_journal_commits_total"][""]
+    wait_until(commits_agree, "every commit is timed")
     times = told["gfs_request_seconds"]
     assert times['_count' + 'type="CREATE"'] == times['_bucket' + 'type="CREATE",le="+Inf"'] == 1
     wait_until(lambda: metrics(cluster.master)["gfs_master_replicas"]['state="ok"'] == 3, "replicas are counted")
@@ -164,6 +170,7 @@ def test_the_page_is_told_what_a_client_is(make_cluster):
     cluster = make_cluster(master_options=HTTP)
     name = "/" + "<i>\\\"é\x7f\n".replace("é", "\udcff")  # of all bytes that need care, one that is no UTF-8
     cluster.put_bytes(random_bytes(3 * MIB), name, "--chunk-size", "1M")
+    cluster.wait_replicas_ok(name, 3)
     status, told = api(cluster.master, "readdir?path=/&limit=10")
     assert status == 200 and [entry["name"] for entry in told["entries"]] == [
         os.fsencode(name[1:]).decode("latin-1")]
@@ -229,10 +236,12 @@ def test_every_master_of_a_group_shows_the_same(folder):
         group.wait_whole()
         group.ok("mkdir", "/d")
         for master in group.masters:
-            assert api(master, "statfs")[1]["directories"] == 2
-            assert len(api(master, "masters")[1]["masters"]) == 3
-            assert get(master, "/readyz") == (200, "ok\n")
-        assert sum(metrics(master)["gfs_master_leads"][""] for master in group.masters) == 1
+            # A stall may cause an election, during which the answer is an error.
+            assert wait_until(lambda: api(master, "statfs")[1].get("directories"), "an answer") == 2
+            assert len(wait_until(lambda: api(master, "masters")[1].get("masters"), "an answer")) == 3
+            wait_until(lambda: get(master, "/readyz") == (200, "ok\n"), "it is ready")
+        wait_until(lambda: sum(metrics(master)["gfs_master_leads"][""] for master in group.masters) == 1,
+                   "one leader")
         group.masters[0].kill()
         wait_until(lambda: metrics(group.masters[1])["gfs_master_masters"] == {'state="up"': 2, 'state="down"': 1},
                    "the others tell monitoring that one is down")

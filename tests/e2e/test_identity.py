@@ -6,6 +6,7 @@ import pytest
 
 import wire
 from authority import credentials
+from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
 pytestmark = pytest.mark.timing
@@ -142,9 +143,10 @@ def test_a_retry_is_found_while_older_chunkservers_come_and_go(small, authority)
         peer.register()
         return peer
 
+    small.ok("set", "dead_missed", "1000")  # the older server sends no heartbeats
+    older = register_older_server()
     small.ok("touch", "/f")
     bob, eve = writers(small, authority, "bob", "eve")
-    older = register_older_server()
     assert bob.append(b"from bob") == (0, False)
     assert eve.append(b"from eve") == (0, True), "recorded so that the older server would find it"
     older.close()

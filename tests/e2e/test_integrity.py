@@ -8,6 +8,7 @@ import pytest
 
 import wire
 from cluster import BLOCK, MIB, random_bytes
+from patient import patient_daemons  # noqa: F401
 from test_corruption import flip_stored
 from waiting import wait_until
 
@@ -22,6 +23,7 @@ def store_with_bad_block(cluster, size=6 * MIB + 100, offset=2 * MIB + 3 * BLOCK
     """A file of three replicas, one of which has a flipped bit: (data, server)."""
     data = random_bytes(size)
     cluster.put_bytes(data, "/f", "--chunk-size", "1M")
+    cluster.wait_replicas_ok("/f", 3)
     bad = cluster.servers[1]
     bad.kill()
     flip_stored(bad, data, offset)

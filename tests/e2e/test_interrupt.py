@@ -13,9 +13,6 @@ from waiting import SLOW, wait_until
 
 pytestmark = pytest.mark.timing
 
-# A put without a name whose client is silent is collected after this.
-TTL_OPTIONS = ["--anonymous-ttl-s", "2", "--collect-delay-s", "0"]
-
 
 def half_put(cluster, path="/f"):
     """A put in its middle: some chunks are on servers, its input is not at its end."""
@@ -29,7 +26,7 @@ def half_put(cluster, path="/f"):
 
 @pytest.mark.parametrize("signo", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL])
 def test_an_ended_put_leaves_nothing(make_cluster, signo):
-    cluster = make_cluster(master_options=TTL_OPTIONS)
+    cluster = make_cluster(master_options=["--collect-delay-s", "0"])
     put = half_put(cluster)
     assert not cluster.exists("/f")
     put.send_signal(signo)
@@ -37,8 +34,11 @@ def test_an_ended_put_leaves_nothing(make_cluster, signo):
     put.communicate()
     assert put.returncode == -signo
     assert cluster.ok("ls", "/").out == b""
+    # Only now, and only until it is collected: so short a time would also end a put that lives.
+    cluster.ok("set", "anonymous_ttl_s", "2")
     wait_until(lambda: cluster.server_list() and cluster.chunk_total() == 0,
                "its chunks are collected", 30)
+    cluster.ok("unset", "anonymous_ttl_s")
     cluster.put_bytes(b"again", "/f")
     assert cluster.get_bytes("/f") == b"again"
 
@@ -56,7 +56,7 @@ def test_an_ended_put_leaves_the_old_file(cluster):
 
 def test_a_slow_put_outlives_the_ttl_of_nameless_files(make_cluster):
     # A client tells the master every ten seconds that it lives.
-    cluster = make_cluster(master_options=["--anonymous-ttl-s", "13", "--collect-delay-s", "0"])
+    cluster = make_cluster(master_options=["--anonymous-ttl-s", "16", "--collect-delay-s", "0"])
     put = half_put(cluster)
     other = half_put(cluster, "/other")
     # Begun later, dead now: when it is collected, more than the ttl went by for the first, too.

@@ -5,6 +5,7 @@ import re
 import uuid
 
 from cluster import MIB, random_bytes
+from patient import patient_daemons  # noqa: F401
 
 REPLICA_STATES = {"ok", "stale", "corrupt", "missing"}
 
@@ -38,6 +39,7 @@ SERVERS = [{"id": str, "addr": str, "rack": str, "state": str, "capacity": int, 
 
 def test_stat_of_a_file(cluster):
     cluster.put_bytes(random_bytes(2 * MIB + 10), "/f", "--chunk-size", "1M")
+    cluster.wait_replicas_ok("/f", 3)
     stat = cluster.json("stat", "/f")
     check(stat, STAT)
     assert (stat["path"], stat["type"], stat["size"]) == ("/f", "file", 2 * MIB + 10)
@@ -46,7 +48,7 @@ def test_stat_of_a_file(cluster):
     handles = {chunk["handle"] for chunk in stat["chunks"]}
     assert len(handles) == 3 and all(re.fullmatch("[0-9a-f]{16}", h) for h in handles)
     addrs = {server.addr for server in cluster.servers}
-    ids = {server["id"] for server in cluster.server_list()}
+    ids = {server["id"] for server in cluster.json("servers")}
     for chunk in stat["chunks"]:
         assert chunk["version"] >= 1
         assert {replica["addr"] for replica in chunk["replicas"]} == addrs

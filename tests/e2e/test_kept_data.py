@@ -12,8 +12,11 @@ import kept
 from cluster import random_bytes
 from daemon import BIN
 from masters import GroupCluster
+from patient import patient_daemons  # noqa: F401
 from released import FIRST, LATER, RELEASES, unpack
 from waiting import SLOW, wait_until
+
+pytestmark = pytest.mark.timing
 
 
 @pytest.mark.parametrize("release, name", [(release, name) for release in RELEASES

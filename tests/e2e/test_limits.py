@@ -9,6 +9,7 @@ import pytest
 
 from cluster import MIB, random_bytes
 from daemon import BIN
+from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
 pytestmark = pytest.mark.timing
