@@ -57,7 +57,8 @@ class Thief:
                 assert chunk["version"] == self.version
                 assert {replica["state"] for replica in chunk["replicas"]
                         if replica["addr"] == "127.0.0.1:1"} <= {"stale"}
-        assert {kind for _, kind, _ in master.asked} <= {wire.TELL, wire.DELETE_CHUNKS}
+        # A server is pinged when its heartbeats are late.
+        assert {kind for _, kind, _ in master.asked} - {wire.PING} <= {wire.TELL, wire.DELETE_CHUNKS}
         master.close()
 
 
