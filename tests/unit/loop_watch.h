@@ -63,6 +63,22 @@ static inline void watch_end(const char *what)
     assert_in_time(watch.longest_ms < TURN_MAX_MS);
 }
 
+#define WATCH_WAIT_MS (TURN_MAX_MS > 100 ? 120000u : 40000u)
+
+/* Runs `look` on the loop until the condition holds. The rest is for printf, on a timeout. */
+#define WATCH_UNTIL(look, condition, ...)                          \
+    do {                                                           \
+        uint64_t until_ms_ = loop_now_ms() + WATCH_WAIT_MS;        \
+        for (rig_on_loop(look); !(condition); rig_on_loop(look)) { \
+            bool in_time_ = loop_now_ms() < until_ms_;             \
+            if (!in_time_) {                                       \
+                printf(__VA_ARGS__);                               \
+            }                                                      \
+            assert_in_time(in_time_);                              \
+            poll(NULL, 0, 1);                                      \
+        }                                                          \
+    } while (0)
+
 static inline enum gfs_err keep_nothing(void *arg, const struct changes *const *list, size_t count)
 {
     return GFS_OK;

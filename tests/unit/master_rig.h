@@ -21,7 +21,7 @@
 
 #define RIG_SERVERS 3
 #define RIG_CHUNKS  64
-#define RIG_AGE_MS  600000u /* of the service: leases from before its start are over */
+#define RIG_AGE_MS  70000u /* of the service: leases from before its start are over */
 #ifndef RIG_CALL_MS
 #define RIG_CALL_MS 15000
 #endif
@@ -387,6 +387,10 @@ static int rig_setup(void **state)
 {
     rig = (struct rig){.lock = PTHREAD_MUTEX_INITIALIZER, .disk = PTHREAD_MUTEX_INITIALIZER};
     struct journal_backend backend = {.commit = rig_commit};
+    /* The clock counts from boot: backdating the start to before that would wrap around. */
+    while (loop_now_ms() <= RIG_AGE_MS) {
+        poll(NULL, 0, 100);
+    }
     fixture_open(&rig.fx);
     rig_set_options(&rig.options);
     assert_int_equal(loop_new("master", &rig.loop), GFS_OK);

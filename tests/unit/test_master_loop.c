@@ -228,9 +228,7 @@ static void test_nothing_holds_the_loop(void **state)
 
     watch_begin();
     assert_int_equal(delete ("/d"), GFS_OK);
-    for (is_reaped = false; !is_reaped;) {
-        rig_on_loop(look_for_trash);
-    }
+    WATCH_UNTIL(look_for_trash, is_reaped, "the removed files are still there\n");
     watch_end("rm -R");
 }
 
@@ -402,9 +400,8 @@ static void test_nothing_about_the_trash_holds_the_loop(void **state)
     assert_int_equal(delete ("/d"), GFS_OK);
     watch_begin();
     assert_int_equal(purge("/"), file_count() - singly);
-    do {
-        rig_on_loop(count_files);
-    } while (files_left + REAPED > file_count() - singly);
+    WATCH_UNTIL(count_files, files_left + REAPED <= file_count() - singly, "%llu files left\n",
+                (unsigned long long)files_left);
     watch_end("trash purge of a tree");
 }
 

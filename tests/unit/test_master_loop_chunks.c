@@ -63,9 +63,8 @@ static void look(void)
 
 static void wait_for_chunks(uint64_t count)
 {
-    do {
-        rig_on_loop(look);
-    } while (live_chunks > count || cuts);
+    WATCH_UNTIL(look, live_chunks <= count && !cuts, "%llu chunks, truncating: %d\n",
+                (unsigned long long)live_chunks, cuts);
 }
 
 static enum gfs_err truncate_to(const char *path, uint64_t length)
@@ -172,6 +171,7 @@ static void test_nothing_about_many_chunks_holds_the_loop(void **state)
 #define QUEUED_BYTES_MAX 32u /* of a chunk */
 
 static struct repair_status repairs;
+static struct rig_server empty;
 
 static void let_copy(void)
 {
@@ -189,23 +189,31 @@ static void look_at_repairs(void)
 /* Its copies go to one more server, and never end there. */
 static void test_what_a_dead_server_had_is_planned_in_short_turns(void **state)
 {
-    struct rig_server empty = {0};
+    empty = (struct rig_server){0};
     rig_on_loop(let_copy);
     rig_register(&empty, RIG_SERVERS + 1);
 
     watch_begin();
     rpc_client_free(rig.servers[0].rpc);
     rig.servers[0].rpc = NULL;
-    do {
-        rig_on_loop(look_at_repairs);
-    } while (repairs.queued[REPAIR_FEW] + repairs.copy_count < chunk_count() ||
-             repairs.copy_count == 0);
+    WATCH_UNTIL(look_at_repairs,
+                repairs.queued[REPAIR_FEW] + repairs.copy_count >= chunk_count() &&
+                    repairs.copy_count > 0,
+                "%llu queued, %llu awaited, %u copies\n",
+                (unsigned long long)repairs.queued[REPAIR_FEW], (unsigned long long)repairs.awaited,
+                repairs.copy_count);
     watch_end("death of a server");
 
     printf("%u chunks to copy: %.1f bytes of memory for each\n", chunk_count(),
            (double)repairs.memory_bytes / chunk_count());
     assert_in_range(repairs.memory_bytes, 1, QUEUED_BYTES_MAX * (uint64_t)chunk_count());
+}
+
+/* Also after a failure: the connection must not outlive its loop. */
+static int teardown_with_empty(void **state)
+{
     rpc_client_free(empty.rpc);
+    return watch_teardown(state);
 }
 
 /* ---- many chunks in doubt ------------------------------------------------------------------- */
@@ -225,9 +233,9 @@ static void look_at_ticks(void)
 static void wait_ticks(uint64_t count)
 {
     rig_on_loop(look_at_ticks);
-    for (uint64_t until = ticks + count; ticks < until;) {
-        rig_on_loop(look_at_ticks);
-    }
+    uint64_t until = ticks + count;
+    WATCH_UNTIL(look_at_ticks, ticks >= until, "%llu ticks missing\n",
+                (unsigned long long)(until - ticks));
 }
 
 /* No round begins, since the server may come back; every chunk is tried again and again. */
@@ -248,7 +256,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_nothing_about_many_chunks_holds_the_loop, setup,
                                         watch_teardown),
         cmocka_unit_test_setup_teardown(test_what_a_dead_server_had_is_planned_in_short_turns,
-                                        setup, watch_teardown),
+                                        setup, teardown_with_empty),
         cmocka_unit_test_setup_teardown(test_chunks_that_wait_for_a_server_are_tried_in_short_turns,
                                         setup, watch_teardown),
     };

@@ -26,9 +26,7 @@ static void look(void)
 static void wait_for(bool (*what)(void))
 {
     condition = what;
-    for (rig_on_loop(look); !is_met; rig_on_loop(look)) {
-        poll(NULL, 0, 5);
-    }
+    WATCH_UNTIL(look, is_met, "the awaited state was not reached\n");
 }
 
 /* ---- chunks that no file has ---------------------------------------------------------------- */
