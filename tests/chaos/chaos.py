@@ -40,7 +40,7 @@ sys.path.insert(0, HERE)
 
 import faults  # noqa: E402
 from daemon import BIN, BUILD, Daemon  # noqa: E402
-from disk import Disk  # noqa: E402
+from disk import Disk, use_private_mounts  # noqa: E402
 from net import Net  # noqa: E402
 from waiting import SLOW, pause, wait_until  # noqa: E402
 
@@ -171,9 +171,9 @@ class Rig:
         argv = self.clients[0].host.wrap([program] + [str(arg) for arg in args])
         return subprocess.run(argv, capture_output=True, text=True, timeout=timeout_s * SLOW)
 
-    def ctl(self, *args):
+    def ctl(self, *args, timeout_s=5):
         return self.tool(os.path.join(BIN, "gfsctl"), "--master", self.masters_addr,
-                         "--timeout", "5", *args)
+                         "--timeout", timeout_s, *args)
 
     def servers_up(self):
         done = self.ctl("servers")
@@ -235,7 +235,7 @@ class Rig:
             path = os.path.join(self.folder, "lasting")
             with open(path, "wb") as out:
                 out.write(data)
-            done = self.ctl("put", path, f"/lasting{number}")
+            done = self.ctl("put", path, f"/lasting{number}", timeout_s=30)
             if done.returncode != 0:
                 raise Wrong(f"/lasting{number} could not be put: {done.stderr}")
             self.lasting[f"/lasting{number}"] = hashlib.sha256(data).hexdigest()
@@ -243,7 +243,7 @@ class Rig:
     def check_lasting(self):
         path = os.path.join(self.folder, "lasting")
         for name, digest in self.lasting.items():
-            done = self.ctl("get", name, path)
+            done = self.ctl("get", name, path, timeout_s=30)
             if done.returncode != 0:
                 raise Wrong(f"{name}: {done.stderr}")
             with open(path, "rb") as file:
@@ -461,6 +461,7 @@ def main():
     if os.geteuid() != 0:
         print("chaos needs root: network namespaces and mounts")
         return 2
+    use_private_mounts()
     folder = args.keep or tempfile.mkdtemp(prefix="gfs-chaos-")
     os.makedirs(folder, exist_ok=True)
     began = time.monotonic()

@@ -5,6 +5,7 @@ log or any dirty page; what was not synced before is gone after the next mount. 
 request. Root only.
 """
 
+import ctypes
 import fcntl
 import os
 import struct
@@ -17,6 +18,8 @@ from waiting import wait_until  # noqa: E402
 
 GOING_DOWN = 0x8004587D  # XFS_IOC_GOINGDOWN, EXT4_IOC_SHUTDOWN: _IOR('X', 125, u32)
 NO_LOG_FLUSH = 2
+CLONE_NEWNS = 0x20000
+UNMOUNT_S = 60
 IMAGE_BYTES = 1 << 30
 MKFS = {
     "xfs": ["mkfs.xfs", "-q", "-f"],
@@ -28,6 +31,14 @@ def run(*argv):
     done = subprocess.run(argv, capture_output=True, text=True)
     if done.returncode != 0:
         raise RuntimeError(f"{' '.join(argv)}: {done.stderr.strip()}")
+
+
+def use_private_mounts() -> None:
+    """Call before starting threads. A mount namespace that another program creates would otherwise
+    copy our mounts, and keep the stopped file system and its loop device in use after umount."""
+    if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNS) != 0:
+        raise OSError(ctypes.get_errno(), "cannot create a mount namespace")
+    run("mount", "--make-rslave", "/")
 
 
 class Disk:
@@ -60,8 +71,8 @@ class Disk:
         def is_free():
             """The kernel gives its loop device back a little later."""
             return not subprocess.run(["losetup", "-j", self.image], capture_output=True).stdout
-        wait_until(try_it, f"umount {self.path}", 20)
-        wait_until(is_free, f"{self.image} is free", 20)
+        wait_until(try_it, f"umount {self.path}", UNMOUNT_S)
+        wait_until(is_free, f"{self.image} is free", UNMOUNT_S)
         self.is_mounted = False
 
     def remove(self):

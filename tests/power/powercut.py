@@ -33,7 +33,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 from cluster import Cluster  # noqa: E402
 from daemon import BIN, BUILD  # noqa: E402
-from disk import Disk  # noqa: E402
+from disk import Disk, use_private_mounts  # noqa: E402
 from masters import GroupCluster  # noqa: E402
 from waiting import pause, wait_until  # noqa: E402
 
@@ -390,6 +390,7 @@ def main():
         print("powercut: skipped: needs root, for loop mounts")
         failed = 1 if os.environ.get("CI") else 0
     else:
+        use_private_mounts()
         folder = tempfile.mkdtemp(prefix="gfs-power-")
         try:
             for kind in args.fs or ["xfs", "ext4"]:
