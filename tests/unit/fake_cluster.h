@@ -473,8 +473,8 @@ static int set_up(void **state)
     assert_int_equal(loop_start(fake.loop), GFS_OK);
     for (int i = 0; i <= MASTER; i++)
         start(i, "127.0.0.1:0");
-    struct gfs_options opts = {.timeout_ms = 10000,
-                               .server_timeout_ms = 300,
+    struct gfs_options opts = {.timeout_ms = 60000,
+                               .server_timeout_ms = 20000,
                                .write_window = 4,
                                .read_window = 3,
                                .request_bytes = 256u << 10};

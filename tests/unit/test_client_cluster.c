@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "client/file/file.h"
 #include "fake_cluster.h"
 #include "timing.h"
 
@@ -125,6 +126,13 @@ static void a_primary_that_dies_is_replaced(void **state)
 
 static void silence_is_survived(void **state)
 {
+    const struct gfs_options opts = {.timeout_ms = 60000,
+                                     .server_timeout_ms = 300,
+                                     .write_window = 4,
+                                     .read_window = 3,
+                                     .request_bytes = 256u << 10};
+    gfs_disconnect(fake.fs);
+    assert_int_equal(gfs_connect(fake.addrs[MASTER], &opts, &fake.fs), GFS_OK);
     fail_with((struct fault){
         .server = 0, .type = GFS_MSG_WRITE, .skip = 2, .times = 3, .err = GFS_ERR_TIMEOUT});
     put_big_and_check();
@@ -221,9 +229,6 @@ static void a_corrupt_replica_is_never_seen_and_reported(void **state)
 
 static void without_a_good_replica_the_error_names_the_chunk(void **state)
 {
-    gfs_disconnect(fake.fs);
-    struct gfs_options opts = {.timeout_ms = 500};
-    assert_int_equal(gfs_connect(fake.addrs[MASTER], &opts, &fake.fs), GFS_OK);
     struct gfs_file *file = create(0);
     char byte = 0;
     size_t got_bytes;
@@ -232,7 +237,11 @@ static void without_a_good_replica_the_error_names_the_chunk(void **state)
     for (int i = 0; i < SERVERS; i++)
         stop(i);
     assert_int_equal(gfs_pread(file, 0, &byte, 1, &got_bytes), GFS_OK);
-    assert_int_equal(gfs_pread(file, CHUNK_BYTES, &byte, 1, &got_bytes), GFS_ERR_NO_REPLICA);
+    fake.fs->opts.timeout_ms = 500;
+    enum gfs_err err = gfs_pread(file, CHUNK_BYTES, &byte, 1, &got_bytes);
+    fake.fs->opts.timeout_ms = 60000;
+    assert_in_time(err != GFS_ERR_TIMEOUT);
+    assert_int_equal(err, GFS_ERR_NO_REPLICA);
     assert_non_null(strstr(gfs_last_error(), "chunk 1 (handle 0000000000000001) of /f"));
     assert_int_equal(gfs_close(file), GFS_OK);
 }

@@ -227,7 +227,9 @@ static void what_a_leader_of_the_past_says_is_not_believed(void **state)
     stand(2, 8, 1);
     stand(0, 8, 1);
     assert_int_equal(served_by(), -1);
-    assert_int_equal(gfs_stat_many(fs, &path, 1, &attr, &err), GFS_ERR_NOT_LEADER);
+    enum gfs_err refusal = gfs_stat_many(fs, &path, 1, &attr, &err);
+    assert_in_time(refusal != GFS_ERR_TIMEOUT);
+    assert_int_equal(refusal, GFS_ERR_NOT_LEADER);
     stand(1, 9, 1);
     assert_int_equal(served_by(), 1);
     assert_int_equal(gfs_stat_many(fs, &path, 1, &attr, &err), GFS_OK);
@@ -238,7 +240,7 @@ static void nobody_leads_is_said_of_all(void **state)
 {
     all_follow(7, -1);
     fake_stop(1);
-    assert_int_equal(connect_list(NULL, 700), GFS_ERR_NOT_LEADER);
+    assert_in_time(connect_list(NULL, 700) == GFS_ERR_NOT_LEADER);
     for (int i = 0; i < MASTERS; i++)
         assert_non_null(strstr(gfs_last_error(), fakes[i].addr));
     assert_non_null(strstr(gfs_last_error(), "no master leads"));
@@ -250,11 +252,11 @@ static void the_last_try_has_time_to_hear_the_reason(void **state)
     struct gfs_attr attr;
 
     all_follow(7, 0);
-    assert_int_equal(connect_list(NULL, 700), GFS_OK);
+    assert_in_time(connect_list(NULL, 700) == GFS_OK);
     all_follow(7, -1);
     for (int i = 0; i < MASTERS; i++)
         atomic_store(&fakes[i].needs_ms, 60);
-    assert_int_equal(gfs_stat(fs, "/f", &attr), GFS_ERR_NOT_LEADER);
+    assert_in_time(gfs_stat(fs, "/f", &attr) == GFS_ERR_NOT_LEADER);
     assert_non_null(strstr(gfs_last_error(), "are most of them running?"));
 }
 

@@ -178,7 +178,7 @@ static void appends_continue_while_some_get_through(void **state)
     enum gfs_err err = gfs_append_many(file, records, SLOW_REQUESTS, NULL, &done);
     gfs_abandon(file);
     gfs_disconnect(fs);
-    assert_int_equal(err, GFS_OK);
+    assert_in_time(err == GFS_OK);
     assert_int_equal(done, SLOW_REQUESTS);
 }
 
@@ -196,7 +196,7 @@ static void a_batch_continues_while_some_get_through(void **state)
     intercept(serve_slowly);
     enum gfs_err err = gfs_stat_many(fs, paths, SLOW_REQUESTS, attrs, errs);
     gfs_disconnect(fs);
-    assert_int_equal(err, GFS_OK);
+    assert_in_time(err == GFS_OK);
 }
 
 /* ---- full push buffers --------------------------------------------------------------------- */

@@ -195,11 +195,12 @@ static void a_leader_that_loads_is_asked_with_pauses_and_found_at_once(void **st
     wait_registered(&fakes[0]);
 
     fake_stop(0);
+    uint64_t begun_ms = loop_now_ms();
     lead(1, 8);
     clock_sleep_us(1000000); /* what is sent in a second is counted */
     int refused = atomic_load(&fakes[1].refused);
     assert_in_time(refused >= 3);
-    assert_true(refused <= 25);
+    assert_true((uint64_t)refused <= 25 * (loop_now_ms() - begun_ms) / 1000);
     atomic_store(&fakes[1].serves, true);
     assert_in_time(wait_registered(&fakes[1]) <= 400);
     server_end(&server);

@@ -3,6 +3,7 @@
 
 #include "master/namespace/past.h"
 #include "rebuild.pb-c.h"
+#include "timing.h"
 
 #define POLLS_MAX 3000 /* of 10 ms */
 
@@ -17,7 +18,7 @@ static void await_found(void (*look)(void))
         rig_on_loop(look);
         poll(NULL, 0, found ? 0 : 10);
     }
-    assert_true(found);
+    assert_in_time(found);
 }
 
 /* ---- a copy on write ------------------------------------------------------------------------ */

@@ -14,6 +14,7 @@
 #include "master/raft/raft_conf.h"
 #include "master/raft/raft_node.h"
 #include "master/raft/raft_store.h"
+#include "steady_clock.h"
 #include "timing.h"
 
 #define MEMBERS  3
@@ -287,7 +288,6 @@ static void test_a_group_elects_and_commits(void **state)
 {
     struct group *group = *state;
     struct member *leader = elected(group);
-    assert_true(raft_node_leads_until_ms(leader->node) > 0 || MEMBERS > 1);
     assert_int_equal(propose(group, leader, "hello", 5), GFS_OK);
     uint8_t *large = calloc(1, RAFT_NODE_DATA_MAX_BYTES);
     memset(large, 7, RAFT_NODE_DATA_MAX_BYTES);

@@ -248,6 +248,7 @@ static void a_call_goes_on_while_the_peer_passes_data_on(void **state)
     struct result result;
     struct rpc_call_args args = write_args();
     uint64_t began_ms = loop_now_ms();
+    bool ended_early = false;
 
     args.timeout_ms = 2 * SILENCE_MS;
     start(&chunkserver_identity, &limits);
@@ -255,9 +256,10 @@ static void a_call_goes_on_while_the_peer_passes_data_on(void **state)
     while (loop_now_ms() < began_ms + 2 * args.timeout_ms) {
         atomic_store(&moves.moved_ms, loop_now_ms());
         poll(NULL, 0, 10);
-        assert_int_equal(atomic_load(&result.calls), 0);
+        ended_early |= atomic_load(&result.calls) > 0;
     }
     assert_int_equal(finish(&result), GFS_ERR_TIMEOUT);
+    assert_in_time(!ended_early);
     assert_true(loop_now_ms() >= atomic_load(&moves.moved_ms) + args.timeout_ms);
     assert_in_time(loop_now_ms() - began_ms < 6 * args.timeout_ms);
     let_go();

@@ -73,10 +73,14 @@ static uint64_t reserve_bytes(const struct rig *rig)
     return stat(path, &info) == 0 ? (uint64_t)info.st_size : 0;
 }
 
+/* Compaction shares the working space and may use it up for a while. The master repeats a delete.
+ */
 static void delete_every(struct rig *rig, uint64_t step, uint64_t end)
 {
     for (uint64_t handle = step; handle < end; handle += step) {
-        assert_int_equal(rig_delete(rig, handle), GFS_OK);
+        enum gfs_err err;
+        RIG_UNTIL((err = rig_delete(rig, handle)) != GFS_ERR_NO_SPACE);
+        assert_int_equal(err, GFS_OK);
     }
 }
 
