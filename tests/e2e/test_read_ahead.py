@@ -6,6 +6,8 @@ import sys
 import pytest
 from cluster import MIB, random_bytes
 from daemon import ROOT
+from patient import patient_daemons  # noqa: F401
+from waiting import wait_until
 
 sys.path.insert(0, os.path.join(ROOT, "python"))
 
@@ -34,4 +36,4 @@ def test_only_reads_in_order_are_read_ahead(make_cluster, tmp_path, medium):
         return "WILLNEED" in calls.read_text()
 
     assert not is_read_ahead(block * 23 % 64 for block in range(64))
-    assert is_read_ahead(range(8))
+    wait_until(lambda: is_read_ahead(range(8)), "the advice in the trace")

@@ -7,6 +7,7 @@ import shutil
 import pytest
 
 from cluster import MIB, random_bytes
+from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
 pytestmark = pytest.mark.timing
@@ -44,9 +45,16 @@ def wait_serving(cluster, servers):
         return json.load(file)
 
 
-def rebuild(cluster, servers=None, wait_s=1):
-    begin_rebuild(cluster, wait_s)
-    return wait_serving(cluster, len(cluster.servers) if servers is None else servers)
+def rebuild(cluster):
+    """From all chunkservers, however late one of them comes."""
+    begin_rebuild(cluster, 600)
+
+    def all_have_told():
+        state = cluster.json("rebuild")
+        return not state["rebuilding"] or state["servers_done"] == len(cluster.servers)
+    wait_until(all_have_told, "all chunkservers have told all", 30)
+    cluster.ctl("rebuild", "go")  # refused if it has not waited for more
+    return wait_serving(cluster, len(cluster.servers))
 
 
 def tree_of(cluster):
@@ -185,7 +193,7 @@ def test_two_of_five_servers_are_lost_with_the_master(make_cluster):
     begin_rebuild(cluster, 600)
     wait_until(lambda: cluster.json("rebuild")["servers_done"] == 3, "three have told all")
     assert cluster.json("rebuild")["rebuilding"]
-    assert "being rebuilt" in cluster.ctl("--timeout", "1", "ls", "/").err
+    wait_until(lambda: "being rebuilt" in cluster.fails("--timeout", "1", "ls", "/").err, "the reason")
     cluster.ok("rebuild", "go")
     report = wait_serving(cluster, 3)
     assert report["names_unknown"] == 0 and report["chunks_lost"] == 0, report
@@ -234,7 +242,8 @@ def test_what_is_told_again_replaces_what_was_told_before(make_cluster):
     # Only the one that was away.
     for server in cluster.servers[:2]:
         server.kill()
-    report = rebuild(cluster, servers=1)
+    begin_rebuild(cluster, 1)
+    report = wait_serving(cluster, 1)
     assert cluster.ok("ls", "/d").lines == ["2", "renamed"]
     assert report["names_unknown"] == 0, report
 

@@ -5,6 +5,7 @@ import os
 import pytest
 
 from cluster import MIB, random_bytes
+from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
 pytestmark = pytest.mark.timing
@@ -101,7 +102,8 @@ def test_at_rest_the_disk_holds_little_more_than_what_lives(make_cluster):
     live = 30 * MIB
     wait_until(lambda: disk_bytes(cluster.servers[0]) <= 1.3 * live, "the disk is tidy",
                2 * COLLECT_S)
-    assert live <= cluster.server_list()[0]["used"] <= 1.01 * live
+    wait_until(lambda: live <= cluster.json("servers")[0]["used"] <= 1.01 * live,
+               "the heartbeat with what is left")
     for i in range(1, 30, 2):
         assert cluster.get_bytes(f"/f{i}") == random_bytes(2 * MIB, i)
     assert cluster.get_bytes("/copy") == random_bytes(2 * MIB, 1)

@@ -7,6 +7,7 @@ import tempfile
 import pytest
 
 from cluster import MIB, random_bytes
+from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
 pytestmark = pytest.mark.timing
@@ -37,6 +38,29 @@ def begin_lines(cluster, lines, path="/r"):
         file.write(b"".join(line + b"\n" for line in lines))
         file.seek(0)
         return cluster.popen("append", "--lines", path, stdin=file, stderr=subprocess.PIPE)
+
+
+def begin_held(cluster, lines, folder):
+    """(producer, feeder): the last tenth of the lines waits until the feeder's input is closed."""
+    parts = []
+    for part in lines[:len(lines) * 9 // 10], lines[len(lines) * 9 // 10:]:
+        with tempfile.NamedTemporaryFile(dir=folder, delete=False) as file:
+            file.write(b"".join(line + b"\n" for line in part))
+        parts.append(file.name)
+    feeder = subprocess.Popen(["cat", parts[0], "-", parts[1]], stdin=subprocess.PIPE,
+                              stdout=subprocess.PIPE)
+    with feeder.stdout:
+        producer = cluster.popen("append", "--lines", "/r", stdin=feeder.stdout,
+                                 stderr=subprocess.PIPE)
+    return producer, feeder
+
+
+def finish_held(held):
+    for _, feeder in held:
+        feeder.stdin.close()
+    for producer, feeder in held:
+        finish(producer)
+        assert feeder.wait() == 0
 
 
 def each_once(cluster, expected, path="/r"):
@@ -172,36 +196,31 @@ def test_concurrent_producers_exactly_once(cluster):
 
 
 @pytest.mark.parametrize("role", ["primary", "secondary"])
-def test_a_server_killed_while_many_append(make_cluster, role):
+def test_a_server_killed_while_many_append(make_cluster, folder, role):
     cluster = make_cluster(servers=4, master_options=["--lease-ms", "3000"])
     make_file(cluster)
     cluster.ok("append", "/r", stdin=b"begin")
     lines = {p: [b"%d/%d " % (p, i) + b"x" * 2000 for i in range(1000)] for p in range(6)}
-    producers = [begin_lines(cluster, lines[p]) for p in lines]
+    held = [begin_held(cluster, lines[p], folder) for p in lines]
     wait_until(lambda: cluster.json("stat", "/r")["size"] > MIB // 2, "they are at it", 30)
     # While a lease is out, the primary is the first of the list.
-    members = cluster.replicas("/r")[-1]
+    members = wait_until(lambda: cluster.replicas("/r")[-1], "replicas of the last chunk")
     victim = members[0] if role == "primary" else members[-1]
     victim.kill()
-    assert any(producer.poll() is None for producer in producers)
-    for producer in producers:
-        finish(producer)
+    finish_held(held)
     each_once(cluster, sum(lines.values(), [b"begin"]))
     victim.start()
     cluster.wait_servers_up(4)
     each_once(cluster, sum(lines.values(), [b"begin"]))
 
 
-def test_the_master_is_restarted_while_many_append(cluster):
+def test_the_master_is_restarted_while_many_append(cluster, folder):
     make_file(cluster)
     lines = {p: [b"%d/%d " % (p, i) + b"x" * 1000 for i in range(1000)] for p in range(4)}
-    producers = [begin_lines(cluster, lines[p]) for p in lines]
+    held = [begin_held(cluster, lines[p], folder) for p in lines]
     wait_until(lambda: cluster.json("stat", "/r")["size"] > MIB // 8, "they are at it", 30)
-    cluster.master.kill()
-    assert any(producer.poll() is None for producer in producers)
-    cluster.master.start()
-    for producer in producers:
-        finish(producer)
+    cluster.master.restart()
+    finish_held(held)
     cluster.wait_servers_up(3)
     each_once(cluster, sum(lines.values(), []))
 
@@ -216,7 +235,9 @@ def test_a_producer_that_is_killed_leaves_whole_records(cluster):
     there = payloads(cluster)
     assert len(there) == len(set(there)) and set(there) <= set(lines)
     cluster.ok("append", "/r", stdin=b"after")
-    assert payloads(cluster)[-1] == b"after" and len(payloads(cluster)) >= len(there) + 1
+    # What was in flight at the kill may still arrive, even behind it.
+    now = payloads(cluster)
+    assert now.index(b"after") >= len(there) and set(now) - set(lines) == {b"after"}
 
 
 def test_without_any_server_it_fails_and_nothing_is_there(make_cluster):

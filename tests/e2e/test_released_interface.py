@@ -10,8 +10,11 @@ import pytest
 import released
 from cluster import random_bytes
 from daemon import BUILD, ROOT
+from patient import patient_daemons  # noqa: F401
 from released import FIRST, LATER, RELEASES
 from waiting import SLOW
+
+pytestmark = pytest.mark.timing
 
 INCLUDE = os.path.join(ROOT, "include")
 LIB = os.path.join(BUILD, "lib")

@@ -5,8 +5,12 @@ import os
 import signal
 import subprocess
 
+import pytest
+
 from daemon import BIN
 from waiting import wait_until
+
+pytestmark = pytest.mark.timing
 
 
 def write(path, text):
@@ -56,8 +60,8 @@ def test_a_chunkserver_takes_over_what_can_change(make_cluster, tmp_path):
                                    ("option_needs_restart", "store_threads")}
     write(config, "scrub_rate = 1X\n")
     server.signal(signal.SIGHUP)
-    wait_until(lambda: "event=reload_failed" in server.log(3), "it says what is wrong")
-    assert f"{config}:1: scrub_rate" in server.log(3) and server.is_alive()
+    wait_until(lambda: "event=reload_failed" in server.log(100), "it says what is wrong")
+    assert f"{config}:1: scrub_rate" in server.log(100) and server.is_alive()
 
 
 def test_the_log_can_be_json(make_cluster):

@@ -3,6 +3,7 @@
 import pytest
 
 from cluster import MIB, random_bytes
+from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
 pytestmark = pytest.mark.timing
@@ -31,6 +32,7 @@ def good(cluster, path, count):
 def test_chunks_of_a_server_that_never_comes_back_are_at_goal_again(four):
     files = put_files(four, 4)
     four.servers[1].kill()
+    four.wait_servers_up(3)
     for path, data in files.items():
         wait_until(lambda: good(four, path, 3), f"{path} at goal", timeout_s=20)
         assert all(four.servers[1] not in ok for ok in four.replicas(path))
@@ -81,15 +83,18 @@ def chunks_of(cluster, name):
 
 
 def test_repair_is_paced_and_tells_how_long_it_will_take(make_cluster):
-    cluster = make_cluster(servers=4, master_options=QUICK + ["--repair-target-rate", "1M"])
+    cluster = make_cluster(servers=4, master_options=QUICK + ["--repair-target-rate", "200K"])
     put_files(cluster, 4)
     cluster.servers[1].kill()
-    running = wait_until(lambda: next((s for s in [status(cluster)] if s["bytes_copied"]), None),
-                         "something copied")
+
+    def under_way():
+        now = status(cluster)
+        return now["bytes_copied"] and now["copies"] and now["eta_s"] and now
+    running = wait_until(under_way, "something copied, and a time for the rest")
     assert running["left_chunks"] > 0 and running["eta_s"] > 0
     copy = running["copies"][0]
     assert copy["class"] == "two_copies" and copy["path"].startswith("/f")
-    assert running["target_rate"] == MIB
+    assert running["target_rate"] == 200 * 1024
 
     def is_shown():
         handles = [copy["handle"] for copy in status(cluster)["copies"]]
@@ -99,7 +104,7 @@ def test_repair_is_paced_and_tells_how_long_it_will_take(make_cluster):
 
 
 def test_copies_that_are_not_needed_any_more_are_let_go(make_cluster):
-    cluster = make_cluster(servers=4, master_options=QUICK + ["--repair-target-rate", "200K"])
+    cluster = make_cluster(servers=4, master_options=QUICK + ["--repair-target-rate", "100K"])
     put_files(cluster, 2)
     cluster.servers[0].kill()
     wait_until(lambda: status(cluster)["bytes_copied"] > 0, "a copy under way")
@@ -138,10 +143,10 @@ def test_drained_server_is_emptied(four):
     # Its count of chunks is that of its last heartbeat, which may be older than the files.
     wait_until(lambda: all(victim not in ok for path in files for ok in four.replicas(path)),
                "no replica on it")
-    wait_until(lambda: next(server["chunks"] for server in four.server_list()
+    wait_until(lambda: next(server["chunks"] for server in four.json("servers")
                             if server["addr"] == victim.addr) == 0, "nothing left on it")
     for path, data in files.items():
-        assert good(four, path, 3)
+        four.wait_replicas_ok(path, 3)
         assert four.get_bytes(path) == data
 
 

@@ -6,7 +6,10 @@ import signal
 import pytest
 
 from cluster import MIB, random_bytes
+from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
+
+pytestmark = pytest.mark.timing
 
 SIZE = 48 * MIB
 
@@ -19,10 +22,14 @@ def large(tmp_path):
 
 
 def stop_in_the_middle(cluster, command, is_under_way):
-    """Ctrl-C, once it is under way."""
+    """Ctrl-C, once it is under way. Until then the servers are frozen, so that it cannot finish."""
+    for server in cluster.servers:
+        server.signal(signal.SIGSTOP)
     process = cluster.popen(*command)
     wait_until(lambda: is_under_way() or process.poll() is not None, "it is under way")
     process.send_signal(signal.SIGINT)
+    for server in cluster.servers:
+        server.signal(signal.SIGCONT)
     assert process.wait(20 * SLOW) == -signal.SIGINT
 
 

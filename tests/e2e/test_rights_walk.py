@@ -12,7 +12,10 @@ import wire
 from authority import credentials
 from daemon import ROOT
 from masters import GroupCluster, in_use
+from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
+
+pytestmark = pytest.mark.timing
 
 BOB, EVE = "100001", "100002"
 NOT_FOUND, ACCESS, CORRUPT = 2, 17, 42

@@ -11,6 +11,7 @@ import pytest
 from cluster import random_bytes
 from daemon import with_clock
 from masters import GroupCluster, in_use
+from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
 pytestmark = pytest.mark.timing
@@ -47,7 +48,7 @@ def swap(master, put_in, keep_as):
 
 
 def state(cluster):
-    result = cluster.ctl("--json", "--timeout", "2", "rollback")
+    result = cluster.ctl("--json", "--timeout", "10", "rollback")
     return result.json()["metadata"] if result.out else None
 
 
@@ -82,6 +83,7 @@ def test_an_old_copy_is_read_only_and_the_right_directory_works_again(cluster, c
     copy_of(master)
     if copied == "stopped":
         master.start()
+        cluster.wait_servers_up(3)
     data = random_bytes(5000)
     cluster.put_bytes(data, "/after")
     swap(master, "old", "right")  # at once: no heartbeat need have told the servers of the put
@@ -120,6 +122,7 @@ def test_an_accepted_rollback_keeps_orphans_and_later_appends(cluster):
     cluster.ok("append", "/log", stdin=b"two")
     master.kill()
     master.start()
+    cluster.wait_servers_up(3)
     cluster.ok("append", "/log", stdin=b"three")
     cluster.put_bytes(b"lost", "/lost")
     lost = handle(cluster, "/lost")
@@ -128,6 +131,7 @@ def test_an_accepted_rollback_keeps_orphans_and_later_appends(cluster):
     for daemon in cluster.daemons():
         daemon.start()
     wait_state(cluster, "outdated")
+    cluster.wait_servers_up(3)
 
     cluster.ok("rollback", "accept")
     assert records(cluster, "/log") == ["one", "two", "three"]
@@ -136,8 +140,8 @@ def test_an_accepted_rollback_keeps_orphans_and_later_appends(cluster):
     master.kill()
     master.start()
     wait_state(cluster, "current")
-    orphans = cluster.json("orphans")
-    assert orphans["kept"] and orphans["replicas"] == 3
+    wait_until(lambda: cluster.json("orphans")["replicas"] == 3, "the orphans reported")
+    assert cluster.json("orphans")["kept"]
     cluster.ok("orphans", "give-up")
     wait_until(lambda: cluster.chunk_total() == 6, "the orphans deleted")
     assert state(cluster) == "current"
@@ -213,10 +217,12 @@ def test_a_fork_on_servers_that_did_not_know_loses_nothing_of_the_right_history(
     cluster.ok("append", "/log", stdin=b"fork")
     cluster.put_bytes(b"wrong", "/wrong")
     assert handle(cluster, "/wrong") != right
-    assert "no data is overwritten" in cluster.fails("--timeout", "1", "truncate", "1", "/kept").err
+    wait_until(lambda: "no data is overwritten" in
+               cluster.fails("--timeout", "1", "truncate", "1", "/kept").err, "the reason")
     cluster.ok("rm", "--now", "/kept")
     wait_until(lambda: logged(master, "deletion_waits"), "the wait told")
-    assert cluster.chunk_total() == 3 and cluster.json("rebuild")["told"] == 0
+    wait_until(lambda: cluster.chunk_total() == 3, "the heartbeat with all chunks")
+    assert cluster.json("rebuild")["told"] == 0
     for server in aware:
         server.start()
     wait_state(cluster, "outdated")
@@ -225,7 +231,7 @@ def test_a_fork_on_servers_that_did_not_know_loses_nothing_of_the_right_history(
     master.start()
     wait_state(cluster, "outdated")
     cluster.wait_servers_up(3)
-    assert "has run on an old copy" in cluster.ctl("rollback").text
+    wait_until(lambda: "has run on an old copy" in cluster.ctl("rollback").text, "the fork told")
     assert cluster.get_bytes("/right") == b"right"
     assert records(cluster, "/log") == ["one", "two"]
     cluster.ok("rollback", "accept")
@@ -273,6 +279,7 @@ def test_a_group_that_is_rolled_back_together(group):
     for turn in range(3):  # the copies fall behind in their term, too
         stop_all()
         group.master.start()
+        group.wait_servers_up(3)
         group.put_bytes(b"after", f"/after{turn}")
     stop_all()
     for master in group.masters:
@@ -289,7 +296,7 @@ def test_a_group_that_is_rolled_back_together(group):
     leader.kill()
     wait_state(group, "current")
     group.put_bytes(b"newer", "/newer")
-    assert group.json("orphans")["replicas"] == 9
+    wait_until(lambda: group.json("orphans")["replicas"] == 9, "the orphans reported")
     leader.start()
 
 
@@ -354,7 +361,8 @@ def test_a_large_share_of_unknown_chunks_needs_a_confirmation(make_cluster):
     server.start()
     wait_until(lambda: logged(cluster.master, "orphans_held"), "the orphans held")
     assert "3 of the 4 chunks" in cluster.ok("df").text
-    assert cluster.json("orphans")["kept"] and cluster.chunk_total() == 4
+    wait_until(lambda: cluster.chunk_total() == 4, "the heartbeat with all chunks")
+    assert cluster.json("orphans")["kept"]
     cluster.ok("orphans", "give-up")
     wait_until(lambda: cluster.chunk_total() == 1, "the orphans deleted")
     assert "warning" not in cluster.ok("df").text

@@ -4,6 +4,9 @@ import pytest
 
 from authority import credentials
 from daemon import Daemon
+from patient import patient_daemons  # noqa: F401
+
+pytestmark = pytest.mark.timing
 
 
 @pytest.fixture

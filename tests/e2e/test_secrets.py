@@ -1,6 +1,7 @@
 """Private keys are where they belong: in credentials, and in memory that no core dump has."""
 
 import base64
+import contextlib
 import ctypes
 import hmac
 import os
@@ -9,12 +10,17 @@ import signal
 import subprocess
 import urllib.request
 
+import pytest
+
 import wire
 from authority import credentials
 from cluster import MIB, random_bytes
-from daemon import BIN, Daemon
+from daemon import BIN, Daemon, tail
+from patient import patient_daemons  # noqa: F401
 from test_rebuild import wait_told
 from waiting import wait_until
+
+pytestmark = pytest.mark.timing
 
 KEY = re.compile(rb"-----BEGIN [A-Z ]*PRIVATE KEY-----\n(.*?)\n-----END", re.S)
 
@@ -74,9 +80,11 @@ def test_keys_are_nowhere_else(authority, make_cluster, folder):  # noqa: F811
                 told.append(answer.read())
         with open(f"/proc/{daemon.pid}/cmdline", "rb") as file:
             told.append(file.read())
+    audit = os.path.join(cluster.master.data, "audit.log")
+    wait_until(lambda: re.search('"what":"(CREATE|PUBLISH)"', tail(audit, 1000)), "the put is audited")
     for place, _, names in os.walk(cluster.folder):  # logs, audit.log, metadata and chunks
         for name in names:
-            with open(os.path.join(place, name), "rb") as file:
+            with contextlib.suppress(FileNotFoundError), open(os.path.join(place, name), "rb") as file:
                 told.append(file.read())
     assert len(told) > 50 and sum(b'"what":"CREATE"' in text or b'"what":"PUBLISH"' in text
                                   for text in told)

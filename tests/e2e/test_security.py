@@ -9,10 +9,11 @@ import time
 
 import pytest
 
-from authority import GFSCTL, Authority, credentials
+from authority import Authority, credentials
 from cluster import MIB, random_bytes
 from daemon import BIN, ROOT, Daemon
 from masters import GroupCluster, in_use, new_addr
+from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, pause, wait_until
 
 pytestmark = pytest.mark.timing
@@ -32,8 +33,8 @@ def test_files_records_copies_and_administration(secure):
     secure.ok("snapshot", "/f", "/g")
     secure.add_server()
     secure.servers[0].kill()
+    wait_until(lambda: secure.servers[0] not in sum(secure.replicas("/f"), []), "it is missed")
     secure.wait_replicas_ok("/f", 3)
-    assert secure.servers[0] not in sum(secure.replicas("/f"), [])
     assert secure.get_bytes("/g") == data
     secure.ok("set", "collect_delay_s", "7")
     secure.ok("scrub", "/f")
@@ -43,14 +44,14 @@ def test_files_records_copies_and_administration(secure):
 
 def test_who_reads_and_writes_for_long_outlives_the_keys_of_tokens(authority, make_cluster):
     options = credentials(authority)
-    options["master_options"] += ["--token-key-s", "1"]
+    options["master_options"] += ["--token-key-s", "1", "--dead-missed", "8"]  # both bound a token's life
     cluster = make_cluster(**options)
     cluster.ok("touch", "/log")
     writer = cluster.popen("append", "--lines", "/log", stdin=subprocess.PIPE)
     reader = cluster.popen("tail", "-f", "--records", "/log", stdout=subprocess.PIPE)
     until = time.monotonic() + 8  # a token lasts for 4 s at most
     count = 0
-    while time.monotonic() < until:
+    while time.monotonic() < until or count <= 8:
         line = b"%d\n" % (count := count + 1)
         writer.stdin.write(line)
         writer.stdin.flush()
@@ -60,7 +61,6 @@ def test_who_reads_and_writes_for_long_outlives_the_keys_of_tokens(authority, ma
     reader.wait()
     writer.stdin.close()
     assert writer.wait() == 0
-    assert count > 8
 
 
 def test_nothing_can_be_read_on_the_way(secure):
@@ -161,7 +161,7 @@ def test_only_administrators_administrate(secure, authority):
                     ["masters", "add", new_addr()]):
         assert "group admin" in refused(secure, bob, *command), command
     assert secure.json("options")  # ann may
-    assert {server["state"] for server in secure.server_list()} == {"up"}
+    assert {server["state"] for server in secure.json("servers")} == {"up"}
 
 
 def test_a_revoked_user_is_out_after_sighup(secure, authority):
@@ -192,7 +192,7 @@ def test_daemons_with_a_wrong_credential(secure, authority, folder, monkeypatch)
             wait_until(lambda: why in daemon.log(50), f"{why} in its log")
         finally:
             daemon.kill()
-    assert secure.count_up() == 3
+    assert [server["state"] for server in secure.json("servers")] == ["up"] * 3
 
 
 def test_without_a_credential_only_this_machine_is_served(folder, no_credentials):

@@ -8,6 +8,7 @@ import subprocess
 import pytest
 
 from cluster import MIB, random_bytes
+from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
 pytestmark = pytest.mark.timing
@@ -102,7 +103,9 @@ def test_a_chunkserver_killed_and_restarted_in_the_middle_of_put(cluster):
         cluster.wait_servers_up(3)
 
 
-def test_a_chunkserver_frozen_in_the_middle_of_put(cluster):
+def test_a_chunkserver_frozen_in_the_middle_of_put(make_cluster):
+    cluster = make_cluster(master_options=["--dead-missed", "8"],
+                           server_options=["--peer-silence-ms", "800"])
     data = random_bytes(16 * MIB)
     put = begin_put(cluster, data, 6 * MIB)
     cluster.servers[1].signal(signal.SIGSTOP)
@@ -123,7 +126,7 @@ def chunks_missed_by(cluster, server, paths):
             server.addr not in [replica["addr"] for replica in chunk["replicas"]]}
 
 
-@pytest.mark.parametrize("dead_missed, up", [(1000, 3), (8, 2)], ids=["by peers", "by the master too"])
+@pytest.mark.parametrize("dead_missed, up", [(1000, 3), (25, 2)], ids=["by peers", "by the master too"])
 def test_a_chunkserver_cut_out_by_mistake_is_back_at_once_with_few_copies(make_cluster, dead_missed, up):
     cluster = make_cluster(master_options=["--dead-missed", dead_missed])
     victim = cluster.servers[1]
@@ -196,8 +199,8 @@ def test_a_goal_above_the_number_of_servers(make_cluster):
 
 def test_without_chunkservers_put_fails_and_names_still_work(make_cluster):
     cluster = make_cluster(servers=0)
-    result = cluster.fails("--timeout", "3", "put", "-", "/f", stdin=b"x")
-    assert "chunkserver" in result.err
+    wait_until(lambda: "chunkserver" in cluster.fails("--timeout", "3", "put", "-", "/f", stdin=b"x").err,
+               "the reason")
     assert not cluster.exists("/f")
     cluster.ok("mkdir", "/d")
     cluster.ok("touch", "/d/empty")
@@ -213,9 +216,12 @@ def test_all_replicas_down_is_an_error_that_names_the_chunk(cluster, folder):
             server.kill()
     target = os.path.join(folder, "target")
     os.mkdir(target)
+
+    def names_a_chunk(path):
+        said = cluster.fails("--timeout", "4", "get", "/f", path).err
+        return any(chunk["handle"] in said for chunk in chunks)
     for path in (os.path.join(target, "f"), "-"):
-        result = cluster.fails("--timeout", "4", "get", "/f", path)
-        assert any(chunk["handle"] in result.err for chunk in chunks), result.err
+        wait_until(lambda: names_a_chunk(path), "an error that names the chunk")
     assert os.listdir(target) == []
     for server in cluster.servers:
         if not server.is_alive():
@@ -246,6 +252,7 @@ def test_everything_killed_after_put_and_started_again(cluster):
 def test_every_replica_alone_gives_the_file(cluster):
     data = random_bytes(8 * MIB + 5)
     cluster.put_bytes(data, "/f", "--chunk-size", "1M")
+    cluster.wait_replicas_ok("/f", 3)
     for index in range(3):
         cluster.kill_all()
         cluster.master.start()

@@ -6,13 +6,14 @@ import shutil
 import pytest
 
 from cluster import MIB, random_bytes
+from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
 pytestmark = pytest.mark.timing
 
 
 def info(cluster, server):
-    return next((one for one in cluster.server_list() if one["addr"] == server.addr), None)
+    return next((one for one in cluster.json("servers") if one["addr"] == server.addr), None)
 
 
 def wait_down(cluster, server):
@@ -23,8 +24,11 @@ def wait_down(cluster, server):
 def wait_reported(cluster):
     """After a start of the master: every server is back with all it has."""
     cluster.wait_servers_up(len(cluster.servers))
-    wait_until(lambda: open(cluster.master.log_path).read().count("event=chunkserver_reported") >=
-               len(cluster.servers), "reports")
+
+    def reports():
+        since_start = cluster.master.log(10000).rpartition("event=serving")[2]
+        return since_start.count("event=chunkserver_reported")
+    wait_until(lambda: reports() >= len(cluster.servers), "reports")
 
 
 def test_drained_servers_get_no_chunks_over_restarts(cluster):
@@ -37,7 +41,7 @@ def test_drained_servers_get_no_chunks_over_restarts(cluster):
     assert server not in cluster.replicas("/a")[0]
 
     cluster.master.restart()
-    cluster.wait_servers_up(3)
+    wait_reported(cluster)
     assert info(cluster, server)["duty"] == "draining"
     cluster.put_bytes(b"x", "/b")
     assert server not in cluster.replicas("/b")[0]
@@ -53,10 +57,10 @@ def test_drained_servers_get_no_chunks_over_restarts(cluster):
 
 def test_servers_are_known_after_a_restart_of_the_master(cluster):
     wait_down(cluster, cluster.servers[0])
-    before = {one["id"]: one["addr"] for one in cluster.server_list()}
+    before = {one["id"]: one["addr"] for one in cluster.json("servers")}
     cluster.master.restart()
     cluster.wait_servers_up(2)
-    assert {one["id"]: one["addr"] for one in cluster.server_list()} == before
+    assert {one["id"]: one["addr"] for one in cluster.json("servers")} == before
     assert info(cluster, cluster.servers[0])["state"] == "down"
     assert cluster.json("df")["servers_down"] == 1
 
@@ -98,8 +102,9 @@ def test_maintenance_ends_and_is_not_for_all_replicas(cluster):
     assert shown["duty"] == "maintenance"
     assert 3500_000 < shown["maintenance_left_ms"] <= 3600_000
     cluster.fails("maintenance", "--for", "1h", holders[1].addr)
-    cluster.ok("maintenance", "--for", "1s", "--force", holders[1].addr)
+    cluster.ok("maintenance", "--for", "1h", "--force", holders[1].addr)
     assert info(cluster, holders[1])["duty"] == "maintenance"
+    cluster.ok("maintenance", "--for", "1s", "--force", holders[1].addr)
     wait_until(lambda: info(cluster, holders[1])["duty"] == "in service", "it ended")
     assert info(cluster, holders[0])["duty"] == "maintenance"
     assert cluster.ctl("maintenance", other.addr).code == 2
@@ -187,7 +192,7 @@ def test_an_empty_directory_in_the_place_of_one_with_chunks_is_refused(cluster):
         assert server.wait() == 1
         said = [line for line in server.log(50).splitlines() if "event=address_held" in line][-1]
         assert f"gfsctl forget {ident}" in said and "not mounted" in said
-        assert [one["id"] for one in cluster.server_list() if one["addr"] == server.addr] == [ident]
+        assert [one["id"] for one in cluster.json("servers") if one["addr"] == server.addr] == [ident]
     refused()
     assert f"gfsctl forget {ident[:8]}" in info(cluster, server)["why"]
     assert "ADDRESS_HELD" in cluster.ok("events").text

@@ -7,6 +7,7 @@ import threading
 import pytest
 
 from cluster import random_bytes
+from patient import patient_daemons  # noqa: F401
 from test_servers import info
 from waiting import wait_until
 
@@ -56,15 +57,29 @@ class Readers:
         self.thread.join()
 
 
+def stays_slow(cluster, server, why):
+    """Whether it alone counts as slow, for that reason. If so, that holds until slow_after_s is set."""
+    def is_so():
+        slow = [one for one in cluster.json("servers") if one["slow"]]
+        return [one["addr"] for one in slow] == [server.addr] and why in slow[0]["why"]
+    if not is_so():
+        return False
+    cluster.ok("set", "slow_after_s", "3600")
+    if is_so():
+        return True
+    cluster.ok("set", "slow_after_s", "1")
+    return False
+
+
 def test_a_slow_server_gets_no_chunks_until_it_is_quick(slow_cluster):
     cluster, slow, set_delay = slow_cluster
     set_delay(120)
     with Readers(cluster, "/f"):
-        wait_until(lambda: info(cluster, slow)["slow"], "slow", 30)
-        assert "slow: a read takes" in info(cluster, slow)["why"]
+        wait_until(lambda: stays_slow(cluster, slow, "slow: a read takes"), "it alone is slow", 30)
         cluster.put_bytes(b"x", "/n", "--goal", "2")
         assert slow not in cluster.replicas("/n")[0]
         assert info(cluster, slow)["state"] == "up"
+        cluster.ok("set", "slow_after_s", "1")
         set_delay(0)
         wait_until(lambda: not info(cluster, slow)["slow"], "quick again", 45)
     assert "event=server_slow" in cluster.master.log(1000)
@@ -86,7 +101,8 @@ def test_leases_leave_a_server_that_is_drained(make_cluster):
             feed.stdin.write(b"line\n")
             feed.stdin.flush()
         append()
-        wait_until(lambda: cluster.json("stat", "/log")["chunks"], "a chunk")
+        wait_until(lambda: cluster.json("stat", "/log")["size"], "a record")
+        cluster.wait_replicas_ok("/log", 3)
         first = cluster.replicas("/log")[0]
         version = holder(cluster, "/log")
         server = first[0]
@@ -153,7 +169,7 @@ def test_a_drain_moves_everything_and_says_when_it_is_done(make_cluster):
             feed.stdin.write(b"line\n")
             feed.stdin.flush()
         append()
-        wait_until(lambda: cluster.json("stat", "/log")["chunks"], "a chunk")
+        wait_until(lambda: cluster.json("stat", "/log")["size"], "a record")
         server = cluster.replicas("/log")[0][0]
         drain = cluster.popen("drain", "--wait", server.addr, stdout=-1, stderr=-3)
         cluster.master.restart()

@@ -7,6 +7,7 @@ import subprocess
 import pytest
 
 from daemon import BIN, ROOT
+from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
 pytestmark = pytest.mark.timing
@@ -31,9 +32,12 @@ def completed(cluster, tmp_path, shell, *words):
     env = environment(cluster, tmp_path, SCRIPT=os.path.join(ROOT, "deploy", "gfsctl." + shell),
                       LINE=" ".join(("gfsctl",) + words))
     argv = [shell, "-c", code] + ([shell, *words] if shell != "fish" else [])
-    done = subprocess.run(argv, env=env, capture_output=True, text=True, timeout=60 * SLOW)
-    assert done.stderr == "", done.stderr
-    return done.stdout.split("\n")[:-1]
+
+    def offers():
+        done = subprocess.run(argv, env=env, capture_output=True, text=True, timeout=60 * SLOW)
+        assert done.stderr == "", done.stderr
+        return done.stdout.strip() and done.stdout.split("\n")[:-1]
+    return wait_until(offers, f"an offer for {words}")  # completion gives up on a slow master
 
 
 def test_shells_complete_commands_options_and_paths(cluster, tmp_path):

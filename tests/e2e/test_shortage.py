@@ -5,6 +5,7 @@ import os
 import pytest
 
 from cluster import MIB, random_bytes
+from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
 pytestmark = pytest.mark.timing

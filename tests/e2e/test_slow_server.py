@@ -1,5 +1,6 @@
 """A chunkserver whose disk is slow, but not dead: readers do not wait for it."""
 
+import itertools
 import os
 import signal
 import time
@@ -8,6 +9,8 @@ import pytest
 
 from cluster import MIB, random_bytes
 from link import Link
+from patient import patient_daemons  # noqa: F401
+from test_servers_leases import stays_slow
 from waiting import assert_in_time, wait_until
 
 pytestmark = pytest.mark.timing
@@ -56,12 +59,9 @@ def test_a_slow_link_is_seen_by_other_servers(make_cluster):
         cluster.wait_servers_up(4)
         link.delay_s = 0.15
 
-        def why():
-            return next(one["why"] for one in cluster.server_list() if one["addr"] == link.addr)
-        written = iter(range(1000))
-        wait_until(lambda: cluster.put_bytes(b"x", f"/f{next(written)}") or "slow: " in why(),
-                   "it is slow", 60)
-        assert "others wait" in why()
+        written = itertools.count()
+        wait_until(lambda: cluster.put_bytes(b"x", f"/f{next(written)}") or
+                   stays_slow(cluster, far, "others wait"), "it alone is slow", 60)
         assert "event=server_slow" in cluster.master.log(200)
         for i in range(4):
             cluster.put_bytes(b"x", f"/n{i}")

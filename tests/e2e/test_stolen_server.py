@@ -15,7 +15,8 @@ import wire
 from authority import credentials
 from cluster import BLOCK, random_bytes
 from daemon import ROOT
-from test_rebuild import begin_rebuild, lose_master, tree_of, wait_serving, wait_told
+from patient import patient_daemons  # noqa: F401
+from test_rebuild import lose_master, rebuild, tree_of, wait_told
 from waiting import wait_until
 from wire import field
 
@@ -151,7 +152,7 @@ def test_its_keys_open_nothing_elsewhere(thief, authority):
 
 def test_it_passes_for_no_other_server_and_no_holder_of_the_chunk(thief):
     cluster = thief.cluster
-    victim = cluster.server_list()[0]
+    victim = cluster.json("servers")[0]
 
     def attack():
         double = thief.at(cluster.master, peer_id=uuid.UUID(victim["id"]).bytes)
@@ -183,7 +184,7 @@ def test_at_the_address_of_another_server_it_is_asked_nothing(thief, authority):
         victim.start()
         wait_until(lambda: line in cluster.ctl("scrub", PATH).err or squatter.asked, "a refusal")
         assert cluster.get_bytes(PATH) == DATA
-        assert line in cluster.fails("--timeout", "1", "get", "/only", "-").err
+        wait_until(lambda: line in cluster.fails("--timeout", "1", "get", "/only", "-").err, "the reason")
         with gfs.connect(cluster.master.addr, timeout_ms=1000) as fs, pytest.raises(OSError):
             fs.append("/only", large)  # gfsctl would read the file first, and stop there
         for i, data in enumerate([DATA] * 4 + [large] * 4):  # for primaries that differ
@@ -234,7 +235,6 @@ def test_the_facts_it_keeps_are_sealed(thief, authority):
     gone = (field(1, b"N" + struct.pack(">Q", root) + NAME) + field(3, 1) +
             b"\x21" + struct.pack("<Q", 1 << 56))
     asker.call(wire.TELL, field(1, gone))
-    begin_rebuild(cluster, 1)
-    wait_serving(cluster, 3)
+    rebuild(cluster)
     assert "event=facts_unproven" in cluster.master.log(100)
     assert tree_of(cluster) == before

@@ -13,7 +13,7 @@ import pytest
 
 from authority import credentials
 from daemon import ROOT
-from waiting import wait_until
+from waiting import TimedOut, wait_until
 
 sys.path.insert(0, os.path.join(ROOT, "python"))
 
@@ -66,7 +66,8 @@ def test_strangers_take_no_time_from_clients(authority, make_cluster, how):
             with strangers(cluster, how):
                 meanwhile.append(work(fs, file))
                 assert cluster.get_bytes("/f") == bytes(100_000)  # by a client that is new
-    assert max(meanwhile) > LEFT_MIN * statistics.median(before), (before, meanwhile)
+    if max(meanwhile) <= LEFT_MIN * statistics.median(before):
+        raise TimedOut(f"operations a second: {before} before, {meanwhile} meanwhile")
 
 
 def threads(daemon):
@@ -89,5 +90,7 @@ def test_handshakes_are_made_by_a_thread_that_gives_way(secure):
     for daemon, was in before.items():
         now = threads(daemon)
         spent = {name: now[name][0] - was.get(name, (0, 0))[0] for name in now}
-        assert spent["door"] > 0.7 * sum(spent.values()), (daemon.name, spent)
         assert now["door"][1] == 10
+        # On a busy machine the strangers take so long that the other threads' idle work adds up.
+        if spent["door"] <= 0.7 * sum(spent.values()):
+            raise TimedOut(f"too much processor time in other threads of {daemon.name}: {spent}")

@@ -7,7 +7,8 @@ import threading
 import pytest
 
 from cluster import MIB, random_bytes
-from waiting import SLOW, wait_until
+from patient import patient_daemons  # noqa: F401
+from waiting import SLOW, assert_in_time, wait_until
 
 pytestmark = pytest.mark.timing
 
@@ -102,7 +103,7 @@ def test_bytes_that_are_added_are_followed(cluster):
 
 def test_records_are_followed_each_once(cluster):
     cluster.put_bytes(b"", "/r", "--chunk-size", "1M")
-    followers = [Follower(cluster, "--records", "/r") for _ in range(3)]
+    followers = [Follower(cluster, "--records", "-n", "125", "/r") for _ in range(3)]
     expected = b""
     for i in range(5):
         lines = b"".join(b"%d/%d %s\n" % (i, j, b"x" * 10_000) for j in range(25))
@@ -127,7 +128,7 @@ def test_it_waits_without_polling(cluster):
         follower.wait_for(b"begin\n" + b"".join(b"%d\n" % j for j in range(i + 1)))
     with open(f"/proc/{follower.process.pid}/stat") as stat:
         used = sum(int(field) for field in stat.read().rsplit(")", 1)[1].split()[11:13]) - ticks
-    assert used < 20 * SLOW, f"{used} ticks of processor time"
+    assert_in_time(used / 100, 0.2)  # of processor time
     follower.end()
 
 
@@ -136,8 +137,9 @@ def test_a_file_that_is_removed(cluster):
     shown = b"".join(r + b"\n" for r in records)
     for remove in (["rm", "/r"], ["rm", "-r", "/d"]):
         followers = [Follower(cluster, "--records", remove[-1].replace("/d", "/d/r")),
-                     Follower(cluster, "-n", "0", remove[-1].replace("/d", "/d/r"))]
+                     Follower(cluster, "-n", "1", remove[-1].replace("/d", "/d/r"))]
         followers[0].wait_for(shown)
+        wait_until(lambda: followers[1].out, "the other has opened the file too")
         cluster.ok(*remove)
         for follower in followers:
             code, err = follower.end(None)
@@ -201,6 +203,9 @@ def test_a_large_file_is_not_read_from_its_start(cluster):
 
     def moved():
         return sum(int(open(path).readline().split()[1]) for path in servers)
-    before = moved()
-    assert cluster.ok("tail", "-n", "2", "/f").out == b"the\nend\n"
-    assert moved() - before < 10 * MIB
+
+    def reads_little():
+        before = moved()
+        assert cluster.ok("tail", "-n", "2", "/f").out == b"the\nend\n"
+        return moved() - before < 10 * MIB
+    wait_until(reads_little, "a tail that reads little")  # compactions read too, for a while

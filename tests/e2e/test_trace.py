@@ -4,8 +4,13 @@ import json
 import re
 import signal
 
+import pytest
+
 from cluster import MIB, random_bytes
+from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
+
+pytestmark = pytest.mark.timing
 
 LINE = re.compile(r" *([\d.]+) +([\d.]+) +([\d.]+) +([\d.]+) +([\d.]+) +([\d.]+) +([\d.]+)  ( *)([A-Z_]+) (\S+)")
 
@@ -64,13 +69,16 @@ def test_slow_requests_are_logged_with_where_the_time_went(make_cluster, tmp_pat
     server = cluster.servers[0]
     cluster.put_bytes(random_bytes(1000), "/f", "--goal", "1")
     cluster.get_bytes("/f")
-    assert "event=slow_request type=READ" not in server.log(1000)
     delays.write_text(f"{cluster.json('stat', '/f')['chunks'][0]['handle']}:300")
     server.signal(signal.SIGHUP)
     wait_until(lambda: server.log(1000).count("debug_delays_loaded") > 0, "delays are read")
     done = cluster.ok("--json", "--trace", "cat", "/f")
     trace = json.loads(done.err)["trace"]
-    line = next(line for line in server.log(1000).splitlines() if "event=slow_request type=READ" in line)
-    words = dict(word.split("=", 1) for word in line.split()[1:])
-    assert words["trace"] == trace and words["result"] == "OK"
+
+    def slow_reads():
+        return [dict(word.split("=", 1) for word in line.split()[1:])
+                for line in server.log(1000).splitlines() if "event=slow_request type=READ" in line]
+    words = wait_until(lambda: [read for read in slow_reads() if read.get("trace") == trace], "its line")[0]
+    assert all(float(read["took_ms"]) >= 250 for read in slow_reads())  # the first only after a stall
+    assert words["result"] == "OK"
     assert 300 <= float(words["store_ms"]) <= float(words["took_ms"])

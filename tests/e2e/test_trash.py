@@ -9,6 +9,7 @@ import time
 
 import pytest
 from cluster import MIB, random_bytes
+from patient import patient_daemons  # noqa: F401
 from waiting import pause, wait_until
 
 pytestmark = pytest.mark.timing

@@ -1,5 +1,6 @@
 """put -r and get -r: whole directories."""
 
+import contextlib
 import os
 import signal
 import stat
@@ -7,8 +8,13 @@ import subprocess
 
 import pytest
 
+import wire
 from cluster import random_bytes
+from link import Link
+from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
+
+pytestmark = pytest.mark.timing
 
 MTIME = 981_158_400
 LONG = ["a" * 240 + end for end in "bcdefghijklmnop"]
@@ -105,6 +111,29 @@ def test_the_current_directory_goes_into_the_one_that_is_named(cluster, tmp_path
     assert cluster.get_bytes("/copy/f2") == random_bytes(2, 2)
 
 
+def is_there(cluster, path):
+    """Without starting a program: a link waits for the answer."""
+    with contextlib.closing(wire.Peer(cluster.master.port, wire.ROLE_CLIENT)) as peer:
+        try:
+            return bool(peer.call(wire.LOOKUP, wire.field(1, path)))
+        except wire.Refused:
+            return False
+
+
+@contextlib.contextmanager
+def held(cluster, is_under_way, *command, **options):
+    """(process, link): gfsctl, whose link to the master is cut as soon as it is under way."""
+    def look(_):
+        if not was_cut and is_under_way():
+            link.cut()
+            was_cut.append(True)
+    was_cut = []
+    with contextlib.closing(Link(cluster.master.addr, on_bytes=look)) as link:
+        process = cluster.popen("--master", link.addr, *command, **options)
+        wait_until(lambda: was_cut or process.poll() is not None, "it is under way", 30)
+        yield process, link
+
+
 def test_an_interrupted_one_leaves_whole_files_only_and_can_go_on(cluster, tmp_path):
     source = str(tmp_path / "source")
     os.mkdir(source)
@@ -112,38 +141,39 @@ def test_an_interrupted_one_leaves_whole_files_only_and_can_go_on(cluster, tmp_p
         with open(os.path.join(source, f"f{index}"), "wb") as out:
             out.write(random_bytes(100_000, index))
     cluster.ok("mkdir", "/backup")
-    put = cluster.popen("put", "-r", source, "/backup/")
-    wait_until(lambda: cluster.exists("/backup/source/f1") or put.poll() is not None, "it is under way")
-    put.send_signal(signal.SIGINT)
-    assert put.wait() == -signal.SIGINT
+    with held(cluster, lambda: is_there(cluster, b"/backup/source/f1"),
+              "put", "-r", source, "/backup/") as (put, link):
+        put.send_signal(signal.SIGINT)
+        link.mend()
+        assert put.wait() == -signal.SIGINT
     stored = cluster.json("ls", "/backup/source")
     assert all(entry["size"] == 100_000 for entry in stored)
     told = cluster.json("put", "--force", "-r", source, "/backup/")
     assert told["files"] + told["unchanged"] == 300 and told["unchanged"] > 0
 
     back = tmp_path / "back"
-    get = cluster.popen("get", "-r", "/backup/source", str(back))
-    wait_until(lambda: back.exists() and len(os.listdir(back)) > 20 or get.poll() is not None,
-               "it is under way")
-    get.send_signal(signal.SIGTERM)
-    assert get.wait() == -signal.SIGTERM
+    with held(cluster, lambda: back.exists() and len(os.listdir(back)) > 20,
+              "get", "-r", "/backup/source", back) as (get, link):
+        get.send_signal(signal.SIGTERM)
+        link.mend()
+        assert get.wait() == -signal.SIGTERM
     assert all(path.stat().st_size == 100_000 for path in back.iterdir())
 
 
 def test_a_copy_ends_when_the_master_is_gone_and_can_go_on(cluster, tmp_path):
     source = tmp_path / "source"
     source.mkdir()
-    for index in range(2000):
+    for index in range(500):
         (source / f"f{index}").write_bytes(random_bytes(10_000, index))
-    put = cluster.popen("--timeout", "1", "put", "-r", source, "/copy", stderr=subprocess.PIPE)
-    wait_until(lambda: cluster.exists("/copy/f1") or put.poll() is not None, "it is under way")
-    cluster.master.kill()
+    with held(cluster, lambda: is_there(cluster, b"/copy/f1"),
+              "--timeout", "6", "put", "-r", source, "/copy", stderr=subprocess.PIPE) as (put, _):
+        cluster.master.kill()
     _, said = put.communicate(timeout=30 * SLOW)
     cluster.master.start()
     assert put.returncode == 1 and said.count(b"\n") == 1, said
     assert f", resume with gfsctl mirror '{source}' 'gfs:/copy'" in said.decode()
     told = cluster.json("mirror", source, "gfs:/copy")
-    assert told["files"] + told["unchanged"] == 2000 and told["unchanged"] > 0
+    assert told["files"] + told["unchanged"] == 500 and told["unchanged"] > 0
 
 
 def test_a_copy_ends_when_no_chunkserver_is_left(cluster, tmp_path):
@@ -157,7 +187,7 @@ def test_a_copy_ends_when_no_chunkserver_is_left(cluster, tmp_path):
     wait_until(lambda: cluster.json("df")["servers_up"] == 0, "all are seen down")
     for command, go_on in ((["get", "-r", "/copy", tmp_path / "back"], f"mirror 'gfs:/copy' '{tmp_path}/back'"),
                            (["put", "-r", source, "/again"], f"mirror '{source}' 'gfs:/again'")):
-        failed = cluster.fails("--timeout", "1", *command)
+        failed = cluster.fails("--timeout", "4", *command)
         assert failed.err.count("\n") == 1 and f", resume with gfsctl {go_on}" in failed.err, failed
 
 

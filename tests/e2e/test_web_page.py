@@ -9,6 +9,7 @@ import pytest
 from browser import Browser
 from cluster import MIB, random_bytes
 from masters import GroupCluster, in_use
+from patient import patient_daemons  # noqa: F401
 from test_http import HTTP
 from waiting import SLOW, wait_until
 
@@ -87,14 +88,13 @@ def test_the_page_does_not_call_well_what_is_not(make_cluster, folder):
     cluster = make_cluster(servers=0, master_options=HTTP)
     assert "no chunkserver takes data: nothing can be written" in page(cluster)
     full = cluster.add_server("--free-min", "1000T")
-    wait_until(lambda: cluster.json("servers")[0]["read_only"], "it is full")
+    wait_until(lambda: any(server["read_only"] for server in cluster.json("servers")), "it is full")
     shown = page(cluster)
     assert "no chunkserver takes data" in shown and "1 chunkserver full" in shown and full.addr in shown
     for group in in_use(GroupCluster(os.path.join(folder, "group"), servers=1, master_options=HTTP)):
         group.wait_whole()
-        leader = group.leader()
         group.follower().kill()
-        assert "1 master of 3 down" in page(group, master=leader)
+        wait_until(lambda: "1 master of 3 down" in page(group, master=group.wait_leader()), "it is shown", 30)
 
 
 def test_the_largest_of_a_directory_are_found_whatever_their_names(make_cluster):
