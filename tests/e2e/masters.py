@@ -1,12 +1,13 @@
 """A cluster whose metadata is kept by a group of masters."""
 
+import contextlib
 import itertools
 import os
 import re
 
 from cluster import MASTER_OPTIONS, Cluster
 from daemon import Daemon
-from waiting import wait_until
+from waiting import TimedOut, wait_until
 
 NUMBERS = itertools.count(1)
 PORT = 7400
@@ -20,6 +21,15 @@ def manual(title):
     block = text[text.index(f"\n## {title.rstrip('.')}\n"):]
     lines = re.search(r"```sh\n(.*?)```", block, re.S)[1].splitlines()
     return [line.split() for line in lines]
+
+
+def wait_refusal(cluster, words, *args, **options):
+    """The error of a command that must fail, once it has these words. With a short --timeout, a try
+    can end before the master has said why."""
+    def says():
+        err = cluster.fails(*args, **options).err
+        return words in err and err
+    return wait_until(says, f"{args} fails with {words!r}")
 
 
 def new_addr():
@@ -78,6 +88,25 @@ class GroupCluster(Cluster):
         args = ["--master", by.addr] if by else []
         result = self.ctl(*args, "--json", "--timeout", "2", "masters")
         return result.json() if result.code == 0 else []
+
+    def wait_list(self, by=None):
+        return wait_until(lambda: self.master_list(by), "the list of masters")
+
+    def term(self, by=None):
+        return wait_until(lambda: max((m["term"] for m in self.master_list(by)), default=0), "the term")
+
+    @contextlib.contextmanager
+    def planned_elections(self, count):
+        """For steps that rely on who leads, in a test that has caused `count` elections by their end,
+        the first one included. If they fail after one more, an election timeout ran out."""
+        try:
+            yield
+        except Exception as failure:
+            logs = "".join(master.log(10000) for master in self.masters)
+            terms = set(re.findall(r"event=role role=leader term=(\d+)", logs))
+            if len(terms) > count or logs.count("event=leads_no_more") >= count:
+                raise TimedOut(f"an unplanned election; terms with a leader: {sorted(terms)}") from failure
+            raise
 
     def leader(self, among=None):
         """The master that leads, by what those say that run; None."""

@@ -6,6 +6,7 @@ import sys
 import pytest
 
 from daemon import BUILD, ROOT
+from masters import wait_refusal
 from test_http import HTTP
 from test_web_page import page
 from waiting import wait_until
@@ -18,10 +19,12 @@ import gfs  # noqa: E402
 pytestmark = pytest.mark.timing
 
 FILES = 12
+# A chunkserver that stalls for some seconds stays up, and gets new chunks.
+STEADY = ["--heartbeat-ms", "2000"]
 
 
 def on_hosts(make_cluster, hosts, options=()):
-    cluster = make_cluster(servers=0, master_options=["--repair-grace-s", "1", *options])
+    cluster = make_cluster(servers=0, master_options=["--repair-grace-s", "1", *STEADY, *options])
     for host in hosts:
         cluster.add_server("--host", host)
     cluster.wait_servers_up(len(hosts))
@@ -35,6 +38,7 @@ def put_files(cluster, folder):
         with open(os.path.join(tree, str(number)), "w") as file:
             file.write(str(number))
     cluster.ok("put", "-r", tree, "/t")
+    wait_until(lambda: cluster.ctl("fsck").code == 0, "every file has its replicas")
 
 
 def duties(cluster):
@@ -79,10 +83,9 @@ def test_a_machine_can_be_lost_maintained_and_drained(make_cluster, folder):
 
 
 def test_a_cluster_grows_from_one_machine(make_cluster, folder):
-    cluster = make_cluster(master_options=HTTP)
+    cluster = make_cluster(master_options=[*HTTP, *STEADY])
     put_files(cluster, folder)
     assert {server["host"] for server in cluster.json("servers")} == {"127.0.0.1"}
-    cluster.ok("fsck")
     assert "does not survive its loss" in cluster.ok("df").text
     assert "does not survive its loss.</p>" in page(cluster)
     assert "last replica" in cluster.fails("maintenance", "--for", "1h", "host:127.0.0.1").err
@@ -126,8 +129,8 @@ def test_an_impossible_repair_is_blocked(make_cluster, folder):
 
 
 def test_put_with_one_chunkserver_names_the_way_out(make_cluster):
-    cluster = make_cluster(servers=1, master_options=["--min-replicas", "2"])
-    said = cluster.fails("--timeout", "1", "put", "-", "/a", stdin=b"a").err
-    assert "min_replicas" in said and "--goal 1" in said
+    cluster = make_cluster(servers=1, master_options=["--min-replicas", "2", *STEADY])
+    said = wait_refusal(cluster, "min_replicas", "--timeout", "1", "put", "-", "/a", stdin=b"a")
+    assert "--goal 1" in said
     assert "space" not in said and "room" not in said
     cluster.put_bytes(b"a", "/a", "--goal", "1")

@@ -36,6 +36,9 @@ from gfs.mapreduce.inputs import Part, Piece, file_state  # noqa: E402
 from gfs.mapreduce.pools import DaskPool, PoolError, Worker, outcome_of  # noqa: E402
 from gfs.mapreduce.tasks import BadRecord, Done, Plan, Task, near_servers, partitioner, run_task  # noqa: E402
 
+pytestmark = pytest.mark.timing
+
+
 @pytest.fixture
 def fs(cluster, monkeypatch):
     monkeypatch.setenv("GFS_MASTER", cluster.master.addr)
@@ -425,8 +428,9 @@ def test_counters_of_an_earlier_run_are_kept(fs):
     assert report.resumed == 1 and report.counters == {"lines": 2}
 
 
-def test_a_late_backup_does_not_count_for_the_other(fs):
+def test_a_late_backup_does_not_count_for_the_other(fs, monkeypatch):
     """It noticed that the result is there, before the one that made it could tell what it counted."""
+    monkeypatch.setattr("gfs.mapreduce.driver.BACKUP_MIN_S", 0)
     whole = Done(Counter(lines=7))
 
     def script(begun):

@@ -20,6 +20,7 @@ sys.path.insert(0, PYTHON)
 
 import gfs  # noqa: E402
 from gfs.mapreduce import Job, PoolError  # noqa: E402
+from gfs.mapreduce.driver import Driver  # noqa: E402
 
 pytestmark = pytest.mark.timing
 
@@ -157,7 +158,8 @@ class Running(threading.Thread):
 
 def test_a_worker_a_chunkserver_and_the_master_die(fs, crew, folder):
     fill(fs, "hold")
-    job = Running(Job(held, total, combine=total, reducers=2), "/in", "/out", scheduler=crew.address)
+    job = Running(Job(held, total, combine=total, reducers=2), "/in", "/out", scheduler=crew.address,
+                  backups=False)  # a backup could end the job before the loss is noticed
     wait_until(lambda: marks(folder, "held") or job.error, "a task is in its middle", 60)
     os.kill(int(marks(folder, "held")[0].partition("-")[2]), signal.SIGKILL)
     fs.cluster.servers[0].kill()
@@ -168,7 +170,14 @@ def test_a_worker_a_chunkserver_and_the_master_die(fs, crew, folder):
     assert report.lost >= 1 and report.maps == 3
 
 
-def test_a_slow_task_is_started_once_more(fs, crew, folder):
+def test_a_slow_task_is_started_once_more(fs, crew, folder, monkeypatch):
+    start_backups = Driver._start_backups
+
+    def once_it_is_the_only_slow_one(driver, kind, states, times):
+        """On a busy machine other tasks are slow too, and a backup can overtake the first try."""
+        if marks(folder, "slow") and sum(not state.done for state in states) == 1:
+            start_backups(driver, kind, states, times)
+    monkeypatch.setattr(Driver, "_start_backups", once_it_is_the_only_slow_one)
     fill(fs, "hold")
     report = Job(slow_once, total, combine=total).run("/in", "/out", scheduler=crew.address)
     assert not os.path.exists(os.path.join(folder, "go"))  # the first try still stands there

@@ -7,11 +7,12 @@ import urllib.request
 import pytest
 
 from cluster import Cluster
-from masters import GroupCluster
+from masters import GroupCluster, wait_refusal
 from waiting import wait_until
 
 pytestmark = [pytest.mark.root, pytest.mark.timing]
 FULL = "disk is full"
+PATIENT = ["--dead-missed", "1000"]  # a chunkserver that stalls stays up
 
 
 def fill(disk):
@@ -59,7 +60,7 @@ def check_reads(cluster):
 def test_a_single_master(folder, small_disk):
     disk = small_disk("24m")
     cluster = Cluster(os.path.join(folder, "single"), servers=1,
-                      master_options=["--goal", "1", "--http", "127.0.0.1:0"])
+                      master_options=["--goal", "1", "--http", "127.0.0.1:0", *PATIENT])
     cluster.master.data = os.path.join(disk, "master")
     try:
         prepare(cluster.start())
@@ -76,8 +77,8 @@ def test_a_single_master(folder, small_disk):
             assert FULL in page(cluster.master, path), path
         assert "\ngfs_master_journal_stalled_seconds 0\n" not in page(cluster.master, "/metrics")
         # What depends on the change is not shown, and the error says why. So does a new change.
-        assert FULL in cluster.fails("--timeout", "1", "ls", "/d").err
-        assert FULL in cluster.fails("--timeout", "1", "mkdir", "/e").err
+        wait_refusal(cluster, FULL, "--timeout", "1", "ls", "/d")
+        wait_refusal(cluster, FULL, "--timeout", "1", "mkdir", "/e")
 
         free(disk)
         assert change.communicate(timeout=120)[1] == b"" and change.returncode == 0
@@ -93,7 +94,7 @@ def test_a_single_master(folder, small_disk):
 def test_a_chunkserver_restart_leaves_files_readable(folder, small_disk):
     """Its latest chunks are in doubt, and reconciling them needs a new version in the journal."""
     disk = small_disk("24m")
-    cluster = Cluster(os.path.join(folder, "single"), servers=3)
+    cluster = Cluster(os.path.join(folder, "single"), servers=3, master_options=PATIENT)
     cluster.master.data = os.path.join(disk, "master")
     master = cluster.master
     try:
@@ -104,7 +105,7 @@ def test_a_chunkserver_restart_leaves_files_readable(folder, small_disk):
         cluster.servers[0].kill()
         cluster.servers[0].start()
         wait_until(lambda: master.log(200).count("event=chunkserver_reported") == 4, "its report")
-        assert FULL in cluster.fails("--timeout", "1", "mkdir", "/e").err  # lasts several ticks
+        wait_refusal(cluster, FULL, "--timeout", "1", "mkdir", "/e")  # lasts several ticks
         check_reads(cluster)
 
         free(disk)
@@ -116,25 +117,27 @@ def test_a_chunkserver_restart_leaves_files_readable(folder, small_disk):
 
 @pytest.mark.parametrize("full", ["leader", "followers"])
 def test_a_group(folder, small_disk, full):
-    group = GroupCluster(os.path.join(folder, "group"), servers=1, master_options=["--goal", "1"])
+    group = GroupCluster(os.path.join(folder, "group"), servers=1,
+                         master_options=["--goal", "1", *PATIENT])
     disks = {master: small_disk("24m") for master in group.masters}
     for master, disk in disks.items():
         master.data = os.path.join(disk, "master")
     try:
         prepare(group.start())
+        group.wait_whole()
         leader = group.wait_leader()
         filled = [master for master in group.masters if (master is leader) == (full == "leader")]
         for master in filled:
             fill(disks[master])
         change = begin_large_change(group)
-        wait_until(lambda: "see gfsctl masters" in group.ok("df").err, "df names the problem")
-        states = {master["addr"]: master["state"] for master in group.json("masters")}
-        assert ({addr for addr, state in states.items() if FULL in state} ==
-                {master.addr for master in filled})
-        check_reads(group)
-        for command in ("servers", "events", "repair"):
-            assert "metadata cannot be written" in status(group, command).err, command
-        assert "pending change" in group.fails("--timeout", "1", "ls", "/d").err
+        with group.planned_elections(1):
+            wait_until(lambda: "see gfsctl masters" in group.ok("df").err, "df names the problem")
+            wait_until(lambda: {m["addr"] for m in group.json("masters") if FULL in m["state"]} ==
+                       {master.addr for master in filled}, "the masters with a full disk are named")
+            check_reads(group)
+            for command in ("servers", "events", "repair"):
+                assert "metadata cannot be written" in status(group, command).err, command
+            wait_refusal(group, "pending change", "--timeout", "1", "ls", "/d")
 
         for master in filled:
             free(disks[master])
@@ -158,7 +161,7 @@ def test_a_denial_is_not_shown_before_the_permissions_are_durable(folder, small_
         fill(disk)
         change = cluster.popen("--timeout", "120", "chmod", "-R", "700", "/d")
         wait_until(lambda: "event=journal_stalled" in cluster.master.log(50), "the journal stalls")
-        assert "pending change" in cluster.fails(*bob, "--timeout", "1", "stat", "/d/0").err
+        wait_refusal(cluster, "pending change", *bob, "--timeout", "1", "stat", "/d/0")
         cluster.ok(*bob, "ls", "/open")
         free(disk)
         assert change.wait(120) == 0

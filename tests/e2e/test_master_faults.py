@@ -35,7 +35,7 @@ def test_a_master_killed_and_restarted_in_the_middle_of_put(cluster):
     assert cluster.get_bytes("/f") == data
     cluster.wait_servers_up(3)
     # A chunkserver that is late to register with the new master may miss chunks; none has no replica.
-    assert all(cluster.replicas("/f"))
+    wait_until(lambda: all(cluster.replicas("/f")), "a replica of every chunk is reported")
 
 
 def test_a_master_killed_and_restarted_in_the_middle_of_get(cluster):

@@ -9,7 +9,7 @@ import subprocess
 import pytest
 
 from daemon import BIN
-from masters import GroupCluster, in_use
+from masters import GroupCluster, in_use, wait_refusal
 from waiting import SLOW, wait_until
 
 pytestmark = pytest.mark.timing
@@ -46,7 +46,8 @@ def test_names_outlive_one_master_after_the_other(group):
     group.wait_whole()
     # The one that was away has what happened meanwhile: it is asked when the others are gone in turn.
     second = group.wait_leader()
-    assert second is not first
+    with group.planned_elections(2):
+        assert second is not first
     second.kill()
     group.ok("mkdir", "/c")
     second.start()
@@ -69,11 +70,7 @@ def test_without_a_majority_an_error_says_who_is_missing(group):
     others = [master for master in group.masters if master is not leader]
     for master in others:
         master.kill()
-
-    def says():
-        err = group.fails("--timeout", "2", "mkdir", "/b").err
-        return "no majority of masters: 1 of 3 are up" in err and err
-    err = wait_until(says, "an error that names them")
+    err = wait_refusal(group, "no majority of masters: 1 of 3 are up", "--timeout", "2", "mkdir", "/b")
     for master in others:
         assert master.addr in err
     others[0].start()
@@ -94,7 +91,7 @@ def test_a_leader_that_stood_still_begins_anew(group):
                               "stat", "/b"], stdout=subprocess.PIPE, stderr=subprocess.PIPE)
     leader.signal(signal.SIGCONT)
     group.wait_whole()
-    assert "event=leads_no_more" in leader.log(200)
+    wait_until(lambda: "event=leads_no_more" in leader.log(200), "it knows that it leads no more")
     assert b"no such file" not in asked.communicate(timeout=20 * SLOW)[1]
     assert len(names(group)) == 2
 
@@ -111,9 +108,9 @@ def test_emptied_masters_do_not_outvote_the_one_that_has_the_data(group):
     wait_until(lambda: all("group_waits" in master.log(50) for master in emptied), "both waiting")
     survivor.start()
     wait_until(lambda: all("group_refused" in master.log(50) for master in emptied), "both refused")
-    roles = {m["addr"]: m["role"] for m in group.master_list(survivor)}
-    assert [roles[master.addr] for master in emptied] == ["new", "new"]
-    assert "no master leads" in group.fails("--timeout", "1", "ls", "/").err
+    wait_until(lambda: {m["addr"] for m in group.master_list(survivor) if m["role"] == "new"} ==
+               {master.addr for master in emptied}, "both are listed as new")
+    wait_refusal(group, "no master leads", "--timeout", "1", "ls", "/")
     for master in emptied:
         assert "does not know this data directory" in master.log(50)
 
@@ -134,4 +131,4 @@ def test_what_is_no_group_is_refused(folder, group):
     assert "names the others" in refused("--data", other, "--listen", "127.0.0.1:1",
                                          "--join", "127.0.0.1:1")
     assert not os.path.exists(os.path.join(other, "raft"))
-    assert re.fullmatch("[0-9a-f]{16}", group.master_list()[0]["id"])
+    assert re.fullmatch("[0-9a-f]{16}", group.wait_list()[0]["id"])

@@ -24,7 +24,7 @@ def group(folder):
 
 def lose(group):
     """Returns the last term."""
-    term = max(master["term"] for master in group.master_list())
+    term = group.term()
     for master in group.masters:
         master.kill()
         shutil.rmtree(master.data)
@@ -171,7 +171,7 @@ def test_a_majority_lost_for_good_as_the_manual_says(folder):
             shutil.rmtree(master.data)
         lists, *offline, serve = manual("A majority is lost for good.")
         assert lists[:2] == ["gfsctl", "--master"] and lists[3:] == ["masters"]
-        term = max(master["term"] for master in group.master_list(stays))
+        term = group.term(stays)
         stays.kill()
         places = {"D": stays.data, "B": os.path.join(folder, "B"), "NEW": os.path.join(folder, "NEW"),
                   "10.0.0.1:7400": stays.addr, "N": str(term + 1)}

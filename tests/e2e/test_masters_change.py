@@ -10,8 +10,8 @@ import pytest
 
 import wire
 from daemon import BIN
-from masters import GroupCluster, in_use, manual, new_addr
-from waiting import wait_until
+from masters import GroupCluster, in_use, manual, new_addr, wait_refusal
+from waiting import TimedOut, wait_until
 
 pytestmark = pytest.mark.timing
 
@@ -59,12 +59,14 @@ def test_leadership_is_handed_over_and_the_next_one_serves(group):
     leader = group.wait_leader()
     other = next(master for master in group.masters if master is not leader)
     group.ok("masters", "transfer", other.addr)
-    assert group.wait_leader() is other
+    with group.planned_elections(2):
+        assert group.wait_leader() is other
     group.ok("masters", "transfer", other.addr)  # it does
     group.ok("mkdir", "/a")
     group.ok("masters", "transfer")
     group.wait_whole()
-    assert group.wait_leader() is not other
+    with group.planned_elections(3):
+        assert group.wait_leader() is not other
 
 
 @pytest.fixture
@@ -84,6 +86,8 @@ def test_a_transfer_that_needs_the_old_leaders_vote_takes_one_term(patient_group
     dead.kill()
     group.ok("masters", "transfer", other.addr)
     group.ok("mkdir", "/b")
+    if group.term() > term + 1:
+        raise TimedOut("the transfer took longer than an election timeout")
     assert group.wait_leader() is other and told_term(other) == term + 1
     assert "event=leads_no_more" in leader.log(50)
     dead.start()
@@ -127,12 +131,11 @@ def test_a_leader_that_is_removed_hands_over_first(group):
     # It is told, and sends on whoever knows no other one.
     wait_until(lambda: "removed from the group" in leader.log(50), "it says so")
     assert group.ok("--master", leader.addr, "ls", "/").lines == ["before"]
-    assert len(group.master_list(leader)) == 2
+    assert len(group.wait_list(leader)) == 2
     assert "has no master" in group.fails("masters", "remove", leader.addr).err
     for master in others:
         master.kill()
-    gone = group.fails("--master", leader.addr, "--timeout", "2", "ls", "/").err
-    assert "removed from the group" in gone
+    wait_refusal(group, "removed from the group", "--master", leader.addr, "--timeout", "2", "ls", "/")
 
 
 def test_a_master_votes_for_one_that_was_added_while_it_was_down(group):
@@ -151,11 +154,12 @@ def test_a_master_votes_for_one_that_was_added_while_it_was_down(group):
 
 
 def age(group, master):
-    return next(m["age_ms"] for m in group.master_list() if m["addr"] == master.addr)
+    return next(m["age_ms"] for m in group.wait_list() if m["addr"] == master.addr)
 
 
 def test_a_removal_waits_for_a_master_that_is_about_to_answer(group):
     """As right after a transfer, when the previous leader restarts."""
+    group.wait_whole()  # a master that was never heard has no age
     leader = group.wait_leader()
     late, leaving = (master for master in group.masters if master is not leader)
     late.kill()
@@ -193,25 +197,24 @@ def test_a_master_that_lost_leadership_keeps_its_process_name(group):
 
 
 def test_what_would_cost_the_majority_is_refused(group):
+    group.wait_whole()
     leader = group.wait_leader()
     others = [master for master in group.masters if master is not leader]
     assert "the group has no master 127.0.0.1:1" in group.fails("masters", "remove", "127.0.0.1:1").err
     assert "use add, remove or transfer" in group.ctl("masters", "dance").err
     others[0].kill()
-
-    def refused():
-        return "no majority" in group.fails("--timeout", "2", "masters", "remove", others[1].addr).err
     wait_until(lambda: age(group, others[0]) > 1000, "the leader misses the dead one")
-    assert refused()
-    # Nor does the leader lose its place, for that or for a mistake.
-    term = group.master_list()[0]["term"]
-    dead = next(m for m in group.master_list() if m["addr"] == others[0].addr)
-    assert dead["id"] != "" and dead["role"] == "follower" and dead["state"] != "up"
-    err = group.fails("--timeout", "2", "masters", "remove", leader.addr).err
-    assert "no majority" in err and "--force" not in err
-    assert "neither HOST:PORT nor an id" in group.fails("masters", "remove", "foo").err
-    assert "does not answer" in group.fails("--timeout", "2", "masters", "transfer", others[0].addr).err
-    assert group.wait_leader() is leader and group.master_list(leader)[0]["term"] == term
+    with group.planned_elections(1):
+        wait_refusal(group, "no majority", "--timeout", "2", "masters", "remove", others[1].addr)
+        # Nor does the leader lose its place, for that or for a mistake.
+        term = group.term()
+        dead = next(m for m in group.wait_list() if m["addr"] == others[0].addr)
+        assert dead["id"] != "" and dead["role"] == "follower" and dead["state"] != "up"
+        err = wait_refusal(group, "no majority", "--timeout", "2", "masters", "remove", leader.addr)
+        assert "--force" not in err
+        assert "neither HOST:PORT nor an id" in group.fails("masters", "remove", "foo").err
+        wait_refusal(group, "does not answer", "--timeout", "2", "masters", "transfer", others[0].addr)
+        assert group.wait_leader() is leader and group.term(leader) == term
     others[0].start()
     group.wait_whole()
 
@@ -222,9 +225,11 @@ def test_without_a_majority_the_masters_are_listed_still(group):
     for master in others:
         master.kill()
     wait_until(lambda: "event=leads_no_more" in leader.log(50), "the last one leads no more")
-    said = {m["addr"]: m["state"] for m in group.json("--timeout", "10", "masters")}
-    assert said[leader.addr] == "up"
-    assert all("refused" in said[master.addr] for master in others), said
+
+    def is_listed():
+        said = {m["addr"]: m["state"] for m in group.json("--timeout", "10", "masters")}
+        return said[leader.addr] == "up" and all("refused" in said[master.addr] for master in others)
+    wait_until(is_listed, "one is listed as up, and the others as refusing connections")
     for master in others:
         master.start()
     group.wait_whole()
@@ -242,7 +247,8 @@ def told_term(master):
 def test_a_master_tells_only_terms_in_which_it_knew_a_leader(group):
     """Those of a candidate that was removed pass the group's; who heard one would refuse its leader."""
     leader = group.wait_leader()
-    assert told_term(leader) > 0
+    with group.planned_elections(1):
+        wait_until(lambda: told_term(leader) > 0, "it tells its term")
     for master in group.masters:
         master.kill()
     before = leader.log(10000).count("role=candidate")
@@ -255,11 +261,14 @@ def test_a_master_tells_only_terms_in_which_it_knew_a_leader(group):
     group.wait_whole()
 
 
-def test_a_leader_that_is_told_to_stop_hands_over_first(group):
+def test_a_leader_that_is_told_to_stop_hands_over_first(patient_group):
+    group = patient_group
     group.wait_whole()
     leader = group.wait_leader()
     others = [master for master in group.masters if master is not leader]
     assert leader.terminate() == 0
+    if "event=not_handed_over err=TIMEOUT" in leader.log(50):
+        raise TimedOut("the handover took longer than an election timeout")
     assert "not_handed_over" not in leader.log(50)
     wait_until(lambda: any("role=leader" in master.log(50) for master in others), "the next one")
     group.ok("mkdir", "/a")

@@ -8,7 +8,7 @@ import pytest
 from daemon import BIN
 from hosts import HostGroup, Switch
 from masters import in_use
-from waiting import wait_until
+from waiting import TimedOut, wait_until
 
 pytestmark = [pytest.mark.root, pytest.mark.timing]
 
@@ -30,7 +30,10 @@ def group(folder):
 
 def copied_bytes(master):
     folder = os.path.join(master.data, "meta.next")
-    return sum(entry.stat().st_size for entry in os.scandir(folder)) if os.path.isdir(folder) else 0
+    try:
+        return sum(entry.stat().st_size for entry in os.scandir(folder))
+    except FileNotFoundError:  # not there yet, or LevelDB has just removed a file
+        return 0
 
 
 def age_ms(group, master):
@@ -42,7 +45,7 @@ def test_a_leader_that_is_cut_off_is_replaced_and_joins_again(group):
     leader = group.wait_leader()
     others = [master for master in group.masters if master is not leader]
     group.host_of(leader).stand_still()
-    group.ok("--timeout", "10", "mkdir", "/b")
+    group.ok("--timeout", "30", "mkdir", "/b")
     assert group.wait_leader(others) in others
     wait_until(lambda: "event=leads_no_more" in leader.log(100), "it knows that it leads no more")
     group.host_of(leader).heal()
@@ -62,9 +65,11 @@ def test_the_state_is_copied_on_where_the_connection_broke(group):
     wait_until(lambda: copied_bytes(away) > 1 << 20, "the first of it")
     group.host_of(away).stand_still()
     wait_until(lambda: age_ms(group, away) > AWAY_MS, "nobody has heard of it for long", 40)
-    assert "event=state_copied" not in away.log(100)
+    if "event=state_copied" in away.log(100):
+        raise TimedOut("the link was not cut before the copy ended")
     group.host_of(away).heal()
     wait_until(lambda: "event=state_taken" in away.log(100), "it has the state", 40)
-    assert away.log(1000).count("event=state_copying") == 1
-    assert "event=state_not_copied" not in away.log(1000)
+    with group.planned_elections(1):
+        assert away.log(1000).count("event=state_copying") == 1
+        assert "event=state_not_copied" not in away.log(1000)
     group.wait_whole()

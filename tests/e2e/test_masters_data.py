@@ -72,7 +72,7 @@ def test_a_backup_of_a_group_that_is_lost_becomes_a_single_master(group):
     backups = os.path.join(group.folder, "backups")
     os.makedirs(backups)
     assert os.path.dirname(group.ok("backup", backups).text.strip()) == backups
-    term = max(master["term"] for master in group.master_list())
+    term = group.term()
     for master in group.masters:
         master.kill()
     one = Daemon("gfs-master", "restored", group.folder, [*MASTER_OPTIONS, "--term", term])

@@ -56,6 +56,6 @@ def test_a_put_ends_well_when_the_leader_stands_still_and_it_is_not_obeyed_later
     leader.signal(signal.SIGCONT)
     group.wait_whole()
     group.wait_servers_up(3)
-    assert min(terms(group)) >= max(now)
+    wait_until(lambda: min(terms(group)) >= max(now), "all chunkservers have the new term")
     assert group.get_bytes("/f") == data
     wait_until(lambda: all(len(ok) == 3 for ok in group.replicas("/f")), "it is whole")

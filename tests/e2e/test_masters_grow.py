@@ -6,7 +6,7 @@ import time
 import pytest
 
 from cluster import random_bytes
-from masters import GroupCluster, Masters, in_use, manual, new_addr
+from masters import GroupCluster, Masters, in_use, manual, new_addr, wait_refusal
 from waiting import SLOW, wait_until
 
 pytestmark = pytest.mark.timing
@@ -48,7 +48,7 @@ def test_two_masters_more_as_the_manual_says(group):
             # Until then it waits, and says for what.
             new = group.masters[-1]
             wait_until(lambda: "gfsctl masters add" in new.log(50), "it waits to be added")
-            assert "not in a group yet" in group.ctl("--master", new.addr, "--timeout", "1", "ls", "/").err
+            wait_refusal(group, "not in a group yet", "--master", new.addr, "--timeout", "1", "ls", "/")
         group.do(words, addrs)
     assert len(group.masters) == 5
     group.wait_whole()

@@ -7,7 +7,7 @@ import signal
 import pytest
 
 from cluster import random_bytes
-from masters import GroupCluster, in_use
+from masters import GroupCluster, in_use, wait_refusal
 from waiting import wait_until
 
 pytestmark = pytest.mark.timing
@@ -39,11 +39,12 @@ def test_each_follower_answers_stat_ls_cat_and_get(group, folder):
             result = shadow(group, master, "cat", "/d/f")
             return result.code == 0 and result.out == data and result
         told = wait_until(has_all, f"{master.name} knows the file and where it is", 30)
-        assert re.search(r"as of 0*\d+\.\d{3} s ago, from a follower", told.err)
-        assert shadow(group, master, "ls", "/d").lines == ["f"]
-        for words in (["--shadow", "ls", "/d"], ["ls", "--shadow", "/d"], ["--shadow=20", "ls", "/d"]):
-            result = group.ctl("--master", master.addr, *words)
-            assert result.lines == ["f"] and "from a follower" in result.err, result
+        with group.planned_elections(1):
+            assert re.search(r"as of 0*\d+\.\d{3} s ago, from a follower", told.err)
+            assert shadow(group, master, "ls", "/d").lines == ["f"]
+            for words in (["--shadow", "ls", "/d"], ["ls", "--shadow", "/d"], ["--shadow=20", "ls", "/d"]):
+                result = group.ctl("--master", master.addr, *words)
+                assert result.lines == ["f"] and "from a follower" in result.err, result
         assert group.ctl("--shadow", "rm", "/d/f").code == 2
         assert str(len(data)) in shadow(group, master, "stat", "/d/f").text
         local = os.path.join(folder, "copy")
@@ -60,9 +61,10 @@ def test_reads_go_on_without_a_majority_until_they_would_be_too_old(group):
     group.ok("mkdir", "/a")
     stays, other = followers(group)
     wait_until(lambda: shadow(group, stays, "ls", "/").lines == ["a"], "it follows", 30)
-    group.wait_leader().kill()
-    other.kill()
-    assert group.ctl("ls", "/", "--shadow", "600").lines == ["a"]
+    other.kill()  # first, so that the two cannot elect one of them
+    next(master for master in group.masters if master not in (stays, other)).kill()
+    with group.planned_elections(1):
+        assert group.ctl("ls", "/", "--shadow", "600").lines == ["a"]
 
     def is_refused():
         result = group.ctl("--timeout", "3", "ls", "/", "--shadow", "0.5")
@@ -87,7 +89,7 @@ def test_a_master_that_stands_still_does_not_hide_that_another_is_behind(group, 
     try:
         wait_until(lambda: "too far behind" in shadow(group, stays, "--timeout", "1", "ls", "/",
                                                       oldest=1).err, "it is too old", 20)
-        assert "too far behind" in group.fails("--shadow=1", "--timeout", "2", "ls", "/").err
+        wait_refusal(group, "too far behind", "--shadow=1", "--timeout", "2", "ls", "/")
     finally:
         still.signal(signal.SIGCONT)
     dead.start()

@@ -121,7 +121,7 @@ def test_a_master_of_another_cluster_is_not_added(group, folder):
         other.wait_whole()
     finally:
         other.kill_all()
-    assert len(group.master_list()) == 3
+    assert len(group.wait_list()) == 3
 
 
 def test_a_single_master_in_the_list_is_named(folder):

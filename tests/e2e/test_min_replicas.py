@@ -14,13 +14,18 @@ from waiting import SLOW, assert_in_time, wait_until
 pytestmark = pytest.mark.timing
 
 LEASE_MS = 3000
+# A server that is killed is down at once. One that stalls for some seconds stays in use.
+KILLS_ONLY = ["--lease-ms", str(LEASE_MS), "--heartbeat-ms", "2000"]
 
 
 @pytest.fixture
 def soon(make_cluster):
     """Three servers whose loss is seen soon."""
-    return make_cluster(master_options=["--lease-ms", str(LEASE_MS), "--heartbeat-ms", "200",
-                                        "--dead-missed", "5"])
+    return make_cluster(master_options=KILLS_ONLY)
+
+
+def holders(cluster):
+    return wait_until(lambda: [ok for ok in cluster.replicas("/r") if len(ok) == 3], "three replicas")[0]
 
 
 def may_have(cluster, records, record):
@@ -32,7 +37,7 @@ def may_have(cluster, records, record):
 def test_one_of_three_dead_is_enough_to_write(soon):
     make_file(soon)
     soon.ok("append", "/r", stdin=b"first")
-    soon.replicas("/r")[0][2].kill()
+    holders(soon)[2].kill()
     soon.ok("append", "/r", stdin=b"second")
     soon.wait_replicas_ok("/r", 2)
     each_once(soon, [b"first", b"second"])
@@ -41,7 +46,7 @@ def test_one_of_three_dead_is_enough_to_write(soon):
 def test_two_of_three_dead_are_too_many_until_one_is_back(soon):
     make_file(soon)
     soon.ok("append", "/r", stdin=b"first")
-    dead = soon.replicas("/r")[0][1:]
+    dead = holders(soon)[1:]
     for server in dead:
         server.kill()
     failed = soon.fails("--timeout", "4", "append", "/r", stdin=b"unknown")
@@ -57,20 +62,20 @@ def test_two_of_three_dead_are_too_many_until_one_is_back(soon):
 
 
 def test_with_min_replicas_1_the_last_one_is_enough(make_cluster):
-    cluster = make_cluster(master_options=["--min-replicas", "1", "--lease-ms", str(LEASE_MS)])
+    cluster = make_cluster(master_options=["--min-replicas", "1", *KILLS_ONLY])
     make_file(cluster)
     cluster.ok("append", "/r", stdin=b"first")
-    for server in cluster.replicas("/r")[0][1:]:
+    for server in holders(cluster)[1:]:
         server.kill()
     cluster.ok("append", "/r", stdin=b"second")
     each_once(cluster, [b"first", b"second"])
 
 
 def test_with_min_replicas_3_every_one_is_needed(make_cluster):
-    cluster = make_cluster(master_options=["--min-replicas", "3", "--lease-ms", str(LEASE_MS)])
+    cluster = make_cluster(master_options=["--min-replicas", "3", *KILLS_ONLY])
     make_file(cluster)
     cluster.ok("append", "/r", stdin=b"first")
-    dead = cluster.replicas("/r")[0][1]
+    dead = holders(cluster)[1]
     dead.kill()
     cluster.fails("--timeout", "4", "append", "/r", stdin=b"unknown")
     assert payloads(cluster) == [b"first"]
@@ -141,7 +146,7 @@ def test_a_lost_server_stalls_a_stream_no_longer_than_promised(make_cluster, rol
     stream.start()
     wait_until(lambda: len(stream.times) > 50, "the stream flows")
     # While a lease is out, the primary is the first of the list.
-    members = cluster.replicas("/r")[0]
+    members = holders(cluster)
     victim = members[0] if role == "primary" else members[-1]
     before = len(stream.times)
     if how == "killed":

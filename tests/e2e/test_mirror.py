@@ -3,9 +3,11 @@
 import os
 import signal
 
+import pytest
+
 from cluster import random_bytes
 from test_trees import contents, make_tree
-from waiting import wait_until
+from waiting import TimedOut, wait_until
 
 
 def write(path, data, mtime=None):
@@ -114,6 +116,7 @@ def test_what_is_left_out_and_wrong_usage(cluster, tmp_path):
     assert cluster.exists("/keep/me")
 
 
+@pytest.mark.timing
 def test_an_interrupted_one_goes_on(cluster, tmp_path):
     source = tmp_path / "source"
     source.mkdir()
@@ -122,7 +125,9 @@ def test_an_interrupted_one_goes_on(cluster, tmp_path):
     mirror = cluster.popen("mirror", str(source), "gfs:/copy")
     wait_until(lambda: cluster.exists("/copy/f1") or mirror.poll() is not None, "it is under way")
     mirror.send_signal(signal.SIGINT)
-    assert mirror.wait() == -signal.SIGINT
+    if mirror.wait() == 0:
+        raise TimedOut("the signal was not sent before the copy ended")
+    assert mirror.returncode == -signal.SIGINT
     told = cluster.json("mirror", str(source), "gfs:/copy")
     assert told["files"] + told["unchanged"] == 300 and told["unchanged"] > 0
     assert cluster.json("du", "/copy")["size"] == 300 * 100_000
@@ -133,7 +138,8 @@ def requests_of(cluster):
     return sum(operation["count"] for operation in cluster.json("top", "--once")["operations"])
 
 
-def test_an_unchanged_tree_is_compared_by_its_listings(cluster, tmp_path):
+def test_an_unchanged_tree_is_compared_by_its_listings(make_cluster, tmp_path):
+    cluster = make_cluster(master_options=["--heartbeat-ms", "5000"])  # heartbeats are requests too
     source = tmp_path / "source"
     for folder in range(10):
         (source / str(folder)).mkdir(parents=True)

@@ -45,7 +45,8 @@ def test_ls_recursive_shows_everything_below(cluster):
     assert paths == {"/d", "/d/e", "/d/e/f", "/d/e/f/deep", "/top"}
 
 
-def test_tree_du_and_df(cluster):
+def test_tree_du_and_df(make_cluster):
+    cluster = make_cluster(master_options=["--dead-missed", "1000"])  # a server that stalls stays up
     cluster.ok("mkdir", "-p", "/d/e")
     cluster.put_bytes(bytes(1000), "/d/one", "--goal", "1")
     cluster.put_bytes(bytes(500), "/d/e/two", "--goal", "3")

@@ -38,20 +38,19 @@ def test_put_outlasts_a_pause_of_two_of_its_three_servers(make_cluster, declared
     cluster = make_cluster(servers=5, master_options=[
         "--dead-missed", 8 if declared_dead else 1000, "--set-version-timeout-ms", 500,
         "--startup-wait-ms", 0])
-    data = random_bytes(9 * MIB)
+    data = random_bytes(29 * MIB)
     put = cluster.popen("put", "-", "/f", stdin=subprocess.PIPE, stderr=subprocess.PIPE)
-    # More than fits into the write window: some bytes are acknowledged, and none committed.
-    put.stdin.write(data[:8 * MIB + MIB // 2])
+    # More than a stream keeps in flight (24 MiB): some bytes are acknowledged, and none committed.
+    put.stdin.write(data[:28 * MIB + MIB // 2])
     put.stdin.flush()
 
     def holders():
         addrs = {server["addr"] for server in cluster.server_list() if server["chunks"]}
-        return [server for server in cluster.servers if server.addr in addrs]
-    wait_until(lambda: len(holders()) == 3, "the chunk on three servers")
-    with paused(holders()[:2]):
+        return len(addrs) == 3 and [server for server in cluster.servers if server.addr in addrs]
+    with paused(wait_until(holders, "the chunk on three servers")[:2]):
         if declared_dead:
             cluster.wait_servers_up(3)
-        put.stdin.write(data[8 * MIB + MIB // 2:])
+        put.stdin.write(data[28 * MIB + MIB // 2:])
         put.stdin.close()
         put.stdin = None
         assert_keeps_waiting(put, 3)

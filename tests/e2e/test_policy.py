@@ -12,6 +12,14 @@ from waiting import wait_until
 
 pytestmark = pytest.mark.timing
 
+# A chunkserver that stalls for some seconds stays up, and gets new chunks.
+STEADY = ["--heartbeat-ms", "2000"]
+
+
+@pytest.fixture
+def cluster(make_cluster):
+    return make_cluster(master_options=STEADY)
+
 
 @pytest.fixture
 def lone_ctl():
@@ -179,7 +187,7 @@ def test_writes_to_a_file_fail_when_they_are_committed(cluster, folder):
 
 
 def test_racks_that_are_not_there_are_told(make_cluster):
-    cluster = make_cluster(servers=3, racks=["r1", "r1", "r2"])
+    cluster = make_cluster(servers=3, racks=["r1", "r1", "r2"], master_options=STEADY)
     cluster.ok("mkdir", "/a")
     assert "2 racks" in cluster.fails("policy", "set", "/a", "racks=3").err
     assert "goal=1" in cluster.fails("policy", "set", "/a", "racks=2", "goal=1").err
@@ -187,6 +195,8 @@ def test_racks_that_are_not_there_are_told(make_cluster):
     assert "racks=2" in cluster.fails("policy", "set", "/a", "goal=1").err
     cluster.put_bytes(b"abc", "/a/f")
     cluster.put_bytes(b"abc", "/a/g", "--goal", "3", "--chunk-size", "1M")
+    cluster.wait_replicas_ok("/a/f", 2)
+    cluster.wait_replicas_ok("/a/g", 3)
     said = cluster.json("policy", "explain", "/a")
     assert said["counted"] and said["unmet"] == [] and said["too_few_racks"] == 0
     assert said["other_goal"] == 1 and said["other_chunk_size"] == 1
@@ -215,7 +225,7 @@ def test_fsck_tells_of_policies_that_cannot_be_met(cluster):
 
 
 def test_each_directory_says_how_long_its_trash_is_kept(make_cluster):
-    cluster = make_cluster(servers=1, master_options=["--goal", "1", "--min-replicas", "1"])
+    cluster = make_cluster(servers=1, master_options=["--goal", "1", "--min-replicas", "1", *STEADY])
     cluster.ok("mkdir", "-p", "/q/kept/short")
     cluster.ok("policy", "set", "/q", "quota_bytes=10M", "quota_files=20", "goal=1", "trash_s=0",
                "chunk_size=4M", "racks=1")
@@ -253,7 +263,7 @@ def test_wrong_words_are_told_before_the_master_is_asked(lone_ctl, words):
 
 
 def test_replicas_are_on_servers_with_the_label(make_cluster):
-    cluster = make_cluster(servers=0, master_options=["--goal", "2", "--repair-grace-s", "0"],
+    cluster = make_cluster(servers=0, master_options=["--goal", "2", "--repair-grace-s", "0", *STEADY],
                            server_options=["--report-interval-ms", "200"])
     for label in ("hdd", "hdd", "hdd,eu", "nvme-gen4,eu", "nvme-gen4"):
         cluster.add_server("--labels", label)
@@ -275,6 +285,7 @@ def test_replicas_are_on_servers_with_the_label(make_cluster):
     for number in range(5):
         cluster.put_bytes(random_bytes(3 * MIB, number), f"/fast/deep/{number}", "--chunk-size",
                           "1M")
+        cluster.wait_replicas_ok(f"/fast/deep/{number}", 2)
         assert on(f"/fast/deep/{number}", cluster.servers[3:])
     # What is there moves when another label is said, and after a restart it still stands.
     cluster.master.restart()
