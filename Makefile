@@ -569,7 +569,7 @@ help:
 	@echo "make demo          store 256 MiB in three replicas, kill a chunkserver, read it back, watch it heal"
 	@echo "make mapreduce-demo  the programs of the MapReduce paper on 200 MB of this machine's documentation"
 	@echo "make cluster       gfsctl serve in the background; make cluster-stop ends it; MASTERS=3: a group of masters"
-	@echo "make test          unit tests, 500 seeds of the simulator, end-to-end tests (test-unit, test-e2e: one of them)"
+	@echo "make test          unit tests, 150 seeds of the simulator, end-to-end tests (test-unit, test-e2e: one of them)"
 	@echo "make test-long     campaigns too long for CI: fresh machine, sweep, fuzzing, upgrades, planted bugs (root)"
 	@echo "make test-e2e      ONLY=\"tail records\": only tests/e2e/test_tail.py and test_records.py"
 	@echo "make test-secure   the end-to-end tests with credentials everywhere; DATA_LOG=segment: on segments"

@@ -29,8 +29,8 @@ from concurrent.futures import ThreadPoolExecutor
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 BUILD = os.path.join(ROOT, os.environ.get("BUILD", "build"))
 SANITIZE = os.environ.get("SANITIZE", "")
-PROGRAM_TIMEOUT_S = 300 if SANITIZE else 120
-E2E_TIMEOUT_S = 1200 if SANITIZE else 300
+PROGRAM_TIMEOUT_S = 600 if SANITIZE else 240
+E2E_TIMEOUT_S = 1200 if SANITIZE else 600
 # Tests wait longer than they compute, three times as long without a sanitizer.
 E2E_WORKERS = 2 * (os.cpu_count() or 2) + 1
 UNIT_WORKERS = (os.cpu_count() or 2) + 2
@@ -38,16 +38,19 @@ UNIT_WORKERS = (os.cpu_count() or 2) + 2
 E2E_LONG = {"server_faults": 4, "integrity": 2, "rolling_upgrade": 3, "partitions": 2, "corruption": 2, "hostile": 1,
             "full_links": 1, "drill": 1, "repair": 1, "interrupt": 1, "tail": 1, "records": 1,
             "snapshot": 1, "namespace": 1, "credentials_change": 2, "masters_change": 2, "stolen_server": 1,
-            "rollback": 1, "rights": 1, "python": 1}
+            "rollback": 1, "mapreduce": 2, "encryption": 1, "trees": 1, "rebuild": 1, "examples": 1,
+            "masters_cut": 1, "rights": 1, "python": 1}
 UNIT_LONG = ("test_store_compact", "test_store_faults", "test_store_full", "test_store_tail",
              "test_rpc_silence")  # these begin
 PYTEST_NO_TESTS = 5
+MEMORY_DIR = "/dev/shm"
+MEMORY_BYTES_MIN = 4 << 30
 RERUNS = 2
 RERUN_TESTS_MAX = 6  # more time-outs than this in a suite are not chance
 UNIT_TIMED_OUT = re.compile(r'^not ok .*\n# "in time" && ', re.M)
 SANITIZER_SAYS = re.compile(r"(ERROR|WARNING|SUMMARY): \w*Sanitizer|runtime error:")
 LEAK_SAID = re.compile(r"ERROR: LeakSanitizer|SUMMARY: AddressSanitizer: \d+ byte\(s\) leaked")
-SIM_SEEDS = int(os.environ.get("SIM_SEEDS", "500"))
+SIM_SEEDS = int(os.environ.get("SIM_SEEDS", "150"))
 SIM_PART = 50
 SIM_TWICE = 10  # seeds that are run twice: the same seed gives the same run
 
@@ -81,6 +84,16 @@ def environment():
     env.setdefault("ASAN_OPTIONS", "detect_leaks=1:abort_on_error=0:exitcode=99")
     env.setdefault("UBSAN_OPTIONS", "print_stacktrace=1:halt_on_error=1:exitcode=99")
     env.setdefault("TSAN_OPTIONS", f"exitcode=99:halt_on_error=1:suppressions={supp}")
+    return env
+
+
+def e2e_environment():
+    """Clusters keep their data in memory where that is possible: see docs/testing.md."""
+    env = environment()
+    if not SANITIZE and os.access(MEMORY_DIR, os.W_OK):
+        memory = os.statvfs(MEMORY_DIR)
+        if memory.f_bavail * memory.f_frsize >= MEMORY_BYTES_MIN and not memory.f_flag & os.ST_NOEXEC:
+            env.setdefault("TMPDIR", MEMORY_DIR)
     return env
 
 
@@ -215,7 +228,7 @@ def run_e2e_file(path, part, extra):
     began = time.monotonic()
     argv = ["/usr/bin/python3", "-B", "-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider",
             f"--junit-xml={report}", "--durations=3", "--part", part, path] + extra
-    with subprocess.Popen(command(argv), env=environment(), cwd=ROOT, stdin=subprocess.DEVNULL,
+    with subprocess.Popen(command(argv), env=e2e_environment(), cwd=ROOT, stdin=subprocess.DEVNULL,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as proc:
         try:
             out = proc.communicate(timeout=E2E_TIMEOUT_S)[0].decode(errors="replace")

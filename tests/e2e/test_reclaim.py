@@ -16,7 +16,7 @@ COLLECT_S = 30
 
 
 def chunks_are(cluster, count):
-    servers = cluster.server_list()
+    servers = cluster.json("servers")
     return len(servers) == 3 and sum(server["chunks"] for server in servers) == count
 
 

@@ -6,6 +6,7 @@ import time
 
 SLOW = 4 if os.environ.get("SANITIZE") else 1
 POLL_S = 0.02
+POLL_MAX_S = 0.2
 
 
 class TimedOut(AssertionError):
@@ -23,11 +24,14 @@ def pause(seconds=POLL_S):
 
 def wait_until(condition, what, timeout_s=15):
     """Returns the first true value of condition(); fails the test after timeout_s."""
-    deadline = time.monotonic() + timeout_s * SLOW
+    began = time.monotonic()
     while True:
+        asked = time.monotonic()
         value = condition()
         if value:
             return value
-        if time.monotonic() > deadline:
+        now = time.monotonic()
+        if now > began + timeout_s * SLOW:
             raise TimedOut(f"not within {timeout_s * SLOW} s: {what}")
-        pause()
+        # In a long wait, a condition that starts a program must leave the cores to other tests.
+        pause(max(POLL_S, min(10 * (now - asked), (now - began) / 4, POLL_MAX_S)))
