@@ -1,4 +1,4 @@
-"""An open file sees its own truncation, and does not undo it."""
+"""An open file sees its own truncation, does not undo it, and loses no later write."""
 
 import os
 import sys
@@ -13,6 +13,7 @@ sys.path.insert(0, os.path.join(ROOT, "python"))
 import gfs  # noqa: E402
 from gfs.file import call, lib  # noqa: E402
 
+CHUNK = 1 << 20
 DATA = random_bytes(1000)
 FLAGS = gfs.OpenFlags.READ | gfs.OpenFlags.WRITE | gfs.OpenFlags.CREATE
 
@@ -53,3 +54,30 @@ def test_reads_of_the_same_file_end_at_the_new_length(fs):
                 file.pwrite(later, size)
                 assert file.pread(len(DATA), 0) == DATA[:size] + later, (size, later)
             assert content(fs, "/f") == DATA[:size] + later, (size, later)
+
+
+@pytest.mark.parametrize("size", [0, 10, CHUNK, CHUNK + 10])
+def test_writes_after_a_truncation_by_name_are_kept(fs, size):
+    for at in (0, CHUNK):
+        for synced in (True, False):
+            path = f"/{at}-{synced}"
+            with fs.open_raw(path, FLAGS, chunk_size=CHUNK) as file:
+                file.pwrite(DATA, 0)
+                file.pwrite(DATA, CHUNK)
+                file.sync()
+                if not synced:
+                    file.pwrite(DATA, at)
+                    assert file.pread(len(DATA), at) == DATA
+                fs.truncate(path, size)
+                file.pwrite(b"later", at + 2 * len(DATA))
+            with fs.open_raw(path) as file:
+                assert file.pread(5, at + 2 * len(DATA)) == b"later", path
+
+
+@pytest.mark.parametrize("size", [0, 10])
+def test_records_appended_after_a_truncation_are_kept(fs, size):
+    with fs.open_raw("/log", FLAGS) as file:
+        file.append(DATA)
+        fs.truncate("/log", size)
+        file.append(b"later")
+    assert b"later" in content(fs, "/log")

@@ -107,6 +107,16 @@ enum gfs_err service_settle_init(struct service *service) GFS_MUST_CHECK;
 void service_settle_tick(struct service *service);
 void service_settle_free(struct service *service);
 
+/* ---- service_revoke.c ---- */
+struct service_revocation {
+    struct op *op;
+    uint32_t pending;            /* replies, and what the caller adds */
+    void (*done)(struct op *op); /* when a reply takes `pending` to 0; never within the call */
+};
+/* Call before a truncation to this length, in the same turn of the loop. Harmless if it fails. */
+void service_revoke_dropped(struct service_revocation *revocation, const struct inode *inode,
+                            uint64_t length_bytes);
+
 /* ---- service_heat.c ---- */
 enum gfs_err service_heat_init(struct service *service) GFS_MUST_CHECK;
 void service_heat_free(struct service *service);

@@ -1,4 +1,5 @@
-/* TRUNCATE: sets a file's length, then cuts the replicas of the chunk that it now ends in. */
+/* TRUNCATE: sets a file's length, revokes the leases of the chunks that it drops, and cuts the
+ * replicas of the chunk that it now ends in. */
 #include <stdio.h>
 
 #include "master/service/chunks/chunks.h"
@@ -9,6 +10,9 @@
 struct cut {
     uint32_t keep_bytes; /* of the last chunk; 0: unknown */
     uint32_t cuts;       /* keep_bytes is valid only while chunk->cuts equals this */
+    struct service_revocation revocation;
+    enum gfs_err err; /* of ns_truncate */
+    enum gfs_err cut_err;
 };
 
 static void parse(struct request *request)
@@ -19,7 +23,7 @@ static void parse(struct request *request)
     request->op_id = msg->op_id;
 }
 
-static void truncate_cut(struct op *op, enum gfs_err err, const struct lease_grant *grant)
+static void answer(struct op *op, enum gfs_err err)
 {
     if (err != GFS_OK) {
         op_fail(op, err, 0,
@@ -28,6 +32,26 @@ static void truncate_cut(struct op *op, enum gfs_err err, const struct lease_gra
     }
     op_answer_empty(op);
     op_finish(op);
+}
+
+static void revoked(struct op *op)
+{
+    const struct cut *cut = op->state;
+    if (cut->err != GFS_OK) {
+        op_fail(op, cut->err, 0, NULL);
+    } else {
+        answer(op, cut->cut_err);
+    }
+}
+
+static void truncate_cut(struct op *op, enum gfs_err err, const struct lease_grant *grant)
+{
+    struct cut *cut = op->state;
+    if (cut != NULL && --cut->revocation.pending > 0) {
+        cut->cut_err = err;
+        return;
+    }
+    answer(op, err);
 }
 
 /* Cut replicas only after the truncation is durable. Otherwise a master crash could leave a file at
@@ -152,6 +176,12 @@ static void copy_chunk(struct op *take_op, const struct request *request)
     service_cow_begin(take_op, find_cut(request->ns, request->file.inode, msg->length));
 }
 
+static void fail_when_revoked(struct op *take_op, const struct request *request)
+{
+    struct cut *cut = take_op->state;
+    cut->revocation.pending--;
+}
+
 static enum gfs_err apply(struct op *op, struct request *request)
 {
     const Gfs__TruncateRequest *msg = request->msg;
@@ -171,12 +201,23 @@ static enum gfs_err apply(struct op *op, struct request *request)
         return GFS_ERR_NO_MEMORY;
     }
     cut->keep_bytes = cut_keeps(request->ns, inode, msg->length);
+    cut->revocation = (struct service_revocation){.op = op, .pending = 1, .done = revoked};
+    service_revoke_dropped(&cut->revocation, inode, msg->length);
+    bool revokes = cut->revocation.pending > 1;
     chunk = NULL;
     enum gfs_err err = ns_truncate(request->ns, inode, msg->length, service_wall_ms(),
                                    &op->service->changes, &chunk);
+    if (err != GFS_OK && revokes) { /* the op must outlive the calls */
+        cut->err = err;
+        request->then = fail_when_revoked;
+        request->postponed = true;
+        return GFS_OK;
+    }
     if (err == GFS_OK && chunk != NULL) {
         op->handle = chunk->handle;
         cut->cuts = chunk->cuts;
+    }
+    if (err == GFS_OK && (chunk != NULL || revokes)) {
         request->then = cut_when_durable;
     }
     request->result.inode = msg->inode;
