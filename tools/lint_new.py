@@ -15,6 +15,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 BUILD = os.path.join(ROOT, os.environ.get("BUILD", "build"))
 BASE = "5c86678"
 PYTHON_COLUMNS = 100
+ANALYZER_NODES = 20000  # for each function; clang's 225,000 would take minutes of CI
 
 
 def git(*args: str) -> list[str]:
@@ -64,6 +65,7 @@ def check_clang_tidy() -> list[str]:
     command = subprocess.run(["make", "-s", "print-SIM_COMPILE", f"BUILD={BUILD}", "WERROR="],
                              cwd=ROOT, check=True, capture_output=True, text=True).stdout.split()
     flags = [word for word in command if word.startswith(("-D", "-I", "-std"))]
+    flags += ["-Xclang", "-analyzer-config", "-Xclang", f"max-nodes={ANALYZER_NODES}"]
     options = ["--quiet", f"--header-filter=({headers or '^'})$"]
     with ThreadPoolExecutor(max_workers=os.cpu_count()) as pool:
         outputs = pool.map(lambda path: findings(["clang-tidy", *options, path, "--", *flags]),

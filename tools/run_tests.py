@@ -31,9 +31,8 @@ BUILD = os.path.join(ROOT, os.environ.get("BUILD", "build"))
 SANITIZE = os.environ.get("SANITIZE", "")
 PROGRAM_TIMEOUT_S = 600 if SANITIZE else 240
 E2E_TIMEOUT_S = 1200 if SANITIZE else 600
-# Tests wait longer than they compute, three times as long without a sanitizer.
-E2E_WORKERS = 2 * (os.cpu_count() or 2) + 1
-UNIT_WORKERS = (os.cpu_count() or 2) + 2
+# Tests wait longer than they compute, except under a sanitizer. All suites share the workers.
+WORKERS = (3 if SANITIZE else 4) * (os.cpu_count() or 2)
 # Files whose tests take long go first and in parts, so that none runs alone at the end.
 E2E_LONG = {"server_faults": 4, "integrity": 2, "rolling_upgrade": 3, "partitions": 2, "corruption": 2, "hostile": 1,
             "full_links": 1, "drill": 1, "repair": 1, "interrupt": 1, "tail": 1, "records": 1,
@@ -41,7 +40,10 @@ E2E_LONG = {"server_faults": 4, "integrity": 2, "rolling_upgrade": 3, "partition
             "rollback": 1, "mapreduce": 2, "encryption": 1, "trees": 1, "rebuild": 1, "examples": 1,
             "masters_cut": 1, "rights": 1, "python": 1}
 UNIT_LONG = ("test_store_compact", "test_store_faults", "test_store_full", "test_store_tail",
-             "test_rpc_silence")  # these begin
+             "test_rpc_silence", "test_raft_node", "test_master_loop", "test_master_loop_walks",
+             "test_master_loop_chunks", "test_raft_sim")  # these begin
+UNIT_NAMED_S = 10  # slower programs are named
+LAST_RANK = len(E2E_LONG)
 PYTEST_NO_TESTS = 5
 MEMORY_DIR = "/dev/shm"
 MEMORY_BYTES_MIN = 4 << 30
@@ -87,14 +89,13 @@ def environment():
     return env
 
 
-def e2e_environment():
-    """Clusters keep their data in memory where that is possible: see docs/testing.md."""
-    env = environment()
-    if not SANITIZE and os.access(MEMORY_DIR, os.W_OK):
+def temporary_dir(in_memory):
+    """Each kind of test runs on a disk in one build, and in memory in the others."""
+    if in_memory and "TMPDIR" not in os.environ and os.access(MEMORY_DIR, os.W_OK):
         memory = os.statvfs(MEMORY_DIR)
         if memory.f_bavail * memory.f_frsize >= MEMORY_BYTES_MIN and not memory.f_flag & os.ST_NOEXEC:
-            env.setdefault("TMPDIR", MEMORY_DIR)
-    return env
+            return MEMORY_DIR
+    return tempfile.gettempdir()
 
 
 def command(argv):
@@ -116,7 +117,11 @@ def run_program(argv, env):
 def run_unit_program(program):
     tally = Tally()
     name = os.path.basename(program)
-    with tempfile.TemporaryDirectory(prefix="gfs-unit-") as tmp:
+    if not os.access(program, os.X_OK):
+        tally.fail(f"{name}: not built")
+        return tally
+    began = time.monotonic()
+    with tempfile.TemporaryDirectory(prefix="gfs-unit-", dir=temporary_dir(bool(SANITIZE))) as tmp:
         env = dict(environment(), CMOCKA_MESSAGE_OUTPUT="TAP", TMPDIR=tmp)
         code, out = run_program([program], env)
     for line in out.splitlines():
@@ -130,6 +135,8 @@ def run_unit_program(program):
             tally.passed += 1
         else:
             tally.fail(f"{name}: {match[2].strip()}")
+    if time.monotonic() - began > UNIT_NAMED_S:
+        print(f"-- {name}: {tally.passed} passed, {time.monotonic() - began:.0f} s", flush=True)
     how = "hung" if code is None else f"exit code {code}"
     if code != 0 and not tally.failed:
         tally.fail(f"{name}: {how}")
@@ -160,24 +167,13 @@ def rerun_timed_out(tally):
             tally.rerun += failures
 
 
-def run_many(job, items):
-    tally = Tally()
-    with ThreadPoolExecutor(max_workers=UNIT_WORKERS) as pool:
-        for result in pool.map(job, items):
-            tally.add(result)
-    return tally
-
-
 def suite_unit(args):
-    programs = sorted((p for p in glob.glob(os.path.join(BUILD, "tests", "test_*"))
-                       if os.access(p, os.X_OK)),
-                      key=lambda p: (os.path.basename(p) not in UNIT_LONG, p))
-    sources = glob.glob(os.path.join(ROOT, "tests", "unit", "test_*.c"))
-    known = {os.path.basename(s)[:-2] for s in sources} - {f"test_{name}" for name in args.skip}
-    tally = run_many(run_unit_program, [p for p in programs if os.path.basename(p) in known])
-    for missing in sorted(known - {os.path.basename(p) for p in programs}):
-        tally.fail(f"{missing}: not built")
-    return tally
+    """Each suite returns jobs: (rank, function that returns a Tally). Low ranks start first."""
+    sources = sorted(glob.glob(os.path.join(ROOT, "tests", "unit", "test_*.c")))
+    names = [os.path.basename(source)[:-2] for source in sources]
+    return [(UNIT_LONG.index(name) * 2 if name in UNIT_LONG else LAST_RANK + 1,
+             functools.partial(run_unit_program, os.path.join(BUILD, "tests", name)))
+            for name in names if name.removeprefix("test_") not in args.skip]
 
 
 def replay_program(program):
@@ -196,8 +192,8 @@ def replay_program(program):
 
 def suite_replay(args):
     sources = sorted(glob.glob(os.path.join(ROOT, "tests", "fuzz", "fuzz_*.c")))
-    return run_many(replay_program, [os.path.join(BUILD, "replay", os.path.basename(s)[:-2])
-                                     for s in sources])
+    return [(LAST_RANK + 1, functools.partial(
+        replay_program, os.path.join(BUILD, "replay", os.path.basename(s)[:-2]))) for s in sources]
 
 
 def read_report(report, path, extra, out, tally):
@@ -228,7 +224,8 @@ def run_e2e_file(path, part, extra):
     began = time.monotonic()
     argv = ["/usr/bin/python3", "-B", "-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider",
             f"--junit-xml={report}", "--durations=3", "--part", part, path] + extra
-    with subprocess.Popen(command(argv), env=e2e_environment(), cwd=ROOT, stdin=subprocess.DEVNULL,
+    env = dict(environment(), TMPDIR=temporary_dir("address" not in SANITIZE))
+    with subprocess.Popen(command(argv), env=env, cwd=ROOT, stdin=subprocess.DEVNULL,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as proc:
         try:
             out = proc.communicate(timeout=E2E_TIMEOUT_S)[0].decode(errors="replace")
@@ -259,36 +256,34 @@ def suite_e2e(args):
              if os.path.basename(path) not in left_out and
              (not wanted or os.path.basename(path) in wanted)]
     jobs = []
-    for path in files:
+    for path in sorted(files):
         name = os.path.basename(path)[len("test_"):-len(".py")]
         count = E2E_LONG.get(name, 1)
-        place = list(E2E_LONG).index(name) if name in E2E_LONG else len(E2E_LONG)
-        jobs += [(place, path, f"{part}/{count}") for part in range(1, count + 1)]
-    with ThreadPoolExecutor(max_workers=E2E_WORKERS) as pool:
-        tally = Tally()
-        for result in pool.map(lambda job: run_e2e_file(job[1], job[2], args.pytest), sorted(jobs)):
-            tally.add(result)
-    if tally.passed + tally.failed + tally.skipped == 0:
-        tally.fail("e2e: ran no test")
+        rank = list(E2E_LONG).index(name) if name in E2E_LONG else LAST_RANK
+        jobs += [(rank, functools.partial(run_e2e_file, path, f"{part}/{count}", args.pytest))
+                 for part in range(1, count + 1)]
+    return jobs
+
+
+def run_seeds(name, first, count, *more):
+    tally = Tally()
+    code, out = run_program([os.path.join(BUILD, "tests", "sim"), "--seed", str(first), "--seeds",
+                             str(count), "--jobs", "2", *more], environment())
+    print(f"-- sim: {name}: {(out.splitlines() or ['no output'])[-1]}", flush=True)
+    if code == 0:
+        tally.passed += 1
+    else:
+        tally.fail(f"sim: {name}: " + ("hung" if code is None else f"exit code {code}"))
+        print(out, flush=True)
     return tally
 
 
 def suite_sim(args):
-    tally = Tally()
-    program = os.path.join(BUILD, "tests", "sim")
-    parts = [(f"seeds {first} to {first + SIM_PART - 1}", first, SIM_PART, [])
+    parts = [(f"seeds {first} to {first + SIM_PART - 1}", first, SIM_PART)
              for first in range(1, SIM_SEEDS + 1, SIM_PART)]
-    parts.append((f"the same run twice, seeds 1 to {SIM_TWICE}", 1, SIM_TWICE, ["--twice"]))
-    for name, first, count, more in parts:
-        code, out = run_program([program, "--seed", str(first), "--seeds", str(count), "--jobs",
-                                 str(os.cpu_count() or 2)] + more, environment())
-        print(f"-- sim: {name}: {(out.splitlines() or ['no output'])[-1]}", flush=True)
-        if code == 0:
-            tally.passed += 1
-            continue
-        tally.fail(f"sim: {name}: " + ("hung" if code is None else f"exit code {code}"))
-        print(out, flush=True)
-    return tally
+    parts.append((f"the same run twice, seeds 1 to {SIM_TWICE}", 1, SIM_TWICE, "--twice"))
+    # Spread among the long end-to-end tests, which mostly wait.
+    return [(4 * at, functools.partial(run_seeds, *part)) for at, part in enumerate(parts)]
 
 
 SUITES = {"unit": suite_unit, "replay": suite_replay, "sim": suite_sim, "e2e": suite_e2e}
@@ -306,14 +301,21 @@ def main():
     parser.add_argument("suites", nargs="+", choices=sorted(SUITES))
     args = parser.parse_args()
 
+    began = time.monotonic()
+    jobs = [(rank, suite, job) for suite in args.suites for rank, job in SUITES[suite](args)]
+    jobs.sort(key=lambda job: job[0])
+    tallies = {suite: Tally() for suite in args.suites}
+    with ThreadPoolExecutor(max_workers=WORKERS) as pool:
+        for (_, suite, _), tally in zip(jobs, pool.map(lambda job: job[2](), jobs)):
+            tallies[suite].add(tally)
+
     total = Tally()
-    for suite in args.suites:
-        began = time.monotonic()
-        print(f"== {args.name}: {suite}", flush=True)
-        tally = SUITES[suite](args)
+    for suite, tally in tallies.items():
         rerun_timed_out(tally)
+        if tally.passed + tally.failed + tally.skipped == 0:
+            tally.fail(f"{suite}: ran no test")
         print(f"== {args.name}: {suite}: {tally.passed} passed, {tally.failed} failed, "
-              f"{tally.skipped} skipped in {time.monotonic() - began:.0f} s", flush=True)
+              f"{tally.skipped} skipped", flush=True)
         total.add(tally)
     if os.environ.get("CI") and total.skipped:
         total.failures.append(f"{total.skipped} skipped: CI skips none")
@@ -325,7 +327,7 @@ def main():
     with open(os.path.join(BUILD, f"results-{args.name}.json"), "w") as out:
         json.dump({"passed": total.passed, "failed": total.failed, "rerun": "; ".join(total.rerun),
                    "failures": total.failures}, out)
-    print(f"{args.name}: {'FAIL' if total.failed else 'PASS'}")
+    print(f"{args.name}: {'FAIL' if total.failed else 'PASS'} in {time.monotonic() - began:.0f} s")
     skipped = f", {total.skipped} skipped" if total.skipped else ""
     print(f"{total.passed} passed, {total.failed} failed{skipped}")
     return 1 if total.failed else 0
