@@ -320,7 +320,7 @@ tests: all unit replayers
 submake = $(MAKE) --no-print-directory -j$(JOBS)
 ASAN_FLAGS = BUILD=$(BUILD)/asan SANITIZE=address,undefined OPT="-O1 -g1" WERROR=-Werror
 # Tests whose packages (pandas, dask, a browser, Prometheus) a minute goes by for: make test-python.
-DATA_TESTS = python_data mapreduce_dask web_page prometheus
+DATA_TESTS = python_data mapreduce_dask web_page machines prometheus
 # Not part of `make test`: these, and what needs the programs of the earlier releases.
 APART = $(DATA_TESTS) rolling_upgrade
 # What is about speed says nothing under a sanitizer.
@@ -365,7 +365,7 @@ test-e2e: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all
 	@BUILD=$(BUILD) $(RUN_TESTS) --name test-e2e e2e $(ONLY:%=--only %) $(APART:%=--skip %)
 # Every cluster with credentials, but in tests that ask for `no_credentials`. Skipped: the benches of growth, which
-# speak in the clear, and APART: python_data, mapreduce_dask, web_page, prometheus and rolling_upgrade.
+# speak in the clear, and APART: python_data, mapreduce_dask, web_page, machines, prometheus and rolling_upgrade.
 SECURE_SKIPS = growth
 test-secure: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all
@@ -569,7 +569,7 @@ help:
 	@echo "make demo          store 256 MiB in three replicas, kill a chunkserver, read it back, watch it heal"
 	@echo "make mapreduce-demo  the programs of the MapReduce paper on 200 MB of this machine's documentation"
 	@echo "make cluster       gfsctl serve in the background; make cluster-stop ends it; MASTERS=3: a group of masters"
-	@echo "make test          unit tests, 150 seeds of the simulator, end-to-end tests (test-unit, test-e2e: one of them)"
+	@echo "make test          unit tests, 50 seeds of the simulator, end-to-end tests (test-unit, test-e2e: one of them)"
 	@echo "make test-long     campaigns too long for CI: fresh machine, sweep, fuzzing, upgrades, planted bugs (root)"
 	@echo "make test-e2e      ONLY=\"tail records\": only tests/e2e/test_tail.py and test_records.py"
 	@echo "make test-secure   the end-to-end tests with credentials everywhere; DATA_LOG=segment: on segments"

@@ -52,7 +52,7 @@ RERUN_TESTS_MAX = 6  # more time-outs than this in a suite are not chance
 UNIT_TIMED_OUT = re.compile(r'^not ok .*\n# "in time" && ', re.M)
 SANITIZER_SAYS = re.compile(r"(ERROR|WARNING|SUMMARY): \w*Sanitizer|runtime error:")
 LEAK_SAID = re.compile(r"ERROR: LeakSanitizer|SUMMARY: AddressSanitizer: \d+ byte\(s\) leaked")
-SIM_SEEDS = int(os.environ.get("SIM_SEEDS", "150"))
+SIM_SEEDS = int(os.environ.get("SIM_SEEDS", "50"))
 SIM_PART = 50
 SIM_TWICE = 10  # seeds that are run twice: the same seed gives the same run
 

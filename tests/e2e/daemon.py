@@ -1,13 +1,15 @@
 """One gfs-master or gfs-chunkserver process under test."""
 
+import contextlib
 import glob
 import itertools
 import os
 import re
 import signal
 import subprocess
+import time
 
-from waiting import SLOW, wait_until
+from waiting import SLOW, pause, wait_until
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BUILD = os.path.join(ROOT, os.environ.get("BUILD", "build"))
@@ -18,6 +20,7 @@ SHARED_BIN = os.path.join(BUILD, "shared")  # the daemons, with LevelDB as a sha
 NET_THREADS = os.environ.get("NET_THREADS")
 START_TIMEOUT_S = 20
 STOP_TIMEOUT_S = 20
+FREEZE_TIMEOUT_S = 5
 CANNOT_LISTEN = re.compile(r"event=start_failed.*=CONN\b")
 
 
@@ -47,6 +50,15 @@ def stacks(pid):
     except (FileNotFoundError, subprocess.TimeoutExpired):
         return ""
     return "\n".join(line for line in done.stdout.splitlines() if line.startswith(("#", "Thread")))
+
+
+def is_running(pid):
+    """True if a thread is neither stopped nor inside the kernel, from where it returns stopped."""
+    for path in glob.glob(f"/proc/{pid}/task/*/stat"):
+        with contextlib.suppress(OSError), open(path) as stat:
+            if stat.read().rpartition(") ")[2].startswith(("R", "S")):
+                return True
+    return False
 
 
 def with_clock(offset):
@@ -139,7 +151,11 @@ class Daemon:
         return self.proc is not None and self.proc.poll() is None
 
     def signal(self, signo):
+        """After SIGSTOP, returns once every thread has stopped: until then they still answer."""
         self.proc.send_signal(signo)
+        until = time.monotonic() + FREEZE_TIMEOUT_S
+        while signo == signal.SIGSTOP and is_running(self.pid) and time.monotonic() < until:
+            pause(0.001)
 
     def kill(self):
         """SIGKILL: the usual way to stop."""

@@ -58,7 +58,11 @@ class Crew:
         for process in reversed(self.processes):
             process.terminate()
         for process in self.processes:
-            process.wait()
+            try:
+                process.wait(10 * SLOW)
+            except subprocess.TimeoutExpired:  # dask's shutdown can hang
+                process.kill()
+                process.wait()
 
 
 @pytest.fixture

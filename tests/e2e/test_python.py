@@ -292,9 +292,12 @@ def test_a_signal_interrupts_a_call(fs, cluster):
         for call in (lambda: file.pread(MIB, 0), lambda: hanging.write(b"x") and hanging.sync()):
             timer = threading.Timer(0.3, os.kill, (os.getpid(), signal.SIGUSR1))
             timer.start()
-            with pytest.raises(Interrupted):
-                call()
-            timer.join()
+            try:
+                with pytest.raises(Interrupted):
+                    call()
+            finally:
+                timer.cancel()
+                timer.join()
         assert fs.stat("/f").size_bytes == MIB  # the connection goes on
         with pytest.raises(Interrupted):
             file.pread(1, 0)
