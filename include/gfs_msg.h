@@ -29,6 +29,9 @@ static inline enum gfs_msg_right gfs_msg_right(enum gfs_msg type)
     return GFS_RIGHT_FILE; /* unknown message: always denied */
 }
 
+/* Bits of HelloOk.features. */
+#define GFS_FEATURE_INODES 1U /* inode.proto, session.proto, fields from 80 of master.proto */
+
 enum gfs_role {
     GFS_ROLE_CLIENT = 1,
     GFS_ROLE_CHUNKSERVER = 2,

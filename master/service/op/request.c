@@ -19,11 +19,24 @@ const struct request_type *request_type_of(enum gfs_msg type)
     return (size_t)type < sizeof(TYPES) / sizeof(TYPES[0]) ? TYPES[type] : NULL;
 }
 
+static const Gfs__Context *find_context(const ProtobufCMessage *msg)
+{
+    const ProtobufCMessageDescriptor *type = msg->descriptor;
+    /* Fields are in the order of their numbers, and the context has the highest. */
+    const ProtobufCFieldDescriptor *last =
+        type->n_fields ? &type->fields[type->n_fields - 1] : NULL;
+    if (last == NULL || last->descriptor != &gfs__context__descriptor) {
+        return NULL;
+    }
+    return *(Gfs__Context *const *)((const char *)msg + last->offset);
+}
+
 void request_parse(struct request *ret_request, enum gfs_msg type, const void *msg)
 {
     memset(ret_request, 0, offsetof(struct request, paths));
     ret_request->type = request_type_of(type);
     ret_request->msg = msg;
+    ret_request->context = find_context(msg);
     assert(ret_request->type != NULL);
     if (ret_request->type->parse != NULL) {
         ret_request->type->parse(ret_request);

@@ -8,6 +8,7 @@
 #ifndef MASTER_SERVICE_REQUEST_H
 #define MASTER_SERVICE_REQUEST_H
 
+#include "context.pb-c.h"
 #include "master/service/service.h"
 
 #define REQUEST_PATHS_MAX    2U
@@ -55,6 +56,7 @@ struct request {
     struct rpc_request *rpc; /* NULL for the status page */
     struct namespace *ns;
     struct ns_user user;
+    const Gfs__Context *context;         /* NULL: the message has none */
     const struct replica_view *follower; /* NULL on the leader */
     uint32_t age_ms;                     /* of a follower's metadata; 0 on the leader */
 

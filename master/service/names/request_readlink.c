@@ -1,0 +1,11 @@
+/* READLINK: not served yet. */
+#include "names.h"
+
+static enum gfs_err apply(struct op *op, struct request *request)
+{
+    (void)op;
+    (void)request;
+    return GFS_ERR_UNSUPPORTED;
+}
+
+const struct request_type request_readlink = {.apply = apply};
