@@ -523,8 +523,8 @@ install: all $(BUILD)/install/gfs.pc
 	install -m 755 $(LIBGFS_SO).0 $(DESTDIR)$(LIBDIR)
 	ln -sf libgfs.so.0 $(DESTDIR)$(LIBDIR)/libgfs.so
 	install -m 644 $(BUILD)/install/gfs.pc $(DESTDIR)$(LIBDIR)/pkgconfig
-	install -m 644 include/gfs.h include/gfs_admin.h include/gfs_err.h include/gfs_err.tbl \
-	    $(DESTDIR)$(PREFIX)/include/gfs
+	install -m 644 include/gfs.h include/gfs_admin.h include/gfs_inode.h include/gfs_err.h \
+	    include/gfs_err.tbl $(DESTDIR)$(PREFIX)/include/gfs
 	install -D -m 644 deploy/gfsctl.bash \
 	    $(DESTDIR)$(PREFIX)/share/bash-completion/completions/gfsctl
 	install -D -m 644 deploy/gfsctl.zsh $(DESTDIR)$(PREFIX)/share/zsh/$(ZSH_DIR)/_gfsctl

@@ -1,0 +1,312 @@
+/*
+ * libgfs: inodes, links, extended attributes, sessions and locks. See docs/library.md.
+ *
+ * These calls need a master that has them. An older one gives UNSUPPORTED, and nothing is sent.
+ *
+ * A file is named by (base, path). With base 0 the path is absolute. Otherwise it is relative to
+ * the inode `base`, and "" names that inode itself; STALE_HANDLE: there is no such inode. Symbolic
+ * links are followed in all but the last component, unless the call's flags say otherwise.
+ *
+ * Every struct begins with struct_size, which the caller sets to its sizeof, in outputs too. Other
+ * fields default to 0. Every `ret_attr` and every `call` may be NULL.
+ */
+#ifndef GFS_INODE_H
+#define GFS_INODE_H
+
+#include "gfs.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* ---- options of a call ---- */
+
+/* The user for whom a mount or gateway acts. Its credential must allow that. */
+#define GFS_CALLER_GROUPS_MAX 1024U
+struct gfs_caller {
+    size_t struct_size;
+    uint32_t uid;
+    uint32_t gid;
+    const uint32_t *groups; /* supplementary */
+    size_t group_count;
+};
+
+enum gfs_call_flags {
+    GFS_CALL_FOLLOW = 1,      /* also follow a symbolic link in the last component */
+    GFS_CALL_NO_SYMLINKS = 2, /* follow none at all */
+};
+
+#define GFS_ASYNC_CALLS_MAX 1024U /* in flight for one struct gfs */
+
+struct gfs_cancel_token; /* ends waits for locks */
+
+struct gfs_call {
+    size_t struct_size;
+    uint32_t flags;                  /* enum gfs_call_flags */
+    const struct gfs_caller *caller; /* NULL: the connection's own user */
+    /* An open file of the inode `base`: the call gets the access that the file was opened with,
+     * also after it was unlinked. It must stay open until the call ends. */
+    struct gfs_file *file;
+    /* For gfs_remove_at, gfs_publish and gfs_open_at with CREATE: fail with PRECONDITION unless the
+     * name refers to this inode and, if if_change is not 0, its change counter has that value. */
+    uint64_t if_inode;
+    uint64_t if_change;
+    struct gfs_cancel_token *cancel; /* for gfs_setlk and gfs_flock; must outlive the call */
+    /*
+     * Makes the call asynchronous. If it returns GFS_OK, `done` is called exactly once with the
+     * result. Otherwise nothing has happened and `done` is not called; BUSY: GFS_ASYNC_CALLS_MAX
+     * are in flight. Inputs are copied. Outputs must stay valid until `done`.
+     *
+     * `done` runs on a worker thread of the library, where gfs_last_error describes `err`. Several
+     * run at once, in no order, possibly before the call returns. It may make further calls, but
+     * must not wait for a lock or for another `done`, nor call gfs_disconnect, which waits for it.
+     */
+    void (*done)(void *arg, enum gfs_err err);
+    void *arg;
+};
+
+/* ---- attributes ---- */
+
+struct gfs_inode_attr {
+    size_t struct_size;
+    uint64_t inode;
+    uint64_t change;     /* never 0; differs after every change of the data or attributes */
+    uint64_t size_bytes; /* with this client's unsynced writes */
+    uint64_t rdev;
+    int64_t atime_s; /* since the epoch */
+    int64_t mtime_s;
+    int64_t ctime_s;
+    uint32_t atime_ns;
+    uint32_t mtime_ns;
+    uint32_t ctime_ns;
+    uint32_t mode; /* type and permissions, as st_mode */
+    uint32_t nlink;
+    uint32_t uid;
+    uint32_t gid;
+    uint32_t goal;
+    uint32_t chunk_size_bytes;
+    uint32_t chunk_count;
+    uint32_t entry_count; /* as in struct gfs_attr */
+    bool has_xattrs;      /* ACLs included */
+};
+
+GFS_API enum gfs_err gfs_stat_at(struct gfs *fs, uint64_t base, const char *path,
+                                 struct gfs_inode_attr *ret_attr,
+                                 const struct gfs_call *call) GFS_MUST_CHECK;
+
+enum gfs_set_flags {
+    GFS_SET_MODE = 1, /* the permission bits; the type is ignored */
+    GFS_SET_UID = 2,
+    GFS_SET_GID = 4,
+    GFS_SET_SIZE = 8, /* as gfs_truncate, in a step of its own before the others */
+    GFS_SET_ATIME = 16,
+    GFS_SET_MTIME = 32,
+    GFS_SET_ATIME_NOW = 64,
+    GFS_SET_MTIME_NOW = 128,
+};
+/* Sets the fields of `attr` that `which` (enum gfs_set_flags) selects. */
+GFS_API enum gfs_err gfs_setattr_at(struct gfs *fs, uint64_t base, const char *path,
+                                    const struct gfs_inode_attr *attr, uint32_t which,
+                                    struct gfs_inode_attr *ret_attr,
+                                    const struct gfs_call *call) GFS_MUST_CHECK;
+
+enum gfs_xattr_flags {
+    GFS_XATTR_CREATE = 1,  /* EXISTS if it is there */
+    GFS_XATTR_REPLACE = 2, /* NO_ATTR if it is not */
+};
+/* *ret_value is followed by a NUL, which is not counted. Free it with gfs_free. */
+GFS_API enum gfs_err gfs_getxattr_at(struct gfs *fs, uint64_t base, const char *path,
+                                     const char *name, char **ret_value, size_t *ret_len_bytes,
+                                     const struct gfs_call *call) GFS_MUST_CHECK;
+/* The names, each followed by a NUL, as in listxattr(2). Free *ret_names with gfs_free. */
+GFS_API enum gfs_err gfs_listxattr_at(struct gfs *fs, uint64_t base, const char *path,
+                                      char **ret_names, size_t *ret_len_bytes,
+                                      const struct gfs_call *call) GFS_MUST_CHECK;
+GFS_API enum gfs_err gfs_setxattr_at(struct gfs *fs, uint64_t base, const char *path,
+                                     const char *name, const void *value, size_t len_bytes,
+                                     uint32_t flags, const struct gfs_call *call) GFS_MUST_CHECK;
+GFS_API enum gfs_err gfs_removexattr_at(struct gfs *fs, uint64_t base, const char *path,
+                                        const char *name,
+                                        const struct gfs_call *call) GFS_MUST_CHECK;
+
+/* ---- directories and names ---- */
+
+struct gfs_listing; /* a page of directory entries; free it with gfs_free */
+
+/*
+ * Up to `limit` entries (0: as many as the master sends) in byte order of their names, beginning
+ * after the name `after` (NULL or "": with the first). That name need not exist any more, so a
+ * listing resumes correctly while the directory changes. There are no entries "." and "..".
+ */
+GFS_API enum gfs_err gfs_list_at(struct gfs *fs, uint64_t base, const char *path, const char *after,
+                                 uint32_t limit, struct gfs_listing **ret_listing,
+                                 const struct gfs_call *call) GFS_MUST_CHECK;
+GFS_API size_t gfs_listing_count(const struct gfs_listing *listing);
+/* Whether more entries follow this page. */
+GFS_API bool gfs_listing_more(const struct gfs_listing *listing);
+/* The name of an entry, valid as long as the listing; NULL: there is no such index. */
+GFS_API const char *gfs_listing_entry(const struct gfs_listing *listing, size_t index,
+                                      struct gfs_inode_attr *ret_attr);
+
+/* Modes are exact here: 0 is no permission at all, and no umask applies. */
+#define GFS_MKDIR_PARENTS 1U /* make missing parents; an existing directory is no error */
+GFS_API enum gfs_err gfs_mkdir_at(struct gfs *fs, uint64_t base, const char *path, uint32_t mode,
+                                  uint32_t flags, struct gfs_inode_attr *ret_attr,
+                                  const struct gfs_call *call) GFS_MUST_CHECK;
+/* An empty file, FIFO, socket or device node, by the type in `mode`. */
+GFS_API enum gfs_err gfs_mknod_at(struct gfs *fs, uint64_t base, const char *path, uint32_t mode,
+                                  uint64_t rdev, struct gfs_inode_attr *ret_attr,
+                                  const struct gfs_call *call) GFS_MUST_CHECK;
+GFS_API enum gfs_err gfs_symlink_at(struct gfs *fs, uint64_t base, const char *path,
+                                    const char *target, struct gfs_inode_attr *ret_attr,
+                                    const struct gfs_call *call) GFS_MUST_CHECK;
+/* Also of a link that was made with GFS_MODE_LINK. Free *ret_target with gfs_free. */
+GFS_API enum gfs_err gfs_readlink_at(struct gfs *fs, uint64_t base, const char *path,
+                                     char **ret_target, const struct gfs_call *call) GFS_MUST_CHECK;
+/* A hard link: `to` becomes another name of the file `from`. */
+GFS_API enum gfs_err gfs_link_at(struct gfs *fs, uint64_t from_base, const char *from,
+                                 uint64_t to_base, const char *to, struct gfs_inode_attr *ret_attr,
+                                 const struct gfs_call *call) GFS_MUST_CHECK;
+
+enum gfs_remove_flags {
+    GFS_REMOVE_DIR = 1, /* an empty directory, as rmdir; otherwise as unlink */
+    GFS_REMOVE_NOW = 2, /* bypass the trash */
+};
+GFS_API enum gfs_err gfs_remove_at(struct gfs *fs, uint64_t base, const char *path, uint32_t flags,
+                                   const struct gfs_call *call) GFS_MUST_CHECK;
+
+enum gfs_rename_flags {
+    GFS_RENAME_NO_REPLACE = 1, /* EXISTS if `to` is there */
+    GFS_RENAME_EXCHANGE = 2,   /* swap two existing names */
+};
+GFS_API enum gfs_err gfs_rename_at(struct gfs *fs, uint64_t from_base, const char *from,
+                                   uint64_t to_base, const char *to, uint32_t flags,
+                                   const struct gfs_call *call) GFS_MUST_CHECK;
+
+/* ---- open files ---- */
+
+/* How a new file is made. NULL: with the mode of gfs_open, and the defaults. */
+struct gfs_new_file {
+    size_t struct_size;
+    uint32_t mode; /* exact; with ATOMIC, GFS_MODE_LINK may be added */
+    uint32_t goal; /* this and the next two: as in struct gfs_create_options */
+    uint32_t chunk_size_bytes;
+    uint64_t expected_bytes;
+    bool parents; /* with ATOMIC: missing directories are made when it is published */
+};
+
+/*
+ * Opens a file for the calls of gfs.h; `flags` are those of gfs_open. Permissions are checked now,
+ * and the file stays usable after it is unlinked. All files of one inode that are opened this way
+ * share cached locations, read-ahead and unsynced writes.
+ *
+ * The file belongs to the client's session, which begins with the first such file. Once the session
+ * has expired, every call on the file fails with SESSION_EXPIRED; close it and open it again. An
+ * ATOMIC file is private, needs no session and cannot be locked.
+ */
+GFS_API enum gfs_err gfs_open_at(struct gfs *fs, uint64_t base, const char *path, int flags,
+                                 const struct gfs_new_file *new_file, struct gfs_file **ret_file,
+                                 struct gfs_inode_attr *ret_attr,
+                                 const struct gfs_call *call) GFS_MUST_CHECK;
+GFS_API uint64_t gfs_file_inode(const struct gfs_file *file);
+/* gfs_sync and gfs_close with a `call`, for their asynchronous form. */
+GFS_API enum gfs_err gfs_fsync(struct gfs_file *file, const struct gfs_call *call) GFS_MUST_CHECK;
+GFS_API enum gfs_err gfs_fclose(struct gfs_file *file, const struct gfs_call *call) GFS_MUST_CHECK;
+
+struct gfs_xattr {
+    size_t struct_size;
+    const char *name;
+    const void *value;
+    size_t len_bytes;
+};
+struct gfs_publish_options {
+    size_t struct_size;
+    const struct gfs_inode_attr *attr; /* with `which`, as in gfs_setattr_at, but not the size */
+    uint32_t which;
+    const struct gfs_xattr *xattrs;
+    size_t xattr_count;
+    /* Makes it a symbolic link. Write the target as its contents too, for older clients. */
+    const char *target;
+};
+/*
+ * gfs_close of an ATOMIC file from gfs_open_at: it gets its name, data and attributes in one step,
+ * or not at all. The condition is that of `call`, or else that of gfs_open_at. `options` may be
+ * NULL. The file is freed whatever the result, unless an asynchronous call is not accepted.
+ */
+GFS_API enum gfs_err gfs_publish(struct gfs_file *file, const struct gfs_publish_options *options,
+                                 struct gfs_inode_attr *ret_attr,
+                                 const struct gfs_call *call) GFS_MUST_CHECK;
+
+/* ---- advisory locks, on files from gfs_open_at ---- */
+
+enum gfs_lock_type {
+    GFS_LOCK_NONE = 0, /* unlock */
+    GFS_LOCK_SHARED = 1,
+    GFS_LOCK_EXCLUSIVE = 2,
+};
+
+struct gfs_lock {
+    size_t struct_size;
+    enum gfs_lock_type type;
+    bool flock; /* of the whole file; as in Linux, it never conflicts with a byte range */
+    uint64_t start;
+    uint64_t len_bytes; /* 0: however long the file becomes */
+    /* Locks of one owner replace each other. 0: this struct gfs_file. An owner's locks on the inode
+     * end when a file that it has locked through is closed. */
+    uint64_t owner;
+    uint32_t pid;     /* for display; 0: this process */
+    uint64_t session; /* set by gfs_getlk */
+};
+
+#define GFS_WAIT_FOREVER UINT32_MAX
+/*
+ * Takes, changes or releases a lock, waiting at most wait_ms for others. WOULD_BLOCK: it is still
+ * held by another owner. CANCELLED: see gfs_cancel. Taking a lock drops what is cached of the file.
+ * Releasing or weakening one syncs the file first; if that fails, its error is returned and the
+ * lock is released all the same.
+ */
+GFS_API enum gfs_err gfs_setlk(struct gfs_file *file, const struct gfs_lock *lock, uint32_t wait_ms,
+                               const struct gfs_call *call) GFS_MUST_CHECK;
+/* gfs_setlk of a flock that the file itself owns. */
+GFS_API enum gfs_err gfs_flock(struct gfs_file *file, enum gfs_lock_type type, uint32_t wait_ms,
+                               const struct gfs_call *call) GFS_MUST_CHECK;
+/* A lock that conflicts with `lock`; its type is NONE if there is none. */
+GFS_API enum gfs_err gfs_getlk(struct gfs_file *file, const struct gfs_lock *lock,
+                               struct gfs_lock *ret_conflict,
+                               const struct gfs_call *call) GFS_MUST_CHECK;
+
+GFS_API enum gfs_err gfs_cancel_new(struct gfs *fs,
+                                    struct gfs_cancel_token **ret_cancel) GFS_MUST_CHECK;
+/* Ends the present and future waits that use `cancel`, and returns at once. Such a call fails with
+ * CANCELLED, or succeeds if the lock was granted first. Any thread, but not a signal handler. */
+GFS_API void gfs_cancel(struct gfs_cancel_token *cancel);
+GFS_API void gfs_cancel_free(struct gfs_cancel_token *cancel);
+
+/* ---- the session ---- */
+
+/* What may have changed. The library fills it in. */
+struct gfs_invalidation {
+    size_t struct_size;
+    uint64_t inode;   /* its attributes; 0: everything that was ever cached */
+    const char *name; /* also this entry of the directory; NULL: none */
+    bool data;        /* also its contents, or all its entries */
+};
+/*
+ * From now on, `invalidate` is called when something changes that a call of this header has
+ * returned. That needs a session, which those calls begin. It runs on a thread of its own, one call
+ * at a time, and may block and make calls other than gfs_disconnect. It can overtake the result
+ * that it is about. EXISTS: there is a callback already.
+ */
+GFS_API enum gfs_err gfs_watch(struct gfs *fs,
+                               void (*invalidate)(void *arg, const struct gfs_invalidation *what),
+                               void *arg) GFS_MUST_CHECK;
+/* What `gfsctl sessions` shows for sessions that begin later; cut at 255 bytes. */
+GFS_API void gfs_set_session_name(struct gfs *fs, const char *name);
+/* The current session; 0: there is none. */
+GFS_API uint64_t gfs_session_id(struct gfs *fs);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif
