@@ -90,7 +90,7 @@ LIBGFS_SO := $(BUILD)/lib/libgfs.so
 # All that the shared library needs beside client/. `pip install` compiles and requires no more than
 # this (python/gfs_compile.py).
 LIBGFS_PKGS     := libevent_core libssl libcrypto libprotobuf-c libisal
-LIBGFS_COMMON_O := $(filter $(addprefix $(BUILD)/obj/common/,auth/% base/% loop/% masters/% rpc/% \
+LIBGFS_COMMON_O := $(filter $(addprefix $(BUILD)/obj/common/,auth/% base/% locks/% loop/% masters/% rpc/% \
                    process/uuid.o),$(COMMON_O))
 LIBGFS_COMMON_A := $(BUILD)/lib/libgfs-common.a
 
