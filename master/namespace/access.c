@@ -2,6 +2,7 @@
 
 #include "entries.h"
 #include "inode.h"
+#include "resolve.h"
 
 #define MAY_READ   4u
 #define MAY_WRITE  2u
@@ -142,6 +143,49 @@ static enum gfs_err deny(const struct ns_resolved *at, uint32_t depth, const cha
         path_next(&prefix, &name);
     }
     *ret_denial = (struct ns_denial){what, prefix.at};
+    if (depth > 0 && prefix.data != at->address.path) {
+        ret_denial->path_bytes = at->address.path_bytes;
+    }
+    return GFS_ERR_ACCESS;
+}
+
+/* An inode number gives no more than a path to it would. What has no path is its owner's. */
+static bool may_use_base(const struct namespace *ns, const struct ns_user *user,
+                         const struct ns_resolved *at)
+{
+    const struct inode *base = at->base;
+    if (base == NULL || base->id == NS_ROOT_INODE || at->base_is_open) {
+        return true;
+    }
+    bool has_path = ns_path(ns, base, NULL, 0) > 1;
+    return ns_may_see(ns, user, base) && (has_path || ns_owns(ns, user, base));
+}
+
+struct search_check {
+    const struct namespace *ns;
+    const struct ns_user *user;
+    struct ns_denial denial; /* the first one */
+};
+
+static void check_step(void *arg, const struct inode *dir, struct path_name name, size_t dir_bytes)
+{
+    struct search_check *check = arg;
+    if (check->denial.what == NULL && !may(check->ns, check->user, dir, MAY_SEARCH)) {
+        check->denial = (struct ns_denial){"search", dir_bytes};
+    }
+}
+
+/* After a symbolic link, the directories that were searched are not those above the result. */
+static enum gfs_err check_search_again(const struct namespace *ns, const struct ns_user *user,
+                                       const struct ns_resolved *at, struct ns_denial *ret_denial)
+{
+    struct search_check check = {.ns = ns, .user = user};
+    struct ns_resolved again;
+    ns_resolve_steps(ns, &at->address, check_step, &check, &again);
+    if (check.denial.what == NULL) {
+        return GFS_OK;
+    }
+    *ret_denial = check.denial;
     return GFS_ERR_ACCESS;
 }
 
@@ -149,6 +193,12 @@ static enum gfs_err deny(const struct ns_resolved *at, uint32_t depth, const cha
 static enum gfs_err check_search(const struct namespace *ns, const struct ns_user *user,
                                  const struct ns_resolved *at, struct ns_denial *ret_denial)
 {
+    if (!may_use_base(ns, user, at)) {
+        return deny(at, 0, "reach", ret_denial);
+    }
+    if (at->links > 0) {
+        return check_search_again(ns, user, at, ret_denial);
+    }
     uint32_t denied = at->depth;
     const struct inode *dir = at->dir;
     for (uint32_t depth = at->depth; depth > 0; depth--) {

@@ -31,7 +31,7 @@ enum ns_access_mode {
 
 /* Why not. */
 struct ns_denial {
-    const char *what;  /* "search", "read", "write to", "own" */
+    const char *what;  /* "reach", "search", "read", "write to", "own" */
     size_t path_bytes; /* length of the path prefix that was denied */
 };
 

@@ -287,6 +287,10 @@ struct ns_memo {
  * memos of the operation, this one included. BUSY. */
 enum gfs_err ns_memo_init(struct namespace *ns, const struct ns_bin *bin, const struct path *path,
                           bool whole, uint32_t count, struct ns_memo *ret_memo) GFS_MUST_CHECK;
+/* The same with the whole path of a name, however it was reached. */
+enum gfs_err ns_memo_init_at(struct namespace *ns, const struct ns_bin *bin,
+                             const struct ns_resolved *at, uint32_t count,
+                             struct ns_memo *ret_memo) GFS_MUST_CHECK;
 void ns_memo_release(struct ns_memo *memo);
 /* Takes the inode's name away and remembers it. Room for RECORD_NAME + RECORD_PAST. */
 void ns_take_name(struct namespace *ns, struct inode *inode, struct ns_memo *take_memo, bool keep,

@@ -130,15 +130,31 @@ enum gfs_err ns_inode_live(const struct namespace *ns, uint64_t inode_id,
 void ns_attr(const struct namespace *ns, const struct inode *inode, struct inode_attr *ret_attr);
 uint64_t inode_id(const struct inode *inode);
 
+/* Which symbolic links in a path are followed; as Follow on the wire. */
+enum ns_follow { NS_FOLLOW_NONE, NS_FOLLOW_PARENTS, NS_FOLLOW_ALL };
+
+/* How a request names a file (resolve.h). */
+struct ns_address {
+    uint64_t base; /* the inode that the path is relative to; 0: it is absolute */
+    const void *path;
+    size_t path_bytes; /* 0: the base itself */
+    enum ns_follow follow;
+    bool needs_name; /* the base itself is NOT_FOUND, as an empty path is in POSIX */
+};
+
 /* A path and how far it leads. It borrows the path's bytes, and is valid until a name changes. */
 struct ns_resolved {
     enum gfs_err err;      /* as from ns_lookup */
     struct inode *inode;   /* what the path names; NULL unless err is GFS_OK */
-    struct inode *dir;     /* the last directory searched; NULL: the root, or a malformed path */
+    struct inode *dir;     /* the last directory searched; NULL: the path ends in no name */
     struct path_name name; /* the component looked up there: the last, unless the walk failed */
-    struct inode *entry;   /* what that name refers to, or the root; NULL: nothing */
+    struct inode *entry;   /* what that name refers to, or the base; NULL: nothing */
     uint32_t depth;        /* components looked up */
-    struct path path;      /* zeroed if malformed */
+    struct path path;      /* that has `name`: perhaps a link's target; zeroed if malformed */
+    struct ns_address address;
+    struct inode *base; /* where the walk began; NULL: it is gone */
+    uint32_t links;     /* symbolic links followed */
+    bool base_is_open;  /* for ns_access: the user has it open, so nothing above it is checked */
 };
 void ns_resolve(const struct namespace *ns, const void *path, size_t path_bytes,
                 struct ns_resolved *ret_at);

@@ -277,56 +277,6 @@ void ns_drop_inode(struct namespace *ns, struct inode *inode)
     slab_free(&ns->inodes, ref);
 }
 
-void ns_resolve(const struct namespace *ns, const void *path, size_t path_bytes,
-                struct ns_resolved *ret_at)
-{
-    *ret_at = (struct ns_resolved){0};
-    ret_at->err = path_init(&ret_at->path, path, path_bytes);
-    if (ret_at->err != GFS_OK) {
-        return;
-    }
-    struct path walk = ret_at->path;
-    struct inode *entry = inode_at(ns, ns->root);
-    while (ret_at->depth < walk.depth && entry != NULL && entry->is_dir) {
-        if (++ret_at->depth < walk.depth) {
-            path_next(&walk, &ret_at->name);
-        } else {
-            ret_at->name = walk.last;
-        }
-        ret_at->dir = entry;
-        entry = entries_find(ns, entry, &ret_at->name);
-    }
-    ret_at->entry = entry;
-    if (entry == NULL) {
-        ret_at->err = GFS_ERR_NOT_FOUND;
-    } else if (ret_at->depth < walk.depth) {
-        ret_at->err = GFS_ERR_NOT_DIR;
-    } else {
-        ret_at->inode = entry;
-    }
-}
-
-enum gfs_err ns_lookup(const struct namespace *ns, const void *path, size_t path_bytes,
-                       struct inode **ret_inode)
-{
-    struct ns_resolved at;
-    ns_resolve(ns, path, path_bytes, &at);
-    if (at.err == GFS_OK) {
-        *ret_inode = at.inode;
-    }
-    return at.err;
-}
-
-bool ns_resolved_has_name(const struct ns_resolved *at)
-{
-    return at->dir != NULL && at->err != GFS_ERR_NOT_DIR;
-}
-
-enum gfs_err ns_check_parent(const struct ns_resolved *at)
-{
-    return at->err == GFS_ERR_NOT_FOUND && at->depth == at->path.depth ? GFS_OK : at->err;
-}
-
 size_t ns_path(const struct namespace *ns, const struct inode *inode, void *ret_path, size_t cap)
 {
     size_t bytes = 0;

@@ -6,6 +6,7 @@
 #include "entries.h"
 #include "inode.h"
 #include "record.h"
+#include "resolve.h"
 #include "trash.h"
 
 enum gfs_err ns_memo_init(struct namespace *ns, const struct ns_bin *bin, const struct path *path,
@@ -37,6 +38,20 @@ enum gfs_err ns_memo_init(struct namespace *ns, const struct ns_bin *bin, const 
     memcpy(memo.text + memo.text_bytes, bin->by, memo.by_bytes);
     *ret_memo = memo;
     return GFS_OK;
+}
+
+enum gfs_err ns_memo_init_at(struct namespace *ns, const struct ns_bin *bin,
+                             const struct ns_resolved *at, uint32_t count, struct ns_memo *ret_memo)
+{
+    uint8_t whole[GFS_PATH_MAX_BYTES];
+    struct path path = at->path;
+    if (bin != NULL && !bin->forgets && (at->address.base != 0 || at->links > 0)) {
+        enum gfs_err err = path_init(&path, whole, ns_resolved_path(ns, at, whole));
+        if (err != GFS_OK) {
+            return err;
+        }
+    }
+    return ns_memo_init(ns, bin, &path, true, count, ret_memo);
 }
 
 void ns_memo_release(struct ns_memo *memo)

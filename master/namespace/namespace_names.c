@@ -220,7 +220,7 @@ enum gfs_err ns_publish(struct namespace *ns, struct inode *inode, const struct 
                                            RECORD_CHUNK_MAX_BYTES + RECORD_PAST_MAX_BYTES);
     }
     if (err == GFS_OK && there != NULL) {
-        err = ns_memo_init(ns, bin, &at->path, true, 1, &memo);
+        err = ns_memo_init_at(ns, bin, at, 1, &memo);
     }
     if (err != GFS_OK) {
         return err;
@@ -308,7 +308,7 @@ enum gfs_err ns_mkdir(struct namespace *ns, const struct ns_resolved *at,
         *ret_inode = at->inode;
         return GFS_OK;
     }
-    if (at->err != GFS_ERR_NOT_FOUND) {
+    if (at->err != GFS_ERR_NOT_FOUND || at->dir == NULL) {
         return at->err;
     }
     struct inode *inode = at->dir;
@@ -370,7 +370,7 @@ enum gfs_err ns_remove(struct namespace *ns, const struct ns_resolved *at, bool 
                                            RECORD_CHUNK_MAX_BYTES + RECORD_PAST_MAX_BYTES);
     }
     if (err == GFS_OK) {
-        err = ns_memo_init(ns, bin, &at->path, true, 1, &memo);
+        err = ns_memo_init_at(ns, bin, at, 1, &memo);
     }
     if (err != GFS_OK) {
         return err;
@@ -471,7 +471,7 @@ enum gfs_err ns_rename(struct namespace *ns, const struct ns_resolved *from,
         err = ns_memo_init(ns, from_bin, &from->path, false, 2, &moved);
     }
     if (err == GFS_OK && there != NULL) {
-        err = ns_memo_init(ns, to_bin, &to->path, true, 2, &replaced);
+        err = ns_memo_init_at(ns, to_bin, to, 2, &replaced);
     }
     if (err != GFS_OK) {
         ns_memo_release(&moved);

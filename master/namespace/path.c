@@ -4,19 +4,19 @@
 
 #include "gfs_limits.h"
 
-static bool path_name_is_dots(const struct path_name *name)
+bool path_name_is_dots(const struct path_name *name)
 {
     return name->data[0] == '.' &&
            (name->len_bytes == 1 || (name->len_bytes == 2 && name->data[1] == '.'));
 }
 
-enum gfs_err path_init(struct path *ret_path, const void *data, size_t len_bytes)
+enum gfs_err path_init_relative(struct path *ret_path, const void *data, size_t len_bytes)
 {
     struct path path = {.data = data, .len_bytes = len_bytes};
     if (len_bytes > GFS_PATH_MAX_BYTES) {
         return GFS_ERR_NAME_TOO_LONG;
     }
-    if (len_bytes == 0 || path.data[0] != '/' || memchr(data, 0, len_bytes) != NULL) {
+    if (len_bytes > 0 && memchr(data, 0, len_bytes) != NULL) {
         return GFS_ERR_BAD_PATH;
     }
     struct path_name name;
@@ -33,6 +33,14 @@ enum gfs_err path_init(struct path *ret_path, const void *data, size_t len_bytes
     path.at = 0;
     *ret_path = path;
     return GFS_OK;
+}
+
+enum gfs_err path_init(struct path *ret_path, const void *data, size_t len_bytes)
+{
+    if (len_bytes <= GFS_PATH_MAX_BYTES && (len_bytes == 0 || *(const uint8_t *)data != '/')) {
+        return GFS_ERR_BAD_PATH;
+    }
+    return path_init_relative(ret_path, data, len_bytes);
 }
 
 int path_name_compare(const struct path_name *a, const struct path_name *b)

@@ -1,5 +1,5 @@
 /*
- * path: walks over absolute byte paths. Floor 5, pure.
+ * path: walks over byte paths. Floor 5, pure.
  *
  * Accepted: "/" and "/a/b". Repeated slashes and a trailing slash are ignored ("/a//b/" is
  * "/a/b"), as people expect of POSIX. Refused: empty or relative paths, "." and ".." components,
@@ -30,6 +30,11 @@ struct path {
 };
 
 enum gfs_err path_init(struct path *ret_path, const void *data, size_t len_bytes) GFS_MUST_CHECK;
+/* The same, but the path may be empty and needs no slash at its beginning. */
+enum gfs_err path_init_relative(struct path *ret_path, const void *data,
+                                size_t len_bytes) GFS_MUST_CHECK;
+/* True for "." and "..". */
+bool path_name_is_dots(const struct path_name *name);
 /* The next component; false after the last. */
 static inline bool path_next(struct path *path, struct path_name *ret_name)
 {

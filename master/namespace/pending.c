@@ -5,6 +5,7 @@
 #include "entries.h"
 #include "pending_table.h"
 #include "record_kind.h"
+#include "resolve.h"
 
 static uint64_t later(uint64_t a, uint64_t b)
 {
@@ -87,20 +88,28 @@ static uint64_t sequence_of_step(const struct pending *pending, const struct ino
                  pending_find_name(pending, dir->id, name));
 }
 
-uint64_t ns_pending_path(const struct namespace *ns, const void *path, size_t path_bytes,
+struct path_steps {
+    const struct pending *pending;
+    uint64_t sequence;
+};
+
+static void add_step(void *arg, const struct inode *dir, struct path_name name, size_t dir_bytes)
+{
+    struct path_steps *steps = arg;
+    steps->sequence = later(steps->sequence, sequence_of_step(steps->pending, dir, name));
+}
+
+uint64_t ns_pending_path(const struct namespace *ns, const struct ns_address *address,
                          const struct inode **ret_inode)
 {
-    struct path walk;
-    struct path_name name;
-    uint64_t sequence = 0;
-    const struct inode *inode =
-        path_init(&walk, path, path_bytes) == GFS_OK ? inode_at(ns, ns->root) : NULL;
-    while (inode != NULL && path_next(&walk, &name)) {
-        sequence = later(sequence, sequence_of_step(ns->pending, inode, name));
-        inode = inode->is_dir ? entries_find(ns, inode, &name) : NULL;
+    struct path_steps steps = {.pending = ns->pending};
+    struct ns_resolved at;
+    if (address->base != 0) {
+        steps.sequence = ns_pending_id(ns, address->base, ret_inode);
     }
-    *ret_inode = inode;
-    return sequence;
+    ns_resolve_steps(ns, address, add_step, &steps, &at);
+    *ret_inode = at.inode;
+    return steps.sequence;
 }
 
 uint64_t ns_pending_id(const struct namespace *ns, uint64_t id, const struct inode **ret_inode)

@@ -26,9 +26,9 @@ void ns_pending_add(struct namespace *ns, const struct changes *changes, uint64_
                     bool overtakes);
 void ns_pending_set_durable(struct namespace *ns, uint64_t sequence);
 
-/* Resolving the path: every name on it, present or absent, and the permissions and policies of the
- * directories. *ret_inode is NULL if the path does not resolve. */
-uint64_t ns_pending_path(const struct namespace *ns, const void *path, size_t path_bytes,
+/* Resolving the path: its base, every name on it, present or absent, and the permissions and
+ * policies of the directories. *ret_inode is NULL if the path does not resolve. */
+uint64_t ns_pending_path(const struct namespace *ns, const struct ns_address *address,
                          const struct inode **ret_inode);
 /* The same for an inode that is named by its id: that it exists, and where it is. */
 uint64_t ns_pending_id(const struct namespace *ns, uint64_t id, const struct inode **ret_inode);

@@ -14,6 +14,7 @@
 #include "policy.h"
 #include "record_kind.h"
 #include "recount.h"
+#include "resolve.h"
 #include "trash.h"
 #include "uptime.h"
 

@@ -66,13 +66,12 @@ bool service_snapshot_overlaps(const struct service *service, uint64_t top_id)
 
 void service_snapshot_entered(struct service *service, const struct ns_resolved *before)
 {
-    struct inode *inode;
     struct service_snapshot *snapshot;
     if ((service->snapshots == NULL && service->trees == NULL) || !ns_resolved_has_name(before)) {
         return;
     }
-    size_t new_bytes = (size_t)(before->name.data - before->path.data) + before->name.len_bytes;
-    if (ns_lookup(service->parts.ns, before->path.data, new_bytes, &inode) != GFS_OK) {
+    struct inode *inode = ns_resolved_now(service->parts.ns, before);
+    if (inode == NULL) {
         return;
     }
     DL_FOREACH (service->snapshots, snapshot) {

@@ -68,7 +68,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
         if (ns_access(request->ns, &user, &path->at, modes[i].mode, &denial) == GFS_OK) {
             rights[i].is_allowed = true;
         } else if ((rights[i].why = op_alloc(op, 1, SERVICE_ACCESS_BYTES)) != NULL) {
-            service_denial_text(op->request, &denial, path->text, rights[i].why);
+            service_denial_text(op->request, &denial, &path->address, rights[i].why);
         }
     }
     reply->rights = list;

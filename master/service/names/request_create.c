@@ -89,9 +89,8 @@ static void add_first_chunk(struct op *take_op, const struct request *request)
  * recorded: a retry gets another file, and the first one expires. */
 static void reply_with_spare(struct op *take_op, const struct request *request)
 {
-    const Gfs__CreateRequest *msg = request->msg;
     const struct inode *there = NULL;
-    op_finish_after(take_op, ns_pending_path(request->ns, msg->path.data, msg->path.len, &there));
+    op_finish_after(take_op, ns_pending_path(request->ns, &request->paths[0].address, &there));
 }
 
 static void take_spare(struct op *op, struct request *request, const struct lease_grant *grant)

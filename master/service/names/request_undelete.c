@@ -59,7 +59,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
         .path = msg->path.data,
         .path_bytes = msg->path.len,
         .to = msg->to.len > 0 ? msg->to.data : NULL,
-        .to_bytes = request->paths[0].text.len,
+        .to_bytes = request->paths[0].address.path_bytes,
         .recursive = msg->recursive,
     };
     struct inode *inode = NULL;

@@ -43,14 +43,31 @@ void request_parse(struct request *ret_request, enum gfs_msg type, const void *m
     }
 }
 
-void request_add_path(struct request *request, ProtobufCBinaryData text, enum ns_access_mode access,
-                      enum request_effect effect)
+void request_add_path_at(struct request *request, uint64_t base_inode, ProtobufCBinaryData text,
+                         Gfs__Follow follow, enum ns_access_mode access, enum request_effect effect)
 {
     assert(request->path_count < REQUEST_PATHS_MAX);
     struct request_path *path = &request->paths[request->path_count++];
-    path->text = text;
+    bool is_name =
+        access == NS_ACCESS_CREATE || access == NS_ACCESS_REPLACE || access == NS_ACCESS_REMOVE;
+    path->address = (struct ns_address){
+        .base = base_inode,
+        .path = text.data,
+        .path_bytes = text.len,
+        .follow = (enum ns_follow)follow,
+        .needs_name = is_name,
+    };
+    if (is_name && path->address.follow == NS_FOLLOW_ALL) {
+        path->address.follow = NS_FOLLOW_PARENTS;
+    }
     path->access = access;
     path->effect = effect;
+}
+
+void request_add_path(struct request *request, ProtobufCBinaryData text, enum ns_access_mode access,
+                      enum request_effect effect)
+{
+    request_add_path_at(request, 0, text, GFS__FOLLOW__FOLLOW_NONE, access, effect);
 }
 
 static void resolve(struct request *request, struct namespace *ns)
@@ -58,7 +75,7 @@ static void resolve(struct request *request, struct namespace *ns)
     request->ns = ns;
     for (uint32_t i = 0; i < request->path_count; i++) {
         struct request_path *path = &request->paths[i];
-        ns_resolve(ns, path->text.data, path->text.len, &path->at);
+        ns_resolve_at(ns, &path->address, &path->at);
     }
 }
 

@@ -8,7 +8,7 @@
 #ifndef MASTER_SERVICE_REQUEST_H
 #define MASTER_SERVICE_REQUEST_H
 
-#include "context.pb-c.h"
+#include "master.pb-c.h"
 #include "master/service/service.h"
 
 #define REQUEST_PATHS_MAX    2U
@@ -27,7 +27,7 @@ enum request_effect {
 };
 
 struct request_path {
-    ProtobufCBinaryData text;
+    struct ns_address address;
     enum ns_access_mode access;
     enum request_effect effect;
     struct ns_resolved at;
@@ -125,7 +125,12 @@ const struct request_type *request_type_of(enum gfs_msg type);
 void request_parse(struct request *ret_request, enum gfs_msg type, const void *msg);
 /* Parses the request, identifies its user and resolves its paths. */
 void request_init(struct request *ret_request, struct namespace *ns, struct rpc_request *rpc);
-/* For `parse`. */
+/* For `parse`: a path that is relative to base_inode, unless that is 0. If the access is to a name
+ * (create, replace, remove), the path must not be empty, and a link at its end is not followed. */
+void request_add_path_at(struct request *request, uint64_t base_inode, ProtobufCBinaryData text,
+                         Gfs__Follow follow, enum ns_access_mode access,
+                         enum request_effect effect);
+/* The same for a path from the root, in which no link is followed. */
 void request_add_path(struct request *request, ProtobufCBinaryData text, enum ns_access_mode access,
                       enum request_effect effect);
 /* Sets file.inode. STALE_HANDLE: it is gone, or it is removed and was to be written. */
@@ -140,7 +145,7 @@ enum gfs_err request_authorize(struct request *request, char buffer[REQUEST_DENI
                                const char **ret_detail) GFS_MUST_CHECK;
 /* Formats a denial, such as "may not read /a", and notes if root_squash applies to the sender. */
 void service_denial_text(const struct rpc_request *request, const struct ns_denial *denial,
-                         ProtobufCBinaryData path, char ret_text[SERVICE_ACCESS_BYTES]);
+                         const struct ns_address *address, char ret_text[SERVICE_ACCESS_BYTES]);
 /* Replaces the ids that a client asks for by those of its credential, if it has one. */
 void request_new_owner(const struct request *request, uint32_t *inout_uid, uint32_t *inout_gid);
 

@@ -51,11 +51,19 @@ static bool is_squashed(const struct rpc_request *request)
 }
 
 void service_denial_text(const struct rpc_request *request, const struct ns_denial *denial,
-                         ProtobufCBinaryData path, char ret_text[SERVICE_ACCESS_BYTES])
+                         const struct ns_address *address, char ret_text[SERVICE_ACCESS_BYTES])
 {
-    bool is_root = denial->path_bytes == 0;
-    snprintf(ret_text, SERVICE_ACCESS_BYTES, "may not %s %.*s%s", denial->what,
-             is_root ? 1 : (int)denial->path_bytes, is_root ? "/" : (const char *)path.data,
+    /* The base is shown by its number: its path may be none of the user's business. */
+    const char *path = denial->path_bytes > 0 ? address->path : "";
+    char base[32] = "";
+    if (address->base != 0) {
+        snprintf(base, sizeof(base), "inode %llu%s", (unsigned long long)address->base,
+                 path[0] != '\0' && path[0] != '/' ? "/" : "");
+    } else if (denial->path_bytes == 0) {
+        base[0] = '/';
+    }
+    snprintf(ret_text, SERVICE_ACCESS_BYTES, "may not %s %s%.*s%s", denial->what, base,
+             (int)denial->path_bytes, path,
              is_squashed(request) ? " (nobody by --root-squash)" : "");
 }
 
@@ -68,7 +76,7 @@ static const char *explain(const struct request *request, enum gfs_err err,
         return err == GFS_ERR_ACCESS && is_squashed(rpc) ? "--root-squash maps you to nobody here"
                                                          : request->denied_why;
     }
-    service_denial_text(rpc, &request->denial, request->denied_path->text, text);
+    service_denial_text(rpc, &request->denial, &request->denied_path->address, text);
     snprintf(buffer, REQUEST_DENIAL_BYTES, "%s %s", rpc_conn_subject(rpc->conn)->name, text);
     return buffer;
 }

@@ -29,8 +29,7 @@ static void require_targets(struct read_deps *deps, const struct rpc_request *rp
         read_require(deps, ns_pending_attr(ns, request.file.id));
     }
     for (uint32_t i = 0; i < request.path_count; i++) {
-        ProtobufCBinaryData path = request.paths[i].text;
-        read_require(deps, ns_pending_path(ns, path.data, path.len, &deps->inode));
+        read_require(deps, ns_pending_path(ns, &request.paths[i].address, &deps->inode));
         if (deps->inode != NULL && (request.type->flags & REQUEST_SHOWS_ATTR) != 0) {
             read_require(deps, ns_pending_attr(ns, inode_id(deps->inode)));
         }
