@@ -253,8 +253,8 @@ static bool start_service(struct master *master)
         .audit = master->audit,
     };
     if (master->group != NULL) {
-        parts.group =
-            (struct service_group){master->group, group_leads, group_confirm, group_epoch_next};
+        parts.group = (struct service_group){master->group, group_leads, group_confirm,
+                                             group_epoch_next, group_format_readers};
         shadow_end(master->shadow, &registry);
         parts.registry = &registry;
     }

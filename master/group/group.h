@@ -38,6 +38,7 @@
 struct changes;
 struct group;
 struct kv;
+struct ns_readers;
 
 /* The commits applied to the database since the last on_news, in order. Any not read by the time
  * on_news returns are skipped. */
@@ -113,6 +114,9 @@ void group_set_cluster(struct group *group, const uint8_t cluster_id[GFS_UUID_BY
 struct journal_backend group_backend(struct group *group);
 /* As epoch_next, for the whole group. Blocks. CANCELLED. */
 enum gfs_err group_epoch_next(void *group, uint32_t least, uint32_t *ret_epoch) GFS_MUST_CHECK;
+/* As formats_readers (formats.h). Any thread. */
+enum gfs_err group_format_readers(void *group, struct ns_readers *inout_readers,
+                                  char ret_detail[RPC_DETAIL_MAX_BYTES]) GFS_MUST_CHECK;
 /* Call before opening the database: installs a copy fetched from the leader, if there is one.
  * ret_detail as in group_new. */
 enum gfs_err group_take_state(const char *data_dir, char *ret_detail) GFS_MUST_CHECK;

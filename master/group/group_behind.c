@@ -4,6 +4,7 @@
 
 #include "common/process/process.h"
 #include "group_int.h"
+#include "master/namespace/tree.h"
 
 #define BEHIND_ASK_MS   3000u
 #define BEHIND_AGAIN_MS 2000u
@@ -33,6 +34,11 @@ void group_point_answer(struct group *group, struct rpc_request *take_request)
     Gfs__StatePointReply reply = GFS__STATE_POINT_REPLY__INIT;
     struct raft_node_stat stat = {0};
     struct raft_point point = {0};
+    char detail[GROUP_DETAIL_BYTES];
+    if (!group_format_admits(group, msg->newest_format, detail)) {
+        rpc_reply_error(take_request, GFS_ERR_BAD_FORMAT, 0, detail);
+        return;
+    }
     if (group->node != NULL) {
         raft_node_stat(group->node, &stat);
     }
@@ -80,6 +86,7 @@ static void behind_ask(struct group *group, void (*told)(void *, const struct rp
     raft_node_stat(group->node, &stat);
     msg.group = stat.group_id;
     msg.keep = group->behind.index;
+    msg.newest_format = RECORD_FORMAT;
     group->behind.kept_ms = loop_now_ms();
     struct rpc_call_args args = {
         .type = GFS_MSG_STATE_POINT,

@@ -134,7 +134,9 @@ static void change_invited(void *arg, const struct rpc_answer *answer)
         change_end(op, answer->err != GFS_OK ? answer->err : GFS_ERR_STOPPING, answer->detail);
         return;
     }
-    raft_node_add(op->group->node, op->id, op->addr, change_done, op);
+    struct group *group = op->group;
+    raft_node_add(group->node, op->id, op->addr, change_done, op);
+    group_format_refresh(group);
 }
 
 static void change_invite(struct change_op *op, uint64_t group_id)
@@ -178,13 +180,17 @@ static void change_met(void *arg, const struct rpc_answer *answer)
     }
     raft_node_stat(op->group->node, &stat);
     const struct raft_node_member *member = change_find(&stat, msg);
+    char detail[GROUP_DETAIL_BYTES];
     op->id = hello->id;
+    group_format_heard(op->group, hello);
     if (hello->group != 0 && hello->group != stat.group_id) {
         change_end(op, GFS_ERR_INVAL,
                    "the master there belongs to another group: start it with an empty --data");
     } else if (strcmp(hello->addr, op->addr) != 0) {
         change_end(op, GFS_ERR_INVAL,
                    "the master there has another --listen: both have to be the same address");
+    } else if (!group_format_admits(op->group, hello->newest_format, detail)) {
+        change_end(op, GFS_ERR_UNSUPPORTED, detail);
     } else if (stat.is_changing) {
         change_end(op, GFS_ERR_BUSY, change_words(CHANGE_ADD, GFS_ERR_BUSY));
     } else if (member != NULL && member->id != op->id) {

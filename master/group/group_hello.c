@@ -5,6 +5,7 @@
 
 #include "common/process/process.h"
 #include "group_int.h"
+#include "master/namespace/tree.h"
 
 void group_hello_fill(struct group *group, struct group_hello_text *text, Gfs__MasterHello *hello)
 {
@@ -30,6 +31,8 @@ void group_hello_fill(struct group *group, struct group_hello_text *text, Gfs__M
     hello->last_index = text->stat.last_index;
     hello->applied_index = text->stat.applied_index;
     hello->log_error = raft_node_lacks(group->node);
+    hello->newest_format = RECORD_FORMAT;
+    hello->format = replica_format(group->replica);
     hello->damaged = atomic_load(&group->damaged);
     hello->leads = group->led && group_leads(group); /* after the index was read */
     for (size_t i = 0; hello->group != 0 && i < text->stat.peer_count; i++) {
@@ -72,6 +75,7 @@ static void note_said(struct group *group, uint32_t at, const Gfs__MasterHello *
     struct form_said *said = &group->form.said[at];
     memset(said, 0, sizeof(*said));
     said->at_ms = loop_now_ms();
+    group_format_heard(group, hello);
     said->id = hello->id;
     said->group = hello->group;
     said->leads = hello->leads;

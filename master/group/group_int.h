@@ -8,6 +8,7 @@
 #include "common/loop/loop.h"
 #include "entry.h"
 #include "form.h"
+#include "formats.h"
 #include "group.h"
 #include "group.pb-c.h"
 #include "master/backup/backup.h"
@@ -141,6 +142,7 @@ struct group {
     char leader_addr[ADDR_TEXT_MAX_BYTES]; /* numeric; "": none */
     bool leading;                          /* this one, perhaps not loaded yet */
     char why[GROUP_WHY_BYTES];             /* why nobody leads */
+    struct formats formats;
 };
 
 /* ---- group_peers.c ---- */
@@ -185,6 +187,14 @@ struct group_hello_text {
     struct raft_node_stat stat;
 };
 void group_hello_fill(struct group *group, struct group_hello_text *text, Gfs__MasterHello *hello);
+
+/* ---- group_format.c: the raft loop, while there is a node ---- */
+/* Copies the members from the log. */
+void group_format_refresh(struct group *group);
+void group_format_heard(struct group *group, const Gfs__MasterHello *hello);
+/* False: a master with this MasterHello.newest_format cannot read the database. */
+bool group_format_admits(const struct group *group, uint32_t newest_format,
+                         char ret_detail[GROUP_DETAIL_BYTES]);
 
 /* ---- group_follow.c ---- */
 void group_follow_init(struct group *group);

@@ -133,6 +133,7 @@ static void on_role(void *arg, enum raft_node_role role, uint64_t term,
     if (role == RAFT_NODE_LEADER && !group->led) {
         group->led = true;
         group->lead_term = (uint32_t)term;
+        group_format_refresh(group);
         loop_post(group->options.loop, &group->lead);
     }
 }
@@ -170,6 +171,7 @@ static void on_tick(struct loop_timer *timer)
         group_tell_anew(group);
     }
     bool moved = group_peers_tick(group, now_ms);
+    group_format_refresh(group);
     group_hello_tick(group, now_ms);
     if (group_see_left_out(group, now_ms) || moved) {
         tell_standing(group);

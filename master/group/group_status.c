@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "group_int.h"
+#include "master/namespace/tree.h"
 
 #define STATUS_ASK_MS 700u
 
@@ -30,6 +31,7 @@ struct status {
     struct rpc_request *request;
     uint32_t awaited;
     uint32_t count;
+    uint32_t format; /* the highest of any master's database */
     struct {
         Gfs__MasterInfo info;
         char state[96];
@@ -54,8 +56,10 @@ static const char *status_state(const Gfs__MasterHello *hello)
     return hello->damaged ? "its database is damaged: it copies the leader's" : "up";
 }
 
-static void status_put(Gfs__MasterInfo *info, const Gfs__MasterHello *hello)
+static void status_put(struct status *status, Gfs__MasterInfo *info, const Gfs__MasterHello *hello)
 {
+    status->format = hello->format > status->format ? hello->format : status->format;
+    info->newest_format = hello->newest_format != 0 ? hello->newest_format : RECORD_FORMAT_BASE;
     info->id = hello->id;
     info->role = (char *)group_role_name((enum raft_node_role)hello->role);
     info->term = hello->term;
@@ -73,10 +77,14 @@ static void status_end(struct status *status)
         most = list[i]->index > most ? list[i]->index : most;
     }
     for (uint32_t i = 0; i < status->count; i++) {
+        if (list[i]->newest_format != 0 && list[i]->newest_format < status->format) {
+            list[i]->state = (char *)"its release cannot read the metadata: upgrade it";
+        }
         list[i]->lag = strcmp(list[i]->state, "up") == 0 ? most - list[i]->index : 0;
     }
     reply.n_masters = status->count;
     reply.masters = list;
+    reply.format = status->format;
     rpc_reply(status->request, &reply.base, NULL);
     free(status);
 }
@@ -87,7 +95,7 @@ static void status_told(void *arg, const struct rpc_answer *answer)
     struct status *status = call->status;
     Gfs__MasterInfo *info = &status->of[call->at].info;
     if (answer->err == GFS_OK) {
-        status_put(info, (const Gfs__MasterHello *)answer->msg);
+        status_put(status, info, (const Gfs__MasterHello *)answer->msg);
         info->age_ms = 0;
     } else {
         snprintf(status->of[call->at].state, sizeof(status->of[call->at].state), "%.90s",
@@ -161,7 +169,7 @@ void group_masters(struct group *group, struct rpc_request *take_request)
         info->addr = status->of[i].addr;
         info->state = status->of[i].state;
         if (i == members->self) {
-            status_put(info, &hello);
+            status_put(status, info, &hello);
         } else {
             status_of_log(info, &text.stat);
             status_ask(status, i, &hello);

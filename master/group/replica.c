@@ -11,8 +11,10 @@
 #include "common/process/process.h"
 #include "entry.h"
 #include "master/journal/journal.h"
+#include "master/namespace/tree.h"
 #include "master/raft/raft_node.h"
 #include "saved.h"
+#include "store.pb-c.h"
 
 #define REPLICA_WORDS_BYTES 256
 #define REPLICA_PAUSE_US    200000u
@@ -25,6 +27,7 @@ struct replica {
     uint64_t ended; /* as told */
     struct loop *disk;
     atomic_bool stopping;
+    _Atomic uint32_t format;
 
     /* Handed over by tasks. */
     struct loop_task apply;
@@ -52,6 +55,35 @@ static enum gfs_err replica_keep_epoch(struct replica *replica, uint32_t epoch)
     return err;
 }
 
+/* BAD_FORMAT: a later release wrote it. A damaged record is left for the load to report. */
+static enum gfs_err replica_see_super(struct replica *replica, const uint8_t *value,
+                                      size_t value_bytes)
+{
+    Gfs__SuperRecord *super = gfs__super_record__unpack(NULL, value_bytes, value);
+    uint32_t format = super != NULL ? super->format : 0;
+    gfs__super_record__free_unpacked(super, NULL);
+    if (format > RECORD_FORMAT) {
+        return GFS_ERR_BAD_FORMAT;
+    }
+    if (format > atomic_load(&replica->format)) {
+        atomic_store(&replica->format, format);
+    }
+    return GFS_OK;
+}
+
+static enum gfs_err replica_read_format(struct replica *replica)
+{
+    static const uint8_t key = RECORD_KIND_SUPER;
+    struct kv_value value;
+    atomic_store(&replica->format, RECORD_FORMAT_BASE);
+    if (kv_get(replica->kv, &key, 1, &value) != GFS_OK) {
+        return GFS_OK; /* empty or damaged: the load tells which */
+    }
+    enum gfs_err err = replica_see_super(replica, value.data, value.len_bytes);
+    kv_value_release(&value);
+    return err;
+}
+
 static enum gfs_err replica_add(struct replica *replica, const struct raft_node_entry *entry,
                                 struct kv_batch *batch)
 {
@@ -71,6 +103,10 @@ static enum gfs_err replica_add(struct replica *replica, const struct raft_node_
     struct change change;
     size_t at = 0;
     while (whole.kind == ENTRY_CHANGES && changes_next(&whole.changes, &at, &change)) {
+        if (change.put && change.key_bytes == 1 && change.key[0] == RECORD_KIND_SUPER &&
+            (err = replica_see_super(replica, change.value, change.value_bytes)) != GFS_OK) {
+            return err;
+        }
         if (change.put) {
             kv_batch_put(batch, change.key, change.key_bytes, change.value, change.value_bytes);
         } else {
@@ -175,8 +211,10 @@ enum gfs_err replica_new(struct kv *kv, const char *data_dir, const char *dir, u
     replica->events = *events;
     replica->apply.fn = replica_on_apply;
     replica->tell.fn = replica_on_told;
-    enum gfs_err err =
-        saved_new(kv, dir, save_every, loop, events->on_saved, events->arg, &replica->saved);
+    enum gfs_err err = replica_read_format(replica);
+    if (err == GFS_OK) {
+        err = saved_new(kv, dir, save_every, loop, events->on_saved, events->arg, &replica->saved);
+    }
     if (err == GFS_OK) {
         err = loop_new("apply", &replica->disk);
     }
@@ -228,6 +266,11 @@ uint64_t replica_ended(const struct replica *replica)
 uint64_t replica_whole(const struct replica *replica)
 {
     return saved_whole(replica->saved);
+}
+
+uint32_t replica_format(const struct replica *replica)
+{
+    return atomic_load(&replica->format);
 }
 
 void replica_apply(struct replica *replica, const struct raft_node_entry *list, size_t count)

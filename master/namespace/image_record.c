@@ -70,7 +70,7 @@ enum gfs_err image_super(struct image *image, const struct image_record *record)
     if (super == NULL || record->key_bytes != 1 || super->cluster_id.len != GFS_UUID_BYTES) {
         return image_damage(image, record, "bad super record");
     }
-    if (super->format != RECORD_FORMAT) {
+    if (super->format < RECORD_FORMAT_BASE || super->format > RECORD_FORMAT) {
         image_damage(image, record, "format %u, this program knows %u", super->format,
                      RECORD_FORMAT);
         return GFS_ERR_BAD_FORMAT;
@@ -80,6 +80,11 @@ enum gfs_err image_super(struct image *image, const struct image_record *record)
         return image_damage(image, record, "bad id ranges");
     }
     memcpy(ns->cluster_id, super->cluster_id.data, GFS_UUID_BYTES);
+    ns->format = super->format;
+    ns->readers.count = super->n_readers < NS_READERS_MAX ? super->n_readers : NS_READERS_MAX;
+    for (size_t i = 0; i < ns->readers.count; i++) {
+        ns->readers.ids[i] = super->readers[i];
+    }
     ns->inode_ids.next = super->next_inode;
     ns->handle_ids.next = super->next_handle;
     return GFS_OK;

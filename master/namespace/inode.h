@@ -19,6 +19,7 @@
 #include "namespace.h"
 #include "past.h"
 #include "policy.h"
+#include "record_kind.h"
 
 #define NS_ID_MAX      ((1ull << 48) - 1)
 #define NS_LENGTH_MAX  ((1ull << 51) - 1)
@@ -164,6 +165,8 @@ struct namespace
     uint64_t directories;
     uint64_t length_bytes;
     uint8_t cluster_id[GFS_UUID_BYTES];
+    uint32_t format;
+    struct ns_readers readers;
     struct ns_origin origin;
     struct ns_owner *owners;
     uint32_t owner_count; /* entries that were ever used */

@@ -46,6 +46,7 @@ enum gfs_err ns_new(const struct ns_options *options, struct namespace **ret_ns)
     index_init(&ns->by_name, &ns->inodes, offsetof(struct inode, name_next), entries_hash_item, ns);
     chunkmap_init(&ns->chunkmap, ns->options.seed);
     past_init(&ns->past, ns->options.seed);
+    ns->format = RECORD_FORMAT_BASE;
     ns->history_ms = NS_HISTORY_NONE;
     ns_uptime_set(ns, 0);
     *ret_ns = ns;

@@ -42,7 +42,9 @@ void record_put_super(const struct namespace *ns, struct changes *changes)
     Gfs__SuperRecord record = GFS__SUPER_RECORD__INIT;
     record.cluster_id.data = (uint8_t *)(uintptr_t)ns->cluster_id;
     record.cluster_id.len = GFS_UUID_BYTES;
-    record.format = RECORD_FORMAT;
+    record.format = ns->format;
+    record.n_readers = ns->readers.count;
+    record.readers = (uint64_t *)(uintptr_t)ns->readers.ids;
     record.next_inode = ns->inode_ids.limit;
     record.next_handle = ns->handle_ids.limit;
     record_put(changes, &key, 1, &record.base);

@@ -9,9 +9,18 @@
 
 #include "master/tables/tables.h"
 
-#define RECORD_FORMAT            1u
+#define RECORD_FORMAT_BASE       1u /* see format.h */
+#define RECORD_FORMAT            2u
 #define RECORD_NAME_KEY_BYTES    9u /* before the name; of chunks and inodes the whole */
 #define RECORD_SEGMENT_KEY_BYTES 13u
+
+#define NS_READERS_MAX 9U /* the size of the largest group of masters */
+
+/* Until the format is raised: the members of the group that are known to read RECORD_FORMAT. */
+struct ns_readers {
+    uint64_t ids[NS_READERS_MAX];
+    size_t count;
+};
 
 uint64_t record_get_u64(const uint8_t *at); /* big-endian, as in keys */
 uint32_t record_get_u32(const uint8_t *at);

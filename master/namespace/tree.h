@@ -7,6 +7,7 @@
 
 #include "access.h"
 #include "follow.h"
+#include "format.h"
 #include "image.h"
 #include "namespace.h"
 #include "opwindow.h"

@@ -36,8 +36,9 @@ static enum gfs_err scan_super(struct rebuild_writer *writer, const struct rebui
     }
     see_inode(writer, super->next_inode);
     rebuild_see_handle(writer, super->next_handle);
+    writer->format = super->format;
     gfs__super_record__free_unpacked(super, NULL);
-    return GFS_OK;
+    return writer->format > RECORD_FORMAT ? GFS_ERR_BAD_FORMAT : GFS_OK;
 }
 
 static enum gfs_err scan_chunk(struct rebuild_writer *writer, const struct rebuild_fact *fact)

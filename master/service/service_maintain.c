@@ -224,6 +224,7 @@ static void on_tick(struct loop_timer *timer)
             reap(service);
             service_cut(service);
             service_trash_tick(service);
+            service_format_tick(service);
             drop_anonymous(service);
             begin_collect(service);
         }

@@ -15,7 +15,9 @@ static enum gfs_err apply_masters(struct op *op, struct request *request)
         info->role = (char *)"leader";
         info->index = journal_durable(service->parts.journal);
         info->state = (char *)"up";
+        info->newest_format = RECORD_FORMAT;
         list[0] = info;
+        reply->format = ns_format_number(request->ns);
         reply->masters = list;
         reply->n_masters = 1;
         op->reply = &reply->base;

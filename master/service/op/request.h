@@ -64,8 +64,10 @@ struct request {
     uint32_t stale_ms; /* a follower may answer if it is at most this far behind; 0: none may */
     struct request_file file;
     ProtobufCBinaryData op_id; /* makes a retry recognizable; empty: none */
-    bool historic;  /* about the trash or the past: the handler authorizes what it finds there */
-    bool recursive; /* about the whole tree below paths[0] */
+    bool historic;     /* about the trash or the past: the handler authorizes what it finds there */
+    bool recursive;    /* about the whole tree below paths[0] */
+    bool needs_format; /* older releases would misread the change; `check` may set it too */
+    bool format_reserved; /* by request_need_format (service_format.h) */
     uint32_t path_count;
 
     /* Set by `apply`, and given to `replay`. */

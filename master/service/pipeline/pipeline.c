@@ -137,9 +137,15 @@ static void change(struct op *take_op, struct request *request)
     if (err == GFS_OK) {
         err = before_change(service, request);
     }
+    if (err == GFS_OK && request->needs_format) {
+        err = request_need_format(take_op, request);
+    }
     size_t count_before = service->changes.count;
     if (err == GFS_OK) {
         err = type->apply(take_op, request);
+    }
+    if (request->format_reserved && service->changes.count != count_before) {
+        service_format_raise(service);
     }
     if (err != GFS_OK) {
         fail(take_op, err);

@@ -1,0 +1,26 @@
+/*
+ * service_format: raises the metadata's format with the first change that needs it. Floor 6. Part
+ * of op.h.
+ *
+ * A handler with an `apply` stage sets request->needs_format in `parse` or `check`, or calls
+ * request_need_format in `apply`; the pipeline does the rest. Other code brackets its change with
+ * service_format_reserve and service_format_raise.
+ */
+#ifndef MASTER_SERVICE_FORMAT_H
+#define MASTER_SERVICE_FORMAT_H
+
+#include "request.h"
+
+/* Call before changing anything. UNSUPPORTED: a master of the group is not known to read the
+ * format, and ret_detail names it. STARTING: the masters have only just met. */
+enum gfs_err service_format_reserve(struct service *service,
+                                    char ret_detail[RPC_DETAIL_MAX_BYTES]) GFS_MUST_CHECK;
+/* Call after the change, before service->changes is journaled. If the change failed, call
+ * changes_clear instead. REQUIRES: service_format_reserve in the same turn of the loop. */
+void service_format_raise(struct service *service);
+/* For an `apply` that finds out late that it needs the format. Call before it changes anything. */
+enum gfs_err request_need_format(struct op *op, struct request *request) GFS_MUST_CHECK;
+/* Journals which masters read the format, so that it can be raised while one of them is down. */
+void service_format_tick(struct service *service);
+
+#endif

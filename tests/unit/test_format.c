@@ -1,0 +1,95 @@
+/* The format number of the metadata, and which members of a group read it. */
+#include "namespace_fixture.h"
+
+#include "master/group/formats.h"
+#include "master/namespace/format.h"
+#include "master/namespace/record_kind.h"
+
+static void reload(struct fixture *fx)
+{
+    char detail[IMAGE_DETAIL_BYTES];
+    fixture_save(fx);
+    fixture_drop_state(fx);
+    fixture_new_state(fx);
+    assert_int_equal(image_load(fx->kv, fx->ns, fx->window, fx->now_ms, detail, NULL), GFS_OK);
+    assert_int_equal(ns_start(fx->ns, &fx->changes), GFS_OK);
+}
+
+static void format_and_readers_survive_restarts(void **state)
+{
+    struct fixture fx;
+    const struct ns_readers readers = {{1, 2, 3, 4, 5, 6, 7, 8, UINT64_MAX}, NS_READERS_MAX};
+    fixture_open(&fx);
+    assert_int_equal(ns_format_set_readers(fx.ns, &readers, &fx.changes), GFS_OK);
+    reload(&fx);
+    reload(&fx);
+    assert_int_equal(ns_format_number(fx.ns), RECORD_FORMAT_BASE);
+    assert_memory_equal(ns_format_readers(fx.ns), &readers, sizeof(readers));
+
+    assert_int_equal(ns_format_reserve(&fx.changes), GFS_OK);
+    ns_format_raise(fx.ns, &fx.changes);
+    reload(&fx);
+    reload(&fx);
+    assert_int_equal(ns_format_number(fx.ns), RECORD_FORMAT);
+    assert_int_equal(ns_format_readers(fx.ns)->count, 0);
+    fixture_close(&fx);
+}
+
+static const struct formats_member THREE[] = {{1, 0, "a:1"}, {2, 0, "b:1"}, {3, 0, "c:1"}};
+
+static void expect(const struct formats *formats, struct ns_readers *readers, enum gfs_err err,
+                   size_t count, const char *words)
+{
+    char detail[256] = "";
+    assert_int_equal(formats_readers(formats, readers, detail, sizeof(detail)), err);
+    assert_int_equal(readers->count, count);
+    assert_non_null(strstr(detail, words));
+}
+
+static void every_member_must_read_the_format(void **state)
+{
+    struct formats formats = {0};
+    struct ns_readers readers = {0};
+    expect(&formats, &readers, GFS_ERR_STARTING, 0, "not known yet");
+    formats_set_members(&formats, THREE, 3);
+    formats_heard(&formats, 1, RECORD_FORMAT);
+    formats_heard(&formats, 2, 0);
+    expect(&formats, &readers, GFS_ERR_UNSUPPORTED, 1, "b:1 runs an older release");
+    formats_heard(&formats, 2, RECORD_FORMAT);
+    expect(&formats, &readers, GFS_ERR_STARTING, 2, "c:1 is down");
+    formats_heard(&formats, 3, RECORD_FORMAT + 1);
+    expect(&formats, &readers, GFS_OK, 3, "");
+}
+
+static void a_silent_member_counts_as_recorded_until_it_speaks(void **state)
+{
+    struct formats formats = {0};
+    struct ns_readers readers = {{1, 2, 3, 99}, 4};
+    formats_set_members(&formats, THREE, 3);
+    expect(&formats, &readers, GFS_OK, 3, "");
+    formats_heard(&formats, 3, 0);
+    expect(&formats, &readers, GFS_ERR_UNSUPPORTED, 2, "c:1 runs an older release");
+    formats_set_members(&formats, THREE, 2);
+    expect(&formats, &readers, GFS_OK, 2, "");
+}
+
+static void a_new_member_is_known_from_its_hello_before_it_joined(void **state)
+{
+    struct formats formats = {0};
+    struct ns_readers readers = {{1, 2}, 2};
+    formats_set_members(&formats, THREE, 2);
+    formats_heard(&formats, 3, RECORD_FORMAT);
+    formats_set_members(&formats, THREE, 3);
+    expect(&formats, &readers, GFS_OK, 3, "");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(format_and_readers_survive_restarts),
+        cmocka_unit_test(every_member_must_read_the_format),
+        cmocka_unit_test(a_silent_member_counts_as_recorded_until_it_speaks),
+        cmocka_unit_test(a_new_member_is_known_from_its_hello_before_it_joined),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
