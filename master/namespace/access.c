@@ -73,7 +73,7 @@ static bool may_reach(const struct namespace *ns, const struct ns_user *user,
                       const struct inode *inode)
 {
     const struct inode *dir = inode;
-    while ((dir = inode_at(ns, dir->parent)) != NULL) {
+    while ((dir = inode_parent(ns, dir)) != NULL) {
         if (!may(ns, user, dir, MAY_SEARCH)) {
             return false;
         }
@@ -95,14 +95,14 @@ bool ns_may_search(const struct namespace *ns, const struct ns_user *user, const
 
 bool ns_may_take(const struct namespace *ns, const struct ns_user *user, const struct inode *inode)
 {
-    const struct inode *dir = inode_at(ns, inode->parent);
+    const struct inode *dir = inode_parent(ns, inode);
     return dir == NULL || (may_change(ns, user, dir) && !is_kept_by_sticky(ns, user, dir, inode));
 }
 
 bool ns_could_take(const struct namespace *ns, const struct ns_user *user, const struct inode *dir,
                    const struct inode *inode)
 {
-    dir = dir != NULL ? dir : inode_at(ns, inode->parent);
+    dir = dir != NULL ? dir : inode_parent(ns, inode);
     return dir == NULL || ns_owns(ns, user, dir) ||
            (may_change(ns, user, dir) && !is_kept_by_sticky(ns, user, dir, inode));
 }
@@ -113,8 +113,8 @@ bool ns_may_see(const struct namespace *ns, const struct ns_user *user, const st
     if (user->ids == NULL || !ns_is_kept(ns, inode)) {
         return may_reach(ns, user, inode);
     }
-    while (top->parent != 0) {
-        top = inode_at(ns, top->parent);
+    while (inode_parent(ns, top) != NULL) {
+        top = inode_parent(ns, top);
     }
     return ns_owns(ns, user, top) && may_reach(ns, user, inode);
 }
@@ -123,7 +123,7 @@ bool ns_may_list(const struct namespace *ns, const struct ns_user *user, const s
                  const struct inode *inode)
 {
     const struct inode *dir = inode;
-    while (user->ids != NULL && dir != top && (dir = inode_at(ns, dir->parent)) != NULL) {
+    while (user->ids != NULL && dir != top && (dir = inode_parent(ns, dir)) != NULL) {
         if (!may(ns, user, dir, MAY_READ)) {
             return false;
         }
@@ -205,7 +205,7 @@ static enum gfs_err check_search(const struct namespace *ns, const struct ns_use
         if (!may(ns, user, dir, MAY_SEARCH)) {
             denied = depth - 1;
         }
-        dir = inode_at(ns, dir->parent);
+        dir = inode_parent(ns, dir);
     }
     return denied < at->depth ? deny(at, denied, "search", ret_denial) : GFS_OK;
 }

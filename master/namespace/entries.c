@@ -18,48 +18,60 @@ uint32_t entries_name_class(uint32_t name_bytes)
     return (name_bytes - 1) / 8;
 }
 
-struct path_name entries_name(const struct namespace *ns, const struct inode *inode)
+struct path_name dentry_name(const struct namespace *ns, const struct dentry *dentry)
 {
-    if (inode->parent == 0) {
+    if (dentry->parent == 0) {
         return (struct path_name){0};
     }
-    uint32_t class = entries_name_class(inode->name_bytes);
-    return (struct path_name){slab_at(&ns->names[class], inode->name), inode->name_bytes};
+    uint32_t class = entries_name_class(dentry->name_bytes);
+    return (struct path_name){slab_at(&ns->names[class], dentry->name), dentry->name_bytes};
+}
+
+struct path_name entries_name(const struct namespace *ns, const struct inode *inode)
+{
+    return dentry_name(ns, inode_dentry(ns, inode));
 }
 
 uint64_t entries_hash_item(const void *arg, const void *item)
 {
     const struct namespace *ns = arg;
-    const struct inode *inode = item;
-    struct path_name name = entries_name(ns, inode);
-    return entries_hash(ns, inode->parent, &name);
+    const struct dentry *dentry = item;
+    struct path_name name = dentry_name(ns, dentry);
+    return entries_hash(ns, dentry->parent, &name);
 }
 
-static uint64_t entries_priority(const struct namespace *ns, const struct inode *inode)
+static uint64_t entries_priority(const struct namespace *ns, uint32_t ref)
 {
-    return index_mix(inode->id ^ ns->options.seed);
+    return index_mix(ref ^ ns->options.seed);
 }
 
 static int entries_compare(const struct namespace *ns, const struct path_name *name,
-                           const struct inode *inode)
+                           const struct dentry *dentry)
 {
-    struct path_name other = entries_name(ns, inode);
+    struct path_name other = dentry_name(ns, dentry);
     return path_name_compare(name, &other);
+}
+
+struct dentry *entries_lookup(const struct namespace *ns, const struct inode *dir,
+                              const struct path_name *name)
+{
+    uint32_t parent = inode_ref(ns, dir);
+    uint32_t ref = index_first(&ns->by_name, entries_hash(ns, parent, name));
+    for (; ref != 0; ref = index_next(&ns->by_name, ref)) {
+        struct dentry *dentry = dentry_at(ns, ref);
+        if (dentry->parent == parent && dentry->name_bytes == name->len_bytes &&
+            memcmp(dentry_name(ns, dentry).data, name->data, name->len_bytes) == 0) {
+            return dentry;
+        }
+    }
+    return NULL;
 }
 
 struct inode *entries_find(const struct namespace *ns, const struct inode *dir,
                            const struct path_name *name)
 {
-    uint32_t parent = inode_ref(ns, dir);
-    uint32_t ref = index_first(&ns->by_name, entries_hash(ns, parent, name));
-    for (; ref != 0; ref = index_next(&ns->by_name, ref)) {
-        struct inode *inode = inode_at(ns, ref);
-        if (inode->parent == parent && inode->name_bytes == name->len_bytes &&
-            memcmp(entries_name(ns, inode).data, name->data, name->len_bytes) == 0) {
-            return inode;
-        }
-    }
-    return NULL;
+    const struct dentry *dentry = entries_lookup(ns, dir, name);
+    return dentry != NULL ? dentry_inode(ns, dentry) : NULL;
 }
 
 enum gfs_err entries_reserve(struct namespace *ns, uint32_t name_bytes, uint32_t count)
@@ -73,15 +85,15 @@ static void entries_split(struct namespace *ns, uint32_t ref, const struct path_
                           uint32_t *below, uint32_t *above)
 {
     while (ref != 0) {
-        struct inode *inode = inode_at(ns, ref);
-        if (entries_compare(ns, name, inode) > 0) {
+        struct dentry *dentry = dentry_at(ns, ref);
+        if (entries_compare(ns, name, dentry) > 0) {
             *below = ref;
-            below = &inode->right;
-            ref = inode->right;
+            below = &dentry->right;
+            ref = dentry->right;
         } else {
             *above = ref;
-            above = &inode->left;
-            ref = inode->left;
+            above = &dentry->left;
+            ref = dentry->left;
         }
     }
     *below = 0;
@@ -92,9 +104,9 @@ static void entries_split(struct namespace *ns, uint32_t ref, const struct path_
 static void entries_join(struct namespace *ns, uint32_t below, uint32_t above, uint32_t *link)
 {
     while (below != 0 && above != 0) {
-        struct inode *low = inode_at(ns, below);
-        struct inode *high = inode_at(ns, above);
-        if (entries_priority(ns, low) > entries_priority(ns, high)) {
+        struct dentry *low = dentry_at(ns, below);
+        struct dentry *high = dentry_at(ns, above);
+        if (entries_priority(ns, below) > entries_priority(ns, above)) {
             *link = below;
             link = &low->right;
             below = low->right;
@@ -109,48 +121,48 @@ static void entries_join(struct namespace *ns, uint32_t below, uint32_t above, u
 
 /* All but its place in the tree. */
 static uint32_t entries_adopt(struct namespace *ns, struct inode *dir, const struct path_name *name,
-                              struct inode *inode)
+                              struct dentry *dentry)
 {
-    assert(inode->parent == 0);
+    assert(dir->is_dir && dentry->parent == 0 && !dentry->kept);
     struct slab *names = &ns->names[entries_name_class(name->len_bytes)];
-    uint32_t ref = inode_ref(ns, inode);
+    uint32_t ref = dentry_ref(ns, dentry);
     uint32_t name_ref = slab_alloc(names);
     memcpy(slab_at(names, name_ref), name->data, name->len_bytes);
-    inode->name = name_ref;
-    inode->name_bytes = name->len_bytes;
-    inode->parent = inode_ref(ns, dir);
+    dentry->name = name_ref;
+    dentry->name_bytes = name->len_bytes;
+    dentry->parent = inode_ref(ns, dir);
     if (!ns->loads) {
-        index_insert(&ns->by_name, entries_hash(ns, inode->parent, name), ref);
+        index_insert(&ns->by_name, entries_hash(ns, dentry->parent, name), ref);
     }
     dir->count++;
-    struct dir_use use = inode_use(ns, inode);
+    struct dir_use use = inode_use(ns, dentry_inode(ns, dentry));
     dir_use_add(ns, dir, &use);
     return ref;
 }
 
 void entries_append(struct namespace *ns, struct inode *dir, const struct path_name *name,
-                    struct inode *inode)
+                    struct dentry *dentry)
 {
-    uint32_t ref = entries_adopt(ns, dir, name, inode);
-    uint64_t priority = entries_priority(ns, inode);
+    uint32_t ref = entries_adopt(ns, dir, name, dentry);
+    uint64_t priority = entries_priority(ns, ref);
     uint32_t *link = &dir->first;
-    while (*link != 0 && entries_priority(ns, inode_at(ns, *link)) >= priority) {
-        link = &inode_at(ns, *link)->right;
+    while (*link != 0 && entries_priority(ns, *link) >= priority) {
+        link = &dentry_at(ns, *link)->right;
     }
-    inode->left = *link;
-    inode->right = 0;
+    dentry->left = *link;
+    dentry->right = 0;
     *link = ref;
 }
 
 void entries_insert(struct namespace *ns, struct inode *dir, const struct path_name *name,
-                    struct inode *inode)
+                    struct dentry *dentry)
 {
-    uint32_t ref = entries_adopt(ns, dir, name, inode);
-    uint64_t priority = entries_priority(ns, inode);
+    uint32_t ref = entries_adopt(ns, dir, name, dentry);
+    uint64_t priority = entries_priority(ns, ref);
     uint32_t *link = &dir->first;
     while (*link != 0) {
-        struct inode *at = inode_at(ns, *link);
-        if (entries_priority(ns, at) < priority) {
+        struct dentry *at = dentry_at(ns, *link);
+        if (entries_priority(ns, *link) < priority) {
             break;
         }
         link = entries_compare(ns, name, at) < 0 ? &at->left : &at->right;
@@ -158,8 +170,8 @@ void entries_insert(struct namespace *ns, struct inode *dir, const struct path_n
     uint32_t below;
     uint32_t above;
     entries_split(ns, *link, name, &below, &above);
-    inode->left = below;
-    inode->right = above;
+    dentry->left = below;
+    dentry->right = above;
     *link = ref;
 }
 
@@ -173,63 +185,64 @@ enum gfs_err entries_index(struct namespace *ns)
         uint32_t ref;
     } ahead[ENTRIES_AHEAD] = {{0}};
     ns->loads = false;
-    enum gfs_err err = index_presize(&ns->by_name, ns->inodes.used_count);
+    enum gfs_err err = index_presize(&ns->by_name, ns->dentries.used_count);
     if (err != GFS_OK) {
         return err;
     }
-    uint32_t ref = slab_next_used(&ns->inodes, 1);
+    uint32_t ref = slab_next_used(&ns->dentries, 1);
     for (uint32_t i = 0, left = ENTRIES_AHEAD; left > 0; i = (i + 1) % ENTRIES_AHEAD) {
         if (ahead[i].ref != 0) {
             index_insert(&ns->by_name, ahead[i].hash, ahead[i].ref);
             ahead[i].ref = 0;
         }
-        while (ref != 0 && inode_at(ns, ref)->parent == 0) {
-            ref = slab_next_used(&ns->inodes, ref + 1);
+        while (ref != 0 && dentry_at(ns, ref)->parent == 0) {
+            ref = slab_next_used(&ns->dentries, ref + 1);
         }
         if (ref == 0) {
             left--;
             continue;
         }
-        ahead[i].hash = entries_hash_item(ns, inode_at(ns, ref));
+        ahead[i].hash = entries_hash_item(ns, dentry_at(ns, ref));
         ahead[i].ref = ref;
         index_prefetch(&ns->by_name, ahead[i].hash);
-        ref = slab_next_used(&ns->inodes, ref + 1);
+        ref = slab_next_used(&ns->dentries, ref + 1);
     }
     return GFS_OK;
 }
 
-void entries_remove(struct namespace *ns, struct inode *inode)
+void entries_remove(struct namespace *ns, struct dentry *dentry)
 {
-    struct path_name name = entries_name(ns, inode);
-    struct inode *dir = inode_at(ns, inode->parent);
-    uint32_t ref = inode_ref(ns, inode);
+    assert(dentry->parent != 0);
+    struct path_name name = dentry_name(ns, dentry);
+    struct inode *dir = inode_at(ns, dentry->parent);
+    uint32_t ref = dentry_ref(ns, dentry);
     uint32_t *link = &dir->first;
     while (*link != ref) {
         assert(*link != 0);
-        struct inode *at = inode_at(ns, *link);
+        struct dentry *at = dentry_at(ns, *link);
         link = entries_compare(ns, &name, at) < 0 ? &at->left : &at->right;
     }
-    entries_join(ns, inode->left, inode->right, link);
-    index_remove(&ns->by_name, entries_hash(ns, inode->parent, &name), ref);
-    slab_free(&ns->names[entries_name_class(inode->name_bytes)], inode->name);
-    inode->left = inode->right = 0;
-    inode->name = inode->name_next = 0;
-    inode->name_bytes = 0;
-    inode->parent = 0;
+    entries_join(ns, dentry->left, dentry->right, link);
+    index_remove(&ns->by_name, entries_hash(ns, dentry->parent, &name), ref);
+    slab_free(&ns->names[entries_name_class(dentry->name_bytes)], dentry->name);
+    dentry->left = dentry->right = 0;
+    dentry->name = dentry->name_next = 0;
+    dentry->name_bytes = 0;
+    dentry->parent = 0;
     dir->count--;
-    struct dir_use use = inode_use(ns, inode);
+    struct dir_use use = inode_use(ns, dentry_inode(ns, dentry));
     dir_use_take(ns, dir, &use);
 }
 
 size_t entries_list(const struct namespace *ns, const struct inode *dir,
-                    const struct path_name *after, struct inode **ret_inodes, size_t max)
+                    const struct path_name *after, struct dentry **ret_entries, size_t max)
 {
     /* Entries that are still to be given out, each before its right subtree. */
     uint32_t stack[ENTRIES_DEPTH_MAX];
     uint32_t depth = 0;
     size_t count = 0;
     for (uint32_t ref = dir->first; ref != 0;) {
-        const struct inode *at = inode_at(ns, ref);
+        const struct dentry *at = dentry_at(ns, ref);
         if (after != NULL && entries_compare(ns, after, at) >= 0) {
             ref = at->right;
         } else {
@@ -239,9 +252,9 @@ size_t entries_list(const struct namespace *ns, const struct inode *dir,
         }
     }
     while (depth > 0 && count < max) {
-        struct inode *at = inode_at(ns, stack[--depth]);
-        ret_inodes[count++] = at;
-        for (uint32_t ref = at->right; ref != 0; ref = inode_at(ns, ref)->left) {
+        struct dentry *at = dentry_at(ns, stack[--depth]);
+        ret_entries[count++] = at;
+        for (uint32_t ref = at->right; ref != 0; ref = dentry_at(ns, ref)->left) {
             assert(depth < ENTRIES_DEPTH_MAX);
             stack[depth++] = ref;
         }
@@ -249,7 +262,7 @@ size_t entries_list(const struct namespace *ns, const struct inode *dir,
     return count;
 }
 
-struct inode *entries_any(const struct namespace *ns, const struct inode *dir)
+struct dentry *entries_any(const struct namespace *ns, const struct inode *dir)
 {
-    return inode_at(ns, dir->first);
+    return dentry_at(ns, dir->first);
 }

@@ -111,13 +111,13 @@ static enum gfs_err past_leaves(struct follow *follow, const struct follow_key *
     return GFS_OK;
 }
 
-/* The inode that now has the name in this key; NULL: none. */
-static struct inode *named_by(struct follow *follow, const struct follow_key *key)
+/* The entry that now has the name in this key; NULL: none. */
+static struct dentry *named_by(struct follow *follow, const struct follow_key *key)
 {
     struct path_name name = {key->record.key + RECORD_NAME_KEY_BYTES,
                              (uint32_t)(key->record.key_bytes - RECORD_NAME_KEY_BYTES)};
     struct inode *dir = inode_find(follow->ns, number_of(key));
-    return dir != NULL && dir->is_dir ? entries_find(follow->ns, dir, &name) : NULL;
+    return dir != NULL && dir->is_dir ? entries_lookup(follow->ns, dir, &name) : NULL;
 }
 
 static enum gfs_err name_leaves(struct follow *follow, const struct follow_key *key)
@@ -125,15 +125,15 @@ static enum gfs_err name_leaves(struct follow *follow, const struct follow_key *
     if (key->record.key_bytes <= RECORD_NAME_KEY_BYTES) {
         return image_damage(&follow->image, &key->record, "bad entry record");
     }
-    struct inode *inode = named_by(follow, key);
-    if (inode == NULL) {
+    struct dentry *dentry = named_by(follow, key);
+    if (dentry == NULL) {
         return GFS_OK;
     }
     const Gfs__EntryRecord *stored =
         key->put ? image_unpack(&follow->image, &gfs__entry_record__descriptor, &key->record)
                  : NULL;
-    if (stored == NULL || stored->inode != inode->id) {
-        ns_entry_leaves(follow->ns, inode);
+    if (stored == NULL || stored->inode != dentry_inode(follow->ns, dentry)->id) {
+        entries_remove(follow->ns, dentry);
     }
     return GFS_OK;
 }
@@ -144,7 +144,7 @@ static void list_leaves(struct namespace *ns, struct inode *inode, bool anonymou
     if (inode->anonymous && !anonymous) {
         ns_list_remove(ns, &ns->anonymous, inode);
         inode->anonymous = 0;
-        inode->name = inode->name_next = 0; /* when it was heard of */
+        inode_dentry(ns, inode)->seen_ms = 0;
     }
     if (inode->trash && !trash) {
         ns_list_remove(ns, &ns->trash, inode);
@@ -230,7 +230,8 @@ static enum gfs_err put_inode(struct follow *follow, const struct follow_key *ke
         inode = ns_add_inode(ns, number_of(key), is_dir);
     }
     if (inode->is_dir != is_dir ||
-        ((inode->parent != 0 || inode->kept) && (stored->anonymous || stored->trash))) {
+        ((inode_parent(ns, inode) != NULL || inode_dentry(ns, inode)->kept) &&
+         (stored->anonymous || stored->trash))) {
         return image_damage(&follow->image, &key->record, "an inode that was another one");
     }
     list_leaves(ns, inode, stored->anonymous, stored->trash);
@@ -367,7 +368,8 @@ static enum gfs_err drop_inode(struct follow *follow, const struct follow_key *k
         }
         trim_holes(ns, inode);
     }
-    if (inode->parent != 0 || inode->kept || inode->count != 0 || inode->id == NS_ROOT_INODE) {
+    if (inode_parent(ns, inode) != NULL || inode_dentry(ns, inode)->kept || inode->count != 0 ||
+        inode->id == NS_ROOT_INODE) {
         return image_damage(&follow->image, &key->record, "an inode goes that is in use");
     }
     ns_drop_inode(ns, inode);
@@ -417,8 +419,8 @@ static enum gfs_err check_inode(struct follow *follow, const struct follow_key *
         return GFS_OK;
     }
     const struct inode *inode = inode_find(follow->ns, number_of(key));
-    int places = (inode->parent != 0) + inode->anonymous + inode->trash + inode->kept +
-                 (inode->id == NS_ROOT_INODE);
+    int places = (inode_parent(follow->ns, inode) != NULL) + inode->anonymous + inode->trash +
+                 inode_dentry(follow->ns, inode)->kept + (inode->id == NS_ROOT_INODE);
     return places == 1 ? GFS_OK
                        : image_damage(&follow->image, &key->record, "an inode without a place");
 }

@@ -168,6 +168,10 @@ static enum gfs_err image_some_load(struct image *image, const struct kv_scan_re
         }
     }
     inode_prefetch_all(image->ns, ids, id_count);
+    for (size_t i = 0; i < id_count; i++) {
+        const struct inode *inode = inode_find(image->ns, ids[i]);
+        __builtin_prefetch(inode != NULL ? inode_dentry(image->ns, inode) : NULL);
+    }
     enum gfs_err err = GFS_OK;
     for (size_t i = 0; err == GFS_OK && i < count; i++) {
         err = image_record_load(image, &records[i]);
@@ -185,7 +189,8 @@ static enum gfs_err image_check(struct image *image)
     for (uint32_t ref = slab_next_used(&ns->inodes, 1); ref != 0;
          ref = slab_next_used(&ns->inodes, ref + 1)) {
         const struct inode *inode = inode_at(ns, ref);
-        if (inode->parent == 0 && !inode->anonymous && !inode->trash && !inode->kept &&
+        const struct dentry *dentry = inode_dentry(ns, inode);
+        if (dentry->parent == 0 && !inode->anonymous && !inode->trash && !dentry->kept &&
             ref != ns->root) {
             return image_damage(image, NULL, "inode %llu has no entry",
                                 (unsigned long long)inode->id);

@@ -178,7 +178,7 @@ enum gfs_err image_fill_inode(struct image *image, struct inode *inode,
     }
     if (stored->anonymous && !inode->anonymous) {
         inode->anonymous = 1;
-        inode->seen_ms = image->now_ms;
+        inode_dentry(ns, inode)->seen_ms = image->now_ms;
         ns_list_append(ns, &ns->anonymous, inode);
     } else if (stored->trash && !inode->trash) {
         inode->trash = 1;
@@ -278,18 +278,18 @@ static bool image_name_sane(const struct path_name *name)
 }
 
 /* A load meets the names of a directory in order, unless they are encrypted. */
-static void image_enter(struct image *image, const struct path_name *name, struct inode *inode)
+static void image_enter(struct image *image, const struct path_name *name, struct dentry *dentry)
 {
     bool is_last = image->ns->loads && image->dir->count == 0;
     if (image->last != NULL) {
-        struct path_name last = entries_name(image->ns, image->last);
+        struct path_name last = dentry_name(image->ns, image->last);
         is_last = path_name_compare(name, &last) > 0;
     }
     if (is_last) {
-        entries_append(image->ns, image->dir, name, inode);
-        image->last = inode;
+        entries_append(image->ns, image->dir, name, dentry);
+        image->last = dentry;
     } else {
-        entries_insert(image->ns, image->dir, name, inode);
+        entries_insert(image->ns, image->dir, name, dentry);
     }
 }
 
@@ -312,7 +312,7 @@ enum gfs_err image_name(struct image *image, const struct image_record *record)
         return image_damage(image, record, "entry in no directory, or with a bad name");
     }
     struct inode *inode = inode_find(ns, stored->inode);
-    if (inode == NULL || inode->parent != 0 || inode->anonymous || inode->trash ||
+    if (inode == NULL || inode_parent(ns, inode) != NULL || inode->anonymous || inode->trash ||
         inode->id == NS_ROOT_INODE) {
         return image_damage(image, record, "entry of inode %llu, which is %s",
                             (unsigned long long)stored->inode,
@@ -323,7 +323,7 @@ enum gfs_err image_name(struct image *image, const struct image_record *record)
     }
     enum gfs_err err = entries_reserve(ns, name.len_bytes, 1);
     if (err == GFS_OK) {
-        image_enter(image, &name, inode);
+        image_enter(image, &name, inode_dentry(ns, inode));
         image->stat.entries++;
     }
     return err;
@@ -419,8 +419,9 @@ enum gfs_err image_past(struct image *image, const struct image_record *record)
         return image_damage(image, record, "bad record of a name that was");
     }
     struct inode *inode = inode_find(ns, stored->inode);
-    if (stored->holds && (inode == NULL || inode->parent != 0 || inode->anonymous || inode->trash ||
-                          inode->kept || inode->id == NS_ROOT_INODE)) {
+    if (stored->holds &&
+        (inode == NULL || inode_parent(ns, inode) != NULL || inode->anonymous || inode->trash ||
+         inode_dentry(ns, inode)->kept || inode->id == NS_ROOT_INODE)) {
         return image_damage(image, record, "inode %llu is in the trash, and %s",
                             (unsigned long long)stored->inode,
                             inode == NULL ? "missing" : "somewhere else");

@@ -21,8 +21,8 @@ struct image {
     int64_t now_ms;
     char *detail;
     struct image_stat stat;
-    struct inode *dir;  /* of the last entry: entries of a directory come together */
-    struct inode *last; /* in a load: the one with the highest name in it; NULL: not known */
+    struct inode *dir;   /* of the last entry: entries of a directory come together */
+    struct dentry *last; /* in a load: the one with the highest name in it; NULL: not known */
     /* Where protobuf-c puts the record being read: no allocation per record, and a bound. */
     ProtobufCAllocator allocator;
     size_t arena_used;

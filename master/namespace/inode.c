@@ -61,41 +61,20 @@ enum gfs_err ns_reserve_slots(struct namespace *ns, uint32_t count)
     if (err == GFS_OK) {
         err = slab_reserve(&ns->uses, count);
     }
-    if (err == GFS_OK && ns->since_count < ns->inodes.block_count) {
-        uint8_t **since = realloc(ns->since, ns->inodes.block_count * sizeof(*since));
-        if (since == NULL) {
-            return GFS_ERR_NO_MEMORY;
-        }
-        ns->since = since;
-        while (ns->since_count < ns->inodes.block_count) {
-            uint8_t *block = calloc(SLAB_BLOCK_ITEMS, NS_SINCE_BYTES);
-            if (block == NULL) {
-                return GFS_ERR_NO_MEMORY;
-            }
-            ns->since[ns->since_count++] = block;
-        }
+    if (err == GFS_OK) {
+        err = slab_reserve(&ns->dentries, count);
     }
     return err == GFS_OK ? index_reserve(&ns->by_id, count) : err;
 }
 
-static uint8_t *since_of(const struct namespace *ns, const struct inode *inode)
-{
-    uint32_t ref = inode_ref(ns, inode);
-    return ns->since[ref >> SLAB_BLOCK_SHIFT] +
-           (size_t)(ref & (SLAB_BLOCK_ITEMS - 1)) * NS_SINCE_BYTES;
-}
-
 int64_t ns_since(const struct namespace *ns, const struct inode *inode)
 {
-    int64_t since_ms = 0;
-    memcpy(&since_ms, since_of(ns, inode), NS_SINCE_BYTES);
-    return since_ms;
+    return (int64_t)inode_dentry(ns, inode)->since_ms;
 }
 
 void ns_set_since(struct namespace *ns, const struct inode *inode, int64_t since_ms)
 {
-    since_ms = since_ms > 0 ? ns_clamp_time(since_ms) : 0;
-    memcpy(since_of(ns, inode), &since_ms, NS_SINCE_BYTES);
+    inode_dentry(ns, inode)->since_ms = since_ms > 0 ? (uint64_t)ns_clamp_time(since_ms) : 0;
 }
 
 static bool is_owner(const struct ns_owner *owner, uint32_t uid, uint32_t gid,
@@ -188,7 +167,8 @@ struct inode *ns_add_inode(struct namespace *ns, uint64_t id, bool is_dir)
     struct inode *inode = inode_at(ns, ref);
     inode->id = id;
     inode->is_dir = is_dir;
-    ns_set_since(ns, inode, 0);
+    inode->dentry = slab_alloc(&ns->dentries);
+    inode_dentry(ns, inode)->inode = ref;
     index_insert(&ns->by_id, hash_id(ns, id), ref);
     if (is_dir) {
         inode->length_bytes = slab_alloc(&ns->uses);
@@ -203,7 +183,7 @@ void ns_set_length(struct namespace *ns, struct inode *file, uint64_t length_byt
 {
     ns->length_bytes += length_bytes - file->length_bytes;
     const struct dir_use more = {.bytes = length_bytes - file->length_bytes};
-    dir_use_add(ns, inode_at(ns, file->parent), &more);
+    dentry_use_add(ns, inode_dentry(ns, file), &more);
     file->length_bytes = length_bytes;
 }
 
@@ -218,9 +198,43 @@ struct dir_use inode_use(const struct namespace *ns, const struct inode *inode)
     return use;
 }
 
+static void trash_use_add(struct namespace *ns, const struct dir_use *more)
+{
+    ns->past.totals.bytes += more->bytes;
+    ns->past.totals.files += more->inodes - more->directories;
+    ns->past.totals.directories += more->directories;
+}
+
+static struct dir_use negated(const struct dir_use *use)
+{
+    return (struct dir_use){-use->bytes, -use->inodes, -use->directories};
+}
+
+void dentry_set_kept(struct namespace *ns, struct dentry *dentry, bool kept)
+{
+    assert(dentry->parent == 0 && dentry->kept != kept);
+    struct dir_use use = inode_use(ns, dentry_inode(ns, dentry));
+    use = kept ? use : negated(&use);
+    trash_use_add(ns, &use);
+    dentry->kept = kept;
+}
+
+void dentry_use_add(struct namespace *ns, const struct dentry *dentry, const struct dir_use *more)
+{
+    if (dentry->parent != 0) {
+        dir_use_add(ns, inode_at(ns, dentry->parent), more);
+    } else if (dentry->kept) {
+        trash_use_add(ns, more);
+    }
+}
+
 void dir_use_add(struct namespace *ns, struct inode *dir, const struct dir_use *more)
 {
-    for (; dir != NULL; dir = inode_at(ns, dir->parent)) {
+    for (const struct dentry *dentry; dir != NULL; dir = inode_at(ns, dentry->parent)) {
+        dentry = inode_dentry(ns, dir);
+        if (dentry->kept) {
+            trash_use_add(ns, more);
+        }
         struct dir_use *use = dir_use_at(ns, dir);
         if (more->bytes != 0) {
             pending_mark_id(ns->pending, PENDING_USAGE, dir->id);
@@ -236,7 +250,7 @@ void dir_use_add(struct namespace *ns, struct inode *dir, const struct dir_use *
 
 void dir_use_take(struct namespace *ns, struct inode *dir, const struct dir_use *less)
 {
-    const struct dir_use more = {-less->bytes, -less->inodes, -less->directories};
+    const struct dir_use more = negated(less);
     dir_use_add(ns, dir, &more);
 }
 
@@ -248,13 +262,20 @@ int64_t ns_clamp_time(int64_t time_ms)
     return time_ms < -NS_TIME_MAX_MS ? -NS_TIME_MAX_MS : time_ms;
 }
 
+struct inode *ns_list_first(const struct namespace *ns, const struct ns_inode_list *list)
+{
+    return list->first != 0 ? dentry_inode(ns, dentry_at(ns, list->first)) : NULL;
+}
+
 void ns_list_append(struct namespace *ns, struct ns_inode_list *list, struct inode *inode)
 {
-    uint32_t ref = inode_ref(ns, inode);
-    inode->left = list->last;
-    inode->right = 0;
+    struct dentry *dentry = inode_dentry(ns, inode);
+    uint32_t ref = dentry_ref(ns, dentry);
+    assert(dentry->parent == 0);
+    dentry->left = list->last;
+    dentry->right = 0;
     if (list->last != 0) {
-        inode_at(ns, list->last)->right = ref;
+        dentry_at(ns, list->last)->right = ref;
     } else {
         list->first = ref;
     }
@@ -264,23 +285,25 @@ void ns_list_append(struct namespace *ns, struct ns_inode_list *list, struct ino
 
 void ns_list_remove(struct namespace *ns, struct ns_inode_list *list, struct inode *inode)
 {
-    if (inode->left != 0) {
-        inode_at(ns, inode->left)->right = inode->right;
+    struct dentry *dentry = inode_dentry(ns, inode);
+    assert(dentry->parent == 0 && list->count > 0);
+    if (dentry->left != 0) {
+        dentry_at(ns, dentry->left)->right = dentry->right;
     } else {
-        list->first = inode->right;
+        list->first = dentry->right;
     }
-    if (inode->right != 0) {
-        inode_at(ns, inode->right)->left = inode->left;
+    if (dentry->right != 0) {
+        dentry_at(ns, dentry->right)->left = dentry->left;
     } else {
-        list->last = inode->left;
+        list->last = dentry->left;
     }
-    inode->left = inode->right = 0;
+    dentry->left = dentry->right = 0;
     list->count--;
 }
 
 bool ns_is_below(const struct namespace *ns, const struct inode *inode, uint64_t above_id)
 {
-    for (; inode != NULL; inode = inode_at(ns, inode->parent)) {
+    for (; inode != NULL; inode = inode_parent(ns, inode)) {
         if (inode->id == above_id) {
             return true;
         }
@@ -290,8 +313,8 @@ bool ns_is_below(const struct namespace *ns, const struct inode *inode, uint64_t
 
 bool ns_is_removed(const struct namespace *ns, const struct inode *inode)
 {
-    for (; inode != NULL; inode = inode_at(ns, inode->parent)) {
-        if (inode->trash || inode->kept) {
+    for (; inode != NULL; inode = inode_parent(ns, inode)) {
+        if (inode->trash || inode_dentry(ns, inode)->kept) {
             return true;
         }
     }
@@ -300,8 +323,8 @@ bool ns_is_removed(const struct namespace *ns, const struct inode *inode)
 
 bool ns_is_kept(const struct namespace *ns, const struct inode *inode)
 {
-    while (inode != NULL && !inode->kept) {
-        inode = inode_at(ns, inode->parent);
+    while (inode != NULL && !inode_dentry(ns, inode)->kept) {
+        inode = inode_parent(ns, inode);
     }
     return inode != NULL;
 }

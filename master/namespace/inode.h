@@ -2,12 +2,18 @@
  * inode: how inodes lie in memory; for namespace*.c, entries.c, inode_chunks.c, record.c and
  * image.c only. Floor 5.
  *
- * Ten million files must fit: an inode is one cache line, references are 32-bit slab numbers, names
- * live in slabs by size, and what is rarely needed shares space:
+ * Ten million files must fit: an inode is one cache line, a directory entry (struct dentry) half of
+ * one, references are 32-bit slab numbers, and names live in slabs by size.
  *
- *   state      parent  name+name_next  left, right            first, count
- *   named      parent  name            treap of the directory file: chunk 0 or table, chunk count
- *   anonymous  0       seen_ms         list of anonymous      directory: treap root, entries
+ *   directory inode --first--> treap of dentries --inode--> inode --dentry--> its dentry
+ *          ^------------------------ parent ---'
+ *
+ * Every inode has a dentry. That of an inode without a name is disconnected (parent 0), as in
+ * Linux, and its fields serve the list that the inode is in. So losing a name needs no memory.
+ *
+ *   state      parent  name+name_next  left, right
+ *   named      parent  name            treap of the directory
+ *   anonymous  0       seen_ms         list of anonymous
  *   kept       0       -               -
  *   trash      0       at_once         list of trash
  *
@@ -29,20 +35,17 @@
 #define NS_NAME_SLABS  32u    /* names of 1..8, 9..16, ... 249..256 bytes */
 #define NS_SEGMENT     64u    /* chunk indexes in a segment */
 #define NS_TIME_MAX_MS ((1ll << 47) - 1)
-#define NS_SINCE_BYTES 6u
 
 #define NS_HISTORY_NONE (NS_TIME_MAX_MS + 1)
 #define NS_HANDLE_MAX   (UINT64_MAX - NS_ID_RANGE)
 
 struct inode {
     uint64_t id : 48;
-    uint64_t name_bytes : 8;
     uint64_t is_dir : 1;
     uint64_t anonymous : 1;
     uint64_t trash : 1;
     uint64_t has_table : 1;  /* chunks are in a table, not just one */
     uint64_t has_policy : 1; /* of a directory: it is in the table of policies */
-    uint64_t kept : 1;       /* nameless, held by a record of the past: see past.h */
     uint64_t cutting : 1;    /* chunks behind its length are being given back: namespace_cut.c */
     uint64_t encrypted : 1;  /* a file made under LABEL_ENCRYPTED, which it keeps wherever it is */
     uint64_t length_bytes : 51; /* of a directory: its slab reference of struct dir_more */
@@ -52,6 +55,18 @@ struct inode {
     uint64_t mode : 16;
     int64_t ctime_ms : 48;
     uint64_t owner : 16; /* index into the namespace's owners */
+    uint32_t dentry;
+    uint32_t id_next; /* the id index's */
+    uint32_t first;   /* file: chunk 0 or its table; directory: the root of its treap */
+    uint32_t count;   /* chunks, or entries */
+    uint64_t unused[2];
+};
+
+_Static_assert(sizeof(struct inode) == 64, "an inode is one cache line");
+
+struct dentry {
+    uint32_t inode;
+    uint32_t parent; /* the directory's inode; 0: disconnected */
     union {
         struct {
             uint32_t name;
@@ -63,15 +78,14 @@ struct inode {
             uint64_t label_at : 16; /* number in ns->labels, from 1; 0: none */
         };
     };
-    uint32_t parent;
-    uint32_t id_next; /* the id index's */
     uint32_t left;
     uint32_t right;
-    uint32_t first;
-    uint32_t count;
+    uint64_t since_ms : 48; /* wall time at which it got its name; 0: unknown, long ago */
+    uint64_t name_bytes : 8;
+    uint64_t kept : 1; /* disconnected, held by a record of the past: see past.h */
 };
 
-_Static_assert(sizeof(struct inode) == 64, "an inode is one cache line");
+_Static_assert(sizeof(struct dentry) == 32, "slab_ref needs a power of two");
 
 /* What is below a directory, all the way down. */
 struct dir_use {
@@ -122,6 +136,7 @@ struct ns_recounted {
     bool changed; /* its contents changed during the count */
 };
 
+/* Of inodes without a name, linked through their dentries. */
 struct ns_inode_list {
     uint32_t first;
     uint32_t last;
@@ -132,6 +147,7 @@ struct namespace
 {
     struct ns_options options;
     struct slab inodes;
+    struct slab dentries;
     struct slab uses;
     struct slab names[NS_NAME_SLABS];
     struct slab tables;
@@ -159,8 +175,6 @@ struct namespace
     struct past_table past;
     int64_t history_ms; /* name history starts here; NS_HISTORY_NONE: it is off */
     int64_t uptime_ms;  /* see uptime.h */
-    uint8_t **since;    /* blocks as those of inodes, NS_SINCE_BYTES an inode */
-    uint32_t since_count;
     uint64_t files;
     uint64_t directories;
     uint64_t length_bytes;
@@ -184,6 +198,32 @@ static inline uint32_t inode_ref(const struct namespace *ns, const struct inode 
 {
     return slab_ref(&ns->inodes, inode);
 }
+static inline struct dentry *dentry_at(const struct namespace *ns, uint32_t ref)
+{
+    return ref != 0 ? slab_at(&ns->dentries, ref) : NULL;
+}
+static inline uint32_t dentry_ref(const struct namespace *ns, const struct dentry *dentry)
+{
+    return slab_ref(&ns->dentries, dentry);
+}
+static inline struct inode *dentry_inode(const struct namespace *ns, const struct dentry *dentry)
+{
+    return slab_at(&ns->inodes, dentry->inode);
+}
+static inline struct dentry *inode_dentry(const struct namespace *ns, const struct inode *inode)
+{
+    return slab_at(&ns->dentries, inode->dentry);
+}
+/* The entry of the directory that holds this one. REQUIRES: dentry->parent != 0. */
+static inline struct dentry *dentry_above(const struct namespace *ns, const struct dentry *dentry)
+{
+    return inode_dentry(ns, slab_at(&ns->inodes, dentry->parent));
+}
+/* NULL: the root, or an inode without a name. */
+static inline struct inode *inode_parent(const struct namespace *ns, const struct inode *inode)
+{
+    return inode_at(ns, inode_dentry(ns, inode)->parent);
+}
 struct inode *inode_find(const struct namespace *ns, uint64_t id);
 /* A hint that the id, known or not, is soon to be found or added. */
 void inode_prefetch(const struct namespace *ns, uint64_t id);
@@ -201,7 +241,12 @@ static inline struct dir_use *dir_use_at(const struct namespace *ns, const struc
 uint64_t inode_hash_item(const void *ns, const void *inode);
 /* Of the inode and all below it. */
 struct dir_use inode_use(const struct namespace *ns, const struct inode *inode);
-/* Adds to what is below the directory, and below those above it; NULL: nothing to do. */
+/* Adds to the usage of the directories above the entry, and to the totals of the trash if it is
+ * there. */
+void dentry_use_add(struct namespace *ns, const struct dentry *dentry, const struct dir_use *more);
+/* Moves a disconnected entry, with all below it, into the totals of the trash or out of them. */
+void dentry_set_kept(struct namespace *ns, struct dentry *dentry, bool kept);
+/* As dentry_use_add, for any entry of this directory. */
 void dir_use_add(struct namespace *ns, struct inode *dir, const struct dir_use *more);
 void dir_use_take(struct namespace *ns, struct inode *dir, const struct dir_use *less);
 static inline uint32_t inode_type(const struct inode *inode)
@@ -229,7 +274,8 @@ uint64_t ns_take_id(struct namespace *ns, struct ns_ids *ids, struct changes *ch
 /* Out of the id index and the counters, memory freed: no name, no chunks, in no list. */
 void ns_drop_inode(struct namespace *ns, struct inode *inode);
 
-/* Linked through left and right. */
+/* NULL: the list is empty. */
+struct inode *ns_list_first(const struct namespace *ns, const struct ns_inode_list *list);
 void ns_list_append(struct namespace *ns, struct ns_inode_list *list, struct inode *inode);
 void ns_list_remove(struct namespace *ns, struct ns_inode_list *list, struct inode *inode);
 
@@ -295,19 +341,14 @@ enum gfs_err ns_memo_init_at(struct namespace *ns, const struct ns_bin *bin,
                              const struct ns_resolved *at, uint32_t count,
                              struct ns_memo *ret_memo) GFS_MUST_CHECK;
 void ns_memo_release(struct ns_memo *memo);
-/* Takes the inode's name away and remembers it. Room for RECORD_NAME + RECORD_PAST. */
-void ns_take_name(struct namespace *ns, struct inode *inode, struct ns_memo *take_memo, bool keep,
+/* Disconnects the entry and remembers its name. Room for RECORD_NAME + RECORD_PAST. */
+void ns_take_name(struct namespace *ns, struct dentry *dentry, struct ns_memo *take_memo, bool keep,
                   int64_t now_ms, struct changes *changes);
 
-/* Add the inode, with all below it, to the trash totals, or subtract it. */
-void ns_past_count_in(struct namespace *ns, const struct inode *inode);
-void ns_past_count_out(struct namespace *ns, const struct inode *inode);
 /* For the load: a record with its text, and what it holds. After past_reserve. */
 void ns_restore_past(struct namespace *ns, const struct past *past, struct inode *held);
 /* For follow.c. Detaches the inode that the record holds, if any; the record stays. */
 void ns_unhold_past(struct namespace *ns, struct past *past);
-/* Likewise: the inode's name is taken away, perhaps out of the trash. */
-void ns_entry_leaves(struct namespace *ns, struct inode *inode);
 
 /* ---- namespace_at.c ------------------------------------------------------------------------ */
 /* Call before a record is dropped early: history is incomplete up to it. Room for RECORD_NAME. */

@@ -33,6 +33,7 @@
 
 struct namespace;
 struct inode;
+struct dentry;
 
 enum inode_type { /* as FileType on the wire */
                   INODE_FILE = 1,
@@ -171,6 +172,7 @@ const struct acl *ns_acl(const struct namespace *ns, const struct inode *inode);
 struct ns_entry {
     struct path_name name; /* valid until the next mutation */
     struct inode *inode;
+    const struct dentry *dentry; /* NULL: a name of the past */
 };
 /* Entries of a directory in byte order, those behind `after` (after_bytes 0: from the start), at
  * most max. Returns how many. NOT_DIR. */
@@ -280,6 +282,7 @@ struct ns_walk {
     uint8_t *path; /* names below top, to what was visited last */
     size_t path_bytes;
     size_t path_cap;
+    const struct dentry *at; /* during a visit: the entry that leads to the inode */
     bool begun;
     bool ended;
     bool over; /* the last name's entries were visited, or are not to be */
@@ -322,9 +325,9 @@ enum ns_order {
     NS_ORDER_WITHIN, /* visited it, and is below it */
     NS_ORDER_AHEAD,
 };
-/* Of the inode, which is the top or below it. NO_MEMORY. */
+/* Of the entry, which is that of the top or below it. NO_MEMORY. */
 enum gfs_err ns_place_init(struct ns_place *ret_place, const struct namespace *ns, uint64_t top_id,
-                           const struct inode *inode) GFS_MUST_CHECK;
+                           const struct dentry *dentry) GFS_MUST_CHECK;
 void ns_place_release(struct ns_place *place);
 bool ns_place_next(const struct ns_place *place, size_t *inout_at, struct path_name *ret_name);
 enum ns_order ns_walk_order(const struct ns_walk *walk, const struct ns_place *place);

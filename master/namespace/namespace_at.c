@@ -87,11 +87,11 @@ int64_t ns_dir_known_ms(const struct namespace *ns, const struct inode *dir)
 
 /* ---- what was there ------------------------------------------------------------------------ */
 /* The present entry was there, and nothing that is gone had its name. */
-static bool was_there(const struct namespace *ns, const struct inode *inode, int64_t at_ms)
+static bool was_there(const struct namespace *ns, const struct dentry *dentry, int64_t at_ms)
 {
-    struct path_name name = entries_name(ns, inode);
-    return ns_since(ns, inode) <= at_ms &&
-           past_at(&ns->past, inode_at(ns, inode->parent)->id, &name, at_ms) == NULL;
+    struct path_name name = dentry_name(ns, dentry);
+    return (int64_t)dentry->since_ms <= at_ms &&
+           past_at(&ns->past, inode_at(ns, dentry->parent)->id, &name, at_ms) == NULL;
 }
 
 static struct inode *step_at(const struct namespace *ns, const struct inode *dir,
@@ -102,13 +102,13 @@ static struct inode *step_at(const struct namespace *ns, const struct inode *dir
         trace->is_dated &= past->from_ms != 0;
         return inode_find(ns, past->inode);
     }
-    struct inode *inode = entries_find(ns, dir, name);
-    if (inode == NULL || ns_since(ns, inode) > at_ms) {
+    const struct dentry *dentry = entries_lookup(ns, dir, name);
+    if (dentry == NULL || (int64_t)dentry->since_ms > at_ms) {
         trace->known_ms = ns_dir_known_ms(ns, dir);
         return NULL;
     }
-    trace->is_dated &= ns_since(ns, inode) != 0;
-    return inode;
+    trace->is_dated &= dentry->since_ms != 0;
+    return dentry_inode(ns, dentry);
 }
 
 enum gfs_err ns_lookup_at(const struct namespace *ns, const struct ns_user *user,
@@ -143,7 +143,7 @@ size_t ns_keep_at(const struct namespace *ns, int64_t at_ms, struct ns_entry *en
 {
     size_t kept = 0;
     for (size_t i = 0; i < count; i++) {
-        if (was_there(ns, entries[i].inode, at_ms)) {
+        if (was_there(ns, entries[i].dentry, at_ms)) {
             entries[kept++] = entries[i];
         }
     }
@@ -161,7 +161,7 @@ void ns_list_past(const struct namespace *ns, const struct ns_user *user, const 
         if (past->parent == dir->id && past->from_ms <= at_ms && at_ms < past->to_ms) {
             struct inode *inode = inode_find(ns, past->inode);
             if (inode != NULL && !inode->trash && ns_may_see(ns, user, inode)) {
-                ret_entries[found++] = (struct ns_entry){past_name(past), inode};
+                ret_entries[found++] = (struct ns_entry){past_name(past), inode, NULL};
             }
         }
         place = past_place_of(&ns->past, past);

@@ -9,7 +9,7 @@ static bool is_within(const struct namespace *ns, const struct inode *inode,
 {
     uint32_t depth = 0;
     while (inode != NULL && inode != top) {
-        inode = inode_at(ns, inode->parent);
+        inode = inode_parent(ns, inode);
         depth++;
     }
     uint32_t cost = depth / CHECK_DEPTH_PER_STEP;

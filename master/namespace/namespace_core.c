@@ -36,6 +36,7 @@ enum gfs_err ns_new(const struct ns_options *options, struct namespace **ret_ns)
     ns->owners = owners;
     ns->owner_count = 1; /* 0: root's */
     slab_init(&ns->inodes, sizeof(struct inode));
+    slab_init(&ns->dentries, sizeof(struct dentry));
     for (uint32_t i = 0; i < NS_NAME_SLABS; i++) {
         slab_init(&ns->names[i], (i + 1) * 8);
     }
@@ -43,7 +44,8 @@ enum gfs_err ns_new(const struct ns_options *options, struct namespace **ret_ns)
     slab_init(&ns->tables, sizeof(struct chunk_table));
     slab_init(&ns->segments, sizeof(struct chunk_segment));
     index_init(&ns->by_id, &ns->inodes, offsetof(struct inode, id_next), inode_hash_item, ns);
-    index_init(&ns->by_name, &ns->inodes, offsetof(struct inode, name_next), entries_hash_item, ns);
+    index_init(&ns->by_name, &ns->dentries, offsetof(struct dentry, name_next), entries_hash_item,
+               ns);
     chunkmap_init(&ns->chunkmap, ns->options.seed);
     past_init(&ns->past, ns->options.seed);
     ns->format = RECORD_FORMAT_BASE;
@@ -65,10 +67,6 @@ void ns_free(struct namespace *ns)
     pending_free(ns->pending);
     policy_release(ns);
     past_release(&ns->past);
-    for (uint32_t i = 0; i < ns->since_count; i++) {
-        free(ns->since[i]);
-    }
-    free(ns->since);
     chunkmap_release(&ns->chunkmap);
     index_release(&ns->by_name);
     index_release(&ns->by_id);
@@ -78,6 +76,7 @@ void ns_free(struct namespace *ns)
     for (uint32_t i = 0; i < NS_NAME_SLABS; i++) {
         slab_release(&ns->names[i]);
     }
+    slab_release(&ns->dentries);
     slab_release(&ns->inodes);
     for (uint32_t i = 0; i < ns->owner_count; i++) {
         free(ns->owners[i].acl);
@@ -201,8 +200,7 @@ void ns_counters(const struct namespace *ns, struct ns_counters *ret_counters)
                       slab_memory_bytes(&ns->segments) + slab_memory_bytes(&ns->uses) +
                       index_memory_bytes(&ns->by_id) + index_memory_bytes(&ns->by_name) +
                       chunkmap_memory_bytes(&ns->chunkmap) + past_memory_bytes(&ns->past) +
-                      (uint64_t)ns->since_count * SLAB_BLOCK_ITEMS * NS_SINCE_BYTES +
-                      ns->table_bytes;
+                      slab_memory_bytes(&ns->dentries) + ns->table_bytes;
     for (uint32_t i = 0; i < NS_NAME_SLABS; i++) {
         memory += slab_memory_bytes(&ns->names[i]);
     }
@@ -262,7 +260,7 @@ uint64_t ns_take_id(struct namespace *ns, struct ns_ids *ids, struct changes *ch
 
 void ns_drop_inode(struct namespace *ns, struct inode *inode)
 {
-    assert(inode->parent == 0 && inode->count == 0);
+    assert(inode_parent(ns, inode) == NULL && !inode_dentry(ns, inode)->kept && inode->count == 0);
     if (inode->is_dir) {
         assert(dir_use_at(ns, inode)->inodes == 0 && dir_use_at(ns, inode)->bytes == 0);
         slab_free(&ns->uses, (uint32_t)inode->length_bytes);
@@ -275,13 +273,15 @@ void ns_drop_inode(struct namespace *ns, struct inode *inode)
     ns_set_owner(ns, inode, 0);
     uint32_t ref = inode_ref(ns, inode);
     index_remove(&ns->by_id, inode_hash_item(ns, inode), ref);
+    slab_free(&ns->dentries, inode->dentry);
     slab_free(&ns->inodes, ref);
 }
 
 size_t ns_path(const struct namespace *ns, const struct inode *inode, void *ret_path, size_t cap)
 {
     size_t bytes = 0;
-    for (const struct inode *at = inode; at->parent != 0; at = inode_at(ns, at->parent)) {
+    for (const struct dentry *at = inode_dentry(ns, inode); at->parent != 0;
+         at = dentry_above(ns, at)) {
         bytes += 1 + (size_t)at->name_bytes;
     }
     bytes = bytes > 0 ? bytes : 1;
@@ -290,8 +290,9 @@ size_t ns_path(const struct namespace *ns, const struct inode *inode, void *ret_
     }
     uint8_t *end = (uint8_t *)ret_path + bytes;
     *(uint8_t *)ret_path = '/';
-    for (const struct inode *at = inode; at->parent != 0; at = inode_at(ns, at->parent)) {
-        struct path_name name = entries_name(ns, at);
+    for (const struct dentry *at = inode_dentry(ns, inode); at->parent != 0;
+         at = dentry_above(ns, at)) {
+        struct path_name name = dentry_name(ns, at);
         end -= name.len_bytes;
         memcpy(end, name.data, name.len_bytes);
         *--end = '/';
@@ -340,12 +341,13 @@ enum gfs_err ns_list(const struct namespace *ns, const struct inode *dir, const 
         return GFS_ERR_INVAL;
     }
     struct path_name behind = {after, (uint32_t)after_bytes};
-    struct inode *inodes[NS_LIST_MAX + 1];
-    size_t count = entries_list(ns, dir, after_bytes > 0 ? &behind : NULL, inodes, max + 1);
+    struct dentry *entries[NS_LIST_MAX + 1];
+    size_t count = entries_list(ns, dir, after_bytes > 0 ? &behind : NULL, entries, max + 1);
     *ret_more = count > max;
     *ret_count = count > max ? max : count;
     for (size_t i = 0; i < *ret_count; i++) {
-        ret_entries[i] = (struct ns_entry){entries_name(ns, inodes[i]), inodes[i]};
+        ret_entries[i] = (struct ns_entry){dentry_name(ns, entries[i]),
+                                           dentry_inode(ns, entries[i]), entries[i]};
     }
     return GFS_OK;
 }

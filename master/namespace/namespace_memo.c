@@ -60,29 +60,13 @@ void ns_memo_release(struct ns_memo *memo)
     memo->text = NULL;
 }
 
-void ns_past_count_in(struct namespace *ns, const struct inode *inode)
-{
-    struct dir_use use = inode_use(ns, inode);
-    ns->past.totals.bytes += use.bytes;
-    ns->past.totals.files += use.inodes - use.directories;
-    ns->past.totals.directories += use.directories;
-}
-
-void ns_past_count_out(struct namespace *ns, const struct inode *inode)
-{
-    struct dir_use use = inode_use(ns, inode);
-    ns->past.totals.bytes -= use.bytes;
-    ns->past.totals.files -= use.inodes - use.directories;
-    ns->past.totals.directories -= use.directories;
-}
-
-void ns_take_name(struct namespace *ns, struct inode *inode, struct ns_memo *take_memo, bool keep,
+void ns_take_name(struct namespace *ns, struct dentry *dentry, struct ns_memo *take_memo, bool keep,
                   int64_t now_ms, struct changes *changes)
 {
-    int64_t since_ms = ns_since(ns, inode);
+    int64_t since_ms = (int64_t)dentry->since_ms;
     struct past past = {
-        .parent = inode_at(ns, inode->parent)->id,
-        .inode = inode->id,
+        .parent = inode_at(ns, dentry->parent)->id,
+        .inode = dentry_inode(ns, dentry)->id,
         .from_ms = since_ms,
         .to_ms = now_ms > since_ms ? ns_clamp_time(now_ms) : since_ms,
         .text = take_memo->text,
@@ -94,8 +78,8 @@ void ns_take_name(struct namespace *ns, struct inode *inode, struct ns_memo *tak
         .holds = keep,
     };
     take_memo->text = NULL;
-    record_delete_name(ns, inode, changes);
-    entries_remove(ns, inode);
+    record_delete_name(ns, dentry, changes);
+    entries_remove(ns, dentry);
     if (past.text == NULL) {
         static_assert(RECORD_INODE_MAX_BYTES <= RECORD_PAST_MAX_BYTES,
                       "it takes the record's room");
@@ -107,8 +91,7 @@ void ns_take_name(struct namespace *ns, struct inode *inode, struct ns_memo *tak
     struct past *added = past_add(&ns->past, &past);
     record_put_past(added, changes);
     if (keep) {
-        inode->kept = 1;
-        ns_past_count_in(ns, inode);
+        dentry_set_kept(ns, dentry, true);
     }
 }
 
@@ -123,8 +106,7 @@ void ns_restore_past(struct namespace *ns, const struct past *past, struct inode
     restored.name_bytes = (uint8_t)name.len_bytes;
     (void)past_add(&ns->past, &restored);
     if (restored.holds) {
-        held->kept = 1;
-        ns_past_count_in(ns, held);
+        dentry_set_kept(ns, inode_dentry(ns, held), true);
     }
 }
 
@@ -132,15 +114,6 @@ void ns_unhold_past(struct namespace *ns, struct past *past)
 {
     struct inode *inode = inode_find(ns, past->inode);
     if (past->holds && inode != NULL) {
-        inode->kept = 0;
-        ns_past_count_out(ns, inode);
+        dentry_set_kept(ns, inode_dentry(ns, inode), false);
     }
-}
-
-void ns_entry_leaves(struct namespace *ns, struct inode *inode)
-{
-    if (ns_is_kept(ns, inode)) {
-        ns_past_count_out(ns, inode);
-    }
-    entries_remove(ns, inode);
 }

@@ -100,7 +100,7 @@ static enum gfs_err ns_make_file(struct namespace *ns, struct inode *parent,
     assert(inode == NULL || (parent == NULL && inode->anonymous));
     if (inode != NULL && inode->goal == goal && inode->mode == mode && inode->owner == owner &&
         1U << inode->chunk_shift == size && inode->encrypted == encrypted &&
-        inode->label_at == policy_label_at(ns, from_dir)) {
+        inode_dentry(ns, inode)->label_at == policy_label_at(ns, from_dir)) {
         inode->mtime_ms = inode->ctime_ms = ns_clamp_time(now_ms); /* stored by ns_publish */
         *ret_inode = inode;
         return GFS_OK;
@@ -111,14 +111,14 @@ static enum gfs_err ns_make_file(struct namespace *ns, struct inode *parent,
     inode->chunk_shift = (uint32_t)__builtin_ctz(size);
     inode->encrypted = encrypted;
     if (parent != NULL) {
-        entries_insert(ns, parent, name, inode);
+        entries_insert(ns, parent, name, inode_dentry(ns, inode));
         record_put_inode(ns, inode, changes);
-        record_put_name(ns, inode, changes);
+        record_put_name(ns, inode_dentry(ns, inode), changes);
         ns_dir_changed(ns, parent, now_ms, changes);
     } else {
         inode->anonymous = 1;
-        inode->seen_ms = now_ms;
-        inode->label_at = policy_label_at(ns, from_dir);
+        inode_dentry(ns, inode)->seen_ms = now_ms;
+        inode_dentry(ns, inode)->label_at = policy_label_at(ns, from_dir);
         ns_list_append(ns, &ns->anonymous, inode);
         record_put_inode(ns, inode, changes);
     }
@@ -191,13 +191,15 @@ enum gfs_err ns_publish_check(const struct namespace *ns, const struct inode *in
 }
 
 /* Takes away the name of what is to be removed or replaced, and keeps it or gives it back. */
-static void ns_displace(struct namespace *ns, struct inode *there, struct ns_memo *take_memo,
-                        int64_t now_ms, struct changes *changes)
+static void ns_displace(struct namespace *ns, const struct ns_resolved *at,
+                        struct ns_memo *take_memo, int64_t now_ms, struct changes *changes)
 {
+    struct dentry *dentry = entries_lookup(ns, at->dir, &at->name);
+    assert(dentry != NULL && dentry_inode(ns, dentry) == at->inode);
     bool keep = take_memo->text != NULL;
-    ns_take_name(ns, there, take_memo, keep, now_ms, changes);
+    ns_take_name(ns, dentry, take_memo, keep, now_ms, changes);
     if (!keep) {
-        ns_discard(ns, there, take_memo->forgets ? now_ms : CHUNK_AT_ONCE_MS, changes);
+        ns_discard(ns, at->inode, take_memo->forgets ? now_ms : CHUNK_AT_ONCE_MS, changes);
     }
 }
 
@@ -226,17 +228,17 @@ enum gfs_err ns_publish(struct namespace *ns, struct inode *inode, const struct 
         return err;
     }
     if (there != NULL) {
-        ns_displace(ns, there, &memo, now_ms, changes);
+        ns_displace(ns, at, &memo, now_ms, changes);
     }
     ns_list_remove(ns, &ns->anonymous, inode);
     inode->anonymous = 0;
-    inode->seen_ms = 0;
-    inode->label_at = 0;
+    inode_dentry(ns, inode)->seen_ms = 0;
+    inode_dentry(ns, inode)->label_at = 0;
     inode->ctime_ms = ns_clamp_time(now_ms);
     ns_set_since(ns, inode, now_ms);
-    entries_insert(ns, parent, &at->name, inode);
+    entries_insert(ns, parent, &at->name, inode_dentry(ns, inode));
     record_put_inode(ns, inode, changes);
-    record_put_name(ns, inode, changes);
+    record_put_name(ns, inode_dentry(ns, inode), changes);
     ns_dir_changed(ns, parent, now_ms, changes);
     return GFS_OK;
 }
@@ -253,8 +255,8 @@ enum gfs_err ns_abandon(struct namespace *ns, struct inode *inode, int64_t now_m
     }
     ns_list_remove(ns, &ns->anonymous, inode);
     inode->anonymous = 0;
-    inode->seen_ms = 0;
-    inode->label_at = 0;
+    inode_dentry(ns, inode)->seen_ms = 0;
+    inode_dentry(ns, inode)->label_at = 0;
     ns_discard_file(ns, inode, now_ms, changes);
     return GFS_OK;
 }
@@ -290,9 +292,9 @@ static struct inode *ns_make_dir(struct namespace *ns, struct inode *parent,
     struct inode *inode = ns_add_inode(ns, ns_take_id(ns, &ns->inode_ids, changes), true);
     ns_set_since(ns, inode, now_ms);
     ns_init_inode(ns, inode, 0, mode | (parent->mode & NS_MODE_SETGID), owner, now_ms);
-    entries_insert(ns, parent, name, inode);
+    entries_insert(ns, parent, name, inode_dentry(ns, inode));
     record_put_inode(ns, inode, changes);
-    record_put_name(ns, inode, changes);
+    record_put_name(ns, inode_dentry(ns, inode), changes);
     ns_dir_changed(ns, parent, now_ms, changes);
     return inode;
 }
@@ -375,8 +377,7 @@ enum gfs_err ns_remove(struct namespace *ns, const struct ns_resolved *at, bool 
     if (err != GFS_OK) {
         return err;
     }
-    assert(inode_at(ns, inode->parent) == at->dir);
-    ns_displace(ns, inode, &memo, now_ms, changes);
+    ns_displace(ns, at, &memo, now_ms, changes);
     ns_dir_changed(ns, at->dir, now_ms, changes);
     return GFS_OK;
 }
@@ -401,17 +402,18 @@ static enum gfs_err ns_rename_check(const struct inode *from, const struct inode
     return there->is_dir && there->count > 0 ? GFS_ERR_NOT_EMPTY : GFS_OK;
 }
 
-static void ns_move(struct namespace *ns, struct inode *inode, struct ns_memo *take_memo,
+static void ns_move(struct namespace *ns, struct dentry *dentry, struct ns_memo *take_memo,
                     struct inode *to_dir, const struct path_name *to_name, int64_t now_ms,
                     struct changes *changes)
 {
-    struct inode *from_dir = inode_at(ns, inode->parent);
-    ns_take_name(ns, inode, take_memo, false, now_ms, changes);
-    entries_insert(ns, to_dir, to_name, inode);
+    struct inode *inode = dentry_inode(ns, dentry);
+    struct inode *from_dir = inode_at(ns, dentry->parent);
+    ns_take_name(ns, dentry, take_memo, false, now_ms, changes);
+    entries_insert(ns, to_dir, to_name, dentry);
     inode->ctime_ms = ns_clamp_time(now_ms);
     ns_set_since(ns, inode, now_ms);
     record_put_inode(ns, inode, changes);
-    record_put_name(ns, inode, changes);
+    record_put_name(ns, dentry, changes);
     ns_dir_changed(ns, from_dir, now_ms, changes);
     ns_dir_changed(ns, to_dir, now_ms, changes);
 }
@@ -459,7 +461,7 @@ enum gfs_err ns_rename(struct namespace *ns, const struct ns_resolved *from,
     if (err != GFS_OK || there == inode) {
         return err;
     }
-    err = quota_check_move(ns, inode, inode_at(ns, inode->parent), to_dir, there);
+    err = quota_check_move(ns, inode, from->dir, to_dir, there);
     if (err == GFS_OK) {
         err = entries_reserve(ns, to->name.len_bytes, 1);
     }
@@ -478,8 +480,9 @@ enum gfs_err ns_rename(struct namespace *ns, const struct ns_resolved *from,
         return err;
     }
     if (there != NULL) {
-        ns_displace(ns, there, &replaced, now_ms, changes);
+        ns_displace(ns, to, &replaced, now_ms, changes);
     }
-    ns_move(ns, inode, &moved, to_dir, &to->name, now_ms, changes);
+    ns_move(ns, entries_lookup(ns, from->dir, &from->name), &moved, to_dir, &to->name, now_ms,
+            changes);
     return GFS_OK;
 }

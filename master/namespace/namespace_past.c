@@ -25,8 +25,7 @@ static void forget(struct namespace *ns, struct past *past, int64_t now_ms, stru
     record_delete_past(past, changes);
     past_drop(&ns->past, past);
     if (inode != NULL) {
-        inode->kept = 0;
-        ns_past_count_out(ns, inode);
+        dentry_set_kept(ns, inode_dentry(ns, inode), false);
         ns_discard(ns, inode, now_ms, changes);
     }
 }
@@ -330,14 +329,13 @@ static enum gfs_err check_target(struct namespace *ns, const struct path *to,
 static void take_out(struct namespace *ns, struct past *past, struct inode *inode,
                      struct ns_memo *take_memo, int64_t now_ms, struct changes *changes)
 {
-    ns_past_count_out(ns, inode);
     if (inode->id != past->inode) {
-        struct inode *dir = inode_at(ns, inode->parent);
-        ns_take_name(ns, inode, take_memo, false, now_ms, changes);
+        struct inode *dir = inode_parent(ns, inode);
+        ns_take_name(ns, inode_dentry(ns, inode), take_memo, false, now_ms, changes);
         ns_dir_changed(ns, dir, now_ms, changes);
         return;
     }
-    inode->kept = 0;
+    dentry_set_kept(ns, inode_dentry(ns, inode), false);
     past_let_go(&ns->past, past);
     record_put_past(past, changes);
 }
@@ -427,9 +425,9 @@ static enum gfs_err undelete(struct namespace *ns, struct past *past, struct ino
     take_out(ns, past, inode, &memo, now_ms, changes);
     inode->ctime_ms = ns_clamp_time(now_ms);
     ns_set_since(ns, inode, now_ms);
-    entries_insert(ns, parent, &to->last, inode);
+    entries_insert(ns, parent, &to->last, inode_dentry(ns, inode));
     record_put_inode(ns, inode, changes);
-    record_put_name(ns, inode, changes);
+    record_put_name(ns, inode_dentry(ns, inode), changes);
     ns_dir_changed(ns, parent, now_ms, changes);
     return GFS_OK;
 }

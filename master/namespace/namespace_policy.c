@@ -130,7 +130,7 @@ static bool policy_says(const struct namespace *ns, const struct inode *dir, enu
 static bool policy_search(const struct namespace *ns, const struct inode *dir, enum policy_key key,
                           struct policy_value *ret_value)
 {
-    for (; dir != NULL; dir = inode_at(ns, dir->parent)) {
+    for (; dir != NULL; dir = inode_parent(ns, dir)) {
         uint64_t value;
         if (policy_says(ns, dir, key, &value)) {
             *ret_value = (struct policy_value){value, dir};
@@ -143,13 +143,13 @@ static bool policy_search(const struct namespace *ns, const struct inode *dir, e
 bool ns_policy_above(const struct namespace *ns, const struct inode *dir, enum policy_key key,
                      struct policy_value *ret_value)
 {
-    return policy_search(ns, inode_at(ns, dir->parent), key, ret_value);
+    return policy_search(ns, inode_parent(ns, dir), key, ret_value);
 }
 
 bool ns_policy(const struct namespace *ns, const struct inode *inode, enum policy_key key,
                struct policy_value *ret_value)
 {
-    if (policy_search(ns, inode->is_dir ? inode : inode_at(ns, inode->parent), key, ret_value)) {
+    if (policy_search(ns, inode->is_dir ? inode : inode_parent(ns, inode), key, ret_value)) {
         return true;
     }
     switch (key) {
@@ -172,8 +172,9 @@ static uint64_t highest_in_tree(const struct namespace *ns, const struct inode *
     uint64_t highest = 0;
     todo[count++] = dir->first;
     while (count > 0) {
-        const struct inode *inode = inode_at(ns, todo[--count]);
-        const uint32_t next[] = {inode->left, inode->right, inode->is_dir ? inode->first : 0};
+        const struct dentry *dentry = dentry_at(ns, todo[--count]);
+        const struct inode *inode = dentry_inode(ns, dentry);
+        const uint32_t next[] = {dentry->left, dentry->right, inode->is_dir ? inode->first : 0};
         uint64_t value;
         if (policy_says(ns, inode, key, &value) && value > highest) {
             highest = value;
@@ -194,7 +195,7 @@ static bool may_be_below(const struct namespace *ns, uint64_t id, const struct i
 {
     const struct inode *at = *inout_steps > 0 ? inode_find(ns, id) : NULL;
     for (; at != NULL && at != dir && *inout_steps > 0; --*inout_steps) {
-        at = inode_at(ns, at->parent);
+        at = inode_parent(ns, at);
     }
     return at == dir || *inout_steps == 0;
 }
@@ -238,7 +239,8 @@ uint64_t ns_label(const struct namespace *ns, const struct inode *inode)
         return LABEL_ENCRYPTED;
     }
     if (inode->anonymous) {
-        return inode->label_at != 0 ? ns->labels[inode->label_at - 1] : 0;
+        uint32_t label_at = inode_dentry(ns, inode)->label_at;
+        return label_at != 0 ? ns->labels[label_at - 1] : 0;
     }
     return ns->label_count > 0 && ns_policy(ns, inode, POLICY_LABEL, &value) ? value.value : 0;
 }

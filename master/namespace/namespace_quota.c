@@ -44,7 +44,7 @@ static bool quota_passes(struct namespace *ns, const struct inode *dir, enum pol
 enum gfs_err quota_check(struct namespace *ns, const struct inode *dir, const struct inode *from,
                          const struct quota_growth *growth)
 {
-    for (; ns->quota_count > 0 && dir != NULL; dir = inode_at(ns, dir->parent)) {
+    for (; ns->quota_count > 0 && dir != NULL; dir = inode_parent(ns, dir)) {
         if (policy_at(ns, dir) == NULL || (from != NULL && ns_is_below(ns, from, dir->id))) {
             continue;
         }
@@ -64,7 +64,7 @@ enum gfs_err quota_check_length(struct namespace *ns, const struct inode *file,
         return GFS_OK;
     }
     struct quota_growth growth = {.bytes = (int64_t)(length_bytes - file->length_bytes)};
-    return quota_check(ns, inode_at(ns, file->parent), NULL, &growth);
+    return quota_check(ns, inode_parent(ns, file), NULL, &growth);
 }
 
 enum gfs_err quota_check_move(struct namespace *ns, const struct inode *inode,
@@ -81,7 +81,7 @@ enum gfs_err quota_check_move(struct namespace *ns, const struct inode *inode,
 enum gfs_err ns_quota_check(struct namespace *ns, const struct inode *inode, uint64_t bytes)
 {
     struct quota_growth growth = {.bytes = bytes < INT64_MAX ? (int64_t)bytes : INT64_MAX};
-    return quota_check(ns, inode->is_dir ? inode : inode_at(ns, inode->parent), NULL, &growth);
+    return quota_check(ns, inode->is_dir ? inode : inode_parent(ns, inode), NULL, &growth);
 }
 
 void ns_use(const struct namespace *ns, const struct inode *inode, uint64_t *ret_bytes,
@@ -97,8 +97,8 @@ bool ns_room(const struct namespace *ns, const struct inode *inode, enum policy_
              uint64_t *ret_room)
 {
     bool is_limited = false;
-    const struct inode *dir = inode->is_dir ? inode : inode_at(ns, inode->parent);
-    for (; ns->quota_count > 0 && dir != NULL; dir = inode_at(ns, dir->parent)) {
+    const struct inode *dir = inode->is_dir ? inode : inode_parent(ns, inode);
+    for (; ns->quota_count > 0 && dir != NULL; dir = inode_parent(ns, dir)) {
         const struct policy *policy = policy_at(ns, dir);
         uint64_t limit;
         if (policy == NULL || !quota_limit(policy, key, &limit)) {

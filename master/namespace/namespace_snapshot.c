@@ -149,8 +149,8 @@ static enum gfs_err snapshot_add(struct namespace *ns, struct ns_snapshot *snaps
     }
     record_put_inode(ns, copy, changes);
     if (into != NULL) {
-        entries_insert(ns, into, &name, copy);
-        record_put_name(ns, copy, changes);
+        entries_insert(ns, into, &name, inode_dentry(ns, copy));
+        record_put_name(ns, inode_dentry(ns, copy), changes);
     } else {
         snapshot->copy = copy->id;
     }
@@ -199,7 +199,7 @@ static bool snapshot_is_later(const struct namespace *ns, const struct ns_snapsh
 {
     const struct ns_latecomer *later = NULL;
     for (; snapshot->later != NULL && later == NULL && inode->id != snapshot->walk.top;
-         inode = inode_at(ns, inode->parent)) {
+         inode = inode_parent(ns, inode)) {
         uint64_t id = inode->id;
         HASH_FIND(hh, snapshot->later, &id, sizeof(id), later);
     }
@@ -221,7 +221,7 @@ enum gfs_err ns_snapshot_touch(struct namespace *ns, struct ns_snapshot *snapsho
     if (!snapshot_covers(ns, snapshot, inode)) {
         return GFS_OK;
     }
-    enum gfs_err err = ns_place_init(&place, ns, snapshot->walk.top, inode);
+    enum gfs_err err = ns_place_init(&place, ns, snapshot->walk.top, inode_dentry(ns, inode));
     if (err != GFS_OK) {
         return err;
     }
@@ -251,7 +251,7 @@ enum gfs_err ns_snapshot_admits(const struct namespace *ns, const struct ns_snap
     if (moves == NULL || snapshot_is_later(ns, snapshot, moves)) {
         return GFS_OK;
     }
-    enum gfs_err err = ns_place_init(&place, ns, snapshot->walk.top, moves);
+    enum gfs_err err = ns_place_init(&place, ns, snapshot->walk.top, inode_dentry(ns, moves));
     if (err == GFS_OK) {
         err = ns_walk_order(&snapshot->walk, &place) == NS_ORDER_PASSED ? GFS_OK : GFS_ERR_BUSY;
         ns_place_release(&place);
@@ -266,7 +266,7 @@ void ns_snapshot_enters(const struct namespace *ns, struct ns_snapshot *snapshot
     if (inode->id == snapshot->walk.top || !snapshot_covers(ns, snapshot, inode)) {
         return;
     }
-    enum gfs_err err = ns_place_init(&place, ns, snapshot->walk.top, inode);
+    enum gfs_err err = ns_place_init(&place, ns, snapshot->walk.top, inode_dentry(ns, inode));
     if (err == GFS_OK) {
         bool is_passed = ns_walk_order(&snapshot->walk, &place) == NS_ORDER_PASSED;
         ns_place_release(&place);
@@ -302,7 +302,8 @@ static struct inode *snapshot_dir(struct snapshot_slice *slice, const struct ino
         return slice->dir_copy;
     }
     struct ns_place place;
-    slice->err = ns_place_init(&place, slice->ns, slice->snapshot->walk.top, dir);
+    slice->err =
+        ns_place_init(&place, slice->ns, slice->snapshot->walk.top, inode_dentry(slice->ns, dir));
     if (slice->err != GFS_OK) {
         return NULL;
     }
@@ -345,7 +346,7 @@ static enum ns_visit snapshot_visit(void *arg, struct inode *from)
     if (snapshot_is_later(slice->ns, snapshot, from)) {
         return NS_VISIT_OVER;
     }
-    struct inode *into = is_top ? NULL : snapshot_dir(slice, inode_at(slice->ns, from->parent));
+    struct inode *into = is_top ? NULL : snapshot_dir(slice, inode_parent(slice->ns, from));
     if (slice->err != GFS_OK) {
         return NS_VISIT_STOP;
     }
@@ -419,9 +420,9 @@ enum gfs_err ns_snapshot_finish(struct namespace *ns, struct ns_snapshot *snapsh
     copy->trash = 0;
     copy->ctime_ms = ns_clamp_time(now_ms);
     ns_set_since(ns, copy, now_ms);
-    entries_insert(ns, to_dir, &to->name, copy);
+    entries_insert(ns, to_dir, &to->name, inode_dentry(ns, copy));
     record_put_inode(ns, copy, changes);
-    record_put_name(ns, copy, changes);
+    record_put_name(ns, inode_dentry(ns, copy), changes);
     ns_dir_changed(ns, to_dir, now_ms, changes);
     snapshot->copy = 0;
     return GFS_OK;

@@ -20,7 +20,7 @@ void ns_discard_file(struct namespace *ns, struct inode *file, int64_t now_ms,
 {
     if (file->has_table) {
         ns_discard_tree(ns, file, changes);
-        file->at_once = now_ms == CHUNK_AT_ONCE_MS;
+        inode_dentry(ns, file)->at_once = now_ms == CHUNK_AT_ONCE_MS;
         return;
     }
     ns_release_chunk(ns, file, 0, now_ms, changes);
@@ -35,7 +35,7 @@ void ns_discard(struct namespace *ns, struct inode *inode, int64_t now_ms, struc
         ns_discard_file(ns, inode, now_ms, changes);
     } else if (inode->count > 0) {
         ns_discard_tree(ns, inode, changes);
-        inode->at_once = now_ms == CHUNK_AT_ONCE_MS;
+        inode_dentry(ns, inode)->at_once = now_ms == CHUNK_AT_ONCE_MS;
     } else {
         record_delete_inode(inode, changes);
         ns_drop_inode(ns, inode);
@@ -53,7 +53,7 @@ void ns_discard_tree(struct namespace *ns, struct inode *inode, struct changes *
 static struct inode *ns_reap_leaf(const struct namespace *ns, struct inode *inode)
 {
     while (inode->is_dir && inode->count > 0) {
-        inode = entries_any(ns, inode);
+        inode = dentry_inode(ns, entries_any(ns, inode));
     }
     return inode;
 }
@@ -83,10 +83,10 @@ static bool ns_reap_step(struct namespace *ns, int64_t now_ms, struct changes *c
     if (cut > 0) {
         return true;
     }
-    *inout_leaf = inode_at(ns, leaf->parent);
-    if (leaf->parent != 0) {
-        record_delete_name(ns, leaf, changes);
-        entries_remove(ns, leaf);
+    *inout_leaf = inode_parent(ns, leaf);
+    if (*inout_leaf != NULL) {
+        record_delete_name(ns, inode_dentry(ns, leaf), changes);
+        entries_remove(ns, inode_dentry(ns, leaf));
     } else {
         ns_list_remove(ns, &ns->trash, leaf);
     }
@@ -97,15 +97,15 @@ static bool ns_reap_step(struct namespace *ns, int64_t now_ms, struct changes *c
 
 bool ns_reap(struct namespace *ns, uint32_t max, int64_t now_ms, struct changes *changes)
 {
-    struct inode *at = inode_at(ns, ns->trash.first);
+    struct inode *at = ns_list_first(ns, &ns->trash);
     for (uint32_t done = 0; done < max && at != NULL; done++) {
         at = ns_reap_leaf(ns, at);
         done += step_chunks(at) / REAP_CHUNKS;
-        bool at_once = inode_at(ns, ns->trash.first)->at_once;
+        bool at_once = dentry_at(ns, ns->trash.first)->at_once;
         if (!ns_reap_step(ns, at_once ? CHUNK_AT_ONCE_MS : now_ms, changes, &at)) {
             break;
         }
-        at = at != NULL ? at : inode_at(ns, ns->trash.first);
+        at = at != NULL ? at : ns_list_first(ns, &ns->trash);
     }
     return ns->trash.first != 0;
 }
@@ -115,23 +115,23 @@ void ns_anonymous_touch(struct namespace *ns, struct inode *inode, int64_t now_m
 {
     if (inode->anonymous) {
         ns_list_remove(ns, &ns->anonymous, inode);
-        inode->seen_ms = now_ms;
+        inode_dentry(ns, inode)->seen_ms = now_ms;
         ns_list_append(ns, &ns->anonymous, inode);
     }
 }
 
 void ns_anonymous_begin(struct namespace *ns, int64_t now_ms)
 {
-    for (uint32_t ref = ns->anonymous.first; ref != 0; ref = inode_at(ns, ref)->right) {
-        inode_at(ns, ref)->seen_ms = now_ms;
+    for (uint32_t ref = ns->anonymous.first; ref != 0; ref = dentry_at(ns, ref)->right) {
+        dentry_at(ns, ref)->seen_ms = now_ms;
     }
 }
 
 struct inode *ns_anonymous_oldest(const struct namespace *ns, int64_t *ret_seen_ms)
 {
-    struct inode *inode = inode_at(ns, ns->anonymous.first);
+    struct inode *inode = ns_list_first(ns, &ns->anonymous);
     if (inode != NULL) {
-        *ret_seen_ms = inode->seen_ms;
+        *ret_seen_ms = inode_dentry(ns, inode)->seen_ms;
     }
     return inode;
 }

@@ -93,7 +93,7 @@ static struct inode *walk_resume(const struct namespace *ns, struct ns_walk *wal
 
 /* Visits entries of the directory until one is to be gone into, which is returned then. */
 static struct inode *walk_entries(struct ns_walk *walk, const struct namespace *ns,
-                                  struct inode *const *entries, size_t count, uint32_t *inout_max,
+                                  struct dentry *const *entries, size_t count, uint32_t *inout_max,
                                   ns_visit_fn *visit, void *arg, bool *ret_stop)
 {
     for (size_t i = 0; i < count; i++) {
@@ -101,8 +101,10 @@ static struct inode *walk_entries(struct ns_walk *walk, const struct namespace *
             *ret_stop = true;
             return NULL;
         }
-        struct path_name name = entries_name(ns, entries[i]);
-        enum ns_visit next = visit(arg, entries[i]);
+        struct path_name name = dentry_name(ns, entries[i]);
+        struct inode *inode = dentry_inode(ns, entries[i]);
+        walk->at = entries[i];
+        enum ns_visit next = visit(arg, inode);
         if (next == NS_VISIT_STOP) {
             *ret_stop = true;
             return NULL;
@@ -112,9 +114,9 @@ static struct inode *walk_entries(struct ns_walk *walk, const struct namespace *
             walk_pop(walk);
         }
         walk_push(walk, &name);
-        walk->over = next != NS_VISIT_ON || !entries[i]->is_dir || entries[i]->count == 0;
+        walk->over = next != NS_VISIT_ON || !ns_is_populated(inode);
         if (!walk->over) {
-            return entries[i];
+            return inode;
         }
     }
     return NULL;
@@ -124,7 +126,7 @@ static enum gfs_err walk_below(const struct namespace *ns, struct ns_walk *walk,
                                uint32_t max, ns_visit_fn *visit, void *arg, bool *ret_more)
 {
     struct inode *dir = walk_resume(ns, walk, top);
-    struct inode *entries[WALK_BATCH_MAX];
+    struct dentry *entries[WALK_BATCH_MAX];
     uint32_t batch = WALK_BATCH_FIRST;
     bool stop = false;
     while (!stop) {
@@ -148,7 +150,7 @@ static enum gfs_err walk_below(const struct namespace *ns, struct ns_walk *walk,
             walk_pop(walk);
         }
         walk->over = true;
-        dir = inode_at(ns, dir->parent);
+        dir = inode_parent(ns, dir);
         batch = WALK_BATCH_FIRST;
     }
     *ret_more = true;
@@ -163,6 +165,7 @@ enum gfs_err ns_walk_run(const struct namespace *ns, struct ns_walk *walk, uint3
         return GFS_ERR_STALE_HANDLE;
     }
     if (!walk->begun) {
+        walk->at = inode_dentry(ns, top);
         enum ns_visit next = visit(arg, top);
         if (next == NS_VISIT_STOP) {
             *ret_more = true;
@@ -180,10 +183,11 @@ enum gfs_err ns_walk_run(const struct namespace *ns, struct ns_walk *walk, uint3
 
 /* ---- places -------------------------------------------------------------------------------- */
 enum gfs_err ns_place_init(struct ns_place *ret_place, const struct namespace *ns, uint64_t top_id,
-                           const struct inode *inode)
+                           const struct dentry *dentry)
 {
     size_t bytes = 0;
-    for (const struct inode *at = inode; at->id != top_id; at = inode_at(ns, at->parent)) {
+    for (const struct dentry *at = dentry; dentry_inode(ns, at)->id != top_id;
+         at = dentry_above(ns, at)) {
         bytes += at->name_bytes + WALK_NAME_OVERHEAD;
     }
     uint8_t *path = malloc(bytes + 1);
@@ -191,8 +195,9 @@ enum gfs_err ns_place_init(struct ns_place *ret_place, const struct namespace *n
         return GFS_ERR_NO_MEMORY;
     }
     *ret_place = (struct ns_place){.path = path, .path_bytes = bytes};
-    for (const struct inode *at = inode; at->id != top_id; at = inode_at(ns, at->parent)) {
-        struct path_name name = entries_name(ns, at);
+    for (const struct dentry *at = dentry; dentry_inode(ns, at)->id != top_id;
+         at = dentry_above(ns, at)) {
+        struct path_name name = dentry_name(ns, at);
         bytes -= name.len_bytes + WALK_NAME_OVERHEAD;
         walk_set(path + bytes, &name);
     }

@@ -121,14 +121,13 @@ uint64_t ns_pending_id(const struct namespace *ns, uint64_t id, const struct ino
         return pending_find_id(pending, PENDING_INODE, id);
     }
     uint64_t sequence = 0;
-    for (; inode->parent != 0; inode = inode_at(ns, inode->parent)) {
-        const struct inode *dir = inode_at(ns, inode->parent);
+    for (const struct inode *dir; (dir = inode_parent(ns, inode)) != NULL; inode = dir) {
         sequence = later(sequence, sequence_of_step(pending, dir, entries_name(ns, inode)));
     }
     if (inode->id != NS_ROOT_INODE) { /* removed, or not published yet */
         sequence = later(sequence, pending_find_id(pending, PENDING_INODE, inode->id));
     }
-    if (inode->kept) {
+    if (inode_dentry(ns, inode)->kept) {
         sequence = later(sequence, pending_find_id(pending, PENDING_TRASH, 0));
     }
     return sequence;

@@ -179,29 +179,30 @@ void record_put_policy(const struct policy *policy, struct changes *changes)
     record_put(changes, key, sizeof(key), &record.base);
 }
 
-static size_t record_name_key(const struct namespace *ns, const struct inode *inode,
+static size_t record_name_key(const struct namespace *ns, const struct dentry *dentry,
                               uint8_t key[RECORD_NAME_KEY_BYTES + GFS_NAME_MAX_BYTES])
 {
-    struct path_name name = entries_name(ns, inode);
-    record_key(key, RECORD_KIND_NAME, inode_at(ns, inode->parent)->id);
+    struct path_name name = dentry_name(ns, dentry);
+    record_key(key, RECORD_KIND_NAME, inode_at(ns, dentry->parent)->id);
     memcpy(key + RECORD_NAME_KEY_BYTES, name.data, name.len_bytes);
     return RECORD_NAME_KEY_BYTES + name.len_bytes;
 }
 
-void record_put_name(const struct namespace *ns, const struct inode *inode, struct changes *changes)
+void record_put_name(const struct namespace *ns, const struct dentry *dentry,
+                     struct changes *changes)
 {
     uint8_t key[RECORD_NAME_KEY_BYTES + GFS_NAME_MAX_BYTES];
-    size_t key_bytes = record_name_key(ns, inode, key);
+    size_t key_bytes = record_name_key(ns, dentry, key);
     Gfs__EntryRecord record = GFS__ENTRY_RECORD__INIT;
-    record.inode = inode->id;
+    record.inode = dentry_inode(ns, dentry)->id;
     record_put(changes, key, key_bytes, &record.base);
 }
 
-void record_delete_name(const struct namespace *ns, const struct inode *inode,
+void record_delete_name(const struct namespace *ns, const struct dentry *dentry,
                         struct changes *changes)
 {
     uint8_t key[RECORD_NAME_KEY_BYTES + GFS_NAME_MAX_BYTES];
-    size_t key_bytes = record_name_key(ns, inode, key);
+    size_t key_bytes = record_name_key(ns, dentry, key);
     changes_delete(changes, key, key_bytes);
 }
 

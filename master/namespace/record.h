@@ -34,10 +34,10 @@ void record_put_times(const struct namespace *ns, const struct inode *inode,
                       struct changes *changes);
 /* With its policy. Room for RECORD_INODE. */
 void record_delete_inode(const struct inode *inode, struct changes *changes);
-/* Of an inode that has its name. */
-void record_put_name(const struct namespace *ns, const struct inode *inode,
+/* REQUIRES: the entry is connected. */
+void record_put_name(const struct namespace *ns, const struct dentry *dentry,
                      struct changes *changes);
-void record_delete_name(const struct namespace *ns, const struct inode *inode,
+void record_delete_name(const struct namespace *ns, const struct dentry *dentry,
                         struct changes *changes);
 /* Deletes the key when nothing is set. */
 struct policy;

@@ -91,7 +91,7 @@ static bool count_directory(struct recount *recount, const struct inode *dir, ui
         }
         begin_directory(recount, recount->inode);
     }
-    struct inode *entries[RECOUNT_PAGE];
+    struct dentry *entries[RECOUNT_PAGE];
     for (size_t count = RECOUNT_PAGE; count == RECOUNT_PAGE;) {
         if (*inout_left == 0) {
             return false;
@@ -99,13 +99,13 @@ static bool count_directory(struct recount *recount, const struct inode *dir, ui
         struct path_name after = {recount->after, recount->after_bytes};
         count = entries_list(ns, dir, after.len_bytes > 0 ? &after : NULL, entries, RECOUNT_PAGE);
         for (size_t i = 0; i < count; i++) {
-            struct dir_use use = inode_use(ns, entries[i]);
+            struct dir_use use = inode_use(ns, dentry_inode(ns, entries[i]));
             recount->sum.bytes += use.bytes;
             recount->sum.inodes += use.inodes;
             recount->sum.directories += use.directories;
         }
         if (count > 0) {
-            struct path_name last = entries_name(ns, entries[count - 1]);
+            struct path_name last = dentry_name(ns, entries[count - 1]);
             memcpy(recount->after, last.data, last.len_bytes);
             recount->after_bytes = last.len_bytes;
         }

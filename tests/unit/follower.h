@@ -114,13 +114,13 @@ static inline void follower_dump_inode(const struct namespace *ns, const struct 
                                        struct follower_text *text)
 {
     struct path_name name = entries_name(ns, inode);
-    const struct inode *parent = inode_at(ns, inode->parent);
+    const struct inode *parent = inode_parent(ns, inode);
     follower_say(text,
                  "%" PRIu64 ": dir=%u anonymous=%u trash=%u table=%u policy=%u kept=%u cutting=%u "
                  "goal=%u shift=%u mtime=%" PRId64 " ctime=%" PRId64 " mode=%o uid=%u gid=%u "
                  "since=%" PRId64 " parent=%" PRIu64 " name=%.*s count=%u",
                  (uint64_t)inode->id, inode->is_dir, inode->anonymous, inode->trash,
-                 inode->has_table, inode->has_policy, inode->kept, inode->cutting,
+                 inode->has_table, inode->has_policy, inode_dentry(ns, inode)->kept, inode->cutting,
                  (unsigned)inode->goal, (unsigned)inode->chunk_shift, (int64_t)inode->mtime_ms,
                  (int64_t)inode->ctime_ms, (unsigned)inode->mode, ns->owners[inode->owner].uid,
                  ns->owners[inode->owner].gid, ns_since(ns, inode),

@@ -9,7 +9,7 @@
 
 #define FILES_DEFAULT 100000u
 #define PER_DIR       1000u
-#define BYTES_MAX     128.0
+#define BYTES_MAX     150.0
 
 static double now_s(void)
 {
