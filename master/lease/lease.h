@@ -171,6 +171,8 @@ void lease_placed(struct lease_table *table, uint64_t handle, const uint16_t *me
                   uint8_t count);
 /* The primary asks for more time. False: it is not the holder. */
 bool lease_extend(struct lease_table *table, uint64_t handle, uint16_t slot, uint64_t now_ms);
+/* The lease that is out will not be extended again. Later ones may be. */
+void lease_stop_extending(struct lease_table *table, uint64_t handle);
 /* Ends the leases that this server holds as primary. */
 void lease_server_down(struct lease_table *table, uint16_t slot);
 /* Any one waiter of the chunk; NULL: none. */

@@ -31,6 +31,7 @@ struct lease {
     bool fresh;   /* the round's replicas make the chunk at the first write */
     bool durable; /* the round's version is in the journal */
     bool acked;   /* the primary has the grant */
+    bool last;    /* the granted version is not extended */
     bool cut;
     uint32_t cut_bytes;    /* as in struct lease_chunk */
     uint32_t agreed_bytes; /* the length of all members, once reconciled */

@@ -261,6 +261,7 @@ void lease_raised(struct lease_table *table, uint64_t handle, uint32_t version, 
 static void grant_done(struct lease_table *table, struct lease *lease, uint64_t now_ms)
 {
     lease->state = LEASE_GRANTED;
+    lease->last = false;
     lease->rounds = 0;
     lease->expires_ms = now_ms + table->options.lease_ms;
     DL_APPEND(table->granted, lease);

@@ -178,13 +178,22 @@ const struct lease_waiter *lease_waiter_of(const struct lease_table *table, uint
 bool lease_extend(struct lease_table *table, uint64_t handle, uint16_t slot, uint64_t now_ms)
 {
     struct lease *lease = lease_find(table, handle);
-    if (lease == NULL || lease->state != LEASE_GRANTED || lease->members[0] != slot) {
+    if (lease == NULL || lease->state != LEASE_GRANTED || lease->members[0] != slot ||
+        lease->last) {
         return false;
     }
     lease->expires_ms = now_ms + table->options.lease_ms;
     DL_DELETE(table->granted, lease);
     DL_APPEND(table->granted, lease);
     return true;
+}
+
+void lease_stop_extending(struct lease_table *table, uint64_t handle)
+{
+    struct lease *lease = lease_find(table, handle);
+    if (lease != NULL) {
+        lease->last = true;
+    }
 }
 
 void lease_server_down(struct lease_table *table, uint16_t slot)

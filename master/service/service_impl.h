@@ -6,6 +6,7 @@
 
 #include "master/service/chunks/chunks.h"
 #include "master/service/explain/explain.h"
+#include "master/service/locks/locks.h"
 #include "master/service/names/names.h"
 #include "master/service/op/op.h"
 #include "master/service/pipeline/pipeline.h"

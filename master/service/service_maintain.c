@@ -221,6 +221,7 @@ static void on_tick(struct loop_timer *timer)
             service_drain_tick(service);
             service_settle_tick(service);
             service_removed_tick(service);
+            service_fence_tick(service);
             reap(service);
             service_cut(service);
             service_trash_tick(service);
@@ -231,6 +232,7 @@ static void on_tick(struct loop_timer *timer)
         service_events_save(service);
         journal_hurry(service->parts.journal);
         op_reads_tick(service);
+        service_locks_tick(service);
         service_count_slice(service);
         if (++service->tick_count % TICKS_PER_S == 0) {
             registry_decay(&service->registry);

@@ -117,6 +117,19 @@ struct service_revocation {
 void service_revoke_dropped(struct service_revocation *revocation, const struct inode *inode,
                             uint64_t length_bytes);
 
+/* ---- service_fence.c ---- */
+typedef void service_fenced_fn(struct service *service, uint64_t session);
+/* Calls `done` from a later tick, once no write of the session to these files can be applied.
+ * unknown_files: it may have others open, through an earlier leader. NO_MEMORY.
+ * REQUIRES: the session gets no lease any more, not even for a request that is waiting. */
+enum gfs_err service_fence(struct service *service, uint64_t session, const uint64_t *files,
+                           size_t file_count, bool unknown_files,
+                           service_fenced_fn *done) GFS_MUST_CHECK;
+enum gfs_err service_fence_init(struct service *service) GFS_MUST_CHECK;
+/* The caller runs the effects. */
+void service_fence_tick(struct service *service);
+void service_fence_free(struct service *service);
+
 /* ---- service_heat.c ---- */
 enum gfs_err service_heat_init(struct service *service) GFS_MUST_CHECK;
 void service_heat_free(struct service *service);

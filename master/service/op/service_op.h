@@ -73,12 +73,14 @@ struct service {
     struct service_drain *drain;
     struct service_epoch *epoch_under_way;
     struct service_event_log *event_log;
+    struct service_fences *fences;
     struct heat *heat;
     bool heat_unsaved; /* the hot chunks changed since they were last saved */
     struct service_history *history;
     struct service_last *last; /* the one walk of service_last.c */
     struct service_lazy *lazy;
     struct service_length *lengths; /* chunks whose replicas are longer, after a restore */
+    struct service_locks *locks;
     struct service_maintain *maintain;
     struct service_recount *recount; /* NULL: never asked for */
     struct service_removed *removed;

@@ -312,7 +312,10 @@ static void reply_heartbeat(struct service *service, struct rpc_request *take_re
     uint64_t *extended = malloc((count + 1) * sizeof(*extended));
     Gfs__HeartbeatReply reply = GFS__HEARTBEAT_REPLY__INIT;
     uint64_t now_ms = loop_now_ms();
-    for (size_t i = 0; extended != NULL && i < count; i++) {
+    /* A new leader counts on all earlier leases to end within lease_ms of its start. */
+    const struct service_group *group = &service->parts.group;
+    bool leads = group->leads == NULL || group->leads(group->arg);
+    for (size_t i = 0; leads && extended != NULL && i < count; i++) {
         if (!service->saw_impossible && service_removed_extends(service, msg->extend[i]) &&
             lease_extend(service->leases, msg->extend[i], slot, now_ms)) {
             extended[reply.n_extended++] = msg->extend[i];

@@ -1,0 +1,215 @@
+/*
+ * Fencing: stops the writes of a session that has ended, before its locks pass on.
+ *
+ * A write needs a lease, which names one version of a chunk, and the session gets no new lease. So
+ * a chunk is fenced as soon as its version is higher than it was when the session ended: the
+ * replicas have then been reconciled, and refuse the old version. While too few replicas are
+ * reachable for a new version, the lease is not extended, and the chunk is fenced when it expires.
+ *
+ * Nothing here is journaled. A new leader finds the session, and fences it again.
+ */
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+#include <utlist.h>
+
+#include "chunks.h"
+
+#define FENCE_CHUNKS_MAX 4096U  /* of all fences together; the scan waits for room */
+#define FENCE_SCAN       16384U /* files and chunks in one tick */
+#define FENCE_ROUNDS     64U    /* begun in one tick */
+#define FENCE_RETRY_MS   1000U
+
+struct fence {
+    uint64_t session;
+    service_fenced_fn *done;
+    bool unknown_files;
+    uint32_t chunk_count; /* in service_fences.chunks */
+    size_t next_file;
+    uint32_t next_index;
+    struct fence *prev, *next;
+    size_t file_count;
+    uint64_t files[];
+};
+
+/* A chunk that the session may be able to write. */
+struct fenced_chunk {
+    struct fence *fence;
+    uint64_t handle;
+    uint32_t version;
+    uint64_t expires_ms; /* its lease, at the latest */
+    uint64_t retry_ms;
+    struct fenced_chunk *prev, *next;
+};
+
+struct service_fences {
+    struct fence *fences;
+    struct fenced_chunk *chunks;
+    uint32_t chunk_count;
+};
+
+enum gfs_err service_fence_init(struct service *service)
+{
+    service->fences = service_alloc(service, sizeof(*service->fences));
+    return service->fences != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
+}
+
+enum gfs_err service_fence(struct service *service, uint64_t session, const uint64_t *files,
+                           size_t file_count, bool unknown_files, service_fenced_fn *done)
+{
+    struct fence *fence = calloc(1, sizeof(*fence) + file_count * sizeof(*files));
+    if (fence == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    fence->session = session;
+    fence->done = done;
+    fence->unknown_files = unknown_files;
+    fence->file_count = file_count;
+    if (file_count > 0) {
+        memcpy(fence->files, files, file_count * sizeof(*files));
+    }
+    DL_APPEND(service->fences->fences, fence);
+    return GFS_OK;
+}
+
+/* When all leases of earlier leaders have expired. This one extends none of them. */
+static uint64_t inherited_expiry_ms(const struct service *service)
+{
+    return service->started_ms + service->parts.options->lease_ms;
+}
+
+/* When the chunk's lease expires unless it is extended again; 0: it has none. */
+static uint64_t lease_expiry_ms(const struct service *service, const struct chunk *chunk,
+                                uint64_t now_ms)
+{
+    /* The table forgets a lease whose primary has gone down, and the chunk is then in doubt. */
+    if (chunk->doubted || lease_is_known(service->leases, chunk->handle)) {
+        return now_ms + service->parts.options->lease_ms;
+    }
+    bool is_inherited = chunk->version >> LEASE_EPOCH_SHIFT < service->first_epoch;
+    return is_inherited ? inherited_expiry_ms(service) : 0;
+}
+
+/* False: there is no room for it now. */
+static bool add_chunk(struct service *service, struct fence *fence, const struct chunk *chunk,
+                      uint64_t now_ms)
+{
+    struct service_fences *fences = service->fences;
+    uint64_t expires_ms = lease_expiry_ms(service, chunk, now_ms);
+    if (expires_ms <= now_ms || chunk->references > 1) { /* a shared chunk is never written */
+        return true;
+    }
+    struct fenced_chunk *fenced =
+        fences->chunk_count < FENCE_CHUNKS_MAX ? calloc(1, sizeof(*fenced)) : NULL;
+    if (fenced == NULL) {
+        return false;
+    }
+    *fenced = (struct fenced_chunk){.fence = fence,
+                                    .handle = chunk->handle,
+                                    .version = chunk->version,
+                                    .expires_ms = expires_ms};
+    DL_APPEND(fences->chunks, fenced);
+    fences->chunk_count++;
+    fence->chunk_count++;
+    lease_stop_extending(service->leases, chunk->handle);
+    return true;
+}
+
+static void scan(struct service *service, struct fence *fence, uint32_t *inout_budget,
+                 uint64_t now_ms)
+{
+    struct namespace *ns = service->parts.ns;
+    for (; fence->next_file<fence->file_count && * inout_budget> 0; fence->next_file++) {
+        struct inode *inode = NULL;
+        struct inode_attr attr = {0};
+        if (ns_inode(ns, fence->files[fence->next_file], &inode) == GFS_OK) {
+            ns_attr(ns, inode, &attr);
+        }
+        for (; fence->next_index < attr.chunk_count; fence->next_index++) {
+            const struct chunk *chunk = ns_chunk_at(ns, inode, fence->next_index);
+            if (*inout_budget == 1 ||
+                (chunk != NULL && !add_chunk(service, fence, chunk, now_ms))) {
+                return;
+            }
+            --*inout_budget;
+        }
+        --*inout_budget;
+        fence->next_index = 0;
+    }
+}
+
+/* False: not now. */
+static bool begin_round(struct service *service, const struct chunk *chunk)
+{
+    struct lease_chunk state;
+    service_lease_chunk(service, chunk, NULL, 0, &state);
+    return !journal_full(service->parts.journal) &&
+           !service_awaits_replicas(service, &state, chunk->goal) &&
+           lease_settle(service->leases, &state, NULL) == GFS_OK;
+}
+
+static void remove_chunk(struct service_fences *fences, struct fenced_chunk *take_fenced)
+{
+    assert(take_fenced->fence->chunk_count > 0 && fences->chunk_count > 0);
+    take_fenced->fence->chunk_count--;
+    fences->chunk_count--;
+    DL_DELETE(fences->chunks, take_fenced);
+    free(take_fenced);
+}
+
+static void raise_versions(struct service *service, uint64_t now_ms)
+{
+    uint32_t rounds = 0;
+    struct fenced_chunk *fenced, *next;
+    DL_FOREACH_SAFE (service->fences->chunks, fenced, next) {
+        const struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), fenced->handle);
+        if (chunk == NULL || chunk_released(chunk) || chunk->version != fenced->version) {
+            remove_chunk(service->fences, fenced);
+        } else if (now_ms >= fenced->expires_ms) {
+            service_settle_want(service, fenced->handle); /* a write may have ended halfway */
+            remove_chunk(service->fences, fenced);
+        } else if (rounds < FENCE_ROUNDS && now_ms >= fenced->retry_ms &&
+                   begin_round(service, chunk)) {
+            fenced->retry_ms = now_ms + FENCE_RETRY_MS;
+            rounds++;
+        }
+    }
+}
+
+void service_fence_tick(struct service *service)
+{
+    struct service_fences *fences = service->fences;
+    if (fences->fences == NULL) {
+        return;
+    }
+    uint64_t now_ms = loop_now_ms();
+    uint32_t budget = FENCE_SCAN;
+    struct fence *fence, *next;
+    DL_FOREACH (fences->fences, fence) {
+        scan(service, fence, &budget, now_ms);
+    }
+    raise_versions(service, now_ms);
+    DL_FOREACH_SAFE (fences->fences, fence, next) {
+        if (fence->next_file == fence->file_count && fence->chunk_count == 0 &&
+            (!fence->unknown_files || now_ms >= inherited_expiry_ms(service))) {
+            DL_DELETE(fences->fences, fence);
+            fence->done(service, fence->session);
+            free(fence);
+        }
+    }
+}
+
+void service_fence_free(struct service *service)
+{
+    struct service_fences *fences = service->fences;
+    if (fences == NULL) {
+        return;
+    }
+    while (fences->chunks != NULL) {
+        remove_chunk(fences, fences->chunks);
+    }
+    struct fence *fence, *next;
+    DL_FOREACH_SAFE (fences->fences, fence, next) {
+        free(fence);
+    }
+}

@@ -1,0 +1,205 @@
+#include "service_locks.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <uthash.h>
+#include <utlist.h>
+
+#define WAIT_MAX_MS       60000U
+#define SESSION_POLLS_MAX 256U /* below a connection's request limit, so it stays usable */
+
+/* A WAIT that is not answered yet. Each belongs to a waiter of the table, which limits them. */
+struct poll {
+    struct service_locks *locks;
+    struct poller *poller;
+    struct rpc_request *request;
+    uint64_t ticket;
+    uint64_t until_ms;
+    struct poll *prev, *next;
+};
+
+/* A session that has polls. */
+struct poller {
+    uint64_t session;
+    uint32_t count;
+    UT_hash_handle hh;
+};
+
+struct service_locks {
+    struct lock_table *table;
+    struct poll *polls;
+    struct poller *pollers;
+};
+
+struct lock_table *service_lock_table(const struct service *service)
+{
+    return service->locks->table;
+}
+
+/* ---- messages ------------------------------------------------------------------------------ */
+
+const char *lock_from_message(const Gfs__Lock *lock, uint64_t session, struct lock_range *ret_range)
+{
+    if (lock == NULL) {
+        return "the request names no lock";
+    }
+    if ((uint32_t)lock->type > LOCK_MODE_EXCLUSIVE) {
+        return "unknown type of lock";
+    }
+    if (!lock->flock && lock->start > lock->end) {
+        return "the range ends before it starts";
+    }
+    *ret_range = (struct lock_range){
+        .owner = {.session = session, .id = lock->owner, .flock = lock->flock},
+        .start = lock->flock ? 0 : lock->start,
+        .end = lock->flock ? LOCK_LAST_END : lock->end,
+        .mode = (enum lock_mode)lock->type,
+        .pid = lock->pid,
+    };
+    return NULL;
+}
+
+Gfs__Lock *op_make_lock(struct op *op, uint64_t inode, const struct lock_range *range)
+{
+    Gfs__Lock *lock = op_alloc(op, 1, sizeof(*lock));
+    if (lock != NULL) {
+        gfs__lock__init(lock);
+        lock->inode = inode;
+        lock->session = range->owner.session;
+        lock->owner = range->owner.id;
+        lock->flock = range->owner.flock;
+        lock->type = (Gfs__LockType)range->mode;
+        lock->start = range->start;
+        lock->end = range->end;
+        lock->pid = range->pid;
+    }
+    return lock;
+}
+
+/* ---- waiting ------------------------------------------------------------------------------- */
+
+/* The reply grants nothing, so it needs no proof of leadership. */
+static void answer_wait(struct rpc_request *take_request)
+{
+    static const Gfs__LockReply reply = GFS__LOCK_REPLY__INIT;
+    rpc_reply(take_request, &reply.base, NULL);
+}
+
+static void wake(void *take_poll)
+{
+    struct poll *poll = take_poll;
+    answer_wait(poll->request);
+    DL_DELETE(poll->locks->polls, poll);
+    assert(poll->poller->count > 0);
+    if (--poll->poller->count == 0) {
+        HASH_DEL(poll->locks->pollers, poll->poller);
+        free(poll->poller);
+    }
+    free(poll);
+}
+
+/* NULL: the session has too many, or memory is out. */
+static struct poll *add_poll(struct service_locks *locks, uint64_t session)
+{
+    struct poll *poll = calloc(1, sizeof(*poll));
+    struct poller *poller;
+    HASH_FIND(hh, locks->pollers, &session, sizeof(session), poller);
+    if (poll != NULL && poller == NULL && (poller = calloc(1, sizeof(*poller))) != NULL) {
+        poller->session = session;
+        HASH_ADD(hh, locks->pollers, session, sizeof(poller->session), poller);
+    }
+    if (poll == NULL || poller == NULL || poller->count >= SESSION_POLLS_MAX) {
+        free(poll);
+        return NULL;
+    }
+    poller->count++;
+    poll->locks = locks;
+    poll->poller = poller;
+    DL_APPEND(locks->polls, poll);
+    return poll;
+}
+
+void service_locks_wait(struct service *service, struct rpc_request *take_request, uint64_t session,
+                        uint64_t ticket, uint32_t wait_ms)
+{
+    struct service_locks *locks = service->locks;
+    if (!lock_table_watch(locks->table, session, ticket, NULL) || wait_ms == 0) {
+        answer_wait(take_request);
+        return;
+    }
+    struct poll *poll = add_poll(locks, session);
+    if (poll == NULL) {
+        service_refuse(take_request, GFS_ERR_BUSY, "too many requests of the session wait");
+        return;
+    }
+    take_request->is_patient = true;
+    poll->request = take_request;
+    poll->ticket = ticket;
+    poll->until_ms = loop_now_ms() + (wait_ms < WAIT_MAX_MS ? wait_ms : WAIT_MAX_MS);
+    (void)lock_table_watch(locks->table, session, ticket, poll);
+}
+
+static void end_polls(struct service_locks *locks, uint64_t until_ms)
+{
+    struct poll *poll, *next;
+    DL_FOREACH_SAFE (locks->polls, poll, next) {
+        if (poll->until_ms <= until_ms) {
+            (void)lock_table_watch(locks->table, poll->poller->session, poll->ticket, NULL);
+        }
+    }
+}
+
+/* ---- life ---------------------------------------------------------------------------------- */
+
+enum gfs_err service_locks_init(struct service *service)
+{
+    service->locks = service_alloc(service, sizeof(*service->locks));
+    if (service->locks == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    service->locks->table = lock_table_new(wake);
+    return service->locks->table != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
+}
+
+void service_locks_tick(struct service *service)
+{
+    uint64_t now_ms = loop_now_ms();
+    lock_table_tick(service->locks->table, now_ms);
+    end_polls(service->locks, now_ms);
+}
+
+void service_locks_stop(struct service *service)
+{
+    if (service->locks != NULL) {
+        end_polls(service->locks, UINT64_MAX);
+        assert(service->locks->polls == NULL && service->locks->pollers == NULL);
+    }
+}
+
+void service_locks_free(struct service *service)
+{
+    if (service->locks != NULL) {
+        lock_table_free(service->locks->table);
+    }
+}
+
+/* ---- for sessions -------------------------------------------------------------------------- */
+
+enum gfs_err service_locks_reclaim(struct service *service, uint64_t session, const Gfs__Lock *lock)
+{
+    struct lock_range range;
+    if (lock_from_message(lock, session, &range) != NULL || range.mode == LOCK_MODE_NONE) {
+        return GFS_ERR_INVAL;
+    }
+    return lock_table_reclaim(service->locks->table, lock->inode, &range);
+}
+
+void service_locks_closed(struct service *service, uint64_t session, uint64_t inode)
+{
+    lock_table_close(service->locks->table, session, inode, loop_now_ms());
+}
+
+uint32_t service_locks_count(const struct service *service, uint64_t session)
+{
+    return lock_table_count(service->locks->table, session);
+}
