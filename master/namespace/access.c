@@ -1,5 +1,6 @@
 #include "access.h"
 
+#include "attrs.h"
 #include "entries.h"
 #include "inode.h"
 #include "resolve.h"
@@ -52,6 +53,23 @@ static bool may(const struct namespace *ns, const struct ns_user *user, const st
     }
     unsigned shift = owns ? 6 : auth_has_gid(user->ids, owner->gid) ? 3 : 0;
     return (inode->mode >> shift & rights) == rights;
+}
+
+bool ns_may(const struct namespace *ns, const struct ns_user *user, const struct inode *inode,
+            unsigned rights)
+{
+    return may(ns, user, inode, rights);
+}
+
+bool ns_is_privileged(const struct ns_user *user)
+{
+    return user->ids == NULL;
+}
+
+uint32_t ns_allowed_mode(const struct ns_user *user, uint32_t gid, uint32_t mode)
+{
+    bool is_member = ns_is_privileged(user) || auth_has_gid(user->ids, gid);
+    return is_member ? mode : mode & ~(ns_setid_bits(mode) & NS_MODE_SETGID);
 }
 
 static bool may_change(const struct namespace *ns, const struct ns_user *user,

@@ -46,6 +46,15 @@ enum gfs_err ns_access_file(const struct namespace *ns, const struct ns_user *us
 enum gfs_err ns_access_move(const struct namespace *ns, const struct ns_user *user,
                             const struct ns_resolved *from,
                             const struct ns_resolved *to) GFS_MUST_CHECK;
+#define NS_MAY_READ  4U
+#define NS_MAY_WRITE 2U
+/* By the inode's own mode and ACL, without the exception for its owner. */
+bool ns_may(const struct namespace *ns, const struct ns_user *user, const struct inode *inode,
+            unsigned rights);
+/* Whether the user may do what Linux reserves for root: chown, device nodes, trusted.*. */
+bool ns_is_privileged(const struct ns_user *user);
+/* The mode of a new file of this group: only a member may make it run as the group. */
+uint32_t ns_allowed_mode(const struct ns_user *user, uint32_t gid, uint32_t mode);
 bool ns_owns(const struct namespace *ns, const struct ns_user *user, const struct inode *inode);
 /* Whether the user may search this directory; its ancestors are not checked. */
 bool ns_may_search(const struct namespace *ns, const struct ns_user *user, const struct inode *dir);

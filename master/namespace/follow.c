@@ -6,6 +6,7 @@
 #include "entries.h"
 #include "image_record.h"
 #include "policy_inner.h"
+#include "rare.h"
 #include "record.h"
 
 /* The last change to a key. */
@@ -312,11 +313,29 @@ static enum gfs_err put_past(struct follow *follow, const struct follow_key *key
     return image_past(&follow->image, &key->record);
 }
 
+/* A record that shrinks loses its last parts; one that is deleted loses the first too. */
+static enum gfs_err put_rare(struct follow *follow, const struct follow_key *key)
+{
+    if (key->put) {
+        return image_rare(&follow->image, &key->record);
+    }
+    bool is_first =
+        key->record.key_bytes == RARE_KEY_BYTES && key->record.key[RARE_KEY_BYTES - 1] == 0;
+    struct inode *inode = is_first ? inode_find(follow->ns, number_of(key)) : NULL;
+    if (inode != NULL) {
+        rare_drop(follow->ns, inode);
+    }
+    return GFS_OK;
+}
+
 static enum gfs_err put_key(struct follow *follow, const struct follow_key *key)
 {
     enum record_kind kind = kind_of(key);
     if (kind == RECORD_KIND_SEGMENT) {
         return put_segment(follow, key);
+    }
+    if (kind == RECORD_KIND_RARE) {
+        return put_rare(follow, key);
     }
     if (kind == RECORD_KIND_POLICY) {
         return put_policy(follow, key);
@@ -468,5 +487,5 @@ enum gfs_err follow_changes(struct namespace *ns, struct opwindow *window,
         err = follow_run(&follow);
     }
     free(follow.keys);
-    return err;
+    return image_finish(&follow.image, err);
 }

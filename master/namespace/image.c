@@ -137,6 +137,8 @@ static enum gfs_err image_record_load(struct image *image, const struct image_re
         return image_op(image, record);
     case RECORD_KIND_POLICY:
         return image_policy(image, record);
+    case RECORD_KIND_RARE:
+        return image_rare(image, record);
     case RECORD_KIND_SEGMENT:
         return image_segment(image, record);
     case RECORD_KIND_SERVER:
@@ -234,6 +236,7 @@ enum gfs_err image_load(struct kv *kv, struct namespace *ns, struct opwindow *wi
         }
     }
     kv_scan_free(scan);
+    err = image_finish(&image, err);
     if (err == GFS_OK) {
         err = entries_index(ns);
     }

@@ -5,8 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "attrs_record.h"
 #include "entries.h"
 #include "policy_inner.h"
+#include "rare.h"
 #include "record.h"
 #include "scalars.h"
 #include "uptime.h"
@@ -109,13 +111,9 @@ static bool image_inode_sane(const struct image *image, uint64_t id, const Gfs__
 {
     if (id == 0 || id >= image->ns->inode_ids.next ||
         (stored->goal == 0 && (stored->type != INODE_DIR || id == NS_ROOT_INODE)) ||
-        stored->goal > GFS_GOAL_MAX ||
-        (stored->mode > NS_MODE_MASK &&
-         ((stored->mode & ~NS_MODE_MASK) != NS_MODE_LINK || stored->type == INODE_DIR)) ||
+        stored->goal > GFS_GOAL_MAX || !attrs_record_is_sane(stored) ||
         (stored->anonymous && stored->trash) || stored->since_ms > NS_TIME_MAX_MS ||
-        stored->forgotten_ms > NS_TIME_MAX_MS ||
-        stored->mtime_ms != ns_clamp_time(stored->mtime_ms) ||
-        stored->ctime_ms != ns_clamp_time(stored->ctime_ms)) {
+        stored->forgotten_ms > NS_TIME_MAX_MS) {
         return false;
     }
     if (stored->type == INODE_DIR) {
@@ -161,11 +159,9 @@ enum gfs_err image_fill_inode(struct image *image, struct inode *inode,
         return err;
     }
     inode->goal = stored->goal;
-    inode->mode = stored->mode;
     inode->encrypted = stored->encrypted;
     ns_set_owner(ns, inode, owner);
-    inode->mtime_ms = stored->mtime_ms;
-    inode->ctime_ms = stored->ctime_ms;
+    attrs_from_record(inode, stored);
     ns_set_since(ns, inode, (int64_t)stored->since_ms);
     if (inode->is_dir) {
         dir_more_at(ns, inode)->forgotten_ms = (int64_t)stored->forgotten_ms;
@@ -372,6 +368,33 @@ enum gfs_err image_policy(struct image *image, const struct image_record *record
             snprintf(policy->label, sizeof(policy->label), "%s", label);
         }
     }
+    return err;
+}
+
+enum gfs_err image_rare(struct image *image, const struct image_record *record)
+{
+    struct ns_bytes whole = {0};
+    bool interrupts = rare_join_waits(&image->rare) && record->key[record->key_bytes - 1] == 0;
+    enum gfs_err err =
+        interrupts ? GFS_ERR_CORRUPT
+                   : rare_join_add(&image->rare, (struct ns_bytes){record->key, record->key_bytes},
+                                   (struct ns_bytes){record->value, record->value_bytes}, &whole);
+    if (err == GFS_OK && whole.len_bytes > 0) {
+        struct inode *inode = inode_find(image->ns, image->rare.inode);
+        err = inode != NULL ? rare_restore(image->ns, inode, whole) : GFS_ERR_CORRUPT;
+    }
+    return err == GFS_ERR_CORRUPT
+               ? image_damage(image, record, "attributes that are damaged, or of no inode")
+               : err;
+}
+
+enum gfs_err image_finish(struct image *image, enum gfs_err err)
+{
+    if (err == GFS_OK && rare_join_waits(&image->rare)) {
+        err = image_damage(image, NULL, "the attributes of inode %llu are incomplete",
+                           (unsigned long long)image->rare.inode);
+    }
+    rare_join_release(&image->rare);
     return err;
 }
 

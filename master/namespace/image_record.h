@@ -8,6 +8,7 @@
 #include "image_stat.h"
 #include "inode.h"
 #include "opwindow.h"
+#include "rare_parts.h"
 #include "store.pb-c.h"
 
 #define IMAGE_ARENA_BYTES 8192u
@@ -21,6 +22,7 @@ struct image {
     int64_t now_ms;
     char *detail;
     struct image_stat stat;
+    struct rare_join rare;
     struct inode *dir;   /* of the last entry: entries of a directory come together */
     struct dentry *last; /* in a load: the one with the highest name in it; NULL: not known */
     /* Where protobuf-c puts the record being read: no allocation per record, and a bound. */
@@ -39,6 +41,8 @@ struct image_record {
 /* The struct must not be moved afterwards. */
 void image_init(struct image *image, struct namespace *ns, struct opwindow *window, int64_t now_ms,
                 char *detail);
+/* Call after the last record, with the outcome so far. CORRUPT: parts of a record are missing. */
+enum gfs_err image_finish(struct image *image, enum gfs_err err) GFS_MUST_CHECK;
 /* Writes the detail and returns CORRUPT. record may be NULL. */
 enum gfs_err image_damage(struct image *image, const struct image_record *record,
                           const char *format, ...) __attribute__((format(printf, 3, 4)));
@@ -52,6 +56,7 @@ enum gfs_err image_origin(struct image *image, const struct image_record *record
 enum gfs_err image_op(struct image *image, const struct image_record *record) GFS_MUST_CHECK;
 enum gfs_err image_policy(struct image *image, const struct image_record *record) GFS_MUST_CHECK;
 enum gfs_err image_name(struct image *image, const struct image_record *record) GFS_MUST_CHECK;
+enum gfs_err image_rare(struct image *image, const struct image_record *record) GFS_MUST_CHECK;
 enum gfs_err image_past(struct image *image, const struct image_record *record) GFS_MUST_CHECK;
 
 /* Other records take two steps: read (NULL: damaged, detail is set), then fill. The result of a

@@ -148,17 +148,26 @@ static void free_owner(struct namespace *ns, uint16_t i)
     ns->owner_free = i;
 }
 
-void ns_set_owner(struct namespace *ns, struct inode *inode, uint16_t owner)
+void ns_hold_owner(struct namespace *ns, uint16_t owner)
 {
-    uint16_t former = inode->owner;
-    inode->owner = owner;
     ns->owners[owner].inode_count += owner != 0;
-    if (former != 0) {
-        assert(ns->owners[former].inode_count > 0);
-        if (--ns->owners[former].inode_count == 0) {
-            free_owner(ns, former);
+}
+
+void ns_release_owner(struct namespace *ns, uint16_t owner)
+{
+    if (owner != 0) {
+        assert(ns->owners[owner].inode_count > 0);
+        if (--ns->owners[owner].inode_count == 0) {
+            free_owner(ns, owner);
         }
     }
+}
+
+void ns_set_owner(struct namespace *ns, struct inode *inode, uint16_t owner)
+{
+    ns_hold_owner(ns, owner);
+    ns_release_owner(ns, inode->owner);
+    inode->owner = owner;
 }
 
 struct inode *ns_add_inode(struct namespace *ns, uint64_t id, bool is_dir)

@@ -59,7 +59,12 @@ struct inode {
     uint32_t id_next; /* the id index's */
     uint32_t first;   /* file: chunk 0 or its table; directory: the root of its treap */
     uint32_t count;   /* chunks, or entries */
-    uint64_t unused[2];
+    int64_t atime_ms : 48;
+    uint64_t has_rare : 1; /* it is in the table of rare attributes */
+    uint64_t : 0;
+    uint64_t mtime_extra_ns : 20; /* within the millisecond */
+    uint64_t ctime_extra_ns : 20;
+    uint64_t atime_extra_ns : 20;
 };
 
 _Static_assert(sizeof(struct inode) == 64, "an inode is one cache line");
@@ -118,6 +123,14 @@ struct ns_owner {
     uint32_t inode_count; /* that have it; root's entry is not counted, and stays */
 };
 
+/* See rare.h. */
+struct ns_rare_table {
+    struct slab items;
+    struct index by_inode;
+    uint64_t stored_bytes; /* of all records, packed */
+    uint64_t xattr_bytes;  /* what counts towards options.xattr_max_bytes */
+};
+
 struct ns_ids {
     uint64_t next;
     uint64_t limit; /* as the super record says; 0: not started */
@@ -172,6 +185,9 @@ struct namespace
     uint64_t labels[NS_LABELS_MAX]; /* that anonymous files were made with, since the start */
     uint32_t labels_known;
     struct ns_refusal refusal;
+    struct ns_rare_table rare;
+    int64_t stamp_ms;     /* of the last ns_stamp */
+    uint32_t stamp_count; /* earlier ones within that millisecond */
     struct past_table past;
     int64_t history_ms; /* name history starts here; NS_HISTORY_NONE: it is off */
     int64_t uptime_ms;  /* see uptime.h */
@@ -265,6 +281,9 @@ enum gfs_err ns_reserve_inodes(struct namespace *ns, uint32_t count) GFS_MUST_CH
  * are in use. */
 enum gfs_err ns_intern_owner(struct namespace *ns, uint32_t uid, uint32_t gid,
                              const struct acl *acl, uint16_t *ret_owner) GFS_MUST_CHECK;
+/* Keeps an entry, as an inode does, until it is released. */
+void ns_hold_owner(struct namespace *ns, uint16_t owner);
+void ns_release_owner(struct namespace *ns, uint16_t owner);
 /* The only way to change inode->owner. The former entry is freed with its last inode. */
 void ns_set_owner(struct namespace *ns, struct inode *inode, uint16_t owner);
 /* A file or directory with this id, in the id index and the counters. After ns_reserve_inodes. */
@@ -301,8 +320,7 @@ bool ns_cutting_forbids(const struct inode *file, uint64_t length_bytes);
 /* Releases the chunk at the index, which becomes a hole. Room for RECORD_CHUNK. */
 void ns_release_chunk(struct namespace *ns, struct inode *file, uint32_t chunk_index,
                       int64_t now_ms, struct changes *changes);
-/* Updates a directory's times after its entries changed, and writes its record if they differ. Room
- * for RECORD_INODE. */
+/* Updates a directory's times after its entries changed. Room for RECORD_INODE. */
 void ns_dir_changed(struct namespace *ns, struct inode *dir, int64_t now_ms,
                     struct changes *changes);
 /* Puts a chunk with a new handle into the hole, with one reference, not yet in the changes. After

@@ -26,14 +26,22 @@
 #include "master/tables/tables.h"
 #include "path.h"
 
-#define NS_ROOT_INODE      1u
-#define NS_FILE_CHUNKS_MAX (1u << 20)
-#define NS_LIST_MAX        1000u
-#define NS_ID_RANGE        (1u << 20) /* ids that a start claims */
+#define NS_ROOT_INODE       1u
+#define NS_FILE_CHUNKS_MAX  (1u << 20)
+#define NS_TARGET_MAX_BYTES (GFS_PATH_MAX_BYTES - 1) /* of a symbolic link */
+#define NS_LIST_MAX         1000u
+#define NS_ID_RANGE         (1u << 20) /* ids that a start claims */
 
+struct auth_ids;
+struct Gfs__RareRecord;
 struct namespace;
 struct inode;
 struct dentry;
+
+struct ns_bytes {
+    const uint8_t *data;
+    size_t len_bytes;
+};
 
 enum inode_type { /* as FileType on the wire */
                   INODE_FILE = 1,
@@ -50,7 +58,13 @@ struct inode_attr {
     uint32_t chunk_size_bytes;
     int64_t mtime_ms;
     int64_t ctime_ms;
-    uint32_t mode;
+    int64_t atime_ms;
+    uint32_t mtime_extra_ns; /* within the millisecond */
+    uint32_t ctime_extra_ns;
+    uint32_t atime_extra_ns;
+    uint32_t format; /* enum ns_file_format */
+    uint64_t change; /* as from ns_change */
+    uint32_t mode;   /* of a symbolic link: with NS_MODE_LINK */
     uint32_t uid;
     uint32_t gid;
     uint32_t chunk_count; /* indexes in use: the highest + 1, holes included */
@@ -63,6 +77,7 @@ struct ns_options {
     uint32_t chunk_size_bytes; /* default of new files; 0: GFS_CHUNK_SIZE_DEFAULT_BYTES */
     uint64_t inodes_max;       /* 0: 2^31. More: BUSY */
     uint64_t chunks_max;       /* 0: 2^31 */
+    uint64_t xattr_max_bytes;  /* memory for extended attributes; 0: 1 GiB */
     uint32_t cut_at_once;      /* chunks that a truncation gives back in one step; 0: default */
 };
 
@@ -196,8 +211,9 @@ struct ns_create_args {
     uint32_t mode;             /* 0: 0644 */
     uint32_t uid;
     uint32_t gid;
-    bool exclusive; /* EXISTS if it is there; else an existing file is returned unchanged */
-    bool anonymous; /* no name until ns_publish */
+    bool exclusive;     /* EXISTS if it is there; else an existing file is returned unchanged */
+    bool anonymous;     /* no name until ns_publish */
+    bool mode_is_exact; /* mode 0 is no permission at all */
     /* An empty anonymous file, or NULL. If a new file would have the same attributes, this one is
      * returned instead, and nothing is added to the changes. */
     struct inode *spare;
@@ -251,7 +267,8 @@ bool ns_reap(struct namespace *ns, uint32_t max, int64_t now_ms, struct changes 
 #define NS_MODE_MASK   07777u
 #define NS_MODE_STICKY 01000u /* of a directory: only the owner of a name takes it away */
 #define NS_MODE_SETGID 02000u /* likewise: what is made in it is of its group */
-/* File type bits in the mode: a symbolic link, whose contents are its target. */
+#define NS_MODE_SETUID 04000u
+/* File type bits in the mode: a symbolic link. See ns_link_target. */
 #define NS_MODE_LINK 0120000u
 struct ns_setattr_args {
     bool set_mtime;
@@ -267,6 +284,16 @@ struct ns_setattr_args {
     int64_t mtime_ms;    /* 0: now */
     const uint64_t *acl; /* changes of the list, see common/base/acl.h */
     size_t acl_count;
+    uint32_t mtime_extra_ns;
+    bool set_atime;
+    bool atime_now;
+    int64_t atime_ms;
+    uint32_t atime_extra_ns;
+    bool clears_setid; /* as chown(2) does; before the mode is set */
+    /* A new mode or ACL clears setgid unless this user is in the group. NULL: privileged. */
+    const struct auth_ids *user;
+    /* Replaces the rare attributes (attrs.h); a target makes an anonymous file a link. */
+    const struct Gfs__RareRecord *rare;
 };
 /* Whether args change mode, owner, group or ACL. */
 bool ns_sets_rights(const struct ns_setattr_args *args);

@@ -2,14 +2,17 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "attrs.h"
 #include "entries.h"
 #include "inode.h"
 #include "pending_table.h"
 #include "policy_inner.h"
+#include "rare.h"
 #include "record.h"
 #include "uptime.h"
 
-#define NS_COUNT_MAX (1u << 31)
+#define NS_COUNT_MAX           (1u << 31)
+#define NS_XATTR_DEFAULT_BYTES (1u << 30)
 
 enum gfs_err ns_new(const struct ns_options *options, struct namespace **ret_ns)
 {
@@ -33,6 +36,9 @@ enum gfs_err ns_new(const struct ns_options *options, struct namespace **ret_ns)
     if (ns->options.chunks_max == 0 || ns->options.chunks_max > NS_COUNT_MAX) {
         ns->options.chunks_max = NS_COUNT_MAX;
     }
+    if (ns->options.xattr_max_bytes == 0) {
+        ns->options.xattr_max_bytes = NS_XATTR_DEFAULT_BYTES;
+    }
     ns->owners = owners;
     ns->owner_count = 1; /* 0: root's */
     slab_init(&ns->inodes, sizeof(struct inode));
@@ -47,6 +53,7 @@ enum gfs_err ns_new(const struct ns_options *options, struct namespace **ret_ns)
     index_init(&ns->by_name, &ns->dentries, offsetof(struct dentry, name_next), entries_hash_item,
                ns);
     chunkmap_init(&ns->chunkmap, ns->options.seed);
+    rare_init(ns);
     past_init(&ns->past, ns->options.seed);
     ns->format = RECORD_FORMAT_BASE;
     ns->history_ms = NS_HISTORY_NONE;
@@ -66,6 +73,7 @@ void ns_free(struct namespace *ns)
     }
     pending_free(ns->pending);
     policy_release(ns);
+    rare_release(ns);
     past_release(&ns->past);
     chunkmap_release(&ns->chunkmap);
     index_release(&ns->by_name);
@@ -104,7 +112,7 @@ enum gfs_err ns_format(struct namespace *ns, const uint8_t cluster_id[GFS_UUID_B
     struct inode *root = ns_add_inode(ns, ns_take_id(ns, &ns->inode_ids, changes), true);
     root->goal = ns->options.goal_default;
     root->mode = 0755;
-    root->mtime_ms = root->ctime_ms = ns_clamp_time(now_ms);
+    ns_stamp(ns, root, NS_STAMP_ALL, now_ms);
     ns->root = inode_ref(ns, root);
     record_put_super(ns, changes);
     record_put_inode(ns, root, changes);
@@ -200,7 +208,7 @@ void ns_counters(const struct namespace *ns, struct ns_counters *ret_counters)
                       slab_memory_bytes(&ns->segments) + slab_memory_bytes(&ns->uses) +
                       index_memory_bytes(&ns->by_id) + index_memory_bytes(&ns->by_name) +
                       chunkmap_memory_bytes(&ns->chunkmap) + past_memory_bytes(&ns->past) +
-                      slab_memory_bytes(&ns->dentries) + ns->table_bytes;
+                      slab_memory_bytes(&ns->dentries) + ns->table_bytes + rare_memory_bytes(ns);
     for (uint32_t i = 0; i < NS_NAME_SLABS; i++) {
         memory += slab_memory_bytes(&ns->names[i]);
     }
@@ -271,6 +279,7 @@ void ns_drop_inode(struct namespace *ns, struct inode *inode)
         ns->files--;
     }
     ns_set_owner(ns, inode, 0);
+    rare_drop(ns, inode);
     uint32_t ref = inode_ref(ns, inode);
     index_remove(&ns->by_id, inode_hash_item(ns, inode), ref);
     slab_free(&ns->dentries, inode->dentry);
@@ -312,6 +321,7 @@ const struct acl *ns_acl(const struct namespace *ns, const struct inode *inode)
 
 void ns_attr(const struct namespace *ns, const struct inode *inode, struct inode_attr *ret_attr)
 {
+    enum ns_file_format format = ns_file_format(inode);
     *ret_attr = (struct inode_attr){
         .inode = inode->id,
         .type = inode_type(inode),
@@ -322,7 +332,13 @@ void ns_attr(const struct namespace *ns, const struct inode *inode, struct inode
         .chunk_size_bytes = inode->is_dir ? 0 : 1u << inode->chunk_shift,
         .mtime_ms = inode->mtime_ms,
         .ctime_ms = inode->ctime_ms,
-        .mode = inode->mode,
+        .atime_ms = inode->atime_ms,
+        .mtime_extra_ns = inode->mtime_extra_ns,
+        .ctime_extra_ns = inode->ctime_extra_ns,
+        .atime_extra_ns = inode->atime_extra_ns,
+        .format = format,
+        .change = ns_change(ns, inode),
+        .mode = inode->mode & (format == NS_FORMAT_LINK ? UINT32_MAX : NS_MODE_MASK),
         .uid = ns->owners[inode->owner].uid,
         .gid = ns->owners[inode->owner].gid,
         .chunk_count = inode_chunk_count(inode),

@@ -13,6 +13,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "attrs.h"
 #include "inode.h"
 #include "policy_inner.h"
 #include "record.h"
@@ -193,7 +194,7 @@ enum gfs_err ns_truncate(struct namespace *ns, struct inode *inode, uint64_t len
     if (later && !inode->cutting) {
         ns_cutting_add(ns, inode);
     }
-    inode->mtime_ms = inode->ctime_ms = ns_clamp_time(now_ms);
+    ns_stamp(ns, inode, NS_STAMP_DATA, now_ms);
     record_put_inode(ns, inode, changes);
     *ret_cut = cut;
     return GFS_OK;

@@ -1,6 +1,7 @@
-/* What changes a file or directory without touching names: chunks, commits, attributes. */
+/* What changes a file or directory without touching names: chunks and commits. */
 #include <assert.h>
 
+#include "attrs.h"
 #include "entries.h"
 #include "inode.h"
 #include "policy_inner.h"
@@ -225,7 +226,7 @@ static enum gfs_err commit(struct namespace *ns, struct inode *inode, uint64_t l
     }
     if (chunk_count > 0 || length > inode->length_bytes) {
         ns_set_length(ns, inode, length);
-        inode->mtime_ms = inode->ctime_ms = ns_clamp_time(now_ms);
+        ns_stamp(ns, inode, NS_STAMP_DATA, now_ms);
         record_put_inode(ns, inode, changes);
     }
     return GFS_OK;
@@ -255,47 +256,4 @@ enum gfs_err ns_commit_appended(struct namespace *ns, struct inode *inode, uint6
         err = length > inode->length_bytes ? ns_quota_check(ns, inode, 1) : GFS_OK;
     }
     return err == GFS_OK ? commit(ns, inode, length, chunks, chunk_count, now_ms, changes) : err;
-}
-
-/* ---- attributes ---------------------------------------------------------------------------- */
-bool ns_sets_rights(const struct ns_setattr_args *args)
-{
-    return args->set_mode || args->set_uid || args->set_gid || args->acl_count > 0;
-}
-
-enum gfs_err ns_setattr(struct namespace *ns, struct inode *inode,
-                        const struct ns_setattr_args *args, int64_t now_ms, struct changes *changes)
-{
-    if ((args->set_mode && (args->mode | args->mode_x) > NS_MODE_MASK) ||
-        (args->set_mtime && args->mtime_ms != ns_clamp_time(args->mtime_ms))) {
-        return GFS_ERR_INVAL;
-    }
-    struct ns_owner to = ns->owners[inode->owner];
-    struct acl acl = to.acl != NULL ? *to.acl : (struct acl){0};
-    uint32_t mode = inode->mode;
-    uint16_t owner = inode->owner;
-    to.uid = args->set_uid ? args->uid : to.uid;
-    to.gid = args->set_gid ? args->gid : to.gid;
-    if (args->set_mode) {
-        uint32_t mode_x = inode->is_dir || (inode->mode & 0111) != 0 ? args->mode_x : 0;
-        mode = args->mode | mode_x | (inode->mode & (args->mode_keep | ~NS_MODE_MASK));
-    }
-    enum gfs_err err = changes_reserve(changes, RECORD_INODE_MAX_BYTES);
-    if (err == GFS_OK && args->acl_count > 0) {
-        err = acl_change(&acl, &mode, args->acl, args->acl_count, inode->is_dir);
-    }
-    if (err == GFS_OK && (args->set_uid || args->set_gid || args->acl_count > 0)) {
-        err = ns_intern_owner(ns, to.uid, to.gid, &acl, &owner);
-    }
-    if (err == GFS_OK) {
-        ns_set_owner(ns, inode, owner);
-        inode->mode = mode;
-        if (args->set_mtime) {
-            bool is_now = args->mtime_ms == 0 && !args->mtime_is_exact;
-            inode->mtime_ms = ns_clamp_time(is_now ? now_ms : args->mtime_ms);
-        }
-        inode->ctime_ms = ns_clamp_time(now_ms);
-        record_put_inode(ns, inode, changes);
-    }
-    return err;
 }

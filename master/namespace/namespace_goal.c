@@ -1,6 +1,7 @@
 /* Goals, that is how many replicas are wanted, owners and permissions: of one inode or of all below
  * it, in slices. */
 #include "access.h"
+#include "attrs.h"
 #include "inode.h"
 #include "record.h"
 
@@ -56,7 +57,7 @@ static bool goal_set(struct goal_slice *slice, struct inode *inode)
         }
         change->changed += inode->goal != change->goal;
         inode->goal = goal;
-        inode->ctime_ms = ns_clamp_time(slice->now_ms);
+        ns_stamp(slice->ns, inode, NS_STAMP_CTIME, slice->now_ms);
         record_put_inode(slice->ns, inode, slice->changes);
     }
     for (; change->chunk < inode_chunk_count(inode); change->chunk++) {

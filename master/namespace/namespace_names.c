@@ -5,6 +5,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "attrs.h"
 #include "entries.h"
 #include "inode.h"
 #include "policy_inner.h"
@@ -16,11 +17,8 @@
 void ns_dir_changed(struct namespace *ns, struct inode *dir, int64_t now_ms,
                     struct changes *changes)
 {
-    int64_t now = ns_clamp_time(now_ms);
-    if (dir->mtime_ms != now || dir->ctime_ms != now) {
-        dir->mtime_ms = dir->ctime_ms = now;
-        record_put_times(ns, dir, changes);
-    }
+    ns_stamp(ns, dir, NS_STAMP_DATA, now_ms);
+    record_put_times(ns, dir, changes);
 }
 
 static void ns_init_inode(struct namespace *ns, struct inode *inode, uint32_t goal, uint32_t mode,
@@ -30,7 +28,7 @@ static void ns_init_inode(struct namespace *ns, struct inode *inode, uint32_t go
     bool is_link = !inode->is_dir && (mode & ~NS_MODE_MASK) == NS_MODE_LINK;
     inode->mode = (mode & NS_MODE_MASK) | (is_link ? NS_MODE_LINK : 0);
     ns_set_owner(ns, inode, owner);
-    inode->mtime_ms = inode->ctime_ms = ns_clamp_time(now_ms);
+    ns_stamp(ns, inode, NS_STAMP_ALL, now_ms);
 }
 
 static enum gfs_err ns_create_check(const struct ns_create_args *args, uint32_t *inout_size)
@@ -46,16 +44,16 @@ static enum gfs_err ns_create_check(const struct ns_create_args *args, uint32_t 
 
 /* Computes owner and mode of a new file or directory in `dir`; mode 0: the default. */
 static enum gfs_err ns_begin_rights(struct namespace *ns, const struct inode *dir, bool is_dir,
-                                    uint32_t uid, uint32_t gid, uint32_t *inout_mode,
+                                    uint32_t uid, uint32_t gid, bool is_exact, uint32_t *inout_mode,
                                     uint16_t *ret_owner)
 {
     const struct acl *above = ns->owners[dir->owner].acl;
     bool inherits = above != NULL && acl_has_default(above) && *inout_mode <= NS_MODE_MASK;
     uint32_t mode = *inout_mode;
     struct acl acl = {0};
-    if (mode == 0 && inherits) {
+    if (mode == 0 && !is_exact && inherits) {
         mode = is_dir ? 0777 : 0666; /* the default ACL limits it */
-    } else if (mode == 0) {
+    } else if (mode == 0 && !is_exact) {
         mode = is_dir ? NS_DIR_MODE_DEFAULT : NS_FILE_MODE_DEFAULT;
     }
     if (inherits) {
@@ -89,7 +87,8 @@ static enum gfs_err ns_make_file(struct namespace *ns, struct inode *parent,
                                            RECORD_NAME_MAX_BYTES);
     }
     if (err == GFS_OK) {
-        err = ns_begin_rights(ns, from_dir, false, args->uid, args->gid, &mode, &owner);
+        err = ns_begin_rights(ns, from_dir, false, args->uid, args->gid, args->mode_is_exact, &mode,
+                              &owner);
     }
     if (err != GFS_OK) {
         return err;
@@ -101,7 +100,7 @@ static enum gfs_err ns_make_file(struct namespace *ns, struct inode *parent,
     if (inode != NULL && inode->goal == goal && inode->mode == mode && inode->owner == owner &&
         1U << inode->chunk_shift == size && inode->encrypted == encrypted &&
         inode_dentry(ns, inode)->label_at == policy_label_at(ns, from_dir)) {
-        inode->mtime_ms = inode->ctime_ms = ns_clamp_time(now_ms); /* stored by ns_publish */
+        ns_stamp(ns, inode, NS_STAMP_ALL, now_ms); /* stored by ns_publish */
         *ret_inode = inode;
         return GFS_OK;
     }
@@ -234,7 +233,7 @@ enum gfs_err ns_publish(struct namespace *ns, struct inode *inode, const struct 
     inode->anonymous = 0;
     inode_dentry(ns, inode)->seen_ms = 0;
     inode_dentry(ns, inode)->label_at = 0;
-    inode->ctime_ms = ns_clamp_time(now_ms);
+    ns_stamp(ns, inode, NS_STAMP_CTIME, now_ms);
     ns_set_since(ns, inode, now_ms);
     entries_insert(ns, parent, &at->name, inode_dentry(ns, inode));
     record_put_inode(ns, inode, changes);
@@ -329,7 +328,7 @@ enum gfs_err ns_mkdir(struct namespace *ns, const struct ns_resolved *at,
         err = ns_mkdir_reserve(ns, &rest, missing, changes);
     }
     if (err == GFS_OK) {
-        err = ns_begin_rights(ns, inode, true, args->uid, args->gid, &mode, &owner);
+        err = ns_begin_rights(ns, inode, true, args->uid, args->gid, false, &mode, &owner);
     }
     if (err != GFS_OK) {
         return err;
@@ -410,7 +409,7 @@ static void ns_move(struct namespace *ns, struct dentry *dentry, struct ns_memo 
     struct inode *from_dir = inode_at(ns, dentry->parent);
     ns_take_name(ns, dentry, take_memo, false, now_ms, changes);
     entries_insert(ns, to_dir, to_name, dentry);
-    inode->ctime_ms = ns_clamp_time(now_ms);
+    ns_stamp(ns, inode, NS_STAMP_CTIME, now_ms);
     ns_set_since(ns, inode, now_ms);
     record_put_inode(ns, inode, changes);
     record_put_name(ns, dentry, changes);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "access.h"
+#include "attrs.h"
 #include "entries.h"
 #include "inode.h"
 #include "policy_inner.h"
@@ -423,7 +424,7 @@ static enum gfs_err undelete(struct namespace *ns, struct past *past, struct ino
         return err;
     }
     take_out(ns, past, inode, &memo, now_ms, changes);
-    inode->ctime_ms = ns_clamp_time(now_ms);
+    ns_stamp(ns, inode, NS_STAMP_CTIME, now_ms);
     ns_set_since(ns, inode, now_ms);
     entries_insert(ns, parent, &to->last, inode_dentry(ns, inode));
     record_put_inode(ns, inode, changes);

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "attrs.h"
 #include "policy_inner.h"
 #include "record.h"
 
@@ -75,7 +76,7 @@ enum gfs_err ns_policy_set(struct namespace *ns, struct inode *dir,
     if (policy->set == 0) {
         policy_drop(ns, dir);
     }
-    dir->ctime_ms = ns_clamp_time(now_ms);
+    ns_stamp(ns, dir, NS_STAMP_CTIME, now_ms);
     record_put_inode(ns, dir, changes);
     return GFS_OK;
 }

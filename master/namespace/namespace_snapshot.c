@@ -21,13 +21,17 @@
 #include <stdlib.h>
 #include <uthash.h>
 
+#include "attrs.h"
+#include "attrs_record.h"
 #include "entries.h"
 #include "inode.h"
 #include "policy_inner.h"
+#include "rare.h"
 #include "record.h"
 
-#define SNAPSHOT_PART_CHUNKS  256u /* shared at once; whole segments */
-#define SNAPSHOT_INODE_CHUNKS 4u   /* as much work as one inode */
+#define SNAPSHOT_PART_CHUNKS  256u       /* shared at once; whole segments */
+#define SNAPSHOT_INODE_CHUNKS 4u         /* as much work as one inode */
+#define SNAPSHOT_RARE_BYTES   (1u << 20) /* of rare attributes in a slice */
 #define SNAPSHOT_LATER_MAX    65536u
 
 /* An inode created or moved in after the snapshot began: left out, with all below it. */
@@ -118,6 +122,7 @@ static enum gfs_err snapshot_add(struct namespace *ns, struct ns_snapshot *snaps
                                  struct changes *changes, struct inode **ret_copy)
 {
     struct path_name name = entries_name(ns, from);
+    struct ns_rare_change rare = {0};
     enum gfs_err err = ns_reserve_inodes(ns, 1);
     if (err == GFS_OK && into != NULL) {
         err = entries_reserve(ns, name.len_bytes, 1);
@@ -128,17 +133,14 @@ static enum gfs_err snapshot_add(struct namespace *ns, struct ns_snapshot *snaps
         err = changes_reserve(changes, room + RECORD_SUPER_MAX_BYTES + RECORD_INODE_MAX_BYTES +
                                            RECORD_NAME_MAX_BYTES + RECORD_POLICY_MAX_BYTES);
     }
+    if (err == GFS_OK && from->has_rare) {
+        err = rare_prepare(ns, NULL, rare_of(ns, from), changes, &rare);
+    }
     if (err != GFS_OK) {
         return err;
     }
     struct inode *copy = ns_add_inode(ns, ns_take_id(ns, &ns->inode_ids, changes), from->is_dir);
-    copy->goal = from->goal;
-    copy->mode = from->mode;
-    ns_set_owner(ns, copy, from->owner);
-    copy->encrypted = from->encrypted;
-    copy->chunk_shift = from->chunk_shift;
-    copy->mtime_ms = from->mtime_ms;
-    copy->ctime_ms = ns_clamp_time(now_ms);
+    attrs_copy(ns, copy, from, now_ms);
     ns_set_since(ns, copy, now_ms);
     copy->trash = into == NULL;
     if (!from->is_dir) {
@@ -148,6 +150,7 @@ static enum gfs_err snapshot_add(struct namespace *ns, struct ns_snapshot *snaps
         err = policy_copy(ns, from, copy, changes);
     }
     record_put_inode(ns, copy, changes);
+    rare_apply(ns, copy, &rare, changes);
     if (into != NULL) {
         entries_insert(ns, into, &name, inode_dentry(ns, copy));
         record_put_name(ns, inode_dentry(ns, copy), changes);
@@ -290,6 +293,7 @@ struct snapshot_slice {
     struct changes *changes;
     int64_t now_ms;
     uint32_t chunks_left;
+    uint64_t rare_end_bytes; /* the slice ends when the rare attributes have grown to this */
     const struct inode *dir; /* the last one seen, and its copy */
     struct inode *dir_copy;
     enum gfs_err err;
@@ -347,7 +351,7 @@ static enum ns_visit snapshot_visit(void *arg, struct inode *from)
         return NS_VISIT_OVER;
     }
     struct inode *into = is_top ? NULL : snapshot_dir(slice, inode_parent(slice->ns, from));
-    if (slice->err != GFS_OK) {
+    if (slice->err != GFS_OK || slice->ns->rare.stored_bytes >= slice->rare_end_bytes) {
         return NS_VISIT_STOP;
     }
     struct inode *copy = NULL;
@@ -388,6 +392,7 @@ enum gfs_err ns_snapshot_run(struct namespace *ns, struct ns_snapshot *snapshot,
         .snapshot = snapshot,
         .changes = changes,
         .now_ms = now_ms,
+        .rare_end_bytes = ns->rare.stored_bytes + SNAPSHOT_RARE_BYTES,
         .chunks_left = SNAPSHOT_PART_CHUNKS + max * SNAPSHOT_INODE_CHUNKS,
     };
     enum gfs_err err = ns_walk_run(ns, &snapshot->walk, max, snapshot_visit, &slice, ret_more);
@@ -418,7 +423,7 @@ enum gfs_err ns_snapshot_finish(struct namespace *ns, struct ns_snapshot *snapsh
         return err;
     }
     copy->trash = 0;
-    copy->ctime_ms = ns_clamp_time(now_ms);
+    ns_stamp(ns, copy, NS_STAMP_CTIME, now_ms);
     ns_set_since(ns, copy, now_ms);
     entries_insert(ns, to_dir, &to->name, inode_dentry(ns, copy));
     record_put_inode(ns, copy, changes);

@@ -25,7 +25,7 @@ void ns_discard_file(struct namespace *ns, struct inode *file, int64_t now_ms,
     }
     ns_release_chunk(ns, file, 0, now_ms, changes);
     inode_chunks_cut(ns, file, 0);
-    record_delete_inode(file, changes);
+    record_delete_inode(ns, file, changes);
     ns_drop_inode(ns, file);
 }
 
@@ -37,7 +37,7 @@ void ns_discard(struct namespace *ns, struct inode *inode, int64_t now_ms, struc
         ns_discard_tree(ns, inode, changes);
         inode_dentry(ns, inode)->at_once = now_ms == CHUNK_AT_ONCE_MS;
     } else {
-        record_delete_inode(inode, changes);
+        record_delete_inode(ns, inode, changes);
         ns_drop_inode(ns, inode);
     }
 }
@@ -90,7 +90,7 @@ static bool ns_reap_step(struct namespace *ns, int64_t now_ms, struct changes *c
     } else {
         ns_list_remove(ns, &ns->trash, leaf);
     }
-    record_delete_inode(leaf, changes);
+    record_delete_inode(ns, leaf, changes);
     ns_drop_inode(ns, leaf);
     return true;
 }

@@ -3,31 +3,12 @@
 #include <assert.h>
 #include <string.h>
 
+#include "attrs_record.h"
 #include "entries.h"
 #include "pending_table.h"
 #include "policy_inner.h"
+#include "rare.h"
 #include "store.pb-c.h"
-
-void record_set_u64(uint8_t *at, uint64_t value)
-{
-    for (int i = 7; i >= 0; i--, value >>= 8) {
-        at[i] = (uint8_t)value;
-    }
-}
-
-uint64_t record_get_u64(const uint8_t *at)
-{
-    uint64_t value;
-    memcpy(&value, at, sizeof(value));
-    return __builtin_bswap64(value);
-}
-
-uint32_t record_get_u32(const uint8_t *at)
-{
-    uint32_t value;
-    memcpy(&value, at, sizeof(value));
-    return __builtin_bswap32(value);
-}
 
 static void record_put(struct changes *changes, const uint8_t *key, size_t key_bytes,
                        const ProtobufCMessage *message)
@@ -117,15 +98,7 @@ void record_put_times(const struct namespace *ns, const struct inode *inode,
     record.length = inode->is_dir ? 0 : inode->length_bytes;
     record.goal = inode->goal;
     record.chunk_size = inode->is_dir ? 0 : 1u << inode->chunk_shift;
-    record.mtime_ms = inode->mtime_ms;
-    record.ctime_ms = inode->ctime_ms;
-    record.mode = inode->mode;
-    record.uid = ns->owners[inode->owner].uid;
-    record.gid = ns->owners[inode->owner].gid;
-    if (ns->owners[inode->owner].acl != NULL) {
-        record.n_acl = ns->owners[inode->owner].acl->count;
-        record.acl = ns->owners[inode->owner].acl->entries;
-    }
+    attrs_to_record(ns, inode, &record);
     record.anonymous = inode->anonymous;
     record.trash = inode->trash;
     record.cutting = inode->cutting;
@@ -140,7 +113,8 @@ void record_put_times(const struct namespace *ns, const struct inode *inode,
     record_put(changes, key, sizeof(key), &record.base);
 }
 
-void record_delete_inode(const struct inode *inode, struct changes *changes)
+void record_delete_inode(const struct namespace *ns, const struct inode *inode,
+                         struct changes *changes)
 {
     uint8_t key[RECORD_NAME_KEY_BYTES];
     record_key(key, RECORD_KIND_INODE, inode->id);
@@ -149,6 +123,10 @@ void record_delete_inode(const struct inode *inode, struct changes *changes)
         key[0] = RECORD_KIND_POLICY;
         changes_delete(changes, key, sizeof(key));
     }
+    static_assert((RARE_PARTS_MAX + 2) * (CHANGES_HEAD_BYTES + RARE_KEY_BYTES) <=
+                      RECORD_INODE_MAX_BYTES,
+                  "callers reserve room for RECORD_INODE");
+    rare_delete_keys(ns, inode, changes);
 }
 
 void record_put_policy(const struct policy *policy, struct changes *changes)

@@ -14,7 +14,7 @@
 #define RECORD_SUPER_MAX_BYTES   (96u + 8u * NS_READERS_MAX)
 #define RECORD_ORIGIN_MAX_BYTES  64u
 #define RECORD_CHUNK_MAX_BYTES   (78u + 4u * GFS_GOAL_MAX)
-#define RECORD_INODE_MAX_BYTES   (150u + 8u * ACL_ENTRIES_MAX)
+#define RECORD_INODE_MAX_BYTES   (180u + 8u * ACL_ENTRIES_MAX)
 #define RECORD_NAME_MAX_BYTES    (32u + GFS_NAME_MAX_BYTES)
 #define RECORD_OP_MAX_BYTES      96u
 #define RECORD_SEGMENT_MAX_BYTES (32u + 8u * NS_SEGMENT)
@@ -32,8 +32,9 @@ void record_put_inode(const struct namespace *ns, const struct inode *inode,
  */
 void record_put_times(const struct namespace *ns, const struct inode *inode,
                       struct changes *changes);
-/* With its policy. Room for RECORD_INODE. */
-void record_delete_inode(const struct inode *inode, struct changes *changes);
+/* With its policy and rare attributes. Room for RECORD_INODE. */
+void record_delete_inode(const struct namespace *ns, const struct inode *inode,
+                         struct changes *changes);
 /* REQUIRES: the entry is connected. */
 void record_put_name(const struct namespace *ns, const struct dentry *dentry,
                      struct changes *changes);

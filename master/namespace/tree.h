@@ -6,6 +6,7 @@
 #define MASTER_TREE_H
 
 #include "access.h"
+#include "attrs.h"
 #include "follow.h"
 #include "format.h"
 #include "image.h"
@@ -13,9 +14,11 @@
 #include "opwindow.h"
 #include "pending.h"
 #include "policy.h"
+#include "rare_parts.h"
 #include "record_kind.h"
 #include "recount.h"
 #include "resolve.h"
+#include "setattr.h"
 #include "trash.h"
 #include "uptime.h"
 

@@ -1,0 +1,205 @@
+#include "rare.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+/* What an entry costs beside its packed bytes: the item, the unpacked struct, malloc's headers. */
+#define ENTRY_OVERHEAD_BYTES 160U
+
+struct rare_item {
+    uint32_t inode; /* slab reference */
+    uint32_t next;  /* the index's */
+    Gfs__RareRecord *record;
+    size_t stored_bytes; /* packed, as in its keys */
+};
+
+static uint64_t hash_ref(const struct namespace *ns, uint32_t inode)
+{
+    return index_mix_number(ns->options.seed, inode);
+}
+
+static uint64_t hash_item(const void *ns, const void *item)
+{
+    return hash_ref(ns, ((const struct rare_item *)item)->inode);
+}
+
+static struct rare_item *item_at(const struct namespace *ns, uint32_t ref)
+{
+    return slab_at(&ns->rare.items, ref);
+}
+
+/* REQUIRES: inode->has_rare. */
+static uint32_t find(const struct namespace *ns, const struct inode *inode)
+{
+    uint32_t wanted = inode_ref(ns, inode);
+    uint32_t ref = index_first(&ns->rare.by_inode, hash_ref(ns, wanted));
+    while (ref != 0 && item_at(ns, ref)->inode != wanted) {
+        ref = index_next(&ns->rare.by_inode, ref);
+    }
+    assert(ref != 0);
+    return ref;
+}
+
+static size_t stored_bytes(const struct namespace *ns, const struct inode *inode)
+{
+    return inode->has_rare ? item_at(ns, find(ns, inode))->stored_bytes : 0;
+}
+
+/* What counts towards the limit. Links and devices can be made even when that is reached. */
+static uint64_t xattr_bytes(const Gfs__RareRecord *record)
+{
+    return record->xattrs.len > 0 ? record->xattrs.len + ENTRY_OVERHEAD_BYTES : 0;
+}
+
+void rare_init(struct namespace *ns)
+{
+    slab_init(&ns->rare.items, sizeof(struct rare_item));
+    index_init(&ns->rare.by_inode, &ns->rare.items, offsetof(struct rare_item, next), hash_item,
+               ns);
+}
+
+void rare_release(struct namespace *ns)
+{
+    for (uint32_t ref = slab_next_used(&ns->rare.items, 1); ref != 0;
+         ref = slab_next_used(&ns->rare.items, ref + 1)) {
+        gfs__rare_record__free_unpacked(item_at(ns, ref)->record, NULL);
+    }
+    index_release(&ns->rare.by_inode);
+    slab_release(&ns->rare.items);
+}
+
+uint64_t rare_memory_bytes(const struct namespace *ns)
+{
+    return ns->rare.stored_bytes + (uint64_t)ns->rare.items.used_count * ENTRY_OVERHEAD_BYTES;
+}
+
+const Gfs__RareRecord *rare_of(const struct namespace *ns, const struct inode *inode)
+{
+    static const Gfs__RareRecord none = GFS__RARE_RECORD__INIT;
+    return inode->has_rare ? item_at(ns, find(ns, inode))->record : &none;
+}
+
+void rare_drop(struct namespace *ns, struct inode *inode)
+{
+    if (!inode->has_rare) {
+        return;
+    }
+    uint32_t ref = find(ns, inode);
+    struct rare_item *item = item_at(ns, ref);
+    assert(ns->rare.stored_bytes >= item->stored_bytes);
+    assert(ns->rare.xattr_bytes >= xattr_bytes(item->record));
+    ns->rare.stored_bytes -= item->stored_bytes;
+    ns->rare.xattr_bytes -= xattr_bytes(item->record);
+    gfs__rare_record__free_unpacked(item->record, NULL);
+    index_remove(&ns->rare.by_inode, hash_item(ns, item), ref);
+    slab_free(&ns->rare.items, ref);
+    inode->has_rare = 0;
+}
+
+static enum gfs_err reserve(struct namespace *ns)
+{
+    enum gfs_err err = slab_reserve(&ns->rare.items, 1);
+    return err == GFS_OK ? index_reserve(&ns->rare.by_inode, 1) : err;
+}
+
+/* After reserve. */
+static void add(struct namespace *ns, struct inode *inode, Gfs__RareRecord *take_record,
+                size_t packed_bytes)
+{
+    assert(!inode->has_rare && packed_bytes > 0);
+    uint32_t ref = slab_alloc(&ns->rare.items);
+    struct rare_item *item = item_at(ns, ref);
+    *item = (struct rare_item){
+        .inode = inode_ref(ns, inode),
+        .record = take_record,
+        .stored_bytes = packed_bytes,
+    };
+    index_insert(&ns->rare.by_inode, hash_item(ns, item), ref);
+    ns->rare.stored_bytes += packed_bytes;
+    ns->rare.xattr_bytes += xattr_bytes(take_record);
+    inode->has_rare = 1;
+}
+
+enum gfs_err rare_restore(struct namespace *ns, struct inode *inode, struct ns_bytes packed)
+{
+    Gfs__RareRecord *record = NULL;
+    enum gfs_err err = reserve(ns);
+    if (err == GFS_OK) {
+        err = rare_unpack(packed, &record);
+    }
+    if (err == GFS_OK) {
+        rare_drop(ns, inode);
+        add(ns, inode, record, packed.len_bytes);
+    }
+    return err;
+}
+
+void rare_delete_keys(const struct namespace *ns, const struct inode *inode,
+                      struct changes *changes)
+{
+    if (inode->has_rare) {
+        rare_parts_put(inode->id, (struct ns_bytes){0}, stored_bytes(ns, inode), changes);
+    }
+}
+
+/* ---- changes ------------------------------------------------------------------------------- */
+
+static enum gfs_err copy(const Gfs__RareRecord *record, struct ns_rare_change *change)
+{
+    change->packed = malloc(change->packed_bytes);
+    if (change->packed != NULL) {
+        gfs__rare_record__pack(record, change->packed);
+        change->record = gfs__rare_record__unpack(NULL, change->packed_bytes, change->packed);
+    }
+    return change->record != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
+}
+
+enum gfs_err rare_prepare(struct namespace *ns, const struct inode *inode,
+                          const Gfs__RareRecord *record, struct changes *changes,
+                          struct ns_rare_change *ret_change)
+{
+    uint64_t former = inode != NULL ? xattr_bytes(rare_of(ns, inode)) : 0;
+    struct ns_rare_change change = {.packed_bytes = gfs__rare_record__get_packed_size(record)};
+    if (change.packed_bytes > RARE_MAX_BYTES ||
+        (xattr_bytes(record) > former &&
+         ns->rare.xattr_bytes - former + xattr_bytes(record) > ns->options.xattr_max_bytes)) {
+        return GFS_ERR_ATTRS_FULL;
+    }
+    size_t room_bytes = rare_parts_room_bytes(change.packed_bytes);
+    enum gfs_err err = changes_hold(changes, room_bytes);
+    change.held_bytes = err == GFS_OK ? room_bytes : 0;
+    if (err == GFS_OK && change.packed_bytes > 0) {
+        err = reserve(ns);
+    }
+    if (err == GFS_OK && change.packed_bytes > 0) {
+        err = copy(record, &change);
+    }
+    if (err != GFS_OK) {
+        rare_cancel(&change, changes);
+        return err;
+    }
+    *ret_change = change;
+    return GFS_OK;
+}
+
+void rare_apply(struct namespace *ns, struct inode *inode, struct ns_rare_change *change,
+                struct changes *changes)
+{
+    changes_unhold(changes, change->held_bytes);
+    rare_parts_put(inode->id, (struct ns_bytes){change->packed, change->packed_bytes},
+                   stored_bytes(ns, inode), changes);
+    rare_drop(ns, inode);
+    if (change->record != NULL) {
+        add(ns, inode, change->record, change->packed_bytes);
+    }
+    free(change->packed);
+    *change = (struct ns_rare_change){0};
+}
+
+void rare_cancel(struct ns_rare_change *change, struct changes *changes)
+{
+    changes_unhold(changes, change->held_bytes);
+    gfs__rare_record__free_unpacked(change->record, NULL);
+    free(change->packed);
+    *change = (struct ns_rare_change){0};
+}

@@ -1,0 +1,36 @@
+/*
+ * rare: the table of attributes that few inodes have, and their records. Floor 5, pure.
+ */
+#ifndef MASTER_RARE_H
+#define MASTER_RARE_H
+
+#include "inode.h"
+#include "rare_parts.h"
+
+void rare_init(struct namespace *ns);
+void rare_release(struct namespace *ns);
+uint64_t rare_memory_bytes(const struct namespace *ns);
+
+/* An empty record if the inode has none. */
+const Gfs__RareRecord *rare_of(const struct namespace *ns, const struct inode *inode);
+
+/* Copies the record for `inode`, or for a new one if that is NULL. On success one of the next two
+ * must follow before the next rare_prepare. ATTRS_FULL: the table's memory is used up. */
+enum gfs_err rare_prepare(struct namespace *ns, const struct inode *inode,
+                          const Gfs__RareRecord *record, struct changes *changes,
+                          struct ns_rare_change *ret_change) GFS_MUST_CHECK;
+void rare_apply(struct namespace *ns, struct inode *inode, struct ns_rare_change *change,
+                struct changes *changes);
+/* Accepts a zeroed change. */
+void rare_cancel(struct ns_rare_change *change, struct changes *changes);
+
+/* For a load or a follower: replaces the inode's record, whatever the limit. CORRUPT, NO_MEMORY. */
+enum gfs_err rare_restore(struct namespace *ns, struct inode *inode,
+                          struct ns_bytes packed) GFS_MUST_CHECK;
+/* Deletes the inode's keys, if any. They fit the room of RECORD_INODE with the inode's own. */
+void rare_delete_keys(const struct namespace *ns, const struct inode *inode,
+                      struct changes *changes);
+/* Frees the inode's record, if any. */
+void rare_drop(struct namespace *ns, struct inode *inode);
+
+#endif
