@@ -181,7 +181,7 @@ static enum gfs_err note_change(struct progress *progress, const struct change *
                      record_get_u64(change->key + 1) == 0;
     bool is_routine = kind == RECORD_KIND_EVENT || kind == RECORD_KIND_SERVER ||
                       kind == RECORD_KIND_HEAT || kind == RECORD_KIND_SUPER ||
-                      kind == RECORD_KIND_OPTION || is_uptime;
+                      kind == RECORD_KIND_OPTION || kind == RECORD_KIND_SESSION || is_uptime;
     progress->changed = progress->changed || has_handle || !is_routine;
     return GFS_OK;
 }

@@ -299,6 +299,14 @@ enum gfs_err ns_access_file(const struct namespace *ns, const struct ns_user *us
     return is_allowed && ns_may_see(ns, user, inode) ? GFS_OK : GFS_ERR_ACCESS;
 }
 
+bool ns_may_open(const struct namespace *ns, const struct ns_user *user, const struct inode *inode,
+                 bool to_read, bool to_write)
+{
+    unsigned rights = (to_read ? MAY_READ : 0) | (to_write ? MAY_WRITE : 0);
+    return ns_access_file(ns, user, inode->id, to_write) == GFS_OK &&
+           (inode->anonymous || may(ns, user, inode, rights));
+}
+
 enum gfs_err ns_access_move(const struct namespace *ns, const struct ns_user *user,
                             const struct ns_resolved *from, const struct ns_resolved *to)
 {

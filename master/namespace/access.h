@@ -42,6 +42,9 @@ enum gfs_err ns_access(const struct namespace *ns, const struct ns_user *user,
 /* The same for a file's contents, by inode. A missing file is left for the operation to refuse. */
 enum gfs_err ns_access_file(const struct namespace *ns, const struct ns_user *user,
                             uint64_t inode_id, bool to_write) GFS_MUST_CHECK;
+/* For opening a file in a session. As in POSIX, its mode binds the owner too. */
+bool ns_may_open(const struct namespace *ns, const struct ns_user *user, const struct inode *inode,
+                 bool to_read, bool to_write);
 /* A directory that gets another parent has to be written to, too. */
 enum gfs_err ns_access_move(const struct namespace *ns, const struct ns_user *user,
                             const struct ns_resolved *from,

@@ -11,6 +11,7 @@
 #include "master/service/op/op.h"
 #include "master/service/pipeline/pipeline.h"
 #include "master/service/servers/servers.h"
+#include "master/service/sessions/sessions.h"
 
 /* ---- service_options.c ---- */
 /* Loads the options that were set in earlier runs. */

@@ -158,6 +158,7 @@ static void stop_timed(struct service *service)
     service_tell_stop(service);
     service_wait_stop(service);
     service_locks_stop(service);
+    service_sessions_stop(service);
     service_work_stop(service);
     service_repair_stop(service);
 }
@@ -193,7 +194,7 @@ static enum gfs_err (*const INITS[])(struct service *service) = {
     service_repair_init,  service_heat_init,    service_events_init,   service_top_init,
     service_history_init, service_clients_init, service_options_init,  service_tell_init,
     service_lazy_init,    service_spares_init,  service_maintain_init, service_clock_init,
-    service_locks_init,   service_fence_init,
+    service_locks_init,   service_fence_init,   service_sessions_init,
 };
 
 enum gfs_err service_new(const struct service_parts *parts, struct service **ret_service)
@@ -266,6 +267,7 @@ void service_free(struct service *service)
     service_wait_free(service);
     service_locks_free(service);
     service_fence_free(service);
+    service_sessions_free(service);
     service_cow_free(service);
     service_settle_free(service);
     service_lengths_free(service);

@@ -214,6 +214,7 @@ static void on_tick(struct loop_timer *timer)
         service_duty_tick(service);
         service_rollback_tick(service);
         lease_tick(service->leases, now_ms);
+        service_sessions_tick(service);
         if (!service->saw_impossible) {
             service_lengths_tick(service);
             service_lazy_tick(service, service_settle_want);

@@ -71,6 +71,7 @@ void service_metrics(struct service *service, FILE *out)
     const struct figures figures = {service, &repair}, *from = &figures;
     registry_space(&service->registry, &capacity_bytes, &used_bytes);
     ns_counters(service->parts.ns, &counters);
+    const struct sessions_counters *sessions = sessions_counters(service->sessions);
     uint64_t spares = service_spare_count(service);
     journal_stat(service->parts.journal, &journal);
     struct journal_stall stall;

@@ -19,6 +19,7 @@ enum record_kind {
     RECORD_KIND_POLICY = 'P',
     RECORD_KIND_SEGMENT = 'S',
     RECORD_KIND_PAST = 'T',
+    RECORD_KIND_SESSION = 'U',
     RECORD_KIND_OPTION = 'V',
     RECORD_KIND_RARE = 'X',
 };

@@ -173,7 +173,8 @@ void tell_check_pass(struct tell *tell, uint16_t slot, uint64_t pass)
 bool tell_wants(const uint8_t *key, size_t key_bytes)
 {
     return key_bytes > 0 && key_bytes <= TELL_KEY_MAX_BYTES && key[0] != RECORD_KIND_OP &&
-           key[0] != RECORD_KIND_EVENT && key[0] != RECORD_KIND_HEAT;
+           key[0] != RECORD_KIND_EVENT && key[0] != RECORD_KIND_HEAT &&
+           key[0] != RECORD_KIND_SESSION;
 }
 
 /* The servers with the highest weights so far, the highest first. */

@@ -13,6 +13,7 @@ from authority import credentials
 from daemon import ROOT
 from masters import GroupCluster, in_use
 from patient import patient_daemons  # noqa: F401
+from session_wire import CONTEXT, fixed64
 from waiting import wait_until
 
 pytestmark = pytest.mark.timing
@@ -46,6 +47,11 @@ class User(wire.Peer):
     def ok(self, name, *values):
         return self.call(NUMBERS[name], message(*values))[0]
 
+    def context(self):
+        """A new session, and its first handle."""
+        session = int.from_bytes(self.ok("SESSION_OPEN")[1], "little")
+        return wire.field(CONTEXT, fixed64(2, session) + wire.field(3, 1))
+
     def create(self, path, mode=0o644, anonymous=0):
         return wire.fields(self.ok("CREATE", path, 0, 0, mode, 1, anonymous)[1])[1]
 
@@ -60,6 +66,7 @@ class Home:
 
     def __init__(self, cluster, bob):
         self.cluster, self.bob = cluster, bob
+        cluster.ok("set", "session_timeout_ms", "3600000")
         for path, mode in (("/bob", "755"), ("/all", "777")):
             cluster.ok("mkdir", path)
             cluster.ok("chmod", mode, path)
@@ -89,7 +96,7 @@ class Home:
                 ask("TRASH", message(b"/")),
                 self.cluster.ok("events").text.count("replica_bad"))
 
-    def reads(self):
+    def reads(self, who):
         now = wire.field(AT_MS, int(time.time() * 1000) + 1)  # the past has checks of its own
         return [("LOOKUP", message(b"/bob/closed/f")),
                 ("LOOKUP", message(b"/bob/closed/f") + now),
@@ -97,6 +104,8 @@ class Home:
                 ("READDIR", message(b"/bob/unlisted") + now),
                 ("CHUNKS", message(self.secret)),
                 ("CHUNKS", message(self.files["closed/f"])),
+                ("OPEN", message(self.secret, 1) + who.context()),
+                ("OPEN", message(self.files["open"], 0, 1) + who.context()),
                 ("WAIT", message(self.secret, 0, 1)),
                 ("POLICY_GET", message(b"/bob/unlisted")),
                 ("TRASH", message(b"/bob")),
@@ -134,7 +143,7 @@ def is_refusal(name, err, reply):
 def test_every_message_about_files_is_refused_to_another_user(secure, authority):
     bob, eve = (User(secure.master, credential) for credential in enrol(authority))
     home = Home(secure, bob)
-    attempts = home.reads() + home.changes(eve)
+    attempts = home.reads(eve) + home.changes(eve)
     assert {name for name, _ in attempts} == {name for name, _, right in LINES if right == "FILE"}
 
     before = home.state()
@@ -143,7 +152,7 @@ def test_every_message_about_files_is_refused_to_another_user(secure, authority)
         assert home.state() == before, (name, request)
 
     # The requests are good ones, and what they do would have been seen.
-    for name, request in home.reads():
+    for name, request in home.reads(bob):
         err, reply = bob.ask(name, request)
         assert err == 0 and not is_refusal(name, err, reply), (name, request)
     for name, request in home.changes(bob):

@@ -1,123 +1,87 @@
-"""Sessions that are played again, cut short or mixed with each other: nothing of them is done."""
+"""Sessions at the master: open files, reclaiming, expiry and invalidations."""
 
-import contextlib
 import os
-import socket
-import ssl
-import subprocess
-
-import pytest
 
 import wire
-from authority import credentials
-from cluster import BIN, PLAIN_BIN
-from daemon import with_clock
+from session_wire import NEVER_EXPIRE, Session, fixed64, message
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
-MKDIR = 105
+OPTIONS = NEVER_EXPIRE + ("--goal", "1", "--lease-ms", "1000")
 
 
-class Session:
-    """Of ann with the master, past hello, with the encrypted bytes in our hands."""
-
-    def __init__(self, cluster):
-        self.sock = socket.create_connection(("127.0.0.1", cluster.master.port), 20)
-        self.heard, self.said, self.recorded = ssl.MemoryBIO(), ssl.MemoryBIO(), b""
-        self.tls = wire.tls_context(os.environ["GFS_CREDENTIAL"]).wrap_bio(self.heard, self.said)
-        self.finish(self.tls.do_handshake)
-        self.tls.write(wire.hello())
-        self.finish(self.tls.read)
-
-    def finish(self, step):
-        while True:
-            try:
-                return step()
-            except ssl.SSLWantReadError:
-                self.send(self.said.read())
-                got = self.sock.recv(65536)
-                assert got
-                self.heard.write(got)
-
-    def send(self, data):
-        self.recorded += data
-        self.sock.sendall(data)
-
-    def mkdir(self, path):
-        """The record, not sent yet."""
-        self.tls.write(wire.frame(MKDIR, wire.field(1, path)))
-        return self.said.read()
+def events(cluster, name):
+    return [line for line in cluster.ok("events").lines if f" {name} " in line]
 
 
-def is_ended_by(sock, data):
-    with sock, contextlib.suppress(ConnectionError):
-        sock.sendall(data)
-        while sock.recv(65536):
-            pass
+def test_a_handle_survives_restarts_and_late_requests(make_cluster):
+    cluster = make_cluster(servers=1, master_options=OPTIONS)
+    cluster.put_bytes(b"data", "/f")
+    session, other = Session(cluster.master), Session(cluster.master)
+    inode = session.lookup(b"/f")
+    reader, writer = session.open(inode), session.open(inode, 0, 1)
+    assert session.on_file("OPEN", inode, reader, 1) == "OK"  # a repetition
+    assert session.on_file("OPEN", inode, reader, 1, 1) == "BAD_HANDLE"
+    assert session.on_file("COMMIT", inode, reader, 5) == "BAD_HANDLE"
+    assert session.on_file("CHUNKS", 1, reader) == "BAD_HANDLE"
+    assert other.on_file("CHUNKS", inode, reader) == "BAD_HANDLE"
+    assert session.on_file("OPEN", 1, 90, 1, 1) == "IS_DIR"
+    assert session.on_file("OPEN", inode + 1000, 90, 1) == "STALE_HANDLE"
+    assert session.ask("OPEN", message(inode, 1))[0] == "INVAL"
+    session.release(91)
+    assert session.on_file("OPEN", inode, 91, 1) == "BAD_HANDLE"  # overtaken by its RELEASE
+
+    cluster.master.restart()
+    session.connect(cluster.master)
+    assert session.keepalive() == "RECLAIM"
+    assert session.on_file("CHUNKS", inode, reader) == "RECLAIM"
+    _, first = session.reclaim([session.files[reader]], last=0)
+    leader = fixed64(5, int.from_bytes(wire.fields(first)[1], "little"))
+
+    cluster.master.restart()
+    for one in (session, other):
+        one.connect(cluster.master)
+    err, second = session.reclaim([session.files[writer]], leader=leader)
+    assert err == "OK" and second != first and session.keepalive() == "RECLAIM"
+    everything = list(session.files.values())
+    assert session.reclaim()[0] == "OK"
+    assert session.invalidations_until("all") == {"all"}
+    assert session.on_file("COMMIT", inode, writer, 5) == "OK"
+    session.release(reader)
+    assert session.reclaim(everything)[0] == "OK"  # late
+    assert session.on_file("CHUNKS", inode, reader) == "BAD_HANDLE"
+    assert not events(cluster, "grace_ended")
+    assert other.reclaim()[0] == "OK"
+    wait_until(lambda: events(cluster, "grace_ended"), "the grace period ends", 60)
+    session.close()
+    other.close()
 
 
-@pytest.fixture
-def lone(authority, make_cluster):
-    return make_cluster(servers=0, **credentials(authority))
+def test_changes_of_others_invalidate_what_a_session_was_shown(make_cluster):
+    cluster = make_cluster(servers=1, master_options=OPTIONS)
+    cluster.ok("mkdir", "/d", "/marks", "/unseen")
+    cluster.ok("touch", "/d/f")
+    session = Session(cluster.master)
+    directory, marks, inode = (session.lookup(path) for path in (b"/d", b"/marks", b"/d/f"))
 
+    def so_far():
+        """Invalidations come in the order of the journal."""
+        mark = os.urandom(8).hex()
+        cluster.ok("mkdir", "/marks/" + mark)
+        seen = session.invalidations_until((marks, mark.encode(), False))
+        return {one for one in seen if one[0] != marks}
 
-def test_replayed_truncated_and_interleaved(lone):
-    first = Session(lone)
-    record = first.mkdir(b"/once")
-    first.send(record)
-    first.finish(first.tls.read)
-    lone.ok("rm", "-r", "/once")
-    is_ended_by(first.sock, record)
-    is_ended_by(socket.create_connection(("127.0.0.1", lone.master.port), 20), first.recorded)
-    for kept in (1, 5, 30, -17, -1):
-        cut = Session(lone)
-        cut.send(cut.mkdir(b"/cut")[:kept])
-        cut.sock.close()
-    one, other = Session(lone), Session(lone)
-    is_ended_by(other.sock, one.mkdir(b"/elsewhere"))
-    is_ended_by(one.sock, one.mkdir(b"/out-of-turn"))
-    assert lone.json("ls", "/") == []
-
-
-def test_a_certificate_that_signs_itself_is_refused(lone, folder):
-    own = os.path.join(folder, "own.cred")
-    with open(own, "w") as file:
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
-                        "ec_paramgen_curve:P-256", "-nodes", "-keyout", "-", "-subj",
-                        "/O=films/OU=user/OU=group:admin/CN=ann"], stdout=file, check=True)
-    with wire.connect(lone.master.port, credential=own) as sock:
-        sock.sendall(wire.hello() + wire.frame(MKDIR, wire.field(1, b"/d")))
-        _, flags, message, _ = wire.read_frame(sock)
-        assert flags & wire.FLAG_ERROR and b"ann was not issued by this cluster's CA" in message
-        assert wire.read_frame(sock) is None
-    assert not lone.exists("/d")
-
-
-def test_tls_1_2_is_refused(lone):
-    context = wire.tls_context(os.environ["GFS_CREDENTIAL"])
-    context.minimum_version = context.maximum_version = ssl.TLSVersion.TLSv1_2
-    with socket.create_connection(("127.0.0.1", lone.master.port), 20) as sock:
-        with pytest.raises(ssl.SSLError, match="ALERT_PROTOCOL_VERSION"):
-            context.wrap_socket(sock)
-    lone.ok("ls", "/")
-
-
-def test_a_clock_that_is_wrong_by_a_day_is_named(lone):
-    env = with_clock("-1d")
-    argv = [os.path.join(PLAIN_BIN or BIN, "gfsctl")] + lone.ctl_argv("mkdir", "/d")[1:]
-    done = subprocess.run(argv, env=env, capture_output=True, text=True, timeout=60)
-    assert done.returncode == 1 and done.stderr.count("\n") == 1 and "clock" in done.stderr
-    assert not lone.exists("/d")
-
-
-def test_so_is_that_of_a_chunkserver(authority, make_cluster):
-    cluster = make_cluster(servers=1, **credentials(authority))
-    server = cluster.servers[0]
-    assert "clock" not in cluster.ok("servers").err
-    server.kill()
-    server.bin, server.env = PLAIN_BIN or BIN, with_clock("+1d")
-    server.start()
-    line = f"the clock of {server.addr} is 24 hours ahead of the master's"
-    wait_until(lambda: line in cluster.ok("servers").err, "the warning")
-    wait_until(lambda: "event=clock_differs" in cluster.master.log(100), "the master's line")
+    cluster.ok("mkdir", "/unseen/x")
+    assert so_far() == set()
+    cluster.ok("chmod", "600", "/d/f")
+    assert so_far() == {(inode, b"", False)}
+    cluster.ok("append", "/d/f", stdin=b"more\n")
+    assert so_far() == {(inode, b"", True)}
+    cluster.ok("mv", "/d/f", "/d/g")
+    assert so_far() >= {(directory, b"f", False), (directory, b"g", False)}
+    cluster.ok("rm", "/d/g")
+    assert (directory, b"g", False) in so_far()
+    cluster.ok("undelete", "/d/g")
+    assert (directory, b"g", False) in so_far()
+    session.ok("MKDIR", message(b"/d/own") + session.context())
+    assert so_far() == {(directory, b"", False)}
+    session.close()

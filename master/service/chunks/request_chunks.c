@@ -110,6 +110,13 @@ static bool fill_replicas(struct op *op, const struct replica_view *view,
     return op->err == GFS_OK;
 }
 
+/* A handle that is open only for writing gets the locations, but no tokens to read with. */
+static bool may_read(const struct request *request)
+{
+    return request->open_file == NULL || (request->open_file->access & OPEN_READ) != 0 ||
+           ns_access_file(request->ns, &request->user, request->file.id, false) == GFS_OK;
+}
+
 static bool fill_chunk(struct op *op, const struct request *request, const struct chunk *chunk,
                        Gfs__ChunkInfo *info)
 {
@@ -141,7 +148,7 @@ static bool fill_chunk(struct op *op, const struct request *request, const struc
         return false;
     }
     const struct replica_view leader = {.registry = &service->registry,
-                                        .mint = service->parts.mint};
+                                        .mint = may_read(request) ? service->parts.mint : NULL};
     return fill_replicas(op, &leader, &list, info);
 }
 

@@ -139,6 +139,9 @@ static void lease_leased(struct op *op, enum gfs_err err, const struct lease_gra
     if (gone != GFS_OK) {
         service_removed_look_again(service);
     } else {
+        gone = op_session_err(op);
+    }
+    if (gone == GFS_OK && !op_has_open(op, op->inode)) {
         gone = ns_access_file(service->parts.ns, &user, op->inode, true);
     }
     if (gone != GFS_OK) {
@@ -384,8 +387,10 @@ static enum gfs_err authorize_report_bad(struct request *request)
     const Gfs__ReportBadRequest *msg = request->msg;
     const struct chunk *chunk = chunkmap_find(ns_chunkmap(request->ns), msg->handle);
     const struct inode *owner = chunk != NULL ? ns_chunk_owner(request->ns, chunk) : NULL;
-    return owner == NULL ? GFS_OK
-                         : ns_access_file(request->ns, &request->user, inode_id(owner), false);
+    return owner == NULL ||
+                   (request->open_file != NULL && request->open_file->inode == inode_id(owner))
+               ? GFS_OK
+               : ns_access_file(request->ns, &request->user, inode_id(owner), false);
 }
 
 const struct request_type request_report_bad = {

@@ -11,6 +11,7 @@
 #include "service_lineage.h"
 #include "service_op.h"
 #include "service_reads.h"
+#include "service_session.h"
 #include "token_fill.h"
 
 #endif

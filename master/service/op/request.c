@@ -19,7 +19,7 @@ const struct request_type *request_type_of(enum gfs_msg type)
     return (size_t)type < sizeof(TYPES) / sizeof(TYPES[0]) ? TYPES[type] : NULL;
 }
 
-static const Gfs__Context *find_context(const ProtobufCMessage *msg)
+const Gfs__Context *request_context(const ProtobufCMessage *msg)
 {
     const ProtobufCMessageDescriptor *type = msg->descriptor;
     /* Fields are in the order of their numbers, and the context has the highest. */
@@ -36,10 +36,13 @@ void request_parse(struct request *ret_request, enum gfs_msg type, const void *m
     memset(ret_request, 0, offsetof(struct request, paths));
     ret_request->type = request_type_of(type);
     ret_request->msg = msg;
-    ret_request->context = find_context(msg);
+    ret_request->context = request_context(msg);
     assert(ret_request->type != NULL);
     if (ret_request->type->parse != NULL) {
         ret_request->type->parse(ret_request);
+    }
+    if (ret_request->context != NULL && ret_request->context->session != 0) {
+        ret_request->stale_ms = 0; /* only the leader knows the session */
     }
 }
 

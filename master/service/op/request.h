@@ -16,7 +16,9 @@
 #define REQUEST_DENIAL_BYTES (SERVICE_ACCESS_BYTES + AUTH_NAME_BYTES)
 
 struct op;
+struct open_file;
 struct read_deps;
+struct session;
 
 /* What a request does to one of its paths. Running snapshots save the old state first. */
 enum request_effect {
@@ -60,12 +62,17 @@ struct request {
     const struct replica_view *follower; /* NULL on the leader */
     uint32_t age_ms;                     /* of a follower's metadata; 0 on the leader */
 
+    /* What the context names; set by request_find_session. */
+    struct session *session;           /* NULL: none */
+    const struct open_file *open_file; /* NULL: none, or it is yet to be opened */
+
     /* Set by `parse`. */
     uint32_t stale_ms; /* a follower may answer if it is at most this far behind; 0: none may */
     struct request_file file;
     ProtobufCBinaryData op_id; /* makes a retry recognizable; empty: none */
     bool historic;     /* about the trash or the past: the handler authorizes what it finds there */
     bool recursive;    /* about the whole tree below paths[0] */
+    bool opens;        /* the context's handle may be new */
     bool needs_format; /* older releases would misread the change; `check` may set it too */
     bool format_reserved; /* by request_need_format (service_format.h) */
     uint32_t path_count;
@@ -123,6 +130,8 @@ struct request_type {
 /* ---- request.c ---- */
 /* NULL: not a request to the master's service. */
 const struct request_type *request_type_of(enum gfs_msg type);
+/* NULL: the message has none. */
+const Gfs__Context *request_context(const ProtobufCMessage *msg);
 /* Parses a message. REQUIRES: request_type_of(type) != NULL. */
 void request_parse(struct request *ret_request, enum gfs_msg type, const void *msg);
 /* Parses the request, identifies its user and resolves its paths. */

@@ -4,6 +4,7 @@
  */
 #include <stdio.h>
 
+#include "master/sessions/sessions.h"
 #include "request.h"
 
 struct ns_user service_user(const struct rpc_request *request)
@@ -26,19 +27,33 @@ void request_new_owner(const struct request *request, uint32_t *inout_uid, uint3
     ns_new_owner(request->ns, &owner, &request->paths[0].at, inout_uid, inout_gid);
 }
 
+/* An open file that the path names by itself can be read or written as it was opened. */
+static enum ns_access_mode access_to_check(const struct request *request,
+                                           const struct request_path *path)
+{
+    unsigned open = path->at.base_is_open && path->address.path_bytes == 0 && path->at.links == 0
+                        ? request->open_file->access
+                        : 0;
+    bool is_granted = (path->access == NS_ACCESS_READ && (open & OPEN_READ) != 0) ||
+                      (path->access == NS_ACCESS_WRITE && (open & OPEN_WRITE) != 0);
+    return is_granted ? NS_ACCESS_STAT : path->access;
+}
+
 enum gfs_err request_authorize_targets(struct request *request)
 {
     const struct request_file *file = &request->file;
     enum gfs_err err = GFS_OK;
     if (file->access != REQUEST_NO_FILE) {
-        err = ns_access_file(request->ns, &request->user, file->id,
-                             file->access == REQUEST_FILE_WRITE);
+        err = request->open_file != NULL ? GFS_OK /* request_find_session has checked it */
+                                         : ns_access_file(request->ns, &request->user, file->id,
+                                                          file->access == REQUEST_FILE_WRITE);
     } else if (request->path_count == 0 && !request->historic) {
         err = GFS_ERR_ACCESS;
     }
     for (uint32_t i = 0; err == GFS_OK && i < request->path_count; i++) {
         const struct request_path *path = &request->paths[i];
-        err = ns_access(request->ns, &request->user, &path->at, path->access, &request->denial);
+        err = ns_access(request->ns, &request->user, &path->at, access_to_check(request, path),
+                        &request->denial);
         request->denied_path = err != GFS_OK ? path : NULL;
     }
     return err;

@@ -7,6 +7,8 @@
 #include <time.h>
 #include <utlist.h>
 
+#include "master/sessions/sessions.h"
+
 /* The most that a reply may take while it is put together. */
 #define REPLY_MEMORY_MAX_BYTES (8u << 20)
 
@@ -255,6 +257,9 @@ static void on_appended(void *arg, const struct changes *changes, uint64_t seque
 {
     struct service *service = arg;
     ns_pending_add(service->parts.ns, changes, sequence, !changes_empty(&service->changes));
+    if (service->observer.appended != NULL) {
+        service->observer.appended(service->observer.arg, changes, sequence);
+    }
 }
 
 static void on_durable(void *arg, uint64_t sequence)
@@ -262,6 +267,9 @@ static void on_durable(void *arg, uint64_t sequence)
     struct service *service = arg;
     struct op *op, *next;
     ns_pending_set_durable(service->parts.ns, sequence);
+    if (service->observer.durable != NULL) {
+        service->observer.durable(service->observer.arg, sequence);
+    }
     DL_FOREACH_SAFE2(service->reads, op, next, read_next)
     {
         if (read_is_ready(op)) {
@@ -380,12 +388,25 @@ void op_answer_empty(struct op *op)
     op->reply = &empty.base;
 }
 
+struct session *op_session(const struct op *op)
+{
+    const Gfs__Context *context =
+        op->service != NULL && op->request != NULL ? request_context(op->request->msg) : NULL;
+    struct session *session =
+        context != NULL ? sessions_find(op->service->sessions, context->session) : NULL;
+    return session != NULL && session->state == SESSION_ACTIVE ? session : NULL;
+}
+
 void op_set_attr(const struct op *op, const struct inode *inode, Gfs__Attr *ret_attr)
 {
     const struct namespace *ns = op->ns;
     struct inode_attr attr;
     ns_attr(ns, inode, &attr);
     const Gfs__RareRecord *rare = ns_rare(ns, inode);
+    struct session *session = op_session(op);
+    if (session != NULL) {
+        session_watch(op->service->sessions, session, attr.inode, service_user(op->request).ids);
+    }
     gfs__attr__init(ret_attr);
     ret_attr->inode = attr.inode;
     ret_attr->type = (Gfs__FileType)attr.type;

@@ -42,7 +42,9 @@ struct service {
     struct lease_table *leases;
     struct collect *collect;
     struct events *events;
-    struct changes changes; /* of the current request; empty between requests */
+    struct sessions *sessions;
+    struct journal_observer observer; /* is told after the reads; zeroed: none */
+    struct changes changes;           /* of the current request; empty between requests */
     uint64_t random_state;
     uint64_t request_us; /* when the current handler began */
     uint64_t started_ms;
@@ -85,6 +87,7 @@ struct service {
     struct service_recount *recount; /* NULL: never asked for */
     struct service_removed *removed;
     struct service_repair *repair;
+    struct service_sessions *session_state;
     struct service_set_options *set_options;
     struct service_settles *settles;
     struct service_snapshot *snapshots; /* under way */
@@ -164,7 +167,9 @@ void service_fail(struct service *service, struct rpc_request *take_request, enu
                   const char *detail);
 /* True: the journal is full, and the request was answered BUSY. */
 bool service_is_full(struct service *service, struct rpc_request *take_request);
-/* Fills in the attributes that the requester may see. */
+/* The active session that the request names; NULL: none. */
+struct session *op_session(const struct op *op);
+/* Fills in the attributes that the requester may see. Its session is told when they change. */
 void op_set_attr(const struct op *op, const struct inode *inode, Gfs__Attr *ret_attr);
 /* The same in the op's memory; NULL as from op_alloc. */
 Gfs__Attr *op_make_attr(struct op *op, const struct inode *inode);

@@ -4,6 +4,7 @@
 
 #include "common/audit/audit.h"
 #include "master/service/chunks/chunks.h"
+#include "master/service/sessions/sessions.h"
 
 /* ---- authorize ----------------------------------------------------------------------------- */
 
@@ -11,7 +12,10 @@ bool pipeline_authorize(struct service *service, struct request *request)
 {
     char buffer[REQUEST_DENIAL_BYTES];
     const char *detail = NULL;
-    enum gfs_err err = request_authorize(request, buffer, &detail);
+    enum gfs_err err = request_find_session(service, request, &detail);
+    if (err == GFS_OK) {
+        err = request_authorize(request, buffer, &detail);
+    }
     if (err != GFS_OK) { /* the denial waits until the permissions behind it are durable */
         service_fail(service, request->rpc, err, detail);
     }
@@ -207,7 +211,7 @@ static bool needs_unknown_length(const struct service *service, const struct req
         return service_is_starting(service);
     }
     if (type != GFS_MSG_LOOKUP && type != GFS_MSG_CREATE && type != GFS_MSG_CHUNKS &&
-        type != GFS_MSG_WAIT && type != GFS_MSG_TRUNCATE) {
+        type != GFS_MSG_WAIT && type != GFS_MSG_TRUNCATE && type != GFS_MSG_OPEN) {
         return false;
     }
     struct inode *file = request->path_count > 0 ? request->paths[0].at.inode : NULL;
@@ -217,7 +221,7 @@ static bool needs_unknown_length(const struct service *service, const struct req
     return file != NULL && service_lazy_recovers(service, inode_id(file));
 }
 
-void pipeline_execute(struct service *service, struct request *request)
+static void execute(struct service *service, struct request *request)
 {
     const struct request_type *type = request->type;
     if (needs_unknown_length(service, request)) {
@@ -239,6 +243,13 @@ void pipeline_execute(struct service *service, struct request *request)
     }
 }
 
+void pipeline_execute(struct service *service, struct request *request)
+{
+    struct session_actor outer = service_sessions_enter(service, request);
+    execute(service, request);
+    service_sessions_leave(service, outer);
+}
+
 void pipeline_resume(struct op *take_op)
 {
     struct request request;
@@ -246,6 +257,15 @@ void pipeline_resume(struct op *take_op)
         fail(take_op, GFS_ERR_BUSY);
         return;
     }
-    request_init(&request, take_op->service->parts.ns, take_op->request);
+    struct service *service = take_op->service;
+    const char *why = NULL;
+    request_init(&request, service->parts.ns, take_op->request);
+    enum gfs_err err = request_find_session(service, &request, &why);
+    if (err != GFS_OK) {
+        op_fail(take_op, err, 0, why);
+        return;
+    }
+    struct session_actor outer = service_sessions_enter(service, &request);
     run(take_op, &request);
+    service_sessions_leave(service, outer);
 }

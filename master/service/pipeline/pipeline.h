@@ -3,6 +3,7 @@
  * The words in brackets are members of its struct request_type (op/request.h).
  *
  *   resolve        [parse] names paths, a file and an operation id; each path is walked once
+ *   session        the session and the open file of its context, if it has one
  *   authorize      declared access modes or [authorize]; trees in slices, by [authorize_below]
  *   admit          outdated metadata (service_life.c) --> [serve]; a full journal; too many ops
  *   deduplicate    a retry of a finished request --> [replay]; otherwise --> [start], or

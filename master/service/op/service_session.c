@@ -1,0 +1,106 @@
+#include "service_session.h"
+
+#include "service_op.h"
+
+enum gfs_err service_session_find(const struct service *service, const struct rpc_request *rpc,
+                                  uint64_t id, struct session **ret_session, const char **ret_why)
+{
+    struct session *session = sessions_find(service->sessions, id);
+    if (session == NULL || session->state >= SESSION_ENDING) {
+        *ret_why = "it was silent for too long, evicted or closed, or the metadata was restored";
+        return GFS_ERR_SESSION_EXPIRED;
+    }
+    if (session->record.owner != service_requester(rpc)) {
+        *ret_why = "the session was opened with another credential";
+        return GFS_ERR_ACCESS;
+    }
+    *ret_session = session;
+    return GFS_OK;
+}
+
+enum gfs_err service_session_renew(struct service *service, const struct rpc_request *rpc,
+                                   uint64_t id, struct session **ret_session, const char **ret_why)
+{
+    struct session *session = NULL;
+    enum gfs_err err = service_session_find(service, rpc, id, &session, ret_why);
+    if (err != GFS_OK) {
+        return err;
+    }
+    if (session->state == SESSION_RECLAIMING) {
+        return GFS_ERR_RECLAIM;
+    }
+    sessions_advance(service->sessions, loop_now_ms());
+    session_renew(service->sessions, session);
+    *ret_session = session;
+    return GFS_OK;
+}
+
+static enum gfs_err find_open_file(const struct service *service, struct request *request,
+                                   const char **ret_why)
+{
+    const struct request_file *target = &request->file;
+    const struct open_file *file =
+        request->session != NULL
+            ? session_file(service->sessions, request->session, request->context->handle)
+            : NULL;
+    if (file == NULL) {
+        *ret_why = "the session has no such open file";
+        return request->opens && request->session != NULL ? GFS_OK : GFS_ERR_BAD_HANDLE;
+    }
+    if (target->access != REQUEST_NO_FILE && target->id != file->inode) {
+        *ret_why = "the handle is of another file";
+        return GFS_ERR_BAD_HANDLE;
+    }
+    if (target->access == REQUEST_FILE_WRITE && (file->access & OPEN_WRITE) == 0) {
+        *ret_why = "the file is open for reading only";
+        return GFS_ERR_BAD_HANDLE;
+    }
+    request->open_file = file;
+    for (uint32_t i = 0; i < request->path_count; i++) {
+        request->paths[i].at.base_is_open = request->paths[i].address.base == file->inode;
+    }
+    return GFS_OK;
+}
+
+enum gfs_err request_find_session(struct service *service, struct request *request,
+                                  const char **ret_why)
+{
+    const Gfs__Context *context = request->context;
+    enum gfs_err err = GFS_OK;
+    if (context != NULL && context->session != 0) {
+        err = service_session_renew(service, request->rpc, context->session, &request->session,
+                                    ret_why);
+    }
+    if (err == GFS_OK && context != NULL && context->handle != 0) {
+        err = find_open_file(service, request, ret_why);
+    }
+    return err;
+}
+
+/* ---- ops that outlive a turn --------------------------------------------------------------- */
+
+enum gfs_err op_session_err(const struct op *op)
+{
+    const Gfs__Context *context = request_context(op->request->msg);
+    if (context == NULL || context->session == 0) {
+        return GFS_OK;
+    }
+    const struct session *session = op_session(op);
+    if (session == NULL) {
+        return GFS_ERR_SESSION_EXPIRED;
+    }
+    return context->handle == 0 || session_file(op->service->sessions, session, context->handle)
+               ? GFS_OK
+               : GFS_ERR_BAD_HANDLE;
+}
+
+bool op_has_open(const struct op *op, uint64_t inode)
+{
+    const struct session *session = op_session(op);
+    if (session == NULL) {
+        return false;
+    }
+    const struct open_file *file =
+        session_file(op->service->sessions, session, request_context(op->request->msg)->handle);
+    return file != NULL && file->inode == inode;
+}

@@ -1,0 +1,110 @@
+/*
+ * KEEPALIVE: renews a session, and waits for its invalidations. A session has one waiting request
+ * at most, which does not count toward ops_max. Replies do not wait for the journal: invalidations
+ * are of durable changes only, and a stalled disk must not make clients give their sessions up.
+ */
+#include "sessions_impl.h"
+
+#define POLLS_IN_A_TIMEOUT 3U
+
+static void fail(struct service *service, struct rpc_request *take_request, enum gfs_err err,
+                 const char *why)
+{
+    struct op *op = op_new(service, take_request);
+    if (op != NULL) {
+        op_set_failure(op, err, 0, why);
+        op_finish_after(op, 0);
+    }
+}
+
+static void fill_invalidations(struct op *op, const struct invalidation_batch *batch,
+                               Gfs__KeepaliveReply *reply)
+{
+    Gfs__Invalidation **list =
+        (Gfs__Invalidation **)op_alloc(op, batch->count, sizeof(Gfs__Invalidation *));
+    Gfs__Invalidation *items = op_alloc(op, batch->count, sizeof(*items));
+    if (list == NULL || items == NULL) {
+        return;
+    }
+    for (uint32_t i = 0; i < batch->count; i++) {
+        const struct invalidation *from = &batch->items[i];
+        gfs__invalidation__init(&items[i]);
+        items[i].inode = from->inode;
+        items[i].data = from->data;
+        if (from->name != NULL) {
+            items[i].name = op_copy(op, from->name, from->name_bytes);
+        }
+        list[i] = &items[i];
+    }
+    reply->invalidations = list;
+    reply->n_invalidations = batch->count;
+}
+
+static void answer(struct service *service, struct session *session,
+                   struct rpc_request *take_request)
+{
+    struct op *op = op_new(service, take_request);
+    if (op == NULL) {
+        return;
+    }
+    Gfs__KeepaliveReply *reply = op_make_reply(op, &gfs__keepalive_reply__descriptor);
+    if (reply != NULL) {
+        struct invalidation_batch batch;
+        session_next_batch(session, &batch);
+        reply->sequence = batch.sequence;
+        reply->invalidate_all = batch.all;
+        reply->timeout_ms = session->record.timeout_ms;
+        fill_invalidations(op, &batch, reply);
+    }
+    op_finish_after(op, 0);
+}
+
+static struct rpc_request *take_poll(const struct session *session)
+{
+    struct rpc_request *poll = shell_of(session)->poll;
+    shell_of(session)->poll = NULL;
+    return poll;
+}
+
+void session_poll_answer(struct service *service, struct session *session)
+{
+    struct rpc_request *poll = take_poll(session);
+    if (poll != NULL) {
+        answer(service, session, poll);
+    }
+}
+
+void session_poll_fail(struct service *service, struct session *session, enum gfs_err err)
+{
+    struct rpc_request *poll = take_poll(session);
+    if (poll != NULL && err == GFS_ERR_STOPPING) {
+        service_refuse(poll, err, NULL);
+    } else if (poll != NULL) {
+        fail(service, poll, err, NULL);
+    }
+}
+
+static void serve(struct service *service, struct rpc_request *take_request)
+{
+    const Gfs__KeepaliveRequest *msg = (const void *)take_request->msg;
+    struct session *session = NULL;
+    const char *why = NULL;
+    enum gfs_err err = service_session_renew(service, take_request, msg->session, &session, &why);
+    if (err != GFS_OK) {
+        fail(service, take_request, err, why);
+        return;
+    }
+    session_acknowledge(service->sessions, session, msg->acknowledged);
+    session_poll_answer(service, session); /* the client has given that one up */
+    if (msg->wait_ms == 0 || session_has_invalidations(session)) {
+        answer(service, session, take_request);
+        return;
+    }
+    uint32_t wait_max_ms = session->record.timeout_ms / POLLS_IN_A_TIMEOUT;
+    take_request->is_patient = true;
+    shell_of(session)->poll = take_request;
+    shell_of(session)->poll_until_ms =
+        loop_now_ms() + (msg->wait_ms < wait_max_ms ? msg->wait_ms : wait_max_ms);
+}
+
+const struct request_type request_keepalive = {.flags = REQUEST_READ_ONLY, .serve = serve};

@@ -1,0 +1,30 @@
+/* OPEN: checks a file's permissions, and lets a handle of the session stand for them. */
+#include "sessions_impl.h"
+
+static void parse(struct request *request)
+{
+    const Gfs__OpenRequest *msg = request->msg;
+    request->file =
+        (struct request_file){.access = msg->write ? REQUEST_FILE_WRITE : REQUEST_FILE_READ,
+                              .id = msg->inode};
+    request->opens = true;
+}
+
+static enum gfs_err apply(struct op *op, struct request *request)
+{
+    const Gfs__OpenRequest *msg = request->msg;
+    Gfs__OpenReply *reply = op_make_reply(op, &gfs__open_reply__descriptor);
+    Gfs__Attr *attr = op_make_attr(op, request->file.inode);
+    if (reply == NULL || attr == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    reply->attr = attr;
+    return service_open_file(op, request, request->file.inode,
+                             open_access_of(msg->read, msg->write), false, &reply->proof);
+}
+
+const struct request_type request_open = {
+    .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_LENGTHS,
+    .parse = parse,
+    .apply = apply,
+};

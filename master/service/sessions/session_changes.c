@@ -1,0 +1,134 @@
+/*
+ * Derives invalidations from the journal. Every change of an inode or a name passes through it,
+ * whichever request, slice or chunkserver caused it, so no handler has to remember them.
+ */
+#include "sessions_impl.h"
+
+#define NOTIFY_SLICE 10000U
+
+void session_work_soon(struct service *service)
+{
+    struct service_sessions *state = service->session_state;
+    if (!state->is_armed && !service->stopping) {
+        state->is_armed = true;
+        loop_timer_arm(&state->timer, 0);
+    }
+}
+
+/* ---- the current request ------------------------------------------------------------------- */
+
+static void watch_targets(struct service *service, const struct request *request)
+{
+    const struct auth_ids *ids = request->user.ids;
+    if (request->file.access != REQUEST_NO_FILE) {
+        session_watch(service->sessions, request->session, request->file.id, ids);
+    }
+    for (uint32_t i = 0; i < request->path_count; i++) {
+        const struct ns_resolved *at = &request->paths[i].at;
+        if (at->dir != NULL) { /* also if the name is missing: clients cache that */
+            session_watch(service->sessions, request->session, inode_id(at->dir), ids);
+        }
+        if (at->inode != NULL) {
+            session_watch(service->sessions, request->session, inode_id(at->inode), ids);
+        }
+    }
+}
+
+static bool keeps_contents(enum gfs_msg type)
+{
+    return type == GFS_MSG_SETATTR || type == GFS_MSG_SETXATTR || type == GFS_MSG_LINK ||
+           type == GFS_MSG_REMOVE || type == GFS_MSG_RENAME;
+}
+
+struct session_actor service_sessions_enter(struct service *service, const struct request *request)
+{
+    struct service_sessions *state = service->session_state;
+    struct session_actor outer = state->actor;
+    state->actor = (struct session_actor){
+        .file = request->file.id,
+        .has_paths = request->path_count > 0,
+        .keeps_contents = keeps_contents(request->rpc->type),
+    };
+    if (request->session != NULL) {
+        state->actor.session = request->session->record.id;
+        watch_targets(service, request);
+    }
+    return outer;
+}
+
+void service_sessions_leave(struct service *service, struct session_actor outer)
+{
+    service->session_state->actor = outer;
+    if (sessions_any_ready(service->sessions)) { /* watches were evicted */
+        session_work_soon(service);
+    }
+}
+
+/* ---- the journal --------------------------------------------------------------------------- */
+
+static bool is_directory(const struct namespace *ns, uint64_t id)
+{
+    struct inode *inode = NULL;
+    struct inode_attr attr = {0};
+    if (ns_inode(ns, id, &inode) == GFS_OK) {
+        ns_attr(ns, inode, &attr);
+    }
+    return attr.type == INODE_DIR;
+}
+
+/* A change of a file's data or attributes always writes its inode's record, with new times. A
+ * request may also journal changes that its client cannot foresee: those have no origin. */
+static void note_change(const struct service *service, const struct change *change,
+                        uint64_t sequence)
+{
+    const struct session_actor *actor = &service->session_state->actor;
+    if (change->key_bytes < RECORD_NAME_KEY_BYTES) {
+        return;
+    }
+    struct inode_change noted = {.sequence = sequence, .inode = record_get_u64(change->key + 1)};
+    if (change->key[0] == RECORD_KIND_NAME) {
+        noted.name = change->key + RECORD_NAME_KEY_BYTES;
+        noted.name_bytes = (uint16_t)(change->key_bytes - RECORD_NAME_KEY_BYTES);
+        noted.origin = actor->has_paths ? actor->session : 0;
+    } else if (change->key[0] == RECORD_KIND_INODE) {
+        noted.deleted = !change->put;
+        noted.data = !actor->keeps_contents && !is_directory(service->parts.ns, noted.inode);
+        noted.origin = noted.inode == actor->file ? actor->session : 0;
+    } else {
+        return;
+    }
+    sessions_changed(service->sessions, &noted);
+}
+
+void session_changes_appended(void *service, const struct changes *changes, uint64_t sequence)
+{
+    const struct sessions_counters *counters =
+        sessions_counters(((struct service *)service)->sessions);
+    struct change change;
+    size_t at = 0;
+    while (counters->watches + counters->open_files > 0 && changes_next(changes, &at, &change)) {
+        note_change(service, &change, sequence);
+    }
+}
+
+void session_changes_durable(void *arg, uint64_t sequence)
+{
+    struct service *service = arg;
+    if (sessions_has_changes(service->sessions) || service->session_state->ending != NULL) {
+        session_work_soon(service);
+    }
+}
+
+static bool may_list(void *arg, const struct auth_ids *ids, uint64_t dir)
+{
+    const struct namespace *ns = arg;
+    const struct ns_user user = {ids};
+    struct inode *inode = NULL;
+    return ns_inode(ns, dir, &inode) == GFS_OK && ns_access_file(ns, &user, dir, false) == GFS_OK;
+}
+
+bool session_changes_notify(struct service *service)
+{
+    return sessions_notify(service->sessions, journal_durable(service->parts.journal), NOTIFY_SLICE,
+                           may_list, service->parts.ns);
+}

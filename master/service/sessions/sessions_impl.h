@@ -1,0 +1,71 @@
+/* sessions_impl: what the files of master/service/sessions share. Floor 6. */
+#ifndef MASTER_SERVICE_SESSIONS_IMPL_H
+#define MASTER_SERVICE_SESSIONS_IMPL_H
+
+#include "session.pb-c.h"
+#include "sessions.h"
+
+#define SESSION_REQUEST_ITEMS_MAX 4096U /* handles, files or locks in one request */
+
+/* session->shell. */
+struct session_shell {
+    struct session *session;
+    struct rpc_request *poll; /* its KEEPALIVE that waits; NULL: none */
+    uint64_t poll_until_ms;
+    bool has_record; /* once its end is journaled */
+    bool end_journaled;
+    uint64_t end_sequence;             /* of that entry */
+    struct session_shell *prev, *next; /* in `ending` */
+};
+
+struct service_sessions {
+    struct service *service;
+    uint64_t leader; /* tells this leader from others, in RECLAIM */
+    bool in_grace;
+    struct session_shell *ending; /* in state ENDING or RELEASING: there is work to do */
+    struct session_actor actor;
+    struct loop_timer timer; /* runs the next slice of work */
+    bool is_armed;
+};
+
+static inline struct session_shell *shell_of(const struct session *session)
+{
+    return session->shell;
+}
+
+static inline unsigned open_access_of(bool read, bool write)
+{
+    return (read ? OPEN_READ : 0U) | (write ? OPEN_WRITE : 0U);
+}
+
+/* ---- session_changes.c ---- */
+/* Has the timer run soon. */
+void session_work_soon(struct service *service);
+/* The journal's observer. */
+void session_changes_appended(void *service, const struct changes *changes, uint64_t sequence);
+void session_changes_durable(void *service, uint64_t sequence);
+/* Turns a slice of the durable changes into invalidations. True: there are more. */
+bool session_changes_notify(struct service *service);
+
+/* ---- request_keepalive.c ---- */
+/* Answers the session's waiting KEEPALIVE, if it has one. */
+void session_poll_answer(struct service *service, struct session *session);
+/* The same with an error. */
+void session_poll_fail(struct service *service, struct session *session, enum gfs_err err);
+
+/* ---- session_files.c ---- */
+/* Adds an open file of an earlier leader. ACCESS: its proof is wrong. */
+enum gfs_err session_reclaim_files(struct op *op, struct session *session,
+                                   Gfs__OpenFile *const *files, size_t count) GFS_MUST_CHECK;
+void session_close_file(struct service *service, struct session *session, uint64_t handle);
+
+/* ---- session_life.c ---- */
+/* Adds a session, and its record to service->changes. An error's detail goes into op->detail. */
+enum gfs_err session_begin(struct op *op, const struct session_record *record) GFS_MUST_CHECK;
+/* Ends the session by a request, whose commit journals it. NO_MEMORY: nothing has changed. */
+enum gfs_err session_end_by_request(struct service *service,
+                                    struct session *session) GFS_MUST_CHECK;
+/* Ends the grace period if every session has reclaimed or is gone. */
+void session_check_grace(struct service *service);
+
+#endif
