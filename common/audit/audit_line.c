@@ -30,11 +30,12 @@ struct members {
 static const struct {
     const char *name, *key;
 } fields[] = {
-    {"path", "path"},   {"from", "path"},           {"to", "to"},
-    {"inode", "inode"}, {"handle", "chunk"},        {"server", "server"},
-    {"addr", "addr"},   {"name", "name"},           {"value", "value"},
-    {"unset", "unset"}, {"recursive", "recursive"}, {"force", "force"},
-    {"what", "change"},
+    {"path", "path"},      {"from", "path"},           {"to", "to"},
+    {"inode", "inode"},    {"handle", "chunk"},        {"server", "server"},
+    {"addr", "addr"},      {"name", "name"},           {"value", "value"},
+    {"unset", "unset"},    {"recursive", "recursive"}, {"force", "force"},
+    {"what", "change"},    {"exchange", "exchange"},   {"base_inode", "base"},
+    {"from_base", "base"}, {"to_base", "to_base"},
 };
 
 static void add(struct members *members, struct member member)
@@ -116,13 +117,22 @@ static void add_field(struct members *members, const char *key, ProtobufCType ty
     }
 }
 
-static void add_fields(struct members *members, const ProtobufCMessage *msg)
+/* True for the parts of a relative path, if the whole one is known. */
+static bool is_replaced(const struct rpc_request *request, const char *key)
 {
+    return (request->path.len > 0 && (strcmp(key, "path") == 0 || strcmp(key, "base") == 0)) ||
+           (request->to_path.len > 0 && (strcmp(key, "to") == 0 || strcmp(key, "to_base") == 0));
+}
+
+static void add_fields(struct members *members, const struct rpc_request *request)
+{
+    const ProtobufCMessage *msg = request->msg;
+
     for (unsigned i = 0; i < msg->descriptor->n_fields; i++) {
         const ProtobufCFieldDescriptor *field = &msg->descriptor->fields[i];
         const char *key = key_of(field);
 
-        if (key)
+        if (key && !is_replaced(request, key))
             add_field(members, key, field->type, (const char *)msg + field->offset);
     }
 }
@@ -192,7 +202,8 @@ void audit_line_of(const struct rpc_audit_one *one, bool hides_paths, struct aud
     add_string(&members, "from", rpc_conn_peer_addr(request->conn));
     add_string(&members, "what", one->name);
     add_path(&members, "path", request->path.data, request->path.len);
-    add_fields(&members, request->msg);
+    add_path(&members, "to", request->to_path.data, request->to_path.len);
+    add_fields(&members, request);
     if (members.has_hidden)
         add_number(&members, "paths_hidden", FLAG, 1);
     audit_value_of(request, value);

@@ -102,8 +102,8 @@ struct rpc_request {
     uint32_t spent_us[RPC_SPENT_COUNT]; /* the dispatcher's, before it answers */
     bool is_patient;          /* the dispatcher's: a wait was requested, so it is not slow */
     struct rpc_request *next; /* the dispatcher's, for queues */
-    /* The dispatcher's, until the reply: for the audit, the path of a file requested by inode. */
-    ProtobufCBinaryData path;
+    /* The dispatcher's, until the reply: whole paths for the audit, in place of the message's. */
+    ProtobufCBinaryData path, to_path;
 };
 
 /* reply: of the table's type. payload may be NULL. Both are consumed before the call returns,

@@ -161,7 +161,7 @@ static enum gfs_err deny(const struct ns_resolved *at, uint32_t depth, const cha
         path_next(&prefix, &name);
     }
     *ret_denial = (struct ns_denial){what, prefix.at};
-    if (depth > 0 && prefix.data != at->address.path) {
+    if (at->links > 0 && prefix.data != at->address.path) {
         ret_denial->path_bytes = at->address.path_bytes;
     }
     return GFS_ERR_ACCESS;
@@ -175,7 +175,7 @@ static bool may_use_base(const struct namespace *ns, const struct ns_user *user,
     if (base == NULL || base->id == NS_ROOT_INODE || at->base_is_open) {
         return true;
     }
-    bool has_path = ns_path(ns, base, NULL, 0) > 1;
+    bool has_path = ns_is_below(ns, base, NS_ROOT_INODE);
     return ns_may_see(ns, user, base) && (has_path || ns_owns(ns, user, base));
 }
 
@@ -212,7 +212,8 @@ static enum gfs_err check_search(const struct namespace *ns, const struct ns_use
                                  const struct ns_resolved *at, struct ns_denial *ret_denial)
 {
     if (!may_use_base(ns, user, at)) {
-        return deny(at, 0, "reach", ret_denial);
+        *ret_denial = (struct ns_denial){"reach", 0};
+        return GFS_ERR_ACCESS;
     }
     if (at->links > 0) {
         return check_search_again(ns, user, at, ret_denial);

@@ -213,7 +213,8 @@ struct ns_create_args {
     uint32_t gid;
     bool exclusive;     /* EXISTS if it is there; else an existing file is returned unchanged */
     bool anonymous;     /* no name until ns_publish */
-    bool mode_is_exact; /* mode 0 is no permission at all */
+    bool parents;       /* of an anonymous file: its directory may be missing */
+    bool mode_is_exact; /* 0 is no permission at all */
     /* An empty anonymous file, or NULL. If a new file would have the same attributes, this one is
      * returned instead, and nothing is added to the changes. */
     struct inode *spare;
@@ -242,10 +243,16 @@ struct ns_mkdir_args {
     uint32_t uid;
     uint32_t gid;
     bool parents;
+    bool mode_is_exact; /* as in ns_create_args */
 };
 enum gfs_err ns_mkdir(struct namespace *ns, const struct ns_resolved *at,
                       const struct ns_mkdir_args *args, int64_t now_ms, struct changes *changes,
                       struct inode **ret_inode) GFS_MUST_CHECK;
+/* Makes the directories that are missing above the name of an anonymous file, and advances the path
+ * to them. Once it has made any, ns_publish of that file cannot fail. */
+enum gfs_err ns_publish_parents(struct namespace *ns, const struct inode *file,
+                                struct ns_resolved *inout_at, const struct ns_mkdir_args *args,
+                                int64_t now_ms, struct changes *changes) GFS_MUST_CHECK;
 /*
  * directory: the caller means a directory (a file: NOT_DIR); without it a directory is IS_DIR,
  * unless recursive. recursive: a file, or a directory with all below it; the tree disappears at
@@ -471,8 +478,8 @@ struct ns_snapshot {
     bool broken;
 };
 /* EXISTS, LOOP (`to` inside `from`), and as ns_lookup. Changes nothing. */
-enum gfs_err ns_snapshot_begin(struct namespace *ns, const void *from, size_t from_bytes,
-                               const void *to, size_t to_bytes,
+enum gfs_err ns_snapshot_begin(struct namespace *ns, const struct ns_resolved *from,
+                               const struct ns_resolved *to,
                                struct ns_snapshot *ret_snapshot) GFS_MUST_CHECK;
 /* Copies up to `max` inodes more. The changes must be journaled even on an error. STALE_HANDLE: the
  * source was removed. TOO_LARGE: a chunk has CHUNK_REFERENCES_MAX. BUSY: too many inodes. */

@@ -14,6 +14,7 @@
 #include "entries.h"
 #include "inode.h"
 #include "record.h"
+#include "resolve.h"
 #include "trash.h"
 
 /* ---- since when all is known --------------------------------------------------------------- */
@@ -111,17 +112,40 @@ static struct inode *step_at(const struct namespace *ns, const struct inode *dir
     return dentry_inode(ns, dentry);
 }
 
+/* A base may be in the trash: a directory of the past often is. */
+static enum gfs_err begin_at(const struct namespace *ns, const struct ns_user *user,
+                             const struct ns_address *address, struct path *ret_path,
+                             struct inode **ret_base)
+{
+    if (address->follow > NS_FOLLOW_ALL) {
+        return GFS_ERR_INVAL;
+    }
+    if (address->base == 0) {
+        *ret_base = inode_at(ns, ns->root);
+        return path_init(ret_path, address->path, address->path_bytes);
+    }
+    struct inode *base = inode_find(ns, address->base);
+    if (base == NULL || (!ns_is_kept(ns, base) && !ns_is_below(ns, base, NS_ROOT_INODE))) {
+        return GFS_ERR_STALE_HANDLE;
+    }
+    if (!ns_may_see(ns, user, base)) {
+        return GFS_ERR_ACCESS;
+    }
+    *ret_base = base;
+    return path_init_relative(ret_path, address->path, address->path_bytes);
+}
+
 enum gfs_err ns_lookup_at(const struct namespace *ns, const struct ns_user *user,
-                          const void *path_data, size_t path_bytes, int64_t at_ms,
-                          struct ns_trace *trace, struct inode **ret_inode)
+                          const struct ns_address *address, int64_t at_ms, struct ns_trace *trace,
+                          struct inode **ret_inode)
 {
     struct path path;
     struct path_name name;
-    enum gfs_err err = path_init(&path, path_data, path_bytes);
+    struct inode *inode = NULL;
+    enum gfs_err err = begin_at(ns, user, address, &path, &inode);
     if (err != GFS_OK) {
         return err;
     }
-    struct inode *inode = inode_at(ns, ns->root);
     trace->is_dated = path.depth > 0;
     while (path_next(&path, &name)) {
         if (!inode->is_dir) {
@@ -133,6 +157,9 @@ enum gfs_err ns_lookup_at(const struct namespace *ns, const struct ns_user *user
         inode = step_at(ns, inode, &name, at_ms, trace);
         if (inode == NULL || inode->trash || !ns_may_see(ns, user, inode)) {
             return GFS_ERR_NOT_FOUND;
+        }
+        if (ns_follows(address, inode, name.data == path.last.data)) {
+            return GFS_ERR_UNSUPPORTED;
         }
     }
     *ret_inode = inode;

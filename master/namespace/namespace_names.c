@@ -10,9 +10,18 @@
 #include "inode.h"
 #include "policy_inner.h"
 #include "record.h"
+#include "resolve.h"
 
 #define NS_FILE_MODE_DEFAULT 0644u
 #define NS_DIR_MODE_DEFAULT  0755u
+
+/* Room in the changes. */
+#define NS_MKDIR_ROOM_BYTES(count) \
+    (RECORD_SUPER_MAX_BYTES +      \
+     (size_t)(count) * (2 * RECORD_INODE_MAX_BYTES + RECORD_NAME_MAX_BYTES))
+#define NS_PUBLISH_ROOM_BYTES                                                          \
+    (3 * RECORD_INODE_MAX_BYTES + 2 * RECORD_NAME_MAX_BYTES + RECORD_CHUNK_MAX_BYTES + \
+     RECORD_PAST_MAX_BYTES)
 
 void ns_dir_changed(struct namespace *ns, struct inode *dir, int64_t now_ms,
                     struct changes *changes)
@@ -42,18 +51,19 @@ static enum gfs_err ns_create_check(const struct ns_create_args *args, uint32_t 
     return GFS_OK;
 }
 
-/* Computes owner and mode of a new file or directory in `dir`; mode 0: the default. */
+/* Computes owner and mode of a new file or directory in `dir`. */
 static enum gfs_err ns_begin_rights(struct namespace *ns, const struct inode *dir, bool is_dir,
-                                    uint32_t uid, uint32_t gid, bool is_exact, uint32_t *inout_mode,
-                                    uint16_t *ret_owner)
+                                    uint32_t uid, uint32_t gid, bool mode_is_exact,
+                                    uint32_t *inout_mode, uint16_t *ret_owner)
 {
     const struct acl *above = ns->owners[dir->owner].acl;
     bool inherits = above != NULL && acl_has_default(above) && *inout_mode <= NS_MODE_MASK;
     uint32_t mode = *inout_mode;
     struct acl acl = {0};
-    if (mode == 0 && !is_exact && inherits) {
+    bool is_default = mode == 0 && !mode_is_exact;
+    if (is_default && inherits) {
         mode = is_dir ? 0777 : 0666; /* the default ACL limits it */
-    } else if (mode == 0 && !is_exact) {
+    } else if (is_default) {
         mode = is_dir ? NS_DIR_MODE_DEFAULT : NS_FILE_MODE_DEFAULT;
     }
     if (inherits) {
@@ -145,7 +155,9 @@ enum gfs_err ns_create(struct namespace *ns, const struct ns_resolved *at,
                        const struct ns_create_args *args, int64_t now_ms, struct changes *changes,
                        struct inode **ret_inode, bool *ret_created)
 {
-    enum gfs_err err = ns_check_file_name(at);
+    assert(args->anonymous || !args->parents);
+    enum gfs_err err =
+        args->parents && ns_resolved_missing(at) > 1 ? GFS_OK : ns_check_file_name(at);
     if (err != GFS_OK) {
         return err;
     }
@@ -217,8 +229,7 @@ enum gfs_err ns_publish(struct namespace *ns, struct inode *inode, const struct 
         err = entries_reserve(ns, at->name.len_bytes, 1);
     }
     if (err == GFS_OK) {
-        err = changes_reserve(changes, 3 * RECORD_INODE_MAX_BYTES + 2 * RECORD_NAME_MAX_BYTES +
-                                           RECORD_CHUNK_MAX_BYTES + RECORD_PAST_MAX_BYTES);
+        err = changes_reserve(changes, NS_PUBLISH_ROOM_BYTES);
     }
     if (err == GFS_OK && there != NULL) {
         err = ns_memo_init_at(ns, bin, at, 1, &memo);
@@ -280,8 +291,7 @@ static enum gfs_err ns_mkdir_reserve(struct namespace *ns, const struct path *re
     if (err == GFS_OK) {
         err = index_reserve(&ns->by_name, count);
     }
-    size_t each = 2 * RECORD_INODE_MAX_BYTES + RECORD_NAME_MAX_BYTES;
-    return err == GFS_OK ? changes_reserve(changes, RECORD_SUPER_MAX_BYTES + count * each) : err;
+    return err == GFS_OK ? changes_reserve(changes, NS_MKDIR_ROOM_BYTES(count)) : err;
 }
 
 static struct inode *ns_make_dir(struct namespace *ns, struct inode *parent,
@@ -298,6 +308,33 @@ static struct inode *ns_make_dir(struct namespace *ns, struct inode *parent,
     return inode;
 }
 
+/* Makes the first `count` missing names of the path as directories, and advances it past them.
+ * Reserves room for all missing names. */
+static enum gfs_err ns_make_dirs(struct namespace *ns, struct ns_resolved *inout_at, uint32_t count,
+                                 const struct ns_mkdir_args *args, int64_t now_ms,
+                                 struct changes *changes)
+{
+    struct path rest = inout_at->path;
+    rest.at = (size_t)(inout_at->name.data - rest.data);
+    uint32_t mode = args->mode;
+    uint16_t owner = 0;
+    enum gfs_err err = ns_mkdir_reserve(ns, &rest, ns_resolved_missing(inout_at), changes);
+    if (err == GFS_OK) {
+        err = ns_begin_rights(ns, inout_at->dir, true, args->uid, args->gid, args->mode_is_exact,
+                              &mode, &owner);
+    }
+    if (err != GFS_OK) {
+        return err;
+    }
+    path_next(&rest, &inout_at->name);
+    for (uint32_t i = 0; i < count; i++) {
+        inout_at->dir =
+            ns_make_dir(ns, inout_at->dir, &inout_at->name, mode, owner, now_ms, changes);
+        inout_at->depth += path_next(&rest, &inout_at->name);
+    }
+    return GFS_OK;
+}
+
 enum gfs_err ns_mkdir(struct namespace *ns, const struct ns_resolved *at,
                       const struct ns_mkdir_args *args, int64_t now_ms, struct changes *changes,
                       struct inode **ret_inode)
@@ -309,35 +346,37 @@ enum gfs_err ns_mkdir(struct namespace *ns, const struct ns_resolved *at,
         *ret_inode = at->inode;
         return GFS_OK;
     }
-    if (at->err != GFS_ERR_NOT_FOUND || at->dir == NULL) {
+    uint32_t missing = ns_resolved_missing(at);
+    if (missing == 0 || (missing > 1 && !args->parents)) {
         return at->err;
     }
-    struct inode *inode = at->dir;
-    struct path rest = at->path;
-    struct path_name name;
-    rest.at = (size_t)(at->name.data - rest.data);
-    uint32_t missing = rest.depth - at->depth + 1;
-    if (missing > 1 && !args->parents) {
-        return GFS_ERR_NOT_FOUND;
-    }
-    uint32_t mode = args->mode;
-    uint16_t owner = 0;
+    struct ns_resolved made = *at;
     struct quota_growth growth = {.inodes = missing};
-    enum gfs_err err = quota_check(ns, inode, NULL, &growth);
+    enum gfs_err err = quota_check(ns, at->dir, NULL, &growth);
     if (err == GFS_OK) {
-        err = ns_mkdir_reserve(ns, &rest, missing, changes);
+        err = ns_make_dirs(ns, &made, missing, args, now_ms, changes);
     }
     if (err == GFS_OK) {
-        err = ns_begin_rights(ns, inode, true, args->uid, args->gid, false, &mode, &owner);
+        *ret_inode = made.dir;
     }
-    if (err != GFS_OK) {
-        return err;
+    return err;
+}
+
+enum gfs_err ns_publish_parents(struct namespace *ns, const struct inode *file,
+                                struct ns_resolved *inout_at, const struct ns_mkdir_args *args,
+                                int64_t now_ms, struct changes *changes)
+{
+    uint32_t missing = ns_resolved_missing(inout_at);
+    if (missing < 2) {
+        return GFS_OK;
     }
-    while (path_next(&rest, &name)) {
-        inode = ns_make_dir(ns, inode, &name, mode, owner, now_ms, changes);
+    assert(file->anonymous);
+    struct quota_growth growth = {(int64_t)inode_use(ns, file).bytes, missing};
+    enum gfs_err err = quota_check(ns, inout_at->dir, NULL, &growth);
+    if (err == GFS_OK) {
+        err = changes_reserve(changes, NS_MKDIR_ROOM_BYTES(missing) + NS_PUBLISH_ROOM_BYTES);
     }
-    *ret_inode = inode;
-    return GFS_OK;
+    return err == GFS_OK ? ns_make_dirs(ns, inout_at, missing - 1, args, now_ms, changes) : err;
 }
 
 /* May it be removed in this way? */

@@ -60,18 +60,19 @@ static enum gfs_err snapshot_check_target(const struct namespace *ns, uint64_t t
     return to->inode != NULL ? GFS_ERR_EXISTS : GFS_OK;
 }
 
-enum gfs_err ns_snapshot_begin(struct namespace *ns, const void *from, size_t from_bytes,
-                               const void *to, size_t to_bytes, struct ns_snapshot *ret_snapshot)
+enum gfs_err ns_snapshot_begin(struct namespace *ns, const struct ns_resolved *from,
+                               const struct ns_resolved *to, struct ns_snapshot *ret_snapshot)
 {
-    struct ns_resolved target;
-    struct inode *top;
-    enum gfs_err err = ns_lookup(ns, from, from_bytes, &top);
-    if (err == GFS_OK) {
-        ns_resolve(ns, to, to_bytes, &target);
-        err = snapshot_check_target(ns, top->id, &target);
+    const struct inode *top = from->inode;
+    enum gfs_err err = from->err;
+    if (err == GFS_OK && !ns_is_below(ns, top, NS_ROOT_INODE)) {
+        err = GFS_ERR_NOT_FOUND; /* a base without a name */
     }
     if (err == GFS_OK) {
-        err = quota_check_move(ns, top, NULL, target.dir, NULL);
+        err = snapshot_check_target(ns, top->id, to);
+    }
+    if (err == GFS_OK) {
+        err = quota_check_move(ns, top, NULL, to->dir, NULL);
     }
     if (err == GFS_OK) {
         *ret_snapshot = (struct ns_snapshot){0};

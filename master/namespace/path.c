@@ -43,6 +43,15 @@ enum gfs_err path_init(struct path *ret_path, const void *data, size_t len_bytes
     return path_init_relative(ret_path, data, len_bytes);
 }
 
+void path_init_target(struct path *ret_path, const void *data, size_t len_bytes)
+{
+    *ret_path = (struct path){.data = data, .len_bytes = len_bytes};
+    while (path_next(ret_path, &ret_path->last)) {
+        ret_path->depth++;
+    }
+    ret_path->at = 0;
+}
+
 int path_name_compare(const struct path_name *a, const struct path_name *b)
 {
     uint32_t common = a->len_bytes < b->len_bytes ? a->len_bytes : b->len_bytes;

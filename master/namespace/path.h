@@ -33,6 +33,8 @@ enum gfs_err path_init(struct path *ret_path, const void *data, size_t len_bytes
 /* The same, but the path may be empty and needs no slash at its beginning. */
 enum gfs_err path_init_relative(struct path *ret_path, const void *data,
                                 size_t len_bytes) GFS_MUST_CHECK;
+/* For the target of a symbolic link, whose components are not checked: they may be dots or long. */
+void path_init_target(struct path *ret_path, const void *data, size_t len_bytes);
 /* True for "." and "..". */
 bool path_name_is_dots(const struct path_name *name);
 /* The next component; false after the last. */

@@ -7,9 +7,16 @@
 
 #include "namespace.h"
 
-/* Errors in ret_at->err: as ns_lookup; STALE_HANDLE: the base is not there, or was removed. */
+#define NS_SYMLINKS_MAX 40U /* followed in one path, as in Linux */
+
+/* Errors in ret_at->err: as ns_lookup; STALE_HANDLE: the base is not there, or was removed;
+ * SYMLINK_LOOP; UNSUPPORTED: the master does not have the target of a link. The result may borrow
+ * a link's target. A base is never followed, even if it is a link. */
 void ns_resolve_at(const struct namespace *ns, const struct ns_address *address,
                    struct ns_resolved *ret_at);
+
+/* True if this inode, found at a component of the path, is a link that is to be followed. */
+bool ns_follows(const struct ns_address *address, const struct inode *inode, bool is_last);
 
 /* `name` is about to be looked up in `dir`, to which dir_bytes of the address's path have led. */
 typedef void ns_step_fn(void *arg, const struct inode *dir, struct path_name name,

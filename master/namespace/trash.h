@@ -100,8 +100,8 @@ struct ns_trace {
 };
 /* As ns_lookup, at a past time. Finds inodes that still exist; their contents are the current
  * ones. */
-enum gfs_err ns_lookup_at(const struct namespace *ns, const struct ns_user *user, const void *path,
-                          size_t path_bytes, int64_t at_ms, struct ns_trace *trace,
+enum gfs_err ns_lookup_at(const struct namespace *ns, const struct ns_user *user,
+                          const struct ns_address *address, int64_t at_ms, struct ns_trace *trace,
                           struct inode **ret_inode) GFS_MUST_CHECK;
 /* A listing as of then is in two parts: what ns_list gives, less what was not there, ... */
 size_t ns_keep_at(const struct namespace *ns, int64_t at_ms, struct ns_entry *entries,

@@ -268,7 +268,7 @@ static void rig_hold_raises(bool holds)
 }
 
 /* A client's write, which every member must take: false when one is at another version. */
-static bool rig_write(const Gfs__Lease *lease, uint32_t length)
+static inline bool rig_write(const Gfs__Lease *lease, uint32_t length)
 {
     bool taken = true;
     pthread_mutex_lock(&rig.lock);
@@ -383,19 +383,24 @@ static void rig_on_loop(void (*fn)(void))
     sem_destroy(&task.done);
 }
 
-static int rig_setup(void **state)
+/* Before rig_start, a test may change rig.options and rig.backend. */
+static void rig_open(void)
 {
     rig = (struct rig){.lock = PTHREAD_MUTEX_INITIALIZER, .disk = PTHREAD_MUTEX_INITIALIZER};
-    struct journal_backend backend = {.commit = rig_commit};
     /* The clock counts from boot: backdating the start to before that would wrap around. */
     while (loop_now_ms() <= RIG_AGE_MS) {
         poll(NULL, 0, 100);
     }
     fixture_open(&rig.fx);
     rig_set_options(&rig.options);
+    rig.backend = journal_backend_kv(rig.fx.kv);
+}
+
+static void rig_start(void)
+{
+    struct journal_backend backend = {.commit = rig_commit};
     assert_int_equal(loop_new("master", &rig.loop), GFS_OK);
     assert_int_equal(loop_new("client", &rig.client_loop), GFS_OK);
-    rig.backend = journal_backend_kv(rig.fx.kv);
     assert_int_equal(journal_new(rig.loop, &backend, NULL, NULL, NULL, &rig.journal), GFS_OK);
     struct service_parts parts = {
         .options = &rig.options,
@@ -426,6 +431,34 @@ static int rig_setup(void **state)
     for (uint8_t i = 0; i < RIG_SERVERS; i++) {
         rig_register(&rig.servers[i], i + 1);
     }
+}
+
+static inline int rig_setup(void **state)
+{
+    rig_open();
+    rig_start();
+    return 0;
+}
+
+static inline enum gfs_err rig_commit_unsynced(void *arg, const struct changes *const *list,
+                                               size_t count)
+{
+    struct kv_batch *batch = kv_batch_new();
+    for (size_t i = 0; i < count; i++) {
+        fixture_add_changes(batch, list[i]);
+    }
+    enum gfs_err err = kv_write(arg, batch, false);
+    kv_batch_free(batch);
+    return err;
+}
+
+/* With a trash, and without waiting for the disk. */
+static inline int rig_setup_with_trash(void **state)
+{
+    rig_open();
+    rig.options.trash_s = 3600;
+    rig.backend.commit = rig_commit_unsynced;
+    rig_start();
     return 0;
 }
 
@@ -444,7 +477,7 @@ static void rig_free_journal(void)
     journal_free(rig.journal);
 }
 
-static int rig_teardown(void **state)
+static void rig_stop(void)
 {
     rig_hold_disk(false); /* of a test that failed */
     rig_hold_raises(false);
@@ -460,8 +493,29 @@ static int rig_teardown(void **state)
     rig_on_loop(rig_join_service);
     loop_free(rig.loop);
     service_free(rig.service);
+}
+
+static int rig_teardown(void **state)
+{
+    rig_stop();
     fixture_close(&rig.fx);
     return 0;
+}
+
+/* A new master on the same database. The chunkservers report no chunks to it. */
+static inline void rig_restart(void)
+{
+    struct fixture *fx = &rig.fx;
+    char detail[IMAGE_DETAIL_BYTES] = "";
+    rig_stop();
+    fixture_drop_state(fx);
+    fixture_new_state(fx);
+    if (image_load(fx->kv, fx->ns, fx->window, service_wall_ms(), detail, NULL) != GFS_OK) {
+        fail_msg("the metadata does not load: %s", detail);
+    }
+    assert_int_equal(ns_start(fx->ns, &fx->changes), GFS_OK);
+    fixture_save(fx);
+    rig_start();
 }
 
 #endif

@@ -38,19 +38,24 @@ static inline void fixture_new_state(struct fixture *fx)
     assert_int_equal(opwindow_new(12345, &fx->window), GFS_OK);
 }
 
-/* Writes the changes so far to the database. */
-static inline void fixture_save(struct fixture *fx)
+static inline void fixture_add_changes(struct kv_batch *batch, const struct changes *changes)
 {
-    struct kv_batch *batch = kv_batch_new();
     struct change change;
     size_t at = 0;
-    while (changes_next(&fx->changes, &at, &change)) {
+    while (changes_next(changes, &at, &change)) {
         if (change.put) {
             kv_batch_put(batch, change.key, change.key_bytes, change.value, change.value_bytes);
         } else {
             kv_batch_delete(batch, change.key, change.key_bytes);
         }
     }
+}
+
+/* Writes the changes so far to the database. */
+static inline void fixture_save(struct fixture *fx)
+{
+    struct kv_batch *batch = kv_batch_new();
+    fixture_add_changes(batch, &fx->changes);
     assert_int_equal(kv_write(fx->kv, batch, false), GFS_OK);
     kv_batch_free(batch);
     changes_clear(&fx->changes);
@@ -93,6 +98,7 @@ static inline const struct ns_resolved *fixture_resolve(const struct namespace *
     return ret_at;
 }
 
+#define ADDRESS(text) (&(const struct ns_address){.path = (text), .path_bytes = strlen(text)})
 /* The resolved path as an argument. */
 #define RESOLVED(ns, path, path_bytes) \
     fixture_resolve(ns, path, path_bytes, &(struct ns_resolved){0})
@@ -165,7 +171,8 @@ static inline enum gfs_err fixture_snapshot(struct fixture *fx, const char *from
 {
     struct ns_snapshot snapshot;
     bool more = true;
-    enum gfs_err err = ns_snapshot_begin(fx->ns, from, strlen(from), to, strlen(to), &snapshot);
+    enum gfs_err err = ns_snapshot_begin(fx->ns, RESOLVED(fx->ns, from, strlen(from)),
+                                         RESOLVED(fx->ns, to, strlen(to)), &snapshot);
     if (err != GFS_OK) {
         return err;
     }

@@ -54,6 +54,14 @@ static void add_file_reads(const char *path, uint64_t inode)
     wait->inode = inode;
 }
 
+static void add_relative_read(const char *base, const char *path)
+{
+    Gfs__LookupRequest *msg = &add_read(GFS_MSG_LOOKUP, base)->msg.lookup;
+    gfs__lookup_request__init(msg);
+    msg->path = rig_bytes(path);
+    assert_int_equal(lookup(base, &msg->base_inode, &(uint64_t){0}), GFS_OK);
+}
+
 static int setup(void **state)
 {
     rig_setup(state);
@@ -78,6 +86,10 @@ static int setup(void **state)
     }
     add_file_reads("/a/b/f", test.file);
     add_file_reads("/other/f", test.other);
+    add_relative_read("/a/b", "f");
+    add_relative_read("/a/b", "new");
+    add_relative_read("/a/b/f", "");
+    add_relative_read("/other", "f");
     return 0;
 }
 

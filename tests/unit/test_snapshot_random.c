@@ -217,7 +217,9 @@ static void begin_round(struct world *world)
         make(world, path, draw(world, 2) == 0);
         change_file(world, path);
     }
-    assert_int_equal(ns_snapshot_begin(fx->ns, "/d", 2, "/s", 2, &world->snapshot), GFS_OK);
+    assert_int_equal(ns_snapshot_begin(fx->ns, RESOLVED(fx->ns, "/d", 2), RESOLVED(fx->ns, "/s", 2),
+                                       &world->snapshot),
+                     GFS_OK);
     world->done = 0;
 }
 

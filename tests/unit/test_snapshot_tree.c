@@ -128,7 +128,9 @@ static void test_families_and_goals(void **state)
 static struct ns_snapshot begin(struct fixture *fx, const char *from, const char *to)
 {
     struct ns_snapshot begun;
-    assert_int_equal(ns_snapshot_begin(fx->ns, from, strlen(from), to, strlen(to), &begun), GFS_OK);
+    assert_int_equal(ns_snapshot_begin(fx->ns, RESOLVED(fx->ns, from, strlen(from)),
+                                       RESOLVED(fx->ns, to, strlen(to)), &begun),
+                     GFS_OK);
     return begun;
 }
 

@@ -120,17 +120,18 @@ test_the_past_begins_when_it_was_switched_on_and_ends_with_what_is_forgotten(voi
     fx.now_ms += 1000;
     make_file(&fx, "/a", 7);
     int64_t made_ms = fx.now_ms;
-    assert_int_equal(ns_lookup_at(fx.ns, MAY_ALL, "/a", 2, made_ms - 1, &(struct ns_trace){0},
+    assert_int_equal(ns_lookup_at(fx.ns, MAY_ALL, ADDRESS("/a"), made_ms - 1, &(struct ns_trace){0},
                                   &inode),
                      GFS_ERR_NOT_FOUND);
-    assert_int_equal(ns_lookup_at(fx.ns, MAY_ALL, "/a", 2, made_ms, &(struct ns_trace){0}, &inode),
+    assert_int_equal(ns_lookup_at(fx.ns, MAY_ALL, ADDRESS("/a"), made_ms, &(struct ns_trace){0},
+                                  &inode),
                      GFS_OK);
     fx.now_ms += 1000;
     assert_int_equal(discard(&fx, "/a"), GFS_OK);
-    assert_int_equal(ns_lookup_at(fx.ns, MAY_ALL, "/a", 2, fx.now_ms - 1, &(struct ns_trace){0},
-                                  &inode),
+    assert_int_equal(ns_lookup_at(fx.ns, MAY_ALL, ADDRESS("/a"), fx.now_ms - 1,
+                                  &(struct ns_trace){0}, &inode),
                      GFS_OK);
-    assert_int_equal(ns_lookup_at(fx.ns, MAY_ALL, "/a", 2, fx.now_ms, &(struct ns_trace){0},
+    assert_int_equal(ns_lookup_at(fx.ns, MAY_ALL, ADDRESS("/a"), fx.now_ms, &(struct ns_trace){0},
                                   &inode),
                      GFS_ERR_NOT_FOUND);
     /* Given back for lack of space: 3 replicas of 7 bytes. */
@@ -175,7 +176,7 @@ static double time_of_removals(bool one_name)
     }
     assert_int_equal(undelete(&fx, "/f/x", NULL, false),
                      one_name ? GFS_ERR_TOO_LARGE : GFS_ERR_NOT_FOUND);
-    assert_int_equal(ns_lookup_at(fx.ns, MAY_ALL, path, strlen(path), fx.now_ms - 1,
+    assert_int_equal(ns_lookup_at(fx.ns, MAY_ALL, ADDRESS(path), fx.now_ms - 1,
                                   &(struct ns_trace){0}, &inode),
                      GFS_OK);
     pass_time(&fx, 10000000);

@@ -422,7 +422,7 @@ static void check_moments(struct world *world)
         struct inode *inode;
         for (size_t k = 0; k < moment->count; k++) {
             const char *path = moment->names[k].path[0] != '\0' ? moment->names[k].path : "/";
-            assert_int_equal(ns_lookup_at(world->fx.ns, MAY_ALL, path, strlen(path), moment->at_ms,
+            assert_int_equal(ns_lookup_at(world->fx.ns, MAY_ALL, ADDRESS(path), moment->at_ms,
                                           &(struct ns_trace){0}, &inode),
                              GFS_OK);
             assert_int_equal(inode_id(inode), moment->names[k].inode);

@@ -58,22 +58,22 @@ static bool finish(struct service_snapshot *snapshot)
         answer_done(snapshot_let_go(snapshot));
         return true;
     }
-    struct ns_resolved to;
+    struct request request;
     struct ns_denial denial;
-    const struct ns_user user = service_user(snapshot->op->request);
-    ns_resolve(service->parts.ns, msg->to.data, msg->to.len, &to);
-    enum gfs_err err = ns_access(service->parts.ns, &user, &to, NS_ACCESS_REPLACE, &denial);
+    request_init(&request, service->parts.ns, snapshot->op->request);
+    const struct ns_resolved *to = &request.paths[1].at;
+    enum gfs_err err = ns_access(request.ns, &request.user, to, NS_ACCESS_REPLACE, &denial);
     if (err != GFS_OK) {
         snapshot_fail(snapshot, err, "the target's permissions have changed");
         return true;
     }
-    err = service_snapshot_touch_name(service, &to);
+    err = service_snapshot_touch_name(service, to);
     if (err != GFS_OK) {
         return false; /* the target is in another snapshot, which has too many new entries */
     }
     err = opwindow_reserve(&service->changes);
     if (err == GFS_OK) {
-        err = ns_snapshot_finish(service->parts.ns, &snapshot->copy, &to, service_wall_ms(),
+        err = ns_snapshot_finish(service->parts.ns, &snapshot->copy, to, service_wall_ms(),
                                  &service->changes);
     }
     if (err != GFS_OK) {
@@ -82,12 +82,16 @@ static bool finish(struct service_snapshot *snapshot)
         return true;
     }
     op_record_done(snapshot->op, msg->op_id, &result);
+    const struct rpc_request *rpc = snapshot->op->request;
+    op_name_paths(snapshot->op, &request);
+    ProtobufCBinaryData from_path = rpc->path.len > 0 ? rpc->path : msg->from;
+    ProtobufCBinaryData to_path = rpc->to_path.len > 0 ? rpc->to_path : msg->to;
     service_event(service, EVENT_SNAPSHOT, "from=\"%.*s\" to=\"%.*s\" settled=%u inodes=%llu",
-                  (int)msg->from.len, (const char *)msg->from.data, (int)msg->to.len,
-                  (const char *)msg->to.data, HASH_COUNT(snapshot->settled),
+                  (int)from_path.len, (const char *)from_path.data, (int)to_path.len,
+                  (const char *)to_path.data, HASH_COUNT(snapshot->settled),
                   (unsigned long long)snapshot->copy.inodes);
     struct op *op = snapshot_let_go(snapshot);
-    service_snapshot_entered(service, &to);
+    service_snapshot_entered(service, to);
     op_answer_empty(op);
     op_commit(op);
     return true;
@@ -99,13 +103,14 @@ static bool finish(struct service_snapshot *snapshot)
  * or was already done. */
 static bool begin_copying(struct service_snapshot *snapshot)
 {
-    const Gfs__SnapshotRequest *msg = (const void *)snapshot->op->request->msg;
     if (was_done(snapshot->op)) {
         answer_done(snapshot_let_go(snapshot));
         return false;
     }
-    enum gfs_err err = ns_snapshot_begin(snapshot->service->parts.ns, msg->from.data, msg->from.len,
-                                         msg->to.data, msg->to.len, &snapshot->copy);
+    struct request request; /* names may have changed during the wait */
+    request_init(&request, snapshot->service->parts.ns, snapshot->op->request);
+    enum gfs_err err =
+        ns_snapshot_begin(request.ns, &request.paths[0].at, &request.paths[1].at, &snapshot->copy);
     if (err == GFS_OK && snapshot->copy.walk.top != snapshot->root) {
         err = GFS_ERR_BUSY; /* the path names another inode by now */
     }
@@ -271,8 +276,10 @@ static struct service_snapshot *find_first_try(const struct service *service,
 static void parse(struct request *request)
 {
     const Gfs__SnapshotRequest *msg = request->msg;
-    request_add_path(request, msg->from, NS_ACCESS_READ, REQUEST_READS);
-    request_add_path(request, msg->to, NS_ACCESS_REPLACE, REQUEST_READS);
+    request_add_path_at(request, msg->from_base, msg->from, msg->follow, NS_ACCESS_READ,
+                        REQUEST_READS);
+    request_add_path_at(request, msg->to_base, msg->to, msg->follow, NS_ACCESS_REPLACE,
+                        REQUEST_READS);
     request->op_id = msg->op_id;
     request->recursive = true;
 }
@@ -311,17 +318,13 @@ static void start(struct op *op, struct request *request)
         return;
     }
     struct ns_snapshot checked;
-    struct inode *from;
-    enum gfs_err err = ns_snapshot_begin(service->parts.ns, msg->from.data, msg->from.len,
-                                         msg->to.data, msg->to.len, &checked);
-    if (err == GFS_OK) {
-        err = ns_inode(service->parts.ns, checked.walk.top, &from);
-    }
+    enum gfs_err err =
+        ns_snapshot_begin(request->ns, &request->paths[0].at, &request->paths[1].at, &checked);
     if (err != GFS_OK) {
         op_fail(op, err, 0, snapshot_detail(err));
         return;
     }
-    snapshot = add_snapshot(service, op, inode_id(from));
+    snapshot = add_snapshot(service, op, checked.walk.top);
     if (snapshot == NULL) {
         op_fail(op, GFS_ERR_BUSY, 0, "too many snapshots are being made");
         return;

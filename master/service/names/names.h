@@ -16,8 +16,8 @@ enum gfs_err service_commit(struct op *op, struct inode *inode, const Gfs__Commi
 /* ---- service_at.c ---- */
 /* Resolves and authorizes a path as of at_ms; op->detail explains a time that is not covered.
  * lists: the caller also needs all entries of the directory. */
-enum gfs_err service_lookup_at(struct op *op, ProtobufCBinaryData path, int64_t at_ms, bool lists,
-                               struct inode **ret_inode) GFS_MUST_CHECK;
+enum gfs_err service_lookup_at(struct op *op, const struct ns_address *address, int64_t at_ms,
+                               bool lists, struct inode **ret_inode) GFS_MUST_CHECK;
 
 /* ---- service_cut.c ---- */
 /* Starts releasing the chunks that truncations cut off, if any are left. */

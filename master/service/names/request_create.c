@@ -1,13 +1,20 @@
 /* CREATE: makes a file, perhaps without a name yet, and perhaps with a lease on its first chunk. */
+#include <stdio.h>
+
 #include "master/service/chunks/chunks.h"
 #include "names.h"
 
 static void parse(struct request *request)
 {
     const Gfs__CreateRequest *msg = request->msg;
-    request_add_path(request, msg->path, msg->anonymous ? NS_ACCESS_REPLACE : NS_ACCESS_CREATE,
-                     msg->anonymous ? REQUEST_READS : REQUEST_ADDS_NAME);
+    request_add_path_at(request, msg->base_inode, msg->path, msg->follow,
+                        msg->anonymous ? NS_ACCESS_REPLACE : NS_ACCESS_CREATE,
+                        msg->anonymous ? REQUEST_READS : REQUEST_ADDS_NAME);
+    if (!msg->exclusive) { /* as open(2), which creates the target of a dangling link */
+        request->paths[0].address.follow = (enum ns_follow)msg->follow;
+    }
     request->op_id = msg->op_id;
+    request->condition = msg->condition;
 }
 
 /* The largest size that quotas allow the new file, plus 1; 0: no quota. */
@@ -113,6 +120,8 @@ static struct ns_create_args args_of(const struct request *request)
         .gid = msg->gid,
         .exclusive = msg->exclusive,
         .anonymous = msg->anonymous,
+        .parents = msg->parents,
+        .mode_is_exact = msg->mode_is_exact,
     };
     request_new_owner(request, &args.uid, &args.gid);
     return args;
@@ -123,9 +132,19 @@ static bool may_use_spare(const Gfs__CreateRequest *msg)
     return msg->anonymous && msg->first_chunk;
 }
 
-static enum gfs_err restock(struct op *op, struct request *request)
+static enum gfs_err check(struct op *op, struct request *request)
 {
-    if (may_use_spare(request->msg)) {
+    const Gfs__CreateRequest *msg = request->msg;
+    const struct inode *there = request->paths[0].at.inode;
+    if (msg->parents && !msg->anonymous) {
+        snprintf(op->detail, sizeof(op->detail), "only PUBLISH makes the directories of a file");
+        return GFS_ERR_INVAL;
+    }
+    if (there != NULL && ns_file_format(there) == NS_FORMAT_LINK && !msg->exclusive &&
+        !msg->anonymous && msg->follow == GFS__FOLLOW__FOLLOW_PARENTS) {
+        return GFS_ERR_SYMLINK_LOOP; /* as with O_NOFOLLOW */
+    }
+    if (may_use_spare(msg)) {
         const struct ns_create_args args = args_of(request);
         service_spares_restock(op->service, &request->paths[0].at, &args);
     }
@@ -160,6 +179,6 @@ static enum gfs_err apply(struct op *op, struct request *request)
 const struct request_type request_create = {
     .parse = parse,
     .replay = replay,
-    .check = restock,
+    .check = check,
     .apply = apply,
 };

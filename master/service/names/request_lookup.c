@@ -9,7 +9,8 @@ static void parse(struct request *request)
     request->stale_ms = msg->shadow_ms;
     request->historic = msg->at_ms != 0;
     if (!request->historic) {
-        request_add_path(request, msg->path, NS_ACCESS_STAT, REQUEST_READS);
+        request_add_path_at(request, msg->base_inode, msg->path, msg->follow, NS_ACCESS_STAT,
+                            REQUEST_READS);
     }
 }
 
@@ -19,7 +20,8 @@ static enum gfs_err apply(struct op *op, struct request *request)
     struct inode *inode = NULL;
     enum gfs_err err = GFS_OK;
     if (request->historic) {
-        err = service_lookup_at(op, msg->path, msg->at_ms, false, &inode);
+        const struct ns_address address = request_address(msg->base_inode, msg->path, msg->follow);
+        err = service_lookup_at(op, &address, msg->at_ms, false, &inode);
     } else {
         err = request->paths[0].at.err;
         inode = request->paths[0].at.inode;

@@ -13,7 +13,8 @@ static void parse(struct request *request)
     request->stale_ms = msg->shadow_ms;
     request->historic = msg->at_ms != 0;
     if (!request->historic) {
-        request_add_path(request, msg->path, NS_ACCESS_READ, REQUEST_READS);
+        request_add_path_at(request, msg->base_inode, msg->path, msg->follow, NS_ACCESS_READ,
+                            REQUEST_READS);
     }
 }
 
@@ -128,7 +129,8 @@ static enum gfs_err apply(struct op *op, struct request *request)
         return at->err == GFS_OK ? list_present(op, request, at->inode) : at->err;
     }
     struct inode *dir = NULL;
-    enum gfs_err err = service_lookup_at(op, msg->path, msg->at_ms, true, &dir);
+    const struct ns_address address = request_address(msg->base_inode, msg->path, msg->follow);
+    enum gfs_err err = service_lookup_at(op, &address, msg->at_ms, true, &dir);
     if (err != GFS_OK) {
         return err;
     }

@@ -4,8 +4,10 @@
 static void parse(struct request *request)
 {
     const Gfs__RemoveRequest *msg = request->msg;
-    request_add_path(request, msg->path, NS_ACCESS_REMOVE, REQUEST_REMOVES_NAME);
+    request_add_path_at(request, msg->base_inode, msg->path, msg->follow, NS_ACCESS_REMOVE,
+                        REQUEST_REMOVES_NAME);
     request->op_id = msg->op_id;
+    request->condition = msg->condition;
     request->recursive = msg->recursive;
 }
 

@@ -1,11 +1,15 @@
 /* RENAME: moves a name atomically. What it replaces goes to the trash. */
+#include <stdio.h>
+
 #include "names.h"
 
 static void parse(struct request *request)
 {
     const Gfs__RenameRequest *msg = request->msg;
-    request_add_path(request, msg->from, NS_ACCESS_REMOVE, REQUEST_REMOVES_NAME);
-    request_add_path(request, msg->to, NS_ACCESS_REPLACE, REQUEST_ADDS_NAME);
+    request_add_path_at(request, msg->from_base, msg->from, msg->follow, NS_ACCESS_REMOVE,
+                        REQUEST_REMOVES_NAME);
+    request_add_path_at(request, msg->to_base, msg->to, msg->follow, NS_ACCESS_REPLACE,
+                        REQUEST_ADDS_NAME);
     request->op_id = msg->op_id;
 }
 
@@ -15,6 +19,46 @@ static enum gfs_err authorize(struct request *request)
     return err != GFS_OK ? err
                          : ns_access_move(request->ns, &request->user, &request->paths[0].at,
                                           &request->paths[1].at);
+}
+
+/* A rename may be wrong in several ways at once. This finds the error that Linux reports first. */
+static enum gfs_err check_as_linux(const struct request *request)
+{
+    const Gfs__RenameRequest *msg = request->msg;
+    const struct ns_resolved *from = &request->paths[0].at;
+    const struct ns_resolved *to = &request->paths[1].at;
+    if (from->err != GFS_OK && ns_resolved_missing(from) != 1) {
+        return from->err;
+    }
+    if (to->err != GFS_OK && ns_resolved_missing(to) != 1) {
+        return to->err;
+    }
+    if (from->inode == NULL || to->inode == NULL) {
+        return from->inode == NULL || msg->exchange ? GFS_ERR_NOT_FOUND : GFS_OK;
+    }
+    if (msg->no_replace) {
+        return GFS_ERR_EXISTS;
+    }
+    if (from->dir != NULL && ns_is_below(request->ns, from->dir, inode_id(to->inode))) {
+        return msg->exchange ? GFS_ERR_LOOP : GFS_ERR_NOT_EMPTY;
+    }
+    return GFS_OK;
+}
+
+static enum gfs_err check(struct op *op, struct request *request)
+{
+    const Gfs__RenameRequest *msg = request->msg;
+    if (msg->exchange && msg->no_replace) {
+        snprintf(op->detail, sizeof(op->detail), "exchange and no-replace exclude each other");
+        return GFS_ERR_INVAL;
+    }
+    if (msg->exchange) {
+        return GFS_ERR_UNSUPPORTED;
+    }
+    /* Requests as older clients send them keep the order of ns_rename. */
+    bool is_plain = msg->from_base == 0 && msg->to_base == 0 &&
+                    msg->follow == GFS__FOLLOW__FOLLOW_NONE && !msg->exchange;
+    return is_plain ? GFS_OK : check_as_linux(request);
 }
 
 static enum gfs_err apply(struct op *op, struct request *request)
@@ -34,5 +78,6 @@ const struct request_type request_rename = {
     .flags = REQUEST_UNLINKS,
     .parse = parse,
     .authorize = authorize,
+    .check = check,
     .apply = apply,
 };

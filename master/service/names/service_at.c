@@ -76,16 +76,19 @@ static enum gfs_err check_listing(struct op *op, const struct ns_user *user,
     return err == GFS_OK ? check_dir_time(op, at_ms, ns_dir_known_ms(op->ns, dir)) : err;
 }
 
-enum gfs_err service_lookup_at(struct op *op, ProtobufCBinaryData path, int64_t at_ms, bool lists,
-                               struct inode **ret_inode)
+enum gfs_err service_lookup_at(struct op *op, const struct ns_address *address, int64_t at_ms,
+                               bool lists, struct inode **ret_inode)
 {
     const struct ns_user user = service_user(op->request);
     struct ns_trace trace = {0};
     enum gfs_err found =
-        ns_lookup_at(op->service->parts.ns, &user, path.data, path.len, at_ms, &trace, ret_inode);
+        ns_lookup_at(op->service->parts.ns, &user, address, at_ms, &trace, ret_inode);
     enum gfs_err err = check_time(op, at_ms, found == GFS_OK && trace.is_dated && !lists);
     if (err == GFS_OK && found == GFS_ERR_NOT_FOUND) {
         err = check_dir_time(op, at_ms, trace.known_ms);
+    }
+    if (err == GFS_OK && found == GFS_ERR_UNSUPPORTED) {
+        snprintf(op->detail, sizeof(op->detail), "symbolic links are not followed in the past");
     }
     err = err != GFS_OK ? err : found;
     return err == GFS_OK && lists ? check_listing(op, &user, *ret_inode, at_ms) : err;

@@ -46,6 +46,16 @@ void request_parse(struct request *ret_request, enum gfs_msg type, const void *m
     }
 }
 
+struct ns_address request_address(uint64_t base_inode, ProtobufCBinaryData text, Gfs__Follow follow)
+{
+    return (struct ns_address){
+        .base = base_inode,
+        .path = text.data,
+        .path_bytes = text.len,
+        .follow = (enum ns_follow)follow,
+    };
+}
+
 void request_add_path_at(struct request *request, uint64_t base_inode, ProtobufCBinaryData text,
                          Gfs__Follow follow, enum ns_access_mode access, enum request_effect effect)
 {
@@ -53,13 +63,8 @@ void request_add_path_at(struct request *request, uint64_t base_inode, ProtobufC
     struct request_path *path = &request->paths[request->path_count++];
     bool is_name =
         access == NS_ACCESS_CREATE || access == NS_ACCESS_REPLACE || access == NS_ACCESS_REMOVE;
-    path->address = (struct ns_address){
-        .base = base_inode,
-        .path = text.data,
-        .path_bytes = text.len,
-        .follow = (enum ns_follow)follow,
-        .needs_name = is_name,
-    };
+    path->address = request_address(base_inode, text, follow);
+    path->address.needs_name = is_name;
     if (is_name && path->address.follow == NS_FOLLOW_ALL) {
         path->address.follow = NS_FOLLOW_PARENTS;
     }

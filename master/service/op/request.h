@@ -69,7 +69,8 @@ struct request {
     /* Set by `parse`. */
     uint32_t stale_ms; /* a follower may answer if it is at most this far behind; 0: none may */
     struct request_file file;
-    ProtobufCBinaryData op_id; /* makes a retry recognizable; empty: none */
+    ProtobufCBinaryData op_id;       /* makes a retry recognizable; empty: none */
+    const Gfs__Condition *condition; /* on paths[0]; NULL: none */
     bool historic;     /* about the trash or the past: the handler authorizes what it finds there */
     bool recursive;    /* about the whole tree below paths[0] */
     bool opens;        /* the context's handle may be new */
@@ -136,6 +137,8 @@ const Gfs__Context *request_context(const ProtobufCMessage *msg);
 void request_parse(struct request *ret_request, enum gfs_msg type, const void *msg);
 /* Parses the request, identifies its user and resolves its paths. */
 void request_init(struct request *ret_request, struct namespace *ns, struct rpc_request *rpc);
+struct ns_address request_address(uint64_t base_inode, ProtobufCBinaryData text,
+                                  Gfs__Follow follow);
 /* For `parse`: a path that is relative to base_inode, unless that is 0. If the access is to a name
  * (create, replace, remove), the path must not be empty, and a link at its end is not followed. */
 void request_add_path_at(struct request *request, uint64_t base_inode, ProtobufCBinaryData text,

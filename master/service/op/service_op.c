@@ -364,12 +364,27 @@ void op_fail(struct op *op, enum gfs_err err, uint32_t retry_ms, const char *det
     op_finish(op);
 }
 
+void op_name_paths(struct op *op, const struct request *request)
+{
+    uint8_t whole[GFS_PATH_MAX_BYTES];
+    for (uint32_t i = 0; i < request->path_count; i++) {
+        const struct ns_resolved *at = &request->paths[i].at;
+        if (at->address.base != 0 || at->links > 0) {
+            ProtobufCBinaryData *path = i == 0 ? &op->request->path : &op->request->to_path;
+            *path = op_copy(op, whole, ns_resolved_path(op->ns, at, whole));
+        }
+    }
+}
+
 void service_fail(struct service *service, struct rpc_request *take_request, enum gfs_err err,
                   const char *detail)
 {
     bool refused = !service_is_read(take_request->type) && service_is_full(service, take_request);
     struct op *op = refused ? NULL : op_new(service, take_request);
     if (op != NULL) {
+        struct request request;
+        request_init(&request, service->parts.ns, take_request);
+        op_name_paths(op, &request);
         op_fail(op, err, 0, detail);
     }
 }

@@ -153,6 +153,8 @@ void op_reads_tick(struct service *service);
 /* Answers waiting reads with STOPPING. Safe without op_reads_init. */
 void op_reads_stop(struct service *service);
 void op_fail(struct op *op, enum gfs_err err, uint32_t retry_ms, const char *detail);
+/* Gives the audit log the whole paths of a request that has relative ones or follows links. */
+void op_name_paths(struct op *op, const struct request *request);
 /* As op_fail, but leaves it to the caller to end the op. */
 void op_set_failure(struct op *op, enum gfs_err err, uint32_t retry_ms, const char *detail);
 /* Call when a wait ends: charges the time waited to `spent`. */

@@ -1,6 +1,7 @@
 #include "pipeline.h"
 
 #include <assert.h>
+#include <stdio.h>
 
 #include "common/audit/audit.h"
 #include "master/service/chunks/chunks.h"
@@ -133,11 +134,40 @@ static void commit(struct op *take_op, struct request *request)
     }
 }
 
+static enum gfs_err check_condition(struct op *op, const struct request *request)
+{
+    const Gfs__Condition *wanted = request->condition;
+    const struct ns_resolved *at = &request->paths[0].at;
+    const char *why = NULL;
+    if (wanted->inode == 0 && wanted->change != 0) {
+        snprintf(op->detail, sizeof(op->detail), "a change counter needs an inode number");
+        return GFS_ERR_INVAL;
+    }
+    if (at->err != GFS_OK && at->err != GFS_ERR_NOT_FOUND) {
+        return at->err;
+    }
+    if (at->inode == NULL) {
+        why = wanted->inode != 0 ? "the name is free" : NULL;
+    } else if (inode_id(at->inode) != wanted->inode) {
+        why = wanted->inode != 0 ? "the name refers to another inode" : "the name is taken";
+    } else if (wanted->change != 0 && ns_change(request->ns, at->inode) != wanted->change) {
+        why = "its change counter differs";
+    }
+    if (why == NULL) {
+        return GFS_OK;
+    }
+    snprintf(op->detail, sizeof(op->detail), "%s", why);
+    return GFS_ERR_PRECONDITION;
+}
+
 static void change(struct op *take_op, struct request *request)
 {
     struct service *service = take_op->service;
     const struct request_type *type = request->type;
-    enum gfs_err err = type->check != NULL ? type->check(take_op, request) : GFS_OK;
+    enum gfs_err err = request->condition != NULL ? check_condition(take_op, request) : GFS_OK;
+    if (err == GFS_OK && type->check != NULL) {
+        err = type->check(take_op, request);
+    }
     if (err == GFS_OK) {
         err = before_change(service, request);
     }
@@ -179,6 +209,9 @@ static void run(struct op *take_op, struct request *request)
 {
     const struct request_type *type = request->type;
     assert((type->apply != NULL) != (type->start != NULL));
+    if ((type->flags & REQUEST_READ_ONLY) == 0) {
+        op_name_paths(take_op, request);
+    }
     enum gfs_err err = request_find_file(request);
     if (err != GFS_OK) {
         fail(take_op, err);

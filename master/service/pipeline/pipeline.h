@@ -7,7 +7,7 @@
  *   authorize      declared access modes or [authorize]; trees in slices, by [authorize_below]
  *   admit          outdated metadata (service_life.c) --> [serve]; a full journal; too many ops
  *   deduplicate    a retry of a finished request --> [replay]; otherwise --> [start], or
- *   before-change  [check], then running snapshots save what is about to change
+ *   before-change  its condition, [check], then running snapshots save what is about to change
  *   apply          [apply] changes memory and fills service->changes
  *   journal        the changes and the operation id, as one entry
  *   notify         snapshots and tree checks of new names; readers that follow a file
