@@ -275,6 +275,21 @@ GFS_API enum gfs_err gfs_getlk(struct gfs_file *file, const struct gfs_lock *loc
                                struct gfs_lock *ret_conflict,
                                const struct gfs_call *call) GFS_MUST_CHECK;
 
+/* The library fills it in. It is valid during the callback. */
+struct gfs_lock_info {
+    size_t struct_size;
+    const struct gfs_lock *lock;
+    uint64_t inode;
+    const char *path; /* "": the file is unlinked */
+    const char *user; /* of the session; "": the cluster has no credentials */
+    bool waiting;     /* the lock is requested, not held */
+};
+typedef void gfs_lock_info_fn(void *arg, const struct gfs_lock_info *info);
+/* For administrators: calls `each` on this thread for the locks of all clients, file by file, with
+ * the waiters in order of arrival. A long listing is not a snapshot. */
+GFS_API enum gfs_err gfs_list_locks(struct gfs *fs, gfs_lock_info_fn *each,
+                                    void *arg) GFS_MUST_CHECK;
+
 GFS_API enum gfs_err gfs_cancel_new(struct gfs *fs,
                                     struct gfs_cancel_token **ret_cancel) GFS_MUST_CHECK;
 /* Ends the present and future waits that use `cancel`, and returns at once. Such a call fails with

@@ -374,6 +374,14 @@ const struct ctl_command ctl_commands[] = {
      COMMANDS_HAS(BIN) | CTL_LOCAL, 1, -1, drill_check, drill_run},
     {"tree", "PATH...", "print a directory tree", NULL, "gfsctl tree /films", CTL_EACH | CTL_GLOB,
      1, -1, NULL, tree_tree},
+    {"locks", "", "list the file locks that clients hold or wait for",
+     "Prints each file's locks, then its waiters in order of arrival. KIND is flock, or posix for "
+     "a "
+     "byte range. PID is a process on the client's machine, which gfsctl sessions names. Evicting "
+     "a session frees its locks.",
+     "gfsctl locks\n"
+     "gfsctl --json locks | jq -r '.[] | select(.state == \"waiting\").path'",
+     0, 0, 0, NULL, locks_run},
     {"masters", "[add ADDR|remove ADDR|ID|transfer [ADDR|ID]]",
      "list, add or remove masters, or transfer leadership",
      "Prints one line per master; any of them can answer. INDEX is the last change in that "

@@ -31,6 +31,7 @@ enum ctl_exit admin_options(struct ctl *ctl);
 enum ctl_exit admin_set(struct ctl *ctl);
 enum ctl_exit admin_unset(struct ctl *ctl);
 enum ctl_exit admin_events(struct ctl *ctl);
+enum ctl_exit locks_run(struct ctl *ctl);
 enum ctl_exit fsck_run(struct ctl *ctl);
 enum ctl_exit why_run(struct ctl *ctl);
 enum ctl_exit whatif_check(struct ctl *ctl);

@@ -161,6 +161,16 @@ static bool op_may_tell(const struct op *op)
     return group->leads == NULL || group->leads(group->arg);
 }
 
+struct rpc_request *op_give_up_request(struct op *take_op)
+{
+    struct rpc_request *request = take_op->request;
+    assert(take_op->service->op_count > 0);
+    take_op->service->op_count--;
+    msg_arena_release(&take_op->arena);
+    free(take_op);
+    return request;
+}
+
 static void op_answer(struct op *op, bool leads)
 {
     if (leads && op->err == GFS_OK && op->sending != NULL) {
@@ -174,10 +184,7 @@ static void op_answer(struct op *op, bool leads)
         rpc_reply_error(op->request, op->err, op->retry_ms,
                         op->detail[0] != '\0' ? op->detail : NULL);
     }
-    assert(op->service->op_count > 0);
-    op->service->op_count--;
-    msg_arena_release(&op->arena);
-    free(op);
+    (void)op_give_up_request(op);
 }
 
 static void op_confirmed(void *arg, bool leads)

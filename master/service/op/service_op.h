@@ -152,6 +152,8 @@ enum gfs_err op_reads_init(struct service *service) GFS_MUST_CHECK;
 void op_reads_tick(struct service *service);
 /* Answers waiting reads with STOPPING. Safe without op_reads_init. */
 void op_reads_stop(struct service *service);
+/* Frees the op without a reply, for a request that waits under limits of its own. */
+struct rpc_request *op_give_up_request(struct op *take_op);
 void op_fail(struct op *op, enum gfs_err err, uint32_t retry_ms, const char *detail);
 /* Gives the audit log the whole paths of a request that has relative ones or follows links. */
 void op_name_paths(struct op *op, const struct request *request);

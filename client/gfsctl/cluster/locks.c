@@ -1,0 +1,97 @@
+/* locks: who holds which lock, and who waits. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "cluster.h"
+#include "gfs_inode.h"
+
+#define ROW "%-16s %-12s %7s %-5s %-9s %-7s %-21s "
+
+struct listing {
+    const struct ctl *ctl;
+    struct out_list list;
+    bool has_header;
+};
+
+static const char *type_of(const struct gfs_lock *lock)
+{
+    return lock->type == GFS_LOCK_EXCLUSIVE ? "exclusive" : "shared";
+}
+
+static const char *kind_of(const struct gfs_lock *lock)
+{
+    return lock->flock ? "flock" : "posix";
+}
+
+static void add_json(struct out_list *list, const struct gfs_lock_info *info, const char *session)
+{
+    const struct gfs_lock *lock = info->lock;
+    char owner[17];
+    snprintf(owner, sizeof(owner), "%016" PRIx64, lock->owner);
+    cJSON *object = out_object();
+    out_add_text(object, "session", session);
+    out_add_text(object, "user", info->user);
+    out_add_u64(object, "pid", lock->pid);
+    out_add_text(object, "owner", owner);
+    out_add_text(object, "kind", kind_of(lock));
+    out_add_text(object, "type", type_of(lock));
+    out_add_text(object, "state", info->waiting ? "waiting" : "held");
+    out_add_u64(object, "start", lock->start);
+    out_add_u64(object, "length", lock->len_bytes);
+    out_add_u64(object, "inode", info->inode);
+    out_add_text(object, "path", info->path);
+    out_list_add(list, object);
+}
+
+static void print_header(struct listing *listing)
+{
+    if (!listing->has_header) {
+        printf(ROW "PATH\n", "SESSION", "USER", "PID", "KIND", "TYPE", "STATE", "BYTES");
+    }
+    listing->has_header = true;
+}
+
+static void print_lock(void *arg, const struct gfs_lock_info *info)
+{
+    struct listing *listing = arg;
+    const struct gfs_lock *lock = info->lock;
+    char session[17];
+    snprintf(session, sizeof(session), "%016" PRIx64, lock->session);
+    if (listing->ctl->json) {
+        add_json(&listing->list, info, session);
+        return;
+    }
+    char pid[12];
+    char bytes[48];
+    snprintf(pid, sizeof(pid), "%" PRIu32, lock->pid);
+    if (lock->len_bytes == 0) {
+        snprintf(bytes, sizeof(bytes), "%" PRIu64 "-EOF", lock->start);
+    } else {
+        snprintf(bytes, sizeof(bytes), "%" PRIu64 "-%" PRIu64, lock->start,
+                 lock->start + lock->len_bytes - 1);
+    }
+    print_header(listing);
+    printf(ROW, session, info->user[0] != '\0' ? OUT_SAFE(info->user) : "-", pid, kind_of(lock),
+           type_of(lock), info->waiting ? "waiting" : "held", bytes);
+    if (info->path[0] != '\0') {
+        out_name(listing->ctl, info->path);
+    } else {
+        printf("(unlinked inode %" PRIu64 ")", info->inode);
+    }
+    putchar('\n');
+}
+
+enum ctl_exit locks_run(struct ctl *ctl)
+{
+    struct listing listing = {.ctl = ctl};
+    enum gfs_err err = gfs_list_locks(ctl->fs, print_lock, &listing);
+    if (err != GFS_OK) {
+        return ctl_fail_gfs(ctl, err, NULL);
+    }
+    if (ctl->json) {
+        out_list_end(&listing.list);
+    } else {
+        print_header(&listing);
+    }
+    return CTL_OK;
+}

@@ -1,0 +1,107 @@
+/* LOCK: takes, releases, tests or waits for a lock. Nothing is journaled. The reply leaves like
+ * that of a read, so a master that may no longer be the leader grants nothing. */
+#include <stdio.h>
+
+#include "service_locks.h"
+
+#define GRACE_RETRY_MS 100U
+
+static enum gfs_err refuse(struct op *op, enum gfs_err err, const char *why)
+{
+    snprintf(op->detail, sizeof(op->detail), "%s", why);
+    return err;
+}
+
+/* The session's open file stands for the permissions. */
+static enum gfs_err check_request(struct op *op, const struct request *request,
+                                  struct lock_request *ret_lock)
+{
+    const Gfs__LockRequest *msg = request->msg;
+    const struct open_file *file = request->open_file;
+    if (file == NULL) {
+        return refuse(op, GFS_ERR_BAD_HANDLE, "a lock needs an open file of a session");
+    }
+    struct lock_range range;
+    const char *wrong = lock_from_message(msg->lock, request->session->record.id, &range);
+    if (wrong != NULL) {
+        return refuse(op, GFS_ERR_INVAL, wrong);
+    }
+    if (msg->lock->inode != file->inode) {
+        return refuse(op, GFS_ERR_BAD_HANDLE, "the handle is that of another file");
+    }
+    bool acquires = msg->action == GFS__LOCK_ACTION__LOCK_ACTION_ACQUIRE;
+    bool tests = msg->action == GFS__LOCK_ACTION__LOCK_ACTION_TEST;
+    if ((acquires || tests) && range.mode == LOCK_MODE_NONE) {
+        return refuse(op, GFS_ERR_INVAL, "the lock is neither shared nor exclusive");
+    }
+    if (!tests && msg->action != GFS__LOCK_ACTION__LOCK_ACTION_WAIT && msg->sequence == 0) {
+        return refuse(op, GFS_ERR_INVAL, "the request has no sequence number");
+    }
+    bool is_shared = range.mode == LOCK_MODE_SHARED;
+    if (acquires && !range.owner.flock &&
+        (file->access & (is_shared ? OPEN_READ : OPEN_WRITE)) == 0) {
+        return refuse(op, GFS_ERR_BAD_HANDLE,
+                      is_shared ? "a shared range needs a file that is open for reading"
+                                : "an exclusive range needs a file that is open for writing");
+    }
+    *ret_lock = (struct lock_request){.inode = file->inode,
+                                      .range = range,
+                                      .sequence = msg->sequence,
+                                      .ticket = msg->ticket,
+                                      .in_grace = sessions_in_grace(op->service->sessions)};
+    return GFS_OK;
+}
+
+static void start_waiting(struct op *take_op, const struct request *request)
+{
+    const Gfs__LockRequest *msg = request->msg;
+    struct service *service = take_op->service;
+    service_locks_wait(service, op_give_up_request(take_op), request->session->record.id,
+                       msg->ticket, msg->wait_ms);
+}
+
+static enum gfs_err apply(struct op *op, struct request *request)
+{
+    const Gfs__LockRequest *msg = request->msg;
+    struct lock_table *table = service_lock_table(op->service);
+    struct lock_request lock = {0};
+    struct lock_range conflict = {0};
+    enum gfs_err err = check_request(op, request, &lock);
+    if (err != GFS_OK) {
+        return err;
+    }
+    Gfs__LockReply *reply = op_make_reply(op, &gfs__lock_reply__descriptor);
+    if (reply == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    switch (msg->action) {
+    case GFS__LOCK_ACTION__LOCK_ACTION_ACQUIRE:
+        err = lock_table_acquire(table, &lock, loop_now_ms(), &conflict);
+        break;
+    case GFS__LOCK_ACTION__LOCK_ACTION_RELEASE:
+        err = lock_table_release(table, &lock, loop_now_ms());
+        break;
+    case GFS__LOCK_ACTION__LOCK_ACTION_CANCEL:
+        err = lock_table_cancel(table, &lock, loop_now_ms());
+        break;
+    case GFS__LOCK_ACTION__LOCK_ACTION_TEST:
+        err = lock_table_test(table, &lock, &conflict);
+        break;
+    case GFS__LOCK_ACTION__LOCK_ACTION_WAIT:
+        request->then = start_waiting;
+        return GFS_OK;
+    default:
+        return refuse(op, GFS_ERR_INVAL, "unknown action");
+    }
+    reply->granted = err == GFS_OK;
+    reply->retry_ms = err == GFS_ERR_STARTING ? GRACE_RETRY_MS : 0;
+    if (conflict.mode != LOCK_MODE_NONE && err == GFS_ERR_WOULD_BLOCK) {
+        reply->conflict = op_make_lock(op, lock.inode, &conflict);
+    }
+    if (err == GFS_ERR_INVAL) {
+        return refuse(op, err, "a later request came first, or the ticket is for another lock");
+    }
+    return err == GFS_ERR_WOULD_BLOCK || err == GFS_ERR_STARTING ? GFS_OK : err;
+}
+
+const struct request_type request_lock = {.flags = REQUEST_READ_ONLY, .apply = apply};
