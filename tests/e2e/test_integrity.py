@@ -25,15 +25,20 @@ def store_with_bad_block(cluster, size=6 * MIB + 100, offset=2 * MIB + 3 * BLOCK
     cluster.put_bytes(data, "/f", "--chunk-size", "1M")
     cluster.wait_replicas_ok("/f", 3)
     bad = cluster.servers[1]
+    # A start turns LevelDB's log into a table. The bit is flipped afterwards: a start that replays
+    # it gives up its whole commit, which may hold several chunks, and has them repaired at once.
     bad.kill()
-    flip_stored(bad, data, offset)
     bad.start()
-    cluster.wait_servers_up(3)
+    wait_until(lambda: cluster.master.log(1000).count("event=chunkserver_reported") >= 4,
+               "the restarted server has reported its chunks")
+    cluster.wait_replicas_ok("/f", 3)
+    flip_stored(bad, data, offset)
     return data, bad
 
 
 def each_alone_has(cluster, path, data):
     """Every server, when it is the only one up, serves the whole file."""
+    cluster.ok("set", "repair_grace_s", "0")  # a kill during a version change leaves a stale replica
     for alone in cluster.servers:
         others = [server for server in cluster.servers if server is not alone]
         for server in others:
