@@ -42,6 +42,11 @@ bool registry_is_up(const struct registry *registry, uint16_t slot)
     return slot < registry->count && registry->servers[slot]->up;
 }
 
+bool registry_is_first_release(const struct registry_server *server)
+{
+    return server->up && server->data_log[0] == '\0'; /* all later ones name their backend */
+}
+
 static enum gfs_err add_server(struct registry *registry, const uint8_t *uuid,
                                struct registry_server **ret_server)
 {

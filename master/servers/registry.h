@@ -212,6 +212,8 @@ void registry_doubt(struct registry *registry, uint16_t slot);
 struct registry_server *registry_find(const struct registry *registry, const uint8_t *uuid);
 struct registry_server *registry_get(const struct registry *registry, uint16_t slot);
 bool registry_is_up(const struct registry *registry, uint16_t slot);
+/* It is up and of release ca73e0e, which closes the connection on TELL and CLONE_CHUNK. */
+bool registry_is_first_release(const struct registry_server *server);
 /* It is down, and has not been for longer than that. */
 bool registry_may_come_back(const struct registry_server *server, uint64_t now_ms,
                             uint64_t within_ms);

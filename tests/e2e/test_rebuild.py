@@ -1,11 +1,13 @@
 """The master's directory is lost without a backup: chunkservers know enough to make it anew."""
 
+import contextlib
 import json
 import os
 import shutil
 
 import pytest
 
+import wire
 from cluster import MIB, random_bytes
 from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
@@ -137,6 +139,17 @@ def test_what_directories_and_operators_said_holds_after_a_rebuild(make_cluster)
     assert options["heat_reads_s"] == "4321"
     duties = [server["duty"] for server in cluster.json("servers")]
     assert sorted(duties) == ["in service", "in service", "maintenance"], duties
+
+
+def test_a_chunkserver_of_the_first_release_is_sent_no_metadata(make_cluster):
+    """It names no storage backend, and would close the connection on the unknown request."""
+    cluster = make_cluster(master_options=["--dead-missed", "1000"])
+    with contextlib.closing(wire.Peer(cluster.master.port, wire.ROLE_CHUNKSERVER)) as old:
+        old.register(data_log=b"")
+        cluster.ok("mkdir", "-p", *(f"/d/{number}" for number in range(20)))
+        wait_told(cluster)
+        old.call(wire.PING, b"")
+        assert {kind for _, kind, _ in old.asked} <= {wire.PING}
 
 
 class Facts:

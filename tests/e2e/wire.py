@@ -174,10 +174,10 @@ class Peer:
             raise Refused(error.get(1, 0), error.get(3, b"").decode())
         return fields(reply), data
 
-    def register(self, addr="127.0.0.1:1", more=b""):
+    def register(self, addr="127.0.0.1:1", more=b"", data_log=b"leveldb"):
         """As a chunkserver without room. Returns the fields of the reply."""
         return self.call(REGISTER, field(1, self.id) + field(2, addr.encode()) + field(4, 1) +
-                         field(5, 1) + more)[0]
+                         field(5, 1) + field(12, data_log) + more)[0]
 
     def close(self):
         self.sock.close()

@@ -306,6 +306,7 @@ static void rig_register(struct rig_server *server, uint8_t number)
     msg.addr = addr;
     msg.rack = rack;
     msg.version = rack;
+    msg.data_log = rack;
     msg.capacity_bytes = 1ull << 40;
     struct rig_answer answer;
     rig_begin(server->rpc, GFS_MSG_REGISTER, &msg, &answer);

@@ -185,7 +185,8 @@ static void do_slice(struct service *service, const struct repair_effect *effect
         .target = effect->target,
         .slice.err = chunk == NULL || chunk_released(chunk) ? GFS_ERR_STALE_HANDLE : GFS_ERR_CONN,
     };
-    bool possible = made.slice.err == GFS_ERR_CONN && source->up && target->up;
+    bool possible = made.slice.err == GFS_ERR_CONN && source->up && target->up &&
+                    !registry_is_first_release(target);
     struct slice_call *call = possible ? malloc(sizeof(*call)) : NULL;
     if (call == NULL) {
         slice_outcome(service, &made);

@@ -72,6 +72,12 @@ struct tell_call {
 
 static void step(struct service_tell *tell);
 
+static bool takes_copies(const struct service_tell *tell, uint16_t slot)
+{
+    const struct registry_server *server = registry_get(&tell->service->registry, slot);
+    return server->up && !registry_is_first_release(server);
+}
+
 /* ---- calls --------------------------------------------------------------------------------- */
 
 static void send_end(struct service_tell *tell, uint16_t slot, const uint8_t *at, size_t at_bytes);
@@ -151,8 +157,9 @@ static bool send(struct service_tell *tell, enum call_kind kind, uint16_t slot,
                  const Gfs__TellRequest *msg)
 {
     const struct registry_server *server = registry_get(&tell->service->registry, slot);
-    struct tell_call *call =
-        server->up && service_may_export(tell->service) ? calloc(1, sizeof(*call)) : NULL;
+    struct tell_call *call = takes_copies(tell, slot) && service_may_export(tell->service)
+                                 ? calloc(1, sizeof(*call))
+                                 : NULL;
     if (call == NULL) {
         return false;
     }
@@ -280,8 +287,7 @@ static void give(struct service_tell *tell, struct tell_job *job)
 /* False: there is nothing to send to this server now. */
 static bool tell_one(struct service_tell *tell, uint16_t slot, uint64_t now_ms)
 {
-    if (tell->calling[slot] || now_ms < tell->next_ms[slot] ||
-        !registry_is_up(&tell->service->registry, slot)) {
+    if (tell->calling[slot] || now_ms < tell->next_ms[slot] || !takes_copies(tell, slot)) {
         return false;
     }
     /* Most of up to a thousand servers have nothing queued: reuse the job until one does. */
@@ -338,7 +344,7 @@ static void begin_pass(struct service_tell *tell)
 {
     bool up[TELL_SERVERS_MAX] = {false};
     for (uint16_t slot = 0; slot < tell->service->registry.count; slot++) {
-        up[slot] = registry_is_up(&tell->service->registry, slot);
+        up[slot] = takes_copies(tell, slot);
     }
     memset(&tell->cursor, 0, sizeof(tell->cursor));
     tell->scanned = false;
@@ -350,7 +356,7 @@ static void begin_pass(struct service_tell *tell)
 static bool some_up_wants(const struct service_tell *tell)
 {
     for (uint16_t slot = 0; slot < tell->service->registry.count; slot++) {
-        if (registry_is_up(&tell->service->registry, slot) && tell_knows_server(tell->tell, slot) &&
+        if (takes_copies(tell, slot) && tell_knows_server(tell->tell, slot) &&
             tell_pass_of(tell->tell, slot) == 0) {
             return true;
         }
@@ -362,7 +368,7 @@ static bool some_up_wants(const struct service_tell *tell)
 static bool some_want_all(const struct service_tell *tell)
 {
     for (uint16_t slot = 0; slot < tell->service->registry.count; slot++) {
-        if (registry_is_up(&tell->service->registry, slot) &&
+        if (takes_copies(tell, slot) &&
             (!tell_knows_server(tell->tell, slot) || tell_pass_of(tell->tell, slot) == 0)) {
             return true;
         }
@@ -441,8 +447,8 @@ static void look_at_servers(struct service_tell *tell, uint64_t now_ms)
     for (uint16_t slot = 0; slot < tell->service->registry.count; slot++) {
         const struct registry_server *server = registry_get(&tell->service->registry, slot);
         bool known = tell_knows_server(tell->tell, slot);
-        bool gone =
-            server->forgotten || (!server->up && now_ms - server->down_since_ms >= TELL_AWAY_MS);
+        bool gone = server->forgotten || registry_is_first_release(server) ||
+                    (!server->up && now_ms - server->down_since_ms >= TELL_AWAY_MS);
         if (known && gone) {
             tell_remove_server(tell->tell, slot);
         } else if (!known && !gone) {
