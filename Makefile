@@ -205,13 +205,10 @@ $(PROGS) $(SHARED_PROGS) $(MIXED)/gfs-master $(BIN)/gfs-load $(BIN)/gfs-connect 
 	    $(if $(filter %/gfs-master,$@),$(RAFT_LIBS)) $(if $(filter %/gfsctl,$@),$(EDIT_LIBS))
 
 # For use from the build directory; `make install` writes one of its own.
-pc = sed -e 's|@VERSION@|$(VERSION)|' -e 's|@LIBDIR@|$(1)|' -e 's|@INCLUDEDIR@|$(2)|' $< > $@
+pc = sed -e 's|@VERSION@|$(VERSION)|' -e 's|@LIBDIR@|$(1)|' -e 's|@INCLUDEDIR@|$(2)|' client/gfs.pc.in
 $(BUILD)/lib/pkgconfig/gfs.pc: client/gfs.pc.in Makefile
 	@mkdir -p $(@D)
-	$(Q)$(call pc,$(abspath $(BUILD)/lib),$(abspath include))
-$(BUILD)/install/gfs.pc: client/gfs.pc.in Makefile
-	@mkdir -p $(@D)
-	$(Q)$(call pc,$(LIBDIR),$(PREFIX)/include/gfs)
+	$(Q)$(call pc,$(abspath $(BUILD)/lib),$(abspath include)) >$@
 
 # ---- tests -------------------------------------------------------------------------------------
 UNIT_SRC  := $(wildcard tests/unit/test_*.c)
@@ -515,14 +512,15 @@ cluster-stop:
 # ---- installing --------------------------------------------------------------------------------
 .PHONY: install uninstall packages packages-test image
 DOCDIR = $(DESTDIR)$(PREFIX)/share/doc/gfs
-install: all $(BUILD)/install/gfs.pc
+install: all
 	install -d $(DESTDIR)$(PREFIX)/bin $(DESTDIR)$(LIBDIR)/pkgconfig \
 	    $(DESTDIR)$(PREFIX)/include/gfs $(DESTDIR)$(UNITDIR) $(DOCDIR)
 	install -m 755 $(PROGS) $(DESTDIR)$(PREFIX)/bin
 	install -m 644 $(LIBGFS_A) $(DESTDIR)$(LIBDIR)
 	install -m 755 $(LIBGFS_SO).0 $(DESTDIR)$(LIBDIR)
 	ln -sf libgfs.so.0 $(DESTDIR)$(LIBDIR)/libgfs.so
-	install -m 644 $(BUILD)/install/gfs.pc $(DESTDIR)$(LIBDIR)/pkgconfig
+	$(call pc,$(LIBDIR),$(PREFIX)/include/gfs) >$(DESTDIR)$(LIBDIR)/pkgconfig/gfs.pc
+	chmod 644 $(DESTDIR)$(LIBDIR)/pkgconfig/gfs.pc
 	install -m 644 include/gfs.h include/gfs_admin.h include/gfs_inode.h include/gfs_err.h \
 	    include/gfs_err.tbl $(DESTDIR)$(PREFIX)/include/gfs
 	install -D -m 644 deploy/gfsctl.bash \

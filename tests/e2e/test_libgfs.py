@@ -95,6 +95,15 @@ def test_the_header_serves_cxx(folder):
     run(["g++", "-Wall", "-Werror", "-fsyntax-only", "-I", os.path.join(ROOT, "include"), source])
 
 
+def test_each_installation_has_its_own_paths(folder):
+    env = {name: value for name, value in os.environ.items() if not name.startswith("MAKE")}
+    for prefix in ("/first", "/second"):
+        run(["make", "-s", "-C", ROOT, "install", f"DESTDIR={folder}", f"PREFIX={prefix}",
+             f"SANITIZE={SANITIZE}", f"BUILD={os.path.relpath(BUILD, ROOT)}"], env=env)
+        with open(f"{folder}{prefix}/lib/pkgconfig/gfs.pc") as file:
+            assert f"libdir={prefix}/lib" in file.read()
+
+
 def test_an_installed_copy_is_complete(cluster, folder):
     dest, prefix = os.path.join(folder, "dest"), "/opt/gfs"
     env = {name: value for name, value in os.environ.items() if not name.startswith("MAKE")}
