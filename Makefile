@@ -326,6 +326,8 @@ ASAN_SKIPS = full_links chain_speed options python python_abi python_fsspec pyth
              mapreduce growth read_ahead install ftruncate small_operations
 # Only these end-to-end tests, as ONLY; .ci/run names those in which most of the code meets faults.
 ASAN_ONLY ?=
+# Unit tests that a run under a sanitizer leaves out; .ci/run names the slowest.
+UNIT_SKIPS ?=
 # End-to-end tests in which threads of a daemon meet in every way there is; ThreadSanitizer finds in the
 # others what it finds in these.
 TSAN_ONLY = server_faults integrity records repair rebuild reclaim slow_server disk_hangs \
@@ -407,12 +409,12 @@ test-asan: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) $(BIN)/gfsctl
 	@$(submake) $(ASAN_FLAGS) tests
 	@PLAIN_BIN=$(abspath $(BIN)) BUILD=$(BUILD)/asan SANITIZE=address,undefined DATA_LOG=segment $(RUN_TESTS) --name test-asan unit replay e2e \
-	    $(ASAN_ONLY:%=--only %) $(ASAN_SKIPS:%=--skip %) $(APART:%=--skip %)
+	    $(ASAN_ONLY:%=--only %) $(ASAN_SKIPS:%=--skip %) $(APART:%=--skip %) $(UNIT_SKIPS:%=--skip-unit %)
 test-tsan: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) $(BIN)/gfsctl
 	@$(submake) $(TSAN_FLAGS) tests
 	@PLAIN_BIN=$(abspath $(BIN)) BUILD=$(BUILD)/tsan SANITIZE=thread $(RUN_TESTS) --name test-tsan unit e2e \
-	    $(TSAN_ONLY:%=--only %) $(TSAN_SKIPS:%=--skip %)
+	    $(TSAN_ONLY:%=--only %) $(TSAN_SKIPS:%=--skip-unit %) $(UNIT_SKIPS:%=--skip-unit %)
 fresh:
 	@BUILD=$(BUILD) tools/fresh.sh $(DEBIAN)
 fuzz: $(BUILD)/.deps-build $(BUILD)/.deps-lint

@@ -173,7 +173,7 @@ def suite_unit(args):
     names = [os.path.basename(source)[:-2] for source in sources]
     return [(UNIT_LONG.index(name) * 2 if name in UNIT_LONG else LAST_RANK + 1,
              functools.partial(run_unit_program, os.path.join(BUILD, "tests", name)))
-            for name in names if name.removeprefix("test_") not in args.skip]
+            for name in names if name.removeprefix("test_") not in args.skip_unit]
 
 
 def replay_program(program):
@@ -293,7 +293,9 @@ def main():
     parser = argparse.ArgumentParser(description="run the tests of a build")
     parser.add_argument("--name", default="test")
     parser.add_argument("--skip", action="append", default=[], metavar="NAME",
-                        help="leave out tests/e2e/test_NAME.py and tests/unit/test_NAME.c")
+                        help="leave out tests/e2e/test_NAME.py")
+    parser.add_argument("--skip-unit", action="append", default=[], metavar="NAME",
+                        help="leave out tests/unit/test_NAME.c")
     parser.add_argument("--only", action="append", default=[], metavar="NAME",
                         help="of the end-to-end tests, only tests/e2e/test_NAME.py")
     parser.add_argument("--pytest", action="append", default=[], metavar="ARG",
