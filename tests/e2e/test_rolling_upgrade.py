@@ -43,6 +43,8 @@ class Clients:
         self.wrong = []
         self.rounds = 0
         self.is_over = False
+        self.may_work = threading.Event()
+        self.may_work.set()
         cluster.ok("touch", "/events")
         self.producer = self.begin_appends()
         self.thread = threading.Thread(target=self.run)
@@ -85,6 +87,7 @@ class Clients:
 
     def run(self):
         while not self.is_over and not self.wrong:
+            self.may_work.wait()
             try:
                 self.one_round()
             except (OSError, subprocess.SubprocessError) as error:
@@ -95,6 +98,14 @@ class Clients:
         until = self.rounds + rounds
         wait_until(lambda: self.rounds >= until or self.wrong, "clients go on", 60)
         assert not self.wrong, self.wrong
+
+    def wait_for_followers(self):
+        """Under steady changes a follower is nearly always an entry behind."""
+        self.may_work.clear()
+        try:
+            self.cluster.wait_whole()
+        finally:
+            self.may_work.set()
 
     def change_to(self, programs):
         """The one that appends has been there all the time until now."""
@@ -121,6 +132,7 @@ def change(cluster, clients, role, programs):
         cluster.master.bin = programs
         cluster.master.start()
         cluster.wait_servers_up(len(cluster.servers))
+        cluster.ok("set", "repair_grace_s", "0")  # the first release starts without that option
         clients.work()
     elif role == "masters":
         leader = cluster.wait_leader()
@@ -128,7 +140,7 @@ def change(cluster, clients, role, programs):
             master.terminate()
             master.bin = programs
             master.start()
-            cluster.wait_whole()
+            clients.wait_for_followers()
             clients.work()
     else:
         for server in cluster.servers:
@@ -217,7 +229,7 @@ def test_masters_of_two_releases_take_turns_as_leader(folder):
                 master.terminate()
                 master.bin = BIN
                 master.start()
-                cluster.wait_whole()
+                clients.wait_for_followers()
             turns = [new[0], old, new[1], old, new[0]]
             for turn, master in enumerate(turns):
                 if cluster.wait_leader() is not master:
