@@ -151,8 +151,7 @@ static bool load(struct master *master)
         return master_complain("metadata", err, detail[0] != '\0' ? detail : NULL);
     }
     if (uuid_is_zero(master->dir.cluster_id)) {
-        memcpy(master->dir.cluster_id, cluster_id, GFS_UUID_BYTES);
-        err = daemon_dir_stamp(&master->dir, MASTER_ROLE);
+        err = stamp_set_cluster(&master->stamp, &master->dir, cluster_id);
         return err == GFS_OK ? true : master_complain("stamp", err, NULL);
     }
     if (memcmp(master->dir.cluster_id, cluster_id, GFS_UUID_BYTES) != 0) {
@@ -412,11 +411,16 @@ static void on_cluster(void *arg, const uint8_t cluster_id[GFS_UUID_BYTES])
     if (master->stopping || !uuid_is_zero(master->dir.cluster_id)) {
         return;
     }
-    memcpy(master->dir.cluster_id, cluster_id, GFS_UUID_BYTES);
-    if (daemon_dir_stamp(&master->dir, MASTER_ROLE) != GFS_OK) {
+    if (stamp_set_cluster(&master->stamp, &master->dir, cluster_id) != GFS_OK) {
         log_event(LOG_WARN, "stamp_failed", "hint=\"tried again at the next start\"");
     }
     tell_cluster(master, true);
+}
+
+static void on_format(void *arg, uint32_t metadata_format)
+{
+    struct master *master = arg;
+    stamp_set_format(&master->stamp, &master->dir, metadata_format);
 }
 
 static uint64_t as_of_ms(const void *arg)
@@ -432,6 +436,7 @@ static bool stamp_group(struct master *master)
     bool is_done = master->dir.term != 0 || uuid_is_zero(master->dir.cluster_id);
     master->dir.term = 1;
     enum gfs_err err = is_done ? GFS_OK : daemon_dir_stamp(&master->dir, MASTER_ROLE);
+    stamp_begin(&master->stamp, &master->dir);
     return err == GFS_OK ? true : master_complain("stamp", err, NULL);
 }
 
@@ -448,8 +453,8 @@ static bool open_group(struct master *master)
         .loop = master->loop,
         .auth = master->options->auth,
     };
-    struct group_events events = {on_news, on_lead,     on_lost,    on_group_failed,
-                                  on_anew, on_standing, on_cluster, master};
+    struct group_events events = {on_news,     on_lead,    on_lost,   on_group_failed, on_anew,
+                                  on_standing, on_cluster, on_format, master};
     char detail[GROUP_DETAIL_BYTES];
     if (master->dir.term != 0 && !group_was_here(options.data_dir)) {
         return master_complain("group", GFS_ERR_BAD_FORMAT, GROUP_LOG_LOST);

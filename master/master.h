@@ -25,9 +25,9 @@
 #include "master/journal/journal.h"
 #include "master/metadata/metadata.h"
 #include "master/service/service.h"
+#include "master/stamp.h"
 
 #define MASTER_NET_MAX 16
-#define MASTER_ROLE    "master"
 
 /* On the loop's thread, after which the loop is to end. */
 struct master_events {
@@ -77,6 +77,7 @@ struct master {
     struct shadow *shadow;            /* of a group's master: until it leads */
     _Atomic(struct service *) serves; /* of a group's master: once it leads */
     atomic_bool lost;                 /* set when it loses the lead */
+    struct stamp stamp;
     struct loop_task anew;
     struct rpc_server *server;
     bool stopping;

@@ -6,6 +6,7 @@
 
 #include "client/session/session.h"
 #include "common/loop/loop.h"
+#include "gfs_inode.h"
 #include "group.pb-c.h"
 
 #define MASTERS_AGAIN_MS 100u
@@ -38,6 +39,24 @@ static enum gfs_err masters_take(void *arg, const ProtobufCMessage *msg)
     list->masters = masters;
     list->count = reply->n_masters;
     return GFS_OK;
+}
+
+static enum gfs_err format_take(void *arg, const ProtobufCMessage *msg)
+{
+    *(uint32_t *)arg = MAX(((const Gfs__MastersReply *)msg)->format, 1);
+    return GFS_OK;
+}
+
+enum gfs_err gfs_metadata_format(struct gfs *fs, uint32_t *ret_format)
+{
+    Gfs__MastersRequest msg = GFS__MASTERS_REQUEST__INIT;
+    struct call call = {.type = GFS_MSG_MASTERS,
+                        .msg = &msg.base,
+                        .what = "masters",
+                        .take = format_take,
+                        .arg = ret_format,
+                        .any = true};
+    return call_master(fs, &call);
 }
 
 enum gfs_err gfs_masters(struct gfs *fs, struct gfs_master **ret_masters, size_t *ret_count)

@@ -94,6 +94,11 @@ const struct args_option args_options[CTL_OPTION_COUNT] = {
                            "the user's groups; admin is the administrators' group"},
     [CTL_OPTION_UID] = {0, "uid", "N", "the user's numeric id"},
     [CTL_OPTION_GIDS] = {0, "gids", "N,N", "the user's numeric group ids, primary group first"},
+    [CTL_OPTION_CALLER_UIDS] = {0, "caller-uids", "N-M", "let a gateway act for these users"},
+    [CTL_OPTION_CALLER_GIDS] = {0, "caller-gids", "N-M",
+                                "and these groups (default: the same ids)"},
+    [CTL_OPTION_DIRECTORY] = {0, "directory", "PATH", "confine such a gateway to this directory"},
+    [CTL_OPTION_KEEP_ROOT] = {0, "no-root-squash", NULL, "let it act for root as well"},
     [CTL_OPTION_TO] = {0, "to", "NEW", "restore under this path"},
     [CTL_OPTION_AT] = {0, "at", "TIME",
                        "as of this time: '2 hours ago', 10:00, '2026-11-28 10:30 UTC'"},
@@ -228,6 +233,12 @@ static const char **args_text(struct ctl *ctl, enum ctl_option option)
         return &ctl->uid;
     case CTL_OPTION_GIDS:
         return &ctl->gids;
+    case CTL_OPTION_CALLER_UIDS:
+        return &ctl->caller_uids;
+    case CTL_OPTION_CALLER_GIDS:
+        return &ctl->caller_gids;
+    case CTL_OPTION_DIRECTORY:
+        return &ctl->directory;
     default:
         return NULL;
     }

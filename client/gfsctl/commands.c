@@ -382,7 +382,7 @@ const struct ctl_command ctl_commands[] = {
      "gfsctl locks\n"
      "gfsctl --json locks | jq -r '.[] | select(.state == \"waiting\").path'",
      0, 0, 0, NULL, locks_run},
-    {"masters", "[add ADDR|remove ADDR|ID|transfer [ADDR|ID]]",
+    {"masters", "[add ADDR|remove ADDR|ID|transfer [ADDR|ID]|format]",
      "list, add or remove masters, or transfer leadership",
      "Prints one line per master; any of them can answer. INDEX is the last change in that "
      "master's database, LAG the number of changes it is behind, and AGE_MS the time since its "
@@ -390,7 +390,8 @@ const struct ctl_command ctl_commands[] = {
      "without a vote) or new (in no group yet). STATE is up, or the reason why it does not "
      "answer.\n\n"
      "add adds a master that was started with an empty --data, and returns when it has all "
-     "metadata. remove removes a master from the group. transfer makes another master the leader.",
+     "metadata. remove removes a master from the group. transfer makes another master the leader. "
+     "format prints the format of the metadata; above 1, older releases cannot read it.",
      "gfsctl masters\n"
      "gfsctl masters remove 10.0.0.3:7400\n"
      "gfsctl --json masters | jq -r '.[] | select(.role == \"leader\").addr'",
@@ -469,6 +470,8 @@ const struct ctl_command ctl_commands[] = {
      "--uid and --gids set a user's numeric ids. They default to those of the account NAME on "
      "this machine, or else to unused numbers. Each of --groups adds that group's id. DIR/names "
      "lists all names and ids, and is not secret.\n\n"
+     "With --caller-uids and --directory, issue --role gateway writes a credential for a mount "
+     "or gateway that acts for other users inside that directory.\n\n"
      "renew reissues all credentials, or those of NAME. revoke DIR NAME revokes the credentials "
      "of NAME. It records that in the credentials of the masters and chunkservers, which you "
      "must then copy to them again. See gfsctl help security.",
@@ -478,7 +481,8 @@ const struct ctl_command ctl_commands[] = {
      "gfsctl security list authority\n"
      "gfsctl security revoke authority ann",
      COMMANDS_HAS(ROLE) | COMMANDS_HAS(GROUPS) | COMMANDS_HAS(UID) | COMMANDS_HAS(GIDS) |
-         COMMANDS_HAS(FOR) | CTL_LOCAL,
+         COMMANDS_HAS(CALLER_UIDS) | COMMANDS_HAS(CALLER_GIDS) | COMMANDS_HAS(DIRECTORY) |
+         COMMANDS_HAS(KEEP_ROOT) | COMMANDS_HAS(FOR) | CTL_LOCAL,
      2, -1, NULL, security_run},
     {"shell", "", "run commands interactively, with history and completion",
      "Type gfsctl commands without the word gfsctl; quoting works as in sh. cd [PATH|-] changes "

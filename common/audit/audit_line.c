@@ -7,6 +7,7 @@
 
 #include "audit_value.h"
 #include "common/base/base.h"
+#include "context.pb-c.h"
 
 enum kind { TEXT, NUMBER, HANDLE, FLAG };
 
@@ -117,6 +118,14 @@ static void add_field(struct members *members, const char *key, ProtobufCType ty
     }
 }
 
+static void add_caller(struct members *members, const Gfs__Context *context)
+{
+    if (context && context->caller) {
+        add_number(members, "caller_uid", NUMBER, context->caller->uid);
+        add_number(members, "caller_gid", NUMBER, context->caller->gid);
+    }
+}
+
 /* True for the parts of a relative path, if the whole one is known. */
 static bool is_replaced(const struct rpc_request *request, const char *key)
 {
@@ -134,6 +143,9 @@ static void add_fields(struct members *members, const struct rpc_request *reques
 
         if (key && !is_replaced(request, key))
             add_field(members, key, field->type, (const char *)msg + field->offset);
+        if (field->descriptor == &gfs__context__descriptor) {
+            add_caller(members, *(Gfs__Context *const *)((const char *)msg + field->offset));
+        }
     }
 }
 

@@ -10,7 +10,7 @@
 /* Limit for all strings of a line together; the rest is cut. Two paths fit. */
 #define AUDIT_TEXTS_BYTES (2 * GFS_PATH_MAX_BYTES + 1024)
 
-#define AUDIT_MEMBERS_MAX 16u
+#define AUDIT_MEMBERS_MAX 18u
 /* Size of a member without its text: twice its key, quotes, a number. */
 #define AUDIT_MEMBER_BYTES 64u
 /* Each byte may be escaped, and shown in hex as well. */

@@ -9,6 +9,8 @@
  *   O = the cluster   CN = the host, or the user   OU = master, chunkserver, gateway or user
  *                                                  OU = group:NAME, as often as there are groups
  *                                                  OU = uid:N, gid:N: ids for file ownership
+ *   description = the directory of a delegation      OU = caller-uids:N-M, caller-gids:N-M,
+ *                                                       caller-root:yes: struct auth_delegation
  *
  *   authority.pem --auth_issue--> ROLE-HOST.cred, NAME.cred --auth_new--> auth --> auth_tls
  *
@@ -40,9 +42,27 @@
 
 enum auth_role {
     AUTH_ROLE_USER,
-    AUTH_ROLE_GATEWAY, /* like a user, but issued without a uid; acts for no other user */
+    AUTH_ROLE_GATEWAY, /* like a user, but issued without a uid; may have a delegation */
     AUTH_ROLE_CHUNKSERVER,
     AUTH_ROLE_MASTER,
+};
+
+#define AUTH_RANGES_MAX        8u
+#define AUTH_RANGES_TEXT_BYTES (22u * AUTH_RANGES_MAX)
+#define AUTH_DIRECTORY_BYTES   256u
+
+struct auth_ranges {
+    uint32_t count;
+    struct auth_range {
+        uint32_t first, last;
+    } list[AUTH_RANGES_MAX];
+};
+
+/* For which users, and where, a mount or a gateway may act. Without uids: for none. */
+struct auth_delegation {
+    struct auth_ranges uids, gids;
+    bool keeps_root; /* else uid 0 and gid 0 are mapped to nobody */
+    char directory[AUTH_DIRECTORY_BYTES];
 };
 
 /* The ids for file ownership and permissions. Zeroed: the user nobody, AUTH_ID_NOBODY. */
@@ -50,7 +70,8 @@ struct auth_ids {
     bool has_uid;
     uint32_t uid;
     uint32_t gid_count;
-    uint32_t gids[AUTH_GIDS_MAX]; /* new files get the first */
+    uint32_t gids[AUTH_GIDS_MAX];             /* new files get the first */
+    const struct auth_delegation *delegation; /* set by auth_act_for only */
 };
 
 /* What a certificate says. Names have visible ASCII only. */
@@ -61,6 +82,7 @@ struct auth_subject {
     char groups[AUTH_GROUPS_BYTES]; /* "a,b" */
     struct auth_ids ids;
     bool is_squashed; /* an administrator or root, mapped to nobody: see auth_squash */
+    struct auth_delegation delegation;
 };
 
 const char *auth_role_name(enum auth_role role);
@@ -76,6 +98,22 @@ bool auth_gids_parse(const char *text, struct auth_ids *inout_ids);
 /* A hash, never 0, of the subject's role and name and an id that the subject chose. Another subject
  * cannot find an id with the same hash. False: out of memory. */
 bool auth_bind_id(const struct auth_subject *subject, uint64_t id, uint64_t *ret_bound);
+
+/* ---- acting for a caller --------------------------------------------------------------------- */
+/* Appends "N-M,N". False: bad syntax, or more than AUTH_RANGES_MAX. */
+bool auth_ranges_add(const char *text, struct auth_ranges *inout_ranges);
+void auth_ranges_text(const struct auth_ranges *ranges, char ret_text[AUTH_RANGES_TEXT_BYTES]);
+/* An absolute path in printable UTF-8, without empty names, "." and "..". */
+bool auth_directory_is_valid(const char *directory);
+bool auth_delegates(const struct auth_subject *subject); /* NULL is fine */
+bool auth_allows_uid(const struct auth_delegation *delegation, uint32_t uid);
+bool auth_allows_gid(const struct auth_delegation *delegation, uint32_t gid);
+/* The ids of a caller, without the supplementary groups that are not allowed or do not fit. False:
+ * the uid or gid is not allowed, and *ret_ids is nobody. It points to the delegation. */
+bool auth_act_for(const struct auth_delegation *delegation, uint32_t uid, uint32_t gid,
+                  const uint32_t *groups, size_t group_count, struct auth_ids *ret_ids);
+/* A caller who is root. It overrides file permissions, but is no administrator. */
+bool auth_is_root(const struct auth_ids *ids);
 
 /* ---- root squash ------------------------------------------------------------------------------
  * Administrators and uid 0 are mapped to the user nobody, unless they connect from a trusted

@@ -179,6 +179,10 @@ static enum gfs_err check_subject(const struct auth_subject *subject, char *ret_
                     "invalid name; use up to 64 letters, digits and . _ - @ :");
     if (!auth_groups_are_valid(subject->groups))
         return fail(ret_detail, subject->groups, "invalid groups; separate the names with commas");
+    if (!auth_delegation_is_valid(subject)) {
+        return fail(ret_detail, subject->name,
+                    "only a gateway can act for other users, and needs uids, gids and a directory");
+    }
     if (is_like_a_daemon(subject))
         return fail(ret_detail, subject->name,
                     "invalid user name: it could be mistaken for a daemon's");

@@ -34,6 +34,10 @@ enum gfs_err auth_file_write(const char *path, const void *data, size_t bytes,
 void auth_shelter_begin(void);
 void auth_shelter_end(void);
 
+/* ---- auth_delegation.c ---- */
+/* There is none, or it is complete and belongs to a gateway without ids and groups. */
+bool auth_delegation_is_valid(const struct auth_subject *subject);
+
 /* ---- auth_subject.c ---- */
 bool auth_name_is_valid(const char *name);
 bool auth_groups_are_valid(const char *groups);

@@ -123,11 +123,16 @@ void auth_squash(const struct auth_squash *squash, const char *peer,
     bool is_user =
         inout_subject->role == AUTH_ROLE_USER || inout_subject->role == AUTH_ROLE_GATEWAY;
     bool is_root = auth_is_in_group(inout_subject, AUTH_GROUP_ADMIN) ||
-                   (inout_subject->ids.has_uid && inout_subject->ids.uid == 0);
+                   (inout_subject->ids.has_uid && inout_subject->ids.uid == 0) ||
+                   inout_subject->delegation.keeps_root;
 
     if (!squash->is_on || !is_user || !is_root || is_trusted(squash, peer) ||
         is_named(squash, inout_subject))
         return;
+    if (auth_delegates(inout_subject)) {
+        inout_subject->delegation.keeps_root = false;
+        return;
+    }
     inout_subject->is_squashed = true;
     inout_subject->groups[0] = '\0';
     inout_subject->ids = nobody;

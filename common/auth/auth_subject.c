@@ -9,6 +9,10 @@
 #define GROUP_PREFIX "group:"
 #define UID_PREFIX   "uid:"
 #define GID_PREFIX   "gid:"
+/* Older releases take these for a second role, and refuse the certificate. */
+#define CALLER_UIDS_PREFIX "caller-uids:"
+#define CALLER_GIDS_PREFIX "caller-gids:"
+#define CALLER_ROOT_PREFIX "caller-root:"
 
 static const char *const role_names[] = {
     [AUTH_ROLE_USER] = "user",
@@ -172,7 +176,35 @@ static bool add_group(struct auth_subject *subject, const char *name)
     return true;
 }
 
-/* Only groups and gids may repeat: any other field would be ambiguous. */
+/* A description that is no directory, or a second one, makes a delegation invalid. */
+static void take_directory(const X509_NAME_ENTRY *entry, char directory[AUTH_DIRECTORY_BYTES])
+{
+    unsigned char *text = NULL;
+    int len = ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(entry));
+    bool fits = !directory[0] && len > 0 && (size_t)len < AUTH_DIRECTORY_BYTES &&
+                (size_t)len == strlen((char *)text);
+
+    snprintf(directory, AUTH_DIRECTORY_BYTES, "%s", fits ? (char *)text : "?");
+    OPENSSL_free(text);
+}
+
+static bool take_delegation(const X509_NAME_ENTRY *entry, struct auth_delegation *delegation)
+{
+    char text[AUTH_NAME_BYTES];
+
+    if (begins(entry, CALLER_UIDS_PREFIX)) {
+        return get_text(entry, strlen(CALLER_UIDS_PREFIX), text) &&
+               auth_ranges_add(text, &delegation->uids);
+    }
+    if (begins(entry, CALLER_GIDS_PREFIX)) {
+        return get_text(entry, strlen(CALLER_GIDS_PREFIX), text) &&
+               auth_ranges_add(text, &delegation->gids);
+    }
+    delegation->keeps_root = true;
+    return get_text(entry, 0, text) && strcmp(text, CALLER_ROOT_PREFIX "yes") == 0;
+}
+
+/* Only groups, gids and ranges may repeat: any other field would be ambiguous. */
 static bool take_entry(const X509_NAME_ENTRY *entry, struct auth_subject *subject, char *role)
 {
     int nid = OBJ_obj2nid(X509_NAME_ENTRY_get_object(entry));
@@ -182,8 +214,14 @@ static bool take_entry(const X509_NAME_ENTRY *entry, struct auth_subject *subjec
         return !subject->cluster[0] && get_text(entry, 0, subject->cluster);
     if (nid == NID_commonName)
         return !subject->name[0] && get_text(entry, 0, subject->name);
+    if (nid == NID_description) {
+        take_directory(entry, subject->delegation.directory);
+    }
     if (nid != NID_organizationalUnitName)
         return true;
+    if (begins(entry, "caller-")) {
+        return take_delegation(entry, &subject->delegation);
+    }
     if (begins(entry, GROUP_PREFIX))
         return get_text(entry, strlen(GROUP_PREFIX), text) && add_group(subject, text);
     if (begins(entry, UID_PREFIX))
@@ -213,6 +251,12 @@ enum gfs_err auth_subject_of(const X509 *cert, struct auth_subject *ret_subject,
                  "CN=NAME and OU=master, chunkserver, gateway or user, each once");
         return GFS_ERR_CREDENTIAL;
     }
+    if (!auth_delegation_is_valid(&subject)) {
+        snprintf(ret_detail, AUTH_DETAIL_BYTES,
+                 "a certificate that acts for other users needs OU=gateway, OU=caller-uids:N-M, "
+                 "OU=caller-gids:N-M and description=DIRECTORY, and no ids or groups of its own");
+        return GFS_ERR_CREDENTIAL;
+    }
     *ret_subject = subject;
     return GFS_OK;
 }
@@ -231,6 +275,27 @@ static bool add_id(X509_NAME *name, const char *prefix, uint32_t id)
     return add_entry(name, "OU", text);
 }
 
+static bool add_ranges(X509_NAME *name, const char *prefix, const struct auth_ranges *ranges)
+{
+    char text[AUTH_NAME_BYTES];
+    bool done = true;
+
+    for (uint32_t i = 0; done && i < ranges->count; i++) {
+        snprintf(text, sizeof(text), "%s%u-%u", prefix, ranges->list[i].first,
+                 ranges->list[i].last);
+        done = add_entry(name, "OU", text);
+    }
+    return done;
+}
+
+static bool add_delegation(X509_NAME *name, const struct auth_delegation *delegation)
+{
+    return add_ranges(name, CALLER_UIDS_PREFIX, &delegation->uids) &&
+           add_ranges(name, CALLER_GIDS_PREFIX, &delegation->gids) &&
+           (!delegation->keeps_root || add_entry(name, "OU", CALLER_ROOT_PREFIX "yes")) &&
+           add_entry(name, "description", delegation->directory);
+}
+
 X509_NAME *auth_subject_name(const struct auth_subject *subject)
 {
     char groups[AUTH_GROUPS_BYTES], text[AUTH_NAME_BYTES], *rest = groups;
@@ -246,6 +311,9 @@ X509_NAME *auth_subject_name(const struct auth_subject *subject)
     for (char *group = strsep(&rest, ","); done && group && *group; group = strsep(&rest, ",")) {
         snprintf(text, sizeof(text), GROUP_PREFIX "%.58s", group);
         done = add_entry(name, "OU", text);
+    }
+    if (done && auth_delegates(subject)) {
+        done = add_delegation(name, &subject->delegation);
     }
     if (done && add_entry(name, "CN", subject->name))
         return name;

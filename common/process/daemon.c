@@ -168,14 +168,16 @@ static bool daemon_stamp_number(const char *value, uint32_t *ret_number)
 static enum gfs_err daemon_parse_stamp(struct daemon_dir *dir, const char *stamp, const char *role,
                                        char *ret_detail)
 {
-    char value[64] = "none", want[16];
+    char value[64] = "none";
+    uint32_t newest =
+        strcmp(role, "master") == 0 ? DAEMON_FORMAT_MASTER_MAX : DAEMON_FORMAT_VERSION;
 
-    snprintf(want, sizeof(want), "%u", DAEMON_FORMAT_VERSION);
-    if (!daemon_stamp_get(stamp, "format", value, sizeof(value)) || strcmp(value, want) != 0) {
+    if (!daemon_stamp_get(stamp, "format", value, sizeof(value)) ||
+        !daemon_stamp_number(value, &dir->format) || dir->format == 0 || dir->format > newest) {
         snprintf(ret_detail, DAEMON_DETAIL_BYTES,
                  "data directory %.120s has format %.10s, which another release wrote; this one "
-                 "supports %s: start that release again",
-                 dir->path, value, want);
+                 "supports %u: start that release again",
+                 dir->path, value, newest);
         return GFS_ERR_BAD_FORMAT;
     }
     if (!daemon_stamp_get(stamp, "role", value, sizeof(value)) || strcmp(value, role) != 0) {
@@ -334,7 +336,7 @@ enum gfs_err daemon_dir_stamp(struct daemon_dir *dir, const char *role)
     uuid_format(dir->cluster_id, cluster);
     uuid_format(dir->server_id, server);
     snprintf(stamp, sizeof(stamp), "format=%u\nrole=%s\ncluster=%s\nserver=%s\n",
-             DAEMON_FORMAT_VERSION, role, cluster, server);
+             dir->format ? dir->format : DAEMON_FORMAT_VERSION, role, cluster, server);
     if (dir->term) {
         size_t used = strlen(stamp);
 

@@ -15,14 +15,17 @@
 #include "uuid.h"
 
 #define DAEMON_FORMAT_VERSION 1u
-#define DAEMON_KEY_NAME       "KEY" /* the key file, see data_key.h */
+/* Of a member of a group whose metadata has format 2: it keeps older releases from starting. */
+#define DAEMON_FORMAT_MASTER_MAX 2u
+#define DAEMON_KEY_NAME          "KEY" /* the key file, see data_key.h */
 
 struct daemon_dir {
     int lock_fd; /* -1 when not held */
     char path[4096];
     uint8_t cluster_id[GFS_UUID_BYTES]; /* zeros: not known yet */
     uint8_t server_id[GFS_UUID_BYTES];
-    uint32_t term; /* of the last leading master it obeyed; 0: a single master */
+    uint32_t term;   /* of the last leading master it obeyed; 0: a single master */
+    uint32_t format; /* 0: DAEMON_FORMAT_VERSION */
 };
 
 /* Creates the directory, durably, if it is missing. LOCAL. detail: at least 256 bytes. */

@@ -32,6 +32,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "common/auth/auth.h"
 #include "common/base/base.h"
 #include "common/loop/loop.h"
 #include "gfs_err.h"
@@ -104,6 +105,7 @@ struct rpc_request {
     struct rpc_request *next; /* the dispatcher's, for queues */
     /* The dispatcher's, until the reply: whole paths for the audit, in place of the message's. */
     ProtobufCBinaryData path, to_path;
+    struct auth_ids caller; /* the dispatcher's: for whom a credential with a delegation acts */
 };
 
 /* reply: of the table's type. payload may be NULL. Both are consumed before the call returns,

@@ -60,6 +60,8 @@ struct group_events {
     void (*on_standing)(void *arg, const struct rpc_standing *standing);
     /* The group's cluster, learnt from another master: the metadata loop. */
     void (*on_cluster)(void *arg, const uint8_t cluster_id[GFS_UUID_BYTES]);
+    /* The database has a format above the first: in group_new or on the apply thread. May block. */
+    void (*on_format)(void *arg, uint32_t format);
     void *arg;
 };
 

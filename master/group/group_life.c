@@ -146,6 +146,12 @@ static void on_saved(void *arg, uint64_t index)
     }
 }
 
+static void on_format(void *arg, uint32_t format)
+{
+    struct group *group = arg;
+    group->events.on_format(group->events.arg, format);
+}
+
 /* ---- ticks --------------------------------------------------------------------------------- */
 
 static void on_tick(struct loop_timer *timer)
@@ -214,7 +220,7 @@ static enum gfs_err open_log(struct group *group, char *ret_detail)
 
 static enum gfs_err make_parts(struct group *group, char *ret_detail)
 {
-    struct replica_events events = {group_follow_applied, on_saved, on_broken, group};
+    struct replica_events events = {group_follow_applied, on_saved, on_broken, group, on_format};
     enum gfs_err err = loop_new("group", &group->loop);
     if (err == GFS_OK) {
         err = loop_new("names", &group->names);

@@ -67,6 +67,9 @@ static enum gfs_err replica_see_super(struct replica *replica, const uint8_t *va
     }
     if (format > atomic_load(&replica->format)) {
         atomic_store(&replica->format, format);
+        if (replica->events.on_format != NULL) {
+            replica->events.on_format(replica->events.arg, format);
+        }
     }
     return GFS_OK;
 }

@@ -25,6 +25,9 @@ struct replica_events {
     void (*on_saved)(void *arg, uint64_t index); /* it has all up to there for good */
     void (*on_failed)(void *arg, enum gfs_err err, const char *words);
     void *arg;
+    /* The database gets, or has, a format above the first. Called in replica_new or on the
+     * replica's thread, before the write, and may block. May be NULL. */
+    void (*on_format)(void *arg, uint32_t format);
 };
 
 /* data_dir: of the master; dir: of the log; save_every: entries (saved.h). CORRUPT: APPLIED is not

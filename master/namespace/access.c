@@ -11,7 +11,22 @@
 
 bool ns_owns(const struct namespace *ns, const struct ns_user *user, const struct inode *inode)
 {
-    return user->ids == NULL || ns->owners[inode->owner].uid == auth_uid(user->ids);
+    return user->ids == NULL || ns->owners[inode->owner].uid == auth_uid(user->ids) ||
+           auth_is_root(user->ids);
+}
+
+bool ns_may_set_uid(const struct ns_user *user, uint32_t uid)
+{
+    const struct auth_ids *ids = user->ids;
+    return ids == NULL || uid == auth_uid(ids) ||
+           (auth_is_root(ids) && auth_allows_uid(ids->delegation, uid));
+}
+
+bool ns_may_set_gid(const struct ns_user *user, uint32_t gid)
+{
+    const struct auth_ids *ids = user->ids;
+    return ids == NULL || auth_has_gid(ids, gid) ||
+           (auth_is_root(ids) && auth_allows_gid(ids->delegation, gid));
 }
 
 /* ACL check for a non-owner: the user's own entry decides, else any matching group entry. */
@@ -43,7 +58,7 @@ static bool list_may(const struct ns_owner *owner, const struct auth_ids *ids, u
 static bool may(const struct namespace *ns, const struct ns_user *user, const struct inode *inode,
                 unsigned rights)
 {
-    if (user->ids == NULL) {
+    if (ns_is_privileged(user)) {
         return true;
     }
     const struct ns_owner *owner = &ns->owners[inode->owner];
@@ -63,7 +78,7 @@ bool ns_may(const struct namespace *ns, const struct ns_user *user, const struct
 
 bool ns_is_privileged(const struct ns_user *user)
 {
-    return user->ids == NULL;
+    return user->ids == NULL || auth_is_root(user->ids);
 }
 
 uint32_t ns_allowed_mode(const struct ns_user *user, uint32_t gid, uint32_t mode)
@@ -125,7 +140,8 @@ bool ns_could_take(const struct namespace *ns, const struct ns_user *user, const
            (may_change(ns, user, dir) && !is_kept_by_sticky(ns, user, dir, inode));
 }
 
-bool ns_may_see(const struct namespace *ns, const struct ns_user *user, const struct inode *inode)
+static bool may_see_anywhere(const struct namespace *ns, const struct ns_user *user,
+                             const struct inode *inode)
 {
     const struct inode *top = inode;
     if (user->ids == NULL || !ns_is_kept(ns, inode)) {
@@ -135,6 +151,16 @@ bool ns_may_see(const struct namespace *ns, const struct ns_user *user, const st
         top = inode_parent(ns, top);
     }
     return ns_owns(ns, user, top) && may_reach(ns, user, inode);
+}
+
+bool ns_may_see(const struct namespace *ns, const struct ns_user *user, const struct inode *inode)
+{
+    return may_see_anywhere(ns, user, inode) && ns_confine_has(ns, user->ids, inode);
+}
+
+bool ns_may_pass(const struct namespace *ns, const struct ns_user *user, const struct inode *inode)
+{
+    return may_see_anywhere(ns, user, inode) && ns_confine_passes(ns, user->ids, inode);
 }
 
 bool ns_may_list(const struct namespace *ns, const struct ns_user *user, const struct inode *top,
@@ -182,12 +208,16 @@ static bool may_use_base(const struct namespace *ns, const struct ns_user *user,
 struct search_check {
     const struct namespace *ns;
     const struct ns_user *user;
+    size_t path_bytes;
     struct ns_denial denial; /* the first one */
 };
 
 static void check_step(void *arg, const struct inode *dir, struct path_name name, size_t dir_bytes)
 {
     struct search_check *check = arg;
+    if (check->denial.what == NULL && !ns_confine_passes(check->ns, check->user->ids, dir)) {
+        check->denial = (struct ns_denial){"reach", check->path_bytes};
+    }
     if (check->denial.what == NULL && !may(check->ns, check->user, dir, MAY_SEARCH)) {
         check->denial = (struct ns_denial){"search", dir_bytes};
     }
@@ -197,7 +227,7 @@ static void check_step(void *arg, const struct inode *dir, struct path_name name
 static enum gfs_err check_search_again(const struct namespace *ns, const struct ns_user *user,
                                        const struct ns_resolved *at, struct ns_denial *ret_denial)
 {
-    struct search_check check = {.ns = ns, .user = user};
+    struct search_check check = {.ns = ns, .user = user, .path_bytes = at->address.path_bytes};
     struct ns_resolved again;
     ns_resolve_steps(ns, &at->address, check_step, &check, &again);
     if (check.denial.what == NULL) {
@@ -274,12 +304,28 @@ static enum gfs_err check_mode(const struct namespace *ns, const struct ns_user 
     return deny(at, at->depth, "own", ret_denial);
 }
 
+/* The directory that a user is confined to is inside, but its name is not. */
+static bool stays_inside(const struct namespace *ns, const struct ns_user *user,
+                         const struct ns_resolved *at, enum ns_access_mode mode)
+{
+    if (at->dir == NULL) {
+        return at->entry == NULL || at->base_is_open || ns_confine_has(ns, user->ids, at->entry);
+    }
+    return ns_confine_has(ns, user->ids, at->dir) ||
+           (at->inode != NULL && at->inode->is_dir && mode != NS_ACCESS_REPLACE &&
+            mode != NS_ACCESS_REMOVE && ns_confine_has(ns, user->ids, at->inode));
+}
+
 enum gfs_err ns_access(const struct namespace *ns, const struct ns_user *user,
                        const struct ns_resolved *at, enum ns_access_mode mode,
                        struct ns_denial *ret_denial)
 {
     if (user->ids == NULL) {
         return GFS_OK;
+    }
+    if (!stays_inside(ns, user, at, mode)) { /* the denial does not show how far the path exists */
+        *ret_denial = (struct ns_denial){"reach", at->address.path_bytes};
+        return GFS_ERR_ACCESS;
     }
     enum gfs_err err = check_search(ns, user, at, ret_denial);
     return err == GFS_OK ? check_mode(ns, user, at, mode, ret_denial) : err;

@@ -12,6 +12,7 @@
 #define MASTER_ACCESS_H
 
 #include "common/auth/auth.h"
+#include "confine.h"
 #include "namespace.h"
 
 /* ids NULL: everything is allowed. */
@@ -70,7 +71,12 @@ bool ns_could_take(const struct namespace *ns, const struct ns_user *user, const
 /* Whether the user may see an inode of the past: its ancestors must be searchable, and in the trash
  * the user must own the top of the removed tree. */
 bool ns_may_see(const struct namespace *ns, const struct ns_user *user, const struct inode *inode);
-/* The same, and the user could find its name by listing from `top` down. */
+/* As ns_may_see, but also true for the directories above the one that the user is confined to. */
+bool ns_may_pass(const struct namespace *ns, const struct ns_user *user, const struct inode *inode);
+/* Whether the user may make this uid the owner, or this gid the group, of a file that they own. */
+bool ns_may_set_uid(const struct ns_user *user, uint32_t uid);
+bool ns_may_set_gid(const struct ns_user *user, uint32_t gid);
+/* The same as ns_may_see, and the user could find its name by listing from `top` down. */
 bool ns_may_list(const struct namespace *ns, const struct ns_user *user, const struct inode *top,
                  const struct inode *inode);
 /* Owner and group of a file or directory that the user creates there. The group is that of a

@@ -226,6 +226,9 @@ void dentry_set_kept(struct namespace *ns, struct dentry *dentry, bool kept)
     use = kept ? use : negated(&use);
     trash_use_add(ns, &use);
     dentry->kept = kept;
+    if (!kept) {
+        dentry->past = 0;
+    }
 }
 
 void dentry_use_add(struct namespace *ns, const struct dentry *dentry, const struct dir_use *more)

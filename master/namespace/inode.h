@@ -78,6 +78,7 @@ struct dentry {
             uint32_t name_next; /* the name index's */
         };
         uint32_t at_once; /* trash: its chunks are not to wait. In this master's memory only */
+        uint32_t past;    /* kept: the slab reference of its record */
         struct {          /* anonymous */
             int64_t seen_ms : 48;
             uint64_t label_at : 16; /* number in ns->labels, from 1; 0: none */
@@ -85,7 +86,8 @@ struct dentry {
     };
     uint32_t left;
     uint32_t right;
-    uint64_t since_ms : 48; /* wall time at which it got its name; 0: unknown, long ago */
+    /* Wall time at which it got its name; 0: unknown, long ago. Anonymous: see ns_confine_scope. */
+    uint64_t since_ms : 48;
     uint64_t name_bytes : 8;
     uint64_t kept : 1; /* disconnected, held by a record of the past: see past.h */
 };

@@ -211,6 +211,7 @@ struct ns_create_args {
     uint32_t mode;             /* 0: 0644 */
     uint32_t uid;
     uint32_t gid;
+    uint32_t scope;     /* of an anonymous file: ns_confine_scope of its creator */
     bool exclusive;     /* EXISTS if it is there; else an existing file is returned unchanged */
     bool anonymous;     /* no name until ns_publish */
     bool parents;       /* of an anonymous file: its directory may be missing */

@@ -146,6 +146,9 @@ enum gfs_err ns_lookup_at(const struct namespace *ns, const struct ns_user *user
     if (err != GFS_OK) {
         return err;
     }
+    if (address->base == 0 && !ns_confine_has_path(user->ids, address->path, address->path_bytes)) {
+        return GFS_ERR_ACCESS;
+    }
     trace->is_dated = path.depth > 0;
     while (path_next(&path, &name)) {
         if (!inode->is_dir) {
@@ -155,12 +158,15 @@ enum gfs_err ns_lookup_at(const struct namespace *ns, const struct ns_user *user
             return GFS_ERR_ACCESS;
         }
         inode = step_at(ns, inode, &name, at_ms, trace);
-        if (inode == NULL || inode->trash || !ns_may_see(ns, user, inode)) {
+        if (inode == NULL || inode->trash || !ns_may_pass(ns, user, inode)) {
             return GFS_ERR_NOT_FOUND;
         }
         if (ns_follows(address, inode, name.data == path.last.data)) {
             return GFS_ERR_UNSUPPORTED;
         }
+    }
+    if (!ns_confine_has(ns, user->ids, inode)) {
+        return GFS_ERR_NOT_FOUND;
     }
     *ret_inode = inode;
     return GFS_OK;

@@ -91,6 +91,7 @@ void ns_take_name(struct namespace *ns, struct dentry *dentry, struct ns_memo *t
     struct past *added = past_add(&ns->past, &past);
     record_put_past(added, changes);
     if (keep) {
+        dentry->past = slab_ref(&ns->past.slab, added);
         dentry_set_kept(ns, dentry, true);
     }
 }
@@ -104,8 +105,9 @@ void ns_restore_past(struct namespace *ns, const struct past *past, struct inode
         name = path.last;
     }
     restored.name_bytes = (uint8_t)name.len_bytes;
-    (void)past_add(&ns->past, &restored);
+    const struct past *added = past_add(&ns->past, &restored);
     if (restored.holds) {
+        inode_dentry(ns, held)->past = slab_ref(&ns->past.slab, added);
         dentry_set_kept(ns, inode_dentry(ns, held), true);
     }
 }

@@ -126,6 +126,9 @@ static enum gfs_err ns_make_file(struct namespace *ns, struct inode *parent,
         ns_dir_changed(ns, parent, now_ms, changes);
     } else {
         inode->anonymous = 1;
+        if (args->scope != 0) {
+            ns_set_since(ns, inode, args->scope);
+        }
         inode_dentry(ns, inode)->seen_ms = now_ms;
         inode_dentry(ns, inode)->label_at = policy_label_at(ns, from_dir);
         ns_list_append(ns, &ns->anonymous, inode);

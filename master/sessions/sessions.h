@@ -115,6 +115,7 @@ struct session {
     struct watch *watches; /* of inodes that are not open; the least recently shown first */
     uint32_t watch_count;
     struct session_viewer viewers[SESSION_VIEWERS]; /* by uid; a later user replaces an earlier */
+    struct auth_delegation delegation;              /* to which their ids may point */
     struct invalidation_queue queue;
     bool is_ready;
     struct session *ready_prev, *ready_next;

@@ -182,6 +182,10 @@ static uint8_t note_viewer(struct session *session, const struct auth_ids *ids)
     if (ids != NULL) {
         viewer->ids = *ids;
     }
+    if (ids != NULL && ids->delegation != NULL) {
+        session->delegation = *ids->delegation;
+        viewer->ids.delegation = &session->delegation;
+    }
     return at;
 }
 

@@ -312,7 +312,7 @@ static void test_entries_become_the_database_and_its_epoch(void **state)
     assert_non_null(mkdtemp(dir));
     struct kv_options options = {.create = true};
     struct told told = {0};
-    struct replica_events events = {on_applied, on_saved, on_failed, &told};
+    struct replica_events events = {on_applied, on_saved, on_failed, &told, NULL};
     struct replica *replica;
     struct kv *kv;
     struct changes changes;
@@ -371,7 +371,7 @@ static void test_a_long_commit_ends_with_its_last_entry(void **state)
     assert_non_null(mkdtemp(dir));
     struct kv_options options = {.create = true};
     struct told told = {0};
-    struct replica_events events = {on_applied, on_saved, on_failed, &told};
+    struct replica_events events = {on_applied, on_saved, on_failed, &told, NULL};
     struct replica *replica;
     struct kv *kv;
     struct changes changes;
@@ -420,7 +420,7 @@ static void test_the_list_is_not_read_after_the_stop(void **state)
     assert_non_null(mkdtemp(dir));
     struct kv_options options = {.create = true};
     struct told told = {0};
-    struct replica_events events = {on_applied, on_saved, on_failed, &told};
+    struct replica_events events = {on_applied, on_saved, on_failed, &told, NULL};
     struct raft_node_entry entry = {.index = 1, .term = 1};
     struct replica *replica;
     struct kv *kv;

@@ -6,6 +6,7 @@
 
 #include "client/gfsctl/core/core.h"
 #include "cluster.h"
+#include "gfs_inode.h"
 #include "journal_warning.h"
 
 #define ID_TEXT_BYTES  17
@@ -57,12 +58,26 @@ static enum ctl_exit masters_list(struct ctl *ctl)
     return CTL_OK;
 }
 
+static enum ctl_exit masters_format(struct ctl *ctl)
+{
+    uint32_t format;
+    enum gfs_err err = gfs_metadata_format(ctl->fs, &format);
+    if (err != GFS_OK) {
+        return ctl_fail_gfs(ctl, err, NULL);
+    }
+    printf(ctl->json ? "{\"format\":%" PRIu32 "}\n" : "%" PRIu32 "\n", format);
+    return CTL_OK;
+}
+
 /* ---- changes ------------------------------------------------------------------------------- */
 enum ctl_exit masters_check(struct ctl *ctl)
 {
     if (ctl->arg_count == 0) { /* any of them answers, so none has to lead */
         ctl->shadow_ms = 1;
         return CTL_OK;
+    }
+    if (strcmp(ctl->args[0], "format") == 0) {
+        return ctl->arg_count == 1 ? CTL_OK : ctl_usage(ctl, "format takes no argument");
     }
     if (ctl->arg_count == 1 && strcmp(ctl->args[0], "transfer") == 0)
         return CTL_OK;
@@ -110,6 +125,9 @@ enum ctl_exit masters_run(struct ctl *ctl)
     const char *master = ctl->arg_count == 2 ? ctl->args[1] : NULL;
     if (ctl->arg_count == 0)
         return masters_list(ctl);
+    if (strcmp(ctl->args[0], "format") == 0) {
+        return masters_format(ctl);
+    }
     if (strcmp(ctl->args[0], "add") == 0)
         err = gfs_master_add(ctl->fs, master);
     else if (strcmp(ctl->args[0], "remove") == 0)

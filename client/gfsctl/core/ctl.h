@@ -78,6 +78,10 @@ enum ctl_option {
     CTL_OPTION_GROUPS,
     CTL_OPTION_UID,
     CTL_OPTION_GIDS,
+    CTL_OPTION_CALLER_UIDS,
+    CTL_OPTION_CALLER_GIDS,
+    CTL_OPTION_DIRECTORY,
+    CTL_OPTION_KEEP_ROOT,
     CTL_OPTION_ALL,      /* ls -a */
     CTL_OPTION_REPLACES, /* mv -f, cp -f */
     CTL_OPTION_PRINT,
@@ -154,6 +158,9 @@ struct ctl {
     const char *format;             /* of stat; NULL: not given */
     const char *role, *groups;      /* of security; NULL: not given */
     const char *uid, *gids;         /* likewise */
+    const char *caller_uids;        /* likewise */
+    const char *caller_gids;        /* likewise */
+    const char *directory;          /* likewise */
     const char *bin;                /* of --bin; NULL: not given */
     const char *listen;             /* of serve; NULL: not given */
     const char *servers, *masters;  /* likewise */

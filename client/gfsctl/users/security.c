@@ -48,6 +48,59 @@ static enum ctl_exit check_names(const struct ctl *ctl, const char **names, int 
     return CTL_OK;
 }
 
+#define DELEGATION_OPTIONS                                               \
+    (CTL_BIT(CTL_OPTION_CALLER_UIDS) | CTL_BIT(CTL_OPTION_CALLER_GIDS) | \
+     CTL_BIT(CTL_OPTION_DIRECTORY) | CTL_BIT(CTL_OPTION_KEEP_ROOT))
+
+static enum ctl_exit take_ranges(const struct ctl *ctl, const char *option, const char *text,
+                                 struct auth_ranges *ret_ranges)
+{
+    return auth_ranges_add(text, ret_ranges)
+               ? CTL_OK
+               : ctl_usage(ctl, "%s: invalid ids '%s'; write up to %u ranges as in 100,1000-59999",
+                           option, text, AUTH_RANGES_MAX);
+}
+
+static enum ctl_exit take_delegation(const struct ctl *ctl, struct auth_subject *subject)
+{
+    struct auth_delegation *delegation = &subject->delegation;
+    if ((ctl->options & DELEGATION_OPTIONS) == 0) {
+        return CTL_OK;
+    }
+    if (subject->role != AUTH_ROLE_GATEWAY || !ctl->caller_uids || !ctl->directory) {
+        return ctl_usage(ctl, "acting for other users needs --role gateway, --caller-uids and "
+                              "--directory");
+    }
+    if (!auth_directory_is_valid(ctl->directory)) {
+        return ctl_usage(ctl,
+                         "--directory: invalid path '%s'; write it as /home/films, in at most %u "
+                         "bytes of UTF-8",
+                         OUT_SAFE(ctl->directory), AUTH_DIRECTORY_BYTES - 1);
+    }
+    snprintf(delegation->directory, sizeof delegation->directory, "%s", ctl->directory);
+    delegation->keeps_root = (ctl->options & CTL_BIT(CTL_OPTION_KEEP_ROOT)) != 0;
+    enum ctl_exit result = take_ranges(ctl, "--caller-uids", ctl->caller_uids, &delegation->uids);
+    const char *gids = ctl->caller_gids ? ctl->caller_gids : ctl->caller_uids;
+    return result == CTL_OK ? take_ranges(ctl, "--caller-gids", gids, &delegation->gids) : result;
+}
+
+/* object NULL: as a line of text. */
+static void print_delegation(const struct auth_delegation *delegation, cJSON *object)
+{
+    char uids[AUTH_RANGES_TEXT_BYTES], gids[AUTH_RANGES_TEXT_BYTES];
+    auth_ranges_text(&delegation->uids, uids);
+    auth_ranges_text(&delegation->gids, gids);
+    if (!object) {
+        printf("  acts for uids %s and gids %s%s in %s\n", uids, gids,
+               delegation->keeps_root ? ", and for root," : "", OUT_SAFE(delegation->directory));
+        return;
+    }
+    out_add_text(object, "caller_uids", uids);
+    out_add_text(object, "caller_gids", gids);
+    out_add_text(object, "directory", delegation->directory);
+    out_add(object, "root_squash", cJSON_CreateBool(!delegation->keeps_root));
+}
+
 /* ---- verbs --------------------------------------------------------------------------------- */
 
 static enum ctl_exit run_init(struct ctl *ctl, const char **args, int count)
@@ -67,6 +120,9 @@ static enum ctl_exit run_issue(struct ctl *ctl, const char **args, int count)
     if (!auth_role_parse(ctl->role, &subject.role) || subject.role == AUTH_ROLE_USER)
         return ctl_usage(ctl, "--role: '%s' is not master, chunkserver or gateway", ctl->role);
     enum ctl_exit result = check_names(ctl, args + 1, count - 1);
+    if (result == CTL_OK) {
+        result = take_delegation(ctl, &subject);
+    }
     for (int i = 1; i < count && result == CTL_OK; i++) {
         snprintf(subject.name, sizeof subject.name, "%s", args[i]);
         result = issue(ctl, args[0], &subject);
@@ -108,6 +164,9 @@ static void print_issued(const struct ctl *ctl, const struct auth_issued *issued
         printf("%-24s %-12s %-20s %-7s %-20s %s  %s\n", OUT_SAFE(subject->name),
                auth_role_name(subject->role), subject->groups[0] ? OUT_SAFE(subject->groups) : "-",
                uid, gids, until, state_of(issued));
+        if (auth_delegates(subject)) {
+            print_delegation(&subject->delegation, NULL);
+        }
         return;
     }
     cJSON *object = out_object();
@@ -120,6 +179,9 @@ static void print_issued(const struct ctl *ctl, const struct auth_issued *issued
             out_append(array, cJSON_CreateNumber(subject->ids.gids[i]));
         out_add_u64(object, "uid", subject->ids.uid);
         out_add(object, "gids", array);
+    }
+    if (auth_delegates(subject)) {
+        print_delegation(&subject->delegation, object);
     }
     out_add_text(object, "cluster", subject->cluster);
     out_add_text(object, "serial", issued->serial);
@@ -219,6 +281,10 @@ enum ctl_exit security_run(struct ctl *ctl)
             (words == 2 && strcmp(verb->words[1], ctl->args[1]) != 0))
             return ctl_usage(ctl, "usage: gfsctl security %s%s%s %s", verb->words[0],
                              words == 2 ? " " : "", words == 2 ? verb->words[1] : "", verb->needs);
+        if (verb->run != run_issue && (ctl->options & DELEGATION_OPTIONS) != 0) {
+            return ctl_usage(ctl,
+                             "only issue --role gateway makes credentials that act for others");
+        }
         return verb->run(ctl, ctl->args + words, count);
     }
     return ctl_usage(ctl, "unknown action '%s'; use init, issue, user, list, revoke or renew",

@@ -266,7 +266,7 @@ static struct service_snapshot *find_first_try(const struct service *service,
         const Gfs__SnapshotRequest *msg = (const void *)snapshot->op->request->msg;
         if (id.len > 0 && msg->op_id.len == id.len &&
             memcmp(msg->op_id.data, id.data, id.len) == 0 &&
-            service_requester(snapshot->op->request) == service_requester(retry)) {
+            service_retrier(snapshot->op->request) == service_retrier(retry)) {
             return snapshot;
         }
     }

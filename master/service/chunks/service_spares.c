@@ -26,7 +26,7 @@ struct spare {
 
 /* What the CREATE requests of one pool have in common. ns_create checks what a directory adds. */
 struct spare_kind {
-    uint32_t goal, chunk_size_bytes, mode, uid, gid;
+    uint32_t goal, chunk_size_bytes, mode, uid, gid, scope;
 };
 
 struct spare_pool {
@@ -51,8 +51,8 @@ enum gfs_err service_spares_init(struct service *service)
 
 static struct spare_kind kind_of(const struct ns_create_args *args)
 {
-    return (struct spare_kind){args->goal, args->chunk_size_bytes, args->mode, args->uid,
-                               args->gid};
+    return (struct spare_kind){args->goal, args->chunk_size_bytes, args->mode, args->uid, args->gid,
+                               args->scope};
 }
 
 static struct spare_pool *find_pool(struct service_spares *spares, const struct spare_kind *kind)

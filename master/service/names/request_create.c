@@ -122,6 +122,7 @@ static struct ns_create_args args_of(const struct request *request)
         .anonymous = msg->anonymous,
         .parents = msg->parents,
         .mode_is_exact = msg->mode_is_exact,
+        .scope = ns_confine_scope(request->user.ids),
     };
     request_new_owner(request, &args.uid, &args.gid);
     return args;

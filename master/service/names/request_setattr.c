@@ -127,9 +127,8 @@ static void parse(struct request *request)
 static enum gfs_err authorize(struct request *request)
 {
     const Gfs__SetattrRequest *msg = request->msg;
-    const struct auth_ids *ids = request->user.ids;
-    if ((msg->set_uid && msg->uid != auth_uid(ids)) ||
-        (msg->set_gid && !auth_has_gid(ids, msg->gid))) {
+    if ((msg->set_uid && !ns_may_set_uid(&request->user, msg->uid)) ||
+        (msg->set_gid && !ns_may_set_gid(&request->user, msg->gid))) {
         return GFS_ERR_ACCESS;
     }
     return request_authorize_targets(request);

@@ -59,6 +59,12 @@ const struct ns_bin *service_bin(const struct op *op, const struct ns_resolved *
     }
     /* The user name may be just the client's claim; the address is not. */
     const char *user = rpc_conn_peer_user(request->conn);
+    const Gfs__Caller *caller = request_caller(request);
+    char both[RPC_USER_TEXT_BYTES + 16];
+    if (caller != NULL) {
+        snprintf(both, sizeof(both), "uid %u via %.70s", caller->uid, user);
+        user = both;
+    }
     const char *addr = rpc_conn_peer_addr(request->conn);
     const char *port = strrchr(addr, ':');
     int host_bytes = (int)(port != NULL ? (size_t)(port - addr) : strlen(addr));

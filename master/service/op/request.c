@@ -31,6 +31,29 @@ const Gfs__Context *request_context(const ProtobufCMessage *msg)
     return *(Gfs__Context *const *)((const char *)msg + last->offset);
 }
 
+const Gfs__Caller *request_caller(const struct rpc_request *rpc)
+{
+    const Gfs__Context *context = request_context(rpc->msg);
+    return context != NULL ? context->caller : NULL;
+}
+
+/* A credential with a delegation acts as nobody if it names no caller, or one that it may not. */
+static void identify(struct request *request)
+{
+    struct rpc_request *rpc = request->rpc;
+    const struct auth_subject *who = rpc_conn_subject(rpc->conn);
+    const Gfs__Caller *caller = request->context != NULL ? request->context->caller : NULL;
+    if (!auth_delegates(who)) {
+        request->refuses_caller = who != NULL && caller != NULL;
+    } else if (caller == NULL) {
+        rpc->caller = (struct auth_ids){.delegation = &who->delegation};
+    } else {
+        request->refuses_caller = !auth_act_for(&who->delegation, caller->uid, caller->gid,
+                                                caller->groups, caller->n_groups, &rpc->caller);
+    }
+    request->user = service_user(rpc);
+}
+
 void request_parse(struct request *ret_request, enum gfs_msg type, const void *msg)
 {
     memset(ret_request, 0, offsetof(struct request, paths));
@@ -91,7 +114,7 @@ void request_init(struct request *ret_request, struct namespace *ns, struct rpc_
 {
     request_parse(ret_request, rpc->type, rpc->msg);
     ret_request->rpc = rpc;
-    ret_request->user = service_user(rpc);
+    identify(ret_request);
     resolve(ret_request, ns);
 }
 

@@ -57,7 +57,8 @@ struct request {
     const void *msg;
     struct rpc_request *rpc; /* NULL for the status page */
     struct namespace *ns;
-    struct ns_user user;
+    struct ns_user user; /* the caller, if the credential acts for one */
+    bool refuses_caller; /* the credential may not act for the caller that the message names */
     const Gfs__Context *context;         /* NULL: the message has none */
     const struct replica_view *follower; /* NULL on the leader */
     uint32_t age_ms;                     /* of a follower's metadata; 0 on the leader */
@@ -135,6 +136,8 @@ const struct request_type *request_type_of(enum gfs_msg type);
 const Gfs__Context *request_context(const ProtobufCMessage *msg);
 /* Parses a message. REQUIRES: request_type_of(type) != NULL. */
 void request_parse(struct request *ret_request, enum gfs_msg type, const void *msg);
+/* The caller that the message names, allowed or not; NULL: none. */
+const Gfs__Caller *request_caller(const struct rpc_request *rpc);
 /* Parses the request, identifies its user and resolves its paths. */
 void request_init(struct request *ret_request, struct namespace *ns, struct rpc_request *rpc);
 struct ns_address request_address(uint64_t base_inode, ProtobufCBinaryData text,
@@ -151,6 +154,7 @@ void request_add_path(struct request *request, ProtobufCBinaryData text, enum ns
 enum gfs_err request_find_file(struct request *request) GFS_MUST_CHECK;
 
 /* ---- service_access.c ---- */
+/* Valid until the reply. REQUIRES: request_init has seen the request. */
 struct ns_user service_user(const struct rpc_request *request);
 /* Checks the declared access to the file and the paths. A request without any is denied. */
 enum gfs_err request_authorize_targets(struct request *request) GFS_MUST_CHECK;
@@ -160,7 +164,7 @@ enum gfs_err request_authorize(struct request *request, char buffer[REQUEST_DENI
 /* Formats a denial, such as "may not read /a", and notes if root_squash applies to the sender. */
 void service_denial_text(const struct rpc_request *request, const struct ns_denial *denial,
                          const struct ns_address *address, char ret_text[SERVICE_ACCESS_BYTES]);
-/* Replaces the ids that a client asks for by those of its credential, if it has one. */
+/* Replaces the ids that a client asks for by those of its caller or credential, if it has one. */
 void request_new_owner(const struct request *request, uint32_t *inout_uid, uint32_t *inout_gid);
 
 #endif

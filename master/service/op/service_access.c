@@ -2,6 +2,7 @@
  * Permission checks on files, for every request that gfs_msg.tbl marks FILE. Without credentials,
  * for users of the group admin, and for masters everything is allowed.
  */
+#include <assert.h>
 #include <stdio.h>
 
 #include "master/sessions/sessions.h"
@@ -10,6 +11,10 @@
 struct ns_user service_user(const struct rpc_request *request)
 {
     const struct auth_subject *who = rpc_conn_subject(request->conn);
+    if (auth_delegates(who)) {
+        assert(request->caller.delegation == &who->delegation);
+        return (struct ns_user){&request->caller};
+    }
     bool may_all = who == NULL || who->role == AUTH_ROLE_MASTER ||
                    request->peer_role != GFS_ROLE_CLIENT || auth_is_in_group(who, AUTH_GROUP_ADMIN);
     return (struct ns_user){may_all ? NULL : &who->ids};
@@ -21,6 +26,11 @@ void request_new_owner(const struct request *request, uint32_t *inout_uid, uint3
     static const struct auth_ids root = {.has_uid = true, .gid_count = 1};
     const struct auth_subject *who = rpc_conn_subject(request->rpc->conn);
     struct ns_user owner = request->user;
+    const Gfs__Caller *caller = request->context != NULL ? request->context->caller : NULL;
+    if (caller != NULL) { /* if there are credentials, ns_new_owner maps them */
+        *inout_uid = caller->uid;
+        *inout_gid = caller->gid;
+    }
     if (who != NULL && owner.ids == NULL) {
         owner.ids = who->ids.has_uid ? &who->ids : &root;
     }
@@ -92,13 +102,35 @@ static const char *explain(const struct request *request, enum gfs_err err,
                                                          : request->denied_why;
     }
     service_denial_text(rpc, &request->denial, &request->denied_path->address, text);
-    snprintf(buffer, REQUEST_DENIAL_BYTES, "%s %s", rpc_conn_subject(rpc->conn)->name, text);
+    const struct auth_subject *who = rpc_conn_subject(rpc->conn);
+    if (auth_delegates(who)) {
+        snprintf(buffer, REQUEST_DENIAL_BYTES, "%s (for uid %u, confined to %.120s) %.350s",
+                 who->name, auth_uid(request->user.ids), who->delegation.directory, text);
+    } else {
+        snprintf(buffer, REQUEST_DENIAL_BYTES, "%s %s", who->name, text);
+    }
+    return buffer;
+}
+
+static const char *explain_caller(const struct request *request, char buffer[REQUEST_DENIAL_BYTES])
+{
+    const struct auth_subject *who = rpc_conn_subject(request->rpc->conn);
+    const Gfs__Caller *caller = request->context->caller;
+    snprintf(buffer, REQUEST_DENIAL_BYTES,
+             "the credential of %s may not act for uid %u, gid %u: %s", who->name, caller->uid,
+             caller->gid,
+             auth_delegates(who) ? "they are outside its ranges"
+                                 : "it was issued without --caller-uids");
     return buffer;
 }
 
 enum gfs_err request_authorize(struct request *request, char buffer[REQUEST_DENIAL_BYTES],
                                const char **ret_detail)
 {
+    if (request->refuses_caller) {
+        *ret_detail = explain_caller(request, buffer);
+        return GFS_ERR_ACCESS;
+    }
     if (request->user.ids == NULL || gfs_msg_right(request->rpc->type) != GFS_RIGHT_FILE) {
         return GFS_OK;
     }

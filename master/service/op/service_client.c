@@ -27,9 +27,17 @@ uint64_t service_requester(const struct rpc_request *request)
     return who != NULL ? index_hash_bytes(who->role, who->name, strlen(who->name)) | 1 : 0;
 }
 
+uint64_t service_retrier(const struct rpc_request *request)
+{
+    const Gfs__Caller *caller = request_caller(request);
+    uint64_t requester = service_requester(request);
+    return caller != NULL ? index_hash_bytes(requester, &caller->uid, sizeof(caller->uid)) | 1
+                          : requester;
+}
+
 bool op_find_done(const struct op *op, ProtobufCBinaryData id, struct opwindow_result *ret_result)
 {
-    return opwindow_find(op->service->parts.window, service_requester(op->request), id.data, id.len,
+    return opwindow_find(op->service->parts.window, service_retrier(op->request), id.data, id.len,
                          op->request->type, ret_result);
 }
 
@@ -37,7 +45,7 @@ void op_record_done(const struct op *op, ProtobufCBinaryData id,
                     const struct opwindow_result *result)
 {
     struct opwindow_result done = *result;
-    done.user = service_requester(op->request);
+    done.user = service_retrier(op->request);
     opwindow_record(op->service->parts.window, id.data, id.len, &done, &op->service->changes);
 }
 

@@ -230,7 +230,9 @@ enum gfs_err service_clients_init(struct service *service) GFS_MUST_CHECK;
 /* A number for the role and name in the requester's certificate; 0: there is none. Clients choose
  * their own ids, so an id counts only together with this number. */
 uint64_t service_requester(const struct rpc_request *request);
-/* opwindow_find and opwindow_record, for the op's requester and type of request. */
+/* The same for the requester together with its caller, to whom an operation id belongs. */
+uint64_t service_retrier(const struct rpc_request *request);
+/* opwindow_find and opwindow_record, for the op's retrier and type of request. */
 bool op_find_done(const struct op *op, ProtobufCBinaryData id, struct opwindow_result *ret_result);
 void op_record_done(const struct op *op, ProtobufCBinaryData id,
                     const struct opwindow_result *result);

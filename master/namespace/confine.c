@@ -1,0 +1,82 @@
+#include "confine.h"
+
+#include <string.h>
+
+#include "inode.h"
+
+/* NULL: the user may go anywhere. */
+static const char *directory_of(const struct auth_ids *ids)
+{
+    const char *directory =
+        ids != NULL && ids->delegation != NULL ? ids->delegation->directory : "/";
+    return strcmp(directory, "/") != 0 ? directory : NULL;
+}
+
+uint32_t ns_confine_scope(const struct auth_ids *ids)
+{
+    const char *directory = directory_of(ids);
+    return directory != NULL ? crc32c(0, directory, strlen(directory)) | 1 : 0;
+}
+
+bool ns_confine_has_path(const struct auth_ids *ids, const void *path_data, size_t path_bytes)
+{
+    const char *directory = directory_of(ids);
+    struct path top, path;
+    struct path_name expected, name;
+    if (directory == NULL) {
+        return true;
+    }
+    if (path_init(&top, directory, strlen(directory)) != GFS_OK ||
+        path_init(&path, path_data, path_bytes) != GFS_OK) {
+        return false;
+    }
+    while (path_next(&top, &expected)) {
+        if (!path_next(&path, &name) || path_name_compare(&name, &expected) != 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* NULL: there is no such directory. */
+static const struct inode *find_top(const struct namespace *ns, const char *directory)
+{
+    struct inode *top = NULL;
+    return ns_lookup(ns, directory, strlen(directory), &top) == GFS_OK && top->is_dir ? top : NULL;
+}
+
+static bool has_dentry(const struct namespace *ns, const struct auth_ids *ids,
+                       const struct inode *top, const struct dentry *dentry)
+{
+    while (dentry->parent != 0 && dentry_inode(ns, dentry) != top) {
+        dentry = dentry_above(ns, dentry);
+    }
+    const struct inode *highest = dentry_inode(ns, dentry);
+    if (dentry->kept) {
+        const struct past *past = slab_at(&ns->past.slab, dentry->past);
+        return ns_confine_has_path(ids, past->text, past->text_bytes);
+    }
+    return highest == top || (highest->anonymous && dentry->since_ms == ns_confine_scope(ids));
+}
+
+bool ns_confine_has(const struct namespace *ns, const struct auth_ids *ids,
+                    const struct inode *inode)
+{
+    const char *directory = directory_of(ids);
+    if (directory == NULL) {
+        return true;
+    }
+    const struct inode *top = find_top(ns, directory);
+    return top != NULL && has_dentry(ns, ids, top, inode_dentry(ns, inode));
+}
+
+bool ns_confine_passes(const struct namespace *ns, const struct auth_ids *ids,
+                       const struct inode *dir)
+{
+    const char *directory = directory_of(ids);
+    const struct inode *above = directory != NULL ? find_top(ns, directory) : NULL;
+    while (above != NULL && above != dir) {
+        above = inode_parent(ns, above);
+    }
+    return above != NULL || ns_confine_has(ns, ids, dir);
+}
