@@ -511,8 +511,14 @@ void lock_table_close(struct lock_table *table, uint64_t session, uint64_t inode
 
 void lock_table_tick(struct lock_table *table, uint64_t now_ms)
 {
-    while (table->reserved != NULL && table->reserved->reserved_until_ms <= now_ms) {
-        remove_waiter(table, table->reserved, now_ms);
+    struct waiter *waiter, *next;
+    DL_FOREACH_SAFE2(table->reserved, waiter, next, reserved_next)
+    {
+        if (waiter->reserved_until_ms > now_ms) {
+            break;
+        }
+        assert(waiter->reserved_until_ms != 0);
+        remove_waiter(table, waiter, now_ms);
     }
 }
 
