@@ -69,7 +69,7 @@ struct gfs_call {
 
 struct gfs_inode_attr {
     size_t struct_size;
-    uint64_t inode;
+    uint64_t inode;      /* 0: the call made it, but it was removed before the reply was repeated */
     uint64_t change;     /* never 0; differs after every change of the data or attributes */
     uint64_t size_bytes; /* with this client's unsynced writes */
     uint64_t rdev;

@@ -24,6 +24,7 @@ void append_init(struct append *append, const struct append_file *file)
     append->fs = file->fs;
     append->path = file->path;
     append->inode = file->inode;
+    append->context = file->context;
     append->chunk_size_bytes = file->chunk_size_bytes;
     pthread_mutex_init(&append->lock, NULL);
     append->producer = fs_producer(file->fs);

@@ -25,6 +25,7 @@ struct append_file {
     const char *path; /* for error texts */
     uint64_t inode;
     uint32_t chunk_size_bytes;
+    const struct context *context; /* may be NULL; stays the caller's too */
 };
 
 void append_init(struct append *append, const struct append_file *file);

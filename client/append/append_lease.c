@@ -32,6 +32,7 @@ enum gfs_err append_lease_get(struct append *append, uint32_t index, uint64_t by
     ProtobufCBinaryData failed[GFS_GOAL_MAX];
     struct tail_reply reply = {.chunk_size_bytes = append->chunk_size_bytes};
     msg.inode = append->inode;
+    msg.context = context_msg(append->context);
     msg.append_bytes = bytes;
     msg.append = index == APPEND_NOWHERE;
     msg.index = msg.append ? 0 : index;
@@ -47,7 +48,8 @@ enum gfs_err append_lease_get(struct append *append, uint32_t index, uint64_t by
                         .arg = &reply,
                         .what = "append",
                         .path = append->path,
-                        .budget_ms = budget_ms};
+                        .budget_ms = budget_ms,
+                        .context = append->context};
     enum gfs_err err = call_master(append->fs, &call);
     if (err != GFS_OK) {
         return err;

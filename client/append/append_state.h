@@ -13,6 +13,7 @@ struct append {
     const char *path;
     uint64_t inode;
     uint32_t chunk_size_bytes;
+    const struct context *context;
 
     pthread_mutex_t lock; /* of the rest; held through an append */
     uint64_t producer;

@@ -24,6 +24,7 @@ struct chunks_list {
     uint32_t next_index;
     uint64_t chunks_in_file;
     bool skips_holes;
+    const struct context *context;
 };
 
 static enum gfs_err chunks_grow(struct chunks_list *list, const Gfs__ChunksReply *reply)
@@ -125,6 +126,7 @@ static enum gfs_err chunks_fetch(struct gfs *fs, const char *path, uint64_t inod
         asked = list->next_index;
         Gfs__ChunksRequest msg = GFS__CHUNKS_REQUEST__INIT;
         msg.inode = inode;
+        msg.context = context_msg(list->context);
         msg.first = asked;
         msg.limit = CHUNKS_PAGE;
         msg.all_replicas = true;
@@ -136,7 +138,8 @@ static enum gfs_err chunks_fetch(struct gfs *fs, const char *path, uint64_t inod
                             .arg = list,
                             .what = "chunks of",
                             .path = path,
-                            .reads = true};
+                            .reads = true,
+                            .context = list->context};
         enum gfs_err err = call_master(fs, &call);
         if (err != GFS_OK)
             return err;
@@ -144,11 +147,11 @@ static enum gfs_err chunks_fetch(struct gfs *fs, const char *path, uint64_t inod
     return GFS_OK;
 }
 
-enum gfs_err file_chunks(struct gfs *fs, const char *path, uint64_t inode, bool skips_holes,
-                         struct gfs_chunk_info **ret_chunks, struct token_pass **ret_passes,
-                         size_t *ret_count)
+/* list: empty but for its options. */
+static enum gfs_err chunks_get(struct gfs *fs, const char *path, uint64_t inode,
+                               struct chunks_list list, struct gfs_chunk_info **ret_chunks,
+                               struct token_pass **ret_passes, size_t *ret_count)
 {
-    struct chunks_list list = {.skips_holes = skips_holes};
     enum gfs_err err = chunks_fetch(fs, path, inode, &list);
     if (err == GFS_OK) {
         struct gfs_chunk_info *chunks = chunks_join(&list);
@@ -170,6 +173,13 @@ enum gfs_err file_chunks(struct gfs *fs, const char *path, uint64_t inode, bool 
     return err;
 }
 
+enum gfs_err file_chunks(struct gfs_file *file, struct gfs_chunk_info **ret_chunks,
+                         struct token_pass **ret_passes, size_t *ret_count)
+{
+    const struct chunks_list list = {.skips_holes = true, .context = file->context};
+    return chunks_get(file->fs, file->path, file->inode, list, ret_chunks, ret_passes, ret_count);
+}
+
 enum gfs_err file_chunks_at(struct gfs *fs, const char *path, struct gfs_chunk_info **ret_chunks,
                             struct token_pass **ret_passes, size_t *ret_count)
 {
@@ -179,7 +189,8 @@ enum gfs_err file_chunks_at(struct gfs *fs, const char *path, struct gfs_chunk_i
         return err;
     if (attr.type != GFS_TYPE_FILE)
         return call_failed(fs, "chunks of", path, GFS_ERR_IS_DIR, "");
-    return file_chunks(fs, path, attr.inode, false, ret_chunks, ret_passes, ret_count);
+    return chunks_get(fs, path, attr.inode, (struct chunks_list){0}, ret_chunks, ret_passes,
+                      ret_count);
 }
 
 enum gfs_err gfs_chunks(struct gfs *fs, const char *path, struct gfs_chunk_info **ret_chunks,
@@ -193,14 +204,13 @@ enum gfs_err gfs_extents(struct gfs_file *file, struct gfs_extent **ret_extents,
 {
     struct gfs_chunk_info *chunks = NULL;
     size_t chunk_count = 0, count = 0;
-    enum gfs_err err =
-        file_chunks(file->fs, file->path, file->inode, true, &chunks, NULL, &chunk_count);
+    enum gfs_err err = file_chunks(file, &chunks, NULL, &chunk_count);
     if (err != GFS_OK) {
         return err;
     }
     struct gfs_extent *extents = calloc(chunk_count + 1, sizeof(*extents));
     for (size_t i = 0; extents != NULL && i < chunk_count; i++) {
-        uint64_t offset = (uint64_t)chunks[i].index * file->reader.chunk_size_bytes;
+        uint64_t offset = (uint64_t)chunks[i].index * file->cache->reader.chunk_size_bytes;
         if (count > 0 && extents[count - 1].offset + extents[count - 1].len_bytes == offset) {
             extents[count - 1].len_bytes += chunks[i].length_bytes;
         } else if (chunks[i].length_bytes > 0) {

@@ -107,35 +107,59 @@ static enum gfs_err file_resolve(struct gfs *fs, const char *path, int flags,
     if (fs->opts.at_ms != 0 && reply->attr.mtime_ms > fs->opts.at_ms)
         return call_failed(fs, "open", path, GFS_ERR_CHANGED, "");
     if ((flags & GFS_OPEN_TRUNCATE) && !reply->created && reply->attr.size_bytes > 0) {
-        err = file_truncate(fs, path, reply->attr.inode, 0);
+        err = file_truncate(fs, path, reply->attr.inode, NULL, 0);
         reply->attr.size_bytes = 0;
     }
     return err;
 }
 
-static void file_free(struct gfs_file *file)
+void file_init(struct gfs_file *file, int flags, struct file_cache *cache,
+               const struct context *context)
 {
-    readahead_release(&file->ahead);
+    pthread_mutex_init(&file->position_lock, NULL);
+    file->fs = cache->reader.fs;
+    file->path = cache->path;
+    file->flags = flags;
+    file->inode = cache->reader.inode;
+    file->cache = cache;
+    file->writer = flags & GFS_OPEN_WRITE ? cache->writer : NULL;
+    file->context = context;
+    append_init(&file->append, &(struct append_file){
+                                   .fs = file->fs,
+                                   .path = file->path,
+                                   .inode = file->inode,
+                                   .chunk_size_bytes = cache->reader.chunk_size_bytes,
+                                   .context = context,
+                               });
+}
+
+void file_release(struct gfs_file *file)
+{
     append_release(&file->append);
     free(file->records.data);
     free(file->lent);
-    writer_free(file->writer);
-    reader_release(&file->reader);
     pthread_mutex_destroy(&file->position_lock);
-    free(file->path);
-    free(file);
 }
+
+enum gfs_err file_check_open(const struct gfs *fs, const char *path, int flags,
+                             const struct gfs_create_options *opts)
+{
+    enum gfs_err err = check_flags(path, flags, opts);
+    if (err == GFS_OK && fs->opts.at_ms != 0 && flags != GFS_OPEN_READ)
+        err = failure_set(GFS_ERR_INVAL, "open %s: a view of an earlier time is read-only", path);
+    if (err == GFS_OK && fs->opts.shadow_reads && flags != GFS_OPEN_READ)
+        err = failure_set(GFS_ERR_INVAL, "open %s: with shadow_reads files can only be read", path);
+    return err;
+}
+
+static enum gfs_err file_close(struct gfs_file *file, bool syncs);
 
 enum gfs_err gfs_open(struct gfs *fs, const char *path, int flags,
                       const struct gfs_create_options *create_opts, struct gfs_file **ret_file)
 {
     enum gfs_err err = call_check_path("open", path);
     if (err == GFS_OK)
-        err = check_flags(path, flags, create_opts);
-    if (err == GFS_OK && fs->opts.at_ms != 0 && flags != GFS_OPEN_READ)
-        err = failure_set(GFS_ERR_INVAL, "open %s: a view of an earlier time is read-only", path);
-    if (err == GFS_OK && fs->opts.shadow_reads && flags != GFS_OPEN_READ)
-        err = failure_set(GFS_ERR_INVAL, "open %s: with shadow_reads files can only be read", path);
+        err = file_check_open(fs, path, flags, create_opts);
     if (err != GFS_OK)
         return err;
     struct create_reply reply = {0};
@@ -145,36 +169,25 @@ enum gfs_err gfs_open(struct gfs *fs, const char *path, int flags,
     struct gfs_file *file = calloc(1, sizeof(*file));
     if (file == NULL)
         return failure_set(GFS_ERR_NO_MEMORY, "open %s: out of memory", path);
-    pthread_mutex_init(&file->position_lock, NULL);
-    file->fs = fs;
-    file->flags = flags;
-    file->inode = reply.attr.inode;
-    file->path = strdup(path);
-    append_init(&file->append, &(struct append_file){
-                                   .fs = fs,
-                                   .path = file->path,
-                                   .inode = file->inode,
-                                   .chunk_size_bytes = reply.attr.chunk_size_bytes,
-                               });
-    err = reader_init(&file->reader, fs, file->path, file->inode, reply.attr.chunk_size_bytes,
-                      reply.attr.size_bytes);
-    readahead_init(&file->ahead, &file->reader);
-    if (err != GFS_OK || file->path == NULL)
-        err = failure_set(GFS_ERR_NO_MEMORY, "open %s: out of memory", path);
-    else if (flags & GFS_OPEN_WRITE)
-        err = writer_new(fs, path, file->inode, reply.attr.chunk_size_bytes,
-                         (flags & GFS_OPEN_ATOMIC) != 0, reply.leased ? &reply.lease : NULL,
-                         &file->writer);
-    if (file->writer != NULL) {
-        unsynced_attach(&file->reader, file->writer);
+    const struct file_cache_args args = {
+        .path = path,
+        .inode = reply.attr.inode,
+        .chunk_size_bytes = reply.attr.chunk_size_bytes,
+        .size_bytes = reply.attr.size_bytes,
+        .flags = flags,
+        .lease = reply.leased ? &reply.lease : NULL,
+        .room_bytes = reply.room_bytes,
+    };
+    struct file_cache *cache;
+    err = file_cache_new(fs, &args, &cache);
+    if (err != GFS_OK) {
+        free(file);
+        return err;
     }
-    if (err == GFS_OK && (flags & GFS_OPEN_ATOMIC))
-        writer_set_room(file->writer, reply.room_bytes);
-    if (err != GFS_OK)
-        file_free(file);
-    else
-        *ret_file = file;
-    return err;
+    file_init(file, flags, cache, NULL);
+    file->close = file_close;
+    *ret_file = file;
+    return GFS_OK;
 }
 
 enum gfs_err gfs_create(struct gfs *fs, const char *path,
@@ -194,9 +207,16 @@ static enum gfs_err file_begin_read(struct gfs_file *file, uint64_t *ret_commits
     *ret_unsynced = false;
     if (!(file->flags & GFS_OPEN_READ))
         return failure_set(GFS_ERR_INVAL, "read %s: the file is not open for reading", file->path);
-    if (file->writer == NULL)
-        return GFS_OK;
-    return unsynced_check(&file->reader, file->writer, ret_commits, ret_unsynced);
+    enum gfs_err err = context_check(file->context, "read", file->path);
+    if (err != GFS_OK || file->cache->writer == NULL)
+        return err;
+    return unsynced_check(&file->cache->reader, file->cache->writer, ret_commits, ret_unsynced);
+}
+
+/* If the session expired during a read, the file's locks may not have protected it. */
+static enum gfs_err file_end_read(const struct gfs_file *file, enum gfs_err err)
+{
+    return err == GFS_OK ? context_check(file->context, "read", file->path) : err;
 }
 
 static enum gfs_err check_range(const struct gfs_file *file, uint64_t offset, size_t len_bytes)
@@ -217,20 +237,26 @@ enum gfs_err gfs_pread(struct gfs_file *file, uint64_t offset, void *buf, size_t
         err = file_begin_read(file, &commits, &unsynced);
     if (unsynced) {
         const struct gfs_range range = {.offset = offset, .buf = buf, .len_bytes = len_bytes};
-        return unsynced_read(&file->reader, file->writer, &range, ret_len_bytes);
+        size_t got_bytes = 0;
+        err = unsynced_read(&file->cache->reader, file->cache->writer, &range, &got_bytes);
+        err = file_end_read(file, err);
+        if (err == GFS_OK) {
+            *ret_len_bytes = got_bytes;
+        }
+        return err;
     }
     uint64_t size_bytes = 0;
     if (err == GFS_OK && file->fs->opts.fresh_reads)
-        err = reader_refresh(&file->reader, offset);
+        err = reader_refresh(&file->cache->reader, offset);
     if (err == GFS_OK)
-        err = reader_size_for(&file->reader, offset + len_bytes, &size_bytes);
+        err = reader_size_for(&file->cache->reader, offset + len_bytes, &size_bytes);
     if (err != GFS_OK)
         return err;
     uint64_t left_bytes = offset < size_bytes ? size_bytes - offset : 0;
     if (left_bytes > len_bytes)
         left_bytes = len_bytes;
     if (left_bytes > 0)
-        err = reader_read(&file->reader, offset, buf, left_bytes);
+        err = file_end_read(file, reader_read(&file->cache->reader, offset, buf, left_bytes));
     if (err == GFS_OK)
         *ret_len_bytes = left_bytes;
     return err;
@@ -245,8 +271,9 @@ static enum gfs_err pread_each(struct gfs_file *file, const struct gfs_range *ra
     }
     enum gfs_err err = GFS_OK;
     for (size_t i = 0; i < count && err == GFS_OK; i++) {
-        err = unsynced_read(&file->reader, file->writer, &ranges[i], &lens_bytes[i]);
+        err = unsynced_read(&file->cache->reader, file->cache->writer, &ranges[i], &lens_bytes[i]);
     }
+    err = file_end_read(file, err);
     if (err == GFS_OK) {
         memcpy(ret_lens_bytes, lens_bytes, count * sizeof(*lens_bytes));
     }
@@ -271,26 +298,31 @@ enum gfs_err gfs_pread_many(struct gfs_file *file, const struct gfs_range *range
         return pread_each(file, ranges, count, ret_lens_bytes);
     }
     if (err == GFS_OK && count > 0 && file->fs->opts.fresh_reads)
-        err = reader_refresh(&file->reader, ranges[0].offset);
+        err = reader_refresh(&file->cache->reader, ranges[0].offset);
     if (err == GFS_OK)
-        err = reader_size_for(&file->reader, end, &size_bytes);
+        err = reader_size_for(&file->cache->reader, end, &size_bytes);
     if (err == GFS_OK)
-        err = read_many(&file->reader, ranges, count, size_bytes);
+        err = file_end_read(file, read_many(&file->cache->reader, ranges, count, size_bytes));
     for (size_t i = 0; i < count && err == GFS_OK; i++)
         ret_lens_bytes[i] = read_many_bytes(&ranges[i], size_bytes);
     return err;
 }
 
-/* Drops what was read ahead if this file has been written since. *ret_may: this read may use
- * read-ahead, which may be older than the call. REQUIRES: position_lock. */
+/* Drops what was read ahead if the file has been written or invalidated since. *ret_may: this read
+ * may use read-ahead, which may be older than the call. REQUIRES: ahead_lock, or the position_lock
+ * of a file that does not share its cache. */
 static enum gfs_err file_check_ahead(struct gfs_file *file, bool *ret_may)
 {
-    uint64_t commits;
+    struct file_cache *cache = file->cache;
+    uint64_t generation;
     bool unsynced;
-    enum gfs_err err = file_begin_read(file, &commits, &unsynced);
-    if (err == GFS_OK && commits != file->ahead_commits) {
-        readahead_reset(&file->ahead);
-        file->ahead_commits = commits;
+    enum gfs_err err = file_begin_read(file, &generation, &unsynced);
+    if (file->shares_cache) {
+        generation += reader_invalidations(&cache->reader);
+    }
+    if (err == GFS_OK && generation != cache->ahead_generation) {
+        readahead_reset(&cache->ahead);
+        cache->ahead_generation = generation;
     }
     *ret_may = !unsynced && !file->fs->opts.fresh_reads;
     return err;
@@ -302,12 +334,16 @@ enum gfs_err gfs_read(struct gfs_file *file, void *buf, size_t len_bytes, size_t
     bool may_read_ahead = false;
     pthread_mutex_lock(&file->position_lock);
     enum gfs_err err = check_range(file, file->position, len_bytes);
+    pthread_mutex_lock(&file->cache->ahead_lock);
     if (err == GFS_OK)
         err = file_check_ahead(file, &may_read_ahead);
+    if (err == GFS_OK && may_read_ahead) {
+        err = readahead_read(&file->cache->ahead, file->position, buf, len_bytes, &got_bytes);
+        err = file_end_read(file, err);
+    }
+    pthread_mutex_unlock(&file->cache->ahead_lock);
     if (err == GFS_OK && !may_read_ahead)
         err = gfs_pread(file, file->position, buf, len_bytes, &got_bytes);
-    else if (err == GFS_OK)
-        err = readahead_read(&file->ahead, file->position, buf, len_bytes, &got_bytes);
     if (err == GFS_OK) {
         file->position += got_bytes;
         *ret_len_bytes = got_bytes;
@@ -338,13 +374,15 @@ enum gfs_err gfs_read_borrow(struct gfs_file *file, uint64_t max_bytes, const vo
     bool may_read_ahead = false;
     pthread_mutex_lock(&file->position_lock);
     enum gfs_err err = check_range(file, file->position, 0);
-    if (err == GFS_OK) {
+    /* A shared buffer cannot be lent: another file's read would take it back. */
+    if (err == GFS_OK && !file->shares_cache) {
         err = file_check_ahead(file, &may_read_ahead);
     }
     if (err == GFS_OK && !may_read_ahead) {
         err = borrow_now(file, max_bytes, ret_data, ret_len_bytes);
     } else if (err == GFS_OK) {
-        err = readahead_borrow(&file->ahead, file->position, max_bytes, ret_data, ret_len_bytes);
+        err = readahead_borrow(&file->cache->ahead, file->position, max_bytes, ret_data,
+                               ret_len_bytes);
     }
     if (err == GFS_OK) {
         file->position += *ret_len_bytes;
@@ -362,9 +400,10 @@ void gfs_seek(struct gfs_file *file, uint64_t offset)
 
 enum gfs_err gfs_fstat(struct gfs_file *file, struct gfs_attr *ret_attr)
 {
+    struct writer *writer = file->cache->writer;
     /* Taken first: a sync in between moves the length from the writer to the master. */
-    uint64_t end_bytes = file->writer != NULL ? writer_unsynced_end(file->writer) : 0;
-    enum gfs_err err = reader_stat(&file->reader, ret_attr);
+    uint64_t end_bytes = writer != NULL ? writer_unsynced_end(writer) : 0;
+    enum gfs_err err = reader_stat(&file->cache->reader, ret_attr);
     if (err == GFS_OK && end_bytes > ret_attr->size_bytes) {
         ret_attr->size_bytes = end_bytes;
     }
@@ -377,7 +416,7 @@ static enum gfs_err file_check_writable(const struct gfs_file *file)
 {
     if (file->writer == NULL)
         return failure_set(GFS_ERR_INVAL, "write %s: the file is not open for writing", file->path);
-    return GFS_OK;
+    return context_check(file->context, "write", file->path);
 }
 
 /* The policy of the file's nearest existing ancestor; NULL if it cannot be fetched. */
@@ -441,65 +480,64 @@ enum gfs_err gfs_write(struct gfs_file *file, const void *buf, size_t len_bytes)
 
 enum gfs_err gfs_sync(struct gfs_file *file)
 {
-    return file->writer != NULL ? writer_sync(file->writer) : GFS_OK;
+    enum gfs_err err = context_check(file->context, "sync", file->path);
+    return err == GFS_OK && file->cache->writer != NULL ? writer_sync(file->cache->writer) : err;
 }
 
 enum gfs_err gfs_ftruncate(struct gfs_file *file, uint64_t size_bytes)
 {
     enum gfs_err err = file_check_writable(file);
-    if (err == GFS_OK) {
-        err = writer_sync(file->writer);
-    }
-    if (err != GFS_OK) {
-        return err;
-    }
-    err = file_truncate(file->fs, file->path, file->inode, size_bytes);
-    /* Also after an error, which may have come after the truncation. */
-    writer_note_truncation(file->writer, size_bytes);
-    reader_limit_size(&file->reader, size_bytes);
-    return err;
+    return err == GFS_OK ? file_cache_truncate(file->cache, file->context, size_bytes) : err;
 }
 
 /* ---- close --------------------------------------------------------------------------------- */
 
 /* Best effort: if this fails, the master drops the file once its keep-alives stop. */
-static void file_drop_anonymous(struct gfs_file *file)
+void file_drop_anonymous(struct gfs *fs, uint64_t inode, const struct context *context)
 {
     char kept[FAILURE_TEXT_MAX_BYTES];
     strcpy(kept, failure_text());
     Gfs__AbandonRequest msg = GFS__ABANDON_REQUEST__INIT;
-    msg.inode = file->inode;
+    msg.inode = inode;
+    msg.context = context_msg(context);
     struct call call = {.type = GFS_MSG_ABANDON,
                         .msg = &msg.base,
                         .what = "abandon",
-                        .path = file->path,
-                        .budget_ms = FILE_ABANDON_TIMEOUT_MS};
-    enum gfs_err err = call_master(file->fs, &call);
+                        .budget_ms = FILE_ABANDON_TIMEOUT_MS,
+                        .context = context};
+    enum gfs_err err = call_master(fs, &call);
     if (err != GFS_OK)
         failure_set(err, "%s", kept);
 }
 
+static enum gfs_err file_close(struct gfs_file *file, bool syncs)
+{
+    enum gfs_err err = GFS_OK;
+    if (syncs && file_is_atomic(file)) {
+        Gfs__PublishRequest publish = GFS__PUBLISH_REQUEST__INIT;
+        publish.path = call_bytes(file->path);
+        publish.replace = (file->flags & GFS_OPEN_EXCLUSIVE) == 0;
+        err = writer_publish(file->writer, &publish, NULL);
+    } else if (syncs) {
+        err = gfs_sync(file);
+    }
+    if (file_is_atomic(file) && (!syncs || err != GFS_OK)) {
+        file_drop_anonymous(file->fs, file->inode, NULL);
+    }
+    file_release(file);
+    file_cache_free(file->cache);
+    free(file);
+    return err;
+}
+
 enum gfs_err gfs_close(struct gfs_file *file)
 {
-    if (file == NULL)
-        return GFS_OK;
-    enum gfs_err err = GFS_OK;
-    if (file_is_atomic(file)) {
-        err = writer_publish(file->writer, (file->flags & GFS_OPEN_EXCLUSIVE) == 0);
-        if (err != GFS_OK)
-            file_drop_anonymous(file);
-    } else if (file->writer != NULL) {
-        err = writer_sync(file->writer);
-    }
-    file_free(file);
-    return err;
+    return file != NULL ? file->close(file, true) : GFS_OK;
 }
 
 void gfs_abandon(struct gfs_file *file)
 {
-    if (file == NULL)
-        return;
-    if (file_is_atomic(file))
-        file_drop_anonymous(file);
-    file_free(file);
+    if (file != NULL) {
+        file->close(file, false);
+    }
 }

@@ -20,38 +20,76 @@ struct record_buffer {
     size_t len_bytes;
 };
 
+/* What is known of an inode's data, and its unsynced writes. Open files may share one. */
+struct file_cache {
+    char *path;            /* for error texts */
+    struct writer *writer; /* NULL: it cannot be written */
+    struct reader reader;
+
+    pthread_mutex_t ahead_lock; /* of the rest; taken after a file's position_lock */
+    struct readahead ahead;
+    uint64_t ahead_generation; /* of the writer and the reader, when read-ahead began */
+};
+
+struct file_cache_args {
+    const char *path;
+    uint64_t inode;
+    uint32_t chunk_size_bytes;
+    uint64_t size_bytes;
+    int flags;                       /* WRITE and ATOMIC count */
+    const struct write_lease *lease; /* of chunk 0; may be NULL */
+    uint64_t room_bytes;             /* of an ATOMIC file */
+    const struct context *context;   /* may be NULL; must outlive the cache */
+};
+
+/* Both set the error text. */
+enum gfs_err file_cache_new(struct gfs *fs, const struct file_cache_args *args,
+                            struct file_cache **ret_cache) GFS_MUST_CHECK;
+enum gfs_err file_cache_truncate(struct file_cache *cache, const struct context *context,
+                                 uint64_t size_bytes) GFS_MUST_CHECK;
+void file_cache_free(struct file_cache *cache);
+
 struct gfs_file {
     /* set at open, then only read */
     struct gfs *fs;
-    char *path;
+    const char *path; /* the cache's */
     int flags;
     uint64_t inode;
-    struct writer *writer; /* NULL: open for reading only */
-
-    struct reader reader;
+    struct file_cache *cache;
+    struct writer *writer;         /* the cache's; NULL: open for reading only */
+    const struct context *context; /* NULL: from gfs_open */
+    bool shares_cache;
+    /* Ends the file, and frees it and what it owns. syncs: gfs_close; else gfs_abandon. */
+    enum gfs_err (*close)(struct gfs_file *file, bool syncs);
 
     pthread_mutex_t position_lock; /* of the rest; held through gfs_read and gfs_write */
     uint64_t position;
-    struct readahead ahead;
-    uint64_t ahead_commits; /* the writer's commit count when read-ahead began */
-    uint8_t *lent;          /* gfs_read_borrow's buffer when it may not read ahead */
+    uint8_t *lent; /* gfs_read_borrow's buffer when it may not read ahead */
 
     struct append append;
     struct record_buffer records;
 };
 
-/* chunks.c: like gfs_chunks, but by inode, even if the path now names another file. *ret_passes:
- * malloc'd, one per replica in chunk order; ret_passes may be NULL. skips_holes: holes are left
- * out. */
-enum gfs_err file_chunks(struct gfs *fs, const char *path, uint64_t inode, bool skips_holes,
-                         struct gfs_chunk_info **ret_chunks, struct token_pass **ret_passes,
-                         size_t *ret_count) GFS_MUST_CHECK;
-/* The same for the file now at `path`. */
+/* For a zeroed file. The caller sets `close`; cache and context stay the caller's. */
+void file_init(struct gfs_file *file, int flags, struct file_cache *cache,
+               const struct context *context);
+void file_release(struct gfs_file *file);
+/* Whether the arguments of gfs_open are valid. Sets the error text. */
+enum gfs_err file_check_open(const struct gfs *fs, const char *path, int flags,
+                             const struct gfs_create_options *opts) GFS_MUST_CHECK;
+/* Deletes an ATOMIC file that will not be published. Keeps the error text. */
+void file_drop_anonymous(struct gfs *fs, uint64_t inode, const struct context *context);
+
+/* chunks.c: like gfs_chunks, for an open file and without holes. *ret_passes: malloc'd, one per
+ * replica in chunk order; ret_passes may be NULL. */
+enum gfs_err file_chunks(struct gfs_file *file, struct gfs_chunk_info **ret_chunks,
+                         struct token_pass **ret_passes, size_t *ret_count) GFS_MUST_CHECK;
+/* The same for the file now at `path`, with its holes. */
 enum gfs_err file_chunks_at(struct gfs *fs, const char *path, struct gfs_chunk_info **ret_chunks,
                             struct token_pass **ret_passes, size_t *ret_count) GFS_MUST_CHECK;
 /* meta.c: truncates by inode. Sets the error text. */
 enum gfs_err file_truncate(struct gfs *fs, const char *path, uint64_t inode,
-                           uint64_t size_bytes) GFS_MUST_CHECK;
+                           const struct context *context, uint64_t size_bytes) GFS_MUST_CHECK;
 /* path: where msg is to change something; ret_changed may be NULL. */
 enum gfs_err file_setattr(struct gfs *fs, const char *what, const char *path,
                           Gfs__SetattrRequest *msg, uint64_t *ret_changed) GFS_MUST_CHECK;

@@ -263,7 +263,7 @@ static enum gfs_err sum_once(struct gfs *fs, const char *path, void *out)
         return err;
     err = gfs_fstat(sum.file, &attr);
     if (err == GFS_OK)
-        err = file_chunks(fs, path, sum.file->inode, true, &chunks, &passes, &count);
+        err = file_chunks(sum.file, &chunks, &passes, &count);
     if (err == GFS_OK)
         err = sum_file(&sum, &attr, chunks, passes, count);
     gfs_free(chunks);

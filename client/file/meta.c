@@ -178,18 +178,21 @@ enum gfs_err gfs_snapshot(struct gfs *fs, const char *from, const char *to)
     return call_master(fs, &call);
 }
 
-enum gfs_err file_truncate(struct gfs *fs, const char *path, uint64_t inode, uint64_t size_bytes)
+enum gfs_err file_truncate(struct gfs *fs, const char *path, uint64_t inode,
+                           const struct context *context, uint64_t size_bytes)
 {
     uint8_t id[FS_ID_BYTES];
     fs_make_id(fs, id);
     Gfs__TruncateRequest msg = GFS__TRUNCATE_REQUEST__INIT;
     msg.inode = inode;
     msg.length = size_bytes;
+    msg.context = context_msg(context);
     msg.op_id = (ProtobufCBinaryData){.len = sizeof(id), .data = id};
     struct call call = {.type = GFS_MSG_TRUNCATE,
                         .msg = &msg.base,
                         .what = "truncate",
-                        .path = path};
+                        .path = path,
+                        .context = context};
     return call_master(fs, &call);
 }
 
@@ -204,7 +207,7 @@ enum gfs_err gfs_truncate(struct gfs *fs, const char *path, uint64_t size_bytes)
         return err;
     if (attr.type != GFS_TYPE_FILE)
         return call_failed(fs, "truncate", path, GFS_ERR_IS_DIR, "");
-    return file_truncate(fs, path, attr.inode, size_bytes);
+    return file_truncate(fs, path, attr.inode, NULL, size_bytes);
 }
 
 static enum gfs_err setattr_take(void *arg, const ProtobufCMessage *msg)

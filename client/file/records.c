@@ -56,7 +56,7 @@ enum gfs_err gfs_read_record(struct gfs_file *file, uint64_t *offset, const void
                              size_t *ret_len_bytes)
 {
     uint64_t at = *offset;
-    uint32_t chunk_bytes = file->reader.chunk_size_bytes;
+    uint32_t chunk_bytes = file->cache->reader.chunk_size_bytes;
     for (;;) {
         struct record_header header;
         size_t have = 0;
@@ -116,8 +116,10 @@ enum gfs_err gfs_wait(struct gfs_file *file, uint64_t offset, uint32_t timeout_m
                             .take = wait_take,
                             .arg = &attr,
                             .what = "wait for",
-                            .path = file->path};
+                            .path = file->path,
+                            .context = file->context};
         msg.inode = file->inode;
+        msg.context = context_msg(file->context);
         msg.offset = offset;
         msg.timeout_ms = left_ms < RECORDS_WAIT_MS ? (uint32_t)left_ms : RECORDS_WAIT_MS;
         call.budget_ms = msg.timeout_ms + RECORDS_SPARE_MS;
@@ -140,7 +142,7 @@ enum gfs_err gfs_wait(struct gfs_file *file, uint64_t offset, uint32_t timeout_m
 
 size_t gfs_record_max(const struct gfs_file *file)
 {
-    return record_max(file->reader.chunk_size_bytes);
+    return record_max(file->cache->reader.chunk_size_bytes);
 }
 
 static enum gfs_err check_records(const struct gfs_file *file, const struct gfs_record *records,
@@ -155,7 +157,7 @@ static enum gfs_err check_records(const struct gfs_file *file, const struct gfs_
                 GFS_ERR_TOO_LARGE,
                 "append %s: a record of %zu bytes; the limit is %zu, a quarter of its chunk size",
                 file->path, records[i].len_bytes, gfs_record_max(file));
-    return GFS_OK;
+    return context_check(file->context, "append", file->path);
 }
 
 enum gfs_err gfs_append_many(struct gfs_file *file, const struct gfs_record *records, size_t count,

@@ -32,14 +32,6 @@ void reader_release(struct reader *reader)
     pthread_mutex_destroy(&reader->lock);
 }
 
-uint64_t reader_size(struct reader *reader)
-{
-    pthread_mutex_lock(&reader->lock);
-    uint64_t size_bytes = reader->size_bytes;
-    pthread_mutex_unlock(&reader->lock);
-    return size_bytes;
-}
-
 static void reader_forget(struct reader *reader)
 {
     pthread_mutex_lock(&reader->lock);
@@ -128,15 +120,18 @@ static enum gfs_err locations_fetch(struct reader *reader, uint32_t first, uint3
     msg.shadow_ms = fs_shadow_ms(reader->fs);
     struct locations_reply reply = {.fs = reader->fs};
     pthread_mutex_lock(&reader->lock);
-    uint64_t commits = reader->commits;
+    uint64_t commits = reader->commits, invalidations = reader->invalidations;
+    const struct context *context = reader->context;
     pthread_mutex_unlock(&reader->lock);
+    msg.context = context_msg(context);
     struct call call = {.type = GFS_MSG_CHUNKS,
                         .msg = &msg.base,
                         .take = locations_take,
                         .arg = &reply,
                         .what = "read",
                         .path = reader->path,
-                        .reads = true};
+                        .reads = true,
+                        .context = context};
     enum gfs_err err = call_master(reader->fs, &call);
     if (err != GFS_OK) {
         locations_drop(&reply);
@@ -146,7 +141,8 @@ static enum gfs_err locations_fetch(struct reader *reader, uint32_t first, uint3
     if (ret_first != NULL)
         *ret_first = listed ? location_ref(reply.locations[0]) : NULL;
     pthread_mutex_lock(&reader->lock);
-    for (size_t i = 0; i < reply.count && commits == reader->commits; i++)
+    reader->size_is_stale = invalidations != reader->invalidations;
+    for (size_t i = 0; i < reply.count && commits == reader->commits && !reader->size_is_stale; i++)
         location_cache_put(&reader->cache, location_ref(reply.locations[i]));
     reader->size_bytes = reply.attr.size_bytes;
     pthread_mutex_unlock(&reader->lock);
@@ -170,16 +166,18 @@ enum gfs_err reader_refresh(struct reader *reader, uint64_t offset)
 
 enum gfs_err reader_size_for(struct reader *reader, uint64_t end, uint64_t *ret_size_bytes)
 {
-    uint64_t size_bytes = reader_size(reader);
-    if (end > size_bytes) {
+    pthread_mutex_lock(&reader->lock);
+    struct gfs_attr attr = {.size_bytes = reader->size_bytes};
+    bool is_stale = reader->size_is_stale;
+    pthread_mutex_unlock(&reader->lock);
+    if (end > attr.size_bytes || is_stale) {
+        uint64_t offset = end > attr.size_bytes ? attr.size_bytes : end - (end > 0);
         enum gfs_err err =
-            locations_fetch(reader, (uint32_t)(size_bytes / reader->chunk_size_bytes), 1, NULL,
-                            NULL);
+            locations_fetch(reader, (uint32_t)(offset / reader->chunk_size_bytes), 1, &attr, NULL);
         if (err != GFS_OK)
             return err;
-        size_bytes = reader_size(reader);
     }
-    *ret_size_bytes = size_bytes;
+    *ret_size_bytes = attr.size_bytes;
     return GFS_OK;
 }
 

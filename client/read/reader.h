@@ -33,7 +33,10 @@ struct reader {
     uint32_t (*stored_bytes)(void *arg, const struct location *location);
     void *stored_arg;
 
-    pthread_mutex_t lock; /* of the rest */
+    pthread_mutex_t lock;          /* of the rest */
+    const struct context *context; /* of its requests; NULL: none */
+    uint64_t invalidations;        /* so far */
+    bool size_is_stale;            /* size_bytes may predate the last of them */
     struct location_cache cache;
     uint64_t size_bytes;         /* of the file, as last told */
     uint64_t commits;            /* of the file's own writer, when the cache was last emptied */
@@ -65,8 +68,6 @@ enum gfs_err reader_init(struct reader *reader, struct gfs *fs, const char *path
                          uint32_t chunk_size_bytes, uint64_t size_bytes) GFS_MUST_CHECK;
 void reader_release(struct reader *reader);
 
-/* As last told by the master. */
-uint64_t reader_size(struct reader *reader);
 /* Asks the master for the attributes; what was known of locations stays. */
 enum gfs_err reader_stat(struct reader *reader, struct gfs_attr *ret_attr) GFS_MUST_CHECK;
 /* commits: the generation of the file's own writer. Drops all cached locations if it has changed.
@@ -86,6 +87,32 @@ static inline void reader_limit_size(struct reader *reader, uint64_t size_bytes)
     if (reader->size_bytes > size_bytes) {
         reader->size_bytes = size_bytes;
     }
+    pthread_mutex_unlock(&reader->lock);
+}
+
+/* Another client may have changed the file: later reads ask the master again. Any thread. */
+static inline void reader_invalidate(struct reader *reader)
+{
+    pthread_mutex_lock(&reader->lock);
+    location_cache_release(&reader->cache);
+    reader->invalidations++;
+    reader->size_is_stale = true;
+    pthread_mutex_unlock(&reader->lock);
+}
+
+static inline uint64_t reader_invalidations(struct reader *reader)
+{
+    pthread_mutex_lock(&reader->lock);
+    uint64_t invalidations = reader->invalidations;
+    pthread_mutex_unlock(&reader->lock);
+    return invalidations;
+}
+
+/* The context must outlive the reader. */
+static inline void reader_set_context(struct reader *reader, const struct context *context)
+{
+    pthread_mutex_lock(&reader->lock);
+    reader->context = context;
     pthread_mutex_unlock(&reader->lock);
 }
 

@@ -2,6 +2,8 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
+#include <sys/stat.h>
 
 #include "gfs_limits.h"
 
@@ -31,6 +33,68 @@ enum gfs_err attr_take(const Gfs__Attr *attr, struct gfs_attr *ret_attr)
         .ctime_ms = attr->ctime_ms,
     };
     return GFS_OK;
+}
+
+static void split_time(int64_t ms, uint32_t extra_ns, int64_t *ret_s, uint32_t *ret_ns)
+{
+    int64_t rest_ms = ms % 1000;
+    *ret_s = ms / 1000 - (rest_ms < 0);
+    *ret_ns = (uint32_t)(rest_ms < 0 ? rest_ms + 1000 : rest_ms) * 1000000 + extra_ns % 1000000;
+}
+
+enum gfs_err attr_take_inode(const Gfs__Attr *attr, struct gfs_inode_attr *ret_attr)
+{
+    struct gfs_attr plain;
+    enum gfs_err err = attr_take(attr, &plain);
+    if (err != GFS_OK) {
+        return err;
+    }
+    bool is_old = attr->format == 0;
+    uint32_t format = attr->format & S_IFMT;
+    if (is_old) {
+        format = plain.type == GFS_TYPE_DIR ? S_IFDIR : GFS_IS_LINK(plain.mode) ? S_IFLNK : S_IFREG;
+    }
+    *ret_attr = (struct gfs_inode_attr){
+        .struct_size = sizeof(*ret_attr),
+        .inode = attr->inode,
+        .change = attr->change,
+        .size_bytes = attr->length,
+        .rdev = attr->rdev,
+        .mode = format | (attr->mode & 07777),
+        .nlink = is_old ? 1 : attr->nlink,
+        .uid = attr->uid,
+        .gid = attr->gid,
+        .goal = attr->goal,
+        .chunk_size_bytes = attr->chunk_size,
+        .chunk_count = attr->chunk_count,
+        .entry_count = attr->entry_count,
+        .has_xattrs = attr->has_xattrs,
+    };
+    split_time(is_old ? attr->mtime_ms : attr->atime_ms, attr->atime_extra_ns, &ret_attr->atime_s,
+               &ret_attr->atime_ns);
+    split_time(attr->mtime_ms, attr->mtime_extra_ns, &ret_attr->mtime_s, &ret_attr->mtime_ns);
+    split_time(attr->ctime_ms, attr->ctime_extra_ns, &ret_attr->ctime_s, &ret_attr->ctime_ns);
+    return GFS_OK;
+}
+
+enum gfs_err attr_take_made(const Gfs__Attr *attr, struct gfs_inode_attr *ret_attr)
+{
+    if (attr != NULL) {
+        return attr_take_inode(attr, ret_attr);
+    }
+    *ret_attr = (struct gfs_inode_attr){.struct_size = sizeof(*ret_attr)};
+    return GFS_OK;
+}
+
+void attr_give_inode(const struct gfs_inode_attr *attr, struct gfs_inode_attr *ret_attr)
+{
+    if (ret_attr == NULL || ret_attr->struct_size < sizeof(ret_attr->struct_size)) {
+        return;
+    }
+    size_t size = ret_attr->struct_size;
+    memset(ret_attr, 0, size);
+    memcpy(ret_attr, attr, MIN(size, sizeof(*attr)));
+    ret_attr->struct_size = size;
 }
 
 void attr_take_token(const ProtobufCBinaryData *token, struct token_held *ret_token)

@@ -3,11 +3,18 @@
 #define CLIENT_ATTR_H
 
 #include "common/token/token.h"
-#include "gfs.h"
+#include "gfs_inode.h"
 #include "master.pb-c.h"
 
 /* PROTO when the message lacks them or makes no sense; *ret_attr is untouched then. */
 enum gfs_err attr_take(const Gfs__Attr *attr, struct gfs_attr *ret_attr) GFS_MUST_CHECK;
+/* The same, with all fields. Those that an older master does not send are derived. */
+enum gfs_err attr_take_inode(const Gfs__Attr *attr, struct gfs_inode_attr *ret_attr) GFS_MUST_CHECK;
+/* The same for a change: its retry has no attributes if the inode is gone by then, and gives zeros.
+ */
+enum gfs_err attr_take_made(const Gfs__Attr *attr, struct gfs_inode_attr *ret_attr) GFS_MUST_CHECK;
+/* Fills the caller's struct, which may be NULL, up to its struct_size. */
+void attr_give_inode(const struct gfs_inode_attr *attr, struct gfs_inode_attr *ret_attr);
 /* An oversized token is treated as absent; the chunkserver will report that. */
 void attr_take_token(const ProtobufCBinaryData *token, struct token_held *ret_token);
 void attr_take_pass(const Gfs__Replica *replica, struct token_pass *ret_pass);

@@ -11,6 +11,7 @@
 #include "client/retry/retry.h"
 #include "common/loop/loop.h"
 #include "failure.h"
+#include "inode.pb-c.h"
 #include "master.pb-c.h"
 
 #define CALL_SHADOW_MS  2000u /* timeout per follower */
@@ -76,6 +77,10 @@ static uint32_t age_of(enum gfs_msg type, const ProtobufCMessage *msg)
         return ((const Gfs__ReaddirReply *)msg)->age_ms;
     case GFS_MSG_CHUNKS:
         return ((const Gfs__ChunksReply *)msg)->age_ms;
+    case GFS_MSG_READLINK:
+        return ((const Gfs__ReadlinkReply *)msg)->age_ms;
+    case GFS_MSG_GETXATTR:
+        return ((const Gfs__GetxattrReply *)msg)->age_ms;
     default:
         return 0;
     }
@@ -142,6 +147,7 @@ static enum gfs_err call_once(struct gfs *fs, struct call_wait *wait, uint32_t t
         .timeout_ms = MAX(timeout_ms, MIN(CALL_TRY_MIN_MS, fs->opts.timeout_ms)),
         .done = done,
         .arg = wait,
+        .features = context_features(wait->call->context),
     };
     rpc_client_call(fs->rpc, wait->addr, &args);
     while (sem_wait(&wait->answered) != 0) {
@@ -212,7 +218,9 @@ enum gfs_err call_master(struct gfs *fs, const struct call *call)
     enum gfs_err err;
     uint32_t wait_ms;
     for (;;) {
-        if (call->reads && fs->opts.shadow_reads) {
+        if (context_has_expired(call->context)) {
+            err = GFS_ERR_SESSION_EXPIRED;
+        } else if (call->reads && fs->opts.shadow_reads) {
             err = call_any(fs, &wait, &retry);
         } else if (call->any) {
             err = call_first(fs, &wait, &retry);
@@ -226,10 +234,93 @@ enum gfs_err call_master(struct gfs *fs, const struct call *call)
         if (!leader_moved(&fs->leader, wait.addr))
             call_sleep_ms(wait_ms);
     }
+    context_note(call->context, err);
     if (err != GFS_OK)
         call_failed(fs, call->what, call->path, err, wait.detail);
     sem_destroy(&wait.answered);
     return err;
+}
+
+/* ---- without waiting ------------------------------------------------------------------------ */
+
+static void async_answered(void *arg, const struct rpc_answer *answer);
+
+static void async_send(struct call_async *async)
+{
+    struct gfs *fs = async->fs;
+    uint32_t left_ms = retry_left_ms(&async->retry, loop_now_ms());
+    const struct rpc_call_args args = {
+        .type = async->call->type,
+        .msg = async->call->msg,
+        .timeout_ms = MAX(left_ms, MIN(CALL_TRY_MIN_MS, fs->opts.timeout_ms)),
+        .done = async_answered,
+        .arg = async,
+        .features = context_features(async->call->context),
+    };
+    leader_addr(&fs->leader, async->addr);
+    leader_call(&fs->leader, &args);
+}
+
+static void async_timer_fired(struct loop_timer *timer)
+{
+    async_send((struct call_async *)((char *)timer - offsetof(struct call_async, timer)));
+}
+
+/* False: the call has failed. */
+static bool async_retry(struct call_async *async, enum gfs_err err, uint32_t hint_ms)
+{
+    struct gfs *fs = async->fs;
+    uint32_t wait_ms;
+    if (masters_is_fault(err) && leader_is_list(&fs->leader)) {
+        /* Each try also searches for the new leader. */
+        async->retry.tries = MIN(async->retry.tries, RETRY_FREQUENT_TRIES - 1);
+    }
+    if (!fs_retry(fs, &async->retry, err, hint_ms, &wait_ms)) {
+        return false;
+    }
+    if (context_has_expired(async->call->context)) {
+        async->err = GFS_ERR_SESSION_EXPIRED;
+        return false;
+    }
+    if (!async->has_timer) {
+        async->has_timer = loop_timer_init(&async->timer, fs->loop, async_timer_fired) == GFS_OK;
+    }
+    if (async->has_timer) {
+        loop_timer_arm(&async->timer, leader_moved(&fs->leader, async->addr) ? 0 : wait_ms);
+    }
+    return async->has_timer;
+}
+
+static void async_answered(void *arg, const struct rpc_answer *answer)
+{
+    struct call_async *async = arg;
+    const struct call *call = async->call;
+    enum gfs_err err = answer->err;
+    if (err == GFS_OK && call->take != NULL) {
+        err = call->take(call->arg, answer->msg);
+    }
+    if (!tells_less(err, async->err)) {
+        async->err = err;
+        snprintf(async->detail, sizeof(async->detail), "%s", answer->detail);
+    }
+    if (err != GFS_OK && async_retry(async, err, answer->retry_after_ms)) {
+        return;
+    }
+    if (async->has_timer) {
+        loop_timer_release(&async->timer);
+    }
+    context_note(call->context, async->err);
+    async->done(async);
+}
+
+void call_master_async(struct gfs *fs, struct call_async *async)
+{
+    uint32_t budget_ms = async->call->budget_ms;
+    async->fs = fs;
+    async->err = GFS_OK;
+    async->has_timer = false;
+    retry_init(&async->retry, loop_now_ms(), budget_ms != 0 ? budget_ms : fs->opts.timeout_ms);
+    async_send(async);
 }
 
 /* ---- many calls ---------------------------------------------------------------------------- */

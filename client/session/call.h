@@ -8,6 +8,7 @@
 
 #include <protobuf-c/protobuf-c.h>
 
+#include "context.h"
 #include "fs.h"
 
 /* Copies out of the answer what is wanted; on the loop's thread, which must not be held up. */
@@ -27,10 +28,30 @@ struct call {
     bool reads;
     /* Any master can answer it; the leader is preferred. */
     bool any;
+    const struct context *context; /* that of msg; NULL: it has none */
 };
 
 /* Sets the thread's error text on failure. */
 enum gfs_err call_master(struct gfs *fs, const struct call *call) GFS_MUST_CHECK;
+
+/* call_master without waiting, for calls that go to the leader only. */
+struct call_async {
+    /* Set by the caller. `done` runs once, on the loop's thread, and may free this struct. */
+    const struct call *call;
+    void (*done)(struct call_async *async);
+    /* The result, for call_failed. */
+    enum gfs_err err;
+    char detail[RPC_DETAIL_MAX_BYTES];
+
+    struct gfs *fs;
+    struct retry retry;
+    struct loop_timer timer;
+    bool has_timer;
+    char addr[ADDR_TEXT_MAX_BYTES];
+};
+/* Any thread. REQUIRES: gfs_disconnect waits for `done`. */
+void call_master_async(struct gfs *fs, struct call_async *async);
+
 /* The same request type for many messages, CALL_MANY_WINDOW in flight. msgs(arg, i) gives the
  * i-th, which is consumed before the next is asked for; take(arg, i, msg) its answer; ret_errs[i]
  * its fate. Returns the first error, or GFS_OK. */

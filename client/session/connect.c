@@ -275,10 +275,17 @@ void gfs_disconnect(struct gfs *fs)
 {
     if (fs == NULL)
         return;
+    struct fs_extension *inodes = atomic_load(&fs->inodes);
+    if (inodes != NULL) {
+        inodes->stop(inodes);
+    }
     receivers_release(&fs->receivers);
     if (fs->rpc != NULL)
         rpc_client_free(fs->rpc);
     loop_drain(fs->loop);
+    if (inodes != NULL) {
+        inodes->free(inodes);
+    }
     keep_alive_release(&fs->keep_alive);
     loop_free(fs->loop);
     auth_free(fs->auth);

@@ -19,6 +19,12 @@
 
 #define FS_ID_BYTES 16 /* of an op_id and a data_id */
 
+/* State that a higher module adds to a connection on first use. gfs_disconnect ends it. */
+struct fs_extension {
+    void (*stop)(struct fs_extension *extension); /* while calls still work */
+    void (*free)(struct fs_extension *extension); /* once the loop is drained */
+};
+
 struct gfs {
     /* set by gfs_connect, then only read */
     struct loop *loop;
@@ -40,6 +46,7 @@ struct gfs {
     struct receivers receivers;
 
     /* any thread, atomic */
+    struct fs_extension *_Atomic inodes; /* of client/inode; NULL: not used yet */
     uint64_t counter;
     uint64_t chance;
     uint32_t shadow_oldest_ms;  /* age of the stalest follower reply */

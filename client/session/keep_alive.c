@@ -12,10 +12,11 @@ static void ignore_answer(void *arg, const struct rpc_answer *answer)
 }
 
 /* An empty commit changes nothing but the time at which the client was last heard from. */
-static void send_one(struct keep_alive *keep, uint64_t inode)
+static void send_one(struct keep_alive *keep, const struct keep_alive_file *file)
 {
     Gfs__CommitRequest msg = GFS__COMMIT_REQUEST__INIT;
-    msg.inode = inode;
+    msg.inode = file->inode;
+    msg.context = context_msg(file->context);
     const struct rpc_call_args args = {
         .type = GFS_MSG_COMMIT,
         .msg = &msg.base,
@@ -38,7 +39,7 @@ static void send_due(struct keep_alive *keep)
     uint64_t now_ms = loop_now_ms();
     while (keep->files != NULL && keep->files->due_ms <= now_ms) {
         struct keep_alive_file *file = keep->files;
-        send_one(keep, file->inode);
+        send_one(keep, file);
         DL_DELETE(keep->files, file);
         enqueue(keep, file);
     }

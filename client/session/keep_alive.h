@@ -10,11 +10,13 @@
 #include <pthread.h>
 
 #include "common/loop/loop.h"
+#include "context.h"
 #include "leader.h"
 
 /* The caller embeds it in its file. */
 struct keep_alive_file {
     uint64_t inode;
+    const struct context *context; /* set by the caller; may be NULL */
     uint64_t due_ms;
     struct keep_alive_file *prev, *next;
 };

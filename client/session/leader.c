@@ -243,6 +243,12 @@ enum gfs_err leader_note(struct leader *leader, const char *addr, const struct r
     enum gfs_err err = answer->err;
 
     pthread_mutex_lock(&leader->lock);
+    if (err == GFS_ERR_UNSUPPORTED && answer->term == 0) {
+        /* Nothing was sent to this older master. Find out whether it still leads. */
+        pthread_mutex_unlock(&leader->lock);
+        learn(leader, addr);
+        return err;
+    }
     no_more_silent(leader, addr);
     if (!masters_is_fault(err)) {
         if (!masters_answered(masters, addr, answer->term))

@@ -7,6 +7,7 @@
 
 #include "attr.h"
 #include "call.h"
+#include "context.h"
 #include "failure.h"
 #include "fs.h"
 #include "leader.h"

@@ -61,6 +61,7 @@ static enum gfs_err relocate(struct writer *writer, uint32_t index, bool *ret_ch
 {
     Gfs__ChunksRequest msg = GFS__CHUNKS_REQUEST__INIT;
     msg.inode = writer->inode;
+    msg.context = context_msg(writer->context);
     msg.first = index;
     msg.limit = 1;
     struct relocate_reply reply = {.index = index};
@@ -69,7 +70,8 @@ static enum gfs_err relocate(struct writer *writer, uint32_t index, bool *ret_ch
                         .take = relocate_take,
                         .arg = &reply,
                         .what = "commit",
-                        .path = writer->path};
+                        .path = writer->path,
+                        .context = writer->context};
     enum gfs_err err = call_master(writer->fs, &call);
     return err == GFS_OK ? take_place(writer, &reply, ret_changed) : err;
 }
@@ -85,6 +87,7 @@ static enum gfs_err get_own(struct writer *writer, uint32_t index)
 {
     Gfs__LeaseRequest msg = GFS__LEASE_REQUEST__INIT;
     msg.inode = writer->inode;
+    msg.context = context_msg(writer->context);
     msg.index = index;
     msg.has_uncommitted = true;
     struct relocate_reply reply = {.index = index, .chunk_size_bytes = writer->chunk_size_bytes};
@@ -93,7 +96,8 @@ static enum gfs_err get_own(struct writer *writer, uint32_t index)
                         .take = own_take,
                         .arg = &reply,
                         .what = "commit",
-                        .path = writer->path};
+                        .path = writer->path,
+                        .context = writer->context};
     enum gfs_err err = call_master(writer->fs, &call);
     bool changed;
     return err == GFS_OK ? take_place(writer, &reply, &changed) : err;
@@ -113,6 +117,11 @@ static enum gfs_err follow_chunks(struct writer *writer, const struct write_comm
     for (size_t i = 0; err == GFS_OK && !any_changed && i < count; i++)
         err = get_own(writer, list[i].index);
     return err;
+}
+
+static enum gfs_err published_take(void *arg, const ProtobufCMessage *msg)
+{
+    return attr_take_made(((const Gfs__PublishReply *)msg)->attr, arg);
 }
 
 static enum gfs_err commit_once(struct writer *writer, const struct writer_commit_args *args,
@@ -137,18 +146,25 @@ static enum gfs_err commit_once(struct writer *writer, const struct writer_commi
     struct call call = {.type = GFS_MSG_COMMIT,
                         .msg = &commit.base,
                         .what = "commit",
-                        .path = writer->path};
+                        .path = writer->path,
+                        .context = writer->context};
     uint8_t id[FS_ID_BYTES];
     Gfs__PublishRequest publish;
-    if (args->publish != NULL) {
+    if (args->publish == NULL) {
+        commit.context = context_msg(writer->context);
+    } else {
         /* A new id each time: STALE_VERSION means that the previous try had no effect. */
         fs_make_id(writer->fs, id);
         publish = *args->publish;
+        publish.inode = writer->inode;
+        publish.context = context_msg(writer->context);
         publish.commit = &commit;
         publish.op_id = (ProtobufCBinaryData){.len = sizeof(id), .data = id};
         call.type = GFS_MSG_PUBLISH;
         call.msg = &publish.base;
         call.what = "publish";
+        call.take = args->ret_attr != NULL ? published_take : NULL;
+        call.arg = args->ret_attr;
     }
     return call_master(writer->fs, &call);
 }
@@ -196,6 +212,7 @@ enum gfs_err writer_commit(struct writer *writer, const struct writer_commit_arg
             pthread_mutex_lock(&writer->lock);
             write_window_committed(&writer->window, list, count);
             writer->generation++;
+            writer->committed_us = clock_now_us();
             pthread_mutex_unlock(&writer->lock);
             if (length_bytes > writer->committed_end_bytes)
                 writer->committed_end_bytes = length_bytes;

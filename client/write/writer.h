@@ -64,9 +64,11 @@ struct writer {
     pthread_cond_t changed;
     struct write_window window;
     struct push_pace pace;
-    uint32_t pushes;     /* so far */
-    uint64_t sequence;   /* the last one given */
-    uint64_t generation; /* see writer_generation */
+    uint32_t pushes;               /* so far */
+    uint64_t sequence;             /* the last one given */
+    uint64_t generation;           /* see writer_generation */
+    uint64_t committed_us;         /* when a commit last succeeded */
+    const struct context *context; /* see writer_set_context */
     int refs;
     bool abandoned;
     bool task_posted;
@@ -79,10 +81,13 @@ struct writer {
     bool timers_made;
 };
 
-/* lease: of chunk 0, as CREATE gave it, or NULL. */
+/* lease: of chunk 0, as CREATE gave it, or NULL. context: as in writer_set_context, or NULL. */
 enum gfs_err writer_new(struct gfs *fs, const char *path, uint64_t inode, uint32_t chunk_size_bytes,
                         bool anonymous, const struct write_lease *lease,
-                        struct writer **ret_writer) GFS_MUST_CHECK;
+                        const struct context *context, struct writer **ret_writer) GFS_MUST_CHECK;
+/* The context of its requests, valid until writer_free. When its session expires, the writer sends
+ * nothing more and fails. REQUIRES: nothing was written yet. */
+void writer_set_context(struct writer *writer, const struct context *context);
 /* Limits the file's length: publishing a longer one would exceed a quota. */
 void writer_set_room(struct writer *writer, uint64_t room_bytes);
 /* Lets go: what is not acknowledged may or may not be written. NULL is fine. */
@@ -94,8 +99,10 @@ enum gfs_err writer_write(struct writer *writer, uint64_t offset, const void *da
 enum gfs_err writer_sync(struct writer *writer) GFS_MUST_CHECK;
 /* Call after a sync and a truncation, so that later writes and commits build on the new length. */
 void writer_note_truncation(struct writer *writer, uint64_t size_bytes);
-/* Waits until all is durable, then PUBLISH under the writer's path. */
-enum gfs_err writer_publish(struct writer *writer, bool replace) GFS_MUST_CHECK;
+/* Waits until all is durable, then sends `publish` with the inode, commit and op_id filled in.
+ * ret_attr may be NULL. */
+enum gfs_err writer_publish(struct writer *writer, const Gfs__PublishRequest *publish,
+                            struct gfs_inode_attr *ret_attr) GFS_MUST_CHECK;
 
 /* ---- between writer*.c --------------------------------------------------------------------- */
 
@@ -124,6 +131,7 @@ enum gfs_err writer_take_replicas(Gfs__Replica *const *msgs, size_t count,
 struct writer_commit_args {
     uint64_t length_bytes; /* of the file; 0: derived from the chunks */
     const Gfs__PublishRequest *publish;
+    struct gfs_inode_attr *ret_attr; /* of the published file; may be NULL */
 };
 enum gfs_err writer_commit(struct writer *writer,
                            const struct writer_commit_args *args) GFS_MUST_CHECK;

@@ -474,6 +474,7 @@ void writer_send_lease(struct writer *writer, struct write_chunk *chunk)
         failed[i] = (ProtobufCBinaryData){.len = GFS_UUID_BYTES, .data = chunk->failed[i]};
     Gfs__LeaseRequest msg = GFS__LEASE_REQUEST__INIT;
     msg.inode = writer->inode;
+    msg.context = context_msg(writer->context);
     msg.index = chunk->index;
     msg.failed = failed;
     msg.n_failed = chunk->failed_count;
@@ -490,6 +491,7 @@ void writer_send_lease(struct writer *writer, struct write_chunk *chunk)
         .msg = &msg.base,
         .timeout_ms = timeout_ms < LEASE_TIMEOUT_MS ? timeout_ms : LEASE_TIMEOUT_MS,
         .done = lease_done,
+        .features = context_features(writer->context),
         .arg = op,
     };
     leader_call(&writer->fs->leader, &args);

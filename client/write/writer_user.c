@@ -61,6 +61,11 @@ static void writer_post(struct writer *writer)
 static void writer_pump(struct writer *writer)
 {
     struct write_effect effect;
+    if (!writer->abandoned && writer->window.err == GFS_OK &&
+        context_has_expired(writer->context)) {
+        writer->window.err = GFS_ERR_SESSION_EXPIRED;
+        writer->detail[0] = '\0';
+    }
     while (!writer->abandoned && write_window_next(&writer->window, loop_now_ms(), &effect)) {
         switch (effect.kind) {
         case WRITE_EFFECT_LEASE:
@@ -96,7 +101,8 @@ static void writer_pump(struct writer *writer)
 /* ---- user threads -------------------------------------------------------------------------- */
 
 enum gfs_err writer_new(struct gfs *fs, const char *path, uint64_t inode, uint32_t chunk_size_bytes,
-                        bool anonymous, const struct write_lease *lease, struct writer **ret_writer)
+                        bool anonymous, const struct write_lease *lease,
+                        const struct context *context, struct writer **ret_writer)
 {
     struct writer *writer = calloc(1, sizeof(*writer));
     char *path_copy = strdup(path);
@@ -111,6 +117,7 @@ enum gfs_err writer_new(struct gfs *fs, const char *path, uint64_t inode, uint32
     writer->inode = inode;
     writer->chunk_size_bytes = chunk_size_bytes;
     writer->anonymous = anonymous;
+    writer->context = writer->keep_alive.context = context;
     writer->producer = fs_producer(fs);
     writer->refs = 1;
     writer->room_bytes = UINT64_MAX;
@@ -139,6 +146,13 @@ enum gfs_err writer_new(struct gfs *fs, const char *path, uint64_t inode, uint32
     }
     *ret_writer = writer;
     return GFS_OK;
+}
+
+void writer_set_context(struct writer *writer, const struct context *context)
+{
+    pthread_mutex_lock(&writer->lock);
+    writer->context = context;
+    pthread_mutex_unlock(&writer->lock);
 }
 
 void writer_set_room(struct writer *writer, uint64_t room_bytes)
@@ -394,17 +408,15 @@ void writer_note_truncation(struct writer *writer, uint64_t size_bytes)
     pthread_mutex_unlock(&writer->user_lock);
 }
 
-enum gfs_err writer_publish(struct writer *writer, bool replace)
+enum gfs_err writer_publish(struct writer *writer, const Gfs__PublishRequest *publish,
+                            struct gfs_inode_attr *ret_attr)
 {
-    Gfs__PublishRequest publish = GFS__PUBLISH_REQUEST__INIT;
-    publish.inode = writer->inode;
-    publish.path = call_bytes(writer->path);
-    publish.replace = replace;
     pthread_mutex_lock(&writer->user_lock);
     enum gfs_err err = writer_drain(writer);
     if (err == GFS_OK)
         err = writer_commit(writer, &(struct writer_commit_args){.length_bytes = writer->end_bytes,
-                                                                 .publish = &publish});
+                                                                 .publish = publish,
+                                                                 .ret_attr = ret_attr});
     pthread_mutex_unlock(&writer->user_lock);
     return err;
 }

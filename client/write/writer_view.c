@@ -75,6 +75,22 @@ uint64_t writer_unsynced_end(struct writer *writer)
     return view.end_bytes;
 }
 
+bool writer_committed_since(struct writer *writer, uint64_t since_us)
+{
+    pthread_mutex_lock(&writer->lock);
+    bool has_committed = writer->committed_us >= since_us;
+    pthread_mutex_unlock(&writer->lock);
+    return has_committed;
+}
+
+bool writer_has_failed(struct writer *writer)
+{
+    pthread_mutex_lock(&writer->lock);
+    bool has_failed = writer->window.err != GFS_OK;
+    pthread_mutex_unlock(&writer->lock);
+    return has_failed;
+}
+
 uint64_t writer_generation(struct writer *writer)
 {
     pthread_mutex_lock(&writer->lock);

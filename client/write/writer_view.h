@@ -29,6 +29,11 @@ void writer_view_release(struct writer_view *view);
 /* The end_bytes of a view; 0 if writes were lost. */
 uint64_t writer_unsynced_end(struct writer *writer);
 
+/* Whether a commit has succeeded at or after that time of clock_now_us. */
+bool writer_committed_since(struct writer *writer, uint64_t since_us);
+/* Whether every later write and sync fails. */
+bool writer_has_failed(struct writer *writer);
+
 /* Grows whenever chunk locations that were fetched earlier may hide this writer's data. */
 uint64_t writer_generation(struct writer *writer);
 /* The end of the acknowledged, uncommitted bytes in a chunk; 0: none. `there` has the handle,

@@ -151,6 +151,9 @@ struct rpc_call_args {
     /* The name that the peer's certificate must have; otherwise nothing is sent and the call ends
      * in CONN. NULL or "": any. */
     const char *host;
+    /* GFS_FEATURE_* that the peer must have announced; otherwise nothing is sent and the call ends
+     * in UNSUPPORTED. */
+    uint64_t features;
 };
 /* `dest` is not touched after done. If a call times out while its reply is being received into
  * dest, the connection is closed. */
@@ -307,6 +310,7 @@ struct rpc_limits {            /* 0: default */
     const struct auth_squash *squash;
     /* TCP congestion control; the caller owns the string. NULL or unavailable: the default. */
     const char *congestion;
+    uint64_t features; /* GFS_FEATURE_* that a server announces */
 };
 
 /* The system has that congestion control, and lets us use it. */

@@ -70,6 +70,7 @@ struct rpc_call *rpc_call_new(struct rpc_owner *owner, const char *addr,
     call->dest_bytes = args->dest_bytes;
     call->done = args->done;
     call->arg = args->arg;
+    call->features = args->features;
     call->host[0] = '\0';
     if (args->host && args->host[0])
         snprintf(call->host, sizeof(call->host), "%s", args->host);
@@ -176,6 +177,17 @@ static void rpc_call_refuse_host(struct rpc_conn *conn, struct rpc_call *take_ca
     rpc_call_finish_error(take_call, GFS_ERR_CONN, 0, detail);
 }
 
+static void rpc_call_refuse_features(struct rpc_conn *conn, struct rpc_call *take_call)
+{
+    char detail[RPC_FAIL_DETAIL_BYTES];
+
+    snprintf(detail, sizeof(detail), "%s runs an older release; upgrade it", conn->peer_addr);
+    rpc_calls_remove(conn->calls, take_call);
+    rpc_out_release(&take_call->out);
+    rpc_call_on_gone(&take_call->out, conn);
+    rpc_call_finish_error(take_call, GFS_ERR_UNSUPPORTED, 0, detail);
+}
+
 static bool rpc_call_may_ask(struct rpc_conn *conn, const struct rpc_type *type)
 {
     if (conn->secure && !rpc_table_serves(type, conn->peer_role)) {
@@ -199,6 +211,10 @@ static bool rpc_call_send(struct rpc_conn *conn, struct rpc_call *call)
     }
     if (conn->secure && call->host[0] && strcmp(call->host, conn->secure->subject.name) != 0) {
         rpc_call_refuse_host(conn, call);
+        return true;
+    }
+    if ((call->features & ~conn->peer_features) != 0) {
+        rpc_call_refuse_features(conn, call);
         return true;
     }
     call->out.header.timeout_ms =

@@ -52,6 +52,7 @@ struct rpc_call {
     enum gfs_err fail_err;
 
     char host[AUTH_NAME_BYTES]; /* as in rpc_call_args */
+    uint64_t features;          /* likewise */
 };
 
 struct rpc_calls {

@@ -170,6 +170,7 @@ static enum gfs_err rpc_hello_answer(struct rpc_conn *conn, const Gfs__Hello *he
     ok.version = rpc_hello_agree(hello);
     ok.cluster_id = rpc_hello_uuid(identity.cluster_id);
     ok.role = identity.role;
+    ok.features = conn->owner->limits.features;
     ok.peer_id = rpc_hello_uuid(identity.peer_id);
     err = rpc_conn_send_control(conn, GFS_MSG_HELLO, FRAME_FLAG_REPLY, &ok.base);
     if (!err)
@@ -202,6 +203,7 @@ static enum gfs_err rpc_hello_check_ok(struct rpc_conn *conn, const Gfs__HelloOk
     if (err)
         return err;
     conn->peer_role = (enum gfs_role)ok->role;
+    conn->peer_features = ok->features;
     rpc_hello_open(conn);
     return GFS_OK;
 }

@@ -61,7 +61,7 @@ static size_t borrow(uint64_t position, uint64_t max_bytes)
     assert_true(len <= max_bytes && len <= REQUEST_BYTES && position + len <= FILE_BYTES);
     assert_true(len > 0 || position == FILE_BYTES || max_bytes == 0);
     assert_memory_equal(got, data + position, len);
-    assert_true(file->ahead.count <= 2 * WINDOW);
+    assert_true(file->cache->ahead.count <= 2 * WINDOW);
     return len;
 }
 
@@ -99,12 +99,12 @@ static void it_mixes_with_reads_and_seeks(void **state)
 static void requests_stay_in_flight_up_to_what_is_wanted(void **state)
 {
     assert_int_equal(borrow(0, REQUEST_BYTES + 10), REQUEST_BYTES);
-    assert_int_equal(file->ahead.next_offset, REQUEST_BYTES + 10);
+    assert_int_equal(file->cache->ahead.next_offset, REQUEST_BYTES + 10);
     assert_int_equal(borrow(REQUEST_BYTES, UINT64_MAX), 10);
-    assert_int_equal(file->ahead.count, WINDOW);
+    assert_int_equal(file->cache->ahead.count, WINDOW);
     fs->read_bytes_per_ms = UINT32_MAX;
     borrow(REQUEST_BYTES + 10, UINT64_MAX);
-    assert_int_equal(file->ahead.count, 2 * WINDOW);
+    assert_int_equal(file->cache->ahead.count, 2 * WINDOW);
 }
 
 static void overwrite(struct gfs_file *through, uint64_t offset)
@@ -129,7 +129,7 @@ static void with_fresh_reads_it_sees_the_writes_of_others(void **state)
     file_open(GFS_OPEN_READ, true);
     assert_int_equal(gfs_open(fs, "/f", WRITABLE, NULL, &other), GFS_OK);
     uint64_t position = borrow(0, UINT64_MAX);
-    assert_int_equal(file->ahead.count, 0);
+    assert_int_equal(file->cache->ahead.count, 0);
     overwrite(other, position);
     assert_int_equal(gfs_close(other), GFS_OK);
     borrow(position, UINT64_MAX);

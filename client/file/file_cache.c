@@ -1,0 +1,70 @@
+/* The reader, writer and read-ahead of an inode: see struct file_cache in file.h. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "file.h"
+#include "unsynced.h"
+
+enum gfs_err file_cache_new(struct gfs *fs, const struct file_cache_args *args,
+                            struct file_cache **ret_cache)
+{
+    struct file_cache *cache = calloc(1, sizeof(*cache));
+    char *path = strdup(args->path);
+    if (cache == NULL || path == NULL ||
+        reader_init(&cache->reader, fs, path, args->inode, args->chunk_size_bytes,
+                    args->size_bytes) != GFS_OK) {
+        free(cache);
+        free(path);
+        return failure_set(GFS_ERR_NO_MEMORY, "open %s: out of memory", args->path);
+    }
+    cache->path = path;
+    cache->reader.context = args->context;
+    pthread_mutex_init(&cache->ahead_lock, NULL);
+    readahead_init(&cache->ahead, &cache->reader);
+    if (args->flags & GFS_OPEN_WRITE) {
+        bool is_atomic = (args->flags & GFS_OPEN_ATOMIC) != 0;
+        enum gfs_err err = writer_new(fs, path, args->inode, args->chunk_size_bytes, is_atomic,
+                                      args->lease, args->context, &cache->writer);
+        if (err != GFS_OK) {
+            file_cache_free(cache);
+            return err;
+        }
+        unsynced_attach(&cache->reader, cache->writer);
+        if (is_atomic) {
+            writer_set_room(cache->writer, args->room_bytes);
+        }
+    }
+    *ret_cache = cache;
+    return GFS_OK;
+}
+
+enum gfs_err file_cache_truncate(struct file_cache *cache, const struct context *context,
+                                 uint64_t size_bytes)
+{
+    struct reader *reader = &cache->reader;
+    enum gfs_err err = writer_sync(cache->writer);
+    if (err != GFS_OK) {
+        return err;
+    }
+    err = file_truncate(reader->fs, cache->path, reader->inode, context, size_bytes);
+    if (err == GFS_ERR_ACCESS || err == GFS_ERR_PERM) {
+        return err;
+    }
+    /* Also after another error, which may have come after the truncation. */
+    writer_note_truncation(cache->writer, size_bytes);
+    reader_limit_size(reader, size_bytes);
+    return err;
+}
+
+void file_cache_free(struct file_cache *cache)
+{
+    if (cache == NULL) {
+        return;
+    }
+    readahead_release(&cache->ahead);
+    writer_free(cache->writer);
+    reader_release(&cache->reader);
+    pthread_mutex_destroy(&cache->ahead_lock);
+    free(cache->path);
+    free(cache);
+}

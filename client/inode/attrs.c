@@ -1,0 +1,235 @@
+/* gfs_stat_at and gfs_setattr_at. */
+#include "attrs.h"
+
+#include <sys/param.h>
+#include <sys/stat.h>
+
+#include "open_table.h"
+
+#define ATTRS_NS_PER_S 1000000000U
+#define ATTRS_TIMES    (GFS_SET_ATIME | GFS_SET_MTIME | GFS_SET_ATIME_NOW | GFS_SET_MTIME_NOW)
+#define ATTRS_ALL      (GFS_SET_MODE | GFS_SET_UID | GFS_SET_GID | GFS_SET_SIZE | ATTRS_TIMES)
+
+/* The cache through which this client writes the inode, or NULL. Release *ret_shared afterwards. */
+static struct file_cache *find_cache(struct operation *op, uint64_t inode,
+                                     struct shared_cache **ret_shared)
+{
+    const struct gfs_file *file = op->options.file;
+    if (file != NULL && file->inode == inode) {
+        *ret_shared = NULL;
+        return file->cache->writer != NULL ? file->cache : NULL;
+    }
+    *ret_shared = shared_cache_find(op->client, inode);
+    return *ret_shared != NULL ? (*ret_shared)->cache : NULL;
+}
+
+void attrs_add_unsynced(struct operation *op, struct gfs_inode_attr *attr)
+{
+    struct shared_cache *shared = NULL;
+    struct file_cache *cache = S_ISREG(attr->mode) ? find_cache(op, attr->inode, &shared) : NULL;
+    if (cache != NULL) {
+        uint64_t end_bytes = writer_unsynced_end(cache->writer);
+        /* A sync since the request has moved the length from the writer to the master. */
+        struct gfs_attr now;
+        if (writer_committed_since(cache->writer, op->began_us) &&
+            reader_stat(&cache->reader, &now) == GFS_OK) {
+            attr->size_bytes = now.size_bytes;
+        }
+        attr->size_bytes = MAX(attr->size_bytes, end_bytes);
+    }
+    shared_cache_unref(shared);
+}
+
+enum gfs_err attrs_give(struct operation *op, enum gfs_err err)
+{
+    if (err == GFS_OK && op->ret_attr != NULL) {
+        attrs_add_unsynced(op, &op->attr);
+        attr_give_inode(&op->attr, op->ret_attr);
+    }
+    return err;
+}
+
+void attrs_return(struct operation *op, struct gfs_inode_attr *ret_attr)
+{
+    operation_check_output(op, ret_attr, sizeof(*ret_attr));
+    op->ret_attr = ret_attr;
+    if (op->after == NULL) {
+        op->after = attrs_give;
+    }
+}
+
+enum gfs_err attrs_take_lookup(void *arg, const ProtobufCMessage *msg)
+{
+    struct operation *op = arg;
+    return attr_take_inode(((const Gfs__LookupReply *)msg)->attr, &op->attr);
+}
+
+void attrs_make_lookup(struct operation *op, uint64_t base, ProtobufCBinaryData path,
+                       Gfs__LookupRequest *ret_msg)
+{
+    gfs__lookup_request__init(ret_msg);
+    ret_msg->base_inode = base;
+    ret_msg->path = path;
+    ret_msg->follow = operation_follow(op);
+    ret_msg->at_ms = op->fs->opts.at_ms;
+    ret_msg->shadow_ms = fs_shadow_ms(op->fs);
+    ret_msg->context = &op->context.msg;
+}
+
+enum gfs_err attrs_resolve(struct operation *op, uint64_t *inout_base,
+                           ProtobufCBinaryData *inout_path)
+{
+    if (*inout_base != 0 && inout_path->len == 0) {
+        return GFS_OK;
+    }
+    Gfs__LookupRequest msg;
+    attrs_make_lookup(op, *inout_base, *inout_path, &msg);
+    enum gfs_err err = operation_call(op, GFS_MSG_LOOKUP, &msg.base, attrs_take_lookup);
+    if (err == GFS_OK) {
+        *inout_base = op->attr.inode;
+        inout_path->len = 0;
+    }
+    return err;
+}
+
+struct stat_op {
+    struct operation op;
+    Gfs__LookupRequest msg;
+};
+
+enum gfs_err gfs_stat_at(struct gfs *fs, uint64_t base, const char *path,
+                         struct gfs_inode_attr *ret_attr, const struct gfs_call *call)
+{
+    struct stat_op *self = operation_new(fs, sizeof(*self), "stat", OPERATION_PATH, call);
+    if (self == NULL) {
+        return operation_no_memory();
+    }
+    struct operation *op = &self->op;
+    attrs_make_lookup(op, base, operation_path(op, base, path), &self->msg);
+    operation_request(op, GFS_MSG_LOOKUP, &self->msg.base, attrs_take_lookup);
+    op->call.reads = true;
+    attrs_return(op, ret_attr);
+    return operation_run(op);
+}
+
+static Gfs__Time *make_time(struct operation *op, int64_t seconds, uint32_t nanoseconds)
+{
+    if (nanoseconds >= ATTRS_NS_PER_S) {
+        operation_refuse(op, GFS_ERR_INVAL, "nanoseconds must be less than a second");
+    }
+    Gfs__Time *time = operation_alloc(op, sizeof(*time));
+    if (time != NULL) {
+        gfs__time__init(time);
+        time->seconds = seconds;
+        time->nanoseconds = nanoseconds;
+    }
+    return time;
+}
+
+uint64_t attrs_make_changes(struct operation *op, const struct gfs_inode_attr *given,
+                            uint32_t which, Gfs__SetattrRequest *msg)
+{
+    struct gfs_inode_attr attr = {0};
+    gfs__setattr_request__init(msg);
+    operation_check_flags(op, which, ATTRS_ALL);
+    if ((which & ~(uint32_t)(GFS_SET_ATIME_NOW | GFS_SET_MTIME_NOW)) != 0 &&
+        !operation_struct(op, given, &attr, sizeof(attr))) {
+        return 0;
+    }
+    msg->set_mode = (which & GFS_SET_MODE) != 0;
+    msg->mode = msg->set_mode ? attr.mode & 07777 : 0;
+    msg->set_uid = (which & GFS_SET_UID) != 0;
+    msg->uid = msg->set_uid ? attr.uid : 0;
+    msg->set_gid = (which & GFS_SET_GID) != 0;
+    msg->gid = msg->set_gid ? attr.gid : 0;
+    msg->atime_now = (which & GFS_SET_ATIME_NOW) != 0;
+    msg->mtime_now = (which & GFS_SET_MTIME_NOW) != 0;
+    if ((which & GFS_SET_ATIME) && !msg->atime_now) {
+        msg->atime = make_time(op, attr.atime_s, attr.atime_ns);
+    }
+    if ((which & GFS_SET_MTIME) && !msg->mtime_now) {
+        msg->mtime = make_time(op, attr.mtime_s, attr.mtime_ns);
+    }
+    return attr.size_bytes;
+}
+
+struct setattr_op {
+    struct operation op;
+    Gfs__SetattrRequest msg;
+    Gfs__LookupRequest lookup; /* replaces msg if only the size changes */
+    uint32_t which;
+    uint64_t size_bytes;
+};
+
+static enum gfs_err setattr_take(void *arg, const ProtobufCMessage *msg)
+{
+    struct operation *op = arg;
+    return attr_take_inode(((const Gfs__SetattrReply *)msg)->attr, &op->attr);
+}
+
+/* Truncates. Also syncs this client's writes, whose commit would set the mtime again. */
+static enum gfs_err setattr_before(struct operation *op)
+{
+    struct setattr_op *self = (struct setattr_op *)op;
+    bool truncates = (self->which & GFS_SET_SIZE) != 0;
+    if (!truncates && op->options.file == NULL && open_table_is_empty(op->client)) {
+        return GFS_OK;
+    }
+    uint64_t inode = self->msg.base_inode;
+    ProtobufCBinaryData path = self->msg.path;
+    enum gfs_err err = attrs_resolve(op, &inode, &path);
+    if (err != GFS_OK) {
+        return err;
+    }
+    struct shared_cache *shared;
+    struct file_cache *cache = find_cache(op, inode, &shared);
+    /* The error of a failed writer belongs to its own files. */
+    if (shared != NULL && writer_has_failed(cache->writer)) {
+        cache = NULL;
+    }
+    if (cache != NULL) {
+        err = truncates ? file_cache_truncate(cache, &op->context, self->size_bytes)
+                        : writer_sync(cache->writer);
+    } else if (truncates) {
+        err = file_truncate(op->fs, op->call.path, inode, &op->context, self->size_bytes);
+    }
+    shared_cache_unref(shared);
+    if (err == GFS_OK) {
+        self->which &= ~(uint32_t)GFS_SET_SIZE;
+    }
+    return err;
+}
+
+enum gfs_err gfs_setattr_at(struct gfs *fs, uint64_t base, const char *path,
+                            const struct gfs_inode_attr *attr, uint32_t which,
+                            struct gfs_inode_attr *ret_attr, const struct gfs_call *call)
+{
+    struct setattr_op *self =
+        operation_new(fs, sizeof(*self), "set attributes of", OPERATION_PATH, call);
+    if (self == NULL) {
+        return operation_no_memory();
+    }
+    struct operation *op = &self->op;
+    ProtobufCBinaryData own_path = operation_path(op, base, path);
+    if (fs->opts.at_ms != 0) {
+        operation_refuse(op, GFS_ERR_INVAL, "a view of an earlier time is read-only");
+    }
+    self->which = which;
+    self->size_bytes = attrs_make_changes(op, attr, which, &self->msg);
+    self->msg.base_inode = base;
+    self->msg.path = own_path;
+    self->msg.follow = operation_follow(op);
+    self->msg.context = &op->context.msg;
+    if ((which & ~(uint32_t)GFS_SET_SIZE) != 0) {
+        operation_request(op, GFS_MSG_SETATTR, &self->msg.base, setattr_take);
+    } else {
+        attrs_make_lookup(op, base, own_path, &self->lookup);
+        self->lookup.shadow_ms = 0;
+        operation_request(op, GFS_MSG_LOOKUP, &self->lookup.base, attrs_take_lookup);
+    }
+    if (which & (GFS_SET_SIZE | GFS_SET_MTIME | GFS_SET_MTIME_NOW)) {
+        op->before = setattr_before;
+    }
+    attrs_return(op, ret_attr);
+    return operation_run(op);
+}

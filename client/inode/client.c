@@ -1,0 +1,233 @@
+#include "client.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "keepalive.h"
+#include "session.pb-c.h"
+
+#define CLIENT_CLOSE_MS 2000U /* if closing a session takes longer, it is left to expire */
+
+static void close_session(struct gfs *fs, uint64_t id)
+{
+    char kept[FAILURE_TEXT_MAX_BYTES];
+    snprintf(kept, sizeof(kept), "%s", failure_text());
+    Gfs__SessionCloseRequest msg = GFS__SESSION_CLOSE_REQUEST__INIT;
+    msg.session = id;
+    const struct call call = {.type = GFS_MSG_SESSION_CLOSE,
+                              .msg = &msg.base,
+                              .what = "close the session",
+                              .budget_ms = CLIENT_CLOSE_MS};
+    enum gfs_err err = call_master(fs, &call);
+    if (err != GFS_OK) {
+        failure_set(err, "%s", kept);
+    }
+}
+
+static void client_stop(struct fs_extension *extension)
+{
+    struct inode_client *client = CONTAINER_OF(extension, struct inode_client, extension);
+    pthread_mutex_lock(&client->lock);
+    client->is_stopping = true;
+    pthread_mutex_unlock(&client->lock);
+    workers_release(&client->notifier);
+
+    pthread_mutex_lock(&client->lock);
+    while (client->async_count > 0) {
+        pthread_cond_wait(&client->drained, &client->lock);
+    }
+    pthread_mutex_unlock(&client->lock);
+    workers_release(&client->workers);
+
+    pthread_mutex_lock(&client->lock);
+    struct client_session *session = client->session;
+    bool is_open = session != NULL && session_lease_is_valid(&session->lease);
+    if (session != NULL) {
+        session_lease_expire(&session->lease);
+        keepalive_wake(session);
+    }
+    pthread_mutex_unlock(&client->lock);
+    if (is_open) {
+        close_session(client->fs, session->id);
+    }
+}
+
+static void client_free(struct fs_extension *extension)
+{
+    struct inode_client *client = CONTAINER_OF(extension, struct inode_client, extension);
+    keepalive_unref(client->session);
+    pthread_cond_destroy(&client->drained);
+    pthread_mutex_destroy(&client->lock);
+    pthread_mutex_destroy(&client->open_lock);
+    free(client);
+}
+
+static struct fs_extension *client_new(struct gfs *fs)
+{
+    struct inode_client *client = calloc(1, sizeof(*client));
+    if (client == NULL) {
+        return NULL;
+    }
+    client->extension = (struct fs_extension){.stop = client_stop, .free = client_free};
+    client->fs = fs;
+    workers_init(&client->workers, WORKERS_MAX);
+    workers_init(&client->notifier, 1);
+    pthread_mutex_init(&client->open_lock, NULL);
+    pthread_mutex_init(&client->lock, NULL);
+    pthread_cond_init(&client->drained, NULL);
+    return &client->extension;
+}
+
+struct inode_client *inode_client_of(struct gfs *fs)
+{
+    struct fs_extension *extension = atomic_load(&fs->inodes);
+    if (extension == NULL) {
+        pthread_mutex_lock(&fs->lock);
+        if (atomic_load(&fs->inodes) == NULL) {
+            atomic_store(&fs->inodes, client_new(fs));
+        }
+        extension = atomic_load(&fs->inodes);
+        pthread_mutex_unlock(&fs->lock);
+    }
+    return extension != NULL ? CONTAINER_OF(extension, struct inode_client, extension) : NULL;
+}
+
+struct client_session *inode_client_session(struct inode_client *client)
+{
+    struct client_session *session = client->session;
+    if (session == NULL) {
+        return NULL;
+    }
+    if (!session_lease_is_valid(&session->lease)) {
+        keepalive_wake(session);
+        return NULL;
+    }
+    session->refs++;
+    return session;
+}
+
+static enum gfs_err opened_take(void *arg, const ProtobufCMessage *msg)
+{
+    const Gfs__SessionOpenReply *reply = (const Gfs__SessionOpenReply *)msg;
+    Gfs__SessionOpenReply *opened = arg;
+    opened->session = reply->session;
+    opened->timeout_ms = reply->timeout_ms;
+    return reply->session != 0 && reply->timeout_ms != 0 ? GFS_OK : GFS_ERR_PROTO;
+}
+
+/* Replaces client->session. REQUIRES: open_lock. */
+static enum gfs_err open_session(struct inode_client *client, struct client_session **ret_session)
+{
+    char name[sizeof(client->session_name)];
+    pthread_mutex_lock(&client->lock);
+    snprintf(name, sizeof(name), "%s", client->session_name);
+    uint64_t expired_id = client->session != NULL ? client->session->id : 0;
+    pthread_mutex_unlock(&client->lock);
+
+    uint8_t op_id[FS_ID_BYTES];
+    fs_make_id(client->fs, op_id);
+    Gfs__SessionOpenRequest msg = GFS__SESSION_OPEN_REQUEST__INIT;
+    msg.op_id = (ProtobufCBinaryData){.len = sizeof(op_id), .data = op_id};
+    msg.name = name;
+    msg.pid = (uint32_t)getpid();
+    Gfs__SessionOpenReply opened = GFS__SESSION_OPEN_REPLY__INIT;
+    const struct context context = {.msg = GFS__CONTEXT__INIT};
+    const struct call call = {.type = GFS_MSG_SESSION_OPEN,
+                              .msg = &msg.base,
+                              .take = opened_take,
+                              .arg = &opened,
+                              .what = "open a session",
+                              .context = &context};
+    uint64_t sent_ms = loop_now_ms();
+    enum gfs_err err = call_master(client->fs, &call);
+    if (err != GFS_OK) {
+        return err;
+    }
+
+    pthread_mutex_lock(&client->lock);
+    struct client_session *session =
+        keepalive_start(client, opened.session, opened.timeout_ms, sent_ms);
+    if (session != NULL) {
+        keepalive_unref(client->session);
+        client->session = session;
+        session->refs++;
+    }
+    pthread_mutex_unlock(&client->lock);
+    if (session == NULL) {
+        return failure_set(GFS_ERR_NO_MEMORY, "open a session: out of memory");
+    }
+    if (expired_id != 0) {
+        /* If it expired during an outage, the master still waits for it to reclaim. */
+        close_session(client->fs, expired_id);
+    }
+    *ret_session = session;
+    return GFS_OK;
+}
+
+enum gfs_err inode_client_open_session(struct inode_client *client,
+                                       struct client_session **ret_session)
+{
+    enum gfs_err err = GFS_OK;
+    pthread_mutex_lock(&client->open_lock);
+    pthread_mutex_lock(&client->lock);
+    struct client_session *session = inode_client_session(client);
+    pthread_mutex_unlock(&client->lock);
+    if (session == NULL) {
+        err = open_session(client, &session);
+    }
+    pthread_mutex_unlock(&client->open_lock);
+    if (err == GFS_OK) {
+        *ret_session = session;
+    }
+    return err;
+}
+
+enum gfs_err gfs_watch(struct gfs *fs,
+                       void (*invalidate)(void *arg, const struct gfs_invalidation *what),
+                       void *arg)
+{
+    if (invalidate == NULL) {
+        return failure_set(GFS_ERR_INVAL, "watch: no callback given");
+    }
+    if (fs->opts.shadow_reads || fs->opts.at_ms != 0) {
+        return failure_set(GFS_ERR_INVAL, "watch: not possible with shadow_reads or at_ms");
+    }
+    struct inode_client *client = inode_client_of(fs);
+    if (client == NULL || workers_start(&client->notifier) != GFS_OK) {
+        return failure_set(GFS_ERR_NO_MEMORY, "watch: cannot start a thread");
+    }
+    pthread_mutex_lock(&client->lock);
+    bool is_first = client->invalidate == NULL;
+    if (is_first) {
+        client->invalidate = invalidate;
+        client->invalidate_arg = arg;
+    }
+    pthread_mutex_unlock(&client->lock);
+    return is_first ? GFS_OK : failure_set(GFS_ERR_EXISTS, "watch: there is a callback already");
+}
+
+void gfs_set_session_name(struct gfs *fs, const char *name)
+{
+    struct inode_client *client = inode_client_of(fs);
+    if (client != NULL) {
+        pthread_mutex_lock(&client->lock);
+        snprintf(client->session_name, sizeof(client->session_name), "%s",
+                 name != NULL ? name : "");
+        pthread_mutex_unlock(&client->lock);
+    }
+}
+
+uint64_t gfs_session_id(struct gfs *fs)
+{
+    struct inode_client *client = inode_client_of(fs);
+    if (client == NULL) {
+        return 0;
+    }
+    pthread_mutex_lock(&client->lock);
+    struct client_session *session = inode_client_session(client);
+    uint64_t id = session != NULL ? session->id : 0;
+    keepalive_unref(session);
+    pthread_mutex_unlock(&client->lock);
+    return id;
+}

@@ -1,0 +1,136 @@
+/*
+ * inode: the functions of gfs_inode.h. Door of client/inode. Floor 6. Decision 79.
+ *
+ *   inode_client -> client_session -> open_inode -> handles, locks, shared_cache
+ *                                                      ^                  ^
+ *                                     descriptor (a struct gfs_file) -----+
+ *
+ * A call is an operation (operation.h). The session is kept alive and reclaimed on the loop's
+ * thread (keepalive.c). An expired session is never used again: its descriptors keep it and what
+ * hangs from it in memory until they are closed, and later calls begin a new one.
+ *
+ * inode_client.lock guards all of these structs, except for fields that are marked otherwise. The
+ * loop takes it, so it is never held while waiting. It comes before the locks of readers, writers
+ * and workers.
+ */
+#ifndef CLIENT_INODE_H
+#define CLIENT_INODE_H
+
+#include <uthash.h>
+
+#include "client/file/file.h"
+#include "common/locks/lock_set.h"
+#include "gfs_inode.h"
+#include "workers.h"
+
+#define CONTAINER_OF(pointer, type, field) ((type *)((char *)(pointer)-offsetof(type, field)))
+
+struct inode_client {
+    struct fs_extension extension;
+    struct gfs *fs;
+    struct workers workers;    /* run asynchronous calls */
+    struct workers notifier;   /* one thread, for `invalidate` */
+    pthread_mutex_t open_lock; /* held while a session is opened; comes before `lock` */
+
+    pthread_mutex_t lock;
+    pthread_cond_t drained;         /* async_count fell to 0 */
+    struct client_session *session; /* the latest, which may have expired; NULL: none yet */
+    char session_name[256];
+    uint32_t async_count;
+    uint32_t lock_polls; /* WAIT requests in flight */
+
+    void (*invalidate)(void *arg, const struct gfs_invalidation *what); /* set once */
+    void *invalidate_arg;
+    uint32_t notice_count; /* queued for the notifier */
+    struct job all_job;    /* invalidates everything */
+    bool is_all_queued;
+    bool is_stopping;
+};
+
+struct reclaim_part;
+
+struct client_session {
+    /* constant */
+    struct inode_client *client;
+    uint64_t id;
+    uint32_t timeout_ms;
+
+    struct session_lease lease; /* atomic */
+
+    uint32_t refs;
+    uint64_t last_number;      /* of handles, lock requests and tickets */
+    uint64_t reclaims;         /* begun so far */
+    struct open_inode *inodes; /* by number */
+    struct handle *released;   /* closed here, but perhaps not at the master */
+
+    /* keepalive.c */
+    struct loop_task task;
+    struct loop_timer timer;
+    bool is_posted, has_timer, has_ended;
+    bool is_polling; /* a KEEPALIVE or RECLAIM is in flight */
+    bool is_healthy; /* the last of them was a successful KEEPALIVE */
+    bool must_reclaim;
+    uint32_t releasing; /* the first so many of `released` are in flight */
+    uint32_t failures;  /* in a row */
+    uint64_t sent_ms;   /* of the KEEPALIVE */
+    uint64_t pause_until_ms;
+    uint64_t acknowledged;
+    struct reclaim_part *parts; /* not yet accepted */
+    uint64_t reclaim_leader;
+};
+
+/* An open file at the master. */
+struct handle {
+    /* constant once it is attached to its inode */
+    struct context context; /* with the session and the handle's number */
+    struct client_session *session;
+    struct open_inode *inode; /* NULL: not attached */
+    bool read, write;
+    ProtobufCBinaryData proof;
+
+    uint32_t refs; /* descriptor and cache */
+    struct handle *prev, *next;
+};
+
+/* An owner that holds a lock which it took through this handle. */
+struct lock_user {
+    struct lock_owner owner;
+    const struct handle *handle;
+    struct lock_user *next;
+};
+
+/* It exists as long as it has handles. */
+struct open_inode {
+    uint64_t number;
+    pthread_mutex_t turn; /* held through a numbered lock request; comes before the client's lock */
+    struct handle *handles;
+    struct shared_cache *caches; /* the first is current; the writers of the others have failed */
+    struct lock_set locks;
+    struct lock_user *lock_users;
+    UT_hash_handle hh;
+};
+
+/* Its requests use the handles that it refers to, which may outlive their descriptors. */
+struct shared_cache {
+    struct file_cache *cache; /* constant */
+    struct handle *first;     /* constant */
+    struct handle *for_read;  /* NULL: no descriptor was open for reading yet */
+    struct handle *for_write; /* likewise */
+    uint32_t refs;
+    struct shared_cache *next;
+};
+
+/* A file of gfs_open_at that belongs to a session. Constant. */
+struct descriptor {
+    struct gfs_file file;
+    struct handle *handle;
+    struct shared_cache *shared;
+};
+
+/* NULL: the file does not belong to a session. */
+static inline struct descriptor *descriptor_of(struct gfs_file *file)
+{
+    return file->shares_cache ? CONTAINER_OF(file, struct descriptor, file) : NULL;
+}
+
+#endif

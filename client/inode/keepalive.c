@@ -1,0 +1,317 @@
+#include "keepalive.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <sys/param.h>
+#include <utlist.h>
+
+#include "notify.h"
+#include "reclaim.h"
+
+/* Parts of the session's timeout. An outage may last what is left after the drift and two polls. */
+#define KEEPALIVE_DRIFT_PART 10U /* by which the master's clock may be faster */
+#define KEEPALIVE_POLL_PART  10U
+#define KEEPALIVE_REPLY_PART 5U /* after which a request is repeated */
+
+#define KEEPALIVE_RELEASE_MAX 512U /* handles in a request */
+
+static void pump(struct client_session *session);
+
+static void free_handle(struct handle *handle)
+{
+    context_release(&handle->context);
+    free(handle->proof.data);
+    free(handle);
+}
+
+static void free_released(struct client_session *session, uint32_t most)
+{
+    for (uint32_t i = 0; i < most && session->released != NULL; i++) {
+        struct handle *handle = session->released;
+        DL_DELETE(session->released, handle);
+        free_handle(handle);
+    }
+}
+
+void keepalive_unref(struct client_session *session)
+{
+    if (session != NULL && --session->refs == 0) {
+        assert(session->has_ended && session->inodes == NULL);
+        free_released(session, UINT32_MAX);
+        reclaim_parts_free(session->parts);
+        free(session);
+    }
+}
+
+static uint64_t lease_end_ms(const struct client_session *session, uint64_t sent_ms)
+{
+    return sent_ms + session->timeout_ms - session->timeout_ms / KEEPALIVE_DRIFT_PART;
+}
+
+/* `done` gets a reference to the session. */
+static void send_request(struct client_session *session, enum gfs_msg type,
+                         const ProtobufCMessage *msg, uint32_t wait_ms, rpc_done_fn *done)
+{
+    const struct rpc_call_args args = {
+        .type = type,
+        .msg = msg,
+        .timeout_ms = wait_ms + session->timeout_ms / KEEPALIVE_REPLY_PART,
+        .done = done,
+        .arg = session,
+    };
+    session->refs++;
+    leader_call(&session->client->fs->leader, &args);
+}
+
+static void note_failure(struct client_session *session, enum gfs_err err)
+{
+    if (err == GFS_ERR_SESSION_EXPIRED) {
+        session_lease_expire(&session->lease);
+    }
+    session->failures = MIN(session->failures + 1, RETRY_FREQUENT_TRIES);
+    session->pause_until_ms =
+        loop_now_ms() + retry_backoff_ms(session->failures, 0, fs_random(session->client->fs));
+}
+
+/* Ends a callback that holds the client's lock and a reference. */
+static void pump_and_leave(struct client_session *session)
+{
+    struct inode_client *client = session->client;
+    pump(session);
+    keepalive_unref(session);
+    pthread_mutex_unlock(&client->lock);
+}
+
+static void keepalive_done(void *arg, const struct rpc_answer *answer)
+{
+    struct client_session *session = arg;
+    pthread_mutex_lock(&session->client->lock);
+    session->is_polling = false;
+    session->is_healthy = answer->err == GFS_OK;
+    if (answer->err == GFS_OK) {
+        const Gfs__KeepaliveReply *reply = (const Gfs__KeepaliveReply *)answer->msg;
+        session->failures = 0;
+        session->acknowledged = reply->sequence;
+        if (reply->invalidate_all) {
+            notify_all(session);
+        }
+        for (size_t i = 0; i < reply->n_invalidations; i++) {
+            notify_one(session, reply->invalidations[i]);
+        }
+        session_lease_extend(&session->lease, lease_end_ms(session, session->sent_ms));
+    } else if (answer->err == GFS_ERR_RECLAIM) {
+        session->must_reclaim = true;
+    } else {
+        note_failure(session, answer->err);
+    }
+    pump_and_leave(session);
+}
+
+static void send_keepalive(struct client_session *session)
+{
+    Gfs__KeepaliveRequest msg = GFS__KEEPALIVE_REQUEST__INIT;
+    msg.session = session->id;
+    msg.acknowledged = session->acknowledged;
+    /* After a failure the lease is short, and a reply is needed at once. */
+    msg.wait_ms = session->is_healthy ? session->timeout_ms / KEEPALIVE_POLL_PART : 0;
+    session->sent_ms = loop_now_ms();
+    session->is_polling = true;
+    send_request(session, GFS_MSG_KEEPALIVE, &msg.base, msg.wait_ms, keepalive_done);
+}
+
+/* A failed reclaim begins again with the present state. The lost reply may have been the last, and
+ * a lock that was released since must not be reclaimed from yet another leader. */
+static void forget_reclaim(struct client_session *session)
+{
+    reclaim_parts_free(session->parts);
+    session->parts = NULL;
+    session->reclaim_leader = 0;
+}
+
+static void reclaim_done(void *arg, const struct rpc_answer *answer)
+{
+    struct client_session *session = arg;
+    const Gfs__ReclaimReply *reply = (const Gfs__ReclaimReply *)answer->msg;
+    pthread_mutex_lock(&session->client->lock);
+    session->is_polling = false;
+    if (answer->err != GFS_OK) {
+        forget_reclaim(session);
+        note_failure(session, answer->err);
+        if (gfs_err_class(answer->err) == GFS_ERR_CLASS_FINAL && !masters_is_fault(answer->err)) {
+            session_lease_expire(&session->lease); /* a file or lock was refused */
+        }
+    } else if (session->reclaim_leader != 0 && reply->leader != session->reclaim_leader) {
+        forget_reclaim(session);
+    } else if (session->parts->next != NULL) {
+        struct reclaim_part *part = session->parts;
+        session->parts = part->next;
+        free(part);
+        session->reclaim_leader = reply->leader;
+    } else {
+        forget_reclaim(session);
+        session->must_reclaim = false;
+        session->acknowledged = 0;
+        notify_all(session); /* the new leader does not know what is cached */
+    }
+    pump_and_leave(session);
+}
+
+static void send_reclaim(struct client_session *session)
+{
+    if (session->parts == NULL) {
+        session->reclaims++;
+        session->parts = reclaim_parts_new(session);
+    }
+    const struct reclaim_part *part = session->parts;
+    Gfs__ReclaimRequest *msg =
+        part != NULL ? gfs__reclaim_request__unpack(NULL, part->len_bytes, part->data) : NULL;
+    if (msg == NULL) {
+        forget_reclaim(session);
+        note_failure(session, GFS_ERR_NO_MEMORY);
+        return;
+    }
+    msg->leader = session->reclaim_leader;
+    msg->last = part->next == NULL;
+    session->is_polling = true;
+    send_request(session, GFS_MSG_RECLAIM, &msg->base, 0, reclaim_done);
+    gfs__reclaim_request__free_unpacked(msg, NULL);
+}
+
+static void release_done(void *arg, const struct rpc_answer *answer)
+{
+    struct client_session *session = arg;
+    pthread_mutex_lock(&session->client->lock);
+    if (answer->err == GFS_OK) {
+        free_released(session, session->releasing);
+    } else {
+        note_failure(session, answer->err);
+    }
+    session->releasing = 0;
+    pump_and_leave(session);
+}
+
+static void send_release(struct client_session *session)
+{
+    uint64_t numbers[KEEPALIVE_RELEASE_MAX];
+    Gfs__ReleaseRequest msg = GFS__RELEASE_REQUEST__INIT;
+    msg.session = session->id;
+    msg.handles = numbers;
+    for (const struct handle *handle = session->released;
+         handle != NULL && msg.n_handles < KEEPALIVE_RELEASE_MAX; handle = handle->next) {
+        numbers[msg.n_handles++] = handle->context.msg.handle;
+    }
+    session->releasing = (uint32_t)msg.n_handles;
+    send_request(session, GFS_MSG_RELEASE, &msg.base, 0, release_done);
+}
+
+static void close_done(void *arg, const struct rpc_answer *answer)
+{
+    struct client_session *session = arg;
+    pthread_mutex_lock(&session->client->lock);
+    pump_and_leave(session);
+}
+
+static void end_session(struct client_session *session)
+{
+    session->has_ended = true;
+    if (session->has_timer) {
+        loop_timer_release(&session->timer);
+    }
+    notify_all(session);
+    if (!session->client->is_stopping) {
+        /* The master may not have expired it yet, and others may wait for its locks. */
+        Gfs__SessionCloseRequest msg = GFS__SESSION_CLOSE_REQUEST__INIT;
+        msg.session = session->id;
+        send_request(session, GFS_MSG_SESSION_CLOSE, &msg.base, 0, close_done);
+    }
+    assert(session->refs > 1);
+    session->refs--; /* the timer's */
+}
+
+/* REQUIRES: the caller has a reference. */
+static void pump(struct client_session *session)
+{
+    if (session->has_ended) {
+        return;
+    }
+    if (!session_lease_is_valid(&session->lease)) {
+        end_session(session);
+        return;
+    }
+    uint64_t now_ms = loop_now_ms();
+    if (now_ms >= session->pause_until_ms) {
+        if (!session->is_polling && session->must_reclaim) {
+            send_reclaim(session);
+        } else if (!session->is_polling) {
+            send_keepalive(session);
+        }
+        if (session->released != NULL && session->releasing == 0 && !session->must_reclaim) {
+            send_release(session);
+        }
+    }
+    uint64_t wake_ms = atomic_load(&session->lease.until_ms);
+    if (session->pause_until_ms > now_ms) {
+        wake_ms = MIN(wake_ms, session->pause_until_ms);
+    }
+    loop_timer_arm(&session->timer, wake_ms > now_ms ? wake_ms - now_ms : 0);
+}
+
+static void on_timer(struct loop_timer *timer)
+{
+    struct client_session *session = CONTAINER_OF(timer, struct client_session, timer);
+    pthread_mutex_lock(&session->client->lock);
+    session->refs++;
+    pump_and_leave(session);
+}
+
+static void on_task(struct loop_task *task)
+{
+    struct client_session *session = CONTAINER_OF(task, struct client_session, task);
+    pthread_mutex_lock(&session->client->lock);
+    session->is_posted = false;
+    if (!session->has_timer && !session->has_ended) {
+        session->has_timer =
+            loop_timer_init(&session->timer, session->client->fs->loop, on_timer) == GFS_OK;
+        if (!session->has_timer) {
+            session_lease_expire(&session->lease);
+        }
+    }
+    pump_and_leave(session);
+}
+
+void keepalive_wake(struct client_session *session)
+{
+    if (!session->is_posted && !session->has_ended) {
+        session->is_posted = true;
+        session->refs++;
+        loop_post(session->client->fs->loop, &session->task);
+    }
+}
+
+struct client_session *keepalive_start(struct inode_client *client, uint64_t id,
+                                       uint32_t timeout_ms, uint64_t sent_ms)
+{
+    struct client_session *session = calloc(1, sizeof(*session));
+    if (session == NULL) {
+        return NULL;
+    }
+    session->client = client;
+    session->id = id;
+    session->timeout_ms = timeout_ms;
+    atomic_init(&session->lease.until_ms, lease_end_ms(session, sent_ms));
+    session->refs = 2; /* the caller's and the timer's */
+    session->task.fn = on_task;
+    keepalive_wake(session);
+    return session;
+}
+
+void keepalive_release_handle(struct handle *take_handle)
+{
+    struct client_session *session = take_handle->session;
+    if (session->has_ended) {
+        free_handle(take_handle);
+    } else {
+        DL_APPEND(session->released, take_handle);
+        keepalive_wake(session);
+    }
+}

@@ -1,0 +1,25 @@
+/*
+ * keepalive: the life of a session, on the loop's thread. Floor 6.
+ *
+ * One KEEPALIVE is always in flight. Each reply extends the session's lease from the time at which
+ * the request was sent, so the client gives the session up before the master does. A new leader
+ * answers RECLAIM, and is sent the open files and locks. Closed handles are released in batches.
+ */
+#ifndef CLIENT_INODE_KEEPALIVE_H
+#define CLIENT_INODE_KEEPALIVE_H
+
+#include "inode.h"
+
+/* All of them require the client's lock. */
+
+/* The session that the master opened for a request that was sent at sent_ms, with one reference.
+ * NULL: out of memory. */
+struct client_session *keepalive_start(struct inode_client *client, uint64_t id,
+                                       uint32_t timeout_ms, uint64_t sent_ms);
+/* Has the loop look at the session soon: it has expired, or has handles to release. */
+void keepalive_wake(struct client_session *session);
+void keepalive_unref(struct client_session *session); /* NULL is fine */
+/* Releases the handle at the master, and frees it. */
+void keepalive_release_handle(struct handle *take_handle);
+
+#endif

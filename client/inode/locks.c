@@ -1,0 +1,568 @@
+#include "locks.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+#include <unistd.h>
+#include <utlist.h>
+
+#include "client.h"
+#include "notify.h"
+#include "open_table.h"
+#include "operation.h"
+#include "reclaim.h"
+
+#define LOCKS_POLL_MS  5000U
+#define LOCKS_REPLY_MS 2000U /* beyond a poll's own wait; also all that a CANCEL may take */
+#define LOCKS_PAUSE_MS 100U  /* of a wait without a poll */
+/* The master serves a limited number of a connection's requests at once. */
+#define LOCKS_POLLS_MAX 256U
+
+struct gfs_cancel_token {
+    struct inode_client *client;
+    /* under the client's lock */
+    bool is_cancelled;
+    struct lock_poll *polls;
+};
+
+/* A WAIT request. It outlives its call if that is cancelled. */
+struct lock_poll {
+    struct inode_client *client;
+    struct lock_op *waiter; /* NULL: cancelled */
+    struct lock_poll *prev, *next;
+};
+
+struct lock_answer {
+    bool is_granted;
+    uint32_t retry_ms;
+    struct gfs_lock conflict;
+};
+
+struct lock_op {
+    struct operation op;
+    struct descriptor *descriptor;
+    struct lock_range range;
+    uint64_t deadline_ms;
+    uint64_t ticket; /* 0: it does not wait */
+    bool has_asked;
+    bool polls;      /* the next wait is a WAIT request, not a pause */
+    bool must_pause; /* the last of them failed */
+    struct gfs_lock *ret_conflict;
+};
+
+/* ---- requests ------------------------------------------------------------------------------- */
+
+static struct inode_client *client_of(const struct descriptor *descriptor)
+{
+    return descriptor->handle->session->client;
+}
+
+static uint64_t next_number(const struct descriptor *descriptor)
+{
+    pthread_mutex_lock(&client_of(descriptor)->lock);
+    uint64_t number = ++descriptor->handle->session->last_number;
+    pthread_mutex_unlock(&client_of(descriptor)->lock);
+    return number;
+}
+
+struct lock_request {
+    Gfs__LockRequest msg;
+    Gfs__Lock lock;
+};
+
+static void request_init(struct lock_request *request, const struct descriptor *descriptor,
+                         Gfs__LockAction action, const struct lock_range *range, uint64_t ticket)
+{
+    reclaim_describe_lock(descriptor->file.inode, range, &request->lock);
+    gfs__lock_request__init(&request->msg);
+    request->msg.lock = &request->lock;
+    request->msg.action = action;
+    request->msg.sequence = next_number(descriptor);
+    request->msg.ticket = ticket;
+    request->msg.context = context_msg(descriptor->file.context);
+}
+
+static enum gfs_err answer_take(void *arg, const ProtobufCMessage *msg)
+{
+    const Gfs__LockReply *reply = (const Gfs__LockReply *)msg;
+    const Gfs__Lock *conflict = reply->conflict;
+    struct lock_answer *answer = arg;
+    *answer = (struct lock_answer){.is_granted = reply->granted, .retry_ms = reply->retry_ms};
+    if (conflict != NULL) {
+        answer->conflict = (struct gfs_lock){
+            .type = (enum gfs_lock_type)conflict->type,
+            .flock = conflict->flock,
+            .start = conflict->start,
+            .len_bytes = conflict->end == LOCK_LAST_END ? 0 : conflict->end - conflict->start + 1,
+            .owner = conflict->owner,
+            .pid = conflict->pid,
+            .session = conflict->session,
+        };
+    }
+    return GFS_OK;
+}
+
+static enum gfs_err ask(const struct descriptor *descriptor, const struct lock_request *request,
+                        struct lock_answer *ret_answer)
+{
+    Gfs__LockAction action = request->msg.action;
+    const struct call call = {
+        .type = GFS_MSG_LOCK,
+        .msg = &request->msg.base,
+        .take = answer_take,
+        .arg = ret_answer,
+        .what = action == GFS__LOCK_ACTION__LOCK_ACTION_RELEASE ? "unlock" : "lock",
+        .path = descriptor->file.path,
+        .budget_ms = action == GFS__LOCK_ACTION__LOCK_ACTION_CANCEL ? LOCKS_REPLY_MS : 0,
+        .context = descriptor->file.context,
+    };
+    bool changes_locks = action == GFS__LOCK_ACTION__LOCK_ACTION_ACQUIRE ||
+                         action == GFS__LOCK_ACTION__LOCK_ACTION_RELEASE;
+    for (;;) {
+        enum gfs_err err = call_master(descriptor->file.fs, &call);
+        bool is_answered = gfs_err_class(err) != GFS_ERR_CLASS_RETRY && !masters_is_fault(err);
+        if (is_answered || !changes_locks) {
+            return err;
+        }
+        call_sleep_ms(RETRY_WAIT_MIN_MS);
+    }
+}
+
+/* ---- releasing ------------------------------------------------------------------------------ */
+
+static struct lock_range whole_file(struct lock_owner owner, enum lock_mode mode)
+{
+    return (struct lock_range){.owner = owner, .end = LOCK_LAST_END, .mode = mode};
+}
+
+static bool holds_above(const struct descriptor *descriptor, const struct lock_range *range)
+{
+    pthread_mutex_lock(&client_of(descriptor)->lock);
+    bool holds = lock_set_holds_above(&descriptor->handle->inode->locks, range);
+    pthread_mutex_unlock(&client_of(descriptor)->lock);
+    return holds;
+}
+
+/* Forgets which descriptors the owner has used, once it holds nothing. Lock held. */
+static void forget_user(struct open_inode *inode, const struct lock_owner *owner)
+{
+    const struct lock_range any = whole_file(*owner, LOCK_MODE_NONE);
+    if (lock_set_holds_above(&inode->locks, &any)) {
+        return;
+    }
+    struct lock_user **link = &inode->lock_users;
+    while (*link != NULL) {
+        struct lock_user *user = *link;
+        if (lock_owners_equal(&user->owner, owner)) {
+            *link = user->next;
+            free(user);
+        } else {
+            link = &user->next;
+        }
+    }
+}
+
+/* Syncs the descriptor's cache, and the inode's current one if that is another. */
+static enum gfs_err sync_inode(struct descriptor *descriptor)
+{
+    enum gfs_err err = gfs_sync(&descriptor->file);
+    struct shared_cache *current = shared_cache_find(client_of(descriptor), descriptor->file.inode);
+    if (current != NULL && current != descriptor->shared && err != GFS_ERR_SESSION_EXPIRED) {
+        enum gfs_err current_err = writer_sync(current->cache->writer);
+        err = current_err != GFS_OK ? current_err : err;
+    }
+    shared_cache_unref(current);
+    return err;
+}
+
+/* Makes the owner's locks in the range at most range->mode. */
+static enum gfs_err lower(struct descriptor *descriptor, const struct lock_range *range)
+{
+    struct open_inode *inode = descriptor->handle->inode;
+    const struct gfs_file *file = &descriptor->file;
+    if (!holds_above(descriptor, range)) {
+        return context_check(file->context, "unlock", file->path);
+    }
+    enum gfs_err sync_err = sync_inode(descriptor);
+    char text[FAILURE_TEXT_MAX_BYTES];
+    strcpy(text, failure_text());
+
+    pthread_mutex_lock(&inode->turn);
+    pthread_mutex_lock(&client_of(descriptor)->lock);
+    enum gfs_err err = lock_set_lower(&inode->locks, range, LOCK_SET_MAX);
+    forget_user(inode, &range->owner);
+    pthread_mutex_unlock(&client_of(descriptor)->lock);
+    if (err == GFS_OK) {
+        struct lock_request request;
+        struct lock_answer answer;
+        request_init(&request, descriptor, GFS__LOCK_ACTION__LOCK_ACTION_RELEASE, range, 0);
+        err = ask(descriptor, &request, &answer);
+    } else {
+        call_failed(file->fs, "unlock", file->path, err, "");
+    }
+    pthread_mutex_unlock(&inode->turn);
+    return sync_err != GFS_OK ? failure_set(sync_err, "%s", text) : err;
+}
+
+enum gfs_err locks_close(struct descriptor *descriptor)
+{
+    struct open_inode *inode = descriptor->handle->inode;
+    enum gfs_err result = GFS_OK;
+    for (;;) {
+        struct lock_user *user;
+        pthread_mutex_lock(&client_of(descriptor)->lock);
+        LL_SEARCH_SCALAR(inode->lock_users, user, handle, descriptor->handle);
+        if (user != NULL) {
+            LL_DELETE(inode->lock_users, user);
+        }
+        pthread_mutex_unlock(&client_of(descriptor)->lock);
+        if (user == NULL) {
+            return result;
+        }
+        const struct lock_range range = whole_file(user->owner, LOCK_MODE_NONE);
+        free(user);
+        enum gfs_err err = lower(descriptor, &range);
+        result = err != GFS_OK ? err : result;
+    }
+}
+
+/* ---- acquiring ------------------------------------------------------------------------------ */
+
+/* Enters a granted lock, and frees the user unless it is new. Lock held. */
+static enum gfs_err enter(struct open_inode *inode, const struct lock_range *range,
+                          struct lock_user *take_user)
+{
+    enum gfs_err err = lock_set_raise(&inode->locks, range, LOCK_SET_MAX);
+    const struct lock_user *user = inode->lock_users;
+    while (user != NULL &&
+           (user->handle != take_user->handle || !lock_owners_equal(&user->owner, &range->owner))) {
+        user = user->next;
+    }
+    if (err == GFS_OK && user == NULL) {
+        LL_PREPEND(inode->lock_users, take_user);
+    } else {
+        free(take_user);
+    }
+    notify_caches(inode);
+    return err;
+}
+
+static enum gfs_err acquire(struct lock_op *self, struct lock_answer *ret_answer)
+{
+    struct descriptor *descriptor = self->descriptor;
+    struct client_session *session = descriptor->handle->session;
+    struct open_inode *inode = descriptor->handle->inode;
+    struct lock_user *user = malloc(sizeof(*user));
+    if (user == NULL) {
+        return operation_failed(&self->op, GFS_ERR_NO_MEMORY, "");
+    }
+    *user = (struct lock_user){.owner = self->range.owner, .handle = descriptor->handle};
+    struct lock_request request;
+    enum gfs_err err;
+    uint64_t reclaims;
+    pthread_mutex_lock(&inode->turn);
+    request_init(&request, descriptor, GFS__LOCK_ACTION__LOCK_ACTION_ACQUIRE, &self->range,
+                 self->ticket);
+    pthread_mutex_lock(&session->client->lock);
+    do { /* a reclaim in between has told the new leader nothing of this lock */
+        reclaims = session->reclaims;
+        pthread_mutex_unlock(&session->client->lock);
+        err = ask(descriptor, &request, ret_answer);
+        pthread_mutex_lock(&session->client->lock);
+    } while (err == GFS_OK && reclaims != session->reclaims);
+    enum gfs_err enter_err = GFS_OK;
+    if (err == GFS_OK && ret_answer->is_granted) {
+        enter_err = enter(inode, &self->range, user);
+    } else {
+        free(user);
+    }
+    pthread_mutex_unlock(&session->client->lock);
+    pthread_mutex_unlock(&inode->turn);
+    self->has_asked = true;
+    return enter_err != GFS_OK ? operation_failed(&self->op, enter_err, "") : err;
+}
+
+/* Leaves the queue. If that fails, the master drops the ticket once it is no longer polled. */
+static enum gfs_err give_up(struct lock_op *self, enum gfs_err why)
+{
+    if (self->ticket != 0 && self->has_asked) {
+        struct lock_request request;
+        struct lock_answer answer;
+        pthread_mutex_lock(&self->descriptor->handle->inode->turn);
+        request_init(&request, self->descriptor, GFS__LOCK_ACTION__LOCK_ACTION_CANCEL, &self->range,
+                     self->ticket);
+        if (ask(self->descriptor, &request, &answer) == GFS_ERR_SESSION_EXPIRED) {
+            why = GFS_ERR_SESSION_EXPIRED;
+        }
+        pthread_mutex_unlock(&self->descriptor->handle->inode->turn);
+    }
+    return operation_failed(&self->op, why, "");
+}
+
+static bool is_cancelled(const struct operation *op)
+{
+    pthread_mutex_lock(&op->client->lock);
+    bool cancelled = op->options.cancel != NULL && op->options.cancel->is_cancelled;
+    pthread_mutex_unlock(&op->client->lock);
+    return cancelled;
+}
+
+/* As in Linux, a shared flock is given up before the exclusive one is asked for. */
+static enum gfs_err drop_shared_flock(struct lock_op *self)
+{
+    const struct lock_range shared = whole_file(self->range.owner, LOCK_MODE_SHARED);
+    const struct lock_range none = whole_file(self->range.owner, LOCK_MODE_NONE);
+    if (self->has_asked || !self->range.owner.flock || self->range.mode != LOCK_MODE_EXCLUSIVE ||
+        holds_above(self->descriptor, &shared)) {
+        return GFS_OK;
+    }
+    return lower(self->descriptor, &none);
+}
+
+static enum gfs_err set_step(struct operation *op, enum gfs_err err)
+{
+    struct lock_op *self = (struct lock_op *)op;
+    if (err != GFS_OK) {
+        return err;
+    }
+    if (self->range.mode == LOCK_MODE_NONE) {
+        return lower(self->descriptor, &self->range);
+    }
+    if (is_cancelled(op)) {
+        return give_up(self, GFS_ERR_CANCELLED);
+    }
+    struct lock_answer answer = {0};
+    err = drop_shared_flock(self);
+    if (err == GFS_OK) {
+        err = acquire(self, &answer);
+    }
+    if (err != GFS_OK) {
+        return err;
+    }
+    if (answer.is_granted) {
+        return lower(self->descriptor, &self->range);
+    }
+    if (answer.retry_ms == 0 && loop_now_ms() >= self->deadline_ms) {
+        return give_up(self, GFS_ERR_WOULD_BLOCK);
+    }
+    self->polls = answer.retry_ms == 0 && !self->must_pause;
+    self->must_pause = false;
+    op->repeats = true;
+    return GFS_OK;
+}
+
+/* ---- waiting -------------------------------------------------------------------------------- */
+
+/* Lock held. */
+static void end_poll(struct lock_poll *poll)
+{
+    struct operation *op = &poll->waiter->op;
+    if (op->options.cancel != NULL) {
+        DL_DELETE(op->options.cancel->polls, poll);
+    }
+    poll->waiter = NULL;
+    operation_resume(op);
+}
+
+static void poll_done(void *arg, const struct rpc_answer *answer)
+{
+    struct lock_poll *poll = arg;
+    struct inode_client *client = poll->client;
+    pthread_mutex_lock(&client->lock);
+    client->lock_polls--;
+    if (poll->waiter != NULL) {
+        poll->waiter->must_pause = answer->err != GFS_OK;
+        end_poll(poll);
+    }
+    pthread_mutex_unlock(&client->lock);
+    free(poll);
+}
+
+/* False: the op must be resumed in another way. */
+static bool start_poll(struct lock_op *self)
+{
+    struct inode_client *client = self->op.client;
+    struct gfs_cancel_token *cancel = self->op.options.cancel;
+    struct lock_request request;
+    request_init(&request, self->descriptor, GFS__LOCK_ACTION__LOCK_ACTION_WAIT, &self->range,
+                 self->ticket);
+    uint64_t now_ms = loop_now_ms();
+    uint64_t left_ms = self->deadline_ms > now_ms ? self->deadline_ms - now_ms : 1;
+    request.msg.wait_ms = (uint32_t)MIN(left_ms, LOCKS_POLL_MS);
+
+    pthread_mutex_lock(&client->lock);
+    bool may_poll =
+        client->lock_polls < LOCKS_POLLS_MAX && (cancel == NULL || !cancel->is_cancelled);
+    struct lock_poll *poll = may_poll ? calloc(1, sizeof(*poll)) : NULL;
+    if (poll != NULL) {
+        poll->client = client;
+        poll->waiter = self;
+        client->lock_polls++;
+        if (cancel != NULL) {
+            DL_APPEND(cancel->polls, poll);
+        }
+        const struct rpc_call_args args = {.type = GFS_MSG_LOCK,
+                                           .msg = &request.msg.base,
+                                           .timeout_ms = request.msg.wait_ms + LOCKS_REPLY_MS,
+                                           .done = poll_done,
+                                           .arg = poll};
+        leader_call(&client->fs->leader, &args);
+    }
+    pthread_mutex_unlock(&client->lock);
+    return poll != NULL;
+}
+
+static void lock_wait(struct operation *op)
+{
+    struct lock_op *self = (struct lock_op *)op;
+    if (!self->polls || !start_poll(self)) {
+        call_sleep_ms(LOCKS_PAUSE_MS);
+        operation_resume(op);
+    }
+}
+
+enum gfs_err gfs_cancel_new(struct gfs *fs, struct gfs_cancel_token **ret_cancel)
+{
+    struct inode_client *client = inode_client_of(fs);
+    struct gfs_cancel_token *cancel = client != NULL ? calloc(1, sizeof(*cancel)) : NULL;
+    if (cancel == NULL) {
+        return operation_no_memory();
+    }
+    cancel->client = client;
+    *ret_cancel = cancel;
+    return GFS_OK;
+}
+
+void gfs_cancel(struct gfs_cancel_token *cancel)
+{
+    /* A call that ends may free the token as soon as the lock is released. */
+    struct inode_client *client = cancel->client;
+    pthread_mutex_lock(&client->lock);
+    cancel->is_cancelled = true;
+    while (cancel->polls != NULL) {
+        end_poll(cancel->polls);
+    }
+    pthread_mutex_unlock(&client->lock);
+}
+
+void gfs_cancel_free(struct gfs_cancel_token *cancel)
+{
+    free(cancel);
+}
+
+/* ---- calls ---------------------------------------------------------------------------------- */
+
+static void take_range(struct lock_op *self, const struct gfs_lock *given)
+{
+    struct gfs_lock lock;
+    if (!operation_struct(&self->op, given, &lock, sizeof(lock))) {
+        return;
+    }
+    if ((unsigned)lock.type > GFS_LOCK_EXCLUSIVE) {
+        operation_refuse(&self->op, GFS_ERR_INVAL, "unknown type of lock");
+    }
+    if (!lock.flock && (lock.start > INT64_MAX || lock.len_bytes > INT64_MAX - lock.start + 1)) {
+        operation_refuse(&self->op, GFS_ERR_INVAL, "the range ends beyond the largest offset");
+    }
+    /* The session's id keeps a file's own number apart from the owners that callers choose. */
+    const Gfs__Context *context = &self->descriptor->handle->context.msg;
+    uint64_t own_id = (context->session + context->handle) * 0x9e3779b97f4a7c15U;
+    const struct lock_owner owner = {.id = lock.owner != 0 ? lock.owner : own_id,
+                                     .flock = lock.flock};
+    self->range = whole_file(owner, (enum lock_mode)lock.type);
+    self->range.pid = lock.pid != 0 ? lock.pid : (uint32_t)getpid();
+    if (!lock.flock) {
+        self->range.start = lock.start;
+        self->range.end = lock.len_bytes != 0 ? lock.start + lock.len_bytes - 1 : LOCK_LAST_END;
+    }
+}
+
+/* NULL: see *ret_err. */
+static struct lock_op *lock_op_new(struct gfs_file *file, const struct gfs_lock *lock,
+                                   const struct gfs_call *call, enum gfs_err *ret_err)
+{
+    if (file == NULL || descriptor_of(file) == NULL) {
+        *ret_err = failure_set(GFS_ERR_BAD_HANDLE,
+                               "lock %s: only a file that gfs_open_at has opened in a session can "
+                               "be locked",
+                               file != NULL ? file->path : "");
+        return NULL;
+    }
+    struct lock_op *self = operation_new(file->fs, sizeof(*self), "lock", OPERATION_CANCEL, call);
+    if (self == NULL) {
+        *ret_err = operation_no_memory();
+        return NULL;
+    }
+    struct operation *op = &self->op;
+    op->call.path = file->path;
+    if (op->options.cancel != NULL && op->options.cancel->client != op->client) {
+        operation_refuse(op, GFS_ERR_INVAL, "call->cancel belongs to another connection");
+    }
+    self->descriptor = descriptor_of(file);
+    take_range(self, lock);
+    op->wait = lock_wait;
+    return self;
+}
+
+enum gfs_err gfs_setlk(struct gfs_file *file, const struct gfs_lock *lock, uint32_t wait_ms,
+                       const struct gfs_call *call)
+{
+    enum gfs_err err = GFS_OK;
+    struct lock_op *self = lock_op_new(file, lock, call, &err);
+    if (self == NULL) {
+        return err;
+    }
+    if (wait_ms != 0) {
+        self->deadline_ms = wait_ms == GFS_WAIT_FOREVER ? UINT64_MAX : loop_now_ms() + wait_ms;
+        self->ticket = next_number(self->descriptor);
+    }
+    self->op.after = set_step;
+    return operation_run(&self->op);
+}
+
+enum gfs_err gfs_flock(struct gfs_file *file, enum gfs_lock_type type, uint32_t wait_ms,
+                       const struct gfs_call *call)
+{
+    const struct gfs_lock lock = {.struct_size = sizeof(lock), .type = type, .flock = true};
+    return gfs_setlk(file, &lock, wait_ms, call);
+}
+
+static enum gfs_err test_step(struct operation *op, enum gfs_err err)
+{
+    struct lock_op *self = (struct lock_op *)op;
+    struct lock_request request;
+    struct lock_answer answer = {0};
+    if (err == GFS_OK && is_cancelled(op)) {
+        err = operation_failed(op, GFS_ERR_CANCELLED, "");
+    }
+    if (err == GFS_OK) {
+        request_init(&request, self->descriptor, GFS__LOCK_ACTION__LOCK_ACTION_TEST, &self->range,
+                     0);
+        err = ask(self->descriptor, &request, &answer);
+    }
+    op->repeats = err == GFS_OK && answer.retry_ms != 0;
+    if (err == GFS_OK && !op->repeats) {
+        answer.conflict.struct_size = self->ret_conflict->struct_size;
+        memset(self->ret_conflict, 0, answer.conflict.struct_size);
+        *self->ret_conflict = answer.conflict;
+    }
+    return err;
+}
+
+enum gfs_err gfs_getlk(struct gfs_file *file, const struct gfs_lock *lock,
+                       struct gfs_lock *ret_conflict, const struct gfs_call *call)
+{
+    enum gfs_err err = GFS_OK;
+    struct lock_op *self = lock_op_new(file, lock, call, &err);
+    if (self == NULL) {
+        return err;
+    }
+    if (self->range.mode == LOCK_MODE_NONE || ret_conflict == NULL) {
+        operation_refuse(&self->op, GFS_ERR_INVAL, "a test needs a type of lock, and ret_conflict");
+    }
+    operation_check_output(&self->op, ret_conflict, sizeof(*ret_conflict));
+    self->ret_conflict = ret_conflict;
+    self->op.after = test_step;
+    return operation_run(&self->op);
+}

@@ -1,0 +1,101 @@
+#include "notify.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* If the application falls further behind, it is told to invalidate everything. */
+#define NOTIFY_QUEUE_MAX 16384U
+
+struct notice {
+    struct job job;
+    struct inode_client *client;
+    struct gfs_invalidation what;
+    char name[];
+};
+
+static void deliver_one(struct job *job)
+{
+    struct notice *notice = CONTAINER_OF(job, struct notice, job);
+    struct inode_client *client = notice->client;
+    pthread_mutex_lock(&client->lock);
+    client->notice_count--;
+    bool is_wanted = !client->is_stopping && !client->is_all_queued;
+    pthread_mutex_unlock(&client->lock);
+    if (is_wanted) {
+        client->invalidate(client->invalidate_arg, &notice->what);
+    }
+    free(notice);
+}
+
+static void deliver_all(struct job *job)
+{
+    struct inode_client *client = CONTAINER_OF(job, struct inode_client, all_job);
+    const struct gfs_invalidation what = {.struct_size = sizeof(what), .data = true};
+    pthread_mutex_lock(&client->lock);
+    client->is_all_queued = false;
+    bool is_wanted = !client->is_stopping;
+    pthread_mutex_unlock(&client->lock);
+    if (is_wanted) {
+        client->invalidate(client->invalidate_arg, &what);
+    }
+}
+
+/* Nothing needs to be queued behind an invalidation of everything that has not begun. */
+static bool may_queue(const struct inode_client *client)
+{
+    return client->invalidate != NULL && !client->is_stopping && !client->is_all_queued;
+}
+
+static void queue_all(struct inode_client *client)
+{
+    if (may_queue(client)) {
+        client->is_all_queued = true;
+        client->all_job.run = deliver_all;
+        workers_post(&client->notifier, &client->all_job);
+    }
+}
+
+void notify_caches(struct open_inode *inode)
+{
+    for (struct shared_cache *shared = inode->caches; shared != NULL; shared = shared->next) {
+        reader_invalidate(&shared->cache->reader);
+    }
+}
+
+void notify_one(struct client_session *session, const Gfs__Invalidation *invalidation)
+{
+    struct inode_client *client = session->client;
+    struct open_inode *inode;
+    HASH_FIND(hh, session->inodes, &invalidation->inode, sizeof(uint64_t), inode);
+    if (inode != NULL && invalidation->data) {
+        notify_caches(inode);
+    }
+    if (!may_queue(client)) {
+        return;
+    }
+    size_t name_bytes = invalidation->name.len;
+    bool fits = client->notice_count < NOTIFY_QUEUE_MAX && name_bytes <= GFS_NAME_MAX_BYTES;
+    struct notice *notice = fits ? calloc(1, sizeof(*notice) + name_bytes + 1) : NULL;
+    if (notice == NULL) {
+        queue_all(client);
+        return;
+    }
+    notice->job.run = deliver_one;
+    notice->client = client;
+    notice->what.struct_size = sizeof(notice->what);
+    notice->what.inode = invalidation->inode;
+    notice->what.data = invalidation->data;
+    if (name_bytes > 0) {
+        notice->what.name = memcpy(notice->name, invalidation->name.data, name_bytes);
+    }
+    client->notice_count++;
+    workers_post(&client->notifier, &notice->job);
+}
+
+void notify_all(struct client_session *session)
+{
+    for (struct open_inode *inode = session->inodes; inode != NULL; inode = inode->hh.next) {
+        notify_caches(inode);
+    }
+    queue_all(session->client);
+}

@@ -1,0 +1,13 @@
+/* notify: passes invalidations to the shared caches and to the application. Floor 6. */
+#ifndef CLIENT_INODE_NOTIFY_H
+#define CLIENT_INODE_NOTIFY_H
+
+#include "inode.h"
+#include "session.pb-c.h"
+
+/* All of them require the client's lock. */
+void notify_caches(struct open_inode *inode);
+void notify_one(struct client_session *session, const Gfs__Invalidation *invalidation);
+void notify_all(struct client_session *session);
+
+#endif

@@ -1,0 +1,375 @@
+/* gfs_open_at, and the end of its files. */
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "attrs.h"
+#include "locks.h"
+#include "open_table.h"
+#include "private_file.h"
+#include "session.pb-c.h"
+
+#define OPEN_RACES_MAX 8U /* how often a name may be replaced between its lookup and the open */
+
+struct open_op {
+    struct operation op;
+    int flags;
+    struct gfs_file **ret_file;
+    /* The first request is one of these. OPEN follows if the others have not opened the file. */
+    Gfs__CreateRequest create;
+    Gfs__LookupRequest lookup;
+    Gfs__OpenRequest open;
+
+    struct handle *handle; /* NULL: the file is private */
+    uint64_t reclaims;     /* before the request that opens it */
+    uint32_t races;
+    bool is_open;
+    bool was_created;
+    bool has_lease;
+    struct write_lease lease;
+    uint64_t room_bytes;
+};
+
+static enum gfs_err descriptor_close(struct gfs_file *file, bool syncs)
+{
+    struct descriptor *descriptor = descriptor_of(file);
+    enum gfs_err err = GFS_OK;
+    if (syncs) {
+        err = file->writer != NULL ? gfs_sync(file)
+                                   : context_check(file->context, "close", file->path);
+    }
+    char text[FAILURE_TEXT_MAX_BYTES];
+    strcpy(text, failure_text());
+    enum gfs_err unlock_err = locks_close(descriptor);
+    if (unlock_err != GFS_OK && syncs && err == GFS_OK) {
+        err = unlock_err;
+    } else if (unlock_err != GFS_OK) {
+        failure_set(err, "%s", text);
+    }
+    file_release(file);
+    shared_cache_unref(descriptor->shared);
+    handle_unref(descriptor->handle);
+    free(descriptor);
+    return err;
+}
+
+static enum gfs_err keep_proof(struct open_op *self, const ProtobufCBinaryData *proof)
+{
+    if (self->handle == NULL || proof->len == 0) {
+        return GFS_OK;
+    }
+    uint8_t *copy = realloc(self->handle->proof.data, proof->len);
+    if (copy == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    memcpy(copy, proof->data, proof->len);
+    self->handle->proof = (ProtobufCBinaryData){.len = proof->len, .data = copy};
+    self->is_open = true;
+    return GFS_OK;
+}
+
+static enum gfs_err open_take(void *arg, const ProtobufCMessage *msg)
+{
+    struct open_op *self = arg;
+    const Gfs__OpenReply *reply = (const Gfs__OpenReply *)msg;
+    enum gfs_err err = attr_take_inode(reply->attr, &self->op.attr);
+    if (err == GFS_OK) {
+        err = reply->proof.len > 0 ? keep_proof(self, &reply->proof) : GFS_ERR_PROTO;
+    }
+    return err;
+}
+
+static enum gfs_err create_take(void *arg, const ProtobufCMessage *msg)
+{
+    struct open_op *self = arg;
+    const Gfs__CreateReply *reply = (const Gfs__CreateReply *)msg;
+    enum gfs_err err = attr_take_inode(reply->attr, &self->op.attr);
+    if (err != GFS_OK) {
+        return err;
+    }
+    self->was_created = reply->created;
+    self->room_bytes = reply->room > 0 ? reply->room - 1 : UINT64_MAX;
+    self->has_lease =
+        reply->created && reply->lease != NULL &&
+        writer_take_lease(reply->lease, self->op.attr.chunk_size_bytes, &self->lease) == GFS_OK;
+    return keep_proof(self, &reply->proof);
+}
+
+static enum gfs_err open_bind(struct operation *op)
+{
+    struct open_op *self = (struct open_op *)op;
+    handle_unref(self->handle);
+    self->handle = handle_new(op->session, op->context.msg.caller, self->flags);
+    if (self->handle == NULL) {
+        return operation_failed(op, GFS_ERR_NO_MEMORY, "");
+    }
+    self->is_open = false;
+    self->reclaims = open_table_reclaims(op->session);
+    self->create.context = self->open.context = &self->handle->context.msg;
+    return GFS_OK;
+}
+
+static enum gfs_err check_type(struct open_op *self)
+{
+    struct operation *op = &self->op;
+    const struct gfs_inode_attr *attr = &op->attr;
+    if (S_ISDIR(attr->mode)) {
+        return operation_failed(op, GFS_ERR_IS_DIR, "");
+    }
+    if (S_ISLNK(attr->mode) && !self->was_created) {
+        return operation_failed(op, GFS_ERR_SYMLINK_LOOP, "it is a symbolic link");
+    }
+    if (!S_ISREG(attr->mode) && !self->was_created) {
+        return operation_failed(op, GFS_ERR_INVAL, "not a regular file");
+    }
+    int64_t at_ms = op->fs->opts.at_ms;
+    if (at_ms != 0 && attr->mtime_s * 1000 + attr->mtime_ns / 1000000 > at_ms) {
+        return operation_failed(op, GFS_ERR_CHANGED, "");
+    }
+    return GFS_OK;
+}
+
+static enum gfs_err open_handle(struct open_op *self)
+{
+    struct operation *op = &self->op;
+    self->open.inode = op->attr.inode;
+    for (;;) {
+        enum gfs_err err = GFS_OK;
+        if (!self->is_open) {
+            self->reclaims = open_table_reclaims(op->session);
+            err = operation_call(op, GFS_MSG_OPEN, &self->open.base, open_take);
+        }
+        if (err != GFS_OK) {
+            return err;
+        }
+        err = handle_attach(self->handle, op->attr.inode, self->reclaims);
+        if (err != GFS_ERR_RECLAIM) {
+            return err == GFS_OK ? err : operation_failed(op, err, "");
+        }
+        self->is_open = false;
+    }
+}
+
+static struct file_cache_args cache_args(const struct open_op *self)
+{
+    return (struct file_cache_args){
+        .path = self->op.call.path,
+        .inode = self->op.attr.inode,
+        .chunk_size_bytes = self->op.attr.chunk_size_bytes,
+        .size_bytes = self->op.attr.size_bytes,
+        .flags = self->flags,
+        .lease = self->has_lease ? &self->lease : NULL,
+        .room_bytes = self->room_bytes,
+    };
+}
+
+static enum gfs_err truncate_opened(struct open_op *self, struct gfs_file *file)
+{
+    struct operation *op = &self->op;
+    enum gfs_err err = gfs_ftruncate(file, 0);
+    if (err == GFS_OK && op->ret_attr != NULL) {
+        Gfs__LookupRequest msg;
+        attrs_make_lookup(op, file->inode, (ProtobufCBinaryData){0}, &msg);
+        msg.context = context_msg(file->context);
+        err = operation_call(op, GFS_MSG_LOOKUP, &msg.base, attrs_take_lookup);
+    }
+    return err;
+}
+
+static enum gfs_err descriptor_new(struct open_op *self, struct gfs_file **ret_file)
+{
+    struct descriptor *descriptor = calloc(1, sizeof(*descriptor));
+    if (descriptor == NULL) {
+        return operation_failed(&self->op, GFS_ERR_NO_MEMORY, "");
+    }
+    const struct file_cache_args args = cache_args(self);
+    enum gfs_err err = shared_cache_get(self->handle, &args, &descriptor->shared);
+    if (err != GFS_OK) {
+        free(descriptor);
+        return err;
+    }
+    struct gfs_file *file = &descriptor->file;
+    descriptor->handle = self->handle;
+    self->handle = NULL;
+    file_init(file, self->flags, descriptor->shared->cache, &descriptor->handle->context);
+    file->shares_cache = true;
+    file->close = descriptor_close;
+    if ((self->flags & GFS_OPEN_TRUNCATE) && !self->was_created) {
+        err = truncate_opened(self, file);
+    }
+    if (err == GFS_OK) {
+        *ret_file = file;
+    } else {
+        gfs_abandon(file);
+    }
+    return err;
+}
+
+static enum gfs_err open_shared(struct open_op *self, struct gfs_file **ret_file)
+{
+    struct operation *op = &self->op;
+    enum gfs_err err = open_handle(self);
+    if (err == GFS_ERR_STALE_HANDLE && op->call.type != GFS_MSG_OPEN && !self->was_created &&
+        ++self->races < OPEN_RACES_MAX) {
+        if (op->call.type == GFS_MSG_CREATE) {
+            fs_make_id(op->fs, self->create.op_id.data);
+        }
+        op->repeats = true;
+    }
+    return err == GFS_OK ? descriptor_new(self, ret_file) : err;
+}
+
+static enum gfs_err open_private(struct open_op *self, struct gfs_file **ret_file)
+{
+    struct operation *op = &self->op;
+    bool is_atomic = (self->flags & GFS_OPEN_ATOMIC) != 0;
+    const struct file_cache_args args = cache_args(self);
+    enum gfs_err err = private_file_new(op, &args, is_atomic ? &self->create : NULL, ret_file);
+    if (err != GFS_OK && is_atomic) {
+        file_drop_anonymous(op->fs, args.inode, &op->context);
+    }
+    return err;
+}
+
+static enum gfs_err open_after(struct operation *op, enum gfs_err err)
+{
+    struct open_op *self = (struct open_op *)op;
+    if (err == GFS_OK) {
+        err = check_type(self);
+    }
+    if (err == GFS_OK) {
+        err = op->needs_session ? open_shared(self, self->ret_file)
+                                : open_private(self, self->ret_file);
+    }
+    return attrs_give(op, err);
+}
+
+static void open_release(struct operation *op)
+{
+    handle_unref(((struct open_op *)op)->handle);
+}
+
+static void make_create(struct open_op *self, const struct gfs_new_file *new_file)
+{
+    struct operation *op = &self->op;
+    Gfs__CreateRequest *msg = &self->create;
+    gfs__create_request__init(msg);
+    msg->base_inode = self->lookup.base_inode;
+    msg->path = self->lookup.path;
+    msg->follow = self->lookup.follow;
+    msg->exclusive = (self->flags & GFS_OPEN_EXCLUSIVE) != 0;
+    msg->anonymous = (self->flags & GFS_OPEN_ATOMIC) != 0;
+    msg->first_chunk = msg->anonymous;
+    msg->open_read = self->open.read && !msg->anonymous;
+    msg->open_write = self->open.write && !msg->anonymous;
+    msg->condition = msg->anonymous ? NULL : operation_condition(op);
+    if (new_file != NULL) {
+        msg->mode = GFS_IS_LINK(new_file->mode) ? new_file->mode : new_file->mode & 07777;
+        msg->mode_is_exact = true;
+        msg->goal = new_file->goal;
+        msg->chunk_size = new_file->chunk_size_bytes;
+        msg->expected_bytes = new_file->expected_bytes;
+        msg->parents = new_file->parents;
+    }
+    if (!msg->anonymous && (msg->parents || GFS_IS_LINK(msg->mode))) {
+        operation_refuse(op, GFS_ERR_INVAL, "parents and GFS_MODE_LINK need ATOMIC");
+    }
+    operation_owner(op, &msg->uid, &msg->gid);
+    msg->op_id = operation_id(op);
+    msg->context = &op->context.msg;
+    operation_request(op, GFS_MSG_CREATE, &msg->base, create_take);
+}
+
+enum gfs_err gfs_open_at(struct gfs *fs, uint64_t base, const char *path, int flags,
+                         const struct gfs_new_file *new_file, struct gfs_file **ret_file,
+                         struct gfs_inode_attr *ret_attr, const struct gfs_call *call)
+{
+    bool creates = (flags & GFS_OPEN_CREATE) != 0;
+    struct open_op *self =
+        operation_new(fs, sizeof(*self), "open",
+                      OPERATION_PATH | (creates ? OPERATION_CONDITION : 0), call);
+    if (self == NULL) {
+        return operation_no_memory();
+    }
+    struct operation *op = &self->op;
+    attrs_make_lookup(op, base, operation_path(op, base, path), &self->lookup);
+    struct gfs_new_file own = {0};
+    if (new_file != NULL) {
+        operation_struct(op, new_file, &own, sizeof(own));
+    }
+    if (op->options.file != NULL) {
+        operation_refuse(op, GFS_ERR_INVAL, "it takes no call->file");
+    }
+    if (op->err == GFS_OK) {
+        const struct gfs_create_options checked = {.goal = own.goal,
+                                                   .chunk_size_bytes = own.chunk_size_bytes};
+        op->err = file_check_open(fs, op->call.path, flags, &checked);
+    }
+    self->flags = flags;
+    self->ret_file = ret_file;
+    gfs__open_request__init(&self->open);
+    self->open.inode = base;
+    self->open.read = (flags & GFS_OPEN_READ) != 0;
+    self->open.write = (flags & GFS_OPEN_WRITE) != 0;
+    op->needs_session = !(flags & GFS_OPEN_ATOMIC) && fs->opts.at_ms == 0 && !fs->opts.shadow_reads;
+    if (creates) {
+        make_create(self, new_file != NULL ? &own : NULL);
+    } else if (op->needs_session && base != 0 && self->lookup.path.len == 0) {
+        operation_request(op, GFS_MSG_OPEN, &self->open.base, open_take);
+    } else {
+        operation_request(op, GFS_MSG_LOOKUP, &self->lookup.base, attrs_take_lookup);
+        op->call.reads = true;
+    }
+    op->bind = op->needs_session ? open_bind : NULL;
+    op->after = open_after;
+    op->release = open_release;
+    attrs_return(op, ret_attr);
+    return operation_run(op);
+}
+
+uint64_t gfs_file_inode(const struct gfs_file *file)
+{
+    return file->inode;
+}
+
+struct file_op {
+    struct operation op;
+    struct gfs_file *file;
+    enum gfs_err (*run)(struct gfs_file *file);
+};
+
+static enum gfs_err file_before(struct operation *op)
+{
+    struct file_op *self = (struct file_op *)op;
+    return self->run(self->file);
+}
+
+static enum gfs_err run_on_file(struct gfs_file *file, const char *what,
+                                enum gfs_err (*run)(struct gfs_file *file),
+                                const struct gfs_call *call)
+{
+    if (file == NULL) {
+        return failure_set(GFS_ERR_INVAL, "%s: no file given", what);
+    }
+    if (call == NULL || (call->struct_size >= sizeof(*call) && call->done == NULL)) {
+        return run(file);
+    }
+    struct file_op *self = operation_new(file->fs, sizeof(*self), what, 0, call);
+    if (self == NULL) {
+        return operation_no_memory();
+    }
+    self->file = file;
+    self->run = run;
+    self->op.before = file_before;
+    return operation_run(&self->op);
+}
+
+enum gfs_err gfs_fsync(struct gfs_file *file, const struct gfs_call *call)
+{
+    return run_on_file(file, "sync", gfs_sync, call);
+}
+
+enum gfs_err gfs_fclose(struct gfs_file *file, const struct gfs_call *call)
+{
+    return run_on_file(file, "close", gfs_close, call);
+}

@@ -1,0 +1,215 @@
+#define HASH_NONFATAL_OOM 1
+#include "open_table.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <utlist.h>
+
+#include "keepalive.h"
+#include "notify.h"
+
+struct handle *handle_new(struct client_session *session, const Gfs__Caller *caller, int flags)
+{
+    struct handle *handle = calloc(1, sizeof(*handle));
+    if (handle == NULL || context_init(&handle->context, caller) != GFS_OK) {
+        free(handle);
+        return NULL;
+    }
+    handle->session = session;
+    handle->read = (flags & GFS_OPEN_READ) != 0;
+    handle->write = (flags & GFS_OPEN_WRITE) != 0;
+    handle->refs = 1;
+    handle->context.lease = &session->lease;
+    handle->context.msg.session = session->id;
+    pthread_mutex_lock(&session->client->lock);
+    handle->context.msg.handle = ++session->last_number;
+    session->refs++;
+    pthread_mutex_unlock(&session->client->lock);
+    return handle;
+}
+
+static void detach(struct handle *handle)
+{
+    struct open_inode *inode = handle->inode;
+    struct lock_user **link = &inode->lock_users;
+    while (*link != NULL) {
+        struct lock_user *user = *link;
+        if (user->handle == handle) {
+            *link = user->next;
+            free(user);
+        } else {
+            link = &user->next;
+        }
+    }
+    DL_DELETE(inode->handles, handle);
+    if (inode->handles == NULL) {
+        assert(inode->caches == NULL && inode->lock_users == NULL);
+        HASH_DEL(handle->session->inodes, inode);
+        lock_set_release(&inode->locks);
+        pthread_mutex_destroy(&inode->turn);
+        free(inode);
+    }
+}
+
+void handle_unref(struct handle *handle)
+{
+    if (handle == NULL) {
+        return;
+    }
+    struct client_session *session = handle->session;
+    struct inode_client *client = session->client;
+    pthread_mutex_lock(&client->lock);
+    if (--handle->refs == 0) {
+        if (handle->inode != NULL) {
+            detach(handle);
+        }
+        keepalive_release_handle(handle);
+        keepalive_unref(session);
+    }
+    pthread_mutex_unlock(&client->lock);
+}
+
+uint64_t open_table_reclaims(struct client_session *session)
+{
+    pthread_mutex_lock(&session->client->lock);
+    uint64_t reclaims = session->reclaims;
+    pthread_mutex_unlock(&session->client->lock);
+    return reclaims;
+}
+
+static struct open_inode *find_or_add(struct client_session *session, uint64_t number)
+{
+    struct open_inode *inode;
+    HASH_FIND(hh, session->inodes, &number, sizeof(number), inode);
+    if (inode != NULL) {
+        return inode;
+    }
+    inode = calloc(1, sizeof(*inode));
+    if (inode == NULL) {
+        return NULL;
+    }
+    inode->number = number;
+    HASH_ADD(hh, session->inodes, number, sizeof(number), inode);
+    if (inode->hh.tbl == NULL) {
+        free(inode);
+        return NULL;
+    }
+    pthread_mutex_init(&inode->turn, NULL);
+    return inode;
+}
+
+enum gfs_err handle_attach(struct handle *handle, uint64_t inode, uint64_t reclaims)
+{
+    struct client_session *session = handle->session;
+    enum gfs_err err = GFS_ERR_RECLAIM;
+    pthread_mutex_lock(&session->client->lock);
+    if (session->reclaims == reclaims) {
+        handle->inode = find_or_add(session, inode);
+        err = handle->inode != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
+    }
+    if (err == GFS_OK) {
+        DL_APPEND(handle->inode->handles, handle);
+    }
+    pthread_mutex_unlock(&session->client->lock);
+    return err;
+}
+
+static struct handle *handle_ref(struct handle *handle)
+{
+    handle->refs++;
+    return handle;
+}
+
+/* It has a writer from the start, since a later descriptor may need one. */
+static enum gfs_err cache_add(struct handle *handle, const struct file_cache_args *args)
+{
+    struct shared_cache *shared = calloc(1, sizeof(*shared));
+    if (shared == NULL) {
+        return failure_set(GFS_ERR_NO_MEMORY, "open %s: out of memory", args->path);
+    }
+    struct file_cache_args own = *args;
+    own.flags = GFS_OPEN_WRITE;
+    own.context = &handle->context;
+    enum gfs_err err = file_cache_new(handle->session->client->fs, &own, &shared->cache);
+    if (err != GFS_OK) {
+        free(shared);
+        return err;
+    }
+    shared->first = handle_ref(handle);
+    LL_PREPEND(handle->inode->caches, shared);
+    return GFS_OK;
+}
+
+enum gfs_err shared_cache_get(struct handle *handle, const struct file_cache_args *args,
+                              struct shared_cache **ret_shared)
+{
+    struct inode_client *client = handle->session->client;
+    struct open_inode *inode = handle->inode;
+    enum gfs_err err = GFS_OK;
+    pthread_mutex_lock(&client->lock);
+    if (inode->caches == NULL || writer_has_failed(inode->caches->cache->writer)) {
+        err = cache_add(handle, args);
+    }
+    if (err == GFS_OK) {
+        /* Also a new one: an invalidation may have overtaken the reply that `args` is from. */
+        notify_caches(inode);
+        struct shared_cache *shared = inode->caches;
+        if (handle->read && shared->for_read == NULL) {
+            shared->for_read = handle_ref(handle);
+            reader_set_context(&shared->cache->reader, &handle->context);
+        }
+        if (handle->write && shared->for_write == NULL) {
+            shared->for_write = handle_ref(handle);
+            writer_set_context(shared->cache->writer, &handle->context);
+        }
+        shared->refs++;
+        *ret_shared = shared;
+    }
+    pthread_mutex_unlock(&client->lock);
+    return err;
+}
+
+struct shared_cache *shared_cache_find(struct inode_client *client, uint64_t inode)
+{
+    struct open_inode *open = NULL;
+    struct shared_cache *shared = NULL;
+    pthread_mutex_lock(&client->lock);
+    if (client->session != NULL && session_lease_is_valid(&client->session->lease)) {
+        HASH_FIND(hh, client->session->inodes, &inode, sizeof(inode), open);
+    }
+    if (open != NULL && open->caches != NULL) {
+        shared = open->caches;
+        shared->refs++;
+    }
+    pthread_mutex_unlock(&client->lock);
+    return shared;
+}
+
+bool open_table_is_empty(struct inode_client *client)
+{
+    pthread_mutex_lock(&client->lock);
+    bool is_empty = client->session == NULL || client->session->inodes == NULL;
+    pthread_mutex_unlock(&client->lock);
+    return is_empty;
+}
+
+void shared_cache_unref(struct shared_cache *shared)
+{
+    if (shared == NULL) {
+        return;
+    }
+    struct inode_client *client = shared->first->session->client;
+    pthread_mutex_lock(&client->lock);
+    bool is_last = --shared->refs == 0;
+    if (is_last) {
+        LL_DELETE(shared->first->inode->caches, shared);
+    }
+    pthread_mutex_unlock(&client->lock);
+    if (is_last) {
+        file_cache_free(shared->cache);
+        handle_unref(shared->for_read);
+        handle_unref(shared->for_write);
+        handle_unref(shared->first);
+        free(shared);
+    }
+}

@@ -1,0 +1,27 @@
+/* open_table: the handles, inodes and shared caches of a session. Floor 6. */
+#ifndef CLIENT_INODE_OPEN_TABLE_H
+#define CLIENT_INODE_OPEN_TABLE_H
+
+#include "inode.h"
+
+/* All of them take the client's lock. */
+
+/* A handle with a new number, for OPEN or CREATE. NULL: out of memory. */
+struct handle *handle_new(struct client_session *session, const Gfs__Caller *caller, int flags);
+/* With the last reference it is released at the master. NULL is fine. */
+void handle_unref(struct handle *handle);
+uint64_t open_table_reclaims(struct client_session *session);
+/* Enters a handle that the master has opened. `reclaims` is open_table_reclaims from before the
+ * request. RECLAIM: a reclaim has missed the handle since, so it must be opened again. */
+enum gfs_err handle_attach(struct handle *handle, uint64_t inode, uint64_t reclaims) GFS_MUST_CHECK;
+
+/* The cache of an attached handle's inode: made from `args`, or else revalidated. */
+enum gfs_err shared_cache_get(struct handle *handle, const struct file_cache_args *args,
+                              struct shared_cache **ret_shared) GFS_MUST_CHECK;
+/* The cache of an inode that is open in the current session, or NULL. */
+struct shared_cache *shared_cache_find(struct inode_client *client, uint64_t inode);
+bool open_table_is_empty(struct inode_client *client);
+/* May wait for read-ahead. NULL is fine. */
+void shared_cache_unref(struct shared_cache *shared);
+
+#endif

@@ -1,0 +1,469 @@
+#include "operation.h"
+
+#include <inttypes.h>
+#include <stdalign.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "client.h"
+#include "keepalive.h"
+
+#define OPERATION_SESSIONS_MAX 3U  /* that may expire under one call */
+#define OPERATION_SHOWN_BYTES  400 /* of a path in an error text */
+
+struct operation_block {
+    struct operation_block *next;
+    alignas(max_align_t) uint8_t data[];
+};
+
+/* ---- arguments ------------------------------------------------------------------------------ */
+
+enum gfs_err operation_failed(struct operation *op, enum gfs_err err, const char *detail)
+{
+    return call_failed(op->fs, op->call.what, op->call.path, err, detail);
+}
+
+void operation_refuse(struct operation *op, enum gfs_err err, const char *why)
+{
+    if (op->err == GFS_OK) {
+        op->err = operation_failed(op, err, why);
+    }
+}
+
+void *operation_alloc(struct operation *op, size_t bytes)
+{
+    struct operation_block *block = calloc(1, sizeof(*block) + bytes);
+    if (block == NULL) {
+        operation_refuse(op, GFS_ERR_NO_MEMORY, "");
+        return NULL;
+    }
+    block->next = op->blocks;
+    op->blocks = block;
+    return block->data;
+}
+
+ProtobufCBinaryData operation_bytes(struct operation *op, const void *data, size_t len_bytes)
+{
+    uint8_t *copy = operation_alloc(op, len_bytes + 1);
+    if (copy != NULL && len_bytes > 0) {
+        memcpy(copy, data, len_bytes);
+    }
+    return (ProtobufCBinaryData){.len = copy != NULL ? len_bytes : 0, .data = copy};
+}
+
+static void show_path(struct operation *op, uint64_t base, const char *path)
+{
+    char inode[32] = "", text[2 * (OPERATION_SHOWN_BYTES + sizeof(inode) + 8)];
+    if (base != 0) {
+        snprintf(inode, sizeof(inode), "inode %" PRIu64 "%s", base, path[0] != '\0' ? "/" : "");
+    }
+    bool is_second = op->call.path != NULL;
+    snprintf(text, sizeof(text), "%s%s%s%.*s%s", is_second ? op->call.path : "",
+             is_second ? " to " : "", inode, OPERATION_SHOWN_BYTES, path,
+             strlen(path) > OPERATION_SHOWN_BYTES ? "..." : "");
+    op->call.path = (const char *)operation_bytes(op, text, strlen(text)).data;
+}
+
+ProtobufCBinaryData operation_path(struct operation *op, uint64_t base, const char *path)
+{
+    if (op->err == GFS_OK) {
+        op->err = call_check_path(op->call.what, path);
+    }
+    if (op->err != GFS_OK) {
+        return (ProtobufCBinaryData){0};
+    }
+    bool is_first = op->call.path == NULL;
+    show_path(op, base, path);
+    const struct gfs_file *file = op->options.file;
+    if (is_first && file != NULL && (file->inode != base || path[0] != '\0')) {
+        operation_refuse(op, GFS_ERR_INVAL, "with call->file, give its inode and an empty path");
+    }
+    return operation_bytes(op, path, strlen(path));
+}
+
+ProtobufCBinaryData operation_id(struct operation *op)
+{
+    uint8_t id[FS_ID_BYTES];
+    fs_make_id(op->fs, id);
+    return operation_bytes(op, id, sizeof(id));
+}
+
+Gfs__Follow operation_follow(const struct operation *op)
+{
+    if (op->options.flags & GFS_CALL_NO_SYMLINKS) {
+        return GFS__FOLLOW__FOLLOW_NONE;
+    }
+    return op->options.flags & GFS_CALL_FOLLOW ? GFS__FOLLOW__FOLLOW_ALL
+                                               : GFS__FOLLOW__FOLLOW_PARENTS;
+}
+
+Gfs__Condition *operation_condition(struct operation *op)
+{
+    Gfs__Condition *condition =
+        op->options.if_inode != 0 ? operation_alloc(op, sizeof(*condition)) : NULL;
+    if (condition != NULL) {
+        gfs__condition__init(condition);
+        condition->inode = op->options.if_inode;
+        condition->change = op->options.if_change;
+    }
+    return condition;
+}
+
+void operation_check_flags(struct operation *op, uint32_t flags, uint32_t known)
+{
+    if ((flags & ~known) != 0) {
+        operation_refuse(op, GFS_ERR_INVAL, "unknown flags");
+    }
+}
+
+void operation_check_output(struct operation *op, const void *output, size_t least_size)
+{
+    if (output != NULL && *(const size_t *)output < least_size) {
+        operation_refuse(op, GFS_ERR_INVAL, "set struct_size to the sizeof of each struct");
+    }
+}
+
+bool operation_struct(struct operation *op, const void *given, void *ret_own, size_t own_size)
+{
+    if (given == NULL) {
+        operation_refuse(op, GFS_ERR_INVAL, "an argument is NULL");
+    }
+    operation_check_output(op, given, own_size);
+    if (given == NULL || op->err != GFS_OK) {
+        return false;
+    }
+    for (size_t i = own_size; i < *(const size_t *)given; i++) {
+        if (((const uint8_t *)given)[i] != 0) {
+            operation_refuse(op, GFS_ERR_UNSUPPORTED, "a struct uses fields of a later libgfs");
+            return false;
+        }
+    }
+    memcpy(ret_own, given, own_size);
+    return true;
+}
+
+void operation_request(struct operation *op, enum gfs_msg type, const ProtobufCMessage *msg,
+                       call_take_fn *take)
+{
+    op->call.type = type;
+    op->call.msg = msg;
+    op->call.take = take;
+}
+
+enum gfs_err operation_call(struct operation *op, enum gfs_msg type, const ProtobufCMessage *msg,
+                            call_take_fn *take)
+{
+    struct call call = op->call;
+    call.type = type;
+    call.msg = msg;
+    call.take = take;
+    return call_master(op->fs, &call);
+}
+
+void operation_owner(const struct operation *op, uint32_t *ret_uid, uint32_t *ret_gid)
+{
+    const Gfs__Caller *caller = op->context.msg.caller;
+    *ret_uid = caller != NULL ? caller->uid : geteuid();
+    *ret_gid = caller != NULL ? caller->gid : getegid();
+}
+
+static void check_options(struct operation *op)
+{
+    const struct gfs_call *options = &op->options;
+    const uint32_t follow_flags = GFS_CALL_FOLLOW | GFS_CALL_NO_SYMLINKS;
+    operation_check_flags(op, options->flags, follow_flags);
+    if ((options->flags & follow_flags) == follow_flags) {
+        operation_refuse(op, GFS_ERR_INVAL, "FOLLOW and NO_SYMLINKS exclude each other");
+    }
+    if (options->if_inode == 0 && options->if_change != 0) {
+        operation_refuse(op, GFS_ERR_INVAL, "if_change needs if_inode");
+    }
+    if (options->if_inode != 0 && !(op->flags & OPERATION_CONDITION)) {
+        operation_refuse(op, GFS_ERR_INVAL, "this call takes no condition");
+    }
+    if (options->cancel != NULL && !(op->flags & OPERATION_CANCEL)) {
+        operation_refuse(op, GFS_ERR_INVAL, "this call cannot be cancelled");
+    }
+    if (options->file != NULL && (!(op->flags & OPERATION_PATH) || options->file->fs != op->fs)) {
+        operation_refuse(op, GFS_ERR_INVAL, "call->file does not fit this call or connection");
+    }
+}
+
+static void init_context(struct operation *op)
+{
+    const struct context *of_file = op->options.file != NULL ? op->options.file->context : NULL;
+    const Gfs__Caller *caller = of_file != NULL ? of_file->msg.caller : NULL;
+    Gfs__Caller msg = GFS__CALLER__INIT;
+    struct gfs_caller given;
+    if (op->options.caller != NULL &&
+        operation_struct(op, op->options.caller, &given, sizeof(given))) {
+        if (given.group_count > GFS_CALLER_GROUPS_MAX ||
+            (given.group_count > 0 && given.groups == NULL)) {
+            operation_refuse(op, GFS_ERR_INVAL, "the caller's groups are missing, or too many");
+            given.group_count = 0;
+        }
+        msg.uid = given.uid;
+        msg.gid = given.gid;
+        msg.groups = (uint32_t *)given.groups;
+        msg.n_groups = given.group_count;
+        caller = &msg;
+    }
+    op->options.caller = NULL;
+    if (context_init(&op->context, caller) != GFS_OK) {
+        operation_refuse(op, GFS_ERR_NO_MEMORY, "");
+    }
+    if (of_file != NULL) {
+        op->context.msg.session = of_file->msg.session;
+        op->context.msg.handle = of_file->msg.handle;
+        op->context.lease = of_file->lease;
+    }
+}
+
+void *operation_new(struct gfs *fs, size_t size, const char *what, uint32_t flags,
+                    const struct gfs_call *call)
+{
+    struct inode_client *client = inode_client_of(fs);
+    struct operation *op = client != NULL ? calloc(1, size) : NULL;
+    if (op == NULL) {
+        return NULL;
+    }
+    op->fs = fs;
+    op->client = client;
+    op->flags = flags;
+    op->call = (struct call){.what = what, .arg = op, .context = &op->context};
+    sem_init(&op->resumed, 0, 0);
+    if (call != NULL && operation_struct(op, call, &op->options, sizeof(op->options))) {
+        check_options(op);
+    }
+    init_context(op);
+    return op;
+}
+
+enum gfs_err operation_no_memory(void)
+{
+    return failure_set(GFS_ERR_NO_MEMORY, "out of memory");
+}
+
+/* ---- steps ---------------------------------------------------------------------------------- */
+
+static void drop_session(struct operation *op)
+{
+    if (op->session != NULL) {
+        pthread_mutex_lock(&op->client->lock);
+        keepalive_unref(op->session);
+        pthread_mutex_unlock(&op->client->lock);
+        op->session = NULL;
+    }
+}
+
+static void operation_free(struct operation *op)
+{
+    if (op->release != NULL) {
+        op->release(op);
+    }
+    drop_session(op);
+    while (op->blocks != NULL) {
+        struct operation_block *block = op->blocks;
+        op->blocks = block->next;
+        free(block);
+    }
+    context_release(&op->context);
+    sem_destroy(&op->resumed);
+    free(op);
+}
+
+/* Takes the current session if the op needs one. False: there is none yet. */
+static bool find_session(struct operation *op)
+{
+    struct inode_client *client = op->client;
+    if (op->session != NULL || !(op->flags & OPERATION_PATH) ||
+        (op->options.file != NULL && op->options.file->shares_cache)) {
+        return true;
+    }
+    pthread_mutex_lock(&client->lock);
+    bool needs_session = op->needs_session || client->invalidate != NULL;
+    if (needs_session) {
+        op->session = inode_client_session(client);
+    }
+    pthread_mutex_unlock(&client->lock);
+    return !needs_session || op->session != NULL;
+}
+
+static enum gfs_err prepare(struct operation *op, bool has_session)
+{
+    enum gfs_err err = has_session ? GFS_OK : inode_client_open_session(op->client, &op->session);
+    if (err == GFS_OK && op->session != NULL) {
+        op->sessions++;
+        op->context.msg.session = op->session->id;
+        op->context.lease = &op->session->lease;
+        err = op->bind != NULL ? op->bind(op) : GFS_OK;
+    }
+    op->began_us = clock_now_us();
+    if (err == GFS_OK && op->before != NULL) {
+        err = op->before(op);
+    }
+    if (err == GFS_OK && context_has_expired(&op->context)) {
+        err = operation_failed(op, GFS_ERR_SESSION_EXPIRED, "");
+    }
+    return err;
+}
+
+/* The result, unless op->repeats is set. */
+static enum gfs_err conclude(struct operation *op, enum gfs_err err)
+{
+    op->repeats = false;
+    if (op->after != NULL) {
+        err = op->after(op, err);
+    }
+    /* The op_id stays, so a change that was made already is not made again. */
+    if (err == GFS_ERR_SESSION_EXPIRED && op->session != NULL &&
+        op->sessions < OPERATION_SESSIONS_MAX) {
+        session_lease_expire(&op->session->lease);
+        drop_session(op);
+        op->context.lease = NULL;
+        op->repeats = true;
+    }
+    return err;
+}
+
+static enum gfs_err run_round(struct operation *op, bool has_session)
+{
+    enum gfs_err err = prepare(op, has_session);
+    if (err == GFS_OK && op->call.msg != NULL) {
+        err = call_master(op->fs, &op->call);
+    }
+    return conclude(op, err);
+}
+
+static enum gfs_err run_sync(struct operation *op)
+{
+    for (;;) {
+        enum gfs_err err = run_round(op, find_session(op));
+        if (!op->repeats) {
+            operation_free(op);
+            return err;
+        }
+        if (op->wait != NULL) {
+            op->wait(op);
+            while (sem_wait(&op->resumed) != 0) {
+                /* a signal */
+            }
+        }
+    }
+}
+
+/* ---- asynchronous calls --------------------------------------------------------------------- */
+
+static void post(struct operation *op, void (*run)(struct job *job))
+{
+    op->job.run = run;
+    workers_post(&op->client->workers, &op->job);
+}
+
+static void end_round(struct operation *op, enum gfs_err err)
+{
+    if (op->repeats && op->wait != NULL) {
+        op->wait(op);
+        return;
+    }
+    if (op->repeats) {
+        operation_resume(op);
+        return;
+    }
+    struct inode_client *client = op->client;
+    const struct gfs_call options = op->options;
+    operation_free(op);
+    /* It counts until `done` has returned, which may start further calls. */
+    options.done(options.arg, err);
+    pthread_mutex_lock(&client->lock);
+    if (--client->async_count == 0) {
+        pthread_cond_broadcast(&client->drained);
+    }
+    pthread_mutex_unlock(&client->lock);
+}
+
+static void answered_job(struct job *job)
+{
+    struct operation *op = CONTAINER_OF(job, struct operation, job);
+    enum gfs_err err = op->async.err;
+    end_round(op, conclude(op, err == GFS_OK ? err : operation_failed(op, err, op->async.detail)));
+}
+
+static void on_answer(struct call_async *async)
+{
+    post(CONTAINER_OF(async, struct operation, async), answered_job);
+}
+
+static bool sends_async(const struct operation *op)
+{
+    return op->call.msg != NULL && !(op->call.reads && op->fs->opts.shadow_reads);
+}
+
+static void send_async(struct operation *op)
+{
+    op->async.call = &op->call;
+    op->async.done = on_answer;
+    call_master_async(op->fs, &op->async);
+}
+
+static void round_job(struct job *job)
+{
+    struct operation *op = CONTAINER_OF(job, struct operation, job);
+    if (!sends_async(op)) {
+        end_round(op, run_round(op, find_session(op)));
+        return;
+    }
+    enum gfs_err err = prepare(op, find_session(op));
+    if (err == GFS_OK) {
+        send_async(op);
+    } else {
+        end_round(op, conclude(op, err));
+    }
+}
+
+void operation_resume(struct operation *op)
+{
+    if (op->options.done != NULL) {
+        post(op, round_job);
+    } else {
+        sem_post(&op->resumed);
+    }
+}
+
+static enum gfs_err admit(struct operation *op)
+{
+    struct inode_client *client = op->client;
+    if (workers_start(&client->workers) != GFS_OK) {
+        return operation_failed(op, GFS_ERR_NO_MEMORY, "cannot start a thread");
+    }
+    pthread_mutex_lock(&client->lock);
+    bool has_room = client->async_count < GFS_ASYNC_CALLS_MAX;
+    client->async_count += has_room;
+    pthread_mutex_unlock(&client->lock);
+    return has_room ? GFS_OK : operation_failed(op, GFS_ERR_BUSY, "too many asynchronous calls");
+}
+
+enum gfs_err operation_run(struct operation *take_op)
+{
+    struct operation *op = take_op;
+    enum gfs_err err = op->err;
+    if (err == GFS_OK && op->options.done == NULL) {
+        return run_sync(op);
+    }
+    if (err == GFS_OK) {
+        err = admit(op);
+    }
+    if (err != GFS_OK) {
+        operation_free(op);
+        return err;
+    }
+    /* A worker repeats a failed preparation, and reports it. */
+    if (op->before == NULL && sends_async(op) && find_session(op) && prepare(op, true) == GFS_OK) {
+        send_async(op);
+    } else {
+        operation_resume(op);
+    }
+    return GFS_OK;
+}

@@ -1,0 +1,105 @@
+/*
+ * operation: one call of gfs_inode.h, synchronous or not. Floor 6.
+ *
+ *   session -> before -> request to the master, with retries -> after -> result
+ *      ^                                                          |
+ *      +------------------------ repeats, after `wait` -----------+
+ *
+ * A synchronous call runs all steps on the caller's thread. An asynchronous one sends its request
+ * from the caller's thread if nothing before it can block, and has no thread while it waits for the
+ * reply. Its other steps and its completion run on workers.
+ *
+ * A function of the API embeds an op at the start of its own struct, checks and copies its
+ * arguments, and ends with operation_run. The first bad argument is kept in op->err, which
+ * operation_run returns.
+ */
+#ifndef CLIENT_INODE_OPERATION_H
+#define CLIENT_INODE_OPERATION_H
+
+#include <semaphore.h>
+
+#include "inode.h"
+
+/* What a call accepts, or needs. */
+enum operation_flags {
+    OPERATION_PATH = 1, /* call->file; it uses the session once the application watches */
+    OPERATION_CONDITION = 2,
+    OPERATION_CANCEL = 4,
+};
+
+struct operation_block;
+
+struct operation {
+    /* Set by the API function. All steps are optional, may block, and set the error text. */
+    enum gfs_err (*before)(struct operation *op);
+    struct call call; /* without a msg, nothing is sent */
+    enum gfs_err (*after)(struct operation *op, enum gfs_err err);
+    void (*wait)(struct operation *op);    /* before a repetition: arranges for operation_resume */
+    void (*release)(struct operation *op); /* runs in any case, before the completion */
+    bool needs_session;
+    /* Runs in each round once op->session is set, and must not block. */
+    enum gfs_err (*bind)(struct operation *op);
+    bool repeats; /* set by `after` */
+
+    /* Set by operation_new and operation_run. */
+    struct gfs *fs;
+    struct inode_client *client;
+    struct gfs_call options;
+    struct context context;
+    struct client_session *session; /* NULL: none, or that of options.file */
+    uint64_t began_us;
+    enum gfs_err err;
+
+    /* See attrs.h. */
+    struct gfs_inode_attr attr;
+    struct gfs_inode_attr *ret_attr;
+
+    /* operation.c */
+    struct operation_block *blocks;
+    struct call_async async;
+    struct job job;
+    sem_t resumed;
+    uint32_t flags;
+    uint32_t sessions; /* used so far */
+};
+
+/* A zeroed struct of `size` bytes that begins with an op. NULL: see operation_no_memory. */
+void *operation_new(struct gfs *fs, size_t size, const char *what, uint32_t flags,
+                    const struct gfs_call *call);
+enum gfs_err operation_no_memory(void);
+/* Runs the op, or starts it, and frees it in the end. */
+enum gfs_err operation_run(struct operation *take_op) GFS_MUST_CHECK;
+/* Any thread; does not block. */
+void operation_resume(struct operation *op);
+
+/* ---- arguments; memory lasts as long as the op ---- */
+
+/* Sets op->err and the error text, unless an earlier argument was bad. */
+void operation_refuse(struct operation *op, enum gfs_err err, const char *why);
+void *operation_alloc(struct operation *op, size_t bytes); /* zeroed; NULL: op->err is set */
+/* Followed by a NUL. */
+ProtobufCBinaryData operation_bytes(struct operation *op, const void *data, size_t len_bytes);
+/* Also adds the path to the error texts. */
+ProtobufCBinaryData operation_path(struct operation *op, uint64_t base, const char *path);
+ProtobufCBinaryData operation_id(struct operation *op);
+Gfs__Follow operation_follow(const struct operation *op);
+Gfs__Condition *operation_condition(struct operation *op); /* NULL: there is none */
+void operation_check_flags(struct operation *op, uint32_t flags, uint32_t known);
+/* Copies a caller's struct that begins with struct_size. False: it is missing or invalid. */
+bool operation_struct(struct operation *op, const void *given, void *ret_own, size_t own_size);
+void operation_check_output(struct operation *op, const void *output,
+                            size_t least_size); /* NULL is fine */
+void operation_request(struct operation *op, enum gfs_msg type, const ProtobufCMessage *msg,
+                       call_take_fn *take);
+
+/* ---- for steps ---- */
+
+/* A further request, made and retried on this thread. `take` gets the op. */
+enum gfs_err operation_call(struct operation *op, enum gfs_msg type, const ProtobufCMessage *msg,
+                            call_take_fn *take) GFS_MUST_CHECK;
+/* Sets the error text, and returns err. */
+enum gfs_err operation_failed(struct operation *op, enum gfs_err err, const char *detail);
+/* The uid and gid for a new inode. */
+void operation_owner(const struct operation *op, uint32_t *ret_uid, uint32_t *ret_gid);
+
+#endif

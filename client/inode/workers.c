@@ -1,0 +1,84 @@
+#include "workers.h"
+
+#include <assert.h>
+#include <utlist.h>
+
+#include "common/base/base.h"
+
+void workers_init(struct workers *workers, uint32_t thread_max)
+{
+    assert(thread_max <= WORKERS_MAX);
+    workers->thread_max = thread_max;
+    pthread_mutex_init(&workers->lock, NULL);
+    pthread_cond_init(&workers->changed, NULL);
+}
+
+static void *work(void *arg)
+{
+    struct workers *workers = arg;
+    pthread_mutex_lock(&workers->lock);
+    while (workers->jobs != NULL || !workers->is_stopping) {
+        struct job *job = workers->jobs;
+        if (job == NULL) {
+            pthread_cond_wait(&workers->changed, &workers->lock);
+            continue;
+        }
+        DL_DELETE(workers->jobs, job);
+        workers->job_count--;
+        workers->idle_count--;
+        pthread_mutex_unlock(&workers->lock);
+        job->run(job);
+        pthread_mutex_lock(&workers->lock);
+        workers->idle_count++;
+    }
+    pthread_mutex_unlock(&workers->lock);
+    return NULL;
+}
+
+/* Lock held. If it fails, the jobs wait for the threads that there are. */
+static void add_thread(struct workers *workers)
+{
+    sigset_t signals;
+    thread_signals_block(&signals);
+    if (pthread_create(&workers->threads[workers->thread_count], NULL, work, workers) == 0) {
+        workers->thread_count++;
+        workers->idle_count++;
+    }
+    thread_signals_restore(&signals);
+}
+
+enum gfs_err workers_start(struct workers *workers)
+{
+    pthread_mutex_lock(&workers->lock);
+    if (workers->thread_count == 0) {
+        add_thread(workers);
+    }
+    bool has_thread = workers->thread_count > 0;
+    pthread_mutex_unlock(&workers->lock);
+    return has_thread ? GFS_OK : GFS_ERR_NO_MEMORY;
+}
+
+void workers_post(struct workers *workers, struct job *job)
+{
+    pthread_mutex_lock(&workers->lock);
+    assert(workers->thread_count > 0 && !workers->is_stopping);
+    DL_APPEND(workers->jobs, job);
+    if (++workers->job_count > workers->idle_count && workers->thread_count < workers->thread_max) {
+        add_thread(workers);
+    }
+    pthread_cond_signal(&workers->changed);
+    pthread_mutex_unlock(&workers->lock);
+}
+
+void workers_release(struct workers *workers)
+{
+    pthread_mutex_lock(&workers->lock);
+    workers->is_stopping = true;
+    pthread_cond_broadcast(&workers->changed);
+    pthread_mutex_unlock(&workers->lock);
+    for (uint32_t i = 0; i < workers->thread_count; i++) {
+        pthread_join(workers->threads[i], NULL);
+    }
+    pthread_cond_destroy(&workers->changed);
+    pthread_mutex_destroy(&workers->lock);
+}
