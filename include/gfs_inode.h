@@ -324,6 +324,30 @@ GFS_API void gfs_set_session_name(struct gfs *fs, const char *name);
 /* The current session; 0: there is none. */
 GFS_API uint64_t gfs_session_id(struct gfs *fs);
 
+/* ---- the sessions of all clients, for administrators ---- */
+
+/* The library fills it in. It is valid during the callback. */
+struct gfs_session_info {
+    size_t struct_size;
+    uint64_t id;
+    const char *user;
+    const char *addr; /* from which it was opened */
+    const char *name;
+    const char *state; /* "active", "reclaiming" or "expiring" */
+    int64_t opened_ms; /* since the epoch */
+    uint64_t silent_ms;
+    uint32_t pid;
+    uint32_t open_files;
+    uint32_t locks;
+};
+/* Calls `each` for every session, in the order of their ids, on the caller's thread. */
+GFS_API enum gfs_err gfs_sessions(struct gfs *fs,
+                                  void (*each)(void *arg, const struct gfs_session_info *session),
+                                  void *arg) GFS_MUST_CHECK;
+/* Ends a session as if it had expired. Its locks pass on a little later, once its writes are
+ * fenced. NOT_FOUND: there is no such session. */
+GFS_API enum gfs_err gfs_evict(struct gfs *fs, uint64_t session) GFS_MUST_CHECK;
+
 #ifdef __cplusplus
 }
 #endif

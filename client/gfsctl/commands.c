@@ -297,6 +297,12 @@ const struct ctl_command ctl_commands[] = {
      "gfsctl rollback\n"
      "gfsctl rollback accept",
      0, 0, 1, rollback_check, rollback_run},
+    {"sessions", "[evict ID]", "list the sessions of clients, or end one",
+     "A client has a session while it holds open files or locks. evict ends a session as if it had "
+     "expired: its writes are stopped, its locks pass on, and its open files return errors.",
+     "gfsctl sessions\n"
+     "gfsctl sessions evict 5f3a9c0e12b47d68",
+     0, 0, 2, sessions_check, sessions_run},
     {"servers", "", "list the chunkservers",
      "Includes servers that are down, until they are forgotten. If a server has a problem, the "
      "line below it says which.",

@@ -65,6 +65,11 @@ enum open_access {
     OPEN_WRITE = 2,
 };
 
+static inline unsigned open_access_of(bool read, bool write)
+{
+    return (read ? OPEN_READ : 0U) | (write ? OPEN_WRITE : 0U);
+}
+
 struct open_file {
     uint64_t handle;
     uint64_t inode;

@@ -25,6 +25,7 @@ pytestmark = pytest.mark.timing
 ELSEWHERE = re.compile(r"make |gfs-mapreduce |gfsctl (--json )?drill (?!list)")
 # For a master that has lost its metadata; a healthy one must say that it has not.
 REFUSED = {"gfsctl rebuild go": "not being rebuilt", "gfsctl rollback accept": "nothing to accept"}
+REFUSED["gfsctl sessions evict 5f3a9c0e12b47d68"] = "there is no session"
 ENDLESS = re.compile(r"gfsctl (--json )?(top$|(tail|events) -f)")
 # Programs that the examples pipe into or from, and that a test must not depend on.
 HELPERS = f"""producer() {{ seq 3; }}; file() {{ wc -c; }}; ssh() {{ sh -c "$2"; }}

@@ -1,12 +1,18 @@
 """Sessions at the master: open files, reclaiming, expiry and invalidations."""
 
 import os
+import shutil
+import subprocess
 
 import wire
+from authority import credentials
+from daemon import BIN
+from patient import patient_daemons  # noqa: F401
 from session_wire import NEVER_EXPIRE, Session, fixed64, message
 from waiting import wait_until
 
-OPTIONS = NEVER_EXPIRE + ("--goal", "1", "--lease-ms", "1000")
+OPTIONS = NEVER_EXPIRE + ("--goal", "1")
+TOKEN, PROOF, OPEN_READ = 40, 80, 85  # fields
 
 
 def events(cluster, name):
@@ -82,6 +88,125 @@ def test_changes_of_others_invalidate_what_a_session_was_shown(make_cluster):
     assert (directory, b"g", False) in so_far()
     cluster.ok("undelete", "/d/g")
     assert (directory, b"g", False) in so_far()
-    session.ok("MKDIR", message(b"/d/own") + session.context())
-    assert so_far() == {(directory, b"", False)}
+    own = wire.fields(session.ok("CREATE", message(b"/d/own") + session.context())[1])[1]
+    assert so_far() == {(directory, b"", False), (own, b"", False)}
     session.close()
+
+
+def test_an_overwrite_that_keeps_the_length_invalidates_the_data_for_others(make_cluster):
+    cluster = make_cluster(servers=1, master_options=OPTIONS)
+    cluster.put_bytes(b"data", "/f")
+    reader, writer = Session(cluster.master), Session(cluster.master)
+    inode = reader.lookup(b"/f")
+    handle = writer.open(inode, 1, 1)
+    chunk = wire.fields(writer.ok("CHUNKS", message(inode))[2])
+    commit = wire.field(1, 0) + wire.field(2, chunk[2]) + message(chunk[3], 4, first=3)
+    reader.send("KEEPALIVE", reader.keepalive_request(1_000_000))
+    assert writer.on_file("COMMIT", inode, handle, 4, commit) == "OK"
+    assert reader.take(reader.receive()[1]) == {(inode, b"", True)}
+    assert writer.invalidations_until((inode, b"", False)) == {(inode, b"", False)}
+
+
+def test_a_silent_session_expires(make_cluster):
+    cluster = make_cluster(servers=0, master_options=["--session-timeout-ms", "500"])
+    session = Session(cluster.master)
+    wait_until(lambda: cluster.json("sessions") == [], "it is gone", 60)
+    assert session.keepalive() == "SESSION_EXPIRED"
+    assert session.ask("MKDIR", message(b"/d") + session.context())[0] == "SESSION_EXPIRED"
+    assert not cluster.exists("/d")
+    assert f"session={session.id:016x} why=silence" in events(cluster, "session_expired")[0]
+    session.close()
+
+
+def test_an_eviction_outlasts_a_restart_until_the_writes_are_fenced(make_cluster):
+    cluster = make_cluster(servers=0, master_options=NEVER_EXPIRE + ("--lease-ms", "600000"))
+    assert cluster.ok("sessions").text == "no sessions\n"
+    cluster.ok("touch", "/f")
+    first, second = Session(cluster.master, name=b"/mnt\x1b"), Session(cluster.master)
+    first.open(first.lookup(b"/f"), 1, 1)
+    name = f"{first.id:016x}"
+    listed = next(one for one in cluster.json("sessions") if one["id"] == name)
+    assert [listed[key] for key in ("state", "name", "pid", "open_files", "locks")] == [
+        "active", r"/mnt\x1b", 42, 1, 0]
+    assert name in cluster.ok("sessions").text
+    assert "16 hexadecimal digits" in cluster.ctl("sessions", "evict", "12").err
+
+    first.send("KEEPALIVE", first.keepalive_request(1_000_000))
+    cluster.ok("sessions", "evict", name)
+    assert first.receive()[0] == "SESSION_EXPIRED"
+    wait_until(lambda: len(cluster.json("sessions")) == 1, "it is gone", 60)
+    assert "there is no session" in cluster.fails("sessions", "evict", name).err
+
+    cluster.master.restart()
+    assert [one["state"] for one in cluster.json("sessions")] == ["reclaiming"]
+    cluster.ok("sessions", "evict", f"{second.id:016x}")
+    cluster.master.restart()
+    second.connect(cluster.master)
+    assert second.reclaim()[0] == "SESSION_EXPIRED"
+    assert [one["state"] for one in cluster.json("sessions")] == ["expiring"]
+    assert not events(cluster, "grace_ended")
+    cluster.master.args += ["--lease-ms", "1000"]
+    cluster.master.restart()
+    wait_until(lambda: events(cluster, "grace_ended"), "the grace period ends", 60)
+    assert cluster.json("sessions") == []
+
+
+def test_a_restore_ends_all_sessions(make_cluster):
+    cluster = make_cluster(servers=0, master_options=NEVER_EXPIRE)
+    session = Session(cluster.master)
+    backup = os.path.join(cluster.folder, "backup")
+    os.mkdir(backup)
+    cluster.ok("backup", backup)
+    cluster.master.kill()
+    shutil.rmtree(cluster.master.data)
+    subprocess.run([os.path.join(BIN, "gfs-master"), "--data", cluster.master.data, "--restore",
+                    backup], check=True, capture_output=True)
+    cluster.master.start()
+    session.connect(cluster.master)
+    assert session.reclaim()[0] == "SESSION_EXPIRED"
+    wait_until(lambda: events(cluster, "session_expired"), "the event", 60)
+
+
+def test_permissions_are_checked_at_the_open(authority, make_cluster):
+    options = credentials(authority)
+    options["master_options"] += OPTIONS
+    cluster = make_cluster(servers=1, **options)
+    cluster.ok("mkdir", "/d")
+    cluster.put_bytes(b"data", "/d/f")
+    cluster.put_bytes(b"data", "/d/blind")
+    for mode, path in (("777", "/d"), ("666", "/d/f"), ("622", "/d/blind")):
+        cluster.ok("chmod", mode, path)
+    bob, eve = (Session(cluster.master, authority.user(name, "--uid", uid, "--gids", uid))
+                for name, uid in (("bob", "100001"), ("eve", "100002")))
+    directory, inode, blind = (bob.lookup(path) for path in (b"/d", b"/d/f", b"/d/blind"))
+    handle, write_only = bob.open(inode, 1, 1), bob.open(blind, 0, 1)
+
+    def has_token(file, through):
+        chunk = wire.fields(bob.ok("CHUNKS", message(file) + bob.context(through))[2])
+        return TOKEN in wire.fields(chunk[6])
+    assert has_token(inode, handle) and not has_token(blind, write_only)
+
+    create = message(b"/d/own", 0, 0, 0o444) + message(1, 1, first=OPEN_READ)
+    reply = bob.ok("CREATE", create + bob.context(50))
+    own = wire.fields(reply[1])[1]
+    assert PROOF in reply and bob.on_file("COMMIT", own, 50, 1) == "OK"
+    assert PROOF not in bob.ok("CREATE", create + bob.context(51))
+    assert bob.on_file("OPEN", own, 51, 1, 1) == "ACCESS"
+    assert eve.ask("CHUNKS", message(inode) + bob.context(handle))[0] == "ACCESS"
+    assert eve.ask("SESSION_CLOSE", fixed64(1, bob.id))[0] == "ACCESS"
+
+    cluster.ok("chmod", "600", "/d/f")
+    cluster.ok("chmod", "700", "/d")
+    cluster.ok("touch", "/d/secret")
+    seen = bob.invalidations_until((directory, b"", True))
+    assert not [one for one in seen if one[1]]
+    cluster.master.restart()
+    bob.connect(cluster.master)
+    wider = message(write_only, blind, 1, 1, wire.fields(bob.files[write_only])[5])
+    assert bob.reclaim([wider])[0] == "ACCESS"
+    assert bob.reclaim()[0] == "OK"
+    assert bob.fstat(inode, handle)[1] == inode
+    for name, values in (("CHUNKS", ()), ("WAIT", ()), ("LEASE", ()), ("COMMIT", (9,)),
+                         ("TRUNCATE", (9,))):
+        assert bob.on_file(name, inode, handle, *values) == "OK", name
+        assert bob.on_file(name, inode, 0, *values) == "ACCESS", name

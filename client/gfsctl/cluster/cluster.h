@@ -21,6 +21,8 @@ void rollback_show(const struct ctl *ctl, cJSON *object);
 enum ctl_exit cluster_df(struct ctl *ctl);
 enum ctl_exit masters_check(struct ctl *ctl);
 enum ctl_exit masters_run(struct ctl *ctl);
+enum ctl_exit sessions_check(struct ctl *ctl);
+enum ctl_exit sessions_run(struct ctl *ctl);
 enum ctl_exit servers_list(struct ctl *ctl);
 enum ctl_exit servers_drain(struct ctl *ctl);
 enum ctl_exit servers_undrain(struct ctl *ctl);

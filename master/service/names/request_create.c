@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "master/service/chunks/chunks.h"
+#include "master/service/sessions/sessions.h"
 #include "names.h"
 
 static void parse(struct request *request)
@@ -14,6 +15,7 @@ static void parse(struct request *request)
         request->paths[0].address.follow = (enum ns_follow)msg->follow;
     }
     request->op_id = msg->op_id;
+    request->opens = msg->open_read || msg->open_write;
     request->condition = msg->condition;
 }
 
@@ -31,6 +33,17 @@ static uint64_t find_room(const struct namespace *ns, const struct ns_resolved *
     return room + attr.length_bytes + 1;
 }
 
+/* A file that cannot be opened gets no proof. The client then learns the cause from an OPEN. */
+static void open_file(struct op *op, const struct request *request, Gfs__CreateReply *reply)
+{
+    const Gfs__CreateRequest *msg = request->msg;
+    if (service_open_file(op, request, request->file.inode,
+                          open_access_of(msg->open_read, msg->open_write), reply->created,
+                          &reply->proof) != GFS_OK) {
+        op->detail[0] = '\0';
+    }
+}
+
 static void set_reply(struct op *op, const struct request *request)
 {
     Gfs__CreateReply *reply = op_make_reply(op, &gfs__create_reply__descriptor);
@@ -38,6 +51,9 @@ static void set_reply(struct op *op, const struct request *request)
         reply->attr = op_make_attr(op, request->file.inode);
         reply->created = request->result.created;
         reply->room = reply->created ? find_room(op->ns, &request->paths[0].at) : 0;
+    }
+    if (reply != NULL && request->opens) {
+        open_file(op, request, reply);
     }
 }
 
@@ -65,7 +81,7 @@ static void add_lease(struct op *op, const struct lease_grant *grant)
 /* The file exists even if its first lease failed; the client then asks with LEASE. */
 static void create_leased(struct op *op, enum gfs_err err, const struct lease_grant *grant)
 {
-    if (err == GFS_OK) {
+    if (err == GFS_OK && op_session_err(op) == GFS_OK) {
         add_lease(op, grant);
     }
     op_finish(op);

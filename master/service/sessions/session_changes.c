@@ -37,7 +37,8 @@ static void watch_targets(struct service *service, const struct request *request
 static bool keeps_contents(enum gfs_msg type)
 {
     return type == GFS_MSG_SETATTR || type == GFS_MSG_SETXATTR || type == GFS_MSG_LINK ||
-           type == GFS_MSG_REMOVE || type == GFS_MSG_RENAME;
+           type == GFS_MSG_CREATE || type == GFS_MSG_MKNOD || type == GFS_MSG_REMOVE ||
+           type == GFS_MSG_RENAME;
 }
 
 struct session_actor service_sessions_enter(struct service *service, const struct request *request)

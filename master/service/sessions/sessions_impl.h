@@ -33,11 +33,6 @@ static inline struct session_shell *shell_of(const struct session *session)
     return session->shell;
 }
 
-static inline unsigned open_access_of(bool read, bool write)
-{
-    return (read ? OPEN_READ : 0U) | (write ? OPEN_WRITE : 0U);
-}
-
 /* ---- session_changes.c ---- */
 /* Has the timer run soon. */
 void session_work_soon(struct service *service);

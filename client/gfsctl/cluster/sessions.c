@@ -1,0 +1,102 @@
+/* sessions: lists the sessions of clients, and evicts one. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/gfsctl/core/core.h"
+#include "cluster.h"
+#include "gfs_inode.h"
+
+#define ID_DIGITS 16
+
+struct listing {
+    const struct ctl *ctl;
+    struct out_list list;
+    size_t count;
+};
+
+static void add_json(struct out_list *list, const struct gfs_session_info *session)
+{
+    char id[ID_DIGITS + 1];
+    cJSON *object = out_object();
+    snprintf(id, sizeof(id), "%016" PRIx64, session->id);
+    out_add_text(object, "id", id);
+    out_add_text(object, "state", session->state);
+    out_add_text(object, "user", session->user);
+    out_add_text(object, "addr", session->addr);
+    out_add_u64(object, "pid", session->pid);
+    out_add_text(object, "name", session->name);
+    out_add_seconds(object, "opened", session->opened_ms);
+    out_add_u64(object, "silent_ms", session->silent_ms);
+    out_add_u64(object, "open_files", session->open_files);
+    out_add_u64(object, "locks", session->locks);
+    out_list_add(list, object);
+}
+
+static void print_session(void *arg, const struct gfs_session_info *session)
+{
+    struct listing *listing = arg;
+    if (listing->ctl->json) {
+        add_json(&listing->list, session);
+        return;
+    }
+    if (listing->count++ == 0) {
+        printf("%-16s %-10s %-20s %-21s %7s %6s %6s %6s %s\n", "ID", "STATE", "USER", "ADDR", "PID",
+               "SILENT", "FILES", "LOCKS", "NAME");
+    }
+    printf("%016" PRIx64 " %-10s %-20s %-21s %7" PRIu32 " %5" PRIu64 "s %6" PRIu32 " %6" PRIu32
+           " %s\n",
+           session->id, OUT_SAFE(session->state),
+           session->user[0] != '\0' ? OUT_SAFE(session->user) : "-", OUT_SAFE(session->addr),
+           session->pid, session->silent_ms / 1000, session->open_files, session->locks,
+           session->name[0] != '\0' ? OUT_SAFE(session->name) : "-");
+}
+
+static enum ctl_exit list_sessions(const struct ctl *ctl)
+{
+    struct listing listing = {.ctl = ctl};
+    enum gfs_err err = gfs_sessions(ctl->fs, print_session, &listing);
+    if (err != GFS_OK) {
+        return ctl_fail_gfs(ctl, err, NULL);
+    }
+    if (ctl->json) {
+        out_list_end(&listing.list);
+    } else if (listing.count == 0) {
+        printf("no sessions\n");
+    }
+    return CTL_OK;
+}
+
+enum ctl_exit sessions_check(struct ctl *ctl)
+{
+    if (ctl->arg_count == 0) {
+        return CTL_OK;
+    }
+    if (strcmp(ctl->args[0], "evict") != 0) {
+        return ctl_usage(ctl, "unknown action '%s'; use evict", ctl->args[0]);
+    }
+    if (ctl->arg_count != 2) {
+        return ctl_usage(ctl, "evict needs the id of a session");
+    }
+    const char *id = ctl->args[1];
+    if (strlen(id) != ID_DIGITS || strspn(id, "0123456789abcdefABCDEF") != ID_DIGITS) {
+        return ctl_usage(ctl, "invalid session id '%s'; it has 16 hexadecimal digits", id);
+    }
+    return CTL_OK;
+}
+
+enum ctl_exit sessions_run(struct ctl *ctl)
+{
+    if (ctl->arg_count == 0) {
+        return list_sessions(ctl);
+    }
+    enum gfs_err err = gfs_evict(ctl->fs, strtoull(ctl->args[1], NULL, 16));
+    if (err == GFS_ERR_NOT_FOUND) { /* the usual text is about files */
+        return ctl_fail(ctl, "there is no session %s; see gfsctl sessions", ctl->args[1]);
+    }
+    if (err != GFS_OK) {
+        return ctl_fail_gfs(ctl, err, NULL);
+    }
+    return ctl->json ? list_sessions(ctl) : CTL_OK;
+}
