@@ -355,6 +355,7 @@ enum gfs_miscount_kind {
     GFS_MISCOUNT_FILES = 2, /* counts directories too */
     GFS_MISCOUNT_DIRECTORIES = 3,
     GFS_MISCOUNT_HOLDERS = 4, /* references from files to a chunk */
+    GFS_MISCOUNT_LINKS = 5,   /* the link count of a file or directory */
 };
 /* A counter of the master that differs from a recount. */
 struct gfs_miscount {

@@ -3,11 +3,14 @@
 #include "attrs.h"
 #include "entries.h"
 #include "inode.h"
+#include "link_table.h"
 #include "resolve.h"
 
 #define MAY_READ   4u
 #define MAY_WRITE  2u
 #define MAY_SEARCH 1u
+
+#define MODE_SETUID 04000u
 
 bool ns_owns(const struct namespace *ns, const struct ns_user *user, const struct inode *inode)
 {
@@ -101,17 +104,18 @@ static bool may_hold(const struct namespace *ns, const struct ns_user *user,
                          : ns_owns(ns, user, inode) || may(ns, user, inode, right);
 }
 
-/* All directories above it may be searched. The top of what was removed has none. */
+/* All directories above the entry may be searched. What is in the trash, or has no name but is
+ * open, is for the owner of its top only. */
 static bool may_reach(const struct namespace *ns, const struct ns_user *user,
-                      const struct inode *inode)
+                      const struct dentry *dentry)
 {
-    const struct inode *dir = inode;
-    while ((dir = inode_parent(ns, dir)) != NULL) {
-        if (!may(ns, user, dir, MAY_SEARCH)) {
+    for (; user->ids != NULL && dentry->parent != 0; dentry = dentry_above(ns, dentry)) {
+        if (!may(ns, user, inode_at(ns, dentry->parent), MAY_SEARCH)) {
             return false;
         }
     }
-    return true;
+    const struct inode *top = dentry_inode(ns, dentry);
+    return (!dentry->kept && !top->orphan) || ns_owns(ns, user, top);
 }
 
 static bool is_kept_by_sticky(const struct namespace *ns, const struct ns_user *user,
@@ -126,16 +130,15 @@ bool ns_may_search(const struct namespace *ns, const struct ns_user *user, const
     return may(ns, user, dir, MAY_SEARCH);
 }
 
-bool ns_may_take(const struct namespace *ns, const struct ns_user *user, const struct inode *inode)
+bool ns_may_take(const struct namespace *ns, const struct ns_user *user, const struct inode *dir,
+                 const struct inode *inode)
 {
-    const struct inode *dir = inode_parent(ns, inode);
     return dir == NULL || (may_change(ns, user, dir) && !is_kept_by_sticky(ns, user, dir, inode));
 }
 
 bool ns_could_take(const struct namespace *ns, const struct ns_user *user, const struct inode *dir,
                    const struct inode *inode)
 {
-    dir = dir != NULL ? dir : inode_parent(ns, inode);
     return dir == NULL || ns_owns(ns, user, dir) ||
            (may_change(ns, user, dir) && !is_kept_by_sticky(ns, user, dir, inode));
 }
@@ -143,14 +146,12 @@ bool ns_could_take(const struct namespace *ns, const struct ns_user *user, const
 static bool may_see_anywhere(const struct namespace *ns, const struct ns_user *user,
                              const struct inode *inode)
 {
-    const struct inode *top = inode;
-    if (user->ids == NULL || !ns_is_kept(ns, inode)) {
-        return may_reach(ns, user, inode);
+    for (uint32_t i = 0; i < inode_dentry_count(ns, inode); i++) {
+        if (may_reach(ns, user, inode_dentry_at(ns, inode, i))) {
+            return true;
+        }
     }
-    while (inode_parent(ns, top) != NULL) {
-        top = inode_parent(ns, top);
-    }
-    return ns_owns(ns, user, top) && may_reach(ns, user, inode);
+    return false;
 }
 
 bool ns_may_see(const struct namespace *ns, const struct ns_user *user, const struct inode *inode)
@@ -172,7 +173,19 @@ bool ns_may_list(const struct namespace *ns, const struct ns_user *user, const s
             return false;
         }
     }
+    if (inode->has_links && user->ids != NULL) { /* its primary name may be outside `top` */
+        return dir == top && may_reach(ns, user, inode_dentry(ns, inode));
+    }
     return ns_may_see(ns, user, inode);
+}
+
+bool ns_may_link(const struct namespace *ns, const struct ns_user *user, const struct inode *inode)
+{
+    const uint32_t setgid_program = NS_MODE_SETGID | MAY_SEARCH << 3;
+    bool is_regular = !inode->is_dir && inode->mode <= NS_MODE_MASK;
+    return ns_owns(ns, user, inode) || (is_regular && (inode->mode & MODE_SETUID) == 0 &&
+                                        (inode->mode & setgid_program) != setgid_program &&
+                                        may(ns, user, inode, MAY_READ | MAY_WRITE));
 }
 
 /* ---- paths --------------------------------------------------------------------------------- */

@@ -62,21 +62,24 @@ uint32_t ns_allowed_mode(const struct ns_user *user, uint32_t gid, uint32_t mode
 bool ns_owns(const struct namespace *ns, const struct ns_user *user, const struct inode *inode);
 /* Whether the user may search this directory; its ancestors are not checked. */
 bool ns_may_search(const struct namespace *ns, const struct ns_user *user, const struct inode *dir);
-/* Whether the user may remove the inode's name from its directory. */
-bool ns_may_take(const struct namespace *ns, const struct ns_user *user, const struct inode *inode);
-/* The same as if it were in `dir` (NULL: where it is), allowing for a chmod that the user may
- * do. */
+/* Whether the user may remove a name of the inode from `dir`; NULL: it is in none. */
+bool ns_may_take(const struct namespace *ns, const struct ns_user *user, const struct inode *dir,
+                 const struct inode *inode);
+/* Linux's protected_hardlinks: the user owns the inode, or it is a regular file that the user may
+ * read and write and that runs with no other user's or group's id. */
+bool ns_may_link(const struct namespace *ns, const struct ns_user *user, const struct inode *inode);
+/* As ns_may_take, allowing for a chmod that the user may do. */
 bool ns_could_take(const struct namespace *ns, const struct ns_user *user, const struct inode *dir,
                    const struct inode *inode);
 /* Whether the user may see an inode of the past: its ancestors must be searchable, and in the trash
- * the user must own the top of the removed tree. */
+ * the user must own the top of the removed tree. Any one name of a file will do. */
 bool ns_may_see(const struct namespace *ns, const struct ns_user *user, const struct inode *inode);
 /* As ns_may_see, but also true for the directories above the one that the user is confined to. */
 bool ns_may_pass(const struct namespace *ns, const struct ns_user *user, const struct inode *inode);
 /* Whether the user may make this uid the owner, or this gid the group, of a file that they own. */
 bool ns_may_set_uid(const struct ns_user *user, uint32_t uid);
 bool ns_may_set_gid(const struct ns_user *user, uint32_t gid);
-/* The same as ns_may_see, and the user could find its name by listing from `top` down. */
+/* The same as ns_may_see, and the user could find its primary name by listing from `top`. */
 bool ns_may_list(const struct namespace *ns, const struct ns_user *user, const struct inode *top,
                  const struct inode *inode);
 /* Owner and group of a file or directory that the user creates there. The group is that of a

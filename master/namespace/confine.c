@@ -67,7 +67,12 @@ bool ns_confine_has(const struct namespace *ns, const struct auth_ids *ids,
         return true;
     }
     const struct inode *top = find_top(ns, directory);
-    return top != NULL && has_dentry(ns, ids, top, inode_dentry(ns, inode));
+    for (uint32_t i = 0; top != NULL && i < inode_dentry_count(ns, inode); i++) {
+        if (has_dentry(ns, ids, top, inode_dentry_at(ns, inode, i))) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool ns_confine_passes(const struct namespace *ns, const struct auth_ids *ids,

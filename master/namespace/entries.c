@@ -135,7 +135,8 @@ static uint32_t entries_adopt(struct namespace *ns, struct inode *dir, const str
         index_insert(&ns->by_name, entries_hash(ns, dentry->parent, name), ref);
     }
     dir->count++;
-    struct dir_use use = inode_use(ns, dentry_inode(ns, dentry));
+    dir_more_at(ns, dir)->subdirectories += dentry_inode(ns, dentry)->is_dir;
+    struct dir_use use = dentry_use(ns, dentry);
     dir_use_add(ns, dir, &use);
     return ref;
 }
@@ -230,7 +231,8 @@ void entries_remove(struct namespace *ns, struct dentry *dentry)
     dentry->name_bytes = 0;
     dentry->parent = 0;
     dir->count--;
-    struct dir_use use = inode_use(ns, dentry_inode(ns, dentry));
+    dir_more_at(ns, dir)->subdirectories -= dentry_inode(ns, dentry)->is_dir;
+    struct dir_use use = dentry_use(ns, dentry);
     dir_use_take(ns, dir, &use);
 }
 

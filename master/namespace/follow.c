@@ -5,6 +5,7 @@
 
 #include "entries.h"
 #include "image_record.h"
+#include "link_table.h"
 #include "policy_inner.h"
 #include "rare.h"
 #include "record.h"
@@ -133,8 +134,12 @@ static enum gfs_err name_leaves(struct follow *follow, const struct follow_key *
     const Gfs__EntryRecord *stored =
         key->put ? image_unpack(&follow->image, &gfs__entry_record__descriptor, &key->record)
                  : NULL;
-    if (stored == NULL || stored->inode != dentry_inode(follow->ns, dentry)->id) {
+    struct inode *inode = dentry_inode(follow->ns, dentry);
+    /* Names of a file with several are always entered anew, with their order. */
+    if (stored == NULL || stored->inode != inode->id || stored->order != 0 || inode->has_links) {
+        link_sweep_request(follow->ns, inode);
         entries_remove(follow->ns, dentry);
+        link_remove(follow->ns, dentry);
     }
     return GFS_OK;
 }
@@ -235,6 +240,7 @@ static enum gfs_err put_inode(struct follow *follow, const struct follow_key *ke
          (stored->anonymous || stored->trash))) {
         return image_damage(&follow->image, &key->record, "an inode that was another one");
     }
+    orphan_end(ns, inode); /* see finish_inode */
     list_leaves(ns, inode, stored->anonymous, stored->trash);
     if (inode->cutting && !stored->cutting) {
         ns_cutting_remove(ns, inode);
@@ -377,6 +383,7 @@ static enum gfs_err drop_inode(struct follow *follow, const struct follow_key *k
     if (inode == NULL) {
         return GFS_OK;
     }
+    orphan_end(ns, inode);
     list_leaves(ns, inode, false, false);
     if (inode->cutting) {
         ns_cutting_remove(ns, inode);
@@ -433,16 +440,27 @@ static enum gfs_err finish_chunk(struct follow *follow, const struct follow_key 
     return GFS_OK;
 }
 
-static enum gfs_err check_inode(struct follow *follow, const struct follow_key *key)
+/* Its names are all there now, and so is the directory that an orphan is charged to. */
+static enum gfs_err finish_inode(struct follow *follow, const struct follow_key *key)
 {
     if (!key->put) {
         return GFS_OK;
     }
-    const struct inode *inode = inode_find(follow->ns, number_of(key));
-    int places = (inode_parent(follow->ns, inode) != NULL) + inode->anonymous + inode->trash +
-                 inode_dentry(follow->ns, inode)->kept + (inode->id == NS_ROOT_INODE);
-    return places == 1 ? GFS_OK
-                       : image_damage(&follow->image, &key->record, "an inode without a place");
+    struct namespace *ns = follow->ns;
+    const Gfs__InodeRecord *stored = image_read_inode(&follow->image, &key->record);
+    struct inode *inode = inode_find(ns, number_of(key));
+    (void)link_refresh(ns, inode);
+    const struct dentry *dentry = inode_dentry(ns, inode);
+    bool is_orphan = stored != NULL && stored->orphan;
+    int places = (dentry->parent != 0) + inode->anonymous + inode->trash +
+                 (dentry->kept || is_orphan) + (inode->id == NS_ROOT_INODE);
+    if (places != 1 || (is_orphan && inode->has_links)) {
+        return image_damage(&follow->image, &key->record, "an inode without a place");
+    }
+    if (is_orphan) {
+        orphan_begin(ns, inode, stored->quota_dir);
+    }
+    return GFS_OK;
 }
 
 /* ---- the whole ----------------------------------------------------------------------------- */
@@ -475,7 +493,13 @@ static enum gfs_err follow_run(struct follow *follow)
     if (err == GFS_OK) {
         err = each(follow, RECORD_KIND_CHUNK, finish_chunk);
     }
-    return err == GFS_OK ? each(follow, RECORD_KIND_INODE, check_inode) : err;
+    if (err == GFS_OK) {
+        err = each(follow, RECORD_KIND_INODE, finish_inode);
+    }
+    if (err == GFS_OK) {
+        link_sweep(follow->ns, follow->image.now_ms, NULL);
+    }
+    return err;
 }
 
 enum gfs_err follow_changes(struct namespace *ns, struct opwindow *window,

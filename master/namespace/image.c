@@ -3,6 +3,7 @@
 #include "common/kv/kv.h"
 #include "entries.h"
 #include "image_record.h"
+#include "link_table.h"
 #include "record.h"
 
 #define IMAGE_KEY_BYTES   48u /* about what a key takes in a table */
@@ -72,6 +73,9 @@ static enum gfs_err image_inode(struct image *image, const struct image_record *
     err = image_fill_inode(image, inode, stored);
     if (err != GFS_OK) {
         return err;
+    }
+    if (stored->orphan) {
+        orphan_mark(ns, inode, stored->quota_dir);
     }
     if (id == NS_ROOT_INODE) {
         ns->root = inode_ref(ns, inode);
@@ -194,7 +198,7 @@ static enum gfs_err image_check(struct image *image)
         const struct inode *inode = inode_at(ns, ref);
         const struct dentry *dentry = inode_dentry(ns, inode);
         if (dentry->parent == 0 && !inode->anonymous && !inode->trash && !dentry->kept &&
-            ref != ns->root) {
+            !inode->orphan && ref != ns->root) {
             return image_damage(image, NULL, "inode %llu has no entry",
                                 (unsigned long long)inode->id);
         }
@@ -239,6 +243,8 @@ enum gfs_err image_load(struct kv *kv, struct namespace *ns, struct opwindow *wi
     kv_scan_free(scan);
     err = image_finish(&image, err);
     if (err == GFS_OK) {
+        link_refresh_all(ns);
+        orphan_charge_all(ns);
         err = entries_index(ns);
     }
     if (err == GFS_OK) {

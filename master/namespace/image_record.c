@@ -7,6 +7,7 @@
 
 #include "attrs_record.h"
 #include "entries.h"
+#include "link_table.h"
 #include "policy_inner.h"
 #include "rare.h"
 #include "record.h"
@@ -112,13 +113,13 @@ static bool image_inode_sane(const struct image *image, uint64_t id, const Gfs__
     if (id == 0 || id >= image->ns->inode_ids.next ||
         (stored->goal == 0 && (stored->type != INODE_DIR || id == NS_ROOT_INODE)) ||
         stored->goal > GFS_GOAL_MAX || !attrs_record_is_sane(stored) ||
-        (stored->anonymous && stored->trash) || stored->since_ms > NS_TIME_MAX_MS ||
-        stored->forgotten_ms > NS_TIME_MAX_MS) {
+        stored->anonymous + stored->trash + stored->orphan > 1 ||
+        stored->since_ms > NS_TIME_MAX_MS || stored->forgotten_ms > NS_TIME_MAX_MS) {
         return false;
     }
     if (stored->type == INODE_DIR) {
         return stored->length == 0 && stored->first_handle == 0 && !stored->anonymous &&
-               !stored->cutting;
+               !stored->cutting && !stored->orphan;
     }
     uint32_t size = stored->chunk_size;
     return stored->type == INODE_FILE && size >= GFS_CHUNK_SIZE_MIN_BYTES &&
@@ -162,7 +163,9 @@ enum gfs_err image_fill_inode(struct image *image, struct inode *inode,
     inode->encrypted = stored->encrypted;
     ns_set_owner(ns, inode, owner);
     attrs_from_record(inode, stored);
-    ns_set_since(ns, inode, (int64_t)stored->since_ms);
+    if (!inode->has_links) {
+        ns_set_since(ns, inode, (int64_t)stored->since_ms);
+    }
     if (inode->is_dir) {
         dir_more_at(ns, inode)->forgotten_ms = (int64_t)stored->forgotten_ms;
     } else {
@@ -177,6 +180,7 @@ enum gfs_err image_fill_inode(struct image *image, struct inode *inode,
         inode_dentry(ns, inode)->seen_ms = image->now_ms;
         ns_list_append(ns, &ns->anonymous, inode);
     } else if (stored->trash && !inode->trash) {
+        link_sweep_request(ns, inode);
         inode->trash = 1;
         ns_list_append(ns, &ns->trash, inode);
     }
@@ -289,12 +293,38 @@ static void image_enter(struct image *image, const struct path_name *name, struc
     }
 }
 
+/* Finds a disconnected entry for a name, or a record of the trash, with this order (0: the inode's
+ * only one). CORRUPT, without a detail: the inode cannot have it. */
+static enum gfs_err image_entry(struct namespace *ns, struct inode *inode, uint64_t order,
+                                struct dentry **ret_dentry)
+{
+    if (inode == NULL || inode->anonymous || inode->trash || inode->id == NS_ROOT_INODE) {
+        return GFS_ERR_CORRUPT;
+    }
+    struct dentry *only = inode_dentry(ns, inode);
+    if (order == 0 && only->parent == 0 && !only->kept) {
+        *ret_dentry = only;
+        return GFS_OK;
+    }
+    if (order == 0 || inode->is_dir || inode->orphan ||
+        (order != LINK_ORDER_KEPT && link_order_is_taken(ns, inode, order))) {
+        return GFS_ERR_CORRUPT;
+    }
+    struct link *room = NULL;
+    enum gfs_err err = link_reserve(ns, inode, &room);
+    if (err == GFS_OK) {
+        *ret_dentry = link_add(ns, inode, order, room);
+    }
+    return err == GFS_ERR_TOO_MANY_LINKS ? GFS_ERR_CORRUPT : err;
+}
+
 enum gfs_err image_name(struct image *image, const struct image_record *record)
 {
     struct namespace *ns = image->ns;
     const Gfs__EntryRecord *stored = image_unpack(image, &gfs__entry_record__descriptor, record);
     if (stored == NULL || record->key_bytes <= RECORD_NAME_KEY_BYTES ||
-        record->key_bytes > RECORD_NAME_KEY_BYTES + GFS_NAME_MAX_BYTES) {
+        record->key_bytes > RECORD_NAME_KEY_BYTES + GFS_NAME_MAX_BYTES ||
+        stored->order > INT64_MAX || stored->since_ms > NS_TIME_MAX_MS) {
         return image_damage(image, record, "bad entry record");
     }
     struct path_name name = {record->key + RECORD_NAME_KEY_BYTES,
@@ -308,21 +338,29 @@ enum gfs_err image_name(struct image *image, const struct image_record *record)
         return image_damage(image, record, "entry in no directory, or with a bad name");
     }
     struct inode *inode = inode_find(ns, stored->inode);
-    if (inode == NULL || inode_parent(ns, inode) != NULL || inode->anonymous || inode->trash ||
-        inode->id == NS_ROOT_INODE) {
+    struct dentry *dentry = NULL;
+    enum gfs_err err = entries_reserve(ns, name.len_bytes, 1);
+    if (err == GFS_OK) {
+        err = inode != NULL && inode->orphan ? GFS_ERR_CORRUPT
+                                             : image_entry(ns, inode, stored->order, &dentry);
+    }
+    if (err == GFS_ERR_CORRUPT) {
         return image_damage(image, record, "entry of inode %llu, which is %s",
                             (unsigned long long)stored->inode,
                             inode == NULL ? "missing" : "not one to have this name");
     }
+    if (err != GFS_OK) {
+        return err;
+    }
     if (inode->is_dir && ns_is_below(ns, image->dir, inode->id)) {
         return image_damage(image, record, "a directory inside itself");
     }
-    enum gfs_err err = entries_reserve(ns, name.len_bytes, 1);
-    if (err == GFS_OK) {
-        image_enter(image, &name, inode_dentry(ns, inode));
-        image->stat.entries++;
+    if (stored->order != 0) {
+        dentry_set_since(dentry, (int64_t)stored->since_ms);
     }
-    return err;
+    image_enter(image, &name, dentry);
+    image->stat.entries++;
+    return GFS_OK;
 }
 
 enum gfs_err image_op(struct image *image, const struct image_record *record)
@@ -442,15 +480,21 @@ enum gfs_err image_past(struct image *image, const struct image_record *record)
         return image_damage(image, record, "bad record of a name that was");
     }
     struct inode *inode = inode_find(ns, stored->inode);
-    if (stored->holds &&
-        (inode == NULL || inode_parent(ns, inode) != NULL || inode->anonymous || inode->trash ||
-         inode_dentry(ns, inode)->kept || inode->id == NS_ROOT_INODE)) {
+    struct dentry *held = NULL;
+    enum gfs_err err = GFS_OK;
+    if (stored->holds) {
+        bool is_linked = stored->linked && (inode == NULL || !inode->orphan);
+        err = image_entry(ns, inode, is_linked ? LINK_ORDER_KEPT : 0, &held);
+    }
+    if (err == GFS_ERR_CORRUPT) {
         return image_damage(image, record, "inode %llu is in the trash, and %s",
                             (unsigned long long)stored->inode,
                             inode == NULL ? "missing" : "somewhere else");
     }
     uint8_t *text = NULL;
-    enum gfs_err err = past_reserve(&ns->past, 1);
+    if (err == GFS_OK) {
+        err = past_reserve(&ns->past, 1);
+    }
     if (err == GFS_OK) {
         text = malloc(stored->text.len + stored->by.len);
         err = text != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
@@ -473,8 +517,9 @@ enum gfs_err image_past(struct image *image, const struct image_record *record)
                             .keep_s = stored->keep_s,
                             .uptime_ms = stored->uptime_ms,
                             .holds = stored->holds,
+                            .linked = stored->linked,
                         },
-                        inode);
+                        held);
     }
     return err;
 }

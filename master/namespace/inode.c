@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "links.h"
 #include "pending_table.h"
 
 static uint64_t hash_id(const struct namespace *ns, uint64_t id)
@@ -74,7 +75,12 @@ int64_t ns_since(const struct namespace *ns, const struct inode *inode)
 
 void ns_set_since(struct namespace *ns, const struct inode *inode, int64_t since_ms)
 {
-    inode_dentry(ns, inode)->since_ms = since_ms > 0 ? (uint64_t)ns_clamp_time(since_ms) : 0;
+    dentry_set_since(inode_dentry(ns, inode), since_ms);
+}
+
+void dentry_set_since(struct dentry *dentry, int64_t since_ms)
+{
+    dentry->since_ms = since_ms > 0 ? (uint64_t)ns_clamp_time(since_ms) : 0;
 }
 
 static bool is_owner(const struct ns_owner *owner, uint32_t uid, uint32_t gid,
@@ -193,17 +199,28 @@ void ns_set_length(struct namespace *ns, struct inode *file, uint64_t length_byt
     ns->length_bytes += length_bytes - file->length_bytes;
     const struct dir_use more = {.bytes = length_bytes - file->length_bytes};
     dentry_use_add(ns, inode_dentry(ns, file), &more);
+    if (file->orphan) {
+        orphan_charge(ns, file, more.bytes);
+    }
     file->length_bytes = length_bytes;
 }
 
 struct dir_use inode_use(const struct namespace *ns, const struct inode *inode)
 {
-    struct dir_use use = {inode->length_bytes, 1, 0};
+    struct dir_use use = {inode->length_bytes, 1, 0, inode->has_links};
     if (inode->is_dir) {
         use = *dir_use_at(ns, inode);
         use.inodes++;
         use.directories++;
     }
+    return use;
+}
+
+struct dir_use dentry_use(const struct namespace *ns, const struct dentry *dentry)
+{
+    const struct inode *inode = dentry_inode(ns, dentry);
+    struct dir_use use = inode_use(ns, inode);
+    use.bytes = inode_dentry(ns, inode) == dentry ? use.bytes : 0;
     return use;
 }
 
@@ -216,19 +233,20 @@ static void trash_use_add(struct namespace *ns, const struct dir_use *more)
 
 static struct dir_use negated(const struct dir_use *use)
 {
-    return (struct dir_use){-use->bytes, -use->inodes, -use->directories};
+    return (struct dir_use){-use->bytes, -use->inodes, -use->directories, -use->linked};
 }
 
 void dentry_set_kept(struct namespace *ns, struct dentry *dentry, bool kept)
 {
     assert(dentry->parent == 0 && dentry->kept != kept);
-    struct dir_use use = inode_use(ns, dentry_inode(ns, dentry));
+    struct dir_use use = dentry_use(ns, dentry);
     use = kept ? use : negated(&use);
     trash_use_add(ns, &use);
     dentry->kept = kept;
     if (!kept) {
         dentry->past = 0;
     }
+    link_sweep_request(ns, dentry_inode(ns, dentry));
 }
 
 void dentry_use_add(struct namespace *ns, const struct dentry *dentry, const struct dir_use *more)
@@ -254,6 +272,7 @@ void dir_use_add(struct namespace *ns, struct inode *dir, const struct dir_use *
         use->bytes += more->bytes;
         use->inodes += more->inodes;
         use->directories += more->directories;
+        use->linked += more->linked;
         if (ns->recounted != NULL && ns->recounted->dir == inode_ref(ns, dir)) {
             ns->recounted->changed = true;
         }
@@ -313,30 +332,120 @@ void ns_list_remove(struct namespace *ns, struct ns_inode_list *list, struct ino
     list->count--;
 }
 
+uint32_t inode_dentry_count(const struct namespace *ns, const struct inode *inode)
+{
+    return inode->has_links ? inode_links(ns, inode)->count : 1;
+}
+
+struct dentry *inode_dentry_at(const struct namespace *ns, const struct inode *inode, uint32_t i)
+{
+    assert(i < inode_dentry_count(ns, inode));
+    return inode->has_links ? dentry_at(ns, inode_links(ns, inode)->links[i].dentry)
+                            : inode_dentry(ns, inode);
+}
+
+bool dentry_is_live(const struct namespace *ns, const struct dentry *dentry, uint32_t *inout_steps)
+{
+    for (; dentry->parent != 0; ++*inout_steps) {
+        dentry = dentry_above(ns, dentry);
+    }
+    const struct inode *top = dentry_inode(ns, dentry);
+    return !dentry->kept && !top->trash && !top->orphan;
+}
+
+struct dentry *inode_live_dentry(const struct namespace *ns, const struct inode *inode,
+                                 const struct dentry *except)
+{
+    uint32_t steps = 0;
+    for (uint32_t i = 0; i < inode_dentry_count(ns, inode); i++) {
+        struct dentry *dentry = inode_dentry_at(ns, inode, i);
+        if (dentry != except && dentry_is_live(ns, dentry, &steps)) {
+            return dentry;
+        }
+    }
+    return NULL;
+}
+
+void link_sweep_request(struct namespace *ns, const struct inode *dir)
+{
+    if (dir->is_dir && dir_use_at(ns, dir)->linked > 0) {
+        ns->links.sweep_rounds = ns->links.sweep_at == 0 ? 1 : 2;
+    }
+}
+
+bool ns_has_links(const struct namespace *ns, const struct inode *inode)
+{
+    return inode_use(ns, inode).linked > 0;
+}
+
+const struct inode *ns_parent(const struct namespace *ns, const struct inode *inode)
+{
+    return inode_parent(ns, inode);
+}
+
+const struct inode *ns_dentry_dir(const struct namespace *ns, const struct dentry *dentry)
+{
+    return inode_at(ns, dentry->parent);
+}
+
+struct inode *orphan_quota_dir(const struct namespace *ns, const struct inode *file)
+{
+    assert(file->orphan);
+    struct inode *dir = inode_find(ns, orphan_quota_id(inode_dentry(ns, file)));
+    return dir != NULL && dir->is_dir ? dir : NULL;
+}
+
+void orphan_charge(struct namespace *ns, const struct inode *file, uint64_t more_bytes)
+{
+    struct inode *dir = orphan_quota_dir(ns, file);
+    if (dir != NULL) {
+        dir_more_at(ns, dir)->orphan_bytes += more_bytes;
+        dir_use_add(ns, dir, &(struct dir_use){.bytes = more_bytes});
+    }
+}
+
+bool dentry_is_below(const struct namespace *ns, const struct dentry *dentry, uint64_t above_id)
+{
+    while (dentry_inode(ns, dentry)->id != above_id) {
+        if (dentry->parent == 0) {
+            return false;
+        }
+        dentry = dentry_above(ns, dentry);
+    }
+    return true;
+}
+
 bool ns_is_below(const struct namespace *ns, const struct inode *inode, uint64_t above_id)
 {
-    for (; inode != NULL; inode = inode_parent(ns, inode)) {
-        if (inode->id == above_id) {
+    if (inode == NULL || !inode->has_links) {
+        return inode != NULL && dentry_is_below(ns, inode_dentry(ns, inode), above_id);
+    }
+    const struct inode *above = inode_find(ns, above_id);
+    if (above == NULL || !above->is_dir || !ns_has_links(ns, above)) {
+        return above == inode;
+    }
+    uint32_t last_parent = 0;
+    for (uint32_t i = 0; i < inode_dentry_count(ns, inode); i++) {
+        const struct dentry *dentry = inode_dentry_at(ns, inode, i);
+        if (dentry->parent != last_parent && dentry_is_below(ns, dentry, above_id)) {
             return true;
         }
+        last_parent = dentry->parent;
     }
     return false;
 }
 
 bool ns_is_removed(const struct namespace *ns, const struct inode *inode)
 {
-    for (; inode != NULL; inode = inode_parent(ns, inode)) {
-        if (inode->trash || inode_dentry(ns, inode)->kept) {
-            return true;
-        }
-    }
-    return false;
+    bool may_be_open = inode->held || (inode->orphan && ns->holds_all);
+    return !may_be_open && inode_live_dentry(ns, inode, NULL) == NULL;
 }
 
 bool ns_is_kept(const struct namespace *ns, const struct inode *inode)
 {
-    while (inode != NULL && !inode_dentry(ns, inode)->kept) {
-        inode = inode_parent(ns, inode);
+    const struct dentry *top = inode_dentry(ns, inode);
+    while (top->parent != 0) {
+        top = dentry_above(ns, top);
     }
-    return inode != NULL;
+    return top->kept && (!inode->has_links || inode_live_dentry(ns, inode, NULL) == NULL);
 }

@@ -16,7 +16,9 @@
  *   anonymous  0       seen_ms         list of anonymous
  *   kept       0       -               -
  *   trash      0       at_once         list of trash
+ *   orphan     0       -               list of orphans; it may be kept as well (orphans.h)
  *
+ * A file with several names has a table of dentries instead of one (link_table.h).
  * `trash` is what is being given back; what users call the trash is `kept`.
  */
 #ifndef MASTER_INODE_H
@@ -48,6 +50,9 @@ struct inode {
     uint64_t has_policy : 1; /* of a directory: it is in the table of policies */
     uint64_t cutting : 1;    /* chunks behind its length are being given back: namespace_cut.c */
     uint64_t encrypted : 1;  /* a file made under LABEL_ENCRYPTED, which it keeps wherever it is */
+    uint64_t has_links : 1;  /* `dentry` refers to a struct link_table */
+    uint64_t held : 1;       /* open. In this master's memory only */
+    uint64_t orphan : 1;     /* it lost its only name while it was open */
     uint64_t length_bytes : 51; /* of a directory: its slab reference of struct dir_more */
     uint64_t goal : 8;          /* 0, of a directory: as the one above */
     uint64_t chunk_shift : 5;
@@ -94,17 +99,46 @@ struct dentry {
 
 _Static_assert(sizeof(struct dentry) == 32, "slab_ref needs a power of two");
 
+/* The id of the directory whose quota counts an orphan; 0: none. It takes the place of since_ms. */
+static inline uint64_t orphan_quota_id(const struct dentry *dentry)
+{
+    return dentry->since_ms;
+}
+
+struct link {
+    uint64_t order; /* from 1, by age; LINK_ORDER_KEPT */
+    uint32_t dentry;
+};
+
+struct link_table {
+    struct link *links;
+    uint32_t inode;
+    uint32_t primary; /* a dentry */
+    uint16_t count, cap;
+    uint16_t nlink; /* live entries; if there is none, connected ones */
+};
+
+struct ns_links {
+    struct slab tables;
+    uint64_t bytes;        /* of their arrays */
+    uint32_t sweep_at;     /* the table that was swept last */
+    uint32_t sweep_rounds; /* to finish; 0: all tables are up to date */
+};
+
 /* What is below a directory, all the way down. */
 struct dir_use {
-    uint64_t bytes; /* the files' lengths */
-    uint64_t inodes;
+    uint64_t bytes;       /* the files' lengths, each at its primary name */
+    uint64_t inodes;      /* each name of a file counts */
     uint64_t directories; /* of them */
+    uint64_t linked;      /* of them, names of files that have several */
 };
 
 /* What only directories have. */
 struct dir_more {
     struct dir_use use;
-    int64_t forgotten_ms; /* removed names are forgotten up to this time; 0: none */
+    int64_t forgotten_ms;  /* removed names are forgotten up to this time; 0: none */
+    uint64_t orphan_bytes; /* the part of use.bytes that orphans charge to this very directory */
+    uint32_t subdirectories;
 };
 
 /* Chunk references of a file with more than chunk 0. */
@@ -176,6 +210,10 @@ struct namespace
     uint32_t root;
     struct ns_inode_list anonymous; /* the longest silent first */
     struct ns_inode_list trash;
+    struct ns_inode_list orphans;
+    bool holds_all;
+    uint64_t late_removals; /* removed files that were closed */
+    struct ns_links links;
     struct ns_recounted *recounted; /* NULL: nobody counts */
     struct pending *pending;        /* NULL: changes are not tracked (pending.h) */
     uint64_t *cutting;              /* ids of files that are, or were, being cut */
@@ -228,9 +266,16 @@ static inline struct inode *dentry_inode(const struct namespace *ns, const struc
 {
     return slab_at(&ns->inodes, dentry->inode);
 }
+/* REQUIRES: file->has_links. */
+static inline struct link_table *inode_links(const struct namespace *ns, const struct inode *file)
+{
+    return slab_at(&ns->links.tables, file->dentry);
+}
+/* Its only or primary entry. */
 static inline struct dentry *inode_dentry(const struct namespace *ns, const struct inode *inode)
 {
-    return slab_at(&ns->dentries, inode->dentry);
+    return slab_at(&ns->dentries,
+                   inode->has_links ? inode_links(ns, inode)->primary : inode->dentry);
 }
 /* The entry of the directory that holds this one. REQUIRES: dentry->parent != 0. */
 static inline struct dentry *dentry_above(const struct namespace *ns, const struct dentry *dentry)
@@ -259,6 +304,8 @@ static inline struct dir_use *dir_use_at(const struct namespace *ns, const struc
 uint64_t inode_hash_item(const void *ns, const void *inode);
 /* Of the inode and all below it. */
 struct dir_use inode_use(const struct namespace *ns, const struct inode *inode);
+/* What the entry adds to the usage of its directory. */
+struct dir_use dentry_use(const struct namespace *ns, const struct dentry *dentry);
 /* Adds to the usage of the directories above the entry, and to the totals of the trash if it is
  * there. */
 void dentry_use_add(struct namespace *ns, const struct dentry *dentry, const struct dir_use *more);
@@ -275,6 +322,21 @@ static inline uint32_t inode_type(const struct inode *inode)
 /* The wall time at which the inode got its name; 0: unknown, long ago. */
 int64_t ns_since(const struct namespace *ns, const struct inode *inode);
 void ns_set_since(struct namespace *ns, const struct inode *inode, int64_t since_ms);
+void dentry_set_since(struct dentry *dentry, int64_t since_ms);
+bool dentry_is_below(const struct namespace *ns, const struct dentry *dentry, uint64_t above_id);
+/* Neither it nor a directory above it was removed. Adds its depth to *inout_steps. */
+bool dentry_is_live(const struct namespace *ns, const struct dentry *dentry, uint32_t *inout_steps);
+/* The inode's entries, in the trash or not; at least 1. */
+uint32_t inode_dentry_count(const struct namespace *ns, const struct inode *inode);
+struct dentry *inode_dentry_at(const struct namespace *ns, const struct inode *inode, uint32_t i);
+/* The first live entry other than `except`, which may be NULL. NULL: there is none. */
+struct dentry *inode_live_dentry(const struct namespace *ns, const struct inode *inode,
+                                 const struct dentry *except);
+/* Call when the directory is removed or restored: see link_table.h. */
+void link_sweep_request(struct namespace *ns, const struct inode *dir);
+/* The directory that counts an orphan. NULL: it was under no quota, or that directory is gone. */
+struct inode *orphan_quota_dir(const struct namespace *ns, const struct inode *file);
+void orphan_charge(struct namespace *ns, const struct inode *file, uint64_t more_bytes);
 /* Room for `count` inodes. BUSY, NO_MEMORY. */
 enum gfs_err ns_reserve_slots(struct namespace *ns, uint32_t count) GFS_MUST_CHECK;
 /* Room for `count` inodes with their ids. STARTING, BUSY, NO_MEMORY. */
@@ -332,8 +394,8 @@ struct chunk *ns_add_chunk(struct namespace *ns, struct inode *file, uint32_t ch
 /* Writes what names the chunk at this index. Room for RECORD_INODE + RECORD_SEGMENT. */
 void ns_put_place(struct namespace *ns, const struct inode *file, uint32_t chunk_index,
                   struct changes *changes);
-/* Releases a nameless file's chunk and drops it; with a table: hands it to the trash. Room for
- * RECORD_INODE + RECORD_CHUNK. */
+/* Releases a nameless file's chunk and drops it; with a table: hands it to the trash. An open file
+ * stays as an orphan. Room for RECORD_INODE + RECORD_CHUNK. */
 void ns_discard_file(struct namespace *ns, struct inode *file, int64_t now_ms,
                      struct changes *changes);
 /* To the trash, with all that is in it. Room for RECORD_INODE. */
@@ -341,6 +403,14 @@ void ns_discard_tree(struct namespace *ns, struct inode *inode, struct changes *
 /* Discards a nameless inode by one of the two above; an empty directory goes at once. Room as for
  * ns_discard_file. now_ms may be CHUNK_AT_ONCE_MS. */
 void ns_discard(struct namespace *ns, struct inode *inode, int64_t now_ms, struct changes *changes);
+/* Frees a disconnected entry, and discards the inode with its last one. Room and now_ms as for
+ * ns_discard. Returns the steps that link_refresh took. */
+uint32_t ns_release_dentry(struct namespace *ns, struct dentry *dentry, int64_t now_ms,
+                           struct changes *changes);
+/* Connects the entry, as a new name of its inode. After entries_reserve. Room for 2 RECORD_INODE +
+ * RECORD_NAME. */
+void ns_give_name(struct namespace *ns, struct dentry *dentry, struct inode *dir,
+                  const struct path_name *name, int64_t now_ms, struct changes *changes);
 
 /* ---- namespace_memo.c ---------------------------------------------------------------------- */
 /* A name that is about to be taken away, and what is to be remembered of it. */
@@ -365,10 +435,29 @@ void ns_memo_release(struct ns_memo *memo);
 void ns_take_name(struct namespace *ns, struct dentry *dentry, struct ns_memo *take_memo, bool keep,
                   int64_t now_ms, struct changes *changes);
 
-/* For the load: a record with its text, and what it holds. After past_reserve. */
-void ns_restore_past(struct namespace *ns, const struct past *past, struct inode *held);
-/* For follow.c. Detaches the inode that the record holds, if any; the record stays. */
+/* For the load: a record with its text, and the entry that it holds. After past_reserve. */
+void ns_restore_past(struct namespace *ns, const struct past *past, struct dentry *held);
+/* For follow.c. Detaches the entry that the record holds, if any; the record stays. */
 void ns_unhold_past(struct namespace *ns, struct past *past);
+
+/* ---- namespace_links.c --------------------------------------------------------------------- */
+/* Makes sure that ns_add_link and ns_give_name succeed; they must follow. TOO_MANY_LINKS, BUSY. */
+enum gfs_err ns_reserve_link(struct namespace *ns, const struct inode *file, uint32_t name_bytes,
+                             struct changes *changes, struct link **ret_room) GFS_MUST_CHECK;
+/* Returns a further entry of a named file, still disconnected. */
+struct dentry *ns_add_link(struct namespace *ns, struct inode *file, struct link *take_room,
+                           struct changes *changes);
+
+/* ---- orphans.c ----------------------------------------------------------------------------- */
+/* Whether the inode must stay when it has no name. */
+bool orphan_is_due(const struct namespace *ns, const struct inode *inode);
+/* Makes a nameless file an orphan, and charges it to that directory. Writes no record. */
+void orphan_begin(struct namespace *ns, struct inode *file, uint64_t quota_dir);
+/* The same in two steps, for a load, which may meet the directory later. */
+void orphan_mark(struct namespace *ns, struct inode *file, uint64_t quota_dir);
+void orphan_charge_all(struct namespace *ns);
+/* Undoes orphan_begin. Does nothing for other inodes. */
+void orphan_end(struct namespace *ns, struct inode *file);
 
 /* ---- namespace_at.c ------------------------------------------------------------------------ */
 /* Call before a record is dropped early: history is incomplete up to it. Room for RECORD_NAME. */

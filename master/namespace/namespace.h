@@ -10,7 +10,7 @@
  * Call journal_full first: an operation that is done in memory must be journalled.
  *
  * struct inode pointers stay valid until the inode is removed; hold ids across events.
- * A file has one name at most (no hard links). Anonymous files have none; see ns_create.
+ * A file may have several names (links.h) or none: see ns_create and orphans.h.
  */
 #ifndef MASTER_NAMESPACE_H
 #define MASTER_NAMESPACE_H
@@ -69,6 +69,7 @@ struct inode_attr {
     uint32_t gid;
     uint32_t chunk_count; /* indexes in use: the highest + 1, holes included */
     uint32_t entry_count;
+    uint32_t nlink; /* of a directory: 2 + its subdirectories */
 };
 
 struct ns_options {
@@ -263,13 +264,15 @@ enum gfs_err ns_remove(struct namespace *ns, const struct ns_resolved *at, bool 
                        bool recursive, const struct ns_bin *bin, int64_t now_ms,
                        struct changes *changes) GFS_MUST_CHECK;
 /* Atomic. At `to`: a file is replaced by a file, an empty directory by a directory (as POSIX:
- * IS_DIR, NOT_DIR, NOT_EMPTY); no_replace: EXISTS. LOOP: `to` is inside `from`. Onto itself: OK.
+ * IS_DIR, NOT_DIR, NOT_EMPTY); no_replace: EXISTS. LOOP: `to` is inside `from`. Onto itself, or
+ * another name of the same file: OK, no changes. CROSS_QUOTA: see links.h.
  * from_bin is for the name that it had, to_bin for what it replaces. */
 enum gfs_err ns_rename(struct namespace *ns, const struct ns_resolved *from,
                        const struct ns_resolved *to, bool no_replace, const struct ns_bin *from_bin,
                        const struct ns_bin *to_bin, int64_t now_ms,
                        struct changes *changes) GFS_MUST_CHECK;
-/* Gives back up to `max` inodes of removed trees. false: there is nothing left to reap. */
+/* Gives back up to `max` inodes of removed trees and closed files, and updates the link counts that
+ * the removal of a tree has changed. false: there is nothing left to do. */
 bool ns_reap(struct namespace *ns, uint32_t max, int64_t now_ms, struct changes *changes);
 
 #define NS_MODE_MASK   07777u
@@ -475,6 +478,7 @@ struct ns_snapshot {
     uint32_t partial_chunk; /* ...those before this one */
     uint64_t inodes;        /* copied so far */
     struct ns_latecomer *later;
+    struct snapshot_links *links;
     bool built;
     bool broken;
 };
@@ -495,7 +499,8 @@ enum gfs_err ns_snapshot_touch(struct namespace *ns, struct ns_snapshot *snapsho
 /* May a name be added to the directory, or its non-empty entry `moves` (NULL: none) leave? BUSY. */
 enum gfs_err ns_snapshot_admits(const struct namespace *ns, const struct ns_snapshot *snapshot,
                                 const struct inode *dir, const struct inode *moves) GFS_MUST_CHECK;
-/* Call after an inode got a new name: it and all below it are left out of the snapshot. */
+/* Call after an inode got a new name: it and all below it are left out of the snapshot. A file with
+ * other names must have been touched before. */
 void ns_snapshot_enters(const struct namespace *ns, struct ns_snapshot *snapshot,
                         const struct inode *inode);
 /* After the last ns_snapshot_run: gives the copy its name. EXISTS, LOOP, NOT_FOUND, ... */
@@ -504,9 +509,9 @@ enum gfs_err ns_snapshot_finish(struct namespace *ns, struct ns_snapshot *snapsh
                                 struct changes *changes) GFS_MUST_CHECK;
 /* A copy without a name goes to the trash. */
 void ns_snapshot_release(struct namespace *ns, struct ns_snapshot *snapshot);
-/* Is it that inode, or below it? */
+/* Is it that inode, or is any of its names below it? */
 bool ns_is_below(const struct namespace *ns, const struct inode *inode, uint64_t above_id);
-/* It, or a directory above it, was removed: its parts are being given back. */
+/* Each of its names, or a directory above that, was removed, and it is not held (orphans.h). */
 bool ns_is_removed(const struct namespace *ns, const struct inode *inode);
 /* It, or a directory above it, is in the trash. */
 bool ns_is_kept(const struct namespace *ns, const struct inode *inode);

@@ -7,6 +7,12 @@
 static bool is_within(const struct namespace *ns, const struct inode *inode,
                       const struct inode *top, uint32_t *inout_left)
 {
+    if (inode->has_links) {
+        uint32_t count = inode_links(ns, inode)->count;
+        uint32_t spare = *inout_left > 0 ? *inout_left - 1 : 0; /* one is left for a chunk */
+        *inout_left -= count < spare ? count : spare;
+        return ns_is_below(ns, inode, top->id);
+    }
     uint32_t depth = 0;
     while (inode != NULL && inode != top) {
         inode = inode_parent(ns, inode);

@@ -5,6 +5,7 @@
 #include "attrs.h"
 #include "entries.h"
 #include "inode.h"
+#include "link_table.h"
 #include "pending_table.h"
 #include "policy_inner.h"
 #include "rare.h"
@@ -46,6 +47,7 @@ enum gfs_err ns_new(const struct ns_options *options, struct namespace **ret_ns)
     for (uint32_t i = 0; i < NS_NAME_SLABS; i++) {
         slab_init(&ns->names[i], (i + 1) * 8);
     }
+    slab_init(&ns->links.tables, sizeof(struct link_table));
     slab_init(&ns->uses, sizeof(struct dir_more));
     slab_init(&ns->tables, sizeof(struct chunk_table));
     slab_init(&ns->segments, sizeof(struct chunk_segment));
@@ -74,6 +76,7 @@ void ns_free(struct namespace *ns)
     pending_free(ns->pending);
     policy_release(ns);
     rare_release(ns);
+    link_tables_release(ns);
     past_release(&ns->past);
     chunkmap_release(&ns->chunkmap);
     index_release(&ns->by_name);
@@ -208,7 +211,8 @@ void ns_counters(const struct namespace *ns, struct ns_counters *ret_counters)
                       slab_memory_bytes(&ns->segments) + slab_memory_bytes(&ns->uses) +
                       index_memory_bytes(&ns->by_id) + index_memory_bytes(&ns->by_name) +
                       chunkmap_memory_bytes(&ns->chunkmap) + past_memory_bytes(&ns->past) +
-                      slab_memory_bytes(&ns->dentries) + ns->table_bytes + rare_memory_bytes(ns);
+                      slab_memory_bytes(&ns->dentries) + slab_memory_bytes(&ns->links.tables) +
+                      ns->links.bytes + ns->table_bytes + rare_memory_bytes(ns);
     for (uint32_t i = 0; i < NS_NAME_SLABS; i++) {
         memory += slab_memory_bytes(&ns->names[i]);
     }
@@ -269,8 +273,10 @@ uint64_t ns_take_id(struct namespace *ns, struct ns_ids *ids, struct changes *ch
 void ns_drop_inode(struct namespace *ns, struct inode *inode)
 {
     assert(inode_parent(ns, inode) == NULL && !inode_dentry(ns, inode)->kept && inode->count == 0);
+    assert(!inode->has_links && !inode->held && !inode->orphan);
     if (inode->is_dir) {
-        assert(dir_use_at(ns, inode)->inodes == 0 && dir_use_at(ns, inode)->bytes == 0);
+        assert(dir_use_at(ns, inode)->inodes == 0 && dir_use_at(ns, inode)->linked == 0);
+        assert(dir_use_at(ns, inode)->bytes == dir_more_at(ns, inode)->orphan_bytes);
         slab_free(&ns->uses, (uint32_t)inode->length_bytes);
         policy_drop(ns, inode);
         ns->directories--;
@@ -343,6 +349,7 @@ void ns_attr(const struct namespace *ns, const struct inode *inode, struct inode
         .gid = ns->owners[inode->owner].gid,
         .chunk_count = inode_chunk_count(inode),
         .entry_count = inode->is_dir ? inode->count : 0,
+        .nlink = inode_nlink(ns, inode),
     };
 }
 

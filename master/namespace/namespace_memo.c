@@ -5,6 +5,7 @@
 
 #include "entries.h"
 #include "inode.h"
+#include "link_table.h"
 #include "record.h"
 #include "resolve.h"
 #include "trash.h"
@@ -63,6 +64,11 @@ void ns_memo_release(struct ns_memo *memo)
 void ns_take_name(struct namespace *ns, struct dentry *dentry, struct ns_memo *take_memo, bool keep,
                   int64_t now_ms, struct changes *changes)
 {
+    if (take_memo->text != NULL && !keep) { /* only the name is remembered, not the path */
+        memmove(take_memo->text, take_memo->text + take_memo->text_bytes - take_memo->name_bytes,
+                (size_t)take_memo->name_bytes + take_memo->by_bytes);
+        take_memo->text_bytes = take_memo->name_bytes;
+    }
     int64_t since_ms = (int64_t)dentry->since_ms;
     struct past past = {
         .parent = inode_at(ns, dentry->parent)->id,
@@ -76,6 +82,7 @@ void ns_take_name(struct namespace *ns, struct dentry *dentry, struct ns_memo *t
         .keep_s = take_memo->keep_s,
         .uptime_ms = (uint64_t)ns->uptime_ms,
         .holds = keep,
+        .linked = keep && dentry_inode(ns, dentry)->has_links,
     };
     take_memo->text = NULL;
     record_delete_name(ns, dentry, changes);
@@ -96,7 +103,7 @@ void ns_take_name(struct namespace *ns, struct dentry *dentry, struct ns_memo *t
     }
 }
 
-void ns_restore_past(struct namespace *ns, const struct past *past, struct inode *held)
+void ns_restore_past(struct namespace *ns, const struct past *past, struct dentry *held)
 {
     struct past restored = *past;
     struct path_name name = {restored.text, restored.text_bytes};
@@ -107,8 +114,8 @@ void ns_restore_past(struct namespace *ns, const struct past *past, struct inode
     restored.name_bytes = (uint8_t)name.len_bytes;
     const struct past *added = past_add(&ns->past, &restored);
     if (restored.holds) {
-        inode_dentry(ns, held)->past = slab_ref(&ns->past.slab, added);
-        dentry_set_kept(ns, inode_dentry(ns, held), true);
+        held->past = slab_ref(&ns->past.slab, added);
+        dentry_set_kept(ns, held, true);
     }
 }
 
@@ -116,6 +123,8 @@ void ns_unhold_past(struct namespace *ns, struct past *past)
 {
     struct inode *inode = inode_find(ns, past->inode);
     if (past->holds && inode != NULL) {
-        dentry_set_kept(ns, inode_dentry(ns, inode), false);
+        struct dentry *dentry = past_dentry(ns, past);
+        dentry_set_kept(ns, dentry, false);
+        link_remove(ns, dentry);
     }
 }

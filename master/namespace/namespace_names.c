@@ -8,6 +8,7 @@
 #include "attrs.h"
 #include "entries.h"
 #include "inode.h"
+#include "link_table.h"
 #include "policy_inner.h"
 #include "record.h"
 #include "resolve.h"
@@ -204,16 +205,46 @@ enum gfs_err ns_publish_check(const struct namespace *ns, const struct inode *in
     return replace ? GFS_OK : GFS_ERR_EXISTS;
 }
 
-/* Takes away the name of what is to be removed or replaced, and keeps it or gives it back. */
+void ns_give_name(struct namespace *ns, struct dentry *dentry, struct inode *dir,
+                  const struct path_name *name, int64_t now_ms, struct changes *changes)
+{
+    struct inode *inode = dentry_inode(ns, dentry);
+    entries_insert(ns, dir, name, dentry);
+    ns_stamp(ns, inode, NS_STAMP_CTIME, now_ms);
+    dentry_set_since(dentry, now_ms);
+    record_put_inode(ns, inode, changes);
+    record_put_name(ns, dentry, changes);
+    ns_dir_changed(ns, dir, now_ms, changes);
+}
+
+/* Takes away a name that is removed or replaced. An inode's last name goes to the trash if the memo
+ * has a text. Room as for ns_take_name and ns_discard. */
 static void ns_displace(struct namespace *ns, const struct ns_resolved *at,
                         struct ns_memo *take_memo, int64_t now_ms, struct changes *changes)
 {
+    struct inode *inode = at->inode;
     struct dentry *dentry = entries_lookup(ns, at->dir, &at->name);
-    assert(dentry != NULL && dentry_inode(ns, dentry) == at->inode);
-    bool keep = take_memo->text != NULL;
+    assert(dentry != NULL && dentry_inode(ns, dentry) == inode);
+    bool is_last = !inode->has_links || inode_live_dentry(ns, inode, dentry) == NULL;
+    bool keep = is_last && take_memo->text != NULL;
+    bool is_open = !inode->has_links && orphan_is_due(ns, inode);
+    if (inode->has_links || is_open) {
+        ns_stamp(ns, inode, NS_STAMP_CTIME, now_ms);
+    }
     ns_take_name(ns, dentry, take_memo, keep, now_ms, changes);
+    if (is_open) {
+        const struct inode *root = quota_root(ns, at->dir);
+        orphan_begin(ns, inode, root != NULL ? root->id : 0);
+    }
     if (!keep) {
-        ns_discard(ns, at->inode, take_memo->forgets ? now_ms : CHUNK_AT_ONCE_MS, changes);
+        (void)ns_release_dentry(ns, dentry, take_memo->forgets ? now_ms : CHUNK_AT_ONCE_MS,
+                                changes);
+    } else if (inode->has_links) {
+        link_set_order(ns, dentry, LINK_ORDER_KEPT);
+        (void)link_refresh(ns, inode);
+        record_put_inode(ns, inode, changes);
+    } else if (is_open) {
+        record_put_inode(ns, inode, changes);
     }
 }
 
@@ -418,8 +449,12 @@ enum gfs_err ns_remove(struct namespace *ns, const struct ns_resolved *at, bool 
     if (err != GFS_OK) {
         return err;
     }
+    bool has_links_below = inode->is_dir && ns_has_links(ns, inode);
     ns_displace(ns, at, &memo, now_ms, changes);
     ns_dir_changed(ns, at->dir, now_ms, changes);
+    if (has_links_below) {
+        link_sweep(ns, now_ms, changes);
+    }
     return GFS_OK;
 }
 
@@ -447,16 +482,12 @@ static void ns_move(struct namespace *ns, struct dentry *dentry, struct ns_memo 
                     struct inode *to_dir, const struct path_name *to_name, int64_t now_ms,
                     struct changes *changes)
 {
-    struct inode *inode = dentry_inode(ns, dentry);
     struct inode *from_dir = inode_at(ns, dentry->parent);
     ns_take_name(ns, dentry, take_memo, false, now_ms, changes);
-    entries_insert(ns, to_dir, to_name, dentry);
-    ns_stamp(ns, inode, NS_STAMP_CTIME, now_ms);
-    ns_set_since(ns, inode, now_ms);
-    record_put_inode(ns, inode, changes);
-    record_put_name(ns, dentry, changes);
-    ns_dir_changed(ns, from_dir, now_ms, changes);
-    ns_dir_changed(ns, to_dir, now_ms, changes);
+    ns_give_name(ns, dentry, to_dir, to_name, now_ms, changes);
+    if (from_dir != to_dir) {
+        ns_dir_changed(ns, from_dir, now_ms, changes);
+    }
 }
 
 /* Checks both paths of a rename. It may still be onto itself. */
@@ -503,6 +534,9 @@ enum gfs_err ns_rename(struct namespace *ns, const struct ns_resolved *from,
         return err;
     }
     err = quota_check_move(ns, inode, from->dir, to_dir, there);
+    if (err == GFS_OK) {
+        err = quota_check_links(ns, inode, from->dir, to_dir);
+    }
     if (err == GFS_OK) {
         err = entries_reserve(ns, to->name.len_bytes, 1);
     }

@@ -9,6 +9,7 @@
 #include "attrs.h"
 #include "entries.h"
 #include "inode.h"
+#include "link_table.h"
 #include "policy_inner.h"
 #include "record.h"
 #include "trash.h"
@@ -22,12 +23,12 @@
 /* Room for RECORD_INODE + RECORD_CHUNK + RECORD_NAME. */
 static void forget(struct namespace *ns, struct past *past, int64_t now_ms, struct changes *changes)
 {
-    struct inode *inode = past->holds ? inode_find(ns, past->inode) : NULL;
+    struct dentry *dentry = past->holds ? past_dentry(ns, past) : NULL;
     record_delete_past(past, changes);
     past_drop(&ns->past, past);
-    if (inode != NULL) {
-        dentry_set_kept(ns, inode_dentry(ns, inode), false);
-        ns_discard(ns, inode, now_ms, changes);
+    if (dentry != NULL) {
+        dentry_set_kept(ns, dentry, false);
+        (void)ns_release_dentry(ns, dentry, now_ms, changes);
     }
 }
 
@@ -325,20 +326,45 @@ static enum gfs_err check_target(struct namespace *ns, const struct path *to,
     return err;
 }
 
+/* The entry that had the path inside the tree that the record holds. REQUIRES: there is one. */
+static struct dentry *entry_inside(const struct namespace *ns, const struct past *past,
+                                   struct path path)
+{
+    struct dentry *dentry = inode_dentry(ns, inode_find(ns, past->inode));
+    struct path_name name;
+    for (size_t bytes = 0; path_next(&path, &name);) {
+        bytes += 1 + name.len_bytes;
+        if (bytes > past->text_bytes) {
+            dentry = entries_lookup(ns, dentry_inode(ns, dentry), &name);
+        }
+    }
+    return dentry;
+}
+
 /* Takes the inode out of what the record holds: all of it, or a part of the tree, whose name there
- * is remembered. Room for RECORD_NAME + 2 RECORD_PAST + RECORD_INODE. */
-static void take_out(struct namespace *ns, struct past *past, struct inode *inode,
-                     struct ns_memo *take_memo, int64_t now_ms, struct changes *changes)
+ * is remembered. Returns its entry. Room for RECORD_NAME + 2 RECORD_PAST + RECORD_INODE. */
+static struct dentry *take_out(struct namespace *ns, struct past *past, struct inode *inode,
+                               const struct path *from, struct ns_memo *take_memo, int64_t now_ms,
+                               struct changes *changes)
 {
     if (inode->id != past->inode) {
-        struct inode *dir = inode_parent(ns, inode);
-        ns_take_name(ns, inode_dentry(ns, inode), take_memo, false, now_ms, changes);
+        struct dentry *inside = entry_inside(ns, past, *from);
+        struct inode *dir = inode_at(ns, inside->parent);
+        assert(dentry_inode(ns, inside) == inode);
+        ns_take_name(ns, inside, take_memo, false, now_ms, changes);
         ns_dir_changed(ns, dir, now_ms, changes);
-        return;
+        link_sweep_request(ns, inode);
+        return inside;
     }
-    dentry_set_kept(ns, inode_dentry(ns, inode), false);
+    struct dentry *dentry = past_dentry(ns, past);
+    orphan_end(ns, inode);
+    dentry_set_kept(ns, dentry, false);
+    if (inode->has_links) {
+        link_set_order(ns, dentry, link_next_order(ns, inode));
+    }
     past_let_go(&ns->past, past);
     record_put_past(past, changes);
+    return dentry;
 }
 
 /* A new directory gets the rights and the policy of the removed one that had its path, if any. */
@@ -423,13 +449,12 @@ static enum gfs_err undelete(struct namespace *ns, struct past *past, struct ino
     if (err != GFS_OK) {
         return err;
     }
-    take_out(ns, past, inode, &memo, now_ms, changes);
-    ns_stamp(ns, inode, NS_STAMP_CTIME, now_ms);
-    ns_set_since(ns, inode, now_ms);
-    entries_insert(ns, parent, &to->last, inode_dentry(ns, inode));
-    record_put_inode(ns, inode, changes);
-    record_put_name(ns, inode_dentry(ns, inode), changes);
-    ns_dir_changed(ns, parent, now_ms, changes);
+    struct dentry *dentry = take_out(ns, past, inode, from, &memo, now_ms, changes);
+    ns_give_name(ns, dentry, parent, &to->last, now_ms, changes);
+    (void)link_refresh(ns, inode);
+    if (inode->is_dir && ns_has_links(ns, inode)) {
+        link_sweep(ns, now_ms, changes);
+    }
     return GFS_OK;
 }
 

@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "link_table.h"
 #include "policy_inner.h"
 
 #define QUOTA_PATH_BYTES 96u /* of the directory's path in an error; of a longer one the end */
@@ -57,6 +58,42 @@ enum gfs_err quota_check(struct namespace *ns, const struct inode *dir, const st
     return GFS_OK;
 }
 
+static bool has_quota(const struct namespace *ns, const struct inode *dir)
+{
+    const struct policy *policy = policy_at(ns, dir);
+    uint64_t limit;
+    return policy != NULL && (quota_limit(policy, POLICY_QUOTA_BYTES, &limit) ||
+                              quota_limit(policy, POLICY_QUOTA_FILES, &limit));
+}
+
+const struct inode *quota_root(const struct namespace *ns, const struct inode *dir)
+{
+    for (; ns->quota_count > 0 && dir != NULL; dir = inode_parent(ns, dir)) {
+        if (has_quota(ns, dir)) {
+            return dir;
+        }
+    }
+    return NULL;
+}
+
+enum gfs_err quota_check_links(const struct namespace *ns, const struct inode *inode,
+                               const struct inode *from, const struct inode *to)
+{
+    bool is_bound = inode->is_dir ? ns_has_links(ns, inode) && !has_quota(ns, inode)
+                                  : inode_nlink(ns, inode) > 1;
+    return is_bound && quota_root(ns, from) != quota_root(ns, to) ? GFS_ERR_CROSS_QUOTA : GFS_OK;
+}
+
+/* The directory whose quotas limit the inode's growth. */
+static const struct inode *charged_dir(const struct namespace *ns, const struct inode *inode)
+{
+    if (inode->is_dir || inode->orphan) {
+        return inode->is_dir ? inode : orphan_quota_dir(ns, inode);
+    }
+    const struct dentry *live = inode->has_links ? inode_live_dentry(ns, inode, NULL) : NULL;
+    return live != NULL ? inode_at(ns, live->parent) : inode_parent(ns, inode);
+}
+
 enum gfs_err quota_check_length(struct namespace *ns, const struct inode *file,
                                 uint64_t length_bytes)
 {
@@ -64,7 +101,7 @@ enum gfs_err quota_check_length(struct namespace *ns, const struct inode *file,
         return GFS_OK;
     }
     struct quota_growth growth = {.bytes = (int64_t)(length_bytes - file->length_bytes)};
-    return quota_check(ns, inode_parent(ns, file), NULL, &growth);
+    return quota_check(ns, charged_dir(ns, file), NULL, &growth);
 }
 
 enum gfs_err quota_check_move(struct namespace *ns, const struct inode *inode,
@@ -73,6 +110,9 @@ enum gfs_err quota_check_move(struct namespace *ns, const struct inode *inode,
 {
     struct dir_use use = inode_use(ns, inode);
     struct dir_use gone = there != NULL ? inode_use(ns, there) : (struct dir_use){0};
+    if (there != NULL && !there->is_dir && inode_nlink(ns, there) > 1) {
+        gone.bytes = 0; /* they stay, under its other names */
+    }
     struct quota_growth growth = {(int64_t)(use.bytes - gone.bytes),
                                   (int64_t)(use.inodes - gone.inodes)};
     return quota_check(ns, to, from, &growth);
@@ -81,7 +121,7 @@ enum gfs_err quota_check_move(struct namespace *ns, const struct inode *inode,
 enum gfs_err ns_quota_check(struct namespace *ns, const struct inode *inode, uint64_t bytes)
 {
     struct quota_growth growth = {.bytes = bytes < INT64_MAX ? (int64_t)bytes : INT64_MAX};
-    return quota_check(ns, inode->is_dir ? inode : inode_parent(ns, inode), NULL, &growth);
+    return quota_check(ns, charged_dir(ns, inode), NULL, &growth);
 }
 
 void ns_use(const struct namespace *ns, const struct inode *inode, uint64_t *ret_bytes,
@@ -97,7 +137,7 @@ bool ns_room(const struct namespace *ns, const struct inode *inode, enum policy_
              uint64_t *ret_room)
 {
     bool is_limited = false;
-    const struct inode *dir = inode->is_dir ? inode : inode_parent(ns, inode);
+    const struct inode *dir = charged_dir(ns, inode);
     for (; ns->quota_count > 0 && dir != NULL; dir = inode_parent(ns, dir)) {
         const struct policy *policy = policy_at(ns, dir);
         uint64_t limit;

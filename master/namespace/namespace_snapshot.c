@@ -13,6 +13,9 @@
  *   source  /a /b [/c] /d /e /f      /c: the walk's place; before it: copied, free to change
  *   copy    /a /b         /e         /e: copied before a change; /d, /f: still unchanged
  *
+ * Names of one file inside the tree become names of one copy. Before such a file changes, through
+ * whichever name, all its names in the tree are copied.
+ *
  * Invariants: a chunk's references are the places in files that name it; a chunk with more than one
  * is never written, cut or made longer. What the walk has not passed and the copy has not got is as
  * it was at the beginning.
@@ -25,13 +28,16 @@
 #include "attrs_record.h"
 #include "entries.h"
 #include "inode.h"
+#include "link_table.h"
 #include "policy_inner.h"
 #include "rare.h"
 #include "record.h"
+#include "snapshot_links.h"
 
 #define SNAPSHOT_PART_CHUNKS  256u       /* shared at once; whole segments */
 #define SNAPSHOT_INODE_CHUNKS 4u         /* as much work as one inode */
 #define SNAPSHOT_RARE_BYTES   (1u << 20) /* of rare attributes in a slice */
+#define SNAPSHOT_TOUCH_NAMES  16u        /* of one file that are copied ahead of the walk */
 #define SNAPSHOT_LATER_MAX    65536u
 
 /* An inode created or moved in after the snapshot began: left out, with all below it. */
@@ -43,7 +49,7 @@ struct ns_latecomer {
 /* ---- the beginning -------------------------------------------------------------------------- */
 uint64_t ns_removals(const struct namespace *ns)
 {
-    return ns->past.next_seq + 1;
+    return ns->past.next_seq + ns->late_removals + 1;
 }
 
 /* Checks that a copy of the inode can get this name. */
@@ -117,14 +123,47 @@ static size_t snapshot_part_room_bytes(void)
            (SNAPSHOT_PART_CHUNKS / NS_SEGMENT + 1) * (size_t)RECORD_SEGMENT_MAX_BYTES;
 }
 
-/* Copies the inode, with the first part of its chunks. into NULL: it is the top. */
+/* The copy that another name of the file has led to; NULL: none. */
+static struct inode *snapshot_linked(const struct namespace *ns, const struct ns_snapshot *snapshot,
+                                     const struct inode *from)
+{
+    uint64_t id = snapshot_links_find(snapshot->links, from->id);
+    return id != 0 ? inode_find(ns, id) : NULL;
+}
+
+static enum gfs_err snapshot_add_link(struct namespace *ns, struct inode *copy, struct inode *into,
+                                      const struct path_name *name, int64_t now_ms,
+                                      struct changes *changes)
+{
+    struct link *room = NULL;
+    enum gfs_err err = ns_reserve_link(ns, copy, name->len_bytes, changes, &room);
+    if (err == GFS_OK) {
+        struct dentry *dentry = ns_add_link(ns, copy, room, changes);
+        dentry_set_since(dentry, now_ms);
+        entries_insert(ns, into, name, dentry);
+        record_put_inode(ns, copy, changes);
+        record_put_name(ns, dentry, changes);
+    }
+    return err;
+}
+
+/* Copies the entry and its inode, with the first part of its chunks. into NULL: it is the top. */
 static enum gfs_err snapshot_add(struct namespace *ns, struct ns_snapshot *snapshot,
-                                 const struct inode *from, struct inode *into, int64_t now_ms,
+                                 const struct dentry *entry, struct inode *into, int64_t now_ms,
                                  struct changes *changes, struct inode **ret_copy)
 {
-    struct path_name name = entries_name(ns, from);
+    const struct inode *from = dentry_inode(ns, entry);
+    struct path_name name = dentry_name(ns, entry);
+    *ret_copy = snapshot_linked(ns, snapshot, from);
+    if (*ret_copy != NULL) {
+        return snapshot_add_link(ns, *ret_copy, into, &name, now_ms, changes);
+    }
+    bool has_links = from->has_links && into != NULL;
     struct ns_rare_change rare = {0};
     enum gfs_err err = ns_reserve_inodes(ns, 1);
+    if (err == GFS_OK && has_links) {
+        err = snapshot_links_reserve(&snapshot->links, ns->options.seed);
+    }
     if (err == GFS_OK && into != NULL) {
         err = entries_reserve(ns, name.len_bytes, 1);
     }
@@ -158,6 +197,9 @@ static enum gfs_err snapshot_add(struct namespace *ns, struct ns_snapshot *snaps
     } else {
         snapshot->copy = copy->id;
     }
+    if (has_links) {
+        snapshot_links_add(snapshot->links, from->id, copy->id);
+    }
     snapshot->inodes++;
     *ret_copy = copy;
     return err;
@@ -181,13 +223,13 @@ static enum gfs_err snapshot_copy_way(struct namespace *ns, struct ns_snapshot *
                                       const struct ns_place *place, int64_t now_ms,
                                       struct changes *changes)
 {
-    struct inode *from = inode_find(ns, snapshot->walk.top);
+    const struct dentry *from = inode_dentry(ns, inode_find(ns, snapshot->walk.top));
     struct inode *copy = snapshot->copy != 0 ? inode_find(ns, snapshot->copy) : NULL;
     enum gfs_err err =
         copy != NULL ? GFS_OK : snapshot_add(ns, snapshot, from, NULL, now_ms, changes, &copy);
     struct path_name name;
     for (size_t at = 0; err == GFS_OK && ns_place_next(place, &at, &name);) {
-        from = entries_find(ns, from, &name);
+        from = entries_lookup(ns, dentry_inode(ns, from), &name);
         struct inode *there = entries_find(ns, copy, &name);
         if (there == NULL) {
             err = snapshot_add(ns, snapshot, from, copy, now_ms, changes, &there);
@@ -197,43 +239,45 @@ static enum gfs_err snapshot_copy_way(struct namespace *ns, struct ns_snapshot *
     return err;
 }
 
-/* It, or a directory above it, is a latecomer. */
+/* Its inode, or a directory above it, is a latecomer. */
 static bool snapshot_is_later(const struct namespace *ns, const struct ns_snapshot *snapshot,
-                              const struct inode *inode)
+                              const struct dentry *dentry)
 {
     const struct ns_latecomer *later = NULL;
-    for (; snapshot->later != NULL && later == NULL && inode->id != snapshot->walk.top;
-         inode = inode_parent(ns, inode)) {
-        uint64_t id = inode->id;
+    for (; snapshot->later != NULL && later == NULL &&
+           dentry_inode(ns, dentry)->id != snapshot->walk.top;
+         dentry = dentry_above(ns, dentry)) {
+        uint64_t id = dentry_inode(ns, dentry)->id;
         HASH_FIND(hh, snapshot->later, &id, sizeof(id), later);
     }
     return later != NULL;
 }
 
-/* Does a change to this inode affect the snapshot? */
+/* Does a change to this entry affect the snapshot? */
 static bool snapshot_covers(const struct namespace *ns, const struct ns_snapshot *snapshot,
-                            const struct inode *inode)
+                            const struct dentry *dentry)
 {
-    return !snapshot->built && ns_is_below(ns, inode, snapshot->walk.top) &&
-           !snapshot_is_later(ns, snapshot, inode);
+    return !snapshot->built && dentry_is_below(ns, dentry, snapshot->walk.top) &&
+           !snapshot_is_later(ns, snapshot, dentry);
 }
 
-enum gfs_err ns_snapshot_touch(struct namespace *ns, struct ns_snapshot *snapshot,
-                               const struct inode *inode, int64_t now_ms, struct changes *changes)
+/* Copies one name of an inode that is about to change, if that is still to do. BUSY: the inode is
+ * too long, or *inout_left names have been copied already. */
+static enum gfs_err snapshot_touch_name(struct namespace *ns, struct ns_snapshot *snapshot,
+                                        const struct dentry *dentry, uint32_t *inout_left,
+                                        int64_t now_ms, struct changes *changes)
 {
+    const struct inode *inode = dentry_inode(ns, dentry);
     struct ns_place place;
-    if (!snapshot_covers(ns, snapshot, inode)) {
-        return GFS_OK;
-    }
-    enum gfs_err err = ns_place_init(&place, ns, snapshot->walk.top, inode_dentry(ns, inode));
+    enum gfs_err err = ns_place_init(&place, ns, snapshot->walk.top, dentry);
     if (err != GFS_OK) {
         return err;
     }
-    if (snapshot->partial == inode->id) {
-        err = GFS_ERR_BUSY;
-    } else if (ns_walk_order(&snapshot->walk, &place) == NS_ORDER_AHEAD &&
-               snapshot_find(ns, snapshot, &place) == NULL) {
-        err = inode_chunk_count(inode) > SNAPSHOT_PART_CHUNKS
+    if (ns_walk_order(&snapshot->walk, &place) == NS_ORDER_AHEAD &&
+        snapshot_find(ns, snapshot, &place) == NULL) {
+        bool is_long = inode_chunk_count(inode) > SNAPSHOT_PART_CHUNKS &&
+                       snapshot_linked(ns, snapshot, inode) == NULL;
+        err = is_long || (*inout_left)-- == 0
                   ? GFS_ERR_BUSY
                   : snapshot_copy_way(ns, snapshot, &place, now_ms, changes);
         snapshot->broken |= err != GFS_OK && err != GFS_ERR_BUSY;
@@ -242,17 +286,31 @@ enum gfs_err ns_snapshot_touch(struct namespace *ns, struct ns_snapshot *snapsho
     return err;
 }
 
+enum gfs_err ns_snapshot_touch(struct namespace *ns, struct ns_snapshot *snapshot,
+                               const struct inode *inode, int64_t now_ms, struct changes *changes)
+{
+    uint32_t left = SNAPSHOT_TOUCH_NAMES;
+    enum gfs_err err = snapshot->partial == inode->id ? GFS_ERR_BUSY : GFS_OK;
+    for (uint32_t i = 0; err == GFS_OK && i < inode_dentry_count(ns, inode); i++) {
+        const struct dentry *dentry = inode_dentry_at(ns, inode, i);
+        if (snapshot_covers(ns, snapshot, dentry)) {
+            err = snapshot_touch_name(ns, snapshot, dentry, &left, now_ms, changes);
+        }
+    }
+    return err;
+}
+
 enum gfs_err ns_snapshot_admits(const struct namespace *ns, const struct ns_snapshot *snapshot,
                                 const struct inode *dir, const struct inode *moves)
 {
     struct ns_place place;
-    if (!snapshot_covers(ns, snapshot, dir)) {
+    if (!snapshot_covers(ns, snapshot, inode_dentry(ns, dir))) {
         return GFS_OK;
     }
     if (HASH_COUNT(snapshot->later) >= SNAPSHOT_LATER_MAX) {
         return GFS_ERR_BUSY;
     }
-    if (moves == NULL || snapshot_is_later(ns, snapshot, moves)) {
+    if (moves == NULL || snapshot_is_later(ns, snapshot, inode_dentry(ns, moves))) {
         return GFS_OK;
     }
     enum gfs_err err = ns_place_init(&place, ns, snapshot->walk.top, inode_dentry(ns, moves));
@@ -263,20 +321,36 @@ enum gfs_err ns_snapshot_admits(const struct namespace *ns, const struct ns_snap
     return err;
 }
 
+/* Whether the walk will still come to one of the inode's names. NO_MEMORY. */
+static enum gfs_err snapshot_will_meet(const struct namespace *ns,
+                                       const struct ns_snapshot *snapshot,
+                                       const struct inode *inode, bool *ret_meets)
+{
+    *ret_meets = false;
+    for (uint32_t i = 0; !*ret_meets && i < inode_dentry_count(ns, inode); i++) {
+        const struct dentry *dentry = inode_dentry_at(ns, inode, i);
+        struct ns_place place;
+        if (!snapshot_covers(ns, snapshot, dentry)) {
+            continue;
+        }
+        enum gfs_err err = ns_place_init(&place, ns, snapshot->walk.top, dentry);
+        if (err != GFS_OK) {
+            return err;
+        }
+        *ret_meets = ns_walk_order(&snapshot->walk, &place) != NS_ORDER_PASSED;
+        ns_place_release(&place);
+    }
+    return GFS_OK;
+}
+
 void ns_snapshot_enters(const struct namespace *ns, struct ns_snapshot *snapshot,
                         const struct inode *inode)
 {
-    struct ns_place place;
-    if (inode->id == snapshot->walk.top || !snapshot_covers(ns, snapshot, inode)) {
+    bool meets = false;
+    enum gfs_err err =
+        inode->id != snapshot->walk.top ? snapshot_will_meet(ns, snapshot, inode, &meets) : GFS_OK;
+    if (err == GFS_OK && !meets) {
         return;
-    }
-    enum gfs_err err = ns_place_init(&place, ns, snapshot->walk.top, inode_dentry(ns, inode));
-    if (err == GFS_OK) {
-        bool is_passed = ns_walk_order(&snapshot->walk, &place) == NS_ORDER_PASSED;
-        ns_place_release(&place);
-        if (is_passed) {
-            return;
-        }
     }
     struct ns_latecomer *later = err == GFS_OK ? calloc(1, sizeof(*later)) : NULL;
     if (later == NULL) {
@@ -348,10 +422,11 @@ static enum ns_visit snapshot_visit(void *arg, struct inode *from)
     struct snapshot_slice *slice = arg;
     struct ns_snapshot *snapshot = slice->snapshot;
     bool is_top = from->id == snapshot->walk.top;
-    if (snapshot_is_later(slice->ns, snapshot, from)) {
+    const struct dentry *entry = snapshot->walk.at;
+    if (snapshot_is_later(slice->ns, snapshot, entry)) {
         return NS_VISIT_OVER;
     }
-    struct inode *into = is_top ? NULL : snapshot_dir(slice, inode_parent(slice->ns, from));
+    struct inode *into = is_top ? NULL : snapshot_dir(slice, inode_at(slice->ns, entry->parent));
     if (slice->err != GFS_OK || slice->ns->rare.stored_bytes >= slice->rare_end_bytes) {
         return NS_VISIT_STOP;
     }
@@ -361,13 +436,15 @@ static enum ns_visit snapshot_visit(void *arg, struct inode *from)
     } else if (into == NULL || !into->is_dir) {
         return NS_VISIT_OVER;
     } else {
-        struct path_name name = entries_name(slice->ns, from);
+        struct path_name name = dentry_name(slice->ns, entry);
         copy = entries_find(slice->ns, into, &name);
     }
-    bool is_new = copy == NULL;
-    if (is_new) {
+    bool is_new = copy == NULL && snapshot_linked(slice->ns, snapshot, from) == NULL;
+    if (copy == NULL) {
         slice->err =
-            snapshot_add(slice->ns, snapshot, from, into, slice->now_ms, slice->changes, &copy);
+            snapshot_add(slice->ns, snapshot, entry, into, slice->now_ms, slice->changes, &copy);
+    }
+    if (is_new) {
         snapshot->partial_chunk = SNAPSHOT_PART_CHUNKS;
     }
     if (slice->err != GFS_OK ||
@@ -446,6 +523,8 @@ void ns_snapshot_release(struct namespace *ns, struct ns_snapshot *snapshot)
         HASH_DEL(snapshot->later, later);
         free(later);
     }
+    snapshot_links_free(snapshot->links);
+    snapshot->links = NULL;
     ns_walk_release(&snapshot->walk);
 }
 

@@ -17,7 +17,7 @@
  * Two treaps (search trees that a hash of seq keeps balanced) spare walks along these lists: one of
  * all records, to continue a listing, and one for each name, to find its record of a given time.
  *
- * Invariants: an inode that is `kept` has one record that holds it, and no name; of one name no two
+ * Invariants: an entry that is `kept` has one record that holds it, and no name; of one name no two
  * records overlap in time; totals are the sums over the records that hold something and are
  * counted.
  */
@@ -52,6 +52,7 @@ struct past {
     uint8_t by_bytes;
     uint64_t uptime_ms : 48; /* ns_uptime_ms when the name went; 0: an older release wrote it */
     uint64_t holds : 1;
+    uint64_t linked : 1; /* what it held had other names then */
     uint32_t prev, next; /* the queue */
     struct past_strand of_place, of_path;
     uint32_t left, right; /* the treap by_seq */

@@ -48,6 +48,11 @@ struct quota_growth {
  * of a move (NULL: new data), are skipped. QUOTA; ns->refusal says why. */
 enum gfs_err quota_check(struct namespace *ns, const struct inode *dir, const struct inode *from,
                          const struct quota_growth *growth) GFS_MUST_CHECK;
+/* The nearest directory with a quota, from this one up; NULL: none. */
+const struct inode *quota_root(const struct namespace *ns, const struct inode *dir);
+/* CROSS_QUOTA: the move of this inode might leave names of one file under different quotas. */
+enum gfs_err quota_check_links(const struct namespace *ns, const struct inode *inode,
+                               const struct inode *from, const struct inode *to) GFS_MUST_CHECK;
 enum gfs_err quota_check_length(struct namespace *ns, const struct inode *file,
                                 uint64_t length_bytes) GFS_MUST_CHECK;
 /* The inode, with all below it, comes from a directory (NULL: none) into another, where it replaces

@@ -5,6 +5,7 @@
 
 #include "attrs_record.h"
 #include "entries.h"
+#include "link_table.h"
 #include "pending_table.h"
 #include "policy_inner.h"
 #include "rare.h"
@@ -101,9 +102,14 @@ void record_put_times(const struct namespace *ns, const struct inode *inode,
     attrs_to_record(ns, inode, &record);
     record.anonymous = inode->anonymous;
     record.trash = inode->trash;
+    if (inode->orphan) {
+        record.orphan = true;
+        record.orphan_in_trash = inode_dentry(ns, inode)->kept;
+        record.quota_dir = orphan_quota_id(inode_dentry(ns, inode));
+    }
     record.cutting = inode->cutting;
     record.encrypted = inode->encrypted;
-    record.since_ms = (uint64_t)ns_since(ns, inode);
+    record.since_ms = inode->orphan ? 0 : (uint64_t)ns_since(ns, inode);
     if (inode->is_dir) {
         record.forgotten_ms = (uint64_t)dir_more_at(ns, inode)->forgotten_ms;
     } else {
@@ -173,6 +179,8 @@ void record_put_name(const struct namespace *ns, const struct dentry *dentry,
     size_t key_bytes = record_name_key(ns, dentry, key);
     Gfs__EntryRecord record = GFS__ENTRY_RECORD__INIT;
     record.inode = dentry_inode(ns, dentry)->id;
+    record.order = link_order(ns, dentry);
+    record.since_ms = record.order != 0 ? dentry->since_ms : 0;
     record_put(changes, key, key_bytes, &record.base);
 }
 
@@ -225,6 +233,7 @@ void record_put_past(const struct past *past, struct changes *changes)
     record.by = (ProtobufCBinaryData){past->by_bytes, past->text + past->text_bytes};
     record.keep_s = past->keep_s;
     record.holds = past->holds;
+    record.linked = past->holds && past->linked;
     record.uptime_ms = past->uptime_ms;
     record_put(changes, key, sizeof(key), &record.base);
 }

@@ -14,12 +14,12 @@
 #define RECORD_SUPER_MAX_BYTES   (96u + 8u * NS_READERS_MAX)
 #define RECORD_ORIGIN_MAX_BYTES  64u
 #define RECORD_CHUNK_MAX_BYTES   (78u + 4u * GFS_GOAL_MAX)
-#define RECORD_INODE_MAX_BYTES   (180u + 8u * ACL_ENTRIES_MAX)
-#define RECORD_NAME_MAX_BYTES    (32u + GFS_NAME_MAX_BYTES)
+#define RECORD_INODE_MAX_BYTES   (198u + 8u * ACL_ENTRIES_MAX)
+#define RECORD_NAME_MAX_BYTES    (48u + GFS_NAME_MAX_BYTES)
 #define RECORD_OP_MAX_BYTES      96u
 #define RECORD_SEGMENT_MAX_BYTES (32u + 8u * NS_SEGMENT)
 #define RECORD_POLICY_MAX_BYTES  (32u + 16u * POLICY_KEYS + LABEL_TEXT_BYTES)
-#define RECORD_PAST_MAX_BYTES    (96u + GFS_PATH_MAX_BYTES + PAST_BY_MAX_BYTES)
+#define RECORD_PAST_MAX_BYTES    (104u + GFS_PATH_MAX_BYTES + PAST_BY_MAX_BYTES)
 
 void record_put_super(const struct namespace *ns, struct changes *changes);
 void record_put_origin(const struct namespace *ns, struct changes *changes);

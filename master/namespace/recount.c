@@ -5,10 +5,12 @@
 
 #include "entries.h"
 #include "inode.h"
+#include "link_table.h"
 
-#define RECOUNT_PAGE    64u /* entries looked up at once */
-#define RECOUNT_TRIES   16u /* of a directory that changes all the time */
-#define RECOUNT_TOUCHED UINT32_MAX
+#define RECOUNT_PAGE       64u /* entries looked up at once */
+#define RECOUNT_TRIES      16u /* of a directory that changes all the time */
+#define RECOUNT_LINK_STEPS 32u /* entries of a link table that cost as much as one inode */
+#define RECOUNT_TOUCHED    UINT32_MAX
 
 struct recount {
     struct namespace *ns;
@@ -16,6 +18,7 @@ struct recount {
     uint32_t inode;            /* slab reference: here now */
     uint32_t chunk;            /* of this file, the next */
     struct dir_use sum;        /* of this directory, up to `after` */
+    uint32_t subdirectories;
     uint8_t after[GFS_NAME_MAX_BYTES];
     uint32_t after_bytes;
     uint32_t tries;
@@ -69,12 +72,60 @@ static void differs(struct recount *recount, enum recount_kind kind, uint64_t id
     recount->found_count++;
 }
 
+/* ---- links ---------------------------------------------------------------------------------- */
+static void spend(uint32_t *inout_left, uint32_t work)
+{
+    *inout_left -= work < *inout_left ? work : *inout_left;
+}
+
+/* An entry in a directory must be one that its inode knows of. */
+static void check_entry(struct recount *recount, const struct dentry *dentry, uint32_t *inout_left)
+{
+    const struct namespace *ns = recount->ns;
+    const struct inode *inode = dentry_inode(ns, dentry);
+    uint32_t count = inode_dentry_count(ns, inode);
+    uint32_t i = 0;
+    while (i < count && inode_dentry_at(ns, inode, i) != dentry) {
+        i++;
+    }
+    if (i == count) {
+        uint32_t nlink = inode_nlink(ns, inode);
+        differs(recount, RECOUNT_LINKS, inode->id, nlink, nlink + 1);
+    }
+    spend(inout_left, i / RECOUNT_LINK_STEPS);
+}
+
+/* Counts the names of the file that a lookup finds. */
+static void count_links(struct recount *recount, const struct inode *file, uint32_t *inout_left)
+{
+    const struct namespace *ns = recount->ns;
+    if (ns->links.sweep_rounds > 0 && file->has_links) {
+        return;
+    }
+    uint32_t count = inode_dentry_count(ns, file);
+    uint32_t found = 0;
+    uint32_t live = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct dentry *dentry = inode_dentry_at(ns, file, i);
+        const struct inode *dir = inode_at(ns, dentry->parent);
+        struct path_name name = dentry_name(ns, dentry);
+        if (dir != NULL && entries_find(ns, dir, &name) == file) {
+            found++;
+            live += (file->has_links || file->held) && !ns_is_removed(ns, dir);
+        }
+    }
+    differs(recount, RECOUNT_LINKS, file->id, inode_nlink(ns, file),
+            live > 0 || file->held ? live : found);
+    spend(inout_left, count - 1);
+}
+
 /* ---- directories ---------------------------------------------------------------------------- */
 static void begin_directory(struct recount *recount, uint32_t ref)
 {
     recount->watch.dir = ref;
     recount->watch.changed = false;
     recount->sum = (struct dir_use){0};
+    recount->subdirectories = 0;
     recount->after_bytes = 0;
 }
 
@@ -99,7 +150,9 @@ static bool count_directory(struct recount *recount, const struct inode *dir, ui
         struct path_name after = {recount->after, recount->after_bytes};
         count = entries_list(ns, dir, after.len_bytes > 0 ? &after : NULL, entries, RECOUNT_PAGE);
         for (size_t i = 0; i < count; i++) {
-            struct dir_use use = inode_use(ns, dentry_inode(ns, entries[i]));
+            struct dir_use use = dentry_use(ns, entries[i]);
+            check_entry(recount, entries[i], inout_left);
+            recount->subdirectories += dentry_inode(ns, entries[i])->is_dir;
             recount->sum.bytes += use.bytes;
             recount->sum.inodes += use.inodes;
             recount->sum.directories += use.directories;
@@ -112,9 +165,11 @@ static bool count_directory(struct recount *recount, const struct inode *dir, ui
         *inout_left -= count < *inout_left ? (uint32_t)count : *inout_left;
     }
     const struct dir_use *use = dir_use_at(ns, dir);
-    differs(recount, RECOUNT_BYTES, dir->id, use->bytes, recount->sum.bytes);
+    differs(recount, RECOUNT_BYTES, dir->id, use->bytes,
+            recount->sum.bytes + dir_more_at(ns, dir)->orphan_bytes);
     differs(recount, RECOUNT_FILES, dir->id, use->inodes, recount->sum.inodes);
     differs(recount, RECOUNT_DIRECTORIES, dir->id, use->directories, recount->sum.directories);
+    differs(recount, RECOUNT_LINKS, dir->id, inode_nlink(ns, dir), 2 + recount->subdirectories);
     return true;
 }
 
@@ -133,6 +188,7 @@ static bool count_file(struct recount *recount, const struct inode *file, uint32
         }
         --*inout_left;
     }
+    count_links(recount, file, inout_left);
     return true;
 }
 

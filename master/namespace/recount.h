@@ -1,6 +1,6 @@
 /*
  * recount: checks the namespace's counters by counting again, in slices between other work: the
- * totals below each directory, and the references to each chunk. Floor 5, pure.
+ * totals below each directory, link counts, and the references to each chunk. Floor 5, pure.
  *
  * A concurrent change is never reported as a mismatch: a directory whose totals change is counted
  * again, and a chunk that gains or loses a holder is skipped.
@@ -12,11 +12,17 @@
 
 #define RECOUNT_FOUND_MAX 100u /* more are only counted */
 
-enum recount_kind { RECOUNT_BYTES, RECOUNT_FILES, RECOUNT_DIRECTORIES, RECOUNT_HOLDERS };
+enum recount_kind {
+    RECOUNT_BYTES,
+    RECOUNT_FILES,
+    RECOUNT_DIRECTORIES,
+    RECOUNT_HOLDERS,
+    RECOUNT_LINKS
+};
 
 struct recount_found {
     enum recount_kind kind;
-    uint64_t id; /* of the directory, or the chunk's handle */
+    uint64_t id; /* of the inode, or the chunk's handle */
     uint64_t says, is;
 };
 

@@ -45,6 +45,7 @@ class MiscountKind(enum.IntEnum):
     FILES = 2
     DIRECTORIES = 3
     HOLDERS = 4
+    LINKS = 5
 
 
 @structure("gfs_orphans")

@@ -123,6 +123,8 @@ class Home:
                 ("REMOVE", message(b"/bob/remove")),
                 ("RENAME", message(b"/bob/rename", b"/all/renamed")),
                 ("RENAME", message(b"/all/loose", b"/bob/renamed")),
+                ("LINK", message(0, b"/bob/closed/f", 0, b"/all/linked")),
+                ("LINK", message(0, b"/bob/open", 0, b"/bob/linked")),
                 ("SETATTR", message(b"/bob/open", 0, 0, 0, 0, 1, 0o664)),
                 ("TRUNCATE", message(self.files["truncate"], 1)),
                 ("COMMIT", message(self.files["commit"], 1)),

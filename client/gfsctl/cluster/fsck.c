@@ -187,6 +187,7 @@ static const char *fsck_counted(enum gfs_miscount_kind kind)
     return kind == GFS_MISCOUNT_BYTES         ? "bytes"
            : kind == GFS_MISCOUNT_FILES       ? "files"
            : kind == GFS_MISCOUNT_DIRECTORIES ? "directories"
+           : kind == GFS_MISCOUNT_LINKS       ? "links"
                                               : "holders";
 }
 

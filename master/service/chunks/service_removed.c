@@ -149,7 +149,7 @@ void service_rights_changed(struct service *service, const struct inode *inode)
 static const char *why_over(const struct service *service, const struct inode *owner)
 {
     const struct service_removed *removed = service->removed;
-    if (ns_is_kept(service->parts.ns, owner)) {
+    if (ns_is_kept(service->parts.ns, owner) && !ns_is_held(owner)) {
         return "removed";
     }
     for (size_t i = 0; i < removed->covered; i++) {

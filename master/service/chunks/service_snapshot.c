@@ -298,12 +298,12 @@ static enum gfs_err authorize(struct request *request)
 }
 
 static const char *authorize_below(const struct namespace *ns, const struct ns_user *user,
-                                   const struct inode *inode, bool is_top)
+                                   const struct inode *dir, const struct inode *inode, bool is_top)
 {
     if (ns_access_file(ns, user, inode_id(inode), false) != GFS_OK) {
         return "you may not read a file below it";
     }
-    return is_top || ns_could_take(ns, user, NULL, inode) ? NULL : SNAPSHOT_STAYS;
+    return is_top || ns_could_take(ns, user, dir, inode) ? NULL : SNAPSHOT_STAYS;
 }
 
 static void start(struct op *op, struct request *request)

@@ -57,7 +57,8 @@ bool service_snapshot_overlaps(const struct service *service, uint64_t top_id)
         if (snapshot->copying && ns_inode(service->parts.ns, top_id, &top) == GFS_OK &&
             ns_inode(service->parts.ns, snapshot->root, &root) == GFS_OK &&
             (ns_is_below(service->parts.ns, top, snapshot->root) ||
-             ns_is_below(service->parts.ns, root, top_id))) {
+             ns_is_below(service->parts.ns, root, top_id) ||
+             (ns_has_links(service->parts.ns, top) && ns_has_links(service->parts.ns, root)))) {
             return true;
         }
     }

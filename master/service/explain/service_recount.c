@@ -50,6 +50,7 @@ static void fill(struct op *op, const struct recount_found *found, Gfs__Miscount
         [RECOUNT_FILES] = GFS__MISCOUNT_KIND__MISCOUNT_FILES,
         [RECOUNT_DIRECTORIES] = GFS__MISCOUNT_KIND__MISCOUNT_DIRECTORIES,
         [RECOUNT_HOLDERS] = GFS__MISCOUNT_KIND__MISCOUNT_HOLDERS,
+        [RECOUNT_LINKS] = GFS__MISCOUNT_KIND__MISCOUNT_LINKS,
     };
     struct inode *dir;
     gfs__miscount__init(to);

@@ -1,11 +1,66 @@
-/* LINK: not served yet. */
+/* LINK: gives a file a further name. */
+#include <stdio.h>
+
+#include "inode.pb-c.h"
 #include "names.h"
+
+static void parse(struct request *request)
+{
+    const Gfs__LinkRequest *msg = request->msg;
+    request_add_path_at(request, msg->from_base, msg->from, msg->follow, NS_ACCESS_STAT,
+                        REQUEST_CHANGES_INODE);
+    request_add_path_at(request, msg->to_base, msg->to, msg->follow, NS_ACCESS_CREATE,
+                        REQUEST_ADDS_NAME);
+    request->op_id = msg->op_id;
+    request->needs_format = true;
+}
+
+/* In the order of Linux's linkat. */
+static enum gfs_err check(struct op *op, struct request *request)
+{
+    const struct ns_resolved *from = &request->paths[0].at;
+    const struct ns_resolved *to = &request->paths[1].at;
+    if (from->err != GFS_OK) {
+        return from->err;
+    }
+    if (ns_resolved_missing(to) == 1 && !ns_may_link(request->ns, &request->user, from->inode)) {
+        snprintf(op->detail, sizeof(op->detail), "%s",
+                 "a link to another user's file needs read and write permission, and the file "
+                 "must be regular and neither setuid nor setgid");
+        return GFS_ERR_PERM;
+    }
+    return GFS_OK;
+}
+
+static enum gfs_err set_reply(struct op *op, struct request *request)
+{
+    struct inode *inode = NULL;
+    enum gfs_err err = ns_inode(request->ns, request->result.inode, &inode);
+    Gfs__AttrReply *reply = err == GFS_OK ? op_make_reply(op, &gfs__attr_reply__descriptor) : NULL;
+    if (reply != NULL) {
+        reply->attr = op_make_attr(op, inode);
+    }
+    return err;
+}
 
 static enum gfs_err apply(struct op *op, struct request *request)
 {
-    (void)op;
-    (void)request;
-    return GFS_ERR_UNSUPPORTED;
+    struct inode *file = request->paths[0].at.inode;
+    enum gfs_err err =
+        ns_link(request->ns, file, &request->paths[1].at, service_wall_ms(), &op->service->changes);
+    if (err == GFS_ERR_PERM) {
+        snprintf(op->detail, sizeof(op->detail), "a directory cannot have a second name");
+    } else if (err == GFS_ERR_TOO_MANY_LINKS) {
+        snprintf(op->detail, sizeof(op->detail),
+                 "a file has at most %u names, those in the trash included", NS_LINKS_MAX);
+    }
+    request->result.inode = inode_id(file);
+    return err == GFS_OK ? set_reply(op, request) : err;
 }
 
-const struct request_type request_link = {.apply = apply};
+const struct request_type request_link = {
+    .parse = parse,
+    .replay = set_reply,
+    .check = check,
+    .apply = apply,
+};

@@ -12,9 +12,9 @@ static void parse(struct request *request)
 }
 
 static const char *authorize_below(const struct namespace *ns, const struct ns_user *user,
-                                   const struct inode *inode, bool is_top)
+                                   const struct inode *dir, const struct inode *inode, bool is_top)
 {
-    return ns_may_take(ns, user, inode) ? NULL : SERVICE_FOREIGN_FILE;
+    return ns_may_take(ns, user, dir, inode) ? NULL : SERVICE_FOREIGN_FILE;
 }
 
 static enum gfs_err apply(struct op *op, struct request *request)

@@ -135,7 +135,7 @@ static enum gfs_err authorize(struct request *request)
 }
 
 static const char *authorize_below(const struct namespace *ns, const struct ns_user *user,
-                                   const struct inode *inode, bool is_top)
+                                   const struct inode *dir, const struct inode *inode, bool is_top)
 {
     return ns_owns(ns, user, inode) ? NULL : SERVICE_FOREIGN_FILE;
 }

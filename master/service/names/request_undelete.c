@@ -1,6 +1,7 @@
 /* UNDELETE: brings an entry back from the trash, to its old path or another. */
 #include <stdio.h>
 
+#include "master/service/chunks/chunks.h"
 #include "names.h"
 #include "trash.pb-c.h"
 
@@ -29,6 +30,19 @@ static enum gfs_err authorize(struct request *request)
         return GFS_ERR_NOT_FOUND;
     }
     return ns_owns(request->ns, &request->user, inode) ? GFS_OK : GFS_ERR_ACCESS;
+}
+
+/* A file that comes back may have other names, which a running snapshot must copy first. */
+static enum gfs_err check(struct op *op, struct request *request)
+{
+    const Gfs__UndeleteRequest *msg = request->msg;
+    struct ns_trash_entry entry;
+    struct inode *inode = NULL;
+    if (op->service->snapshots == NULL ||
+        ns_trash_find(request->ns, msg->path.data, msg->path.len, &entry, &inode) != GFS_OK) {
+        return GFS_OK;
+    }
+    return service_snapshot_touch(op->service, inode);
 }
 
 static enum gfs_err set_reply(struct op *op, struct request *request)
@@ -78,5 +92,6 @@ const struct request_type request_undelete = {
     .parse = parse,
     .authorize = authorize,
     .replay = set_reply,
+    .check = check,
     .apply = apply,
 };

@@ -115,9 +115,9 @@ struct request_type {
     void (*parse)(struct request *request);
     /* Replaces request_authorize_targets, which it usually calls. */
     enum gfs_err (*authorize)(struct request *request);
-    /* Called for each inode of a recursive request's tree. Returns why it is denied, or NULL. */
+    /* Called for each entry of a recursive request's tree. Returns why it is denied, or NULL. */
     const char *(*authorize_below)(const struct namespace *ns, const struct ns_user *user,
-                                   const struct inode *inode, bool is_top);
+                                   const struct inode *dir, const struct inode *inode, bool is_top);
     request_stage_fn *replay; /* answers a retry of a finished request; default: an empty reply */
     request_stage_fn *check;  /* refuses the request before snapshots do work for it */
     request_stage_fn *apply;  /* fills service->changes, and op->reply unless that is empty */

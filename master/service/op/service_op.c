@@ -451,6 +451,7 @@ void op_set_attr(const struct op *op, const struct inode *inode, Gfs__Attr *ret_
     ret_attr->gid = attr.gid;
     ret_attr->chunk_count = attr.chunk_count;
     ret_attr->entry_count = attr.entry_count;
+    ret_attr->nlink = attr.nlink;
     if (attr.type != INODE_DIR) {
         return;
     }

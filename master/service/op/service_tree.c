@@ -8,8 +8,9 @@
  *
  * Other requests change names and permissions between slices. An inode that enters the tree or gets
  * new permissions is checked at that moment (service_tree_changed); if it is a directory with
- * entries, the walk restarts. So everything the handler finds has been checked, in the same turn of
- * the loop or before. If the tree keeps changing, the request ends at its deadline.
+ * entries or has several names, the walk restarts. So everything the handler finds has been
+ * checked, in the same turn of the loop or before. If the tree keeps changing, the request ends at
+ * its deadline.
  */
 #include <assert.h>
 #include <stdlib.h>
@@ -32,16 +33,22 @@ struct service_tree {
     struct service_tree *prev, *next;
 };
 
-static enum ns_visit visit(void *arg, struct inode *inode)
+static enum ns_visit check(struct service_tree *tree, const struct inode *dir,
+                           const struct inode *inode)
 {
-    struct service_tree *tree = arg;
     const struct request_type *type = request_type_of(tree->request->type);
-    const char *why = type->authorize_below(tree->service->parts.ns, &tree->user, inode,
+    const char *why = type->authorize_below(tree->service->parts.ns, &tree->user, dir, inode,
                                             inode_id(inode) == tree->walk.top);
     if (why != NULL) {
         tree->refused = why;
     }
     return why == NULL ? NS_VISIT_ON : NS_VISIT_STOP;
+}
+
+static enum ns_visit visit(void *arg, struct inode *inode)
+{
+    struct service_tree *tree = arg;
+    return check(tree, ns_dentry_dir(tree->service->parts.ns, tree->walk.at), inode);
 }
 
 /* ---- the request --------------------------------------------------------------------------- */
@@ -127,12 +134,12 @@ void service_tree_changed(struct service *service, struct inode *inode)
         if (tree->refused != NULL || !ns_is_below(service->parts.ns, inode, tree->walk.top)) {
             continue;
         }
-        if (ns_is_populated(inode)) {
+        if (ns_is_populated(inode) || ns_has_links(service->parts.ns, inode)) {
             uint64_t top = tree->walk.top;
             ns_walk_release(&tree->walk);
             ns_walk_init(&tree->walk, top);
         } else {
-            visit(tree, inode);
+            check(tree, ns_parent(service->parts.ns, inode), inode);
         }
     }
 }

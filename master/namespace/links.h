@@ -1,0 +1,30 @@
+/*
+ * links: hard links, and the exchange of two names. Part of tree.h. Floor 5, pure. The contract of
+ * namespace.h holds. docs/links.md says how the other features treat a file with several names.
+ */
+#ifndef MASTER_LINKS_H
+#define MASTER_LINKS_H
+
+#include "namespace.h"
+
+/* Names of one file, those in the trash included. Several operations visit all of them at once. */
+#define NS_LINKS_MAX 1024U
+
+/* Gives the file a further name. EXISTS, PERM (a directory), NOT_FOUND (no parent, or the file has
+ * no name), CROSS_QUOTA, TOO_MANY_LINKS, QUOTA, BUSY. An older release cannot read the result. */
+enum gfs_err ns_link(struct namespace *ns, struct inode *file, const struct ns_resolved *to,
+                     int64_t now_ms, struct changes *changes) GFS_MUST_CHECK;
+/* Swaps two existing names of any type, atomically. Two names of one file: OK, no changes. LOOP:
+ * one is inside the other. CROSS_QUOTA, QUOTA. The bins are for the history of the names. */
+enum gfs_err ns_exchange(struct namespace *ns, const struct ns_resolved *a,
+                         const struct ns_resolved *b, const struct ns_bin *a_bin,
+                         const struct ns_bin *b_bin, int64_t now_ms,
+                         struct changes *changes) GFS_MUST_CHECK;
+/* Whether it is a file with several names, or a directory with such a name below it. */
+bool ns_has_links(const struct namespace *ns, const struct inode *inode);
+/* The directory of the inode's only or primary name; NULL: none. */
+const struct inode *ns_parent(const struct namespace *ns, const struct inode *inode);
+/* The directory that the entry is in; NULL: none. */
+const struct inode *ns_dentry_dir(const struct namespace *ns, const struct dentry *dentry);
+
+#endif
