@@ -6,10 +6,12 @@
 #include <string.h>
 
 #include "common/base/base.h"
+#include "inode.pb-c.h"
 #include "master.pb-c.h"
 #include "policy.pb-c.h"
 
 #define POLICY_CHANGES_MAX 32u /* logged per request */
+#define XATTRS_MAX         32u /* likewise */
 
 __attribute__((format(printf, 2, 3))) static void add_word(char *text, const char *format, ...)
 {
@@ -50,10 +52,39 @@ static void add_attributes(char *text, const Gfs__SetattrRequest *msg)
         add_word(text, "gid=%u", msg->gid);
     if (msg->set_goal)
         add_word(text, "goal=%u", msg->goal);
-    if (msg->set_mtime)
+    if (msg->set_mtime || msg->mtime != NULL || msg->mtime_now)
         add_word(text, "mtime");
+    if (msg->atime != NULL || msg->atime_now) {
+        add_word(text, "atime");
+    }
     for (size_t i = 0; i < msg->n_acl && i < ACL_ENTRIES_MAX; i++)
         add_acl_entry(text, msg->acl[i]);
+}
+
+/* Never the value, which may be as private as the file's data. */
+static void add_xattr(char *text, const char *what, const Gfs__Xattr *xattr)
+{
+    if (xattr != NULL && xattr->name.len > 0 && xattr->name.len <= GFS_NAME_MAX_BYTES) {
+        add_word(text, "%s=%.*s", what, (int)xattr->name.len, (const char *)xattr->name.data);
+    }
+}
+
+static void add_mknod(char *text, const Gfs__MknodRequest *msg)
+{
+    add_word(text, "mode=%06o", msg->format | msg->mode);
+    if (msg->rdev != 0) {
+        add_word(text, "rdev=%" PRIu64, msg->rdev);
+    }
+}
+
+static void add_published(char *text, const Gfs__PublishRequest *msg)
+{
+    if (msg->attributes != NULL) {
+        add_attributes(text, msg->attributes);
+    }
+    for (size_t i = 0; i < msg->n_xattrs && i < XATTRS_MAX; i++) {
+        add_xattr(text, "xattr", msg->xattrs[i]);
+    }
 }
 
 static void add_policy(char *text, const Gfs__PolicySetRequest *msg)
@@ -81,6 +112,14 @@ static void add_policy(char *text, const Gfs__PolicySetRequest *msg)
 void audit_value_of(const struct rpc_request *request, char ret_text[AUDIT_VALUE_BYTES])
 {
     ret_text[0] = '\0';
+    if (request->type == GFS_MSG_SETXATTR) {
+        const Gfs__SetxattrRequest *msg = (const void *)request->msg;
+        add_xattr(ret_text, msg->remove ? "removed" : "xattr", msg->xattr);
+    } else if (request->type == GFS_MSG_MKNOD) {
+        add_mknod(ret_text, (const void *)request->msg);
+    } else if (request->type == GFS_MSG_PUBLISH) {
+        add_published(ret_text, (const void *)request->msg);
+    }
     if (request->type == GFS_MSG_SETATTR)
         add_attributes(ret_text, (const Gfs__SetattrRequest *)request->msg);
     else if (request->type == GFS_MSG_POLICY_SET)

@@ -7,6 +7,7 @@
 #define COMMON_BASE_H
 
 #include "acl.h"
+#include "acl_xattr.h"
 #include "addr.h"
 #include "block_crc.h"
 #include "buf.h"

@@ -174,6 +174,9 @@ enum gfs_err ns_commit_check(const struct namespace *ns, const struct inode *ino
     if (inode->is_dir) {
         return GFS_ERR_IS_DIR;
     }
+    if ((length_bytes > 0 || chunk_count > 0) && ns_check_data(ns, inode, true) != GFS_OK) {
+        return GFS_ERR_INVAL;
+    }
     if (length_bytes > (uint64_t)NS_FILE_CHUNKS_MAX << inode->chunk_shift) {
         return GFS_ERR_TOO_LARGE;
     }

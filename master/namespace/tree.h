@@ -23,5 +23,6 @@
 #include "setattr.h"
 #include "trash.h"
 #include "uptime.h"
+#include "xattr.h"
 
 #endif

@@ -24,8 +24,9 @@ struct rebuild_outcome {
     uint64_t bad_facts;   /* did not parse, or refer to nothing */
     uint64_t other_facts; /* of kinds that rebuild_write only copies */
     uint64_t policies;
-    uint64_t policies_dropped; /* of directories that nobody knows */
-    bool others_dropped;       /* they did not fit the rest */
+    uint64_t policies_dropped;   /* of directories that nobody knows */
+    uint64_t attributes_dropped; /* records that were incomplete, or of no known inode */
+    bool others_dropped;         /* they did not fit the rest */
     struct rebuild_list nameless, made, lost, longer, doubtful;
     uint64_t servers_behind; /* servers that missed deletions which others have forgotten */
     char lost_found[16];     /* the directory's name in the root */

@@ -59,6 +59,7 @@ static cJSON *make(const struct rebuild_outcome *outcome)
     add_number(object, "policies", outcome->others_dropped ? 0 : outcome->policies);
     add_number(object, "policies_dropped",
                outcome->policies_dropped + (outcome->others_dropped ? outcome->policies : 0));
+    add_number(object, "attributes_dropped", outcome->attributes_dropped);
     add_number(object, "bad_facts", outcome->bad_facts);
     cJSON_AddBoolToObject(object, "settings_dropped", outcome->others_dropped);
     cJSON_AddStringToObject(object, "lost_found", outcome->lost_found);

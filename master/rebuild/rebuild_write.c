@@ -68,6 +68,7 @@ static bool is_other(uint8_t kind)
     case RECORD_KIND_HEAT:
     case RECORD_KIND_SEGMENT:
     case RECORD_KIND_PAST:
+    case RECORD_KIND_RARE:
         return false;
     default:
         return true;
@@ -115,6 +116,8 @@ static enum gfs_err write_fact(void *arg, const struct rebuild_fact *fact)
         return write_segment(writer, fact);
     case RECORD_KIND_PAST:
         return write_past(writer, fact);
+    case RECORD_KIND_RARE:
+        return rebuild_write_rare(writer, fact);
     case RECORD_KIND_POLICY:
         return write_policy(writer, fact);
     case RECORD_KIND_NAME: {
@@ -281,6 +284,7 @@ enum gfs_err rebuild_write(const struct rebuild_input *input, struct fresh_meta 
     }
     rebuild_tree_free(writer.tree);
     kv_batch_free(writer.batch);
+    rare_join_release(&writer.rare);
     free(writer.behind);
     return err;
 }

@@ -23,6 +23,8 @@ struct rebuild_writer {
     uint32_t format;     /* 0: the super record was not found */
     bool *behind;        /* by the numbers of tellers */
     uint64_t lost_found; /* the directory's inode, 0: none */
+    struct rare_join rare;
+    uint64_t rare_inode; /* of the last part that was seen */
 };
 
 /* ---- rebuild_scan.c: what there is --------------------------------------------------------- */
@@ -45,6 +47,11 @@ enum gfs_err rebuild_put_message(struct rebuild_writer *writer, const void *key,
                                  const ProtobufCMessage *message) GFS_MUST_CHECK;
 void rebuild_key(uint8_t ret_key[RECORD_NAME_KEY_BYTES], enum record_kind kind, uint64_t id);
 void rebuild_list_add(struct rebuild_list *list, uint64_t id);
+
+/* ---- rebuild_rare.c: link targets, device numbers and extended attributes ------------------ */
+/* Takes the parts in key order, and writes the records that are whole and of a known inode. */
+enum gfs_err rebuild_write_rare(struct rebuild_writer *writer,
+                                const struct rebuild_fact *fact) GFS_MUST_CHECK;
 
 /* ---- rebuild_lost.c: what has no place ----------------------------------------------------- */
 /* Directories that nobody knows are made, and what has no name gets one in /lost+found. */

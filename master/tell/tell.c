@@ -308,6 +308,14 @@ size_t tell_take(struct tell *tell, uint16_t slot, struct tell_name *ret_names, 
     return count;
 }
 
+void tell_put_back(struct tell *tell, uint16_t slot, const struct tell_name *name)
+{
+    struct server *server = tell_knows_server(tell, slot) ? tell->servers[slot] : NULL;
+    if (server != NULL && (server->pass != 0 || server->in_pass)) {
+        add(server, name->data, name->len_bytes);
+    }
+}
+
 void tell_done(struct tell *tell, uint16_t slot, bool told)
 {
     struct server *server = tell_knows_server(tell, slot) ? tell->servers[slot] : NULL;

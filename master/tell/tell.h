@@ -73,6 +73,8 @@ void tell_lost(struct tell *tell);
 /* Takes up to max keys that wait for the server; they are in flight until tell_done. Returns none
  * while a batch is in flight. */
 size_t tell_take(struct tell *tell, uint16_t slot, struct tell_name *ret_names, size_t max);
+/* A key of the batch in flight did not fit its message, and waits again. */
+void tell_put_back(struct tell *tell, uint16_t slot, const struct tell_name *name);
 /* Ends the batch in flight; if it was not told, its keys wait again. */
 void tell_done(struct tell *tell, uint16_t slot, bool told);
 

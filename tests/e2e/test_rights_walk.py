@@ -81,6 +81,8 @@ class Home:
             "closed/f", "open", "remove", "rename", "truncate", "commit", "lease", "back", "purge")}
         bob.create(b"/bob/private", 0o600)
         bob.create(b"/all/loose")
+        bob.ok("MKNOD", 0, b"/bob/closed/link", 0o120000, 0, 0, b"f")
+        bob.ok("SETXATTR", 0, b"/bob/private", message(b"user.a", b"1"))
         for path in (b"/bob/back", b"/bob/purge"):
             bob.ok("REMOVE", path)
         self.unnamed = [bob.create(b"/all/x", 0o666, anonymous=1) for _ in range(2)]
@@ -108,6 +110,8 @@ class Home:
                 ("OPEN", message(self.files["open"], 0, 1) + who.context()),
                 ("WAIT", message(self.secret, 0, 1)),
                 ("POLICY_GET", message(b"/bob/unlisted")),
+                ("READLINK", message(0, b"/bob/closed/link")),
+                ("GETXATTR", message(0, b"/bob/private", b"user.a")),
                 ("TRASH", message(b"/bob")),
                 ("FSCK", message(b"/bob/open")),
                 ("WHY", message(b"/bob/open"))]
@@ -120,6 +124,8 @@ class Home:
                 ("PUBLISH", message(who.create(b"/all/x", anonymous=1), b"/bob/published")),
                 ("ABANDON", message(self.unnamed[1])),
                 ("MKDIR", message(b"/bob/dir")),
+                ("MKNOD", message(0, b"/bob/fifo", 0o010000, 0o644)),
+                ("SETXATTR", message(0, b"/bob/open", message(b"user.a", b"1"))),
                 ("REMOVE", message(b"/bob/remove")),
                 ("RENAME", message(b"/bob/rename", b"/all/renamed")),
                 ("RENAME", message(b"/all/loose", b"/bob/renamed")),

@@ -49,7 +49,8 @@ static void check_same_inode(struct namespace *one, struct inode *a, struct name
     if (x.inode != y.inode || x.type != y.type || x.length_bytes != y.length_bytes ||
         x.goal != y.goal || x.chunk_size_bytes != y.chunk_size_bytes || x.mtime_ms != y.mtime_ms ||
         x.ctime_ms != y.ctime_ms || x.mode != y.mode || x.chunk_count != y.chunk_count ||
-        x.entry_count != y.entry_count)
+        x.entry_count != y.entry_count || x.change != y.change || x.format != y.format ||
+        x.atime_ms != y.atime_ms || x.mtime_extra_ns != y.mtime_extra_ns)
         sim_fail("%s is not what the journal says", path);
     check_same_policy(one, a, other, b, path);
     check_same_chunks(one, a, other, b, x.chunk_count, path);

@@ -8,6 +8,7 @@
 
 #include <inttypes.h>
 
+#include "master/namespace/attrs.h"
 #include "master/namespace/entries.h"
 #include "master/namespace/follow.h"
 #include "master/namespace/inode.h"
@@ -127,6 +128,12 @@ static inline void follower_dump_inode(const struct namespace *ns, const struct 
                  parent != NULL ? inode_id(parent) : 0, (int)name.len_bytes,
                  (const char *)name.data, inode->count);
     follower_say(text, " of_owner=%u", ns->owners[inode->owner].inode_count);
+    const Gfs__RareRecord *rare = ns_rare(ns, inode);
+    follower_say(text, " change=%" PRIu64 " atime=%" PRId64 " ns=%u/%u rare=%" PRIu64 "/%x/%x",
+                 ns_change(ns, inode), (int64_t)inode->atime_ms, (unsigned)inode->atime_extra_ns,
+                 (unsigned)inode->mtime_extra_ns, rare->rdev,
+                 rare->target.len > 0 ? crc32c(0, rare->target.data, rare->target.len) : 0,
+                 rare->xattrs.len > 0 ? crc32c(0, rare->xattrs.data, rare->xattrs.len) : 0);
     follower_say(text, " forgotten=%" PRId64,
                  inode->is_dir ? dir_more_at(ns, inode)->forgotten_ms : 0);
     struct dir_use use = inode_use(ns, inode);

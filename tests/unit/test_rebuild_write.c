@@ -176,6 +176,51 @@ static void policies_stay_with_their_directories(void **state)
     rig_release(&rig);
 }
 
+/* Tells the parts, chosen by their bits, of a record of three parts. */
+static void attributes(struct rig *rig, uint64_t id, uint8_t fill, unsigned parts)
+{
+    static uint8_t value[40000], packed[41000];
+    struct changes changes = {0};
+    struct change change;
+    Gfs__RareRecord record = GFS__RARE_RECORD__INIT;
+    memset(value, fill, sizeof(value));
+    assert_int_equal(xattr_list_edit(record.xattrs, (struct ns_bytes){(const uint8_t *)"user.a", 6},
+                                     &(struct ns_bytes){value, sizeof(value)}, &record.xattrs),
+                     GFS_OK);
+    assert_int_equal(changes_reserve(&changes, rare_parts_room_bytes(sizeof(packed))), GFS_OK);
+    rare_parts_put(id, (struct ns_bytes){packed, gfs__rare_record__pack(&record, packed)}, 0,
+                   &changes);
+    for (size_t at = 0; changes_next(&changes, &at, &change); parts >>= 1) {
+        if ((parts & 1) != 0) {
+            tell_bytes(rig, change.key, change.key_bytes, change.value, change.value_bytes, 1);
+        }
+    }
+    changes_release(&changes);
+    free(record.xattrs.data);
+}
+
+static void only_whole_attributes_of_known_inodes_are_kept(void **state)
+{
+    struct rig rig;
+    rig_init(&rig);
+    dir(&rig, 1, 3, 1);
+    for (uint64_t id = 2; id <= 6; id++) {
+        file(&rig, id, 0, 0, 1);
+    }
+    name(&rig, 1, "unknown", 7, 1);
+    attributes(&rig, 2, 'a', 3); /* without its end */
+    attributes(&rig, 3, 'a', 7);
+    attributes(&rig, 4, 'a', 6); /* without its beginning */
+    attributes(&rig, 5, 'a', 5); /* of two versions */
+    attributes(&rig, 5, 'b', 2);
+    attributes(&rig, 6, 'a', 7);
+    attributes(&rig, 7, 'a', 7);
+    rebuild(&rig);
+    assert_false(rig.outcome.others_dropped);
+    assert_int_equal(rig.outcome.attributes_dropped, 4);
+    rig_release(&rig);
+}
+
 /* Chunk 1 of the file, told with 100 bytes, has 300 on all replicas. */
 static void a_file_reaches_to_what_its_replicas_have(void **state)
 {
@@ -262,6 +307,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(policies_stay_with_their_directories),
+        cmocka_unit_test(only_whole_attributes_of_known_inodes_are_kept),
         cmocka_unit_test(what_only_a_server_that_was_away_tells_is_put_aside),
         cmocka_unit_test(a_file_reaches_to_what_its_replicas_have),
     };

@@ -67,12 +67,8 @@ static void scanned(struct loop_task *task)
     is_scanned = true;
 }
 
-static struct tell_job *scan(struct rig *rig, const struct tell_name *after)
+static struct tell_job *run(struct rig *rig, struct tell_job *job)
 {
-    struct tell_job *job = calloc(1, sizeof(*job));
-    job->ring = malloc(sizeof(*job->ring));
-    *job->ring = *tell_ring(rig->tell);
-    job->after = *after;
     job->done.fn = scanned;
     is_scanned = false;
     tell_reader_give(rig->reader, job);
@@ -82,6 +78,15 @@ static struct tell_job *scan(struct rig *rig, const struct tell_name *after)
     }
     assert_int_equal(job->err, GFS_OK);
     return job;
+}
+
+static struct tell_job *scan(struct rig *rig, const struct tell_name *after)
+{
+    struct tell_job *job = calloc(1, sizeof(*job));
+    job->ring = malloc(sizeof(*job->ring));
+    *job->ring = *tell_ring(rig->tell);
+    job->after = *after;
+    return run(rig, job);
 }
 
 static bool is_server_of(const struct rig *rig, uint16_t slot, const Gfs__Fact *fact)
@@ -138,11 +143,35 @@ static void many_servers_share_a_larger_scan(void **state)
     assert_int_equal(everybody_is_told_his_own(60), 2);
 }
 
+static void large_records_fit_one_message(void **state)
+{
+    enum { COUNT = 100 };
+    static const uint8_t value[16384];
+    struct rig rig;
+    struct kv_batch *batch = kv_batch_new();
+    struct tell_job *job = calloc(1, sizeof(*job));
+    rig_init(&rig, 60);
+    job->names = calloc(COUNT, sizeof(*job->names));
+    for (uint8_t i = 0; i < COUNT; i++) {
+        job->names[job->name_count++] = (struct tell_name){2, {'X', i}};
+        kv_batch_put(batch, job->names[i].data, 2, value, sizeof(value));
+    }
+    assert_int_equal(kv_write(rig.kv, batch, false), GFS_OK);
+    kv_batch_free(batch);
+    assert_int_equal(run(&rig, job)->fact_count, TELL_SCAN_BYTES / sizeof(value));
+    tell_job_free(job);
+    job = scan(&rig, &(struct tell_name){1, {'X'}});
+    assert_true(job->more && job->fact_count == TELL_SCAN_BYTES / sizeof(value) + 1);
+    tell_job_free(job);
+    rig_release(&rig);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_server_is_told_its_share_of_a_scan),
         cmocka_unit_test(many_servers_share_a_larger_scan),
+        cmocka_unit_test(large_records_fit_one_message),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -97,6 +97,14 @@ bool service_removed_extends(const struct service *service, uint64_t handle);
 enum gfs_err service_removed_init(struct service *service) GFS_MUST_CHECK;
 void service_removed_free(struct service *service);
 
+/* ---- service_data.c ---- */
+/* As ns_check_data, with the cause in op->detail. */
+enum gfs_err service_check_data(struct op *op, const struct inode *inode,
+                                bool to_write) GFS_MUST_CHECK;
+/* Call before the requester may change the file's data. Checks as above, and journals the loss of
+ * setuid, setgid and capabilities if that is due. */
+enum gfs_err service_begin_write(struct op *op, struct inode *inode) GFS_MUST_CHECK;
+
 /* ---- service_settle.c ---- */
 /* Asks for a round to reconcile replicas: one is corrupt or unsure how its last mutations ended. */
 void service_settle_want(struct service *service, uint64_t handle);

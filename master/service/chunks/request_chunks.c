@@ -169,6 +169,10 @@ static enum gfs_err apply(struct op *op, struct request *request)
 {
     const Gfs__ChunksRequest *msg = request->msg;
     struct inode *inode = request->file.inode;
+    enum gfs_err err = msg->all_replicas ? GFS_OK : service_check_data(op, inode, false);
+    if (err != GFS_OK) {
+        return err;
+    }
     if (request->follower == NULL) {
         ns_anonymous_touch(request->ns, inode, ns_uptime_ms(request->ns));
     }

@@ -311,10 +311,10 @@ static void serve_lease(struct service *service, struct rpc_request *take_reques
     struct inode_attr attr;
     if (err == GFS_OK) {
         ns_attr(service->parts.ns, inode, &attr);
-        err = attr.type == INODE_FILE ? GFS_OK : GFS_ERR_IS_DIR;
+        err = attr.type == INODE_FILE ? service_begin_write(op, inode) : GFS_ERR_IS_DIR;
     }
     if (err != GFS_OK) {
-        op_fail(op, err, 0, NULL);
+        op_fail(op, err, 0, op->detail[0] != '\0' ? op->detail : NULL);
         return;
     }
     if (msg->append) {

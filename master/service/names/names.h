@@ -6,6 +6,7 @@
 #define MASTER_SERVICE_NAMES_ROOM_H
 
 #include "master/service/op/op.h"
+#include "service_attrs.h"
 
 #define SERVICE_FOREIGN_FILE "a file below it belongs to another user"
 

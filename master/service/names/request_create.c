@@ -141,6 +141,7 @@ static struct ns_create_args args_of(const struct request *request)
         .scope = ns_confine_scope(request->user.ids),
     };
     request_new_owner(request, &args.uid, &args.gid);
+    args.mode = ns_allowed_mode(&request->user, args.gid, args.mode);
     return args;
 }
 

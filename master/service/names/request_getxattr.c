@@ -1,11 +1,60 @@
-/* GETXATTR: not served yet. */
+/* GETXATTR: one extended attribute, or the names of all. */
 #include "names.h"
+
+static void parse(struct request *request)
+{
+    const Gfs__GetxattrRequest *msg = request->msg;
+    request->stale_ms = msg->shadow_ms;
+    request_add_path_at(request, msg->base_inode, msg->path, msg->follow, NS_ACCESS_STAT,
+                        REQUEST_READS);
+}
+
+/* Only the first name gets the value. */
+static void set_reply(struct op *op, const struct request *request, const struct ns_bytes *names,
+                      size_t count, struct ns_bytes value)
+{
+    Gfs__GetxattrReply *reply = op_make_reply(op, &gfs__getxattr_reply__descriptor);
+    Gfs__Xattr **pointers = op_alloc(op, count, sizeof(Gfs__Xattr *));
+    Gfs__Xattr *xattrs = op_alloc(op, count, sizeof(*xattrs));
+    if (reply == NULL || pointers == NULL || xattrs == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < count; i++) {
+        gfs__xattr__init(&xattrs[i]);
+        xattrs[i].name = op_copy(op, names[i].data, names[i].len_bytes);
+        pointers[i] = &xattrs[i];
+    }
+    if (value.len_bytes > 0) {
+        xattrs[0].value = op_copy(op, value.data, value.len_bytes);
+    }
+    reply->xattrs = pointers;
+    reply->n_xattrs = count;
+    reply->age_ms = request->age_ms;
+}
 
 static enum gfs_err apply(struct op *op, struct request *request)
 {
-    (void)op;
-    (void)request;
-    return GFS_ERR_UNSUPPORTED;
+    const Gfs__GetxattrRequest *msg = request->msg;
+    const struct ns_resolved *at = &request->paths[0].at;
+    struct ns_bytes names[NS_XATTR_NAMES_MAX];
+    uint8_t buffer[ACL_XATTR_MAX_BYTES];
+    struct ns_bytes value = {0};
+    size_t count = 1;
+    enum gfs_err err = at->err;
+    if (err == GFS_OK && msg->name.len == 0) {
+        count = ns_xattr_names(request->ns, &request->user, at->inode, names);
+    } else if (err == GFS_OK) {
+        names[0] = service_bytes(msg->name);
+        err = ns_xattr_get(request->ns, &request->user, at->inode, names[0], buffer, &value);
+    }
+    if (err == GFS_OK) {
+        set_reply(op, request, names, count, value);
+    }
+    return err;
 }
 
-const struct request_type request_getxattr = {.apply = apply};
+const struct request_type request_getxattr = {
+    .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_ATTR,
+    .parse = parse,
+    .apply = apply,
+};

@@ -1,5 +1,6 @@
 /* PUBLISH: gives an anonymous file its name, together with its last commit. */
 #include "names.h"
+#include "publish_attrs.h"
 
 static void parse(struct request *request)
 {
@@ -57,8 +58,9 @@ static enum gfs_err apply(struct op *op, struct request *request)
     struct ns_resolved at = request->paths[0].at;
     int64_t now_ms = service_wall_ms();
     struct service_bin store;
-    enum gfs_err err = GFS_OK;
-    if (msg->commit != NULL) {
+    struct publish_attrs attrs;
+    enum gfs_err err = publish_attrs_prepare(op, request, &attrs);
+    if (err == GFS_OK && msg->commit != NULL) {
         err = msg->commit->inode != 0 && msg->commit->inode != msg->inode
                   ? GFS_ERR_INVAL
                   : service_commit(op, request->file.inode, msg->commit, now_ms);
@@ -70,6 +72,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
         err = ns_publish(request->ns, request->file.inode, &at, msg->replace,
                          service_bin(op, &at, false, &store), now_ms, &op->service->changes);
     }
+    publish_attrs_end(op, request, &attrs, err == GFS_OK, now_ms);
     request->result.inode = msg->inode;
     return err == GFS_OK ? set_reply(op, request) : err;
 }

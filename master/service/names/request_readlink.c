@@ -1,11 +1,38 @@
-/* READLINK: not served yet. */
+/* READLINK: the target of a symbolic link. */
+#include <stdio.h>
+
 #include "names.h"
+
+static void parse(struct request *request)
+{
+    const Gfs__ReadlinkRequest *msg = request->msg;
+    request->stale_ms = msg->shadow_ms;
+    request_add_path_at(request, msg->base_inode, msg->path, msg->follow, NS_ACCESS_STAT,
+                        REQUEST_READS);
+}
 
 static enum gfs_err apply(struct op *op, struct request *request)
 {
-    (void)op;
-    (void)request;
-    return GFS_ERR_UNSUPPORTED;
+    const struct ns_resolved *at = &request->paths[0].at;
+    if (at->err != GFS_OK) {
+        return at->err;
+    }
+    if (ns_file_format(at->inode) != NS_FORMAT_LINK) {
+        snprintf(op->detail, sizeof(op->detail), "not a symbolic link");
+        return GFS_ERR_INVAL;
+    }
+    Gfs__ReadlinkReply *reply = op_make_reply(op, &gfs__readlink_reply__descriptor);
+    if (reply != NULL) {
+        struct ns_bytes target = ns_link_target(request->ns, at->inode);
+        reply->attr = op_make_attr(op, at->inode);
+        reply->target = op_copy(op, target.data, target.len_bytes);
+        reply->age_ms = request->age_ms;
+    }
+    return GFS_OK;
 }
 
-const struct request_type request_readlink = {.apply = apply};
+const struct request_type request_readlink = {
+    .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_ATTR,
+    .parse = parse,
+    .apply = apply,
+};

@@ -3,6 +3,7 @@
  * chunks) and all recursive changes run in slices. Each slice is a separate journal change; after a
  * restart in the middle, the client's retry does the rest.
  */
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -18,31 +19,14 @@ struct goal_work {
     struct ns_goal change;
 };
 
-static void set_reply(struct op *op, uint64_t changed)
+/* inode: whose attributes to show, or NULL. */
+static void set_reply(struct op *op, uint64_t changed, const struct inode *inode)
 {
     Gfs__SetattrReply *reply = op_make_reply(op, &gfs__setattr_reply__descriptor);
     if (reply != NULL) {
         reply->changed = changed;
+        reply->attr = inode != NULL ? op_make_attr(op, inode) : NULL;
     }
-}
-
-static struct ns_setattr_args args_of(const Gfs__SetattrRequest *msg)
-{
-    return (struct ns_setattr_args){
-        .set_mtime = msg->set_mtime,
-        .mtime_is_exact = msg->mtime_is_exact,
-        .set_mode = msg->set_mode,
-        .set_uid = msg->set_uid,
-        .set_gid = msg->set_gid,
-        .mode = msg->mode,
-        .mode_keep = msg->mode_keep,
-        .mode_x = msg->mode_x,
-        .uid = msg->uid,
-        .gid = msg->gid,
-        .mtime_ms = msg->mtime_ms,
-        .acl = msg->acl,
-        .acl_count = msg->n_acl,
-    };
 }
 
 /* ---- goals --------------------------------------------------------------------------------- */
@@ -52,15 +36,16 @@ static void goal_end(struct goal_work *take_goal, enum gfs_err err)
     struct op *op = take_goal->op;
     uint64_t changed = take_goal->change.changed;
     service_work_end(op->service, &take_goal->work);
-    struct inode *top;
-    if (err != GFS_ERR_STOPPING && take_goal->change.recursive &&
-        ns_inode(op->service->parts.ns, take_goal->change.walk.top, &top) == GFS_OK) {
+    bool recursive = take_goal->change.recursive;
+    struct inode *top = NULL;
+    if (err != GFS_ERR_STOPPING &&
+        ns_inode(op->service->parts.ns, take_goal->change.walk.top, &top) == GFS_OK && recursive) {
         service_rights_changed(op->service, top);
     }
     ns_goal_release(&take_goal->change);
     free(take_goal);
     if (err == GFS_OK) {
-        set_reply(op, changed);
+        set_reply(op, changed, recursive ? NULL : top);
         op_commit(op);
     } else {
         op_fail(op, err, 0, NULL);
@@ -109,17 +94,27 @@ static void begin_goal(struct op *op, const struct request *request)
     goal->op = op;
     ns_goal_init(&goal->change, inode_id(request->paths[0].at.inode), msg->set_goal ? msg->goal : 0,
                  msg->recursive);
-    goal->change.attr = msg->recursive ? args_of(msg) : (struct ns_setattr_args){0};
+    if (msg->recursive) {
+        enum gfs_err err = service_setattr_args(request, msg, &goal->change.attr);
+        assert(err == GFS_OK); /* as in `check` */
+    }
     goal->change.user = request->user.ids;
     service_work_begin(service, &goal->work);
 }
 
 /* ---- the request --------------------------------------------------------------------------- */
 
+static bool follows_posix(const Gfs__SetattrRequest *msg)
+{
+    return !msg->recursive && service_setattr_is_posix(msg);
+}
+
 static void parse(struct request *request)
 {
     const Gfs__SetattrRequest *msg = request->msg;
-    request_add_path(request, msg->path, NS_ACCESS_OWNER, REQUEST_CHANGES_INODE);
+    request_add_path_at(request, msg->base_inode, msg->path, msg->follow,
+                        follows_posix(msg) ? NS_ACCESS_STAT : NS_ACCESS_OWNER,
+                        REQUEST_CHANGES_INODE);
     request->recursive = msg->recursive;
 }
 
@@ -127,6 +122,12 @@ static void parse(struct request *request)
 static enum gfs_err authorize(struct request *request)
 {
     const Gfs__SetattrRequest *msg = request->msg;
+    const struct inode *inode = request->paths[0].at.inode;
+    if (follows_posix(msg)) {
+        enum gfs_err err = request_authorize_targets(request);
+        return err == GFS_OK && inode != NULL ? service_setattr_authorize(request, inode, msg)
+                                              : err;
+    }
     if ((msg->set_uid && !ns_may_set_uid(&request->user, msg->uid)) ||
         (msg->set_gid && !ns_may_set_gid(&request->user, msg->gid))) {
         return GFS_ERR_ACCESS;
@@ -158,9 +159,10 @@ static enum gfs_err check(struct op *op, struct request *request)
 {
     const Gfs__SetattrRequest *msg = request->msg;
     const struct ns_resolved *at = &request->paths[0].at;
-    if ((msg->set_goal && (msg->goal < 1 || msg->goal > GFS_GOAL_MAX)) ||
-        (msg->set_mode && (msg->mode | msg->mode_x) > NS_MODE_MASK) ||
-        msg->n_acl > ACL_ENTRIES_MAX || (msg->recursive && msg->set_mtime)) {
+    struct ns_setattr_args args;
+    if (service_setattr_args(request, msg, &args) != GFS_OK ||
+        (msg->set_goal && (msg->goal < 1 || msg->goal > GFS_GOAL_MAX)) ||
+        (msg->recursive && (args.set_mtime || args.set_atime))) {
         return GFS_ERR_INVAL;
     }
     if (at->err == GFS_OK && gives_file_defaults(op->service, at->inode, msg)) {
@@ -173,23 +175,22 @@ static enum gfs_err check(struct op *op, struct request *request)
 static enum gfs_err apply(struct op *op, struct request *request)
 {
     const Gfs__SetattrRequest *msg = request->msg;
-    struct service *service = op->service;
     struct inode *inode = request->paths[0].at.inode;
-    const struct ns_setattr_args args = args_of(msg);
-    bool sets_rights = ns_sets_rights(&args);
-    bool sets = sets_rights || msg->set_mtime;
-    enum gfs_err err = sets_rights && service_rights_full(service) ? GFS_ERR_BUSY : GFS_OK;
-    if (err == GFS_OK && sets && !msg->recursive) {
-        err = ns_setattr(request->ns, inode, &args, service_wall_ms(), &service->changes);
-        service_tree_changed(service, inode);
-        if (sets_rights) {
-            service_rights_changed(service, inode);
-        }
+    struct ns_draft draft;
+    enum gfs_err err = service_setattr_draft(request, inode, msg, &draft);
+    const struct ns_setattr_args *args = &draft.args;
+    bool sets = err == GFS_OK &&
+                (ns_sets_rights(args) || args->set_mtime || args->set_atime || args->rare != NULL);
+    if (sets && !msg->recursive) {
+        err = service_attrs_set(op, request, inode, &draft);
+    } else if (sets && service_rights_full(op->service)) {
+        err = GFS_ERR_BUSY;
     }
+    ns_draft_release(&draft);
     if (msg->set_goal || (sets && msg->recursive)) {
         request->then = begin_goal;
-    } else {
-        set_reply(op, sets);
+    } else if (err == GFS_OK) {
+        set_reply(op, sets, msg->recursive ? NULL : inode);
     }
     return err;
 }

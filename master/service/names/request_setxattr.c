@@ -1,11 +1,46 @@
-/* SETXATTR: not served yet. */
+/* SETXATTR: sets or removes one extended attribute. */
 #include "names.h"
 
-static enum gfs_err apply(struct op *op, struct request *request)
+static void parse(struct request *request)
 {
-    (void)op;
-    (void)request;
-    return GFS_ERR_UNSUPPORTED;
+    const Gfs__SetxattrRequest *msg = request->msg;
+    request_add_path_at(request, msg->base_inode, msg->path, msg->follow, NS_ACCESS_STAT,
+                        REQUEST_CHANGES_INODE);
+    request->op_id = msg->op_id;
 }
 
-const struct request_type request_setxattr = {.apply = apply};
+/* The permissions of the inode itself depend on the attribute's namespace: see xattr.h. */
+static enum gfs_err apply(struct op *op, struct request *request)
+{
+    const Gfs__SetxattrRequest *msg = request->msg;
+    struct inode *inode = request->paths[0].at.inode;
+    struct ns_xattr_edit edit = {
+        .remove = msg->remove,
+        .create = msg->create,
+        .replace = msg->replace,
+    };
+    if (msg->xattr != NULL) {
+        edit.name = service_bytes(msg->xattr->name);
+        edit.value = service_bytes(msg->xattr->value);
+    }
+    struct ns_draft draft;
+    ns_draft_init(&draft, request->ns, inode, &(struct ns_setattr_args){.user = request->user.ids});
+    enum gfs_err err = service_draft_xattr(op, &draft, &edit);
+    if (err == GFS_OK) {
+        err = service_attrs_set(op, request, inode, &draft);
+    }
+    ns_draft_release(&draft);
+    request->result.inode = inode_id(inode);
+    return err == GFS_OK ? service_reply_attr(op, request) : err;
+}
+
+/* A retry succeeds even if the inode is gone by then. */
+static enum gfs_err replay(struct op *op, struct request *request)
+{
+    if (service_reply_attr(op, request) != GFS_OK) {
+        op_make_reply(op, &gfs__attr_reply__descriptor);
+    }
+    return GFS_OK;
+}
+
+const struct request_type request_setxattr = {.parse = parse, .replay = replay, .apply = apply};

@@ -125,9 +125,10 @@ static enum gfs_err check(struct op *op, struct request *request)
     const Gfs__TruncateRequest *msg = request->msg;
     const struct inode *inode = request->file.inode;
     struct service *service = op->service;
+    enum gfs_err err = service_begin_write(op, request->file.inode);
     const struct chunk *chunk = find_cut(service->parts.ns, inode, msg->length);
-    if (chunk == NULL) {
-        return GFS_OK;
+    if (err != GFS_OK || chunk == NULL) {
+        return err;
     }
     if (lease_is_moving(service->leases, chunk->handle) || service_snapshot_holds(service, inode)) {
         return GFS_ERR_BUSY;

@@ -204,6 +204,9 @@ static void send_names(struct service_tell *tell, struct tell_job *job)
     for (size_t i = 0; i < job->fact_count; i++) {
         facts[i] = &job->facts[i];
     }
+    for (size_t i = job->fact_count; i < job->name_count; i++) {
+        tell_put_back(tell->tell, job->slot, &job->names[i]);
+    }
     msg.facts = facts;
     msg.n_facts = job->fact_count;
     if (job->err != GFS_OK || !send(tell, CALL_KEYS, job->slot, &msg)) {

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/kv/kv.h"
+#include "master/tables/tables.h"
 
 /* A scan grows by one TELL's worth per this many servers. A server's share then averages a quarter
  * of a TELL, which leaves room for chance. */
@@ -47,7 +48,8 @@ static enum gfs_err add_fact(struct tell_job *job, const void *key, size_t key_b
 static enum gfs_err read_names(struct tell_reader *reader, struct tell_job *job)
 {
     enum gfs_err err = GFS_OK;
-    for (size_t i = 0; err == GFS_OK && i < job->name_count; i++) {
+    size_t bytes = 0;
+    for (size_t i = 0; err == GFS_OK && i < job->name_count && bytes <= TELL_SCAN_BYTES; i++) {
         const struct tell_name *name = &job->names[i];
         struct kv_value value = {0};
         err = kv_get(reader->kv, name->data, name->len_bytes, &value);
@@ -55,6 +57,7 @@ static enum gfs_err read_names(struct tell_reader *reader, struct tell_job *job)
         if (err == GFS_OK || gone) {
             err = add_fact(job, name->data, name->len_bytes, value.data, value.len_bytes, gone);
         }
+        bytes += name->len_bytes + value.len_bytes;
         kv_value_release(&value);
     }
     return err;
@@ -70,7 +73,7 @@ static enum gfs_err read_range(struct tell_reader *reader, struct tell_job *job)
 {
     struct kv_iter *iter = kv_iter_new(reader->kv);
     enum gfs_err err = iter != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
-    size_t bytes = 0, scale = scan_scale(job->ring);
+    size_t bytes = 0, rare_bytes = 0, scale = scan_scale(job->ring);
     if (err == GFS_OK) {
         kv_iter_seek(iter, job->after.data, job->after.len_bytes);
     }
@@ -82,12 +85,15 @@ static enum gfs_err read_range(struct tell_reader *reader, struct tell_job *job)
             memcmp(key, job->after.data, key_bytes) == 0) {
             continue;
         }
-        if (job->fact_count == scale * TELL_SCAN_MAX || bytes > scale * TELL_SCAN_BYTES) {
+        /* Large records do not even out by chance, and one server may get them all. */
+        if (job->fact_count == scale * TELL_SCAN_MAX || bytes > scale * TELL_SCAN_BYTES ||
+            rare_bytes > TELL_SCAN_BYTES) {
             job->more = true;
             break;
         }
         if (tell_wants(key, key_bytes)) {
             bytes += key_bytes + value_bytes;
+            rare_bytes += key[0] == RECORD_KIND_RARE ? value_bytes : 0;
             job->last.len_bytes = (uint16_t)key_bytes;
             memcpy(job->last.data, key, key_bytes);
             err = add_fact(job, key, key_bytes, value, value_bytes, false);

@@ -34,8 +34,8 @@ struct tell_job {
     uint64_t stamp;
     /* the outcome */
     enum gfs_err err;
-    Gfs__Fact *facts; /* keys and values are the job's */
-    size_t fact_count;
+    Gfs__Fact *facts;  /* keys and values are the job's */
+    size_t fact_count; /* of the first names only, if they are more than TELL_SCAN_BYTES */
     /* scan: a slot's facts are shares[first[slot]] up to shares[first[slot + 1]] */
     Gfs__Fact **shares;
     uint32_t *first;
