@@ -518,6 +518,7 @@ enum gfs_err image_past(struct image *image, const struct image_record *record)
                             .uptime_ms = stored->uptime_ms,
                             .holds = stored->holds,
                             .linked = stored->linked,
+                            .lifetime = stored->lifetime <= PAST_LIVED_LONG ? stored->lifetime : 0,
                         },
                         held);
     }

@@ -94,7 +94,8 @@ struct dentry {
     /* Wall time at which it got its name; 0: unknown, long ago. Anonymous: see ns_confine_scope. */
     uint64_t since_ms : 48;
     uint64_t name_bytes : 8;
-    uint64_t kept : 1; /* disconnected, held by a record of the past: see past.h */
+    uint64_t kept : 1;     /* disconnected, held by a record of the past: see past.h */
+    uint64_t lifetime : 3; /* enum past_lifetime under earlier names; not stored */
 };
 
 _Static_assert(sizeof(struct dentry) == 32, "slab_ref needs a power of two");

@@ -61,6 +61,17 @@ void ns_memo_release(struct ns_memo *memo)
     memo->text = NULL;
 }
 
+/* A rename does not make a file young. A whole tree may hold old files, however new its top is. */
+static enum past_lifetime lifetime_of(const struct past *past, const struct inode *held,
+                                      enum past_lifetime earlier)
+{
+    if (held != NULL && held->is_dir && held->count > 0) {
+        return PAST_LIVED_LONG;
+    }
+    enum past_lifetime lifetime = past_lifetime_of(past);
+    return lifetime > earlier ? lifetime : earlier;
+}
+
 void ns_take_name(struct namespace *ns, struct dentry *dentry, struct ns_memo *take_memo, bool keep,
                   int64_t now_ms, struct changes *changes)
 {
@@ -84,6 +95,8 @@ void ns_take_name(struct namespace *ns, struct dentry *dentry, struct ns_memo *t
         .holds = keep,
         .linked = keep && dentry_inode(ns, dentry)->has_links,
     };
+    past.lifetime = lifetime_of(&past, keep ? dentry_inode(ns, dentry) : NULL, dentry->lifetime);
+    dentry->lifetime = past.lifetime;
     take_memo->text = NULL;
     record_delete_name(ns, dentry, changes);
     entries_remove(ns, dentry);
@@ -112,6 +125,10 @@ void ns_restore_past(struct namespace *ns, const struct past *past, struct dentr
         name = path.last;
     }
     restored.name_bytes = (uint8_t)name.len_bytes;
+    if (restored.lifetime == PAST_LIVED_UNKNOWN) {
+        restored.lifetime =
+            lifetime_of(past, past->holds ? dentry_inode(ns, held) : NULL, PAST_LIVED_UNKNOWN);
+    }
     const struct past *added = past_add(&ns->past, &restored);
     if (restored.holds) {
         held->past = slab_ref(&ns->past.slab, added);

@@ -18,6 +18,12 @@
 #define ABOVE_LOOK_MAX 32u   /* such directories whose originals are looked for */
 /* A search for a removal may take so many steps. Each record costs the depth of the path. */
 #define REMOVAL_STEPS_MAX 10000u
+#define SKIPS_PER_LOOK    16u /* skipping so many records costs less than evicting one */
+/* Each lifetime keeps this share of the limit, so that a trash full of old files still takes a new
+ * one. */
+#define RESERVE_SHARE 16u
+static_assert(RESERVE_SHARE > PAST_LIVED_LONG,
+              "above the limit, some lifetime exceeds its reserve");
 
 /* ---- leaving ------------------------------------------------------------------------------- */
 /* Room for RECORD_INODE + RECORD_CHUNK + RECORD_NAME. */
@@ -38,14 +44,32 @@ static enum gfs_err reserve_forget(struct changes *changes)
                                         2 * RECORD_NAME_MAX_BYTES);
 }
 
+/* A short-lived file leaves a gap only in its own directory's history, so the history of all the
+ * others goes on while there are records. */
+static void evict(struct namespace *ns, struct past *past, int64_t now_ms, struct changes *changes)
+{
+    if (past->lifetime == PAST_LIVED_LONG || ns->past.slab.used_count == 1) {
+        ns_history_ends(ns, past, now_ms, changes);
+    } else {
+        ns_dir_forgets(ns, past, now_ms, changes);
+    }
+    forget(ns, past, now_ms, changes);
+}
+
+bool ns_trash_is_over_limit(const struct namespace *ns)
+{
+    return ns->past.slab.used_count > ns->past.limit;
+}
+
 uint32_t ns_trash_trim(struct namespace *ns, uint32_t look, int64_t now_ms, struct changes *changes)
 {
-    uint32_t done = 0;
-    for (; done < look && ns->past.slab.used_count > PAST_MAX / 2 &&
-           reserve_forget(changes) == GFS_OK;
-         done++) {
-        ns_history_ends(ns, past_first(&ns->past), now_ms, changes);
-        forget(ns, past_first(&ns->past), now_ms, changes);
+    uint32_t done = 0, steps = look * SKIPS_PER_LOOK;
+    for (; done < look && ns_trash_is_over_limit(ns) && reserve_forget(changes) == GFS_OK; done++) {
+        struct past *past = past_victim(&ns->past, ns->past.limit / RESERVE_SHARE, &steps);
+        if (past == NULL) {
+            break;
+        }
+        evict(ns, past, now_ms, changes);
     }
     return done;
 }
@@ -81,8 +105,9 @@ uint64_t ns_trash_give_back(struct namespace *ns, uint64_t bytes, uint32_t look,
                             struct changes *changes)
 {
     uint64_t given = 0;
+    uint32_t steps = look * SKIPS_PER_LOOK;
     for (; look > 0 && given < bytes; look--) {
-        struct past *past = past_first(&ns->past);
+        struct past *past = past_victim(&ns->past, 0, &steps);
         if (past == NULL || reserve_forget(changes) != GFS_OK) {
             break;
         }
@@ -91,8 +116,7 @@ uint64_t ns_trash_give_back(struct namespace *ns, uint64_t bytes, uint32_t look,
             uint32_t goal = inode->goal != 0 ? inode->goal : policy_goal(ns, inode);
             given += inode_use(ns, inode).bytes * goal;
         }
-        ns_history_ends(ns, past, now_ms, changes);
-        forget(ns, past, now_ms, changes);
+        evict(ns, past, now_ms, changes);
     }
     return given;
 }

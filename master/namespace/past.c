@@ -229,7 +229,7 @@ static struct past *span_find(const struct past_table *table, uint32_t root, int
 
 void past_init(struct past_table *table, uint64_t seed)
 {
-    *table = (struct past_table){.seed = seed, .next_seq = 1};
+    *table = (struct past_table){.seed = seed, .next_seq = 1, .limit = PAST_MAX / 2};
     slab_init(&table->slab, sizeof(struct past));
     index_init(&table->by_place, &table->slab, offsetof(struct past, of_place.next), hash_place,
                table);
@@ -277,12 +277,23 @@ static void queue_add(struct past_table *table, struct past *past)
         table->queue.first = ref;
     }
     table->queue.last = ref;
+    assert(past->lifetime != PAST_LIVED_UNKNOWN && past->lifetime <= PAST_LIVED_LONG);
+    if (table->cohorts[past->lifetime].count++ == 0) {
+        table->cohorts[past->lifetime].cursor = ref;
+    }
 }
 
 static void queue_remove(struct past_table *table, struct past *past)
 {
     if (table->round == slab_ref(&table->slab, past)) {
         table->round = past->next;
+    }
+    assert(table->cohorts[past->lifetime].count > 0);
+    table->cohorts[past->lifetime].count--;
+    for (unsigned i = PAST_LIVED_SECONDS; i <= PAST_LIVED_LONG; i++) {
+        if (table->cohorts[i].cursor == slab_ref(&table->slab, past)) {
+            table->cohorts[i].cursor = past->next;
+        }
     }
     if (past->prev != 0) {
         past_ptr(table, past->prev)->next = past->next;
@@ -303,6 +314,9 @@ struct past *past_add(struct past_table *table, const struct past *past)
     *added = *past;
     if (added->seq == 0) {
         added->seq = table->next_seq;
+    }
+    if (added->lifetime == PAST_LIVED_UNKNOWN) {
+        added->lifetime = past_lifetime_of(added);
     }
     assert(added->seq >= table->next_seq);
     table->next_seq = added->seq + 1;
@@ -390,6 +404,36 @@ struct past *past_round(struct past_table *table)
     struct past *past = past_ptr(table, table->round);
     table->round = past != NULL ? past->next : table->queue.first;
     return past;
+}
+
+enum past_lifetime past_lifetime_of(const struct past *past)
+{
+    int64_t minutes = (past->to_ms - past->from_ms) / 60000;
+    return past->from_ms == 0 || minutes >= 1440 ? PAST_LIVED_LONG
+           : minutes >= 60                       ? PAST_LIVED_A_DAY
+           : minutes >= 10                       ? PAST_LIVED_AN_HOUR
+           : minutes >= 1                        ? PAST_LIVED_MINUTES
+                                                 : PAST_LIVED_SECONDS;
+}
+
+struct past *past_victim(struct past_table *table, uint32_t reserve, uint32_t *inout_steps)
+{
+    unsigned lifetime = PAST_LIVED_SECONDS;
+    while (table->cohorts[lifetime].count <= reserve) {
+        if (lifetime++ == PAST_LIVED_LONG) {
+            return NULL;
+        }
+    }
+    struct past_cohort *cohort = &table->cohorts[lifetime];
+    for (; *inout_steps > 0; --*inout_steps) {
+        struct past *past = past_ptr(table, cohort->cursor);
+        assert(past != NULL);
+        if (past->lifetime == lifetime) {
+            return past;
+        }
+        cohort->cursor = past->next;
+    }
+    return NULL;
 }
 
 struct past *past_at(const struct past_table *table, uint64_t parent, const struct path_name *name,

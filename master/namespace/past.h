@@ -17,6 +17,8 @@
  * Two treaps (search trees that a hash of seq keeps balanced) spare walks along these lists: one of
  * all records, to continue a listing, and one for each name, to find its record of a given time.
  *
+ * When records must go early, those of short-lived files go first: see past_victim.
+ *
  * Invariants: an entry that is `kept` has one record that holds it, and no name; of one name no two
  * records overlap in time; totals are the sums over the records that hold something and are
  * counted.
@@ -32,7 +34,17 @@
 #include "path.h"
 
 #define PAST_BY_MAX_BYTES 127u
-#define PAST_MAX          (2u << 20) /* records; the oldest go when there are half as many */
+#define PAST_MAX          (2u << 20) /* records; eviction begins at half as many */
+
+/* How long a file had lived when it lost its name. The numbers are stored. */
+enum past_lifetime {
+    PAST_LIVED_UNKNOWN, /* past_add goes by the times */
+    PAST_LIVED_SECONDS, /* less than a minute */
+    PAST_LIVED_MINUTES, /* less than ten */
+    PAST_LIVED_AN_HOUR,
+    PAST_LIVED_A_DAY,
+    PAST_LIVED_LONG,
+};
 
 struct past_strand {
     uint32_t next; /* the index's, of the newest */
@@ -52,8 +64,9 @@ struct past {
     uint8_t by_bytes;
     uint64_t uptime_ms : 48; /* ns_uptime_ms when the name went; 0: an older release wrote it */
     uint64_t holds : 1;
-    uint64_t linked : 1; /* what it held had other names then */
-    uint32_t prev, next; /* the queue */
+    uint64_t linked : 1;   /* what it held had other names then */
+    uint64_t lifetime : 3; /* enum past_lifetime */
+    uint32_t prev, next;   /* the queue */
     struct past_strand of_place, of_path;
     uint32_t left, right; /* the treap by_seq */
     /* The older records of a name form a treap by seq too. The newest keeps its root in `earlier`,
@@ -72,6 +85,12 @@ struct past_totals {
     uint64_t entries, files, directories, bytes;
 };
 
+/* The records of one lifetime. They have no list of their own, since struct past is full. */
+struct past_cohort {
+    uint32_t count;
+    uint32_t cursor; /* in the queue; none of them comes before it */
+};
+
 struct past_table {
     struct slab slab;
     struct index by_place; /* (parent, name) */
@@ -79,6 +98,8 @@ struct past_table {
     uint32_t by_seq; /* This is the root of a treap: a listing must go on behind a missing seq. */
     struct past_list queue;
     uint32_t round; /* the next of past_round */
+    uint32_t limit; /* more records are evicted */
+    struct past_cohort cohorts[PAST_LIVED_LONG + 1];
     uint64_t seed;
     uint64_t next_seq;
     uint64_t text_bytes;
@@ -111,6 +132,12 @@ struct past_place past_place_of(const struct past_table *table, const struct pas
 struct past *past_behind(const struct past_table *table, const struct past_place *place);
 /* The next record of the round-robin scan for expired ones. NULL: a round has ended. */
 struct past *past_round(struct past_table *table);
+/* By the record's times alone. */
+enum past_lifetime past_lifetime_of(const struct past *past);
+/* The record to evict next: the oldest of the shortest lifetime that has more than `reserve`
+ * records. Skipping a record costs one of *inout_steps. NULL: there is none, or the steps ran out
+ * and the next call goes on. Each record is skipped at most once for each lifetime. */
+struct past *past_victim(struct past_table *table, uint32_t reserve, uint32_t *inout_steps);
 /* What the name stood for at the time; NULL: no record says. */
 struct past *past_at(const struct past_table *table, uint64_t parent, const struct path_name *name,
                      int64_t at_ms);

@@ -234,6 +234,7 @@ void record_put_past(const struct past *past, struct changes *changes)
     record.keep_s = past->keep_s;
     record.holds = past->holds;
     record.linked = past->holds && past->linked;
+    record.lifetime = past->lifetime;
     record.uptime_ms = past->uptime_ms;
     record_put(changes, key, sizeof(key), &record.base);
 }

@@ -112,11 +112,13 @@ void ns_list_past(const struct namespace *ns, const struct ns_user *user, const 
                   int64_t at_ms, struct ns_trash_place *inout_place, size_t look,
                   struct ns_entry *ret_entries, size_t max, size_t *ret_count, bool *ret_more);
 
-/* Forgets what was removed longest ago, about so many bytes of it (times its goal), at most `look`
- * records. Returns how many bytes. */
+/* Evicts about so many bytes (times their goal), at most `look` records: short-lived files first,
+ * and of those the ones removed longest ago. Returns how many bytes. */
 uint64_t ns_trash_give_back(struct namespace *ns, uint64_t bytes, uint32_t look, int64_t now_ms,
                             struct changes *changes);
-/* Forgets the oldest records while there are too many, `look` at most. Returns how many. */
+bool ns_trash_is_over_limit(const struct namespace *ns);
+/* Evicts records in the same order while there are too many, `look` at most. Returns how many; that
+ * may be 0 while it searches for the next one. */
 uint32_t ns_trash_trim(struct namespace *ns, uint32_t look, int64_t now_ms,
                        struct changes *changes);
 /* Checks the next `look` records, round-robin, and drops the expired ones. Their age is

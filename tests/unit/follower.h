@@ -162,6 +162,7 @@ static inline void follower_dump_rest(const struct namespace *ns, struct followe
                      past->seq, past->parent, past->inode, past->from_ms, past->to_ms,
                      (int)past->text_bytes, (const char *)past->text, (int)name.len_bytes,
                      (const char *)name.data, past->keep_s, past->by_bytes, past->holds);
+        follower_say(text, "lifetime %u\n", (unsigned)past->lifetime);
     }
     const struct past_totals *kept = &ns->past.totals;
     follower_say(text, "kept %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 "\n", kept->entries,

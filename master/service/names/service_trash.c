@@ -10,14 +10,16 @@
 #define PRESSURE_LOOK   1000u /* records given back at once for lack of space */
 #define PRESSURE_TICKS  10u
 #define SETTLE_MS       60000u /* time for a store to free the space of deleted chunks */
-#define TRIMMED_TELL_MS 10000u /* least time between two trim events */
+#define EVICTED_TELL_MS 10000u /* least time between two events of one cause */
 
 struct service_trash {
+    struct service_work trimming; /* while ticks cannot keep up with the removals */
+    struct service *service;      /* NULL: not trimming */
     struct pressure pressure;
-    struct service_trimmed {
-        uint64_t records, entries, files, bytes; /* trimmed from the trash, not yet in an event */
+    struct service_evicted {
+        uint64_t records, entries, files, bytes; /* not yet in an event */
         uint64_t tell_ms;                        /* earliest time for the next event */
-    } trimmed;
+    } for_limit, for_space;
 };
 
 enum gfs_err service_trash_init(struct service *service)
@@ -76,57 +78,96 @@ const struct ns_bin *service_bin(const struct op *op, const struct ns_resolved *
 
 /* ---- the clock ----------------------------------------------------------------------------- */
 
-/* When free space is below the minimum, frees the oldest entries early. */
-static void make_space(struct service *service)
+static void count_evicted(struct service_evicted *sum, const struct namespace *ns,
+                          const struct ns_counters *before)
+{
+    struct ns_counters after;
+    ns_counters(ns, &after);
+    sum->entries += before->kept_entries - after.kept_entries;
+    sum->files += before->kept_files - after.kept_files;
+    sum->bytes += before->kept_bytes - after.kept_bytes;
+}
+
+static void report_evicted(struct service *service, struct service_evicted *sum, const char *cause,
+                           uint64_t value)
+{
+    if ((sum->records > 0 || sum->entries > 0) && loop_now_ms() >= sum->tell_ms) {
+        service_event(service, EVENT_TRASH_GIVEN_BACK, "%s=%llu entries=%llu files=%llu bytes=%llu",
+                      cause, (unsigned long long)value, (unsigned long long)sum->entries,
+                      (unsigned long long)sum->files, (unsigned long long)sum->bytes);
+        *sum = (struct service_evicted){.tell_ms = loop_now_ms() + EVICTED_TELL_MS};
+    }
+}
+
+/* When free space is below the minimum, frees entries early. True: more are needed. */
+static bool make_space(struct service *service)
 {
     const struct master_options *options = service->parts.options;
-    uint64_t capacity = 0, used = 0, now_ms = loop_now_ms();
-    struct ns_counters before, after;
+    struct service_trash *trash = service->trash;
+    uint64_t capacity = 0, used = 0, given = 0, now_ms = loop_now_ms();
+    struct ns_counters before;
     for (size_t i = 0; i < service->registry.count; i++) {
         const struct registry_server *server = service->registry.servers[i];
         capacity += server->up ? server->load.capacity_bytes : 0;
         used += server->up ? server->load.used_bytes : 0;
     }
     uint64_t wanted =
-        pressure_wants(&service->trash->pressure, capacity, used, options->trash_free_min, now_ms);
+        pressure_wants(&trash->pressure, capacity, used, options->trash_free_min, now_ms);
     ns_counters(service->parts.ns, &before);
-    if (wanted == 0 || before.kept_entries == 0 || service_is_starting(service)) {
-        return;
+    bool evicts = wanted > 0 && before.kept_entries > 0 && !service_is_starting(service);
+    if (evicts) {
+        given = ns_trash_give_back(service->parts.ns, wanted, PRESSURE_LOOK, service_wall_ms(),
+                                   &service->changes);
+        count_evicted(&trash->for_space, service->parts.ns, &before);
+        pressure_gave(&trash->pressure, given, options->collect_delay_s * 1000 + SETTLE_MS, now_ms);
     }
-    uint64_t given = ns_trash_give_back(service->parts.ns, wanted, PRESSURE_LOOK, service_wall_ms(),
-                                        &service->changes);
-    ns_counters(service->parts.ns, &after);
-    pressure_gave(&service->trash->pressure, given, options->collect_delay_s * 1000 + SETTLE_MS,
-                  now_ms);
-    service_event(service, EVENT_TRASH_GIVEN_BACK,
-                  "free_min_percent=%llu entries=%llu files=%llu bytes=%llu",
-                  (unsigned long long)options->trash_free_min,
-                  (unsigned long long)(before.kept_entries - after.kept_entries),
-                  (unsigned long long)(before.kept_files - after.kept_files),
-                  (unsigned long long)(before.kept_bytes - after.kept_bytes));
+    report_evicted(service, &trash->for_space, "free_min_percent", options->trash_free_min);
+    return evicts && given < wanted;
 }
 
-/* Frees the oldest records early when there are too many removals and moves. Returns how many. */
+/* Frees records early when there are too many removals and moves. Returns how many. */
 static uint32_t trim(struct service *service)
 {
-    struct service_trimmed *sum = &service->trash->trimmed;
-    struct ns_counters before, after;
+    struct service_evicted *sum = &service->trash->for_limit;
+    struct ns_counters before;
     ns_counters(service->parts.ns, &before);
     uint32_t done =
         ns_trash_trim(service->parts.ns, EXPIRE_LOOK, service_wall_ms(), &service->changes);
-    ns_counters(service->parts.ns, &after);
     sum->records += done;
-    sum->entries += before.kept_entries - after.kept_entries;
-    sum->files += before.kept_files - after.kept_files;
-    sum->bytes += before.kept_bytes - after.kept_bytes;
-    if (sum->records > 0 && loop_now_ms() >= sum->tell_ms) {
-        service_event(service, EVENT_TRASH_GIVEN_BACK,
-                      "excess_records=%llu entries=%llu files=%llu bytes=%llu",
-                      (unsigned long long)sum->records, (unsigned long long)sum->entries,
-                      (unsigned long long)sum->files, (unsigned long long)sum->bytes);
-        *sum = (struct service_trimmed){.tell_ms = loop_now_ms() + TRIMMED_TELL_MS};
-    }
+    count_evicted(sum, service->parts.ns, &before);
+    report_evicted(service, sum, "excess_records", sum->records);
     return done;
+}
+
+static void stop_trimming(struct service_work *work)
+{
+    struct service_trash *trash = (struct service_trash *)work;
+    service_work_end(trash->service, work);
+    trash->service = NULL;
+}
+
+static void trim_slice(struct service_work *work)
+{
+    struct service *service = ((struct service_trash *)work)->service;
+    bool goes_on = service_may_delete(service) && !service->saw_impossible &&
+                   !journal_failed(service->parts.journal) &&
+                   (trim(service) > 0 || make_space(service));
+    goes_on = goes_on && !changes_empty(&service->changes); /* else the next tick tries again */
+    journal_append(service->parts.journal, &service->changes, NULL);
+    if (!goes_on) {
+        stop_trimming(work);
+    }
+}
+
+/* A mount removes files faster than one slice for each tick can evict them. */
+static void begin_trimming(struct service *service)
+{
+    struct service_trash *trash = service->trash;
+    if (trash->service == NULL) {
+        trash->service = service;
+        trash->trimming = (struct service_work){.slice = trim_slice, .stop = stop_trimming};
+        service_work_begin(service, &trash->trimming);
+    }
 }
 
 void service_trash_tick(struct service *service)
@@ -140,9 +181,13 @@ void service_trash_tick(struct service *service)
         service_may_delete(service)) {
         uint32_t look = EXPIRE_LOOK - trim(service);
         ns_trash_expire(ns, keep, look, service_wall_ms(), &service->changes);
+        if (ns_trash_is_over_limit(ns)) {
+            begin_trimming(service);
+        }
     }
-    if (service->tick_count % PRESSURE_TICKS == 0 && service_may_delete(service)) {
-        make_space(service);
+    if (service->tick_count % PRESSURE_TICKS == 0 && service_may_delete(service) &&
+        make_space(service)) {
+        begin_trimming(service);
     }
     if (!changes_empty(&service->changes)) {
         journal_append(service->parts.journal, &service->changes, NULL);
