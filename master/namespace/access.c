@@ -143,25 +143,22 @@ bool ns_could_take(const struct namespace *ns, const struct ns_user *user, const
            (may_change(ns, user, dir) && !is_kept_by_sticky(ns, user, dir, inode));
 }
 
-static bool may_see_anywhere(const struct namespace *ns, const struct ns_user *user,
-                             const struct inode *inode)
+bool ns_may_see(const struct namespace *ns, const struct ns_user *user, const struct inode *inode)
 {
     for (uint32_t i = 0; i < inode_dentry_count(ns, inode); i++) {
-        if (may_reach(ns, user, inode_dentry_at(ns, inode, i))) {
+        const struct dentry *dentry = inode_dentry_at(ns, inode, i);
+        if (may_reach(ns, user, dentry) && ns_confine_has_dentry(ns, user->ids, dentry)) {
             return true;
         }
     }
     return false;
 }
 
-bool ns_may_see(const struct namespace *ns, const struct ns_user *user, const struct inode *inode)
-{
-    return may_see_anywhere(ns, user, inode) && ns_confine_has(ns, user->ids, inode);
-}
-
 bool ns_may_pass(const struct namespace *ns, const struct ns_user *user, const struct inode *inode)
 {
-    return may_see_anywhere(ns, user, inode) && ns_confine_passes(ns, user->ids, inode);
+    return inode->is_dir ? may_reach(ns, user, inode_dentry(ns, inode)) &&
+                               ns_confine_passes(ns, user->ids, inode)
+                         : ns_may_see(ns, user, inode);
 }
 
 bool ns_may_list(const struct namespace *ns, const struct ns_user *user, const struct inode *top,

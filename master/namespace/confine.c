@@ -75,6 +75,14 @@ bool ns_confine_has(const struct namespace *ns, const struct auth_ids *ids,
     return false;
 }
 
+bool ns_confine_has_dentry(const struct namespace *ns, const struct auth_ids *ids,
+                           const struct dentry *dentry)
+{
+    const char *directory = directory_of(ids);
+    const struct inode *top = directory != NULL ? find_top(ns, directory) : NULL;
+    return directory == NULL || (top != NULL && has_dentry(ns, ids, top, dentry));
+}
+
 bool ns_confine_passes(const struct namespace *ns, const struct auth_ids *ids,
                        const struct inode *dir)
 {

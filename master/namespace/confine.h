@@ -15,7 +15,10 @@
  * file is inside if a credential for the same directory created it. */
 bool ns_confine_has(const struct namespace *ns, const struct auth_ids *ids,
                     const struct inode *inode);
-/* The same, or a directory above it, through which paths lead inside. */
+/* The same for one name of the inode. */
+bool ns_confine_has_dentry(const struct namespace *ns, const struct auth_ids *ids,
+                           const struct dentry *dentry);
+/* As ns_confine_has, or a directory above it, through which paths lead inside. */
 bool ns_confine_passes(const struct namespace *ns, const struct auth_ids *ids,
                        const struct inode *dir);
 /* By the text alone, for paths of the past. */

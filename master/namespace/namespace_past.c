@@ -162,7 +162,9 @@ void ns_purge_init(const struct namespace *ns, struct ns_purge *ret_purge)
 static bool may_purge(const struct namespace *ns, const struct ns_purge *purge,
                       const struct past *past)
 {
-    return purge->user == NULL || ns_may_see(ns, purge->user, inode_find(ns, past->inode));
+    return purge->user == NULL ||
+           (ns_owns(ns, purge->user, inode_find(ns, past->inode)) &&
+            ns_confine_has_path(purge->user->ids, past->text, past->text_bytes));
 }
 
 enum gfs_err ns_trash_purge(struct namespace *ns, struct ns_purge *purge, const void *path_data,

@@ -12,7 +12,7 @@ from test_audit import wait_line
 from test_rights_walk import ACCESS, AT_MS, NOT_FOUND, NUMBERS, User, message
 
 ANN, BOB, STAFF, NOBODY = 1000, 1001, 1500, 65534
-CONTEXT = 100  # the field
+BASE, FOLLOW, CONTEXT = 80, 81, 100  # fields
 LIMITS = ("--caller-uids", "1000-1999", "--directory", "/srv/home")
 
 
@@ -134,6 +134,24 @@ def test_even_root_stays_inside_the_directory(home, authority):
     for uid, err in ((ANN, 0), (27, ACCESS)):
         chown = wire.field(10, 1) + wire.field(11, uid)
         assert mount.err("SETATTR", root, b"/srv/home/f", more=chown) == err
+
+
+def test_links_and_base_inodes_do_not_lead_outside(home, authority):
+    mount = Mount(home.master, authority.issue("gateway", "web", *LIMITS))
+    admin = Mount(home.master, os.environ["GFS_CREDENTIAL"])
+    ann = caller(ANN)
+    outside, shared = (admin.make(b"", b"/srv/other/" + name)[0] for name in (b"f", b"shared"))
+    admin.ok("LINK", 0, b"/srv/other/shared", 0, b"/srv/home/shared")
+    top, other = (home.json("stat", path)["inode"] for path in ("/srv/home", "/srv/other"))
+
+    assert mount.err("LOOKUP", ann, b"shared", more=wire.field(BASE, top)) == 0
+    assert mount.err("CHUNKS", ann, shared) == 0
+    assert mount.err("LINK", ann, shared, b"", top, b"third") == 0
+    for base, path in ((other, b"f"), (other, b"shared"), (other, b""), (outside, b""), (1, b"")):
+        assert mount.err("LOOKUP", ann, path, more=wire.field(BASE, base)) == ACCESS, (base, path)
+    assert mount.err("LINK", ann, outside, b"", top, b"stolen") == ACCESS
+    assert mount.err("LINK", ann, 0, b"/srv/other/f", top, b"stolen") == ACCESS
+    assert mount.err("LINK", ann, shared, b"", other, b"planted") == ACCESS
 
 
 def test_without_credentials_the_caller_owns_new_files(no_credentials, make_cluster):

@@ -57,7 +57,8 @@ static void fill_page(struct op *op, const Gfs__TrashRequest *msg, Gfs__TrashRep
         if (entry.inner != NULL) {
             look -= msg->path.len / 2 < look ? msg->path.len / 2 : look; /* cost of the path walk */
         }
-        if (!ns_may_see(op->service->parts.ns, &user, entry.inode) ||
+        if (!ns_owns(op->service->parts.ns, &user, entry.inode) ||
+            !ns_confine_has_path(user.ids, entry.path, entry.path_bytes) ||
             (entry.inner != NULL && !ns_may_see(op->service->parts.ns, &user, entry.inner))) {
             continue;
         }

@@ -25,7 +25,8 @@ static enum gfs_err authorize(struct request *request)
         ns_trash_find(request->ns, msg->path.data, msg->path.len, &entry, &inode) != GFS_OK) {
         return err;
     }
-    if (!ns_may_see(request->ns, &request->user, inode)) {
+    if (!ns_may_see(request->ns, &request->user, inode) ||
+        !ns_confine_has_path(request->user.ids, entry.path, entry.path_bytes)) {
         request->denied_why = NOT_IN_TRASH;
         return GFS_ERR_NOT_FOUND;
     }
