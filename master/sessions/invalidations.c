@@ -128,6 +128,11 @@ void invalidations_add(struct sessions *table, struct watch *watch, const uint8_
     set_ready(table, session, true);
 }
 
+bool session_has_invalidations(const struct session *session)
+{
+    return session->queue.count > 0 || session->queue.all || session->queue.all_sent;
+}
+
 void session_acknowledge(struct sessions *table, struct session *session, uint64_t sequence)
 {
     struct invalidation_queue *queue = &session->queue;
@@ -137,11 +142,7 @@ void session_acknowledge(struct sessions *table, struct session *session, uint64
     } else if (sequence > queue->sequence) {
         queue->sequence = sequence; /* an earlier leader's: the numbers go on from there */
     }
-}
-
-bool session_has_invalidations(const struct session *session)
-{
-    return session->queue.count > 0 || session->queue.all || session->queue.all_sent;
+    set_ready(table, session, session_has_invalidations(session));
 }
 
 void session_next_batch(struct session *session, struct invalidation_batch *ret_batch)

@@ -195,7 +195,8 @@ enum gfs_err session_open_file(struct sessions *table, struct session *session, 
 uint64_t session_release_file(struct sessions *table, struct session *session, uint64_t handle);
 
 /* ---- watches.c ----------------------------------------------------------------------------- */
-/* Whether any session has the inode open. */
+/* Whether any session watches the inode, and whether any has it open. */
+bool sessions_is_watched(const struct sessions *table, uint64_t inode);
 bool sessions_is_open(const struct sessions *table, uint64_t inode);
 /* The session was shown the inode, for this user; NULL: one who may do everything. If the table is
  * full, another watch ends with an invalidation. */
@@ -212,7 +213,7 @@ struct inode_change {
     bool deleted;    /* the inode is gone, so its watches end */
     uint64_t origin; /* this session made it, and is told only of the attributes; 0: none */
 };
-/* Call in the order of the journal. Copies the name. */
+/* Call in the order of the journal, for watched inodes. Copies the name. */
 void sessions_changed(struct sessions *table, const struct inode_change *change);
 /* True if any change waits for sessions_notify. */
 bool sessions_has_changes(const struct sessions *table);
@@ -223,7 +224,8 @@ bool sessions_notify(struct sessions *table, uint64_t durable, uint32_t max,
                      sessions_may_list_fn *may_list, void *arg);
 
 /* ---- invalidations.c ----------------------------------------------------------------------- */
-/* A session that got invalidations since it was last returned; NULL: none. */
+/* A session that got invalidations, or has unacknowledged ones, since it was last returned; NULL:
+ * none. */
 struct session *sessions_next_ready(struct sessions *table);
 bool sessions_any_ready(const struct sessions *table);
 /* The client has handled the reply with this number, of this leader or an earlier one. */

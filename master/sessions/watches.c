@@ -65,6 +65,11 @@ static struct watched_inode *find_inode(const struct sessions *table, uint64_t i
     return NULL;
 }
 
+bool sessions_is_watched(const struct sessions *table, uint64_t inode)
+{
+    return find_inode(table, inode) != NULL;
+}
+
 bool sessions_is_open(const struct sessions *table, uint64_t inode)
 {
     const struct watched_inode *watched = find_inode(table, inode);
@@ -241,9 +246,6 @@ void watch_unpin(struct sessions *table, struct watch *watch)
 
 void sessions_changed(struct sessions *table, const struct inode_change *change)
 {
-    if (find_inode(table, change->inode) == NULL) {
-        return;
-    }
     struct queued_change *queued = table->change_count < SESSIONS_CHANGES_MAX
                                        ? malloc(sizeof(*queued) + change->name_bytes)
                                        : NULL;

@@ -6,6 +6,8 @@
 #include "sessions_impl.h"
 
 #define POLLS_IN_A_TIMEOUT 3U
+#define ANSWERS_SLICE      128U /* in one turn */
+#define ANSWERS_PAUSE_MS   5U   /* so that a run of changes does not cost a round trip each */
 
 static void fail(struct service *service, struct rpc_request *take_request, enum gfs_err err,
                  const char *why)
@@ -84,6 +86,36 @@ void session_poll_fail(struct service *service, struct session *session, enum gf
     }
 }
 
+void session_polls_wake(struct service *service)
+{
+    struct service_sessions *state = service->session_state;
+    if (sessions_any_ready(service->sessions) && !state->answers_are_armed && !service->stopping) {
+        uint64_t now_ms = loop_now_ms();
+        state->answers_are_armed = true;
+        loop_timer_arm(&state->answer_timer,
+                       state->answers_from_ms > now_ms ? state->answers_from_ms - now_ms : 0);
+    }
+}
+
+void session_polls_on_timer(struct loop_timer *timer)
+{
+    struct service_sessions *state =
+        (struct service_sessions *)((char *)timer -
+                                    offsetof(struct service_sessions, answer_timer));
+    struct service *service = state->service;
+    for (uint32_t i = 0; i < ANSWERS_SLICE && sessions_any_ready(service->sessions); i++) {
+        struct session *session = sessions_next_ready(service->sessions);
+        if (session_has_invalidations(session)) {
+            session_poll_answer(service, session);
+        }
+    }
+    if (!sessions_any_ready(service->sessions)) {
+        state->answers_from_ms = loop_now_ms() + ANSWERS_PAUSE_MS;
+    }
+    state->answers_are_armed = false;
+    session_polls_wake(service);
+}
+
 static void serve(struct service *service, struct rpc_request *take_request)
 {
     const Gfs__KeepaliveRequest *msg = (const void *)take_request->msg;
@@ -96,7 +128,7 @@ static void serve(struct service *service, struct rpc_request *take_request)
     }
     session_acknowledge(service->sessions, session, msg->acknowledged);
     session_poll_answer(service, session); /* the client has given that one up */
-    if (msg->wait_ms == 0 || session_has_invalidations(session)) {
+    if (msg->wait_ms == 0 || session->queue.count >= SESSION_BATCH_MAX) {
         answer(service, session, take_request);
         return;
     }
@@ -105,6 +137,7 @@ static void serve(struct service *service, struct rpc_request *take_request)
     shell_of(session)->poll = take_request;
     shell_of(session)->poll_until_ms =
         loop_now_ms() + (msg->wait_ms < wait_max_ms ? msg->wait_ms : wait_max_ms);
+    session_polls_wake(service);
 }
 
 const struct request_type request_keepalive = {.flags = REQUEST_READ_ONLY, .serve = serve};

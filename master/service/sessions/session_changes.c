@@ -60,9 +60,7 @@ struct session_actor service_sessions_enter(struct service *service, const struc
 void service_sessions_leave(struct service *service, struct session_actor outer)
 {
     service->session_state->actor = outer;
-    if (sessions_any_ready(service->sessions)) { /* watches were evicted */
-        session_work_soon(service);
-    }
+    session_polls_wake(service); /* watches may have been evicted */
 }
 
 /* ---- the journal --------------------------------------------------------------------------- */
@@ -87,16 +85,19 @@ static void note_change(const struct service *service, const struct change *chan
         return;
     }
     struct inode_change noted = {.sequence = sequence, .inode = record_get_u64(change->key + 1)};
-    if (change->key[0] == RECORD_KIND_NAME) {
+    bool is_name = change->key[0] == RECORD_KIND_NAME;
+    if ((!is_name && change->key[0] != RECORD_KIND_INODE) ||
+        !sessions_is_watched(service->sessions, noted.inode)) {
+        return;
+    }
+    if (is_name) {
         noted.name = change->key + RECORD_NAME_KEY_BYTES;
         noted.name_bytes = (uint16_t)(change->key_bytes - RECORD_NAME_KEY_BYTES);
         noted.origin = actor->has_paths ? actor->session : 0;
-    } else if (change->key[0] == RECORD_KIND_INODE) {
+    } else {
         noted.deleted = !change->put;
         noted.data = !actor->keeps_contents && !is_directory(service->parts.ns, noted.inode);
         noted.origin = noted.inode == actor->file ? actor->session : 0;
-    } else {
-        return;
     }
     sessions_changed(service->sessions, &noted);
 }

@@ -17,7 +17,6 @@
 #include "master/service/chunks/chunks.h"
 #include "sessions_impl.h"
 
-#define ANSWERS_SLICE 128U  /* of KEEPALIVEs with invalidations, in one turn */
 #define DUE_SLICE     1000U /* KEEPALIVEs whose wait is over, in one tick */
 #define EXPIRE_SLICE  100U  /* in one tick */
 #define ENDING_SLICE  64U   /* sessions in one turn */
@@ -256,14 +255,9 @@ static void on_timer(struct loop_timer *timer)
         return;
     }
     bool more = session_changes_notify(service);
-    for (uint32_t i = 0; i < ANSWERS_SLICE && sessions_any_ready(service->sessions); i++) {
-        struct session *session = sessions_next_ready(service->sessions);
-        if (session_has_invalidations(session)) {
-            session_poll_answer(service, session);
-        }
-    }
     more |= run_endings(service);
-    if (more || sessions_any_ready(service->sessions)) {
+    session_polls_wake(service);
+    if (more) {
         session_work_soon(service);
     }
 }
@@ -387,6 +381,9 @@ enum gfs_err service_sessions_init(struct service *service)
     state->service = service;
     state->leader = (uint64_t)parts->epoch + 1;
     err = loop_timer_init(&state->timer, parts->loop, on_timer);
+    if (err == GFS_OK) {
+        err = loop_timer_init(&state->answer_timer, parts->loop, session_polls_on_timer);
+    }
     if (err == GFS_OK && parts->kv != NULL) {
         err = load(service);
     }
@@ -405,6 +402,7 @@ void service_sessions_stop(struct service *service)
     }
     service->observer = (struct journal_observer){0};
     loop_timer_release(&service->session_state->timer);
+    loop_timer_release(&service->session_state->answer_timer);
     for (uint32_t i = 0; i < sessions_counters(service->sessions)->sessions; i++) {
         session_poll_fail(service, sessions_at(service->sessions, i), GFS_ERR_STOPPING);
     }

@@ -26,6 +26,9 @@ struct service_sessions {
     struct session_actor actor;
     struct loop_timer timer; /* runs the next slice of work */
     bool is_armed;
+    struct loop_timer answer_timer; /* answers the KEEPALIVEs of sessions with invalidations */
+    bool answers_are_armed;
+    uint64_t answers_from_ms;
 };
 
 static inline struct session_shell *shell_of(const struct session *session)
@@ -43,6 +46,10 @@ void session_changes_durable(void *service, uint64_t sequence);
 bool session_changes_notify(struct service *service);
 
 /* ---- request_keepalive.c ---- */
+/* Call when sessions may have got invalidations. */
+void session_polls_wake(struct service *service);
+/* The function of answer_timer. */
+void session_polls_on_timer(struct loop_timer *timer);
 /* Answers the session's waiting KEEPALIVE, if it has one. */
 void session_poll_answer(struct service *service, struct session *session);
 /* The same with an error. */
