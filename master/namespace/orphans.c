@@ -7,8 +7,7 @@
 
 void ns_hold(struct namespace *ns, struct inode *inode)
 {
-    assert(!inode->trash);
-    if (inode->is_dir || inode->held) {
+    if (inode->is_dir || inode->held || inode->trash) {
         return;
     }
     if (inode->orphan) {

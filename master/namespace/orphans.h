@@ -18,7 +18,8 @@
 
 #include "namespace.h"
 
-/* For the first open of a file. Does nothing for a directory, or a file that is held already. */
+/* For the first open of a file. Does nothing for a directory, or a file that is held already or is
+ * being freed. */
 void ns_hold(struct namespace *ns, struct inode *inode);
 /* For its last close. It frees nothing: ns_reap does. */
 void ns_unhold(struct namespace *ns, struct inode *inode);

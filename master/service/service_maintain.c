@@ -177,6 +177,10 @@ static void drop_anonymous(struct service *service)
         if (inode == NULL || now_ms - seen_ms < ttl_ms || journal_full(service->parts.journal)) {
             return;
         }
+        if (ns_is_held(inode) || sessions_in_grace(service->sessions)) {
+            ns_anonymous_touch(service->parts.ns, inode, now_ms);
+            continue;
+        }
         service_event(service, EVENT_ANONYMOUS_FILE_DROPPED, "inode=%llu",
                       (unsigned long long)inode_id(inode));
         enum gfs_err err =

@@ -17,6 +17,7 @@ def read_table(name, pattern):
 TYPES = read_table("gfs_msg.tbl", r"^GFS_MSG\((\w+),\s*(\d+),")
 ERRORS = {number: name
           for name, number in read_table("gfs_err.tbl", r"^GFS_ERR\((\w+),\s*(\d+),").items()}
+PASSING = set(read_table("gfs_err.tbl", r"^GFS_ERR\((\w+),\s*(\d+), RETRY")) - {"RECLAIM"}
 CONTEXT, BASE_INODE = 100, 80  # fields
 NEVER_EXPIRE = ("--session-timeout-ms", "3600000")
 
@@ -72,11 +73,11 @@ class Session:
         return "OK", reply
 
     def ask(self, name, request):
-        """Repeats the request while the master is busy or starting."""
+        """Repeats the request while its error says to try again."""
         def answered():
             self.send(name, request)
             answer = self.receive()
-            return answer[0] not in ("STARTING", "BUSY", "TIMEOUT", "NOT_LEADER") and answer
+            return answer[0] not in PASSING and answer
         return wait_until(answered, name, 60)
 
     def ok(self, name, request):

@@ -4,15 +4,18 @@ import os
 import shutil
 import subprocess
 
+import pytest
+
 import wire
 from authority import credentials
-from daemon import BIN
+from daemon import BIN, ROOT
 from patient import patient_daemons  # noqa: F401
 from session_wire import NEVER_EXPIRE, Session, fixed64, message
+from test_libgfs import LIB, build_with_pkg_config
 from waiting import wait_until
 
 OPTIONS = NEVER_EXPIRE + ("--goal", "1")
-TOKEN, PROOF, OPEN_READ = 40, 80, 85  # fields
+LENGTH, TOKEN, PROOF, OPEN_READ = 3, 40, 80, 85  # fields
 
 
 def events(cluster, name):
@@ -137,6 +140,7 @@ def test_an_eviction_outlasts_a_restart_until_the_writes_are_fenced(make_cluster
     wait_until(lambda: len(cluster.json("sessions")) == 1, "it is gone", 60)
     assert "there is no session" in cluster.fails("sessions", "evict", name).err
 
+    cluster.ok("mkdir", "/durable")  # and so is all before it
     cluster.master.restart()
     assert [one["state"] for one in cluster.json("sessions")] == ["reclaiming"]
     cluster.ok("sessions", "evict", f"{second.id:016x}")
@@ -201,6 +205,7 @@ def test_permissions_are_checked_at_the_open(authority, make_cluster):
     seen = bob.invalidations_until((directory, b"", True))
     assert not [one for one in seen if one[1]]
     cluster.master.restart()
+    cluster.wait_replicas_ok("/d/f", 1)
     bob.connect(cluster.master)
     wider = message(write_only, blind, 1, 1, wire.fields(bob.files[write_only])[5])
     assert bob.reclaim([wider])[0] == "ACCESS"
@@ -210,3 +215,47 @@ def test_permissions_are_checked_at_the_open(authority, make_cluster):
                          ("TRUNCATE", (9,))):
         assert bob.on_file(name, inode, handle, *values) == "OK", name
         assert bob.on_file(name, inode, 0, *values) == "ACCESS", name
+
+
+@pytest.mark.parametrize("trash_s", ["0", "3600"])
+def test_an_unlinked_file_lasts_until_its_last_close(make_cluster, folder, trash_s):
+    cluster = make_cluster(servers=1, master_options=OPTIONS + ("--trash-s", trash_s))
+    program = build_with_pkg_config(os.path.join(ROOT, "tests", "e2e", "programs", "unlinked.c"),
+                                    os.path.join(folder, "unlinked"), os.path.join(LIB, "pkgconfig"))
+    paths = ["/removed", "/tree/inside", "/replaced", "/now"]
+    cluster.ok("mkdir", "/tree")
+    with subprocess.Popen([program, cluster.master.addr, *paths], stdin=subprocess.PIPE,
+                          stdout=subprocess.PIPE, env=dict(os.environ, LD_LIBRARY_PATH=LIB),
+                          bufsize=0) as writer:
+        def go_on(expected):
+            writer.stdin.write(b"\n")
+            assert writer.stdout.readline() == expected
+
+        assert writer.stdout.readline() == b"opened\n"
+        reader = Session(cluster.master)
+        inodes = [reader.lookup(path.encode()) for path in paths]
+        last = reader.open(inodes[-1])
+        cluster.ok("rm", "-r", "/removed", "/tree")
+        cluster.put_bytes(b"new", "/replaced", "-f")
+        cluster.ok("rm", "--now", "/now")
+        go_on(b"written\n")
+        cluster.master.restart()
+        go_on(b"closed\n")
+
+        reader.connect(cluster.master)
+        assert reader.reclaim()[0] == "OK"
+        for inode, path in zip(inodes[:-1], paths):
+            if trash_s == "0":
+                wait_until(lambda: reader.on_file("CHUNKS", inode, 0) == "STALE_HANDLE", path, 60)
+            else:
+                wait_until(lambda: reader.on_file("COMMIT", inode, 0) == "STALE_HANDLE", path, 60)
+                cluster.ok("undelete", path, "--to", "/back")
+                assert cluster.get_bytes("/back") == b"named restarted"
+                cluster.ok("rm", "--now", "/back")
+        go_on(b"")
+    assert writer.returncode == 0
+
+    assert reader.fstat(inodes[-1], last)[LENGTH] == len("named restarted")
+    cluster.ok("sessions", "evict", f"{reader.id:016x}")
+    wait_until(lambda: reader.ask("CHUNKS", message(inodes[-1]))[0] == "STALE_HANDLE", "/now", 60)
+    cluster.ok("fsck")

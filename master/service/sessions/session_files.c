@@ -52,7 +52,11 @@ static enum gfs_err add_file(struct op *op, struct session *session, uint64_t ha
 {
     struct service *service = op->service;
     enum gfs_err err = session_open_file(service->sessions, session, handle, id, access);
-    if (err == GFS_ERR_NO_FILES) {
+    struct inode *inode = NULL;
+    /* A reclaimed file may be gone; requests through its handle then get STALE_HANDLE. */
+    if (err == GFS_OK && ns_inode(service->parts.ns, id, &inode) == GFS_OK) {
+        ns_hold(service->parts.ns, inode);
+    } else if (err == GFS_ERR_NO_FILES) {
         snprintf(op->detail, sizeof(op->detail),
                  "the session has %u open files, all sessions %u; see the master's options "
                  "session_open_files_max and open_files_max",
@@ -144,7 +148,16 @@ enum gfs_err session_reclaim_files(struct op *op, struct session *session,
 void session_close_file(struct service *service, struct session *session, uint64_t handle)
 {
     uint64_t id = session_release_file(service->sessions, session, handle);
-    if (id != 0 && !session_has_open(service->sessions, session, id)) {
-        service_locks_closed(service, session->record.id, id);
+    if (id == 0 || session_has_open(service->sessions, session, id)) {
+        return;
+    }
+    service_locks_closed(service, session->record.id, id);
+    struct inode *inode = NULL;
+    if (!sessions_is_open(service->sessions, id) &&
+        ns_inode(service->parts.ns, id, &inode) == GFS_OK) {
+        ns_unhold(service->parts.ns, inode);
+        if (ns_is_removed(service->parts.ns, inode)) {
+            service_wait_check(service);
+        }
     }
 }

@@ -79,6 +79,7 @@ enum gfs_err session_begin(struct op *op, const struct session_record *record)
 static void begin_grace(struct service *service)
 {
     service->session_state->in_grace = true;
+    ns_hold_all(service->parts.ns, true);
     service_event(service, EVENT_GRACE_BEGUN, "sessions=%u",
                   sessions_counters(service->sessions)->sessions);
 }
@@ -87,6 +88,9 @@ static void end_grace(struct service *service)
 {
     const struct sessions_counters *counters = sessions_counters(service->sessions);
     service->session_state->in_grace = false;
+    ns_hold_all(service->parts.ns, false);
+    service_removed_look_again(service); /* unlinked files that nobody has reclaimed are gone now */
+    service_wait_check(service);
     service_event(service, EVENT_GRACE_ENDED, "sessions=%u open_files=%u", counters->sessions,
                   counters->open_files);
 }
