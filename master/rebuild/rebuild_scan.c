@@ -133,8 +133,10 @@ static enum gfs_err scan_inode(struct rebuild_writer *writer, const struct rebui
     }
     struct rebuild_inode *inode;
     uint64_t id = record_get_u64(fact->key + 1);
-    enum gfs_err err = rebuild_tree_add(writer->tree, id, record->type == INODE_DIR,
-                                        record->anonymous || record->trash, fact->stamp, &inode);
+    bool hidden =
+        record->anonymous || record->trash || (record->orphan && !record->orphan_in_trash);
+    enum gfs_err err =
+        rebuild_tree_add(writer->tree, id, record->type == INODE_DIR, hidden, fact->stamp, &inode);
     if (err == GFS_OK) {
         inode->length_bytes = record->length;
         inode->chunk_size_bytes = record->chunk_size;
@@ -149,20 +151,22 @@ static enum gfs_err scan_inode(struct rebuild_writer *writer, const struct rebui
     return err;
 }
 
-uint64_t rebuild_child_of(const struct rebuild_fact *fact)
+uint64_t rebuild_child_of(const struct rebuild_fact *fact, uint64_t *ret_order)
 {
     Gfs__EntryRecord *record = gfs__entry_record__unpack(NULL, fact->value_bytes, fact->value);
     uint64_t child = record != NULL && fact->key_bytes > RECORD_NAME_KEY_BYTES &&
                              fact->key_bytes <= RECORD_NAME_KEY_BYTES + GFS_NAME_MAX_BYTES
                          ? record->inode
                          : 0;
+    *ret_order = child != 0 && record->order <= INT64_MAX ? record->order : 0;
     gfs__entry_record__free_unpacked(record, NULL);
     return child;
 }
 
 static enum gfs_err scan_name(struct rebuild_writer *writer, const struct rebuild_fact *fact)
 {
-    uint64_t child = rebuild_child_of(fact);
+    uint64_t order = 0;
+    uint64_t child = rebuild_child_of(fact, &order);
     if (child == 0) {
         return bad_fact(writer);
     }
@@ -172,6 +176,10 @@ static enum gfs_err scan_name(struct rebuild_writer *writer, const struct rebuil
     struct rebuild_inode *inode = rebuild_tree_find(writer->tree, child);
     if (inode != NULL && !is_doubtful(writer, fact)) {
         inode->doubtful = false;
+    }
+    if (order != 0) { /* a link that may have been removed does not come back */
+        const struct rebuild_link link = {parent, order, fact->stamp, fact->number};
+        return is_doubtful(writer, fact) ? GFS_OK : rebuild_tree_link(writer->tree, child, &link);
     }
     return rebuild_tree_name(writer->tree, parent, child, fact->stamp, fact->number);
 }
@@ -217,7 +225,10 @@ static enum gfs_err scan_past(struct rebuild_writer *writer, const struct rebuil
     enum gfs_err err = GFS_OK;
     see_inode(writer, record->inode);
     see_inode(writer, record->parent);
-    if (record->holds) {
+    if (record->holds && record->linked) {
+        const struct rebuild_link link = {0, REBUILD_IN_TRASH, fact->stamp, fact->number};
+        err = rebuild_tree_link(writer->tree, record->inode, &link);
+    } else if (record->holds) {
         err = rebuild_tree_hold(writer->tree, record->inode, fact->stamp, fact->number);
     }
     gfs__past_record__free_unpacked(record, NULL);

@@ -7,6 +7,8 @@ struct node {
     struct rebuild_inode inode; /* first */
     uint64_t name_stamp;
     uint64_t walk; /* the walk that came by last, 0: none; see break_circles */
+    struct rebuild_link *links;
+    size_t link_count, link_cap;
     UT_hash_handle hh;
 };
 
@@ -33,6 +35,7 @@ void rebuild_tree_free(struct rebuild_tree *tree)
     }
     HASH_ITER (hh, tree->nodes, node, next) {
         HASH_DEL(tree->nodes, node);
+        free(node->links);
         free(node);
     }
     free(tree);
@@ -129,8 +132,97 @@ enum gfs_err rebuild_tree_hold(struct rebuild_tree *tree, uint64_t id, uint64_t 
     return GFS_OK;
 }
 
+static enum gfs_err add_link(struct node *node, const struct rebuild_link *link)
+{
+    if (node->link_count == node->link_cap) {
+        size_t cap = 2 * node->link_cap + 2;
+        struct rebuild_link *links = realloc(node->links, cap * sizeof(*links));
+        if (links == NULL) {
+            return GFS_ERR_NO_MEMORY;
+        }
+        node->links = links;
+        node->link_cap = cap;
+    }
+    node->links[node->link_count++] = *link;
+    return GFS_OK;
+}
+
+enum gfs_err rebuild_tree_link(struct rebuild_tree *tree, uint64_t child,
+                               const struct rebuild_link *link)
+{
+    struct node *node = find(tree, child);
+    if (node == NULL || node->inode.is_dir) {
+        tree->stat.names_of_nothing++;
+        return GFS_OK;
+    }
+    bool in_trash = link->order == REBUILD_IN_TRASH;
+    const struct node *dir = in_trash ? NULL : find(tree, link->parent);
+    if ((node->inode.hidden && link->stamp < node->inode.stamp) ||
+        (dir != NULL && !dir->inode.is_dir)) {
+        tree->stat.older_names++;
+        return GFS_OK;
+    }
+    enum gfs_err err = dir == NULL && !in_trash ? make_dir(tree, link->parent) : GFS_OK;
+    return err == GFS_OK ? add_link(node, link) : err;
+}
+
+/* By order, and the newest first. */
+static int compare_links(const void *a, const void *b)
+{
+    const struct rebuild_link *left = a;
+    const struct rebuild_link *right = b;
+    if (left->order != right->order) {
+        return left->order < right->order ? -1 : 1;
+    }
+    return (left->stamp < right->stamp) - (left->stamp > right->stamp);
+}
+
+/* Decides between the links of a file and a record that says it has one place only. */
+static enum gfs_err resolve_links(struct rebuild_tree *tree, struct node *node)
+{
+    struct rebuild_inode *inode = &node->inode;
+    bool has_only = inode->entry != REBUILD_NO_NAME;
+    size_t count = 0;
+    for (size_t i = 0; i < node->link_count; i++) {
+        if (!has_only || node->links[i].stamp > node->name_stamp) {
+            node->links[count++] = node->links[i];
+        }
+    }
+    tree->stat.older_names += node->link_count - count;
+    node->link_count = count;
+    if (count == 0) {
+        return GFS_OK;
+    }
+    tree->stat.older_names += inode->held;
+    if (has_only && !inode->held) { /* the first name, whose order was not exported in time */
+        const struct rebuild_link first = {inode->parent, 1, node->name_stamp, inode->entry};
+        enum gfs_err err = add_link(node, &first);
+        if (err != GFS_OK) {
+            return err;
+        }
+    }
+    qsort(node->links, node->link_count, sizeof(*node->links), compare_links);
+    count = 1;
+    for (size_t i = 1; i < node->link_count && count < REBUILD_LINKS_MAX; i++) {
+        uint64_t order = node->links[i].order;
+        if (order == REBUILD_IN_TRASH || order != node->links[count - 1].order) {
+            node->links[count++] = node->links[i];
+        }
+    }
+    tree->stat.older_names += node->link_count - count;
+    node->link_count = count;
+    inode->linked = true;
+    inode->hidden = false;
+    inode->held = node->links[0].order == REBUILD_IN_TRASH;
+    inode->parent = node->links[0].parent;
+    inode->entry = node->links[0].number;
+    return GFS_OK;
+}
+
 static void take_name(struct node *node)
 {
+    node->link_count = 0;
+    node->inode.linked = false;
     node->inode.entry = REBUILD_NO_NAME;
     node->inode.parent = 0;
 }
@@ -185,6 +277,9 @@ enum gfs_err rebuild_tree_resolve(struct rebuild_tree *tree)
 {
     struct node *root = find(tree, REBUILD_ROOT);
     enum gfs_err err = root == NULL ? make_dir(tree, REBUILD_ROOT) : GFS_OK;
+    for (struct node *node = tree->nodes; err == GFS_OK && node != NULL; node = node->hh.next) {
+        err = resolve_links(tree, node);
+    }
     if (err != GFS_OK) {
         return err;
     }
@@ -202,6 +297,11 @@ enum gfs_err rebuild_tree_resolve(struct rebuild_tree *tree)
 bool rebuild_tree_keeps(const struct rebuild_tree *tree, uint64_t child, uint64_t number)
 {
     const struct node *node = find(tree, child);
+    for (size_t i = 0; node != NULL && i < node->link_count; i++) {
+        if (node->links[i].number == number) {
+            return true;
+        }
+    }
     return node != NULL && node->inode.entry == number;
 }
 

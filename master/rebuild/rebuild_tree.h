@@ -7,6 +7,8 @@
  * fact wins; an inode without a place goes where a person will find it.
  *
  *   two names               the newer one stays
+ *   hard links              all stay; of two with one order, the newer. A name that was recorded
+ *                           as the only one ends the links that are older than it
  *   a name of what was      the newer one counts: the name, or that the inode was removed or not
  *   removed since           published yet (`hidden`)
  *   parent not known        a directory is made for it, nameless: its entries keep their names
@@ -25,8 +27,10 @@
 
 struct rebuild_tree;
 
-#define REBUILD_ROOT    1u
-#define REBUILD_NO_NAME UINT64_MAX
+#define REBUILD_ROOT      1u
+#define REBUILD_NO_NAME   UINT64_MAX
+#define REBUILD_LINKS_MAX 1024U
+#define REBUILD_IN_TRASH  UINT64_MAX /* as the order of a link */
 
 struct rebuild_inode {
     uint64_t id;
@@ -41,6 +45,7 @@ struct rebuild_inode {
     uint32_t chunk_size_bytes;
     uint32_t goal;
     /* after rebuild_tree_resolve */
+    bool linked;     /* its names are links; `parent` and `entry` are of the first */
     uint64_t parent; /* 0: nameless, held, hidden or the root */
     uint64_t entry;  /* number of the name that it has, REBUILD_NO_NAME */
 };
@@ -68,6 +73,15 @@ enum gfs_err rebuild_tree_name(struct rebuild_tree *tree, uint64_t parent, uint6
 /* Call after all names: record `number` says that the inode is in the trash. A newer name wins. */
 enum gfs_err rebuild_tree_hold(struct rebuild_tree *tree, uint64_t id, uint64_t stamp,
                                uint64_t number) GFS_MUST_CHECK;
+/* A name, or with REBUILD_IN_TRASH and parent 0 a record of the trash, of a file with several. */
+struct rebuild_link {
+    uint64_t parent;
+    uint64_t order;
+    uint64_t stamp;
+    uint64_t number;
+};
+enum gfs_err rebuild_tree_link(struct rebuild_tree *tree, uint64_t child,
+                               const struct rebuild_link *link) GFS_MUST_CHECK;
 /* After all of them. The root is there then. */
 enum gfs_err rebuild_tree_resolve(struct rebuild_tree *tree) GFS_MUST_CHECK;
 /* This name, or record of the trash, counts; after rebuild_tree_resolve. */

@@ -11,6 +11,8 @@
 #define STAMP_EPOCH_SHIFT 40
 #define SEGMENT_CHUNKS    64u
 
+_Static_assert(REBUILD_LINKS_MAX == NS_LINKS_MAX, "a load refuses a file with more names");
+
 /* ---- second: what becomes of it ------------------------------------------------------------ */
 
 /* Writes the inode from its fact, clearing `anonymous` and `trash` if a newer name overrides
@@ -26,6 +28,7 @@ static enum gfs_err write_inode(struct rebuild_writer *writer, const struct rebu
     if (inode != NULL && record != NULL && !inode->made && rebuild_inode_is_sane(fact, record)) {
         record->anonymous = record->anonymous && inode->hidden;
         record->trash = record->trash && inode->hidden;
+        record->orphan = record->orphan && inode->hidden;
         record->length = inode->length_bytes;
         err = rebuild_put_message(writer, fact->key, fact->key_bytes, &record->base);
     }
@@ -106,6 +109,28 @@ static enum gfs_err write_other(struct rebuild_writer *writer, const struct rebu
     return rebuild_put(writer, fact->key, fact->key_bytes, fact->value, fact->value_bytes);
 }
 
+static enum gfs_err write_name(struct rebuild_writer *writer, const struct rebuild_fact *fact)
+{
+    static const char lost_found[] = REBUILD_LOST_FOUND;
+    size_t name_bytes = fact->key_bytes - RECORD_NAME_KEY_BYTES;
+    uint64_t order = 0;
+    uint64_t child = rebuild_child_of(fact, &order);
+    if (!rebuild_tree_keeps(writer->tree, child, fact->number)) {
+        return GFS_OK;
+    }
+    if (record_get_u64(fact->key + 1) == REBUILD_ROOT && name_bytes == strlen(lost_found) &&
+        memcmp(fact->key + RECORD_NAME_KEY_BYTES, lost_found, name_bytes) == 0) {
+        writer->lost_found = child;
+    }
+    if (order == 0 && rebuild_tree_find(writer->tree, child)->linked) {
+        Gfs__EntryRecord first = GFS__ENTRY_RECORD__INIT;
+        first.inode = child;
+        first.order = 1;
+        return rebuild_put_message(writer, fact->key, fact->key_bytes, &first.base);
+    }
+    return rebuild_put(writer, fact->key, fact->key_bytes, fact->value, fact->value_bytes);
+}
+
 static enum gfs_err write_fact(void *arg, const struct rebuild_fact *fact)
 {
     struct rebuild_writer *writer = arg;
@@ -120,19 +145,8 @@ static enum gfs_err write_fact(void *arg, const struct rebuild_fact *fact)
         return rebuild_write_rare(writer, fact);
     case RECORD_KIND_POLICY:
         return write_policy(writer, fact);
-    case RECORD_KIND_NAME: {
-        static const char lost_found[] = REBUILD_LOST_FOUND;
-        size_t name_bytes = fact->key_bytes - RECORD_NAME_KEY_BYTES;
-        uint64_t child = rebuild_child_of(fact);
-        if (!rebuild_tree_keeps(writer->tree, child, fact->number)) {
-            return GFS_OK;
-        }
-        if (record_get_u64(fact->key + 1) == REBUILD_ROOT && name_bytes == strlen(lost_found) &&
-            memcmp(fact->key + RECORD_NAME_KEY_BYTES, lost_found, name_bytes) == 0) {
-            writer->lost_found = child;
-        }
-        return rebuild_put(writer, fact->key, fact->key_bytes, fact->value, fact->value_bytes);
-    }
+    case RECORD_KIND_NAME:
+        return write_name(writer, fact);
     default:
         return is_other(fact->key[0]) ? write_other(writer, fact) : GFS_OK;
     }

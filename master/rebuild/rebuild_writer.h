@@ -32,8 +32,8 @@ struct rebuild_writer {
 enum gfs_err rebuild_scan(void *arg, const struct rebuild_fact *fact) GFS_MUST_CHECK;
 void rebuild_see_handle(struct rebuild_writer *writer, uint64_t handle);
 void rebuild_see_epoch(struct rebuild_writer *writer, uint64_t epoch);
-/* What an entry names; 0: it is none. */
-uint64_t rebuild_child_of(const struct rebuild_fact *fact);
+/* What an entry names; 0: it is none. *ret_order is 0 if it is the inode's only name. */
+uint64_t rebuild_child_of(const struct rebuild_fact *fact, uint64_t *ret_order);
 /* The file of a segment; NULL: no file that is known has it. */
 const struct rebuild_inode *rebuild_file_of(const struct rebuild_writer *writer,
                                             const struct rebuild_fact *fact);

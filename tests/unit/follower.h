@@ -12,6 +12,7 @@
 #include "master/namespace/entries.h"
 #include "master/namespace/follow.h"
 #include "master/namespace/inode.h"
+#include "master/namespace/link_table.h"
 #include "master/namespace/policy_inner.h"
 
 struct follower {
@@ -124,7 +125,8 @@ static inline void follower_dump_inode(const struct namespace *ns, const struct 
                  inode->has_table, inode->has_policy, inode_dentry(ns, inode)->kept, inode->cutting,
                  (unsigned)inode->goal, (unsigned)inode->chunk_shift, (int64_t)inode->mtime_ms,
                  (int64_t)inode->ctime_ms, (unsigned)inode->mode, ns->owners[inode->owner].uid,
-                 ns->owners[inode->owner].gid, ns_since(ns, inode),
+                 ns->owners[inode->owner].gid,
+                 inode_dentry(ns, inode)->kept && !inode->orphan ? 0 : ns_since(ns, inode),
                  parent != NULL ? inode_id(parent) : 0, (int)name.len_bytes,
                  (const char *)name.data, inode->count);
     follower_say(text, " of_owner=%u", ns->owners[inode->owner].inode_count);
@@ -136,6 +138,17 @@ static inline void follower_dump_inode(const struct namespace *ns, const struct 
                  rare->xattrs.len > 0 ? crc32c(0, rare->xattrs.data, rare->xattrs.len) : 0);
     follower_say(text, " forgotten=%" PRId64,
                  inode->is_dir ? dir_more_at(ns, inode)->forgotten_ms : 0);
+    follower_say(text, " orphan=%u nlink=%u linked=%" PRIu64, inode->orphan, inode_nlink(ns, inode),
+                 inode_use(ns, inode).linked);
+    for (uint32_t i = 0; inode->has_links && i < inode_dentry_count(ns, inode); i++) {
+        const struct dentry *dentry = inode_dentry_at(ns, inode, i);
+        name = dentry_name(ns, dentry);
+        follower_say(text, " link=%" PRIu64, link_order(ns, dentry));
+        if (!dentry->kept) {
+            follower_say(text, ":%" PRIu64 "/%.*s@%" PRIu64, inode_id(inode_at(ns, dentry->parent)),
+                         (int)name.len_bytes, (const char *)name.data, (uint64_t)dentry->since_ms);
+        }
+    }
     struct dir_use use = inode_use(ns, inode);
     follower_say(text, " use=%" PRIu64 "/%" PRIu64 "/%" PRIu64 "\n", use.bytes, use.inodes,
                  use.directories);

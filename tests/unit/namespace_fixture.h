@@ -16,6 +16,7 @@
 #include "common/kv/kv.h"
 #include "master/namespace/access.h"
 #include "master/namespace/image.h"
+#include "master/namespace/links.h"
 #include "master/namespace/namespace.h"
 #include "master/namespace/opwindow.h"
 #include "master/namespace/policy.h"
@@ -150,6 +151,15 @@ static inline enum gfs_err fixture_rename(struct fixture *fx, const char *from, 
 {
     return ns_rename(fx->ns, RESOLVED(fx->ns, from, strlen(from)), RESOLVED(fx->ns, to, strlen(to)),
                      no_replace, NULL, NULL, fx->now_ms, &fx->changes);
+}
+
+static inline enum gfs_err fixture_link(struct fixture *fx, const char *from, const char *to)
+{
+    struct inode *file;
+    enum gfs_err err = fixture_lookup(fx, from, &file);
+    return err != GFS_OK
+               ? err
+               : ns_link(fx->ns, file, RESOLVED(fx->ns, to, strlen(to)), fx->now_ms, &fx->changes);
 }
 
 /* Returns how many were changed. */

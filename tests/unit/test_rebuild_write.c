@@ -303,12 +303,96 @@ static void what_only_a_server_that_was_away_tells_is_put_aside(void **state)
     rig_release(&rig);
 }
 
+static void hard_link(struct rig *rig, const char *text, uint64_t child, uint64_t order,
+                      uint64_t stamp)
+{
+    Gfs__EntryRecord record = GFS__ENTRY_RECORD__INIT;
+    record.inode = child;
+    record.order = order;
+    tell(rig, 'N', 1, text, &record.base, stamp);
+}
+
+static void in_trash(struct rig *rig, uint64_t seq, uint64_t child, bool linked)
+{
+    Gfs__PastRecord record = GFS__PAST_RECORD__INIT;
+    record.parent = 1;
+    record.inode = child;
+    record.text = (ProtobufCBinaryData){5, (uint8_t[]){"/gone"}};
+    record.holds = true;
+    record.linked = linked;
+    tell(rig, 'T', seq, NULL, &record.base, 1);
+}
+
+static void orphan(struct rig *rig, uint64_t id, bool is_in_trash)
+{
+    Gfs__InodeRecord record = GFS__INODE_RECORD__INIT;
+    record.type = INODE_FILE;
+    record.goal = 2;
+    record.chunk_size = SIZE;
+    record.orphan = true;
+    record.orphan_in_trash = is_in_trash;
+    tell(rig, 'I', id, NULL, &record.base, 5);
+}
+
+static void hard_links_stay_and_outdated_ones_go(void **state)
+{
+    struct rig rig;
+    rig_init(&rig);
+    dir(&rig, 1, 3, 1);
+    for (uint64_t id = 2; id <= 5; id++) {
+        file(&rig, id, 0, 0, 1);
+    }
+    hard_link(&rig, "a1", 2, 1, 1);
+    hard_link(&rig, "a2", 2, 2, 2); /* renamed to a3 since */
+    hard_link(&rig, "a3", 2, 2, 3);
+    name(&rig, 1, "b1", 3, 1); /* exported before it had a second name */
+    hard_link(&rig, "b2", 3, 2, 2);
+    hard_link(&rig, "c1", 4, 1, 1); /* removed, and then the other name was renamed */
+    name(&rig, 1, "c2", 4, 2);
+    hard_link(&rig, "d1", 5, 1, 1);
+    in_trash(&rig, 1, 5, true);
+    orphan(&rig, 6, false);
+    name(&rig, 1, "e1", 6, 1);
+    orphan(&rig, 7, true);
+    in_trash(&rig, 2, 7, false);
+    rebuild(&rig);
+    assert_int_equal(rig.outcome.nameless.count, 0);
+    assert_int_equal(rig.outcome.tree.older_names, 3);
+
+    struct namespace *ns;
+    struct opwindow *window;
+    char detail[IMAGE_DETAIL_BYTES];
+    assert_int_equal(ns_new(&(struct ns_options){.seed = 1}, &ns), GFS_OK);
+    assert_int_equal(opwindow_new(1, &window), GFS_OK);
+    assert_int_equal(image_load(rig.fresh.kv, ns, window, 0, detail, NULL), GFS_OK);
+    static const struct {
+        const char *path;
+        uint32_t nlink;
+    } expected[] = {{"/a1", 2}, {"/a2", 0}, {"/a3", 2}, {"/b1", 2}, {"/b2", 2},
+                    {"/c1", 0}, {"/c2", 1}, {"/d1", 1}, {"/e1", 0}};
+    for (size_t i = 0; i < sizeof(expected) / sizeof(expected[0]); i++) {
+        struct inode *inode;
+        struct inode_attr attr = {0};
+        if (ns_lookup(ns, expected[i].path, 3, &inode) == GFS_OK) {
+            ns_attr(ns, inode, &attr);
+        }
+        assert_int_equal(attr.nlink, expected[i].nlink);
+    }
+    struct ns_counters counters;
+    ns_counters(ns, &counters);
+    assert_int_equal(counters.kept_entries, 2);
+    ns_free(ns);
+    opwindow_free(window);
+    rig_release(&rig);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(policies_stay_with_their_directories),
         cmocka_unit_test(only_whole_attributes_of_known_inodes_are_kept),
         cmocka_unit_test(what_only_a_server_that_was_away_tells_is_put_aside),
+        cmocka_unit_test(hard_links_stay_and_outdated_ones_go),
         cmocka_unit_test(a_file_reaches_to_what_its_replicas_have),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -25,11 +25,12 @@ static uint64_t draw(struct world *world, uint64_t below)
     return (world->random >> 11) % below;
 }
 
-/* Below /d, few names, so that operations meet. */
+/* Mostly below /d; few names, so that operations meet. */
 static void draw_path(struct world *world, char *ret_path)
 {
-    strcpy(ret_path, "/d");
-    uint64_t depth = 1 + draw(world, DEPTH_MAX);
+    bool is_outside = draw(world, 6) == 0;
+    strcpy(ret_path, is_outside ? "/o" : "/d");
+    uint64_t depth = is_outside ? 1 : 1 + draw(world, DEPTH_MAX);
     for (uint64_t i = 0; i < depth; i++) {
         char name[] = {'/', (char)('a' + draw(world, NAMES)), '\0'};
         strcat(ret_path, name);
@@ -135,13 +136,25 @@ static void rename_to(struct world *world, const char *from, const char *to)
     }
 }
 
+/* Either name may be outside the tree. */
+static void link_to(struct world *world, const char *from, const char *to)
+{
+    if (may_change(world, from) && may_change(world, to) &&
+        fixture_link(&world->fx, from, to) == GFS_OK) {
+        entered(world, to);
+        world->done++;
+    }
+}
+
 static void change(struct world *world)
 {
     char path[PATH_BYTES], other[PATH_BYTES];
     draw_path(world, path);
     draw_path(world, other);
-    uint64_t what = draw(world, 6);
-    if (what >= 4) {
+    uint64_t what = draw(world, 7);
+    if (what == 6) {
+        link_to(world, path, other);
+    } else if (what >= 4) {
         change_file(world, path);
     } else if (!may_change(world, path)) {
         return;
@@ -155,13 +168,33 @@ static void change(struct world *world)
 }
 
 /* ---- comparing ------------------------------------------------------------------------------ */
-static void dump(struct fixture *fx, struct inode *inode, const char *path, char *text)
+/* The inodes of a dump in the order met, so that it shows which names are of one file. */
+struct met {
+    const struct inode *inodes[128];
+    size_t count;
+};
+
+static size_t number_of(struct met *met, const struct inode *inode)
+{
+    size_t i = 0;
+    while (i < met->count && met->inodes[i] != inode) {
+        i++;
+    }
+    assert_true(i < sizeof(met->inodes) / sizeof(met->inodes[0]));
+    met->inodes[i] = inode;
+    met->count += i == met->count;
+    return i;
+}
+
+static void dump(struct fixture *fx, struct inode *inode, const char *path, struct met *met,
+                 char *text)
 {
     struct inode_attr attr;
     size_t len = strlen(text);
     ns_attr(fx->ns, inode, &attr);
-    len += (size_t)snprintf(text + len, DUMP_BYTES - len, "%s %d %o %llu", path, attr.type,
-                            attr.mode, (unsigned long long)attr.length_bytes);
+    len += (size_t)snprintf(text + len, DUMP_BYTES - len, "%s #%zu %d %o %llu", path,
+                            number_of(met, inode), attr.type, attr.mode,
+                            (unsigned long long)attr.length_bytes);
     for (uint32_t i = 0; i < attr.chunk_count; i++) {
         const struct chunk *chunk = ns_chunk_at(fx->ns, inode, i);
         len += (size_t)snprintf(text + len, DUMP_BYTES - len, " %llu",
@@ -178,7 +211,7 @@ static void dump(struct fixture *fx, struct inode *inode, const char *path, char
         char below[2 * PATH_BYTES];
         snprintf(below, sizeof(below), "%s/%.*s", path, (int)entries[i].name.len_bytes,
                  (const char *)entries[i].name.data);
-        dump(fx, entries[i].inode, below, text);
+        dump(fx, entries[i].inode, below, met, text);
     }
 }
 
@@ -187,7 +220,7 @@ static char *dump_of(struct fixture *fx, const char *top)
     struct inode *inode;
     char *text = calloc(1, DUMP_BYTES);
     assert_int_equal(fixture_lookup(fx, top, &inode), GFS_OK);
-    dump(fx, inode, "", text);
+    dump(fx, inode, "", &(struct met){0}, text);
     assert_true(strlen(text) < DUMP_BYTES - 1);
     return text;
 }
@@ -210,11 +243,14 @@ static void begin_round(struct world *world)
     struct fixture *fx = &world->fx;
     fixture_open(fx);
     assert_int_equal(fixture_mkdir(fx, "/d", false), GFS_OK);
+    assert_int_equal(fixture_mkdir(fx, "/o", false), GFS_OK);
     world->snapshot = (struct ns_snapshot){.built = true}; /* none */
     for (int i = 0; i < 100; i++) {
-        char path[PATH_BYTES];
+        char path[PATH_BYTES], other[PATH_BYTES];
         draw_path(world, path);
+        draw_path(world, other);
         make(world, path, draw(world, 2) == 0);
+        link_to(world, path, other);
         change_file(world, path);
     }
     assert_int_equal(ns_snapshot_begin(fx->ns, RESOLVED(fx->ns, "/d", 2), RESOLVED(fx->ns, "/s", 2),
