@@ -308,10 +308,15 @@ static enum gfs_err put_segment(struct follow *follow, const struct follow_key *
 
 static enum gfs_err put_past(struct follow *follow, const struct follow_key *key)
 {
-    const struct past_table *table = &follow->ns->past;
+    struct past_table *table = &follow->ns->past;
     uint64_t seq = is_numbered(key) ? number_of(key) : 0;
     if (seq != 0 && past_find(table, seq) != NULL) {
         return GFS_OK; /* past_leaves has seen to it */
+    }
+    /* A leader that has restarted numbers on from the newest record that is left. */
+    if (seq != 0 && seq < table->next_seq &&
+        past_behind(table, &(struct past_place){.seq = seq}) == NULL) {
+        table->next_seq = seq;
     }
     if (seq != 0 && seq < table->next_seq) {
         return image_damage(&follow->image, &key->record, "a record of the past comes late");

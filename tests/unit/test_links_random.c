@@ -12,7 +12,8 @@
 
 #define ROUNDS     12U
 #define STEPS      1500U
-#define NAMES      3U
+#define NAMES      4U
+#define DEPTH_MAX  3U
 #define PATH_BYTES 16U
 #define OPEN_MAX   4U
 #define FILES_MAX  512U
@@ -21,7 +22,8 @@ struct world {
     struct fixture fx;
     struct follower follower;
     uint64_t random;
-    uint64_t open[OPEN_MAX]; /* inode ids; 0: free */
+    uint64_t open[OPEN_MAX];     /* inode ids; 0: free */
+    char removed[4][PATH_BYTES]; /* some recent paths */
     uint64_t links, exchanges, restored, orphan_writes;
 };
 
@@ -31,12 +33,15 @@ static uint64_t draw(struct world *world, uint64_t below)
     return world->random % below;
 }
 
+/* Mostly goes down as far as there are directories, so that operations succeed. */
 static void draw_path(struct world *world, char ret_path[PATH_BYTES])
 {
-    uint64_t depth = 1 + draw(world, 3);
-    for (uint64_t i = 0; i < depth; i++) {
-        sprintf(ret_path + 2 * i, "/%c", (char)('a' + draw(world, NAMES)));
-    }
+    struct inode *inode = NULL;
+    size_t bytes = 0;
+    do {
+        bytes += (size_t)sprintf(ret_path + bytes, "/%c", (char)('a' + draw(world, NAMES)));
+    } while (bytes < 2 * (size_t)DEPTH_MAX && draw(world, 6) != 0 &&
+             fixture_lookup(&world->fx, ret_path, &inode) == GFS_OK && inode->is_dir);
 }
 
 static const struct ns_bin *draw_bin(struct world *world)
@@ -102,16 +107,17 @@ static enum gfs_err change_names(struct world *world, const char *path, const ch
     const struct ns_bin *bin = draw_bin(world);
     struct inode *inode;
     enum gfs_err err;
-    switch (draw(world, 16)) {
+    switch (draw(world, 20)) {
     case 0:
     case 1:
+        return strlen(path) < 6 ? fixture_mkdir(fx, path, false) : GFS_OK;
     case 2:
-        return fixture_mkdir(fx, path, false);
     case 3:
+        return strlen(path) > 2 ? fixture_create(fx, path, true, false, &inode) : GFS_OK;
     case 4:
-        return fixture_create(fx, path, true, false, &inode);
     case 5:
     case 6:
+        snprintf(world->removed[draw(world, 4)], PATH_BYTES, "%s", path);
         return ns_remove(fx->ns, from, false, true, bin, fx->now_ms, &fx->changes);
     case 7:
         return ns_rename(fx->ns, from, to, false, bin, bin, fx->now_ms, &fx->changes);
@@ -120,6 +126,8 @@ static enum gfs_err change_names(struct world *world, const char *path, const ch
         world->exchanges += err == GFS_OK;
         return err;
     case 9:
+    case 10:
+        path = draw(world, 3) != 0 ? world->removed[draw(world, 4)] : path;
         world->restored += undelete(fx, path, draw(world, 2) ? other : NULL, true) == GFS_OK;
         return GFS_OK; /* it may fail after a change */
     default:
@@ -284,7 +292,7 @@ static void test_counts_are_exact_on_leader_follower_and_after_a_load(void **sta
     uint64_t rounds = text != NULL ? strtoul(text, NULL, 10) : ROUNDS;
     struct world world = {0};
     for (uint64_t round = 0; round < rounds; round++) {
-        world.random = round;
+        world.random = round << 32;
         fixture_open(&world.fx);
         follower_open(&world.follower, &world.fx);
         for (uint32_t i = 0; i < STEPS; i++) {
