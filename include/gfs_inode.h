@@ -94,6 +94,17 @@ GFS_API enum gfs_err gfs_stat_at(struct gfs *fs, uint64_t base, const char *path
                                  struct gfs_inode_attr *ret_attr,
                                  const struct gfs_call *call) GFS_MUST_CHECK;
 
+/*
+ * gfs_stat and gfs_readdir with these attributes as well. Unlike the other calls here, they follow
+ * no links, begin no session and work with an older master, which gives a `change` of 0, one link
+ * and whole milliseconds. The mode of a struct gfs_attr has the type of links and special files
+ * only.
+ */
+GFS_API enum gfs_err gfs_stat_inode(struct gfs *fs, const char *path, struct gfs_attr *ret_attr,
+                                    struct gfs_inode_attr *ret_inode) GFS_MUST_CHECK;
+GFS_API enum gfs_err gfs_readdir_inode(struct gfs_dir *dir, struct gfs_dirent *ret_entry,
+                                       struct gfs_inode_attr *ret_inode) GFS_MUST_CHECK;
+
 enum gfs_set_flags {
     GFS_SET_MODE = 1, /* the permission bits; the type is ignored */
     GFS_SET_UID = 2,

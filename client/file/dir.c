@@ -7,10 +7,15 @@
 
 #define DIR_PAGE_ENTRIES 1000
 
+struct dir_entry {
+    struct gfs_dirent plain;
+    struct gfs_inode_attr inode;
+};
+
 struct dir_page {
     size_t count;
     bool more;
-    struct gfs_dirent *entries; /* then the names, in the same block */
+    struct dir_entry *entries; /* then the names, in the same block */
     /* with at_ms: where the next page begins */
     char after[GFS_NAME_MAX_BYTES + 1];
     uint64_t seq;
@@ -46,20 +51,23 @@ static enum gfs_err page_take(void *arg, const ProtobufCMessage *msg)
     for (size_t i = 0; i < reply->n_entries; i++) {
         if (!name_is_good(&reply->entries[i]->name))
             return GFS_ERR_PROTO;
-        bytes += sizeof(struct gfs_dirent) + reply->entries[i]->name.len + 1;
+        bytes += sizeof(struct dir_entry) + reply->entries[i]->name.len + 1;
     }
-    struct gfs_dirent *entries = malloc(bytes);
+    struct dir_entry *entries = malloc(bytes);
     if (entries == NULL)
         return GFS_ERR_NO_MEMORY;
     char *names = (char *)(entries + reply->n_entries);
     for (size_t i = 0; i < reply->n_entries; i++) {
         const Gfs__DirEntry *entry = reply->entries[i];
-        enum gfs_err err = attr_take(entry->attr, &entries[i].attr);
+        enum gfs_err err = attr_take(entry->attr, &entries[i].plain.attr);
+        if (err == GFS_OK) {
+            err = attr_take_inode(entry->attr, &entries[i].inode);
+        }
         if (err != GFS_OK) {
             free(entries);
             return err;
         }
-        entries[i].name = names;
+        entries[i].plain.name = names;
         memcpy(names, entry->name.data, entry->name.len);
         names[entry->name.len] = '\0';
         names += entry->name.len + 1;
@@ -99,7 +107,7 @@ static enum gfs_err page_fetch(struct gfs_dir *dir)
     dir->page = page;
     dir->next = 0;
     if (page.count > 0)
-        strcpy(dir->after, page.entries[page.count - 1].name);
+        strcpy(dir->after, page.entries[page.count - 1].plain.name);
     return GFS_OK;
 }
 
@@ -143,14 +151,15 @@ static enum gfs_err past_fetch(struct gfs_dir *dir, bool past)
 
 static int by_name(const void *a, const void *b)
 {
-    return strcmp(((const struct gfs_dirent *)a)->name, ((const struct gfs_dirent *)b)->name);
+    return strcmp(((const struct dir_entry *)a)->plain.name,
+                  ((const struct dir_entry *)b)->plain.name);
 }
 
 /* All of the listing becomes one page, each name once. */
 static enum gfs_err past_join(struct gfs_dir *dir)
 {
     const struct dir_past *all = &dir->past;
-    struct gfs_dirent *entries = malloc((all->count + 1) * sizeof(*entries));
+    struct dir_entry *entries = malloc((all->count + 1) * sizeof(*entries));
     if (entries == NULL)
         return failure_set(GFS_ERR_NO_MEMORY, "list %s: out of memory", dir->path);
     size_t count = 0, kept = 0;
@@ -161,7 +170,7 @@ static enum gfs_err past_join(struct gfs_dir *dir)
     }
     qsort(entries, count, sizeof(*entries), by_name);
     for (size_t i = 0; i < count; i++)
-        if (kept == 0 || strcmp(entries[kept - 1].name, entries[i].name) != 0)
+        if (kept == 0 || strcmp(entries[kept - 1].plain.name, entries[i].plain.name) != 0)
             entries[kept++] = entries[i];
     dir->page = (struct dir_page){.count = kept, .entries = entries};
     return GFS_OK;
@@ -200,6 +209,12 @@ enum gfs_err gfs_opendir(struct gfs *fs, const char *path, struct gfs_dir **ret_
 
 enum gfs_err gfs_readdir(struct gfs_dir *dir, struct gfs_dirent *ret_entry)
 {
+    return gfs_readdir_inode(dir, ret_entry, NULL);
+}
+
+enum gfs_err gfs_readdir_inode(struct gfs_dir *dir, struct gfs_dirent *ret_entry,
+                               struct gfs_inode_attr *ret_inode)
+{
     while (dir->next == dir->page.count) {
         if (!dir->page.more)
             return failure_set(GFS_ERR_NOT_FOUND, "list %s: no more entries", dir->path);
@@ -207,7 +222,9 @@ enum gfs_err gfs_readdir(struct gfs_dir *dir, struct gfs_dirent *ret_entry)
         if (err != GFS_OK)
             return err;
     }
-    *ret_entry = dir->page.entries[dir->next++];
+    const struct dir_entry *entry = &dir->page.entries[dir->next++];
+    *ret_entry = entry->plain;
+    attr_give_inode(&entry->inode, ret_inode);
     return GFS_OK;
 }
 

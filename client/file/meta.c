@@ -9,13 +9,22 @@
 #include "file.h"
 #include "master.pb-c.h"
 
+struct lookup_reply {
+    struct gfs_attr attr;
+    bool wants_inode;
+    struct gfs_inode_attr inode;
+};
+
 static enum gfs_err lookup_take(void *arg, const ProtobufCMessage *msg)
 {
-    return attr_take(((const Gfs__LookupReply *)msg)->attr, arg);
+    const Gfs__Attr *attr = ((const Gfs__LookupReply *)msg)->attr;
+    struct lookup_reply *reply = arg;
+    enum gfs_err err = attr_take(attr, &reply->attr);
+    return err == GFS_OK && reply->wants_inode ? attr_take_inode(attr, &reply->inode) : err;
 }
 
 static enum gfs_err lookup(struct gfs *fs, const char *what, const char *path,
-                           struct gfs_attr *ret_attr)
+                           struct gfs_attr *ret_attr, struct gfs_inode_attr *ret_inode)
 {
     enum gfs_err err = call_check_path(what, path);
     if (err != GFS_OK)
@@ -24,23 +33,34 @@ static enum gfs_err lookup(struct gfs *fs, const char *what, const char *path,
     msg.path = call_bytes(path);
     msg.at_ms = fs->opts.at_ms;
     msg.shadow_ms = fs_shadow_ms(fs);
-    struct gfs_attr attr = {0};
+    struct lookup_reply reply = {.wants_inode = ret_inode != NULL};
     struct call call = {.type = GFS_MSG_LOOKUP,
                         .msg = &msg.base,
                         .take = lookup_take,
-                        .arg = &attr,
+                        .arg = &reply,
                         .what = what,
                         .path = path,
                         .reads = true};
     err = call_master(fs, &call);
-    if (err == GFS_OK)
-        *ret_attr = attr;
-    return err;
+    if (err != GFS_OK) {
+        return err;
+    }
+    if (ret_attr != NULL) {
+        *ret_attr = reply.attr;
+    }
+    attr_give_inode(&reply.inode, ret_inode);
+    return GFS_OK;
 }
 
 enum gfs_err gfs_stat(struct gfs *fs, const char *path, struct gfs_attr *ret_attr)
 {
-    return lookup(fs, "stat", path, ret_attr);
+    return lookup(fs, "stat", path, ret_attr, NULL);
+}
+
+enum gfs_err gfs_stat_inode(struct gfs *fs, const char *path, struct gfs_attr *ret_attr,
+                            struct gfs_inode_attr *ret_inode)
+{
+    return lookup(fs, "stat", path, ret_attr, ret_inode);
 }
 
 enum gfs_err gfs_mkdir(struct gfs *fs, const char *path, uint32_t mode, bool parents)
@@ -202,7 +222,7 @@ enum gfs_err gfs_truncate(struct gfs *fs, const char *path, uint64_t size_bytes)
     if (fs->opts.at_ms != 0)
         return failure_set(GFS_ERR_INVAL, "truncate %s: a view of an earlier time is read-only",
                            path);
-    enum gfs_err err = lookup(fs, "truncate", path, &attr);
+    enum gfs_err err = lookup(fs, "truncate", path, &attr, NULL);
     if (err != GFS_OK)
         return err;
     if (attr.type != GFS_TYPE_FILE)

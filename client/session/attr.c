@@ -18,6 +18,8 @@ enum gfs_err attr_take(const Gfs__Attr *attr, struct gfs_attr *ret_attr)
                  attr->chunk_size > GFS_CHUNK_SIZE_MAX_BYTES ||
                  (attr->chunk_size & (attr->chunk_size - 1)) != 0))
         return GFS_ERR_PROTO;
+    bool is_special = S_ISFIFO(attr->format) || S_ISSOCK(attr->format) || S_ISBLK(attr->format) ||
+                      S_ISCHR(attr->format);
     *ret_attr = (struct gfs_attr){
         .inode = attr->inode,
         .type = file ? GFS_TYPE_FILE : GFS_TYPE_DIR,
@@ -26,7 +28,7 @@ enum gfs_err attr_take(const Gfs__Attr *attr, struct gfs_attr *ret_attr)
         .chunk_size_bytes = attr->chunk_size,
         .chunk_count = attr->chunk_count,
         .entry_count = attr->entry_count,
-        .mode = attr->mode,
+        .mode = attr->mode | (is_special ? attr->format & S_IFMT : 0),
         .uid = attr->uid,
         .gid = attr->gid,
         .mtime_ms = attr->mtime_ms,
