@@ -13,12 +13,14 @@ docs/python.md tells the rest. For pandas and everybody else who knows fsspec th
 from ._version import VERSION as __version__
 from .client import Client, connect
 from .errors import (BadRecordError, ExistsError, GfsError, IsDirError, NotDirError, NotFoundError,
-                     RefusedError, TimedOutError, UnreachableError)
+                     RefusedError, SessionExpiredError, TimedOutError, UnreachableError, WouldBlockError)
 from .file import RawFile
+from .locks import flock, locked, lockf
 from .values import (AclEntry, AclKind, Attr, Chunk, Entry, FileType, OpenFlags, Record, Replica,
                      ReplicaState, RequestStats, Scrub, Server, ServerDuty, Statfs, Stats)
 
 __all__ = ["AclEntry", "AclKind", "Attr", "BadRecordError", "Chunk", "Client", "Entry", "ExistsError",
            "FileType", "GfsError", "IsDirError", "NotDirError", "NotFoundError", "OpenFlags", "RawFile",
            "Record", "RefusedError", "Replica", "ReplicaState", "RequestStats", "Scrub", "Server", "ServerDuty",
-           "Statfs", "Stats", "TimedOutError", "UnreachableError", "__version__", "connect"]
+           "SessionExpiredError", "Statfs", "Stats", "TimedOutError", "UnreachableError", "WouldBlockError",
+           "__version__", "connect", "flock", "locked", "lockf"]

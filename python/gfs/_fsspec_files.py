@@ -19,7 +19,9 @@ def info_of(path: str, attr: Attr) -> dict[str, Any]:
     return {
         "name": path,
         "size": attr.size_bytes,
-        "type": "directory" if attr.is_dir else "file",
+        "type": "directory" if attr.is_dir else "link" if attr.is_symlink else
+                "other" if attr.is_special else "file",
+        "islink": attr.is_symlink,
         "mtime": attr.mtime_ms / 1000,
         "created": attr.ctime_ms / 1000,
         "mode": attr.mode,

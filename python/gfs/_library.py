@@ -108,6 +108,19 @@ CALLS = {
     "gfs_stats": (P, P),
     "gfs_trace_begin": (P,),
     "gfs_trace_end": (P, P),
+    "gfs_stat_at": (P, U64, T, P, P),
+    "gfs_setattr_at": (P, U64, T, P, U32, P, P),
+    "gfs_getxattr_at": (P, U64, T, T, P, P, P),
+    "gfs_listxattr_at": (P, U64, T, P, P, P),
+    "gfs_setxattr_at": (P, U64, T, T, P, SIZE, U32, P),
+    "gfs_removexattr_at": (P, U64, T, T, P),
+    "gfs_mknod_at": (P, U64, T, U32, U64, P, P),
+    "gfs_symlink_at": (P, U64, T, T, P, P),
+    "gfs_readlink_at": (P, U64, T, P, P),
+    "gfs_link_at": (P, U64, T, U64, T, P, P),
+    "gfs_open_at": (P, U64, T, INT, P, P, P, P),
+    "gfs_setlk": (P, P, U32, P),
+    "gfs_cancel_new": (P, P),
 }
 
 # The others: what they return, then what they take.
@@ -122,6 +135,8 @@ OTHERS = {
     "gfs_backup_close": (None, P),
     "gfs_trash_close": (None, P),
     "gfs_whatif_release": (None, P),
+    "gfs_cancel": (None, P),
+    "gfs_cancel_free": (None, P),
     "gfs_free": (None, P),
     "gfs_last_error": (T,),
     "gfs_version": (T,),

@@ -58,6 +58,19 @@ def replacement(path: str, mode: int, root: str | None = None) -> Iterator[Binar
             raise
 
 
+def symlink(target: str | bytes, path: str, root: str | None) -> None:
+    """Replaces `path` by a symbolic link."""
+    above, name = os.path.split(path)
+    temporary = f".gfs-{secrets.token_hex(8)}"
+    with directory(above, root) as parent:
+        os.symlink(target, temporary, dir_fd=parent)
+        try:
+            os.rename(temporary, name, src_dir_fd=parent, dst_dir_fd=parent)
+        except BaseException:
+            os.unlink(temporary, dir_fd=parent)
+            raise
+
+
 def check_unchanged(descriptor: int, before: os.stat_result, path: str) -> None:
     after = os.fstat(descriptor)
     changed = (after.st_size, after.st_mtime_ns) != (before.st_size, before.st_mtime_ns)

@@ -61,7 +61,7 @@ def expand(fs: Any, paths: Any, recursive: bool = False, maxdepth: int | None = 
             matches = {} if recursive and not fs.exists(name) else {name: {}}
         found.update(matches)
         for match, info in matches.items() if recursive and depth != 0 else ():
-            if info.get("type") != "file":
+            if info.get("type", "directory") == "directory":
                 found.update(fs.find(match, maxdepth=depth, withdirs=True, detail=True))
     if not found:
         raise FileNotFoundError(errno.ENOENT, "nothing is there or matches", str(paths))

@@ -17,6 +17,8 @@ from ._struct import take, take_array, text
 from .admin import Admin
 from .errors import GfsError
 from .file import Buffered, RawFile, open_file
+from .inodes import Inodes, umask
+from .locks import locked
 from .values import (AclEntry, Attr, Chunk, Entry, Identity, OpenFlags, Record, Right, Scrub, Server,
                      Statfs, Stats)
 
@@ -48,13 +50,9 @@ def check_options(options: dict[str, Any]) -> None:
 
 def _new_mode(most: int) -> int:
     """For what is made without a mode. With the usual umask 0, which leaves it to the cluster and to
-    the directory's default ACL. os.umask cannot ask without changing it for all threads."""
-    with contextlib.suppress(OSError), open("/proc/self/status", "rb") as status:
-        for line in status:
-            if line.startswith(b"Umask:"):
-                umask = int(line.split()[1], 8)
-                return 0 if umask == 0o022 else most & ~umask
-    return 0
+    the directory's default ACL."""
+    mask = umask()
+    return 0 if mask == 0o022 else most & ~mask
 
 
 class _CCreateOptions(Structure):
@@ -68,7 +66,7 @@ class _CDirent(Structure):
     _fields_ = [("name", c_char_p), ("attr", Attr.C)]
 
 
-class Client(Admin):
+class Client(Admin, Inodes):
     """A connection. Threads may share it; pickled, it is its address and options, and connects anew
     where it is unpickled. Also a context manager; files that are still open keep the connection."""
 
@@ -122,20 +120,31 @@ class Client(Admin):
 
     # ---- files --------------------------------------------------------------------------------------
     def open(self, path: Path, mode: str = "r", buffering: int = -1, *, goal: int = 0,
-             chunk_size: int = 0, permissions: int = 0, **text_options: Any) -> io.IOBase:
+             chunk_size: int = 0, permissions: int = 0, session: bool = False,
+             **text_options: Any) -> io.IOBase:
         """As Python's own open, with its modes. `goal` (replicas), `chunk_size` and `permissions`
-        count when the file is made. For one that shall appear complete or not at all: `atomic`."""
+        count when the file is made. For one that shall appear complete or not at all: `atomic`.
+        With `session`, symbolic links are followed, and the file can be locked and outlives its names."""
         options = _CCreateOptions(goal=goal, chunk_size_bytes=chunk_size,
                                   mode=permissions or (0 if "r" in mode else _new_mode(0o666)))
-        return open_file(self._handle, os.fsdecode(path), mode, buffering, text_options, options)
+        return open_file(self._handle, os.fsdecode(path), mode, buffering, text_options, options, session)
 
     def open_raw(self, path: Path, flags: OpenFlags = OpenFlags.READ, *, goal: int = 0,
-                 chunk_size: int = 0, permissions: int = 0, expected_bytes: int = 0) -> RawFile:
+                 chunk_size: int = 0, permissions: int = 0, expected_bytes: int = 0,
+                 session: bool = False) -> RawFile:
         """Without a buffer of Python's, and with every flag of gfs.h."""
         if flags & OpenFlags.CREATE:
             permissions = permissions or _new_mode(0o666)
         options = _CCreateOptions(expected_bytes, goal, chunk_size, permissions)
-        return RawFile(self._handle, os.fsdecode(path), flags, options)
+        return RawFile(self._handle, os.fsdecode(path), flags, options, session)
+
+    @contextlib.contextmanager
+    def lock(self, path: Path, *, shared: bool = False, timeout: float | None = None) -> Iterator[RawFile]:
+        """Opens a file for reading and writing, creating it if needed, and holds a flock on it for a
+        `with` block. The options are those of gfs.locked."""
+        flags = OpenFlags.READ | OpenFlags.WRITE | OpenFlags.CREATE
+        with self.open_raw(path, flags, session=True) as file, locked(file, shared=shared, timeout=timeout):
+            yield file
 
     @contextlib.contextmanager
     def atomic(self, path: Path, mode: str = "wb", **options: Any) -> Iterator[io.IOBase]:

@@ -46,16 +46,27 @@ class BadRecordError(GfsError, ValueError):
     pass
 
 
+class WouldBlockError(GfsError, BlockingIOError):
+    """Another file holds the lock."""
+
+
+class SessionExpiredError(GfsError):
+    """The file's locks are lost, and its unsynced writes may be. Close it and open it again."""
+
+
 CLASSES = {
     "NOT_FOUND": NotFoundError,
     "EXISTS": ExistsError,
     "NOT_DIR": NotDirError,
     "IS_DIR": IsDirError,
     "PERM": RefusedError,
+    "ACCESS": RefusedError,
     "UNSAFE": RefusedError,
     "TIMEOUT": TimedOutError,
     "CONN": UnreachableError,
     "BAD_RECORD": BadRecordError,
+    "WOULD_BLOCK": WouldBlockError,
+    "SESSION_EXPIRED": SessionExpiredError,
 }
 
 

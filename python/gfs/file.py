@@ -8,6 +8,7 @@ import threading
 from ctypes import byref, c_char_p, c_size_t, c_uint64, c_void_p, string_at
 from typing import Any, Callable, Iterator
 
+from . import _inode_structs
 from ._calls import Buffer, Handle, call, check, interruptible, new_bytes, path_bytes, read_bytes
 from ._checks import Structure, in_range
 from ._library import lib
@@ -45,6 +46,17 @@ class _CRange(Structure):
     _fields_ = [("offset", c_uint64), ("buf", c_char_p), ("len_bytes", c_size_t)]
 
 
+def _open_in_session(client: int, name: bytes, flags: OpenFlags, options: Any, file: c_void_p) -> int:
+    new = None
+    if options and any(getattr(options, field) for field, _ in options._fields_):
+        new = byref(_inode_structs.NewFile(
+            mode=(options.mode or 0o644) & 0o7777, goal=options.goal,
+            chunk_size_bytes=options.chunk_size_bytes, expected_bytes=options.expected_bytes))
+    follows = not flags & (OpenFlags.EXCLUSIVE | OpenFlags.ATOMIC)
+    how = _inode_structs.Call(flags=_inode_structs.CALL_FOLLOW if follows else 0)
+    return lib.gfs_open_at(client, 0, name, flags, new, byref(file), None, byref(how))
+
+
 class RawFile(io.RawIOBase):
     """An open file without a buffer of Python's. Threads may share it; `read` and `write` share one
     position, `pread` and `pwrite` have none. What was written is durable after `sync` or `close`.
@@ -52,8 +64,10 @@ class RawFile(io.RawIOBase):
     With OpenFlags.ATOMIC it has no name until `publish`; closed without that it never had one.
     """
 
-    def __init__(self, client: Handle, path: str, flags: OpenFlags, options: Any = None):
+    def __init__(self, client: Handle, path: str, flags: OpenFlags, options: Any = None,
+                 session: bool = False):
         super().__init__()
+        self.in_session = session
         self.name = path
         self.flags = flags
         self._position = 0
@@ -64,8 +78,8 @@ class RawFile(io.RawIOBase):
             file = c_void_p()
             pointer = client.enter()
             try:
-                check(lib.gfs_open(pointer, name, flags, byref(options) if options else None,
-                                   byref(file)))
+                check(_open_in_session(pointer, name, flags, options, file) if session else
+                      lib.gfs_open(pointer, name, flags, byref(options) if options else None, byref(file)))
                 return Handle(file.value, lib.gfs_abandon, f"file {path}", client)
             finally:
                 client.leave()
@@ -127,17 +141,18 @@ class RawFile(io.RawIOBase):
         return buffer.size
 
     def truncate(self, size: int | None = None) -> int:
-        """At the position, if not told where. It goes by the file's name, which must still be that of this
-        file."""
+        """At the position, if not told where. Outside a session, the file's name must still be that of
+        this file."""
         self._need("truncate", OpenFlags.WRITE)
         if self.flags & OpenFlags.ATOMIC:
             raise io.UnsupportedOperation(f"{self.name} has no name yet: it cannot be truncated")
         size = self._position if size is None else size
         self.sync()
-        named, name = Attr.C(), path_bytes(self.name)
-        call(lib.gfs_stat, self._handle.parent, name, byref(named))
-        if take(named, Attr).inode != self.stat().inode:
-            raise io.UnsupportedOperation(f"{self.name} is another file by now: it is not truncated")
+        if not self.in_session:
+            named, name = Attr.C(), path_bytes(self.name)
+            call(lib.gfs_stat, self._handle.parent, name, byref(named))
+            if take(named, Attr).inode != self.stat().inode:
+                raise io.UnsupportedOperation(f"{self.name} is another file by now: it is not truncated")
         call(lib.gfs_ftruncate, self._handle, size)
         return size
 
@@ -300,9 +315,9 @@ class Buffered(io.BufferedIOBase):
 
 
 def open_file(client: Handle, path: str, mode: str, buffering: int, text: dict,
-              options: Any) -> io.IOBase:
+              options: Any, session: bool = False) -> io.IOBase:
     """io.open, for a file of the cluster."""
-    raw = RawFile(client, path, mode_flags(mode), options)
+    raw = RawFile(client, path, mode_flags(mode), options, session)
     if "a" in mode:
         raw.seek(0, io.SEEK_END)
     if buffering == 0:

@@ -12,11 +12,13 @@ from __future__ import annotations
 
 import contextlib
 import datetime
+import errno
 import functools
 import io
 import os
 import secrets
 import threading
+import warnings
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Callable
 
@@ -423,15 +425,35 @@ class GFSFileSystem(AbstractFileSystem):
         pairs = _paths.transfers(LocalFileSystem(), lpath, self, rpath, recursive, maxdepth)
         _transfer(self.put_file, pairs, callback, kwargs)
 
+    def _link_target(self, path: str) -> str | bytes | None:
+        """None: the master is of an older release, where a link is only a file."""
+        try:
+            return self.client.readlink(path)
+        except OSError as error:
+            if error.errno != errno.EOPNOTSUPP:
+                raise
+            return None
+
     def get_file(self, rpath: Any, lpath: Any, callback: Any = _DEFAULT_CALLBACK, outfile: Any = None,
                  root: str | None = None, **kwargs: Any) -> None:
         """Into a local file or a file-like object, through one buffer. No link below `root` is followed."""
+        rpath = self._strip_protocol(rpath)
+        kind = self.info(rpath)["type"]
+        is_in_tree = not isfilelike(lpath) and root is not None and os.fspath(lpath) != root
+        if kind == "other" and is_in_tree:
+            warnings.warn(f"{rpath}: a special file, left out; gfsctl get -r copies it", stacklevel=2)
+            return
+        if kind == "link" and (link := self._link_target(rpath)):
+            if is_in_tree:
+                _local_files.symlink(link, os.fspath(lpath), root)
+                return
+            rpath = self.client.realpath(rpath)
         if isfilelike(lpath):
             outfile = lpath
-        elif self.isdir(rpath):
+        elif kind == "directory":
             with _local_files.directory(os.fspath(lpath), root):
                 return
-        with self.client.open_raw(self._strip_protocol(rpath)) as source:
+        with self.client.open_raw(rpath) as source:
             attr = source.stat()
             callback.set_size(attr.size_bytes)
             with (contextlib.nullcontext(outfile) if outfile is not None else

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import enum
+import stat
 from ctypes import c_bool, c_char, c_int, c_int64, c_size_t, c_uint32, c_uint64
 from typing import Annotated, NamedTuple
 
@@ -63,6 +64,15 @@ class Attr:
     @property
     def is_dir(self) -> bool:
         return self.type == FileType.DIR
+
+    @property
+    def is_symlink(self) -> bool:
+        return stat.S_ISLNK(self.mode)
+
+    @property
+    def is_special(self) -> bool:
+        """A FIFO, socket or device; stat.S_ISFIFO(mode) and the like tell which."""
+        return stat.S_IFMT(self.mode) in (stat.S_IFIFO, stat.S_IFSOCK, stat.S_IFBLK, stat.S_IFCHR)
 
 
 class Entry(NamedTuple):

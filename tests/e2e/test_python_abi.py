@@ -10,7 +10,7 @@ from daemon import ROOT
 
 sys.path.insert(0, os.path.join(ROOT, "python"))
 
-from gfs import _library, admin, admin_values, client, file, values  # noqa: E402
+from gfs import _inode_structs, _library, admin, admin_values, client, file, values  # noqa: E402
 
 # Names that Python keeps for itself.
 RENAMED = {
@@ -27,18 +27,23 @@ PRIVATE = {
     "gfs_record": file._CRecord,
     "gfs_range": file._CRange,
     "gfs_policy_change": admin._CPolicyChange,
+    "gfs_call": _inode_structs.Call,
+    "gfs_inode_attr": _inode_structs.InodeAttr,
+    "gfs_new_file": _inode_structs.NewFile,
+    "gfs_lock": _inode_structs.Lock,
 }
 ENUMS = {
     "GFS_TYPE": values.FileType, "GFS_OPEN": values.OpenFlags, "GFS_REPLICA": values.ReplicaState,
     "GFS_SERVER": values.ServerDuty, "GFS_ORIGIN": admin_values.Origin,
     "GFS_OPTION": admin_values.OptionSource, "GFS_EVENT": admin_values.EventLevel,
     "GFS_FOUND": admin_values.Found, "GFS_MISCOUNT": admin_values.MiscountKind,
+    "GFS_LOCK": _inode_structs.LockType,
 }
 
 
 def header_text():
     text = ""
-    for name in ("gfs_err.h", "gfs.h", "gfs_admin.h"):
+    for name in ("gfs_err.h", "gfs.h", "gfs_admin.h", "gfs_inode.h"):
         with open(os.path.join(ROOT, "include", name)) as header:
             text += header.read()
     return re.sub(r"/\*.*?\*/", "", text, flags=re.S)
@@ -62,9 +67,11 @@ def test_structs_and_enums(folder):
             checks.append((f"offsetof(struct {name}, {there})", getattr(made, field).offset))
     for prefix, cls in ENUMS.items():
         checks += [(f"{prefix}_{member.name}", member.value) for member in cls]
+    checks += [(f"GFS_{name}", value) for name, value in vars(_inode_structs).items()
+               if name.isupper()]
     source, program = os.path.join(folder, "abi.c"), os.path.join(folder, "abi")
     with open(source, "w") as out:
-        out.write("#include <stddef.h>\n#include <stdio.h>\n#include <gfs.h>\nint main(void)\n{\n")
+        out.write("#include <stddef.h>\n#include <stdio.h>\n#include <gfs_inode.h>\nint main(void)\n{\n")
         out.writelines(f'    printf("%zu\\n", (size_t){what});\n' for what, _ in checks)
         out.write("}\n")
     subprocess.run(["gcc", "-I", os.path.join(ROOT, "include"), "-o", program, source], check=True)

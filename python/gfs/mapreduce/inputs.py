@@ -63,7 +63,7 @@ def input_files(client: Client, inputs: list[str]) -> Iterator[tuple[str, Attr]]
             yield path, attr
             continue
         for entry in client.scandir(path):
-            if not entry.name.startswith((".", "_")):
+            if not entry.name.startswith((".", "_")) and not entry.attr.is_special:
                 below = f"{path.rstrip('/')}/{entry.name}"
                 yield from input_files(client, [below]) if entry.attr.is_dir else [(below, entry.attr)]
 
