@@ -54,7 +54,9 @@ const struct args_option args_options[CTL_OPTION_COUNT] = {
     [CTL_OPTION_ONCE] = {0, "once", NULL, "print once, after a second, and exit"},
     [CTL_OPTION_IGNORE] = {'f', "force", NULL, "ignore missing files"},
     [CTL_OPTION_NAME] = {0, "name", "PATTERN", "match names against '*.log', 'a?c', '[0-9]*'"},
-    [CTL_OPTION_TYPE] = {0, "type", "f|d|l", "match only files, directories or symbolic links"},
+    [CTL_OPTION_TYPE] = {0, "type", "f|d|l|p|s|b|c",
+                         "match only files, directories, symbolic links, FIFOs, sockets, block or "
+                         "character devices"},
     [CTL_OPTION_SIZE] = {0, "size", "+SIZE|-SIZE",
                          "match files larger (+) or smaller (-) than SIZE: +100M"},
     [CTL_OPTION_NEWER] = {0, "newer", "TIME",
@@ -80,6 +82,21 @@ const struct args_option args_options[CTL_OPTION_COUNT] = {
     [CTL_OPTION_IS_DIR] = {'d', "directory", NULL, "true if PATH is a directory"},
     [CTL_OPTION_IS_FILE] = {'f', "file", NULL, "true if PATH is a file"},
     [CTL_OPTION_IS_EMPTY] = {'z', "empty", NULL, "true if PATH is an empty file"},
+    [CTL_OPTION_IS_LINK] = {'L', "link", NULL, "true if PATH is a symbolic link"},
+    [CTL_OPTION_SYMBOLIC] = {'s', "symbolic", NULL, "make symbolic links instead of hard links"},
+    [CTL_OPTION_REPLACE_LINK] = {'n', "no-dereference", NULL,
+                                 "treat a PATH that is a link to a directory as a file"},
+    [CTL_OPTION_CANONICAL] = {'f', "canonicalize", NULL,
+                              "follow all links; the last component need not exist"},
+    [CTL_OPTION_XATTR] = {'n', "name", "NAME", "the attribute, such as user.comment"},
+    [CTL_OPTION_VALUE] = {'v', "value", "VALUE", "its new value (default: empty)"},
+    [CTL_OPTION_REMOVE_XATTR] = {'x', "remove", "NAME", "remove this attribute"},
+    [CTL_OPTION_DUMP] = {'d', "dump", NULL, "print the values too"},
+    [CTL_OPTION_MATCH] = {'m', "match", "REGEX", "names to list; - means all (default: user.*)"},
+    [CTL_OPTION_ENCODING] = {'e', "encoding", "text|hex|base64", "how to print values"},
+    [CTL_OPTION_ONLY_VALUES] = {0, "only-values", NULL,
+                                "print only the values, raw unless to a terminal"},
+    [CTL_OPTION_LINK_ITSELF] = {'h', "no-dereference", NULL, "do not follow a symbolic link"},
     [CTL_OPTION_ASK] = {'I', "ask", NULL,
                         "at a terminal, ask once before removing trees or more than three names"},
     [CTL_OPTION_SUM] = {'s', "summarize", NULL, "print only a total for each PATH"},
@@ -218,7 +235,15 @@ static const char **args_text(struct ctl *ctl, enum ctl_option option)
     case CTL_OPTION_TO:
         return &ctl->to;
     case CTL_OPTION_NAME:
+    case CTL_OPTION_XATTR:
+    case CTL_OPTION_REMOVE_XATTR:
         return &ctl->name;
+    case CTL_OPTION_VALUE:
+        return &ctl->value;
+    case CTL_OPTION_MATCH:
+        return &ctl->match;
+    case CTL_OPTION_ENCODING:
+        return &ctl->encoding;
     case CTL_OPTION_TYPE:
         return &ctl->type;
     case CTL_OPTION_SIZE:

@@ -37,9 +37,9 @@ const struct ctl_command ctl_commands[] = {
      "each.\n\n"
      "With --resume the data is written to .NAME.gfspart first. That file remains if the put is "
      "interrupted, and the next put --resume continues it after comparing checksums.\n\n"
-     "-r copies files, empty directories, symbolic links, permissions and times. Unchanged files "
-     "are skipped, so repeating the command resumes it. Special files, such as pipes, are "
-     "reported and make the exit status 1.",
+     "-r copies files, empty directories, symbolic and hard links, special files, permissions, "
+     "ACLs, extended attributes and times. Unchanged files are skipped, so repeating the command "
+     "resumes it.",
      "gfsctl put movie.mkv /films/\n"
      "gfsctl put --force movie.mkv /films/\n"
      "gfsctl put -r photos /backup/\n"
@@ -60,7 +60,7 @@ const struct ctl_command ctl_commands[] = {
      "With --resume the data is written to .NAME.gfspart. That file remains if the get is "
      "interrupted, and the next get --resume continues it and compares checksums at the end.\n\n"
      "-r copies the directory PATH, into LOCAL if that exists. Files with the same size and time "
-     "are skipped. Symbolic links are copied as links.",
+     "are skipped. It keeps everything that put -r keeps.",
      "gfsctl get /films/movie.mkv\n"
      "gfsctl get -r /backup/photos .\n"
      "gfsctl get /backup/docs.tar - | tar t\n"
@@ -75,7 +75,7 @@ const struct ctl_command ctl_commands[] = {
      "with the same size and time are skipped. If only the time differs, checksums are compared "
      "before any data is sent. --delete removes files from TARGET that are not in SOURCE; in the "
      "cluster they go to the trash. --delete refuses an empty SOURCE. Repeating an interrupted "
-     "command resumes it. Special files, such as pipes, are reported and make the exit status 1.",
+     "command resumes it. It keeps everything that put -r keeps.",
      "gfsctl mirror photos gfs:/backup/photos/\n"
      "gfsctl mirror --delete --dry-run photos gfs:/backup/photos\n"
      "gfsctl mirror --checksum gfs:/backup/photos photos",
@@ -131,7 +131,7 @@ const struct ctl_command ctl_commands[] = {
          COMMANDS_HAS(ONE_A_LINE) | COMMANDS_HAS(ALL) | COMMANDS_HAS(COLOR) | COMMANDS_HAS(AT) |
          COMMANDS_HAS(SHADOW),
      0, -1, NULL, list_run},
-    {"find", "[--name PATTERN] [--type f|d|l] [--size +SIZE|-SIZE] [--newer TIME] [PATH...]",
+    {"find", "[--name PATTERN] [--type TYPE] [--size +SIZE|-SIZE] [--newer TIME] [PATH...]",
      "search a directory tree by name, size, type or time",
      "Prints one path per line, each directory before its contents. A path must meet all "
      "conditions. Options may have a single dash, as in find(1).",
@@ -146,20 +146,20 @@ const struct ctl_command ctl_commands[] = {
      "Prints the handle, version and length of each chunk, and the state and location of its "
      "replicas. FORMAT works as in stat(1): %n path, %s size, %F type, %a permissions, %u owner, "
      "%g group, %i inode, %y modification time, %z change time, %Y and %Z the same in seconds, "
-     "%r goal, %c number of chunks, %B chunk size, %% a percent sign.",
+     "%h number of hard links, %r goal, %c number of chunks, %B chunk size, %% a percent sign.",
      "gfsctl stat /films/movie.mkv\n"
      "gfsctl stat --format '%s %n' '/films/*'\n"
      "gfsctl --json stat /films/movie.mkv | jq '.chunks[].replicas[].addr'",
      COMMANDS_HAS(FORMAT) | COMMANDS_HAS(AT) | COMMANDS_HAS(SHADOW) | CTL_EACH | CTL_GLOB, 1, -1,
      stat_check, stat_run},
-    {"test", "-e|-d|-f|-z [--at TIME] [--shadow[=SECONDS]] PATH",
+    {"test", "-e|-d|-f|-z|-L [--at TIME] [--shadow[=SECONDS]] PATH",
      "check whether a path exists, for scripts",
      "The exit status is 0 if the condition holds, 1 if it does not, and 2 on an error. For a "
      "pattern, one matching path is enough.",
      "gfsctl test -e /done && echo done\n"
      "until gfsctl test -f '/results/part-*'; do sleep 10; done",
      COMMANDS_HAS(EXISTS) | COMMANDS_HAS(IS_DIR) | COMMANDS_HAS(IS_FILE) | COMMANDS_HAS(IS_EMPTY) |
-         COMMANDS_HAS(AT) | COMMANDS_HAS(SHADOW) | CTL_LOCAL,
+         COMMANDS_HAS(IS_LINK) | COMMANDS_HAS(AT) | COMMANDS_HAS(SHADOW) | CTL_LOCAL,
      1, 1, test_check, test_run},
     {"mkdir", "[-p] PATH...", "create directories", NULL, "gfsctl mkdir -p /films/2026",
      COMMANDS_HAS(PARENTS) | CTL_EACH, 1, -1, NULL, names_mkdir},
@@ -200,6 +200,36 @@ const struct ctl_command ctl_commands[] = {
      "followed. To copy a directory tree, use gfsctl snapshot.",
      "gfsctl cp /etc/app.conf /backup/", COMMANDS_HAS(REPLACES) | CTL_INTO | CTL_GLOB, 2, -1, NULL,
      copy_run},
+    {"ln", "[-s] [-f] [-n] TARGET... PATH", "create hard or symbolic links",
+     "PATH becomes another name of the file TARGET, or with -s a symbolic link that holds the "
+     "text TARGET. If PATH is a directory, the links are made in it. All names of a file must be "
+     "under the same quota. -f replaces an existing name atomically.",
+     "gfsctl ln /films/movie.mkv /favourites/\n"
+     "gfsctl ln -sfn 2026 /films/latest",
+     COMMANDS_HAS(SYMBOLIC) | COMMANDS_HAS(FORCE) | COMMANDS_HAS(REPLACE_LINK), 2, -1, link_check,
+     link_run},
+    {"readlink", "[-f] PATH...", "print the targets of symbolic links", NULL,
+     "gfsctl readlink /films/latest\n"
+     "gfsctl readlink -f /films/latest/movie.mkv",
+     COMMANDS_HAS(CANONICAL) | CTL_EACH | CTL_GLOB, 1, -1, NULL, link_read},
+    {"getfattr", "[-h] [-n NAME|-d] [-m REGEX] [-e ENCODING] [--only-values] PATH...",
+     "show extended attributes",
+     "Lists the names of the attributes, in the format of getfattr(1). With -n or -d it prints "
+     "values: as text in double quotes, or in base64 after 0s if they are not printable.",
+     "gfsctl getfattr -d /films/movie.mkv\n"
+     "gfsctl getfattr -d -m - -e hex /films",
+     COMMANDS_HAS(XATTR) | COMMANDS_HAS(DUMP) | COMMANDS_HAS(MATCH) | COMMANDS_HAS(ENCODING) |
+         COMMANDS_HAS(ONLY_VALUES) | COMMANDS_HAS(LINK_ITSELF) | CTL_EACH | CTL_GLOB,
+     1, -1, xattr_check_get, xattr_get},
+    {"setfattr", "[-h] -n NAME [-v VALUE]|-x NAME PATH...", "set or remove an extended attribute",
+     "VALUE is hexadecimal if it begins with 0x, base64 if it begins with 0s, and otherwise text. "
+     "Text may be in double quotes, and a backslash with three octal digits stands for a byte. A "
+     "value has at most 64 KiB.",
+     "gfsctl setfattr -n user.rating -v good /films/movie.mkv\n"
+     "gfsctl setfattr -x user.rating /films/movie.mkv",
+     COMMANDS_HAS(XATTR) | COMMANDS_HAS(VALUE) | COMMANDS_HAS(REMOVE_XATTR) |
+         COMMANDS_HAS(LINK_ITSELF) | CTL_EACH,
+     1, -1, xattr_check_set, xattr_set},
     {"touch", "PATH...", "create empty files, or update modification times", NULL,
      "gfsctl touch /done", CTL_EACH, 1, -1, NULL, names_touch},
     {"chmod", "[-R] MODE PATH...", "change permissions",

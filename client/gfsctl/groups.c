@@ -12,6 +12,7 @@ static const struct {
     {"Browse", {"ls", "find", "tree", "stat", "du", "test"}},
     {"Organize and restore",
      {"mkdir", "touch", "cp", "mv", "snapshot", "truncate", "rm", "trash", "undelete"}},
+    {"Links and extended attributes", {"ln", "readlink", "getfattr", "setfattr"}},
     {"Replication and quotas", {"setgoal", "policy"}},
     {"Users and permissions",
      {"chmod", "chown", "getfacl", "setfacl", "access", "whoami", "security"}},

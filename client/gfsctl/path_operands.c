@@ -144,6 +144,9 @@ enum ctl_exit path_operands_resolve(struct ctl *ctl, struct path_operands *paths
     }
     for (int i = 0; i < ctl->arg_count && result == CTL_OK; i++) {
         bool is_target = (ctl->command->options & CTL_INTO) && i > 0 && i == ctl->arg_count - 1;
+        if (ctl_has(ctl, CTL_OPTION_SYMBOLIC) && i < ctl->arg_count - 1) {
+            continue; /* the target of a symbolic link is stored as it was typed */
+        }
         result = path_operands_is_path(ctl->command, i, ctl->arg_count, ctl->args[i])
                      ? resolve(ctl, paths, &ctl->args[i], is_target)
                      : check_local(ctl, ctl->args[i]);

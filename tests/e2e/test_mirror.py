@@ -101,8 +101,9 @@ def test_equal_bytes_are_not_sent_again_and_checksum_finds_what_time_hides(clust
 def test_what_is_left_out_and_wrong_usage(cluster, tmp_path):
     source = make_tree(str(tmp_path / "source"), 3)
     os.mkfifo(os.path.join(source, "pipe"))
+    cluster.ok("mkdir", "-p", "/copy/pipe/in the way")
     result = cluster.ctl("mirror", source, "gfs:/copy")
-    assert result.code == 1 and "pipe: left out: neither a file nor a directory" in result.err
+    assert result.code == 1 and "pipe: already exists, and is a directory" in result.err
     assert cluster.get_bytes("/copy/f2") == random_bytes(2, 2)
     for wrong in ([source, "/copy"], ["gfs:/copy", "gfs:/other"], [source]):
         assert cluster.ctl("mirror", *wrong).code == 2

@@ -168,7 +168,8 @@ def test_mirror_up_and_down_equals_rsync(make_cluster, authority, folder, first)
             if turn > 0:
                 Editor(f"{seed} {turn} target", down + name, sentinel, False).edit(2)
         state = keep_changes_visible(source, state)
-        specials = [path for path, what in state.items() if stat.S_IFMT(what[0]) in SPECIAL]
+        # Only an administrator may store devices.
+        specials = [path for path, what in state.items() if stat.S_ISCHR(what[0])]
 
         code, errors = mirror(source, "gfs:/home/copy")
         assert [line for line in errors if b"left out" not in line] == []

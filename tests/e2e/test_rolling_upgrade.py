@@ -15,6 +15,7 @@ import pytest
 
 import kept
 import released
+import test_tree_metadata as trees
 from authority import Authority, credentials
 from daemon import BIN, BUILD, ROOT
 from masters import GroupCluster
@@ -260,6 +261,42 @@ def test_released_gfsctl_with_these_daemons(cluster, monkeypatch, release):
 def test_this_gfsctl_with_released_daemons(folder, release):
     with running(folder, release, servers=3, group=False) as cluster:
         released.check_commands(cluster, release)
+
+
+@pytest.mark.parametrize("release", LATER)
+def test_tree_copies_to_released_daemons_warn_and_lose_no_data(folder, monkeypatch, release):
+    with running(folder, release, servers=3, group=False) as cluster:
+        monkeypatch.chdir(folder)
+        trees.make_source()
+        for copied in (10, 0):
+            result = cluster.ctl("--json", "mirror", "source", "gfs:/t")
+            assert (result.code, result.json()["files"], result.json()["failed"]) == (1, copied, 2)
+            assert [result.err.count(text) for text in (
+                "millisecond", "some hard links", "some extended attributes", "some ACLs",
+                "left out: neither a file nor a directory", "\n")] == [1, 1, 1, 1, 2, 6], result
+        assert cluster.ok("get", "-r", "/t", "back").err == ""
+        before = trees.describe("source")
+        assert {name: entry[3] for name, entry in trees.describe("back").items()} == {
+            name: entry[3] for name, entry in before.items() if "fifo" not in name}
+        assert cluster.ok("readlink", "/t/symlink").lines == ["plain"]
+        assert "not supported" in cluster.fails("ln", "/t/plain", "/other").err
+
+
+@pytest.mark.parametrize("release", LATER)
+def test_released_gfsctl_and_this_one_share_trees(cluster, folder, monkeypatch, release):
+    monkeypatch.chdir(folder)
+    trees.make_source()
+    for name in ("fifo", "fifo2"):
+        os.remove(f"source/{name}")
+    with monkeypatch.context() as old:
+        old.setattr("cluster.BIN", built(release, "bin"))
+        cluster.ok("mirror", "source", "gfs:/old")
+    assert trees.mirror(cluster, "source", "gfs:/old") == 0
+    trees.mirror(cluster, "source", "gfs:/new")
+    monkeypatch.setattr("cluster.BIN", built(release, "bin"))
+    cluster.ok("get", "-r", "/new", "back")
+    assert [entry[3] for entry in trees.describe("back").values()] == [
+        entry[3] for entry in trees.describe("source").values()]
 
 
 @pytest.mark.parametrize("release", LATER)

@@ -94,9 +94,10 @@ def test_what_is_there_already_is_left_alone(cluster, tmp_path):
 def test_what_cannot_be_stored_is_named_and_the_rest_is_stored(cluster, tmp_path):
     source = make_tree(str(tmp_path / "source"), 3)
     os.mkfifo(os.path.join(source, "pipe"))
-    result = cluster.ctl("put", "-r", source, "/copy")
+    cluster.ok("mkdir", "-p", "/copy/pipe")
+    result = cluster.ctl("put", "-r", source + "/.", "/copy")
     assert result.code == 1
-    assert "pipe: left out: neither a file nor a directory" in result.err
+    assert "pipe: already exists, and is a directory" in result.err
     assert "1 not copied" in result.text
     assert cluster.get_bytes("/copy/f2") == random_bytes(2, 2)
     for wrong in (["put", "-r", source + "/f1", "/x"], ["put", "-r", source + "/none", "/x"],

@@ -12,7 +12,7 @@
 #include <stdint.h>
 #include <sys/stat.h>
 
-#include "gfs.h"
+#include "gfs_inode.h"
 
 enum ctl_exit {
     CTL_OK = 0,
@@ -70,6 +70,18 @@ enum ctl_option {
     CTL_OPTION_IS_DIR,
     CTL_OPTION_IS_FILE,
     CTL_OPTION_IS_EMPTY,
+    CTL_OPTION_IS_LINK,
+    CTL_OPTION_SYMBOLIC,
+    CTL_OPTION_REPLACE_LINK, /* ln -n */
+    CTL_OPTION_CANONICAL,
+    CTL_OPTION_XATTR, /* getfattr -n, setfattr -n */
+    CTL_OPTION_VALUE,
+    CTL_OPTION_REMOVE_XATTR,
+    CTL_OPTION_DUMP,
+    CTL_OPTION_MATCH,
+    CTL_OPTION_ENCODING,
+    CTL_OPTION_ONLY_VALUES,
+    CTL_OPTION_LINK_ITSELF, /* getfattr -h, setfattr -h */
     CTL_OPTION_ASK,
     CTL_OPTION_SUM,
     CTL_OPTION_DEPTH,
@@ -169,6 +181,8 @@ struct ctl {
     int64_t at_ms;                  /* of --at; 0: not given */
     uint32_t shadow_ms;             /* of --shadow; 0: not given */
     const char *name, *type, *size; /* of find; NULL: not given */
+    const char *value;              /* of setfattr, which also uses `name`; NULL: not given */
+    const char *match, *encoding;   /* of getfattr; likewise */
     int64_t newer_ms;               /* of find; 0: not given */
     const char *down[CTL_DOWN_MAX]; /* of whatif --down; borrowed from argv */
     int down_count;
@@ -192,6 +206,17 @@ static inline bool ctl_has(const struct ctl *ctl, enum ctl_option option)
 static inline bool ctl_changed_since(const struct ctl *ctl, const struct gfs_attr *attr)
 {
     return ctl->at_ms && attr->type == GFS_TYPE_FILE && attr->mtime_ms > ctl->at_ms;
+}
+
+static inline bool ctl_is_device(const struct gfs_attr *attr)
+{
+    return S_ISBLK(attr->mode) || S_ISCHR(attr->mode);
+}
+
+/* A FIFO, socket or device. */
+static inline bool ctl_is_special(const struct gfs_attr *attr)
+{
+    return S_ISFIFO(attr->mode) || S_ISSOCK(attr->mode) || ctl_is_device(attr);
 }
 
 /* A local file's time, as the cluster counts it. */
@@ -243,6 +268,8 @@ enum ctl_exit ctl_target(const struct ctl *ctl, const char *path, const char *na
                          char **ret_target, struct gfs_attr *ret_attr);
 /* malloc that ends the program with a message when memory is out. */
 void *ctl_alloc(size_t size_bytes);
+/* asprintf, likewise. */
+char *ctl_format(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 /* Heap copy; with `escape`, made safe for a terminal by escape_text. */
 char *ctl_escape(const char *text, bool escape);
 

@@ -77,6 +77,26 @@ static const char *ctl_hint_cluster(enum gfs_err err)
     }
 }
 
+static const char *ctl_hint_inode(enum gfs_err err)
+{
+    switch (err) {
+    case GFS_ERR_CROSS_QUOTA:
+    case GFS_ERR_TOO_MANY_LINKS:
+        return "use gfsctl ln -s, or copy the file";
+    case GFS_ERR_SYMLINK_LOOP:
+        return "check the links with gfsctl readlink";
+    case GFS_ERR_NO_ATTR:
+        return "list the attributes with gfsctl getfattr -m -";
+    case GFS_ERR_ATTR_TOO_LARGE:
+    case GFS_ERR_RANGE:
+        return "make it smaller";
+    case GFS_ERR_ATTRS_FULL:
+        return "remove others with gfsctl setfattr -x";
+    default:
+        return ctl_hint_cluster(err);
+    }
+}
+
 static const char *ctl_hint(enum gfs_err err)
 {
     switch (err) {
@@ -88,6 +108,7 @@ static const char *ctl_hint(enum gfs_err err)
         return "give more digits of the id";
     case GFS_ERR_SERVER_UP:
     case GFS_ERR_UNSAFE:
+    case GFS_ERR_UNSUPPORTED:
         return NULL; /* the detail says it */
     case GFS_ERR_CHANGED:
         return "old data is kept only for replaced or removed files; omit --at to read the current "
@@ -124,7 +145,7 @@ static const char *ctl_hint(enum gfs_err err)
     case GFS_ERR_PROTO:
         return "check that the client and the servers run compatible releases";
     default:
-        return ctl_hint_cluster(err);
+        return ctl_hint_inode(err);
     }
 }
 

@@ -1,4 +1,5 @@
 /* Memory and texts. */
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +15,19 @@ void *ctl_alloc(size_t size_bytes)
         exit(CTL_FAILED);
     }
     return memory;
+}
+
+char *ctl_format(const char *fmt, ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    size_t size = (size_t)vsnprintf(NULL, 0, fmt, args) + 1;
+    va_end(args);
+    char *text = ctl_alloc(size);
+    va_start(args, fmt);
+    vsnprintf(text, size, fmt, args);
+    va_end(args);
+    return text;
 }
 
 char *ctl_escape(const char *text, bool escape)

@@ -6,7 +6,7 @@
 
 #include "out.h"
 
-static const char format_letters[] = "%nsFaugiyYzZrcB";
+static const char format_letters[] = "%nsFaugiyYzZhrcB";
 
 char format_wrong(const char *format)
 {
@@ -27,7 +27,7 @@ static void print_time(int64_t time_ms, bool in_seconds)
 }
 
 static void print_value(const struct ctl *ctl, char letter, const char *path,
-                        const struct gfs_attr *attr)
+                        const struct gfs_attr *attr, uint32_t nlink)
 {
     if (letter == '%')
         putchar('%');
@@ -46,16 +46,18 @@ static void print_value(const struct ctl *ctl, char letter, const char *path,
                            : letter == 'i' ? attr->inode
                            : letter == 'u' ? attr->uid
                            : letter == 'g' ? attr->gid
+                           : letter == 'h' ? nlink
                            : letter == 'r' ? attr->goal
                            : letter == 'c' ? attr->chunk_count
                                            : attr->chunk_size_bytes);
 }
 
-void format_print(const struct ctl *ctl, const char *path, const struct gfs_attr *attr)
+void format_print(const struct ctl *ctl, const char *path, const struct gfs_attr *attr,
+                  uint32_t nlink)
 {
     for (const char *at = ctl->format; *at; at++) {
         if (*at == '%')
-            print_value(ctl, *++at, path, attr);
+            print_value(ctl, *++at, path, attr, nlink);
         else
             putchar(*at);
     }

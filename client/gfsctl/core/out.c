@@ -74,9 +74,35 @@ void out_time(int64_t time_ms, char ret_text[OUT_TIME_TEXT_BYTES])
         snprintf(ret_text, OUT_TIME_TEXT_BYTES, "?");
 }
 
+static const struct out_format {
+    uint32_t format;
+    char letter;
+    const char *name;
+} out_formats[] = {
+    {S_IFREG, 'f', "file"},        {S_IFDIR, 'd', "directory"}, {S_IFLNK, 'l', "link"},
+    {S_IFIFO, 'p', "fifo"},        {S_IFSOCK, 's', "socket"},   {S_IFBLK, 'b', "block_device"},
+    {S_IFCHR, 'c', "char_device"},
+};
+
+static const struct out_format *out_format_of(const struct gfs_attr *attr)
+{
+    uint32_t format = attr->type == GFS_TYPE_DIR ? S_IFDIR : attr->mode & S_IFMT;
+    for (size_t i = 0; i < sizeof out_formats / sizeof *out_formats; i++) {
+        if (out_formats[i].format == format) {
+            return &out_formats[i];
+        }
+    }
+    return &out_formats[0];
+}
+
 const char *out_type(const struct gfs_attr *attr)
 {
-    return attr->type == GFS_TYPE_DIR ? "directory" : GFS_IS_LINK(attr->mode) ? "link" : "file";
+    return out_format_of(attr)->name;
+}
+
+char out_type_letter(const struct gfs_attr *attr)
+{
+    return out_format_of(attr)->letter;
 }
 
 const char *out_replica_state(enum gfs_replica_state state)

@@ -42,6 +42,8 @@ void out_size(uint64_t bytes, char ret_text[OUT_SIZE_TEXT_BYTES]);
 /* "2026-01-31 12:00:00" of the local time zone */
 void out_time(int64_t time_ms, char ret_text[OUT_TIME_TEXT_BYTES]);
 const char *out_type(const struct gfs_attr *attr);
+/* As in find -type. */
+char out_type_letter(const struct gfs_attr *attr);
 const char *out_replica_state(enum gfs_replica_state state);
 
 /* JSON: these end the program when memory is out, so that no object is silently short. */

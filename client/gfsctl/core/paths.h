@@ -5,7 +5,7 @@
  *   gfs://HOST:PORT/p       a path in the cluster of that master; without /p, its root
  *   p  gfs:p                relative to --cwd; without that option it stays relative, and fails
  *
- * "." and ".." are resolved as text. That is exact, because a path never leads through a link.
+ * "." and ".." are resolved as text, before any symbolic link is followed.
  */
 #ifndef GFSCTL_PATHS_H
 #define GFSCTL_PATHS_H

@@ -1,5 +1,6 @@
 /* du: sizes of directories with all below them. */
 #include <inttypes.h>
+#include <search.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -39,13 +40,36 @@ static void du_tell(const struct ctl *ctl, const char *path, const struct du_sum
     putchar('\n');
 }
 
+static int du_compare(const void *a, const void *b)
+{
+    uint64_t first = *(const uint64_t *)a, second = *(const uint64_t *)b;
+    return (first > second) - (first < second);
+}
+
+/* Whether another name of the file was counted. *seen: a tsearch tree of inode numbers. */
+static bool du_is_repeated(void **seen, const struct gfs_inode_attr *attr)
+{
+    if (S_ISDIR(attr->mode) || attr->nlink <= 1) {
+        return false;
+    }
+    uint64_t *inode = ctl_alloc(sizeof *inode);
+    *inode = attr->inode;
+    uint64_t **found = tsearch(inode, seen, du_compare);
+    bool is_repeated = found && *found != inode;
+    if (!found || is_repeated) {
+        free(inode);
+    }
+    return is_repeated;
+}
+
 /* Adds up what is at `path`. Directories that are at most `levels` further down get a line of their
  * own, after those in them. The recursion is as deep as the longest path. */
 static enum ctl_exit du_visit(const struct ctl *ctl, const char *path, const struct gfs_attr *attr,
-                              int64_t levels, struct du_sum *ret_sum)
+                              int64_t levels, void **seen, struct du_sum *ret_sum)
 {
     struct gfs_dir *dir;
     struct gfs_dirent entry;
+    struct gfs_inode_attr inode = {.struct_size = sizeof inode};
     struct du_sum sum = {0};
     enum ctl_exit result = CTL_OK;
     if (attr->type != GFS_TYPE_DIR) {
@@ -56,10 +80,13 @@ static enum ctl_exit du_visit(const struct ctl *ctl, const char *path, const str
     if (err != GFS_OK)
         return ctl_fail_gfs(ctl, err, NULL);
     sum.directories = 1;
-    while (result == CTL_OK && (err = gfs_readdir(dir, &entry)) == GFS_OK) {
+    while (result == CTL_OK && (err = gfs_readdir_inode(dir, &entry, &inode)) == GFS_OK) {
+        if (du_is_repeated(seen, &inode)) {
+            continue;
+        }
         struct du_sum below = {0};
         char *name = entry.attr.type == GFS_TYPE_DIR ? ctl_join(path, entry.name) : NULL;
-        result = du_visit(ctl, name, &entry.attr, levels - 1, &below);
+        result = du_visit(ctl, name, &entry.attr, levels - 1, seen, &below);
         free(name);
         sum.size_bytes += below.size_bytes;
         sum.stored_bytes += below.stored_bytes;
@@ -92,7 +119,9 @@ enum ctl_exit du_run(struct ctl *ctl)
     enum gfs_err err = gfs_stat(ctl->fs, path, &attr);
     if (err != GFS_OK)
         return ctl_fail_gfs(ctl, err, NULL);
-    enum ctl_exit result = du_visit(ctl, path, &attr, (int64_t)ctl->depth, &sum);
+    void *seen = NULL;
+    enum ctl_exit result = du_visit(ctl, path, &attr, (int64_t)ctl->depth, &seen, &sum);
+    tdestroy(seen, free);
     if (result == CTL_OK && attr.type != GFS_TYPE_DIR)
         du_tell(ctl, path, &sum);
     return result;

@@ -33,8 +33,8 @@ enum ctl_exit find_check(struct ctl *ctl)
     if (!find_size(ctl, &find))
         return ctl_usage(ctl, "--size: '%s' is not +SIZE or -SIZE, such as +100M or -1.5GiB",
                          ctl->size);
-    if (ctl->type && (!ctl->type[0] || ctl->type[1] || !strchr("fdl", ctl->type[0])))
-        return ctl_usage(ctl, "--type: invalid type '%s'; use f, d or l", ctl->type);
+    if (ctl->type && (!ctl->type[0] || ctl->type[1] || !strchr("fdlpsbc", ctl->type[0])))
+        return ctl_usage(ctl, "--type: invalid type '%s'; use f, d, l, p, s, b or c", ctl->type);
     return CTL_OK;
 }
 
@@ -42,7 +42,7 @@ static bool is_wanted(const struct find *find, const char *name, const struct gf
 {
     const struct ctl *ctl = find->ctl;
     bool is_dir = attr->type == GFS_TYPE_DIR;
-    if (ctl->type && *ctl->type != *out_type(attr))
+    if (ctl->type && *ctl->type != out_type_letter(attr))
         return false;
     if (find->size_sign == '+' && (is_dir || attr->size_bytes <= find->size_bytes))
         return false;

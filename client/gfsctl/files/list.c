@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/sysmacros.h>
 
 #include "client/gfsctl/core/core.h"
 #include "client/gfsctl/users/users.h"
@@ -46,6 +47,18 @@ static void list_target(const struct ctl *ctl, const char *dir, const char *name
     free(path);
 }
 
+/* As in ls(1), a device shows its numbers in place of a size. */
+static void list_device(const struct ctl *ctl, const char *dir, const char *name,
+                        char ret_text[OUT_SIZE_TEXT_BYTES])
+{
+    struct gfs_inode_attr inode = {.struct_size = sizeof inode};
+    char *path = dir ? ctl_join(dir, name) : ctl_escape(name, false);
+    if (gfs_stat_inode(ctl->fs, path, NULL, &inode) == GFS_OK) {
+        snprintf(ret_text, OUT_SIZE_TEXT_BYTES, "%u,%u", major(inode.rdev), minor(inode.rdev));
+    }
+    free(path);
+}
+
 static void list_entry_human(const struct ctl *ctl, const char *dir, const char *name,
                              const struct gfs_attr *attr)
 {
@@ -60,6 +73,9 @@ static void list_entry_human(const struct ctl *ctl, const char *dir, const char 
             out_size(attr->size_bytes, size);
         else
             snprintf(size, sizeof size, "%" PRIu64, attr->size_bytes);
+        if (ctl_is_device(attr)) {
+            list_device(ctl, dir, name, size);
+        }
         printf("%s %2u %-8s %-8s %14s %s ", mode, attr->goal, OUT_SAFE(user), OUT_SAFE(group), size,
                mtime);
     }

@@ -53,6 +53,16 @@ enum ctl_exit names_rm(struct ctl *ctl)
                             : NULL);
 }
 
+/* A rename between two names of one file would succeed, and leave both. */
+static bool names_are_links(const struct ctl *ctl, const char *from, const char *to,
+                            const struct gfs_attr *old)
+{
+    struct gfs_inode_attr attr = {.struct_size = sizeof attr};
+    return old->type == GFS_TYPE_FILE && strcmp(from, to) != 0 &&
+           gfs_stat_inode(ctl->fs, from, NULL, &attr) == GFS_OK && attr.nlink > 1 &&
+           attr.inode == old->inode;
+}
+
 enum ctl_exit names_mv(struct ctl *ctl)
 {
     struct gfs_attr attr;
@@ -67,9 +77,15 @@ enum ctl_exit names_mv(struct ctl *ctl)
         ctl_target(ctl, ctl->args[1], ctl_basename(ctl->args[0]), &target, &attr);
     if (result != CTL_OK)
         return result;
-    err = gfs_rename(ctl->fs, ctl->args[0], target);
+    if (names_are_links(ctl, ctl->args[0], target, &attr)) {
+        result = ctl_fail(ctl, "%s and %s are the same file; remove one name with gfsctl rm",
+                          ctl->args[0], target);
+    } else {
+        err = gfs_rename(ctl->fs, ctl->args[0], target);
+        result = err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
+    }
     free(target);
-    return err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
+    return result;
 }
 
 enum ctl_exit names_touch(struct ctl *ctl)

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/sysmacros.h>
 
 #include "client/gfsctl/core/core.h"
 #include "files.h"
@@ -43,7 +44,7 @@ static cJSON *stat_json_chunk(const struct gfs_chunk_info *chunk)
 }
 
 static void stat_json(const struct ctl *ctl, const char *path, const struct gfs_attr *attr,
-                      const struct stat_chunks *chunks)
+                      const struct gfs_inode_attr *inode, const struct stat_chunks *chunks)
 {
     cJSON *object = out_object();
     cJSON *array = out_array();
@@ -56,6 +57,12 @@ static void stat_json(const struct ctl *ctl, const char *path, const struct gfs_
     out_add_seconds(object, "ctime", attr->ctime_ms);
     out_add_owner(object, attr);
     out_add_u64(object, "inode", attr->inode);
+    out_add_u64(object, "nlink", inode->nlink);
+    out_add_u64(object, "mtime_nsec", inode->mtime_ns);
+    if (ctl_is_device(attr)) {
+        out_add_u64(object, "major", major(inode->rdev));
+        out_add_u64(object, "minor", minor(inode->rdev));
+    }
     out_add_changed(object, ctl, attr);
     links_add(ctl, path, attr, object);
     if (attr->type == GFS_TYPE_DIR && !chunks->is_hidden)
@@ -90,7 +97,7 @@ static void stat_human_chunk(const struct gfs_chunk_info *chunk)
 }
 
 static void stat_human(const struct ctl *ctl, const char *path, const struct gfs_attr *attr,
-                       const struct stat_chunks *chunks)
+                       const struct gfs_inode_attr *inode, const struct stat_chunks *chunks)
 {
     char size[OUT_SIZE_TEXT_BYTES], mtime[OUT_TIME_TEXT_BYTES];
     out_size(attr->size_bytes, size);
@@ -100,8 +107,14 @@ static void stat_human(const struct ctl *ctl, const char *path, const struct gfs
     printf(": %s", out_type(attr));
     if (attr->type == GFS_TYPE_DIR && !chunks->is_hidden)
         printf(", %s", OUT_COUNT(attr->entry_count, "entry"));
-    if (attr->type != GFS_TYPE_DIR)
+    if (ctl_is_device(attr)) {
+        printf(" %u,%u", major(inode->rdev), minor(inode->rdev));
+    }
+    if (attr->type != GFS_TYPE_DIR && !ctl_is_special(attr))
         printf(", %s (%s)", OUT_COUNT(attr->size_bytes, "byte"), size);
+    if (attr->type != GFS_TYPE_DIR && inode->nlink > 1) {
+        printf(", %u hard links", inode->nlink);
+    }
     printf("\n  goal %u, chunk size %u, mode %04o, uid %u, gid %u, modified %s\n", attr->goal,
            attr->chunk_size_bytes, attr->mode & 07777, attr->uid, attr->gid, mtime);
     if (ctl_changed_since(ctl, attr))
@@ -143,12 +156,15 @@ enum ctl_exit stat_run(struct ctl *ctl)
     const char *path = ctl->args[0];
     struct gfs_attr attr;
     struct stat_chunks chunks = {0};
-    enum gfs_err err = gfs_stat(ctl->fs, path, &attr);
+    struct gfs_inode_attr inode = {.struct_size = sizeof inode};
+    enum gfs_err err = gfs_stat_inode(ctl->fs, path, &attr, &inode);
     if (err == GFS_OK && ctl->format) {
-        format_print(ctl, path, &attr);
+        format_print(ctl, path, &attr, inode.nlink);
         return CTL_OK;
     }
-    if (err == GFS_OK && attr.type == GFS_TYPE_FILE) {
+    bool has_no_data = err == GFS_OK &&
+                       (ctl_is_special(&attr) || (GFS_IS_LINK(attr.mode) && attr.chunk_count == 0));
+    if (err == GFS_OK && attr.type == GFS_TYPE_FILE && !has_no_data) {
         err = gfs_chunks(ctl->fs, path, &chunks.items, &chunks.count);
         chunks.is_hidden = err == GFS_ERR_ACCESS;
     }
@@ -157,9 +173,9 @@ enum ctl_exit stat_run(struct ctl *ctl)
     if (err != GFS_OK && !chunks.is_hidden)
         return ctl_fail_gfs(ctl, err, NULL);
     if (ctl->json)
-        stat_json(ctl, path, &attr, &chunks);
+        stat_json(ctl, path, &attr, &inode, &chunks);
     else
-        stat_human(ctl, path, &attr, &chunks);
+        stat_human(ctl, path, &attr, &inode, &chunks);
     gfs_free(chunks.items);
     return CTL_OK;
 }

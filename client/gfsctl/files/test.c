@@ -12,8 +12,9 @@ struct test {
 enum ctl_exit test_check(struct ctl *ctl)
 {
     int asked = ctl_has(ctl, CTL_OPTION_EXISTS) + ctl_has(ctl, CTL_OPTION_IS_DIR) +
-                ctl_has(ctl, CTL_OPTION_IS_FILE) + ctl_has(ctl, CTL_OPTION_IS_EMPTY);
-    return asked == 1 ? CTL_OK : ctl_usage(ctl, "one of -e, -d, -f and -z is needed");
+                ctl_has(ctl, CTL_OPTION_IS_FILE) + ctl_has(ctl, CTL_OPTION_IS_EMPTY) +
+                ctl_has(ctl, CTL_OPTION_IS_LINK);
+    return asked == 1 ? CTL_OK : ctl_usage(ctl, "one of -e, -d, -f, -z and -L is needed");
 }
 
 static enum ctl_exit test_path(void *arg, const char *path, const struct gfs_attr *attr)
@@ -23,9 +24,11 @@ static enum ctl_exit test_path(void *arg, const char *path, const struct gfs_att
     if (ctl_has(test->ctl, CTL_OPTION_IS_DIR))
         test->is_so = is_dir;
     else if (ctl_has(test->ctl, CTL_OPTION_IS_FILE))
-        test->is_so = !is_dir;
+        test->is_so = !is_dir && !ctl_is_special(attr);
     else if (ctl_has(test->ctl, CTL_OPTION_IS_EMPTY))
-        test->is_so = !is_dir && attr->size_bytes == 0;
+        test->is_so = !is_dir && !ctl_is_special(attr) && attr->size_bytes == 0;
+    else if (ctl_has(test->ctl, CTL_OPTION_IS_LINK))
+        test->is_so = GFS_IS_LINK(attr->mode);
     else
         test->is_so = true;
     return test->is_so ? CTL_FAILED : CTL_OK; /* one is enough */

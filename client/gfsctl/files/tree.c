@@ -29,13 +29,15 @@ static cJSON *tree_json_node(const char *name, const struct gfs_attr *attr)
     return node;
 }
 
-static void tree_draw(const struct tree_walk *walk, const char *name)
+static void tree_draw(const struct tree_walk *walk, const char *name, const char *path,
+                      const struct gfs_attr *attr)
 {
     for (unsigned i = 0; i + 1 < walk->depth; i++)
         fputs(walk->last[i] ? "    " : "│   ", stdout);
     if (walk->depth)
         fputs(walk->last[walk->depth - 1] ? "└── " : "├── ", stdout);
     out_name(walk->ctl, name);
+    links_print(walk->ctl, path, attr);
     putchar('\n');
 }
 
@@ -46,6 +48,7 @@ static enum ctl_exit tree_entry(struct tree_walk *walk, const char *dir_path, co
                                 const struct gfs_attr *attr, cJSON *children)
 {
     cJSON *node = NULL;
+    char *path = ctl_join(dir_path, name);
     if (attr->type == GFS_TYPE_DIR)
         walk->directories++;
     else
@@ -54,13 +57,12 @@ static enum ctl_exit tree_entry(struct tree_walk *walk, const char *dir_path, co
         node = tree_json_node(name, attr);
         out_append(children, node);
     } else {
-        tree_draw(walk, name);
+        tree_draw(walk, name, path, attr);
     }
-    if (attr->type != GFS_TYPE_DIR)
-        return CTL_OK;
-    char *path = ctl_join(dir_path, name);
     enum ctl_exit result =
-        tree_visit(walk, path, node ? cJSON_GetObjectItem(node, "children") : NULL);
+        attr->type != GFS_TYPE_DIR
+            ? CTL_OK
+            : tree_visit(walk, path, node ? cJSON_GetObjectItem(node, "children") : NULL);
     free(path);
     return result;
 }
@@ -121,7 +123,7 @@ enum ctl_exit tree_tree(struct ctl *ctl)
             cJSON_Delete(root);
         return result;
     }
-    tree_draw(&walk, path);
+    tree_draw(&walk, path, path, &attr);
     if (attr.type != GFS_TYPE_DIR)
         return CTL_OK;
     result = tree_visit(&walk, path, NULL);

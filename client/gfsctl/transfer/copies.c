@@ -7,14 +7,10 @@
 #include <string.h>
 
 #include "client/gfsctl/core/core.h"
+#include "local_xattr.h"
+#include "metadata.h"
 
 #define COPIES_DIRS_FIRST 64u
-
-struct copy {
-    char *from; /* NULL: `to` is to be removed */
-    char *to;
-    struct side_entry file, there; /* without their names */
-};
 
 /* size_bytes: the file's size; copied_bytes: how much of it was sent. */
 static void copies_count(struct copies *copies, uint64_t *counter, uint64_t size_bytes,
@@ -54,28 +50,62 @@ void copies_say(const struct copies *copies, const char *what, const char *path)
     funlockfile(stdout);
 }
 
+static void warn(struct copies *copies, enum warning warning, const char *reason)
+{
+    warnings_report(&copies->warnings, copies->context.ctl, warning, reason);
+}
+
+/* An older master reports no attributes, which does not mean that the source had none. */
+static bool deletes_xattrs(const struct copies *copies)
+{
+    return copies->deletes && !copies->master_is_old;
+}
+
+static struct metadata metadata_of(struct copies *copies, const struct copy_job *job)
+{
+    return (struct metadata){.context = &copies->context,
+                             .warnings = &copies->warnings,
+                             .from_side = copies->from,
+                             .to_side = copies->to,
+                             .from = job->from,
+                             .to = job->to,
+                             .wanted = job->file,
+                             .now = job->there,
+                             .removes_xattrs = deletes_xattrs(copies),
+                             .removes_acls = deletes_xattrs(copies) && !copies->keeps_acls};
+}
+
+static bool looks_the_same(const struct copy_job *job)
+{
+    return job->there.kind == job->file.kind && job->there.size_bytes == job->file.size_bytes &&
+           file_time_matches(job->there.mtime, job->file.mtime);
+}
+
+/* As in rsync, a link's target is always compared. */
+bool copies_is_up_to_date(const struct copies *copies, const struct copy_job *job)
+{
+    const struct side_entry *file = &job->file, *there = &job->there;
+    return !copies->by_crc && file->kind == SIDE_FILE && looks_the_same(job) &&
+           file_time_rounds_to(there->mtime, file->mtime) && there->mode == file->mode &&
+           file->nlink <= 1 && !file->has_xattrs && !(there->has_xattrs && deletes_xattrs(copies));
+}
+
 /* If only the mtime differs (touched, or an interrupted copy did not set it), compare checksums
  * instead of sending the file again. */
-static bool is_the_same(const struct copies *copies, const struct copy *copy)
+static bool is_the_same(const struct copies *copies, const struct copy_job *copy)
 {
     uint32_t here, there;
     bool is_link = copy->file.kind == SIDE_LINK;
     if (copy->there.kind != copy->file.kind || copy->there.size_bytes != copy->file.size_bytes)
         return false;
-    if (!copies->by_crc && !is_link && copy->there.mtime_ms == copy->file.mtime_ms)
+    if (copy->file.kind == SIDE_OTHER) {
+        return copy->there.format == copy->file.format && copy->there.rdev == copy->file.rdev;
+    }
+    if (!copies->by_crc && !is_link && looks_the_same(copy))
         return true;
     return copy->file.size_bytes == 0 ||
            (copies->to->crc(&copies->context, copy->to, is_link, &there) &&
             copies->from->crc(&copies->context, copy->from, is_link, &here) && here == there);
-}
-
-static void copies_keep(struct copies *copies, const struct copy *copy)
-{
-    if (!copies->is_dry &&
-        copies->to->set_attr(&copies->context, copy->to, &copy->file, &copy->there) != CTL_OK)
-        copies_failed(copies);
-    else
-        copies_unchanged(copies, copy->file.size_bytes);
 }
 
 static struct modes_old old_of(const struct copies *copies, const struct side_entry *entry,
@@ -92,6 +122,11 @@ struct side_entry copies_wanted(struct copies *copies, const struct side_entry *
     struct side_entry wanted = *entry;
     wanted.name = NULL;
     wanted.mode = entry->kind == SIDE_LINK ? ACCESSPERMS : modes_limit(entry->mode, &old);
+    long below_ms = wanted.mtime.tv_nsec % FILE_TIME_NS_PER_MS;
+    if (below_ms != 0 && copies->master_is_old) {
+        wanted.mtime.tv_nsec -= below_ms;
+        warn(copies, WARNING_NANOSECONDS, WARNINGS_OLD_MASTER);
+    }
     /* Asked only when needed: it takes the leader, which get --shadow does without. */
     if (entry->kind == SIDE_FILE && (entry->mode & SIDE_SET_ID_BITS) && !copies->is_identified) {
         copies->from->identify(&copies->context, &copies->uid, &copies->gid);
@@ -117,63 +152,217 @@ static enum ctl_exit copy_link(const struct copies *copies, const char *from,
     return result;
 }
 
+/* For a target that has yet to get its ACL. */
+static void make_private(struct side_entry *entry)
+{
+    entry->mode = S_IRUSR | S_IWUSR;
+    entry->uid = entry->gid = GFS_OWNER_KEEP;
+}
+
 /* Updates file->wanted: the source may have changed since it was listed. */
 static enum ctl_exit copy_file(const struct copies *copies, const char *from,
-                               struct side_file *file)
+                               struct side_file *file, bool stays_private)
 {
     struct source source;
     if (copies->from->open_file(&copies->context, from, &source) != CTL_OK) {
         return CTL_FAILED;
     }
-    if (source.mtime_ms != file->wanted.mtime_ms) {
+    if (source.mtime_ms != file_time_ms(file->wanted.mtime)) {
         file->wanted.mode &= ~SIDE_SET_ID_BITS; /* maybe another file; the next run sets them */
+        file->wanted.mtime = file_time_from_ms(source.mtime_ms);
     }
     file->wanted.mode &= source.mode | ~(uint32_t)ACCESSPERMS;
-    file->wanted.mtime_ms = source.mtime_ms;
+    const struct side_entry wanted = file->wanted;
+    if (stays_private) {
+        make_private(&file->wanted);
+    }
     enum ctl_exit result = copies->to->write_file(&copies->context, file, &source);
+    file->wanted = wanted;
     file->wanted.size_bytes = source.offset;
     source_close(&source);
     return result;
 }
 
-static void copies_copy(struct copies *copies, unsigned worker, const struct copy *copy)
+static enum ctl_exit copy_special(const struct copies *copies, const char *from,
+                                  struct side_file file, bool stays_private)
 {
-    struct side_file file = {copy->to, copy->file, old_of(copies, &copy->file, &copy->there),
-                             copies->replaces, worker};
-    enum ctl_exit result = CTL_OK;
-    bool is_same = is_the_same(copies, copy);
-    if (ctl_is_over(copies->context.ctl))
-        return;
-    if (is_same) {
-        copies_keep(copies, copy);
-        return;
+    if (stays_private) {
+        make_private(&file.wanted);
     }
-    if (copy->there.kind != SIDE_NOTHING && !copies->replaces) {
-        ctl_fail(copies->context.ctl, "%s: already exists, and differs; use --force to replace it",
-                 copy->to);
-        copies_failed(copies);
-        return;
+    enum side_result result = copies->to->write_special(&copies->context, &file);
+    if (result == SIDE_REFUSED) {
+        char *reason = copies->to->explain(file.path);
+        (void)ctl_fail(copies->context.ctl, "%s: left out: cannot create this special file: %s",
+                       from, reason);
+        free(reason);
+    }
+    return result == SIDE_DONE ? CTL_OK : CTL_FAILED;
+}
+
+/* Gives a new, private target its attributes and then its permissions. */
+static enum ctl_exit copy_metadata(struct copies *copies, const struct copy_job *job,
+                                   const struct side_file *file)
+{
+    struct metadata metadata = metadata_of(copies, job);
+    if (copies->to->look(&copies->context, job->to, &metadata.now) != CTL_OK) {
+        return CTL_FAILED;
+    }
+    metadata.wanted = file->wanted;
+    metadata.removes_acls = job->inherits_acl;
+    if (metadata.now.gid != file->old.gid) {
+        metadata.wanted.mode = modes_limit_other_group(metadata.wanted.mode, &file->old);
+    }
+    return metadata_apply(&metadata);
+}
+
+static struct side_file file_of(const struct copies *copies, unsigned worker,
+                                const struct copy_job *job)
+{
+    return (struct side_file){.path = job->to,
+                              .wanted = job->file,
+                              .old = old_of(copies, &job->file, &job->there),
+                              .replaces = copies->replaces,
+                              .exists = job->there.kind != SIDE_NOTHING,
+                              .worker = worker};
+}
+
+static enum ctl_exit copies_store(struct copies *copies, unsigned worker,
+                                  const struct copy_job *job)
+{
+    struct side_file file = file_of(copies, worker, job);
+    bool has_more = job->file.has_xattrs || (job->inherits_acl && job->file.kind != SIDE_LINK);
+    enum ctl_exit result = CTL_OK;
+    if (job->there.kind != SIDE_NOTHING && !copies->replaces) {
+        return ctl_fail(copies->context.ctl,
+                        "%s: already exists, and differs; use --force to replace it", job->to);
     }
     if (copies->is_dry) {
-        copies_say(copies, "copy", copy->to);
-    } else if (copy->file.kind == SIDE_LINK) {
-        result = copy_link(copies, copy->from, &file);
+        copies_say(copies, "copy", job->to);
+    } else if (job->file.kind == SIDE_LINK) {
+        result = copy_link(copies, job->from, &file);
+    } else if (job->file.kind == SIDE_OTHER) {
+        result = copy_special(copies, job->from, file, has_more);
     } else {
-        result = copy_file(copies, copy->from, &file);
+        result = copy_file(copies, job->from, &file, has_more);
+    }
+    if (result == CTL_OK && has_more && !copies->is_dry) {
+        result = copy_metadata(copies, job, &file);
     }
     if (result == CTL_OK) {
         copies_count(copies, &copies->stored, file.wanted.size_bytes, file.wanted.size_bytes);
+    }
+    return result;
+}
+
+static bool is_same_inode(const struct side_entry *a, const struct side_entry *b)
+{
+    return a->kind != SIDE_NOTHING && b->kind != SIDE_NOTHING && a->id.device == b->id.device &&
+           a->id.inode == b->id.inode;
+}
+
+/* Whether the target has names besides those of `names`, perhaps outside the tree. */
+static bool has_other_names(const struct copy_job *names, const struct side_entry *there)
+{
+    uint32_t count = 0;
+    for (; names; names = names->next) {
+        count += is_same_inode(&names->there, there);
+    }
+    return there->nlink > count;
+}
+
+/* Brings one name up to date; `names` are all of its source. A target with other names is replaced
+ * rather than changed, so that they stay as they are. False: it failed. */
+static bool copies_copy(struct copies *copies, unsigned worker, const struct copy_job *names,
+                        struct copy_job *job)
+{
+    struct metadata metadata = metadata_of(copies, job);
+    bool is_same = is_the_same(copies, job);
+    bool is_shared =
+        is_same && copies->replaces && job->there.nlink > 1 && has_other_names(names, &job->there);
+    enum ctl_exit result = CTL_OK;
+    if (ctl_is_over(copies->context.ctl)) {
+        return false;
+    }
+    if (!is_same || (is_shared && metadata_differs(&metadata))) {
+        result = copies_store(copies, worker, job);
+        job->there.kind = SIDE_NOTHING; /* the old inode is gone from this name */
     } else {
+        result = is_shared || copies->is_dry ? CTL_OK : metadata_apply(&metadata);
+        if (result == CTL_OK) {
+            copies_unchanged(copies, job->file.size_bytes);
+        }
+    }
+    if (result != CTL_OK) {
         copies_failed(copies);
+    }
+    return result == CTL_OK;
+}
+
+/* Makes the job's target another name of the target of `copied`. Counts it unless SIDE_REFUSED. */
+static enum side_result copies_link(struct copies *copies, unsigned worker,
+                                    const struct copy_job *copied, const struct copy_job *job)
+{
+    const struct side_file file = file_of(copies, worker, job);
+    enum side_result result = SIDE_DONE;
+    /* Neither replace without leave, nor open up a name that has to stay private. */
+    if ((file.exists && !copies->replaces) || (copied->file.mode & ~job->file.mode) != 0) {
+        return SIDE_REFUSED;
+    }
+    if (copies->is_dry) {
+        if (!copies->master_is_old) {
+            copies_say(copies, "link", job->to);
+        } else {
+            result = SIDE_REFUSED;
+        }
+    } else {
+        result = copies->to->write_hard_link(&copies->context, &file, copied->to);
+        if (result == SIDE_REFUSED) {
+            char *reason = copies->to->explain(job->to);
+            warn(copies, WARNING_HARD_LINKS, reason);
+            free(reason);
+        }
+    }
+    if (result == SIDE_DONE) {
+        copies_count(copies, looks_the_same(job) ? &copies->unchanged : &copies->stored,
+                     job->file.size_bytes, 0);
+    } else if (result == SIDE_FAILED) {
+        copies_failed(copies);
+    }
+    return result;
+}
+
+/* Copies one name, if possible one that is up to date, and links the others to it. A name that
+ * cannot be linked, say under another quota, is copied, and is the second choice for the rest. */
+static void copies_copy_names(struct copies *copies, unsigned worker, struct copy_job *names)
+{
+    struct copy_job *first = names;
+    while (first && !looks_the_same(first)) {
+        first = first->next;
+    }
+    first = first ? first : names;
+    const struct copy_job *copied[2] = {copies_copy(copies, worker, names, first) ? first : NULL};
+    for (struct copy_job *job = names; job && !ctl_is_over(copies->context.ctl); job = job->next) {
+        enum side_result result = job == first ? SIDE_DONE : SIDE_REFUSED;
+        for (size_t i = 0; i < 2 && result == SIDE_REFUSED && copied[i]; i++) {
+            if (is_same_inode(&job->there, &copied[i]->there)) {
+                copies_unchanged(copies, job->file.size_bytes);
+                result = SIDE_DONE;
+            } else {
+                result = copies_link(copies, worker, copied[i], job);
+            }
+        }
+        if (result == SIDE_REFUSED && copies_copy(copies, worker, names, job)) {
+            copied[copied[0] ? 1 : 0] = job;
+        }
     }
 }
 
 static void copies_run(void *arg, unsigned worker, void *take_job)
 {
     struct copies *copies = arg;
-    struct copy *copy = take_job;
+    struct copy_job *copy = take_job;
     if (copy->from && !ctl_is_over(copies->context.ctl)) {
-        copies_copy(copies, worker, copy);
+        copies_copy_names(copies, worker, copy);
     } else if (!ctl_is_over(copies->context.ctl)) {
         if (copies->is_dry)
             copies_say(copies, "remove", copy->to);
@@ -182,42 +371,89 @@ static void copies_run(void *arg, unsigned worker, void *take_job)
         else
             copies_failed(copies);
     }
-    free(copy->from);
-    free(copy->to);
-    free(copy);
+    while (copy) {
+        struct copy_job *next = copy->next;
+        free(copy->from);
+        free(copy->to);
+        free(copy);
+        copy = next;
+    }
 }
 
 enum ctl_exit copies_begin(struct copies *copies, const char *source, const char *name)
 {
+    struct gfs_inode_attr root = {.struct_size = sizeof root};
+    copies->master_is_old =
+        gfs_stat_inode(copies->context.ctl->fs, "/", NULL, &root) == GFS_OK && root.change == 0;
     pthread_mutex_init(&copies->lock, NULL);
     progress_begin(&copies->progress, copies->context.ctl->shows_progress, name, UINT64_MAX);
     copies->progress.tree = &copies->tree;
     copies->jobs = jobs_new(copies_run, copies);
     if (!copies->jobs)
         return ctl_fail(copies->context.ctl, "cannot start threads: %s", strerror(errno));
+    if (copies->from == &side_local && !local_xattr_is_available()) {
+        warn(copies, WARNING_XATTRS, "/proc is not mounted");
+    }
     if (copies->context.ctl->shows_progress)
         survey_begin(&copies->survey, &copies->context, copies->from, source);
     return CTL_OK;
 }
 
-void copies_add(struct copies *copies, char *take_from, char *take_to,
-                const struct side_entry *file, const struct side_entry *there)
+void copies_add(struct copies *copies, const struct copy_job *job)
 {
-    struct copy *copy = ctl_alloc(sizeof *copy);
-    *copy = (struct copy){take_from, take_to, *file, *there};
+    struct copy_job *copy = ctl_alloc(sizeof *copy);
+    *copy = *job;
     copy->file.name = copy->there.name = NULL; /* they would dangle */
-    jobs_add(copies->jobs, copy);
+    if (copy->file.nlink > 1) {
+        copy = hard_links_add(&copies->hard_links, copy);
+    }
+    if (!copy && copies->hard_links.held_count > HARD_LINKS_HELD_MAX) {
+        warn(copies, WARNING_HARD_LINKS, "too many files are waiting for their other names");
+        copy = hard_links_take_oldest(&copies->hard_links);
+    }
+    if (copy) {
+        jobs_add(copies->jobs, copy);
+    }
 }
 
 void copies_remove(struct copies *copies, char *take_path)
 {
-    struct copy *copy = ctl_alloc(sizeof *copy);
-    *copy = (struct copy){.to = take_path};
+    struct copy_job *copy = ctl_alloc(sizeof *copy);
+    *copy = (struct copy_job){.to = take_path};
     jobs_add(copies->jobs, copy);
 }
 
-size_t copies_note_dir(struct copies *copies, const char *path, const struct side_entry *wanted,
-                       const struct side_entry *now)
+/* A directory with attributes is private until it has its access ACL. It gets its default ACL at
+ * the end, so that its entries inherit nothing. */
+enum ctl_exit copies_make_dir(struct copies *copies, struct copy_job *job, bool inherits_setgid)
+{
+    bool has_more = job->file.has_xattrs || job->inherits_acl;
+    job->there =
+        (struct side_entry){.kind = SIDE_DIR,
+                            .mtime = FILE_TIME_UNKNOWN,
+                            .has_xattrs = job->inherits_acl,
+                            .mode =
+                                (job->file.mode & ~(has_more ? S_IRWXG | S_IRWXO : 0U)) | S_IRWXU};
+    if (copies->is_dry) {
+        copies_say(copies, "mkdir", job->to);
+        return CTL_OK;
+    }
+    enum ctl_exit result = copies->to->make_dir(&copies->context, job->to, job->there.mode);
+    job->there.mode |= inherits_setgid ? S_ISGID : 0;
+    if (result == CTL_OK && has_more) {
+        struct metadata metadata = metadata_of(copies, job);
+        metadata.wanted.mode |= job->there.mode;
+        metadata.wanted.mtime = metadata.now.mtime = (struct timespec){0}; /* set at the end */
+        metadata.removes_acls = job->inherits_acl;
+        metadata.skips_default_acl = true;
+        result = metadata_apply(&metadata);
+        job->there.mode = metadata.now.mode;
+        job->there.has_xattrs = metadata.now.has_xattrs;
+    }
+    return result;
+}
+
+size_t copies_note_dir(struct copies *copies, const struct copy_job *job)
 {
     if (copies->dir_count == copies->dir_max) {
         size_t max = copies->dir_max ? 2 * copies->dir_max : COPIES_DIRS_FIRST;
@@ -229,7 +465,10 @@ size_t copies_note_dir(struct copies *copies, const char *path, const struct sid
         copies->dir_max = max;
     }
     copies->dirs[copies->dir_count] =
-        (struct copies_dir){.path = ctl_escape(path, false), .wanted = *wanted, .now = *now};
+        (struct copies_dir){.path = ctl_escape(job->to, false),
+                            .from = job->file.has_xattrs ? ctl_escape(job->from, false) : NULL,
+                            .wanted = job->file,
+                            .now = job->there};
     return copies->dir_count++;
 }
 
@@ -269,10 +508,14 @@ static enum ctl_exit copies_end_dirs(struct copies *copies, bool is_over)
     enum ctl_exit result = CTL_OK;
     for (size_t i = copies->dir_count; i > 0; i--) {
         const struct copies_dir *dir = &copies->dirs[i - 1];
-        if (!copies->is_dry && !is_over &&
-            copies->to->set_attr(&copies->context, dir->path, &dir->wanted, &dir->now) != CTL_OK)
+        struct metadata metadata = metadata_of(copies, &(struct copy_job){.from = dir->from,
+                                                                          .to = dir->path,
+                                                                          .file = dir->wanted,
+                                                                          .there = dir->now});
+        if (!copies->is_dry && !is_over && metadata_apply(&metadata) != CTL_OK)
             result = CTL_FAILED;
         free(dir->path);
+        free(dir->from);
     }
     free(copies->dirs);
     return result;
@@ -280,6 +523,10 @@ static enum ctl_exit copies_end_dirs(struct copies *copies, bool is_over)
 
 enum ctl_exit copies_end(struct copies *copies, const char *path)
 {
+    /* These have further names outside the source. */
+    while (copies->hard_links.held_count > 0) {
+        jobs_add(copies->jobs, hard_links_take_oldest(&copies->hard_links));
+    }
     jobs_end(copies->jobs);
     survey_end(&copies->survey);
     bool is_over = ctl_is_over(copies->context.ctl);

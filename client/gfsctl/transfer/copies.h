@@ -12,10 +12,13 @@
 #include <pthread.h>
 
 #include "client/gfsctl/core/core.h"
+#include "hard_links.h"
 #include "survey.h"
+#include "warnings.h"
 
 struct copies_dir {
     char *path;                    /* where it is made */
+    char *from;                    /* NULL: the source has no extended attributes */
     struct side_entry wanted, now; /* without their names */
 };
 
@@ -28,13 +31,18 @@ struct copies {
     bool deletes;       /* remove targets that are not in the source */
     bool by_crc;        /* the same size and time are not enough */
     bool is_dry;        /* only says what it would do */
+    bool keeps_acls;    /* the target has a default ACL of its own, so `deletes` spares ACLs */
+    bool master_is_old; /* it has no hard links, special files, attributes or nanoseconds */
     struct jobs *jobs;
+
+    struct warnings warnings;
 
     /* used only by the tree walk */
     bool is_identified;
     uint32_t uid, gid; /* ours, on the source's side */
     struct copies_dir *dirs;
     size_t dir_count, dir_max;
+    struct hard_links hard_links;
 
     pthread_mutex_t lock; /* of the rest */
     struct progress progress;
@@ -46,15 +54,17 @@ struct copies {
 
 /* source: the tree; name: for the line of progress. Both are borrowed. */
 enum ctl_exit copies_begin(struct copies *copies, const char *source, const char *name);
-/* Copies the file, if it differs from what is there (SIDE_NOTHING: nothing). Takes from and to.
+/* Copies the file, if it differs from what is there (SIDE_NOTHING: nothing). Takes the job's paths.
  * Waits while enough are under way. */
-void copies_add(struct copies *copies, char *take_from, char *take_to,
-                const struct side_entry *file, const struct side_entry *there);
+void copies_add(struct copies *copies, const struct copy_job *job);
 /* Removes it with all below it. */
 void copies_remove(struct copies *copies, char *take_path);
-/* Returns its number in copies->dirs. */
-size_t copies_note_dir(struct copies *copies, const char *path, const struct side_entry *wanted,
-                       const struct side_entry *now);
+/* job->there: the directory as it is now. Returns its number in copies->dirs. */
+size_t copies_note_dir(struct copies *copies, const struct copy_job *job);
+/* Creates the directory, writable for its owner, and sets job->there. */
+enum ctl_exit copies_make_dir(struct copies *copies, struct copy_job *job, bool inherits_setgid);
+/* Whether the listings alone show that there is nothing to do. */
+bool copies_is_up_to_date(const struct copies *copies, const struct copy_job *job);
 /* What the copy of `entry` should be like, given what is there now. */
 struct side_entry copies_wanted(struct copies *copies, const struct side_entry *entry,
                                 const struct side_entry *there);

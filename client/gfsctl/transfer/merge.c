@@ -4,17 +4,18 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "metadata.h"
+
 /* A directory of both trees, while its entries are merged. */
 struct merge_level {
     struct copies *copies;
     const char *from, *to;
     size_t number; /* in copies->dirs */
     bool is_changing;
+    bool passes_acl; /* new entries may inherit the copy of the source's default ACL */
 };
 
-static enum ctl_exit merge_dir(struct copies *copies, const char *from, const char *to,
-                               const struct side_entry *wanted, const struct side_entry *there,
-                               bool inherits_setgid);
+static enum ctl_exit merge_dir(struct copies *copies, struct copy_job job, bool inherits_setgid);
 
 /* One side of a directory. */
 struct merge_list {
@@ -62,7 +63,7 @@ static void merge_will_change(struct merge_level *level)
     if (!level->is_changing) {
         level->is_changing = true;
         merge_unlock(level, S_IRWXU);
-        level->copies->dirs[level->number].now.mtime_ms = SIDE_TIME_UNKNOWN;
+        level->copies->dirs[level->number].now.mtime = FILE_TIME_UNKNOWN;
     }
 }
 
@@ -98,9 +99,10 @@ static bool merge_prepare(struct merge_level *level, const char *from, const cha
                           const struct side_entry *entry, struct side_entry *there)
 {
     const struct copies *copies = level->copies;
-    if (entry->kind == SIDE_OTHER) {
+    if (entry->kind == SIDE_OTHER && copies->master_is_old) {
         ctl_fail(copies->context.ctl,
-                 "%s: left out: neither a file nor a directory; the cluster cannot store FIFOs, "
+                 "%s: left out: neither a file nor a directory; " WARNINGS_OLD_MASTER
+                 ", which cannot store FIFOs, "
                  "sockets or devices",
                  from);
         return false;
@@ -118,34 +120,29 @@ static bool merge_prepare(struct merge_level *level, const char *from, const cha
     return merge_remove(copies, to, there);
 }
 
-/* As in rsync, a link's target is always compared. */
-static bool is_up_to_date(const struct side_entry *wanted, const struct side_entry *there)
-{
-    return there->kind == SIDE_FILE && wanted->kind == SIDE_FILE &&
-           there->size_bytes == wanted->size_bytes && there->mtime_ms == wanted->mtime_ms &&
-           there->mode == wanted->mode;
-}
-
 static void merge_entry(struct merge_level *level, const struct side_entry *entry,
                         struct side_entry there)
 {
     struct copies *copies = level->copies;
     char *from = ctl_join(level->from, entry->name), *to = ctl_join(level->to, entry->name);
     bool can_copy = merge_prepare(level, from, to, entry, &there);
-    const struct side_entry wanted = copies_wanted(copies, entry, &there);
+    const struct copy_job job = {.from = from,
+                                 .to = to,
+                                 .file = copies_wanted(copies, entry, &there),
+                                 .there = there,
+                                 .inherits_acl = level->passes_acl};
     if (!can_copy) {
         copies_failed(copies);
     } else if (entry->kind == SIDE_DIR) {
         if (there.kind == SIDE_NOTHING) {
             merge_will_change(level);
         }
-        merge_dir(copies, from, to, &wanted, &there,
-                  copies->dirs[level->number].now.mode & S_ISGID);
-    } else if (!copies->by_crc && is_up_to_date(&wanted, &there)) {
+        merge_dir(copies, job, copies->dirs[level->number].now.mode & S_ISGID);
+    } else if (copies_is_up_to_date(copies, &job)) {
         copies_unchanged(copies, entry->size_bytes);
     } else {
         merge_will_change(level);
-        copies_add(copies, from, to, &wanted, &there);
+        copies_add(copies, &job);
         return;
     }
     free(from);
@@ -181,30 +178,30 @@ static enum ctl_exit merge_lists(struct merge_level *level, struct merge_list *s
     return result;
 }
 
-/* wanted: from copies_wanted. inherits_setgid: a new target may get that bit from its parent. */
-static enum ctl_exit merge_dir(struct copies *copies, const char *from, const char *to,
-                               const struct side_entry *wanted, const struct side_entry *there,
-                               bool inherits_setgid)
+static bool has_default_acl(const struct copies *copies, const struct side *side, const char *path,
+                            const struct side_entry *entry)
 {
+    return entry->has_xattrs && metadata_has_default_acl(&copies->context, side, path);
+}
+
+/* job.file: from copies_wanted. inherits_setgid: a new target may get that bit from its parent. */
+static enum ctl_exit merge_dir(struct copies *copies, struct copy_job job, bool inherits_setgid)
+{
+    const char *from = job.from, *to = job.to;
     struct merge_list source = {copies->from, copies->from->open_dir(&copies->context, from), {0}};
     struct merge_list target = {copies->to, NULL, {0}};
-    struct side_entry now = *there;
-    bool is_new = there->kind == SIDE_NOTHING;
+    bool is_new = job.there.kind == SIDE_NOTHING;
     enum ctl_exit result = source.dir ? CTL_OK : CTL_FAILED;
     if (source.dir && is_new) {
-        now = (struct side_entry){.kind = SIDE_DIR,
-                                  .mtime_ms = SIDE_TIME_UNKNOWN,
-                                  .mode = wanted->mode | S_IRWXU};
-        if (copies->is_dry) {
-            copies_say(copies, "mkdir", to);
-        } else {
-            result = copies->to->make_dir(&copies->context, to, now.mode);
-        }
-        now.mode |= inherits_setgid ? S_ISGID : 0;
+        result = copies_make_dir(copies, &job, inherits_setgid);
     }
     if (result == CTL_OK) {
-        struct merge_level level = {copies, from, to, copies_note_dir(copies, to, wanted, &now),
-                                    false};
+        struct merge_level level = {.copies = copies,
+                                    .from = from,
+                                    .to = to,
+                                    .number = copies_note_dir(copies, &job)};
+        level.passes_acl = (is_new ? job.inherits_acl : job.there.has_xattrs) &&
+                           has_default_acl(copies, copies->from, from, &job.file);
         merge_unlock(&level, S_IRUSR | S_IXUSR);
         target.dir = is_new ? NULL : copies->to->open_dir(&copies->context, to);
         result = is_new || target.dir ? merge_lists(&level, &source, &target) : CTL_FAILED;
@@ -263,8 +260,16 @@ static enum ctl_exit merge_trees(const struct merge *merge)
     enum ctl_exit result = copies_begin(copies, merge->from, ctl_basename(merge->told));
     if (result != CTL_OK)
         return result;
-    const struct side_entry wanted = copies_wanted(copies, &self, &there);
-    result = merge_dir(copies, merge->from, merge->to, &wanted, &there, true);
+    copies->keeps_acls = copies->deletes &&
+                         has_default_acl(copies, copies->to, merge->to, &there) &&
+                         !has_default_acl(copies, copies->from, merge->from, &self);
+    const struct copy_job job = {.from = ctl_escape(merge->from, false),
+                                 .to = ctl_escape(merge->to, false),
+                                 .file = copies_wanted(copies, &self, &there),
+                                 .there = there};
+    result = merge_dir(copies, job, true);
+    free(job.from);
+    free(job.to);
     enum ctl_exit ended = copies_end(copies, merge->told);
     if (result == CTL_OK && ended == CTL_OK && !copies->is_dry)
         result = copies->to->finish(&copies->context, merge->to);

@@ -6,6 +6,7 @@
 #ifndef GFSCTL_SIDE_H
 #define GFSCTL_SIDE_H
 
+#include "file_time.h"
 #include "local_name.h"
 #include "modes.h"
 #include "source.h"
@@ -14,19 +15,28 @@ enum side_kind {
     SIDE_NOTHING, /* no such name */
     SIDE_FILE,
     SIDE_DIR,
-    SIDE_LINK, /* symbolic */
-    SIDE_OTHER,
+    SIDE_LINK,    /* symbolic */
+    SIDE_OTHER,   /* a FIFO, socket or device */
     SIDE_UNKNOWN, /* it is there, but cannot be looked at */
 };
 
-#define SIDE_TIME_UNKNOWN INT64_MIN
-#define SIDE_SET_ID_BITS  ((uint32_t)(S_ISUID | S_ISGID))
+#define SIDE_SET_ID_BITS ((uint32_t)(S_ISUID | S_ISGID))
+
+/* The same for all names of a file. */
+struct side_id {
+    uint64_t device, inode;
+};
 
 struct side_entry {
     const char *name; /* valid until the next entry of its directory; NULL: there are no more */
     enum side_kind kind;
     uint64_t size_bytes;
-    int64_t mtime_ms;
+    struct timespec mtime;
+    struct side_id id;
+    uint32_t nlink;
+    bool has_xattrs;
+    uint32_t format; /* the S_IFMT bits */
+    uint64_t rdev;
     uint32_t mode; /* 07777 at most */
     /* In a `wanted` entry: the owner or group without which the setuid or setgid bit is dropped,
      * or GFS_OWNER_KEEP. */
@@ -45,7 +55,19 @@ struct side_file {
     struct side_entry wanted;
     struct modes_old old; /* limits the mode of a file */
     bool replaces;        /* else a name that appeared in the cluster meanwhile is an error */
+    bool exists;          /* the name was in use when its directory was listed */
     unsigned worker;      /* of jobs.h */
+};
+
+enum side_result {
+    SIDE_DONE,
+    SIDE_REFUSED, /* not supported or not permitted there; nothing was printed */
+    SIDE_FAILED,
+};
+
+struct side_bytes {
+    char *data; /* on the heap */
+    size_t len_bytes;
 };
 
 struct side {
@@ -78,12 +100,33 @@ struct side {
                                struct source *ret_source);
     /* The link's target, on the heap; NULL on failure. */
     char *(*read_link)(const struct side_context *context, const char *path);
-    /* Both replace anything but a directory, atomically. */
+    /* These four replace anything but a directory, atomically. */
     enum ctl_exit (*write_file)(const struct side_context *context, const struct side_file *file,
                                 struct source *source);
     enum ctl_exit (*write_link)(const struct side_context *context, const struct side_file *file,
                                 const char *target);
+    enum side_result (*write_special)(const struct side_context *context,
+                                      const struct side_file *file);
+    /* REQUIRES: file->path is not a name of `existing` yet. */
+    enum side_result (*write_hard_link)(const struct side_context *context,
+                                        const struct side_file *file, const char *existing);
+    /* The names, each followed by a NUL. */
+    bool (*list_xattrs)(const struct side_context *context, const char *path,
+                        struct side_bytes *ret_names);
+    /* SIDE_REFUSED also if there is no such attribute. */
+    enum side_result (*get_xattr)(const struct side_context *context, const char *path,
+                                  const char *name, struct side_bytes *ret_value);
+    /* value NULL: removes it. */
+    enum side_result (*set_xattr)(const struct side_context *context, const char *path,
+                                  const char *name, const char *value, size_t len_bytes);
+    /* Right after SIDE_REFUSED: the path and the reason, on the heap. */
+    char *(*explain)(const char *path);
 };
+
+enum side_kind side_kind_of(uint32_t mode);
+/* Not the labels of a security module or the attributes of one kind of file system: they belong to
+ * the machine, not to the file. */
+bool side_copies_xattr(const char *name);
 
 extern const struct side side_local;
 extern const struct side side_cluster;

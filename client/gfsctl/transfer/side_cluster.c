@@ -3,16 +3,20 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/base.h"
 #include "put_file.h"
 #include "side.h"
 
-static void describe(const struct gfs_attr *attr, struct side_entry *ret_entry)
+static void describe(const struct gfs_inode_attr *attr, struct side_entry *ret_entry)
 {
-    ret_entry->kind = attr->type == GFS_TYPE_DIR ? SIDE_DIR
-                      : GFS_IS_LINK(attr->mode)  ? SIDE_LINK
-                                                 : SIDE_FILE;
+    ret_entry->kind = side_kind_of(attr->mode);
     ret_entry->size_bytes = attr->size_bytes;
-    ret_entry->mtime_ms = attr->mtime_ms;
+    ret_entry->mtime = (struct timespec){attr->mtime_s, attr->mtime_ns};
+    ret_entry->id = (struct side_id){.inode = attr->inode};
+    ret_entry->nlink = attr->nlink;
+    ret_entry->has_xattrs = attr->has_xattrs;
+    ret_entry->format = attr->mode & S_IFMT;
+    ret_entry->rdev = attr->rdev;
     ret_entry->mode = ret_entry->kind == SIDE_LINK ? ACCESSPERMS : attr->mode & ALLPERMS;
     ret_entry->uid = attr->uid;
     ret_entry->gid = attr->gid;
@@ -32,8 +36,8 @@ static void identify(const struct side_context *context, uint32_t *ret_uid, uint
 static enum ctl_exit look(const struct side_context *context, const char *path,
                           struct side_entry *ret_entry)
 {
-    struct gfs_attr attr;
-    enum gfs_err err = gfs_stat(context->ctl->fs, path, &attr);
+    struct gfs_inode_attr attr = {.struct_size = sizeof attr};
+    enum gfs_err err = gfs_stat_inode(context->ctl->fs, path, NULL, &attr);
     *ret_entry = (struct side_entry){.kind = SIDE_NOTHING};
     if (err == GFS_OK)
         describe(&attr, ret_entry);
@@ -55,14 +59,15 @@ static enum ctl_exit next(const struct side_context *context, void *dir,
                           struct side_entry *ret_entry)
 {
     struct gfs_dirent entry;
-    enum gfs_err err = gfs_readdir(dir, &entry);
+    struct gfs_inode_attr attr = {.struct_size = sizeof attr};
+    enum gfs_err err = gfs_readdir_inode(dir, &entry, &attr);
     *ret_entry = (struct side_entry){0};
     if (err == GFS_ERR_NOT_FOUND)
         return CTL_OK;
     if (err != GFS_OK)
         return ctl_fail_gfs(context->ctl, err, NULL);
     ret_entry->name = entry.name;
-    describe(&entry.attr, ret_entry);
+    describe(&attr, ret_entry);
     return CTL_OK;
 }
 
@@ -77,6 +82,15 @@ static enum ctl_exit make_dir(const struct side_context *context, const char *pa
     return err == GFS_OK
                ? CTL_OK
                : ctl_fail_gfs(context->ctl, err, err == GFS_ERR_NOT_FOUND ? CTL_HINT_NO_DIR : NULL);
+}
+
+static enum gfs_err set_mtime(struct gfs *fs, const char *path, struct timespec mtime)
+{
+    const struct gfs_inode_attr attr = {.struct_size = sizeof attr,
+                                        .mtime_s = mtime.tv_sec,
+                                        .mtime_ns = (uint32_t)mtime.tv_nsec};
+    enum gfs_err err = gfs_setattr_at(fs, 0, path, &attr, GFS_SET_MTIME, NULL, &links_not_followed);
+    return err == GFS_ERR_UNSUPPORTED ? gfs_set_mtime_exact(fs, path, file_time_ms(mtime)) : err;
 }
 
 static enum ctl_exit set_attr(const struct side_context *context, const char *path,
@@ -95,8 +109,8 @@ static enum ctl_exit set_attr(const struct side_context *context, const char *pa
     if (err != GFS_OK) {
         return ctl_fail_gfs(context->ctl, err, NULL);
     }
-    err = wanted->mtime_ms != now->mtime_ms ? gfs_set_mtime_exact(fs, path, wanted->mtime_ms)
-                                            : GFS_OK;
+    err = file_time_rounds_to(now->mtime, wanted->mtime) ? GFS_OK
+                                                         : set_mtime(fs, path, wanted->mtime);
     return err == GFS_OK ? CTL_OK
                          : ctl_fail_gfs(context->ctl, err, "the data was copied, but not its time");
 }
@@ -143,7 +157,17 @@ static bool crc(const struct side_context *context, const char *path, bool is_li
                 uint32_t *ret_crc)
 {
     uint64_t size;
-    return gfs_checksum(context->ctl->fs, path, ret_crc, &size) == GFS_OK;
+    char *target = NULL;
+    enum gfs_err err =
+        is_link ? gfs_readlink_at(context->ctl->fs, 0, path, &target, &links_not_followed)
+                : GFS_ERR_UNSUPPORTED;
+    if (err == GFS_OK) {
+        *ret_crc = crc32c(0, target, strlen(target));
+        gfs_free(target);
+    } else if (err == GFS_ERR_UNSUPPORTED) {
+        err = gfs_checksum(context->ctl->fs, path, ret_crc, &size);
+    }
+    return err == GFS_OK;
 }
 
 static enum ctl_exit open_file(const struct side_context *context, const char *path,
@@ -161,7 +185,7 @@ static char *read_link(const struct side_context *context, const char *path)
 static enum ctl_exit write_file(const struct side_context *context, const struct side_file *file,
                                 struct source *source)
 {
-    const struct side_entry now = {.mtime_ms = SIDE_TIME_UNKNOWN,
+    const struct side_entry now = {.mtime = FILE_TIME_UNKNOWN,
                                    .mode = file->wanted.mode & ~SIDE_SET_ID_BITS};
     struct put_target target = put_target_for(source, file->path, NULL);
     target.options.mode = now.mode ? now.mode : GFS_MODE_NONE;
@@ -171,10 +195,12 @@ static enum ctl_exit write_file(const struct side_context *context, const struct
                                                 : CTL_FAILED;
 }
 
-static enum ctl_exit write_link(const struct side_context *context, const struct side_file *file,
-                                const char *target)
+/* A link as older masters store it: a file with the mode of a link, whose contents are the target.
+ */
+static enum ctl_exit write_link_as_file(const struct side_context *context,
+                                        const struct side_file *file, const char *target)
 {
-    const struct side_entry now = {.mtime_ms = SIDE_TIME_UNKNOWN, .mode = ACCESSPERMS};
+    const struct side_entry now = {.mtime = FILE_TIME_UNKNOWN, .mode = ACCESSPERMS};
     const struct put_target link = {.options.mode = GFS_MODE_LINK | ACCESSPERMS};
     struct gfs_file *opened = NULL;
     int flags = GFS_OPEN_ATOMIC | (file->replaces ? 0 : GFS_OPEN_EXCLUSIVE);
@@ -192,6 +218,156 @@ static enum ctl_exit write_link(const struct side_context *context, const struct
                          : ctl_fail_gfs(context->ctl, err, NULL);
 }
 
+/* The target is also written as the contents, where clients of older releases read it. */
+static enum gfs_err publish_link(struct gfs *fs, const struct side_file *file, const char *target)
+{
+    const struct gfs_new_file link = {.struct_size = sizeof link,
+                                      .mode = GFS_MODE_LINK | ACCESSPERMS};
+    const struct gfs_inode_attr attr = {.struct_size = sizeof attr,
+                                        .mtime_s = file->wanted.mtime.tv_sec,
+                                        .mtime_ns = (uint32_t)file->wanted.mtime.tv_nsec};
+    const struct gfs_publish_options options = {.struct_size = sizeof options,
+                                                .attr = &attr,
+                                                .which = GFS_SET_MTIME,
+                                                .target = target};
+    struct gfs_file *opened = NULL;
+    int flags = GFS_OPEN_WRITE | GFS_OPEN_CREATE | GFS_OPEN_ATOMIC |
+                (file->replaces ? 0 : GFS_OPEN_EXCLUSIVE);
+    enum gfs_err err =
+        gfs_open_at(fs, 0, file->path, flags, &link, &opened, NULL, &links_not_followed);
+    if (err == GFS_OK) {
+        err = gfs_write(opened, target, strlen(target));
+    }
+    if (err != GFS_OK) {
+        gfs_abandon(opened);
+        return err;
+    }
+    return gfs_publish(opened, &options, NULL, &links_not_followed);
+}
+
+static enum ctl_exit write_link(const struct side_context *context, const struct side_file *file,
+                                const char *target)
+{
+    enum gfs_err err = publish_link(context->ctl->fs, file, target);
+    if (err == GFS_ERR_UNSUPPORTED) {
+        return write_link_as_file(context, file, target);
+    }
+    return err == GFS_OK ? CTL_OK : ctl_fail_gfs(context->ctl, err, NULL);
+}
+
+static enum side_result result_of(const struct side_context *context, enum gfs_err err)
+{
+    switch (err) {
+    case GFS_OK:
+        return SIDE_DONE;
+    case GFS_ERR_UNSUPPORTED:
+    case GFS_ERR_PERM:
+    case GFS_ERR_ACCESS:
+    case GFS_ERR_CROSS_QUOTA:
+    case GFS_ERR_TOO_MANY_LINKS:
+    case GFS_ERR_NO_ATTR:
+    case GFS_ERR_ATTR_TOO_LARGE:
+    case GFS_ERR_ATTRS_FULL:
+    case GFS_ERR_TOO_LARGE:
+    case GFS_ERR_RANGE:
+    case GFS_ERR_INVAL:
+        return SIDE_REFUSED;
+    default:
+        (void)ctl_fail_gfs(context->ctl, err, NULL);
+        return SIDE_FAILED;
+    }
+}
+
+/* Makes a special file, or with `existing` a hard link. */
+static enum side_result write_name(const struct side_context *context, const struct side_file *file,
+                                   const char *existing)
+{
+    struct gfs *fs = context->ctl->fs;
+    char *path = file->exists ? links_temporary_name(file->path) : ctl_escape(file->path, false);
+    uint32_t mode = file->wanted.format | file->wanted.mode;
+    enum gfs_err err =
+        existing ? gfs_link_at(fs, 0, existing, 0, path, NULL, &links_not_followed)
+                 : gfs_mknod_at(fs, 0, path, mode, file->wanted.rdev, NULL, &links_not_followed);
+    enum side_result result = result_of(context, err);
+    if (result == SIDE_DONE && file->exists &&
+        links_replace(context->ctl, path, file->path) != CTL_OK) {
+        result = SIDE_FAILED;
+    }
+    free(path);
+    return result;
+}
+
+static enum side_result write_special(const struct side_context *context,
+                                      const struct side_file *file)
+{
+    const struct side_entry now = {.mtime = FILE_TIME_UNKNOWN, .mode = file->wanted.mode};
+    enum side_result result = write_name(context, file, NULL);
+    if (result == SIDE_DONE && set_attr(context, file->path, &file->wanted, &now) != CTL_OK) {
+        return SIDE_FAILED;
+    }
+    return result;
+}
+
+static enum side_result write_hard_link(const struct side_context *context,
+                                        const struct side_file *file, const char *existing)
+{
+    return write_name(context, file, existing);
+}
+
+/* Moves memory of the library to the heap. */
+static struct side_bytes take_bytes(char *take_data, size_t len_bytes)
+{
+    struct side_bytes bytes = {ctl_alloc(len_bytes + 1), len_bytes};
+    if (len_bytes > 0) {
+        memcpy(bytes.data, take_data, len_bytes);
+    }
+    gfs_free(take_data);
+    return bytes;
+}
+
+static bool list_xattrs(const struct side_context *context, const char *path,
+                        struct side_bytes *ret_names)
+{
+    char *names = NULL;
+    size_t len = 0;
+    enum gfs_err err =
+        gfs_listxattr_at(context->ctl->fs, 0, path, &names, &len, &links_not_followed);
+    if (err != GFS_OK) {
+        (void)ctl_fail_gfs(context->ctl, err, NULL);
+        return false;
+    }
+    *ret_names = take_bytes(names, len);
+    return true;
+}
+
+static enum side_result get_xattr(const struct side_context *context, const char *path,
+                                  const char *name, struct side_bytes *ret_value)
+{
+    char *value = NULL;
+    size_t len = 0;
+    enum gfs_err err =
+        gfs_getxattr_at(context->ctl->fs, 0, path, name, &value, &len, &links_not_followed);
+    if (err == GFS_OK) {
+        *ret_value = take_bytes(value, len);
+    }
+    return result_of(context, err);
+}
+
+static enum side_result set_xattr(const struct side_context *context, const char *path,
+                                  const char *name, const char *value, size_t len_bytes)
+{
+    struct gfs *fs = context->ctl->fs;
+    return result_of(context, value ? gfs_setxattr_at(fs, 0, path, name, value, len_bytes, 0,
+                                                      &links_not_followed)
+                                    : gfs_removexattr_at(fs, 0, path, name, &links_not_followed));
+}
+
+/* The library's text names the path. */
+static char *explain(const char *path)
+{
+    return ctl_escape(gfs_last_error(), false);
+}
+
 const struct side side_cluster = {
     .identify = identify,
     .look = look,
@@ -207,4 +383,10 @@ const struct side side_cluster = {
     .read_link = read_link,
     .write_file = write_file,
     .write_link = write_link,
+    .write_special = write_special,
+    .write_hard_link = write_hard_link,
+    .list_xattrs = list_xattrs,
+    .get_xattr = get_xattr,
+    .set_xattr = set_xattr,
+    .explain = explain,
 };

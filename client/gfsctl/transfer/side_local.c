@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,6 +13,7 @@
 #include "client/gfsctl/core/core.h"
 #include "common/base/base.h"
 #include "get_file.h"
+#include "local_xattr.h"
 #include "side.h"
 
 /* All names are read first: they have to be sorted. */
@@ -22,17 +24,36 @@ struct local_dir {
     int count, next;
 };
 
-static void describe(const struct stat *st, struct side_entry *ret_entry)
+static bool has_xattrs(const struct local_name *name)
 {
-    ret_entry->kind = S_ISREG(st->st_mode)   ? SIDE_FILE
-                      : S_ISDIR(st->st_mode) ? SIDE_DIR
-                      : S_ISLNK(st->st_mode) ? SIDE_LINK
-                                             : SIDE_OTHER;
-    ret_entry->size_bytes = (uint64_t)st->st_size;
-    ret_entry->mtime_ms = ctl_mtime_ms(st);
-    ret_entry->mode = st->st_mode & ALLPERMS;
-    ret_entry->uid = st->st_uid;
-    ret_entry->gid = st->st_gid;
+    char names[1024];
+    ssize_t len = local_xattr_list(name, names, sizeof names);
+    for (ssize_t at = 0; at < len; at += (ssize_t)strlen(names + at) + 1) {
+        if (side_copies_xattr(names + at)) {
+            return true;
+        }
+    }
+    return len < 0 && (errno == ERANGE || errno == E2BIG);
+}
+
+static bool describe(const struct local_name *name, struct side_entry *ret_entry)
+{
+    struct stat st;
+    if (fstatat(name->dir_fd, name->name, &st, name->at_flags) != 0) {
+        return false;
+    }
+    ret_entry->kind = side_kind_of(st.st_mode);
+    ret_entry->size_bytes = (uint64_t)st.st_size;
+    ret_entry->mtime = st.st_mtim;
+    ret_entry->id = (struct side_id){st.st_dev, st.st_ino};
+    ret_entry->nlink = (uint32_t)st.st_nlink;
+    ret_entry->has_xattrs = has_xattrs(name);
+    ret_entry->format = st.st_mode & S_IFMT;
+    ret_entry->rdev = st.st_rdev;
+    ret_entry->mode = st.st_mode & ALLPERMS;
+    ret_entry->uid = st.st_uid;
+    ret_entry->gid = st.st_gid;
+    return true;
 }
 
 static enum ctl_exit fail(const struct side_context *context, const char *path)
@@ -62,15 +83,11 @@ static enum ctl_exit look(const struct side_context *context, const char *path,
                           struct side_entry *ret_entry)
 {
     struct local_name name;
-    struct stat st;
+    *ret_entry = (struct side_entry){.kind = SIDE_NOTHING};
     bool is_found = local_name_open(context->root, path, &name);
     if (is_found) {
-        is_found = fstatat(name.dir_fd, name.name, &st, name.at_flags) == 0;
+        is_found = describe(&name, ret_entry);
         local_name_close(&name);
-    }
-    *ret_entry = (struct side_entry){.kind = SIDE_NOTHING};
-    if (is_found) {
-        describe(&st, ret_entry);
     }
     return is_found || errno == ENOENT ? CTL_OK : fail(context, path);
 }
@@ -108,14 +125,12 @@ static enum ctl_exit next(const struct side_context *context, void *of_dir,
                           struct side_entry *ret_entry)
 {
     struct local_dir *dir = of_dir;
-    struct stat st;
     *ret_entry = (struct side_entry){0};
     if (dir->next == dir->count)
         return CTL_OK;
     ret_entry->name = dir->names[dir->next++]->d_name;
-    if (fstatat(dir->fd, ret_entry->name, &st, AT_SYMLINK_NOFOLLOW) == 0) {
-        describe(&st, ret_entry);
-    } else {
+    const struct local_name name = {dir->fd, ret_entry->name, AT_SYMLINK_NOFOLLOW, O_NOFOLLOW};
+    if (!describe(&name, ret_entry)) {
         ctl_fail(context->ctl, "%s/%s: %s", dir->path, ret_entry->name, strerror(errno));
         ret_entry->kind = SIDE_UNKNOWN;
     }
@@ -150,11 +165,10 @@ static enum ctl_exit make_dir(const struct side_context *context, const char *pa
 }
 
 /* As futimens takes them; the access time is left alone. */
-static void make_times(int64_t mtime_ms, struct timespec ret_times[2])
+static void make_times(struct timespec mtime, struct timespec ret_times[2])
 {
-    int64_t part_ms = (mtime_ms % 1000 + 1000) % 1000;
     ret_times[0] = (struct timespec){.tv_nsec = UTIME_OMIT};
-    ret_times[1] = (struct timespec){(mtime_ms - part_ms) / 1000, part_ms * 1000000};
+    ret_times[1] = mtime;
 }
 
 static bool needs_owner(const struct side_entry *wanted)
@@ -168,8 +182,8 @@ static bool apply_attr(const struct local_name *name, const struct side_entry *w
 {
     struct timespec times[2];
     uint32_t mode = wanted->mode;
-    make_times(wanted->mtime_ms, times);
-    if (wanted->mtime_ms != now->mtime_ms &&
+    make_times(wanted->mtime, times);
+    if (!file_time_rounds_to(now->mtime, wanted->mtime) &&
         utimensat(name->dir_fd, name->name, times, name->at_flags) != 0) {
         return false;
     }
@@ -287,7 +301,7 @@ static bool apply_file_attr(int fd, const struct side_file *file)
 {
     struct timespec times[2];
     uint32_t mode = file->wanted.mode;
-    make_times(file->wanted.mtime_ms, times);
+    make_times(file->wanted.mtime, times);
     if (needs_owner(&file->wanted) && fchown(fd, file->wanted.uid, file->wanted.gid) != 0) {
         mode &= ~SIDE_SET_ID_BITS;
     }
@@ -325,7 +339,7 @@ static enum ctl_exit write_link(const struct side_context *context, const struct
     if (!local_name_open(context->root, file->path, &name)) {
         return fail(context, file->path);
     }
-    make_times(file->wanted.mtime_ms, times);
+    make_times(file->wanted.mtime, times);
     get_temporary_begin(&temporary, &name, file->path, file->worker);
     bool is_made = symlinkat(target, name.dir_fd, temporary.name) == 0 &&
                    utimensat(name.dir_fd, temporary.name, times, AT_SYMLINK_NOFOLLOW) == 0;
@@ -333,6 +347,126 @@ static enum ctl_exit write_link(const struct side_context *context, const struct
         get_temporary_end(context->ctl, &temporary, is_made ? CTL_OK : fail(context, file->path));
     local_name_close(&name);
     return result;
+}
+
+/* For a call that has just failed. */
+static enum side_result refuse_or_fail(const struct side_context *context, const char *path)
+{
+    if (errno == EOPNOTSUPP || errno == EPERM || errno == EACCES || errno == EXDEV ||
+        errno == EMLINK || errno == E2BIG || errno == ERANGE || errno == EINVAL ||
+        errno == ENODATA || errno == ENOSYS) {
+        return SIDE_REFUSED;
+    }
+    (void)fail(context, path);
+    return SIDE_FAILED;
+}
+
+/* Renames a temporary special file or hard link to its name, if it was made. Keeps errno. */
+static enum side_result end_temporary(const struct side_context *context,
+                                      struct get_temporary *temporary, bool is_made)
+{
+    enum side_result result = is_made ? SIDE_DONE : refuse_or_fail(context, temporary->target_path);
+    int error = errno;
+    if (get_temporary_end(context->ctl, temporary, is_made ? CTL_OK : CTL_FAILED) != CTL_OK &&
+        is_made) {
+        result = SIDE_FAILED;
+    }
+    errno = error;
+    return result;
+}
+
+static enum side_result write_special(const struct side_context *context,
+                                      const struct side_file *file)
+{
+    const struct side_entry now = {.mtime = FILE_TIME_UNKNOWN, .mode = 0};
+    struct local_name name;
+    struct get_temporary temporary;
+    if (!local_name_open(context->root, file->path, &name)) {
+        (void)fail(context, file->path);
+        return SIDE_FAILED;
+    }
+    get_temporary_begin(&temporary, &name, file->path, file->worker);
+    struct local_name made = name;
+    made.name = temporary.name;
+    bool is_made = mknodat(made.dir_fd, made.name, file->wanted.format, file->wanted.rdev) == 0 &&
+                   apply_attr(&made, &file->wanted, &now);
+    enum side_result result = end_temporary(context, &temporary, is_made);
+    local_name_close(&name);
+    return result;
+}
+
+static enum side_result write_hard_link(const struct side_context *context,
+                                        const struct side_file *file, const char *existing)
+{
+    struct local_name from;
+    struct local_name to;
+    struct get_temporary temporary;
+    enum side_result result = SIDE_FAILED;
+    if (!local_name_open(context->root, existing, &from)) {
+        return refuse_or_fail(context, existing);
+    }
+    if (local_name_open(context->root, file->path, &to)) {
+        get_temporary_begin(&temporary, &to, file->path, file->worker);
+        bool is_made = linkat(from.dir_fd, from.name, to.dir_fd, temporary.name, 0) == 0;
+        result = end_temporary(context, &temporary, is_made);
+        local_name_close(&to);
+    } else {
+        (void)fail(context, file->path);
+    }
+    local_name_close(&from);
+    return result;
+}
+
+/* The value of an attribute; with `xattr` NULL, the list of names. Sets errno. */
+static bool read_xattr(const struct side_context *context, const char *path, const char *xattr,
+                       struct side_bytes *ret_bytes)
+{
+    char buffer[XATTR_SIZE_MAX];
+    struct local_name name;
+    if (!local_name_open(context->root, path, &name)) {
+        return false;
+    }
+    ssize_t len = xattr ? local_xattr_get(&name, xattr, buffer, sizeof buffer)
+                        : local_xattr_list(&name, buffer, sizeof buffer);
+    local_name_close(&name);
+    if (len >= 0) {
+        ret_bytes->data = memcpy(ctl_alloc((size_t)len + 1), buffer, (size_t)len);
+        ret_bytes->len_bytes = (size_t)len;
+    }
+    return len >= 0;
+}
+
+static bool list_xattrs(const struct side_context *context, const char *path,
+                        struct side_bytes *ret_names)
+{
+    return read_xattr(context, path, NULL, ret_names) || fail(context, path) == CTL_OK;
+}
+
+static enum side_result get_xattr(const struct side_context *context, const char *path,
+                                  const char *xattr, struct side_bytes *ret_value)
+{
+    return read_xattr(context, path, xattr, ret_value) ? SIDE_DONE : refuse_or_fail(context, path);
+}
+
+/* ext4 reports ENOSPC for attributes that exceed one block. */
+static enum side_result set_xattr(const struct side_context *context, const char *path,
+                                  const char *xattr, const char *value, size_t len_bytes)
+{
+    struct local_name name;
+    bool is_set = local_name_open(context->root, path, &name);
+    if (is_set) {
+        is_set = local_xattr_set(&name, xattr, value, len_bytes) == 0;
+        local_name_close(&name);
+    }
+    if (is_set) {
+        return SIDE_DONE;
+    }
+    return errno == ENOSPC ? SIDE_REFUSED : refuse_or_fail(context, path);
+}
+
+static char *explain(const char *path)
+{
+    return ctl_format("%s: %s", path, strerror(errno));
 }
 
 const struct side side_local = {
@@ -350,4 +484,10 @@ const struct side side_local = {
     .read_link = read_link,
     .write_file = write_file,
     .write_link = write_link,
+    .write_special = write_special,
+    .write_hard_link = write_hard_link,
+    .list_xattrs = list_xattrs,
+    .get_xattr = get_xattr,
+    .set_xattr = set_xattr,
+    .explain = explain,
 };

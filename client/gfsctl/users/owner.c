@@ -86,7 +86,7 @@ bool owner_parse_mode(const char *text, uint32_t umask, uint32_t *ret_mode, uint
 void owner_mode_text(const struct gfs_attr *attr, char ret_text[OWNER_MODE_TEXT_BYTES])
 {
     static const char letters[] = "rwxrwxrwx";
-    ret_text[0] = attr->type == GFS_TYPE_DIR ? 'd' : GFS_IS_LINK(attr->mode) ? 'l' : '-';
+    ret_text[0] = out_type_letter(attr) == 'f' ? '-' : out_type_letter(attr);
     for (unsigned i = 0; i < 9; i++)
         ret_text[i + 1] = attr->mode & 0400u >> i ? letters[i] : '-';
     for (unsigned i = 0; i < 3; i++)
