@@ -319,7 +319,7 @@ ASAN_FLAGS = BUILD=$(BUILD)/asan SANITIZE=address,undefined OPT="-O1 -g1" WERROR
 # Tests whose packages (pandas, dask, a browser, Prometheus) a minute goes by for: make test-python.
 DATA_TESTS = python_data mapreduce_dask web_page machines prometheus
 # Not part of `make test`: these, and what needs the programs of the earlier releases.
-APART = $(DATA_TESTS) rolling_upgrade
+APART = $(DATA_TESTS) rolling_upgrade format_upgrade
 # What is about speed says nothing under a sanitizer.
 # Python would have to be under it as well.
 ASAN_SKIPS = full_links chain_speed options python python_abi python_fsspec python_fsspec_files python_ranges \
@@ -364,7 +364,7 @@ test-e2e: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all
 	@BUILD=$(BUILD) $(RUN_TESTS) --name test-e2e e2e $(ONLY:%=--only %) $(APART:%=--skip %)
 # Every cluster with credentials, but in tests that ask for `no_credentials`. Skipped: the benches of growth, which
-# speak in the clear, and APART: python_data, mapreduce_dask, web_page, machines, prometheus and rolling_upgrade.
+# speak in the clear, and APART: python_data, mapreduce_dask, web_page, machines, prometheus and the upgrades.
 SECURE_SKIPS = growth
 test-secure: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all
@@ -388,7 +388,7 @@ test-python-current: $(BUILD)/.deps-build
 test-upgrade: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all
 	@BUILD=$(BUILD) tools/before.sh
-	@BUILD=$(BUILD) $(RUN_TESTS) --name test-upgrade e2e --only rolling_upgrade
+	@BUILD=$(BUILD) $(RUN_TESTS) --name test-upgrade e2e --only rolling_upgrade --only format_upgrade
 .PHONY: test-mixed
 test-mixed: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all $(MIXED)/gfs-master

@@ -1,6 +1,7 @@
 """A credential that acts for callers: for whom, and where."""
 
 import os
+import stat
 import subprocess
 import time
 
@@ -152,6 +153,19 @@ def test_links_and_base_inodes_do_not_lead_outside(home, authority):
     assert mount.err("LINK", ann, outside, b"", top, b"stolen") == ACCESS
     assert mount.err("LINK", ann, 0, b"/srv/other/f", top, b"stolen") == ACCESS
     assert mount.err("LINK", ann, shared, b"", other, b"planted") == ACCESS
+
+    admin.ok("MKNOD", 0, b"/srv/other/back", stat.S_IFLNK, 0o777, 0, b"/srv/home")
+    for number, (target, err) in enumerate(((b"shared", 0), (b"../home/shared", 0),
+                                            (b"/srv/home/shared", 0), (b"..", ACCESS),
+                                            (b"../other/f", ACCESS), (b"/srv/missing", ACCESS),
+                                            (b"/srv/other/back/shared", ACCESS))):
+        link = b"/srv/home/link%d" % number
+        assert mount.err("MKNOD", ann, 0, link, stat.S_IFLNK, 0o777, 0, target) == 0
+        assert mount.err("LOOKUP", ann, link, more=wire.field(FOLLOW, 2)) == err, target
+    assert mount.err("CREATE", ann, b"/srv/home/link5", more=wire.field(FOLLOW, 2)) == ACCESS
+    for name in ("READLINK", "GETXATTR"):
+        assert mount.err(name, ann, 0, b"/srv/other/back") == ACCESS
+    assert mount.err("SETXATTR", ann, outside, b"", message(b"user.a", b"b")) == ACCESS
 
 
 def test_without_credentials_the_caller_owns_new_files(no_credentials, make_cluster):
