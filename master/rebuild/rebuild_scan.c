@@ -22,6 +22,12 @@ void rebuild_see_epoch(struct rebuild_writer *writer, uint64_t epoch)
     writer->epoch = epoch > writer->epoch ? (uint32_t)epoch : writer->epoch;
 }
 
+/* The super record comes first, and its copy may be older than the first new record. */
+static void see_new_record(struct rebuild_writer *writer, bool is_new)
+{
+    writer->format = is_new ? RECORD_FORMAT : writer->format;
+}
+
 static enum gfs_err bad_fact(struct rebuild_writer *writer)
 {
     writer->out->bad_facts++;
@@ -133,6 +139,8 @@ static enum gfs_err scan_inode(struct rebuild_writer *writer, const struct rebui
     }
     struct rebuild_inode *inode;
     uint64_t id = record_get_u64(fact->key + 1);
+    uint32_t file_format = record->mode & ~NS_MODE_MASK;
+    see_new_record(writer, record->orphan || (file_format != 0 && file_format != NS_MODE_LINK));
     bool hidden =
         record->anonymous || record->trash || (record->orphan && !record->orphan_in_trash);
     enum gfs_err err =
@@ -177,6 +185,7 @@ static enum gfs_err scan_name(struct rebuild_writer *writer, const struct rebuil
     if (inode != NULL && !is_doubtful(writer, fact)) {
         inode->doubtful = false;
     }
+    see_new_record(writer, order != 0);
     if (order != 0) { /* a link that may have been removed does not come back */
         const struct rebuild_link link = {parent, order, fact->stamp, fact->number};
         return is_doubtful(writer, fact) ? GFS_OK : rebuild_tree_link(writer->tree, child, &link);
@@ -225,6 +234,7 @@ static enum gfs_err scan_past(struct rebuild_writer *writer, const struct rebuil
     enum gfs_err err = GFS_OK;
     see_inode(writer, record->inode);
     see_inode(writer, record->parent);
+    see_new_record(writer, record->linked);
     if (record->holds && record->linked) {
         const struct rebuild_link link = {0, REBUILD_IN_TRASH, fact->stamp, fact->number};
         err = rebuild_tree_link(writer->tree, record->inode, &link);
@@ -239,6 +249,7 @@ enum gfs_err rebuild_scan(void *arg, const struct rebuild_fact *fact)
 {
     struct rebuild_writer *writer = arg;
     rebuild_see_epoch(writer, fact->stamp >> STAMP_EPOCH_SHIFT);
+    see_new_record(writer, fact->key[0] == RECORD_KIND_RARE);
     switch (fact->key[0]) {
     case RECORD_KIND_SUPER:
         return scan_super(writer, fact);

@@ -386,12 +386,49 @@ static void hard_links_stay_and_outdated_ones_go(void **state)
     rig_release(&rig);
 }
 
+static uint32_t rebuilt_format(uint32_t copied_format, bool has_link)
+{
+    static const uint8_t key = RECORD_KIND_SUPER;
+    struct rig rig;
+    struct kv_value stored;
+    uint8_t value[64];
+    Gfs__SuperRecord record = GFS__SUPER_RECORD__INIT;
+    rig_init(&rig);
+    record.format = copied_format;
+    if (copied_format != 0) {
+        tell_bytes(&rig, &key, 1, value, gfs__super_record__pack(&record, value), 1);
+    }
+    dir(&rig, 1, 3, 1);
+    file(&rig, 2, 0, 0, 1);
+    name(&rig, 1, "a", 2, 1);
+    if (has_link) {
+        hard_link(&rig, "b", 2, 2, 2);
+    }
+    rebuild(&rig);
+    assert_int_equal(kv_get(rig.fresh.kv, &key, 1, &stored), GFS_OK);
+    Gfs__SuperRecord *super = gfs__super_record__unpack(NULL, stored.len_bytes, stored.data);
+    uint32_t format = super->format;
+    gfs__super_record__free_unpacked(super, NULL);
+    kv_value_release(&stored);
+    rig_release(&rig);
+    return format;
+}
+
+static void the_format_is_never_lower_than_the_records_need(void **state)
+{
+    assert_int_equal(rebuilt_format(RECORD_FORMAT_BASE, false), RECORD_FORMAT_BASE);
+    assert_int_equal(rebuilt_format(RECORD_FORMAT_BASE, true), RECORD_FORMAT);
+    assert_int_equal(rebuilt_format(RECORD_FORMAT, false), RECORD_FORMAT);
+    assert_int_equal(rebuilt_format(0, false), RECORD_FORMAT);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(policies_stay_with_their_directories),
         cmocka_unit_test(only_whole_attributes_of_known_inodes_are_kept),
         cmocka_unit_test(what_only_a_server_that_was_away_tells_is_put_aside),
+        cmocka_unit_test(the_format_is_never_lower_than_the_records_need),
         cmocka_unit_test(hard_links_stay_and_outdated_ones_go),
         cmocka_unit_test(a_file_reaches_to_what_its_replicas_have),
     };
