@@ -37,6 +37,7 @@ struct walk {
     uint32_t depth;   /* components taken from it */
     bool needs_dir;   /* the last target ended with a slash */
     size_t dir_bytes; /* how much of the address's path is behind */
+    uint32_t added;   /* components of all targets */
     uint32_t outer_count;
     struct {
         struct path path;
@@ -65,6 +66,10 @@ static enum gfs_err enter_link(const struct namespace *ns, struct walk *walk,
     }
     path_init_target(&walk->path, text, target.len_bytes);
     walk->depth = 0;
+    walk->added += walk->path.depth;
+    if (walk->added > NS_TARGET_NAMES_MAX) {
+        return GFS_ERR_NAME_TOO_LONG;
+    }
     at->entry = text[0] == '/' ? inode_at(ns, ns->root) : at->dir;
     at->dir = NULL;
     return GFS_OK;
@@ -126,6 +131,7 @@ static enum gfs_err walk_path(const struct namespace *ns, ns_step_fn *step, void
             walk.path = walk.outer[--walk.outer_count].path;
             walk.depth = walk.outer[walk.outer_count].depth;
         }
+        assert(at->entry != NULL);
         err = at->entry->is_dir ? take_step(ns, step, arg, &walk, at) : GFS_ERR_NOT_DIR;
         if (err == GFS_OK && at->address.follow != NS_FOLLOW_NONE &&
             ns_follows(&at->address, at->entry,
@@ -133,7 +139,7 @@ static enum gfs_err walk_path(const struct namespace *ns, ns_step_fn *step, void
             err = enter_link(ns, &walk, at);
         }
     }
-    if (err == GFS_OK && walk.needs_dir && !at->entry->is_dir) {
+    if (err == GFS_OK && walk.needs_dir && at->entry != NULL && !at->entry->is_dir) {
         err = GFS_ERR_NOT_DIR;
     }
     finish(&walk, err, at);

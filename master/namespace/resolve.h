@@ -8,6 +8,8 @@
 #include "namespace.h"
 
 #define NS_SYMLINKS_MAX 40U /* followed in one path, as in Linux */
+/* Components in all their targets together. It bounds the time that one request takes. */
+#define NS_TARGET_NAMES_MAX (GFS_PATH_MAX_BYTES / 2)
 
 /* Errors in ret_at->err: as ns_lookup; STALE_HANDLE: the base is not there, or was removed;
  * SYMLINK_LOOP; UNSUPPORTED: the master does not have the target of a link. The result may borrow

@@ -1,4 +1,4 @@
-/* RENAME: moves a name atomically. What it replaces goes to the trash. */
+/* RENAME: moves a name, or exchanges two, atomically. What it replaces goes to the trash. */
 #include <stdio.h>
 
 #include "names.h"
@@ -7,7 +7,7 @@ static void parse(struct request *request)
 {
     const Gfs__RenameRequest *msg = request->msg;
     request_add_path_at(request, msg->from_base, msg->from, msg->follow, NS_ACCESS_REMOVE,
-                        REQUEST_REMOVES_NAME);
+                        msg->exchange ? REQUEST_ADDS_NAME : REQUEST_REMOVES_NAME);
     request_add_path_at(request, msg->to_base, msg->to, msg->follow, NS_ACCESS_REPLACE,
                         REQUEST_ADDS_NAME);
     request->op_id = msg->op_id;
@@ -15,10 +15,18 @@ static void parse(struct request *request)
 
 static enum gfs_err authorize(struct request *request)
 {
+    const Gfs__RenameRequest *msg = request->msg;
+    const struct ns_resolved *from = &request->paths[0].at;
+    const struct ns_resolved *to = &request->paths[1].at;
     enum gfs_err err = request_authorize_targets(request);
-    return err != GFS_OK ? err
-                         : ns_access_move(request->ns, &request->user, &request->paths[0].at,
-                                          &request->paths[1].at);
+    if (err == GFS_OK) {
+        err = ns_access_move(request->ns, &request->user, from, to);
+    }
+    if (err == GFS_OK && msg->exchange) {
+        const struct ns_resolved *back = to;
+        err = ns_access_move(request->ns, &request->user, back, from);
+    }
+    return err;
 }
 
 /* A rename may be wrong in several ways at once. This finds the error that Linux reports first. */
@@ -52,9 +60,6 @@ static enum gfs_err check(struct op *op, struct request *request)
         snprintf(op->detail, sizeof(op->detail), "exchange and no-replace exclude each other");
         return GFS_ERR_INVAL;
     }
-    if (msg->exchange) {
-        return GFS_ERR_UNSUPPORTED;
-    }
     /* Requests as older clients send them keep the order of ns_rename. */
     bool is_plain = msg->from_base == 0 && msg->to_base == 0 &&
                     msg->follow == GFS__FOLLOW__FOLLOW_NONE && !msg->exchange;
@@ -68,6 +73,11 @@ static enum gfs_err apply(struct op *op, struct request *request)
     const struct ns_resolved *to = &request->paths[1].at;
     struct service_bin from_store;
     struct service_bin to_store;
+    if (msg->exchange) {
+        return ns_exchange(request->ns, from, to, service_bin(op, from, true, &from_store),
+                           service_bin(op, to, true, &to_store), service_wall_ms(),
+                           &op->service->changes);
+    }
     return ns_rename(request->ns, from, to, msg->no_replace,
                      service_bin(op, from, true, &from_store),
                      service_bin(op, to, false, &to_store), service_wall_ms(),
