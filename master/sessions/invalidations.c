@@ -22,6 +22,11 @@ static void set_ready(struct sessions *table, struct session *session, bool is_r
     session->is_ready = is_ready;
 }
 
+void session_make_ready(struct sessions *table, struct session *session)
+{
+    set_ready(table, session, true);
+}
+
 struct session *sessions_next_ready(struct sessions *table)
 {
     struct session *session = table->ready;

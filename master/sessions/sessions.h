@@ -227,6 +227,8 @@ bool sessions_notify(struct sessions *table, uint64_t durable, uint32_t max,
 /* A session that got invalidations, or has unacknowledged ones, since it was last returned; NULL:
  * none. */
 struct session *sessions_next_ready(struct sessions *table);
+/* Has sessions_next_ready return it, for a reason of the caller. */
+void session_make_ready(struct sessions *table, struct session *session);
 bool sessions_any_ready(const struct sessions *table);
 /* The client has handled the reply with this number, of this leader or an earlier one. */
 void session_acknowledge(struct sessions *table, struct session *session, uint64_t sequence);

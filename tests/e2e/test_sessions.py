@@ -108,6 +108,7 @@ def test_an_overwrite_that_keeps_the_length_invalidates_the_data_for_others(make
     assert writer.on_file("COMMIT", inode, handle, 4, commit) == "OK"
     assert reader.take(reader.receive()[1]) == {(inode, b"", True)}
     assert writer.invalidations_until((inode, b"", False)) == {(inode, b"", False)}
+    assert reader.take(reader.ask("KEEPALIVE", reader.keepalive_request(1))[1]) == set()
 
 
 def test_a_silent_session_expires(make_cluster):

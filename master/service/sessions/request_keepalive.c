@@ -6,8 +6,9 @@
 #include "sessions_impl.h"
 
 #define POLLS_IN_A_TIMEOUT 3U
-#define ANSWERS_SLICE      128U /* in one turn */
-#define ANSWERS_PAUSE_MS   5U   /* so that a run of changes does not cost a round trip each */
+#define ANSWERS_SLICE      8192U /* invalidations in one turn */
+#define ANSWER_COST        64U   /* of a reply, in invalidations */
+#define ANSWERS_PAUSE_MS   5U    /* so that a run of changes does not cost a round trip each */
 
 static void fail(struct service *service, struct rpc_request *take_request, enum gfs_err err,
                  const char *why)
@@ -68,7 +69,7 @@ static struct rpc_request *take_poll(const struct session *session)
     return poll;
 }
 
-void session_poll_answer(struct service *service, struct session *session)
+static void answer_poll(struct service *service, struct session *session)
 {
     struct rpc_request *poll = take_poll(session);
     if (poll != NULL) {
@@ -103,14 +104,16 @@ void session_polls_on_timer(struct loop_timer *timer)
         (struct service_sessions *)((char *)timer -
                                     offsetof(struct service_sessions, answer_timer));
     struct service *service = state->service;
-    for (uint32_t i = 0; i < ANSWERS_SLICE && sessions_any_ready(service->sessions); i++) {
+    uint64_t now_ms = loop_now_ms();
+    for (uint32_t work = 0; work < ANSWERS_SLICE && sessions_any_ready(service->sessions);) {
         struct session *session = sessions_next_ready(service->sessions);
-        if (session_has_invalidations(session)) {
-            session_poll_answer(service, session);
+        work += ANSWER_COST + session->queue.count;
+        if (session_has_invalidations(session) || now_ms >= shell_of(session)->poll_until_ms) {
+            answer_poll(service, session);
         }
     }
     if (!sessions_any_ready(service->sessions)) {
-        state->answers_from_ms = loop_now_ms() + ANSWERS_PAUSE_MS;
+        state->answers_from_ms = now_ms + ANSWERS_PAUSE_MS;
     }
     state->answers_are_armed = false;
     session_polls_wake(service);
@@ -127,7 +130,7 @@ static void serve(struct service *service, struct rpc_request *take_request)
         return;
     }
     session_acknowledge(service->sessions, session, msg->acknowledged);
-    session_poll_answer(service, session); /* the client has given that one up */
+    answer_poll(service, session); /* the client has given that one up */
     if (msg->wait_ms == 0 || session->queue.count >= SESSION_BATCH_MAX) {
         answer(service, session, take_request);
         return;

@@ -4,7 +4,7 @@
  */
 #include "sessions_impl.h"
 
-#define NOTIFY_SLICE 10000U
+#define NOTIFY_SLICE 4000U
 
 void session_work_soon(struct service *service)
 {

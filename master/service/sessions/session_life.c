@@ -17,11 +17,10 @@
 #include "master/service/chunks/chunks.h"
 #include "sessions_impl.h"
 
-#define DUE_SLICE     1000U /* KEEPALIVEs whose wait is over, in one tick */
-#define EXPIRE_SLICE  100U  /* in one tick */
-#define ENDING_SLICE  64U   /* sessions in one turn */
-#define FILES_SLICE   2000U
-#define WATCHES_SLICE 10000U
+#define EXPIRE_SLICE  100U /* in one tick */
+#define ENDING_SLICE  64U  /* sessions in one turn */
+#define FILES_SLICE   1000U
+#define WATCHES_SLICE 4000U
 
 static struct sessions_limits limits_of(const struct master_options *options)
 {
@@ -298,15 +297,15 @@ void service_sessions_tick(struct service *service)
     }
     sessions_advance(table, now_ms);
     apply_options(service);
-    for (uint32_t i = 0, expired = 0, answered = 0; i < count; i++) {
+    for (uint32_t i = 0, expired = 0; i < count; i++) {
         struct session *session = sessions_at(table, i);
         const struct session_shell *shell = shell_of(session);
         const char *why = expired < EXPIRE_SLICE ? why_over(service, session) : NULL;
-        if (shell->poll != NULL && now_ms >= shell->poll_until_ms && answered++ < DUE_SLICE) {
-            session_poll_answer(service, session);
-        } else if (why != NULL) {
+        if (why != NULL) {
             expired++;
             expire(service, session, why);
+        } else if (shell->poll != NULL && now_ms >= shell->poll_until_ms) {
+            session_make_ready(table, session);
         }
     }
     session_work_soon(service);

@@ -26,7 +26,7 @@ struct service_sessions {
     struct session_actor actor;
     struct loop_timer timer; /* runs the next slice of work */
     bool is_armed;
-    struct loop_timer answer_timer; /* answers the KEEPALIVEs of sessions with invalidations */
+    struct loop_timer answer_timer; /* answers the KEEPALIVEs of ready sessions */
     bool answers_are_armed;
     uint64_t answers_from_ms;
 };
@@ -50,13 +50,11 @@ bool session_changes_notify(struct service *service);
 void session_polls_wake(struct service *service);
 /* The function of answer_timer. */
 void session_polls_on_timer(struct loop_timer *timer);
-/* Answers the session's waiting KEEPALIVE, if it has one. */
-void session_poll_answer(struct service *service, struct session *session);
-/* The same with an error. */
+/* Answers the session's waiting KEEPALIVE, if it has one, with an error. */
 void session_poll_fail(struct service *service, struct session *session, enum gfs_err err);
 
 /* ---- session_files.c ---- */
-/* Adds an open file of an earlier leader. ACCESS: its proof is wrong. */
+/* Adds open files of an earlier leader. ACCESS: a proof is wrong. */
 enum gfs_err session_reclaim_files(struct op *op, struct session *session,
                                    Gfs__OpenFile *const *files, size_t count) GFS_MUST_CHECK;
 void session_close_file(struct service *service, struct session *session, uint64_t handle);
