@@ -34,7 +34,7 @@ static void client_stop(struct fs_extension *extension)
     workers_release(&client->notifier);
 
     pthread_mutex_lock(&client->lock);
-    while (client->async_count > 0) {
+    while (client->async_count > 0 || client->completions > 0) {
         pthread_cond_wait(&client->drained, &client->lock);
     }
     pthread_mutex_unlock(&client->lock);

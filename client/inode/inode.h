@@ -33,11 +33,12 @@ struct inode_client {
     pthread_mutex_t open_lock; /* held while a session is opened; comes before `lock` */
 
     pthread_mutex_t lock;
-    pthread_cond_t drained;         /* async_count fell to 0 */
+    pthread_cond_t drained;         /* async_count and completions fell to 0 */
     struct client_session *session; /* the latest, which may have expired; NULL: none yet */
     char session_name[256];
     uint32_t async_count;
-    uint32_t lock_polls; /* WAIT requests in flight */
+    uint32_t completions; /* calls of `done` that have not returned */
+    uint32_t lock_polls;  /* WAIT requests in flight */
 
     void (*invalidate)(void *arg, const struct gfs_invalidation *what); /* set once */
     void *invalidate_arg;

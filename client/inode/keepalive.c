@@ -13,7 +13,8 @@
 #define KEEPALIVE_POLL_PART  10U
 #define KEEPALIVE_REPLY_PART 5U /* after which a request is repeated */
 
-#define KEEPALIVE_RELEASE_MAX 512U /* handles in a request */
+#define KEEPALIVE_REPLY_MIN_MS 2000U
+#define KEEPALIVE_RELEASE_MAX  512U /* handles in a request */
 
 static void pump(struct client_session *session);
 
@@ -55,7 +56,8 @@ static void send_request(struct client_session *session, enum gfs_msg type,
     const struct rpc_call_args args = {
         .type = type,
         .msg = msg,
-        .timeout_ms = wait_ms + session->timeout_ms / KEEPALIVE_REPLY_PART,
+        .timeout_ms =
+            wait_ms + MAX(session->timeout_ms / KEEPALIVE_REPLY_PART, KEEPALIVE_REPLY_MIN_MS),
         .done = done,
         .arg = session,
     };

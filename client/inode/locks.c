@@ -15,7 +15,6 @@
 
 #define LOCKS_POLL_MS  5000U
 #define LOCKS_REPLY_MS 2000U /* beyond a poll's own wait; also all that a CANCEL may take */
-#define LOCKS_PAUSE_MS 100U  /* of a wait without a poll */
 /* The master serves a limited number of a connection's requests at once. */
 #define LOCKS_POLLS_MAX 256U
 
@@ -354,17 +353,6 @@ static enum gfs_err set_step(struct operation *op, enum gfs_err err)
 
 /* ---- waiting -------------------------------------------------------------------------------- */
 
-/* Lock held. */
-static void end_poll(struct lock_poll *poll)
-{
-    struct operation *op = &poll->waiter->op;
-    if (op->options.cancel != NULL) {
-        DL_DELETE(op->options.cancel->polls, poll);
-    }
-    poll->waiter = NULL;
-    operation_resume(op);
-}
-
 static void poll_done(void *arg, const struct rpc_answer *answer)
 {
     struct lock_poll *poll = arg;
@@ -372,8 +360,12 @@ static void poll_done(void *arg, const struct rpc_answer *answer)
     pthread_mutex_lock(&client->lock);
     client->lock_polls--;
     if (poll->waiter != NULL) {
+        struct operation *op = &poll->waiter->op;
+        if (op->options.cancel != NULL) {
+            DL_DELETE(op->options.cancel->polls, poll);
+        }
         poll->waiter->must_pause = answer->err != GFS_OK;
-        end_poll(poll);
+        operation_resume(op);
     }
     pthread_mutex_unlock(&client->lock);
     free(poll);
@@ -417,8 +409,7 @@ static void lock_wait(struct operation *op)
 {
     struct lock_op *self = (struct lock_op *)op;
     if (!self->polls || !start_poll(self)) {
-        call_sleep_ms(LOCKS_PAUSE_MS);
-        operation_resume(op);
+        operation_resume_later(op);
     }
 }
 
@@ -440,9 +431,11 @@ void gfs_cancel(struct gfs_cancel_token *cancel)
     struct inode_client *client = cancel->client;
     pthread_mutex_lock(&client->lock);
     cancel->is_cancelled = true;
-    while (cancel->polls != NULL) {
-        end_poll(cancel->polls);
+    for (struct lock_poll *poll = cancel->polls; poll != NULL; poll = poll->next) {
+        operation_resume(&poll->waiter->op);
+        poll->waiter = NULL;
     }
+    cancel->polls = NULL;
     pthread_mutex_unlock(&client->lock);
 }
 

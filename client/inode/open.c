@@ -351,7 +351,7 @@ static enum gfs_err run_on_file(struct gfs_file *file, const char *what,
     if (file == NULL) {
         return failure_set(GFS_ERR_INVAL, "%s: no file given", what);
     }
-    if (call == NULL || (call->struct_size >= sizeof(*call) && call->done == NULL)) {
+    if (operation_is_sync(call)) {
         return run(file);
     }
     struct file_op *self = operation_new(file->fs, sizeof(*self), what, 0, call);

@@ -12,6 +12,7 @@
 
 #define OPERATION_SESSIONS_MAX 3U  /* that may expire under one call */
 #define OPERATION_SHOWN_BYTES  400 /* of a path in an error text */
+#define OPERATION_PAUSE_MS     100U
 
 struct operation_block {
     struct operation_block *next;
@@ -375,10 +376,13 @@ static void end_round(struct operation *op, enum gfs_err err)
     struct inode_client *client = op->client;
     const struct gfs_call options = op->options;
     operation_free(op);
-    /* It counts until `done` has returned, which may start further calls. */
+    pthread_mutex_lock(&client->lock);
+    client->async_count--; /* so that `done` has room for a further call */
+    client->completions++;
+    pthread_mutex_unlock(&client->lock);
     options.done(options.arg, err);
     pthread_mutex_lock(&client->lock);
-    if (--client->async_count == 0) {
+    if (--client->completions == 0 && client->async_count == 0) {
         pthread_cond_broadcast(&client->drained);
     }
     pthread_mutex_unlock(&client->lock);
@@ -430,6 +434,28 @@ void operation_resume(struct operation *op)
     } else {
         sem_post(&op->resumed);
     }
+}
+
+static void pause_ended(struct loop_timer *timer)
+{
+    loop_timer_release(timer);
+    operation_resume(CONTAINER_OF(timer, struct operation, pause_timer));
+}
+
+static void pause_begin(struct loop_task *task)
+{
+    struct operation *op = CONTAINER_OF(task, struct operation, pause_task);
+    if (loop_timer_init(&op->pause_timer, op->fs->loop, pause_ended) == GFS_OK) {
+        loop_timer_arm(&op->pause_timer, OPERATION_PAUSE_MS);
+    } else {
+        operation_resume(op);
+    }
+}
+
+void operation_resume_later(struct operation *op)
+{
+    op->pause_task.fn = pause_begin;
+    loop_post(op->fs->loop, &op->pause_task);
 }
 
 static enum gfs_err admit(struct operation *op)

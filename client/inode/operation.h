@@ -59,6 +59,8 @@ struct operation {
     struct call_async async;
     struct job job;
     sem_t resumed;
+    struct loop_task pause_task;
+    struct loop_timer pause_timer;
     uint32_t flags;
     uint32_t sessions; /* used so far */
 };
@@ -71,6 +73,13 @@ enum gfs_err operation_no_memory(void);
 enum gfs_err operation_run(struct operation *take_op) GFS_MUST_CHECK;
 /* Any thread; does not block. */
 void operation_resume(struct operation *op);
+void operation_resume_later(struct operation *op); /* after a short pause */
+
+/* False also if the struct is too small to tell. */
+static inline bool operation_is_sync(const struct gfs_call *call)
+{
+    return call == NULL || (call->struct_size >= sizeof(*call) && call->done == NULL);
+}
 
 /* ---- arguments; memory lasts as long as the op ---- */
 

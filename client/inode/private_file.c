@@ -90,6 +90,7 @@ enum gfs_err private_file_new(struct operation *op, const struct file_cache_args
 struct publish_op {
     struct operation op;
     struct private_file *file;
+    bool is_sync;
     Gfs__PublishRequest msg;
     Gfs__SetattrRequest attributes;
 };
@@ -153,7 +154,7 @@ static enum gfs_err publish_before(struct operation *op)
 static void publish_release(struct operation *op)
 {
     struct publish_op *self = (struct publish_op *)op;
-    if (self->file != NULL && op->options.done == NULL) {
+    if (self->file != NULL && self->is_sync) {
         end_file(self->file, NULL, NULL);
     }
 }
@@ -167,7 +168,7 @@ enum gfs_err gfs_publish(struct gfs_file *file, const struct gfs_publish_options
     struct publish_op *self =
         operation_new(file->fs, sizeof(*self), "publish", OPERATION_CONDITION, call);
     if (self == NULL) {
-        if (call == NULL || call->done == NULL) {
+        if (operation_is_sync(call)) {
             gfs_abandon(file);
         }
         return operation_no_memory();
@@ -175,6 +176,7 @@ enum gfs_err gfs_publish(struct gfs_file *file, const struct gfs_publish_options
     struct operation *op = &self->op;
     op->call.path = (const char *)operation_bytes(op, file->path, strlen(file->path)).data;
     self->file = CONTAINER_OF(file, struct private_file, file);
+    self->is_sync = operation_is_sync(call);
     self->msg = self->file->publish;
     if (op->options.if_inode != 0) {
         self->msg.condition = operation_condition(op);

@@ -75,6 +75,7 @@ struct fake_end {
     int server;
 };
 static struct fake fake;
+static uint64_t fake_features; /* that set_up lets the servers announce */
 static struct fake_end ends[SERVERS + 1];
 
 /* ---- master -------------------------------------------------------------------------------- */
@@ -450,7 +451,8 @@ static void start(int server, const char *listen)
                                     .peer_id = {9}};
     ends[server] = (struct fake_end){.server = server};
     struct rpc_events events = {.on_request = on_request, .arg = &ends[server]};
-    assert_int_equal(rpc_server_new(listen, &fake.loop, 1, &identity, NULL, &events,
+    const struct rpc_limits limits = {.features = fake_features, .requests_max = 4096};
+    assert_int_equal(rpc_server_new(listen, &fake.loop, 1, &identity, &limits, &events,
                                     &fake.servers[server]),
                      GFS_OK);
     snprintf(fake.addrs[server], ADDR_TEXT_MAX_BYTES, "%s", rpc_server_addr(fake.servers[server]));

@@ -1,0 +1,89 @@
+"""gfs_inode.h from C, against real daemons: its calls, a restart, a failover and an eviction."""
+
+import contextlib
+import os
+import re
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from daemon import ROOT
+from masters import GroupCluster, in_use
+from test_libgfs import LIB, build_with_pkg_config, run
+from waiting import SLOW
+
+# No session may expire because the machine is slow.
+PATIENT = ("--session-timeout-ms", "600000")
+
+
+def build(source, folder):
+    return build_with_pkg_config(source, os.path.join(folder, "program"), os.path.join(LIB, "pkgconfig"))
+
+
+@contextlib.contextmanager
+def scene(cluster, folder, name):
+    """Yields a context manager that holds the program at its next pause, and gives its session."""
+    argv = [build(os.path.join(ROOT, "tests", "e2e", "programs", "inodes.c"), folder), cluster.master.addr, name]
+    program = subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                               bufsize=0, env=dict(os.environ, LD_LIBRARY_PATH=LIB))
+
+    @contextlib.contextmanager
+    def paused():
+        session = program.stdout.readline().decode().strip()
+        assert session, program.stderr.read().decode()
+        yield session
+        program.stdin.write(b"\n")
+
+    with program:
+        try:
+            yield paused
+            out, err = program.communicate(timeout=120 * SLOW)
+            assert (program.returncode, out) == (0, b"ok\n"), err.decode()
+        finally:
+            program.kill()
+
+
+@pytest.fixture
+def patient(make_cluster):
+    return make_cluster(master_options=PATIENT)
+
+
+@pytest.fixture
+def group(folder):
+    yield from in_use(GroupCluster(os.path.join(folder, "group"), master_options=PATIENT))
+
+
+def test_every_call(patient, folder):
+    with scene(patient, folder, "calls"):
+        pass
+
+
+def test_files_and_locks_survive_a_restart(patient, folder):
+    with scene(patient, folder, "new-leader") as paused:
+        with paused():
+            patient.master.kill()
+        with paused():
+            patient.master.start()
+
+
+def test_files_and_locks_survive_a_failover(group, folder):
+    with scene(group, folder, "new-leader") as paused:
+        with paused():
+            leader = group.wait_leader()
+            leader.kill()
+        with paused():
+            leader.start()
+
+
+def test_an_evicted_session_loses_its_lock_and_its_writes(patient, folder):
+    with scene(patient, folder, "eviction") as paused, paused() as session:
+        patient.ok("sessions", "evict", session)
+
+
+def test_the_example_of_the_manual(patient, folder):
+    source = Path(folder) / "counter.c"
+    source.write_text(re.search(r"```c\n(.*?)```", (Path(ROOT) / "docs" / "library.md").read_text(), re.S)[1])
+    program = build(source, folder)
+    env = dict(os.environ, LD_LIBRARY_PATH=LIB, GFS_MASTER=patient.master.addr)
+    assert [run([program], env=env) for _ in range(2)] == ["1\n", "2\n"]

@@ -1,0 +1,563 @@
+/* The calls of gfs_inode.h against a fake master, whose answers come in a chosen order. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <sys/stat.h>
+
+#include <cmocka.h>
+
+#include "client/inode/inode.h"
+#include "fake_cluster.h"
+#include "session.pb-c.h"
+#include "timing.h"
+
+#define HOUR_MS    3600000U
+#define READ_WRITE (GFS_OPEN_READ | GFS_OPEN_WRITE)
+#define OK(call)   assert_int_equal(call, GFS_OK)
+
+/* Evaluates the condition under fake.lock. */
+#define WAIT_FOR(condition)                                      \
+    for (uint64_t began_ms = loop_now_ms();; call_sleep_ms(1)) { \
+        pthread_mutex_lock(&fake.lock);                          \
+        bool holds = (condition);                                \
+        pthread_mutex_unlock(&fake.lock);                        \
+        if (holds) {                                             \
+            break;                                               \
+        }                                                        \
+        assert_in_time(loop_now_ms() - began_ms < 120000);       \
+    }
+#define LOCKED(statement)                 \
+    do {                                  \
+        pthread_mutex_lock(&fake.lock);   \
+        statement;                        \
+        pthread_mutex_unlock(&fake.lock); \
+    } while (0)
+
+/* Under fake.lock. */
+static struct {
+    uint32_t seen[512]; /* requests by type */
+    uint32_t without_handle;
+    uint64_t sessions;
+    uint32_t timeout_ms;
+    bool answers_keepalive;
+    struct rpc_request *poll;
+    enum gfs_msg holds; /* requests of this type get no answer for now */
+    struct rpc_request *held[2 * GFS_ASYNC_CALLS_MAX];
+    uint32_t held_count;
+    uint32_t released;
+    uint32_t reclaimed_files, reclaimed_locks, reclaims_ended;
+    uint64_t last_sequence;
+    uint64_t size_at_unlock;
+    bool refuses_locks;
+    uint32_t cancels;
+
+    uint32_t completed, failed;
+    enum gfs_err last_err;
+    uint32_t notices, notices_of_all;
+    char noticed_name[16];
+} world;
+
+static void hold(struct rpc_request *request)
+{
+    assert_true(world.held_count < 2 * GFS_ASYNC_CALLS_MAX);
+    world.held[world.held_count++] = request;
+}
+
+static void on_session_open(struct rpc_request *request)
+{
+    Gfs__SessionOpenReply reply = GFS__SESSION_OPEN_REPLY__INIT;
+    reply.session = ++world.sessions;
+    reply.timeout_ms = world.timeout_ms;
+    rpc_reply(request, &reply.base, NULL);
+}
+
+static void on_keepalive(struct rpc_request *request)
+{
+    const Gfs__KeepaliveReply reply = GFS__KEEPALIVE_REPLY__INIT;
+    if (!world.answers_keepalive) {
+        rpc_reply_error(request, GFS_ERR_STARTING, 0, NULL);
+    } else if (((const Gfs__KeepaliveRequest *)request->msg)->wait_ms == 0) {
+        rpc_reply(request, &reply.base, NULL);
+    } else {
+        if (world.poll != NULL) {
+            rpc_reply_error(world.poll, GFS_ERR_SESSION_EXPIRED, 0, NULL);
+        }
+        world.poll = request;
+    }
+}
+
+static void on_open(struct rpc_request *request)
+{
+    Gfs__OpenReply reply = GFS__OPEN_REPLY__INIT;
+    Gfs__Attr attr;
+    fill_attr(&attr);
+    reply.attr = &attr;
+    reply.proof = call_bytes("proof");
+    rpc_reply(request, &reply.base, NULL);
+}
+
+static void on_reclaim(struct rpc_request *request)
+{
+    const Gfs__ReclaimRequest *msg = (const void *)request->msg;
+    Gfs__ReclaimReply reply = GFS__RECLAIM_REPLY__INIT;
+    if (msg->leader == 0) {
+        world.reclaimed_files = world.reclaimed_locks = 0;
+    }
+    world.reclaimed_files += msg->n_files;
+    world.reclaimed_locks += msg->n_locks;
+    world.reclaims_ended += msg->last;
+    reply.leader = 7;
+    rpc_reply(request, &reply.base, NULL);
+}
+
+static void on_lock(struct rpc_request *request)
+{
+    const Gfs__LockRequest *msg = (const void *)request->msg;
+    Gfs__LockReply reply = GFS__LOCK_REPLY__INIT;
+    if (msg->action == GFS__LOCK_ACTION__LOCK_ACTION_WAIT) {
+        hold(request);
+        return;
+    }
+    if (msg->action == GFS__LOCK_ACTION__LOCK_ACTION_RELEASE) {
+        world.size_at_unlock = fake.chunks[0].committed;
+    }
+    world.cancels += msg->action == GFS__LOCK_ACTION__LOCK_ACTION_CANCEL;
+    world.last_sequence = msg->sequence;
+    reply.granted = !world.refuses_locks;
+    rpc_reply(request, &reply.base, NULL);
+}
+
+static bool answer(struct rpc_request *request)
+{
+    switch (request->type) {
+    case GFS_MSG_SESSION_OPEN:
+        on_session_open(request);
+        return true;
+    case GFS_MSG_KEEPALIVE:
+        on_keepalive(request);
+        return true;
+    case GFS_MSG_OPEN:
+        on_open(request);
+        return true;
+    case GFS_MSG_RECLAIM:
+        on_reclaim(request);
+        return true;
+    case GFS_MSG_LOCK:
+        on_lock(request);
+        return true;
+    case GFS_MSG_RELEASE:
+        world.released += ((const Gfs__ReleaseRequest *)request->msg)->n_handles;
+        return false;
+    default:
+        return false;
+    }
+}
+
+static bool intercept(int server, struct rpc_request *request)
+{
+    if (server != MASTER) {
+        return false;
+    }
+    const ProtobufCFieldDescriptor *field =
+        protobuf_c_message_descriptor_get_field_by_name(request->msg->descriptor, "context");
+    if (field != NULL) {
+        const Gfs__Context *context =
+            *(Gfs__Context *const *)((const char *)request->msg + field->offset);
+        world.without_handle += context == NULL || context->session == 0 || context->handle == 0;
+    }
+    world.seen[request->type]++;
+    if (request->type == world.holds) {
+        hold(request);
+        return true;
+    }
+    return answer(request);
+}
+
+/* Lock held. Answers as usual, or with err. */
+static void answer_held(enum gfs_err err)
+{
+    uint32_t count = world.held_count;
+    world.holds = 0;
+    world.held_count = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        if (err != GFS_OK) {
+            rpc_reply_error(world.held[i], err, 0, NULL);
+        } else if (!answer(world.held[i])) {
+            serve(MASTER, world.held[i]);
+        }
+    }
+}
+
+static struct rpc_request *take_poll(void)
+{
+    struct rpc_request *poll;
+    WAIT_FOR(world.poll != NULL);
+    LOCKED(poll = world.poll; world.poll = NULL);
+    return poll;
+}
+
+static void change_leader(void)
+{
+    uint32_t before;
+    LOCKED(before = world.reclaims_ended);
+    rpc_reply_error(take_poll(), GFS_ERR_RECLAIM, 0, NULL);
+    WAIT_FOR(world.reclaims_ended > before && world.poll != NULL);
+}
+
+static void on_done(void *arg, enum gfs_err err)
+{
+    LOCKED(world.completed++; world.failed += err != GFS_OK; world.last_err = err);
+}
+
+static const struct gfs_call async = {.struct_size = sizeof(async), .done = on_done};
+
+static void on_invalidation(void *arg, const struct gfs_invalidation *what)
+{
+    pthread_mutex_lock(&fake.lock);
+    world.notices++;
+    world.notices_of_all += what->inode == 0;
+    snprintf(world.noticed_name, sizeof(world.noticed_name), "%s",
+             what->name != NULL ? what->name : "");
+    pthread_mutex_unlock(&fake.lock);
+}
+
+static int begin_with(uint64_t features)
+{
+    memset(&world, 0, sizeof(world));
+    world.timeout_ms = HOUR_MS;
+    world.answers_keepalive = true;
+    fake_features = features;
+    set_up(NULL);
+    LOCKED(fake.intercept = intercept; fake.exists = fake.published = true);
+    return 0;
+}
+
+static int begin(void **state)
+{
+    return begin_with(GFS_FEATURE_INODES);
+}
+
+static int begin_old(void **state)
+{
+    return begin_with(0);
+}
+
+static int end(void **state)
+{
+    gfs_disconnect(fake.fs);
+    fake.fs = NULL;
+    pthread_mutex_lock(&fake.lock);
+    world.answers_keepalive = false;
+    answer_held(GFS_ERR_STOPPING);
+    if (world.poll != NULL) {
+        rpc_reply_error(world.poll, GFS_ERR_STOPPING, 0, NULL);
+    }
+    pthread_mutex_unlock(&fake.lock);
+    return tear_down(state);
+}
+
+static struct gfs_file *open_file(int flags)
+{
+    struct gfs_file *file = NULL;
+    OK(gfs_open_at(fake.fs, INODE, "", flags, NULL, &file, NULL, NULL));
+    return file;
+}
+
+static uint32_t seen(enum gfs_msg type)
+{
+    uint32_t count;
+    LOCKED(count = world.seen[type]);
+    return count;
+}
+
+static void an_old_master_is_sent_nothing(void **state)
+{
+    struct gfs_file *file;
+    const struct gfs_call call = {.struct_size = sizeof(call), .if_inode = 9};
+    assert_int_equal(gfs_remove_at(fake.fs, 0, "/f", 0, &call), GFS_ERR_UNSUPPORTED);
+    assert_non_null(strstr(gfs_last_error(), "older release"));
+    assert_int_equal(gfs_open_at(fake.fs, 0, "/f", GFS_OPEN_READ, NULL, &file, NULL, NULL),
+                     GFS_ERR_UNSUPPORTED);
+    OK(gfs_stat_at(fake.fs, 0, "/f", NULL, &async));
+    WAIT_FOR(world.completed == 1);
+    assert_int_equal(world.last_err, GFS_ERR_UNSUPPORTED);
+    assert_int_equal(seen(GFS_MSG_REMOVE) + seen(GFS_MSG_SESSION_OPEN) + seen(GFS_MSG_LOOKUP), 0);
+    OK(gfs_unlink(fake.fs, "/f"));
+}
+
+static void bad_arguments_send_nothing(void **state)
+{
+    struct gfs_inode_attr unsized = {0};
+    struct gfs_inode_attr attr = {.struct_size = sizeof(attr), .mtime_ns = 1000000000};
+    struct {
+        struct gfs_call call;
+        uint64_t future;
+    } later = {{.struct_size = sizeof(later)}, 1};
+    const struct gfs_call condition = {.struct_size = sizeof(condition), .if_inode = 9};
+    assert_int_equal(gfs_stat_at(fake.fs, 0, "/f", &unsized, &async), GFS_ERR_INVAL);
+    assert_int_equal(gfs_stat_at(fake.fs, 0, NULL, NULL, NULL), GFS_ERR_INVAL);
+    assert_int_equal(gfs_stat_at(fake.fs, 0, "/f", NULL, &later.call), GFS_ERR_UNSUPPORTED);
+    assert_int_equal(gfs_rename_at(fake.fs, 0, "/f", 0, "/g", 0, &condition), GFS_ERR_INVAL);
+    assert_int_equal(gfs_remove_at(fake.fs, 0, "/f", 64, NULL), GFS_ERR_INVAL);
+    assert_int_equal(gfs_setattr_at(fake.fs, 0, "/f", &attr, GFS_SET_MTIME, NULL, NULL),
+                     GFS_ERR_INVAL);
+    assert_int_equal(gfs_removexattr_at(fake.fs, 0, "/f", "", NULL), GFS_ERR_RANGE);
+    assert_int_equal(seen(GFS_MSG_LOOKUP) + seen(GFS_MSG_RENAME) + seen(GFS_MSG_REMOVE), 0);
+    later.future = 0;
+    OK(gfs_stat_at(fake.fs, 0, "/f", &attr, &later.call));
+    assert_true(S_ISREG(attr.mode));
+    assert_int_equal(gfs_session_id(fake.fs), 0);
+}
+
+static void asynchronous_calls_are_limited_and_hold_no_thread(void **state)
+{
+    LOCKED(world.holds = GFS_MSG_LOOKUP);
+    for (uint32_t i = 0; i < GFS_ASYNC_CALLS_MAX; i++) {
+        OK(gfs_stat_at(fake.fs, 0, "/f", NULL, &async));
+    }
+    assert_int_equal(gfs_stat_at(fake.fs, 0, "/f", NULL, &async), GFS_ERR_BUSY);
+    WAIT_FOR(world.held_count == GFS_ASYNC_CALLS_MAX);
+    LOCKED(answer_held(GFS_OK));
+    gfs_disconnect(fake.fs);
+    fake.fs = NULL;
+    assert_int_equal(world.completed, GFS_ASYNC_CALLS_MAX);
+    assert_int_equal(world.failed, 0);
+}
+
+static void an_asynchronous_retry_is_the_same_request(void **state)
+{
+    uint8_t id[FS_ID_BYTES];
+    char path[] = "/f";
+    LOCKED(world.holds = GFS_MSG_REMOVE);
+    OK(gfs_remove_at(fake.fs, 0, path, 0, &async));
+    path[1] = 'x';
+    WAIT_FOR(world.held_count == 1);
+    memcpy(id, ((const Gfs__RemoveRequest *)world.held[0]->msg)->op_id.data, sizeof(id));
+    LOCKED(answer_held(GFS_ERR_STARTING); world.holds = GFS_MSG_REMOVE);
+    WAIT_FOR(world.held_count == 1);
+    const Gfs__RemoveRequest *again = (const void *)world.held[0]->msg;
+    assert_memory_equal(again->op_id.data, id, sizeof(id));
+    assert_memory_equal(again->path.data, "/f", 2);
+    LOCKED(answer_held(GFS_OK));
+    WAIT_FOR(world.completed == 1);
+    assert_int_equal(world.last_err, GFS_OK);
+}
+
+static void descriptors_share_unsynced_writes(void **state)
+{
+    char got[8] = "";
+    size_t got_bytes = 0;
+    struct gfs_file *reader = open_file(GFS_OPEN_READ);
+    struct gfs_file *writer = open_file(GFS_OPEN_WRITE);
+    OK(gfs_write(writer, "shared", 6));
+    OK(gfs_read(reader, got, sizeof(got), &got_bytes));
+    assert_string_equal(got, "shared");
+    assert_int_equal(seen(GFS_MSG_COMMIT), 0);
+    assert_int_equal(gfs_write(reader, "x", 1), GFS_ERR_INVAL);
+    OK(gfs_close(writer));
+    OK(gfs_pread(reader, 0, got, sizeof(got), &got_bytes));
+    assert_int_equal(got_bytes, 6);
+    OK(gfs_close(reader));
+    WAIT_FOR(world.released == 2);
+    LOCKED(assert_int_equal(world.without_handle, 0));
+}
+
+static void a_failed_writer_does_not_spoil_later_opens(void **state)
+{
+    struct gfs_file *first = open_file(READ_WRITE);
+    LOCKED(world.holds = GFS_MSG_LEASE);
+    OK(gfs_write(first, "lost", 4));
+    OK(gfs_fsync(first, &async));
+    WAIT_FOR(world.held_count == 1);
+    LOCKED(answer_held(GFS_ERR_QUOTA));
+    WAIT_FOR(world.completed == 1);
+    assert_int_equal(world.last_err, GFS_ERR_QUOTA);
+    struct gfs_file *second = open_file(READ_WRITE);
+    OK(gfs_write(second, "kept", 4));
+    OK(gfs_close(second));
+    assert_int_equal(gfs_close(first), GFS_ERR_QUOTA);
+}
+
+static void invalidations_and_locks_drop_what_was_read_ahead(void **state)
+{
+    char byte = 0;
+    size_t got_bytes;
+    struct gfs_file *file = open_file(READ_WRITE);
+    OK(gfs_watch(fake.fs, on_invalidation, NULL));
+    OK(gfs_write(file, "aaa", 3));
+    OK(gfs_sync(file));
+    gfs_seek(file, 0);
+    OK(gfs_read(file, &byte, 1, &got_bytes));
+    for (int i = 0; i < SERVERS; i++) {
+        LOCKED(memset(fake.chunks[0].data[i], 'b', 3));
+    }
+    Gfs__Invalidation one = GFS__INVALIDATION__INIT, *list = &one;
+    Gfs__KeepaliveReply reply = GFS__KEEPALIVE_REPLY__INIT;
+    one.inode = INODE;
+    one.data = true;
+    one.name = call_bytes("entry");
+    reply.n_invalidations = 1;
+    reply.invalidations = &list;
+    rpc_reply(take_poll(), &reply.base, NULL);
+    WAIT_FOR(world.notices == 1);
+    assert_string_equal(world.noticed_name, "entry");
+    gfs_seek(file, 0);
+    OK(gfs_read(file, &byte, 1, &got_bytes));
+    assert_int_equal(byte, 'b');
+
+    for (int i = 0; i < SERVERS; i++) {
+        LOCKED(memset(fake.chunks[0].data[i], 'c', 3));
+    }
+    OK(gfs_flock(file, GFS_LOCK_EXCLUSIVE, 0, NULL));
+    OK(gfs_read(file, &byte, 1, &got_bytes));
+    assert_int_equal(byte, 'c');
+    OK(gfs_pwrite(file, 3, "dd", 2));
+    OK(gfs_flock(file, GFS_LOCK_NONE, 0, NULL));
+    LOCKED(assert_int_equal(world.size_at_unlock, 5));
+    OK(gfs_close(file));
+}
+
+static void a_reclaim_has_all_files_and_locks(void **state)
+{
+    static struct gfs_file *files[600];
+    const uint32_t count = sizeof(files) / sizeof(files[0]);
+    struct gfs_lock lock = {.struct_size = sizeof(lock), .type = GFS_LOCK_SHARED, .len_bytes = 9};
+    OK(gfs_watch(fake.fs, on_invalidation, NULL));
+    for (uint32_t i = 0; i < count; i++) {
+        OK(gfs_open_at(fake.fs, INODE, "", GFS_OPEN_READ, NULL, &files[i], NULL, &async));
+    }
+    WAIT_FOR(world.completed == count);
+    assert_int_equal(seen(GFS_MSG_SESSION_OPEN), 1);
+    OK(gfs_setlk(files[0], &lock, 0, NULL));
+    OK(gfs_flock(files[1], GFS_LOCK_SHARED, 0, NULL));
+    change_leader();
+    assert_int_equal(seen(GFS_MSG_RECLAIM), 2);
+    assert_int_equal(world.reclaimed_files, count);
+    assert_int_equal(world.reclaimed_locks, 2);
+    WAIT_FOR(world.notices_of_all == 1);
+    for (uint32_t i = 1; i < count; i++) {
+        OK(gfs_close(files[i]));
+    }
+    change_leader();
+    assert_int_equal(world.reclaimed_locks, 1);
+    OK(gfs_close(files[0]));
+    WAIT_FOR(world.released == count);
+}
+
+static void replies_that_a_reclaim_has_missed_are_asked_again(void **state)
+{
+    struct gfs_file *file = NULL;
+    LOCKED(world.holds = GFS_MSG_OPEN);
+    OK(gfs_open_at(fake.fs, INODE, "", READ_WRITE, NULL, &file, NULL, &async));
+    WAIT_FOR(world.held_count == 1);
+    change_leader();
+    LOCKED(answer_held(GFS_OK));
+    WAIT_FOR(world.completed == 1);
+    assert_int_equal(seen(GFS_MSG_OPEN), 2);
+
+    uint64_t sequence;
+    LOCKED(world.holds = GFS_MSG_LOCK);
+    OK(gfs_flock(file, GFS_LOCK_EXCLUSIVE, 0, &async));
+    WAIT_FOR(world.held_count == 1);
+    change_leader();
+    assert_int_equal(world.reclaimed_locks, 0);
+    LOCKED(answer_held(GFS_OK); sequence = world.last_sequence; world.refuses_locks = true);
+    WAIT_FOR(world.completed == 2);
+    assert_int_equal(world.last_err, GFS_ERR_WOULD_BLOCK);
+    assert_int_equal(world.last_sequence, sequence);
+    OK(gfs_close(file));
+}
+
+static void a_late_release_keeps_the_owners_newer_lock(void **state)
+{
+    struct gfs_lock lock = {.struct_size = sizeof(lock), .type = GFS_LOCK_SHARED, .owner = 3};
+    struct gfs_lock unlock = {.struct_size = sizeof(unlock), .owner = 3};
+    struct gfs_file *first = open_file(GFS_OPEN_READ);
+    struct gfs_file *second = open_file(GFS_OPEN_READ);
+    OK(gfs_setlk(first, &lock, 0, NULL));
+    OK(gfs_setlk(first, &unlock, 0, NULL));
+    OK(gfs_setlk(first, &unlock, 0, NULL));
+    OK(gfs_setlk(second, &lock, 0, NULL));
+    OK(gfs_close(first));
+    assert_int_equal(seen(GFS_MSG_LOCK), 3);
+    OK(gfs_close(second));
+    assert_int_equal(seen(GFS_MSG_LOCK), 4);
+}
+
+static void a_cancelled_wait_does_not_wait_for_its_poll(void **state)
+{
+    struct gfs_file *file = open_file(GFS_OPEN_READ);
+    struct gfs_call call = async;
+    OK(gfs_cancel_new(fake.fs, &call.cancel));
+    LOCKED(world.refuses_locks = true);
+    OK(gfs_flock(file, GFS_LOCK_EXCLUSIVE, GFS_WAIT_FOREVER, &call));
+    WAIT_FOR(world.held_count >= 1);
+    LOCKED(answer_held(GFS_ERR_BUSY));
+    WAIT_FOR(world.held_count >= 1);
+    gfs_cancel(call.cancel);
+    WAIT_FOR(world.completed == 1 && world.cancels >= 1);
+    assert_int_equal(world.last_err, GFS_ERR_CANCELLED);
+    call.done = NULL;
+    assert_int_equal(gfs_flock(file, GFS_LOCK_SHARED, GFS_WAIT_FOREVER, &call), GFS_ERR_CANCELLED);
+    gfs_cancel_free(call.cancel);
+    OK(gfs_close(file));
+}
+
+static void a_session_without_renewal_is_given_up(void **state)
+{
+    LOCKED(world.timeout_ms = 50; world.answers_keepalive = false);
+    OK(gfs_watch(fake.fs, on_invalidation, NULL));
+    enum gfs_err err = gfs_stat_at(fake.fs, 0, "/f", NULL, NULL);
+    assert_true(err == GFS_OK || err == GFS_ERR_SESSION_EXPIRED);
+    WAIT_FOR(world.notices_of_all >= 1);
+}
+
+static void files_of_an_expired_session_fail_for_good(void **state)
+{
+    char byte;
+    size_t got_bytes;
+    struct gfs_file *file = open_file(READ_WRITE);
+    OK(gfs_write(file, "unsynced", 8));
+    struct rpc_request *poll = take_poll();
+    atomic_store(&descriptor_of(file)->handle->session->lease.until_ms, loop_now_ms());
+    assert_int_equal(gfs_pread(file, 0, &byte, 1, &got_bytes), GFS_ERR_SESSION_EXPIRED);
+    const Gfs__KeepaliveReply late = GFS__KEEPALIVE_REPLY__INIT;
+    rpc_reply(poll, &late.base, NULL);
+    WAIT_FOR(world.seen[GFS_MSG_SESSION_CLOSE] == 1);
+    assert_int_equal(gfs_session_id(fake.fs), 0);
+
+    struct gfs_file *again = open_file(READ_WRITE);
+    assert_int_equal(gfs_session_id(fake.fs), 2);
+    assert_int_equal(gfs_write(file, "x", 1), GFS_ERR_SESSION_EXPIRED);
+    assert_int_equal(gfs_append(file, "x", 1, NULL), GFS_ERR_SESSION_EXPIRED);
+    assert_int_equal(gfs_flock(file, GFS_LOCK_SHARED, 0, NULL), GFS_ERR_SESSION_EXPIRED);
+    assert_int_equal(gfs_close(file), GFS_ERR_SESSION_EXPIRED);
+    OK(gfs_pread(again, 0, &byte, 1, &got_bytes));
+    assert_int_equal(got_bytes, 0);
+    OK(gfs_close(again));
+    assert_int_equal(seen(GFS_MSG_LEASE), 0);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(an_old_master_is_sent_nothing, begin_old, end),
+        TEST(bad_arguments_send_nothing),
+        TEST(asynchronous_calls_are_limited_and_hold_no_thread),
+        TEST(an_asynchronous_retry_is_the_same_request),
+        TEST(descriptors_share_unsynced_writes),
+        TEST(a_failed_writer_does_not_spoil_later_opens),
+        TEST(invalidations_and_locks_drop_what_was_read_ahead),
+        TEST(a_reclaim_has_all_files_and_locks),
+        TEST(replies_that_a_reclaim_has_missed_are_asked_again),
+        TEST(a_late_release_keeps_the_owners_newer_lock),
+        TEST(a_cancelled_wait_does_not_wait_for_its_poll),
+        TEST(a_session_without_renewal_is_given_up),
+        TEST(files_of_an_expired_session_fail_for_good),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
