@@ -221,8 +221,9 @@ def test_permissions_are_checked_at_the_open(authority, make_cluster):
 @pytest.mark.parametrize("trash_s", ["0", "3600"])
 def test_an_unlinked_file_lasts_until_its_last_close(make_cluster, folder, trash_s):
     cluster = make_cluster(servers=1, master_options=OPTIONS + ("--trash-s", trash_s))
-    program = build_with_pkg_config(os.path.join(ROOT, "tests", "e2e", "programs", "unlinked.c"),
-                                    os.path.join(folder, "unlinked"), os.path.join(LIB, "pkgconfig"))
+    program = build_with_pkg_config(
+        os.path.join(ROOT, "tests", "e2e", "programs", "unlinked.c"),
+        os.path.join(folder, "unlinked"), os.path.join(LIB, "pkgconfig"))
     paths = ["/removed", "/tree/inside", "/replaced", "/now"]
     cluster.ok("mkdir", "/tree")
     with subprocess.Popen([program, cluster.master.addr, *paths], stdin=subprocess.PIPE,
