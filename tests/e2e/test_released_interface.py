@@ -29,11 +29,13 @@ def run(*argv, **options):
 
 
 class Header:
-    """The declarations of gfs.h in a directory, without comments."""
+    """The public declarations in a directory, without comments."""
 
     def __init__(self, include):
         self.include = include
-        path = os.path.join(include, "gfs.h")
+        path = os.path.join(include, "gfs_inode.h")  # it includes gfs.h
+        if not os.path.exists(path):
+            path = os.path.join(include, "gfs.h")
         text = " ".join(run("gcc", "-E", "-P", path).split())
         self.structs = dict(re.findall(r"struct (gfs_\w+) \{(.*?)\};", text))
         self.functions = {name: declaration for declaration, name in re.findall(
