@@ -234,12 +234,6 @@ static enum gfs_err read_contents(struct operation *op, char **ret_target)
     return err;
 }
 
-static enum gfs_err readlink_in_past(struct operation *op)
-{
-    struct readlink_op *self = (struct readlink_op *)op;
-    return attrs_resolve(op, &self->msg.base_inode, &self->msg.path);
-}
-
 static enum gfs_err readlink_after(struct operation *op, enum gfs_err err)
 {
     struct readlink_op *self = (struct readlink_op *)op;
@@ -266,10 +260,10 @@ enum gfs_err gfs_readlink_at(struct gfs *fs, uint64_t base, const char *path, ch
     self->msg.follow = operation_follow(op);
     self->msg.shadow_ms = fs_shadow_ms(fs);
     self->msg.context = &op->context.msg;
+    self->msg.at_ms = fs->opts.at_ms;
     self->ret_target = ret_target;
     operation_request(op, GFS_MSG_READLINK, &self->msg.base, readlink_take);
     op->call.reads = true;
-    op->before = fs->opts.at_ms != 0 ? readlink_in_past : NULL;
     op->after = readlink_after;
     return operation_run(op);
 }

@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "attrs.h"
 #include "inode.pb-c.h"
 
 static ProtobufCBinaryData make_name(struct operation *op, const char *name)
@@ -66,12 +65,6 @@ static enum gfs_err get_take(void *arg, const ProtobufCMessage *msg)
     return GFS_OK;
 }
 
-static enum gfs_err get_in_past(struct operation *op)
-{
-    struct get_op *self = (struct get_op *)op;
-    return attrs_resolve(op, &self->msg.base_inode, &self->msg.path);
-}
-
 static enum gfs_err get_after(struct operation *op, enum gfs_err err)
 {
     struct get_op *self = (struct get_op *)op;
@@ -90,11 +83,11 @@ static enum gfs_err get_run(struct get_op *self, uint64_t base, char **ret_data,
     self->msg.follow = operation_follow(op);
     self->msg.shadow_ms = fs_shadow_ms(op->fs);
     self->msg.context = &op->context.msg;
+    self->msg.at_ms = op->fs->opts.at_ms;
     self->ret_data = ret_data;
     self->ret_len_bytes = ret_len_bytes;
     operation_request(op, GFS_MSG_GETXATTR, &self->msg.base, get_take);
     op->call.reads = true;
-    op->before = op->fs->opts.at_ms != 0 ? get_in_past : NULL;
     op->after = get_after;
     return operation_run(op);
 }

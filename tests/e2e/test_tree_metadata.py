@@ -4,11 +4,12 @@ import os
 import stat
 import struct
 import subprocess
+import time
 
 import pytest
 
 from authority import credentials
-from waiting import SLOW
+from waiting import SLOW, wait_until
 
 TIME_NS = 1_000_000_000_123_456_789
 ACCESS, DEFAULT = "system.posix_acl_access", "system.posix_acl_default"
@@ -108,6 +109,16 @@ def test_everything_comes_back_and_is_copied_once(cluster):
     assert up_and_down(cluster) == (0, 0)
     assert changed == [os.lstat(path).st_ctime_ns for path in paths("back")
                        if not os.path.isdir(path)]
+
+
+def test_a_removed_tree_is_fetched_as_of_an_earlier_time(cluster):
+    make_source()
+    cluster.ok("put", "-r", "source", "/t")
+    then_s = int(time.time()) + 1
+    wait_until(lambda: time.time() > then_s + 0.01, "the next second has begun")
+    cluster.ok("rm", "-r", "/t")
+    assert cluster.ok("get", "-r", "--at", f"@{then_s}", "/t", "back").err == ""
+    assert describe("back") == describe("source")
 
 
 def test_changes_of_metadata_are_mirrored(cluster):

@@ -19,6 +19,10 @@ enum gfs_err service_commit(struct op *op, struct inode *inode, const Gfs__Commi
  * lists: the caller also needs all entries of the directory. */
 enum gfs_err service_lookup_at(struct op *op, const struct ns_address *address, int64_t at_ms,
                                bool lists, struct inode **ret_inode) GFS_MUST_CHECK;
+/* For a read of one inode that may ask about the past: the inode of the request's only path, or of
+ * `address` at at_ms if the request is historic. */
+enum gfs_err service_find(struct op *op, const struct request *request, struct ns_address address,
+                          int64_t at_ms, struct inode **ret_inode) GFS_MUST_CHECK;
 
 /* ---- service_cut.c ---- */
 /* Starts releasing the chunks that truncations cut off, if any are left. */

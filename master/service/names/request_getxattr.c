@@ -5,8 +5,11 @@ static void parse(struct request *request)
 {
     const Gfs__GetxattrRequest *msg = request->msg;
     request->stale_ms = msg->shadow_ms;
-    request_add_path_at(request, msg->base_inode, msg->path, msg->follow, NS_ACCESS_STAT,
-                        REQUEST_READS);
+    request->historic = msg->at_ms != 0;
+    if (!request->historic) {
+        request_add_path_at(request, msg->base_inode, msg->path, msg->follow, NS_ACCESS_STAT,
+                            REQUEST_READS);
+    }
 }
 
 /* Only the first name gets the value. */
@@ -35,17 +38,19 @@ static void set_reply(struct op *op, const struct request *request, const struct
 static enum gfs_err apply(struct op *op, struct request *request)
 {
     const Gfs__GetxattrRequest *msg = request->msg;
-    const struct ns_resolved *at = &request->paths[0].at;
     struct ns_bytes names[NS_XATTR_NAMES_MAX];
     uint8_t buffer[ACL_XATTR_MAX_BYTES];
     struct ns_bytes value = {0};
     size_t count = 1;
-    enum gfs_err err = at->err;
+    struct inode *inode = NULL;
+    enum gfs_err err =
+        service_find(op, request, request_address(msg->base_inode, msg->path, msg->follow),
+                     msg->at_ms, &inode);
     if (err == GFS_OK && msg->name.len == 0) {
-        count = ns_xattr_names(request->ns, &request->user, at->inode, names);
+        count = ns_xattr_names(request->ns, &request->user, inode, names);
     } else if (err == GFS_OK) {
         names[0] = service_bytes(msg->name);
-        err = ns_xattr_get(request->ns, &request->user, at->inode, names[0], buffer, &value);
+        err = ns_xattr_get(request->ns, &request->user, inode, names[0], buffer, &value);
     }
     if (err == GFS_OK) {
         set_reply(op, request, names, count, value);

@@ -18,14 +18,9 @@ static enum gfs_err apply(struct op *op, struct request *request)
 {
     const Gfs__LookupRequest *msg = request->msg;
     struct inode *inode = NULL;
-    enum gfs_err err = GFS_OK;
-    if (request->historic) {
-        const struct ns_address address = request_address(msg->base_inode, msg->path, msg->follow);
-        err = service_lookup_at(op, &address, msg->at_ms, false, &inode);
-    } else {
-        err = request->paths[0].at.err;
-        inode = request->paths[0].at.inode;
-    }
+    enum gfs_err err =
+        service_find(op, request, request_address(msg->base_inode, msg->path, msg->follow),
+                     msg->at_ms, &inode);
     Gfs__LookupReply *reply =
         err == GFS_OK ? op_make_reply(op, &gfs__lookup_reply__descriptor) : NULL;
     if (reply == NULL) {

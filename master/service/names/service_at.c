@@ -93,3 +93,13 @@ enum gfs_err service_lookup_at(struct op *op, const struct ns_address *address, 
     err = err != GFS_OK ? err : found;
     return err == GFS_OK && lists ? check_listing(op, &user, *ret_inode, at_ms) : err;
 }
+
+enum gfs_err service_find(struct op *op, const struct request *request, struct ns_address address,
+                          int64_t at_ms, struct inode **ret_inode)
+{
+    if (request->historic) {
+        return service_lookup_at(op, &address, at_ms, false, ret_inode);
+    }
+    *ret_inode = request->paths[0].at.inode;
+    return request->paths[0].at.err;
+}
