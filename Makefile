@@ -46,6 +46,8 @@ RAFT_LIBS := -lraft
 DAEMON_LIBS := -lmicrohttpd -lseccomp
 # Of gfsctl, for its shell.
 EDIT_LIBS := -ledit
+# Of gfs-mount.
+FUSE_LIBS := -lfuse3
 
 SAN_FLAGS := $(if $(SANITIZE),-fsanitize=$(SANITIZE) \
              $(if $(findstring undefined,$(SANITIZE)),-fno-sanitize-recover=undefined))
@@ -75,8 +77,9 @@ READDIR_O := $(call obj,common/kv/kv_readdir.c)
 COMMON_O  := $(filter-out $(DAEMON_O) $(READDIR_O),$(call obj,$(call rooms,common)))
 MASTER_O  := $(call obj,master/master.c master/master_end.c master/grow.c master/stamp.c $(call rooms,master))
 CS_O      := $(call obj,chunkserver/chunkserver.c $(call rooms,chunkserver))
-CLIENT_O  := $(call obj,$(filter-out client/gfsctl/% client/examples/%,$(call rooms,client)))
+CLIENT_O  := $(call obj,$(filter-out client/gfsctl/% client/mount/% client/examples/%,$(call rooms,client)))
 GFSCTL_O  := $(call obj,$(wildcard client/gfsctl/*.c client/gfsctl/*/*.c))
+MOUNT_O   := $(call obj,$(wildcard client/mount/*.c))
 BENCH_O   := $(call obj,$(wildcard bench/*.c))
 LOAD_O    := $(call obj,$(wildcard bench/load/*.c))
 CONNECT_O := $(call obj,$(wildcard bench/connect/*.c))
@@ -95,7 +98,7 @@ LIBGFS_COMMON_O := $(filter $(addprefix $(BUILD)/obj/common/,auth/% base/% locks
 LIBGFS_COMMON_A := $(BUILD)/lib/libgfs-common.a
 
 BIN   := $(BUILD)/bin
-PROGS := $(BIN)/gfs-master $(BIN)/gfs-chunkserver $(BIN)/gfsctl $(BIN)/gfs-bench
+PROGS := $(BIN)/gfs-master $(BIN)/gfs-chunkserver $(BIN)/gfsctl $(BIN)/gfs-mount $(BIN)/gfs-bench
 # The daemons again, always with the shared LevelDB: only its calls can be made to fail from outside.
 SHARED := $(BUILD)/shared
 SHARED_PROGS := $(SHARED)/gfs-master $(SHARED)/gfs-chunkserver
@@ -192,6 +195,7 @@ $(BIN)/gfs-chunkserver $(SHARED)/gfs-chunkserver: \
     $(DAEMON_O) $(CS_A) $(COMMON_A)
 $(BIN)/gfs-master $(BIN)/gfs-chunkserver $(SHARED_PROGS) $(MIXED)/gfs-master: $(READDIR_O)
 $(BIN)/gfsctl: $(GFSCTL_O) $(LIBGFS_A)
+$(BIN)/gfs-mount: $(MOUNT_O) $(LIBGFS_A)
 $(BIN)/gfs-bench: $(BENCH_O) $(CS_A) $(LIBGFS_A)
 $(BIN)/gfs-load: $(LOAD_O) $(LIBGFS_A)
 $(BIN)/gfs-connect: $(CONNECT_O) $(COMMON_A)
@@ -202,7 +206,8 @@ $(PROGS) $(SHARED_PROGS) $(MIXED)/gfs-master $(BIN)/gfs-load $(BIN)/gfs-connect 
 	$(call say,LINK)
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(or $(PROG_LIBS),$(PKG_LIBS)) \
 	    $(if $(filter %/gfs-master %/gfs-chunkserver,$@),$(DAEMON_LIBS)) \
-	    $(if $(filter %/gfs-master,$@),$(RAFT_LIBS)) $(if $(filter %/gfsctl,$@),$(EDIT_LIBS))
+	    $(if $(filter %/gfs-master,$@),$(RAFT_LIBS)) $(if $(filter %/gfsctl,$@),$(EDIT_LIBS)) \
+	    $(if $(filter %/gfs-mount,$@),$(FUSE_LIBS))
 
 # For use from the build directory; `make install` writes one of its own.
 pc = sed -e 's|@VERSION@|$(VERSION)|' -e 's|@LIBDIR@|$(1)|' -e 's|@INCLUDEDIR@|$(2)|' client/gfs.pc.in

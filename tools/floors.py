@@ -13,7 +13,7 @@ import re
 
 FLOOR_DEFAULT = [
     ("include/", 0), ("client/gfsctl/", 7), ("client/examples/", 7), ("master/main.c", 7),
-    ("chunkserver/main.c", 7), ("master/", 6), ("chunkserver/", 6), ("client/", 6),
+    ("client/mount/", 7), ("chunkserver/main.c", 7), ("master/", 6), ("chunkserver/", 6), ("client/", 6),
     ("tests/", 8), ("bench/", 8),
 ]
 ROLES = ("master/", "chunkserver/", "client/")

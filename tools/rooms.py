@@ -16,7 +16,8 @@ import re
 import floors
 
 ROOTS = ("common/", "master/", "chunkserver/", "client/")
-NO_ROOMS = ("client/gfsctl", "client/examples")  # programs: nobody includes from them
+# Programs: nobody includes from them.
+NO_ROOMS = ("client/gfsctl", "client/mount", "client/examples")
 FREE = ("tests/",)
 
 

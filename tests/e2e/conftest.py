@@ -15,6 +15,7 @@ import wire  # noqa: E402
 from authority import Authority, credentials  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from daemon import BUILD, Daemon  # noqa: E402
+from mounts import make_mount, mount, other_mount  # noqa: E402, F401
 from waiting import SLOW, TimedOut  # noqa: E402
 
 # A shell's background jobs ignore SIGINT and so would all that we start; what is handled here, the
@@ -43,6 +44,7 @@ def pytest_configure(config):
     if os.environ.get("SECURE"):
         begin_secure(config)
     config.addinivalue_line("markers", "root: needs root, for mounts or other users")
+    config.addinivalue_line("markers", "fuse: needs /dev/fuse")
     config.addinivalue_line("markers", "timing: depends on timers; rerun after a time-out")
 
 
@@ -66,6 +68,9 @@ def pytest_addoption(parser):
 def pytest_collection_modifyitems(config, items):
     part, count = (int(number) for number in config.getoption("--part").split("/"))
     items[:] = items[part - 1::count]
+    for item in items:
+        if item.get_closest_marker("fuse") and not os.access("/dev/fuse", os.R_OK | os.W_OK):
+            item.add_marker(pytest.mark.skip(reason="/dev/fuse is missing"))
     if os.geteuid() == 0:
         return
     # Left out, not passed: run_tests.py tells how many, and in CI each counts as failed.

@@ -1,0 +1,95 @@
+#include "invalidate.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/process/process.h"
+
+#define INSTALL_TRIES   200
+#define INSTALL_WAIT_US 500
+
+void invalidate_inode(struct mount *mount, uint64_t inode, bool data)
+{
+    /* The kernel installs an inode some time after it got the reply that describes it. */
+    for (int i = 0; i < INSTALL_TRIES && cache_has_inode(mount->cache, inode); i++) {
+        if (fuse_lowlevel_notify_inval_inode(mount->session, mount_swap_root(mount, inode),
+                                             data ? 0 : -1, 0) != -ENOENT) {
+            return;
+        }
+        usleep(INSTALL_WAIT_US);
+    }
+}
+
+/* Expiring keeps the entry if the next lookup finds the same inode. Detaching it would also break
+ * getcwd and the mounts below it. */
+static void invalidate_name(struct mount *mount, uint64_t dir, const char *name)
+{
+    fuse_ino_t parent = mount_swap_root(mount, dir);
+    if (mount->can_expire) {
+#if FUSE_VERSION >= FUSE_MAKE_VERSION(3, 15)
+        fuse_lowlevel_notify_expire_entry(mount->session, parent, name, strlen(name));
+#else
+        fuse_lowlevel_notify_expire_entry(mount->session, parent, name, strlen(name),
+                                          FUSE_LL_EXPIRE_ONLY);
+#endif
+    } else {
+        fuse_lowlevel_notify_inval_entry(mount->session, parent, name, strlen(name));
+    }
+}
+
+static void report_stale_cache(void)
+{
+    log_event(LOG_ERROR, "invalidation_failed", "why=\"out of memory\" stale_for_s=%d",
+              CACHE_LIFETIME_S);
+}
+
+static void invalidate_names(struct mount *mount, uint64_t dir)
+{
+    size_t count;
+    cache_dir_changed(mount->cache, dir);
+    struct cache_name **names = cache_take_names(mount->cache, dir, &count);
+    if (names == NULL) {
+        report_stale_cache();
+        return;
+    }
+    for (size_t i = 0; i < count; i++) {
+        invalidate_name(mount, names[i]->dir, names[i]->name);
+        free(names[i]);
+    }
+    free((void *)names);
+}
+
+static void invalidate_everything(struct mount *mount)
+{
+    size_t count;
+    invalidate_names(mount, 0);
+    uint64_t *inodes = cache_list_inodes(mount->cache, &count);
+    if (inodes == NULL) {
+        report_stale_cache();
+        return;
+    }
+    for (size_t i = 0; i < count; i++) {
+        invalidate_inode(mount, inodes[i], true);
+    }
+    free(inodes);
+}
+
+void invalidate_changed(void *arg, const struct gfs_invalidation *what)
+{
+    struct mount *mount = arg;
+    if (what->inode == 0) {
+        invalidate_everything(mount);
+        return;
+    }
+    cache_inode_changed(mount->cache, what->inode);
+    if (what->name != NULL) {
+        cache_name_changed(mount->cache, what->inode, what->name);
+        invalidate_name(mount, what->inode, what->name);
+    }
+    if (what->data && cache_has_dir(mount->cache, what->inode)) {
+        invalidate_names(mount, what->inode);
+    }
+    invalidate_inode(mount, what->inode, what->data);
+}

@@ -1,0 +1,183 @@
+/* gfs-mount: connects, mounts, and serves the kernel until the file system is unmounted. */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "common/process/process.h"
+#include "handlers.h"
+#include "invalidate.h"
+
+#define THREADS_MAX     64U
+#define BACKGROUND_MAX  48U /* reads ahead and writes back; fewer than the threads */
+#define NAMES_MAX       500000U
+#define WRITE_MAX_BYTES (1U << 20)
+
+static void on_init(void *arg, struct fuse_conn_info *conn)
+{
+    struct mount *mount = arg;
+    /* The kernel truncates and clears setuid bits by requests of its own. Pages are dropped by
+     * invalidations, not whenever mtime changes. */
+    conn->want &= ~(unsigned)(FUSE_CAP_ATOMIC_O_TRUNC | FUSE_CAP_HANDLE_KILLPRIV |
+                              FUSE_CAP_AUTO_INVAL_DATA | FUSE_CAP_READDIRPLUS_AUTO);
+    conn->want |= conn->capable &
+                  (FUSE_CAP_DONT_MASK | FUSE_CAP_CACHE_SYMLINKS | FUSE_CAP_EXPLICIT_INVAL_DATA |
+                   (mount->kernel_checks ? FUSE_CAP_POSIX_ACL : 0));
+    conn->max_write = WRITE_MAX_BYTES;
+    conn->max_background = BACKGROUND_MAX;
+    mount->can_expire = (conn->capable & FUSE_CAP_EXPIRE_ONLY) != 0;
+}
+
+static bool check_machine(const char *mountpoint)
+{
+    struct stat st;
+    if (access("/dev/fuse", R_OK | W_OK) != 0) {
+        log_plain(
+            "gfs-mount: /dev/fuse: %s; load the fuse module, or give the container the device",
+            strerror(errno));
+        return false;
+    }
+    int code = stat(mountpoint, &st) != 0 ? errno : S_ISDIR(st.st_mode) ? 0 : ENOTDIR;
+    if (code != 0) {
+        log_plain("gfs-mount: mount point %s: %s%s", mountpoint, strerror(code),
+                  code == ENOTCONN ? "; unmount it first" : "");
+    }
+    return code == 0;
+}
+
+static bool connect_cluster(struct mount *mount)
+{
+    const struct options *options = &mount->options;
+    const struct gfs_options library = {.timeout_ms = options->timeout_ms,
+                                        .credential = options->credential};
+    const struct gfs_call follow = {.struct_size = sizeof(follow), .flags = GFS_CALL_FOLLOW};
+    struct gfs_identity identity;
+    struct gfs_inode_attr root = REQUEST_ATTR_INIT;
+    if (gfs_connect(options->master, &library, &mount->fs) != GFS_OK ||
+        gfs_whoami(mount->fs, &identity) != GFS_OK ||
+        gfs_stat_at(mount->fs, 0, options->subdir, &root, &follow) != GFS_OK) {
+        log_plain("gfs-mount: %s", gfs_last_error());
+        return false;
+    }
+    if (!S_ISDIR(root.mode)) {
+        log_plain("gfs-mount: gfs:%s: %s", options->subdir, strerror(ENOTDIR));
+        return false;
+    }
+    /* On a personal mount with a credential, local ids say nothing about permissions. */
+    mount->has_credential = identity.is_proven;
+    mount->acts_for_callers = options->allow_other || !identity.is_proven;
+    mount->kernel_checks = mount->acts_for_callers;
+    mount->root = root.inode;
+    mount->cache = cache_new(root.inode, NAMES_MAX);
+    if (mount->cache == NULL) {
+        log_plain("gfs-mount: %s", strerror(ENOMEM));
+    }
+    return mount->cache != NULL;
+}
+
+/* libfuse explains its own failures. */
+static bool attach(struct mount *mount)
+{
+    struct fuse_lowlevel_ops ops = {.init = on_init};
+    names_add_handlers(&ops);
+    attrs_add_handlers(&ops);
+    dirs_add_handlers(&ops);
+    files_add_handlers(&ops);
+    locks_add_handlers(&ops);
+    char source[PATH_MAX + sizeof("fsname=gfs:")];
+    snprintf(source, sizeof(source), "fsname=gfs:%s", mount->options.subdir);
+    struct fuse_args args = FUSE_ARGS_INIT(0, NULL);
+    char **kernel = &mount->options.kernel;
+    if (fuse_opt_add_opt_escaped(kernel, source) == 0 &&
+        (!mount->kernel_checks || fuse_opt_add_opt(kernel, "default_permissions") == 0) &&
+        fuse_opt_add_arg(&args, "gfs-mount") == 0 && fuse_opt_add_arg(&args, "-o") == 0 &&
+        fuse_opt_add_arg(&args, *kernel) == 0) {
+        mount->session = fuse_session_new(&args, &ops, sizeof(ops), mount);
+    }
+    fuse_opt_free_args(&args);
+    return mount->session != NULL && fuse_set_signal_handlers(mount->session) == 0 &&
+           fuse_session_mount(mount->session, mount->options.mountpoint) == 0;
+}
+
+/* libgfs has threads, so the fork comes before it connects. Returns in the child, with a pipe to
+ * which it writes a byte once the mount works. The parent exits then, or when the child fails. */
+static int fork_daemon(void)
+{
+    int ends[2];
+    pid_t child = pipe2(ends, O_CLOEXEC) == 0 ? fork() : -1;
+    if (child < 0) {
+        log_plain("gfs-mount: cannot start the daemon: %s", strerror(errno));
+        exit(1);
+    }
+    close(ends[child == 0 ? 0 : 1]);
+    if (child == 0) {
+        return ends[1];
+    }
+    char byte;
+    if (read(ends[0], &byte, 1) == 1) {
+        _exit(0);
+    }
+    waitpid(child, NULL, 0);
+    _exit(1);
+}
+
+static bool detach_from_terminal(int ready_fd)
+{
+    int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+    if (null < 0 || setsid() < 0 || chdir("/") != 0) {
+        log_plain("gfs-mount: cannot detach from the terminal: %s", strerror(errno));
+        return false;
+    }
+    for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++) {
+        dup2(null, fd);
+    }
+    close(null);
+    return write(ready_fd, "", 1) == 1 && close(ready_fd) == 0;
+}
+
+static bool serve(struct mount *mount, int ready_fd)
+{
+    gfs_set_session_name(mount->fs, mount->options.mountpoint);
+    if (gfs_watch(mount->fs, invalidate_changed, mount) != GFS_OK) {
+        log_plain("gfs-mount: %s", gfs_last_error());
+        return false;
+    }
+    struct fuse_loop_config *config = fuse_loop_cfg_create();
+    bool served = config != NULL && (ready_fd < 0 || detach_from_terminal(ready_fd));
+    if (served) {
+        fuse_loop_cfg_set_max_threads(config, THREADS_MAX);
+        served = fuse_session_loop_mt(mount->session, config) >= 0;
+    }
+    fuse_loop_cfg_destroy(config);
+    return served;
+}
+
+int main(int argc, char **argv)
+{
+    struct mount mount = {0};
+    char mountpoint[PATH_MAX];
+    options_parse(argc, argv, &mount.options);
+    if (!check_machine(mount.options.mountpoint)) {
+        return 1;
+    }
+    if (realpath(mount.options.mountpoint, mountpoint) != NULL) {
+        mount.options.mountpoint = mountpoint; /* the daemon leaves its working directory */
+    }
+    int ready_fd = mount.options.foreground ? -1 : fork_daemon();
+    bool served = connect_cluster(&mount) && attach(&mount) && serve(&mount, ready_fd);
+    if (mount.session != NULL) {
+        fuse_session_unmount(mount.session);
+    }
+    gfs_disconnect(mount.fs);
+    if (mount.session != NULL) {
+        fuse_remove_signal_handlers(mount.session);
+        fuse_session_destroy(mount.session);
+    }
+    cache_free(mount.cache);
+    free(mount.options.kernel);
+    return served ? 0 : 1;
+}

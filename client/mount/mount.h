@@ -1,0 +1,44 @@
+/*
+ * gfs-mount: the cluster as a FUSE file system (docs/mount.md). Floor 7.
+ *
+ *   kernel --> libfuse's threads --> one handler for each request --> libgfs (gfs_inode.h)
+ *      ^                                     | records what the kernel may cache
+ *      +---- invalidate.c <---- cache.c <----+
+ *                 ^
+ *                 +---- the master's invalidations, on a thread of libgfs
+ *
+ * This header has what all handlers share. Every handler replies exactly once.
+ */
+#ifndef MOUNT_MOUNT_H
+#define MOUNT_MOUNT_H
+
+#define FUSE_USE_VERSION 312
+#include <fuse3/fuse_lowlevel.h>
+
+#include "cache.h"
+#include "gfs_inode.h"
+#include "options.h"
+
+struct mount {
+    struct options options;
+    struct gfs *fs;
+    struct fuse_session *session;
+    struct cache *cache;
+    uint64_t root;         /* the inode of the mounted directory */
+    bool has_credential;   /* the master checks permissions */
+    bool kernel_checks;    /* the kernel checks permissions */
+    bool acts_for_callers; /* calls carry the ids of the calling process */
+    bool can_expire;       /* the kernel can expire an entry without detaching it */
+};
+
+/* The kernel's number for the root is fixed, so the mounted directory swaps numbers with inode 1.
+ * The mapping is its own inverse. */
+static inline uint64_t mount_swap_root(const struct mount *mount, uint64_t number)
+{
+    if (number == FUSE_ROOT_ID) {
+        return mount->root;
+    }
+    return number == mount->root ? FUSE_ROOT_ID : number;
+}
+
+#endif

@@ -1,0 +1,90 @@
+"""gfs-mount under test. Tests that use its fixtures are marked `fuse`."""
+
+import os
+import subprocess
+
+import pytest
+
+from daemon import BIN, tail
+from waiting import SLOW, wait_until
+
+
+def is_mounted(path):
+    """Without touching the mount, which may hang."""
+    with open("/proc/self/mounts") as mounts:
+        return any(line.split()[1] == path for line in mounts)
+
+
+class Mount:
+    """One process in the foreground; its log is beside the mount point."""
+
+    def __init__(self, cluster, path, args):
+        self.path = path
+        self.log_path = path + ".log"
+        os.mkdir(path)
+        argv = [os.path.join(BIN, "gfs-mount"), "--master", cluster.master.addr, "-f", *args, path]
+        with open(self.log_path, "wb") as log:
+            self.proc = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        self.was_killed = False
+
+    def __truediv__(self, name):
+        return os.path.join(self.path, name)
+
+    def log(self):
+        return tail(self.log_path, 60)
+
+    def wait_mounted(self):
+        wait_until(lambda: is_mounted(self.path) or self.proc.poll() is not None, "it is mounted")
+        assert self.proc.poll() is None, self.log()
+        return self
+
+    def kill(self):
+        self.was_killed = True
+        self.proc.kill()
+        self.proc.wait()
+
+    def finish(self):
+        """Unmounts; returns the exit status of the process."""
+        subprocess.run(["fusermount3", "-u", "-z", "-q", self.path], check=False)
+        try:
+            return self.proc.wait(20 * SLOW)
+        except subprocess.TimeoutExpired:
+            self.proc.kill()
+            return self.proc.wait()
+
+
+@pytest.fixture
+def make_mount(folder, make_cluster):
+    """make_mount(cluster, *args) -> a Mount. It ends before the clusters do, and must end well."""
+    mounts = []
+
+    def make(cluster, *args):
+        mounts.append(Mount(cluster, os.path.join(folder, f"mount{len(mounts)}"), args))
+        return mounts[-1].wait_mounted()
+
+    yield make
+    codes = [mount.finish() for mount in mounts]
+    for mount, code in zip(mounts, codes):
+        print(f"--- {mount.path} ({code})\n{mount.log()}")
+    assert all(code == 0 or mount.was_killed for mount, code in zip(mounts, codes)), codes
+
+
+@pytest.fixture
+def mount(cluster, make_mount):
+    return make_mount(cluster)
+
+
+@pytest.fixture
+def other_mount(cluster, make_mount):
+    """A second mount of the same cluster, as on another machine."""
+    return make_mount(cluster)
+
+
+def read(path):
+    with open(path, "rb") as file:
+        return file.read()
+
+
+def write(path, data):
+    with open(path, "wb") as file:
+        file.write(data)
