@@ -6,10 +6,6 @@
 
 #include "open_table.h"
 
-#define ATTRS_NS_PER_S 1000000000U
-#define ATTRS_TIMES    (GFS_SET_ATIME | GFS_SET_MTIME | GFS_SET_ATIME_NOW | GFS_SET_MTIME_NOW)
-#define ATTRS_ALL      (GFS_SET_MODE | GFS_SET_UID | GFS_SET_GID | GFS_SET_SIZE | ATTRS_TIMES)
-
 /* The cache through which this client writes the inode, or NULL. Release *ret_shared afterwards. */
 static struct file_cache *find_cache(struct operation *op, uint64_t inode,
                                      struct shared_cache **ret_shared)
@@ -112,43 +108,20 @@ enum gfs_err gfs_stat_at(struct gfs *fs, uint64_t base, const char *path,
     return operation_run(op);
 }
 
-static Gfs__Time *make_time(struct operation *op, int64_t seconds, uint32_t nanoseconds)
-{
-    if (nanoseconds >= ATTRS_NS_PER_S) {
-        operation_refuse(op, GFS_ERR_INVAL, "nanoseconds must be less than a second");
-    }
-    Gfs__Time *time = operation_alloc(op, sizeof(*time));
-    if (time != NULL) {
-        gfs__time__init(time);
-        time->seconds = seconds;
-        time->nanoseconds = nanoseconds;
-    }
-    return time;
-}
-
 uint64_t attrs_make_changes(struct operation *op, const struct gfs_inode_attr *given,
                             uint32_t which, Gfs__SetattrRequest *msg)
 {
     struct gfs_inode_attr attr = {0};
     gfs__setattr_request__init(msg);
-    operation_check_flags(op, which, ATTRS_ALL);
+    operation_check_flags(op, which, attr_settable());
     if ((which & ~(uint32_t)(GFS_SET_ATIME_NOW | GFS_SET_MTIME_NOW)) != 0 &&
         !operation_struct(op, given, &attr, sizeof(attr))) {
         return 0;
     }
-    msg->set_mode = (which & GFS_SET_MODE) != 0;
-    msg->mode = msg->set_mode ? attr.mode & 07777 : 0;
-    msg->set_uid = (which & GFS_SET_UID) != 0;
-    msg->uid = msg->set_uid ? attr.uid : 0;
-    msg->set_gid = (which & GFS_SET_GID) != 0;
-    msg->gid = msg->set_gid ? attr.gid : 0;
-    msg->atime_now = (which & GFS_SET_ATIME_NOW) != 0;
-    msg->mtime_now = (which & GFS_SET_MTIME_NOW) != 0;
-    if ((which & GFS_SET_ATIME) && !msg->atime_now) {
-        msg->atime = make_time(op, attr.atime_s, attr.atime_ns);
-    }
-    if ((which & GFS_SET_MTIME) && !msg->mtime_now) {
-        msg->mtime = make_time(op, attr.mtime_s, attr.mtime_ns);
+    struct attr_times *times = operation_alloc(op, sizeof(*times));
+    const char *invalid = times != NULL ? attr_give_changes(&attr, which, times, msg) : NULL;
+    if (invalid != NULL) {
+        operation_refuse(op, GFS_ERR_INVAL, invalid);
     }
     return attr.size_bytes;
 }

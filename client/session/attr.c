@@ -99,6 +99,46 @@ void attr_give_inode(const struct gfs_inode_attr *attr, struct gfs_inode_attr *r
     ret_attr->struct_size = size;
 }
 
+uint32_t attr_settable(void)
+{
+    return GFS_SET_MODE | GFS_SET_UID | GFS_SET_GID | GFS_SET_SIZE | GFS_SET_ATIME | GFS_SET_MTIME |
+           GFS_SET_ATIME_NOW | GFS_SET_MTIME_NOW;
+}
+
+static Gfs__Time *give_time(int64_t seconds, uint32_t nanoseconds, Gfs__Time *time)
+{
+    gfs__time__init(time);
+    time->seconds = seconds;
+    time->nanoseconds = nanoseconds;
+    return time;
+}
+
+static bool is_time(const Gfs__Time *time)
+{
+    return time == NULL || time->nanoseconds < 1000000000U;
+}
+
+const char *attr_give_changes(const struct gfs_inode_attr *attr, uint32_t which,
+                              struct attr_times *times, Gfs__SetattrRequest *msg)
+{
+    msg->set_mode = (which & GFS_SET_MODE) != 0;
+    msg->mode = msg->set_mode ? attr->mode & 07777 : 0;
+    msg->set_uid = (which & GFS_SET_UID) != 0;
+    msg->uid = msg->set_uid ? attr->uid : 0;
+    msg->set_gid = (which & GFS_SET_GID) != 0;
+    msg->gid = msg->set_gid ? attr->gid : 0;
+    msg->atime_now = (which & GFS_SET_ATIME_NOW) != 0;
+    msg->mtime_now = (which & GFS_SET_MTIME_NOW) != 0;
+    if ((which & GFS_SET_ATIME) != 0 && !msg->atime_now) {
+        msg->atime = give_time(attr->atime_s, attr->atime_ns, &times->atime);
+    }
+    if ((which & GFS_SET_MTIME) != 0 && !msg->mtime_now) {
+        msg->mtime = give_time(attr->mtime_s, attr->mtime_ns, &times->mtime);
+    }
+    return is_time(msg->atime) && is_time(msg->mtime) ? NULL
+                                                      : "nanoseconds must be less than a second";
+}
+
 void attr_take_token(const ProtobufCBinaryData *token, struct token_held *ret_token)
 {
     ret_token->len_bytes = token->len <= TOKEN_HELD_MAX_BYTES ? (uint8_t)token->len : 0;

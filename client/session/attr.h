@@ -15,6 +15,16 @@ enum gfs_err attr_take_inode(const Gfs__Attr *attr, struct gfs_inode_attr *ret_a
 enum gfs_err attr_take_made(const Gfs__Attr *attr, struct gfs_inode_attr *ret_attr) GFS_MUST_CHECK;
 /* Fills the caller's struct, which may be NULL, up to its struct_size. */
 void attr_give_inode(const struct gfs_inode_attr *attr, struct gfs_inode_attr *ret_attr);
+/* All of enum gfs_set_flags. */
+uint32_t attr_settable(void);
+struct attr_times {
+    Gfs__Time atime;
+    Gfs__Time mtime;
+};
+/* Sets the selected fields, except for the size, in an initialized message, which then points into
+ * `times`. Returns what is invalid, or NULL. */
+const char *attr_give_changes(const struct gfs_inode_attr *attr, uint32_t which,
+                              struct attr_times *times, Gfs__SetattrRequest *msg);
 /* An oversized token is treated as absent; the chunkserver will report that. */
 void attr_take_token(const ProtobufCBinaryData *token, struct token_held *ret_token);
 void attr_take_pass(const Gfs__Replica *replica, struct token_pass *ret_pass);
