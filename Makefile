@@ -94,7 +94,7 @@ LIBGFS_SO := $(BUILD)/lib/libgfs.so
 # this (python/gfs_compile.py).
 LIBGFS_PKGS     := libevent_core libssl libcrypto libprotobuf-c libisal
 LIBGFS_COMMON_O := $(filter $(addprefix $(BUILD)/obj/common/,auth/% base/% locks/% loop/% masters/% rpc/% \
-                   process/uuid.o),$(COMMON_O))
+                   pack/% process/uuid.o),$(COMMON_O))
 LIBGFS_COMMON_A := $(BUILD)/lib/libgfs-common.a
 
 BIN   := $(BUILD)/bin

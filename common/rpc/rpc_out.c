@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/pack/pack.h"
+
 static enum gfs_err rpc_out_take_payload(struct rpc_out *out, const struct rpc_payload *payload)
 {
     size_t bytes = 0;
@@ -32,7 +34,8 @@ enum gfs_err rpc_out_build(struct rpc_out *out, enum rpc_out_kind kind,
                            const struct frame_header *header, const ProtobufCMessage *msg,
                            const ProtobufCMessage *tail, const struct rpc_payload *payload)
 {
-    size_t own_bytes = protobuf_c_message_get_packed_size(msg);
+    struct pack pack;
+    size_t own_bytes = pack_init(&pack, msg);
     size_t message_bytes = own_bytes + (tail ? protobuf_c_message_get_packed_size(tail) : 0);
     enum gfs_err err;
 
@@ -57,7 +60,7 @@ enum gfs_err rpc_out_build(struct rpc_out *out, enum rpc_out_kind kind,
         rpc_out_release(out);
         return GFS_ERR_NO_MEMORY;
     }
-    protobuf_c_message_pack(msg, out->head + FRAME_HEADER_BYTES);
+    pack_write(&pack, out->head + FRAME_HEADER_BYTES);
     if (tail)
         protobuf_c_message_pack(tail, out->head + FRAME_HEADER_BYTES + own_bytes);
     out->bytes = out->head_bytes + out->header.payload_bytes;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "attrs_record.h"
+#include "common/pack/pack.h"
 #include "entries.h"
 #include "link_table.h"
 #include "pending_table.h"
@@ -14,8 +15,9 @@
 static void record_put(struct changes *changes, const uint8_t *key, size_t key_bytes,
                        const ProtobufCMessage *message)
 {
-    size_t bytes = protobuf_c_message_get_packed_size(message);
-    protobuf_c_message_pack(message, changes_put(changes, key, key_bytes, bytes));
+    struct pack pack;
+    size_t bytes = pack_init(&pack, message);
+    pack_write(&pack, changes_put(changes, key, key_bytes, bytes));
 }
 
 void record_put_super(const struct namespace *ns, struct changes *changes)

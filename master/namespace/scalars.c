@@ -11,6 +11,23 @@ static inline const uint8_t *take_varint(const uint8_t *at, const uint8_t *end, 
                                          uint64_t *ret_value)
 {
     uint64_t value = 0;
+    if (at < end && *at < 0x80) {
+        *ret_value = *at;
+        return at + 1;
+    }
+    if (bits > 56 && end - at >= 8) { /* times take six bytes: all at once */
+        uint64_t word;
+        memcpy(&word, at, sizeof(word));
+        word = le64toh(word);
+        uint64_t stops = ~word & 0x8080808080808080;
+        if (stops != 0) {
+            word &= (stops ^ (stops - 1)) & 0x7f7f7f7f7f7f7f7f;
+            word = (word & 0x007f007f007f007f) | (word & 0x7f007f007f007f00) >> 1;
+            word = (word & 0x00003fff00003fff) | (word & 0x3fff00003fff0000) >> 2;
+            *ret_value = (word & 0x0fffffff) | (word >> 32) << 28;
+            return at + __builtin_ctzll(stops) / 8 + 1;
+        }
+    }
     for (unsigned shift = 0; at < end && shift < bits; shift += 7) {
         value |= (uint64_t)(*at & 0x7f) << shift;
         if (*at++ < 0x80) {

@@ -1,0 +1,29 @@
+/*
+ * pack: packs a small proto3 message in one pass. Door of common/pack. Floor 3, pure.
+ *
+ * protobuf-c walks all fields of a message twice, for its size and for its bytes, which is a third
+ * of the master's work for a stat. This walks them once, by the same descriptor, and leaves
+ * whatever is unusual or large to protobuf-c.
+ */
+#ifndef COMMON_PACK_H
+#define COMMON_PACK_H
+
+#include <protobuf-c/protobuf-c.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define PACK_SMALL_BYTES 512U
+
+/* Borrows the message, which must not change before pack_write. */
+struct pack {
+    size_t len_bytes;
+    const ProtobufCMessage *large; /* NULL: the bytes are in `small` */
+    uint8_t small[PACK_SMALL_BYTES];
+};
+
+/* Returns the message's packed size. */
+size_t pack_init(struct pack *ret_pack, const ProtobufCMessage *message);
+/* Writes the same bytes as protobuf_c_message_pack. */
+void pack_write(const struct pack *pack, uint8_t *ret_bytes);
+
+#endif
