@@ -265,7 +265,7 @@ def test_a_member_that_is_down_does_not_block_and_cannot_come_back_old(folder):
 
         absent.bin = built(OLD, "bin")
         absent.start()
-        wait_until(lambda: "cannot read; upgrade it" in absent.log(1000), "the reason in its log", 60)
+        wait_until(lambda: "cannot read; upgrade it" in absent.log(1000), "the reason", 60)
         assert "upgrade it" in next(master["state"] for master in group.wait_list(others[0])
                                     if master["addr"] == absent.addr)
         restart(absent, BIN)
