@@ -18,15 +18,17 @@ PATIENT = ("--session-timeout-ms", "600000")
 
 
 def build(source, folder):
-    return build_with_pkg_config(source, os.path.join(folder, "program"), os.path.join(LIB, "pkgconfig"))
+    return build_with_pkg_config(source, os.path.join(folder, "program"),
+                                 os.path.join(LIB, "pkgconfig"))
 
 
 @contextlib.contextmanager
 def scene(cluster, folder, name):
     """Yields a context manager that holds the program at its next pause, and gives its session."""
-    argv = [build(os.path.join(ROOT, "tests", "e2e", "programs", "inodes.c"), folder), cluster.master.addr, name]
-    program = subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-                               bufsize=0, env=dict(os.environ, LD_LIBRARY_PATH=LIB))
+    source = os.path.join(ROOT, "tests", "e2e", "programs", "inodes.c")
+    program = subprocess.Popen([build(source, folder), cluster.master.addr, name], bufsize=0,
+                               stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                               stderr=subprocess.PIPE, env=dict(os.environ, LD_LIBRARY_PATH=LIB))
 
     @contextlib.contextmanager
     def paused():
@@ -83,7 +85,8 @@ def test_an_evicted_session_loses_its_lock_and_its_writes(patient, folder):
 
 def test_the_example_of_the_manual(patient, folder):
     source = Path(folder) / "counter.c"
-    source.write_text(re.search(r"```c\n(.*?)```", (Path(ROOT) / "docs" / "library.md").read_text(), re.S)[1])
+    page = (Path(ROOT) / "docs" / "library.md").read_text()
+    source.write_text(re.search(r"```c\n(.*?)```", page, re.S)[1])
     program = build(source, folder)
     env = dict(os.environ, LD_LIBRARY_PATH=LIB, GFS_MASTER=patient.master.addr)
     assert [run([program], env=env) for _ in range(2)] == ["1\n", "2\n"]

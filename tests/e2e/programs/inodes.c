@@ -102,7 +102,7 @@ static void links(void)
 
     OK(gfs_mknod_at(fs, dir, "fifo", S_IFIFO, 0, NULL, NULL));
     CHECK(gfs_rename_at(fs, dir, "a", dir, "fifo", GFS_RENAME_NO_REPLACE, NULL) == GFS_ERR_EXISTS);
-    OK(gfs_rename_at(fs, dir, "fifo", dir, "a", 0, NULL));
+    OK(gfs_rename_at(fs, dir, "a", dir, "fifo", GFS_RENAME_EXCHANGE, NULL));
     OK(gfs_stat_at(fs, dir, "a", &attr, NULL));
     CHECK(attr.mode == S_IFIFO);
     call = (struct gfs_call){.struct_size = sizeof(call), .if_inode = made.inode};
