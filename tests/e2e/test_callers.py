@@ -9,10 +9,13 @@ import pytest
 
 import wire
 from authority import GFSCTL, Authority, credentials
+from session_wire import ERRORS
 from test_audit import wait_line
 from test_rights_walk import ACCESS, AT_MS, NOT_FOUND, NUMBERS, User, message
+from waiting import wait_until
 
 ANN, BOB, STAFF, NOBODY = 1000, 1001, 1500, 65534
+PERM = 10
 BASE, FOLLOW, CONTEXT = 80, 81, 100  # fields
 LIMITS = ("--caller-uids", "1000-1999", "--directory", "/srv/home")
 
@@ -24,7 +27,10 @@ def caller(uid, gid=None, groups=()):
 
 class Mount(User):
     def err(self, name, who, *values, more=b""):
-        return self.ask(name, message(*values) + more + who)[0]
+        def answered():
+            answer = self.ask(name, message(*values) + more + who)
+            return ERRORS.get(answer[0]) not in ("STARTING", "BUSY") and answer
+        return wait_until(answered, name, 60)[0]
 
     def make(self, who, path, anonymous=0, op_id=b""):
         """(inode, uid, gid) of a new file."""
@@ -132,7 +138,7 @@ def test_even_root_stays_inside_the_directory(home, authority):
     assert mount.err("PUBLISH", root, mine, b"/srv/home/published") == 0
     assert mount.err("UNDELETE", root, b"/srv/home/gone") == 0
     assert mount.err("SNAPSHOT", root, b"/srv/home/f", b"/srv/home/copy") == 0
-    for uid, err in ((ANN, 0), (27, ACCESS)):
+    for uid, err in ((ANN, 0), (27, PERM)):
         chown = wire.field(10, 1) + wire.field(11, uid)
         assert mount.err("SETATTR", root, b"/srv/home/f", more=chown) == err
 
