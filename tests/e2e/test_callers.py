@@ -174,6 +174,14 @@ def test_links_and_base_inodes_do_not_lead_outside(home, authority):
     assert mount.err("SETXATTR", ann, outside, b"", message(b"user.a", b"b")) == ACCESS
 
 
+def test_chunkservers_serve_such_a_credential(home, authority, monkeypatch):
+    home.put_bytes(b"outside", "/srv/other/f", "--goal", "1")
+    monkeypatch.setenv("GFS_CREDENTIAL", authority.issue("gateway", "web", *LIMITS))
+    home.put_bytes(b"inside", "/srv/home/f", "--goal", "1")
+    assert home.get_bytes("/srv/home/f") == b"inside"
+    assert "confined to /srv/home" in home.fails("cat", "/srv/other/f").err
+
+
 def test_without_credentials_the_caller_owns_new_files(no_credentials, make_cluster):
     mount = Mount(make_cluster(servers=1).master, None)
     assert mount.make(caller(ANN, STAFF), b"/f")[1:] == (ANN, STAFF)
