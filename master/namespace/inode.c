@@ -357,7 +357,11 @@ struct dentry *inode_live_dentry(const struct namespace *ns, const struct inode 
                                  const struct dentry *except)
 {
     uint32_t steps = 0;
-    for (uint32_t i = 0; i < inode_dentry_count(ns, inode); i++) {
+    struct dentry *primary = inode_dentry(ns, inode);
+    if (primary != except && dentry_is_live(ns, primary, &steps)) {
+        return primary;
+    }
+    for (uint32_t i = 0; inode->has_links && i < inode_dentry_count(ns, inode); i++) {
         struct dentry *dentry = inode_dentry_at(ns, inode, i);
         if (dentry != except && dentry_is_live(ns, dentry, &steps)) {
             return dentry;

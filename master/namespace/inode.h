@@ -330,7 +330,7 @@ bool dentry_is_live(const struct namespace *ns, const struct dentry *dentry, uin
 /* The inode's entries, in the trash or not; at least 1. */
 uint32_t inode_dentry_count(const struct namespace *ns, const struct inode *inode);
 struct dentry *inode_dentry_at(const struct namespace *ns, const struct inode *inode, uint32_t i);
-/* The first live entry other than `except`, which may be NULL. NULL: there is none. */
+/* A live entry other than `except`, which may be NULL; the primary one if possible. NULL: none. */
 struct dentry *inode_live_dentry(const struct namespace *ns, const struct inode *inode,
                                  const struct dentry *except);
 /* Call when the directory is removed or restored: see link_table.h. */
