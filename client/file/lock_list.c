@@ -51,6 +51,7 @@ static enum gfs_err show(const Gfs__LockInfo *from, gfs_lock_info_fn *each, void
 enum gfs_err gfs_list_locks(struct gfs *fs, gfs_lock_info_fn *each, void *arg)
 {
     Gfs__LocksRequest msg = GFS__LOCKS_REQUEST__INIT;
+    const struct context context = {0}; /* makes an older master give UNSUPPORTED */
     enum gfs_err err = GFS_OK;
     for (bool more = true; more && err == GFS_OK;) {
         ProtobufCBinaryData page = {0};
@@ -58,7 +59,8 @@ enum gfs_err gfs_list_locks(struct gfs *fs, gfs_lock_info_fn *each, void *arg)
                                   .msg = &msg.base,
                                   .take = take_page,
                                   .arg = &page,
-                                  .what = "locks"};
+                                  .what = "locks",
+                                  .context = &context};
         err = call_master(fs, &call);
         if (err != GFS_OK) {
             return err;

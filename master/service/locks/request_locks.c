@@ -12,8 +12,11 @@ static ProtobufCBinaryData path_of(struct op *op, uint64_t id)
 {
     uint8_t path[GFS_PATH_MAX_BYTES];
     struct inode *inode = NULL;
-    bool has_name = ns_inode(op->ns, id, &inode) == GFS_OK && !ns_is_removed(op->ns, inode);
-    size_t path_bytes = has_name ? ns_path(op->ns, inode, path, sizeof(path)) : 0;
+    struct inode_attr attr = {0};
+    if (ns_inode(op->ns, id, &inode) == GFS_OK) {
+        ns_attr(op->ns, inode, &attr);
+    }
+    size_t path_bytes = attr.nlink > 0 ? ns_path(op->ns, inode, path, sizeof(path)) : 0;
     return op_copy(op, path, path_bytes <= sizeof(path) ? path_bytes : 0);
 }
 
