@@ -119,7 +119,7 @@ static bool can_end(const struct service *service, const struct chunk *stored)
     return state.count >= least && state.count > 0 && !journal_full(service->parts.journal);
 }
 
-/* A lease that the master knows of does not outlast the file's removal by much. */
+/* A lease that the master knows of does not outlast the file's removal and last close by much. */
 static void check_removed(const struct mutation_chunk *chunk, struct check_chunk *known)
 {
     const struct service *service = sim_master()->up ? sim_service_of(sim_master()) : NULL;
@@ -133,7 +133,8 @@ static void check_removed(const struct mutation_chunk *chunk, struct check_chunk
     if (owner && !ns_is_removed(ns, owner))
         known->live_version = chunk->version;
     /* Of a version that came later no client was told. */
-    if (!owner || !ns_is_kept(ns, owner) || chunk->version != known->live_version ||
+    if (!owner || !ns_is_kept(ns, owner) || !ns_is_removed(ns, owner) ||
+        chunk->version != known->live_version ||
         !lease_holder(service->leases, chunk->handle, &version, &slot) ||
         version != chunk->version || !can_end(service, stored)) {
         known->trash_tick = 0;

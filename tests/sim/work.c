@@ -91,7 +91,7 @@ void work_drop(struct worker *worker)
     worker->pending_count = 0;
 }
 
-static bool is_of_now(enum gfs_err err)
+bool work_is_transient(enum gfs_err err)
 {
     switch (err) {
     case GFS_ERR_BUSY:
@@ -135,7 +135,7 @@ void work_judge(const struct worker *worker, enum gfs_err err, const char *what,
     sim_overload_check(err, what, path);
     if (sim->healed && !healed_us)
         healed_us = sim->now_us;
-    if (!damaged && !is_of_now(err))
+    if (!damaged && !work_is_transient(err))
         sim_fail("%s of %s says %s: %s", what, path, gfs_err_name(err), gfs_last_error());
     /* Lost replicas are not made anew: what only one server has left cannot be settled. */
     if (err == GFS_ERR_NO_REPLICA && sim_disk_damages(sim_server(0)->disk) > 0)

@@ -119,6 +119,8 @@ void work_end(struct worker *worker, bool done);
 void work_drop(struct worker *worker);
 /* Is it below WORK_FULL? */
 bool work_is_full(const char *path);
+/* Can a fault explain the error? */
+bool work_is_transient(enum gfs_err err);
 /* Is this an error that the cluster may give now? Else the seed fails. what: for the message. */
 void work_judge(const struct worker *worker, enum gfs_err err, const char *what, const char *path);
 void work_seen(uint32_t log, const struct work_record *record);
@@ -147,6 +149,9 @@ void work_rogue_play(void);
 /* work_crash.c */
 void work_crash_play_spares(struct gfs *fs);
 void work_crash_play_appends(struct gfs *fs);
+
+/* work_sessions.c */
+void work_sessions_play(struct gfs *fs);
 
 /* work_late_grant.c */
 void work_late_grant_play(struct gfs *fs);

@@ -235,6 +235,9 @@ static void scene_main(void *arg)
         (work_draw(2) ? work_crash_play_spares : work_crash_play_appends)(scene.fs);
     }
     gfs_disconnect(scene.other);
+    if (scene.fs && sim->options.seed % SCENE_ROLLBACK_ONE_IN == 1) {
+        work_sessions_play(scene.fs);
+    }
     gfs_disconnect(scene.fs);
     if (sim->options.seed % SCENE_ROLLBACK_ONE_IN == 0) {
         work_rollback_play();
