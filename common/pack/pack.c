@@ -123,11 +123,15 @@ static uint8_t *put_message(uint8_t *at, const uint8_t *end, const ProtobufCMess
 
 size_t pack_init(struct pack *ret_pack, const ProtobufCMessage *message)
 {
+    ret_pack->large = NULL;
     uint8_t *small = ret_pack->small;
     const uint8_t *end = put_message(small, small + PACK_SMALL_BYTES, message, 0);
-    ret_pack->large = end == NULL ? message : NULL;
-    ret_pack->len_bytes =
-        end == NULL ? protobuf_c_message_get_packed_size(message) : (size_t)(end - small);
+    if (end != NULL) {
+        ret_pack->len_bytes = (size_t)(end - small);
+    } else {
+        ret_pack->large = message;
+        ret_pack->len_bytes = protobuf_c_message_get_packed_size(message);
+    }
     return ret_pack->len_bytes;
 }
 

@@ -234,7 +234,8 @@ enum gfs_err ns_draft_xattr(struct ns_draft *draft, const struct ns_xattr_edit *
         return err;
     }
     if (is_acl(space)) {
-        return edit_acl(draft, acl_part(space), edit->remove ? (struct ns_bytes){0} : edit->value);
+        const struct ns_bytes none = {0};
+        return edit_acl(draft, acl_part(space), edit->remove ? none : edit->value);
     }
     struct ns_bytes former;
     bool is_there = xattr_list_find(draft->rare.xattrs, edit->name, &former);
