@@ -273,7 +273,7 @@ SIM_WRAP  := pthread_create pthread_join pthread_setname_np pthread_mutex_init \
              pthread_rwlock_rdlock pthread_rwlock_wrlock pthread_rwlock_unlock \
              sem_init sem_destroy sem_wait sem_post nanosleep \
              clock_gettime time getrandom RAND_bytes log_event getifaddrs freeifaddrs addr_resolve \
-             daemon_dir_stamp setpriority open close read write fsync unlink access rename mkdir \
+             daemon_dir_stamp setpriority getpid open close read write fsync unlink access rename mkdir \
              opendir readdir closedir dirfd fstatat statvfs store_open kv_drop_provisional \
              repair_plan repair_plan_move repair_victim collect_unknown
 $(BUILD)/tests/sim: $(SIM_O) $(SIM_UNDER) $(PROTO_O)

@@ -457,6 +457,8 @@ def run(tools, mutant, seeds):
     options = ["--masters", "3"] if mutant in GROUP_MUTANTS else []
     if name.startswith("overload:"):
         options = ["--faults", "overload"]
+    if name.startswith("sessions:"):
+        options = ["--faults", "sessions", "--ops", "1", "--fault-ms", "1"]
     os.makedirs(folder, exist_ok=True)
     program = tools.build(texts, folder)
     began = time.monotonic()

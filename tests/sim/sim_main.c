@@ -254,7 +254,7 @@ static void usage(void)
          "    [--masters N] [--servers N] [--clients N] [--racks N] [--ops N] [--fault-ms MS] "
          "[--no-faults]\n"
          "    [--faults kill,power,cut,partition,slow,pause,break,loss,wall,disk,wipe,group,\n"
-         "              step,suspend,starve] [--faults overload]");
+         "              step,suspend,starve] [--faults overload] [--faults sessions]");
 }
 
 static uint64_t number(const char *text)

@@ -21,6 +21,12 @@
 #define WRAP_SYNC_MIN_US 200u
 #define WRAP_SYNC_MAX_US 9000u
 
+pid_t __wrap_getpid(void);
+pid_t __wrap_getpid(void)
+{
+    return 1;
+}
+
 int __real_clock_gettime(clockid_t clock, struct timespec *ret_now);
 int __wrap_clock_gettime(clockid_t clock, struct timespec *ret_now);
 int __wrap_clock_gettime(clockid_t clock, struct timespec *ret_now)

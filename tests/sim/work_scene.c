@@ -20,6 +20,7 @@
 #define SCENE_STEP_US         (30 * SIM_MS) /* for a few messages and a sync */
 #define SCENE_LOOK_US         100u          /* no write to a disk is faster */
 #define SCENE_ROLLBACK_ONE_IN 3u            /* seeds that end with a rollback */
+#define SCENE_SESSIONS_ONE_IN 9U
 
 static struct {
     bool begun, over;
@@ -217,6 +218,14 @@ static void play_late_grant(void)
 
 /* ---- which one ---- */
 
+static bool has_sessions(void)
+{
+    bool is_asked_for = sim->options.faults && strstr(sim->options.faults, "sessions");
+
+    return sim->options.seed % SCENE_ROLLBACK_ONE_IN != 0 &&
+           (is_asked_for || sim->options.seed % SCENE_SESSIONS_ONE_IN == 1);
+}
+
 static void scene_main(void *arg)
 {
     static void (*const plays[])(void) = {play_late_grant,  play_moved_chunk, play_early_cut,
@@ -235,7 +244,7 @@ static void scene_main(void *arg)
         (work_draw(2) ? work_crash_play_spares : work_crash_play_appends)(scene.fs);
     }
     gfs_disconnect(scene.other);
-    if (scene.fs && sim->options.seed % SCENE_ROLLBACK_ONE_IN == 1) {
+    if (scene.fs && has_sessions()) {
         work_sessions_play(scene.fs);
     }
     gfs_disconnect(scene.fs);
