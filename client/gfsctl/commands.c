@@ -209,8 +209,8 @@ const struct ctl_command ctl_commands[] = {
      COMMANDS_HAS(SYMBOLIC) | COMMANDS_HAS(FORCE) | COMMANDS_HAS(REPLACE_LINK), 2, -1, link_check,
      link_run},
     {"readlink", "[-f] PATH...", "print the targets of symbolic links", NULL,
-     "gfsctl readlink /films/latest\n"
-     "gfsctl readlink -f /films/latest/movie.mkv",
+     "gfsctl ln -s films /movies; gfsctl readlink /movies\n"
+     "gfsctl readlink -f /movies/movie.mkv",
      COMMANDS_HAS(CANONICAL) | CTL_EACH | CTL_GLOB, 1, -1, NULL, link_read},
     {"getfattr", "[-h] [-n NAME|-d] [-m REGEX] [-e ENCODING] [--only-values] PATH...",
      "show extended attributes",
