@@ -8,6 +8,22 @@ from peers_machine import MIB, REPLICAS, Figures
 BACKENDS = ("leveldb", "segment")
 PEERS = ("moosefs", "ceph")
 ROWS = ("bytes", "write", "read", "tls", "small", "single", "append")
+MOUNTS = ("gfs", "async", "moosefs")
+# Row, label, figure, and how many times as fast as MooseFS.
+MOUNT_TARGETS = (
+    ("untar", "untar", "untar_s", 1.5),
+    ("ls", "ls -lR", "ls_s", 2),
+    ("cat", "read all files, cold", "cat_cold_s", 1.5),
+    ("cat", "read all files again", "cat_again_s", 3),
+    ("commit", "git add and commit", "git_commit_s", 1.5),
+    ("status", "git status", "git_status_s", 3),
+    ("rm", "rm -rf", "rm_s", 1.1),
+    ("write", "sequential write", "write_mb_per_s", 1.1),
+    ("randwrite", "random write with fsync", "random_writes_per_s", 1.2),
+    ("randread", "random direct read", "random_reads_per_s", 1.5),
+    ("sqlite", "SQLite", "sqlite_s", 1.2),
+)
+MOUNT_ROWS = (*dict.fromkeys(target[0] for target in MOUNT_TARGETS), "read")
 STREAM_BYTES_MIN = 64 * MIB
 
 
@@ -88,6 +104,22 @@ def targets(figures: dict[str, Figures], rows: list[str]) -> list[Target]:
     found = [target for backend in BACKENDS if backend in figures
              for target in backend_targets(figures, backend) if target.row in rows]
     return sorted(found, key=lambda target: ROWS.index(target.row))
+
+
+def mount_targets(figures: dict[str, Figures], rows: list[str]) -> list[Target]:
+    """With async_close only untar has a target."""
+    found, peer = [], figures.get("moosefs", {})
+    for row, what, name, target in MOUNT_TARGETS:
+        for system, goal in (("gfs", target), ("async", 3 if row == "untar" else None)):
+            if system in figures:
+                pair = figures[system].get(name), peer.get(name)
+                speed = ratio(*pair) if name.endswith("_per_s") else ratio(*reversed(pair))
+                found.append(Target(row, f"{what}, {system} / moosefs", speed, goal))
+    if "gfs" in figures:
+        ours = figures["gfs"]
+        speed = ratio(ours.get("read_mb_per_s"), ours.get("libgfs_read_mb_per_s"))
+        found.append(Target("read", "sequential read, gfs / libgfs", speed, 0.7))
+    return [target for target in found if target.row in rows]
 
 
 def warnings(figures: dict[str, Figures], size: int, disk_mbs: int | None) -> Iterator[str]:

@@ -10,7 +10,7 @@ from daemon import ROOT
 
 sys.path.insert(0, os.path.join(ROOT, "bench"))
 
-from peers_targets import ROWS, targets, warnings  # noqa: E402
+from peers_targets import ROWS, mount_targets, targets, warnings  # noqa: E402
 
 FIGURES = {
     "machine": {"disk_mb_per_s": 450, "cipher_mb_per_s": 700},
@@ -52,6 +52,23 @@ def test_a_system_that_failed_or_was_left_out_meets_no_target():
         "durable write, leveldb / a third of the disk": (None, "not measured"),
         "appends, one producer, leveldb / old": (None, "not measured"),
     }
+
+
+def test_a_mount_is_faster_with_fewer_seconds_or_a_higher_rate():
+    figures = {"gfs": {"untar_s": 10, "write_mb_per_s": 100, "read_mb_per_s": 800,
+                       "libgfs_read_mb_per_s": 1000},
+               "async": {"untar_s": 8, "write_mb_per_s": 50},
+               "moosefs": {"untar_s": 16, "write_mb_per_s": 125}}
+    found = mount_targets(figures, ["untar", "rm", "write", "read"])
+    assert [(target.what, target.ratio, target.verdict) for target in found] == [
+        ("untar, gfs / moosefs", 1.6, "met"),
+        ("untar, async / moosefs", 2, "missed"),
+        ("rm -rf, gfs / moosefs", None, "not measured"),
+        ("rm -rf, async / moosefs", None, "not measured"),
+        ("sequential write, gfs / moosefs", 0.8, "missed"),
+        ("sequential write, async / moosefs", 0.4, "no target"),
+        ("sequential read, gfs / libgfs", 0.8, "met"),
+    ]
 
 
 def test_misleading_figures_get_a_warning():

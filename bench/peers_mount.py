@@ -1,0 +1,231 @@
+"""bench/peers --mount: unmodified programs on gfs-mount and on MooseFS's mount.
+
+The methods run inside peers_machine.isolated, which ends the daemons and mounts that they start.
+"""
+
+import abc
+import io
+import mmap
+import os
+import pathlib
+import random
+import statistics
+import tarfile
+import time
+from collections.abc import Callable
+
+from figure3_warm import Warm
+from peers_machine import REPLICAS, Failure, Figures, run, sync_file_system
+from peers_systems import (READ_BYTES, SMALL_BYTES, START_TIMEOUT_S, WRITE_BYTES, MooseFS, Plan,
+                           System)
+
+FILES_PER_DIRECTORY = 20
+FILE_BYTES_MIN, FILE_BYTES_MAX = 512, 16384
+MASTER = "127.0.0.1:7400"
+GIT = ("env", "GIT_CONFIG_GLOBAL=/dev/null", "GIT_CONFIG_NOSYSTEM=1", "git", "-c", "gc.auto=0",
+       "-c", "maintenance.auto=false", "-c", "user.name=bench", "-c", "user.email=bench@localhost")
+
+
+def make_archive(path: pathlib.Path, files: int) -> int:
+    """The same tree in every run. Returns the bytes in its files."""
+    chance, total = random.Random(1), 0
+    with tarfile.open(path, "w") as archive:
+        for number in range(files):
+            directory = f"tree/d{number // FILES_PER_DIRECTORY:04}"
+            if number % FILES_PER_DIRECTORY == 0:
+                entry = tarfile.TarInfo(directory)
+                entry.type, entry.mode, entry.mtime = tarfile.DIRTYPE, 0o755, 10**9
+                archive.addfile(entry)
+            entry = tarfile.TarInfo(f"{directory}/f{number:06}")
+            entry.size, entry.mtime = chance.randint(FILE_BYTES_MIN, FILE_BYTES_MAX), 10**9
+            archive.addfile(entry, io.BytesIO(chance.randbytes(entry.size)))
+            total += entry.size
+    return total
+
+
+def seconds_of(work: Callable[[], object]) -> float:
+    began = time.monotonic()
+    work()
+    return time.monotonic() - began
+
+
+def expect(what: str, found: object, expected: object) -> None:
+    if found != expected:
+        raise Failure(f"{what}: {found!r} instead of {expected!r}")
+
+
+class Mounted(System):
+    PROGRAMS = ("tar", "git", "sqlite3", "umount")
+
+    def __init__(self, plan: Plan, folder: pathlib.Path):
+        super().__init__(plan, folder)
+        self.root = folder / "mount"
+        self.tree = self.root / "tree"
+
+    @abc.abstractmethod
+    def start(self) -> None:
+        """Starts the servers."""
+
+    @abc.abstractmethod
+    def mount_command(self) -> list[object]:
+        """Mounts self.root and stays in the foreground."""
+
+    def remount(self) -> None:
+        """Empties the caches of the kernel and the client, but not those of the servers."""
+        if "mount" in self.daemons:
+            run("umount", self.root)
+            expect("the mount's exit status", self.daemons.pop("mount").wait(START_TIMEOUT_S), 0)
+        self.spawn("mount", *self.mount_command())
+        self.wait_until(self.root.is_mount, "it is mounted")
+
+    def read_tree(self, tree_bytes: int) -> None:
+        said = run("sh", "-c", 'find "$0" -type f -exec cat {} + | wc -c', self.tree)
+        expect("bytes in the tree", int(said), tree_bytes)
+
+    def git(self, *arguments: str) -> str:
+        return run(*GIT, "-C", self.tree, *arguments)
+
+    def measure_tree(self) -> Figures:
+        archive, figures = self.folder / "tree.tar", {}
+        tree_bytes = make_archive(archive, self.plan.files)
+        figures["untar_s"] = seconds_of(lambda: run("tar", "-xf", archive, "-C", self.root))
+        self.remount()
+        if self.plan.wants("ls"):
+            figures["ls_s"] = seconds_of(lambda: run("ls", "-lR", self.tree))
+            self.remount()
+        if self.plan.wants("cat"):
+            figures["cat_cold_s"] = seconds_of(lambda: self.read_tree(tree_bytes))
+            figures["cat_again_s"] = seconds_of(lambda: self.read_tree(tree_bytes))
+        if self.plan.wants("commit", "status"):
+            self.git("init", "-q")
+            figures["git_commit_s"] = seconds_of(
+                lambda: (self.git("add", "."), self.git("commit", "-qm", "tree")))
+            expect("git status", self.git("status", "--porcelain"), "")
+            figures["git_status_s"] = seconds_of(lambda: self.git("status"))
+        figures["rm_s"] = seconds_of(lambda: run("rm", "-rf", self.tree))
+        return figures
+
+    def write(self, name: str) -> float:
+        block, began = os.urandom(WRITE_BYTES), time.monotonic()
+        with open(self.root / name, "xb", buffering=0) as file:
+            self.stream_to(file.write, block)
+            os.fsync(file.fileno())
+        return time.monotonic() - began
+
+    def read_rate(self, file: io.RawIOBase) -> float:
+        with file, mmap.mmap(-1, READ_BYTES) as buffer:
+            began = time.monotonic()
+            total = sum(iter(lambda: file.readinto(buffer) or 0, 0))
+            seconds = time.monotonic() - began
+        expect("bytes read", total, self.plan.size)
+        return total / 1e6 / seconds
+
+    def measure_read(self, name: str) -> Figures:
+        """The first read warms the servers' caches."""
+        rates = []
+        for _ in range(4):
+            self.remount()
+            rates.append(self.read_rate(io.FileIO(self.root / name)))
+        return {"read_mb_per_s": statistics.median(rates[1:])}
+
+    def random_rate(self, name: str, flags: int, count: int,
+                    call: Callable[[int, mmap.mmap, int], int]) -> float:
+        chance = random.Random(flags)
+        offsets = [chance.randrange(0, self.plan.size, SMALL_BYTES) for _ in range(count)]
+        fd = os.open(self.root / name, flags)
+        with mmap.mmap(-1, SMALL_BYTES) as block:  # aligned, for O_DIRECT
+            block.write(chance.randbytes(SMALL_BYTES))
+            began = time.monotonic()
+            total = sum(call(fd, block, offset) for offset in offsets)
+            seconds = time.monotonic() - began
+        os.close(fd)
+        expect("bytes transferred", total, count * SMALL_BYTES)
+        return count / seconds
+
+    def measure_large_file(self) -> Figures:
+        def write_and_sync(fd: int, block: mmap.mmap, offset: int) -> int:
+            written = os.pwrite(fd, block, offset)
+            os.fsync(fd)
+            return written
+
+        plan, name = self.plan, "large"
+        expected_s = max(plan.size / 100e6, 0.1)
+        with Warm(1.1 * REPLICAS * plan.size / 1e6 / expected_s, expected_s):
+            figures = {"write_mb_per_s": plan.size / 1e6 / self.write(name)}
+        sync_file_system(self.folder)
+        if plan.wants("read"):
+            figures |= self.measure_read(name)
+        if plan.wants("randread"):
+            self.remount()
+            figures["random_reads_per_s"] = self.random_rate(
+                name, os.O_RDONLY | os.O_DIRECT, plan.files,
+                lambda fd, block, offset: os.preadv(fd, [block], offset))
+        if plan.wants("randwrite"):
+            figures["random_writes_per_s"] = self.random_rate(
+                name, os.O_WRONLY, max(plan.files // 5, 1), write_and_sync)
+        (self.root / name).unlink()
+        return figures
+
+    def measure_sqlite(self) -> Figures:
+        count, database = max(self.plan.files // 10, 1), self.root / "database"
+        script = self.folder / "script.sql"
+        script.write_text("INSERT INTO t VALUES (randomblob(100));\n" * count)
+        sqlite = ("sqlite3", "-bail", "-init", "/dev/null", database)
+        run(*sqlite, "CREATE TABLE t (value)")
+        seconds = seconds_of(lambda: run(*sqlite, f".read '{script}'"))
+        expect("rows", int(run(*sqlite, "SELECT count(*) FROM t")), count)
+        database.unlink()
+        return {"sqlite_s": seconds}
+
+    def measure_round(self) -> Figures:
+        figures: Figures = {}
+        for rows, measure in (
+                (("untar", "ls", "cat", "commit", "status", "rm"), self.measure_tree),
+                (("sqlite",), self.measure_sqlite),
+                (("write", "read", "randread", "randwrite"), self.measure_large_file)):
+            if self.plan.wants(*rows):
+                sync_file_system(self.folder)
+                figures |= measure()
+        self.check_daemons()
+        return figures
+
+    def measure(self) -> Figures:
+        self.root.mkdir()
+        self.start()
+        self.remount()
+        rounds = [self.measure_round() for _ in range(self.plan.rounds)]
+        return {name: statistics.median(found[name] for found in rounds) for name in rounds[0]}
+
+
+class GfsMount(Mounted):
+    def __init__(self, plan: Plan, folder: pathlib.Path, programs: pathlib.Path, *options: str):
+        super().__init__(plan, folder)
+        self.programs = programs
+        self.options = options
+
+    def start(self) -> None:
+        self.spawn("serve", self.programs / "gfsctl", "serve", "--no-restart",
+                   self.folder / "cluster")
+        self.wait_until(lambda: "listening on" in (self.folder / "serve.out").read_text(),
+                        "gfsctl serve is listening")
+
+    def mount_command(self) -> list[object]:
+        return [self.programs / "gfs-mount", "--master", MASTER, "-f", *self.options, self.root]
+
+    def measure_read(self, name: str) -> Figures:
+        import gfs  # loads libgfs, which `bench/peers --help` does without
+        figures = super().measure_read(name)
+        with gfs.connect(MASTER) as fs:
+            rates = [self.read_rate(fs.open(f"/{name}", "rb", buffering=0)) for _ in range(3)]
+        return figures | {"libgfs_read_mb_per_s": statistics.median(rates)}
+
+
+class MooseFSMount(Mounted):
+    def start(self) -> None:
+        servers = MooseFS(self.plan, self.folder)
+        servers.start()
+        self.daemons |= servers.daemons
+
+    def mount_command(self) -> list[object]:
+        return ["mfsmount", "-f", "-H", MooseFS.HOST, "-o", "mfsnice=0,mfsallowoomkiller",
+                self.root]
