@@ -70,10 +70,12 @@ def test_a_follower_resolves_bases_and_links(group, authority):
     link = message(home, b"link", S_IFLNK, 0, 0, b"../f")
     wait_until(lambda: User(group.wait_leader(), users[0]).ask("MKNOD", link)[0] in (0, EXISTS),
                "every master is known to read links", 60)
-    bob, eve = (User(group.follower(), credential) for credential in users)
     request = (relative(home, b"link") + wire.field(FOLLOW, FOLLOW_ALL) +
                wire.field(SHADOW_MS, 600_000))
-    wait_until(lambda: bob.ask("LOOKUP", request)[0] == 0, "it follows", 60)
-    reply = bob.call(NUMBERS["LOOKUP"], request)[0]
-    assert AGE_MS in reply and wire.fields(reply[1])[1] == inode
-    assert eve.ask("LOOKUP", request)[0] == ACCESS
+    with group.planned_elections(1):
+        follower = group.follower()
+        bob, eve = (User(follower, credential) for credential in users)
+        wait_until(lambda: bob.ask("LOOKUP", request)[0] == 0, "it follows", 60)
+        reply = bob.call(NUMBERS["LOOKUP"], request)[0]
+        assert AGE_MS in reply and wire.fields(reply[1])[1] == inode
+        assert eve.ask("LOOKUP", request)[0] == ACCESS

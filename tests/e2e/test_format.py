@@ -7,6 +7,8 @@ import pytest
 
 from session_wire import Session, message
 
+pytestmark = pytest.mark.timing
+
 
 class Client(Session):
     """A connection without a session."""

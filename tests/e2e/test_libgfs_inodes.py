@@ -10,8 +10,11 @@ import pytest
 
 from daemon import ROOT
 from masters import GroupCluster, in_use
+from patient import patient_daemons  # noqa: F401
 from test_libgfs import LIB, build_with_pkg_config, run
-from waiting import SLOW
+from waiting import SLOW, wait_until
+
+pytestmark = pytest.mark.timing
 
 # No session may expire because the machine is slow.
 PATIENT = ("--session-timeout-ms", "600000")
@@ -70,6 +73,8 @@ def test_files_and_locks_survive_a_restart(patient, folder):
 
 
 def test_files_and_locks_survive_a_failover(group, folder):
+    wait_until(lambda: group.ctl("ln", "-s", "d", "/link").code == 0,
+               "the masters know each other's formats, as a session requires", 60)
     with scene(group, folder, "new-leader") as paused:
         with paused():
             leader = group.wait_leader()
