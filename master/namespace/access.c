@@ -219,12 +219,14 @@ struct search_check {
     const struct namespace *ns;
     const struct ns_user *user;
     size_t path_bytes;
+    const struct inode *last_dir;
     struct ns_denial denial; /* the first one */
 };
 
 static void check_step(void *arg, const struct inode *dir, struct path_name name, size_t dir_bytes)
 {
     struct search_check *check = arg;
+    check->last_dir = dir;
     if (check->denial.what == NULL && !ns_confine_passes(check->ns, check->user->ids, dir)) {
         check->denial = (struct ns_denial){"reach", check->path_bytes};
     }
@@ -240,6 +242,9 @@ static enum gfs_err check_search_again(const struct namespace *ns, const struct 
     struct search_check check = {.ns = ns, .user = user, .path_bytes = at->address.path_bytes};
     struct ns_resolved again;
     ns_resolve_steps(ns, &at->address, check_step, &check, &again);
+    if (again.err != GFS_OK && !ns_confine_has(ns, user->ids, check.last_dir)) {
+        check.denial = (struct ns_denial){"reach", check.path_bytes}; /* hides what exists there */
+    }
     if (check.denial.what == NULL) {
         return GFS_OK;
     }
@@ -319,7 +324,8 @@ static bool stays_inside(const struct namespace *ns, const struct ns_user *user,
                          const struct ns_resolved *at, enum ns_access_mode mode)
 {
     if (at->dir == NULL) {
-        return at->entry == NULL || at->base_is_open || ns_confine_has(ns, user->ids, at->entry);
+        return at->entry == NULL || (at->base_is_open && at->entry == at->base) ||
+               ns_confine_has(ns, user->ids, at->entry);
     }
     return ns_confine_has(ns, user->ids, at->dir) ||
            (at->inode != NULL && at->inode->is_dir && mode != NS_ACCESS_REPLACE &&
