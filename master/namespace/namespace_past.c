@@ -317,6 +317,18 @@ enum gfs_err ns_trash_find(const struct namespace *ns, const void *path_data, si
 }
 
 /* ---- coming back --------------------------------------------------------------------------- */
+/* Whether the quotas of the directory count this file's bytes although it is in the trash: it is
+ * open, or has another name. */
+static bool is_charged(const struct namespace *ns, const struct inode *inode,
+                       const struct inode *dir)
+{
+    if (inode->orphan) {
+        return orphan_quota_dir(ns, inode) == quota_root(ns, dir);
+    }
+    const struct dentry *live = inode->has_links ? inode_live_dentry(ns, inode, NULL) : NULL;
+    return live != NULL && quota_root(ns, inode_at(ns, live->parent)) == quota_root(ns, dir);
+}
+
 /* Is the name free, or can be made so with directories above it, and is there room for it?
  * *ret_dir: the last directory on its way that is there; *ret_missing: how many are not. */
 static enum gfs_err check_target(struct namespace *ns, const struct path *to,
@@ -343,6 +355,7 @@ static enum gfs_err check_target(struct namespace *ns, const struct path *to,
     if (missing == 0 && entries_find(ns, dir, &to->last) != NULL) {
         return GFS_ERR_EXISTS;
     }
+    use.bytes = is_charged(ns, inode, dir) ? 0 : use.bytes;
     struct quota_growth growth = {(int64_t)use.bytes, (int64_t)(use.inodes + missing)};
     enum gfs_err err = quota_check(ns, dir, NULL, &growth);
     if (err == GFS_OK) {

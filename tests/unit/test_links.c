@@ -295,6 +295,40 @@ static void an_open_file_outlives_the_trash_and_its_tree(void **state)
     assert_int_equal(counters().chunks, 0);
 }
 
+static void undelete_does_not_count_bytes_twice(void **state)
+{
+    set_policy("/a", POLICY_QUOTA_BYTES, 150);
+    set_policy("/b", POLICY_QUOTA_BYTES, 99);
+    ns_hold(fx.ns, find("/a/f"));
+    assert_int_equal(discard(&fx, "/a/f"), GFS_OK);
+    assert_int_equal(undelete(&fx, "/a/f", "/b/f", false), GFS_ERR_QUOTA);
+    assert_int_equal(undelete(&fx, "/a/f", NULL, false), GFS_OK);
+
+    assert_int_equal(fixture_mkdir(&fx, "/a/d", false), GFS_OK);
+    add_link("/a/f", "/a/d/g");
+    assert_int_equal(discard(&fx, "/a/d"), GFS_OK);
+    assert_int_equal(undelete(&fx, "/a/d/g", NULL, false), GFS_OK);
+    assert_int_equal(bytes_below("/a"), 100);
+}
+
+static void a_recursive_change_reaches_names_outside_the_tree(void **state)
+{
+    struct ns_goal change;
+    add_link("/a/f", "/b/g");
+    add_link("/a/f", "/b/h");
+    ns_goal_init(&change, inode_id(find("/b")), 2, true);
+    change.attr = (struct ns_setattr_args){.set_mode = true, .mode = 0750};
+    for (bool more = true; more;) {
+        assert_int_equal(ns_goal_run(fx.ns, &change, 1, fx.now_ms, &fx.changes, &more), GFS_OK);
+    }
+    ns_goal_release(&change);
+    load_anew(&fx);
+    assert_int_equal(attr_of(find("/a/f")).mode, 0750);
+    assert_int_equal(attr_of(find("/a/f")).goal, 2);
+    assert_int_equal(nlink("/a/f"), 3);
+    assert_int_equal(attr_of(find("/a")).mode, 0755);
+}
+
 static void set_mode(const char *path, uint32_t mode)
 {
     const struct ns_setattr_args args = {.set_mode = true, .mode = mode};
@@ -357,6 +391,8 @@ int main(void)
         TEST(an_exchange_swaps_any_two_names),
         TEST(an_open_file_without_a_name_counts_against_its_quota),
         TEST(an_open_file_outlives_the_trash_and_its_tree),
+        TEST(undelete_does_not_count_bytes_twice),
+        TEST(a_recursive_change_reaches_names_outside_the_tree),
         TEST(permissions_follow_linux),
         TEST(fsck_finds_wrong_link_counts),
     };
