@@ -261,3 +261,21 @@ def test_an_unlinked_file_lasts_until_its_last_close(make_cluster, folder, trash
     cluster.ok("sessions", "evict", f"{reader.id:016x}")
     wait_until(lambda: reader.ask("CHUNKS", message(inodes[-1]))[0] == "STALE_HANDLE", "/now", 60)
     cluster.ok("fsck")
+
+
+def test_a_reader_does_not_make_a_file_in_the_trash_writable(make_cluster):
+    cluster = make_cluster(servers=1, master_options=OPTIONS + ("--trash-s", "3600"))
+    cluster.put_bytes(b"data", "/read")
+    cluster.put_bytes(b"data", "/written")
+    session = Session(cluster.master)
+    read, written = session.lookup(b"/read"), session.lookup(b"/written")
+    writer = session.open(written, 1, 1)
+    cluster.ok("rm", "/read", "/written")
+    reader = session.open(read)
+    assert session.on_file("OPEN", read, 90, 1, 1) == "STALE_HANDLE"
+    assert session.on_file("LEASE", read, 0) == "STALE_HANDLE"
+    assert session.ask("TRUNCATE", message(read, 0))[0] == "STALE_HANDLE"
+    assert session.fstat(read, reader)[LENGTH] == 4
+    assert session.ask("COMMIT", message(written))[0] == "STALE_HANDLE"
+    assert session.on_file("COMMIT", written, writer) == "OK"
+    assert session.on_file("OPEN", written, 90, 1, 1) == "OK"  # as through /proc/self/fd

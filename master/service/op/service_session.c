@@ -62,6 +62,30 @@ static enum gfs_err find_open_file(const struct service *service, struct request
     return GFS_OK;
 }
 
+static bool has_open_for_writing(const struct service *service, const struct session *session,
+                                 uint64_t inode)
+{
+    if (session == NULL || !session_has_open(service->sessions, session, inode)) {
+        return false;
+    }
+    const struct open_file *file = session->open_files;
+    while (file != NULL && (file->inode != inode || (file->access & OPEN_WRITE) == 0)) {
+        file = file->next;
+    }
+    return file != NULL;
+}
+
+/* An open file in the trash counts as live, but only the sessions that write it may change it. */
+static bool writes_to_trash(const struct service *service, const struct request *request)
+{
+    const struct request_file *target = &request->file;
+    struct inode *inode = NULL;
+    return target->access == REQUEST_FILE_WRITE && !target->may_be_gone &&
+           request->open_file == NULL && ns_inode(request->ns, target->id, &inode) == GFS_OK &&
+           ns_is_held(inode) && ns_is_kept(request->ns, inode) &&
+           !has_open_for_writing(service, request->session, target->id);
+}
+
 enum gfs_err request_find_session(struct service *service, struct request *request,
                                   const char **ret_why)
 {
@@ -73,6 +97,10 @@ enum gfs_err request_find_session(struct service *service, struct request *reque
     }
     if (err == GFS_OK && context != NULL && context->handle != 0) {
         err = find_open_file(service, request, ret_why);
+    }
+    if (err == GFS_OK && writes_to_trash(service, request)) {
+        *ret_why = "the file is in the trash";
+        err = GFS_ERR_STALE_HANDLE;
     }
     return err;
 }
