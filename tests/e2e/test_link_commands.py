@@ -1,11 +1,14 @@
 """gfsctl ln, readlink, getfattr and setfattr, and the other commands on links and special files."""
 
 import os
+import shutil
 import stat
+import subprocess
 
 import pytest
 
 from cluster import random_bytes
+from daemon import BIN
 
 
 @pytest.fixture
@@ -132,3 +135,26 @@ def test_special_files(cluster, tmp_path):
     cluster.ok("mv", "/s/fifo", "/s/socket")
     cluster.ok("rm", "/s/socket")
     assert os.listdir(tmp_path) == ["s"] and not cluster.exists("/copy")
+
+
+def test_a_backup_keeps_links_and_attributes(cluster, tmp_path):
+    cluster.ok("ln", "/d/f", "/g")
+    cluster.ok("ln", "/d/f", "/d/sub/h")
+    cluster.ok("ln", "-s", "d/f", "/link")
+    cluster.ok("setfattr", "-n", "user.long", "-v", "v" * 65536, "/g")
+    cluster.ok("rm", "-r", "/d/sub")
+
+    def described():
+        return (cluster.ok("stat", "--format", "%i %h", "/d/f", "/g", "/link").lines +
+                cluster.ok("getfattr", "-d", "/g").lines + cluster.ok("readlink", "/link").lines)
+    before = described()
+    cluster.ok("backup", str(tmp_path))
+    cluster.master.kill()
+    shutil.rmtree(cluster.master.data)
+    subprocess.run([os.path.join(BIN, "gfs-master"), "--data", cluster.master.data, "--restore",
+                    str(tmp_path)], check=True, capture_output=True)
+    cluster.master.start()
+    cluster.wait_servers_up(1)
+    assert described() == before
+    cluster.ok("undelete", "/d/sub/h", "--to", "/h")
+    assert cluster.ok("stat", "--format", "%h", "/h").lines == ["3"]
