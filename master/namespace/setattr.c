@@ -61,7 +61,8 @@ static uint32_t new_mode(const struct inode *inode, const struct ns_setattr_args
         uint32_t mode_x = inode->is_dir || (mode & 0111) != 0 ? args->mode_x : 0;
         mode = args->mode | mode_x | (mode & (args->mode_keep | ~NS_MODE_MASK));
     }
-    if (is_outsider && (args->set_mode || args->acl_count > 0)) {
+    bool keeps_setgid = inode->is_dir && args->keeps_dir_setgid;
+    if (is_outsider && !keeps_setgid && (args->set_mode || args->acl_count > 0)) {
         mode &= ~NS_MODE_SETGID;
     }
     if (args->rare != NULL && args->rare->target.len > 0 &&

@@ -215,6 +215,16 @@ def test_publish_sets_everything_or_nothing(cluster):
     assert client.setattr(b"/f", set_uid(7) + POSIX) == 0 and client.stat(b"/f")[MODE] == 0o640
 
 
+def test_a_directory_keeps_setgid_for_requests_of_older_clients(secure, authority):
+    bob = Client(secure.master, enrol(authority)[0])
+    secure.ok("mkdir", "/all")
+    secure.ok("chmod", "2777", "/all")  # new directories get a group that bob is not in
+    bob.ok("MKDIR", b"/all/d")
+    for more, mode in ((b"", 0o2775), (field(8, 1), 0o2775), (POSIX, 0o775)):  # 8: recursive
+        assert bob.setattr(b"/all/d", set_mode(0o2775) + more) == 0
+        assert bob.stat(b"/all/d")[MODE] == mode
+
+
 def test_users_are_held_to_the_rules_of_posix(secure, authority):
     bob, eve = (Client(secure.master, credential) for credential in enrol(authority))
     secure.ok("mkdir", "/all")

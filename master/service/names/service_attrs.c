@@ -56,6 +56,7 @@ enum gfs_err service_setattr_args(const struct request *request, const Gfs__Seta
         .acl_count = msg->n_acl,
         .clears_setid = (msg->set_uid || msg->set_gid) && service_setattr_is_posix(msg),
         .user = request->user.ids,
+        .keeps_dir_setgid = !service_setattr_is_posix(msg),
     };
     if ((msg->set_mode && (msg->mode | msg->mode_x) > NS_MODE_MASK) ||
         msg->n_acl > ACL_ENTRIES_MAX) {
