@@ -24,6 +24,8 @@ OPT     ?= -O2 -g
 JOBS    ?= $(shell nproc 2>/dev/null || echo 2)
 PREFIX  ?= /usr/local
 LIBDIR  ?= $(PREFIX)/lib
+# mount(8) looks for mount.gfs in /sbin only.
+SBINDIR ?= $(PREFIX)/sbin
 UNITDIR ?= $(PREFIX)/lib/systemd/system
 # Where Debian's zsh looks below /usr, and every zsh below its own prefix.
 ZSH_DIR ?= $(if $(filter /usr,$(PREFIX)),vendor-completions,site-functions)
@@ -523,6 +525,8 @@ install: all
 	install -d $(DESTDIR)$(PREFIX)/bin $(DESTDIR)$(LIBDIR)/pkgconfig \
 	    $(DESTDIR)$(PREFIX)/include/gfs $(DESTDIR)$(UNITDIR) $(DOCDIR)
 	install -m 755 $(PROGS) $(DESTDIR)$(PREFIX)/bin
+	install -d $(DESTDIR)$(SBINDIR)
+	ln -sfr $(DESTDIR)$(PREFIX)/bin/gfs-mount $(DESTDIR)$(SBINDIR)/mount.gfs
 	install -m 644 $(LIBGFS_A) $(DESTDIR)$(LIBDIR)
 	install -m 755 $(LIBGFS_SO).0 $(DESTDIR)$(LIBDIR)
 	ln -sf libgfs.so.0 $(DESTDIR)$(LIBDIR)/libgfs.so
@@ -598,7 +602,7 @@ help:
 	@echo "make sweep         every call that can fail made to fail, once and for good; SWEEP_ARGS=--help"
 	@echo "make lint          format, static analysis, layering, sizes, the manual's links; make format: clang-format"
 	@echo "make docs          write the parts of docs/ that programs print: options, commands, events, metrics"
-	@echo "make install       PREFIX=/usr/local DESTDIR= LIBDIR= UNITDIR=; make uninstall takes the same"
+	@echo "make install       PREFIX=/usr/local DESTDIR= LIBDIR= SBINDIR= UNITDIR=; make uninstall takes the same"
 	@echo "make packages      Debian packages into $(BUILD)/packages; make packages-test tries them (root)"
 	@echo "make abi-check     libgfs against the last release's binary interface; make abi: this is the release"
 	@echo "make kept-data     record the data and interfaces of a new release in tests/upgrade"

@@ -1,5 +1,5 @@
 """Writes manual pages, by scdoc, out of what programs print of themselves with --help-markdown, or
---help, out of the library's header, and out of docs/overview.md.
+--help, out of the library's header, and out of docs/overview.md and docs/mount.md.
 
     BUILD=build tools/man.py DIR      DIR/man1/gfsctl.1, DIR/man8/gfs-master.8, ...
 """
@@ -11,7 +11,8 @@ import sys
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 BIN = os.path.join(ROOT, os.environ.get("BUILD", "build"), "bin")
-PAGES = {"gfsctl": 1, "gfs-bench": 1, "gfs-mapreduce": 1, "gfs-master": 8, "gfs-chunkserver": 8}
+PAGES = {"gfsctl": 1, "gfs-bench": 1, "gfs-mapreduce": 1, "gfs-master": 8, "gfs-chunkserver": 8,
+         "gfs-mount": 8}
 GFS_3, GFS_7 = "gfs(3)", "gfs(7)"
 MARKS = re.compile(r"[\\*_]")  # of scdoc, anywhere
 
@@ -142,6 +143,21 @@ def mapreduce_page():
             *heading(1, "WORKER"), *said("worker", "--help")]
 
 
+def mount_page() -> list[str]:
+    """The options as --help has them, and then the sections of docs/mount.md."""
+    usage, _, options = told("gfs-mount", "--help").partition("\n\n")
+    *synopsis, summary = usage.splitlines()
+    rows = re.findall(r"^  (-\S*(?: \S+)*)\s+(.*(?:\n {20}.*)*)", options, re.M)
+    text = "## " + read("docs/mount.md").partition("\n## ")[2]
+    text = re.sub(r"\[([^]\n]*)\]\([^)]*\)", r"\1", text).replace("**", "")
+    text = re.sub(r"^- ", "\n", text, flags=re.M)
+    return [*heading(1, "NAME"), "gfs-mount, mount.gfs - mount a cluster as a file system", "",
+            *heading(1, "SYNOPSIS"), *literal([line[len("usage: "):] for line in synopsis]),
+            *heading(1, "DESCRIPTION"), escaped(summary), "", *heading(1, "OPTIONS"),
+            *(line for name, about in rows for line in term(name, " ".join(about.split()))),
+            *command_sections(text)]
+
+
 def rendered(lines, itself):
     """By scdoc, which knows nothing of two empty lines one behind the other."""
     others = [f"{name}({number})" for name, number in PAGES.items()] + [GFS_3, GFS_7]
@@ -152,7 +168,8 @@ def rendered(lines, itself):
 
 
 def page(program, section):
-    lines = mapreduce_page() if program == "gfs-mapreduce" else program_page(program)
+    special = {"gfs-mapreduce": mapreduce_page, "gfs-mount": mount_page}
+    lines = special[program]() if program in special else program_page(program)
     return rendered(lines, f"{program}({section})")
 
 
@@ -181,6 +198,7 @@ def main():
         if program == "gfs-mapreduce" and os.environ.get("SANITIZE"):
             continue  # Python cannot load a library that has a sanitizer
         write(sys.argv[1], program, section, page(program, section))
+    write(sys.argv[1], "mount.gfs", 8, ".so man8/gfs-mount.8\n")
     write(sys.argv[1], "gfs", 3, rendered(library_page(), GFS_3))
     write(sys.argv[1], "gfs", 7, rendered(overview_page(), GFS_7))
 

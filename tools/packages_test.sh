@@ -222,6 +222,7 @@ apt-get install --yes --no-install-recommends gcc libc6-dev pkg-config
 cc -o /before/copy /usr/share/doc/libgfs-dev/examples/copy.c $(pkg-config --cflags --libs gfs)
 GFS_MASTER=127.0.0.1:7400 python3 -c 'import gfs; assert gfs.connect().stat("/copy").size_bytes > 1000'
 gfs-mapreduce --help
+/sbin/mount.gfs --version
 END
 }
 

@@ -9,6 +9,7 @@
 
 #include "client/gfsctl/core/core.h"
 #include "common/base/base.h"
+#include "common/when/when.h"
 #include "gfs_limits.h"
 #include "habits.h"
 #include "topics.h"

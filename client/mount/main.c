@@ -1,13 +1,13 @@
 /* gfs-mount: connects, mounts, and serves the kernel until the file system is unmounted. */
 #include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
+#include "background.h"
+#include "common/mounts/mounts.h"
 #include "common/process/process.h"
 #include "handlers.h"
 #include "invalidate.h"
@@ -36,9 +36,9 @@ static bool check_machine(const char *mountpoint)
 {
     struct stat st;
     if (access("/dev/fuse", R_OK | W_OK) != 0) {
-        log_plain(
-            "gfs-mount: /dev/fuse: %s; load the fuse module, or give the container the device",
-            strerror(errno));
+        log_plain("gfs-mount: /dev/fuse: %s; %s", strerror(errno),
+                  errno == EACCES ? "users can mount only if its mode is 666"
+                                  : "load the fuse module, or give the container the device");
         return false;
     }
     int code = stat(mountpoint, &st) != 0 ? errno : S_ISDIR(st.st_mode) ? 0 : ENOTDIR;
@@ -53,7 +53,8 @@ static bool connect_cluster(struct mount *mount)
 {
     const struct options *options = &mount->options;
     const struct gfs_options library = {.timeout_ms = options->timeout_ms,
-                                        .credential = options->credential};
+                                        .credential = options->credential,
+                                        .at_ms = options->at_ms};
     const struct gfs_call follow = {.struct_size = sizeof(follow), .flags = GFS_CALL_FOLLOW};
     struct gfs_identity identity;
     struct gfs_inode_attr root = REQUEST_ATTR_INIT;
@@ -79,6 +80,22 @@ static bool connect_cluster(struct mount *mount)
     return mount->cache != NULL;
 }
 
+/* The source in the table of mounts, from which gfsctl learns the master. */
+static void format_url(const struct options *options, char ret_url[MOUNTS_URL_BYTES])
+{
+    snprintf(ret_url, MOUNTS_URL_BYTES, "gfs://%s%s", options->master, options->subdir);
+}
+
+/* `mount -a` recognizes a mounted line of fstab only if its source is spelled like ours. */
+static bool is_mounted(const struct options *options)
+{
+    struct mounts_entry entry;
+    char url[MOUNTS_URL_BYTES];
+    format_url(options, url);
+    return options->at_ms == 0 && mounts_find_at(options->mountpoint, &entry) &&
+           strcmp(entry.url, url) == 0;
+}
+
 /* libfuse explains its own failures. */
 static bool attach(struct mount *mount)
 {
@@ -87,12 +104,19 @@ static bool attach(struct mount *mount)
     attrs_add_handlers(&ops);
     dirs_add_handlers(&ops);
     files_add_handlers(&ops);
-    locks_add_handlers(&ops);
-    char source[PATH_MAX + sizeof("fsname=gfs:")];
-    snprintf(source, sizeof(source), "fsname=gfs:%s", mount->options.subdir);
+    if (mount->options.at_ms == 0) {
+        locks_add_handlers(&ops);
+    } else {
+        ops.flush = NULL; /* nothing is written, and the kernel keeps the locks */
+    }
+    char source[sizeof("fsname=") + MOUNTS_URL_BYTES] = "fsname=";
+    format_url(&mount->options, source + strlen(source));
+    /* gfsctl must not take a path in the past for one in the present. */
+    const char *subtype =
+        mount->options.at_ms == 0 ? "subtype=" MOUNTS_SUBTYPE : "subtype=" MOUNTS_SUBTYPE "-past";
     struct fuse_args args = FUSE_ARGS_INIT(0, NULL);
     char **kernel = &mount->options.kernel;
-    if (fuse_opt_add_opt_escaped(kernel, source) == 0 &&
+    if (fuse_opt_add_opt_escaped(kernel, source) == 0 && fuse_opt_add_opt(kernel, subtype) == 0 &&
         (!mount->kernel_checks || fuse_opt_add_opt(kernel, "default_permissions") == 0) &&
         fuse_opt_add_arg(&args, "gfs-mount") == 0 && fuse_opt_add_arg(&args, "-o") == 0 &&
         fuse_opt_add_arg(&args, *kernel) == 0) {
@@ -103,51 +127,19 @@ static bool attach(struct mount *mount)
            fuse_session_mount(mount->session, mount->options.mountpoint) == 0;
 }
 
-/* libgfs has threads, so the fork comes before it connects. Returns in the child, with a pipe to
- * which it writes a byte once the mount works. The parent exits then, or when the child fails. */
-static int fork_daemon(void)
-{
-    int ends[2];
-    pid_t child = pipe2(ends, O_CLOEXEC) == 0 ? fork() : -1;
-    if (child < 0) {
-        log_plain("gfs-mount: cannot start the daemon: %s", strerror(errno));
-        exit(1);
-    }
-    close(ends[child == 0 ? 0 : 1]);
-    if (child == 0) {
-        return ends[1];
-    }
-    char byte;
-    if (read(ends[0], &byte, 1) == 1) {
-        _exit(0);
-    }
-    waitpid(child, NULL, 0);
-    _exit(1);
-}
-
-static bool detach_from_terminal(int ready_fd)
-{
-    int null = open("/dev/null", O_RDWR | O_CLOEXEC);
-    if (null < 0 || setsid() < 0 || chdir("/") != 0) {
-        log_plain("gfs-mount: cannot detach from the terminal: %s", strerror(errno));
-        return false;
-    }
-    for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++) {
-        dup2(null, fd);
-    }
-    close(null);
-    return write(ready_fd, "", 1) == 1 && close(ready_fd) == 0;
-}
-
 static bool serve(struct mount *mount, int ready_fd)
 {
     gfs_set_session_name(mount->fs, mount->options.mountpoint);
-    if (gfs_watch(mount->fs, invalidate_changed, mount) != GFS_OK) {
+    if (mount->options.at_ms == 0 && gfs_watch(mount->fs, invalidate_changed, mount) != GFS_OK) {
         log_plain("gfs-mount: %s", gfs_last_error());
         return false;
     }
     struct fuse_loop_config *config = fuse_loop_cfg_create();
-    bool served = config != NULL && (ready_fd < 0 || detach_from_terminal(ready_fd));
+    bool served = config != NULL && (ready_fd < 0 || background_detach(ready_fd));
+    if (served && ready_fd >= 0) {
+        log_event(LOG_INFO, "mounted", "path=\"%s\" master=%s dir=\"%s\"",
+                  mount->options.mountpoint, mount->options.master, mount->options.subdir);
+    }
     if (served) {
         fuse_loop_cfg_set_max_threads(config, THREADS_MAX);
         served = fuse_session_loop_mt(mount->session, config) >= 0;
@@ -162,13 +154,24 @@ int main(int argc, char **argv)
     char mountpoint[PATH_MAX];
     options_parse(argc, argv, &mount.options);
     if (!check_machine(mount.options.mountpoint)) {
-        return 1;
+        free(mount.options.kernel);
+        return mount.options.failure_status;
     }
     if (realpath(mount.options.mountpoint, mountpoint) != NULL) {
         mount.options.mountpoint = mountpoint; /* the daemon leaves its working directory */
     }
-    int ready_fd = mount.options.foreground ? -1 : fork_daemon();
-    bool served = connect_cluster(&mount) && attach(&mount) && serve(&mount, ready_fd);
+    if (mount.options.is_helper && is_mounted(&mount.options)) {
+        free(mount.options.kernel);
+        return 0;
+    }
+    /* libgfs has threads, so the fork comes before it connects. */
+    int ready_fd =
+        mount.options.foreground || mount.options.is_fake ? -1 : background_fork(&mount.options);
+    background_start_deadline(&mount.options);
+    bool connected = connect_cluster(&mount);
+    background_cancel_deadline();
+    bool served =
+        connected && (mount.options.is_fake || (attach(&mount) && serve(&mount, ready_fd)));
     if (mount.session != NULL) {
         fuse_session_unmount(mount.session);
     }
@@ -179,5 +182,8 @@ int main(int argc, char **argv)
     }
     cache_free(mount.cache);
     free(mount.options.kernel);
-    return served ? 0 : 1;
+    if (served && ready_fd >= 0) {
+        log_event(LOG_INFO, "unmounted", "path=\"%s\"", mount.options.mountpoint);
+    }
+    return served ? 0 : mount.options.failure_status;
 }

@@ -1,18 +1,28 @@
 #include "options.h"
 
+#include <errno.h>
 #include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "common/base/base.h"
 #include "common/process/process.h"
+#include "common/when/when.h"
 #include "gfs.h"
 
-#define TIMEOUT_MAX_MS (7U * 24 * 3600 * 1000)
+#define TIMEOUT_MAX_MS     (7U * 24 * 3600 * 1000)
+#define CONNECT_TIMEOUT_MS 10000U
+#define DEFAULT_MASTER     "127.0.0.1:7400"
+#define EXIT_USAGE         2
+/* As in mount(8). */
+#define HELPER_EXIT_USAGE   1
+#define HELPER_EXIT_FAILURE 32
 
 static const char USAGE[] =
     "usage: gfs-mount [--master ADDR] [-f] [-o OPTION,...] [gfs:/SUBDIR] MOUNTPOINT\n"
+    "       mount -t gfs [-o OPTION,...] gfs://ADDR/SUBDIR MOUNTPOINT\n"
     "Mount a cluster, or one of its directories. Unmount it with umount or fusermount3 -u.\n"
     "\n"
     "  --master ADDR       the master, or a list of masters (default: $GFS_MASTER, or\n"
@@ -22,6 +32,9 @@ static const char USAGE[] =
     "  -o master=ADDR      as --master; join several masters with +\n"
     "  -o credential=FILE  as --credential\n"
     "  -o timeout=TIME     fail a call with EIO after this long without progress\n"
+    "  -o connect_timeout=TIME\n"
+    "                      give up mounting if the master is silent this long (default: 10s)\n"
+    "  -o at=TIME          show the files as they were then, read-only\n"
     "  -o allow_other      let other users use the mount\n"
     "  -o ro, nosuid, ...  as for any file system\n";
 
@@ -31,14 +44,25 @@ static const char *const KERNEL_OPTIONS[] = {
 };
 /* For mount(8) itself, or without effect because reads never change atime. */
 static const char *const IGNORED_OPTIONS[] = {
-    "",      "defaults", "auto",  "noauto", "nofail", "_netdev",  "user",
-    "users", "nouser",   "owner", "group",  "atime",  "relatime", "nodiratime",
+    "",         "defaults",   "auto",        "noauto",   "nofail",     "_netdev",  "user",
+    "users",    "nouser",     "owner",       "group",    "atime",      "relatime", "nodiratime",
+    "diratime", "norelatime", "strictatime", "lazytime", "nolazytime", "comment",
 };
+
+static bool runs_as_helper(void)
+{
+    return strncmp(basename(program_invocation_name), "mount.", strlen("mount.")) == 0;
+}
+
+static __attribute__((noreturn)) void exit_usage(void)
+{
+    exit(runs_as_helper() ? HELPER_EXIT_USAGE : EXIT_USAGE);
+}
 
 static __attribute__((noreturn)) void refuse(const char *what, const char *text)
 {
     log_plain("gfs-mount: %s '%s'; see gfs-mount --help", what, text);
-    exit(OPTIONS_EXIT_USAGE);
+    exit_usage();
 }
 
 static bool is_among(const char *word, const char *const *words, size_t count)
@@ -71,6 +95,26 @@ static uint32_t parse_timeout(const char *text)
     return (uint32_t)(ns / VALUE_MS_NS);
 }
 
+static int64_t parse_time(const char *text)
+{
+    struct timespec now;
+    int64_t at_ms;
+    clock_gettime(CLOCK_REALTIME, &now);
+    if (!when_parse(text, (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000, &at_ms)) {
+        refuse("at must be a time such as " WHEN_FORMS ", not", text);
+    }
+    return at_ms;
+}
+
+/* Commas separate mount options, so a list of masters may have plus signs instead. */
+static const char *parse_masters(char *text)
+{
+    for (char *plus = strchr(text, '+'); plus != NULL; plus = strchr(plus, '+')) {
+        *plus = ',';
+    }
+    return text;
+}
+
 static void parse_option(struct options *options, char *name)
 {
     char *value = strchr(name, '=');
@@ -78,10 +122,13 @@ static void parse_option(struct options *options, char *name)
         *value++ = '\0';
     }
     if (value != NULL && strcmp(name, "master") == 0) {
-        for (char *plus = strchr(value, '+'); plus != NULL; plus = strchr(plus, '+')) {
-            *plus = ',';
-        }
-        options->master = value;
+        options->master = parse_masters(value);
+    } else if (value != NULL && strcmp(name, "connect_timeout") == 0) {
+        options->connect_timeout_ms = parse_timeout(value);
+    } else if (value != NULL && strcmp(name, "at") == 0) {
+        options->at_ms = parse_time(value);
+    } else if (strcmp(name, "remount") == 0) {
+        refuse("unmount and mount again instead of", name);
     } else if (value != NULL && strcmp(name, "credential") == 0) {
         options->credential = value;
     } else if (value != NULL && strcmp(name, "timeout") == 0) {
@@ -89,23 +136,52 @@ static void parse_option(struct options *options, char *name)
     } else if (is_among(name, KERNEL_OPTIONS, sizeof(KERNEL_OPTIONS) / sizeof(char *))) {
         add_kernel_option(options, name);
     } else if (!is_among(name, IGNORED_OPTIONS, sizeof(IGNORED_OPTIONS) / sizeof(char *)) &&
-               strncmp(name, "x-", 2) != 0) {
+               strncasecmp(name, "x-", 2) != 0 && !options->is_sloppy) {
         refuse("unknown mount option", name);
     }
+}
+
+/* gfs:/SUBDIR or gfs://MASTERS/SUBDIR */
+static void parse_source(char *source, struct options *options)
+{
+    if (strncmp(source, "gfs:/", strlen("gfs:/")) != 0) {
+        refuse("the directory to mount must look like gfs:/SUBDIR or gfs://ADDR/SUBDIR, not",
+               source);
+    }
+    options->subdir = source + strlen("gfs:");
+    if (options->subdir[1] != '/') {
+        return;
+    }
+    const char *masters = source + strlen("gfs://");
+    size_t len = strcspn(masters, "/");
+    options->subdir = masters[len] != '\0' ? masters + len : "/";
+    if (len == 0) {
+        return;
+    }
+    memmove(source, masters, len); /* over the scheme, to make room for a NUL */
+    source[len] = '\0';
+    parse_masters(source);
+    if (options->master != NULL && strcmp(options->master, source) != 0) {
+        refuse("the URL names another master than", options->master);
+    }
+    options->master = source;
 }
 
 static void parse_operands(int count, char **operands, struct options *options)
 {
     if (count < 1 || count > 2) {
         log_plain("gfs-mount: expected [gfs:/SUBDIR] MOUNTPOINT; see gfs-mount --help");
-        exit(OPTIONS_EXIT_USAGE);
+        exit_usage();
     }
     options->mountpoint = operands[count - 1];
     if (count == 2) {
-        if (strncmp(operands[0], "gfs:/", strlen("gfs:/")) != 0) {
-            refuse("the directory to mount must look like gfs:/SUBDIR, not", operands[0]);
-        }
-        options->subdir = operands[0] + strlen("gfs:");
+        parse_source(operands[0], options);
+    }
+    if (options->master == NULL) {
+        options->master = getenv("GFS_MASTER");
+    }
+    if (options->master == NULL || options->master[0] == '\0') {
+        options->master = DEFAULT_MASTER;
     }
 }
 
@@ -116,10 +192,14 @@ void options_parse(int argc, char **argv, struct options *ret_options)
         {"foreground", no_argument, NULL, 'f'},   {"help", no_argument, NULL, 'h'},
         {"version", no_argument, NULL, 'V'},      {NULL, 0, NULL, 0},
     };
-    struct options options = {.subdir = "/", .timeout_ms = TIMEOUT_MAX_MS};
-    options.kernel =
-        memcpy(need_memory(sizeof("subtype=gfs")), "subtype=gfs", sizeof("subtype=gfs"));
-    for (int letter; (letter = getopt_long(argc, argv, ":fho:V", LONG, NULL)) != -1;) {
+    struct options options = {.subdir = "/",
+                              .timeout_ms = TIMEOUT_MAX_MS,
+                              .connect_timeout_ms = CONNECT_TIMEOUT_MS,
+                              .is_helper = runs_as_helper(),
+                              .failure_status = runs_as_helper() ? HELPER_EXIT_FAILURE : 1};
+    options.kernel = memcpy(need_memory(sizeof("rw")), "rw", sizeof("rw"));
+    const char *letters = options.is_helper ? ":fho:VsnvN:t:" : ":fho:V";
+    for (int letter; (letter = getopt_long(argc, argv, letters, LONG, NULL)) != -1;) {
         switch (letter) {
         case 'm':
             options.master = optarg;
@@ -128,8 +208,17 @@ void options_parse(int argc, char **argv, struct options *ret_options)
             options.credential = optarg;
             break;
         case 'f':
-            options.foreground = true;
+            *(options.is_helper ? &options.is_fake : &options.foreground) = true;
             break;
+        case 's':
+            options.is_sloppy = true;
+            break;
+        case 'n':
+        case 'v':
+        case 't':
+            break;
+        case 'N':
+            refuse("use nsenter to mount in the namespace", optarg);
         case 'o':
             for (char *rest = optarg; rest != NULL;) {
                 parse_option(&options, strsep(&rest, ","));
@@ -146,5 +235,8 @@ void options_parse(int argc, char **argv, struct options *ret_options)
         }
     }
     parse_operands(argc - optind, argv + optind, &options);
+    if (options.at_ms != 0) {
+        add_kernel_option(&options, "ro");
+    }
     *ret_options = options;
 }

@@ -5,14 +5,18 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define OPTIONS_EXIT_USAGE 2
-
 struct options {
-    const char *master;     /* NULL: the library's default */
-    const char *credential; /* likewise */
+    const char *master;
+    const char *credential; /* NULL: the library's default */
     const char *subdir;
     const char *mountpoint;
-    char *kernel; /* the options for libfuse, separated by commas; free it */
+    int64_t at_ms; /* 0: the present */
+    uint32_t connect_timeout_ms;
+    int failure_status; /* the exit status if mounting fails */
+    bool is_helper;     /* it runs as mount.gfs */
+    bool is_fake;       /* mount -f: do everything but mount */
+    bool is_sloppy;     /* mount -s: ignore unknown options */
+    char *kernel;       /* the options for libfuse, separated by commas; free it */
     uint32_t timeout_ms;
     bool foreground;
     bool allow_other;

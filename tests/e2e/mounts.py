@@ -22,7 +22,8 @@ class Mount:
         self.path = path
         self.log_path = path + ".log"
         os.mkdir(path)
-        argv = [os.path.join(BIN, "gfs-mount"), "--master", cluster.master.addr, "-f", *args, path]
+        argv = [os.path.join(BIN, "gfs-mount"), "--master", cluster.master.addr, "-f",
+                "-o", "connect_timeout=2m", *args, path]
         with open(self.log_path, "wb") as log:
             self.proc = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         self.was_killed = False

@@ -19,6 +19,5 @@
 #include "profile.h"
 #include "progress.h"
 #include "sink.h"
-#include "when.h"
 
 #endif

@@ -1,6 +1,9 @@
-/* when: a moment as people write it: "2 hours ago", "2026-11-28 10:30", "2026-11-28T10:30:00Z". */
-#ifndef GFSCTL_WHEN_H
-#define GFSCTL_WHEN_H
+/*
+ * when: a moment as people write it: "2 hours ago", "2026-11-28 10:30", "2026-11-28T10:30:00Z".
+ * Door of common/when. Floor 2.
+ */
+#ifndef COMMON_WHEN_H
+#define COMMON_WHEN_H
 
 #include <stdbool.h>
 #include <stdint.h>

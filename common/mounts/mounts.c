@@ -1,0 +1,93 @@
+#include "mounts.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* The fields of a line in /proc/self/mountinfo; see proc(5). */
+struct line {
+    char *root; /* not "/" for a bind mount of a subdirectory */
+    char *point;
+    char *type;
+    char *source;
+};
+
+/* The kernel writes white space and backslashes as three octal digits. */
+static char *unescape(char *text)
+{
+    char *to = text;
+    for (const char *at = text; *at != '\0'; at++) {
+        if (*at == '\\' && strspn(at + 1, "01234567") >= 3) {
+            *to++ = (char)((at[1] - '0') << 6 | (at[2] - '0') << 3 | (at[3] - '0'));
+            at += 3;
+        } else {
+            *to++ = *at;
+        }
+    }
+    *to = '\0';
+    return text;
+}
+
+static bool parse_line(char *text, struct line *ret_line)
+{
+    char *rest = strstr(text, " - ");
+    if (rest == NULL) {
+        return false;
+    }
+    rest += strlen(" - ");
+    for (int skipped = 0; skipped < 3; skipped++) {
+        strsep(&text, " ");
+    }
+    ret_line->root = strsep(&text, " ");
+    ret_line->point = strsep(&text, " ");
+    ret_line->type = strsep(&rest, " ");
+    ret_line->source = strsep(&rest, " ");
+    return ret_line->point != NULL && ret_line->source != NULL;
+}
+
+static bool to_entry(const struct line *line, struct mounts_entry *ret_entry)
+{
+    if (strcmp(line->type, "fuse." MOUNTS_SUBTYPE) != 0 ||
+        strncmp(line->source, "gfs://", strlen("gfs://")) != 0) {
+        return false;
+    }
+    const char *source = unescape(line->source), *root = unescape(line->root);
+    bool needs_no_slash = root[1] == '\0' || source[strlen(source) - 1] == '/';
+    return snprintf(ret_entry->point, PATH_MAX, "%s", line->point) < PATH_MAX &&
+           snprintf(ret_entry->url, sizeof(ret_entry->url), "%s%s", source,
+                    needs_no_slash ? root + 1 : root) < MOUNTS_URL_BYTES;
+}
+
+bool mounts_is_within(const char *path, const char *dir)
+{
+    size_t len = strcmp(dir, "/") == 0 ? 0 : strlen(dir);
+    return strncmp(path, dir, len) == 0 && (path[len] == '\0' || path[len] == '/');
+}
+
+bool mounts_find(const char *path, struct mounts_entry *ret_entry)
+{
+    FILE *table = fopen("/proc/self/mountinfo", "re");
+    if (table == NULL) {
+        return false;
+    }
+    char *text = NULL;
+    size_t text_bytes = 0, longest = 0;
+    bool found = false;
+    while (getline(&text, &text_bytes, table) > 0) {
+        struct line line;
+        /* Of several mounts on one point, the last covers the others. */
+        if (parse_line(text, &line) && mounts_is_within(path, unescape(line.point)) &&
+            strlen(line.point) >= longest) {
+            longest = strlen(line.point);
+            found = to_entry(&line, ret_entry);
+        }
+    }
+    free(text);
+    fclose(table);
+    return found;
+}
+
+bool mounts_find_at(const char *point, struct mounts_entry *ret_entry)
+{
+    return mounts_find(point, ret_entry) && strcmp(ret_entry->point, point) == 0;
+}

@@ -1,0 +1,29 @@
+/*
+ * mounts: finds the mount of a cluster that contains a local path. It reads only the kernel's table
+ * of mounts, so a mount that hangs cannot block it. Door of common/mounts. Floor 2.
+ *
+ * The source of a mount is the URL of its directory, gfs://MASTERS/PATH.
+ */
+#ifndef COMMON_MOUNTS_H
+#define COMMON_MOUNTS_H
+
+#include <limits.h>
+#include <stdbool.h>
+
+#define MOUNTS_SUBTYPE   "gfs"
+#define MOUNTS_URL_BYTES (2 * PATH_MAX)
+
+struct mounts_entry {
+    char point[PATH_MAX];
+    char url[MOUNTS_URL_BYTES]; /* of the directory that appears at `point` */
+};
+
+/* False: the path is on another kind of file system.
+ * REQUIRES: it is absolute, without "." and "..", symbolic links and doubled slashes. */
+bool mounts_find(const char *path, struct mounts_entry *ret_entry);
+/* Whether a cluster is mounted exactly there. */
+bool mounts_find_at(const char *point, struct mounts_entry *ret_entry);
+/* Whether `path` is `dir` or lies below it. */
+bool mounts_is_within(const char *path, const char *dir);
+
+#endif

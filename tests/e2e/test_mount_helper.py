@@ -1,0 +1,148 @@
+"""gfs-mount as it is installed: mount(8), fstab, ordinary users, the log, and mounts of the past."""
+
+import errno
+import fcntl
+import os
+import shutil
+import socket
+import subprocess
+import time
+from pathlib import Path
+
+import pytest
+
+from daemon import BIN, ROOT
+from mounts import make_mount, mount, read, write  # noqa: F401
+from waiting import SLOW, wait_until
+
+pytestmark = [pytest.mark.timing, pytest.mark.fuse]
+
+GFS_MOUNT = os.path.join(BIN, "gfs-mount")
+# A private /dev, with the usual mode of /dev/fuse and the test's socket as syslog; a private /sbin
+# with the helper; a private /run for the state of mount(8).
+PRIVATE_MACHINE = """
+mkdir dev sbin m
+mount -t tmpfs tmpfs dev
+mknod -m 666 dev/fuse c 10 229
+mknod -m 666 dev/null c 1 3
+mknod -m 666 dev/urandom c 1 9
+ln -s "$PWD/syslog" dev/log
+ln -s "$GFS_MOUNT" sbin/mount.gfs
+mount --bind dev /dev
+mount --bind sbin /sbin
+mount -t tmpfs tmpfs /run
+trap 'cd /; umount -l "$HERE/m" /run/m 2>/dev/null || true' EXIT
+status() { "$@" || echo "status $?"; }
+"""
+
+
+def in_private_machine(cluster, folder, script):
+    env = dict(os.environ, GFS_MOUNT=GFS_MOUNT, ADDR=cluster.master.addr, HERE=folder)
+    done = subprocess.run(["unshare", "--mount", "sh", "-ec", PRIVATE_MACHINE + script], cwd=folder,
+                          env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                          timeout=120 * SLOW)
+    assert done.returncode == 0, done.stdout
+    return done.stdout.splitlines()
+
+
+@pytest.mark.root
+def test_fstab_mounts_once_and_logs_to_syslog(cluster, folder):
+    cluster.ok("mkdir", "/sub dir")
+    cluster.put_bytes(b"hello\n", "/sub dir/f")
+    Path(folder, "fstab").write_text(
+        f"gfs:/sub\\040dir {folder}/m gfs defaults,_netdev,nofail,x-systemd.automount,noexec,"
+        f"connect_timeout=2m,master={cluster.master.addr} 0 0\n")
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as syslog:
+        syslog.bind(folder + "/syslog")
+        syslog.settimeout(60 * SLOW)
+        said = in_private_machine(cluster, folder, """
+            mount --fstab fstab -a
+            mount --fstab fstab -a
+            cat m/f
+            findmnt -n -o FSTYPE,SOURCE --mountpoint "$HERE/m"
+            findmnt -n -o OPTIONS --mountpoint "$HERE/m" | grep -o noexec
+            umount m""")
+        assert said == ["hello", f"fuse.gfs gfs://{cluster.master.addr}/sub dir", "noexec"]
+        line = syslog.recv(4096).decode()
+        assert line.startswith("<30>") and " gfs-mount[" in line and "event=mounted" in line
+        while b"event=unmounted" not in syslog.recv(4096):
+            pass
+
+
+@pytest.mark.root
+def test_the_helper_has_the_flags_and_statuses_of_mount(cluster, folder):
+    said = in_private_machine(cluster, folder, """
+        try() { status mount -t gfs -o connect_timeout=2m "$@" 2>>errors; }
+        try "gfs://$ADDR/missing" m
+        try -o colour "gfs://$ADDR/" m
+        try -o master=127.0.0.1:1 "gfs://$ADDR/" m
+        try -f -s -n -o colour "gfs://$ADDR" m
+        findmnt --mountpoint "$HERE/m" || echo absent""")
+    assert said == ["status 32", "status 1", "status 1", "absent"]
+    assert len(read(folder + "/errors").splitlines()) == 3
+
+
+@pytest.mark.root
+def test_an_ordinary_user_mounts_through_fusermount(cluster, folder):
+    cluster.ok("chmod", "777", "/")
+    if os.environ.get("GFS_CREDENTIAL"):
+        shutil.copy(os.environ["GFS_CREDENTIAL"], folder + "/credential")
+    said = in_private_machine(cluster, folder, """
+        cp "$GFS_MOUNT" /run
+        if [ -e credential ]; then cp credential /run; export GFS_CREDENTIAL=/run/credential; fi
+        cd /run
+        mkdir m
+        chown -R 65534:65534 .
+        setpriv --reuid 65534 --regid 65534 --clear-groups sh -ec '
+            HOME=/run ./gfs-mount -o connect_timeout=2m "gfs://$ADDR/" m
+            echo mine >m/f
+            findmnt -n -o OPTIONS --mountpoint /run/m | grep -o "user_id=[0-9]*"
+            fusermount3 -u m'""")
+    assert said == ["user_id=65534"]
+    assert cluster.get_bytes("/f") == b"mine\n"
+    wait_until(lambda: cluster.json("sessions") == [], "the daemon has ended")
+
+
+def test_a_silent_master_fails_the_start_in_one_line(folder):
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        addr = f"127.0.0.1:{silent.getsockname()[1]}"
+        done = subprocess.run([GFS_MOUNT, "-o", "connect_timeout=200ms", f"gfs://{addr}/", folder],
+                              capture_output=True, text=True, timeout=60 * SLOW)
+    assert (done.returncode, done.stderr.count("\n")) == (1, 1)
+    assert f"{addr} did not answer" in done.stderr
+
+
+def test_the_manual_page_has_the_options_and_fstab(tmp_path):
+    code = "import man; print(man.page('gfs-mount', 8))"
+    text = subprocess.check_output(["/usr/bin/python3", "-B", "-c", code], text=True,
+                                   cwd=os.path.join(ROOT, "tools")).replace("\\-", "-")
+    assert all(words in text for words in ("\\fB-o connect_timeout=TIME\\fR", "\\fB--master ADDR",
+                                           "/etc/fstab", ".SH GUARANTEES"))
+
+
+def test_the_past_is_mounted_read_only(cluster, mount, make_mount):  # noqa: F811
+    os.mkdir(mount / "d")
+    for name in ("removed", "replaced", "changed"):
+        write(mount / f"d/{name}", name.encode())
+    os.symlink("removed", mount / "d/link")
+    written_ms = time.time_ns() // 10**6
+    wait_until(lambda: time.time_ns() // 10**6 > written_ms + 100, "the clock has advanced")
+    write(mount / "d/new", b"new")
+    os.rename(mount / "d/new", mount / "d/replaced")
+    os.unlink(mount / "d/removed")
+    os.unlink(mount / "d/link")
+    write(mount / "d/changed", b"other")
+    write(mount / "d/later", b"")
+
+    past = make_mount(cluster, "-o", f"at=@{(written_ms + 50) / 1000:.3f},rw", "gfs:/d")
+    assert sorted(os.listdir(past.path)) == ["changed", "link", "removed", "replaced"]
+    assert [read(past / name) for name in ("removed", "replaced", "link")] == [
+        b"removed", b"replaced", b"removed"]
+    with open(past / "removed") as file:
+        fcntl.flock(file, fcntl.LOCK_SH)
+    for attempt, code in ((lambda: read(past / "changed"), errno.ESTALE),
+                          (lambda: read(past / "later"), errno.ENOENT),
+                          (lambda: os.unlink(past / "replaced"), errno.EROFS)):
+        with pytest.raises(OSError) as refusal:
+            attempt()
+        assert refusal.value.errno == code
