@@ -9,6 +9,9 @@ import pytest
 
 from cluster import random_bytes
 from daemon import BIN
+from patient import patient_daemons  # noqa: F401
+
+pytestmark = pytest.mark.timing
 
 
 @pytest.fixture

@@ -1,6 +1,7 @@
 /*
  * Keeps files open while the test removes them and restarts the master. It prints a line after each
- * step, and reads one before the next. Run by test_sessions.py: unlinked ADDR:PORT PATH...
+ * step, and reads one before the next. Run by test_master_sessions.py:
+ * unlinked ADDR:PORT PATH...
  */
 #include <gfs_inode.h>
 #include <stdio.h>

@@ -14,6 +14,8 @@ from session_wire import NEVER_EXPIRE, Session, fixed64, message
 from test_libgfs import LIB, build_with_pkg_config
 from waiting import wait_until
 
+pytestmark = pytest.mark.timing
+
 OPTIONS = NEVER_EXPIRE + ("--goal", "1")
 LENGTH, TOKEN, PROOF, OPEN_READ = 3, 40, 80, 85  # fields
 
