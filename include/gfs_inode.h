@@ -224,6 +224,21 @@ GFS_API uint64_t gfs_file_inode(const struct gfs_file *file);
 GFS_API enum gfs_err gfs_fsync(struct gfs_file *file, const struct gfs_call *call) GFS_MUST_CHECK;
 GFS_API enum gfs_err gfs_fclose(struct gfs_file *file, const struct gfs_call *call) GFS_MUST_CHECK;
 
+/* Syncs, then makes the file at least so long. Unlike gfs_ftruncate, it never removes what another
+ * client has just written. It reserves no space. */
+GFS_API enum gfs_err gfs_extend(struct gfs_file *file, uint64_t size_bytes) GFS_MUST_CHECK;
+
+#define GFS_SHARE_CHUNKS_MAX 256U /* in one call */
+/*
+ * Syncs both files, then copies a range to the same offset of `to` by sharing its chunks, as a
+ * snapshot does. *ret_len_bytes: how much of its beginning was shared, which is whole chunks, or
+ * all up to the end of `from`; 0 if no chunk begins at the offset. INVAL: `to` has a chunk in the
+ * range, or differs in chunk size, goal or label, or `from` is unlinked. The user who opened `to`
+ * needs permission to read `from`.
+ */
+GFS_API enum gfs_err gfs_share_chunks(struct gfs_file *from, struct gfs_file *to, uint64_t offset,
+                                      uint64_t len_bytes, uint64_t *ret_len_bytes) GFS_MUST_CHECK;
+
 struct gfs_xattr {
     size_t struct_size;
     const char *name;
@@ -268,6 +283,10 @@ struct gfs_lock {
     uint32_t pid;     /* for display; 0: this process */
     uint64_t session; /* set by gfs_getlk */
 };
+
+/* A flock of this owner conflicts only with that of the same owner in another session. Mounts hold
+ * it while they append. */
+#define GFS_LOCK_OWNER_APPEND UINT64_MAX
 
 #define GFS_WAIT_FOREVER UINT32_MAX
 /*

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "gfs_inode.h"
+
 void lock_set_release(struct lock_set *set)
 {
     free(set->ranges);
@@ -23,9 +25,15 @@ static bool owner_is_before(const struct lock_owner *a, const struct lock_owner 
     return a->id != b->id ? a->id < b->id : !a->flock && b->flock;
 }
 
+static bool is_for_appends(const struct lock_owner *owner)
+{
+    return owner->flock && owner->id == GFS_LOCK_OWNER_APPEND;
+}
+
 bool lock_ranges_overlap(const struct lock_range *a, const struct lock_range *b)
 {
-    return a->start <= b->end && b->start <= a->end && a->owner.flock == b->owner.flock;
+    return a->start <= b->end && b->start <= a->end && a->owner.flock == b->owner.flock &&
+           is_for_appends(&a->owner) == is_for_appends(&b->owner);
 }
 
 bool lock_ranges_conflict(const struct lock_range *a, const struct lock_range *b)

@@ -21,6 +21,7 @@
 #include "recount.h"
 #include "resolve.h"
 #include "setattr.h"
+#include "share.h"
 #include "trash.h"
 #include "uptime.h"
 #include "xattr.h"

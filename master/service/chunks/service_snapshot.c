@@ -107,6 +107,12 @@ static bool begin_copying(struct service_snapshot *snapshot)
         answer_done(snapshot_let_go(snapshot));
         return false;
     }
+    if (snapshot->is_range) {
+        if (snapshot->in_slice) {
+            snapshot_range_finish(snapshot);
+        }
+        return snapshot->op != NULL;
+    }
     struct request request; /* names may have changed during the wait */
     request_init(&request, snapshot->service->parts.ns, snapshot->op->request);
     enum gfs_err err =
@@ -190,7 +196,7 @@ static void run(struct service_snapshot *snapshot)
         snapshot->again = false;
         snapshot->again = step(snapshot) || snapshot->again;
     }
-    snapshot->running = false;
+    snapshot->running = snapshot->in_slice = false;
     if (snapshot->op == NULL && snapshot->settling == 0) {
         snapshot_release(snapshot);
     }
@@ -212,6 +218,7 @@ static void work_slice(struct service_work *work)
     struct service_snapshot *snapshot = (struct service_snapshot *)work;
     if (!snapshot->copying) {
         if (snapshot->looked || snapshot_look_slice(snapshot)) {
+            snapshot->in_slice = true;
             run(snapshot);
             return;
         }
@@ -261,10 +268,11 @@ static struct service_snapshot *find_first_try(const struct service *service,
                                                const struct rpc_request *retry,
                                                ProtobufCBinaryData id)
 {
+    const Gfs__SnapshotRequest *again = (const void *)retry->msg;
     struct service_snapshot *snapshot;
     DL_FOREACH (service->snapshots, snapshot) {
         const Gfs__SnapshotRequest *msg = (const void *)snapshot->op->request->msg;
-        if (id.len > 0 && msg->op_id.len == id.len &&
+        if (id.len > 0 && msg->op_id.len == id.len && msg->range_length == again->range_length &&
             memcmp(msg->op_id.data, id.data, id.len) == 0 &&
             service_retrier(snapshot->op->request) == service_retrier(retry)) {
             return snapshot;
@@ -278,9 +286,13 @@ static void parse(struct request *request)
     const Gfs__SnapshotRequest *msg = request->msg;
     request_add_path_at(request, msg->from_base, msg->from, msg->follow, NS_ACCESS_READ,
                         REQUEST_READS);
+    request->op_id = msg->op_id;
+    if (msg->range_length != 0) {
+        request->file = (struct request_file){.access = REQUEST_FILE_WRITE, .id = msg->to_base};
+        return;
+    }
     request_add_path_at(request, msg->to_base, msg->to, msg->follow, NS_ACCESS_REPLACE,
                         REQUEST_READS);
-    request->op_id = msg->op_id;
     request->recursive = true;
 }
 
@@ -289,7 +301,7 @@ static enum gfs_err authorize(struct request *request)
     const struct inode *from = request->paths[0].at.inode;
     const struct ns_resolved *to = &request->paths[1].at;
     enum gfs_err err = request_authorize_targets(request);
-    if (err == GFS_OK && from != NULL && ns_resolved_has_name(to) &&
+    if (err == GFS_OK && from != NULL && request->path_count > 1 && ns_resolved_has_name(to) &&
         !ns_could_take(request->ns, &request->user, to->dir, from)) {
         request->denied_why = SNAPSHOT_STAYS;
         return GFS_ERR_ACCESS;
@@ -318,17 +330,21 @@ static void start(struct op *op, struct request *request)
         return;
     }
     struct ns_snapshot checked;
-    enum gfs_err err =
-        ns_snapshot_begin(request->ns, &request->paths[0].at, &request->paths[1].at, &checked);
+    const char *why = NULL;
+    enum gfs_err err = msg->range_length != 0
+                           ? snapshot_range_check(service, request, &why)
+                           : ns_snapshot_begin(request->ns, &request->paths[0].at,
+                                               &request->paths[1].at, &checked);
     if (err != GFS_OK) {
-        op_fail(op, err, 0, snapshot_detail(err));
+        op_fail(op, err, 0, why != NULL ? why : snapshot_detail(err));
         return;
     }
-    snapshot = add_snapshot(service, op, checked.walk.top);
+    snapshot = add_snapshot(service, op, inode_id(request->paths[0].at.inode));
     if (snapshot == NULL) {
         op_fail(op, GFS_ERR_BUSY, 0, "too many snapshots are being made");
         return;
     }
+    snapshot->is_range = msg->range_length != 0;
     if (snapshot_begin_look(snapshot)) {
         snapshot_works(snapshot, true);
     }

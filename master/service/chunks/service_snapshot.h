@@ -28,6 +28,8 @@ struct service_snapshot {
     uint64_t root;
     struct ns_snapshot copy;
     bool copying;
+    bool is_range; /* of a file, into another file */
+    bool in_slice; /* no other request or round is being handled */
     struct ns_walk look;
     uint64_t look_file; /* the file being scanned; look_chunk is its next chunk */
     uint32_t look_chunk;
@@ -59,6 +61,13 @@ struct op *snapshot_let_go(struct service_snapshot *snapshot);
 void snapshot_fail(struct service_snapshot *snapshot, enum gfs_err err, const char *detail);
 const char *snapshot_detail(enum gfs_err err);
 void snapshot_release(struct service_snapshot *take_snapshot);
+
+/* ---- service_snapshot_range.c ---- */
+/* *ret_why: the detail of an error; it may stay NULL. */
+enum gfs_err snapshot_range_check(struct service *service, struct request *request,
+                                  const char **ret_why) GFS_MUST_CHECK;
+/* Shares the chunks and answers. REQUIRES: the source is settled. */
+void snapshot_range_finish(struct service_snapshot *snapshot);
 
 /* ---- service_snapshot_settle.c ---- */
 /* False: the snapshot has failed. */

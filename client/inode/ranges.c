@@ -1,0 +1,89 @@
+/* gfs_extend and gfs_share_chunks: changes of a file's data that only the master makes. */
+#include <sys/param.h>
+
+#include "client/session/session.h"
+#include "inode.h"
+
+static enum gfs_err begin_change(struct gfs_file *file, const char *what)
+{
+    if (file == NULL || descriptor_of(file) == NULL || file->writer == NULL) {
+        return failure_set(GFS_ERR_BAD_HANDLE,
+                           "%s %s: it must be open for writing, by gfs_open_at in a session", what,
+                           file != NULL ? file->path : "");
+    }
+    return gfs_sync(file);
+}
+
+static enum gfs_err change(struct gfs_file *file, const char *what, enum gfs_msg type,
+                           const ProtobufCMessage *msg)
+{
+    const struct call call = {
+        .type = type, .msg = msg, .what = what, .path = file->path, .context = file->context};
+    enum gfs_err err = call_master(file->fs, &call);
+    reader_invalidate(&file->cache->reader);
+    return err;
+}
+
+enum gfs_err gfs_extend(struct gfs_file *file, uint64_t size_bytes)
+{
+    enum gfs_err err = begin_change(file, "extend");
+    if (err != GFS_OK) {
+        return err;
+    }
+    Gfs__CommitRequest msg = GFS__COMMIT_REQUEST__INIT;
+    msg.inode = file->inode;
+    msg.length = size_bytes;
+    msg.context = context_msg(file->context);
+    return change(file, "extend", GFS_MSG_COMMIT, &msg.base);
+}
+
+/* How much of the range one request can share. */
+static uint64_t sharable_bytes(const struct gfs_attr *from, uint64_t offset, uint64_t len_bytes)
+{
+    uint64_t chunk_bytes = from->chunk_size_bytes;
+    if (offset >= from->size_bytes || offset % chunk_bytes != 0) {
+        return 0;
+    }
+    uint64_t most_bytes = MIN(len_bytes, GFS_SHARE_CHUNKS_MAX * chunk_bytes);
+    uint64_t rest_bytes = from->size_bytes - offset;
+    return rest_bytes <= most_bytes ? rest_bytes : most_bytes - most_bytes % chunk_bytes;
+}
+
+enum gfs_err gfs_share_chunks(struct gfs_file *from, struct gfs_file *to, uint64_t offset,
+                              uint64_t len_bytes, uint64_t *ret_len_bytes)
+{
+    const char *what = "share chunks with";
+    struct gfs_attr attr;
+    enum gfs_err err = begin_change(to, what);
+    if (err != GFS_OK) {
+        return err;
+    }
+    if (from == NULL || from->fs != to->fs || !(from->flags & GFS_OPEN_READ)) {
+        return failure_set(GFS_ERR_BAD_HANDLE,
+                           "%s %s: the source must be open for reading, on the same connection",
+                           what, to->path);
+    }
+    err = gfs_sync(from);
+    if (err == GFS_OK) {
+        err = gfs_fstat(from, &attr);
+    }
+    if (err != GFS_OK) {
+        return err;
+    }
+    uint8_t id[FS_ID_BYTES];
+    fs_make_id(to->fs, id);
+    Gfs__SnapshotRequest msg = GFS__SNAPSHOT_REQUEST__INIT;
+    msg.from_base = from->inode;
+    msg.to_base = to->inode;
+    msg.range_offset = offset;
+    msg.range_length = sharable_bytes(&attr, offset, len_bytes);
+    msg.op_id = (ProtobufCBinaryData){.len = sizeof(id), .data = id};
+    msg.context = context_msg(to->context);
+    if (msg.range_length > 0) {
+        err = change(to, what, GFS_MSG_SNAPSHOT, &msg.base);
+    }
+    if (err == GFS_OK) {
+        *ret_len_bytes = msg.range_length;
+    }
+    return err;
+}
