@@ -19,20 +19,48 @@ static struct file_cache *find_cache(struct operation *op, uint64_t inode,
     return *ret_shared != NULL ? (*ret_shared)->cache : NULL;
 }
 
+static enum gfs_err take_size(void *arg, const ProtobufCMessage *msg)
+{
+    struct gfs_inode_attr now;
+    enum gfs_err err = attr_take_inode(((const Gfs__LookupReply *)msg)->attr, &now);
+    if (err == GFS_OK) {
+        ((struct gfs_inode_attr *)arg)->size_bytes = now.size_bytes;
+    }
+    return err;
+}
+
+/* Keeps the size if that fails. */
+static void refresh_size(struct operation *op, struct gfs_inode_attr *attr)
+{
+    Gfs__LookupRequest msg;
+    attrs_make_lookup(op, attr->inode, (ProtobufCBinaryData){0}, &msg);
+    const struct call call = {.type = GFS_MSG_LOOKUP,
+                              .msg = &msg.base,
+                              .take = take_size,
+                              .arg = attr,
+                              .what = "stat",
+                              .context = &op->context};
+    enum gfs_err ignored = call_master(op->fs, &call);
+    (void)ignored;
+}
+
 void attrs_add_unsynced(struct operation *op, struct gfs_inode_attr *attr)
 {
-    struct shared_cache *shared = NULL;
-    struct file_cache *cache = S_ISREG(attr->mode) ? find_cache(op, attr->inode, &shared) : NULL;
-    if (cache != NULL) {
-        uint64_t end_bytes = writer_unsynced_end(cache->writer);
-        /* A sync since the request has moved the length from the writer to the master. */
-        struct gfs_attr now;
-        if (writer_committed_since(cache->writer, op->began_us) &&
-            reader_stat(&cache->reader, &now) == GFS_OK) {
-            attr->size_bytes = now.size_bytes;
-        }
-        attr->size_bytes = MAX(attr->size_bytes, end_bytes);
+    if (!S_ISREG(attr->mode)) {
+        return;
     }
+    struct shared_cache *shared = NULL;
+    struct file_cache *cache = find_cache(op, attr->inode, &shared);
+    uint64_t end_bytes = cache != NULL ? writer_unsynced_end(cache->writer) : 0;
+    /* A sync since the request has moved the length from the writer to the master. */
+    struct gfs_attr now;
+    if (cache != NULL && writer_committed_us(cache->writer) >= op->began_us &&
+        reader_stat(&cache->reader, &now) == GFS_OK) {
+        attr->size_bytes = now.size_bytes;
+    } else if (open_table_closed_since(op->client, attr->inode, op->began_us)) {
+        refresh_size(op, attr);
+    }
+    attr->size_bytes = MAX(attr->size_bytes, end_bytes);
     shared_cache_unref(shared);
 }
 

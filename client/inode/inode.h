@@ -25,6 +25,8 @@
 
 #define CONTAINER_OF(pointer, type, field) ((type *)((char *)(pointer)-offsetof(type, field)))
 
+#define CLOSED_COMMIT_SLOTS 256U
+
 struct inode_client {
     struct fs_extension extension;
     struct gfs *fs;
@@ -39,6 +41,8 @@ struct inode_client {
     uint32_t async_count;
     uint32_t completions; /* calls of `done` that have not returned */
     uint32_t lock_polls;  /* WAIT requests in flight */
+    /* The last commit of any cache that is gone, by inode number modulo the size. */
+    uint64_t closed_commit_us[CLOSED_COMMIT_SLOTS];
 
     void (*invalidate)(void *arg, const struct gfs_invalidation *what); /* set once */
     void *invalidate_arg;

@@ -185,6 +185,14 @@ struct shared_cache *shared_cache_find(struct inode_client *client, uint64_t ino
     return shared;
 }
 
+bool open_table_closed_since(struct inode_client *client, uint64_t inode, uint64_t since_us)
+{
+    pthread_mutex_lock(&client->lock);
+    bool has_closed = client->closed_commit_us[inode % CLOSED_COMMIT_SLOTS] >= since_us;
+    pthread_mutex_unlock(&client->lock);
+    return has_closed;
+}
+
 bool open_table_is_empty(struct inode_client *client)
 {
     pthread_mutex_lock(&client->lock);
@@ -202,6 +210,10 @@ void shared_cache_unref(struct shared_cache *shared)
     pthread_mutex_lock(&client->lock);
     bool is_last = --shared->refs == 0;
     if (is_last) {
+        uint64_t *slot =
+            &client->closed_commit_us[shared->first->inode->number % CLOSED_COMMIT_SLOTS];
+        uint64_t committed_us = writer_committed_us(shared->cache->writer);
+        *slot = committed_us > *slot ? committed_us : *slot;
         LL_DELETE(shared->first->inode->caches, shared);
     }
     pthread_mutex_unlock(&client->lock);

@@ -23,5 +23,7 @@ struct shared_cache *shared_cache_find(struct inode_client *client, uint64_t ino
 bool open_table_is_empty(struct inode_client *client);
 /* May wait for read-ahead. NULL is fine. */
 void shared_cache_unref(struct shared_cache *shared);
+/* Whether writes to the inode may have been committed since that time, by a cache that is gone. */
+bool open_table_closed_since(struct inode_client *client, uint64_t inode, uint64_t since_us);
 
 #endif

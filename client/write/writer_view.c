@@ -75,12 +75,12 @@ uint64_t writer_unsynced_end(struct writer *writer)
     return view.end_bytes;
 }
 
-bool writer_committed_since(struct writer *writer, uint64_t since_us)
+uint64_t writer_committed_us(struct writer *writer)
 {
     pthread_mutex_lock(&writer->lock);
-    bool has_committed = writer->committed_us >= since_us;
+    uint64_t committed_us = writer->committed_us;
     pthread_mutex_unlock(&writer->lock);
-    return has_committed;
+    return committed_us;
 }
 
 bool writer_has_failed(struct writer *writer)

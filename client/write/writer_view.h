@@ -29,8 +29,8 @@ void writer_view_release(struct writer_view *view);
 /* The end_bytes of a view; 0 if writes were lost. */
 uint64_t writer_unsynced_end(struct writer *writer);
 
-/* Whether a commit has succeeded at or after that time of clock_now_us. */
-bool writer_committed_since(struct writer *writer, uint64_t since_us);
+/* When a commit last succeeded, by clock_now_us; 0: never. */
+uint64_t writer_committed_us(struct writer *writer);
 /* Whether every later write and sync fails. */
 bool writer_has_failed(struct writer *writer);
 
