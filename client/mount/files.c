@@ -1,7 +1,8 @@
-/* Requests about open files and their data. A handle is a struct gfs_file. */
+/* Requests about open files and their data. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "handlers.h"
 #include "invalidate.h"
@@ -10,6 +11,14 @@ static int open_flags(int flags)
 {
     int access = flags & O_ACCMODE;
     return (access != O_WRONLY ? GFS_OPEN_READ : 0) | (access != O_RDONLY ? GFS_OPEN_WRITE : 0);
+}
+
+static void give_handle(struct mount *mount, struct gfs_file *take_file,
+                        struct fuse_file_info *info)
+{
+    struct handle *handle = handle_open(mount->handles, take_file, info->flags);
+    info->fh = (uintptr_t)handle;
+    info->direct_io = handle->bypasses_pages;
 }
 
 static void on_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *info)
@@ -29,9 +38,9 @@ static void on_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *info)
     if (!info->keep_cache) {
         invalidate_inode(request.mount, attr.inode, false);
     }
-    info->fh = (uintptr_t)file;
+    give_handle(request.mount, file, info);
     if (fuse_reply_open(req, info) != 0) {
-        gfs_abandon(file);
+        handle_release(handlers_handle(info));
     }
 }
 
@@ -59,11 +68,27 @@ static void on_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_
         return;
     }
     struct fuse_entry_param entry = request_entry(&request, name, &attr);
-    info->fh = (uintptr_t)file;
+    give_handle(request.mount, file, info);
     if (fuse_reply_create(req, &entry, info) != 0) {
         cache_forget(request.mount->cache, attr.inode, 1);
+        handle_release(handlers_handle(info));
+    }
+}
+
+/* The kernel fills its pages through any handle, as for posix_fadvise on a write-only one. */
+static enum gfs_err read_unreadable(fuse_req_t req, fuse_ino_t ino, const struct gfs_range *range,
+                                    size_t *ret_len_bytes)
+{
+    struct request request;
+    struct gfs_file *file;
+    request_init(&request, req, ino);
+    enum gfs_err err =
+        gfs_open_at(request.fs, request.inode, "", GFS_OPEN_READ, NULL, &file, NULL, &request.call);
+    if (err == GFS_OK) {
+        err = gfs_pread(file, range->offset, range->buf, range->len_bytes, ret_len_bytes);
         gfs_abandon(file);
     }
+    return err;
 }
 
 static void on_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t offset,
@@ -71,9 +96,13 @@ static void on_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t offset,
 {
     size_t len_bytes = 0;
     char *data = malloc(size);
-    enum gfs_err err =
-        data != NULL ? gfs_pread(handlers_file(info), (uint64_t)offset, data, size, &len_bytes)
-                     : GFS_ERR_NO_MEMORY;
+    const struct gfs_range range = {.offset = (uint64_t)offset, .buf = data, .len_bytes = size};
+    enum gfs_err err = GFS_ERR_NO_MEMORY;
+    if (data != NULL) {
+        err = handlers_handle(info)->reads
+                  ? gfs_pread(handlers_file(info), range.offset, data, size, &len_bytes)
+                  : read_unreadable(req, ino, &range, &len_bytes);
+    }
     if (err == GFS_OK) {
         fuse_reply_buf(req, data, len_bytes);
     } else {
@@ -82,14 +111,43 @@ static void on_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t offset,
     free(data);
 }
 
+void handlers_write_back(struct mount *mount, struct handle *handle)
+{
+    if (handle_may_be_mapped(handle)) {
+        invalidate_inode(mount, gfs_file_inode(handle->file), true);
+    }
+}
+
+/* For an append, `offset` is the size that the kernel last saw. */
 static void on_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t offset,
                      struct fuse_file_info *info)
 {
-    enum gfs_err err = gfs_pwrite(handlers_file(info), (uint64_t)offset, data, size);
-    if (err == GFS_OK) {
-        fuse_reply_write(req, size);
-    } else {
+    struct mount *mount = fuse_req_userdata(req);
+    struct handle *handle = handlers_handle(info);
+    uint64_t inode = gfs_file_inode(handle->file);
+    uint64_t at = (uint64_t)offset;
+    drain_begin_write(mount->drain, size);
+    enum gfs_err err = (info->flags & O_APPEND) && !info->writepage
+                           ? handle_append(handle, data, size, &at)
+                           : gfs_pwrite(handle->file, at, data, size);
+    drain_end_write(mount->drain, handle, size);
+    bool bypasses_pages = handle->bypasses_pages && !info->writepage;
+    /* After other writes, the kernel sends an fsync for O_SYNC. */
+    if (err == GFS_OK && bypasses_pages && (info->flags & O_DSYNC)) {
+        err = drain_sync(mount->drain, handle);
+    }
+    if (err != GFS_OK) {
         request_reply(req, err);
+        return;
+    }
+    if (bypasses_pages) {
+        fuse_lowlevel_notify_inval_inode(mount->session, ino, MIN(offset, (off_t)at), 0);
+    }
+    fuse_reply_write(req, size);
+    /* O_APPEND was set by fcntl, and the kernel has cached the data in the wrong place. That page
+     * is locked until the reply. */
+    if (!bypasses_pages && at != (uint64_t)offset) {
+        invalidate_inode(mount, inode, true);
     }
 }
 
@@ -97,19 +155,47 @@ static void on_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t si
 static void on_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *info)
 {
     const struct gfs_lock unlock = {.struct_size = sizeof(unlock), .owner = info->lock_owner};
-    enum gfs_err err = gfs_sync(handlers_file(info));
-    enum gfs_err unlocked = gfs_setlk(handlers_file(info), &unlock, 0, NULL);
-    request_reply(req, err != GFS_OK ? err : unlocked);
+    struct mount *mount = fuse_req_userdata(req);
+    struct handle *handle = handlers_handle(info);
+    int error = 0;
+    if (mount->options.async_close) {
+        drain_close(mount->drain, handle);
+    } else if (handle->writes) {
+        error = request_errno(drain_sync(mount->drain, handle));
+    }
+    if (handle_was_locked(handle)) {
+        drain_wait_closed(mount->drain);
+    }
+    int earlier = handle_take_error(handle, false);
+    int unlocked = request_errno(gfs_setlk(handle->file, &unlock, 0, NULL));
+    fuse_reply_err(req, error != 0 ? error : earlier != 0 ? earlier : unlocked);
 }
 
 static void on_fsync(fuse_req_t req, fuse_ino_t ino, int data_only, struct fuse_file_info *info)
 {
-    request_reply(req, gfs_sync(handlers_file(info)));
+    struct mount *mount = fuse_req_userdata(req);
+    struct handle *handle = handlers_handle(info);
+    int error = request_errno(drain_sync(mount->drain, handle));
+    drain_wait_closed(mount->drain);
+    int earlier = handle_take_error(handle, true);
+    fuse_reply_err(req, error != 0 ? error : earlier);
 }
 
+/* Changes of names are durable at once. After ENOSYS, the kernel reports success by itself. */
+static void on_fsyncdir(fuse_req_t req, fuse_ino_t ino, int data_only, struct fuse_file_info *info)
+{
+    struct mount *mount = fuse_req_userdata(req);
+    drain_wait_closed(mount->drain);
+    fuse_reply_err(req, mount->options.async_close ? 0 : ENOSYS);
+}
+
+/* Nobody waits for it. A mapping may have written since the last close. */
 static void on_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *info)
 {
-    request_reply(req, gfs_close(handlers_file(info)));
+    struct mount *mount = fuse_req_userdata(req);
+    drain_close(mount->drain, handlers_handle(info));
+    handle_release(handlers_handle(info));
+    fuse_reply_err(req, 0);
 }
 
 void files_add_handlers(struct fuse_lowlevel_ops *ops)
@@ -120,5 +206,6 @@ void files_add_handlers(struct fuse_lowlevel_ops *ops)
     ops->write = on_write;
     ops->flush = on_flush;
     ops->fsync = on_fsync;
+    ops->fsyncdir = on_fsyncdir;
     ops->release = on_release;
 }

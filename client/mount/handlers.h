@@ -9,11 +9,21 @@ void attrs_add_handlers(struct fuse_lowlevel_ops *ops);
 void dirs_add_handlers(struct fuse_lowlevel_ops *ops);
 void files_add_handlers(struct fuse_lowlevel_ops *ops);
 void locks_add_handlers(struct fuse_lowlevel_ops *ops);
+void ranges_add_handlers(struct fuse_lowlevel_ops *ops);
 
-/* The file of a handle that files.c has opened. */
+/* Makes the kernel write the dirty pages of shared mappings, and waits for that. It also drops the
+ * file's clean pages: the kernel offers nothing less. */
+void handlers_write_back(struct mount *mount, struct handle *handle);
+
+/* Of a file that files.c has opened. */
+static inline struct handle *handlers_handle(const struct fuse_file_info *info)
+{
+    return (struct handle *)(uintptr_t)info->fh; /* NOLINT(performance-no-int-to-ptr) */
+}
+
 static inline struct gfs_file *handlers_file(const struct fuse_file_info *info)
 {
-    return (struct gfs_file *)(uintptr_t)info->fh; /* NOLINT(performance-no-int-to-ptr) */
+    return handlers_handle(info)->file;
 }
 
 #endif

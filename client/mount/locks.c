@@ -10,7 +10,7 @@
 struct wait {
     fuse_req_t req;
     struct mount *mount;
-    struct gfs_file *file;
+    struct handle *handle;
     struct gfs_cancel_token *cancel;
     bool acquires;
 };
@@ -75,24 +75,41 @@ static void wait_ended(void *arg, enum gfs_err err)
     struct wait *wait = arg;
     fuse_req_interrupt_func(wait->req, NULL, NULL);
     if (err == GFS_OK && wait->acquires) {
-        revalidate(wait->mount, wait->file);
+        revalidate(wait->mount, wait->handle->file);
     }
     request_reply(wait->req, err == GFS_ERR_BUSY ? GFS_ERR_NO_LOCKS : err);
     gfs_cancel_free(wait->cancel);
+    handle_drop(wait->handle);
     free(wait);
 }
 
-static void set_lock(fuse_req_t req, struct gfs_file *file, const struct gfs_lock *lock,
+/* The next holder must see what was written under the lock. libgfs syncs the file itself. */
+static void before_unlock(struct mount *mount, struct handle *handle)
+{
+    if (handle_was_locked(handle)) {
+        handlers_write_back(mount, handle);
+        drain_wait_closed(mount->drain);
+    }
+}
+
+static void set_lock(fuse_req_t req, struct handle *handle, const struct gfs_lock *lock,
                      bool blocks)
 {
     struct mount *mount = fuse_req_userdata(req);
+    struct gfs_file *file = handle->file;
+    if (lock->type == GFS_LOCK_EXCLUSIVE) {
+        handle_note_locked(handle);
+    } else {
+        before_unlock(mount, handle);
+    }
     struct wait *wait = calloc(1, sizeof(*wait));
     if (wait == NULL || gfs_cancel_new(mount->fs, &wait->cancel) != GFS_OK) {
         free(wait);
         fuse_reply_err(req, ENOLCK);
         return;
     }
-    *wait = (struct wait){req, mount, file, wait->cancel, lock->type != GFS_LOCK_NONE};
+    *wait =
+        (struct wait){req, mount, handle_hold(handle), wait->cancel, lock->type != GFS_LOCK_NONE};
     struct gfs_call call = {.struct_size = sizeof(call), .cancel = wait->cancel};
     if (!blocks || !wait->acquires) {
         wait_ended(wait, gfs_setlk(file, lock, 0, &call));
@@ -111,7 +128,7 @@ static void on_setlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *info
                      struct flock *lock, int blocks)
 {
     const struct gfs_lock wanted = to_lock(lock, info);
-    set_lock(req, handlers_file(info), &wanted, blocks);
+    set_lock(req, handlers_handle(info), &wanted, blocks);
 }
 
 static void on_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *info, int operation)
@@ -124,7 +141,7 @@ static void on_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *info
         .flock = true,
         .pid = (uint32_t)fuse_req_ctx(req)->pid,
     };
-    set_lock(req, handlers_file(info), &wanted, !(operation & LOCK_NB));
+    set_lock(req, handlers_handle(info), &wanted, !(operation & LOCK_NB));
 }
 
 void locks_add_handlers(struct fuse_lowlevel_ops *ops)

@@ -106,6 +106,7 @@ static bool attach(struct mount *mount)
     files_add_handlers(&ops);
     if (mount->options.at_ms == 0) {
         locks_add_handlers(&ops);
+        ranges_add_handlers(&ops);
     } else {
         ops.flush = NULL; /* nothing is written, and the kernel keeps the locks */
     }
@@ -132,6 +133,12 @@ static bool serve(struct mount *mount, int ready_fd)
     gfs_set_session_name(mount->fs, mount->options.mountpoint);
     if (mount->options.at_ms == 0 && gfs_watch(mount->fs, invalidate_changed, mount) != GFS_OK) {
         log_plain("gfs-mount: %s", gfs_last_error());
+        return false;
+    }
+    mount->handles = handle_table_new();
+    mount->drain = drain_start(mount->options.memory_bytes);
+    if (mount->drain == NULL) {
+        log_plain("gfs-mount: cannot start a thread");
         return false;
     }
     struct fuse_loop_config *config = fuse_loop_cfg_create();
@@ -175,7 +182,10 @@ int main(int argc, char **argv)
     if (mount.session != NULL) {
         fuse_session_unmount(mount.session);
     }
+    drain_stop(mount.drain);
+    handle_table_release_all(mount.handles);
     gfs_disconnect(mount.fs);
+    handle_table_free(mount.handles);
     if (mount.session != NULL) {
         fuse_remove_signal_handlers(mount.session);
         fuse_session_destroy(mount.session);

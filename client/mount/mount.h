@@ -16,6 +16,7 @@
 #include <fuse3/fuse_lowlevel.h>
 
 #include "cache.h"
+#include "drain.h"
 #include "gfs_inode.h"
 #include "options.h"
 
@@ -24,6 +25,8 @@ struct mount {
     struct gfs *fs;
     struct fuse_session *session;
     struct cache *cache;
+    struct handle_table *handles;
+    struct drain *drain;
     uint64_t root;         /* the inode of the mounted directory */
     bool has_credential;   /* the master checks permissions */
     bool kernel_checks;    /* the kernel checks permissions */

@@ -120,6 +120,7 @@ static void on_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
     uint64_t new_dir = mount_swap_root(request.mount, new_parent);
     uint32_t how = (flags & RENAME_NOREPLACE ? GFS_RENAME_NO_REPLACE : 0) |
                    (flags & RENAME_EXCHANGE ? GFS_RENAME_EXCHANGE : 0);
+    drain_wait_closed(request.mount->drain); /* a file must not replace another before its data */
     enum gfs_err err =
         gfs_rename_at(request.fs, request.inode, name, new_dir, new_name, how, &request.call);
     cache_name_changed(cache, request.inode, name);

@@ -20,6 +20,9 @@
 #define HELPER_EXIT_USAGE   1
 #define HELPER_EXIT_FAILURE 32
 
+#define MEMORY_MIN_BYTES     (2U << 20)
+#define MEMORY_DEFAULT_BYTES (512U << 20)
+
 static const char USAGE[] =
     "usage: gfs-mount [--master ADDR] [-f] [-o OPTION,...] [gfs:/SUBDIR] MOUNTPOINT\n"
     "       mount -t gfs [-o OPTION,...] gfs://ADDR/SUBDIR MOUNTPOINT\n"
@@ -35,6 +38,8 @@ static const char USAGE[] =
     "  -o connect_timeout=TIME\n"
     "                      give up mounting if the master is silent this long (default: 10s)\n"
     "  -o at=TIME          show the files as they were then, read-only\n"
+    "  -o async_close      close returns before the data is durable\n"
+    "  -o memory=SIZE      for written data that is not durable yet (default: 512M)\n"
     "  -o allow_other      let other users use the mount\n"
     "  -o ro, nosuid, ...  as for any file system\n";
 
@@ -115,6 +120,15 @@ static const char *parse_masters(char *text)
     return text;
 }
 
+static uint64_t parse_memory(const char *text)
+{
+    uint64_t bytes;
+    if (!value_parse_size(text, &bytes) || bytes < MEMORY_MIN_BYTES) {
+        refuse("memory must be a size of at least 2M, such as 256M or 1G, not", text);
+    }
+    return bytes;
+}
+
 static void parse_option(struct options *options, char *name)
 {
     char *value = strchr(name, '=');
@@ -133,6 +147,10 @@ static void parse_option(struct options *options, char *name)
         options->credential = value;
     } else if (value != NULL && strcmp(name, "timeout") == 0) {
         options->timeout_ms = parse_timeout(value);
+    } else if (value != NULL && strcmp(name, "memory") == 0) {
+        options->memory_bytes = parse_memory(value);
+    } else if (value == NULL && strcmp(name, "async_close") == 0) {
+        options->async_close = true;
     } else if (is_among(name, KERNEL_OPTIONS, sizeof(KERNEL_OPTIONS) / sizeof(char *))) {
         add_kernel_option(options, name);
     } else if (!is_among(name, IGNORED_OPTIONS, sizeof(IGNORED_OPTIONS) / sizeof(char *)) &&
@@ -194,6 +212,7 @@ void options_parse(int argc, char **argv, struct options *ret_options)
     };
     struct options options = {.subdir = "/",
                               .timeout_ms = TIMEOUT_MAX_MS,
+                              .memory_bytes = MEMORY_DEFAULT_BYTES,
                               .connect_timeout_ms = CONNECT_TIMEOUT_MS,
                               .is_helper = runs_as_helper(),
                               .failure_status = runs_as_helper() ? HELPER_EXIT_FAILURE : 1};

@@ -18,6 +18,8 @@ struct options {
     bool is_sloppy;     /* mount -s: ignore unknown options */
     char *kernel;       /* the options for libfuse, separated by commas; free it */
     uint32_t timeout_ms;
+    uint64_t memory_bytes; /* of unsynced data */
+    bool async_close;
     bool foreground;
     bool allow_other;
 };

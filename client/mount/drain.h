@@ -1,0 +1,32 @@
+/*
+ * drain: syncs written data in the background, and limits how much there is. Thread-safe. Floor 7.
+ *
+ *   clean --write--> waiting --pause, age or lack of memory--> a thread syncs it --> clean
+ *                       `--drain_close--> closed, in order of arrival --^
+ *
+ * sync(2) never reaches a FUSE daemon, so no data may depend on it. A queued handle is held.
+ */
+#ifndef MOUNT_DRAIN_H
+#define MOUNT_DRAIN_H
+
+#include "handle.h"
+
+struct drain;
+
+/* NULL: no thread could be started. */
+struct drain *drain_start(uint64_t memory_bytes);
+/* Syncs what is left. REQUIRES: no request is running. NULL is fine. */
+void drain_stop(struct drain *drain);
+
+/* Around each write, whatever its result. The first waits until there is memory for it. */
+void drain_begin_write(struct drain *drain, size_t len_bytes);
+void drain_end_write(struct drain *drain, struct handle *handle, size_t len_bytes);
+
+/* Syncs on this thread. */
+enum gfs_err drain_sync(struct drain *drain, struct handle *handle) GFS_MUST_CHECK;
+/* Has the handle synced as soon as a thread is free, if it has unsynced data. */
+void drain_close(struct drain *drain, struct handle *handle);
+/* Waits for the syncs of all earlier calls of drain_close. */
+void drain_wait_closed(struct drain *drain);
+
+#endif
