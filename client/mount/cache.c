@@ -256,13 +256,20 @@ bool cache_has_no_xattrs(struct cache *cache, uint64_t inode)
 bool cache_keeps_data(struct cache *cache, uint64_t inode, uint64_t change)
 {
     pthread_mutex_lock(&cache->lock);
-    struct node *node = find_node(cache, inode);
+    const struct node *node = find_node(cache, inode);
     bool keeps = node != NULL && node->data_change == change;
+    pthread_mutex_unlock(&cache->lock);
+    return keeps;
+}
+
+void cache_data_dropped(struct cache *cache, uint64_t inode, uint64_t change)
+{
+    pthread_mutex_lock(&cache->lock);
+    struct node *node = find_node(cache, inode);
     if (node != NULL) {
         node->data_change = change;
     }
     pthread_mutex_unlock(&cache->lock);
-    return keeps;
 }
 
 uint64_t *cache_list_inodes(struct cache *cache, size_t *ret_count)

@@ -51,9 +51,11 @@ bool cache_has_inode(struct cache *cache, uint64_t inode);
 bool cache_has_dir(struct cache *cache, uint64_t inode);
 /* False: it has some, or that is not known. */
 bool cache_has_no_xattrs(struct cache *cache, uint64_t inode);
-/* Whether the kernel's pages of the file are of this version of it. If not, the caller drops them,
- * and the next call with this version returns true. */
+/* Whether the kernel's pages of the file are known to be of this version of it. */
 bool cache_keeps_data(struct cache *cache, uint64_t inode, uint64_t change);
+/* Call only after the kernel has dropped the pages from before this version: from now on, other
+ * opens and locks trust what it has. */
+void cache_data_dropped(struct cache *cache, uint64_t inode, uint64_t change);
 /* All inodes that the kernel has. Free the array. NULL: out of memory. */
 uint64_t *cache_list_inodes(struct cache *cache, size_t *ret_count);
 /* Removes the names of a directory (0: of all) from the table. Free the array and each name. NULL:

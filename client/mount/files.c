@@ -39,6 +39,7 @@ static void on_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *info)
         invalidate_inode(request.mount, attr.inode, false);
     }
     give_handle(request.mount, file, info);
+    handlers_handle(info)->opened_change = attr.change;
     if (fuse_reply_open(req, info) != 0) {
         handle_release(handlers_handle(info));
     }
@@ -91,6 +92,15 @@ static enum gfs_err read_unreadable(fuse_req_t req, fuse_ino_t ino, const struct
     return err;
 }
 
+/* The kernel drops outdated pages after the reply to an open. A read shows that it has. */
+static void finish_open(struct mount *mount, struct handle *handle)
+{
+    uint64_t change = atomic_exchange(&handle->opened_change, 0);
+    if (change != 0) {
+        cache_data_dropped(mount->cache, gfs_file_inode(handle->file), change);
+    }
+}
+
 static void on_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t offset,
                     struct fuse_file_info *info)
 {
@@ -98,6 +108,7 @@ static void on_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t offset,
     char *data = malloc(size);
     const struct gfs_range range = {.offset = (uint64_t)offset, .buf = data, .len_bytes = size};
     enum gfs_err err = GFS_ERR_NO_MEMORY;
+    finish_open(fuse_req_userdata(req), handlers_handle(info));
     if (data != NULL) {
         err = handlers_handle(info)->reads
                   ? gfs_pread(handlers_file(info), range.offset, data, size, &len_bytes)

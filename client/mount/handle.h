@@ -36,6 +36,7 @@ struct handle {
 
     atomic_uint refs;
     atomic_bool has_append_lock;
+    _Atomic uint64_t opened_change; /* the file's version at the open; 0 after the first read */
     struct drain_entry drain;
 
     /* under the table's lock */

@@ -59,9 +59,11 @@ static void revalidate(struct mount *mount, struct gfs_file *file)
     struct gfs_inode_attr attr = REQUEST_ATTR_INIT;
     const struct gfs_call call = {.struct_size = sizeof(call), .file = file};
     uint64_t inode = gfs_file_inode(file);
-    if (gfs_stat_at(mount->fs, inode, "", &attr, &call) != GFS_OK ||
-        !cache_keeps_data(mount->cache, inode, attr.change)) {
+    if (gfs_stat_at(mount->fs, inode, "", &attr, &call) != GFS_OK) {
         invalidate_inode(mount, inode, true);
+    } else if (!cache_keeps_data(mount->cache, inode, attr.change)) {
+        invalidate_inode(mount, inode, true);
+        cache_data_dropped(mount->cache, inode, attr.change);
     }
 }
 
