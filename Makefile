@@ -49,7 +49,7 @@ DAEMON_LIBS := -lmicrohttpd -lseccomp
 # Of gfsctl, for its shell.
 EDIT_LIBS := -ledit
 # Of gfs-mount.
-FUSE_LIBS := -lfuse3
+FUSE_LIBS := -lfuse3 -lmicrohttpd
 
 SAN_FLAGS := $(if $(SANITIZE),-fsanitize=$(SANITIZE) \
              $(if $(findstring undefined,$(SANITIZE)),-fno-sanitize-recover=undefined))
@@ -197,7 +197,7 @@ $(BIN)/gfs-chunkserver $(SHARED)/gfs-chunkserver: \
     $(DAEMON_O) $(CS_A) $(COMMON_A)
 $(BIN)/gfs-master $(BIN)/gfs-chunkserver $(SHARED_PROGS) $(MIXED)/gfs-master: $(READDIR_O)
 $(BIN)/gfsctl: $(GFSCTL_O) $(LIBGFS_A)
-$(BIN)/gfs-mount: $(MOUNT_O) $(LIBGFS_A)
+$(BIN)/gfs-mount: $(MOUNT_O) $(call obj,common/http/http.c) $(LIBGFS_A)
 $(BIN)/gfs-bench: $(BENCH_O) $(CS_A) $(LIBGFS_A)
 $(BIN)/gfs-load: $(LOAD_O) $(LIBGFS_A)
 $(BIN)/gfs-connect: $(CONNECT_O) $(COMMON_A)

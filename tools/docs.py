@@ -18,7 +18,9 @@ EVENTS = "master/events/events.tbl"
 METRICS = {"master/master_metrics.tbl": "Any master",
            "master/service/service_metrics.tbl": "The master that leads",
            "chunkserver/chunkserver_metrics.tbl": "Chunkservers",
-           "common/metrics/common_metrics.tbl": "Masters and chunkservers"}
+           "common/metrics/common_metrics.tbl": "Masters and chunkservers",
+           "client/mount/mount_metrics.tbl": "Mounts",
+           "common/metrics/process_metrics.tbl": "Masters, chunkservers and mounts"}
 # file -> the line after which everything is printed by these programs, or of these tables
 PARTS = {
     "docs/options.md": ("<!-- by make docs -->", ["gfs-master", "gfs-chunkserver", "gfs-bench"]),

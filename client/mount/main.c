@@ -11,6 +11,7 @@
 #include "common/process/process.h"
 #include "handlers.h"
 #include "invalidate.h"
+#include "monitor.h"
 
 #define THREADS_MAX     64U
 #define BACKGROUND_MAX  48U /* reads ahead and writes back; fewer than the threads */
@@ -110,6 +111,9 @@ static bool attach(struct mount *mount)
     } else {
         ops.flush = NULL; /* nothing is written, and the kernel keeps the locks */
     }
+    if (!monitor_start(mount, &ops)) {
+        return false;
+    }
     char source[sizeof("fsname=") + MOUNTS_URL_BYTES] = "fsname=";
     format_url(&mount->options, source + strlen(source));
     /* gfsctl must not take a path in the past for one in the present. */
@@ -184,6 +188,7 @@ int main(int argc, char **argv)
     }
     drain_stop(mount.drain);
     handle_table_release_all(mount.handles);
+    monitor_stop();
     gfs_disconnect(mount.fs);
     handle_table_free(mount.handles);
     if (mount.session != NULL) {

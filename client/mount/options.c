@@ -40,6 +40,7 @@ static const char USAGE[] =
     "  -o at=TIME          show the files as they were then, read-only\n"
     "  -o async_close      close returns before the data is durable\n"
     "  -o memory=SIZE      for written data that is not durable yet (default: 512M)\n"
+    "  -o http=ADDR:PORT   serve /metrics and /healthz there\n"
     "  -o allow_other      let other users use the mount\n"
     "  -o ro, nosuid, ...  as for any file system\n";
 
@@ -141,6 +142,8 @@ static void parse_option(struct options *options, char *name)
         options->connect_timeout_ms = parse_timeout(value);
     } else if (value != NULL && strcmp(name, "at") == 0) {
         options->at_ms = parse_time(value);
+    } else if (value != NULL && strcmp(name, "http") == 0) {
+        options->http = value;
     } else if (strcmp(name, "remount") == 0) {
         refuse("unmount and mount again instead of", name);
     } else if (value != NULL && strcmp(name, "credential") == 0) {

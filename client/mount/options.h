@@ -8,6 +8,7 @@
 struct options {
     const char *master;
     const char *credential; /* NULL: the library's default */
+    const char *http;       /* NULL: no metrics */
     const char *subdir;
     const char *mountpoint;
     int64_t at_ms; /* 0: the present */

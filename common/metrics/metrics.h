@@ -43,7 +43,7 @@ void metrics_took(struct metrics_times *times, uint64_t took_us);
 void metrics_times(FILE *out, const char *name, const struct metrics_times *times);
 
 /* What every daemon has: the process, and the requests that it was sent. auth may be NULL. Any
- * thread. */
+ * thread. With stats NULL, only the process. */
 void metrics_common(FILE *out, const struct rpc_stats *stats, struct auth *auth);
 
 /* rpc_slow.tell: a line in the log, with where the time went. */

@@ -196,6 +196,10 @@ void metrics_common(FILE *out, const struct rpc_stats *stats, struct auth *auth)
     struct kv_totals leveldb;
 
     process_look(&process);
+#include "process_metrics.tbl"
+    if (stats == NULL) {
+        return;
+    }
     kv_totals_get(&leveldb);
 #include "common_metrics.tbl"
 }

@@ -1,0 +1,155 @@
+#include "monitor.h"
+
+#include <errno.h>
+#include <stdatomic.h>
+#include <string.h>
+
+#include "common/http/http.h"
+#include "common/metrics/metrics.h"
+#include "common/process/process.h"
+
+#define LABELS_BYTES 96
+#define UNPACK(...)  __VA_ARGS__
+
+enum operation {
+#define OPERATION(name, parameters, arguments) OPERATION_##name,
+#include "operations.tbl"
+#undef OPERATION
+    OPERATION_COUNT
+};
+
+static const char *const OPERATION_LABELS[] = {
+#define OPERATION(name, parameters, arguments) "type=\"" #name "\"",
+#include "operations.tbl"
+#undef OPERATION
+};
+
+/* Global, because a handler's only context is the mount, and a process has one of those. */
+static struct {
+    struct fuse_lowlevel_ops handlers;
+    struct loop *loop;
+    struct http *http;
+    _Atomic uint64_t active;
+    _Atomic uint64_t counts[OPERATION_COUNT];
+    _Atomic uint64_t busy_us[OPERATION_COUNT];
+} monitor;
+
+#define OPERATION(name, parameters, arguments)                          \
+    static void counted_##name(fuse_req_t req, UNPACK parameters)       \
+    {                                                                   \
+        uint64_t began_us = clock_now_us();                             \
+        monitor.counts[OPERATION_##name]++;                             \
+        monitor.active++;                                               \
+        monitor.handlers.name(req, UNPACK arguments);                   \
+        monitor.active--;                                               \
+        monitor.busy_us[OPERATION_##name] += clock_now_us() - began_us; \
+    }
+#include "operations.tbl"
+#undef OPERATION
+
+static void count_operations(struct fuse_lowlevel_ops *inout_ops)
+{
+    monitor.handlers = *inout_ops;
+#define OPERATION(name, parameters, arguments) \
+    inout_ops->name = inout_ops->name != NULL ? counted_##name : NULL;
+#include "operations.tbl"
+#undef OPERATION
+}
+
+static void each_operation(FILE *out, const char *name, const struct gfs_stats *from)
+{
+    for (size_t i = 0; i < OPERATION_COUNT; i++) {
+        metrics_value(out, name, OPERATION_LABELS[i], (double)monitor.counts[i]);
+    }
+}
+
+static void each_busy(FILE *out, const char *name, const struct gfs_stats *from)
+{
+    for (size_t i = 0; i < OPERATION_COUNT; i++) {
+        metrics_value(out, name, OPERATION_LABELS[i], (double)monitor.busy_us[i] / 1e6);
+    }
+}
+
+static void each_call(FILE *out, const char *name, const struct gfs_stats *from)
+{
+    char labels[LABELS_BYTES];
+    for (size_t i = 0; i < from->request_count; i++) {
+        const struct gfs_request_stats *call = &from->requests[i];
+        snprintf(labels, sizeof(labels), "type=\"%s\",result=\"ok\"", call->name);
+        metrics_value(out, name, labels, (double)(call->count - call->failed));
+        snprintf(labels, sizeof(labels), "type=\"%s\",result=\"error\"", call->name);
+        metrics_value(out, name, labels, (double)call->failed);
+    }
+}
+
+static void each_call_time(FILE *out, const char *name, const struct gfs_stats *from)
+{
+    char labels[LABELS_BYTES];
+    for (size_t i = 0; i < from->request_count; i++) {
+        snprintf(labels, sizeof(labels), "type=\"%s\"", from->requests[i].name);
+        metrics_value(out, name, labels, (double)from->requests[i].took_us / 1e6);
+    }
+}
+
+static int write_metrics(void *arg, FILE *out)
+{
+    const struct mount *mount = arg;
+    struct gfs_stats *from;
+    if (gfs_stats(mount->fs, &from) != GFS_OK) {
+        fprintf(out, "%s\n", gfs_last_error());
+        return HTTP_UNAVAILABLE_STATUS;
+    }
+    uint64_t received_bytes = 0, sent_bytes = 0;
+    for (size_t i = 0; i < from->request_count; i++) {
+        received_bytes += from->requests[i].received_bytes;
+        sent_bytes += from->requests[i].sent_bytes;
+    }
+#include "mount_metrics.tbl"
+    metrics_common(out, NULL, NULL);
+    gfs_free(from);
+    return HTTP_OK_STATUS;
+}
+
+static int write_health(void *arg, FILE *out)
+{
+    fputs("ok\n", out);
+    return HTTP_OK_STATUS;
+}
+
+bool monitor_start(struct mount *mount, struct fuse_lowlevel_ops *inout_ops)
+{
+    static const struct http_page PAGES[] = {
+        {.path = "/metrics", .type = METRICS_TYPE, .write = write_metrics},
+        {.path = "/healthz", .type = "text/plain", .write = write_health},
+    };
+    if (mount->options.http == NULL) {
+        return true;
+    }
+    enum gfs_err err = loop_new("http", &monitor.loop);
+    const struct http_options options = {.loop = monitor.loop,
+                                         .listen = mount->options.http,
+                                         .pages = PAGES,
+                                         .page_count = sizeof(PAGES) / sizeof(PAGES[0]),
+                                         .arg = mount};
+    err = err == GFS_OK ? http_new(&options, &monitor.http) : err;
+    err = err == GFS_OK ? loop_start(monitor.loop) : err;
+    if (err != GFS_OK) {
+        log_plain("gfs-mount: cannot serve HTTP on '%s': %s", mount->options.http,
+                  err == GFS_ERR_LOCAL ? strerror(errno) : gfs_err_text(err));
+        return false;
+    }
+    if (mount->options.foreground) {
+        log_plain("http on %s", http_addr(monitor.http));
+    }
+    count_operations(inout_ops);
+    return true;
+}
+
+void monitor_stop(void)
+{
+    if (monitor.loop != NULL) {
+        loop_drain(monitor.loop);
+        http_free(monitor.http);
+        loop_free(monitor.loop);
+    }
+}

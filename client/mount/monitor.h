@@ -1,0 +1,13 @@
+/* monitor: the metrics of a mount, served over HTTP (-o http=ADDR). Floor 7. */
+#ifndef MOUNT_MONITOR_H
+#define MOUNT_MONITOR_H
+
+#include "mount.h"
+
+/* Starts the server and makes the handlers in `ops` count their requests. Does nothing without the
+ * option. Prints the error. REQUIRES: the mount is connected; once in a process. */
+bool monitor_start(struct mount *mount, struct fuse_lowlevel_ops *inout_ops);
+/* Before the mount disconnects. */
+void monitor_stop(void);
+
+#endif
