@@ -48,6 +48,9 @@ const struct args_option args_options[CTL_OPTION_COUNT] = {
     [CTL_OPTION_MASTERS] = {0, "masters", "N", "number of masters: 1 (default), 3, 5, 7 or 9"},
     [CTL_OPTION_INSECURE] = {0, "insecure", NULL, "serve other machines without credentials"},
     [CTL_OPTION_NO_RESTART] = {0, "no-restart", NULL, "do not restart a daemon that ends"},
+    [CTL_OPTION_MOUNT] = {0, "mount", "DIR", "also mount the cluster on this directory"},
+    [CTL_OPTION_SINCE] = {0, "since", "TIME",
+                          "with -r: leave what was removed below PATH before TIME"},
     [CTL_OPTION_LAST] = {'n', "last", "N", "number of lines, records or events"},
     [CTL_OPTION_NOW] = {0, "now", NULL, "delete permanently, skipping the trash"},
     [CTL_OPTION_DOWN] = {0, "down", "SERVER|host:NAME|rack:NAME",
@@ -233,6 +236,8 @@ static const char **args_text(struct ctl *ctl, enum ctl_option option)
         return &ctl->servers;
     case CTL_OPTION_MASTERS:
         return &ctl->masters;
+    case CTL_OPTION_MOUNT:
+        return &ctl->mount;
     case CTL_OPTION_TO:
         return &ctl->to;
     case CTL_OPTION_NAME:
@@ -356,7 +361,7 @@ static enum ctl_exit args_take(struct ctl *ctl, struct args_cursor *cursor, enum
         return number_goal(ctl, "--goal", value);
     if (option == CTL_OPTION_FOR)
         return number_duration(ctl, "--for", value, 0, 1000, ARGS_FOR_MAX_MS, &ctl->for_ms);
-    if (option == CTL_OPTION_AT || option == CTL_OPTION_NEWER)
+    if (option == CTL_OPTION_AT || option == CTL_OPTION_NEWER || option == CTL_OPTION_SINCE)
         return args_set_moment(ctl, option, value);
     if (option == CTL_OPTION_DOWN)
         return args_add_down(ctl, value);

@@ -171,15 +171,17 @@ const struct ctl_command ctl_commands[] = {
      "gfsctl rm -r --now /films",
      COMMANDS_HAS(TREE) | COMMANDS_HAS(IGNORE) | COMMANDS_HAS(ASK) | COMMANDS_HAS(NOW) | CTL_EACH,
      1, -1, names_check_rm, names_rm},
-    {"undelete", "[-r] [--to NEW] PATH", "restore a removed or replaced file or directory",
+    {"undelete", "[-r [--since TIME]] [--to NEW] PATH",
+     "restore a removed or replaced file or directory",
      "Restores the newest trash entry with that path, or the file inside a removed directory. -r "
      "restores a directory with its contents, and also the newest entry of every unused path "
-     "below PATH, however old; it prints what it restored and what it skipped. Missing parent "
+     "below PATH, however old unless --since is given; it prints what it restored and what it "
+     "skipped. Missing parent "
      "directories are created. Existing files are never replaced: if the name is in use, choose "
      "another with --to.",
      "gfsctl rm /films/movie.mkv; gfsctl undelete /films/movie.mkv\n"
      "gfsctl rm -r /films; gfsctl undelete -r --to /films.old /films",
-     COMMANDS_HAS(TREE) | COMMANDS_HAS(TO), 1, 1, NULL, undelete_run},
+     COMMANDS_HAS(TREE) | COMMANDS_HAS(TO) | COMMANDS_HAS(SINCE), 1, 1, NULL, undelete_run},
     {"trash", "ls|purge [PATH]", "list or empty the trash",
      "ls prints each entry's removal time, size, number of files, client and path, oldest first. "
      "purge deletes entries permanently. PATH limits both to entries at or below it. If PATH is "
@@ -385,7 +387,7 @@ const struct ctl_command ctl_commands[] = {
      "gfsctl scrub 10.0.0.2:7401\n"
      "gfsctl scrub /films/movie.mkv",
      0, 1, 1, integrity_check_scrub, integrity_scrub},
-    {"serve", "[--listen ADDR:PORT] [--servers N] [--masters N] DIR...",
+    {"serve", "[--listen ADDR:PORT] [--servers N] [--masters N] [--mount DIR] DIR...",
      "run a complete cluster on this machine",
      "Runs a master, three chunkservers and the status page in the foreground, with their data "
      "and logs in DIR. With several DIRs, such as one on each disk, each gets one chunkserver. A "
@@ -396,7 +398,7 @@ const struct ctl_command ctl_commands[] = {
      "gfsctl serve --listen 127.0.0.1:0 --masters 3 --servers 4 trial\n"
      "gfsctl serve /srv/disk1/gfs /srv/disk2/gfs /srv/disk3/gfs",
      COMMANDS_HAS(LISTEN) | COMMANDS_HAS(SERVERS) | COMMANDS_HAS(MASTERS) | COMMANDS_HAS(INSECURE) |
-         COMMANDS_HAS(NO_RESTART) | COMMANDS_HAS(BIN) | CTL_LOCAL,
+         COMMANDS_HAS(NO_RESTART) | COMMANDS_HAS(MOUNT) | COMMANDS_HAS(BIN) | CTL_LOCAL,
      1, -1, NULL, serve_run},
     {"drill", "[--bin DIR] list|all|NAME...", "run failure drills on a temporary cluster",
      "Each drill starts its own master and chunkservers on this machine, writes and reads files, "

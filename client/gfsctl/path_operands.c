@@ -5,6 +5,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "mounted_paths.h"
+
 enum which_operands {
     NO_OPERAND,
     ALL_OPERANDS,
@@ -130,11 +132,42 @@ static enum ctl_exit check_local(const struct ctl *ctl, const char *text)
     return CTL_OK;
 }
 
+/* The target of a symbolic link is stored as it was typed. */
+static bool is_link_target(const struct ctl *ctl, int index)
+{
+    return ctl_has(ctl, CTL_OPTION_SYMBOLIC) && index < ctl->arg_count - 1;
+}
+
+static void translate_mounted(struct ctl *ctl, struct path_operands *paths)
+{
+    struct mounted_path *list = ctl_alloc(((size_t)ctl->arg_count + 1) * sizeof *list);
+    size_t count = 0;
+    for (int i = 0; i < ctl->arg_count; i++) {
+        if (!is_link_target(ctl, i) &&
+            path_operands_is_path(ctl->command, i, ctl->arg_count, ctl->args[i])) {
+            list[count++] =
+                (struct mounted_path){.operand = &ctl->args[i], .is_last = i == ctl->arg_count - 1};
+        }
+    }
+    if (ctl->to) {
+        list[count++] = (struct mounted_path){.operand = &ctl->to};
+    }
+    mounted_paths_translate(ctl, list, count);
+    for (size_t i = 0; i < count; i++) {
+        if (list[i].url) {
+            *list[i].operand = keep(paths, list[i].url);
+            /* Unlike a URL that was typed, it must not override --master. */
+            ctl->names_default_cluster |= ctl->master || ctl->cluster;
+        }
+    }
+    free(list);
+}
+
 enum ctl_exit path_operands_resolve(struct ctl *ctl, struct path_operands *paths)
 {
     enum ctl_exit result = CTL_OK;
-    /* A path and a master for each operand and for --to, and --cwd. */
-    paths->texts = ctl_alloc((2 * (size_t)ctl->arg_count + 3) * sizeof *paths->texts);
+    /* A URL, a path and a master for each operand and for --to, and --cwd. */
+    paths->texts = ctl_alloc((3 * (size_t)ctl->arg_count + 4) * sizeof *paths->texts);
     paths->count = 0;
     if (ctl->cwd && *ctl->cwd != '/') {
         return ctl_usage(ctl, "--cwd: '%s' is not an absolute path", ctl->cwd);
@@ -142,10 +175,11 @@ enum ctl_exit path_operands_resolve(struct ctl *ctl, struct path_operands *paths
     if (ctl->cwd) {
         ctl->cwd = keep(paths, paths_resolve(NULL, ctl->cwd));
     }
+    translate_mounted(ctl, paths);
     for (int i = 0; i < ctl->arg_count && result == CTL_OK; i++) {
         bool is_target = (ctl->command->options & CTL_INTO) && i > 0 && i == ctl->arg_count - 1;
-        if (ctl_has(ctl, CTL_OPTION_SYMBOLIC) && i < ctl->arg_count - 1) {
-            continue; /* the target of a symbolic link is stored as it was typed */
+        if (is_link_target(ctl, i)) {
+            continue;
         }
         result = path_operands_is_path(ctl->command, i, ctl->arg_count, ctl->args[i])
                      ? resolve(ctl, paths, &ctl->args[i], is_target)

@@ -6,7 +6,9 @@ const struct topic topics[] = {
     {"paths", "paths and gfs:// URLs",
      "/p, gfs:/p and gfs:///p name a path in the default cluster. gfs://HOST:PORT/p names a path "
      "in the cluster of that master. All paths of one command must be in one cluster. . and .. "
-     "are resolved by gfsctl. Relative paths need gfsctl shell or --cwd.",
+     "are resolved by gfsctl. Relative paths need gfsctl shell or --cwd.\n\n"
+     "A local path inside a mount (gfs-mount) names that file in the mounted cluster. An absolute "
+     "one does so only if the command cannot succeed with it as a path of the default cluster.",
      "gfsctl ls gfs://10.0.0.1:7400/films\n"
      "gfsctl --cwd /films stat movie.mkv"},
     {"patterns", "wildcards in paths: *, ? and [...]",

@@ -64,7 +64,8 @@ bool mounts_is_within(const char *path, const char *dir)
     return strncmp(path, dir, len) == 0 && (path[len] == '\0' || path[len] == '/');
 }
 
-bool mounts_find(const char *path, struct mounts_entry *ret_entry)
+/* With path NULL, finds any mount of a cluster. */
+static bool search(const char *path, struct mounts_entry *ret_entry)
 {
     FILE *table = fopen("/proc/self/mountinfo", "re");
     if (table == NULL) {
@@ -75,9 +76,13 @@ bool mounts_find(const char *path, struct mounts_entry *ret_entry)
     bool found = false;
     while (getline(&text, &text_bytes, table) > 0) {
         struct line line;
-        /* Of several mounts on one point, the last covers the others. */
-        if (parse_line(text, &line) && mounts_is_within(path, unescape(line.point)) &&
-            strlen(line.point) >= longest) {
+        if (!parse_line(text, &line)) {
+            continue;
+        }
+        if (path == NULL) {
+            found = found || to_entry(&line, ret_entry);
+        } else if (mounts_is_within(path, unescape(line.point)) && strlen(line.point) >= longest) {
+            /* Of several mounts on one point, the last covers the others. */
             longest = strlen(line.point);
             found = to_entry(&line, ret_entry);
         }
@@ -85,6 +90,17 @@ bool mounts_find(const char *path, struct mounts_entry *ret_entry)
     free(text);
     fclose(table);
     return found;
+}
+
+bool mounts_find(const char *path, struct mounts_entry *ret_entry)
+{
+    return search(path, ret_entry);
+}
+
+bool mounts_exist(void)
+{
+    struct mounts_entry entry;
+    return search(NULL, &entry);
 }
 
 bool mounts_find_at(const char *point, struct mounts_entry *ret_entry)

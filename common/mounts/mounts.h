@@ -21,6 +21,8 @@ struct mounts_entry {
 /* False: the path is on another kind of file system.
  * REQUIRES: it is absolute, without "." and "..", symbolic links and doubled slashes. */
 bool mounts_find(const char *path, struct mounts_entry *ret_entry);
+/* Whether any cluster is mounted. */
+bool mounts_exist(void);
 /* Whether a cluster is mounted exactly there. */
 bool mounts_find_at(const char *point, struct mounts_entry *ret_entry);
 /* Whether `path` is `dir` or lies below it. */

@@ -10,8 +10,9 @@
 #include "out.h"
 #include "profile.h"
 
-#define CONNECT_ASK_MS 5000u
-#define CONNECT_DAY_S  86400
+#define CONNECT_ASK_MS   5000u
+#define CONNECT_LOCAL_MS 100u
+#define CONNECT_DAY_S    86400
 
 /* Whether this environment variable, which libgfs reads, is set and not empty. */
 static bool is_in_environment(const char *name)
@@ -150,4 +151,46 @@ bool connect_answers(const struct ctl *ctl)
     }
     profile_release(&profile);
     return !connect_is_silence(err);
+}
+
+static bool trash_lacks(struct gfs *fs, const char *path)
+{
+    struct gfs_trash *trash;
+    struct gfs_trash_entry entry;
+    enum gfs_err err = gfs_trash_open(fs, path, &trash);
+    if (err == GFS_OK) {
+        err = gfs_trash_next(trash, &entry);
+        gfs_trash_close(trash);
+    }
+    return err == GFS_ERR_NOT_FOUND;
+}
+
+bool connect_lacks(const struct ctl *ctl, const char *path, bool or_trash)
+{
+    struct profile profile;
+    struct gfs *fs = NULL;
+    struct gfs_attr attr;
+    if (profile_load(ctl->cluster, &profile) != CTL_OK) {
+        return false;
+    }
+    const char *master = default_master(ctl, &profile);
+    const struct gfs_options opts = connect_options(ctl, &profile);
+    bool is_configured = master != NULL || is_in_environment("GFS_MASTER");
+    enum gfs_err err = GFS_ERR_TIMEOUT;
+    if (!is_configured) { /* without the seconds for which libgfs retries a refused connection */
+        struct gfs_options brief = opts;
+        brief.timeout_ms = CONNECT_LOCAL_MS;
+        err = gfs_connect(NULL, &brief, &fs);
+        gfs_disconnect(fs);
+        fs = NULL;
+    }
+    if (err != GFS_ERR_CONN) {
+        err = gfs_connect(master, &opts, &fs);
+    }
+    bool lacks = err == GFS_OK ? gfs_stat(fs, path, &attr) == GFS_ERR_NOT_FOUND &&
+                                     (!or_trash || trash_lacks(fs, path))
+                               : err == GFS_ERR_CONN && !is_configured;
+    gfs_disconnect(fs);
+    profile_release(&profile);
+    return lacks;
 }

@@ -102,6 +102,8 @@ enum ctl_option {
     CTL_OPTION_MASTERS,
     CTL_OPTION_INSECURE,
     CTL_OPTION_NO_RESTART,
+    CTL_OPTION_MOUNT,
+    CTL_OPTION_SINCE,
     CTL_OPTION_COUNT
 };
 #define CTL_BIT(number) ((unsigned __int128)1 << (number))
@@ -176,6 +178,7 @@ struct ctl {
     const char *bin;                /* of --bin; NULL: not given */
     const char *listen;             /* of serve; NULL: not given */
     const char *servers, *masters;  /* likewise */
+    const char *mount;              /* likewise */
     uint64_t for_ms;                /* of maintenance --for */
     const char *to;                 /* of undelete; NULL: not given */
     int64_t at_ms;                  /* of --at; 0: not given */
@@ -183,7 +186,7 @@ struct ctl {
     const char *name, *type, *size; /* of find; NULL: not given */
     const char *value;              /* of setfattr, which also uses `name`; NULL: not given */
     const char *match, *encoding;   /* of getfattr; likewise */
-    int64_t newer_ms;               /* of find; 0: not given */
+    int64_t newer_ms;               /* of find, and of undelete --since; 0: not given */
     const char *down[CTL_DOWN_MAX]; /* of whatif --down; borrowed from argv */
     int down_count;
     enum ctl_when color, progress;

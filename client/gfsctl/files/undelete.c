@@ -107,7 +107,8 @@ static enum ctl_exit find_pieces(struct undelete *job)
         return ctl_fail_gfs(ctl, err, NULL);
     bool has_room = true;
     while (has_room && (err = gfs_trash_next(trash, &entry)) == GFS_OK)
-        has_room = depth_of(entry.path) < job->depth || add_piece(job, &entry);
+        has_room = depth_of(entry.path) < job->depth || entry.removed_ms < ctl->newer_ms ||
+                   add_piece(job, &entry);
     enum ctl_exit result = !has_room                  ? ctl_fail(ctl, "out of memory")
                            : err == GFS_ERR_NOT_FOUND ? CTL_OK
                                                       : ctl_fail_gfs(ctl, err, NULL);
@@ -193,6 +194,9 @@ static enum ctl_exit restore_all(struct undelete *job)
 enum ctl_exit undelete_run(struct ctl *ctl)
 {
     if (!ctl_has(ctl, CTL_OPTION_TREE)) {
+        if (ctl_has(ctl, CTL_OPTION_SINCE)) {
+            return ctl_usage(ctl, "--since needs -r");
+        }
         enum gfs_err err = gfs_undelete(ctl->fs, ctl->args[0], ctl->to, false);
         return err == GFS_OK ? CTL_OK : fail(ctl, err, gfs_last_error());
     }

@@ -82,7 +82,7 @@ enum ctl_exit child_spawn(const struct ctl *ctl, struct child *child, const char
     const char *argv[3 * CHILD_OPTIONS_MAX + 8] = {program, "--data", child->data, "--listen",
                                                    child->addr};
     const char *const *const lists[] = {child->usual, child->options, extra};
-    int count = 5;
+    int count = child->addr[0] != '\0' ? 5 : 1;
     if (child->http[0] != '\0') {
         argv[count++] = "--http";
         argv[count++] = child->http;
@@ -93,6 +93,7 @@ enum ctl_exit child_spawn(const struct ctl *ctl, struct child *child, const char
             argv[count++] = lists[list][i];
         }
     }
+    argv[count] = NULL;
 
     int log_fd = open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);
     if (log_fd < 0) {

@@ -23,8 +23,9 @@ struct child {
     const char *bin; /* directory of the program */
     const char *program;
     char name[CHILD_NAME_BYTES];
-    char data[CHILD_PATH_BYTES];    /* DIR/NAME */
-    char addr[ADDR_TEXT_MAX_BYTES]; /* for --listen; the real port once it listens */
+    char data[CHILD_PATH_BYTES]; /* DIR/NAME */
+    /* For --listen; the real port once it listens. Empty: a client, without --listen and --data. */
+    char addr[ADDR_TEXT_MAX_BYTES];
     char http[ADDR_TEXT_MAX_BYTES]; /* likewise for --http; empty: none */
     const char *const *usual;       /* further options, NULL-terminated; may be NULL */
     const char *const *options;     /* likewise */

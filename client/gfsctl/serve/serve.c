@@ -16,6 +16,7 @@
 #include "common/loop/loop.h"
 #include "gfs_limits.h"
 #include "layout.h"
+#include "served_mount.h"
 #include "supervisor.h"
 
 #define SERVE_DEFAULT_ADDR  "127.0.0.1:7400"
@@ -41,6 +42,7 @@ struct serve {
     char masters[PORTS_LIST_BYTES];
     char goal[16];
     struct serve_role master, server;
+    struct served_mount mount;
 };
 
 static enum ctl_exit parse_count(const struct ctl *ctl, const char *label, const char *text,
@@ -267,6 +269,19 @@ static enum ctl_exit wait_until_ready(struct serve *serve)
     return result;
 }
 
+static enum ctl_exit start_mount(struct serve *serve)
+{
+    if (serve->ctl->mount == NULL) {
+        return CTL_OK;
+    }
+    struct gfs *fs = try_connect(serve);
+    bool is_open = fs != NULL && gfs_credential_end_ms(fs) == 0;
+    gfs_disconnect(fs);
+    return served_mount_start(&serve->mount, serve->ctl, serve->masters,
+                              is_open || serve->master.config[0] == '\0' ? ""
+                                                                         : serve->ctl->credential);
+}
+
 static void warn_of_full_disks(const struct serve *serve)
 {
     struct gfs *fs = try_connect(serve);
@@ -311,6 +326,9 @@ static void announce(const struct serve *serve)
         out_add_text(object, "http", first->http);
         out_add_u64(object, "masters", (uint64_t)layout->master_count);
         out_add_u64(object, "servers", (uint64_t)servers);
+        if (serve->ctl->mount != NULL) {
+            out_add_text(object, "mount", serve->mount.point);
+        }
         out_json(object);
     } else {
         const char *usual = getenv("GFS_MASTER");
@@ -321,6 +339,9 @@ static void announce(const struct serve *serve)
             snprintf(option, sizeof option, " --master %s%s%s", quote, serve->masters, quote);
         }
         printf("listening on %s\nstatus page: http://%s/\n", first->addr, first->http);
+        if (serve->ctl->mount != NULL) {
+            printf("mounted on %s\n", OUT_SAFE(serve->mount.point));
+        }
         printf("%s and %s; Ctrl-C stops them. Try in another terminal:\n",
                OUT_COUNT(layout->master_count, "master"), OUT_COUNT(servers, "chunkserver"));
         printf("  echo hello | gfsctl%s put --force - /hello.txt\n", option);
@@ -337,12 +358,17 @@ static enum ctl_exit run_cluster(struct serve *serve)
     if (choose_addrs(serve) != CTL_OK || choose_options(serve) != CTL_OK) {
         return CTL_FAILED;
     }
+    if (ctl->mount != NULL && served_mount_prepare(&serve->mount, ctl, layout) != CTL_OK) {
+        return CTL_FAILED;
+    }
     supervisor_catch_signals();
-    if (start_daemons(serve) == CTL_OK && wait_until_ready(serve) == CTL_OK) {
+    if (start_daemons(serve) == CTL_OK && wait_until_ready(serve) == CTL_OK &&
+        start_mount(serve) == CTL_OK) {
         announce(serve);
         supervise(serve);
     }
     enum ctl_exit result = supervisor_is_stopping() ? CTL_OK : CTL_FAILED;
+    served_mount_stop(&serve->mount, ctl);
     /* Masters first, so that they do not begin to repair the loss of the chunkservers. */
     supervisor_stop(ctl, layout->children, layout->master_count);
     supervisor_stop(ctl, layout->children + layout->master_count,
