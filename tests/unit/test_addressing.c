@@ -169,6 +169,39 @@ static void a_base_of_the_past_may_be_in_the_trash(void **state)
     assert_int_equal(attr.inode, file);
 }
 
+static enum gfs_err share(uint64_t from, uint64_t to, uint64_t offset, uint64_t length)
+{
+    Gfs__SnapshotRequest msg = GFS__SNAPSHOT_REQUEST__INIT;
+    msg.from_base = from;
+    msg.to_base = to;
+    msg.range_offset = offset;
+    msg.range_length = length;
+    return rig_do(GFS_MSG_SNAPSHOT, &msg);
+}
+
+static void a_snapshot_of_a_range_takes_whole_chunks_of_two_files(void **state)
+{
+    uint64_t dir = make_dirs(0, "/d", 0755), from = make_file("/from"), to = make_file("/to");
+    uint64_t chunk = attr_of("/from").chunk_size;
+    Gfs__TruncateRequest grow = GFS__TRUNCATE_REQUEST__INIT;
+    grow.inode = from;
+    grow.length = 300 * chunk + 5;
+    assert_int_equal(rig_do(GFS_MSG_TRUNCATE, &grow), GFS_OK);
+    const uint64_t bad[][2] = {{1, chunk},       {0, chunk + 1},      {300 * chunk, 6},
+                               {0, 257 * chunk}, {chunk, UINT64_MAX}, {0 - chunk, chunk}};
+    for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+        assert_int_equal(share(from, to, bad[i][0], bad[i][1]), GFS_ERR_INVAL);
+    }
+    assert_int_equal(share(from, from, 0, chunk), GFS_ERR_INVAL);
+    assert_int_equal(share(dir, to, 0, chunk), GFS_ERR_INVAL);
+    assert_int_equal(share(from, dir, 0, chunk), GFS_ERR_INVAL);
+    assert_int_equal(share(from, 0, 0, chunk), GFS_ERR_STALE_HANDLE);
+    assert_int_equal(attr_of("/to").length, 0);
+    assert_int_equal(share(from, to, 299 * chunk, chunk + 5), GFS_OK);
+    assert_int_equal(share(from, to, 0, chunk), GFS_OK);
+    assert_int_equal(attr_of("/to").length, grow.length);
+}
+
 static void a_snapshot_takes_relative_paths(void **state)
 {
     Gfs__SnapshotRequest msg = GFS__SNAPSHOT_REQUEST__INIT;
@@ -445,6 +478,7 @@ int main(void)
         TEST(a_bad_base_or_path_is_refused),
         TEST(the_trash_has_whole_paths),
         TEST(a_base_of_the_past_may_be_in_the_trash),
+        TEST(a_snapshot_of_a_range_takes_whole_chunks_of_two_files),
         TEST(a_snapshot_takes_relative_paths),
         TEST(links_are_followed_as_asked),
         TEST(forty_links_are_followed_however_they_nest),

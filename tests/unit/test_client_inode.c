@@ -364,6 +364,23 @@ static void descriptors_share_unsynced_writes(void **state)
     LOCKED(assert_int_equal(world.without_handle, 0));
 }
 
+static void a_stat_that_a_close_overtakes_has_the_new_size(void **state)
+{
+    struct gfs_inode_attr attr = {.struct_size = sizeof(attr)};
+    Gfs__LookupReply reply = GFS__LOOKUP_REPLY__INIT;
+    Gfs__Attr before;
+    struct gfs_file *file = open_file(GFS_OPEN_WRITE);
+    OK(gfs_write(file, "grown", 5));
+    LOCKED(world.holds = GFS_MSG_LOOKUP; fill_attr(&before));
+    OK(gfs_stat_at(fake.fs, gfs_file_inode(file), "", &attr, &async));
+    WAIT_FOR(world.held_count == 1);
+    OK(gfs_close(file));
+    reply.attr = &before;
+    LOCKED(world.holds = 0; world.held_count = 0; rpc_reply(world.held[0], &reply.base, NULL));
+    WAIT_FOR(world.completed == 1);
+    assert_int_equal(attr.size_bytes, 5);
+}
+
 static void a_failed_writer_does_not_spoil_later_opens(void **state)
 {
     struct gfs_file *first = open_file(READ_WRITE);
@@ -550,6 +567,7 @@ int main(void)
         TEST(asynchronous_calls_are_limited_and_hold_no_thread),
         TEST(an_asynchronous_retry_is_the_same_request),
         TEST(descriptors_share_unsynced_writes),
+        TEST(a_stat_that_a_close_overtakes_has_the_new_size),
         TEST(a_failed_writer_does_not_spoil_later_opens),
         TEST(invalidations_and_locks_drop_what_was_read_ahead),
         TEST(a_reclaim_has_all_files_and_locks),
