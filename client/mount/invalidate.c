@@ -1,21 +1,51 @@
 #include "invalidate.h"
 
 #include <errno.h>
+#include <pthread.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "common/process/process.h"
 
 #define INSTALL_TRIES   200
 #define INSTALL_WAIT_US 500
+#define STOP_WAIT_S     20
+
+static pthread_rwlock_t sending = PTHREAD_RWLOCK_INITIALIZER; /* read while one is sent */
+static atomic_bool is_stopped;
+
+void invalidate_stop(void)
+{
+    struct timespec until;
+    is_stopped = true;
+    /* The kernel may hold one back for a request that nobody will answer any more. */
+    clock_gettime(CLOCK_REALTIME, &until);
+    until.tv_sec += STOP_WAIT_S;
+    if (pthread_rwlock_timedwrlock(&sending, &until) == 0) {
+        pthread_rwlock_unlock(&sending);
+    }
+}
+
+/* ENOENT: the kernel does not have the inode. */
+static int send_inode(struct mount *mount, uint64_t inode, bool data)
+{
+    pthread_rwlock_rdlock(&sending);
+    int code = is_stopped ? 0
+                          : -fuse_lowlevel_notify_inval_inode(mount->session,
+                                                              mount_swap_root(mount, inode),
+                                                              data ? 0 : -1, 0);
+    pthread_rwlock_unlock(&sending);
+    return code;
+}
 
 void invalidate_inode(struct mount *mount, uint64_t inode, bool data)
 {
     /* The kernel installs an inode some time after it got the reply that describes it. */
     for (int i = 0; i < INSTALL_TRIES && cache_has_inode(mount->cache, inode); i++) {
-        if (fuse_lowlevel_notify_inval_inode(mount->session, mount_swap_root(mount, inode),
-                                             data ? 0 : -1, 0) != -ENOENT) {
+        if (send_inode(mount, inode, data) != ENOENT) {
             return;
         }
         usleep(INSTALL_WAIT_US);
@@ -24,7 +54,7 @@ void invalidate_inode(struct mount *mount, uint64_t inode, bool data)
 
 /* Expiring keeps the entry if the next lookup finds the same inode. Detaching it would also break
  * getcwd and the mounts below it. */
-static void invalidate_name(struct mount *mount, uint64_t dir, const char *name)
+static void send_name(struct mount *mount, uint64_t dir, const char *name)
 {
     fuse_ino_t parent = mount_swap_root(mount, dir);
     if (mount->can_expire) {
@@ -37,6 +67,15 @@ static void invalidate_name(struct mount *mount, uint64_t dir, const char *name)
     } else {
         fuse_lowlevel_notify_inval_entry(mount->session, parent, name, strlen(name));
     }
+}
+
+static void invalidate_name(struct mount *mount, uint64_t dir, const char *name)
+{
+    pthread_rwlock_rdlock(&sending);
+    if (!is_stopped) {
+        send_name(mount, dir, name);
+    }
+    pthread_rwlock_unlock(&sending);
 }
 
 static void report_stale_cache(void)

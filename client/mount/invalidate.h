@@ -9,5 +9,7 @@ void invalidate_changed(void *arg, const struct gfs_invalidation *what);
 /* Drops the inode's attributes, and with `data` its pages, writing back dirty ones. Only without
  * `data` may it be called while the kernel holds a lock on a page of the file. */
 void invalidate_inode(struct mount *mount, uint64_t inode, bool data);
+/* Call before unmounting, which closes the descriptor that invalidations are written to. */
+void invalidate_stop(void);
 
 #endif

@@ -184,6 +184,7 @@ int main(int argc, char **argv)
     bool served =
         connected && (mount.options.is_fake || (attach(&mount) && serve(&mount, ready_fd)));
     if (mount.session != NULL) {
+        invalidate_stop();
         fuse_session_unmount(mount.session);
     }
     drain_stop(mount.drain);
