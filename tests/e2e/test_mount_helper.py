@@ -1,4 +1,4 @@
-"""gfs-mount as it is installed: mount(8), fstab, ordinary users, the log, and mounts of the past."""
+"""gfs-mount as it is installed: mount(8), fstab, ordinary users, the log, and -o at."""
 
 import errno
 import fcntl
