@@ -101,7 +101,7 @@ class Cluster:
 
     def ok(self, *args, **options):
         result = self.ctl(*args, **options)
-        if result.code == 1 and "timed out" in result.err:
+        if result.code == 1 and ("timed out" in result.err or "handshake in time" in result.err):
             raise TimedOut(result)
         assert result.code == 0, result
         return result
