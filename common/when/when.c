@@ -12,8 +12,9 @@
 
 static const char *skip_spaces(const char *text)
 {
-    while (*text == ' ')
+    while (*text == ' ') {
         text++;
+    }
     return text;
 }
 
@@ -22,15 +23,18 @@ static const char *take_number(const char *text, int64_t *ret_thousandths)
 {
     int64_t value = 0;
     int digits = 0;
-    for (; isdigit((unsigned char)*text) && digits < 13; text++, digits++)
+    for (; isdigit((unsigned char)*text) && digits < 13; text++, digits++) {
         value = value * 10 + (*text - '0');
-    if (digits == 0 || isdigit((unsigned char)*text))
+    }
+    if (digits == 0 || isdigit((unsigned char)*text)) {
         return NULL;
+    }
     value *= 1000;
     if (*text == '.' && isdigit((unsigned char)text[1])) {
         int64_t weight = 100;
-        for (text++; isdigit((unsigned char)*text); text++, weight /= 10)
+        for (text++; isdigit((unsigned char)*text); text++, weight /= 10) {
             value += weight * (*text - '0');
+        }
     }
     *ret_thousandths = value;
     return text;
@@ -58,12 +62,14 @@ static const char *take_field(const char *text, int digits, char mark, int min, 
 {
     int value = 0;
     for (int i = 0; i < digits; i++, text++) {
-        if (!isdigit((unsigned char)*text))
+        if (!isdigit((unsigned char)*text)) {
             return NULL;
+        }
         value = value * 10 + (*text - '0');
     }
-    if (value < min || value > max || (mark && *text != mark))
+    if (value < min || value > max || (mark && *text != mark)) {
         return NULL;
+    }
     *ret_value = value;
     return mark ? text + 1 : text;
 }
@@ -175,8 +181,9 @@ bool when_parse(const char *text, int64_t now_ms, int64_t *ret_ms)
     int64_t ms;
     if (*text == '@') {
         const char *end = take_number(text + 1, &ms);
-        if (!end || *end || ms == 0)
+        if (!end || *end || ms == 0) {
             return false;
+        }
         *ret_ms = ms;
         return true;
     }
