@@ -484,6 +484,7 @@ static enum gfs_err append_items(struct append *append, struct item *items, size
             (index != APPEND_NOWHERE && index != append->index) ||
             loop_now_ms() >= append->lease.expires_ms)
             err = append_lease_get(append, index, bytes, retry_left_ms(&retry, loop_now_ms()));
+        err = err == GFS_OK ? context_await(append->context, "append", append->path) : err;
         if (err != GFS_OK)
             break;
         round.err = GFS_OK;

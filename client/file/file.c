@@ -207,7 +207,7 @@ static enum gfs_err file_begin_read(struct gfs_file *file, uint64_t *ret_commits
     *ret_unsynced = false;
     if (!(file->flags & GFS_OPEN_READ))
         return failure_set(GFS_ERR_INVAL, "read %s: the file is not open for reading", file->path);
-    enum gfs_err err = context_check(file->context, "read", file->path);
+    enum gfs_err err = context_await(file->context, "read", file->path);
     if (err != GFS_OK || file->cache->writer == NULL)
         return err;
     return unsynced_check(&file->cache->reader, file->cache->writer, ret_commits, ret_unsynced);
@@ -216,7 +216,7 @@ static enum gfs_err file_begin_read(struct gfs_file *file, uint64_t *ret_commits
 /* If the session expired during a read, the file's locks may not have protected it. */
 static enum gfs_err file_end_read(const struct gfs_file *file, enum gfs_err err)
 {
-    return err == GFS_OK ? context_check(file->context, "read", file->path) : err;
+    return err == GFS_OK ? context_await(file->context, "read", file->path) : err;
 }
 
 static enum gfs_err check_range(const struct gfs_file *file, uint64_t offset, size_t len_bytes)

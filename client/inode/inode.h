@@ -75,6 +75,7 @@ struct client_session {
     bool is_polling; /* a KEEPALIVE or RECLAIM is in flight */
     bool is_healthy; /* the last of them was a successful KEEPALIVE */
     bool must_reclaim;
+    bool was_in_jeopardy;
     uint32_t releasing; /* the first so many of `released` are in flight */
     uint32_t failures;  /* in a row */
     uint64_t sent_ms;   /* of the KEEPALIVE */

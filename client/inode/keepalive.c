@@ -8,7 +8,8 @@
 #include "notify.h"
 #include "reclaim.h"
 
-/* Parts of the session's timeout. An outage may last what is left after the drift and two polls. */
+/* Parts of the session's timeout. An outage holds I/O back after all but the drift and two polls.
+ */
 #define KEEPALIVE_DRIFT_PART 10U /* by which the master's clock may be faster */
 #define KEEPALIVE_POLL_PART  10U
 #define KEEPALIVE_REPLY_PART 5U /* after which a request is repeated */
@@ -115,7 +116,8 @@ static void send_keepalive(struct client_session *session)
     msg.session = session->id;
     msg.acknowledged = session->acknowledged;
     /* After a failure the lease is short, and a reply is needed at once. */
-    msg.wait_ms = session->is_healthy ? session->timeout_ms / KEEPALIVE_POLL_PART : 0;
+    bool may_wait = session->is_healthy && !session->was_in_jeopardy;
+    msg.wait_ms = may_wait ? session->timeout_ms / KEEPALIVE_POLL_PART : 0;
     session->sent_ms = loop_now_ms();
     session->is_polling = true;
     send_request(session, GFS_MSG_KEEPALIVE, &msg.base, msg.wait_ms, keepalive_done);
@@ -240,6 +242,11 @@ static void pump(struct client_session *session)
         end_session(session);
         return;
     }
+    bool in_jeopardy = session_lease_in_jeopardy(&session->lease);
+    if (in_jeopardy && !session->was_in_jeopardy) {
+        notify_all(session); /* others may get its locks, and change what is cached */
+    }
+    session->was_in_jeopardy = in_jeopardy;
     uint64_t now_ms = loop_now_ms();
     if (now_ms >= session->pause_until_ms) {
         if (!session->is_polling && session->must_reclaim) {
@@ -252,6 +259,7 @@ static void pump(struct client_session *session)
         }
     }
     uint64_t wake_ms = atomic_load(&session->lease.until_ms);
+    wake_ms += in_jeopardy ? session->lease.grace_ms : 0;
     if (session->pause_until_ms > now_ms) {
         wake_ms = MIN(wake_ms, session->pause_until_ms);
     }
@@ -301,6 +309,7 @@ struct client_session *keepalive_start(struct inode_client *client, uint64_t id,
     session->id = id;
     session->timeout_ms = timeout_ms;
     atomic_init(&session->lease.until_ms, lease_end_ms(session, sent_ms));
+    session->lease.grace_ms = client->fs->opts.timeout_ms;
     session->refs = 2; /* the caller's and the timer's */
     session->task.fn = on_task;
     keepalive_wake(session);

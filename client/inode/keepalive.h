@@ -2,7 +2,7 @@
  * keepalive: the life of a session, on the loop's thread. Floor 6.
  *
  * One KEEPALIVE is always in flight. Each reply extends the session's lease from the time at which
- * the request was sent, so the client gives the session up before the master does. A new leader
+ * the request was sent, so the client stops its I/O before the master expires it. A new leader
  * answers RECLAIM, and is sent the open files and locks. Closed handles are released in batches.
  */
 #ifndef CLIENT_INODE_KEEPALIVE_H

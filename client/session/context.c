@@ -10,12 +10,18 @@
 bool session_lease_is_valid(struct session_lease *lease)
 {
     uint64_t until_ms = atomic_load(&lease->until_ms);
-    while (until_ms != 0 && loop_now_ms() >= until_ms) {
+    while (until_ms != 0 && loop_now_ms() >= until_ms + lease->grace_ms) {
         if (atomic_compare_exchange_weak(&lease->until_ms, &until_ms, 0)) {
             return false;
         }
     }
     return until_ms != 0;
+}
+
+bool session_lease_in_jeopardy(struct session_lease *lease)
+{
+    uint64_t until_ms = atomic_load(&lease->until_ms);
+    return until_ms != 0 && loop_now_ms() >= until_ms;
 }
 
 void session_lease_extend(struct session_lease *lease, uint64_t until_ms)
@@ -82,6 +88,19 @@ enum gfs_err context_check(const struct context *context, const char *what, cons
     return failure_set(GFS_ERR_SESSION_EXPIRED,
                        "%s %s: the session has expired; close the file and open it again", what,
                        path);
+}
+
+bool context_in_jeopardy(const struct context *context)
+{
+    return context != NULL && context->lease != NULL && session_lease_in_jeopardy(context->lease);
+}
+
+enum gfs_err context_await(const struct context *context, const char *what, const char *path)
+{
+    while (context_in_jeopardy(context) && !context_has_expired(context)) {
+        clock_sleep_us((uint64_t)SESSION_JEOPARDY_POLL_MS * 1000);
+    }
+    return context_check(context, what, path);
 }
 
 void context_note(const struct context *context, enum gfs_err err)

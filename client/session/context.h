@@ -12,12 +12,20 @@
 #include "context.pb-c.h"
 #include "gfs_inode.h"
 
-/* How long a session is known to be alive. Once a thread has found it expired, it stays so. */
+#define SESSION_JEOPARDY_POLL_MS 20U
+
+/*
+ * How long a session is known to be alive. For grace_ms after that it is in jeopardy, as in Chubby:
+ * the master may or may not have expired it, so file data is neither read nor written. A renewal
+ * ends that. Once a thread has found the session expired, it stays so.
+ */
 struct session_lease {
     _Atomic uint64_t until_ms; /* 0: expired */
+    uint32_t grace_ms;         /* constant */
 };
 
-bool session_lease_is_valid(struct session_lease *lease);
+bool session_lease_is_valid(struct session_lease *lease); /* also in jeopardy */
+bool session_lease_in_jeopardy(struct session_lease *lease);
 void session_lease_extend(struct session_lease *lease, uint64_t until_ms);
 void session_lease_expire(struct session_lease *lease);
 
@@ -37,6 +45,10 @@ uint64_t context_features(const struct context *context);
 bool context_has_expired(const struct context *context);
 /* SESSION_EXPIRED, with the error text, or GFS_OK. */
 enum gfs_err context_check(const struct context *context, const char *what,
+                           const char *path) GFS_MUST_CHECK;
+bool context_in_jeopardy(const struct context *context);
+/* context_check, after waiting while the session is in jeopardy. User threads only. */
+enum gfs_err context_await(const struct context *context, const char *what,
                            const char *path) GFS_MUST_CHECK;
 /* Takes note of a request's result. */
 void context_note(const struct context *context, enum gfs_err err);

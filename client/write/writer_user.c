@@ -61,12 +61,19 @@ static void writer_post(struct writer *writer)
 static void writer_pump(struct writer *writer)
 {
     struct write_effect effect;
+    bool is_held = !writer->abandoned && writer->window.mutations != NULL &&
+                   context_in_jeopardy(writer->context);
     if (!writer->abandoned && writer->window.err == GFS_OK &&
         context_has_expired(writer->context)) {
         writer->window.err = GFS_ERR_SESSION_EXPIRED;
         writer->detail[0] = '\0';
     }
-    while (!writer->abandoned && write_window_next(&writer->window, loop_now_ms(), &effect)) {
+    if (is_held) {
+        writer->window.wake_ms =
+            writer->window.err == GFS_OK ? loop_now_ms() + SESSION_JEOPARDY_POLL_MS : 0;
+    }
+    while (!is_held && !writer->abandoned &&
+           write_window_next(&writer->window, loop_now_ms(), &effect)) {
         switch (effect.kind) {
         case WRITE_EFFECT_LEASE:
             writer_send_lease(writer, effect.chunk);

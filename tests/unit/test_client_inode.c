@@ -522,13 +522,26 @@ static void a_cancelled_wait_does_not_wait_for_its_poll(void **state)
     OK(gfs_close(file));
 }
 
-static void a_session_without_renewal_is_given_up(void **state)
+static void a_session_in_jeopardy_holds_writes_until_it_is_renewed(void **state)
 {
-    LOCKED(world.timeout_ms = 50; world.answers_keepalive = false);
     OK(gfs_watch(fake.fs, on_invalidation, NULL));
-    enum gfs_err err = gfs_stat_at(fake.fs, 0, "/f", NULL, NULL);
-    assert_true(err == GFS_OK || err == GFS_ERR_SESSION_EXPIRED);
-    WAIT_FOR(world.notices_of_all >= 1);
+    struct gfs_file *file = open_file(READ_WRITE);
+    struct rpc_request *poll = take_poll();
+    struct client_session *session = descriptor_of(file)->handle->session;
+    LOCKED(world.answers_keepalive = false; world.holds = GFS_MSG_LEASE);
+    atomic_store(&session->lease.until_ms, loop_now_ms());
+    OK(gfs_write(file, "unsynced", 8));
+    OK(gfs_fsync(file, &async));
+    int keepalives = (int)seen(GFS_MSG_KEEPALIVE);
+    rpc_reply_error(poll, GFS_ERR_STARTING, 0, NULL);
+    WAIT_FOR((int)world.seen[GFS_MSG_KEEPALIVE] >= keepalives + 3 && world.notices_of_all >= 1);
+    assert_int_equal(seen(GFS_MSG_LEASE), 0);
+    LOCKED(world.answers_keepalive = true);
+    WAIT_FOR(world.held_count == 1);
+    assert_int_equal(gfs_session_id(fake.fs), 1);
+    LOCKED(answer_held(GFS_ERR_QUOTA));
+    WAIT_FOR(world.completed == 1);
+    gfs_abandon(file);
 }
 
 static void files_of_an_expired_session_fail_for_good(void **state)
@@ -538,7 +551,11 @@ static void files_of_an_expired_session_fail_for_good(void **state)
     struct gfs_file *file = open_file(READ_WRITE);
     OK(gfs_write(file, "unsynced", 8));
     struct rpc_request *poll = take_poll();
-    atomic_store(&descriptor_of(file)->handle->session->lease.until_ms, loop_now_ms());
+    struct client_session *session = descriptor_of(file)->handle->session;
+    pthread_mutex_lock(&session->client->lock);
+    session->lease.grace_ms = 0;
+    atomic_store(&session->lease.until_ms, loop_now_ms());
+    pthread_mutex_unlock(&session->client->lock);
     assert_int_equal(gfs_pread(file, 0, &byte, 1, &got_bytes), GFS_ERR_SESSION_EXPIRED);
     const Gfs__KeepaliveReply late = GFS__KEEPALIVE_REPLY__INIT;
     rpc_reply(poll, &late.base, NULL);
@@ -574,7 +591,7 @@ int main(void)
         TEST(replies_that_a_reclaim_has_missed_are_asked_again),
         TEST(a_late_release_keeps_the_owners_newer_lock),
         TEST(a_cancelled_wait_does_not_wait_for_its_poll),
-        TEST(a_session_without_renewal_is_given_up),
+        TEST(a_session_in_jeopardy_holds_writes_until_it_is_renewed),
         TEST(files_of_an_expired_session_fail_for_good),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
