@@ -34,6 +34,9 @@ struct gfs_caller {
 enum gfs_call_flags {
     GFS_CALL_FOLLOW = 1,      /* also follow a symbolic link in the last component */
     GFS_CALL_NO_SYMLINKS = 2, /* follow none at all */
+    /* For the attributes of the inode `base`: if it is refused, the call is repeated with a file
+     * that this client has open for the same caller; for gfs_stat_at, for any caller. */
+    GFS_CALL_OPEN_FILES = 4,
 };
 
 #define GFS_ASYNC_CALLS_MAX 1024U /* in flight for one struct gfs */

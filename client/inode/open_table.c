@@ -120,6 +120,23 @@ static struct handle *handle_ref(struct handle *handle)
     return handle;
 }
 
+struct handle *handle_find(struct client_session *session, uint64_t inode,
+                           const Gfs__Caller *caller)
+{
+    struct open_inode *open;
+    pthread_mutex_lock(&session->client->lock);
+    HASH_FIND(hh, session->inodes, &inode, sizeof(inode), open);
+    struct handle *handle = open != NULL ? open->handles : NULL;
+    while (handle != NULL && caller != NULL && handle->context.caller.uid != caller->uid) {
+        handle = handle->next;
+    }
+    if (handle != NULL) {
+        handle_ref(handle);
+    }
+    pthread_mutex_unlock(&session->client->lock);
+    return handle;
+}
+
 /* It has a writer from the start, since a later descriptor may need one. */
 static enum gfs_err cache_add(struct handle *handle, const struct file_cache_args *args)
 {

@@ -8,6 +8,10 @@
 
 /* A handle with a new number, for OPEN or CREATE. NULL: out of memory. */
 struct handle *handle_new(struct client_session *session, const Gfs__Caller *caller, int flags);
+/* A reference to an open handle of the inode, with the caller's uid unless that is NULL. NULL:
+ * there is none. */
+struct handle *handle_find(struct client_session *session, uint64_t inode,
+                           const Gfs__Caller *caller);
 /* With the last reference it is released at the master. NULL is fine. */
 void handle_unref(struct handle *handle);
 uint64_t open_table_reclaims(struct client_session *session);

@@ -9,6 +9,7 @@
 
 #include "client.h"
 #include "keepalive.h"
+#include "open_table.h"
 
 #define OPERATION_SESSIONS_MAX 3U  /* that may expire under one call */
 #define OPERATION_SHOWN_BYTES  400 /* of a path in an error text */
@@ -80,6 +81,9 @@ ProtobufCBinaryData operation_path(struct operation *op, uint64_t base, const ch
     const struct gfs_file *file = op->options.file;
     if (is_first && file != NULL && (file->inode != base || path[0] != '\0')) {
         operation_refuse(op, GFS_ERR_INVAL, "with call->file, give its inode and an empty path");
+    }
+    if (is_first && path[0] == '\0') {
+        op->inode = base;
     }
     return operation_bytes(op, path, strlen(path));
 }
@@ -174,7 +178,7 @@ static void check_options(struct operation *op)
 {
     const struct gfs_call *options = &op->options;
     const uint32_t follow_flags = GFS_CALL_FOLLOW | GFS_CALL_NO_SYMLINKS;
-    operation_check_flags(op, options->flags, follow_flags);
+    operation_check_flags(op, options->flags, follow_flags | GFS_CALL_OPEN_FILES);
     if ((options->flags & follow_flags) == follow_flags) {
         operation_refuse(op, GFS_ERR_INVAL, "FOLLOW and NO_SYMLINKS exclude each other");
     }
@@ -251,6 +255,11 @@ enum gfs_err operation_no_memory(void)
 
 static void drop_session(struct operation *op)
 {
+    if (op->borrowed != NULL) {
+        handle_unref(op->borrowed);
+        op->borrowed = NULL;
+        op->context.msg.handle = 0;
+    }
     if (op->session != NULL) {
         pthread_mutex_lock(&op->client->lock);
         keepalive_unref(op->session);
@@ -311,10 +320,33 @@ static enum gfs_err prepare(struct operation *op, bool has_session)
     return err;
 }
 
+/* An open file stands for the search permission above it, and outlives its names. */
+static bool borrow_handle(struct operation *op, enum gfs_err err)
+{
+    enum gfs_msg type = op->call.type;
+    bool is_refused = err == GFS_ERR_ACCESS || err == GFS_ERR_STALE_HANDLE;
+    bool is_attrs = type == GFS_MSG_LOOKUP || type == GFS_MSG_SETATTR || type == GFS_MSG_GETXATTR ||
+                    type == GFS_MSG_SETXATTR;
+    if (!is_refused || !is_attrs || !(op->options.flags & GFS_CALL_OPEN_FILES) ||
+        op->session == NULL || op->context.msg.handle != 0) {
+        return false;
+    }
+    /* A truncation ends with a LOOKUP too, but not with one that only reads. */
+    bool is_stat = type == GFS_MSG_LOOKUP && op->call.reads;
+    op->borrowed = handle_find(op->session, op->inode, is_stat ? NULL : op->context.msg.caller);
+    if (op->borrowed != NULL) {
+        op->context.msg.handle = op->borrowed->context.msg.handle;
+    }
+    return op->borrowed != NULL;
+}
+
 /* The result, unless op->repeats is set. */
 static enum gfs_err conclude(struct operation *op, enum gfs_err err)
 {
-    op->repeats = false;
+    op->repeats = borrow_handle(op, err);
+    if (op->repeats) {
+        return err;
+    }
     if (op->after != NULL) {
         err = op->after(op, err);
     }

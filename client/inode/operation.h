@@ -61,6 +61,8 @@ struct operation {
     sem_t resumed;
     struct loop_task pause_task;
     struct loop_timer pause_timer;
+    uint64_t inode;          /* that an empty path names; 0: none */
+    struct handle *borrowed; /* see GFS_CALL_OPEN_FILES */
     uint32_t flags;
     uint32_t sessions; /* used so far */
 };

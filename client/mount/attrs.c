@@ -62,8 +62,18 @@ static void on_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
     struct gfs_inode_attr attr = REQUEST_ATTR_INIT;
     request_init(&request, req, ino);
     request.call.file = info != NULL ? handlers_file(info) : NULL;
-    enum gfs_err err = gfs_setattr_at(request.fs, request.inode, "", &wanted, fields_to_set(to_set),
-                                      &attr, &request.call);
+    uint32_t which = fields_to_set(to_set);
+    enum gfs_err err = GFS_OK;
+    /* With a size, the mode clears setuid bits. A writer may do that only while they are set, and
+     * the truncation clears them too. */
+    if ((which & GFS_SET_SIZE) && (which & GFS_SET_MODE)) {
+        err = gfs_setattr_at(request.fs, request.inode, "", &wanted, GFS_SET_MODE, NULL,
+                             &request.call);
+        which &= ~(uint32_t)GFS_SET_MODE;
+    }
+    if (err == GFS_OK) {
+        err = gfs_setattr_at(request.fs, request.inode, "", &wanted, which, &attr, &request.call);
+    }
     struct cache *cache = request.mount->cache;
     request_reply_attr(&request, err, &attr);
     cache_inode_changed(cache, request.inode);
@@ -184,16 +194,18 @@ static void on_statfs(fuse_req_t req, fuse_ino_t ino)
 {
     const struct mount *mount = fuse_req_userdata(req);
     struct gfs_statfs cluster;
-    struct gfs_policy *policy;
+    struct gfs_policy *policy = NULL;
     enum gfs_err err = gfs_statfs(mount->fs, &cluster);
     if (err == GFS_OK) {
         err = gfs_policy_get(mount->fs, mount->options.subdir, &policy);
+        /* Without the policy, the space of the whole cluster is shown. */
+        err = err == GFS_ERR_ACCESS || err == GFS_ERR_NOT_FOUND ? GFS_OK : err;
     }
     if (err != GFS_OK) {
         request_reply(req, err);
         return;
     }
-    struct statvfs st = to_statvfs(&cluster, policy);
+    struct statvfs st = to_statvfs(&cluster, policy != NULL ? policy : &(struct gfs_policy){0});
     gfs_free(policy);
     fuse_reply_statfs(req, &st);
 }

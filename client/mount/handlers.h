@@ -5,6 +5,7 @@
 #include "request.h"
 
 void names_add_handlers(struct fuse_lowlevel_ops *ops);
+void access_add_handlers(struct fuse_lowlevel_ops *ops);
 void attrs_add_handlers(struct fuse_lowlevel_ops *ops);
 void dirs_add_handlers(struct fuse_lowlevel_ops *ops);
 void files_add_handlers(struct fuse_lowlevel_ops *ops);

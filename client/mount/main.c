@@ -12,6 +12,7 @@
 #include "handlers.h"
 #include "invalidate.h"
 #include "monitor.h"
+#include "watchdog.h"
 
 #define THREADS_MAX     64U
 #define BACKGROUND_MAX  48U /* reads ahead and writes back; fewer than the threads */
@@ -50,19 +51,39 @@ static bool check_machine(const char *mountpoint)
     return code == 0;
 }
 
+/* Only a gateway's credential may name a caller. Logs its failure. */
+static bool find_root(struct mount *mount, struct gfs_inode_attr *ret_root)
+{
+    const struct options *options = &mount->options;
+    const struct gfs_caller root_user = {.struct_size = sizeof(root_user)};
+    struct gfs_call call = {.struct_size = sizeof(call), .flags = GFS_CALL_FOLLOW};
+    call.caller = options->allow_other ? &root_user : NULL;
+    enum gfs_err err = gfs_stat_at(mount->fs, 0, options->subdir, ret_root, &call);
+    call.caller = NULL;
+    if (err == GFS_ERR_ACCESS && options->allow_other &&
+        gfs_stat_at(mount->fs, 0, options->subdir, NULL, &call) == GFS_OK) {
+        log_plain("gfs-mount: allow_other needs a credential that may act for other users, and "
+                  "that of %s may not; issue one with --role gateway --caller-uids",
+                  mount->identity.name);
+    } else if (err != GFS_OK) {
+        log_plain("gfs-mount: %s", gfs_last_error());
+    }
+    return err == GFS_OK;
+}
+
 static bool connect_cluster(struct mount *mount)
 {
     const struct options *options = &mount->options;
     const struct gfs_options library = {.timeout_ms = options->timeout_ms,
                                         .credential = options->credential,
                                         .at_ms = options->at_ms};
-    const struct gfs_call follow = {.struct_size = sizeof(follow), .flags = GFS_CALL_FOLLOW};
-    struct gfs_identity identity;
     struct gfs_inode_attr root = REQUEST_ATTR_INIT;
     if (gfs_connect(options->master, &library, &mount->fs) != GFS_OK ||
-        gfs_whoami(mount->fs, &identity) != GFS_OK ||
-        gfs_stat_at(mount->fs, 0, options->subdir, &root, &follow) != GFS_OK) {
+        gfs_whoami(mount->fs, &mount->identity) != GFS_OK) {
         log_plain("gfs-mount: %s", gfs_last_error());
+        return false;
+    }
+    if (!find_root(mount, &root)) {
         return false;
     }
     if (!S_ISDIR(root.mode)) {
@@ -70,8 +91,8 @@ static bool connect_cluster(struct mount *mount)
         return false;
     }
     /* On a personal mount with a credential, local ids say nothing about permissions. */
-    mount->has_credential = identity.is_proven;
-    mount->acts_for_callers = options->allow_other || !identity.is_proven;
+    mount->has_credential = mount->identity.is_proven;
+    mount->acts_for_callers = options->allow_other || !mount->identity.is_proven;
     mount->kernel_checks = mount->acts_for_callers;
     mount->root = root.inode;
     mount->cache = cache_new(root.inode, NAMES_MAX);
@@ -102,6 +123,7 @@ static bool attach(struct mount *mount)
 {
     struct fuse_lowlevel_ops ops = {.init = on_init};
     names_add_handlers(&ops);
+    access_add_handlers(&ops);
     attrs_add_handlers(&ops);
     dirs_add_handlers(&ops);
     files_add_handlers(&ops);
@@ -145,6 +167,9 @@ static bool serve(struct mount *mount, int ready_fd)
         log_plain("gfs-mount: cannot start a thread");
         return false;
     }
+    if (!watchdog_start(mount)) {
+        return false;
+    }
     struct fuse_loop_config *config = fuse_loop_cfg_create();
     bool served = config != NULL && (ready_fd < 0 || background_detach(ready_fd));
     if (served && ready_fd >= 0) {
@@ -156,6 +181,7 @@ static bool serve(struct mount *mount, int ready_fd)
         served = fuse_session_loop_mt(mount->session, config) >= 0;
     }
     fuse_loop_cfg_destroy(config);
+    watchdog_stop();
     return served;
 }
 

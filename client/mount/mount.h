@@ -27,6 +27,7 @@ struct mount {
     struct cache *cache;
     struct handle_table *handles;
     struct drain *drain;
+    struct gfs_identity identity;
     uint64_t root;         /* the inode of the mounted directory */
     bool has_credential;   /* the master checks permissions */
     bool kernel_checks;    /* the kernel checks permissions */

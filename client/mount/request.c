@@ -35,8 +35,8 @@ void request_init(struct request *ret_request, fuse_req_t req, fuse_ino_t ino)
     ret_request->fs = mount->fs;
     ret_request->inode = mount_swap_root(mount, ino);
     ret_request->ticket = cache_ticket(mount->cache);
-    ret_request->call =
-        (struct gfs_call){.struct_size = sizeof(struct gfs_call), .flags = GFS_CALL_NO_SYMLINKS};
+    ret_request->call = (struct gfs_call){.struct_size = sizeof(struct gfs_call),
+                                          .flags = GFS_CALL_NO_SYMLINKS | GFS_CALL_OPEN_FILES};
     if (mount->acts_for_callers) {
         identify_caller(ret_request);
     }

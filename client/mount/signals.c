@@ -1,0 +1,62 @@
+#include "signals.h"
+
+#include <signal.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define PROC_FILE_BYTES  16384U
+#define STAT_FLAGS_FIELD 7      /* counted from the end of the name */
+#define STAT_SIGNALED    0x400U /* the kernel's PF_SIGNALED */
+
+#define BIT(signo) (1ULL << ((signo)-1))
+#define ENDING     (BIT(SIGHUP) | BIT(SIGINT) | BIT(SIGQUIT) | BIT(SIGTERM))
+#define ROUTINE                                                                                \
+    (BIT(SIGCHLD) | BIT(SIGURG) | BIT(SIGWINCH) | BIT(SIGCONT) | BIT(SIGSTOP) | BIT(SIGTSTP) | \
+     BIT(SIGTTIN) | BIT(SIGTTOU) | BIT(SIGPROF) | BIT(SIGVTALRM))
+
+static void read_proc(uint32_t tid, const char *name, char ret_text[PROC_FILE_BYTES])
+{
+    char path[64];
+    snprintf(path, sizeof(path), "/proc/%u/task/%u/%s", tid, tid, name);
+    FILE *file = fopen(path, "re");
+    size_t len_bytes = 0;
+    if (file != NULL) {
+        len_bytes = fread(ret_text, 1, PROC_FILE_BYTES - 1, file);
+        fclose(file);
+    }
+    ret_text[len_bytes] = '\0';
+}
+
+static uint64_t mask_of(const char *status, const char *label)
+{
+    const char *line = strstr(status, label);
+    return line != NULL ? strtoull(line + strlen(label), NULL, 16) : 0;
+}
+
+/* A killed process closes its files after it has taken the signal. */
+static bool was_killed(const char *stat)
+{
+    const char *at = strrchr(stat, ')');
+    for (int i = 0; i < STAT_FLAGS_FIELD && at != NULL; i++) {
+        at = strchr(at + 1, ' ');
+    }
+    return at != NULL && (strtoul(at, NULL, 10) & STAT_SIGNALED) != 0;
+}
+
+enum signals_kind signals_of_thread(uint32_t tid)
+{
+    char text[PROC_FILE_BYTES];
+    read_proc(tid, "stat", text);
+    if (was_killed(text)) {
+        return SIGNALS_ENDING;
+    }
+    read_proc(tid, "status", text);
+    uint64_t pending = mask_of(text, "\nSigPnd:") | mask_of(text, "\nShdPnd:");
+    pending &= ~(mask_of(text, "\nSigBlk:") | mask_of(text, "\nSigIgn:") | ROUTINE);
+    if ((pending & (ENDING | ~mask_of(text, "\nSigCgt:"))) != 0) {
+        return SIGNALS_ENDING;
+    }
+    return pending != 0 ? SIGNALS_HANDLED : SIGNALS_NONE;
+}

@@ -1,0 +1,137 @@
+"""gfs-mount with credentials: personal mounts, and shared ones that act for each calling user."""
+
+import os
+import stat
+import subprocess
+
+import pytest
+
+from authority import credentials
+from daemon import BIN
+from mounts import is_mounted, read, write
+from patient import patient_daemons  # noqa: F401
+from waiting import SLOW
+
+pytestmark = [pytest.mark.timing, pytest.mark.fuse]
+
+ANN, BOB, STAFF, NOBODY = 1000, 1001, 1500, 65534
+LIMITS = ("--caller-uids", "1000-1999", "--directory", "/srv/home")
+
+
+@pytest.fixture
+def home(authority, make_cluster):
+    options = credentials(authority)
+    options["master_options"] += ["--min-replicas", "1", "--session-timeout-ms", "600000"]
+    cluster = make_cluster(servers=1, **options)
+    cluster.ok("mkdir", "-p", "/srv/home")
+    cluster.ok("chmod", "1777", "/srv/home")
+    return cluster
+
+
+@pytest.fixture
+def share(home, authority, make_mount):
+    def make(*options):
+        credential = authority.issue("gateway", "web", *LIMITS, *options)
+        return make_mount(home, "--credential", credential, "-o", "allow_other", "gfs:/srv/home")
+    return make
+
+
+def shell(mount, uid, script, groups=()):
+    return subprocess.run(["sh", "-ec", f"cd {mount.path}; umask 022; {script}"], user=uid,
+                          group=uid, extra_groups=list(groups), env={"PATH": os.defpath},
+                          capture_output=True, text=True, timeout=60 * SLOW)
+
+
+def ok(*args, **options):
+    done = shell(*args, **options)
+    assert done.returncode == 0, done
+    return done.stdout.strip()
+
+
+def refused(*args, **options):
+    done = shell(*args, **options)
+    return "Permission denied" in done.stderr or "Operation not permitted" in done.stderr
+
+
+@pytest.mark.root
+def test_each_user_has_their_own_permissions_whatever_is_cached(share):
+    mount = share()
+    ok(mount, ANN, "mkdir -m 700 d; echo secret >d/f; echo mine >f; chmod 640 f; "
+       f"chgrp {STAFF} f; cat d/f f; ls -l d", [STAFF])
+    assert ok(mount, BOB, "stat -c '%u %g %a' f") == f"{ANN} {STAFF} 640"
+    for script in ("cat f", "cat d/f", "stat d/f", "stat d/missing", "ls d", "cd d || cat f",
+                   "chmod 666 f", "rm -f f", "mv f g", "echo more >>f"):
+        assert refused(mount, BOB, script), script
+    assert ok(mount, BOB, "test -r f; test ! -w f; cat f", [STAFF]) == "mine"
+    # Root passes the kernel's checks, and is nobody to the master.
+    for script in ("cat f", "cat d/f", "ls d", "chmod 666 f", "chown 0 f", "truncate -s 0 f"):
+        assert refused(mount, 0, script), script
+    assert ok(mount, 0, "touch r; stat -c %u r") == str(NOBODY)
+    assert refused(mount, 2000, "touch outside-the-range")
+    assert int(ok(mount, BOB, "stat -f -c %b .")) > 0
+
+
+@pytest.mark.root
+def test_acls_and_setuid_bits(share):
+    mount = share()
+    ok(mount, ANN, f"mkdir d; setfacl -m d:u:{BOB}:rw,d:o::- d; echo a >d/f; echo b >g; "
+       f"setfacl -m u:{BOB}:- g; echo c >s; chmod 6777 s; cp s t; chmod 6777 t")
+    assert ok(mount, BOB, "echo b >>d/f; cat d/f") == "a\nb"
+    assert refused(mount, BOB + 1, "cat d/f") and refused(mount, BOB, "cat g")
+    ok(mount, ANN, "setfacl -b g; chmod 600 d/f")
+    assert ok(mount, BOB, "cat g") == "b" and refused(mount, BOB, "cat d/f")
+    assert ok(mount, BOB, "echo more >>s; : >t; stat -c %a s t") == "777\n777"
+
+
+@pytest.mark.root
+def test_an_open_file_outlives_its_name_and_its_permissions(share):
+    mount = share()
+    use = "echo data >&3; chmod 604 /dev/fd/3; stat -L --cached=never -c '%s %a %h' /dev/fd/3"
+    assert ok(mount, ANN, f"exec 3>f; rm f; {use}") == "5 604 0"
+    assert ok(mount, ANN, f"mkdir d; exec 3>d/f; chmod 0 d/f d; {use}") == "5 604 1"
+
+
+@pytest.mark.root
+def test_root_can_keep_its_power(share):
+    mount = share("--no-root-squash")
+    ok(mount, ANN, "echo mine >f; chmod 600 f")
+    assert ok(mount, 0, f"chown {BOB} f; cat f") == "mine"
+    assert refused(mount, ANN, "cat f")
+
+
+def test_a_personal_mount_acts_as_its_user(home, authority, make_mount):
+    bob = authority.user("bob", "--uid", str(BOB), "--gids", f"{BOB},{STAFF}")
+    for name, mode in (("closed", "600"), ("group", "640"), ("acl", "600"), ("setuid", "4777")):
+        home.put_bytes(b"data", f"/srv/home/{name}")
+        home.ok("chown", f"{ANN}:{STAFF}", f"/srv/home/{name}")
+        home.ok("chmod", mode, f"/srv/home/{name}")
+    home.ok("setfacl", f"u:{BOB}:rw", "/srv/home/acl")
+    mount = make_mount(home, "--credential", bob, "gfs:/srv/home")
+    write(mount / "own", b"data")
+    os.chmod(mount / "own", 0o500)
+    assert os.stat(mount / "own").st_uid == BOB
+    rights = {name: [os.access(mount / name, right) for right in (os.R_OK, os.W_OK, os.X_OK)]
+              for name in ("closed", "group", "acl", "own")}
+    assert rights == {"closed": [False, False, False], "group": [True, False, False],
+                      "acl": [True, True, False], "own": [True, False, True]}
+    assert read(mount / "group") == b"data"
+    for action in (read, os.unlink, lambda path: os.chmod(path, 0o666)):
+        with pytest.raises(PermissionError):
+            action(mount / "closed")
+    with open(mount / "setuid", "r+b") as file:
+        file.write(b"x")
+    assert stat.S_IMODE(os.stat(mount / "setuid").st_mode) == 0o777
+    with open(mount / "gone", "wb") as file:
+        os.unlink(mount / "gone")
+        os.fchmod(file.fileno(), 0o600)
+        assert os.fstat(file.fileno()).st_nlink == 0
+    assert os.statvfs(mount.path).f_blocks > 0
+
+
+def test_allow_other_with_a_users_credential_gets_one_line(home, folder):
+    path = os.path.join(folder, "mount")
+    os.mkdir(path)
+    argv = [os.path.join(BIN, "gfs-mount"), "--master", home.master.addr, "-o", "allow_other", path]
+    done = subprocess.run(argv, capture_output=True, text=True, timeout=60 * SLOW)
+    assert (done.returncode, done.stderr.count("\n")) == (1, 1), done
+    assert "--caller-uids" in done.stderr and not is_mounted(path)
