@@ -10,7 +10,7 @@
 /* The last question to the default cluster: most command lines stay within one mount. */
 struct probe {
     char point[PATH_MAX];
-    bool is_lacking;
+    enum connect_presence presence;
 };
 
 static bool is_one_of(const struct ctl *ctl, const char *const *names)
@@ -37,9 +37,9 @@ static bool cluster_lacks(const struct ctl *ctl, struct probe *probe, const char
 {
     if (strcmp(probe->point, point) != 0) {
         snprintf(probe->point, sizeof probe->point, "%s", point);
-        probe->is_lacking = connect_lacks(ctl, point, strcmp(ctl->command->name, "undelete") == 0);
+        probe->presence = connect_find(ctl, point, strcmp(ctl->command->name, "undelete") == 0);
     }
-    return probe->is_lacking;
+    return probe->presence != CONNECT_MAY_EXIST;
 }
 
 /* `below` is "" or begins with a slash. The end of the operand matters to commands, and is kept. */
@@ -70,7 +70,8 @@ static bool translate(const struct ctl *ctl, const char *cwd, struct probe *prob
     if (mounts_find(local, &entry) && (!is_absolute || cluster_lacks(ctl, probe, entry.point))) {
         const char *below = local + (entry.point[1] != '\0' ? strlen(entry.point) : 0);
         path->url = make_url(entry.url, below, text);
-        is_needed = !is_absolute || !tolerates_absence(ctl, path, *below == '\0');
+        is_needed = !is_absolute || probe->presence == CONNECT_NO_CLUSTER ||
+                    !tolerates_absence(ctl, path, *below == '\0');
     }
     free(local);
     return is_needed;

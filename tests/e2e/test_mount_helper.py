@@ -36,8 +36,8 @@ status() { "$@" || echo "status $?"; }
 """
 
 
-def in_private_machine(cluster, folder, script):
-    env = dict(os.environ, GFS_MOUNT=GFS_MOUNT, ADDR=cluster.master.addr, HERE=folder)
+def in_private_machine(addr, folder, script):
+    env = dict(os.environ, GFS_MOUNT=GFS_MOUNT, ADDR=addr, HERE=folder)
     done = subprocess.run(["unshare", "--mount", "sh", "-ec", PRIVATE_MACHINE + script], cwd=folder,
                           env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                           timeout=120 * SLOW)
@@ -55,7 +55,7 @@ def test_fstab_mounts_once_and_logs_to_syslog(cluster, folder):
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as syslog:
         syslog.bind(folder + "/syslog")
         syslog.settimeout(60 * SLOW)
-        said = in_private_machine(cluster, folder, """
+        said = in_private_machine(cluster.master.addr, folder, """
             mount --fstab fstab -a
             mount --fstab fstab -a
             cat m/f
@@ -71,7 +71,7 @@ def test_fstab_mounts_once_and_logs_to_syslog(cluster, folder):
 
 @pytest.mark.root
 def test_the_helper_has_the_flags_and_statuses_of_mount(cluster, folder):
-    said = in_private_machine(cluster, folder, """
+    said = in_private_machine(cluster.master.addr, folder, """
         try() { status mount -t gfs -o connect_timeout=2m "$@" 2>>errors; }
         try "gfs://$ADDR/missing" m
         try -o colour "gfs://$ADDR/" m
@@ -87,7 +87,7 @@ def test_an_ordinary_user_mounts_through_fusermount(cluster, folder):
     cluster.ok("chmod", "777", "/")
     if os.environ.get("GFS_CREDENTIAL"):
         shutil.copy(os.environ["GFS_CREDENTIAL"], folder + "/credential")
-    said = in_private_machine(cluster, folder, """
+    said = in_private_machine(cluster.master.addr, folder, """
         cp "$GFS_MOUNT" /run
         if [ -e credential ]; then cp credential /run; export GFS_CREDENTIAL=/run/credential; fi
         cd /run
@@ -101,6 +101,31 @@ def test_an_ordinary_user_mounts_through_fusermount(cluster, folder):
     assert said == ["user_id=65534"]
     assert cluster.get_bytes("/f") == b"mine\n"
     wait_until(lambda: cluster.json("sessions") == [], "the daemon has ended")
+
+
+@pytest.mark.root
+def test_an_ordinary_user_can_write_to_the_mount_of_serve(folder, no_credentials):
+    """In a network of its own, where there is no default cluster."""
+    said = in_private_machine("", folder, """
+        mkdir -m 777 user
+        cp "${GFS_MOUNT%-mount}ctl" "$GFS_MOUNT" "${GFS_MOUNT%-mount}-master" \\
+            "${GFS_MOUNT%-mount}-chunkserver" user
+        mkdir /run/user
+        mount --bind user /run/user
+        cd /run/user
+        mkfifo -m 666 output
+        unshare --net --pid --fork --kill-child --mount-proc sh -ec '
+            ip link set lo up
+            exec setpriv --reuid 65534 --regid 65534 --clear-groups env -u GFS_MASTER \\
+                HOME=/run/user XDG_CONFIG_HOME=/run/user sh -ec "$0"' '
+            ./gfsctl --json serve --listen 127.0.0.1:0 --servers 1 --mount m data >output &
+            read -r ready <output
+            mkdir m/mine
+            ./gfsctl mkdir -p /run/user/m/a/b
+            ./gfsctl ls /run/user/m
+            kill $!
+            wait $!'""")
+    assert said == ["a", "mine"]
 
 
 def test_a_silent_master_fails_the_start_in_one_line(folder):

@@ -165,13 +165,13 @@ static bool trash_lacks(struct gfs *fs, const char *path)
     return err == GFS_ERR_NOT_FOUND;
 }
 
-bool connect_lacks(const struct ctl *ctl, const char *path, bool or_trash)
+enum connect_presence connect_find(const struct ctl *ctl, const char *path, bool or_trash)
 {
     struct profile profile;
     struct gfs *fs = NULL;
     struct gfs_attr attr;
     if (profile_load(ctl->cluster, &profile) != CTL_OK) {
-        return false;
+        return CONNECT_MAY_EXIST;
     }
     const char *master = default_master(ctl, &profile);
     const struct gfs_options opts = connect_options(ctl, &profile);
@@ -187,10 +187,14 @@ bool connect_lacks(const struct ctl *ctl, const char *path, bool or_trash)
     if (err != GFS_ERR_CONN) {
         err = gfs_connect(master, &opts, &fs);
     }
-    bool lacks = err == GFS_OK ? gfs_stat(fs, path, &attr) == GFS_ERR_NOT_FOUND &&
-                                     (!or_trash || trash_lacks(fs, path))
-                               : err == GFS_ERR_CONN && !is_configured;
+    enum connect_presence presence = CONNECT_MAY_EXIST;
+    if (err == GFS_ERR_CONN && !is_configured) {
+        presence = CONNECT_NO_CLUSTER;
+    } else if (err == GFS_OK && gfs_stat(fs, path, &attr) == GFS_ERR_NOT_FOUND &&
+               (!or_trash || trash_lacks(fs, path))) {
+        presence = CONNECT_NO_PATH;
+    }
     gfs_disconnect(fs);
     profile_release(&profile);
-    return lacks;
+    return presence;
 }

@@ -13,9 +13,13 @@ bool connect_is_same_cluster(const char *masters, const char *others);
 bool connect_is_silence(enum gfs_err err);
 /* Probes whether a master answers; takes a few seconds at most, whatever the timeout of ctl->fs. */
 bool connect_answers(const struct ctl *ctl);
-/* Whether the default cluster certainly has nothing at this path, nor in its trash if `or_trash`.
- * Also true if no master is configured and none runs on this machine. */
-bool connect_lacks(const struct ctl *ctl, const char *path, bool or_trash);
+enum connect_presence {
+    CONNECT_MAY_EXIST,
+    CONNECT_NO_PATH,
+    CONNECT_NO_CLUSTER, /* no master is configured, and none runs on this machine */
+};
+/* Asks the default cluster for this path, and with `or_trash` also its trash. */
+enum connect_presence connect_find(const struct ctl *ctl, const char *path, bool or_trash);
 /* A line on stderr if the credential of ctl->fs expires soon. */
 void connect_warn_of_end(const struct ctl *ctl);
 

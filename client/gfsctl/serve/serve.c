@@ -269,6 +269,18 @@ static enum ctl_exit wait_until_ready(struct serve *serve)
     return result;
 }
 
+/* Without credentials the master ignores owners, but on a mount the kernel does not. */
+static void take_root(const struct serve *serve, struct gfs *fs)
+{
+    struct gfs_attr root;
+    uint64_t changed;
+    if (geteuid() != 0 && gfs_stat(fs, "/", &root) == GFS_OK && root.uid == 0 &&
+        gfs_set_owner(fs, "/", geteuid(), getegid(), false, &changed) != GFS_OK) {
+        ctl_fail(serve->ctl, "warning: you may not be able to write to the mount: %s",
+                 gfs_last_error());
+    }
+}
+
 static enum ctl_exit start_mount(struct serve *serve)
 {
     if (serve->ctl->mount == NULL) {
@@ -276,6 +288,9 @@ static enum ctl_exit start_mount(struct serve *serve)
     }
     struct gfs *fs = try_connect(serve);
     bool is_open = fs != NULL && gfs_credential_end_ms(fs) == 0;
+    if (is_open) {
+        take_root(serve, fs);
+    }
     gfs_disconnect(fs);
     return served_mount_start(&serve->mount, serve->ctl, serve->masters,
                               is_open || serve->master.config[0] == '\0' ? ""
