@@ -206,7 +206,8 @@ struct gfs_new_file {
     uint32_t goal; /* this and the next two: as in struct gfs_create_options */
     uint32_t chunk_size_bytes;
     uint64_t expected_bytes;
-    bool parents; /* with ATOMIC: missing directories are made when it is published */
+    bool parents;     /* with ATOMIC: missing directories are made when it is published */
+    bool first_chunk; /* it will be written from its start: the first lease comes with the file */
 };
 
 /*
@@ -342,6 +343,7 @@ struct gfs_invalidation {
     uint64_t inode;   /* its attributes; 0: everything that was ever cached */
     const char *name; /* also this entry of the directory; NULL: none */
     bool data;        /* also its contents, or all its entries */
+    bool no_xattrs;   /* it had no extended attributes when this was sent; false: not known */
 };
 /*
  * From now on, `invalidate` is called when something changes that a call of this header has

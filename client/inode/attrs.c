@@ -195,6 +195,7 @@ static enum gfs_err setattr_before(struct operation *op)
         err = file_truncate(op->fs, op->call.path, inode, &op->context, self->size_bytes);
     }
     shared_cache_unref(shared);
+    op->began_us = clock_now_us() + 1; /* the reply includes the commits until now */
     if (err == GFS_OK) {
         self->which &= ~(uint32_t)GFS_SET_SIZE;
     }

@@ -85,6 +85,7 @@ void notify_one(struct client_session *session, const Gfs__Invalidation *invalid
     notice->what.struct_size = sizeof(notice->what);
     notice->what.inode = invalidation->inode;
     notice->what.data = invalidation->data;
+    notice->what.no_xattrs = invalidation->no_xattrs;
     if (name_bytes > 0) {
         notice->what.name = memcpy(notice->name, invalidation->name.data, name_bytes);
     }

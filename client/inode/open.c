@@ -270,6 +270,7 @@ static void make_create(struct open_op *self, const struct gfs_new_file *new_fil
         msg->chunk_size = new_file->chunk_size_bytes;
         msg->expected_bytes = new_file->expected_bytes;
         msg->parents = new_file->parents;
+        msg->first_chunk |= new_file->first_chunk && self->open.write;
     }
     if (!msg->anonymous && (msg->parents || GFS_IS_LINK(msg->mode))) {
         operation_refuse(op, GFS_ERR_INVAL, "parents and GFS_MODE_LINK need ATOMIC");

@@ -76,7 +76,7 @@ static void on_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
     }
     struct cache *cache = request.mount->cache;
     request_reply_attr(&request, err, &attr);
-    cache_inode_changed(cache, request.inode);
+    cache_attr_changed(cache, request.inode);
 }
 
 /* size 0 asks for the length alone. */

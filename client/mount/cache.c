@@ -11,11 +11,13 @@
 
 #define STAMPS        16384U /* a collision costs one uncached reply */
 #define NAME_MARGIN_S 60U    /* the kernel starts a name's lifetime later than the table does */
+#define XATTRS        "/"    /* stamped like a name, which it cannot be */
 
 struct node {
     uint64_t inode;
     uint64_t lookups;
     uint64_t data_change; /* the version of the kernel's pages; 0: unknown */
+    uint64_t attr_change; /* the version of all attributes given so far; 0: they differ */
     uint64_t bare_ticket; /* of a reply that showed no extended attributes; 0: none */
     bool is_dir;
     UT_hash_handle hh;
@@ -132,9 +134,11 @@ unsigned cache_give_attr(struct cache *cache, uint64_t ticket, const struct gfs_
     struct node *node = find_node(cache, attr->inode);
     if (node == NULL && lookups > 0) {
         node = add_node(cache, attr->inode, S_ISDIR(attr->mode));
+        node->attr_change = attr->change;
     }
     if (node != NULL) {
         node->lookups += lookups;
+        node->attr_change = node->attr_change == attr->change ? attr->change : 0;
         node->bare_ticket = attr->has_xattrs ? 0 : ticket;
     }
     bool is_current = inode_is_current(cache, ticket, attr->inode);
@@ -213,6 +217,12 @@ static void stamp(struct cache *cache, uint64_t *at)
 
 void cache_inode_changed(struct cache *cache, uint64_t inode)
 {
+    stamp(cache, stamp_of(cache, inode, XATTRS));
+    cache_attr_changed(cache, inode);
+}
+
+void cache_attr_changed(struct cache *cache, uint64_t inode)
+{
     stamp(cache, stamp_of(cache, inode, NULL));
 }
 
@@ -247,10 +257,20 @@ bool cache_has_no_xattrs(struct cache *cache, uint64_t inode)
 {
     pthread_mutex_lock(&cache->lock);
     const struct node *node = find_node(cache, inode);
-    bool is_bare =
-        node != NULL && node->bare_ticket != 0 && inode_is_current(cache, node->bare_ticket, inode);
+    bool is_bare = node != NULL && node->bare_ticket != 0 &&
+                   cache->all_stamp <= node->bare_ticket &&
+                   *stamp_of(cache, inode, XATTRS) <= node->bare_ticket;
     pthread_mutex_unlock(&cache->lock);
     return is_bare;
+}
+
+bool cache_knows_only(struct cache *cache, uint64_t inode, uint64_t change)
+{
+    pthread_mutex_lock(&cache->lock);
+    const struct node *node = find_node(cache, inode);
+    bool knows = node != NULL && node->attr_change == change && change != 0;
+    pthread_mutex_unlock(&cache->lock);
+    return knows;
 }
 
 bool cache_keeps_data(struct cache *cache, uint64_t inode, uint64_t change)

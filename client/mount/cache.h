@@ -42,6 +42,8 @@ void cache_forget(struct cache *cache, uint64_t inode, uint64_t lookups);
 
 /* ---- changes, by this mount or elsewhere ---- */
 void cache_inode_changed(struct cache *cache, uint64_t inode);
+/* The same, but it has gained no extended attribute. */
+void cache_attr_changed(struct cache *cache, uint64_t inode);
 void cache_name_changed(struct cache *cache, uint64_t dir, const char *name);
 /* Any entry of the directory may have changed; with dir 0, anything at all. */
 void cache_dir_changed(struct cache *cache, uint64_t dir);
@@ -51,6 +53,8 @@ bool cache_has_inode(struct cache *cache, uint64_t inode);
 bool cache_has_dir(struct cache *cache, uint64_t inode);
 /* False: it has some, or that is not known. */
 bool cache_has_no_xattrs(struct cache *cache, uint64_t inode);
+/* Whether the kernel was given the attributes of this version of the inode, and of no other. */
+bool cache_knows_only(struct cache *cache, uint64_t inode, uint64_t change);
 /* Whether the kernel's pages of the file are known to be of this version of it. */
 bool cache_keeps_data(struct cache *cache, uint64_t inode, uint64_t change);
 /* Call only after the kernel has dropped the pages from before this version: from now on, other

@@ -35,7 +35,7 @@ static void on_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *info)
     }
     /* Close-to-open consistency cannot wait for an invalidation. */
     info->keep_cache = cache_keeps_data(request.mount->cache, attr.inode, attr.change);
-    if (!info->keep_cache) {
+    if (!info->keep_cache && !cache_knows_only(request.mount->cache, attr.inode, attr.change)) {
         invalidate_inode(request.mount, attr.inode, false);
     }
     give_handle(request.mount, file, info);

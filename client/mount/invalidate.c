@@ -122,7 +122,12 @@ void invalidate_changed(void *arg, const struct gfs_invalidation *what)
         invalidate_everything(mount);
         return;
     }
-    cache_inode_changed(mount->cache, what->inode);
+    /* With `data`, the master may have stopped watching the inode. */
+    if (what->no_xattrs && !what->data) {
+        cache_attr_changed(mount->cache, what->inode);
+    } else {
+        cache_inode_changed(mount->cache, what->inode);
+    }
     if (what->name != NULL) {
         cache_name_changed(mount->cache, what->inode, what->name);
         invalidate_name(mount, what->inode, what->name);

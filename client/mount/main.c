@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "background.h"
+#include "bdi.h"
 #include "common/mounts/mounts.h"
 #include "common/process/process.h"
 #include "handlers.h"
@@ -30,6 +31,7 @@ static void on_init(void *arg, struct fuse_conn_info *conn)
                   (FUSE_CAP_DONT_MASK | FUSE_CAP_CACHE_SYMLINKS | FUSE_CAP_EXPLICIT_INVAL_DATA |
                    (mount->kernel_checks ? FUSE_CAP_POSIX_ACL : 0));
     conn->max_write = WRITE_MAX_BYTES;
+    conn->max_readahead = BDI_READ_AHEAD_BYTES;
     conn->max_background = BACKGROUND_MAX;
     mount->can_expire = (conn->capable & FUSE_CAP_EXPIRE_ONLY) != 0;
 }
@@ -156,6 +158,7 @@ static bool attach(struct mount *mount)
 
 static bool serve(struct mount *mount, int ready_fd)
 {
+    bdi_raise_read_ahead(mount->options.mountpoint);
     gfs_set_session_name(mount->fs, mount->options.mountpoint);
     if (mount->options.at_ms == 0 && gfs_watch(mount->fs, invalidate_changed, mount) != GFS_OK) {
         log_plain("gfs-mount: %s", gfs_last_error());

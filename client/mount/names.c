@@ -84,7 +84,7 @@ static void on_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const cha
     uint64_t inode = mount_swap_root(request.mount, ino);
     enum gfs_err err =
         gfs_link_at(request.fs, inode, "", request.inode, name, &attr, &request.call);
-    cache_inode_changed(request.mount->cache, inode);
+    cache_attr_changed(request.mount->cache, inode);
     request_reply_entry(&request, err, name, &attr);
 }
 

@@ -419,6 +419,11 @@ struct session *op_session(const struct op *op)
     return session != NULL && session->state == SESSION_ACTIVE ? session : NULL;
 }
 
+bool op_has_xattrs(const struct namespace *ns, const struct inode *inode)
+{
+    return ns_rare(ns, inode)->xattrs.len > 0 || ns_acl(ns, inode) != NULL;
+}
+
 void op_set_attr(const struct op *op, const struct inode *inode, Gfs__Attr *ret_attr)
 {
     const struct namespace *ns = op->ns;
@@ -445,7 +450,7 @@ void op_set_attr(const struct op *op, const struct inode *inode, Gfs__Attr *ret_
     ret_attr->format = attr.format;
     ret_attr->change = attr.change;
     ret_attr->rdev = rare->rdev;
-    ret_attr->has_xattrs = rare->xattrs.len > 0 || ns_acl(ns, inode) != NULL;
+    ret_attr->has_xattrs = op_has_xattrs(ns, inode);
     ret_attr->mode = attr.mode;
     ret_attr->uid = attr.uid;
     ret_attr->gid = attr.gid;

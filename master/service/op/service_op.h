@@ -177,6 +177,8 @@ struct session *op_session(const struct op *op);
 void op_set_attr(const struct op *op, const struct inode *inode, Gfs__Attr *ret_attr);
 /* The same in the op's memory; NULL as from op_alloc. */
 Gfs__Attr *op_make_attr(struct op *op, const struct inode *inode);
+/* An ACL counts. */
+bool op_has_xattrs(const struct namespace *ns, const struct inode *inode);
 /* Sets op->reply to a new message with default values, and returns it; NULL as from op_alloc. */
 void *op_make_reply(struct op *op, const ProtobufCMessageDescriptor *descriptor);
 /* For timestamps that are shown. It may be wrong by any amount: measure ages by ns_uptime_ms. */

@@ -20,6 +20,13 @@ static void fail(struct service *service, struct rpc_request *take_request, enum
     }
 }
 
+/* The kernel asks a mount for an extended attribute before every write. */
+static bool has_no_xattrs(const struct namespace *ns, uint64_t id)
+{
+    struct inode *inode = NULL;
+    return ns_inode(ns, id, &inode) == GFS_OK && !op_has_xattrs(ns, inode);
+}
+
 static void fill_invalidations(struct op *op, const struct invalidation_batch *batch,
                                Gfs__KeepaliveReply *reply)
 {
@@ -34,6 +41,7 @@ static void fill_invalidations(struct op *op, const struct invalidation_batch *b
         gfs__invalidation__init(&items[i]);
         items[i].inode = from->inode;
         items[i].data = from->data;
+        items[i].no_xattrs = has_no_xattrs(op->service->parts.ns, from->inode);
         if (from->name != NULL) {
             items[i].name = op_copy(op, from->name, from->name_bytes);
         }
