@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "deferred.h"
 #include "handlers.h"
 
 static bool is_member(const struct gfs_identity *user, uint32_t gid)
@@ -58,7 +59,7 @@ static void on_access(fuse_req_t req, fuse_ino_t ino, int mask)
     size_t acl_bytes = 0;
     request_init(&request, req, ino);
     const struct gfs_identity *user = &request.mount->identity;
-    enum gfs_err err = gfs_stat_at(request.fs, request.inode, "", &attr, &request.call);
+    enum gfs_err err = deferred_stat(&request, &attr);
     if (err == GFS_OK && attr.has_xattrs && !user->may_all && attr.uid != user->uid) {
         err = gfs_getxattr_at(request.fs, request.inode, "", "system.posix_acl_access", &acl,
                               &acl_bytes, &request.call);

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <sys/xattr.h>
 
+#include "deferred.h"
 #include "gfs_limits.h"
 #include "handlers.h"
 
@@ -15,7 +16,7 @@ static void on_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *in
     struct gfs_inode_attr attr = REQUEST_ATTR_INIT;
     request_init(&request, req, ino);
     request.call.file = info != NULL ? handlers_file(info) : NULL;
-    enum gfs_err err = gfs_stat_at(request.fs, request.inode, "", &attr, &request.call);
+    enum gfs_err err = deferred_stat(&request, &attr);
     request_reply_attr(&request, err, &attr);
 }
 
@@ -44,6 +45,25 @@ static uint32_t fields_to_set(int to_set)
     return which;
 }
 
+static enum gfs_err set_now(struct request *request, const struct gfs_inode_attr *wanted,
+                            uint32_t which, struct gfs_inode_attr *ret_attr)
+{
+    enum gfs_err err = GFS_OK;
+    deferred_send(request->mount, request->inode);
+    /* With a size, the mode clears setuid bits. A writer may do that only while they are set, and
+     * the truncation clears them too. */
+    if ((which & GFS_SET_SIZE) && (which & GFS_SET_MODE)) {
+        err = gfs_setattr_at(request->fs, request->inode, "", wanted, GFS_SET_MODE, NULL,
+                             &request->call);
+        which &= ~(uint32_t)GFS_SET_MODE;
+    }
+    if (err == GFS_OK) {
+        err = gfs_setattr_at(request->fs, request->inode, "", wanted, which, ret_attr,
+                             &request->call);
+    }
+    return err;
+}
+
 static void on_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set,
                        struct fuse_file_info *info)
 {
@@ -63,17 +83,9 @@ static void on_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
     request_init(&request, req, ino);
     request.call.file = info != NULL ? handlers_file(info) : NULL;
     uint32_t which = fields_to_set(to_set);
-    enum gfs_err err = GFS_OK;
-    /* With a size, the mode clears setuid bits. A writer may do that only while they are set, and
-     * the truncation clears them too. */
-    if ((which & GFS_SET_SIZE) && (which & GFS_SET_MODE)) {
-        err = gfs_setattr_at(request.fs, request.inode, "", &wanted, GFS_SET_MODE, NULL,
-                             &request.call);
-        which &= ~(uint32_t)GFS_SET_MODE;
-    }
-    if (err == GFS_OK) {
-        err = gfs_setattr_at(request.fs, request.inode, "", &wanted, which, &attr, &request.call);
-    }
+    enum gfs_err err = deferred_setattr(&request, &wanted, which, &attr)
+                           ? GFS_OK
+                           : set_now(&request, &wanted, which, &attr);
     struct cache *cache = request.mount->cache;
     request_reply_attr(&request, err, &attr);
     cache_attr_changed(cache, request.inode);
@@ -133,6 +145,7 @@ static void on_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const 
 {
     struct request request;
     request_init(&request, req, ino);
+    deferred_send(request.mount, request.inode);
     uint32_t how = (flags & XATTR_CREATE ? GFS_XATTR_CREATE : 0) |
                    (flags & XATTR_REPLACE ? GFS_XATTR_REPLACE : 0);
     enum gfs_err err =

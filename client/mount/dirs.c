@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "deferred.h"
 #include "handlers.h"
 
 #define DOTS      2          /* "." and ".." come first */
@@ -117,8 +118,9 @@ static bool add_entry(struct request *request, struct reply *reply, const char *
         fuse_add_direntry(request->req, at, left, name, &entry.attr, position + 1);
         return true;
     }
-    if (position >= DOTS && cache_is_current(request->mount->cache, request->ticket, request->inode,
-                                             name, attr->inode)) {
+    if (position >= DOTS && !deferred_has(request->mount, attr->inode) &&
+        cache_is_current(request->mount->cache, request->ticket, request->inode, name,
+                         attr->inode)) {
         entry = request_entry(request, name, attr);
     }
     fuse_add_direntry_plus(request->req, at, left, name, &entry, position + 1);

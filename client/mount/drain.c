@@ -28,6 +28,8 @@ struct drain_thread {
 };
 
 struct drain {
+    drain_synced_fn *after_sync;
+    struct mount *mount; /* its argument */
     uint64_t memory_bytes;
     uint32_t thread_count;
 
@@ -77,6 +79,7 @@ static enum gfs_err sync_handle(struct drain *drain, struct handle *handle, bool
         int code = gfs_err_errno(err);
         handle_keep_error(handle, code == EDQUOT || code == ENOSPC || code == EFBIG ? code : EIO);
     }
+    drain->after_sync(drain->mount, gfs_file_inode(handle->file));
     pthread_mutex_lock(&drain->lock);
     entry->syncs--;
     assert(drain->used_bytes >= charged_bytes);
@@ -137,10 +140,10 @@ static void *run(void *arg)
     return NULL;
 }
 
-struct drain *drain_start(uint64_t memory_bytes)
+struct drain *drain_start(uint64_t memory_bytes, drain_synced_fn *after_sync, struct mount *mount)
 {
     struct drain *drain = need_memory(sizeof(*drain));
-    *drain = (struct drain){.memory_bytes = memory_bytes};
+    *drain = (struct drain){.after_sync = after_sync, .mount = mount, .memory_bytes = memory_bytes};
     pthread_condattr_t monotonic;
     pthread_condattr_init(&monotonic);
     pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
@@ -223,6 +226,14 @@ void drain_end_write(struct drain *drain, struct handle *handle, size_t len_byte
     }
     entry->due_ms = MIN(now + PAUSE_MS, entry->latest_ms);
     pthread_mutex_unlock(&drain->lock);
+}
+
+bool drain_is_waiting(struct drain *drain, const struct handle *handle)
+{
+    pthread_mutex_lock(&drain->lock);
+    bool is_waiting = handle->drain.handle != NULL && handle->drain.close_number == 0;
+    pthread_mutex_unlock(&drain->lock);
+    return is_waiting;
 }
 
 enum gfs_err drain_sync(struct drain *drain, struct handle *handle)

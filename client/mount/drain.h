@@ -12,9 +12,13 @@
 #include "handle.h"
 
 struct drain;
+struct mount;
+
+/* Runs after each sync of a file, as a part of it. */
+typedef void drain_synced_fn(struct mount *mount, uint64_t inode);
 
 /* NULL: no thread could be started. */
-struct drain *drain_start(uint64_t memory_bytes);
+struct drain *drain_start(uint64_t memory_bytes, drain_synced_fn *after_sync, struct mount *mount);
 /* Syncs what is left. REQUIRES: no request is running. NULL is fine. */
 void drain_stop(struct drain *drain);
 
@@ -22,6 +26,8 @@ void drain_stop(struct drain *drain);
 void drain_begin_write(struct drain *drain, size_t len_bytes);
 void drain_end_write(struct drain *drain, struct handle *handle, size_t len_bytes);
 
+/* Whether the handle is open and has writes whose sync has not begun. */
+bool drain_is_waiting(struct drain *drain, const struct handle *handle);
 /* Syncs on this thread. */
 enum gfs_err drain_sync(struct drain *drain, struct handle *handle) GFS_MUST_CHECK;
 /* Has the handle synced as soon as a thread is free, if it has unsynced data. */

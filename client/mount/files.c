@@ -4,8 +4,11 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "deferred.h"
 #include "handlers.h"
 #include "invalidate.h"
+
+#define CREATE_RUN_FILES 16U
 
 static int open_flags(int flags)
 {
@@ -27,6 +30,7 @@ static void on_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *info)
     struct gfs_inode_attr attr = REQUEST_ATTR_INIT;
     struct gfs_file *file;
     request_init(&request, req, ino);
+    deferred_send(request.mount, request.inode);
     enum gfs_err err = gfs_open_at(request.fs, request.inode, "", open_flags(info->flags), NULL,
                                    &file, &attr, &request.call);
     if (err != GFS_OK) {
@@ -45,6 +49,18 @@ static void on_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *info)
     }
 }
 
+/* Creating a file with its first chunk saves a sync of the master's journal. But an empty file
+ * wastes the chunk, and copy_file_range cannot share into it. With async_close, nobody waits for
+ * the lease anyway. */
+static bool expects_write(struct mount *mount, pid_t thread)
+{
+    struct create_run *run = &mount->create_run;
+    bool is_same = atomic_exchange(&run->thread, thread) == thread && thread != 0;
+    bool goes_on = atomic_exchange(&run->has_written, false) && is_same;
+    run->count = goes_on ? MIN(run->count + 1, CREATE_RUN_FILES) : 0;
+    return run->count == CREATE_RUN_FILES && !mount->options.async_close;
+}
+
 static void on_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
                       struct fuse_file_info *info)
 {
@@ -53,6 +69,7 @@ static void on_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_
     struct gfs_new_file new_file = {.struct_size = sizeof(new_file)};
     struct gfs_file *file = NULL;
     request_init(&request, req, parent);
+    new_file.first_chunk = expects_write(request.mount, fuse_req_ctx(req)->pid);
     enum gfs_err err = request_new_mode(&request, mode & ALLPERMS, &new_file.mode);
     if (err == GFS_OK) {
         err = gfs_open_at(request.fs, request.inode, name,
@@ -70,6 +87,7 @@ static void on_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_
     }
     struct fuse_entry_param entry = request_entry(&request, name, &attr);
     give_handle(request.mount, file, info);
+    handle_note_created(handlers_handle(info));
     if (fuse_reply_create(req, &entry, info) != 0) {
         cache_forget(request.mount->cache, attr.inode, 1);
         handle_release(handlers_handle(info));
@@ -137,6 +155,8 @@ static void on_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t si
     struct handle *handle = handlers_handle(info);
     uint64_t inode = gfs_file_inode(handle->file);
     uint64_t at = (uint64_t)offset;
+    mount->create_run.has_written = true;
+    deferred_send(mount, inode);
     drain_begin_write(mount->drain, size);
     enum gfs_err err = (info->flags & O_APPEND) && !info->writepage
                            ? handle_append(handle, data, size, &at)

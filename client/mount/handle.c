@@ -21,6 +21,7 @@ struct handle_inode {
     bool has_append_lock;        /* under append_turn */
 
     /* under the table's lock */
+    struct handle *creator; /* until its release */
     uint32_t handle_count;
     uint32_t mappable_count;
     int error;
@@ -111,9 +112,30 @@ void handle_release(struct handle *take_handle)
     struct handle_table *table = take_handle->inode->table;
     pthread_mutex_lock(&table->lock);
     take_handle->inode->mappable_count -= take_handle->reads && take_handle->writes;
+    if (take_handle->inode->creator == take_handle) {
+        take_handle->inode->creator = NULL;
+    }
     DL_DELETE(table->unreleased, take_handle);
     pthread_mutex_unlock(&table->lock);
     handle_drop(take_handle);
+}
+
+void handle_note_created(struct handle *handle)
+{
+    pthread_mutex_lock(&handle->inode->table->lock);
+    handle->inode->creator = handle;
+    pthread_mutex_unlock(&handle->inode->table->lock);
+}
+
+struct handle *handle_hold_creator(struct handle_table *table, uint64_t inode)
+{
+    struct handle_inode *found;
+    pthread_mutex_lock(&table->lock);
+    HASH_FIND(hh, table->inodes, &inode, sizeof(inode), found);
+    struct handle *handle =
+        found != NULL && found->creator != NULL ? handle_hold(found->creator) : NULL;
+    pthread_mutex_unlock(&table->lock);
+    return handle;
 }
 
 struct handle *handle_hold(struct handle *handle)

@@ -53,6 +53,10 @@ void handle_table_free(struct handle_table *table);
 /* `flags` are those of open(2). The kernel has the one reference, until handle_release. */
 struct handle *handle_open(struct handle_table *table, struct gfs_file *take_file, int flags);
 void handle_release(struct handle *take_handle);
+/* The handle has created its file. */
+void handle_note_created(struct handle *handle);
+/* Holds that handle of the inode. NULL: the kernel has none. */
+struct handle *handle_hold_creator(struct handle_table *table, uint64_t inode);
 struct handle *handle_hold(struct handle *handle);
 /* The last reference closes the file. Whoever has written must have synced. */
 void handle_drop(struct handle *take_handle);

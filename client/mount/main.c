@@ -10,6 +10,7 @@
 #include "bdi.h"
 #include "common/mounts/mounts.h"
 #include "common/process/process.h"
+#include "deferred.h"
 #include "handlers.h"
 #include "invalidate.h"
 #include "monitor.h"
@@ -165,7 +166,8 @@ static bool serve(struct mount *mount, int ready_fd)
         return false;
     }
     mount->handles = handle_table_new();
-    mount->drain = drain_start(mount->options.memory_bytes);
+    mount->deferred = deferred_table_new();
+    mount->drain = drain_start(mount->options.memory_bytes, deferred_send, mount);
     if (mount->drain == NULL) {
         log_plain("gfs-mount: cannot start a thread");
         return false;
@@ -217,6 +219,7 @@ int main(int argc, char **argv)
         fuse_session_unmount(mount.session);
     }
     drain_stop(mount.drain);
+    deferred_table_free(mount.deferred);
     handle_table_release_all(mount.handles);
     monitor_stop();
     gfs_disconnect(mount.fs);

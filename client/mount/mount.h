@@ -20,6 +20,13 @@
 #include "gfs_inode.h"
 #include "options.h"
 
+/* Files that one thread has created and written in a row. It only guides a guess. */
+struct create_run {
+    atomic_int thread; /* 0: none */
+    atomic_uint count;
+    atomic_bool has_written; /* since the last create */
+};
+
 struct mount {
     struct options options;
     struct gfs *fs;
@@ -28,6 +35,8 @@ struct mount {
     struct handle_table *handles;
     struct drain *drain;
     struct gfs_identity identity;
+    struct deferred_table *deferred;
+    struct create_run create_run;
     uint64_t root;         /* the inode of the mounted directory */
     bool has_credential;   /* the master checks permissions */
     bool kernel_checks;    /* the kernel checks permissions */

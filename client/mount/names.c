@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <linux/fs.h>
 
+#include "deferred.h"
 #include "handlers.h"
 
 static void on_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
@@ -10,6 +11,15 @@ static void on_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
     struct gfs_inode_attr attr = REQUEST_ATTR_INIT;
     request_init(&request, req, parent);
     enum gfs_err err = gfs_stat_at(request.fs, request.inode, name, &attr, &request.call);
+    /* The reply lacks changes that are deferred, or were until a moment ago. */
+    if (err == GFS_OK && S_ISREG(attr.mode) &&
+        (deferred_has(request.mount, attr.inode) ||
+         !cache_is_current(request.mount->cache, request.ticket, request.inode, name,
+                           attr.inode))) {
+        deferred_send(request.mount, attr.inode);
+        request.ticket = cache_ticket(request.mount->cache);
+        err = gfs_stat_at(request.fs, request.inode, name, &attr, &request.call);
+    }
     if (err == GFS_ERR_NOT_FOUND) {
         request_reply_entry(&request, GFS_OK, name, NULL);
     } else {
@@ -82,6 +92,7 @@ static void on_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const cha
     struct gfs_inode_attr attr = REQUEST_ATTR_INIT;
     request_init(&request, req, parent);
     uint64_t inode = mount_swap_root(request.mount, ino);
+    deferred_send(request.mount, inode);
     enum gfs_err err =
         gfs_link_at(request.fs, inode, "", request.inode, name, &attr, &request.call);
     cache_attr_changed(request.mount->cache, inode);

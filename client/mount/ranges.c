@@ -4,6 +4,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "deferred.h"
 #include "handlers.h"
 
 #define ZEROS_BYTES     (1U << 20)
@@ -57,6 +58,7 @@ static void on_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t offset,
     struct mount *mount = fuse_req_userdata(req);
     struct handle *handle = handlers_handle(info);
     uint64_t end = (uint64_t)offset + (uint64_t)length;
+    deferred_send(mount, gfs_file_inode(handle->file));
     enum gfs_err err = mode & zeroing ? zero_range(mount, handle, (uint64_t)offset, end) : GFS_OK;
     if (err == GFS_OK && !(mode & FALLOC_FL_KEEP_SIZE)) {
         err = gfs_extend(handle->file, end);
@@ -111,6 +113,8 @@ static void on_copy_file_range(fuse_req_t req, fuse_ino_t from_ino, off_t from_o
 {
     struct mount *mount = fuse_req_userdata(req);
     uint64_t shared_bytes = 0;
+    mount->create_run.thread = 0;
+    deferred_send(mount, gfs_file_inode(handlers_file(to)));
     if (from_offset != to_offset || len_bytes < SHARE_MIN_BYTES ||
         gfs_share_chunks(handlers_file(from), handlers_file(to), (uint64_t)to_offset,
                          MIN(len_bytes, UINT32_MAX), &shared_bytes) != GFS_OK ||

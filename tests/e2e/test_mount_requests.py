@@ -1,6 +1,7 @@
 """gfs-mount: requests that the master is spared, and what must stay right without them."""
 
 import os
+import stat
 
 import pytest
 
@@ -27,6 +28,70 @@ def test_writes_do_not_ask_for_extended_attributes(make_cluster, make_mount):
             file.write(b"data")
             os.fsync(file.fileno())
         assert requests(cluster, "GETXATTR") == before
+
+
+def extract(path):
+    """The calls of tar. Returns the open descriptor."""
+    fd = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
+    os.write(fd, b"data")
+    os.utime(fd, ns=(5, 7))
+    os.fchown(fd, os.getuid(), os.getgid())
+    os.fchmod(fd, 0o640)
+    return fd
+
+
+def attributes(file):
+    seen = os.stat(file)
+    return stat.S_IMODE(seen.st_mode), seen.st_atime_ns, seen.st_mtime_ns, seen.st_size
+
+
+@pytest.mark.parametrize("end", ["close", "fsync", "nothing", "async_close"])
+def test_the_attributes_of_a_new_file_reach_the_master(cluster, make_mount, other_mount, end):
+    mount = make_mount(cluster, *(["-o", end] if end == "async_close" else []))
+    expected = (0o640, 5, 7, 4)
+    with open(extract(mount / "f"), "wb") as file:
+        assert os.listdir(mount.path) == ["f"]
+        assert attributes(file.fileno()) == attributes(mount / "f") == expected
+        if end == "fsync":
+            os.fsync(file.fileno())
+        elif end != "nothing":
+            file.close()
+        if end in ("close", "fsync"):
+            assert attributes(other_mount / "f") == expected
+        wait_until(lambda: attributes(other_mount / "f") == expected, "the attributes arrive")
+
+
+def test_later_calls_come_after_the_attributes_of_a_new_file(mount, other_mount):
+    for name, call, mode, keeps_mtime in (
+            ("write", lambda fd: os.write(fd, b"more"), 0o640, False),
+            ("truncate", lambda fd: os.ftruncate(fd, 1), 0o640, False),
+            ("allocate", lambda fd: os.posix_fallocate(fd, 0, 9), 0o640, False),
+            ("touch", os.utime, 0o640, False),
+            ("setuid", lambda fd: os.fchmod(fd, 0o4700), 0o4700, True),
+            ("link", lambda fd: os.link(mount / "link", mount / "second"), 0o640, True)):
+        with open(extract(mount / name), "wb") as file:
+            call(file.fileno())
+            assert attributes(file.fileno())[0] == mode, name
+        seen = attributes(other_mount / name)
+        assert (seen[0], seen[2] == 7) == (mode, keeps_mtime), name
+
+
+def test_a_new_file_with_attributes_can_be_unlinked_before_its_close(mount):
+    with open(extract(mount / "f"), "wb") as file:
+        os.unlink(mount / "f")
+        os.fsync(file.fileno())
+        assert attributes(file.fileno()) == (0o640, 5, 7, 4)
+
+
+def test_a_run_of_new_files_gets_its_chunks_with_the_creates(cluster, mount, other_mount):
+    def chunks_of_an_empty_file(name):
+        write(mount / name, b"")
+        return len(cluster.json("stat", f"/{name}")["chunks"])
+
+    for number in range(18):
+        write(mount / str(number), b"data")
+    assert read(other_mount / "17") == b"data"
+    assert [chunks_of_an_empty_file(name) for name in ("in-run", "after")] == [1, 0]
 
 
 def test_an_extended_attribute_appears_where_none_was_cached(mount, other_mount):

@@ -128,6 +128,21 @@ def test_a_personal_mount_acts_as_its_user(home, authority, make_mount):
     assert os.statvfs(mount.path).f_blocks > 0
 
 
+def test_cp_preserves_attributes_with_either_kind_of_credential(home, authority, share, make_mount):
+    ann = authority.user("ann", "--uid", str(ANN), "--gids", str(ANN))
+    personal, shared = make_mount(home, "--credential", ann, "gfs:/srv/home"), share()
+    with open(personal / "f", "wb", buffering=0) as file:
+        file.write(b"data")
+        os.utime(file.fileno(), (5, 7))
+        os.fchmod(file.fileno(), 0o750)
+        assert os.access(personal / "f", os.X_OK)
+        with pytest.raises(PermissionError):
+            os.fchown(file.fileno(), BOB, -1)
+    ok(shared, ANN, "cp -p f copy")
+    seen = os.stat(personal / "copy")
+    assert (stat.S_IMODE(seen.st_mode), seen.st_uid, seen.st_mtime) == (0o750, ANN, 7)
+
+
 def test_allow_other_with_a_users_credential_gets_one_line(home, folder):
     path = os.path.join(folder, "mount")
     os.mkdir(path)
