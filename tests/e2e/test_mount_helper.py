@@ -28,7 +28,10 @@ mknod -m 666 dev/null c 1 3
 mknod -m 666 dev/urandom c 1 9
 ln -s "$PWD/syslog" dev/log
 ln -s "$GFS_MOUNT" sbin/mount.gfs
-mount --bind dev /dev
+mkdir dev/shm
+mount --rbind /dev/shm dev/shm  # the test's directory may be there
+mount --rbind dev /dev
+cd "$HERE"
 mount --bind sbin /sbin
 mount -t tmpfs tmpfs /run
 trap 'cd /; umount -l "$HERE/m" /run/m 2>/dev/null || true' EXIT
@@ -107,11 +110,9 @@ def test_an_ordinary_user_mounts_through_fusermount(cluster, folder):
 def test_an_ordinary_user_can_write_to_the_mount_of_serve(folder, no_credentials):
     """In a network of its own, where there is no default cluster."""
     said = in_private_machine("", folder, """
-        mkdir -m 777 user
+        mkdir -m 777 /run/user
         cp "${GFS_MOUNT%-mount}ctl" "$GFS_MOUNT" "${GFS_MOUNT%-mount}-master" \\
-            "${GFS_MOUNT%-mount}-chunkserver" user
-        mkdir /run/user
-        mount --bind user /run/user
+            "${GFS_MOUNT%-mount}-chunkserver" /run/user
         cd /run/user
         mkfifo -m 666 output
         unshare --net --pid --fork --kill-child --mount-proc sh -ec '
