@@ -469,7 +469,7 @@ void write_window_lease_failed(struct write_window *window, struct write_chunk *
     chunk->state = WRITE_CHUNK_IDLE;
     bool is_full = chunk->dirty && result->err == GFS_ERR_NO_SERVERS &&
                    (chunk->last_err == GFS_ERR_READ_ONLY || chunk->last_err == GFS_ERR_NO_SPACE);
-    if (is_full || gfs_err_class(result->err) == GFS_ERR_CLASS_FINAL) {
+    if (is_full || result->is_final || gfs_err_class(result->err) == GFS_ERR_CLASS_FINAL) {
         window_fail(window, chunk, result->err);
         return;
     }

@@ -128,6 +128,7 @@ struct write_result {
     enum gfs_err err;
     uint32_t hint_ms;
     uint32_t blamed; /* bit i: replica i of the lease is at fault */
+    bool is_final;   /* of a lease: do not ask again, whatever the class of the error */
 };
 
 /* The time of an event, and a random number for jitter. */

@@ -18,6 +18,7 @@
 
 #define LEASE_TIMEOUT_MS 10000u
 #define PROBE_TIMEOUT_MS 1500u
+#define FULL_WAIT_MS     30000U /* for space, however long the timeout is; the default timeout */
 
 /* ---- blame --------------------------------------------------------------------------------- */
 
@@ -437,6 +438,14 @@ static struct chunk_op *chunk_op_new(struct writer *writer, struct write_chunk *
     return op;
 }
 
+/* The master names what keeps the servers from taking a chunk. Those that are down may return. */
+static bool stays_full(const struct write_chunk *chunk, const struct rpc_answer *answer)
+{
+    return answer->err == GFS_ERR_NO_SERVERS && text_names(answer->detail, "full") &&
+           !text_names(answer->detail, "down") && chunk->stuck_since_ms != 0 &&
+           loop_now_ms() >= chunk->stuck_since_ms + FULL_WAIT_MS;
+}
+
 static void lease_done(void *arg, const struct rpc_answer *answer)
 {
     struct chunk_op *op = arg;
@@ -457,8 +466,10 @@ static void lease_done(void *arg, const struct rpc_answer *answer)
         if (before == GFS_OK && writer->window.err != GFS_OK && op->chunk->dirty &&
             write_lease_descends(&op->chunk->lease, &lease) != GFS_OK)
             writer_note_lost(writer, writer->window.err);
-    } else
+    } else {
+        result.is_final = stays_full(op->chunk, answer);
         write_window_lease_failed(&writer->window, op->chunk, &result, writer_moment(writer));
+    }
     free(op);
     writer->pump(writer);
     writer_unlock_unref(writer);
