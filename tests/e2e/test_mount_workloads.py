@@ -56,6 +56,7 @@ def test_git_clone_gc_and_fsck(mount, other_mount, folder):
         return run("git", "-c", "user.name=test", "-c", "user.email=test@example.org", *args,
                    env={"PATH": os.environ["PATH"], "HOME": folder, "GIT_CONFIG_NOSYSTEM": "1"})
 
+    git("config", "--global", "safe.directory", "*")  # a credential's uid may not be ours
     origin = os.path.join(folder, "origin")
     git("init", "--template=", origin)
     for version in range(2):
