@@ -216,7 +216,7 @@ class GfsMount(Mounted):
         import gfs  # loads libgfs, which `bench/peers --help` does without
         figures = super().measure_read(name)
         with gfs.connect(MASTER) as fs:
-            rates = [self.read_rate(fs.open(f"/{name}", "rb", buffering=0)) for _ in range(3)]
+            rates = [self.read_rate(fs.open_raw(f"/{name}")) for _ in range(3)]
         return figures | {"libgfs_read_mb_per_s": statistics.median(rates)}
 
 
