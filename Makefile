@@ -329,8 +329,8 @@ DATA_TESTS = python_data mapreduce_dask web_page machines prometheus
 APART = $(DATA_TESTS) rolling_upgrade format_upgrade
 # What is about speed says nothing under a sanitizer.
 # Python would have to be under it as well.
-ASAN_SKIPS = full_links chain_speed options python python_abi python_fsspec python_fsspec_files python_ranges \
-             mapreduce growth read_ahead install ftruncate small_operations python_inodes
+ASAN_SKIPS = full_links chain_speed options growth install \
+             $(patsubst tests/e2e/test_%.py,%,$(shell grep -l '^import gfs' tests/e2e/test_*.py))
 # Only these end-to-end tests, as ONLY; .ci/run names those in which most of the code meets faults.
 ASAN_ONLY ?=
 # Unit tests that a run under a sanitizer leaves out; .ci/run names the slowest.
