@@ -327,6 +327,8 @@ ASAN_FLAGS = BUILD=$(BUILD)/asan SANITIZE=address,undefined OPT="-O1 -g1" WERROR
 DATA_TESTS = python_data mapreduce_dask web_page machines prometheus
 # Not part of `make test`: these, and what needs the programs of the earlier releases.
 APART = $(DATA_TESTS) rolling_upgrade format_upgrade
+# Saturated links and floods of handshakes, a minute each: make test-load, a part of make test-long.
+LOAD_TESTS = full_links strangers
 # What is about speed says nothing under a sanitizer.
 # Python would have to be under it as well.
 ASAN_SKIPS = full_links chain_speed options growth install \
@@ -360,7 +362,11 @@ RUN_TESTS = $(PYTHON) tools/run_tests.py
         test-stalls fuzz-afl chaos sweep sim sim-run sim-mutants raft-sim
 test: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) tests $(BUILD)/tests/sim
-	@BUILD=$(BUILD) $(RUN_TESTS) --name test unit replay sim e2e $(APART:%=--skip %)
+	@BUILD=$(BUILD) $(RUN_TESTS) --name test unit replay sim e2e $(APART:%=--skip %) \
+	    $(LOAD_TESTS:%=--skip %)
+.PHONY: test-load
+test-load:
+	@$(MAKE) --no-print-directory test-e2e ONLY="$(LOAD_TESTS)"
 .PHONY: test-long
 test-long:
 	@BUILD=$(BUILD) .ci/run long
@@ -582,6 +588,7 @@ help:
 	@echo "make test-long     campaigns too long for CI: fresh machine, sweep, fuzzing, upgrades, planted bugs (root)"
 	@echo "make test-e2e      ONLY=\"tail records\": only tests/e2e/test_tail.py and test_records.py"
 	@echo "make test-secure   the end-to-end tests with credentials everywhere; DATA_LOG=segment: on segments"
+	@echo "make test-load     the end-to-end tests with saturated links and floods of handshakes (root)"
 	@echo "make test-threads  the end-to-end tests with NET_THREADS=3 network threads in every daemon"
 	@echo "make test-python   pandas, dask and zarr on the cluster, MapReduce on workers; installs them"
 	@echo "make test-python-current  the same with current releases of them: CURRENT_PYTHON=ENV/bin/python"

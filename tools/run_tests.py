@@ -38,10 +38,12 @@ E2E_LONG = {"server_faults": 4, "integrity": 2, "rolling_upgrade": 3, "partition
             "full_links": 1, "drill": 1, "repair": 1, "interrupt": 1, "tail": 1, "records": 1,
             "snapshot": 1, "namespace": 1, "credentials_change": 2, "masters_change": 2, "stolen_server": 1,
             "rollback": 1, "mapreduce": 2, "encryption": 1, "trees": 1, "rebuild": 1, "examples": 1,
-            "masters_cut": 1, "rights": 1, "python": 1}
+            "masters_cut": 1, "rights": 1, "python": 1, "strangers": 1, "security": 1, "libgfs": 1,
+            "servers": 1, "mount_faults": 1}
 UNIT_LONG = ("test_store_compact", "test_store_faults", "test_store_full", "test_store_tail",
              "test_rpc_silence", "test_raft_node", "test_master_loop", "test_master_loop_walks",
-             "test_master_loop_chunks", "test_raft_sim")  # these begin
+             "test_master_loop_chunks", "test_raft_sim", "test_rpc_secure", "test_store_convert",
+             "test_store", "test_repair_pace")  # these begin
 UNIT_NAMED_S = 10  # slower programs are named
 LAST_RANK = len(E2E_LONG)
 PYTEST_NO_TESTS = 5
