@@ -219,7 +219,8 @@ $(BUILD)/lib/pkgconfig/gfs.pc: client/gfs.pc.in Makefile
 
 # ---- tests -------------------------------------------------------------------------------------
 UNIT_SRC  := $(wildcard tests/unit/test_*.c)
-UNIT_BIN  := $(UNIT_SRC:tests/unit/%.c=$(BUILD)/tests/%)
+# UNIT_SKIPS: unit tests that a run under a sanitizer neither builds nor runs; .ci/run names some.
+UNIT_BIN  := $(filter-out $(UNIT_SKIPS:%=$(BUILD)/tests/test_%),$(UNIT_SRC:tests/unit/%.c=$(BUILD)/tests/%))
 FUZZ_SRC  := $(wildcard tests/fuzz/fuzz_*.c)
 FUZZ_BIN  := $(FUZZ_SRC:tests/fuzz/%.c=$(BUILD)/fuzz/%)
 REPLAY_BIN := $(FUZZ_SRC:tests/fuzz/%.c=$(BUILD)/replay/%)
@@ -335,8 +336,6 @@ ASAN_SKIPS = full_links chain_speed options growth install \
              $(patsubst tests/e2e/test_%.py,%,$(shell grep -l '^import gfs' tests/e2e/test_*.py))
 # Only these end-to-end tests, as ONLY; .ci/run names those in which most of the code meets faults.
 ASAN_ONLY ?=
-# Unit tests that a run under a sanitizer leaves out; .ci/run names the slowest.
-UNIT_SKIPS ?=
 # End-to-end tests in which threads of a daemon meet in every way there is; ThreadSanitizer finds in the
 # others what it finds in these.
 TSAN_ONLY = server_faults integrity records repair rebuild reclaim slow_server disk_hangs \
@@ -416,7 +415,7 @@ test-stalls: $(BUILD)/.deps-build $(BUILD)/.deps-test
 .PHONY: sanitized
 sanitized:
 	@$(submake) $(ASAN_FLAGS) tests
-	@$(submake) $(TSAN_FLAGS) tests
+	@$(submake) $(TSAN_FLAGS) tests UNIT_SKIPS="$(or $(TSAN_UNIT_SKIPS),$(UNIT_SKIPS))"
 # Here chunkservers keep their data in segments, elsewhere in LevelDB.
 test-asan: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) $(BIN)/gfsctl
