@@ -37,6 +37,15 @@ enum gfs_call_flags {
     /* For the attributes of the inode `base`: if it is refused, the call is repeated with a file
      * that this client has open for the same caller; for gfs_stat_at, for any caller. */
     GFS_CALL_OPEN_FILES = 4,
+    GFS_CALL_OBJECT_KEY = 8, /* paths are object keys; see gfs_object.h */
+};
+
+/* An extended attribute to fetch with a file, in the same request. */
+struct gfs_xattr_fetch {
+    size_t struct_size;
+    const char *name;
+    char *value; /* set on success, as by gfs_getxattr_at; NULL: the file has none */
+    size_t len_bytes;
 };
 
 #define GFS_ASYNC_CALLS_MAX 1024U /* in flight for one struct gfs */
@@ -66,6 +75,7 @@ struct gfs_call {
      */
     void (*done)(void *arg, enum gfs_err err);
     void *arg;
+    struct gfs_xattr_fetch *fetch; /* for gfs_stat_at, and for gfs_open_at without CREATE */
 };
 
 /* ---- attributes ---- */

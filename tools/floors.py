@@ -13,7 +13,8 @@ import re
 
 FLOOR_DEFAULT = [
     ("include/", 0), ("client/gfsctl/", 7), ("client/examples/", 7), ("master/main.c", 7),
-    ("client/mount/", 7), ("chunkserver/main.c", 7), ("master/", 6), ("chunkserver/", 6), ("client/", 6),
+    ("client/mount/", 7), ("client/s3/", 7),
+    ("chunkserver/main.c", 7), ("master/", 6), ("chunkserver/", 6), ("client/", 6),
     ("tests/", 8), ("bench/", 8),
 ]
 ROLES = ("master/", "chunkserver/", "client/")
@@ -21,9 +22,10 @@ ROLES = ("master/", "chunkserver/", "client/")
 LIBRARIES = [
     (r"<event2/|<event\.h>", r"common/(loop|rpc|http)/[^/]*\.[ch]$|tests/unit/test_loop\.c$"),
     (r"<seccomp\.h>", r"common/confine/[^/]*\.c$"),
-    (r"<microhttpd\.h>", r"common/http/[^/]*\.c$"),
+    (r"<microhttpd\.h>", r"common/http/[^/]*\.c$|client/s3/server\.c$"),
+    (r"<expat\.h>", r"client/s3/xml_parser\.c$"),
     (r"<leveldb/", r"common/kv/[^/]*\.[ch]$|bench/[^/]*engine[^/]*\.c$"),
-    (r"<openssl/", r"common/(auth|seal|token)/[^/]*\.[ch]$"),
+    (r"<openssl/", r"(common/(auth|seal|token)|client/s3)/[^/]*\.[ch]$"),
 ]
 INCLUDE = re.compile(r'^\s*#\s*include\s+([<"][^>"]+[>"])')
 HEAD_LINES = 40

@@ -17,7 +17,7 @@ import floors
 
 ROOTS = ("common/", "master/", "chunkserver/", "client/")
 # Programs: nobody includes from them.
-NO_ROOMS = ("client/gfsctl", "client/mount", "client/examples")
+NO_ROOMS = ("client/gfsctl", "client/mount", "client/s3", "client/examples")
 FREE = ("tests/",)
 
 

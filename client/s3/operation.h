@@ -1,0 +1,30 @@
+/* operation: one call of the S3 API. operations.tbl lists them, and route.c picks one. */
+#ifndef S3_OPERATION_H
+#define S3_OPERATION_H
+
+#include "request.h"
+
+enum operation_flags {
+    OPERATION_XML_BODY = 1,     /* the body is parsed into request->xml */
+    OPERATION_NO_BUCKET = 2,    /* the bucket is not looked up, and need not exist */
+    OPERATION_PUBLIC_READ = 4,  /* a bucket that is public for reading allows it unsigned */
+    OPERATION_PUBLIC_WRITE = 8, /* likewise for writing */
+    OPERATION_UNSIGNED = 16,    /* it needs no signature, or finds one in the body */
+    /* x-amz-checksum-* headers are about the object, not about the body. */
+    OPERATION_OBJECT_CHECKSUM = 32,
+};
+
+struct operation {
+    uint32_t flags;
+    /* Optional. Runs before the body is asked for, and may set request->sink. */
+    enum s3_err (*begin)(struct request *request);
+    /* Runs once the whole body has arrived and its length, checksums and signatures are right. */
+    enum s3_err (*finish)(struct request *request);
+};
+
+#define OPERATION(name, function, method, target, selector) \
+    extern const struct operation operation_##function;
+#include "operations.tbl"
+#undef OPERATION
+
+#endif

@@ -1,0 +1,54 @@
+/*
+ * libgfs: files as objects with keys, for gateways. See docs/library.md.
+ *
+ * With GFS_CALL_OBJECT_KEY, the path in a call of gfs_inode.h is a key below the directory `base`.
+ * A key is any non-empty string: the master maps it to names that a directory can hold.
+ */
+#ifndef GFS_OBJECT_H
+#define GFS_OBJECT_H
+
+#include "gfs_inode.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+#define GFS_OBJECT_KEY_MAX_BYTES 2200U
+/* A name in `base` that no key maps to and no listing of objects shows. */
+#define GFS_OBJECT_PRIVATE_DIR ".s3"
+
+struct gfs_object_query {
+    size_t struct_size;
+    const char *prefix;    /* NULL: "" */
+    const char *delimiter; /* keys that have it after the prefix are rolled up; NULL: none */
+    /* Only keys and common prefixes that sort after this one; NULL: all. */
+    const char *after;
+    uint32_t limit;    /* 0: as many as the master sends */
+    const char *xattr; /* fetch this attribute of each file too; NULL: none */
+};
+
+/* The library fills it in. It is valid during the callback. */
+struct gfs_object_entry {
+    size_t struct_size;
+    const char *key;
+    const struct gfs_inode_attr *attr; /* NULL: the key is a common prefix */
+    const void *xattr;                 /* NULL: the file has none, or the caller may not read it */
+    size_t xattr_bytes;
+};
+typedef void gfs_object_fn(void *arg, const struct gfs_object_entry *entry);
+
+/*
+ * Calls `each` on this thread for the regular files below `base`, in byte order of their whole
+ * keys, until the limit is reached or none is left. *ret_more is exact: whether another entry
+ * follows. Directories that the caller may not list are left out.
+ */
+GFS_API enum gfs_err gfs_list_objects(struct gfs *fs, uint64_t base,
+                                      const struct gfs_object_query *query, gfs_object_fn *each,
+                                      void *arg, bool *ret_more,
+                                      const struct gfs_call *call) GFS_MUST_CHECK;
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif
