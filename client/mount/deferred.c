@@ -162,7 +162,7 @@ bool deferred_setattr(const struct request *request, const struct gfs_inode_attr
     }
     if (defers) {
         /* The handle may have been synced meanwhile. An empty write queues it again. */
-        drain_begin_write(mount->drain, 0);
+        drain_begin_write(mount->drain, handle, 0);
         drain_end_write(mount->drain, handle, 0);
     }
     handle_drop(handle);

@@ -88,10 +88,14 @@ static enum gfs_err sync_handle(struct drain *drain, struct handle *handle, bool
     return err;
 }
 
-static struct drain_entry *earliest(const struct drain *drain)
+/* A write that waits for the chunkservers is no pause. */
+static struct drain_entry *earliest(struct drain *drain)
 {
     struct drain_entry *first = drain->waiting, *entry;
     DL_FOREACH (drain->waiting, entry) {
+        if (entry->writes > 0) {
+            entry->due_ms = MIN(now_ms() + PAUSE_MS, entry->latest_ms);
+        }
         first = entry->due_ms < first->due_ms ? entry : first;
     }
     return first;
@@ -190,7 +194,7 @@ void drain_stop(struct drain *drain)
     free(drain);
 }
 
-void drain_begin_write(struct drain *drain, size_t len_bytes)
+void drain_begin_write(struct drain *drain, struct handle *handle, size_t len_bytes)
 {
     uint64_t wanted_bytes = FILE_MIN_BYTES + len_bytes;
     pthread_mutex_lock(&drain->lock);
@@ -201,6 +205,7 @@ void drain_begin_write(struct drain *drain, size_t len_bytes)
         drain->blocked_writes--;
     }
     drain->used_bytes += wanted_bytes;
+    handle->drain.writes++;
     pthread_mutex_unlock(&drain->lock);
 }
 
@@ -209,6 +214,7 @@ void drain_end_write(struct drain *drain, struct handle *handle, size_t len_byte
     struct drain_entry *entry = &handle->drain;
     uint64_t now = now_ms();
     pthread_mutex_lock(&drain->lock);
+    entry->writes--;
     uint64_t before_bytes = entry->charged_bytes;
     entry->charged_bytes = MIN(MAX(before_bytes, FILE_MIN_BYTES) + len_bytes, FILE_MAX_BYTES);
     drain->used_bytes += entry->charged_bytes - before_bytes;

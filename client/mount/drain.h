@@ -23,7 +23,7 @@ struct drain *drain_start(uint64_t memory_bytes, drain_synced_fn *after_sync, st
 void drain_stop(struct drain *drain);
 
 /* Around each write, whatever its result. The first waits until there is memory for it. */
-void drain_begin_write(struct drain *drain, size_t len_bytes);
+void drain_begin_write(struct drain *drain, struct handle *handle, size_t len_bytes);
 void drain_end_write(struct drain *drain, struct handle *handle, size_t len_bytes);
 
 /* Whether the handle is open and has writes whose sync has not begun. */

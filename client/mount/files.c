@@ -157,7 +157,7 @@ static void on_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t si
     uint64_t at = (uint64_t)offset;
     mount->create_run.has_written = true;
     deferred_send(mount, inode);
-    drain_begin_write(mount->drain, size);
+    drain_begin_write(mount->drain, handle, size);
     enum gfs_err err = (info->flags & O_APPEND) && !info->writepage
                            ? handle_append(handle, data, size, &at)
                            : gfs_pwrite(handle->file, at, data, size);

@@ -23,7 +23,7 @@ struct drain_entry {
     uint64_t due_ms;
     uint64_t latest_ms; /* further writes delay it no longer */
     uint64_t charged_bytes;
-    uint32_t syncs; /* running */
+    uint32_t writes, syncs; /* running */
     struct drain_entry *prev, *next;
 };
 

@@ -17,7 +17,7 @@ static enum gfs_err write_zeros(struct mount *mount, struct handle *handle, uint
     enum gfs_err err = GFS_OK;
     for (; err == GFS_OK && offset < end; offset += sizeof(zeros)) {
         size_t len_bytes = MIN(end - offset, sizeof(zeros));
-        drain_begin_write(mount->drain, len_bytes);
+        drain_begin_write(mount->drain, handle, len_bytes);
         err = gfs_pwrite(handle->file, offset, zeros, len_bytes);
         drain_end_write(mount->drain, handle, len_bytes);
     }
