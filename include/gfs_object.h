@@ -47,6 +47,40 @@ GFS_API enum gfs_err gfs_list_objects(struct gfs *fs, uint64_t base,
                                       void *arg, bool *ret_more,
                                       const struct gfs_call *call) GFS_MUST_CHECK;
 
+/* ---- access keys: docs/security/s3-keys.md ---- */
+
+#define GFS_ACCESS_KEY_CHARS    20U
+#define GFS_ACCESS_KEY_ALPHABET "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"
+#define GFS_SECRET_KEY_CHARS    40U
+#define GFS_ACCESS_KEY_GIDS_MAX 32U
+
+struct gfs_access_key {
+    size_t struct_size;
+    char access_key[GFS_ACCESS_KEY_CHARS + 1];
+    char secret_key[GFS_SECRET_KEY_CHARS + 1]; /* "" in listings */
+    char user[65];
+    bool is_usable; /* false: it was made before the cluster got its present credentials */
+    uint32_t uid;
+    uint32_t gid_count;
+    uint32_t gids[GFS_ACCESS_KEY_GIDS_MAX]; /* the primary group first */
+    int64_t created_ms;
+};
+
+/* These three are for administrators. */
+GFS_API enum gfs_err gfs_access_key_add(struct gfs *fs, const char *user, uint32_t uid,
+                                        const uint32_t *gids, size_t gid_count,
+                                        struct gfs_access_key *ret_key) GFS_MUST_CHECK;
+/* Removes that key, or else all keys of that user. NOT_FOUND: there is none. */
+GFS_API enum gfs_err gfs_access_key_remove(struct gfs *fs,
+                                           const char *access_key_or_user) GFS_MUST_CHECK;
+GFS_API enum gfs_err gfs_access_keys(struct gfs *fs,
+                                     void (*each)(void *arg, const struct gfs_access_key *key),
+                                     void *arg) GFS_MUST_CHECK;
+/* For a gateway: a key with its secret. NOT_FOUND: there is no such usable key. ACCESS: the
+ * credential may not act for the key's user. */
+GFS_API enum gfs_err gfs_access_key_get(struct gfs *fs, const char *access_key,
+                                        struct gfs_access_key *ret_key) GFS_MUST_CHECK;
+
 #ifdef __cplusplus
 }
 #endif

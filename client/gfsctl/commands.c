@@ -522,6 +522,18 @@ const struct ctl_command ctl_commands[] = {
          COMMANDS_HAS(CALLER_UIDS) | COMMANDS_HAS(CALLER_GIDS) | COMMANDS_HAS(DIRECTORY) |
          COMMANDS_HAS(KEEP_ROOT) | COMMANDS_HAS(FOR) | CTL_LOCAL,
      2, -1, NULL, security_run},
+    {"s3", "key add|ls|rm [NAME]", "manage the access keys of the S3 gateway",
+     "key add NAME makes an access key for the user NAME, and prints it with its secret, which is "
+     "not shown again. Requests that are signed with it have that user's file permissions. The "
+     "user's ids come from the CA's names file or this machine's accounts, or from --uid and "
+     "--gids. In a cluster without credentials any name will do.\n\n"
+     "key ls lists the keys. key rm removes one access key, or all keys of a user; gateways refuse "
+     "them within 3 seconds. Only administrators may use this command.",
+     "gfsctl s3 key add ann\n"
+     "gfsctl s3 key add backup --uid 1200 --gids 1200,34\n"
+     "gfsctl s3 key ls\n"
+     "gfsctl s3 key rm ann",
+     COMMANDS_HAS(UID) | COMMANDS_HAS(GIDS), 2, 3, s3_keys_check, s3_keys_run},
     {"shell", "", "run commands interactively, with history and completion",
      "Type gfsctl commands without the word gfsctl; quoting works as in sh. cd [PATH|-] changes "
      "the working directory in the cluster, pwd prints it, and relative paths start from it. Tab "

@@ -165,6 +165,9 @@ static bool complete_operand(struct complete *complete, int number)
     bool has_local = strstr(usage, "LOCAL") || strstr(usage, "SOURCE") || strstr(usage, "DIR");
     if (number == 0)
         offer_alternatives(complete, usage);
+    if (number == 1 && !strncmp(usage, "key ", 4)) {
+        offer_alternatives(complete, usage + 4);
+    }
     if (strstr(usage, "SERVER"))
         offer_servers(complete);
     /* It may be the last operand, or more may follow. */

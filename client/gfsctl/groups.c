@@ -15,7 +15,7 @@ static const struct {
     {"Links and extended attributes", {"ln", "readlink", "getfattr", "setfattr"}},
     {"Replication and quotas", {"setgoal", "policy"}},
     {"Users and permissions",
-     {"chmod", "chown", "getfacl", "setfacl", "access", "whoami", "security"}},
+     {"chmod", "chown", "getfacl", "setfacl", "access", "whoami", "security", "s3"}},
     {"Monitor and diagnose",
      {"df", "servers", "top", "events", "repair", "fsck", "scrub", "why", "whatif", "locks",
       "drill"}},

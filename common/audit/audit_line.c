@@ -36,7 +36,7 @@ static const struct {
     {"addr", "addr"},      {"name", "name"},           {"value", "value"},
     {"unset", "unset"},    {"recursive", "recursive"}, {"force", "force"},
     {"what", "change"},    {"exchange", "exchange"},   {"base_inode", "base"},
-    {"from_base", "base"}, {"to_base", "to_base"},
+    {"from_base", "base"}, {"to_base", "to_base"},     {"access_key", "access_key"},
 };
 
 static void add(struct members *members, struct member member)

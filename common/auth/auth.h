@@ -85,6 +85,7 @@ struct auth_subject {
     struct auth_delegation delegation;
 };
 
+bool auth_name_is_valid(const char *name); /* of a cluster, host, user or group */
 const char *auth_role_name(enum auth_role role);
 bool auth_role_parse(const char *name, enum auth_role *ret_role);
 bool auth_is_in_group(const struct auth_subject *subject, const char *group);

@@ -39,7 +39,6 @@ void auth_shelter_end(void);
 bool auth_delegation_is_valid(const struct auth_subject *subject);
 
 /* ---- auth_subject.c ---- */
-bool auth_name_is_valid(const char *name);
 bool auth_groups_are_valid(const char *groups);
 enum gfs_err auth_subject_of(const X509 *cert, struct auth_subject *ret_subject,
                              char ret_detail[AUTH_DETAIL_BYTES]) GFS_MUST_CHECK;

@@ -18,6 +18,10 @@
 enum gfs_err service_options_init(struct service *service) GFS_MUST_CHECK;
 void service_options_free(struct service *service);
 
+/* ---- service_access_keys.c ---- */
+enum gfs_err service_access_keys_init(struct service *service) GFS_MUST_CHECK;
+void service_access_keys_free(struct service *service);
+
 /* ---- service_backup.c ---- */
 void service_backup_init(struct service *service);
 

@@ -194,7 +194,7 @@ static enum gfs_err (*const INITS[])(struct service *service) = {
     service_repair_init,  service_heat_init,    service_events_init,   service_top_init,
     service_history_init, service_clients_init, service_options_init,  service_tell_init,
     service_lazy_init,    service_spares_init,  service_maintain_init, service_clock_init,
-    service_locks_init,   service_fence_init,   service_sessions_init,
+    service_locks_init,   service_fence_init,   service_sessions_init, service_access_keys_init,
 };
 
 enum gfs_err service_new(const struct service_parts *parts, struct service **ret_service)
@@ -275,6 +275,7 @@ void service_free(struct service *service)
     service_repair_free(service);
     service_heat_free(service);
     service_options_free(service);
+    service_access_keys_free(service);
     service_recount_free(service);
     events_free(service->events);
     collect_free(service->collect);

@@ -14,6 +14,7 @@ enum record_kind {
     RECORD_KIND_EVENT = 'E',
     RECORD_KIND_HEAT = 'H', /* longer keys: master/lineage, service_lazy.c */
     RECORD_KIND_INODE = 'I',
+    RECORD_KIND_ACCESS_KEY = 'K',
     RECORD_KIND_NAME = 'N',
     RECORD_KIND_OP = 'O',
     RECORD_KIND_POLICY = 'P',

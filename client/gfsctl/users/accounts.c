@@ -71,6 +71,11 @@ static enum ctl_exit fail_unknown(const struct ctl *ctl, const char *kind, const
         kind, name);
 }
 
+bool accounts_has_user(const char *name)
+{
+    return roster_by_name(&get_known()->roster, ROSTER_USER, name) || getpwnam(name);
+}
+
 /* With a roster that cannot be read, an account of this machine might be taken for another user. */
 enum ctl_exit accounts_find_user(const struct ctl *ctl, const char *name, struct auth_ids *ret_ids)
 {

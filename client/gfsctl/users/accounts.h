@@ -11,6 +11,8 @@
 /* Of this machine alone. False: it knows no such user. Groups beyond AUTH_GIDS_MAX are left out. */
 bool accounts_find_local(const char *name, struct auth_ids *ret_ids);
 
+/* In the roster or on this machine. */
+bool accounts_has_user(const char *name);
 /* On failure the line was printed, with what to do. */
 enum ctl_exit accounts_find_user(const struct ctl *ctl, const char *name, struct auth_ids *ret_ids);
 enum ctl_exit accounts_find_group(const struct ctl *ctl, const char *name, uint32_t *ret_gid);

@@ -13,6 +13,8 @@ enum ctl_exit whoami_access(struct ctl *ctl);
 enum ctl_exit facl_get(struct ctl *ctl);
 enum ctl_exit facl_check(struct ctl *ctl);
 enum ctl_exit facl_set(struct ctl *ctl);
+enum ctl_exit s3_keys_check(struct ctl *ctl);
+enum ctl_exit s3_keys_run(struct ctl *ctl);
 enum ctl_exit security_run(struct ctl *ctl);
 
 #endif

@@ -66,6 +66,7 @@ struct service {
     /* The state of one module each. A type named service_* is defined only inside its module. */
     struct service_block *blocks; /* from service_alloc */
     struct op *reads;             /* whose replies wait for the journal */
+    struct service_access_keys *access_keys;
     struct backup_giver backups;
     struct service_clients *clients;
     struct service_clock *clock;
