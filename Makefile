@@ -50,6 +50,8 @@ DAEMON_LIBS := -lmicrohttpd -lseccomp
 EDIT_LIBS := -ledit
 # Of gfs-mount.
 FUSE_LIBS := -lfuse3 -lmicrohttpd
+# Of gfs-s3.
+S3_LIBS := -lexpat -lmicrohttpd -lgnutls -lseccomp
 
 SAN_FLAGS := $(if $(SANITIZE),-fsanitize=$(SANITIZE) \
              $(if $(findstring undefined,$(SANITIZE)),-fno-sanitize-recover=undefined))
@@ -82,6 +84,7 @@ CS_O      := $(call obj,chunkserver/chunkserver.c $(call rooms,chunkserver))
 CLIENT_O  := $(call obj,$(filter-out client/gfsctl/% client/mount/% client/s3/% client/examples/%,$(call rooms,client)))
 GFSCTL_O  := $(call obj,$(wildcard client/gfsctl/*.c client/gfsctl/*/*.c))
 MOUNT_O   := $(call obj,$(wildcard client/mount/*.c))
+S3_O      := $(call obj,$(filter-out %/main.c,$(wildcard client/s3/*.c)))
 BENCH_O   := $(call obj,$(wildcard bench/*.c))
 LOAD_O    := $(call obj,$(wildcard bench/load/*.c))
 CONNECT_O := $(call obj,$(wildcard bench/connect/*.c))
@@ -90,6 +93,7 @@ GROW_O    := $(call obj,$(wildcard bench/grow/*.c) $(addprefix bench/,bench.c be
 COMMON_A := $(BUILD)/lib/libcommon.a
 MASTER_A := $(BUILD)/lib/libmaster.a
 CS_A     := $(BUILD)/lib/libchunkserver.a
+S3_A     := $(BUILD)/lib/libs3.a
 LIBGFS_A := $(BUILD)/lib/libgfs.a
 LIBGFS_SO := $(BUILD)/lib/libgfs.so
 # All that the shared library needs beside client/. `pip install` compiles and requires no more than
@@ -154,8 +158,9 @@ $(BUILD)/obj/%.o: %.c | $(PROTO_H) $(MSG_H)
 $(COMMON_A): $(COMMON_O) $(PROTO_O)
 $(MASTER_A): $(MASTER_O)
 $(CS_A): $(CS_O)
+$(S3_A): $(S3_O)
 $(LIBGFS_COMMON_A): $(LIBGFS_COMMON_O) $(PROTO_O)
-$(COMMON_A) $(MASTER_A) $(CS_A) $(LIBGFS_COMMON_A):
+$(COMMON_A) $(MASTER_A) $(CS_A) $(S3_A) $(LIBGFS_COMMON_A):
 	@mkdir -p $(@D)
 	@rm -f $@
 	$(call say,AR)
@@ -227,7 +232,7 @@ REPLAY_BIN := $(FUZZ_SRC:tests/fuzz/%.c=$(BUILD)/replay/%)
 ROLE_LIBS := $(MASTER_A) $(CS_A) $(LIBGFS_A)
 link_roles = $(CC) $(CFLAGS) $(LDFLAGS) $(1) -o $@ $(filter %.o,$^) \
              -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(PKG_LIBS) \
-             $(RAFT_LIBS) $(DAEMON_LIBS) $(2)
+             $(RAFT_LIBS) $(DAEMON_LIBS) $(if $(filter $(S3_A),$^),$(S3_LIBS)) $(2)
 
 $(BUILD)/tests/%: $(BUILD)/obj/tests/unit/%.o $(ROLE_LIBS)
 	@mkdir -p $(@D)
@@ -315,6 +320,9 @@ $(BUILD)/replay/%: $(BUILD)/obj/tests/fuzz/%.o $(BUILD)/obj/tests/fuzz/replay_ma
 	@mkdir -p $(@D)
 	$(call say,LINK)
 	$(Q)$(call link_roles)
+
+$(filter $(addprefix $(BUILD)/,tests/test_s3_% fuzz/fuzz_s3_% replay/fuzz_s3_%),\
+    $(UNIT_BIN) $(FUZZ_BIN) $(REPLAY_BIN)): $(S3_A) $(LIBGFS_A)
 
 .PHONY: unit fuzzers replayers tests
 unit: $(UNIT_BIN)

@@ -20,12 +20,23 @@ struct options {
 #undef OPT
 };
 
+/* For s3_metrics.tbl. */
+struct counters {
+    _Atomic uint64_t connections;
+    _Atomic uint64_t active_requests;
+    _Atomic uint64_t received_bytes;
+    _Atomic uint64_t sent_bytes;
+};
+
 struct gateway {
     struct options options;
     struct gfs *fs;
     bool has_credential; /* the master checks permissions */
     struct key_cache *keys;
     struct bucket_cache *buckets;
+    struct audit *audit; /* NULL: there is no audit log */
+    _Atomic uint64_t next_request_id;
+    struct counters counters;
 };
 
 #endif

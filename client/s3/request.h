@@ -7,6 +7,7 @@
 
 #include <stdio.h>
 
+#include "arena.h"
 #include "errors.h"
 #include "gateway.h"
 #include "xml.h"
@@ -41,13 +42,14 @@ typedef bool response_source_fn(void *arg, uint64_t offset, uint8_t *buf, size_t
 struct response {
     unsigned status; /* 0: 200 */
     struct fields headers;
+    bool is_broken; /* a header did not fit */
+    /* The body is `text`, which `xml` may still be writing, or comes from `source`. */
+    size_t len_bytes;
+    char *text;
     FILE *xml;
     const char *xml_root;
-    char *xml_text;
-    size_t xml_bytes;
     response_source_fn *source;
     void *source_arg;
-    uint64_t source_bytes;
 };
 
 struct request {
@@ -80,8 +82,11 @@ struct request {
     const struct xml_element *xml; /* in `finish`, with OPERATION_XML_BODY; NULL: an empty body */
 
     struct response response;
-    const char *message; /* of the error; NULL: its default */
+    const char *message; /* replaces the default message of message_err */
+    enum s3_err message_err;
+    const char *cause; /* the last failure of libgfs, for the log */
     struct cleanup *cleanups;
+    struct arena arena;
 };
 
 void request_init(struct request *request, struct gateway *gateway);
@@ -116,10 +121,12 @@ enum s3_err request_check_key(struct request *request, const char *key) GFS_MUST
 /* Sets the message, and returns err. */
 enum s3_err request_fail(struct request *request, enum s3_err err, const char *fmt, ...)
     __attribute__((format(printf, 3, 4))) GFS_MUST_CHECK;
-/* s3_err_from_gfs for the libgfs call that has just returned, keeping its message. GFS_OK gives
- * S3_OK. */
+/* s3_err_from_gfs for the libgfs call that has just returned, keeping its message for the log.
+ * GFS_OK gives S3_OK. */
 enum s3_err request_gfs(struct request *request, enum gfs_err err,
                         enum s3_err missing) GFS_MUST_CHECK;
+
+const char *request_message(const struct request *request, enum s3_err err);
 
 /* ---- the response ---- */
 
@@ -132,5 +139,6 @@ FILE *response_xml(struct request *request, const char *root);
 /* A body of len_bytes that is read as the client takes it. For HEAD only the length is used. */
 void response_stream(struct request *request, uint64_t len_bytes, response_source_fn *source,
                      void *arg);
+void response_drop_body(struct request *request);
 
 #endif

@@ -1,0 +1,171 @@
+#include "text.h"
+
+#include <ctype.h>
+#include <openssl/evp.h>
+#include <string.h>
+#include <time.h>
+
+#include "common/base/base.h"
+
+#define DIGITS       "0123456789"
+#define ALPHANUMERIC "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz" DIGITS
+
+void text_hex(const uint8_t *data, size_t len_bytes, char *ret_text)
+{
+    static const char HEX[] = DIGITS "abcdef";
+    for (size_t i = 0; i < len_bytes; i++) {
+        *ret_text++ = HEX[data[i] >> 4];
+        *ret_text++ = HEX[data[i] & 15];
+    }
+    *ret_text = '\0';
+}
+
+/* -1 unless two hexadecimal digits follow. */
+static int hex_byte(const char *at)
+{
+    int high = OPENSSL_hexchar2int((unsigned char)at[0]);
+    int low = high < 0 ? -1 : OPENSSL_hexchar2int((unsigned char)at[1]);
+    return low < 0 ? -1 : high * 16 + low;
+}
+
+bool text_parse_hex(const char *text, uint8_t *ret_data, size_t len_bytes)
+{
+    for (size_t i = 0; i < len_bytes; i++) {
+        int byte = hex_byte(text + 2 * i);
+        if (byte < 0) {
+            return false;
+        }
+        ret_data[i] = (uint8_t)byte;
+    }
+    return text[2 * len_bytes] == '\0';
+}
+
+void text_base64(const uint8_t *data, size_t len_bytes, char *ret_text)
+{
+    EVP_EncodeBlock((unsigned char *)ret_text, data, (int)len_bytes);
+}
+
+bool text_parse_base64(const char *text, uint8_t *ret_data, size_t max_bytes, size_t *ret_len_bytes)
+{
+    size_t digits = strspn(text, ALPHANUMERIC "+/");
+    size_t padding = strspn(text + digits, "=");
+    size_t len_bytes = digits * 3 / 4;
+    if (text[digits + padding] != '\0' || padding > 2 || (digits + padding) % 4 != 0 ||
+        len_bytes > max_bytes) {
+        return false;
+    }
+    /* In groups, because libcrypto also writes the bytes that padding stands for. */
+    for (size_t at = 0; at < len_bytes; at += 3) {
+        uint8_t group[3];
+        EVP_DecodeBlock(group, (const unsigned char *)text + at / 3 * 4, 4);
+        memcpy(ret_data + at, group, len_bytes - at < 3 ? len_bytes - at : 3);
+    }
+    *ret_len_bytes = len_bytes;
+    return true;
+}
+
+bool text_parse_u64(const char *text, uint64_t *ret_value)
+{
+    uint64_t value = 0;
+    for (const char *at = text; *at != '\0'; at++) {
+        if (!isdigit((unsigned char)*at) || __builtin_mul_overflow(value, 10, &value) ||
+            __builtin_add_overflow(value, *at - '0', &value)) {
+            return false;
+        }
+    }
+    if (text[0] != '\0') {
+        *ret_value = value;
+    }
+    return text[0] != '\0';
+}
+
+bool text_is_utf8(const char *text)
+{
+    size_t len = 1;
+    while (*text != '\0' && len > 0) {
+        len = utf8_len((const unsigned char *)text);
+        text += len;
+    }
+    return *text == '\0';
+}
+
+void text_write_url(FILE *out, const char *text, const char *keep)
+{
+    for (; *text != '\0'; text++) {
+        unsigned char byte = (unsigned char)*text;
+        if (isalnum(byte) || strchr("-._~", byte) != NULL || strchr(keep, byte) != NULL) {
+            putc_unlocked(byte, out);
+        } else {
+            fprintf(out, "%%%02X", byte);
+        }
+    }
+}
+
+bool text_decode_url(char *inout_text, bool plus_is_space)
+{
+    char *to = inout_text;
+    for (const char *at = inout_text; *at != '\0'; at++) {
+        int byte = *at == '+' && plus_is_space ? ' ' : (unsigned char)*at;
+        if (byte == '%') {
+            byte = hex_byte(at + 1);
+            if (byte <= 0) {
+                return false;
+            }
+            at += 2;
+        }
+        *to++ = (char)byte;
+    }
+    *to = '\0';
+    return true;
+}
+
+static size_t format_time(int64_t time_s, const char *format, char ret_text[TEXT_DATE_BYTES])
+{
+    const time_t time = time_s;
+    struct tm fields = {0};
+    gmtime_r(&time, &fields);
+    return strftime(ret_text, TEXT_DATE_BYTES, format, &fields);
+}
+
+void text_http_date(int64_t time_s, char ret_text[TEXT_DATE_BYTES])
+{
+    format_time(time_s, "%a, %d %b %Y %H:%M:%S GMT", ret_text);
+}
+
+void text_iso_date(int64_t time_ms, char ret_text[TEXT_DATE_BYTES])
+{
+    int64_t ms = (time_ms % 1000 + 1000) % 1000;
+    size_t len = format_time((time_ms - ms) / 1000, "%Y-%m-%dT%H:%M:%S", ret_text);
+    snprintf(ret_text + len, TEXT_DATE_BYTES - len, ".%03dZ", (int)ms);
+}
+
+static bool parse_time(const char *text, const char *format, int64_t *ret_time_s)
+{
+    struct tm fields = {0};
+    const char *end = strptime(text, format, &fields);
+    if (end == NULL || *end != '\0') {
+        return false;
+    }
+    long offset_s = fields.tm_gmtoff;
+    *ret_time_s = timegm(&fields) - offset_s;
+    return true;
+}
+
+bool text_parse_http_date(const char *text, int64_t *ret_time_s)
+{
+    return parse_time(text, "%a, %d %b %Y %H:%M:%S GMT", ret_time_s) ||
+           parse_time(text, "%a, %d %b %Y %H:%M:%S UTC", ret_time_s) ||
+           parse_time(text, "%a, %d %b %Y %H:%M:%S %z", ret_time_s) ||
+           parse_time(text, "%a, %d-%b-%y %H:%M:%S GMT", ret_time_s) ||
+           parse_time(text, "%a %b %d %H:%M:%S %Y", ret_time_s);
+}
+
+bool text_parse_iso_date(const char *text, int64_t *ret_time_s)
+{
+    char whole[TEXT_DATE_BYTES];
+    size_t len = strcspn(text, ".");
+    const char *zone = text[len] == '.' ? text + len + 1 + strspn(text + len + 1, DIGITS) : "";
+    return snprintf(whole, sizeof(whole), "%.*s%s", (int)len, text, zone) < (int)sizeof(whole) &&
+           (parse_time(whole, "%Y-%m-%dT%H:%M:%S%z", ret_time_s) ||
+            parse_time(whole, "%Y%m%dT%H%M%S%z", ret_time_s));
+}
