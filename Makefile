@@ -203,18 +203,19 @@ $(BIN)/gfs-chunkserver $(SHARED)/gfs-chunkserver: \
 $(BIN)/gfs-master $(BIN)/gfs-chunkserver $(SHARED_PROGS) $(MIXED)/gfs-master: $(READDIR_O)
 $(BIN)/gfsctl: $(GFSCTL_O) $(LIBGFS_A)
 $(BIN)/gfs-mount: $(MOUNT_O) $(call obj,common/http/http.c) $(LIBGFS_A)
+$(BIN)/gfs-s3: $(call obj,client/s3/main.c) $(DAEMON_O) $(S3_A) $(LIBGFS_A)
 $(BIN)/gfs-bench: $(BENCH_O) $(CS_A) $(LIBGFS_A)
 $(BIN)/gfs-load: $(LOAD_O) $(LIBGFS_A)
 $(BIN)/gfs-connect: $(CONNECT_O) $(COMMON_A)
 $(BIN)/gfs-grow: $(GROW_O) $(MASTER_A) $(CS_A) $(LIBGFS_A)
 $(BIN)/gfs-master $(BIN)/gfs-chunkserver $(BIN)/gfs-bench: PROG_LIBS = $(LEVELDB_STATIC)
-$(PROGS) $(SHARED_PROGS) $(MIXED)/gfs-master $(BIN)/gfs-load $(BIN)/gfs-connect $(BIN)/gfs-grow:
+$(PROGS) $(SHARED_PROGS) $(MIXED)/gfs-master $(BIN)/gfs-load $(BIN)/gfs-connect $(BIN)/gfs-grow $(BIN)/gfs-s3:
 	@mkdir -p $(@D)
 	$(call say,LINK)
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(or $(PROG_LIBS),$(PKG_LIBS)) \
 	    $(if $(filter %/gfs-master %/gfs-chunkserver,$@),$(DAEMON_LIBS)) \
 	    $(if $(filter %/gfs-master,$@),$(RAFT_LIBS)) $(if $(filter %/gfsctl,$@),$(EDIT_LIBS)) \
-	    $(if $(filter %/gfs-mount,$@),$(FUSE_LIBS))
+	    $(if $(filter %/gfs-mount,$@),$(FUSE_LIBS)) $(if $(filter %/gfs-s3,$@),$(S3_LIBS))
 
 # For use from the build directory; `make install` writes one of its own.
 pc = sed -e 's|@VERSION@|$(VERSION)|' -e 's|@LIBDIR@|$(1)|' -e 's|@INCLUDEDIR@|$(2)|' client/gfs.pc.in

@@ -1,9 +1,9 @@
 /*
  * gfs-s3: the S3 API over the cluster's files (docs/s3.md). Floor 7.
  *
- *   client --> server.c --> route.c --> auth.c --> bucket.c --> operation.begin
- *                 |                                                 |
- *                 +--> body --> payload.c --> a file, or xml.c --> operation.finish --> response
+ *   server.c --> dispatch.c --headers--> route.c --> auth.c --> bucket.c --> operation.begin
+ *                    |
+ *                    +-------body-----> payload.c --> a file, or XML --> operation.finish
  *
  * Each connection has a thread, so operations make blocking calls to libgfs. All state that
  * outlives a request is in the cluster; the gateway only caches access keys and buckets briefly.
@@ -11,14 +11,8 @@
 #ifndef S3_GATEWAY_H
 #define S3_GATEWAY_H
 
-#include "common/process/process.h"
 #include "gfs_inode.h"
-
-struct options {
-#define OPT(name, type, default_text, min, max, unit, help) CONFIG_FIELD_##type name;
-#include "s3_options.tbl"
-#undef OPT
-};
+#include "options.h"
 
 /* For s3_metrics.tbl. */
 struct counters {

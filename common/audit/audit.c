@@ -3,6 +3,7 @@
 #include <stdatomic.h>
 #include <stddef.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "audit_line.h"
 #include "audit_rules.h"
@@ -48,19 +49,25 @@ static void on_answered(struct rpc_audit *requests, const struct rpc_audit_one *
     audit_writer_push(audit->writer, &line);
 }
 
+static bool is_left_out(struct audit *audit, const char *who)
+{
+    uint32_t left_out; /* unused: the writer counts dropped lines */
+
+    if (who[0] || per_second_take(&audit->strangers, loop_now_ms() / 1000, AUDIT_STRANGERS_PER_S,
+                                  &left_out)) {
+        return false;
+    }
+    audit_writer_leave_out(audit->writer);
+    return true;
+}
+
 static void on_denied(struct rpc_audit *requests, const struct rpc_denied *denied)
 {
     struct audit *audit = audit_of(requests);
     struct audit_line line;
-    uint32_t left_out; /* unused: the writer counts dropped lines */
 
-    if (atomic_load(&audit->mode) == AUDIT_OFF)
+    if (atomic_load(&audit->mode) == AUDIT_OFF || is_left_out(audit, denied->who))
         return;
-    if (!denied->who[0] && !per_second_take(&audit->strangers, loop_now_ms() / 1000,
-                                            AUDIT_STRANGERS_PER_S, &left_out)) {
-        audit_writer_leave_out(audit->writer);
-        return;
-    }
     audit_line_denied(denied, &line);
     audit_writer_push(audit->writer, &line);
 }
@@ -111,6 +118,19 @@ void audit_credential(struct audit *audit, const char *file, enum gfs_err err, c
         return;
     audit_line_credential(file, err, why, &line);
     audit_writer_push(audit->writer, &line);
+}
+
+void audit_record(struct audit *audit, const struct audit_entry *entry)
+{
+    int mode = audit ? atomic_load(&audit->mode) : AUDIT_OFF;
+    bool is_success = strcmp(entry->result, "OK") == 0;
+    struct audit_line line;
+
+    if ((entry->is_denial ? mode != AUDIT_OFF : mode == AUDIT_ALL && entry->is_change) &&
+        (is_success || !is_left_out(audit, entry->who))) {
+        audit_line_entry(entry, &line);
+        audit_writer_push(audit->writer, &line);
+    }
 }
 
 void audit_flush(struct audit *audit)

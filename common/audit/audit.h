@@ -16,6 +16,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "audit_line.h"
 #include "audit_rules.h"
 #include "common/rpc/rpc.h"
 #include "gfs_err.h"
@@ -46,6 +47,8 @@ void audit_set_mode(struct audit *audit, enum audit_mode mode);
 struct rpc_audit *audit_requests(struct audit *audit);
 /* Records a reload of the daemon's credential: as a change or, if it failed, as a denial. */
 void audit_credential(struct audit *audit, const char *file, enum gfs_err err, const char *why);
+/* A request to the S3 gateway. Empty texts are left out. */
+void audit_record(struct audit *audit, const struct audit_entry *entry);
 /* Waits, for a limited time, until all earlier lines are written. */
 void audit_flush(struct audit *audit);
 

@@ -225,6 +225,21 @@ void audit_line_of(const struct rpc_audit_one *one, bool hides_paths, struct aud
     make_line(&members, ret_line);
 }
 
+void audit_line_entry(const struct audit_entry *entry, struct audit_line *ret_line)
+{
+    struct members members = {.count = 0};
+
+    add_string(&members, "who", entry->who);
+    add_string(&members, "access_key", entry->access_key);
+    add_string(&members, "from", entry->from);
+    add_string(&members, "what", entry->what);
+    add_string(&members, "result", entry->result);
+    add_string(&members, "key", entry->key);
+    add_string(&members, "bucket", entry->bucket);
+    add_number(&members, "ms", NUMBER, entry->took_ms);
+    make_line(&members, ret_line);
+}
+
 /* denied->who is a role and a name, or nothing. */
 void audit_line_denied(const struct rpc_denied *denied, struct audit_line *ret_line)
 {

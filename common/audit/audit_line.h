@@ -22,6 +22,13 @@ struct audit_line {
     char text[AUDIT_LINE_BYTES]; /* members of an object: "who":"ann","from":... */
 };
 
+struct audit_entry {
+    const char *who, *access_key, *from, *what, *bucket, *key, *result;
+    uint64_t took_ms;
+    bool is_denial, is_change;
+};
+
+void audit_line_entry(const struct audit_entry *entry, struct audit_line *ret_line);
 void audit_line_of(const struct rpc_audit_one *one, bool hides_paths, struct audit_line *ret_line);
 void audit_line_denied(const struct rpc_denied *denied, struct audit_line *ret_line);
 void audit_line_credential(const char *file, enum gfs_err err, const char *why,

@@ -15,6 +15,7 @@ import wire  # noqa: E402
 from authority import Authority, credentials  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from daemon import BUILD, Daemon  # noqa: E402
+from gateways import bucket, make_site, s3, site  # noqa: E402, F401
 from mounts import make_mount, mount, other_mount  # noqa: E402, F401
 from waiting import SLOW, TimedOut  # noqa: E402
 

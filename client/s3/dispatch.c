@@ -1,0 +1,153 @@
+#include "dispatch.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "auth.h"
+#include "bucket.h"
+#include "common/loop/loop.h"
+#include "payload.h"
+
+/* A body up to this size is read before the status is sent, so a failure is still an S3 error. */
+#define SMALL_BODY_BYTES (256U << 10)
+
+void dispatch_init(struct dispatch *dispatch, struct gateway *gateway)
+{
+    *dispatch = (struct dispatch){.route = ROUTE_UNKNOWN, .began_us = clock_now_us()};
+    request_init(&dispatch->request, gateway);
+}
+
+void dispatch_release(struct dispatch *dispatch)
+{
+    request_release(&dispatch->request);
+    xml_parser_free(dispatch->parser);
+}
+
+static enum s3_err admit(struct request *request)
+{
+    uint32_t flags = request->operation->flags;
+    bool is_anonymous = request->principal.user == NULL && (flags & OPERATION_UNSIGNED) == 0;
+    if (request->bucket_name == NULL || (flags & OPERATION_NO_BUCKET) != 0) {
+        return is_anonymous ? S3_ERR_ACCESS_DENIED : S3_OK;
+    }
+    enum s3_err err = bucket_find(request, request->bucket_name, &request->bucket);
+    return err == S3_OK && is_anonymous ? bucket_admit(request, request->bucket, flags) : err;
+}
+
+static enum s3_err feed_parser(void *parser, const uint8_t *data, size_t len_bytes)
+{
+    return xml_parser_feed(parser, (const char *)data, len_bytes);
+}
+
+/* A body that nobody takes has the same limit as XML. */
+static enum s3_err count_only(void *arg, const uint8_t *data, size_t len_bytes)
+{
+    uint64_t *total_bytes = arg;
+    *total_bytes += len_bytes;
+    return *total_bytes > XML_BODY_MAX_BYTES ? S3_ERR_MAX_MESSAGE_LENGTH_EXCEEDED : S3_OK;
+}
+
+static enum s3_err set_default_sink(struct dispatch *dispatch)
+{
+    struct request *request = &dispatch->request;
+    uint64_t announced_bytes = payload_announced_bytes(request->payload);
+    if (announced_bytes != REQUEST_NO_LENGTH && announced_bytes > XML_BODY_MAX_BYTES) {
+        return S3_ERR_MAX_MESSAGE_LENGTH_EXCEEDED;
+    }
+    if ((request->operation->flags & OPERATION_XML_BODY) == 0) {
+        request->sink = count_only;
+        request->sink_arg = request_alloc(request, sizeof(uint64_t));
+        return S3_OK;
+    }
+    dispatch->parser = xml_parser_new();
+    request->sink = feed_parser;
+    request->sink_arg = dispatch->parser;
+    return dispatch->parser != NULL ? S3_OK : S3_ERR_SLOW_DOWN;
+}
+
+void dispatch_begin(struct dispatch *dispatch, const char *uri)
+{
+    struct request *request = &dispatch->request;
+    enum s3_err err = route_parse(request, uri);
+    err = err == S3_OK ? auth_request(request) : err;
+    err = err == S3_OK ? route_find(request, &dispatch->route) : err;
+    err = err == S3_OK ? admit(request) : err;
+    err = err == S3_OK ? payload_begin(request) : err;
+    if (err == S3_OK && request->operation->begin != NULL) {
+        err = request->operation->begin(request);
+    }
+    dispatch->err = err == S3_OK && request->sink == NULL ? set_default_sink(dispatch) : err;
+}
+
+void dispatch_feed(struct dispatch *dispatch, const uint8_t *data, size_t len_bytes)
+{
+    if (dispatch->err == S3_OK) {
+        dispatch->err = payload_feed(&dispatch->request, data, len_bytes);
+    }
+}
+
+static enum s3_err read_small_body(struct request *request)
+{
+    struct response *response = &request->response;
+    if (response->source == NULL || response->len_bytes > SMALL_BODY_BYTES ||
+        strcmp(request->method, "HEAD") == 0) {
+        return S3_OK;
+    }
+    response->text = malloc(response->len_bytes + 1);
+    if (response->text == NULL) {
+        return S3_ERR_SLOW_DOWN;
+    }
+    if (response->len_bytes > 0 &&
+        !response->source(response->source_arg, 0, (uint8_t *)response->text,
+                          response->len_bytes)) {
+        response->headers.count = 0; /* they describe the object */
+        return request_gfs(request, GFS_ERR_NO_REPLICA, S3_OK);
+    }
+    response->source = NULL;
+    return S3_OK;
+}
+
+static enum s3_err run_operation(struct dispatch *dispatch)
+{
+    struct request *request = &dispatch->request;
+    enum s3_err err = payload_end(request);
+    if (err == S3_OK && dispatch->parser != NULL) {
+        err = xml_parser_finish(dispatch->parser, &request->xml);
+    }
+    err = err == S3_OK ? request->operation->finish(request) : err;
+    if (request->response.is_broken) {
+        request->response.headers.count = 0;
+        return request_fail(request, S3_ERR_INTERNAL_ERROR, "The response has too many headers.");
+    }
+    return err == S3_OK ? read_small_body(request) : err;
+}
+
+static void write_error(struct request *request, enum s3_err err)
+{
+    FILE *out = response_xml(request, "Error");
+    xml_text(out, "Code", s3_err_info(err)->code);
+    xml_text(out, "Message", request_message(request, err));
+    xml_text(out, "BucketName", request->bucket_name);
+    xml_text(out, "Key", request->key);
+    xml_text(out, "RequestId", request->id);
+    request->response.status = s3_err_info(err)->status;
+}
+
+void dispatch_finish(struct dispatch *dispatch)
+{
+    struct request *request = &dispatch->request;
+    struct response *response = &request->response;
+    if (dispatch->err == S3_OK) {
+        dispatch->err = run_operation(dispatch);
+    }
+    if (dispatch->err != S3_OK) {
+        write_error(request, dispatch->err);
+    }
+    if (response->xml != NULL) {
+        xml_close(response->xml, response->xml_root);
+        fflush(response->xml);
+        response_header(request, "Content-Type", "application/xml");
+    }
+    response_header(request, "x-amz-request-id", "%s", request->id);
+    response->status = response->status != 0 ? response->status : 200;
+}

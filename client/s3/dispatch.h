@@ -1,0 +1,24 @@
+/* dispatch: takes a request through its steps, whatever carries it. The first error ends them. */
+#ifndef S3_DISPATCH_H
+#define S3_DISPATCH_H
+
+#include "route.h"
+
+struct dispatch {
+    struct request request;
+    enum route_id route;
+    enum s3_err err;
+    uint64_t began_us;
+    struct xml_parser *parser;
+};
+
+void dispatch_init(struct dispatch *dispatch, struct gateway *gateway);
+void dispatch_release(struct dispatch *dispatch);
+
+/* REQUIRES: the request has its method, headers and length. */
+void dispatch_begin(struct dispatch *dispatch, const char *uri);
+void dispatch_feed(struct dispatch *dispatch, const uint8_t *data, size_t len_bytes);
+/* After the body, or after an error. Completes request.response, with the error if there is one. */
+void dispatch_finish(struct dispatch *dispatch);
+
+#endif

@@ -1,0 +1,216 @@
+/* gfs-s3. This thread handles signals, deadlines and monitoring; connections have their own. */
+#include <errno.h>
+#include <malloc.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/random.h>
+
+#include "auth.h"
+#include "bucket.h"
+#include "common/audit/audit.h"
+#include "common/confine/confine.h"
+#include "monitor.h"
+#include "server.h"
+
+#define TICK_MS       1000U
+#define DRAIN_TICK_MS 20U
+#define DRAIN_MS      10000U
+#define MALLOC_ARENAS 4
+
+struct program {
+    struct loop_timer tick; /* first, so that its callback finds the rest */
+    struct gateway gateway;
+    struct loop *loop;
+    struct server *server;
+    struct http *http;
+    uint64_t stop_by_ms; /* 0: it is not stopping */
+};
+
+static void on_tick(struct loop_timer *timer)
+{
+    struct program *program = (struct program *)timer;
+    server_tick(program->server);
+    if (program->stop_by_ms == 0) {
+        if (program->http != NULL) {
+            monitor_probe(&program->gateway);
+        }
+        loop_timer_arm(timer, TICK_MS);
+    } else if (program->gateway.counters.active_requests > 0 &&
+               loop_now_ms() < program->stop_by_ms) {
+        loop_timer_arm(timer, DRAIN_TICK_MS);
+    } else {
+        loop_stop(program->loop);
+    }
+}
+
+static void on_stop_signal(int signo, void *arg)
+{
+    struct program *program = arg;
+    daemon_stopping();
+    server_drain(program->server);
+    program->stop_by_ms = loop_now_ms() + (program->stop_by_ms == 0 ? DRAIN_MS : 0);
+    loop_timer_arm(&program->tick, 0);
+}
+
+/* This and the following functions log their failures. */
+static bool connect_cluster(struct gateway *gateway)
+{
+    const struct options *options = &gateway->options;
+    const struct gfs_options library = {
+        .timeout_ms = (uint32_t)options->timeout_s * 1000,
+        .credential = options->credential[0] != '\0' ? options->credential : NULL,
+    };
+    struct gfs_identity identity;
+    const char *master = options->master[0] != '\0' ? options->master : NULL;
+    if (gfs_connect(master, &library, &gateway->fs) != GFS_OK ||
+        gfs_whoami(gateway->fs, &identity) != GFS_OK) {
+        log_plain("gfs-s3: %s", gfs_last_error());
+        return false;
+    }
+    gateway->has_credential = identity.is_proven;
+    gfs_set_session_name(gateway->fs, "gfs-s3");
+
+    const struct credential_wanted none = {.file = "",
+                                           .listen = options->listen,
+                                           .http = options->http,
+                                           .insecure = options->insecure};
+    char detail[CREDENTIAL_DETAIL_BYTES];
+    struct auth *auth;
+    if (!identity.is_proven && credential_open(&none, &auth, detail) != GFS_OK) {
+        log_plain("gfs-s3: %s", detail);
+        return false;
+    }
+    return true;
+}
+
+static bool plan_descriptors(struct options *options)
+{
+    char detail[DESCRIPTORS_DETAIL_BYTES];
+    struct descriptors plan;
+    descriptors_raise();
+    if (descriptors_plan(options->conn_max, &plan, detail) != GFS_OK) {
+        log_plain("gfs-s3: %s", detail);
+        return false;
+    }
+    options->conn_max = plan.conn_max;
+    return true;
+}
+
+static bool open_audit(struct gateway *gateway)
+{
+    const struct options *options = &gateway->options;
+    const struct audit_options audit = {.dir = options->audit_dir,
+                                        .mode = (enum audit_mode)options->audit,
+                                        .file_bytes = options->audit_size,
+                                        .files = (uint32_t)options->audit_files};
+    char detail[CONFIG_WHY_BYTES] = "cannot start the audit log";
+    if (audit.dir[0] != '\0' && (daemon_dir_make(audit.dir, detail) != GFS_OK ||
+                                 audit_new(&audit, &gateway->audit) != GFS_OK)) {
+        log_plain("gfs-s3: %s: %s", audit.dir, detail);
+        return false;
+    }
+    return true;
+}
+
+static bool make_parts(struct program *program)
+{
+    struct gateway *gateway = &program->gateway;
+    uint64_t first_id = 0;
+    gateway->keys = key_cache_new();
+    gateway->buckets = bucket_cache_new();
+    if (gateway->keys == NULL || gateway->buckets == NULL ||
+        getrandom(&first_id, sizeof(first_id), 0) < 0 ||
+        loop_new("gfs-s3", &program->loop) != GFS_OK ||
+        loop_timer_init(&program->tick, program->loop, on_tick) != GFS_OK ||
+        loop_on_signal(program->loop, SIGTERM, on_stop_signal, program) != GFS_OK ||
+        loop_on_signal(program->loop, SIGINT, on_stop_signal, program) != GFS_OK) {
+        log_plain("gfs-s3: cannot start: %s", strerror(errno));
+        return false;
+    }
+    gateway->next_request_id = first_id;
+    return true;
+}
+
+static bool open_http(struct program *program)
+{
+    const struct http_options options = {.loop = program->loop,
+                                         .listen = program->gateway.options.http,
+                                         .pages = monitor_pages,
+                                         .page_count = MONITOR_PAGE_COUNT,
+                                         .arg = &program->gateway};
+    enum gfs_err err = options.listen[0] != '\0' ? http_new(&options, &program->http) : GFS_OK;
+    if (err != GFS_OK) {
+        log_plain("gfs-s3: cannot listen on %s: %s", options.listen,
+                  err == GFS_ERR_LOCAL ? strerror(errno) : gfs_err_text(err));
+    }
+    return err == GFS_OK;
+}
+
+static bool start(struct program *program)
+{
+    struct gateway *gateway = &program->gateway;
+    if (gateway->options.seccomp) {
+        confine(CONFINE_NO_PROGRAMS);
+    }
+    if (!plan_descriptors(&gateway->options) || !connect_cluster(gateway)) {
+        return false;
+    }
+    daemon_hold_signals();
+    if (!open_audit(gateway) || !make_parts(program) || !open_http(program)) {
+        return false;
+    }
+    program->server = server_start(gateway);
+    return program->server != NULL;
+}
+
+static void serve(struct program *program)
+{
+    char options[1536];
+    config_describe(&options_program, &program->gateway.options, options, sizeof(options));
+    log_event(LOG_INFO, "started", "addr=%s %s", server_addr(program->server), options);
+    loop_timer_arm(&program->tick, 0);
+    daemon_ready(server_addr(program->server));
+    if (program->http != NULL) {
+        daemon_http(http_addr(program->http));
+    }
+    daemon_let_signals();
+    loop_run(program->loop);
+    daemon_hold_signals();
+}
+
+static void release(struct program *program)
+{
+    struct gateway *gateway = &program->gateway;
+    server_free(program->server);
+    http_free(program->http);
+    loop_timer_release(&program->tick);
+    loop_free(program->loop);
+    gfs_disconnect(gateway->fs);
+    audit_free(gateway->audit);
+    bucket_cache_free(gateway->buckets);
+    key_cache_free(gateway->keys);
+    config_release(&options_program, &gateway->options);
+}
+
+int main(int argc, char **argv)
+{
+    static struct program program;
+    const struct options *options = &program.gateway.options;
+    enum config_result parsed =
+        config_parse(&options_program, argc, argv, &program.gateway.options);
+    if (parsed != CONFIG_RUN) {
+        return parsed == CONFIG_EXIT_OK ? 0 : 2;
+    }
+    log_set_level(options->log_level);
+    log_set_json(options->log_format != 0);
+    daemon_log();
+    signal(SIGPIPE, SIG_IGN);
+    signal(SIGHUP, SIG_IGN);
+    mallopt(M_ARENA_MAX, MALLOC_ARENAS);
+    bool has_started = start(&program);
+    if (has_started) {
+        serve(&program);
+    }
+    release(&program);
+    return has_started ? 0 : 1;
+}

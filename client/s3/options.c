@@ -1,0 +1,37 @@
+#include "options.h"
+
+#include <stdio.h>
+
+static const struct config_option OPTIONS[] = {
+#define OPT(name, type, default_text, min, max, unit, help)                              \
+    {#name, CONFIG_##type, offsetof(struct options, name), default_text, min, max, unit, \
+     help,  false},
+#include "s3_options.tbl"
+#undef OPT
+};
+
+static bool check(const void *values, char ret_why[CONFIG_WHY_BYTES])
+{
+    const struct options *options = values;
+    if (options->root[0] != '/') {
+        snprintf(ret_why, CONFIG_WHY_BYTES, "--root: \"%.200s\" is not an absolute path",
+                 options->root);
+        return false;
+    }
+    if ((options->tls_certificate[0] == '\0') != (options->tls_key[0] == '\0')) {
+        snprintf(ret_why, CONFIG_WHY_BYTES, "HTTPS needs both --tls-certificate and --tls-key");
+        return false;
+    }
+    return true;
+}
+
+const struct config_program options_program = {
+    .name = "gfs-s3",
+    .summary = "Serves the files of a cluster through the S3 API.",
+    .examples =
+        "gfs-s3 --master 127.0.0.1:7400 --listen 127.0.0.1:7480\n"
+        "gfs-s3 --master 10.0.0.1:7400 --listen 0.0.0.0:7480 --credential /etc/gfs/s3.cred\n",
+    .options = OPTIONS,
+    .option_count = sizeof(OPTIONS) / sizeof(OPTIONS[0]),
+    .check = check,
+};

@@ -1,0 +1,373 @@
+#include "server.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <gnutls/gnutls.h>
+#include <microhttpd.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "common/base/base.h"
+#include "connections.h"
+#include "dispatch.h"
+#include "monitor.h"
+#include "text.h"
+
+#define BACKLOG 1024
+/* For the headers of a request, and then for its body in pieces. */
+#define CONNECTION_BYTES     (64U << 10)
+#define THREAD_STACK_BYTES   (1U << 20)
+#define RESPONSE_BLOCK_BYTES (256U << 10)
+/* For the headers of the next request, and for each block of a response. */
+#define IDLE_S         120U
+#define TLS_PRIORITIES "NORMAL:-VERS-TLS1.0:-VERS-TLS1.1"
+
+struct server {
+    struct gateway *gateway;
+    struct MHD_Daemon *daemon;
+    int fd; /* -1 while the daemon owns it */
+    char addr[ADDR_TEXT_MAX_BYTES];
+    gnutls_datum_t certificate, key;
+    struct connections connections;
+    atomic_bool is_draining;
+};
+
+/* A request and its response, on one connection. */
+struct exchange {
+    struct dispatch dispatch;
+    struct connection *connection;
+    const char *uri;
+    bool has_begun;
+    bool is_answered;
+    bool is_body_pending; /* the client may send more of it */
+};
+
+/* ---- requests ---- */
+
+static enum MHD_Result add_header(void *arg, enum MHD_ValueKind kind, const char *name,
+                                  const char *value)
+{
+    struct dispatch *dispatch = arg;
+    struct request *request = &dispatch->request;
+    char *lower = arena_copy(&request->arena, name, strlen(name));
+    for (char *at = lower; *at != '\0'; at++) {
+        *at = (char)tolower((unsigned char)*at);
+    }
+    value = value != NULL ? value + strspn(value, " \t") : "";
+    size_t len = strlen(value);
+    while (len > 0 && isblank((unsigned char)value[len - 1])) {
+        len--;
+    }
+    if (!fields_add(&request->headers, lower, arena_copy(&request->arena, value, len))) {
+        dispatch->err = S3_ERR_REQUEST_HEADER_SECTION_TOO_LARGE;
+        return MHD_NO;
+    }
+    return MHD_YES;
+}
+
+static void begin(struct exchange *exchange, struct MHD_Connection *conn, const char *method)
+{
+    struct dispatch *dispatch = &exchange->dispatch;
+    struct request *request = &dispatch->request;
+    exchange->has_begun = true;
+    request->gateway->counters.active_requests++;
+    request->method = arena_copy(&request->arena, method, strlen(method));
+    MHD_get_connection_values(conn, MHD_HEADER_KIND, add_header, dispatch);
+    const char *length = request_header(request, "content-length");
+    if (request_header(request, "transfer-encoding") != NULL) {
+        request->content_bytes = REQUEST_NO_LENGTH;
+    } else if (length != NULL && !text_parse_u64(length, &request->content_bytes)) {
+        dispatch->err = S3_ERR_BAD_REQUEST;
+    }
+    exchange->is_body_pending = request->content_bytes != 0 || dispatch->err != S3_OK;
+    if (dispatch->err == S3_OK) {
+        dispatch_begin(dispatch, exchange->uri);
+    }
+}
+
+/* ---- responses ---- */
+
+static ssize_t read_block(void *arg, uint64_t offset, char *buf, size_t max_bytes)
+{
+    struct exchange *exchange = arg;
+    struct request *request = &exchange->dispatch.request;
+    const struct response *response = &request->response;
+    size_t len_bytes = MIN(max_bytes, response->len_bytes - offset);
+    connection_set_timeout(exchange->connection, 0);
+    bool is_read = response->source(response->source_arg, offset, (uint8_t *)buf, len_bytes);
+    connection_set_timeout(exchange->connection, IDLE_S);
+    if (!is_read) {
+        exchange->dispatch.err = request_gfs(request, GFS_ERR_NO_REPLICA, S3_OK);
+        return MHD_CONTENT_READER_END_WITH_ERROR;
+    }
+    request->gateway->counters.sent_bytes += len_bytes;
+    return (ssize_t)len_bytes;
+}
+
+static enum MHD_Result respond(struct server *server, struct exchange *exchange,
+                               struct MHD_Connection *conn)
+{
+    const struct response *response = &exchange->dispatch.request.response;
+    dispatch_finish(&exchange->dispatch);
+    exchange->is_answered = true;
+    struct MHD_Response *reply =
+        response->source != NULL
+            ? MHD_create_response_from_callback(response->len_bytes, RESPONSE_BLOCK_BYTES,
+                                                read_block, exchange, NULL)
+            : MHD_create_response_from_buffer(response->len_bytes, response->text,
+                                              MHD_RESPMEM_PERSISTENT);
+    if (reply == NULL) {
+        return MHD_NO;
+    }
+    for (size_t i = 0; i < response->headers.count; i++) {
+        const struct field *header = &response->headers.items[i];
+        /* libmicrohttpd refuses an empty value, and the client trims a blank. */
+        MHD_add_response_header(reply, header->name, header->value[0] ? header->value : " ");
+    }
+    if (server->is_draining) {
+        MHD_add_response_header(reply, MHD_HTTP_HEADER_CONNECTION, "close");
+    }
+    server->gateway->counters.sent_bytes += response->source == NULL ? response->len_bytes : 0;
+    enum MHD_Result result = MHD_queue_response(conn, response->status, reply);
+    MHD_destroy_response(reply);
+    return result;
+}
+
+/* libmicrohttpd cannot respond in the middle of a body, so this goes directly to the socket, as
+ * the connection is about to close. */
+static void send_error_directly(struct exchange *exchange, struct MHD_Connection *conn)
+{
+    struct request *request = &exchange->dispatch.request;
+    const struct response *response = &request->response;
+    dispatch_finish(&exchange->dispatch);
+    char *text = request_printf(request, "HTTP/1.1 %u %s\r\n", response->status,
+                                MHD_get_reason_phrase_for(response->status));
+    for (size_t i = 0; i < response->headers.count; i++) {
+        const struct field *header = &response->headers.items[i];
+        text = request_printf(request, "%s%s: %s\r\n", text, header->name, header->value);
+    }
+    text = request_printf(request, "%sConnection: close\r\nContent-Length: %zu\r\n\r\n%s", text,
+                          response->len_bytes, response->text);
+    const union MHD_ConnectionInfo *info =
+        MHD_get_connection_info(conn, MHD_CONNECTION_INFO_GNUTLS_SESSION);
+    if (info != NULL && info->tls_session != NULL) {
+        gnutls_record_send(info->tls_session, text, strlen(text));
+    } else {
+        send(exchange->connection->fd, text, strlen(text), MSG_NOSIGNAL | MSG_DONTWAIT);
+    }
+}
+
+/* ---- callbacks of libmicrohttpd ---- */
+
+/* The only callback that gets the URI as it was sent. */
+static void *on_uri(void *arg, const char *uri, struct MHD_Connection *conn)
+{
+    struct server *server = arg;
+    struct exchange *exchange = need_memory(sizeof(*exchange));
+    *exchange = (struct exchange){
+        .connection =
+            MHD_get_connection_info(conn, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context};
+    dispatch_init(&exchange->dispatch, server->gateway);
+    exchange->uri = arena_copy(&exchange->dispatch.request.arena, uri, strlen(uri));
+    return exchange;
+}
+
+/* Called for the headers, for each piece of the body, and at its end. A response to the headers
+ * replaces "100 Continue", and closes the connection. */
+static enum MHD_Result on_request(void *arg, struct MHD_Connection *conn, const char *path,
+                                  const char *method, const char *version, const char *body,
+                                  size_t *body_bytes, void **state)
+{
+    struct server *server = arg;
+    struct exchange *exchange = *state;
+    struct dispatch *dispatch = &exchange->dispatch;
+    enum MHD_Result result = MHD_YES;
+    connection_set_timeout(exchange->connection, 0);
+    if (!exchange->has_begun) {
+        begin(exchange, conn, method);
+        if (dispatch->err != S3_OK && exchange->is_body_pending) {
+            result = respond(server, exchange, conn);
+        }
+    } else if (*body_bytes > 0) {
+        server->gateway->counters.received_bytes += *body_bytes;
+        dispatch_feed(dispatch, (const uint8_t *)body, *body_bytes);
+        *body_bytes = 0;
+        result = dispatch->err == S3_OK && !exchange->connection->has_timed_out ? MHD_YES : MHD_NO;
+    } else {
+        exchange->is_body_pending = false;
+        result = respond(server, exchange, conn);
+    }
+    connection_set_timeout(exchange->connection, exchange->is_answered
+                                                     ? IDLE_S
+                                                     : server->gateway->options.client_timeout_s);
+    return result;
+}
+
+static void on_completed(void *arg, struct MHD_Connection *conn, void **state,
+                         enum MHD_RequestTerminationCode code)
+{
+    struct server *server = arg;
+    struct exchange *exchange = *state;
+    if (exchange == NULL) {
+        return;
+    }
+    struct dispatch *dispatch = &exchange->dispatch;
+    struct connection *connection = exchange->connection;
+    bool lingers = exchange->is_body_pending;
+    if (exchange->has_begun && !exchange->is_answered) {
+        if (dispatch->err == S3_OK) {
+            dispatch->err = code == MHD_REQUEST_TERMINATED_DAEMON_SHUTDOWN ? S3_ERR_SLOW_DOWN
+                            : connection->has_timed_out                    ? S3_ERR_REQUEST_TIMEOUT
+                                                                           : S3_ERR_INCOMPLETE_BODY;
+        }
+        send_error_directly(exchange, conn);
+    }
+    if (exchange->has_begun) {
+        monitor_record(dispatch, connection->fd);
+    }
+    connection_set_timeout(connection, 0);
+    dispatch_release(dispatch);
+    server->gateway->counters.active_requests -= exchange->has_begun;
+    free(exchange);
+    *state = NULL;
+    connection_set_timeout(connection, IDLE_S);
+    if (lingers) {
+        connection_linger(connection);
+    }
+}
+
+static void on_connection(void *arg, struct MHD_Connection *conn, void **state,
+                          enum MHD_ConnectionNotificationCode code)
+{
+    struct server *server = arg;
+    if (code == MHD_CONNECTION_NOTIFY_STARTED) {
+        int fd = MHD_get_connection_info(conn, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+        *state = connections_add(&server->connections, fd);
+        connection_set_timeout(*state, IDLE_S);
+        server->gateway->counters.connections++;
+    } else {
+        connections_remove(&server->connections, *state);
+        server->gateway->counters.connections--;
+    }
+}
+
+/* ---- starting and stopping ---- */
+
+/* libmicrohttpd would only say that it failed. */
+static bool load_certificate(struct server *server)
+{
+    const struct options *options = &server->gateway->options;
+    const char *unread = gnutls_load_file(options->tls_certificate, &server->certificate) < 0
+                             ? options->tls_certificate
+                         : gnutls_load_file(options->tls_key, &server->key) < 0 ? options->tls_key
+                                                                                : NULL;
+    if (unread != NULL) {
+        log_plain("gfs-s3: %s: %s", unread, strerror(errno));
+        return false;
+    }
+    gnutls_certificate_credentials_t trial;
+    int code = gnutls_certificate_allocate_credentials(&trial);
+    if (code >= 0) {
+        code = gnutls_certificate_set_x509_key_mem(trial, &server->certificate, &server->key,
+                                                   GNUTLS_X509_FMT_PEM);
+        gnutls_certificate_free_credentials(trial);
+    }
+    if (code < 0) {
+        log_plain("gfs-s3: cannot use the certificate %s with the key %s: %s",
+                  options->tls_certificate, options->tls_key, gnutls_strerror(code));
+    }
+    return code >= 0;
+}
+
+static bool start_daemon(struct server *server)
+{
+    bool is_tls = server->key.data != NULL;
+    const struct MHD_OptionItem tls[] = {
+        {is_tls ? MHD_OPTION_HTTPS_MEM_CERT : MHD_OPTION_END, 0, server->certificate.data},
+        {MHD_OPTION_HTTPS_MEM_KEY, 0, server->key.data},
+        {MHD_OPTION_HTTPS_PRIORITIES, 0, (void *)TLS_PRIORITIES},
+        {MHD_OPTION_END, 0, NULL},
+    };
+    const struct MHD_OptionItem limits[] = {
+        {MHD_OPTION_LISTEN_SOCKET, server->fd, NULL},
+        {MHD_OPTION_CONNECTION_LIMIT, (intptr_t)server->gateway->options.conn_max, NULL},
+        {MHD_OPTION_CONNECTION_MEMORY_LIMIT, CONNECTION_BYTES, NULL},
+        {MHD_OPTION_THREAD_STACK_SIZE, THREAD_STACK_BYTES, NULL},
+        {MHD_OPTION_END, 0, NULL},
+    };
+    server->daemon =
+        MHD_start_daemon(MHD_USE_THREAD_PER_CONNECTION | MHD_USE_POLL_INTERNAL_THREAD |
+                             MHD_USE_ITC | (is_tls ? MHD_USE_TLS : 0),
+                         0, NULL, NULL, on_request, server, MHD_OPTION_URI_LOG_CALLBACK, on_uri,
+                         server, MHD_OPTION_NOTIFY_COMPLETED, on_completed, server,
+                         MHD_OPTION_NOTIFY_CONNECTION, on_connection, server, MHD_OPTION_ARRAY,
+                         limits, MHD_OPTION_ARRAY, tls, MHD_OPTION_END);
+    if (server->daemon == NULL) {
+        log_plain("gfs-s3: cannot start the HTTP server: %s", strerror(errno));
+        return false;
+    }
+    server->fd = -1;
+    return true;
+}
+
+static bool start_listening(struct server *server)
+{
+    const char *listen = server->gateway->options.listen;
+    enum gfs_err err = addr_listen(listen, BACKLOG, &server->fd, server->addr);
+    if (err != GFS_OK) {
+        log_plain("gfs-s3: cannot listen on %s: %s", listen,
+                  err == GFS_ERR_LOCAL ? strerror(errno) : gfs_err_text(err));
+    }
+    return err == GFS_OK;
+}
+
+struct server *server_start(struct gateway *gateway)
+{
+    struct server *server = need_memory(sizeof(*server));
+    *server = (struct server){.gateway = gateway,
+                              .fd = -1,
+                              .connections.lock = PTHREAD_MUTEX_INITIALIZER};
+    if ((gateway->options.tls_key[0] == '\0' || load_certificate(server)) &&
+        start_listening(server) && start_daemon(server)) {
+        return server;
+    }
+    server_free(server);
+    return NULL;
+}
+
+const char *server_addr(const struct server *server)
+{
+    return server->addr;
+}
+
+void server_tick(struct server *server)
+{
+    connections_expire(&server->connections);
+}
+
+void server_drain(struct server *server)
+{
+    if (!atomic_exchange(&server->is_draining, true)) {
+        server->fd = MHD_quiesce_daemon(server->daemon);
+        shutdown(server->fd, SHUT_RDWR); /* it may be closed only after the daemon has stopped */
+    }
+}
+
+void server_free(struct server *server)
+{
+    if (server == NULL) {
+        return;
+    }
+    if (server->daemon != NULL) {
+        MHD_stop_daemon(server->daemon);
+    }
+    if (server->fd >= 0) {
+        close(server->fd);
+    }
+    gnutls_free(server->certificate.data);
+    gnutls_free(server->key.data);
+    free(server);
+}
