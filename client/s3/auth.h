@@ -2,10 +2,8 @@
 #ifndef S3_AUTH_H
 #define S3_AUTH_H
 
+#include "key_cache.h"
 #include "request.h"
-
-struct key_cache *key_cache_new(void); /* NULL: out of memory */
-void key_cache_free(struct key_cache *cache);
 
 /* Verifies the signature of the headers or the query, and sets request->principal, request->call
  * and request->signer. A request without one is anonymous, which is no error here. */
