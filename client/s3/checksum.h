@@ -33,6 +33,7 @@ struct checksum_info {
 
 /* REQUIRES: the type is not NONE. */
 const struct checksum_info *checksum_info(enum checksum_type type);
+bool checksum_is_crc(enum checksum_type type);
 /* Both ignore case, and return NONE for MD5 and for what is unknown. */
 enum checksum_type checksum_named(const char *name);
 enum checksum_type checksum_of_header(const char *header);

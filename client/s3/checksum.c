@@ -1,0 +1,185 @@
+#include "checksum.h"
+
+#include <assert.h>
+#include <isa-l/crc.h>
+#include <openssl/evp.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "common/base/base.h"
+#include "crc_math.h"
+#include "text.h"
+
+#define TYPE_COUNT (CHECKSUM_MD5 + 1)
+
+/* Each is a CRC, or else a digest that libcrypto knows by its name. */
+static const struct {
+    struct checksum_info info;
+    const struct crc_polynomial *polynomial;
+} TYPES[TYPE_COUNT] = {
+    [CHECKSUM_CRC32] = {{"CRC32", "x-amz-checksum-crc32", "ChecksumCRC32", 4}, &CRC_POLYNOMIAL_32},
+    [CHECKSUM_CRC32C] = {{"CRC32C", "x-amz-checksum-crc32c", "ChecksumCRC32C", 4},
+                         &CRC_POLYNOMIAL_32C},
+    [CHECKSUM_CRC64NVME] = {{"CRC64NVME", "x-amz-checksum-crc64nvme", "ChecksumCRC64NVME", 8},
+                            &CRC_POLYNOMIAL_64NVME},
+    [CHECKSUM_SHA1] = {{"SHA1", "x-amz-checksum-sha1", "ChecksumSHA1", 20}, NULL},
+    [CHECKSUM_SHA256] = {{"SHA256", "x-amz-checksum-sha256", "ChecksumSHA256", 32}, NULL},
+    [CHECKSUM_MD5] = {{"MD5", "content-md5", "ChecksumMD5", 16}, NULL},
+};
+
+struct hasher {
+    enum checksum_type type;
+    uint64_t crc;
+    EVP_MD_CTX *digest; /* NULL for a CRC */
+};
+
+/* Looking up a digest costs more than hashing a small object. */
+static pthread_once_t digests_once = PTHREAD_ONCE_INIT;
+static EVP_MD *digests[TYPE_COUNT];
+
+const struct checksum_info *checksum_info(enum checksum_type type)
+{
+    assert(type > CHECKSUM_NONE && type < TYPE_COUNT);
+    return &TYPES[type].info;
+}
+
+bool checksum_is_crc(enum checksum_type type)
+{
+    assert(type < TYPE_COUNT);
+    return TYPES[type].polynomial != NULL;
+}
+
+enum checksum_type checksum_named(const char *name)
+{
+    for (enum checksum_type type = CHECKSUM_CRC32; type < CHECKSUM_MD5; type++) {
+        if (strcasecmp(name, TYPES[type].info.name) == 0) {
+            return type;
+        }
+    }
+    return CHECKSUM_NONE;
+}
+
+enum checksum_type checksum_of_header(const char *header)
+{
+    for (enum checksum_type type = CHECKSUM_CRC32; type < CHECKSUM_MD5; type++) {
+        if (strcasecmp(header, TYPES[type].info.header) == 0) {
+            return type;
+        }
+    }
+    return CHECKSUM_NONE;
+}
+
+void checksum_format(const struct checksum *checksum, char ret_base64[CHECKSUM_TEXT_BYTES])
+{
+    _Static_assert(TEXT_BASE64_BYTES(CHECKSUM_MAX_BYTES) <= CHECKSUM_TEXT_BYTES, "the text fits");
+    text_base64(checksum->bytes, checksum_info(checksum->type)->len_bytes, ret_base64);
+}
+
+bool checksum_parse(enum checksum_type type, const char *base64, struct checksum *ret_checksum)
+{
+    struct checksum checksum = {.type = type};
+    size_t len_bytes = 0;
+    if (!text_parse_base64(base64, checksum.bytes, sizeof(checksum.bytes), &len_bytes) ||
+        len_bytes != checksum_info(type)->len_bytes) {
+        return false;
+    }
+    *ret_checksum = checksum;
+    return true;
+}
+
+bool checksum_equal(const struct checksum *a, const struct checksum *b)
+{
+    return a->type == b->type && memcmp(a->bytes, b->bytes, TYPES[a->type].info.len_bytes) == 0;
+}
+
+static uint64_t crc_of(const struct checksum *checksum)
+{
+    uint64_t crc = 0;
+    for (size_t i = 0; i < TYPES[checksum->type].info.len_bytes; i++) {
+        crc = crc << 8 | checksum->bytes[i];
+    }
+    return crc;
+}
+
+static void set_crc(struct checksum *checksum, uint64_t crc)
+{
+    for (size_t i = TYPES[checksum->type].info.len_bytes; i > 0; i--, crc >>= 8) {
+        checksum->bytes[i - 1] = (uint8_t)crc;
+    }
+}
+
+void checksum_combine(struct checksum *inout_a, const struct checksum *b, uint64_t b_len_bytes)
+{
+    assert(inout_a->type == b->type && checksum_is_crc(b->type));
+    set_crc(inout_a,
+            crc_math_combine(TYPES[b->type].polynomial, crc_of(inout_a), crc_of(b), b_len_bytes));
+}
+
+static void fetch_digests(void)
+{
+    for (enum checksum_type type = CHECKSUM_CRC32; type < TYPE_COUNT; type++) {
+        if (!checksum_is_crc(type)) {
+            digests[type] = EVP_MD_fetch(NULL, TYPES[type].info.name, NULL);
+        }
+    }
+}
+
+struct hasher *hasher_new(enum checksum_type type)
+{
+    assert(type > CHECKSUM_NONE && type < TYPE_COUNT);
+    struct hasher *hasher = calloc(1, sizeof(*hasher));
+    if (!hasher) {
+        return NULL;
+    }
+    hasher->type = type;
+    if (checksum_is_crc(type)) {
+        return hasher;
+    }
+    pthread_once(&digests_once, fetch_digests);
+    hasher->digest = EVP_MD_CTX_new();
+    if (!hasher->digest || EVP_DigestInit_ex2(hasher->digest, digests[type], NULL) != 1) {
+        hasher_free(hasher);
+        return NULL;
+    }
+    return hasher;
+}
+
+void hasher_update(struct hasher *hasher, const void *data, size_t len_bytes)
+{
+    if (len_bytes == 0) {
+        return;
+    }
+    if (hasher->digest) {
+        int is_done = EVP_DigestUpdate(hasher->digest, data, len_bytes);
+        assert(is_done == 1);
+    } else if (hasher->type == CHECKSUM_CRC32) {
+        hasher->crc = crc32_gzip_refl((uint32_t)hasher->crc, data, len_bytes);
+    } else if (hasher->type == CHECKSUM_CRC32C) {
+        hasher->crc = crc32c((uint32_t)hasher->crc, data, len_bytes);
+    } else {
+        hasher->crc = crc_math_64nvme(hasher->crc, data, len_bytes);
+    }
+}
+
+void hasher_finish(struct hasher *hasher, struct checksum *ret_checksum)
+{
+    *ret_checksum = (struct checksum){.type = hasher->type};
+    if (hasher->digest) {
+        bool is_done = EVP_DigestFinal_ex(hasher->digest, ret_checksum->bytes, NULL) == 1 &&
+                       EVP_DigestInit_ex2(hasher->digest, NULL, NULL) == 1;
+        assert(is_done);
+    } else {
+        set_crc(ret_checksum, hasher->crc);
+        hasher->crc = 0;
+    }
+}
+
+void hasher_free(struct hasher *hasher)
+{
+    if (hasher) {
+        EVP_MD_CTX_free(hasher->digest);
+        free(hasher);
+    }
+}
