@@ -24,6 +24,8 @@ MOUNT_TARGETS = (
     ("sqlite", "SQLite", "sqlite_s", 1.2),
 )
 MOUNT_ROWS = (*dict.fromkeys(target[0] for target in MOUNT_TARGETS), "read")
+GATEWAYS = ("gfs", "seaweedfs", "minio")
+GATEWAY_ROWS = ("large", "small", "memory")
 STREAM_BYTES_MIN = 64 * MIB
 
 
@@ -51,13 +53,14 @@ def ratio(figure: float | None, other: float | None) -> float | None:
     return figure / other if figure is not None and other else None
 
 
-def best_peer(figures: dict[str, Figures], name: str) -> tuple[str, float | None]:
+def best_peer(figures: dict[str, Figures], name: str,
+              peers: tuple[str, ...] = PEERS) -> tuple[str, float | None]:
     """A label that names the best of the peers that were measured, and its figure."""
-    measured = {peer: figures[peer][name] for peer in PEERS if name in figures.get(peer, {})}
+    measured = {peer: figures[peer][name] for peer in peers if name in figures.get(peer, {})}
     if not measured:
         return "best peer", None
     best = max(measured, key=lambda peer: measured[peer])
-    return f"{'best' if len(measured) == len(PEERS) else 'only'} peer ({best})", measured[best]
+    return f"{'best' if len(measured) == len(peers) else 'only'} peer ({best})", measured[best]
 
 
 def tls_targets(backend: str, ours: Figures, cipher: float | None) -> Iterator[Target]:
@@ -119,6 +122,24 @@ def mount_targets(figures: dict[str, Figures], rows: list[str]) -> list[Target]:
         ours = figures["gfs"]
         speed = ratio(ours.get("read_mb_per_s"), ours.get("libgfs_read_mb_per_s"))
         found.append(Target("read", "sequential read, gfs / libgfs", speed, 0.7))
+    return [target for target in found if target.row in rows]
+
+
+def gateway_targets(figures: dict[str, Figures], rows: list[str]) -> list[Target]:
+    ours = figures.get("gfs", {})
+    put = ours.get("put_mb_per_s")
+    found = [Target("large", "large PUT / seaweedfs",
+                    ratio(put, figures.get("seaweedfs", {}).get("put_mb_per_s")), 1.5),
+             Target("large", "large PUT / gfsctl put",
+                    ratio(put, ours.get("gfsctl_put_mb_per_s")), 0.85)]
+    for row, what, name, target in (("large", "large GET", "get_mb_per_s", 1.1),
+                                    ("small", "4 KiB PUT", "puts_per_s", 2),
+                                    ("small", "4 KiB GET", "gets_per_s", 1.3),
+                                    ("small", "LIST", "listed_per_s", 1.5)):
+        peer, rate = best_peer(figures, name, GATEWAYS[1:])
+        found.append(Target(row, f"{what} / {peer}", ratio(ours.get(name), rate), target))
+    found.append(Target("memory", "peak memory of gfs-s3 / 256 MiB",
+                        ratio(ours.get("peak_mib"), 256), 1, at_most=True))
     return [target for target in found if target.row in rows]
 
 

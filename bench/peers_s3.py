@@ -1,0 +1,175 @@
+"""bench/peers --s3: s5cmd against gfs-s3, SeaweedFS and MinIO.
+
+The methods run inside peers_machine.isolated: a network with only a loopback interface.
+"""
+
+import abc
+import json
+import os
+import pathlib
+import random
+import statistics
+import time
+from collections.abc import Callable
+
+from figure3_warm import Warm
+from peers_machine import MIB, REPLICAS, Failure, Figures, run, sync_file_system
+from peers_mount import MASTER, expect, seconds_of
+from peers_systems import SMALL_BYTES, SMALL_CLIENTS, Plan, System
+
+ENDPOINT = "127.0.0.1:7480"
+DUMMY_KEY = {"access_key": "benchmark", "secret_key": "benchmark-secret"}
+MEMORY_UPLOADS, MEMORY_UPLOAD_BYTES = 64, 16 * MIB
+
+
+class Gateway(System):
+    def __init__(self, plan: Plan, folder: pathlib.Path):
+        super().__init__(plan, folder)
+        self.large = pathlib.Path("/dev/shm/large")
+        self.small = pathlib.Path("/dev/shm/small")
+
+    @abc.abstractmethod
+    def start(self) -> dict[str, str]:
+        """Starts the system at ENDPOINT, and returns an access key."""
+
+    def s5cmd(self, *arguments: object, workers: int = SMALL_CLIENTS) -> str:
+        return run("s5cmd", "--endpoint-url", f"http://{ENDPOINT}", "--numworkers", workers,
+                   *arguments)
+
+    def is_writable(self) -> bool:
+        try:
+            if "s3://bench" not in self.s5cmd("ls"):
+                self.s5cmd("mb", "s3://bench")
+            self.s5cmd("cp", self.small / "000000", "s3://bench/probe")
+        except Failure:
+            return False
+        return True
+
+    def make_files(self) -> None:
+        """The client's files are in memory, so that the disk is the servers' alone."""
+        run("mount", "-t", "tmpfs", "tmpfs", "/dev/shm")
+        chance = random.Random(1)
+        with open(self.large, "wb") as file:
+            self.stream_to(file.write, chance.randbytes(MIB))
+        self.small.mkdir()
+        for number in range(self.plan.files):
+            (self.small / f"{number:06}").write_bytes(chance.randbytes(SMALL_BYTES))
+
+    def write(self, name: str) -> float:
+        return seconds_of(lambda: self.s5cmd("cp", self.large, f"s3://bench/{name}"))
+
+    def rate(self, count: float, work: Callable[[int], object]) -> float:
+        """Round 0 warms up."""
+        seconds = []
+        for number in range(self.plan.rounds + 1):
+            began = time.monotonic()
+            work(number)
+            seconds.append(time.monotonic() - began)
+        return count / statistics.median(seconds[1:])
+
+    def measure_large(self) -> Figures:
+        figures = {"put_mb_per_s": self.measure_writes()["write_mb_per_s"]}
+        copy = self.large.with_name("copy")
+        figures["get_mb_per_s"] = self.rate(
+            self.plan.size / 1e6, lambda _: self.s5cmd("cp", "s3://bench/file0", copy))
+        run("cmp", self.large, copy)
+        return figures
+
+    def measure_small(self) -> Figures:
+        files, copies = self.plan.files, self.small.with_name("copies")
+        listed = files * (self.plan.rounds + 1)
+        figures = {
+            "puts_per_s": self.rate(
+                files, lambda n: self.s5cmd("cp", f"{self.small}/*", f"s3://bench/small/{n}/")),
+            "gets_per_s": self.rate(
+                files, lambda n: self.s5cmd("cp", f"s3://bench/small/{n}/*", f"{copies}/")),
+            "listed_per_s": self.rate(listed, lambda _: expect(
+                "keys listed", self.s5cmd("ls", "s3://bench/small/*").count("\n"), listed)),
+        }
+        run("diff", "-r", self.small, copies)
+        return figures
+
+    def measure(self) -> Figures:
+        self.make_files()
+        os.environ.update(HOME=str(self.folder), AWS_EC2_METADATA_DISABLED="true",
+                          AWS_REGION="us-east-1", NO_PROXY="*")
+        key = self.start()
+        os.environ.update(AWS_ACCESS_KEY_ID=key["access_key"],
+                          AWS_SECRET_ACCESS_KEY=key["secret_key"])
+        self.wait_until(self.is_writable, "an object can be stored")
+        figures = self.measure_small() if self.plan.wants("small") else {}
+        return figures | (self.measure_large() if self.plan.wants("large") else {})
+
+
+class GfsGateway(Gateway):
+    def __init__(self, plan: Plan, folder: pathlib.Path, programs: pathlib.Path):
+        super().__init__(plan, folder)
+        self.programs = programs
+
+    def gfsctl(self, *arguments: object) -> str:
+        return run(self.programs / "gfsctl", "--master", MASTER, *arguments)
+
+    def start(self) -> dict[str, str]:
+        self.spawn("serve", self.programs / "gfsctl", "serve", "--no-restart",
+                   self.folder / "cluster")
+        self.wait_until(lambda: "listening on" in (self.folder / "serve.out").read_text(),
+                        "gfsctl serve is listening")
+        self.spawn("s3", self.programs / "gfs-s3", "--master", MASTER, "--listen", ENDPOINT)
+        key: dict[str, str] = json.loads(self.gfsctl("--json", "s3", "key", "add", "bench"))
+        return key
+
+    def measure_large(self) -> Figures:
+        figures, seconds = super().measure_large(), []
+        for number in range(self.plan.rounds):
+            expected_s = 0.8 * self.plan.size / 1e6 / figures["put_mb_per_s"]
+            sync_file_system(self.folder)
+            with Warm(1.1 * REPLICAS * self.plan.size / 1e6 / expected_s, expected_s):
+                seconds.append(seconds_of(lambda: self.gfsctl("put", self.large, f"/{number}")))
+        return figures | {"gfsctl_put_mb_per_s": self.plan.size / 1e6 / statistics.median(seconds)}
+
+    def measure(self) -> Figures:
+        figures = super().measure()
+        if self.plan.wants("memory"):
+            os.truncate(self.large, MEMORY_UPLOAD_BYTES)
+            commands = self.folder / "commands"
+            commands.write_text("".join(f"cp {self.large} s3://bench/many/{number}\n"
+                                        for number in range(MEMORY_UPLOADS)))
+            self.s5cmd("run", commands, workers=MEMORY_UPLOADS)
+            status = pathlib.Path(f"/proc/{self.daemons['s3'].pid}/status").read_text()
+            figures["peak_mib"] = int(status.split("VmHWM:")[1].split()[0]) / 1024
+        return figures
+
+
+class SeaweedFS(Gateway):
+    """A master, three volume servers that each keep a copy, and a filer with its S3 server."""
+
+    def start(self) -> dict[str, str]:
+        def weed(name: str, *arguments: str) -> None:
+            (self.folder / name).mkdir()
+            self.spawn(name, "weed", *arguments, "-ip=127.0.0.1")
+        identities = self.folder / "s3.json"
+        identities.write_text(json.dumps({"identities": [{
+            "name": "bench", "actions": ["Admin", "Read", "Write", "List"],
+            "credentials": [{"accessKey": DUMMY_KEY["access_key"],
+                             "secretKey": DUMMY_KEY["secret_key"]}]}]}))
+        master = "-master=127.0.0.1:9333"
+        weed("master", "master", f"-mdir={self.folder}/master", "-peers=none",
+             f"-defaultReplication=00{REPLICAS - 1}", "-volumeSizeLimitMB=2048")
+        for number in range(REPLICAS):
+            weed(f"volume{number}", "volume", master, f"-dir={self.folder}/volume{number}",
+                 f"-port={8080 + number}", "-max=30")
+        weed("filer", "filer", master, f"-defaultStoreDir={self.folder}/filer", "-s3",
+             f"-s3.port={ENDPOINT.split(':')[1]}", f"-s3.config={identities}")
+        return DUMMY_KEY
+
+
+class MinIO(Gateway):
+    """One process with four directories: two of data and two of parity."""
+
+    def start(self) -> dict[str, str]:
+        os.environ.update(MINIO_ROOT_USER=DUMMY_KEY["access_key"],
+                          MINIO_ROOT_PASSWORD=DUMMY_KEY["secret_key"], MINIO_UPDATE="off",
+                          MINIO_BROWSER="off", MINIO_CI_CD="on")  # allows the root file system
+        self.spawn("minio", "minio", "server", "--address", ENDPOINT,
+                   f"{self.folder}/disk{{1...4}}")
+        return DUMMY_KEY
