@@ -104,7 +104,7 @@ LIBGFS_COMMON_O := $(filter $(addprefix $(BUILD)/obj/common/,auth/% base/% locks
 LIBGFS_COMMON_A := $(BUILD)/lib/libgfs-common.a
 
 BIN   := $(BUILD)/bin
-PROGS := $(BIN)/gfs-master $(BIN)/gfs-chunkserver $(BIN)/gfsctl $(BIN)/gfs-mount $(BIN)/gfs-bench
+PROGS := $(BIN)/gfs-master $(BIN)/gfs-chunkserver $(BIN)/gfsctl $(BIN)/gfs-mount $(BIN)/gfs-s3 $(BIN)/gfs-bench
 # The daemons again, always with the shared LevelDB: only its calls can be made to fail from outside.
 SHARED := $(BUILD)/shared
 SHARED_PROGS := $(SHARED)/gfs-master $(SHARED)/gfs-chunkserver
@@ -209,7 +209,7 @@ $(BIN)/gfs-load: $(LOAD_O) $(LIBGFS_A)
 $(BIN)/gfs-connect: $(CONNECT_O) $(COMMON_A)
 $(BIN)/gfs-grow: $(GROW_O) $(MASTER_A) $(CS_A) $(LIBGFS_A)
 $(BIN)/gfs-master $(BIN)/gfs-chunkserver $(BIN)/gfs-bench: PROG_LIBS = $(LEVELDB_STATIC)
-$(PROGS) $(SHARED_PROGS) $(MIXED)/gfs-master $(BIN)/gfs-load $(BIN)/gfs-connect $(BIN)/gfs-grow $(BIN)/gfs-s3:
+$(PROGS) $(SHARED_PROGS) $(MIXED)/gfs-master $(BIN)/gfs-load $(BIN)/gfs-connect $(BIN)/gfs-grow:
 	@mkdir -p $(@D)
 	$(call say,LINK)
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(or $(PROG_LIBS),$(PKG_LIBS)) \

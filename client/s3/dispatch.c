@@ -6,6 +6,7 @@
 #include "auth.h"
 #include "bucket.h"
 #include "common/loop/loop.h"
+#include "cors.h"
 #include "payload.h"
 
 /* A body up to this size is read before the status is sent, so a failure is still an S3 error. */
@@ -31,7 +32,7 @@ static enum s3_err admit(struct request *request)
         return is_anonymous ? S3_ERR_ACCESS_DENIED : S3_OK;
     }
     enum s3_err err = bucket_find(request, request->bucket_name, &request->bucket);
-    return err == S3_OK && is_anonymous ? bucket_admit(request, request->bucket, flags) : err;
+    return err == S3_OK ? bucket_admit(request, request->bucket, flags) : err;
 }
 
 static enum s3_err feed_parser(void *parser, const uint8_t *data, size_t len_bytes)
@@ -69,7 +70,8 @@ void dispatch_begin(struct dispatch *dispatch, const char *uri)
 {
     struct request *request = &dispatch->request;
     enum s3_err err = route_parse(request, uri);
-    err = err == S3_OK ? auth_request(request) : err;
+    /* A browser's preflight has the URL of another request, with that request's signature. */
+    err = err == S3_OK && strcmp(request->method, "OPTIONS") != 0 ? auth_request(request) : err;
     err = err == S3_OK ? route_find(request, &dispatch->route) : err;
     err = err == S3_OK ? admit(request) : err;
     err = err == S3_OK ? payload_begin(request) : err;
@@ -149,5 +151,6 @@ void dispatch_finish(struct dispatch *dispatch)
         response_header(request, "Content-Type", "application/xml");
     }
     response_header(request, "x-amz-request-id", "%s", request->id);
+    cors_add_headers(request);
     response->status = response->status != 0 ? response->status : 200;
 }

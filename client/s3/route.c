@@ -139,7 +139,7 @@ enum s3_err route_find(struct request *request, enum route_id *ret_id)
             best_count = count;
         }
     }
-    for (size_t i = 0; i < request->query.count; i++) {
+    for (size_t i = 0; i < request->query.count && strcmp(request->method, "OPTIONS") != 0; i++) {
         const char *name = request->query.items[i].name;
         if (has_word(SUBRESOURCES, name) && (best == NULL || !has_word(best->selector, name))) {
             return request_fail(request, S3_ERR_NOT_IMPLEMENTED, "%s with ?%s is not implemented.",

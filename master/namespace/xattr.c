@@ -15,6 +15,7 @@ enum xattr_space {
     SPACE_USER,
     SPACE_TRUSTED,
     SPACE_SECURITY,
+    SPACE_BUCKET,
     SPACE_ACL,
     SPACE_DEFAULT_ACL,
     SPACES
@@ -25,6 +26,7 @@ static const struct ns_bytes NAMES[SPACES] = {
     [SPACE_USER] = TEXT("user."),
     [SPACE_TRUSTED] = TEXT("trusted."),
     [SPACE_SECURITY] = TEXT("security."),
+    [SPACE_BUCKET] = TEXT("system.s3."),
     [SPACE_ACL] = TEXT("system.posix_acl_access"),
     [SPACE_DEFAULT_ACL] = TEXT("system.posix_acl_default"),
 };
@@ -172,6 +174,9 @@ static enum gfs_err check_write(const struct ns_draft *draft, const struct ns_xa
             return GFS_ERR_UNSUPPORTED;
         }
         return owns ? GFS_OK : GFS_ERR_PERM;
+    }
+    if (space == SPACE_BUCKET) {
+        return owns && inode->is_dir ? GFS_OK : GFS_ERR_PERM;
     }
     /* A file that is still being written may already have its final, read-only mode. */
     bool may_write = (inode->anonymous && owns) || ns_may(draft->ns, &user, inode, NS_MAY_WRITE);

@@ -5,7 +5,7 @@
  *   user.       regular files and directories only; needs read or write permission
  *   trusted.    privileged users only; hidden from others
  *   security.   anybody may read; privileged users may write
- *   system.     only the two ACLs; anybody may read; the owner may write
+ *   system.     the two ACLs, and system.s3.* of directories; anybody reads; the owner writes
  *
  * The caller checks the permissions of the path.
  */

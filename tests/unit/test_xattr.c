@@ -93,6 +93,7 @@ static void each_namespace_has_its_permissions(void **state)
     struct inode *closed = make("/closed", NS_FORMAT_REGULAR, 0400);
     struct inode *open = make("/open", NS_FORMAT_REGULAR, 0666);
     struct inode *sticky = make("/sticky", NS_FORMAT_DIR, 01777);
+    struct inode *shared = make("/shared", NS_FORMAT_DIR, 0733);
     struct inode *link = make("/link", NS_FORMAT_LINK, 0);
     const struct {
         const struct auth_ids *who;
@@ -114,6 +115,10 @@ static void each_namespace_has_its_permissions(void **state)
         {&OWNER, open, "security.capability", GFS_ERR_PERM, GFS_ERR_NO_ATTR},
         {&OTHER, open, ACCESS_ACL, GFS_ERR_PERM, GFS_ERR_NO_ATTR},
         {NULL, link, ACCESS_ACL, GFS_ERR_UNSUPPORTED, GFS_ERR_UNSUPPORTED},
+        {&OTHER, shared, "system.s3.a", GFS_ERR_PERM, GFS_ERR_NO_ATTR},
+        {&OWNER, shared, "system.s3.a", GFS_OK, GFS_OK},
+        {&OTHER, shared, "system.s3.a", GFS_ERR_PERM, GFS_OK},
+        {&OWNER, open, "system.s3.a", GFS_ERR_PERM, GFS_ERR_NO_ATTR},
         {NULL, open, "system.a", GFS_ERR_UNSUPPORTED, GFS_ERR_UNSUPPORTED},
         {NULL, open, "users.a", GFS_ERR_UNSUPPORTED, GFS_ERR_UNSUPPORTED},
         {NULL, open, "user.", GFS_ERR_INVAL, GFS_ERR_INVAL},

@@ -1,0 +1,30 @@
+/* bucket_config: changes to the configuration of request->bucket, which only its owner may make. */
+#ifndef S3_BUCKET_CONFIG_H
+#define S3_BUCKET_CONFIG_H
+
+#include "bucket.h"
+
+/* Reloads request->bucket, and refuses all but its owner. It suits an operation's `begin`. */
+enum s3_err bucket_config_begin(struct request *request) GFS_MUST_CHECK;
+/* MALFORMED_XML unless the body has this root. */
+enum s3_err bucket_config_check_root(struct request *request, const char *root) GFS_MUST_CHECK;
+/* Responds with a stored document, or returns `missing`. */
+enum s3_err bucket_config_respond(struct request *request, enum bucket_document which,
+                                  const char *root, enum s3_err missing) GFS_MUST_CHECK;
+enum s3_err bucket_config_remove(struct request *request,
+                                 enum bucket_document which) GFS_MUST_CHECK;
+
+/* `tags` holds Tag elements, and may be NULL for the check. */
+enum s3_err bucket_config_check_tags(struct request *request,
+                                     const struct xml_element *tags) GFS_MUST_CHECK;
+enum s3_err bucket_config_set_tags(struct request *request,
+                                   const struct xml_element *tags) GFS_MUST_CHECK;
+
+/* Stores the text of the ACL, the policy or the public access block, which changes the bucket's
+ * access to `next`. If the master checks permissions, the directory's mode follows. */
+enum s3_err bucket_config_set_access(struct request *request, enum bucket_document which,
+                                     const char *text,
+                                     const struct bucket_access *next) GFS_MUST_CHECK;
+enum s3_err bucket_config_set_acl(struct request *request, uint32_t grants) GFS_MUST_CHECK;
+
+#endif

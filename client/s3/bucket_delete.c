@@ -1,0 +1,137 @@
+/*
+ * DeleteBucket. Only the files of unfinished uploads are unlinked. Everything else goes by rmdir,
+ * which fails if an object or a version has arrived, so none is ever lost.
+ */
+#include <string.h>
+#include <sys/stat.h>
+
+#include "bucket.h"
+#include "gfs_object.h"
+#include "operation.h"
+
+#define DEPTH_MAX    2048U
+#define PAGE_ENTRIES 256U
+#define PAGES_MAX    100000U /* ends the race with a client that keeps making directories */
+
+struct prune {
+    struct request *request;
+    bool removes_files;
+    uint64_t spared; /* a directory that is left alone */
+};
+
+/* Removes entries of `dir` up to the first directory that is not empty, which is *ret_child. */
+static enum gfs_err prune_page(const struct prune *prune, uint64_t dir, uint64_t *ret_child,
+                               bool *ret_more)
+{
+    struct gfs *fs = prune->request->gateway->fs;
+    const struct gfs_call *call = &prune->request->call;
+    struct gfs_listing *listing = NULL;
+    enum gfs_err err = gfs_list_at(fs, dir, "", NULL, PAGE_ENTRIES, &listing, call);
+    if (err != GFS_OK) {
+        return err == GFS_ERR_STALE_HANDLE ? GFS_OK : err;
+    }
+    *ret_more = gfs_listing_more(listing);
+    for (size_t i = 0; i < gfs_listing_count(listing) && err == GFS_OK && *ret_child == 0; i++) {
+        struct gfs_inode_attr attr = {.struct_size = sizeof(attr)};
+        const char *name = gfs_listing_entry(listing, i, &attr);
+        bool is_dir = S_ISDIR(attr.mode);
+        if (!is_dir && !prune->removes_files) {
+            err = GFS_ERR_NOT_EMPTY;
+        } else if (attr.inode != prune->spared) {
+            err =
+                gfs_remove_at(fs, dir, name, GFS_REMOVE_NOW | (is_dir ? GFS_REMOVE_DIR : 0), call);
+            *ret_child = err == GFS_ERR_NOT_EMPTY ? attr.inode : 0;
+            err = err == GFS_ERR_NOT_EMPTY || err == GFS_ERR_NOT_FOUND ? GFS_OK : err;
+        }
+    }
+    gfs_free(listing);
+    return err;
+}
+
+/* Empties the directory. NOT_EMPTY: a file is below it. */
+static enum gfs_err prune_tree(const struct prune *prune, uint64_t top)
+{
+    uint64_t *dirs = request_alloc(prune->request, DEPTH_MAX * sizeof(*dirs));
+    size_t depth = 0;
+    dirs[depth++] = top;
+    for (unsigned pages = 0; depth > 0; pages++) {
+        if (pages == PAGES_MAX || depth == DEPTH_MAX) {
+            return GFS_ERR_NOT_EMPTY;
+        }
+        uint64_t child = 0;
+        bool more = false;
+        enum gfs_err err = prune_page(prune, dirs[depth - 1], &child, &more);
+        if (err != GFS_OK) {
+            return err;
+        }
+        if (child != 0) {
+            dirs[depth++] = child;
+        } else if (!more) {
+            depth--;
+        }
+    }
+    return GFS_OK;
+}
+
+/* Uploads go last, when nothing else is left that would keep the bucket. */
+static enum gfs_err remove_bucket(struct request *request, uint64_t versions, uint64_t uploads)
+{
+    struct gfs *fs = request->gateway->fs;
+    const struct bucket *bucket = request->bucket;
+    struct gfs_inode_attr hidden = {.struct_size = sizeof(hidden)};
+    enum gfs_err err = GFS_OK;
+    if (uploads != 0) {
+        err = gfs_stat_at(fs, bucket->inode, GFS_OBJECT_PRIVATE_DIR, &hidden, &request->call);
+        if (err == GFS_OK) {
+            err = prune_tree(&(struct prune){request, false, hidden.inode}, bucket->inode);
+        }
+        if (err == GFS_OK) {
+            err = prune_tree(&(struct prune){request, false, uploads}, hidden.inode);
+        }
+        if (err == GFS_OK) {
+            err = prune_tree(&(struct prune){request, true, 0}, uploads);
+        }
+    }
+    if (err == GFS_OK) {
+        err = prune_tree(&(struct prune){request, false, 0}, bucket->inode);
+    }
+    /* Not into the trash: other gateways still know the inode, and must not publish there. */
+    struct gfs_call call = request->call;
+    call.flags = 0;
+    call.if_inode = bucket->inode;
+    return err == GFS_OK ? gfs_remove_at(fs, 0, bucket_path(request, bucket->name),
+                                         GFS_REMOVE_DIR | GFS_REMOVE_NOW, &call)
+                         : err;
+}
+
+static enum s3_err delete_bucket(struct request *request)
+{
+    uint64_t versions = 0;
+    uint64_t uploads = 0;
+    enum s3_err err = bucket_reload(request);
+    if (err == S3_OK) {
+        err = bucket_check_owner(request, request->bucket);
+    }
+    if (err == S3_OK) {
+        err = bucket_area(request, request->bucket, BUCKET_VERSIONS, false, &versions);
+    }
+    if (err == S3_OK) {
+        err = bucket_area(request, request->bucket, BUCKET_UPLOADS, false, &uploads);
+    }
+    if (err != S3_OK) {
+        return err;
+    }
+    enum gfs_err removed = remove_bucket(request, versions, uploads);
+    bucket_forget(request->gateway, request->bucket_name);
+    if (removed == GFS_ERR_NOT_EMPTY) {
+        return request_fail(request, S3_ERR_BUCKET_NOT_EMPTY,
+                            "The bucket holds objects, versions, links or special files.");
+    }
+    if (removed == GFS_ERR_PRECONDITION) {
+        return S3_ERR_NO_SUCH_BUCKET;
+    }
+    request->response.status = removed == GFS_OK ? 204 : 0;
+    return request_gfs(request, removed, S3_ERR_NO_SUCH_BUCKET);
+}
+
+const struct operation operation_delete_bucket = {.finish = delete_bucket};
