@@ -13,6 +13,7 @@
 #define READER_UNSETTLED_MS    5000u /* after one vain wait, others skip it this long */
 #define READER_LOCATION_MS     1000u /* lifetime of a cached location */
 #define READER_HEDGE_AGAIN_MS  50u   /* pause when the hedge budget is used up */
+#define READER_SETTLE_MS       20U   /* until secondaries know that a write is on every replica */
 
 enum gfs_err reader_init(struct reader *reader, struct gfs *fs, const char *path, uint64_t inode,
                          uint32_t chunk_size_bytes, uint64_t size_bytes)
@@ -44,6 +45,7 @@ void reader_note_commits(struct reader *reader, uint64_t commits)
     pthread_mutex_lock(&reader->lock);
     if (commits > reader->commits) {
         reader->commits = commits;
+        __atomic_store_n(&reader->settled_ms, loop_now_ms() + READER_SETTLE_MS, __ATOMIC_RELAXED);
         location_cache_release(&reader->cache);
     }
     pthread_mutex_unlock(&reader->lock);
@@ -234,6 +236,9 @@ static int slot_pick(struct read_slot *slot, bool good)
     uint32_t random = fs_random(fs);
     if (location->replica_count == 0)
         return -1;
+    if (loop_now_ms() < __atomic_load_n(&slot->reader->settled_ms, __ATOMIC_RELAXED)) {
+        random = 0; /* the master lists the primary first */
+    }
     pthread_mutex_lock(&fs->lock);
     struct read_knowledge knowledge = {&fs->suspects, &fs->speed, loop_now_ms()};
     int pick = read_plan_pick(&slot->tries, location, &knowledge, random);

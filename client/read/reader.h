@@ -33,6 +33,8 @@ struct reader {
     uint32_t (*stored_bytes)(void *arg, const struct location *location);
     void *stored_arg;
 
+    uint64_t settled_ms; /* atomic; until then, secondaries may delay reads of its own writes */
+
     pthread_mutex_t lock;          /* of the rest */
     const struct context *context; /* of its requests; NULL: none */
     uint64_t invalidations;        /* so far */
