@@ -76,9 +76,12 @@ struct client_session {
     bool is_healthy; /* the last of them was a successful KEEPALIVE */
     bool must_reclaim;
     bool was_in_jeopardy;
-    uint32_t releasing; /* the first so many of `released` are in flight */
-    uint32_t failures;  /* in a row */
-    uint64_t sent_ms;   /* of the KEEPALIVE */
+    uint32_t releasing;  /* the first so many of `released` are in flight */
+    uint32_t failures;   /* in a row */
+    uint32_t close_run;  /* handles closed in quick succession */
+    uint64_t closed_ms;  /* the last of them */
+    uint64_t release_ms; /* when `released` is due */
+    uint64_t sent_ms;    /* of the KEEPALIVE */
     uint64_t pause_until_ms;
     uint64_t acknowledged;
     struct reclaim_part *parts; /* not yet accepted */

@@ -17,6 +17,11 @@
 #define KEEPALIVE_REPLY_MIN_MS 2000U
 #define KEEPALIVE_RELEASE_MAX  512U /* handles in a request */
 
+/* After so many closes of read-only files that are at most a delay apart, releases wait that long
+ * for each other. */
+#define KEEPALIVE_RUN_CLOSES       16U
+#define KEEPALIVE_RELEASE_DELAY_MS 10U
+
 static void pump(struct client_session *session);
 
 static void free_handle(struct handle *handle)
@@ -254,7 +259,8 @@ static void pump(struct client_session *session)
         } else if (!session->is_polling) {
             send_keepalive(session);
         }
-        if (session->released != NULL && session->releasing == 0 && !session->must_reclaim) {
+        if (session->released != NULL && session->releasing == 0 && !session->must_reclaim &&
+            now_ms >= session->release_ms) {
             send_release(session);
         }
     }
@@ -262,6 +268,9 @@ static void pump(struct client_session *session)
     wake_ms += in_jeopardy ? session->lease.grace_ms : 0;
     if (session->pause_until_ms > now_ms) {
         wake_ms = MIN(wake_ms, session->pause_until_ms);
+    }
+    if (session->release_ms > now_ms) {
+        wake_ms = MIN(wake_ms, session->release_ms);
     }
     loop_timer_arm(&session->timer, wake_ms > now_ms ? wake_ms - now_ms : 0);
 }
@@ -321,8 +330,17 @@ void keepalive_release_handle(struct handle *take_handle)
     struct client_session *session = take_handle->session;
     if (session->has_ended) {
         free_handle(take_handle);
-    } else {
-        DL_APPEND(session->released, take_handle);
+        return;
+    }
+    uint64_t now_ms = loop_now_ms();
+    bool goes_on = !take_handle->write && now_ms - session->closed_ms <= KEEPALIVE_RELEASE_DELAY_MS;
+    session->close_run = goes_on ? MIN(session->close_run + 1, KEEPALIVE_RUN_CLOSES) : 0;
+    session->closed_ms = now_ms;
+    bool waits = session->close_run == KEEPALIVE_RUN_CLOSES;
+    bool goes_along = waits && session->released != NULL;
+    DL_APPEND(session->released, take_handle);
+    if (!goes_along) {
+        session->release_ms = waits ? now_ms + KEEPALIVE_RELEASE_DELAY_MS : 0;
         keepalive_wake(session);
     }
 }
