@@ -234,6 +234,10 @@ GFS_API enum gfs_err gfs_open_at(struct gfs *fs, uint64_t base, const char *path
                                  struct gfs_inode_attr *ret_attr,
                                  const struct gfs_call *call) GFS_MUST_CHECK;
 GFS_API uint64_t gfs_file_inode(const struct gfs_file *file);
+/* For callers that cache data. If only this client's syncs have changed the open file since it had
+ * the counter `change`, returns the counter after the last of them; otherwise `change`. It asks
+ * nobody, so another client may have changed the file after that sync. */
+GFS_API uint64_t gfs_change_after_syncs(const struct gfs_file *file, uint64_t change);
 /* gfs_sync and gfs_close with a `call`, for their asynchronous form. */
 GFS_API enum gfs_err gfs_fsync(struct gfs_file *file, const struct gfs_call *call) GFS_MUST_CHECK;
 GFS_API enum gfs_err gfs_fclose(struct gfs_file *file, const struct gfs_call *call) GFS_MUST_CHECK;

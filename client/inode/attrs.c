@@ -168,13 +168,31 @@ static enum gfs_err setattr_take(void *arg, const ProtobufCMessage *msg)
     return attr_take_inode(((const Gfs__SetattrReply *)msg)->attr, &op->attr);
 }
 
+/* One request, and one sync of the master's journal, for the commit and the attributes. */
+static enum gfs_err sync_with_setattr(struct setattr_op *self)
+{
+    struct operation *op = &self->op;
+    struct writer_setattr setattr = {&self->msg, &op->context, &op->attr, 0};
+    enum gfs_err err = writer_sync_setattr(op->options.file->writer, &setattr);
+    op->began_us = (setattr.done_us != 0 ? setattr.done_us : clock_now_us()) + 1;
+    if (setattr.done_us != 0) {
+        op->call.msg = NULL;
+    }
+    return err;
+}
+
 /* Truncates. Also syncs this client's writes, whose commit would set the mtime again. */
 static enum gfs_err setattr_before(struct operation *op)
 {
     struct setattr_op *self = (struct setattr_op *)op;
     bool truncates = (self->which & GFS_SET_SIZE) != 0;
-    if (!truncates && op->options.file == NULL && open_table_is_empty(op->client)) {
+    const struct gfs_file *file = op->options.file;
+    if (!truncates && file == NULL && open_table_is_empty(op->client)) {
         return GFS_OK;
+    }
+    if (!truncates && file != NULL && file->shares_cache && file->writer != NULL &&
+        op->call.type == GFS_MSG_SETATTR && op->options.done == NULL) {
+        return sync_with_setattr(self);
     }
     uint64_t inode = self->msg.base_inode;
     ProtobufCBinaryData path = self->msg.path;

@@ -333,6 +333,12 @@ uint64_t gfs_file_inode(const struct gfs_file *file)
     return file->inode;
 }
 
+uint64_t gfs_change_after_syncs(const struct gfs_file *file, uint64_t change)
+{
+    struct writer *writer = file->cache->writer;
+    return writer != NULL ? writer_change_after(writer, change) : change;
+}
+
 struct file_op {
     struct operation op;
     struct gfs_file *file;

@@ -83,12 +83,15 @@ static void on_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
     request_init(&request, req, ino);
     request.call.file = info != NULL ? handlers_file(info) : NULL;
     uint32_t which = fields_to_set(to_set);
-    enum gfs_err err = deferred_setattr(&request, &wanted, which, &attr)
-                           ? GFS_OK
-                           : set_now(&request, &wanted, which, &attr);
+    bool is_deferred = deferred_setattr(&request, &wanted, which, &attr);
+    enum gfs_err err = is_deferred ? GFS_OK : set_now(&request, &wanted, which, &attr);
     struct cache *cache = request.mount->cache;
     request_reply_attr(&request, err, &attr);
-    cache_attr_changed(cache, request.inode);
+    if (is_deferred) {
+        cache_attr_deferred(cache, request.inode);
+    } else {
+        cache_attr_changed(cache, request.inode);
+    }
 }
 
 /* size 0 asks for the length alone. */

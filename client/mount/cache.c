@@ -12,6 +12,7 @@
 #define STAMPS        16384U /* a collision costs one uncached reply */
 #define NAME_MARGIN_S 60U    /* the kernel starts a name's lifetime later than the table does */
 #define XATTRS        "/"    /* stamped like a name, which it cannot be */
+#define AT_MASTER     "//"   /* likewise */
 
 struct node {
     uint64_t inode;
@@ -36,6 +37,7 @@ struct cache {
     size_t names_max;
     uint64_t clock; /* counts changes */
     uint64_t all_stamp;
+    uint64_t any_name_stamp;
     uint64_t stamps[STAMPS]; /* the clock at the last change of whatever hashes there */
 };
 
@@ -223,11 +225,18 @@ void cache_inode_changed(struct cache *cache, uint64_t inode)
 
 void cache_attr_changed(struct cache *cache, uint64_t inode)
 {
+    stamp(cache, stamp_of(cache, inode, AT_MASTER));
+    cache_attr_deferred(cache, inode);
+}
+
+void cache_attr_deferred(struct cache *cache, uint64_t inode)
+{
     stamp(cache, stamp_of(cache, inode, NULL));
 }
 
 void cache_name_changed(struct cache *cache, uint64_t dir, const char *name)
 {
+    stamp(cache, &cache->any_name_stamp);
     stamp(cache, stamp_of(cache, dir, name));
 }
 
@@ -253,6 +262,15 @@ bool cache_has_dir(struct cache *cache, uint64_t inode)
     return has;
 }
 
+bool cache_is_same_at_master(struct cache *cache, uint64_t ticket, uint64_t inode)
+{
+    pthread_mutex_lock(&cache->lock);
+    bool is_same = cache->all_stamp <= ticket && cache->any_name_stamp <= ticket &&
+                   *stamp_of(cache, inode, AT_MASTER) <= ticket;
+    pthread_mutex_unlock(&cache->lock);
+    return is_same;
+}
+
 bool cache_has_no_xattrs(struct cache *cache, uint64_t inode)
 {
     pthread_mutex_lock(&cache->lock);
@@ -273,13 +291,28 @@ bool cache_knows_only(struct cache *cache, uint64_t inode, uint64_t change)
     return knows;
 }
 
-bool cache_keeps_data(struct cache *cache, uint64_t inode, uint64_t change)
+uint64_t cache_data_change(struct cache *cache, uint64_t inode)
 {
     pthread_mutex_lock(&cache->lock);
     const struct node *node = find_node(cache, inode);
-    bool keeps = node != NULL && node->data_change == change;
+    uint64_t change = node != NULL ? node->data_change : 0;
     pthread_mutex_unlock(&cache->lock);
-    return keeps;
+    return change;
+}
+
+bool cache_keeps_data(struct cache *cache, uint64_t inode, uint64_t change)
+{
+    return change != 0 && cache_data_change(cache, inode) == change;
+}
+
+void cache_data_written(struct cache *cache, uint64_t inode, uint64_t from, uint64_t to)
+{
+    pthread_mutex_lock(&cache->lock);
+    struct node *node = find_node(cache, inode);
+    if (node != NULL && node->data_change == from) {
+        node->data_change = to;
+    }
+    pthread_mutex_unlock(&cache->lock);
 }
 
 void cache_data_dropped(struct cache *cache, uint64_t inode, uint64_t change)

@@ -22,6 +22,8 @@ struct entry {
     uint64_t inode;
     struct handle *handle; /* held */
     struct changes changes;
+    struct gfs_inode_attr base; /* as the master gave them under `ticket`, with earlier changes */
+    uint64_t ticket;
     struct gfs_caller caller;
     bool is_sending; /* the rest is then constant */
     UT_hash_handle hh;
@@ -93,8 +95,14 @@ enum gfs_err deferred_stat(const struct request *request, struct gfs_inode_attr 
     pthread_mutex_lock(&table->lock);
     const struct entry *entry = find(table, request->inode);
     const struct changes changes = entry != NULL ? entry->changes : (struct changes){0};
+    bool is_known = entry != NULL && !entry->is_sending &&
+                    cache_is_same_at_master(request->mount->cache, entry->ticket, request->inode);
+    if (is_known) {
+        *ret_attr = entry->base;
+    }
     pthread_mutex_unlock(&table->lock);
-    enum gfs_err err = gfs_stat_at(request->fs, request->inode, "", ret_attr, &request->call);
+    enum gfs_err err =
+        is_known ? GFS_OK : gfs_stat_at(request->fs, request->inode, "", ret_attr, &request->call);
     if (err == GFS_OK) {
         overlay(&changes, ret_attr);
     }
@@ -117,7 +125,8 @@ static bool is_certain(const struct request *request, const struct gfs_inode_att
 }
 
 /* False: there is nothing to send, not even for the sake of the ctime. */
-static bool add(const struct request *request, struct handle *handle, const struct changes *changes)
+static bool add(const struct request *request, struct handle *handle, const struct changes *changes,
+                const struct gfs_inode_attr *before)
 {
     struct mount *mount = request->mount;
     struct deferred_table *table = mount->deferred;
@@ -137,6 +146,8 @@ static bool add(const struct request *request, struct handle *handle, const stru
         HASH_ADD(hh, table->entries, inode, sizeof(entry->inode), entry);
     }
     if (entry != NULL) {
+        entry->base = *before;
+        entry->ticket = request->ticket;
         entry->changes.which |= which;
         overlay(changes, &entry->changes.attr);
     }
@@ -158,7 +169,7 @@ bool deferred_setattr(const struct request *request, const struct gfs_inode_attr
     if (defers) {
         const struct gfs_inode_attr before = *ret_attr;
         overlay(&changes, ret_attr);
-        defers = is_certain(request, &before, ret_attr) && add(request, handle, &changes);
+        defers = is_certain(request, &before, ret_attr) && add(request, handle, &changes, &before);
     }
     if (defers) {
         /* The handle may have been synced meanwhile. An empty write queues it again. */
@@ -177,6 +188,15 @@ bool deferred_has(struct mount *mount, uint64_t inode)
     return has;
 }
 
+bool deferred_has_mtime(struct mount *mount, uint64_t inode)
+{
+    pthread_mutex_lock(&mount->deferred->lock);
+    const struct entry *entry = find(mount->deferred, inode);
+    bool has = entry != NULL && (entry->changes.which & GFS_SET_MTIME) != 0;
+    pthread_mutex_unlock(&mount->deferred->lock);
+    return has;
+}
+
 static void send_entry(struct mount *mount, const struct entry *entry)
 {
     const struct gfs_call call = {.struct_size = sizeof(call),
@@ -184,13 +204,13 @@ static void send_entry(struct mount *mount, const struct entry *entry)
                                   .caller = mount->acts_for_callers ? &entry->caller : NULL,
                                   .file = entry->handle->file};
     uint32_t which = entry->changes.which;
+    const struct gfs_inode_attr *attr = &entry->changes.attr;
+    enum gfs_err err = gfs_setattr_at(mount->fs, entry->inode, "", attr, which, NULL, &call);
     /* Setting the mtime syncs. A failed write has its own report, and must not cancel a chmod. */
-    if ((which & GFS_SET_MTIME) && gfs_sync(call.file) != GFS_OK) {
-        which &= ~(uint32_t)GFS_SET_MTIME;
-    }
-    enum gfs_err err = GFS_OK;
-    if (which != 0) {
-        err = gfs_setattr_at(mount->fs, entry->inode, "", &entry->changes.attr, which, NULL, &call);
+    if (err != GFS_OK && (which & GFS_SET_MTIME)) {
+        which &= gfs_sync(call.file) == GFS_OK ? ~0U : ~(uint32_t)GFS_SET_MTIME;
+        err = which != 0 ? gfs_setattr_at(mount->fs, entry->inode, "", attr, which, NULL, &call)
+                         : GFS_OK;
     }
     if (err != GFS_OK) {
         log_event(LOG_ERROR, "writeback_failed", "inode=%" PRIu64 " why=\"%s\"", entry->inode,

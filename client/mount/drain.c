@@ -28,7 +28,7 @@ struct drain_thread {
 };
 
 struct drain {
-    drain_synced_fn *after_sync;
+    drain_sync_fn *sync_fn;
     struct mount *mount; /* its argument */
     uint64_t memory_bytes;
     uint32_t thread_count;
@@ -72,14 +72,13 @@ static enum gfs_err sync_handle(struct drain *drain, struct handle *handle, bool
     entry->charged_bytes = 0;
     entry->syncs++;
     pthread_mutex_unlock(&drain->lock);
-    enum gfs_err err = handle_sync(handle);
+    enum gfs_err err = drain->sync_fn(drain->mount, handle);
     if (err != GFS_OK && in_background) {
         log_event(LOG_ERROR, "writeback_failed", "inode=%" PRIu64 " why=\"%s\"",
                   gfs_file_inode(handle->file), gfs_last_error());
         int code = gfs_err_errno(err);
         handle_keep_error(handle, code == EDQUOT || code == ENOSPC || code == EFBIG ? code : EIO);
     }
-    drain->after_sync(drain->mount, gfs_file_inode(handle->file));
     pthread_mutex_lock(&drain->lock);
     entry->syncs--;
     assert(drain->used_bytes >= charged_bytes);
@@ -144,10 +143,10 @@ static void *run(void *arg)
     return NULL;
 }
 
-struct drain *drain_start(uint64_t memory_bytes, drain_synced_fn *after_sync, struct mount *mount)
+struct drain *drain_start(uint64_t memory_bytes, drain_sync_fn *sync_fn, struct mount *mount)
 {
     struct drain *drain = need_memory(sizeof(*drain));
-    *drain = (struct drain){.after_sync = after_sync, .mount = mount, .memory_bytes = memory_bytes};
+    *drain = (struct drain){.sync_fn = sync_fn, .mount = mount, .memory_bytes = memory_bytes};
     pthread_condattr_t monotonic;
     pthread_condattr_init(&monotonic);
     pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);

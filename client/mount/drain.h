@@ -14,11 +14,11 @@
 struct drain;
 struct mount;
 
-/* Runs after each sync of a file, as a part of it. */
-typedef void drain_synced_fn(struct mount *mount, uint64_t inode);
+/* handle_sync, and what goes with it. */
+typedef enum gfs_err drain_sync_fn(struct mount *mount, struct handle *handle);
 
 /* NULL: no thread could be started. */
-struct drain *drain_start(uint64_t memory_bytes, drain_synced_fn *after_sync, struct mount *mount);
+struct drain *drain_start(uint64_t memory_bytes, drain_sync_fn *sync_fn, struct mount *mount);
 /* Syncs what is left. REQUIRES: no request is running. NULL is fine. */
 void drain_stop(struct drain *drain);
 

@@ -86,6 +86,7 @@ static void on_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_
         return;
     }
     struct fuse_entry_param entry = request_entry(&request, name, &attr);
+    cache_data_dropped(request.mount->cache, attr.inode, attr.change); /* it has no pages */
     give_handle(request.mount, file, info);
     handle_note_created(handlers_handle(info));
     if (fuse_reply_create(req, &entry, info) != 0) {
@@ -110,7 +111,8 @@ static enum gfs_err read_unreadable(fuse_req_t req, fuse_ino_t ino, const struct
     return err;
 }
 
-/* The kernel drops outdated pages after the reply to an open. A read shows that it has. */
+/* The kernel drops outdated pages after the reply to an open. A read or write shows that it has.
+ */
 static void finish_open(struct mount *mount, struct handle *handle)
 {
     uint64_t change = atomic_exchange(&handle->opened_change, 0);
@@ -147,6 +149,35 @@ void handlers_write_back(struct mount *mount, struct handle *handle)
     }
 }
 
+void handlers_keep_pages(struct mount *mount, struct gfs_file *file)
+{
+    uint64_t inode = gfs_file_inode(file);
+    uint64_t before = cache_data_change(mount->cache, inode);
+    uint64_t after = gfs_change_after_syncs(file, before);
+    if (after != before) {
+        /* An open that keeps the pages keeps the attributes too, and the sync has set the times. */
+        cache_attr_changed(mount->cache, inode);
+        invalidate_inode(mount, inode, false);
+        cache_data_written(mount->cache, inode, before, after);
+    }
+}
+
+enum gfs_err handlers_sync(struct mount *mount, struct handle *handle)
+{
+    uint64_t inode = gfs_file_inode(handle->file);
+    if (deferred_has_mtime(mount, inode)) {
+        deferred_send(mount, inode); /* with the commit */
+    }
+    enum gfs_err err = handle_sync(handle);
+    deferred_send(mount, inode);
+    if (err == GFS_OK) {
+        handlers_keep_pages(mount, handle->file);
+    } else {
+        cache_data_dropped(mount->cache, inode, 0); /* the pages have data that may be lost */
+    }
+    return err;
+}
+
 /* For an append, `offset` is the size that the kernel last saw. */
 static void on_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t offset,
                      struct fuse_file_info *info)
@@ -156,6 +187,9 @@ static void on_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t si
     uint64_t inode = gfs_file_inode(handle->file);
     uint64_t at = (uint64_t)offset;
     mount->create_run.has_written = true;
+    if (!info->writepage) {
+        finish_open(mount, handle);
+    }
     deferred_send(mount, inode);
     drain_begin_write(mount->drain, handle, size);
     enum gfs_err err = (info->flags & O_APPEND) && !info->writepage

@@ -16,6 +16,11 @@ void ranges_add_handlers(struct fuse_lowlevel_ops *ops);
  * file's clean pages: the kernel offers nothing less. */
 void handlers_write_back(struct mount *mount, struct handle *handle);
 
+/* The drain's drain_sync_fn. */
+enum gfs_err handlers_sync(struct mount *mount, struct handle *handle) GFS_MUST_CHECK;
+/* Keeps the file's pages valid across this mount's own syncs. */
+void handlers_keep_pages(struct mount *mount, struct gfs_file *file);
+
 /* Of a file that files.c has opened. */
 static inline struct handle *handlers_handle(const struct fuse_file_info *info)
 {

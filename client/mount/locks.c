@@ -59,11 +59,12 @@ static void revalidate(struct mount *mount, struct gfs_file *file)
     struct gfs_inode_attr attr = REQUEST_ATTR_INIT;
     const struct gfs_call call = {.struct_size = sizeof(call), .file = file};
     uint64_t inode = gfs_file_inode(file);
-    if (gfs_stat_at(mount->fs, inode, "", &attr, &call) != GFS_OK) {
+    handlers_keep_pages(mount, file); /* libgfs syncs by itself at an unlock */
+    uint64_t change = gfs_stat_at(mount->fs, inode, "", &attr, &call) == GFS_OK ? attr.change : 0;
+    if (!cache_keeps_data(mount->cache, inode, change)) {
+        cache_attr_changed(mount->cache, inode);
         invalidate_inode(mount, inode, true);
-    } else if (!cache_keeps_data(mount->cache, inode, attr.change)) {
-        invalidate_inode(mount, inode, true);
-        cache_data_dropped(mount->cache, inode, attr.change);
+        cache_data_dropped(mount->cache, inode, change);
     }
 }
 

@@ -167,7 +167,7 @@ static bool serve(struct mount *mount, int ready_fd)
     }
     mount->handles = handle_table_new();
     mount->deferred = deferred_table_new();
-    mount->drain = drain_start(mount->options.memory_bytes, deferred_send, mount);
+    mount->drain = drain_start(mount->options.memory_bytes, handlers_sync, mount);
     if (mount->drain == NULL) {
         log_plain("gfs-mount: cannot start a thread");
         return false;

@@ -124,9 +124,49 @@ static enum gfs_err published_take(void *arg, const ProtobufCMessage *msg)
     return attr_take_made(((const Gfs__PublishReply *)msg)->attr, arg);
 }
 
+struct commit_result {
+    uint64_t change_before, change_after; /* 0: not known */
+    struct writer_setattr *setattr;       /* that went with it; NULL: none */
+};
+
+static enum gfs_err commit_take(void *arg, const ProtobufCMessage *msg)
+{
+    const Gfs__CommitReply *reply = (const Gfs__CommitReply *)msg;
+    struct commit_result *result = arg;
+    result->change_before = reply->change_before;
+    result->change_after = reply->change_after;
+    return GFS_OK;
+}
+
+static enum gfs_err setattr_take(void *arg, const ProtobufCMessage *msg)
+{
+    const Gfs__SetattrReply *reply = (const Gfs__SetattrReply *)msg;
+    const struct commit_result *result = arg;
+    if (reply->commit == NULL) {
+        return GFS_ERR_UNSUPPORTED; /* the master has ignored the field */
+    }
+    enum gfs_err err = attr_take_inode(reply->attr, result->setattr->ret_attr);
+    return err == GFS_OK ? commit_take(arg, &reply->commit->base) : err;
+}
+
+static enum gfs_err commit_with_setattr(struct writer *writer, Gfs__CommitRequest *commit,
+                                        struct commit_result *inout_result)
+{
+    Gfs__SetattrRequest msg = *inout_result->setattr->msg;
+    msg.commit = commit;
+    const struct call call = {.type = GFS_MSG_SETATTR,
+                              .msg = &msg.base,
+                              .take = setattr_take,
+                              .arg = inout_result,
+                              .what = "commit",
+                              .path = writer->path,
+                              .context = inout_result->setattr->context};
+    return call_master(writer->fs, &call);
+}
+
 static enum gfs_err commit_once(struct writer *writer, const struct writer_commit_args *args,
                                 uint64_t length_bytes, const struct write_commit *list,
-                                size_t count)
+                                size_t count, struct commit_result *inout_result)
 {
     Gfs__CommitChunk chunks[WRITE_WINDOW_CHUNKS_MAX];
     Gfs__CommitChunk *pointers[WRITE_WINDOW_CHUNKS_MAX];
@@ -143,8 +183,17 @@ static enum gfs_err commit_once(struct writer *writer, const struct writer_commi
     commit.length = length_bytes;
     commit.n_chunks = count;
     commit.chunks = pointers;
+    if (inout_result->setattr != NULL) {
+        enum gfs_err err = commit_with_setattr(writer, &commit, inout_result);
+        if (err == GFS_ERR_STALE_VERSION || gfs_err_class(err) != GFS_ERR_CLASS_FINAL) {
+            return err;
+        }
+        inout_result->setattr = NULL; /* refused attributes must not cost the data */
+    }
     struct call call = {.type = GFS_MSG_COMMIT,
                         .msg = &commit.base,
+                        .take = commit_take,
+                        .arg = inout_result,
                         .what = "commit",
                         .path = writer->path,
                         .context = writer->context};
@@ -194,6 +243,20 @@ static uint64_t list_end_bytes(const struct writer *writer, const struct write_c
     return end_bytes;
 }
 
+/* Lock held. */
+static void note_result(struct writer *writer, const struct commit_result *result)
+{
+    writer->generation++;
+    writer->committed_us = clock_now_us();
+    if (result->change_before != writer->own_to) {
+        writer->own_from = result->change_before;
+    }
+    writer->own_to = result->change_after;
+    if (result->setattr != NULL) {
+        result->setattr->done_us = writer->committed_us;
+    }
+}
+
 enum gfs_err writer_commit(struct writer *writer, const struct writer_commit_args *args)
 {
     struct retry retry;
@@ -207,12 +270,12 @@ enum gfs_err writer_commit(struct writer *writer, const struct writer_commit_arg
             length_bytes = list_end_bytes(writer, list, count);
         if (args->publish == NULL && count == 0 && length_bytes <= writer->committed_end_bytes)
             return GFS_OK;
-        enum gfs_err err = commit_once(writer, args, length_bytes, list, count);
+        struct commit_result result = {.setattr = args->setattr};
+        enum gfs_err err = commit_once(writer, args, length_bytes, list, count, &result);
         if (err == GFS_OK) {
             pthread_mutex_lock(&writer->lock);
             write_window_committed(&writer->window, list, count);
-            writer->generation++;
-            writer->committed_us = clock_now_us();
+            note_result(writer, &result);
             pthread_mutex_unlock(&writer->lock);
             if (length_bytes > writer->committed_end_bytes)
                 writer->committed_end_bytes = length_bytes;

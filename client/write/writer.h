@@ -68,6 +68,7 @@ struct writer {
     uint64_t sequence;             /* the last one given */
     uint64_t generation;           /* see writer_generation */
     uint64_t committed_us;         /* when a commit last succeeded */
+    uint64_t own_from, own_to;     /* change counters with only its own commits in between */
     const struct context *context; /* see writer_set_context */
     int refs;
     bool abandoned;
@@ -97,6 +98,17 @@ enum gfs_err writer_write(struct writer *writer, uint64_t offset, const void *da
                           size_t len_bytes) GFS_MUST_CHECK;
 /* Waits until all is durable, then COMMIT. */
 enum gfs_err writer_sync(struct writer *writer) GFS_MUST_CHECK;
+/* A SETATTR of the writer's inode, with a handle that is open for writing. */
+struct writer_setattr {
+    const Gfs__SetattrRequest *msg;
+    const struct context *context;
+    struct gfs_inode_attr *ret_attr;
+    uint64_t done_us; /* the writer's committed_us if it was made; otherwise unchanged */
+};
+/* writer_sync, whose commit goes with the SETATTR. That is left to the caller if there is nothing
+ * to commit, or if the master refuses the two together. */
+enum gfs_err writer_sync_setattr(struct writer *writer,
+                                 struct writer_setattr *inout_setattr) GFS_MUST_CHECK;
 /* Call after a sync and a truncation, so that later writes and commits build on the new length. */
 void writer_note_truncation(struct writer *writer, uint64_t size_bytes);
 /* Waits until all is durable, then sends `publish` with the inode, commit and op_id filled in.
@@ -132,6 +144,7 @@ struct writer_commit_args {
     uint64_t length_bytes; /* of the file; 0: derived from the chunks */
     const Gfs__PublishRequest *publish;
     struct gfs_inode_attr *ret_attr; /* of the published file; may be NULL */
+    struct writer_setattr *setattr;  /* may be NULL; not with `publish` */
 };
 enum gfs_err writer_commit(struct writer *writer,
                            const struct writer_commit_args *args) GFS_MUST_CHECK;

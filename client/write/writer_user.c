@@ -382,22 +382,21 @@ static enum gfs_err writer_drain(struct writer *writer)
     return err;
 }
 
-/* user_lock held. */
-static enum gfs_err writer_sync_all(struct writer *writer)
+enum gfs_err writer_sync_setattr(struct writer *writer, struct writer_setattr *inout_setattr)
 {
+    pthread_mutex_lock(&writer->user_lock);
     enum gfs_err err = writer_drain(writer);
-    return err == GFS_OK
-               ? writer_commit(writer,
-                               &(struct writer_commit_args){.length_bytes = writer->end_bytes})
-               : err;
+    if (err == GFS_OK) {
+        err = writer_commit(writer, &(struct writer_commit_args){.length_bytes = writer->end_bytes,
+                                                                 .setattr = inout_setattr});
+    }
+    pthread_mutex_unlock(&writer->user_lock);
+    return err;
 }
 
 enum gfs_err writer_sync(struct writer *writer)
 {
-    pthread_mutex_lock(&writer->user_lock);
-    enum gfs_err err = writer_sync_all(writer);
-    pthread_mutex_unlock(&writer->user_lock);
-    return err;
+    return writer_sync_setattr(writer, NULL);
 }
 
 void writer_note_truncation(struct writer *writer, uint64_t size_bytes)

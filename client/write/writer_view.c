@@ -83,6 +83,15 @@ uint64_t writer_committed_us(struct writer *writer)
     return committed_us;
 }
 
+uint64_t writer_change_after(struct writer *writer, uint64_t change)
+{
+    pthread_mutex_lock(&writer->lock);
+    bool is_own = change != 0 && writer->own_from <= change && change <= writer->own_to;
+    uint64_t after = is_own ? writer->own_to : change;
+    pthread_mutex_unlock(&writer->lock);
+    return after;
+}
+
 bool writer_has_failed(struct writer *writer)
 {
     pthread_mutex_lock(&writer->lock);

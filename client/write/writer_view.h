@@ -31,6 +31,8 @@ uint64_t writer_unsynced_end(struct writer *writer);
 
 /* When a commit last succeeded, by clock_now_us; 0: never. */
 uint64_t writer_committed_us(struct writer *writer);
+/* See gfs_change_after_syncs. */
+uint64_t writer_change_after(struct writer *writer, uint64_t change);
 /* Whether every later write and sync fails. */
 bool writer_has_failed(struct writer *writer);
 

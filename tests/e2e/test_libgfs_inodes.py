@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from authority import credentials
 from daemon import ROOT
 from masters import GroupCluster, in_use
 from patient import patient_daemons  # noqa: F401
@@ -62,6 +63,17 @@ def group(folder):
 def test_every_call(patient, folder):
     with scene(patient, folder, "calls"):
         pass
+
+
+def test_refused_attributes_do_not_cost_the_data(authority, make_cluster, folder, monkeypatch):
+    options = credentials(authority)
+    options["master_options"] += PATIENT
+    cluster = make_cluster(**options)
+    cluster.ok("chmod", "777", "/")
+    with monkeypatch.context() as patch:
+        patch.setenv("GFS_CREDENTIAL", authority.user("bob", "--uid", "100001", "--gids", "100001"))
+        with scene(cluster, folder, "refused-attributes"):
+            pass
 
 
 def test_files_and_locks_survive_a_restart(patient, folder):

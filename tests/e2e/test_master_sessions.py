@@ -10,14 +10,14 @@ import wire
 from authority import credentials
 from daemon import BIN, ROOT
 from patient import patient_daemons  # noqa: F401
-from session_wire import NEVER_EXPIRE, Session, fixed64, message
+from session_wire import BASE_INODE, NEVER_EXPIRE, Session, fixed64, message
 from test_libgfs import LIB, build_with_pkg_config
 from waiting import wait_until
 
 pytestmark = pytest.mark.timing
 
 OPTIONS = NEVER_EXPIRE + ("--goal", "1")
-LENGTH, TOKEN, PROOF, OPEN_READ = 3, 40, 80, 85  # fields
+LENGTH, TOKEN, PROOF, OPEN_READ, COMMIT = 3, 40, 80, 85, 86  # fields
 
 
 def events(cluster, name):
@@ -111,6 +111,28 @@ def test_an_overwrite_that_keeps_the_length_invalidates_the_data_for_others(make
     assert reader.take(reader.receive()[1]) == {(inode, b"", True)}
     assert writer.invalidations_until((inode, b"", False)) == {(inode, b"", False)}
     assert reader.take(reader.ask("KEEPALIVE", reader.keepalive_request(1))[1]) == set()
+
+
+def test_a_setattr_with_a_commit_needs_a_writer_and_invalidates_the_data(make_cluster):
+    cluster = make_cluster(servers=1, master_options=OPTIONS)
+    cluster.put_bytes(b"data", "/f")
+    reader, writer = Session(cluster.master), Session(cluster.master)
+    inode = reader.lookup(b"/f")
+
+    def setattr_with_commit(handle, more=b""):
+        """Sets the mode, and a length of 9."""
+        request = message(1, 0o600, first=6) + more + wire.field(BASE_INODE, inode)
+        return writer.ask("SETATTR", request + wire.field(COMMIT, message(0, 9)) +
+                          writer.context(handle))[0]
+
+    assert setattr_with_commit(writer.open(inode)) == "BAD_HANDLE"
+    handle = writer.open(inode, 0, 1)
+    assert setattr_with_commit(handle, wire.field(8, 1)) == "INVAL"  # recursive
+    assert writer.fstat(inode, handle)[LENGTH] == 4
+    assert setattr_with_commit(handle) == "OK"
+    assert writer.fstat(inode, handle)[LENGTH] == 9
+    assert reader.invalidations_until((inode, b"", True)) == {(inode, b"", True)}
+    assert writer.invalidations_until((inode, b"", False)) == {(inode, b"", False)}
 
 
 def test_a_silent_session_expires(make_cluster):

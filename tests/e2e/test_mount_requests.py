@@ -1,5 +1,7 @@
 """gfs-mount: requests that the master is spared, and what must stay right without them."""
 
+import fcntl
+import itertools
 import os
 import stat
 
@@ -79,8 +81,56 @@ def test_later_calls_come_after_the_attributes_of_a_new_file(mount, other_mount)
 def test_a_new_file_with_attributes_can_be_unlinked_before_its_close(mount):
     with open(extract(mount / "f"), "wb") as file:
         os.unlink(mount / "f")
+        assert os.stat(file.fileno()).st_nlink == 0
         os.fsync(file.fileno())
         assert attributes(file.fileno()) == (0o640, 5, 7, 4)
+
+
+def test_a_new_file_with_attributes_shows_what_another_mount_changes(mount, other_mount):
+    with open(extract(mount / "f"), "wb") as file:
+        os.link(other_mount / "f", other_mount / "second")
+        wait_until(lambda: os.stat(file.fileno()).st_nlink == 2, "the link is counted")
+
+
+def test_written_pages_are_kept(make_cluster, make_mount):
+    cluster = make_cluster(master_options=HTTP)
+    mount = make_mount(cluster)
+    names = map(str, itertools.count())
+
+    def reads_from_pages():  # the kernel may evict them at any time
+        path = mount / next(names)
+        write(path, b"a" * 8192)
+        with open(path, "r+b") as file:
+            file.write(b"b" * 4096)
+        before = requests(cluster, "CHUNKS")
+        assert read(path) == b"b" * 4096 + b"a" * 4096
+        return requests(cluster, "CHUNKS") == before
+
+    wait_until(reads_from_pages, "a read needs no request")
+
+
+@pytest.mark.parametrize("revalidation", ["open", "lock"])
+def test_written_pages_are_not_kept_across_a_write_elsewhere(mount, other_mount, revalidation):
+    write(mount / "f", b"a" * 8192)
+    with open(mount / "f", "r+b", buffering=0) as ours:
+        with open(other_mount / "f", "r+b", buffering=0) as theirs:
+            for byte in (b"b", b"c", b"d", b"e"):
+                os.pwrite(ours.fileno(), byte * 4096, 0)
+                os.pwrite(theirs.fileno(), byte * 4096, 4096)
+                os.fsync(theirs.fileno())
+                os.fsync(ours.fileno())
+                if revalidation == "open":
+                    assert read(mount / "f") == byte * 8192
+                else:
+                    fcntl.lockf(ours, fcntl.LOCK_SH)
+                    assert os.pread(ours.fileno(), 8192, 0) == byte * 8192
+
+
+def test_a_run_of_reads_leaves_no_file_open(cluster, mount):
+    write(mount / "f", b"data")
+    for _ in range(100):
+        assert read(mount / "f") == b"data"
+    wait_until(lambda: cluster.json("sessions")[0]["open_files"] == 0, "all are released")
 
 
 def test_a_run_of_new_files_gets_its_chunks_with_the_creates(cluster, mount, other_mount):

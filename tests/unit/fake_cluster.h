@@ -188,7 +188,7 @@ static enum gfs_err commit(const Gfs__CommitRequest *msg)
 
 static void on_commit(struct rpc_request *request)
 {
-    Gfs__EmptyReply reply = GFS__EMPTY_REPLY__INIT;
+    Gfs__CommitReply reply = GFS__COMMIT_REPLY__INIT;
     enum gfs_err err = commit((const void *)request->msg);
     if (err == GFS_OK)
         rpc_reply(request, &reply.base, NULL);

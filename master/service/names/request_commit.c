@@ -29,8 +29,16 @@ enum gfs_err service_commit(struct op *op, struct inode *inode, const Gfs__Commi
 
 static enum gfs_err apply(struct op *op, struct request *request)
 {
-    ns_anonymous_touch(request->ns, request->file.inode, ns_uptime_ms(request->ns));
-    return service_commit(op, request->file.inode, request->msg, service_wall_ms());
+    struct inode *inode = request->file.inode;
+    Gfs__CommitReply *reply = op_make_reply(op, &gfs__commit_reply__descriptor);
+    if (reply == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    ns_anonymous_touch(request->ns, inode, ns_uptime_ms(request->ns));
+    reply->change_before = ns_change(request->ns, inode);
+    enum gfs_err err = service_commit(op, inode, request->msg, service_wall_ms());
+    reply->change_after = ns_change(request->ns, inode);
+    return err;
 }
 
 const struct request_type request_commit = {

@@ -116,6 +116,9 @@ static void parse(struct request *request)
                         follows_posix(msg) ? NS_ACCESS_STAT : NS_ACCESS_OWNER,
                         REQUEST_CHANGES_INODE);
     request->recursive = msg->recursive;
+    if (msg->commit != NULL) {
+        request->file = (struct request_file){.access = REQUEST_FILE_WRITE, .id = msg->base_inode};
+    }
 }
 
 /* A user cannot change the owner, and can set only a group that they belong to. */
@@ -165,6 +168,12 @@ static enum gfs_err check(struct op *op, struct request *request)
         (msg->recursive && (args.set_mtime || args.set_atime))) {
         return GFS_ERR_INVAL;
     }
+    if (at->err == GFS_OK && msg->commit != NULL &&
+        (at->inode != request->file.inode || msg->recursive || msg->set_goal)) {
+        snprintf(op->detail, sizeof(op->detail),
+                 "a commit needs an empty path, and no recursion or goal");
+        return GFS_ERR_INVAL;
+    }
     if (at->err == GFS_OK && gives_file_defaults(op->service, at->inode, msg)) {
         snprintf(op->detail, sizeof(op->detail), "only directories can have default ACL entries");
         return GFS_ERR_INVAL;
@@ -172,7 +181,7 @@ static enum gfs_err check(struct op *op, struct request *request)
     return at->err;
 }
 
-static enum gfs_err apply(struct op *op, struct request *request)
+static enum gfs_err set_attributes(struct op *op, struct request *request)
 {
     const Gfs__SetattrRequest *msg = request->msg;
     struct inode *inode = request->paths[0].at.inode;
@@ -195,7 +204,32 @@ static enum gfs_err apply(struct op *op, struct request *request)
     return err;
 }
 
+static enum gfs_err apply(struct op *op, struct request *request)
+{
+    const Gfs__SetattrRequest *msg = request->msg;
+    if (msg->commit == NULL) {
+        return set_attributes(op, request);
+    }
+    struct inode *inode = request->file.inode;
+    Gfs__CommitReply *commit = op_alloc(op, 1, sizeof(*commit));
+    if (commit == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    gfs__commit_reply__init(commit);
+    commit->change_before = ns_change(request->ns, inode);
+    enum gfs_err err = service_commit(op, inode, msg->commit, service_wall_ms());
+    if (err == GFS_OK) {
+        err = set_attributes(op, request);
+    }
+    if (err == GFS_OK && op->reply != NULL) {
+        commit->change_after = ns_change(request->ns, inode);
+        ((Gfs__SetattrReply *)op->reply)->commit = commit;
+    }
+    return err;
+}
+
 const struct request_type request_setattr = {
+    .flags = REQUEST_GROWS_FILE,
     .parse = parse,
     .authorize = authorize,
     .authorize_below = authorize_below,

@@ -252,6 +252,66 @@ static void open_files(void)
     OK(gfs_close(file));
 }
 
+static uint64_t commits_sent(void)
+{
+    struct gfs_stats *stats;
+    uint64_t count = 0;
+    OK(gfs_stats(fs, &stats));
+    for (size_t i = 0; i < stats->request_count; i++) {
+        count += strcmp(stats->requests[i].name, "COMMIT") == 0 ? stats->requests[i].count : 0;
+    }
+    gfs_free(stats);
+    return count;
+}
+
+static void mtime_with_the_commit(void)
+{
+    ATTR(attr);
+    ATTR(seen);
+    struct gfs_file *file = open_with(fs, "stamped", READ_WRITE | GFS_OPEN_CREATE);
+    const struct gfs_call through = {.struct_size = sizeof(through), .file = file};
+    uint64_t inode = gfs_file_inode(file), commits = commits_sent();
+    OK(gfs_write(file, "data", 4));
+    attr.mtime_s = 1000;
+    OK(gfs_setattr_at(fs, inode, "", &attr, GFS_SET_MTIME, &attr, &through));
+    OK(gfs_sync(file));
+    OK(gfs_stat_at(other, dir, "stamped", &seen, NULL));
+    CHECK(seen.size_bytes == 4 && seen.mtime_s == 1000 && commits_sent() == commits);
+    CHECK(attr.size_bytes == 4 && attr.change == seen.change);
+
+    attr.mtime_s = 2000; /* with nothing to commit */
+    OK(gfs_setattr_at(fs, inode, "", &attr, GFS_SET_MTIME, &seen, &through));
+    CHECK(seen.mtime_s == 2000);
+    OK(gfs_close(file));
+}
+
+/* Returns the change counter after the write. */
+static uint64_t write_and_sync(struct gfs_file *file)
+{
+    ATTR(attr);
+    OK(gfs_pwrite(file, 0, "x", 1));
+    OK(gfs_sync(file));
+    OK(gfs_stat_at(fs, gfs_file_inode(file), "", &attr, NULL));
+    return attr.change;
+}
+
+static void own_changes(void)
+{
+    struct gfs_file *ours = open_with(fs, "versions", READ_WRITE | GFS_OPEN_CREATE);
+    struct gfs_file *theirs = open_with(other, "versions", READ_WRITE);
+    uint64_t first = write_and_sync(theirs);
+    CHECK(gfs_change_after_syncs(ours, first) == first);
+    uint64_t second = write_and_sync(ours), third = write_and_sync(ours);
+    CHECK(gfs_change_after_syncs(ours, first) == third);
+    CHECK(gfs_change_after_syncs(ours, second) == third);
+    uint64_t foreign = write_and_sync(theirs), last = write_and_sync(ours);
+    CHECK(gfs_change_after_syncs(ours, third) == third);
+    CHECK(gfs_change_after_syncs(ours, foreign) == last);
+    CHECK(gfs_change_after_syncs(ours, 0) == 0);
+    OK(gfs_close(ours));
+    OK(gfs_close(theirs));
+}
+
 static void locks(void)
 {
     struct gfs_file *ours = open_with(fs, "locked", READ_WRITE | GFS_OPEN_CREATE);
@@ -321,6 +381,8 @@ static void scene_calls(void)
     listing();
     CHECK(gfs_session_id(fs) == 0);
     open_files();
+    mtime_with_the_commit();
+    own_changes();
     locks();
     invalidations();
 }
@@ -380,6 +442,20 @@ static void scene_eviction(void)
     OK(gfs_close(theirs));
 }
 
+/* For a user who may not give files away. */
+static void scene_refused_attributes(void)
+{
+    ATTR(attr);
+    struct gfs_file *file = open_with(fs, "f", READ_WRITE | GFS_OPEN_CREATE);
+    const struct gfs_call through = {.struct_size = sizeof(through), .file = file};
+    OK(gfs_write(file, "kept", 4));
+    CHECK(gfs_setattr_at(fs, gfs_file_inode(file), "", &attr, GFS_SET_MTIME | GFS_SET_UID, NULL,
+                         &through) == GFS_ERR_PERM);
+    OK(gfs_stat_at(other, dir, "f", &attr, NULL));
+    CHECK(attr.size_bytes == 4 && attr.mtime_s != 0);
+    OK(gfs_close(file));
+}
+
 int main(int argc, char **argv)
 {
     const struct gfs_options options = {.timeout_ms = 120000};
@@ -396,6 +472,8 @@ int main(int argc, char **argv)
         scene_calls();
     } else if (strcmp(argv[2], "new-leader") == 0) {
         scene_new_leader();
+    } else if (strcmp(argv[2], "refused-attributes") == 0) {
+        scene_refused_attributes();
     } else {
         scene_eviction();
     }
