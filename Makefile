@@ -231,8 +231,10 @@ FUZZ_SRC  := $(wildcard tests/fuzz/fuzz_*.c)
 FUZZ_BIN  := $(FUZZ_SRC:tests/fuzz/%.c=$(BUILD)/fuzz/%)
 REPLAY_BIN := $(FUZZ_SRC:tests/fuzz/%.c=$(BUILD)/replay/%)
 ROLE_LIBS := $(MASTER_A) $(CS_A) $(LIBGFS_A)
+# The gateway and the master have functions of the same names.
+archives = $(filter-out $(if $(filter $(S3_A),$^),$(MASTER_A) $(CS_A)),$(filter %.a,$^))
 link_roles = $(CC) $(CFLAGS) $(LDFLAGS) $(1) -o $@ $(filter %.o,$^) \
-             -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(PKG_LIBS) \
+             -Wl,--start-group $(archives) -Wl,--end-group $(PKG_LIBS) \
              $(RAFT_LIBS) $(DAEMON_LIBS) $(if $(filter $(S3_A),$^),$(S3_LIBS)) $(2)
 
 $(BUILD)/tests/%: $(BUILD)/obj/tests/unit/%.o $(ROLE_LIBS)
