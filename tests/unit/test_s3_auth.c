@@ -151,7 +151,7 @@ static void v2_signs_the_bucket_of_a_virtual_host(void **state)
 {
 #define V2_GET                                                                                     \
     "date:Tue, 27 Mar 2007 19:36:42 +0000\nauthorization:AWS " KEY ":bWq2s1WEIj+Ydj0vQ697zp+IXMU=" \
-                                                                   "\n"
+    "\n"
     const char *host = "host:johnsmith.s3.amazonaws.com\n";
     const char *uri = "/photos/puppy.jpg?AWSAccessKeyId=" KEY
                       "&Signature=NpgCjnDzrM%2BWFzoENXmpNDUsSn8%3D&Expires=1175139620";
