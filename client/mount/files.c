@@ -50,15 +50,14 @@ static void on_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *info)
 }
 
 /* Creating a file with its first chunk saves a sync of the master's journal. But an empty file
- * wastes the chunk, and copy_file_range cannot share into it. With async_close, nobody waits for
- * the lease anyway. */
+ * wastes the chunk, and copy_file_range cannot share into it. */
 static bool expects_write(struct mount *mount, pid_t thread)
 {
     struct create_run *run = &mount->create_run;
     bool is_same = atomic_exchange(&run->thread, thread) == thread && thread != 0;
     bool goes_on = atomic_exchange(&run->has_written, false) && is_same;
     run->count = goes_on ? MIN(run->count + 1, CREATE_RUN_FILES) : 0;
-    return run->count == CREATE_RUN_FILES && !mount->options.async_close;
+    return run->count == CREATE_RUN_FILES;
 }
 
 static void on_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
