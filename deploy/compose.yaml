@@ -1,4 +1,4 @@
-# A cluster on one machine, to try it out: a master and three chunkservers.
+# A cluster on one machine, to try it out: a master, three chunkservers and an S3 gateway.
 #
 #   make image && docker load -i build/gfs-image.tar
 #   docker-compose -f deploy/compose.yaml up -d
@@ -7,6 +7,7 @@
 # (docker compose, where Docker has it as a plugin.)
 # The page about the cluster is at http://127.0.0.1:7480. Clients have to run in its network, which nobody else
 # reaches: so it does without credentials (--insecure).
+# S3 is at http://127.0.0.1:7490. For a key: docker-compose -f deploy/compose.yaml exec master gfsctl s3 key add NAME
 
 x-chunkserver: &chunkserver
   image: gfs:latest
@@ -50,6 +51,16 @@ services:
     <<: *chunkserver
     command: *command
     volumes: ["disk3:/var/lib/gfs"]
+  s3:
+    image: gfs:latest
+    command: [gfs-s3, --master, "master:7400", --listen, "0.0.0.0:7490", --insecure]
+    restart: always
+    stop_grace_period: 30s
+    read_only: true
+    cap_drop: [ALL]
+    security_opt: ["no-new-privileges:true"]
+    depends_on: [master]
+    ports: ["127.0.0.1:7490:7490"]
 
 volumes:
   master:

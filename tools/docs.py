@@ -20,10 +20,12 @@ METRICS = {"master/master_metrics.tbl": "Any master",
            "chunkserver/chunkserver_metrics.tbl": "Chunkservers",
            "common/metrics/common_metrics.tbl": "Masters and chunkservers",
            "client/mount/mount_metrics.tbl": "Mounts",
-           "common/metrics/process_metrics.tbl": "Masters, chunkservers and mounts"}
+           "client/s3/s3_metrics.tbl": "S3 gateways",
+           "common/metrics/process_metrics.tbl": "Masters, chunkservers, mounts and gateways"}
 # file -> the line after which everything is printed by these programs, or of these tables
 PARTS = {
-    "docs/options.md": ("<!-- by make docs -->", ["gfs-master", "gfs-chunkserver", "gfs-bench"]),
+    "docs/options.md": ("<!-- by make docs -->",
+                        ["gfs-master", "gfs-chunkserver", "gfs-s3", "gfs-bench"]),
     "docs/gfsctl.md": ("This part is printed by `gfsctl --help-markdown`, from the same table as "
                        "`--help`.", ["gfsctl"]),
     "docs/events.md": ("<!-- by make docs, from master/events/events.tbl -->", [EVENTS]),

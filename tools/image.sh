@@ -1,6 +1,7 @@
 #!/bin/bash
 # Makes $BUILD/gfs-image.tar of the packages in $BUILD/packages: a minimal Debian with the master, the
-# chunkserver and gfsctl, for `docker load` and `podman load`. Its user is gfs, 7400, never root.
+# chunkserver, the S3 gateway and gfsctl, for `docker load` and `podman load`. Its user is gfs,
+# 7400, never root.
 #
 #   tools/image.sh      (root; `make image` builds the packages first)
 set -eu
@@ -24,7 +25,7 @@ MADE_S=$(dpkg-parsechangelog --file "$ROOT/debian/changelog" --show-field Timest
 fill_machine() {
     machine_make ca-certificates || return 1
     mkdir "$MACHINE/new"
-    cp "$BUILD"/packages/gfs-{master,chunkserver,tools}_*.deb "$MACHINE/new"
+    cp "$BUILD"/packages/gfs-{master,chunkserver,s3,tools}_*.deb "$MACHINE/new"
     chroot "$MACHINE" sh -euc '
         groupadd --system --gid 7400 gfs
         useradd --system --uid 7400 --gid gfs --home-dir /var/lib/gfs --no-create-home gfs

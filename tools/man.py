@@ -1,5 +1,5 @@
 """Writes manual pages, by scdoc, out of what programs print of themselves with --help-markdown, or
---help, out of the library's header, and out of docs/overview.md and docs/mount.md.
+--help, out of the library's header, and out of docs/overview.md, mount.md and s3.md.
 
     BUILD=build tools/man.py DIR      DIR/man1/gfsctl.1, DIR/man8/gfs-master.8, ...
 """
@@ -12,7 +12,7 @@ import sys
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 BIN = os.path.join(ROOT, os.environ.get("BUILD", "build"), "bin")
 PAGES = {"gfsctl": 1, "gfs-bench": 1, "gfs-mapreduce": 1, "gfs-master": 8, "gfs-chunkserver": 8,
-         "gfs-mount": 8}
+         "gfs-mount": 8, "gfs-s3": 8}
 GFS_3, GFS_7 = "gfs(3)", "gfs(7)"
 MARKS = re.compile(r"[\\*_]")  # of scdoc, anywhere
 
@@ -143,19 +143,27 @@ def mapreduce_page():
             *heading(1, "WORKER"), *said("worker", "--help")]
 
 
+def page_sections(path: str) -> list[str]:
+    """A page of the manual from its first section on, without links."""
+    text = "## " + read(path).partition("\n## ")[2]
+    text = re.sub(r"\[([^]\n]*)\]\([^)]*\)", r"\1", text).replace("**", "")
+    return command_sections(re.sub(r"^- ", "\n", text, flags=re.M))
+
+
 def mount_page() -> list[str]:
     """The options as --help has them, and then the sections of docs/mount.md."""
     usage, _, options = told("gfs-mount", "--help").partition("\n\n")
     *synopsis, summary = usage.splitlines()
     rows = re.findall(r"^  (-\S*(?: \S+)*)\s+(.*(?:\n {20}.*)*)", options, re.M)
-    text = "## " + read("docs/mount.md").partition("\n## ")[2]
-    text = re.sub(r"\[([^]\n]*)\]\([^)]*\)", r"\1", text).replace("**", "")
-    text = re.sub(r"^- ", "\n", text, flags=re.M)
     return [*heading(1, "NAME"), "gfs-mount, mount.gfs - mount a cluster as a file system", "",
             *heading(1, "SYNOPSIS"), *literal([line[len("usage: "):] for line in synopsis]),
             *heading(1, "DESCRIPTION"), escaped(summary), "", *heading(1, "OPTIONS"),
             *(line for name, about in rows for line in term(name, " ".join(about.split()))),
-            *command_sections(text)]
+            *page_sections("docs/mount.md")]
+
+
+def s3_page() -> list[str]:
+    return program_page("gfs-s3") + page_sections("docs/s3.md")
 
 
 def rendered(lines, itself):
@@ -168,7 +176,7 @@ def rendered(lines, itself):
 
 
 def page(program, section):
-    special = {"gfs-mapreduce": mapreduce_page, "gfs-mount": mount_page}
+    special = {"gfs-mapreduce": mapreduce_page, "gfs-mount": mount_page, "gfs-s3": s3_page}
     lines = special[program]() if program in special else program_page(program)
     return rendered(lines, f"{program}({section})")
 

@@ -23,8 +23,10 @@ def declared(number, part):
 def main():
     os.makedirs(FOLDER, exist_ok=True)
     subprocess.run(["npm", "install", "--silent", "--no-save", "--prefix", FOLDER, *PACKAGES], check=True)
-    with open(os.path.join(ROOT, "deploy", "kubernetes", "gfs.yaml")) as file:
-        parts = list(yaml.safe_load_all(file))
+    parts = []
+    for name in ("gfs.yaml", "gfs-s3.yaml"):
+        with open(os.path.join(ROOT, "deploy", "kubernetes", name)) as file:
+            parts += yaml.safe_load_all(file)
     with open(os.path.join(FOLDER, "gfs.ts"), "w") as out:
         out.write("".join(declared(number, part) for number, part in enumerate(parts)))
     done = subprocess.run([os.path.join("node_modules", ".bin", "tsc"), *OPTIONS, "gfs.ts"], cwd=FOLDER)

@@ -139,7 +139,8 @@ units_are_valid() {
     steps <<'END'
 cd /lib/systemd/system
 systemd-analyze verify --man=no gfs-master.service gfs-chunkserver.target gfs-chunkserver@disk1.service
-systemd-analyze security --threshold=20 gfs-master.service gfs-chunkserver@disk1.service
+systemd-analyze verify --man=no gfs-s3.service
+systemd-analyze security --threshold=20 gfs-master.service gfs-chunkserver@disk1.service gfs-s3.service
 END
 }
 
@@ -226,6 +227,14 @@ gfs-mapreduce --help
 END
 }
 
+gateway_works() {
+    steps <<'END'
+no systemctl is-active gfs-s3
+systemctl enable --now gfs-s3
+curl -s http://127.0.0.1:7490/ | grep AccessDenied
+END
+}
+
 removed() {
     steps <<'END'
 systemctl disable --now gfs-chunkserver@disk2 gfs-chunkserver@disk3
@@ -266,6 +275,7 @@ all_up
 test "$(docker-compose exec -T disk1 id -u)" = 7400
 docker-compose exec -T master gfsctl put /etc/passwd /passwd
 curl -fs http://127.0.0.1:7480/readyz
+timeout 120 sh -c 'until curl -s http://127.0.0.1:7490/ | grep AccessDenied; do sleep 1; done'
 docker-compose down
 all_up
 docker-compose exec -T master gfsctl get /passwd - | grep gfs
@@ -285,6 +295,7 @@ run_checks() {
     check "upgrade: both go on, settings stay" upgraded || true
     check "docs/operations/first-cluster.md" manual_is_true || true
     check "libgfs-dev, python3-gfs" libraries_work || true
+    check "the S3 gateway starts when it is enabled" gateway_works || true
     check "remove leaves settings and data" removed || true
     check "purge leaves data" purged || true
     check "the container image, by deploy/compose.yaml" image_works || true

@@ -49,6 +49,7 @@ const struct args_option args_options[CTL_OPTION_COUNT] = {
     [CTL_OPTION_INSECURE] = {0, "insecure", NULL, "serve other machines without credentials"},
     [CTL_OPTION_NO_RESTART] = {0, "no-restart", NULL, "do not restart a daemon that ends"},
     [CTL_OPTION_MOUNT] = {0, "mount", "DIR", "also mount the cluster on this directory"},
+    [CTL_OPTION_S3] = {0, "s3", "ADDR:PORT", "also serve the S3 API at this address"},
     [CTL_OPTION_SINCE] = {0, "since", "TIME",
                           "with -r: leave what was removed below PATH before TIME"},
     [CTL_OPTION_LAST] = {'n', "last", "N", "number of lines, records or events"},
@@ -238,6 +239,8 @@ static const char **args_text(struct ctl *ctl, enum ctl_option option)
         return &ctl->masters;
     case CTL_OPTION_MOUNT:
         return &ctl->mount;
+    case CTL_OPTION_S3:
+        return &ctl->s3;
     case CTL_OPTION_TO:
         return &ctl->to;
     case CTL_OPTION_NAME:

@@ -387,18 +387,21 @@ const struct ctl_command ctl_commands[] = {
      "gfsctl scrub 10.0.0.2:7401\n"
      "gfsctl scrub /films/movie.mkv",
      0, 1, 1, integrity_check_scrub, integrity_scrub},
-    {"serve", "[--listen ADDR:PORT] [--servers N] [--masters N] [--mount DIR] DIR...",
+    {"serve", "[--listen ADDR:PORT] [--servers N] [--mount DIR] [--s3 ADDR:PORT] DIR...",
      "run a complete cluster on this machine",
      "Runs a master, three chunkservers and the status page in the foreground, with their data "
      "and logs in DIR. With several DIRs, such as one on each disk, each gets one chunkserver. A "
      "daemon that ends is restarted. Ctrl-C stops all of them, and the next start continues with "
      "their data.\n\n"
-     "The daemons read DIR/master.conf and DIR/chunkserver.conf if these exist. See docs/serve.md.",
+     "The daemons read DIR/master.conf, DIR/chunkserver.conf and DIR/s3.conf if these exist. See "
+     "docs/serve.md.",
      "gfsctl serve data\n"
+     "gfsctl serve --s3 127.0.0.1:7490 data\n"
      "gfsctl serve --listen 127.0.0.1:0 --masters 3 --servers 4 trial\n"
      "gfsctl serve /srv/disk1/gfs /srv/disk2/gfs /srv/disk3/gfs",
      COMMANDS_HAS(LISTEN) | COMMANDS_HAS(SERVERS) | COMMANDS_HAS(MASTERS) | COMMANDS_HAS(INSECURE) |
-         COMMANDS_HAS(NO_RESTART) | COMMANDS_HAS(MOUNT) | COMMANDS_HAS(BIN) | CTL_LOCAL,
+         COMMANDS_HAS(NO_RESTART) | COMMANDS_HAS(MOUNT) | COMMANDS_HAS(S3) | COMMANDS_HAS(BIN) |
+         CTL_LOCAL,
      1, -1, NULL, serve_run},
     {"drill", "[--bin DIR] list|all|NAME...", "run failure drills on a temporary cluster",
      "Each drill starts its own master and chunkservers on this machine, writes and reads files, "

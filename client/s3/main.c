@@ -58,7 +58,7 @@ static bool connect_cluster(struct gateway *gateway)
     const struct options *options = &gateway->options;
     const struct gfs_options library = {
         .timeout_ms = (uint32_t)options->timeout_s * 1000,
-        .credential = options->credential[0] != '\0' ? options->credential : NULL,
+        .credential = options->credential, /* never a user's own, as with other daemons */
     };
     struct gfs_identity identity;
     const char *master = options->master[0] != '\0' ? options->master : NULL;

@@ -29,8 +29,8 @@ const struct config_program options_program = {
     .name = "gfs-s3",
     .summary = "Serves the files of a cluster through the S3 API.",
     .examples =
-        "gfs-s3 --master 127.0.0.1:7400 --listen 127.0.0.1:7480\n"
-        "gfs-s3 --master 10.0.0.1:7400 --listen 0.0.0.0:7480 --credential /etc/gfs/s3.cred\n",
+        "gfs-s3 --master 127.0.0.1:7400 --listen 127.0.0.1:7490\n"
+        "gfs-s3 --master 10.0.0.1:7400 --listen 0.0.0.0:7490 --credential /etc/gfs/s3.cred\n",
     .options = OPTIONS,
     .option_count = sizeof(OPTIONS) / sizeof(OPTIONS[0]),
     .check = check,

@@ -2,6 +2,7 @@
 commands that the programs take."""
 
 import os
+import re
 import subprocess
 
 import jsonschema
@@ -77,6 +78,31 @@ def test_the_sample_for_kubernetes(tmp_path):
             check_command(container["args"], tmp_path)
 
 
+def test_the_gateways_for_kubernetes(tmp_path):
+    service, deployment, budget = (part["spec"] for part in sample("kubernetes/gfs-s3.yaml"))
+    jsonschema.validate(service, of({"selector": TEXTS, "ports": each(of({"name": TEXT, "port": NUMBER}))}))
+    jsonschema.validate(budget, KINDS["PodDisruptionBudget"][1])
+    stateless = {**CONTAINER, "required": sorted(set(CONTAINER["required"]) - {"volumeMounts"})}
+    pod = {**POD, "properties": {**POD["properties"], "containers": each(stateless)}}
+    jsonschema.validate(deployment, of({"replicas": NUMBER, "selector": LABELS,
+                                        "template": of({"metadata": of({"labels": TEXTS}), "spec": pod})}))
+    labels = deployment["template"]["metadata"]["labels"]
+    assert service["selector"] == deployment["selector"]["matchLabels"] == budget["selector"]["matchLabels"] == labels
+    container, = deployment["template"]["spec"]["containers"]
+    assert {port["port"] for port in service["ports"]} <= {port["containerPort"] for port in container["ports"]}
+    check_command(container["args"], tmp_path)
+
+
+def test_the_configuration_of_the_gateway(tmp_path):
+    """With every setting that it suggests, too."""
+    with open(os.path.join(ROOT, "deploy", "s3.conf")) as file:
+        text = file.read()
+    suggested = dict(re.findall(r"^(?:# )?(\w+) = (.*)", text, re.M))
+    for content in (text, "".join(f"{name} = {value}\n" for name, value in suggested.items())):
+        (tmp_path / "s3.conf").write_text(content)
+        check_command(["gfs-s3", "--config", str(tmp_path / "s3.conf")], tmp_path)
+
+
 def test_nothing_kills_a_daemon_that_is_still_loading():
     for unit in ("gfs-master.service", "gfs-chunkserver@.service"):
         with open(os.path.join(ROOT, "deploy", unit)) as file:
@@ -91,7 +117,7 @@ def test_the_sample_for_compose(tmp_path):
                           capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
     told, = sample("compose.yaml")
-    for service in told["services"].values():
-        assert service["volumes"][0].split(":")[0] in told["volumes"]
+    for name, service in told["services"].items():
+        assert name == "s3" or service["volumes"][0].split(":")[0] in told["volumes"]
         assert set(service.get("depends_on", [])) <= set(told["services"])
         check_command(service["command"], tmp_path)

@@ -9,7 +9,7 @@ import pytest
 from cluster import BIN
 from daemon import ROOT
 
-PROGRAMS = ["gfs-master", "gfs-chunkserver", "gfsctl", "gfs-bench"]
+PROGRAMS = ["gfs-master", "gfs-chunkserver", "gfs-s3", "gfsctl", "gfs-bench"]
 COMMANDS = ["put", "get", "cat", "ls", "stat", "mkdir", "rm", "mv", "cp", "touch", "truncate",
             "setgoal", "du", "df", "servers", "tree", "append", "tail", "snapshot", "checksum", "scrub",
             "policy", "chmod", "chown", "mirror", "head", "test", "shell", "complete"]
@@ -127,7 +127,8 @@ def test_the_master_is_taken_from_the_environment():
 def test_the_manual_pages_tell_every_option(tmp_path):
     subprocess.run(["/usr/bin/python3", "-B", os.path.join(ROOT, "tools", "man.py"), str(tmp_path)],
                    check=True, timeout=60)
-    for path in ("man1/gfsctl.1", "man1/gfs-bench.1", "man8/gfs-master.8", "man8/gfs-chunkserver.8"):
+    for path in ("man1/gfsctl.1", "man1/gfs-bench.1", "man8/gfs-master.8", "man8/gfs-chunkserver.8",
+                 "man8/gfs-s3.8"):
         text = (tmp_path / path).read_text().replace("\\-", "-")
         program = os.path.basename(path)[:-2]
         told = run(program, "--help").stdout

@@ -1,5 +1,7 @@
 """gfsctl serve: a whole cluster from one command."""
 
+import contextlib
+import http.client
 import json
 import os
 import re
@@ -102,6 +104,28 @@ def test_the_default_address_needs_no_settings(serve, data):
     assert one.addr == "127.0.0.1:7400" and "http://127.0.0.1:7480/" in one.text
     assert "--master" not in one.text
     one.try_commands(["nsenter", "--net", "--target", str(one.proc.pid)])
+
+
+def test_it_runs_an_s3_gateway(serve, data):
+    one = serve(*ANY_PORT, "--servers", "1", "--s3", "127.0.0.1:0", data)
+    addr, command = re.search(r"S3 endpoint: http://(\S+) \(get a key with: gfsctl (.*)\)", one.text).groups()
+    subprocess.run([GFSCTL, *command.split()], check=True, stdout=subprocess.DEVNULL)
+
+    def answers():
+        try:
+            with contextlib.closing(http.client.HTTPConnection(addr, timeout=30 * SLOW)) as connection:
+                connection.request("GET", "/")
+                return b"AccessDenied" in connection.getresponse().read()
+        except OSError:
+            return False
+
+    assert answers()
+    assert "s3 did not start" in refused(*ANY_PORT, "--servers", "1", "--s3", addr, data.parent / "other")
+    assert "--s3: invalid address" in refused("--s3", "a b", data)
+    first = pids(data)["s3"]
+    os.kill(first, signal.SIGKILL)
+    wait_until(lambda: not is_alive(first) and answers(), "the gateway is restarted on its port")
+    assert one.stop() == 0 and not pids(data)
 
 
 def test_it_serves_stops_and_finds_its_data_again(serve, data):

@@ -103,6 +103,7 @@ enum ctl_option {
     CTL_OPTION_INSECURE,
     CTL_OPTION_NO_RESTART,
     CTL_OPTION_MOUNT,
+    CTL_OPTION_S3,
     CTL_OPTION_SINCE,
     CTL_OPTION_COUNT
 };
@@ -179,6 +180,7 @@ struct ctl {
     const char *listen;             /* of serve; NULL: not given */
     const char *servers, *masters;  /* likewise */
     const char *mount;              /* likewise */
+    const char *s3;                 /* likewise */
     uint64_t for_ms;                /* of maintenance --for */
     const char *to;                 /* of undelete; NULL: not given */
     int64_t at_ms;                  /* of --at; 0: not given */

@@ -79,10 +79,17 @@ enum ctl_exit child_spawn(const struct ctl *ctl, struct child *child, const char
     snprintf(program, sizeof program, "%s/%s", child->bin, child->program);
     snprintf(log, sizeof log, "%s.log", child->data);
 
-    const char *argv[3 * CHILD_OPTIONS_MAX + 8] = {program, "--data", child->data, "--listen",
-                                                   child->addr};
+    const char *argv[3 * CHILD_OPTIONS_MAX + 8] = {program};
     const char *const *const lists[] = {child->usual, child->options, extra};
-    int count = child->addr[0] != '\0' ? 5 : 1;
+    int count = 1;
+    if (child->addr[0] != '\0' && !child->is_gateway) {
+        argv[count++] = "--data";
+        argv[count++] = child->data;
+    }
+    if (child->addr[0] != '\0') {
+        argv[count++] = "--listen";
+        argv[count++] = child->addr;
+    }
     if (child->http[0] != '\0') {
         argv[count++] = "--http";
         argv[count++] = child->http;

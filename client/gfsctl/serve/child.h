@@ -27,6 +27,7 @@ struct child {
     /* For --listen; the real port once it listens. Empty: a client, without --listen and --data. */
     char addr[ADDR_TEXT_MAX_BYTES];
     char http[ADDR_TEXT_MAX_BYTES]; /* likewise for --http; empty: none */
+    bool is_gateway;                /* it has no --data, and users rely on its port */
     const char *const *usual;       /* further options, NULL-terminated; may be NULL */
     const char *const *options;     /* likewise */
     pid_t pid;                      /* 0: not running */

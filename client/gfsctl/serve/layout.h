@@ -25,7 +25,8 @@ struct layout {
     int dir_count;
     const char *home; /* the DIR with the masters and the configuration files */
     bool is_new;      /* no master has data yet */
-    struct child children[PORTS_MASTERS_MAX + LAYOUT_SERVERS_MAX]; /* masters first */
+    /* Masters first. A gateway may follow the last one, and is not counted. */
+    struct child children[PORTS_MASTERS_MAX + LAYOUT_SERVERS_MAX + 1];
     int master_count;
     int child_count;
 };

@@ -21,6 +21,7 @@
 
 #define SERVE_DEFAULT_ADDR  "127.0.0.1:7400"
 #define SERVE_PAGE_OFFSET   80 /* from the master's port: 7480 */
+#define SERVE_S3_PORT       7490
 #define SERVE_GOAL_DEFAULT  3
 #define SERVE_POLL_US       20000
 #define SERVE_PORT_WAIT_US  500000
@@ -41,7 +42,9 @@ struct serve {
     char addr_file[CHILD_PATH_BYTES];
     char masters[PORTS_LIST_BYTES];
     char goal[16];
-    struct serve_role master, server;
+    struct serve_role master, server, s3;
+    char s3_listen[ADDR_TEXT_MAX_BYTES];
+    struct child *gateway; /* NULL: there is none */
     struct served_mount mount;
 };
 
@@ -67,6 +70,10 @@ static enum ctl_exit parse_listen(struct serve *serve)
                          "--listen %s: name one address of this machine, because clients are "
                          "sent to the chunkservers at that address",
                          text);
+    }
+    if (ctl->s3 != NULL && addr_resolve(ctl->s3, SERVE_S3_PORT, serve->s3_listen) != GFS_OK) {
+        return ctl_usage(ctl, "--s3: invalid address '%s'; write it as 127.0.0.1:%d", ctl->s3,
+                         SERVE_S3_PORT);
     }
     return CTL_OK;
 }
@@ -297,6 +304,29 @@ static enum ctl_exit start_mount(struct serve *serve)
                                                                          : serve->ctl->credential);
 }
 
+static enum ctl_exit prepare_gateway(struct serve *serve)
+{
+    struct layout *layout = &serve->layout;
+    char program[CHILD_PATH_BYTES + sizeof "/gfs-s3"];
+    snprintf(program, sizeof program, "%s/gfs-s3", layout->bin);
+    if (access(program, X_OK) != 0) {
+        return ctl_fail(serve->ctl, "%s: %s; --s3 needs gfs-s3", program, strerror(errno));
+    }
+    init_role(serve, &serve->s3, "s3.conf");
+    add_option(&serve->s3, "--master", serve->masters);
+    serve->gateway = &layout->children[layout->child_count];
+    child_init(serve->gateway, layout->bin, "gfs-s3", layout->home, "s3");
+    memcpy(serve->gateway->addr, serve->s3_listen, sizeof serve->s3_listen);
+    serve->gateway->is_gateway = true;
+    serve->gateway->usual = serve->s3.options;
+    return CTL_OK;
+}
+
+static enum ctl_exit start_gateway(struct serve *serve)
+{
+    return serve->gateway != NULL ? supervisor_start(serve->ctl, serve->gateway, 1) : CTL_OK;
+}
+
 static void warn_of_full_disks(const struct serve *serve)
 {
     struct gfs *fs = try_connect(serve);
@@ -320,13 +350,14 @@ static void supervise(struct serve *serve)
 {
     struct layout *layout = &serve->layout;
     bool restarts = !ctl_has(serve->ctl, CTL_OPTION_NO_RESTART);
+    int count = layout->child_count + (serve->gateway != NULL);
     /* The master learns of a full disk from the first heartbeat, not at registration. */
-    supervisor_watch(serve->ctl, layout->children, layout->child_count, restarts,
+    supervisor_watch(serve->ctl, layout->children, count, restarts,
                      clock_now_us() + SERVE_HEARTBEAT_US);
     if (!supervisor_is_stopping()) {
         warn_of_full_disks(serve);
     }
-    supervisor_watch(serve->ctl, layout->children, layout->child_count, restarts, UINT64_MAX);
+    supervisor_watch(serve->ctl, layout->children, count, restarts, UINT64_MAX);
 }
 
 static void announce(const struct serve *serve)
@@ -344,6 +375,9 @@ static void announce(const struct serve *serve)
         if (serve->ctl->mount != NULL) {
             out_add_text(object, "mount", serve->mount.point);
         }
+        if (serve->gateway != NULL) {
+            out_add_text(object, "s3", serve->gateway->addr);
+        }
         out_json(object);
     } else {
         const char *usual = getenv("GFS_MASTER");
@@ -356,6 +390,11 @@ static void announce(const struct serve *serve)
         printf("listening on %s\nstatus page: http://%s/\n", first->addr, first->http);
         if (serve->ctl->mount != NULL) {
             printf("mounted on %s\n", OUT_SAFE(serve->mount.point));
+        }
+        if (serve->gateway != NULL) {
+            /* Only its configuration file can turn on HTTPS. */
+            printf("S3 endpoint: %s%s (get a key with: gfsctl%s s3 key add NAME)\n",
+                   serve->s3.config[0] == '\0' ? "http://" : "", serve->gateway->addr, option);
         }
         printf("%s and %s; Ctrl-C stops them. Try in another terminal:\n",
                OUT_COUNT(layout->master_count, "master"), OUT_COUNT(servers, "chunkserver"));
@@ -376,13 +415,17 @@ static enum ctl_exit run_cluster(struct serve *serve)
     if (ctl->mount != NULL && served_mount_prepare(&serve->mount, ctl, layout) != CTL_OK) {
         return CTL_FAILED;
     }
+    if (ctl->s3 != NULL && prepare_gateway(serve) != CTL_OK) {
+        return CTL_FAILED;
+    }
     supervisor_catch_signals();
     if (start_daemons(serve) == CTL_OK && wait_until_ready(serve) == CTL_OK &&
-        start_mount(serve) == CTL_OK) {
+        start_mount(serve) == CTL_OK && start_gateway(serve) == CTL_OK) {
         announce(serve);
         supervise(serve);
     }
     enum ctl_exit result = supervisor_is_stopping() ? CTL_OK : CTL_FAILED;
+    supervisor_stop(ctl, serve->gateway, serve->gateway != NULL);
     served_mount_stop(&serve->mount, ctl);
     /* Masters first, so that they do not begin to repair the loss of the chunkservers. */
     supervisor_stop(ctl, layout->children, layout->master_count);
