@@ -63,7 +63,7 @@ static enum gfs_err call_keys(struct gfs *fs, const struct call *call)
 static enum gfs_err call_for_key(struct gfs *fs, enum gfs_msg type, const ProtobufCMessage *msg,
                                  struct gfs_access_key *ret_key)
 {
-    struct gfs_access_key key;
+    struct gfs_access_key key = {0};
     const struct call call = {
         .type = type, .msg = msg, .take = take_key, .arg = &key, .what = "access key"};
     if (ret_key == NULL || ret_key->struct_size < KEY_MIN_BYTES) {

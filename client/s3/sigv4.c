@@ -83,7 +83,7 @@ static int compare_parameters(const void *left, const void *right)
 
 static void write_query(FILE *out, const struct fields *query)
 {
-    struct field sorted[REQUEST_FIELDS_MAX];
+    struct field sorted[REQUEST_FIELDS_MAX] = {0};
     size_t count = 0;
     for (size_t i = 0; i < query->count; i++) {
         if (strcmp(query->items[i].name, "X-Amz-Signature") != 0) {
