@@ -38,6 +38,10 @@ enum gfs_call_flags {
      * that this client has open for the same caller; for gfs_stat_at, for any caller. */
     GFS_CALL_OPEN_FILES = 4,
     GFS_CALL_OBJECT_KEY = 8, /* paths are object keys; see gfs_object.h */
+    /* For gfs_open_at: the file is private, as one of gfs_open. It shares no cache, cannot be
+     * locked, and may become unusable once it is unlinked. Opened only for reading, it takes one
+     * request, which also locates its first chunks. */
+    GFS_CALL_NO_SESSION = 16,
 };
 
 /* An extended attribute to fetch with a file, in the same request. */
@@ -59,8 +63,9 @@ struct gfs_call {
     /* An open file of the inode `base`: the call gets the access that the file was opened with,
      * also after it was unlinked. It must stay open until the call ends. */
     struct gfs_file *file;
-    /* For gfs_remove_at, gfs_publish and gfs_open_at with CREATE: fail with PRECONDITION unless the
-     * name refers to this inode and, if if_change is not 0, its change counter has that value. */
+    /* For gfs_remove_at, gfs_publish, gfs_open_at with CREATE, and `to` of gfs_rename_at: fail with
+     * PRECONDITION unless the name refers to this inode and, if if_change is not 0, its change
+     * counter has that value. */
     uint64_t if_inode;
     uint64_t if_change;
     struct gfs_cancel_token *cancel; /* for gfs_setlk and gfs_flock; must outlive the call */

@@ -30,7 +30,8 @@ static inline enum gfs_msg_right gfs_msg_right(enum gfs_msg type)
 }
 
 /* Bits of HelloOk.features. */
-#define GFS_FEATURE_INODES 1U /* inode.proto, session.proto, fields from 80 of master.proto */
+#define GFS_FEATURE_INODES  1U /* inode.proto, session.proto, fields from 80 of master.proto */
+#define GFS_FEATURE_OBJECTS 2U /* object.proto, and what master.proto marks so */
 
 enum gfs_role {
     GFS_ROLE_CLIENT = 1,

@@ -2,7 +2,9 @@
  * libgfs: files as objects with keys, for gateways. See docs/library.md.
  *
  * With GFS_CALL_OBJECT_KEY, the path in a call of gfs_inode.h is a key below the directory `base`.
- * A key is any non-empty string: the master maps it to names that a directory can hold.
+ * A key is any non-empty string: the master maps it to names that a directory can hold. "" still
+ * names the inode `base` itself. A call that adds a key makes its directories, and one that removes
+ * a key prunes them. A master without object keys gives UNSUPPORTED. See docs/object-keys.md.
  */
 #ifndef GFS_OBJECT_H
 #define GFS_OBJECT_H
@@ -16,6 +18,11 @@ extern "C" {
 #define GFS_OBJECT_KEY_MAX_BYTES 2200U
 /* A name in `base` that no key maps to and no listing of objects shows. */
 #define GFS_OBJECT_PRIVATE_DIR ".s3"
+/*
+ * An object of at most this size that is opened by its key, and only for reading, is opened as with
+ * GFS_CALL_NO_SESSION. A larger one belongs to the session, so it outlives its key.
+ */
+#define GFS_OBJECT_SMALL_BYTES (1U << 20)
 
 struct gfs_object_query {
     size_t struct_size;
@@ -23,7 +30,7 @@ struct gfs_object_query {
     const char *delimiter; /* keys that have it after the prefix are rolled up; NULL: none */
     /* Only keys and common prefixes that sort after this one; NULL: all. */
     const char *after;
-    uint32_t limit;    /* 0: as many as the master sends */
+    uint32_t limit;    /* 0: 1,000 */
     const char *xattr; /* fetch this attribute of each file too; NULL: none */
 };
 
@@ -40,7 +47,8 @@ typedef void gfs_object_fn(void *arg, const struct gfs_object_entry *entry);
 /*
  * Calls `each` on this thread for the regular files below `base`, in byte order of their whole
  * keys, until the limit is reached or none is left. *ret_more is exact: whether another entry
- * follows. Directories that the caller may not list are left out.
+ * follows. Directories that the caller may not list are left out. After an error, `each` may have
+ * been called for the first entries. In an asynchronous call it runs on a worker thread.
  */
 GFS_API enum gfs_err gfs_list_objects(struct gfs *fs, uint64_t base,
                                       const struct gfs_object_query *query, gfs_object_fn *each,

@@ -1,10 +1,13 @@
 /* gfs_stat_at and gfs_setattr_at. */
 #include "attrs.h"
 
+#include <stdlib.h>
+#include <string.h>
 #include <sys/param.h>
 #include <sys/stat.h>
 
 #include "open_table.h"
+#include "xattrs.h"
 
 /* The cache through which this client writes the inode, or NULL. Release *ret_shared afterwards. */
 static struct file_cache *find_cache(struct operation *op, uint64_t inode,
@@ -70,6 +73,11 @@ enum gfs_err attrs_give(struct operation *op, enum gfs_err err)
         attrs_add_unsynced(op, &op->attr);
         attr_give_inode(&op->attr, op->ret_attr);
     }
+    if (err == GFS_OK && op->options.fetch != NULL) {
+        op->options.fetch->value = (char *)op->fetched.data;
+        op->options.fetch->len_bytes = op->fetched.len;
+        op->fetched = (ProtobufCBinaryData){0};
+    }
     return err;
 }
 
@@ -100,6 +108,35 @@ void attrs_make_lookup(struct operation *op, uint64_t base, ProtobufCBinaryData 
     ret_msg->context = &op->context.msg;
 }
 
+enum gfs_err attrs_take_fetched(void *arg, const ProtobufCMessage *msg)
+{
+    struct operation *op = arg;
+    const Gfs__Xattr *xattr = ((const Gfs__LookupReply *)msg)->xattr;
+    free(op->fetched.data);
+    op->fetched = (ProtobufCBinaryData){0};
+    if (xattr != NULL) {
+        op->fetched = (ProtobufCBinaryData){xattr->value.len, calloc(1, xattr->value.len + 1)};
+        if (op->fetched.data == NULL) {
+            return GFS_ERR_NO_MEMORY;
+        }
+        if (xattr->value.len > 0) {
+            memcpy(op->fetched.data, xattr->value.data, xattr->value.len);
+        }
+    }
+    return attrs_take_lookup(op, msg);
+}
+
+void attrs_request_lookup(struct operation *op, Gfs__LookupRequest *msg)
+{
+    struct gfs_xattr_fetch fetch;
+    if (op->options.fetch != NULL &&
+        operation_struct(op, op->options.fetch, &fetch, sizeof(fetch))) {
+        msg->xattr = xattrs_make_name(op, fetch.name);
+    }
+    operation_request(op, GFS_MSG_LOOKUP, &msg->base, attrs_take_fetched);
+    op->call.reads = true;
+}
+
 enum gfs_err attrs_resolve(struct operation *op, uint64_t *inout_base,
                            ProtobufCBinaryData *inout_path)
 {
@@ -124,14 +161,14 @@ struct stat_op {
 enum gfs_err gfs_stat_at(struct gfs *fs, uint64_t base, const char *path,
                          struct gfs_inode_attr *ret_attr, const struct gfs_call *call)
 {
-    struct stat_op *self = operation_new(fs, sizeof(*self), "stat", OPERATION_PATH, call);
+    struct stat_op *self =
+        operation_new(fs, sizeof(*self), "stat", OPERATION_PATH | OPERATION_FETCH, call);
     if (self == NULL) {
         return operation_no_memory();
     }
     struct operation *op = &self->op;
     attrs_make_lookup(op, base, operation_path(op, base, path), &self->msg);
-    operation_request(op, GFS_MSG_LOOKUP, &self->msg.base, attrs_take_lookup);
-    op->call.reads = true;
+    attrs_request_lookup(op, &self->msg);
     attrs_return(op, ret_attr);
     return operation_run(op);
 }

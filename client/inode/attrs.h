@@ -12,6 +12,11 @@ enum gfs_err attrs_give(struct operation *op, enum gfs_err err);
 enum gfs_err attrs_take_lookup(void *arg, const ProtobufCMessage *msg);
 void attrs_make_lookup(struct operation *op, uint64_t base, ProtobufCBinaryData path,
                        Gfs__LookupRequest *ret_msg);
+/* Makes this lookup the op's request. It also fetches the attribute that the call names, which
+ * attrs_give returns. */
+void attrs_request_lookup(struct operation *op, Gfs__LookupRequest *msg);
+/* Its `take`. */
+enum gfs_err attrs_take_fetched(void *arg, const ProtobufCMessage *msg);
 /* Looks the path up now, into op->attr, and replaces base and path by the inode. */
 enum gfs_err attrs_resolve(struct operation *op, uint64_t *inout_base,
                            ProtobufCBinaryData *inout_path) GFS_MUST_CHECK;

@@ -46,6 +46,9 @@ enum gfs_err gfs_mkdir_at(struct gfs *fs, uint64_t base, const char *path, uint3
     if ((mode & ~07777U) != 0 && (mode & ~07777U) != S_IFDIR) {
         operation_refuse(op, GFS_ERR_INVAL, "not the mode of a directory");
     }
+    if (operation_has_keys(op)) {
+        operation_refuse(op, GFS_ERR_INVAL, "an object is a regular file");
+    }
     msg->parents = (flags & GFS_MKDIR_PARENTS) != 0;
     msg->mode = mode & 07777;
     msg->mode_is_exact = true;
@@ -90,6 +93,9 @@ enum gfs_err gfs_mknod_at(struct gfs *fs, uint64_t base, const char *path, uint3
     if (S_ISLNK(format)) {
         operation_refuse(&self->op, GFS_ERR_INVAL, "a symbolic link needs gfs_symlink_at");
     }
+    if (operation_has_keys(&self->op) && format != 0 && !S_ISREG(format)) {
+        operation_refuse(&self->op, GFS_ERR_INVAL, "an object is a regular file");
+    }
     self->mknod.format = format != 0 ? format : S_IFREG;
     self->mknod.mode = mode & 07777;
     self->mknod.rdev = S_ISCHR(format) || S_ISBLK(format) ? rdev : 0;
@@ -103,7 +109,9 @@ enum gfs_err gfs_symlink_at(struct gfs *fs, uint64_t base, const char *path, con
     if (self == NULL) {
         return operation_no_memory();
     }
-    if (target == NULL) {
+    if (operation_has_keys(&self->op)) {
+        operation_refuse(&self->op, GFS_ERR_INVAL, "an object is a regular file");
+    } else if (target == NULL) {
         operation_refuse(&self->op, GFS_ERR_INVAL, "no target given");
     } else if (strlen(target) > GFS_PATH_MAX_BYTES) {
         operation_refuse(&self->op, GFS_ERR_NAME_TOO_LONG, "the target");
@@ -166,7 +174,8 @@ enum gfs_err gfs_remove_at(struct gfs *fs, uint64_t base, const char *path, uint
 enum gfs_err gfs_rename_at(struct gfs *fs, uint64_t from_base, const char *from, uint64_t to_base,
                            const char *to, uint32_t flags, const struct gfs_call *call)
 {
-    struct name_op *self = operation_new(fs, sizeof(*self), "rename", OPERATION_PATH, call);
+    struct name_op *self =
+        operation_new(fs, sizeof(*self), "rename", OPERATION_PATH | OPERATION_CONDITION, call);
     if (self == NULL) {
         return operation_no_memory();
     }
@@ -180,6 +189,10 @@ enum gfs_err gfs_rename_at(struct gfs *fs, uint64_t from_base, const char *from,
     operation_check_flags(op, flags, GFS_RENAME_NO_REPLACE | GFS_RENAME_EXCHANGE);
     msg->no_replace = (flags & GFS_RENAME_NO_REPLACE) != 0;
     msg->exchange = (flags & GFS_RENAME_EXCHANGE) != 0;
+    msg->condition = operation_condition(op);
+    if (msg->condition != NULL) {
+        op->context.features |= GFS_FEATURE_OBJECTS;
+    }
     msg->op_id = operation_id(op);
     msg->follow = operation_follow(op);
     msg->context = &op->context.msg;

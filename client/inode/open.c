@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include "attrs.h"
+#include "gfs_object.h"
 #include "locks.h"
 #include "open_table.h"
 #include "private_file.h"
@@ -28,6 +29,7 @@ struct open_op {
     bool has_lease;
     struct write_lease lease;
     uint64_t room_bytes;
+    struct locations_reply locations; /* of a small object */
 };
 
 static enum gfs_err descriptor_close(struct gfs_file *file, bool syncs)
@@ -93,6 +95,15 @@ static enum gfs_err create_take(void *arg, const ProtobufCMessage *msg)
         reply->created && reply->lease != NULL &&
         writer_take_lease(reply->lease, self->op.attr.chunk_size_bytes, &self->lease) == GFS_OK;
     return keep_proof(self, &reply->proof);
+}
+
+static enum gfs_err lookup_take(void *arg, const ProtobufCMessage *msg)
+{
+    struct open_op *self = arg;
+    const Gfs__ChunksReply *chunks = ((const Gfs__LookupReply *)msg)->chunks;
+    enum gfs_err err = attrs_take_fetched(&self->op, msg);
+    locations_drop(&self->locations);
+    return err == GFS_OK && chunks != NULL ? locations_take(&self->locations, &chunks->base) : err;
 }
 
 static enum gfs_err open_bind(struct operation *op)
@@ -176,6 +187,19 @@ static enum gfs_err truncate_opened(struct open_op *self, struct gfs_file *file)
     return err;
 }
 
+static enum gfs_err give_file(struct open_op *self, struct gfs_file *take_file,
+                              struct gfs_file **ret_file)
+{
+    bool truncates = (self->flags & GFS_OPEN_TRUNCATE) && !self->was_created;
+    enum gfs_err err = truncates ? truncate_opened(self, take_file) : GFS_OK;
+    if (err == GFS_OK) {
+        *ret_file = take_file;
+    } else {
+        gfs_abandon(take_file);
+    }
+    return err;
+}
+
 static enum gfs_err descriptor_new(struct open_op *self, struct gfs_file **ret_file)
 {
     struct descriptor *descriptor = calloc(1, sizeof(*descriptor));
@@ -194,15 +218,7 @@ static enum gfs_err descriptor_new(struct open_op *self, struct gfs_file **ret_f
     file_init(file, self->flags, descriptor->shared->cache, &descriptor->handle->context);
     file->shares_cache = true;
     file->close = descriptor_close;
-    if ((self->flags & GFS_OPEN_TRUNCATE) && !self->was_created) {
-        err = truncate_opened(self, file);
-    }
-    if (err == GFS_OK) {
-        *ret_file = file;
-    } else {
-        gfs_abandon(file);
-    }
-    return err;
+    return give_file(self, file, ret_file);
 }
 
 static enum gfs_err open_shared(struct open_op *self, struct gfs_file **ret_file)
@@ -224,11 +240,29 @@ static enum gfs_err open_private(struct open_op *self, struct gfs_file **ret_fil
     struct operation *op = &self->op;
     bool is_atomic = (self->flags & GFS_OPEN_ATOMIC) != 0;
     const struct file_cache_args args = cache_args(self);
-    enum gfs_err err = private_file_new(op, &args, is_atomic ? &self->create : NULL, ret_file);
+    struct gfs_file *file = NULL;
+    enum gfs_err err = private_file_new(op, &args, is_atomic ? &self->create : NULL, &file);
     if (err != GFS_OK && is_atomic) {
         file_drop_anonymous(op->fs, args.inode, &op->context);
     }
-    return err;
+    if (err != GFS_OK) {
+        return err;
+    }
+    reader_add_locations(&file->cache->reader, &self->locations);
+    return give_file(self, file, ret_file);
+}
+
+/* Reading a large object takes long, so a session keeps it from being deleted meanwhile. */
+static bool repeats_in_session(struct open_op *self)
+{
+    struct operation *op = &self->op;
+    if (self->lookup.locate_bytes == 0 || op->attr.size_bytes <= self->lookup.locate_bytes) {
+        return false;
+    }
+    self->lookup.locate_bytes = 0;
+    op->needs_session = op->repeats = true;
+    op->bind = open_bind;
+    return true;
 }
 
 static enum gfs_err open_after(struct operation *op, enum gfs_err err)
@@ -236,6 +270,9 @@ static enum gfs_err open_after(struct operation *op, enum gfs_err err)
     struct open_op *self = (struct open_op *)op;
     if (err == GFS_OK) {
         err = check_type(self);
+    }
+    if (err == GFS_OK && repeats_in_session(self)) {
+        return GFS_OK;
     }
     if (err == GFS_OK) {
         err = op->needs_session ? open_shared(self, self->ret_file)
@@ -246,7 +283,9 @@ static enum gfs_err open_after(struct operation *op, enum gfs_err err)
 
 static void open_release(struct operation *op)
 {
-    handle_unref(((struct open_op *)op)->handle);
+    struct open_op *self = (struct open_op *)op;
+    handle_unref(self->handle);
+    locations_drop(&self->locations);
 }
 
 static void make_create(struct open_op *self, const struct gfs_new_file *new_file)
@@ -260,8 +299,8 @@ static void make_create(struct open_op *self, const struct gfs_new_file *new_fil
     msg->exclusive = (self->flags & GFS_OPEN_EXCLUSIVE) != 0;
     msg->anonymous = (self->flags & GFS_OPEN_ATOMIC) != 0;
     msg->first_chunk = msg->anonymous;
-    msg->open_read = self->open.read && !msg->anonymous;
-    msg->open_write = self->open.write && !msg->anonymous;
+    msg->open_read = self->open.read && op->needs_session;
+    msg->open_write = self->open.write && op->needs_session;
     msg->condition = msg->anonymous ? NULL : operation_condition(op);
     if (new_file != NULL) {
         msg->mode = GFS_IS_LINK(new_file->mode) ? new_file->mode : new_file->mode & 07777;
@@ -272,6 +311,9 @@ static void make_create(struct open_op *self, const struct gfs_new_file *new_fil
         msg->parents = new_file->parents;
         msg->first_chunk |= new_file->first_chunk && self->open.write;
     }
+    if (operation_has_keys(op)) {
+        msg->parents = msg->anonymous; /* other requests make a key's directories unasked */
+    }
     if (!msg->anonymous && (msg->parents || GFS_IS_LINK(msg->mode))) {
         operation_refuse(op, GFS_ERR_INVAL, "parents and GFS_MODE_LINK need ATOMIC");
     }
@@ -281,6 +323,20 @@ static void make_create(struct open_op *self, const struct gfs_new_file *new_fil
     operation_request(op, GFS_MSG_CREATE, &msg->base, create_take);
 }
 
+static void make_lookup(struct open_op *self)
+{
+    struct operation *op = &self->op;
+    attrs_request_lookup(op, &self->lookup);
+    bool is_object = operation_has_keys(op) && self->lookup.path.len > 0;
+    bool is_private = (op->options.flags & GFS_CALL_NO_SESSION) != 0;
+    if (!self->open.write && (is_object || is_private)) {
+        self->lookup.locate_bytes = op->needs_session ? GFS_OBJECT_SMALL_BYTES : UINT64_MAX;
+        self->locations.fs = op->fs;
+        op->call.take = lookup_take;
+        op->needs_session = false;
+    }
+}
+
 enum gfs_err gfs_open_at(struct gfs *fs, uint64_t base, const char *path, int flags,
                          const struct gfs_new_file *new_file, struct gfs_file **ret_file,
                          struct gfs_inode_attr *ret_attr, const struct gfs_call *call)
@@ -288,7 +344,7 @@ enum gfs_err gfs_open_at(struct gfs *fs, uint64_t base, const char *path, int fl
     bool creates = (flags & GFS_OPEN_CREATE) != 0;
     struct open_op *self =
         operation_new(fs, sizeof(*self), "open",
-                      OPERATION_PATH | (creates ? OPERATION_CONDITION : 0), call);
+                      OPERATION_PATH | (creates ? OPERATION_CONDITION : OPERATION_FETCH), call);
     if (self == NULL) {
         return operation_no_memory();
     }
@@ -312,14 +368,15 @@ enum gfs_err gfs_open_at(struct gfs *fs, uint64_t base, const char *path, int fl
     self->open.inode = base;
     self->open.read = (flags & GFS_OPEN_READ) != 0;
     self->open.write = (flags & GFS_OPEN_WRITE) != 0;
-    op->needs_session = !(flags & GFS_OPEN_ATOMIC) && fs->opts.at_ms == 0 && !fs->opts.shadow_reads;
+    op->needs_session = !(flags & GFS_OPEN_ATOMIC) && fs->opts.at_ms == 0 &&
+                        !fs->opts.shadow_reads && !(op->options.flags & GFS_CALL_NO_SESSION);
     if (creates) {
         make_create(self, new_file != NULL ? &own : NULL);
-    } else if (op->needs_session && base != 0 && self->lookup.path.len == 0) {
+    } else if (op->needs_session && base != 0 && self->lookup.path.len == 0 &&
+               op->options.fetch == NULL) {
         operation_request(op, GFS_MSG_OPEN, &self->open.base, open_take);
     } else {
-        operation_request(op, GFS_MSG_LOOKUP, &self->lookup.base, attrs_take_lookup);
-        op->call.reads = true;
+        make_lookup(self);
     }
     op->bind = op->needs_session ? open_bind : NULL;
     op->after = open_after;

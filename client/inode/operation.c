@@ -82,6 +82,9 @@ ProtobufCBinaryData operation_path(struct operation *op, uint64_t base, const ch
     if (is_first && file != NULL && (file->inode != base || path[0] != '\0')) {
         operation_refuse(op, GFS_ERR_INVAL, "with call->file, give its inode and an empty path");
     }
+    if (operation_has_keys(op) && (base == 0 || op->fs->opts.at_ms != 0)) {
+        operation_refuse(op, GFS_ERR_INVAL, "an object key needs a base, and has no history");
+    }
     if (is_first && path[0] == '\0') {
         op->inode = base;
     }
@@ -97,6 +100,9 @@ ProtobufCBinaryData operation_id(struct operation *op)
 
 Gfs__Follow operation_follow(const struct operation *op)
 {
+    if (operation_has_keys(op)) {
+        return GFS__FOLLOW__FOLLOW_KEY;
+    }
     if (op->options.flags & GFS_CALL_NO_SYMLINKS) {
         return GFS__FOLLOW__FOLLOW_NONE;
     }
@@ -178,7 +184,15 @@ static void check_options(struct operation *op)
 {
     const struct gfs_call *options = &op->options;
     const uint32_t follow_flags = GFS_CALL_FOLLOW | GFS_CALL_NO_SYMLINKS;
-    operation_check_flags(op, options->flags, follow_flags | GFS_CALL_OPEN_FILES);
+    operation_check_flags(op, options->flags,
+                          follow_flags | GFS_CALL_OPEN_FILES | GFS_CALL_OBJECT_KEY |
+                              GFS_CALL_NO_SESSION);
+    if (operation_has_keys(op) && (options->flags & GFS_CALL_FOLLOW) != 0) {
+        operation_refuse(op, GFS_ERR_INVAL, "an object key follows no links");
+    }
+    if (options->fetch != NULL && !(op->flags & OPERATION_FETCH)) {
+        operation_refuse(op, GFS_ERR_INVAL, "this call fetches no attribute");
+    }
     if ((options->flags & follow_flags) == follow_flags) {
         operation_refuse(op, GFS_ERR_INVAL, "FOLLOW and NO_SYMLINKS exclude each other");
     }
@@ -218,6 +232,9 @@ static void init_context(struct operation *op)
     op->options.caller = NULL;
     if (context_init(&op->context, caller) != GFS_OK) {
         operation_refuse(op, GFS_ERR_NO_MEMORY, "");
+    }
+    if (operation_has_keys(op) || op->options.fetch != NULL) {
+        op->context.features = GFS_FEATURE_OBJECTS;
     }
     if (of_file != NULL) {
         op->context.msg.session = of_file->msg.session;
@@ -279,6 +296,7 @@ static void operation_free(struct operation *op)
         op->blocks = block->next;
         free(block);
     }
+    free(op->fetched.data);
     context_release(&op->context);
     sem_destroy(&op->resumed);
     free(op);

@@ -25,6 +25,7 @@ enum operation_flags {
     OPERATION_PATH = 1, /* call->file; it uses the session once the application watches */
     OPERATION_CONDITION = 2,
     OPERATION_CANCEL = 4,
+    OPERATION_FETCH = 8,
 };
 
 struct operation_block;
@@ -53,6 +54,7 @@ struct operation {
     /* See attrs.h. */
     struct gfs_inode_attr attr;
     struct gfs_inode_attr *ret_attr;
+    ProtobufCBinaryData fetched; /* for options.fetch; owned */
 
     /* operation.c */
     struct operation_block *blocks;
@@ -93,6 +95,10 @@ ProtobufCBinaryData operation_bytes(struct operation *op, const void *data, size
 /* Also adds the path to the error texts. */
 ProtobufCBinaryData operation_path(struct operation *op, uint64_t base, const char *path);
 ProtobufCBinaryData operation_id(struct operation *op);
+static inline bool operation_has_keys(const struct operation *op)
+{
+    return (op->options.flags & GFS_CALL_OBJECT_KEY) != 0;
+}
 Gfs__Follow operation_follow(const struct operation *op);
 Gfs__Condition *operation_condition(struct operation *op); /* NULL: there is none */
 void operation_check_flags(struct operation *op, uint32_t flags, uint32_t known);

@@ -17,7 +17,8 @@ struct private_file {
     uint8_t path[];
 };
 
-/* Publishes an ATOMIC file with `publish`, or drops it if that is NULL. Then frees the file. */
+/* Publishes an ATOMIC file with `publish`, or drops it if that is NULL. Any other file is synced
+ * in the first case. Then frees the file. */
 static enum gfs_err end_file(struct private_file *self, const Gfs__PublishRequest *publish,
                              struct gfs_inode_attr *ret_attr)
 {
@@ -28,6 +29,8 @@ static enum gfs_err end_file(struct private_file *self, const Gfs__PublishReques
         if (publish == NULL || err != GFS_OK) {
             file_drop_anonymous(file->fs, file->inode, &self->context);
         }
+    } else if (publish != NULL) {
+        err = gfs_sync(file);
     }
     file_release(file);
     file_cache_free(file->cache);
@@ -69,6 +72,7 @@ enum gfs_err private_file_new(struct operation *op, const struct file_cache_args
         free(self);
         return operation_failed(op, GFS_ERR_NO_MEMORY, "");
     }
+    self->context.features = op->context.features;
     struct file_cache_args own = *args;
     own.context = &self->context;
     struct file_cache *cache;

@@ -5,7 +5,7 @@
 
 #include "inode.pb-c.h"
 
-static ProtobufCBinaryData make_name(struct operation *op, const char *name)
+ProtobufCBinaryData xattrs_make_name(struct operation *op, const char *name)
 {
     if (name == NULL || name[0] == '\0' || strlen(name) > GFS_NAME_MAX_BYTES) {
         operation_refuse(op, GFS_ERR_RANGE, "an attribute's name has 1 to 255 bytes");
@@ -18,7 +18,7 @@ void xattrs_make(struct operation *op, const char *name, const void *value, size
                  Gfs__Xattr *ret_xattr)
 {
     gfs__xattr__init(ret_xattr);
-    ret_xattr->name = make_name(op, name);
+    ret_xattr->name = xattrs_make_name(op, name);
     /* The master has the exact limit. This one keeps the request within a message. */
     if (len_bytes > GFS_MESSAGE_MAX_BYTES / 2) {
         operation_refuse(op, GFS_ERR_ATTR_TOO_LARGE, "");
@@ -102,7 +102,7 @@ enum gfs_err gfs_getxattr_at(struct gfs *fs, uint64_t base, const char *path, co
     }
     gfs__getxattr_request__init(&self->msg);
     self->msg.path = operation_path(&self->op, base, path);
-    self->msg.name = make_name(&self->op, name);
+    self->msg.name = xattrs_make_name(&self->op, name);
     return get_run(self, base, ret_value, ret_len_bytes);
 }
 

@@ -4,6 +4,7 @@
 
 #include "operation.h"
 
+ProtobufCBinaryData xattrs_make_name(struct operation *op, const char *name);
 /* Checks and copies an attribute. */
 void xattrs_make(struct operation *op, const char *name, const void *value, size_t len_bytes,
                  Gfs__Xattr *ret_xattr);

@@ -8,7 +8,6 @@
 #include "client/retry/retry.h"
 #include "client/session/session.h"
 
-#define READER_LOCATIONS_PAGE  64
 #define READER_UNSETTLED_TRIES 5u    /* half a second or so */
 #define READER_UNSETTLED_MS    5000u /* after one vain wait, others skip it this long */
 #define READER_LOCATION_MS     1000u /* lifetime of a cached location */
@@ -53,62 +52,6 @@ void reader_note_commits(struct reader *reader, uint64_t commits)
 
 /* ---- locations ----------------------------------------------------------------------------- */
 
-struct locations_reply {
-    struct gfs *fs;
-    struct gfs_attr attr;
-    size_t count;
-    struct location *locations[READER_LOCATIONS_PAGE];
-};
-
-static enum gfs_err location_take(struct locations_reply *out, const Gfs__ChunkInfo *chunk)
-{
-    size_t known = chunk->n_replicas < GFS_GOAL_MAX ? chunk->n_replicas : GFS_GOAL_MAX;
-    size_t count = chunk->handle != 0 ? known : 0;
-    struct location *location = location_new((uint32_t)count);
-    if (location == NULL)
-        return GFS_ERR_NO_MEMORY;
-    location->index = chunk->index;
-    location->version = chunk->version;
-    location->cuts = chunk->cuts;
-    location->handle = chunk->handle;
-    location->length_bytes = chunk->length;
-    location->file_size_bytes = out->attr.size_bytes;
-    location->told_ms = loop_now_ms();
-    for (size_t i = 0; i < count; i++) {
-        const Gfs__Replica *from = chunk->replicas[i];
-        struct location_replica *to = &location->replicas[i];
-        if (from->server.len == GFS_UUID_BYTES)
-            memcpy(to->server, from->server.data, GFS_UUID_BYTES);
-        snprintf(to->addr, sizeof(to->addr), "%s", from->addr);
-        attr_take_pass(from, &to->pass);
-        to->near = fs_is_near(out->fs, to->addr);
-        to->in_rack = fs_is_in_rack(out->fs, from->rack);
-    }
-    out->locations[out->count++] = location;
-    return GFS_OK;
-}
-
-static void locations_drop(struct locations_reply *out)
-{
-    for (size_t i = 0; i < out->count; i++)
-        location_unref(out->locations[i]);
-    out->count = 0;
-}
-
-static enum gfs_err locations_take(void *arg, const ProtobufCMessage *msg)
-{
-    const Gfs__ChunksReply *reply = (const Gfs__ChunksReply *)msg;
-    struct locations_reply *out = arg;
-    locations_drop(out);
-    enum gfs_err err = attr_take(reply->attr, &out->attr);
-    if (err == GFS_OK && out->attr.type != GFS_TYPE_FILE)
-        err = GFS_ERR_PROTO;
-    for (size_t i = 0; i < reply->n_chunks && out->count < READER_LOCATIONS_PAGE; i++)
-        if (err == GFS_OK)
-            err = location_take(out, reply->chunks[i]);
-    return err;
-}
-
 /* Asks for `limit` chunks from `first` on and keeps what comes. ret_attr and ret_first may be NULL.
  * *ret_first: a reference to the first one, NULL when the file has none there. Do not look it up in
  * the cache instead: other threads may have replaced it meanwhile. */
@@ -152,6 +95,15 @@ static enum gfs_err locations_fetch(struct reader *reader, uint32_t first, uint3
     if (ret_attr != NULL)
         *ret_attr = reply.attr;
     return GFS_OK;
+}
+
+void reader_add_locations(struct reader *reader, const struct locations_reply *reply)
+{
+    pthread_mutex_lock(&reader->lock);
+    for (size_t i = 0; i < reply->count; i++) {
+        location_cache_put(&reader->cache, location_ref(reply->locations[i]));
+    }
+    pthread_mutex_unlock(&reader->lock);
 }
 
 enum gfs_err reader_stat(struct reader *reader, struct gfs_attr *ret_attr)

@@ -20,6 +20,7 @@
 #include "client/session/session.h"
 #include "common/base/base.h"
 #include "location.h"
+#include "locations_reply.h"
 #include "read_plan.h"
 #include "read_try.h"
 
@@ -70,6 +71,8 @@ enum gfs_err reader_init(struct reader *reader, struct gfs *fs, const char *path
                          uint32_t chunk_size_bytes, uint64_t size_bytes) GFS_MUST_CHECK;
 void reader_release(struct reader *reader);
 
+/* For a new reader: locations that came with the file's attributes. */
+void reader_add_locations(struct reader *reader, const struct locations_reply *reply);
 /* Asks the master for the attributes; what was known of locations stays. */
 enum gfs_err reader_stat(struct reader *reader, struct gfs_attr *ret_attr) GFS_MUST_CHECK;
 /* commits: the generation of the file's own writer. Drops all cached locations if it has changed.

@@ -13,6 +13,7 @@
 #include "failure.h"
 #include "inode.pb-c.h"
 #include "master.pb-c.h"
+#include "object.pb-c.h"
 
 #define CALL_SHADOW_MS  2000u /* timeout per follower */
 #define CALL_SEEK_MS    500u
@@ -81,6 +82,8 @@ static uint32_t age_of(enum gfs_msg type, const ProtobufCMessage *msg)
         return ((const Gfs__ReadlinkReply *)msg)->age_ms;
     case GFS_MSG_GETXATTR:
         return ((const Gfs__GetxattrReply *)msg)->age_ms;
+    case GFS_MSG_LIST_OBJECTS:
+        return ((const Gfs__ListObjectsReply *)msg)->age_ms;
     default:
         return 0;
     }

@@ -72,7 +72,7 @@ Gfs__Context *context_msg(const struct context *context)
 
 uint64_t context_features(const struct context *context)
 {
-    return context != NULL ? GFS_FEATURE_INODES : 0;
+    return context != NULL ? GFS_FEATURE_INODES | context->features : 0;
 }
 
 bool context_has_expired(const struct context *context)

@@ -53,6 +53,7 @@ struct inode {
     uint64_t has_links : 1;  /* `dentry` refers to a struct link_table */
     uint64_t held : 1;       /* open. In this master's memory only */
     uint64_t orphan : 1;     /* it lost its only name while it was open */
+    uint64_t implied : 1;    /* a directory that was made for an object key: keys.h */
     uint64_t length_bytes : 51; /* of a directory: its slab reference of struct dir_more */
     uint64_t goal : 8;          /* 0, of a directory: as the one above */
     uint64_t chunk_shift : 5;

@@ -147,8 +147,8 @@ enum gfs_err ns_inode_live(const struct namespace *ns, uint64_t inode_id,
 void ns_attr(const struct namespace *ns, const struct inode *inode, struct inode_attr *ret_attr);
 uint64_t inode_id(const struct inode *inode);
 
-/* Which symbolic links in a path are followed; as Follow on the wire. */
-enum ns_follow { NS_FOLLOW_NONE, NS_FOLLOW_PARENTS, NS_FOLLOW_ALL };
+/* Which symbolic links in a path are followed; as Follow on the wire. For KEY see keys.h. */
+enum ns_follow { NS_FOLLOW_NONE, NS_FOLLOW_PARENTS, NS_FOLLOW_ALL, NS_FOLLOW_KEY };
 
 /* How a request names a file (resolve.h). */
 struct ns_address {
@@ -172,6 +172,9 @@ struct ns_resolved {
     struct inode *base; /* where the walk began; NULL: it is gone */
     uint32_t links;     /* symbolic links followed */
     bool base_is_open;  /* for ns_access: the user has it open, so nothing above it is checked */
+    /* Only for an object key. */
+    struct inode *aside;     /* the file that has `name`, where the key needs a directory */
+    struct dentry *shadowed; /* the escaped form of an object that has its plain name too */
 };
 void ns_resolve(const struct namespace *ns, const void *path, size_t path_bytes,
                 struct ns_resolved *ret_at);
@@ -246,6 +249,7 @@ struct ns_mkdir_args {
     uint32_t gid;
     bool parents;
     bool mode_is_exact; /* as in ns_create_args */
+    bool implied;       /* see keys.h; owner, group, mode and ACLs are those of the parent */
 };
 enum gfs_err ns_mkdir(struct namespace *ns, const struct ns_resolved *at,
                       const struct ns_mkdir_args *args, int64_t now_ms, struct changes *changes,

@@ -330,9 +330,10 @@ static enum gfs_err ns_mkdir_reserve(struct namespace *ns, const struct path *re
 
 static struct inode *ns_make_dir(struct namespace *ns, struct inode *parent,
                                  const struct path_name *name, uint32_t mode, uint16_t owner,
-                                 int64_t now_ms, struct changes *changes)
+                                 bool implied, int64_t now_ms, struct changes *changes)
 {
     struct inode *inode = ns_add_inode(ns, ns_take_id(ns, &ns->inode_ids, changes), true);
+    inode->implied = implied;
     ns_set_since(ns, inode, now_ms);
     ns_init_inode(ns, inode, 0, mode | (parent->mode & NS_MODE_SETGID), owner, now_ms);
     entries_insert(ns, parent, name, inode_dentry(ns, inode));
@@ -350,10 +351,10 @@ static enum gfs_err ns_make_dirs(struct namespace *ns, struct ns_resolved *inout
 {
     struct path rest = inout_at->path;
     rest.at = (size_t)(inout_at->name.data - rest.data);
-    uint32_t mode = args->mode;
-    uint16_t owner = 0;
+    uint32_t mode = args->implied ? inout_at->dir->mode : args->mode;
+    uint16_t owner = inout_at->dir->owner;
     enum gfs_err err = ns_mkdir_reserve(ns, &rest, ns_resolved_missing(inout_at), changes);
-    if (err == GFS_OK) {
+    if (err == GFS_OK && !args->implied) {
         err = ns_begin_rights(ns, inout_at->dir, true, args->uid, args->gid, args->mode_is_exact,
                               &mode, &owner);
     }
@@ -362,8 +363,8 @@ static enum gfs_err ns_make_dirs(struct namespace *ns, struct ns_resolved *inout
     }
     path_next(&rest, &inout_at->name);
     for (uint32_t i = 0; i < count; i++) {
-        inout_at->dir =
-            ns_make_dir(ns, inout_at->dir, &inout_at->name, mode, owner, now_ms, changes);
+        inout_at->dir = ns_make_dir(ns, inout_at->dir, &inout_at->name, mode, owner, args->implied,
+                                    now_ms, changes);
         inout_at->depth += path_next(&rest, &inout_at->name);
     }
     return GFS_OK;

@@ -422,6 +422,7 @@ static enum gfs_err make_alike(struct namespace *ns, struct inode *dir, const vo
         return err;
     }
     dir->mode = was->mode;
+    dir->implied = was->implied;
     ns_set_owner(ns, dir, was->owner);
     dir->goal = was->goal;
     err = policy_copy(ns, was, dir, changes);

@@ -3,9 +3,9 @@
 #include <assert.h>
 
 #include "entries.h"
+#include "keys.h"
 #include "pending_table.h"
 #include "record_kind.h"
-#include "resolve.h"
 
 static uint64_t later(uint64_t a, uint64_t b)
 {
@@ -107,7 +107,8 @@ uint64_t ns_pending_path(const struct namespace *ns, const struct ns_address *ad
     if (address->base != 0) {
         steps.sequence = ns_pending_id(ns, address->base, ret_inode);
     }
-    ns_resolve_steps(ns, address, add_step, &steps, &at);
+    uint8_t path[NS_KEY_PATH_MAX_BYTES];
+    ns_resolve_any(ns, address, add_step, &steps, path, &at);
     *ret_inode = at.inode;
     return steps.sequence;
 }

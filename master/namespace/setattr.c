@@ -114,6 +114,10 @@ void ns_setattr_apply(struct namespace *ns, struct inode *inode, struct ns_attr_
                       int64_t now_ms, struct changes *changes)
 {
     changes_unhold(changes, RECORD_INODE_MAX_BYTES);
+    if (change->owner != inode->owner || change->mode != inode->mode ||
+        change->args->rare != NULL) {
+        inode->implied = 0; /* pruning it would undo this change */
+    }
     ns_set_owner(ns, inode, change->owner);
     ns_release_owner(ns, change->owner);
     inode->mode = change->mode;

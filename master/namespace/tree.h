@@ -10,6 +10,8 @@
 #include "follow.h"
 #include "format.h"
 #include "image.h"
+#include "key_list.h"
+#include "keys.h"
 #include "links.h"
 #include "namespace.h"
 #include "opwindow.h"

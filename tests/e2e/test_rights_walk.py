@@ -77,6 +77,7 @@ class Home:
         self.secret = cluster.json("stat", "/bob/secret")["inode"]
         bob.ok("MKDIR", b"/bob/closed", 0, 0o700)
         bob.ok("MKDIR", b"/bob/unlisted", 0, 0o711)
+        self.unlisted = cluster.json("stat", "/bob/unlisted")["inode"]
         self.files = {name: bob.create(b"/bob/" + name.encode()) for name in (
             "closed/f", "open", "remove", "rename", "truncate", "commit", "lease", "back", "purge")}
         bob.create(b"/bob/private", 0o600)
@@ -104,6 +105,7 @@ class Home:
                 ("LOOKUP", message(b"/bob/closed/f") + now),
                 ("READDIR", message(b"/bob/unlisted")),
                 ("READDIR", message(b"/bob/unlisted") + now),
+                ("LIST_OBJECTS", message(self.unlisted)),
                 ("CHUNKS", message(self.secret)),
                 ("CHUNKS", message(self.files["closed/f"])),
                 ("OPEN", message(self.secret, 1) + who.context()),

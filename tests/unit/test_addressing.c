@@ -124,7 +124,7 @@ static void a_bad_base_or_path_is_refused(void **state)
     assert_int_equal(error_at(dir, "/f", NONE), GFS_OK);
     assert_int_equal(error_at(dir, "/d", NONE), GFS_ERR_NOT_FOUND);
     assert_int_equal(error_at(dir, "../d", ALL), GFS_ERR_BAD_PATH);
-    assert_int_equal(error_at(dir, "f", (Gfs__Follow)3), GFS_ERR_INVAL);
+    assert_int_equal(error_at(dir, "f", (Gfs__Follow)4), GFS_ERR_INVAL);
     assert_int_equal(error_at(file, "x", NONE), GFS_ERR_NOT_DIR);
     assert_int_equal(error_at(inner, "", NONE), GFS_ERR_STALE_HANDLE);
     assert_int_equal(error_at(dir + (1ULL << 48), "", NONE), GFS_ERR_STALE_HANDLE);

@@ -299,7 +299,7 @@ static void bad_arguments_send_nothing(void **state)
     assert_int_equal(gfs_stat_at(fake.fs, 0, "/f", &unsized, &async), GFS_ERR_INVAL);
     assert_int_equal(gfs_stat_at(fake.fs, 0, NULL, NULL, NULL), GFS_ERR_INVAL);
     assert_int_equal(gfs_stat_at(fake.fs, 0, "/f", NULL, &later.call), GFS_ERR_UNSUPPORTED);
-    assert_int_equal(gfs_rename_at(fake.fs, 0, "/f", 0, "/g", 0, &condition), GFS_ERR_INVAL);
+    assert_int_equal(gfs_link_at(fake.fs, 0, "/f", 0, "/g", NULL, &condition), GFS_ERR_INVAL);
     assert_int_equal(gfs_remove_at(fake.fs, 0, "/f", 64, NULL), GFS_ERR_INVAL);
     assert_int_equal(gfs_setattr_at(fake.fs, 0, "/f", &attr, GFS_SET_MTIME, NULL, NULL),
                      GFS_ERR_INVAL);

@@ -30,6 +30,14 @@ Gfs__Lease *op_make_lease(struct op *op, const struct lease_grant *grant);
 /* The safety margin at the end of a lease, which the holder does not use. */
 uint32_t service_margin_ms(const struct service *service);
 
+/* ---- request_chunks.c ---- */
+/* Fills an initialized reply to `msg`. REQUIRES: the request's user may read the file. */
+enum gfs_err service_list_chunks(struct op *op, const struct request *request,
+                                 const Gfs__ChunksRequest *msg, const struct inode *inode,
+                                 Gfs__ChunksReply *reply) GFS_MUST_CHECK;
+/* Makes a read wait for the chunks that it shows. `reply` may be NULL. */
+void service_require_chunks(struct read_deps *deps, const Gfs__ChunksReply *reply);
+
 /* ---- service_start.c ---- */
 /* True during the startup wait, while chunkservers may still report their replicas. */
 bool service_is_starting(const struct service *service);

@@ -117,10 +117,9 @@ static bool may_read(const struct request *request)
            ns_access_file(request->ns, &request->user, request->file.id, false) == GFS_OK;
 }
 
-static bool fill_chunk(struct op *op, const struct request *request, const struct chunk *chunk,
-                       Gfs__ChunkInfo *info)
+static bool fill_chunk(struct op *op, const struct request *request, const Gfs__ChunksRequest *msg,
+                       const struct chunk *chunk, Gfs__ChunkInfo *info)
 {
-    const Gfs__ChunksRequest *msg = request->msg;
     struct service *service = op->service;
     struct replica_list list = {.count = 0};
     info->handle = chunk->handle;
@@ -165,20 +164,12 @@ static uint32_t first_to_list(const struct namespace *ns, const struct inode *in
     return first;
 }
 
-static enum gfs_err apply(struct op *op, struct request *request)
+enum gfs_err service_list_chunks(struct op *op, const struct request *request,
+                                 const Gfs__ChunksRequest *msg, const struct inode *inode,
+                                 Gfs__ChunksReply *reply)
 {
-    const Gfs__ChunksRequest *msg = request->msg;
-    struct inode *inode = request->file.inode;
-    enum gfs_err err = msg->all_replicas ? GFS_OK : service_check_data(op, inode, false);
-    if (err != GFS_OK) {
-        return err;
-    }
-    if (request->follower == NULL) {
-        ns_anonymous_touch(request->ns, inode, ns_uptime_ms(request->ns));
-    }
-    Gfs__ChunksReply *reply = op_make_reply(op, &gfs__chunks_reply__descriptor);
     Gfs__Attr *attr = op_make_attr(op, inode);
-    if (reply == NULL || attr == NULL) {
+    if (attr == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
     reply->attr = attr;
@@ -198,13 +189,28 @@ static enum gfs_err apply(struct op *op, struct request *request)
         infos[i].index = first + i;
         pointers[i] = &infos[i];
         const struct chunk *chunk = ns_chunk_at(request->ns, inode, first + i);
-        if (chunk != NULL && !fill_chunk(op, request, chunk, &infos[i])) {
+        if (chunk != NULL && !fill_chunk(op, request, msg, chunk, &infos[i])) {
             return op->err;
         }
     }
     reply->chunks = pointers;
     reply->n_chunks = count;
     return GFS_OK;
+}
+
+static enum gfs_err apply(struct op *op, struct request *request)
+{
+    const Gfs__ChunksRequest *msg = request->msg;
+    struct inode *inode = request->file.inode;
+    enum gfs_err err = msg->all_replicas ? GFS_OK : service_check_data(op, inode, false);
+    if (err != GFS_OK) {
+        return err;
+    }
+    if (request->follower == NULL) {
+        ns_anonymous_touch(request->ns, inode, ns_uptime_ms(request->ns));
+    }
+    Gfs__ChunksReply *reply = op_make_reply(op, &gfs__chunks_reply__descriptor);
+    return reply != NULL ? service_list_chunks(op, request, msg, inode, reply) : GFS_ERR_NO_MEMORY;
 }
 
 static void parse(struct request *request)
@@ -214,12 +220,16 @@ static void parse(struct request *request)
     request->stale_ms = msg->shadow_ms;
 }
 
-static void depends(struct read_deps *deps)
+void service_require_chunks(struct read_deps *deps, const Gfs__ChunksReply *reply)
 {
-    const Gfs__ChunksReply *reply = deps->reply;
     for (size_t i = 0; reply != NULL && i < reply->n_chunks; i++) {
         read_require(deps, ns_pending_chunk(deps->ns, reply->chunks[i]->handle));
     }
+}
+
+static void depends(struct read_deps *deps)
+{
+    service_require_chunks(deps, deps->reply);
 }
 
 const struct request_type request_chunks = {

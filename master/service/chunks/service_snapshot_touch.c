@@ -71,6 +71,12 @@ void service_snapshot_entered(struct service *service, const struct ns_resolved 
     if ((service->snapshots == NULL && service->trees == NULL) || !ns_resolved_has_name(before)) {
         return;
     }
+    if (before->aside != NULL) {
+        DL_FOREACH (service->snapshots, snapshot) {
+            snapshot_enters(snapshot, before->aside);
+        }
+        service_tree_changed(service, before->aside);
+    }
     struct inode *inode = ns_resolved_now(service->parts.ns, before);
     if (inode == NULL) {
         return;

@@ -24,20 +24,18 @@ enum gfs_err service_lookup_at(struct op *op, const struct ns_address *address, 
 enum gfs_err service_find(struct op *op, const struct request *request, struct ns_address address,
                           int64_t at_ms, struct inode **ret_inode) GFS_MUST_CHECK;
 
+/* ---- request_getxattr.c ---- */
+/* Copies the value into the op. *ret_xattr is NULL if the inode has no such attribute. */
+enum gfs_err service_fetch_xattr(struct op *op, const struct request *request,
+                                 const struct inode *inode, ProtobufCBinaryData name,
+                                 Gfs__Xattr **ret_xattr) GFS_MUST_CHECK;
+
 /* ---- service_cut.c ---- */
 /* Starts releasing the chunks that truncations cut off, if any are left. */
 void service_cut(struct service *service);
 
 /* ---- service_trash.c ---- */
 enum gfs_err service_trash_init(struct service *service) GFS_MUST_CHECK;
-struct service_bin {
-    struct ns_bin bin;
-    char by[128];
-};
-/* How the trash keeps what the request removes from this path. moves: it is the source of a rename,
- * of which only the old name is remembered. */
-const struct ns_bin *service_bin(const struct op *op, const struct ns_resolved *at, bool moves,
-                                 struct service_bin *store);
 /* Frees trash entries that have expired. */
 void service_trash_tick(struct service *service);
 

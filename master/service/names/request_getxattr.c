@@ -58,6 +58,30 @@ static enum gfs_err apply(struct op *op, struct request *request)
     return err;
 }
 
+enum gfs_err service_fetch_xattr(struct op *op, const struct request *request,
+                                 const struct inode *inode, ProtobufCBinaryData name,
+                                 Gfs__Xattr **ret_xattr)
+{
+    uint8_t buffer[ACL_XATTR_MAX_BYTES];
+    struct ns_bytes value = {0};
+    enum gfs_err err =
+        ns_xattr_get(request->ns, &request->user, inode, service_bytes(name), buffer, &value);
+    if (err == GFS_ERR_NO_ATTR) {
+        *ret_xattr = NULL;
+        return GFS_OK;
+    }
+    Gfs__Xattr *xattr = err == GFS_OK ? op_alloc(op, 1, sizeof(*xattr)) : NULL;
+    if (xattr == NULL) {
+        return err != GFS_OK ? err : GFS_ERR_NO_MEMORY;
+    }
+    gfs__xattr__init(xattr);
+    if (value.len_bytes > 0) {
+        xattr->value = op_copy(op, value.data, value.len_bytes);
+    }
+    *ret_xattr = xattr;
+    return GFS_OK;
+}
+
 const struct request_type request_getxattr = {
     .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_ATTR,
     .parse = parse,

@@ -19,11 +19,11 @@ static void parse(struct request *request)
 static enum gfs_err check(struct op *op, struct request *request)
 {
     const struct ns_resolved *from = &request->paths[0].at;
-    const struct ns_resolved *to = &request->paths[1].at;
     if (from->err != GFS_OK) {
         return from->err;
     }
-    if (ns_resolved_missing(to) == 1 && !ns_may_link(request->ns, &request->user, from->inode)) {
+    if (request_path_is_free(&request->paths[1]) &&
+        !ns_may_link(request->ns, &request->user, from->inode)) {
         snprintf(op->detail, sizeof(op->detail), "%s",
                  "a link to another user's file needs read and write permission, and the file "
                  "must be regular and neither setuid nor setgid");

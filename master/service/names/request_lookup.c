@@ -1,7 +1,10 @@
 /* LOOKUP: the attributes of a path, now or at an earlier time. */
 #include <string.h>
 
+#include "master/service/chunks/chunks.h"
 #include "names.h"
+
+#define LOOKUP_CHUNKS_MAX 4U
 
 static void parse(struct request *request)
 {
@@ -12,6 +15,29 @@ static void parse(struct request *request)
         request_add_path_at(request, msg->base_inode, msg->path, msg->follow, NS_ACCESS_STAT,
                             REQUEST_READS);
     }
+}
+
+static enum gfs_err locate(struct op *op, const struct request *request, struct inode *inode,
+                           Gfs__LookupReply *reply)
+{
+    const Gfs__LookupRequest *msg = request->msg;
+    if (request->historic || ns_file_format(inode) != NS_FORMAT_REGULAR) {
+        return GFS_OK;
+    }
+    if (!ns_may_open(request->ns, &request->user, inode, true, false)) {
+        return GFS_ERR_ACCESS;
+    }
+    if (reply->attr->length > msg->locate_bytes) {
+        return GFS_OK;
+    }
+    Gfs__ChunksRequest from_start = GFS__CHUNKS_REQUEST__INIT;
+    from_start.limit = LOOKUP_CHUNKS_MAX;
+    reply->chunks = op_alloc(op, 1, sizeof(*reply->chunks));
+    if (reply->chunks == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    gfs__chunks_reply__init(reply->chunks);
+    return service_list_chunks(op, request, &from_start, inode, reply->chunks);
 }
 
 static enum gfs_err apply(struct op *op, struct request *request)
@@ -34,11 +60,23 @@ static enum gfs_err apply(struct op *op, struct request *request)
         reply->n_acl = acl->count;
         memcpy(reply->acl, acl->entries, acl->count * sizeof(acl->entries[0]));
     }
-    return GFS_OK;
+    if (msg->xattr.len > 0) {
+        err = service_fetch_xattr(op, request, inode, msg->xattr, &reply->xattr);
+    }
+    return err == GFS_OK && msg->locate_bytes > 0 && reply->attr != NULL
+               ? locate(op, request, inode, reply)
+               : err;
+}
+
+static void depends(struct read_deps *deps)
+{
+    const Gfs__LookupReply *reply = deps->reply;
+    service_require_chunks(deps, reply != NULL ? reply->chunks : NULL);
 }
 
 const struct request_type request_lookup = {
     .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_ATTR | REQUEST_SHOWS_LENGTHS | REQUEST_PUBLIC,
     .parse = parse,
     .apply = apply,
+    .depends = depends,
 };

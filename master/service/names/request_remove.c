@@ -8,6 +8,7 @@ static void parse(struct request *request)
                         REQUEST_REMOVES_NAME);
     request->op_id = msg->op_id;
     request->condition = msg->condition;
+    request->skips_trash = msg->now;
     request->recursive = msg->recursive;
 }
 

@@ -11,6 +11,7 @@ static void parse(struct request *request)
     request_add_path_at(request, msg->to_base, msg->to, msg->follow, NS_ACCESS_REPLACE,
                         REQUEST_ADDS_NAME);
     request->op_id = msg->op_id;
+    request->condition = msg->condition;
 }
 
 static enum gfs_err authorize(struct request *request)
@@ -38,7 +39,7 @@ static enum gfs_err check_as_linux(const struct request *request)
     if (from->err != GFS_OK && ns_resolved_missing(from) != 1) {
         return from->err;
     }
-    if (to->err != GFS_OK && ns_resolved_missing(to) != 1) {
+    if (to->err != GFS_OK && !request_path_is_free(&request->paths[1])) {
         return to->err;
     }
     if (from->inode == NULL || to->inode == NULL) {

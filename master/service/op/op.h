@@ -6,6 +6,7 @@
 #define MASTER_SERVICE_OP_ROOM_H
 
 #include "request.h"
+#include "service_bin.h"
 #include "service_format.h"
 #include "service_keepers.h"
 #include "service_lineage.h"

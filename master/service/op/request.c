@@ -101,12 +101,28 @@ void request_add_path(struct request *request, ProtobufCBinaryData text, enum ns
     request_add_path_at(request, 0, text, GFS__FOLLOW__FOLLOW_NONE, access, effect);
 }
 
+bool request_path_is_free(const struct request_path *path)
+{
+    uint32_t missing = ns_resolved_missing(&path->at);
+    return missing == 1 || (missing > 1 && ns_is_key(&path->address));
+}
+
 static void resolve(struct request *request, struct namespace *ns)
 {
     request->ns = ns;
     for (uint32_t i = 0; i < request->path_count; i++) {
         struct request_path *path = &request->paths[i];
-        ns_resolve_at(ns, &path->address, &path->at);
+        ns_resolve_any(ns, &path->address, NULL, NULL, path->stored_path, &path->at);
+    }
+}
+
+void request_resolve_keys(struct request *request)
+{
+    for (uint32_t i = 0; i < request->path_count; i++) {
+        struct request_path *path = &request->paths[i];
+        if (ns_is_key(&path->address)) {
+            ns_resolve_any(request->ns, &path->address, NULL, NULL, path->stored_path, &path->at);
+        }
     }
 }
 

@@ -33,6 +33,7 @@ struct request_path {
     enum ns_access_mode access;
     enum request_effect effect;
     struct ns_resolved at;
+    uint8_t stored_path[NS_KEY_PATH_MAX_BYTES]; /* if the address is an object key */
 };
 
 /* A file that the request names by its inode number. */
@@ -71,11 +72,12 @@ struct request {
     uint32_t stale_ms; /* a follower may answer if it is at most this far behind; 0: none may */
     struct request_file file;
     ProtobufCBinaryData op_id;       /* makes a retry recognizable; empty: none */
-    const Gfs__Condition *condition; /* on paths[0]; NULL: none */
-    bool historic;     /* about the trash or the past: the handler authorizes what it finds there */
-    bool recursive;    /* about the whole tree below paths[0] */
-    bool opens;        /* the context's handle may be new */
-    bool needs_format; /* older releases would misread the change; `check` may set it too */
+    const Gfs__Condition *condition; /* on the last path; NULL: none */
+    bool historic;  /* about the trash or the past: the handler authorizes what it finds there */
+    bool recursive; /* about the whole tree below paths[0] */
+    bool opens;     /* the context's handle may be new */
+    bool skips_trash;
+    bool needs_format;    /* older releases would misread the change; `check` may set it too */
     bool format_reserved; /* by request_need_format (service_format.h) */
     uint32_t path_count;
 
@@ -140,6 +142,8 @@ void request_parse(struct request *ret_request, enum gfs_msg type, const void *m
 const Gfs__Caller *request_caller(const struct rpc_request *rpc);
 /* Parses the request, identifies its user and resolves its paths. */
 void request_init(struct request *ret_request, struct namespace *ns, struct rpc_request *rpc);
+/* Resolves the object keys among its paths again. */
+void request_resolve_keys(struct request *request);
 struct ns_address request_address(uint64_t base_inode, ProtobufCBinaryData text,
                                   Gfs__Follow follow);
 /* For `parse`: a path that is relative to base_inode, unless that is 0. If the access is to a name
@@ -150,6 +154,8 @@ void request_add_path_at(struct request *request, uint64_t base_inode, ProtobufC
 /* The same for a path from the root, in which no link is followed. */
 void request_add_path(struct request *request, ProtobufCBinaryData text, enum ns_access_mode access,
                       enum request_effect effect);
+/* Whether the name could be made now, with the directories of a key. */
+bool request_path_is_free(const struct request_path *path);
 /* Sets file.inode. STALE_HANDLE: it is gone, or it is removed and was to be written. */
 enum gfs_err request_find_file(struct request *request) GFS_MUST_CHECK;
 

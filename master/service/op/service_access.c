@@ -101,7 +101,7 @@ static const char *explain(const struct request *request, enum gfs_err err,
         return err == GFS_ERR_ACCESS && is_squashed(rpc) ? "--root-squash maps you to nobody here"
                                                          : request->denied_why;
     }
-    service_denial_text(rpc, &request->denial, &request->denied_path->address, text);
+    service_denial_text(rpc, &request->denial, &request->denied_path->at.address, text);
     const struct auth_subject *who = rpc_conn_subject(rpc->conn);
     if (auth_delegates(who)) {
         snprintf(buffer, REQUEST_DENIAL_BYTES, "%s (for uid %u, confined to %.120s) %.350s",

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "common/audit/audit.h"
+#include "key_stages.h"
 #include "master/service/chunks/chunks.h"
 #include "master/service/sessions/sessions.h"
 
@@ -79,6 +80,7 @@ static enum gfs_err before_change(struct service *service, const struct request 
                                          : service_snapshot_touch(service, path->at.inode);
         } else if (path->effect != REQUEST_READS) {
             err = service_snapshot_touch_name(service, &path->at);
+            err = err == GFS_OK ? key_stages_touch(service, path) : err;
         }
     }
     if (err == GFS_OK && request->op_id.len > 0) {
@@ -137,7 +139,7 @@ static void commit(struct op *take_op, struct request *request)
 static enum gfs_err check_condition(struct op *op, const struct request *request)
 {
     const Gfs__Condition *wanted = request->condition;
-    const struct ns_resolved *at = &request->paths[0].at;
+    const struct ns_resolved *at = &request->paths[request->path_count - 1].at;
     const char *why = NULL;
     if (wanted->inode == 0 && wanted->change != 0) {
         snprintf(op->detail, sizeof(op->detail), "a change counter needs an inode number");
@@ -165,6 +167,10 @@ static void change(struct op *take_op, struct request *request)
     struct service *service = take_op->service;
     const struct request_type *type = request->type;
     enum gfs_err err = request->condition != NULL ? check_condition(take_op, request) : GFS_OK;
+    bool has_keys = request->path_count > 0 && request->paths[0].address.follow == NS_FOLLOW_KEY;
+    if (err == GFS_OK && has_keys) {
+        err = key_stages_check(take_op, request);
+    }
     if (err == GFS_OK && type->check != NULL) {
         err = type->check(take_op, request);
     }
@@ -176,7 +182,7 @@ static void change(struct op *take_op, struct request *request)
     }
     size_t count_before = service->changes.count;
     if (err == GFS_OK) {
-        err = type->apply(take_op, request);
+        err = has_keys ? key_stages_apply(take_op, request) : type->apply(take_op, request);
     }
     if (request->format_reserved && service->changes.count != count_before) {
         service_format_raise(service);
@@ -240,7 +246,7 @@ static bool needs_unknown_length(const struct service *service, const struct req
     if (!service_lazy_recovers_any(service) || service->saw_impossible) {
         return false;
     }
-    if (type == GFS_MSG_READDIR) {
+    if (type == GFS_MSG_READDIR || type == GFS_MSG_LIST_OBJECTS) {
         return service_is_starting(service);
     }
     if (type != GFS_MSG_LOOKUP && type != GFS_MSG_CREATE && type != GFS_MSG_CHUNKS &&

@@ -1,0 +1,57 @@
+#include "locations_reply.h"
+
+#include <stdio.h>
+#include <string.h>
+
+static enum gfs_err location_take(struct locations_reply *out, const Gfs__ChunkInfo *chunk)
+{
+    size_t known = chunk->n_replicas < GFS_GOAL_MAX ? chunk->n_replicas : GFS_GOAL_MAX;
+    size_t count = chunk->handle != 0 ? known : 0;
+    struct location *location = location_new((uint32_t)count);
+    if (location == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    location->index = chunk->index;
+    location->version = chunk->version;
+    location->cuts = chunk->cuts;
+    location->handle = chunk->handle;
+    location->length_bytes = chunk->length;
+    location->file_size_bytes = out->attr.size_bytes;
+    location->told_ms = loop_now_ms();
+    for (size_t i = 0; i < count; i++) {
+        const Gfs__Replica *from = chunk->replicas[i];
+        struct location_replica *to = &location->replicas[i];
+        if (from->server.len == GFS_UUID_BYTES) {
+            memcpy(to->server, from->server.data, GFS_UUID_BYTES);
+        }
+        snprintf(to->addr, sizeof(to->addr), "%s", from->addr);
+        attr_take_pass(from, &to->pass);
+        to->near = fs_is_near(out->fs, to->addr);
+        to->in_rack = fs_is_in_rack(out->fs, from->rack);
+    }
+    out->locations[out->count++] = location;
+    return GFS_OK;
+}
+
+void locations_drop(struct locations_reply *out)
+{
+    for (size_t i = 0; i < out->count; i++) {
+        location_unref(out->locations[i]);
+    }
+    out->count = 0;
+}
+
+enum gfs_err locations_take(void *arg, const ProtobufCMessage *msg)
+{
+    const Gfs__ChunksReply *reply = (const Gfs__ChunksReply *)msg;
+    struct locations_reply *out = arg;
+    locations_drop(out);
+    enum gfs_err err = attr_take(reply->attr, &out->attr);
+    if (err == GFS_OK && out->attr.type != GFS_TYPE_FILE) {
+        err = GFS_ERR_PROTO;
+    }
+    for (size_t i = 0; err == GFS_OK && i < reply->n_chunks && i < READER_LOCATIONS_PAGE; i++) {
+        err = location_take(out, reply->chunks[i]);
+    }
+    return err;
+}
