@@ -223,6 +223,7 @@ struct gfs_new_file {
     uint64_t expected_bytes;
     bool parents;     /* with ATOMIC: missing directories are made when it is published */
     bool first_chunk; /* it will be written from its start: the first lease comes with the file */
+    bool no_first_chunk; /* with ATOMIC, which implies first_chunk: it stays empty, or shares */
 };
 
 /*
@@ -251,6 +252,10 @@ GFS_API enum gfs_err gfs_fclose(struct gfs_file *file, const struct gfs_call *ca
  * client has just written. It reserves no space. */
 GFS_API enum gfs_err gfs_extend(struct gfs_file *file, uint64_t size_bytes) GFS_MUST_CHECK;
 
+/* Limits the unacknowledged data of all files together; 0, the default: only that of each file is
+ * limited. Beyond it, each file still gets one request of request_bytes. */
+GFS_API void gfs_set_write_memory(struct gfs *fs, uint64_t max_bytes);
+
 #define GFS_SHARE_CHUNKS_MAX 256U /* in one call */
 /*
  * Syncs both files, then copies a range to the same offset of `to` by sharing its chunks, as a
@@ -276,11 +281,14 @@ struct gfs_publish_options {
     size_t xattr_count;
     /* Makes it a symbolic link. Write the target as its contents too, for older clients. */
     const char *target;
+    bool no_replace; /* EXISTS if the name is taken, as if it had been opened with EXCLUSIVE */
+    bool keeps_file; /* after EXISTS or PRECONDITION the file stays open, for another try */
 };
 /*
  * gfs_close of an ATOMIC file from gfs_open_at: it gets its name, data and attributes in one step,
  * or not at all. The condition is that of `call`, or else that of gfs_open_at. `options` may be
- * NULL. The file is freed whatever the result, unless an asynchronous call is not accepted.
+ * NULL. The file is freed whatever the result, unless an asynchronous call is not accepted or
+ * keeps_file applies.
  */
 GFS_API enum gfs_err gfs_publish(struct gfs_file *file, const struct gfs_publish_options *options,
                                  struct gfs_inode_attr *ret_attr,

@@ -310,6 +310,7 @@ static void make_create(struct open_op *self, const struct gfs_new_file *new_fil
         msg->expected_bytes = new_file->expected_bytes;
         msg->parents = new_file->parents;
         msg->first_chunk |= new_file->first_chunk && self->open.write;
+        msg->first_chunk &= !new_file->no_first_chunk;
     }
     if (operation_has_keys(op)) {
         msg->parents = msg->anonymous; /* other requests make a key's directories unasked */

@@ -17,15 +17,23 @@ struct private_file {
     uint8_t path[];
 };
 
+static bool is_conflict(enum gfs_err err)
+{
+    return err == GFS_ERR_EXISTS || err == GFS_ERR_PRECONDITION;
+}
+
 /* Publishes an ATOMIC file with `publish`, or drops it if that is NULL. Any other file is synced
- * in the first case. Then frees the file. */
+ * in the first case. Then frees the file, unless it is to be kept after a conflict. */
 static enum gfs_err end_file(struct private_file *self, const Gfs__PublishRequest *publish,
-                             struct gfs_inode_attr *ret_attr)
+                             bool keeps_file, struct gfs_inode_attr *ret_attr)
 {
     struct gfs_file *file = &self->file;
     enum gfs_err err = GFS_OK;
     if (file->flags & GFS_OPEN_ATOMIC) {
         err = publish != NULL ? writer_publish(file->writer, publish, ret_attr) : GFS_OK;
+        if (keeps_file && is_conflict(err)) {
+            return err;
+        }
         if (publish == NULL || err != GFS_OK) {
             file_drop_anonymous(file->fs, file->inode, &self->context);
         }
@@ -42,7 +50,7 @@ static enum gfs_err end_file(struct private_file *self, const Gfs__PublishReques
 static enum gfs_err private_close(struct gfs_file *file, bool syncs)
 {
     struct private_file *self = CONTAINER_OF(file, struct private_file, file);
-    return end_file(self, syncs ? &self->publish : NULL, NULL);
+    return end_file(self, syncs ? &self->publish : NULL, false, NULL);
 }
 
 static void keep_name(struct private_file *self, const struct gfs_call *options,
@@ -95,6 +103,7 @@ struct publish_op {
     struct operation op;
     struct private_file *file;
     bool is_sync;
+    bool keeps_file;
     Gfs__PublishRequest msg;
     Gfs__SetattrRequest attributes;
 };
@@ -135,6 +144,8 @@ static void add_options(struct publish_op *self, const struct gfs_publish_option
         attrs_make_changes(op, options.attr, options.which, &self->attributes);
         self->msg.attributes = &self->attributes;
     }
+    self->msg.replace &= !options.no_replace;
+    self->keeps_file = options.keeps_file;
     add_xattrs(self, options.xattrs, options.xattr_count);
     if (options.target != NULL) {
         size_t target_bytes = strnlen(options.target, GFS_PATH_MAX_BYTES + 1);
@@ -149,7 +160,7 @@ static void add_options(struct publish_op *self, const struct gfs_publish_option
 static enum gfs_err publish_before(struct operation *op)
 {
     struct publish_op *self = (struct publish_op *)op;
-    enum gfs_err err = end_file(self->file, &self->msg, &op->attr);
+    enum gfs_err err = end_file(self->file, &self->msg, self->keeps_file, &op->attr);
     self->file = NULL;
     return err;
 }
@@ -159,7 +170,7 @@ static void publish_release(struct operation *op)
 {
     struct publish_op *self = (struct publish_op *)op;
     if (self->file != NULL && self->is_sync) {
-        end_file(self->file, NULL, NULL);
+        end_file(self->file, NULL, false, NULL);
     }
 }
 

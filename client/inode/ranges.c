@@ -6,10 +6,9 @@
 
 static enum gfs_err begin_change(struct gfs_file *file, const char *what)
 {
-    if (file == NULL || descriptor_of(file) == NULL || file->writer == NULL) {
-        return failure_set(GFS_ERR_BAD_HANDLE,
-                           "%s %s: it must be open for writing, by gfs_open_at in a session", what,
-                           file != NULL ? file->path : "");
+    if (file == NULL || file->context == NULL || file->writer == NULL) {
+        return failure_set(GFS_ERR_BAD_HANDLE, "%s %s: it must be open for writing, by gfs_open_at",
+                           what, file != NULL ? file->path : "");
     }
     return gfs_sync(file);
 }

@@ -53,6 +53,8 @@ struct gfs {
     uint32_t read_bytes_per_ms; /* recent rate of large reads; 0: unknown */
     uint64_t retries, hedges;   /* see gfs_stats */
     uint64_t writing_bytes;     /* of the WRITEs in flight */
+    uint64_t window_bytes;      /* of the mutations in all write windows */
+    uint64_t window_max_bytes;  /* see gfs_set_write_memory */
     uint64_t push_busy_ms;      /* when a push was last refused with BUSY; 0: never */
 
     /* under lock */

@@ -30,6 +30,7 @@ struct writer_mutation {
     struct buf *data;
     size_t crc_count;
     uint32_t crcs[BLOCK_CRC_MAX];
+    uint64_t *window_bytes; /* the total that counts its buffer; NULL: it is being filled */
 
     /* under the writer's lock */
     int refs;                /* the window's or the filling user's, and one a call in flight */

@@ -53,6 +53,9 @@ void writer_mutation_unref(struct writer_mutation *take)
 {
     if (--take->refs > 0)
         return;
+    if (take->window_bytes != NULL) {
+        __atomic_sub_fetch(take->window_bytes, take->data->cap_bytes, __ATOMIC_RELAXED);
+    }
     buf_unref(take->data);
     free(take);
 }

@@ -8,6 +8,7 @@
 
 #include "client/retry/retry.h"
 #include "client/session/session.h"
+#include "gfs_inode.h"
 
 /* Buffers of small files begin this small. */
 #define WRITER_SMALL_BYTES GFS_BLOCK_SIZE_BYTES
@@ -202,6 +203,8 @@ void writer_free(struct writer *writer)
 static enum gfs_err writer_submit(struct writer *writer, struct writer_mutation *mutation)
 {
     uint32_t chunk_index = mutation->chunk_index;
+    mutation->window_bytes = &writer->fs->window_bytes;
+    __atomic_add_fetch(mutation->window_bytes, mutation->data->cap_bytes, __ATOMIC_RELAXED);
     pthread_mutex_lock(&writer->lock);
     struct write_stream *stream = &writer->window.stream;
     stream->run = mutation->core.length_bytes == writer->filling_max_bytes ? stream->run + 1 : 0;
@@ -248,9 +251,26 @@ static enum gfs_err writer_flush(struct writer *writer)
     return writer_submit(writer, mutation);
 }
 
+void gfs_set_write_memory(struct gfs *fs, uint64_t max_bytes)
+{
+    __atomic_store_n(&fs->window_max_bytes, max_bytes, __ATOMIC_RELAXED);
+}
+
+static bool is_short_of_memory(const struct gfs *fs)
+{
+    uint64_t max_bytes = __atomic_load_n(&fs->window_max_bytes, __ATOMIC_RELAXED);
+    return max_bytes != 0 && __atomic_load_n(&fs->window_bytes, __ATOMIC_RELAXED) >= max_bytes;
+}
+
 static enum gfs_err filling_begin(struct writer *writer, uint64_t offset, size_t len_bytes)
 {
     pthread_mutex_lock(&writer->lock);
+    /* A writer waits only for its own mutations, so no other file can stall it. */
+    while (writer->window.err == GFS_OK && writer->window.mutation_count > 0 &&
+           is_short_of_memory(writer->fs)) {
+        writer->window.stream.run = 0;
+        pthread_cond_wait(&writer->changed, &writer->lock);
+    }
     enum gfs_err err = writer->window.err != GFS_OK ? writer_failed(writer) : GFS_OK;
     pthread_mutex_unlock(&writer->lock);
     if (err != GFS_OK)
