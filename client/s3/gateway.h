@@ -20,6 +20,7 @@ struct counters {
     _Atomic uint64_t active_requests;
     _Atomic uint64_t received_bytes;
     _Atomic uint64_t sent_bytes;
+    _Atomic uint64_t read_ahead_bytes;
 };
 
 struct gateway {

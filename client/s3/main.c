@@ -26,6 +26,8 @@ struct program {
     uint64_t stop_by_ms; /* 0: it is not stopping */
 };
 
+#define WRITE_MEMORY_BYTES (48U << 20) /* of all uploads, which have another MiB each */
+
 static void on_tick(struct loop_timer *timer)
 {
     struct program *program = (struct program *)timer;
@@ -69,6 +71,7 @@ static bool connect_cluster(struct gateway *gateway)
     }
     gateway->has_credential = identity.is_proven;
     gfs_set_session_name(gateway->fs, "gfs-s3");
+    gfs_set_write_memory(gateway->fs, WRITE_MEMORY_BYTES);
 
     const struct credential_wanted none = {.file = "",
                                            .listen = options->listen,

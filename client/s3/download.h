@@ -1,0 +1,18 @@
+/*
+ * download: a range of an open object, read in order. The downloads of a gateway share a limited
+ * amount of memory for reading ahead; one that gets none reads on demand.
+ */
+#ifndef S3_DOWNLOAD_H
+#define S3_DOWNLOAD_H
+
+#include "object.h"
+#include "range.h"
+
+struct download; /* lives as long as the request */
+
+struct download *download_new(struct request *request, const struct object *object,
+                              struct range range);
+/* A response_source_fn. It fails rather than return bytes of another version. */
+bool download_read(void *download, uint64_t offset, uint8_t *buf, size_t len_bytes);
+
+#endif
