@@ -122,9 +122,11 @@ static void watch_disk(struct chunkserver *cs, const struct store_stat *stat)
         {.begun = stat->submitted, .ended = stat->completed},
     };
     bool hung = atomic_load(&cs->hangs), hangs;
+    uint64_t now_ms = loop_now_ms();
 
     storepool_progress(cs->pool, &lanes[1]);
-    hangs = disk_watch_hangs(&cs->disk, lanes, loop_now_ms());
+    disk_watch_tick(&cs->disk, now_ms);
+    hangs = disk_watch_hangs(&cs->disk, lanes, now_ms);
     atomic_store(&cs->hangs, hangs);
     if (hangs)
         storepool_drop(cs->pool);

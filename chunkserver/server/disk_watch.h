@@ -11,7 +11,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define DISK_WATCH_LANES 3u
+#define DISK_WATCH_LANES    3u
+#define DISK_WATCH_PAUSE_MS 1000u
 
 struct disk_lane {
     uint64_t begun; /* in all, so far */
@@ -20,6 +21,7 @@ struct disk_lane {
 
 struct disk_watch {
     uint64_t hang_ms;
+    uint64_t ticked_ms;
     struct {
         uint64_t ended;    /* when last looked at */
         uint64_t since_ms; /* when the lane was last idle or made progress */
@@ -27,6 +29,11 @@ struct disk_watch {
 };
 
 void disk_watch_init(struct disk_watch *watch, uint64_t hang_ms, uint64_t now_ms);
+/*
+ * Call before each disk_watch_hangs, several times a second. A gap of DISK_WATCH_PAUSE_MS or more
+ * means that the process was stopped or starved, and does not count against the disk.
+ */
+void disk_watch_tick(struct disk_watch *watch, uint64_t now_ms);
 /* To be asked a few times within hang_ms. */
 bool disk_watch_hangs(struct disk_watch *watch, const struct disk_lane lanes[DISK_WATCH_LANES],
                       uint64_t now_ms);

@@ -140,8 +140,8 @@ def test_a_chunkserver_cut_out_by_mistake_is_back_at_once_with_few_copies(make_c
     victim.signal(signal.SIGSTOP)
     try:
         finish_put(put, data, 6 * MIB + MIB // 2)
-        missed = chunks_missed_by(cluster, victim, ("/f", "/whole"))
         cluster.wait_servers_up(up)
+        missed = chunks_missed_by(cluster, victim, ("/f", "/whole"))
     finally:
         victim.signal(signal.SIGCONT)
     assert 0 < len(missed) <= 10  # of 18

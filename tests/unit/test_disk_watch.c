@@ -66,6 +66,25 @@ static void it_is_well_when_it_moves(void **state)
     assert_false(disk_watch_hangs(&watch, lanes, 80000));
 }
 
+static bool hangs_at_tick(uint64_t now_ms)
+{
+    disk_watch_tick(&watch, now_ms);
+    return disk_watch_hangs(&watch, lanes, now_ms);
+}
+
+static void a_pause_of_the_process_neither_begins_nor_ends_a_hang(void **state)
+{
+    assert_false(hangs_at_tick(5100));
+    lanes[1].begun = 1;
+    assert_false(hangs_at_tick(5600));
+    assert_false(hangs_at_tick(65600));
+    assert_false(hangs_at_tick(66099));
+    assert_true(hangs_at_tick(66100));
+    assert_true(hangs_at_tick(126100));
+    lanes[1].ended = 1;
+    assert_false(hangs_at_tick(186100));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -73,6 +92,7 @@ int main(void)
         cmocka_unit_test_setup(each_lane_can_hang_while_the_other_moves, setup),
         cmocka_unit_test_setup(one_slow_request_beside_others_is_no_hang, setup),
         cmocka_unit_test_setup(it_is_well_when_it_moves, setup),
+        cmocka_unit_test_setup(a_pause_of_the_process_neither_begins_nor_ends_a_hang, setup),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
