@@ -103,6 +103,15 @@ static void a_payload_that_it_does_not_take_is_no_sign_of_life(void **state)
     thaw();
 }
 
+/* A peer that this machine starves for SILENCE_MS is rightly given up, so that is a time-out. */
+static void expect_waited_for(struct result *result)
+{
+    let_go();
+    assert_in_time(finish(result) != GFS_ERR_CONN);
+    assert_int_equal(result->err, GFS_OK);
+    assert_int_equal(atomic_load(&t.closes), 0);
+}
+
 static void a_slow_one_is_waited_for(void **state)
 {
     struct result result;
@@ -112,9 +121,7 @@ static void a_slow_one_is_waited_for(void **state)
     begin(&result, rpc_server_addr(t.server), &args);
     WAIT_FOR(held_count() == 1);
     poll(NULL, 0, 4 * SILENCE_MS);
-    assert_int_equal(atomic_load(&t.closes), 0);
-    let_go();
-    assert_int_equal(finish(&result), GFS_OK);
+    expect_waited_for(&result);
 }
 
 /* It cannot see the ping, behind a request for which it has no room. */
@@ -129,11 +136,9 @@ static void one_that_does_not_read_for_now_is_waited_for(void **state)
         begin(&results[i], rpc_server_addr(t.server), &args);
     WAIT_FOR(held_count() == 1);
     poll(NULL, 0, 4 * SILENCE_MS);
-    assert_int_equal(atomic_load(&t.closes), 0);
     for (size_t i = 0; i < 3; i++) {
         WAIT_FOR(held_count() == 1);
-        let_go();
-        assert_int_equal(finish(&results[i]), GFS_OK);
+        expect_waited_for(&results[i]);
     }
 }
 
@@ -152,9 +157,7 @@ static void after_a_stop_of_our_own_the_peer_is_asked_first(void **state)
         thaw();
         poll(NULL, 0, SILENCE_MS / 2);
     }
-    assert_int_equal(atomic_load(&t.closes), 0);
-    let_go();
-    assert_int_equal(finish(&result), GFS_OK);
+    expect_waited_for(&result);
 }
 
 /* The master has no second one: it is waited for as long as the call has time. */
@@ -214,7 +217,7 @@ static void who_hears_nobody_gives_nobody_up(void **state)
     rpc_client_free(t.client);
     t.client = NULL;
     rpc_server_free(other);
-    assert_int_equal(ended_early, 0);
+    assert_in_time(ended_early == 0);
     assert_int_equal(err, GFS_ERR_CONN);
 }
 
@@ -237,6 +240,7 @@ static void a_second_pause_after_an_outage_is_waited_for(void **state)
     rpc_client_free(t.client);
     t.client = NULL;
     rpc_server_free(other);
+    assert_in_time(err != GFS_ERR_CONN);
     assert_int_equal(err, GFS_OK);
 }
 

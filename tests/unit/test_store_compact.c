@@ -289,33 +289,45 @@ static void a_database_that_cannot_be_emptied_keeps_no_other_from_it(void **stat
         rig_expect(rig, h, 0, BYTES / 4, data + h);
 }
 
-#define LONG_BYTES (16u << 20)
+#define LONG_BYTES       (4u << 20)
+#define KEEPER_PERIOD_MS 1000u
 
-/* At work beside readers, compaction takes its time: free space is looked at all the same. */
+static void (*keeper_glance)(struct store *store);
+static _Atomic uint64_t moved_at_look; /* when the keeper first saw what the compaction wrote */
+
+/* On the keeper, between two records: as if each of them took a whole period. */
+static void glance_a_period_later(struct store *store)
+{
+    uint64_t moved = store->moved_bytes;
+    uint64_t looked = store->looked_logged;
+    store->kept_ms -= KEEPER_PERIOD_MS;
+    keeper_glance(store);
+    if (moved_at_look == 0 && store->looked_logged > looked) {
+        moved_at_look = moved;
+    }
+}
+
+/* However long a compaction takes, free space is looked at in the middle of it. */
 static void a_long_compaction_keeps_nothing_else_waiting(void **state)
 {
     struct rig *rig = *state;
-    static uint8_t block[GFS_BLOCK_SIZE_BYTES], buf[16];
-    uint64_t looks = 0, looked = 0;
-    store_close(rig->store);
+    static uint8_t block[GFS_BLOCK_SIZE_BYTES];
     rig->opts.data_db_max_bytes = 3 * LONG_BYTES;
-    rig_open(rig);
+    rig_reopen(rig);
     for (uint64_t h = 1; h <= 4; h++) {
         for (uint32_t at = 0; at < LONG_BYTES; at += sizeof(block))
             assert_int_equal(rig_write(rig, h, at, block, sizeof(block)), GFS_OK);
     }
+    /* The keeper has then set its hook, and calls it only after the deletion. */
+    RIG_UNTIL(rig->store->looked_logged == rig->store->bytes_logged);
+    moved_at_look = 0;
+    keeper_glance = rig->store->glance;
+    rig->store->glance = glance_a_period_later;
     /* A little more than half of the first database, and then it lives no more. */
     assert_int_equal(rig_delete(rig, 1), GFS_OK);
     assert_int_equal(rig_truncate(rig, 2, 1, LONG_BYTES / 2), GFS_OK);
-    for (int tries = 0; tries < 60000 && !first_database_is_gone(rig); tries++) {
-        assert_int_equal(rig_read(rig, 4, 0, sizeof(buf), buf), GFS_OK);
-        looks += rig->store->looked_logged != looked;
-        looked = rig->store->looked_logged;
-        poll(NULL, 0, 1);
-    }
-    assert_true(first_database_is_gone(rig));
-    /* Before, at its end, and at least once in between. */
-    assert_true(looks > 2);
+    RIG_UNTIL(first_database_is_gone(rig));
+    assert_in_range(moved_at_look, 1, rig->store->moved_bytes - 1);
 }
 
 static void readers_keep_what_compaction_removes(void **state)

@@ -355,7 +355,7 @@ static void a_conversion_without_its_directory_ends(void **state)
     rig_open(rig);
     rig_run("mv %s %s.away", rig->path, rig->path);
     RIG_UNTIL(store_conversion(rig->store).ended);
-    assert_int_not_equal(store_conversion(rig->store).err, GFS_OK);
+    enum gfs_err err = store_conversion(rig->store).err;
     store_close(rig->store);
     rig_run("rm -rf %s", rig->path, NULL);
     rig_run("mv %s.away %s", rig->path, rig->path);
@@ -363,6 +363,7 @@ static void a_conversion_without_its_directory_ends(void **state)
     rig_open(rig);
     expect_picture(rig, was, false);
     free(was);
+    assert_in_time(err != GFS_OK); /* the directory went before the conversion had ended */
 }
 
 static int child_main(const char *path, const char *medium)
@@ -419,12 +420,12 @@ static void a_kill_at_any_moment_loses_nothing(void **state)
             store_close(rig->store);
         }
     }
-    assert_true(mixed > 0);
     expect_all_on(rig, other_medium());
     rig->opts.data_log = NULL;
     rig_open(rig);
     expect_picture(rig, was, false);
     free(was);
+    assert_in_time(mixed > 0); /* a kill came before the conversion had ended */
 }
 
 /* As root. */

@@ -227,11 +227,15 @@ static int child_main(const char *path, const char *medium, const char *calls)
     snprintf(rig.path, sizeof(rig.path), "%s", path);
     options(&rig);
     rig_open(&rig);
+    /* However slow the deletions are, a reader keeps the compaction at its first step. */
+    struct store_read *read;
+    assert_int_equal(store_read(rig.store, CHUNKS, 0, 0, BYTES, &read), GFS_OK);
     for (uint64_t handle = CHUNKS; handle > 5; handle--) {
         drop(&rig, handle);
         drop(&rig, handle + CHUNKS);
     }
     calls_left = (int)strtol(calls, NULL, 10);
+    store_read_release(read);
     RIG_UNTIL(calls_left == 0);
     pause();
     return 1;
