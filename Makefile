@@ -336,7 +336,7 @@ tests: all unit replayers
 
 submake = $(MAKE) --no-print-directory -j$(JOBS)
 ASAN_FLAGS = BUILD=$(BUILD)/asan SANITIZE=address,undefined OPT="-O1 -g1" WERROR=-Werror
-# Tests whose packages (pandas, dask, a browser, Prometheus) a minute goes by for: make test-python.
+# Tests whose packages (pandas, dask, a browser, Prometheus, S3 clients) take a minute to install: make test-python.
 DATA_TESTS = python_data mapreduce_dask web_page machines prometheus
 # Not part of `make test`: these, and what needs the programs of the earlier releases.
 APART = $(DATA_TESTS) rolling_upgrade format_upgrade

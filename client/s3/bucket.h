@@ -116,8 +116,6 @@ enum s3_err bucket_area(struct request *request, const struct bucket *bucket, en
 
 /* ---- bucket_acl.c ---- */
 
-/* What the ACL headers of a request for a bucket grant to anybody: enum policy_grant. */
-enum s3_err bucket_acl_from_headers(struct request *request, uint32_t *ret_grants) GFS_MUST_CHECK;
 /* Refuses an ACL for an object, in headers or form fields, that grants more than request->bucket
  * does. */
 enum s3_err bucket_check_object_acl(struct request *request,

@@ -1,7 +1,5 @@
-/*
- * The ACLs of buckets and objects. A bucket has one of three canned ACLs, and its objects have no
- * ACLs of their own. Any other grant is refused.
- */
+#include "bucket_acl.h"
+
 #include <inttypes.h>
 #include <string.h>
 
@@ -81,8 +79,7 @@ static enum s3_err parse_document(struct request *request, uint32_t owner_uid, u
     return S3_OK;
 }
 
-/* The ACL of a PutBucketAcl or PutObjectAcl. */
-static enum s3_err parse_request(struct request *request, uint32_t owner_uid, uint32_t *ret_grants)
+enum s3_err bucket_acl_parse(struct request *request, uint32_t owner_uid, uint32_t *ret_grants)
 {
     enum s3_err err = parse_fields(request, &request->headers, ret_grants);
     if (err == S3_OK && (request->xml != NULL) == (request_header(request, "x-amz-acl") != NULL)) {
@@ -110,7 +107,7 @@ static void write_grant(struct request *request, FILE *out, const uint32_t *uid,
     xml_close(out, "Grant");
 }
 
-static void respond(struct request *request, uint32_t owner_uid, uint32_t grants)
+void bucket_acl_respond(struct request *request, uint32_t owner_uid, uint32_t grants)
 {
     FILE *out = response_xml(request, "AccessControlPolicy");
     bucket_write_owner(request, out, "Owner", owner_uid);
@@ -134,7 +131,7 @@ enum s3_err bucket_acl_from_headers(struct request *request, uint32_t *ret_grant
 
 static enum s3_err get_bucket_acl(struct request *request)
 {
-    respond(request, request->bucket->uid, request->bucket->access.acl);
+    bucket_acl_respond(request, request->bucket->uid, request->bucket->access.acl);
     return S3_OK;
 }
 
@@ -146,7 +143,7 @@ const struct operation operation_get_bucket_acl = {
 static enum s3_err put_bucket_acl(struct request *request)
 {
     uint32_t grants = 0;
-    enum s3_err err = parse_request(request, request->bucket->uid, &grants);
+    enum s3_err err = bucket_acl_parse(request, request->bucket->uid, &grants);
     return err == S3_OK ? bucket_config_set_acl(request, grants) : err;
 }
 
@@ -158,7 +155,7 @@ const struct operation operation_put_bucket_acl = {
 
 /* ---- objects ------------------------------------------------------------------------------- */
 
-static enum s3_err check_object_grants(struct request *request, uint32_t grants)
+enum s3_err bucket_acl_check_object(struct request *request, uint32_t grants)
 {
     const struct bucket *bucket = request->bucket;
     if (grants != 0 && (bucket->access.block & BUCKET_BLOCK_ACLS) != 0) {
@@ -176,5 +173,5 @@ enum s3_err bucket_check_object_acl(struct request *request, const struct fields
 {
     uint32_t grants = 0;
     enum s3_err err = parse_fields(request, fields, &grants);
-    return err == S3_OK ? check_object_grants(request, grants) : err;
+    return err == S3_OK ? bucket_acl_check_object(request, grants) : err;
 }

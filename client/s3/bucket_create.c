@@ -3,6 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "bucket_acl.h"
 #include "bucket_config.h"
 #include "operation.h"
 #include "text.h"

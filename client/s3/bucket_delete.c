@@ -73,14 +73,33 @@ static enum gfs_err prune_tree(const struct prune *prune, uint64_t top)
     return GFS_OK;
 }
 
+static void note_entry(void *arg, const struct gfs_object_entry *entry)
+{
+    *(bool *)arg = true;
+}
+
+/* So that a refusal changes nothing, unless there is a race. */
+static enum gfs_err check_no_objects(struct request *request, uint64_t base)
+{
+    struct gfs_object_query query = {.struct_size = sizeof(query), .limit = 1};
+    bool found = false;
+    bool more = false;
+    enum gfs_err err = gfs_list_objects(request->gateway->fs, base, &query, note_entry, &found,
+                                        &more, &request->call);
+    return err == GFS_OK && found ? GFS_ERR_NOT_EMPTY : err;
+}
+
 /* Uploads go last, when nothing else is left that would keep the bucket. */
 static enum gfs_err remove_bucket(struct request *request, uint64_t versions, uint64_t uploads)
 {
     struct gfs *fs = request->gateway->fs;
     const struct bucket *bucket = request->bucket;
     struct gfs_inode_attr hidden = {.struct_size = sizeof(hidden)};
-    enum gfs_err err = GFS_OK;
-    if (uploads != 0) {
+    enum gfs_err err = check_no_objects(request, bucket->inode);
+    if (err == GFS_OK && versions != 0) {
+        err = check_no_objects(request, versions);
+    }
+    if (err == GFS_OK && uploads != 0) {
         err = gfs_stat_at(fs, bucket->inode, GFS_OBJECT_PRIVATE_DIR, &hidden, &request->call);
         if (err == GFS_OK) {
             err = prune_tree(&(struct prune){request, false, hidden.inode}, bucket->inode);

@@ -352,6 +352,11 @@ static enum gfs_err ns_make_dirs(struct namespace *ns, struct ns_resolved *inout
     struct path rest = inout_at->path;
     rest.at = (size_t)(inout_at->name.data - rest.data);
     uint32_t mode = args->implied ? inout_at->dir->mode : args->mode;
+    /* A private base keeps others out by itself. So a chmod of it alone shares all that is below.
+     */
+    if (args->implied && inout_at->dir == inout_at->base && (mode & 077) == 0) {
+        mode |= 055;
+    }
     uint16_t owner = inout_at->dir->owner;
     enum gfs_err err = ns_mkdir_reserve(ns, &rest, ns_resolved_missing(inout_at), changes);
     if (err == GFS_OK && !args->implied) {

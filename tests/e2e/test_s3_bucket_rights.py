@@ -1,0 +1,99 @@
+"""Buckets in a cluster with credentials, where the directory's permissions decide."""
+
+import json
+import os
+import subprocess
+
+from authority import credentials
+from daemon import BIN
+from gateways import error_of
+from patient import patient_daemons  # noqa: F401
+
+DENIED = (403, "AccessDenied")
+ANN, BOB, STAFF = 1000, 1001, 1500
+
+
+def mode_of(cluster, path):
+    return cluster.ok("stat", "--format", "%a %u", path).text.strip()
+
+
+def check_creation(site, ann, bob):
+    status, _, body = site.gateway.send(site.ann, "PUT", "/ann")
+    assert status == 403 and b"gfsctl chmod 1777 /buckets" in body
+    site.cluster.ok("mkdir", "-p", "/buckets")
+    site.cluster.ok("chmod", "1777", "/buckets")
+    for name in ("ann", "public", "shared"):
+        ann.create_bucket(Bucket=name)
+    assert mode_of(site.cluster, "/buckets/ann") == f"700 {ANN}"
+    assert bob.list_buckets()["Buckets"] == []
+    for call in (bob.list_objects, bob.get_bucket_location, bob.get_bucket_versioning,
+                 bob.delete_bucket):
+        assert error_of(call, Bucket="ann") == DENIED
+    assert error_of(bob.head_bucket, Bucket="ann")[0] == 403
+
+    rules = [{"AllowedOrigins": ["*"], "AllowedMethods": ["PUT"]}]
+    ann.put_bucket_cors(Bucket="ann", CORSConfiguration={"CORSRules": rules})
+    preflight = {"Origin": "https://a.test", "Access-Control-Request-Method": "PUT"}
+    assert site.gateway.send(None, "OPTIONS", "/ann/k", headers=preflight)[0] == 200
+
+
+def check_public(site, ann, anybody):
+    ann.put_object(Bucket="public", Key="a/k", Body=b"data")
+    ann.put_bucket_policy(Bucket="public", Policy=json.dumps({"Statement": {
+        "Effect": "Allow", "Principal": "*", "Action": "s3:GetObject",
+        "Resource": "arn:aws:s3:::public/*"}}))
+    assert mode_of(site.cluster, "/buckets/public") == f"701 {ANN}"
+    ann.put_object(Bucket="public", Key="k", Body=b"data")
+    for key in ("a/k", "k"):
+        assert anybody.get_object(Bucket="public", Key=key)["Body"].read() == b"data"
+    assert error_of(anybody.get_object, Bucket="public", Key="absent")[0] == 404
+    ann.put_bucket_acl(Bucket="public", ACL="public-read-write")
+    anybody.put_object(Bucket="public", Key="c/k")
+    assert anybody.list_objects_v2(Bucket="public")["KeyCount"] == 3
+    ann.delete_object(Bucket="public", Key="c/k")
+    ann.delete_bucket_policy(Bucket="public")
+    assert mode_of(site.cluster, "/buckets/public") == f"707 {ANN}"
+    ann.put_bucket_acl(Bucket="public", ACL="private")
+    assert mode_of(site.cluster, "/buckets/public") == f"700 {ANN}"
+
+
+def check_shared(site, ann, bob, bobs_credential):
+    path = "/buckets/shared"
+    ann.put_bucket_versioning(Bucket="shared", VersioningConfiguration={"Status": "Enabled"})
+    for _ in range(2):
+        ann.put_object(Bucket="shared", Key="k")
+    assert mode_of(site.cluster, path + "/.s3/versions") == f"700 {ANN}"
+    site.cluster.ok("chown", f":{STAFF}", path)
+    site.cluster.ok("chmod", "2770", path)
+    bob.head_bucket(Bucket="shared")  # refreshes the cache
+    assert "shared" in [each["Name"] for each in bob.list_buckets()["Buckets"]]
+    for client, key in ((bob, "new"), (ann, "new"), (bob, "a/k"), (ann, "a/k"), (bob, "a/k")):
+        client.put_object(Bucket="shared", Key=key)
+    assert len(bob.list_object_versions(Bucket="shared")["Versions"]) == 7
+    assert mode_of(site.cluster, path + "/.s3/versions") == f"2770 {ANN}"
+
+    assert error_of(bob.put_bucket_acl, Bucket="shared", ACL="public-read") == DENIED
+    assert error_of(bob.delete_bucket, Bucket="shared") == DENIED
+    done = subprocess.run([os.path.join(BIN, "gfsctl"), "--master", site.cluster.master.addr,
+                           "--credential", bobs_credential, "setfattr", "-n", "system.s3.acl",
+                           "-v", "public-read", path], capture_output=True, text=True)
+    assert done.returncode == 1 and "not permitted" in done.stderr
+
+    site.cluster.ok("chmod", "750", path)
+    bob.head_bucket(Bucket="shared")
+    assert error_of(bob.delete_object, Bucket="shared", Key="k") == DENIED
+    assert mode_of(site.cluster, path + "/.s3/versions") == f"750 {ANN}"
+
+
+def test_permissions_of_buckets(authority, make_cluster, make_site):
+    cluster = make_cluster(**credentials(authority))
+    site = make_site(cluster, "--credential", authority.issue(
+        "gateway", "s3", "--caller-uids", "1000-1999", "--directory", "/buckets"))
+    site.gateway = site.add_gateway()
+    site.ann, site.bob = (
+        cluster.json("s3", "key", "add", name, "--uid", str(uid), "--gids", f"{uid},{STAFF}")
+        for name, uid in (("ann", ANN), ("bob", BOB)))
+    ann, bob, anybody = map(site.gateway.client, (site.ann, site.bob, None))
+    check_creation(site, ann, bob)
+    check_public(site, ann, anybody)
+    check_shared(site, ann, bob, authority.user("bob", "--uid", str(BOB), "--gids", str(STAFF)))
