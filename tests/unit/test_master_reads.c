@@ -4,6 +4,7 @@
  */
 #include "master_calls.h"
 
+#include "object.pb-c.h"
 #include "policy.pb-c.h"
 #include "trash.pb-c.h"
 
@@ -21,6 +22,7 @@ struct read {
         Gfs__ReaddirRequest readdir;
         Gfs__ChunksRequest chunks;
         Gfs__WaitRequest wait;
+        Gfs__ListObjectsRequest objects;
     } msg;
     const char *path;
     struct rig_answer before, during, after;
@@ -62,6 +64,18 @@ static void add_relative_read(const char *base, const char *path)
     assert_int_equal(lookup(base, &msg->base_inode, &(uint64_t){0}), GFS_OK);
 }
 
+static void add_key_reads(const char *base, const char *key)
+{
+    add_relative_read(base, key);
+    Gfs__LookupRequest *lookup = &test.reads[test.count - 1].msg.lookup;
+    lookup->follow = GFS__FOLLOW__FOLLOW_KEY;
+    if (strcmp(base, "/other") != 0) { /* a listing waits for every change */
+        Gfs__ListObjectsRequest *objects = &add_read(GFS_MSG_LIST_OBJECTS, base)->msg.objects;
+        gfs__list_objects_request__init(objects);
+        objects->base_inode = lookup->base_inode;
+    }
+}
+
 static int setup(void **state)
 {
     rig_setup(state);
@@ -90,6 +104,9 @@ static int setup(void **state)
     add_relative_read("/a/b", "new");
     add_relative_read("/a/b/f", "");
     add_relative_read("/other", "f");
+    add_key_reads("/a", "b/f");
+    add_key_reads("/a", "b");
+    add_key_reads("/other", "f");
     return 0;
 }
 
@@ -214,6 +231,8 @@ static void test_new_names(void **state)
     check_change(GFS_MSG_MKDIR, &mkdir);
     Gfs__CreateRequest create = GFS__CREATE_REQUEST__INIT;
     create.path = rig_bytes("/a/b/new");
+    check_change(GFS_MSG_CREATE, &create);
+    create.path = rig_bytes("/a/.s3f-b"); /* the key "b" */
     check_change(GFS_MSG_CREATE, &create);
 }
 

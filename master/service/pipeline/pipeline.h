@@ -8,7 +8,7 @@
  *   admit          outdated metadata (service_life.c) --> [serve]; a full journal; too many ops
  *   deduplicate    a retry of a finished request --> [replay]; otherwise --> [start], or
  *   before-change  its condition, [check], then running snapshots save what is about to change
- *   apply          [apply] changes memory and fills service->changes
+ *   apply          [apply] changes memory and fills service->changes; for keys see key_stages.h
  *   journal        the changes and the operation id, as one entry
  *   notify         snapshots and tree checks of new names; readers that follow a file
  *   audit, reply   once the entry is durable; the rpc layer audits by gfs_msg.tbl
