@@ -224,7 +224,8 @@ enum gfs_err ns_key_prune(struct namespace *ns, const struct ns_user *user, stru
                           struct changes *changes)
 {
     const struct inode *top = NULL;
-    while (dir != stop && is_prunable(dir) && dir->count == (top != NULL ? 1U : 0U)) {
+    for (uint32_t entries = 0; dir != stop && is_prunable(dir) && dir->count == entries;
+         entries = 1) {
         top = dir;
         dir = inode_parent(ns, dir);
         assert(dir != NULL);
