@@ -1,0 +1,198 @@
+"""gfs-s3 as a server: starting, HTTPS, addressing, monitoring, and clients that misbehave."""
+
+import http.client
+import json
+import os
+import re
+import signal
+import socket
+import ssl
+import subprocess
+import urllib.error
+
+import pytest
+
+from cluster import MIB, random_bytes
+from daemon import BIN, tail
+from gateways import error_of
+from patient import patient_daemons  # noqa: F401
+from waiting import SLOW, wait_until
+
+GATEWAY_OPTIONS = ("--domain", "s3.test,eu.s3.test")
+
+
+def code_of(body):
+    return re.search(rb"<Code>(\w+)</Code>", body)[1].decode()
+
+
+def begin_put(gateway, key, target, length, connection=None, **headers):
+    """A connection on which the headers of a PUT have been sent."""
+    connection = connection or gateway.connect()
+    connection.putrequest("PUT", target)
+    for name, value in gateway.sign(key, "PUT", target, headers).items():
+        connection.putheader(name, value)
+    connection.putheader("Content-Length", length)
+    connection.endheaders()
+    return connection
+
+
+def result_of(connection):
+    response = connection.getresponse()
+    body = response.read()
+    connection.close()
+    return response.status, code_of(body) if body else None
+
+
+def keys_of(s3, bucket):
+    return [entry["Key"] for entry in s3.list_objects_v2(Bucket=bucket).get("Contents", [])]
+
+
+@pytest.fixture(scope="module")
+def certificate(site):
+    paths = [os.path.join(site.cluster.folder, name) for name in ("certificate.pem", "key.pem")]
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
+                    "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=gateway", "-addext",
+                    "subjectAltName=IP:127.0.0.1", "-out", paths[0], "-keyout", paths[1]],
+                   check=True, capture_output=True)
+    return paths
+
+
+def test_a_wrong_start_gets_one_line(site, certificate):
+    for args, status, said in (
+            (["--root", "buckets"], 2, "not an absolute path"),
+            (["--tls-key", certificate[1]], 2, "needs both"),
+            (["--tls-certificate", "/none", "--tls-key", certificate[1]], 1, "/none: No such file"),
+            (["--tls-certificate", certificate[1], "--tls-key", certificate[0]], 1, "cannot use"),
+            (["--listen", site.gateway.addr], 1, "Address already in use"),
+            (["--listen", "0.0.0.0:0"], 1, "--credential FILE"),
+            (["--http", "0.0.0.0:0"], 1, "--credential FILE")):
+        listen = [] if "--listen" in args else ["--listen", "127.0.0.1:0"]
+        done = subprocess.run([os.path.join(BIN, "gfs-s3"), "--master", site.cluster.master.addr,
+                               *listen, *args], capture_output=True, text=True, timeout=60 * SLOW)
+        assert (done.returncode, done.stdout) == (status, ""), done
+        assert said in done.stderr and done.stderr.count("\n") == 1, done
+
+
+def test_https_carries_objects_and_errors(site, bucket, certificate):
+    gateway = site.add_gateway("--tls-certificate", certificate[0], "--tls-key", certificate[1])
+    client, data = gateway.client(site.key, verify=certificate[0]), random_bytes(MIB)
+    client.put_object(Bucket=bucket, Key="k", Body=data, ChecksumAlgorithm="CRC32")
+    assert client.get_object(Bucket=bucket, Key="k")["Body"].read() == data
+    connection = http.client.HTTPSConnection(
+        gateway.addr, timeout=60 * SLOW, context=ssl.create_default_context(cafile=certificate[0]))
+    begin_put(gateway, site.key, f"/{bucket}?tagging", MIB, connection).send(b"<" * MIB)
+    assert result_of(connection) == (400, "MalformedXML")
+
+
+def test_the_host_can_name_the_bucket(site, s3, bucket):
+    for host, target in ((f"{bucket}.s3.test:80", "/a/b"), (f"{bucket}.EU.s3.test", "/c"),
+                         ("eu.s3.test", f"/{bucket}/d"), ("others3.test", f"/{bucket}/e")):
+        assert site.gateway.send(site.key, "PUT", target, b"x", {"Host": host})[0] == 200
+    assert keys_of(s3, bucket) == ["a/b", "c", "d", "e"]
+
+
+def test_an_unknown_subresource_is_not_taken_for_the_plain_operation(site, s3, bucket):
+    s3.put_object(Bucket=bucket, Key="k", Body=b"kept")
+    for method, target in (("DELETE", "?website"), ("PUT", "/k?legal-hold"), ("PUT", "?logging"),
+                           ("DELETE", "/k?retention"), ("POST", "/k?restore")):
+        status, _, body = site.gateway.send(site.key, method, f"/{bucket}{target}")
+        assert (status, code_of(body)) == (501, "NotImplemented"), target
+    assert site.gateway.send(site.key, "PATCH", f"/{bucket}/k")[0] == 405
+    assert site.gateway.send(site.key, "GET", f"/{bucket}/k?x-id=GetObject")[2] == b"kept"
+
+
+def test_requests_past_a_limit_are_refused(site, s3, bucket):
+    deep = b"<Delete>" * 1000 + b"</Delete>" * 1000
+    entities = b'<!DOCTYPE d [<!ENTITY e "k">]><Delete><Object><Key>&e;</Key></Object></Delete>'
+    many = b"<Delete>" + b"<a/>" * 60000 + b"</Delete>"
+    headers = {f"x-{number}": "1" for number in range(200)}
+    s3.put_object(Bucket=bucket, Key="k", Body=b"kept")
+    for method, target, body, extra, code in (
+            ("POST", "?delete", deep, None, "MalformedXML"),
+            ("POST", "?delete", entities, None, "MalformedXML"),
+            ("POST", "?delete", many, None, "MalformedXML"),
+            ("POST", "?delete", b"<!--" + b"x" * MIB, None, "MalformedXML"),
+            ("POST", "?delete", b" " * (5 * MIB), None, "MaxMessageLengthExceeded"),
+            ("PUT", "/new", b"x", headers, "RequestHeaderSectionTooLarge"),
+            ("PUT", "/new?" + "&".join(headers), b"x", None, "RequestHeaderSectionTooLarge"),
+            ("PUT", "/" + "k" * 1025, b"x", None, "KeyTooLongError"),
+            ("PUT", "/k%00x", b"x", None, "InvalidURI"),
+            ("PUT", "/k%ff", b"x", None, "InvalidURI"),
+            ("PUT", "/k%2", b"x", None, "InvalidURI")):
+        status, _, said = site.gateway.send(site.key, method, f"/{bucket}{target}", body, extra)
+        assert (status, code_of(said)) == (400, code), target[:20]
+    assert keys_of(s3, bucket) == ["k"]
+
+
+def test_a_refused_upload_is_not_asked_for_its_body(site):
+    connection = begin_put(site.gateway, site.key, "/missing/k", 1 << 30, Expect="100-continue")
+    assert connection.sock.recv(12, socket.MSG_PEEK | socket.MSG_WAITALL) == b"HTTP/1.1 404"
+    assert result_of(connection) == (404, "NoSuchBucket")
+
+
+def test_a_short_or_stalled_body_stores_nothing(site, s3, bucket):
+    short = begin_put(site.gateway, site.key, f"/{bucket}/short", 2 * MIB)
+    short.send(b"x" * MIB)
+    short.sock.shutdown(socket.SHUT_WR)
+    assert result_of(short) == (400, "IncompleteBody")
+    stalled = begin_put(site.add_gateway("--client-timeout-s", "1"), site.key, f"/{bucket}/k", 2)
+    stalled.send(b"x")
+    assert result_of(stalled) == (400, "RequestTimeout")
+    assert keys_of(s3, bucket) == []
+
+
+def test_idle_connections_keep_nobody_out(site, s3, bucket):
+    gateway = site.add_gateway()
+    idle = [socket.create_connection(("127.0.0.1", gateway.port)) for _ in range(200)]
+    try:
+        wait_until(lambda: gateway.metric("gfs_s3_connections") == len(idle), "all are accepted", 60)
+        assert gateway.send(site.key, "PUT", f"/{bucket}/k", b"x")[0] == 200
+        assert gateway.terminate() == 0
+    finally:
+        for connection in idle:
+            connection.close()
+
+
+def test_sigterm_lets_a_running_upload_finish(site, s3, bucket):
+    gateway = site.add_gateway()
+    upload = begin_put(gateway, site.key, f"/{bucket}/k", 2)
+    upload.send(b"x")
+    wait_until(lambda: gateway.metric("gfs_s3_received_bytes_total") == 1, "it has begun", 60)
+    gateway.signal(signal.SIGTERM)
+    upload.send(b"y")
+    assert result_of(upload) == (200, None)
+    assert gateway.wait() == 0
+    assert s3.get_object(Bucket=bucket, Key="k")["Body"].read() == b"xy"
+
+
+def test_metrics_audit_and_log_tell_what_happened(site, bucket):
+    audit = os.path.join(site.cluster.folder, "audit")
+    gateway = site.add_gateway("--audit-dir", audit, "--log-level", "debug")
+    key = 'a" result=forged\n\x1b<b>'
+    gateway.client(site.key).put_object(Bucket=bucket, Key=key, Body=b"12345")
+    assert error_of(gateway.client(None).get_object, Bucket=bucket, Key="k")[0] == 403
+    for labels in ('operation="PutObject",status="2xx"', 'operation="GetObject",status="4xx"'):
+        wait_until(lambda: gateway.metric(f"gfs_s3_requests_total{{{labels}}}") == 1, labels, 60)
+    assert gateway.metric("gfs_s3_received_bytes_total") == 5
+    assert gateway.terminate() == 0
+    lines = [json.loads(line) for line in tail(f"{audit}/audit.log").splitlines()]
+    assert {(line.get("who"), line["what"], line["key"], line["result"]) for line in lines} == {
+        ("ann", "PutObject", key, "OK"), (None, "GetObject", "k", "AccessDenied")}
+    assert gateway.log().count("event=s3_request") == 2 and "result=forged" not in gateway.log()
+
+
+def test_it_is_ready_while_the_master_answers(make_cluster, make_site):
+    cluster = make_cluster(servers=1)
+    gateway = make_site(cluster).add_gateway()
+
+    def status(path):
+        try:
+            return gateway.page(path) and 200
+        except urllib.error.HTTPError as error:
+            return error.code
+    wait_until(lambda: status("/readyz") == 200, "it is ready", 60)
+    cluster.master.kill()
+    wait_until(lambda: status("/readyz") == 503, "it is not ready", 60)
+    assert status("/healthz") == 200
+    cluster.master.start()
+    wait_until(lambda: status("/readyz") == 200, "it is ready again", 60)
