@@ -248,6 +248,8 @@ $(UNIT_SRC:tests/unit/%.c=$(BUILD)/obj/tests/unit/%.o): | $(BUILD)/.deps-test
 HISTORY_O := $(call obj,$(wildcard tests/sim/history*.c))
 CHAOS_O   := $(call obj,$(wildcard tests/chaos/*.c))
 $(BUILD)/tests/test_history: $(HISTORY_O)
+$(BUILD)/tests/test_mount_invalidate: $(filter-out %/main.o,$(MOUNT_O)) $(call obj,common/http/http.c)
+$(BUILD)/tests/test_mount_invalidate: DAEMON_LIBS += $(FUSE_LIBS)
 $(BUILD)/tests/test_http $(BUILD)/tests/test_confine: $(DAEMON_O)
 $(BUILD)/tests/check_history: $(call obj,tests/sim/check_history.c) $(HISTORY_O)
 $(BUILD)/tests/chaos_client: $(CHAOS_O) $(HISTORY_O)

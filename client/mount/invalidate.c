@@ -7,15 +7,27 @@
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
+#include <uthash.h>
 
+#include "common/base/base.h"
 #include "common/process/process.h"
 
-#define INSTALL_TRIES   200
+#define INSTALL_TRIES   20
 #define INSTALL_WAIT_US 500
 #define STOP_WAIT_S     20
 
 static pthread_rwlock_t sending = PTHREAD_RWLOCK_INITIALIZER; /* read while one is sent */
 static atomic_bool is_stopped;
+
+/* An inode that the kernel was given, but had not installed when it was to be invalidated. There is
+ * at most one for each inode of the cache. */
+struct missed {
+    uint64_t inode;
+    UT_hash_handle hh;
+};
+
+static pthread_mutex_t missed_lock = PTHREAD_MUTEX_INITIALIZER;
+static struct missed *missed;
 
 void invalidate_stop(void)
 {
@@ -27,6 +39,8 @@ void invalidate_stop(void)
     if (pthread_rwlock_timedwrlock(&sending, &until) == 0) {
         pthread_rwlock_unlock(&sending);
     }
+    pthread_mutex_lock(&missed_lock); /* invalidate_missed has left the cache */
+    pthread_mutex_unlock(&missed_lock);
 }
 
 /* ENOENT: the kernel does not have the inode. */
@@ -41,11 +55,49 @@ static int send_inode(struct mount *mount, uint64_t inode, bool data)
     return code;
 }
 
+static void note_missed(uint64_t inode)
+{
+    struct missed *entry;
+    pthread_mutex_lock(&missed_lock);
+    HASH_FIND(hh, missed, &inode, sizeof(inode), entry);
+    if (entry == NULL) {
+        entry = need_memory(sizeof(*entry));
+        *entry = (struct missed){.inode = inode};
+        HASH_ADD(hh, missed, inode, sizeof(entry->inode), entry);
+    }
+    pthread_mutex_unlock(&missed_lock);
+}
+
+/* Only its attributes can be outdated: its pages are read after it has been installed. */
+void invalidate_missed(struct mount *mount)
+{
+    pthread_mutex_lock(&missed_lock);
+    struct missed *entry = is_stopped ? NULL : missed;
+    if (entry != NULL) {
+        HASH_CLEAR(hh, missed);
+    }
+    for (struct missed *next; entry != NULL; entry = next) {
+        next = entry->hh.next;
+        if (cache_has_inode(mount->cache, entry->inode) &&
+            send_inode(mount, entry->inode, false) == ENOENT) {
+            HASH_ADD(hh, missed, inode, sizeof(entry->inode), entry);
+        } else {
+            free(entry);
+        }
+    }
+    pthread_mutex_unlock(&missed_lock);
+}
+
 void invalidate_inode(struct mount *mount, uint64_t inode, bool data)
 {
-    /* The kernel installs an inode some time after it got the reply that describes it. */
-    for (int i = 0; i < INSTALL_TRIES && cache_has_inode(mount->cache, inode); i++) {
+    /* The kernel installs an inode when the process that asked for it runs again. Or it has dropped
+     * the inode, and its FORGET may be queued behind the caller's request. */
+    for (int i = 1; cache_has_inode(mount->cache, inode); i++) {
         if (send_inode(mount, inode, data) != ENOENT) {
+            return;
+        }
+        if (i == INSTALL_TRIES) {
+            note_missed(inode);
             return;
         }
         usleep(INSTALL_WAIT_US);

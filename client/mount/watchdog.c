@@ -306,6 +306,7 @@ static __attribute__((noreturn)) void *watch(void *arg)
     for (;;) {
         clock_sleep_us((uint64_t)TICK_MS * 1000);
         bool is_stuck = tick() >= EXIT_STUCK_MS;
+        invalidate_missed(dog.mount);
         signalled_ms += atomic_load(&dog.is_signalled) ? TICK_MS : 0;
         if (signalled_ms >= (is_stuck ? EXIT_STUCK_MS : EXIT_MS)) {
             break;
