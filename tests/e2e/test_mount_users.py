@@ -7,6 +7,7 @@ import subprocess
 import pytest
 
 from authority import credentials
+from cluster import MIB, random_bytes
 from daemon import BIN
 from mounts import is_mounted, read, write
 from patient import patient_daemons  # noqa: F401
@@ -141,6 +142,25 @@ def test_cp_preserves_attributes_with_either_kind_of_credential(home, authority,
     ok(shared, ANN, "cp -p f copy")
     seen = os.stat(personal / "copy")
     assert (stat.S_IMODE(seen.st_mode), seen.st_uid, seen.st_mtime) == (0o750, ANN, 7)
+
+
+def test_chunks_are_shared_only_with_a_user_who_may_read_the_source(home, authority, make_mount):
+    def chunks(name):
+        return {chunk["handle"] for chunk in home.json("stat", f"/srv/home/{name}")["chunks"]}
+
+    data = random_bytes(MIB)
+    home.put_bytes(data, "/srv/home/source")
+    home.ok("chown", f"{ANN}:{ANN}", "/srv/home/source")
+    home.ok("chmod", "644", "/srv/home/source")
+    bob = authority.user("bob", "--uid", str(BOB), "--gids", str(BOB))
+    mount = make_mount(home, "--credential", bob, "gfs:/srv/home")
+    with open(mount / "source", "rb") as source:
+        for name in ("shared", "copied"):
+            with open(mount / name, "wb") as target:
+                assert os.copy_file_range(source.fileno(), target.fileno(), MIB, 0, 0) == MIB
+            assert read(mount / name) == data
+            home.ok("chmod", "600", "/srv/home/source")  # the open descriptor can still read
+    assert chunks("shared") == chunks("source") and not chunks("copied") & chunks("source")
 
 
 def test_allow_other_with_a_users_credential_gets_one_line(home, folder):
