@@ -451,7 +451,8 @@ fuzz-afl: $(BUILD)/.deps-build $(BUILD)/.deps-afl
 	@BUILD=$(BUILD)/afl $(PYTHON) tools/run_fuzz.py --afl --seconds $(FUZZ_SECONDS) $(ONLY)
 powercut: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all
-	@BUILD=$(BUILD) $(PYTHON) tests/power/powercut.py --cuts $(CUTS) --masters $(MASTERS)
+	@BUILD=$(BUILD) $(PYTHON) tests/power/powercut.py --cuts $(CUTS) --masters $(MASTERS) \
+	    $(if $(MOUNTS),--mounts)
 sim: $(BUILD)/.deps-build
 	@$(submake) $(BUILD)/tests/sim
 	@$(BUILD)/tests/sim --seed $(SEED) --verbose $(SIM_ARGS)
@@ -467,7 +468,7 @@ raft-sim: $(BUILD)/.deps-build
 chaos: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all $(BUILD)/tests/check_history $(BUILD)/tests/chaos_client
 	@BUILD=$(BUILD) $(PYTHON) tests/chaos/chaos.py --seed $(SEED) --minutes $(MINUTES) \
-	    --masters $(MASTERS) \
+	    --masters $(MASTERS) $(if $(MOUNTS),--mounts) \
 	    --results $(BUILD)/results-chaos.json
 
 # ---- figures of a network of 100 Mbit/s (root) ---------------------------------------------------
@@ -611,12 +612,12 @@ help:
 	@echo "make fresh         the README's commands in a minimal Debian, DEBIAN=12 or 13 (root; tools/fresh.sh --full: all tests)"
 	@echo "make test-asan     the same under AddressSanitizer and UBSan; test-tsan: ThreadSanitizer"
 	@echo "make fuzz          every fuzz target, FUZZ_SECONDS=60 in all, ONLY=\"hello token\"; fuzz-afl: with AFL++"
-	@echo "make powercut      power cuts on loop-mounted XFS and ext4, CUTS=20 each, MASTERS=3: of a group (root)"
+	@echo "make powercut      power cuts on loop-mounted XFS and ext4, CUTS=20 each, MASTERS=3: of a group, MOUNTS=1 (root)"
 	@echo "make sim           one seed of the simulator with its whole trace, SEED=1 SIM_ARGS=--help"
 	@echo "make sim-run       many: SEEDS=10000 from SEED=1 on; what fails is shown with its trace"
 	@echo "make sim-mutants   bugs planted in the code: each must be found within 2000 seeds"
 	@echo "make raft-sim      the simulator of the replicated log alone, SEEDS=10000 from SEED=1 on"
-	@echo "make chaos         faults without pause and a checker, SEED=1 MINUTES=3 MASTERS=1 (root)"
+	@echo "make chaos         faults without pause and a checker, SEED=1 MINUTES=3 MASTERS=1, MOUNTS=1: also on mounts (root)"
 	@echo "make figure3       Figure 3 of the GFS paper: 33 hosts of 100 Mbit/s (root, 5 min)"
 	@echo "make bench-check   nothing is slower than it was, beside raw LevelDB and TCP (3 min)"
 	@echo "make sweep         every call that can fail made to fail, once and for good; SWEEP_ARGS=--help"

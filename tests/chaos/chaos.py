@@ -16,6 +16,9 @@ timed out may have happened or not). Then every chunk's good replicas must be id
 every chunk must have as many as it should: counted from the end of the last fault, within the
 master's grace for absent servers, the time that it expects its copies to take, and REPAIR_SLACK_S.
 
+With MOUNTS=1 (--mounts) both hosts also work through a mount each (mount_work.py). No call on it may
+fail, and each mount must show all that close and fsync have acknowledged on either.
+
 The seed gives the faults, their times and the clients' choices; the processes' own timing is real,
 so a seed replays the plan and not each interleaving.
 """
@@ -39,8 +42,10 @@ for folder in ("e2e", "power"):
 sys.path.insert(0, HERE)
 
 import faults  # noqa: E402
+import mount_work  # noqa: E402
 from daemon import BIN, BUILD, Daemon  # noqa: E402
 from disk import Disk, use_private_mounts  # noqa: E402
+from mounts import Mount  # noqa: E402
 from net import Net  # noqa: E402
 from waiting import SLOW, pause, wait_until  # noqa: E402
 
@@ -114,6 +119,7 @@ class Rig:
         self.net = Net()
         self.nodes = []
         self.disks = []
+        self.mounts = []
         self.servers_faulty_max = 2
         self.fault_counts = {}
         self.began = time.monotonic()
@@ -340,6 +346,34 @@ class Rig:
         self.fault_counts["Rollback"] = self.fault_counts.get("Rollback", 0) + 1
         self.say("Rollback of all masters, and back")
 
+    # ---- work on mounts ------------------------------------------------------------------------
+    def mount(self):
+        for node in self.clients:
+            path = os.path.join(self.folder, f"mount-{node.name}")
+            self.mounts.append(Mount(self.masters_addr, path, [], node.host.wrap([])))
+            self.mounts[-1].wait_mounted()
+
+    def start_mount_work(self, number, seconds):
+        if self.mounts:
+            made = self.ctl("mkdir", f"/mounts{number}", timeout_s=30)
+            if made.returncode != 0:
+                raise Wrong(f"the round's directory could not be made: {made.stderr}")
+        return [subprocess.Popen([sys.executable, "-B", mount_work.__file__, mount / f"mounts{number}",
+                                  mount.path + ".ledger", str(self.random.randrange(1 << 30)),
+                                  str(seconds)], stderr=subprocess.PIPE, stdin=subprocess.DEVNULL,
+                                 text=True) for mount in self.mounts]
+
+    def check_mount_work(self, number):
+        ledgers = [mount.path + ".ledger" for mount in self.mounts]
+        for mount in self.mounts:
+            try:
+                count, wrong = mount_work.check(mount / f"mounts{number}", ledgers)
+            except OSError as failure:
+                count, wrong = 0, [str(failure)]
+            if wrong:
+                raise Wrong("\n".join([f"on {mount.path}:", *wrong[:20], mount.log()]))
+            self.say(f"round {number}: {os.path.basename(mount.path)} shows {count} acknowledged writes")
+
     # ---- a round -------------------------------------------------------------------------------
     def client_args(self, mode, number, history):
         return [os.path.join(BUILD, "tests", "chaos_client"), mode, "--master",
@@ -363,6 +397,7 @@ class Rig:
                     "--client", str(index)]
                 procs.append(subprocess.Popen(node.host.wrap(argv), stderr=subprocess.PIPE,
                                               stdin=subprocess.DEVNULL, text=True))
+            procs += self.start_mount_work(number, seconds)
             self.run_faults(seconds)
             self.heal()
             self.wait_up()
@@ -378,6 +413,7 @@ class Rig:
         if rolls_back:
             self.roll_back()
         self.check_round(number, histories, final)
+        self.check_mount_work(number)
 
     def check_round(self, number, histories, final):
         done = self.tool(*self.client_args("final", number, final), timeout_s=120)
@@ -409,7 +445,8 @@ class Rig:
 
     def finish(self):
         """Everything must end in order."""
-        wrong = []
+        wrong = [f"{mount.path} did not end well:\n{mount.log()}" for mount in self.mounts
+                 if mount.finish() != 0]
         for node in reversed(self.nodes):
             if node.daemon:
                 problem = node.daemon.check_end()
@@ -419,6 +456,9 @@ class Rig:
             raise Wrong("\n".join(wrong))
 
     def close(self):
+        for mount in self.mounts:
+            mount.kill()
+            mount.finish()
         for node in self.nodes:
             if node.daemon:
                 node.daemon.kill()
@@ -433,6 +473,8 @@ def run(args, folder):
     try:
         rig.start()
         rig.put_lasting()
+        if args.mounts:
+            rig.mount()
         ends = time.monotonic() + args.minutes * 60
         while rounds == 0 or time.monotonic() + ROUND_S < ends:
             loses = rounds % 2 == 1
@@ -455,6 +497,7 @@ def main():
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--masters", type=int, default=1, choices=[1, 3, 5])
     parser.add_argument("--minutes", type=float, default=3)
+    parser.add_argument("--mounts", action="store_true", help="also work through gfs-mount")
     parser.add_argument("--keep", metavar="DIR", help="work here and leave everything behind")
     parser.add_argument("--results", metavar="FILE", help="write the counts here, as JSON")
     args = parser.parse_args()

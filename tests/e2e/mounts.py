@@ -18,11 +18,11 @@ def is_mounted(path):
 class Mount:
     """One process in the foreground; its log is beside the mount point."""
 
-    def __init__(self, cluster, path, args):
+    def __init__(self, master, path, args, prefix=()):
         self.path = path
         self.log_path = path + ".log"
         os.mkdir(path)
-        argv = [os.path.join(BIN, "gfs-mount"), "--master", cluster.master.addr, "-f",
+        argv = [*prefix, os.path.join(BIN, "gfs-mount"), "--master", master, "-f",
                 "-o", "connect_timeout=2m", *args, path]
         with open(self.log_path, "wb") as log:
             self.proc = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
@@ -60,7 +60,7 @@ def make_mount(folder, make_cluster):
     mounts = []
 
     def make(cluster, *args):
-        mounts.append(Mount(cluster, os.path.join(folder, f"mount{len(mounts)}"), args))
+        mounts.append(Mount(cluster.master.addr, os.path.join(folder, f"mount{len(mounts)}"), args))
         return mounts[-1].wait_mounted()
 
     yield make

@@ -3,6 +3,7 @@
     sudo BUILD=build tests/power/powercut.py --cuts 20          on XFS and 20 on ext4
     sudo tests/power/powercut.py --fs xfs --cuts 500 --seed 3
     sudo tests/power/powercut.py --masters 3                    a group, each master on a disk of its own
+    sudo tests/power/powercut.py --mounts                       the writers use gfs-mount
 
 Two disks: `one` holds the first chunkserver, `rest` the master and the other two. Writers put files
 and remove some of them; each acknowledgement (exit code 0) is kept outside, here. Then the power of
@@ -35,6 +36,7 @@ from cluster import Cluster  # noqa: E402
 from daemon import BIN, BUILD  # noqa: E402
 from disk import Disk, use_private_mounts  # noqa: E402
 from masters import GroupCluster  # noqa: E402
+from mounts import Mount  # noqa: E402
 from waiting import pause, wait_until  # noqa: E402
 
 WRITERS = 3
@@ -133,18 +135,57 @@ class Writer(threading.Thread):
         proc.communicate(data)
         return proc.returncode == 0
 
-    def end(self):
+    def kill(self):
         """Kills what it is doing: not acknowledged, so nothing is promised."""
         self.stop.set()
         if self.proc is not None:
             self.proc.kill()
+
+    def end(self):
         self.join()
+
+
+class MountWriter(Writer):
+    """The same through a mount of its own. `close` acknowledges a file, or `fsync` before it."""
+
+    def __init__(self, rig, number, seed):
+        super().__init__(rig, number, seed)
+        path = os.path.join(rig.folder, f"mount{rig.turn}-{number}")
+        self.mount = Mount(rig.cluster.master.addr, path, []).wait_mounted()
+
+    def call(self, args, data):
+        path = self.mount.path + args[-1]
+        try:
+            if args[0] == "rm":
+                os.unlink(path)
+                return True
+            with open(path, "xb") as file:
+                file.write(data)
+                if self.random.randrange(2) == 0:
+                    return True
+                file.flush()
+                os.fsync(file.fileno())
+                self.rig.ledger.put(args[-1], hashlib.sha256(data).hexdigest())
+        except OSError:
+            pass
+        return False
+
+    def kill(self):
+        """The mount dies too, with what it has not synced."""
+        self.stop.set()
+        self.mount.kill()
+
+    def end(self):
+        """Only after all are killed: a program that starts closes their files, and would wait."""
+        self.join()
+        self.mount.finish()
 
 
 class Rig:
     """One cluster on two disks of one kind."""
 
     disk_names = ["one", "rest"]
+    writer = Writer
 
     def __init__(self, folder, kind, seed, server_options=()):
         self.folder = folder
@@ -186,7 +227,7 @@ class Rig:
     def cut_in_the_middle(self, names):
         """Starts writers, cuts the power of the disks, stops what was on them."""
         self.turn += 1
-        writers = [Writer(self, number, self.random.random()) for number in range(WRITERS)]
+        writers = [self.writer(self, number, self.random.random()) for number in range(WRITERS)]
         before = self.ledger.acks
         for writer in writers:
             writer.start()
@@ -207,6 +248,8 @@ class Rig:
             for daemon in self.cluster.daemons():
                 if any(daemon.data.startswith(self.disks[name].path + "/") for name in names):
                     daemon.kill()
+            for writer in writers:
+                writer.kill()
             for writer in writers:
                 writer.end()
 
@@ -383,7 +426,9 @@ def main():
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--masters", type=int, choices=[1, 3], default=1)
     parser.add_argument("--no-control", action="store_true", help="skip the run without syncs")
+    parser.add_argument("--mounts", action="store_true", help="write through gfs-mount")
     args = parser.parse_args()
+    Rig.writer = MountWriter if args.mounts else Writer
 
     passed = failed = 0
     if os.geteuid() != 0:
