@@ -547,6 +547,7 @@ install: all
 	install -m 755 $(PROGS) $(DESTDIR)$(PREFIX)/bin
 	install -d $(DESTDIR)$(SBINDIR)
 	ln -sfr $(DESTDIR)$(PREFIX)/bin/gfs-mount $(DESTDIR)$(SBINDIR)/mount.gfs
+	ln -sfr $(DESTDIR)$(PREFIX)/bin/gfs-mount $(DESTDIR)$(SBINDIR)/umount.fuse.gfs
 	install -m 644 $(LIBGFS_A) $(DESTDIR)$(LIBDIR)
 	install -m 755 $(LIBGFS_SO).0 $(DESTDIR)$(LIBDIR)
 	ln -sf libgfs.so.0 $(DESTDIR)$(LIBDIR)/libgfs.so

@@ -318,6 +318,10 @@ struct gfs_lock {
 /* A flock of this owner conflicts only with that of the same owner in another session. Mounts hold
  * it while they append. */
 #define GFS_LOCK_OWNER_APPEND UINT64_MAX
+/* Likewise. While a session holds it on a file that it has open for writing, other clients wait to
+ * open or truncate the file. Mounts with async_close hold it from a close to the end of its sync.
+ */
+#define GFS_LOCK_OWNER_CLOSE (UINT64_MAX - 1)
 
 #define GFS_WAIT_FOREVER UINT32_MAX
 /*

@@ -6,6 +6,7 @@
 #include "deferred.h"
 #include "gfs_limits.h"
 #include "handlers.h"
+#include "umount.h"
 
 #define STATFS_BLOCK_BYTES 4096U
 #define STATFS_FILES_FREE  (1ULL << 31) /* without a quota, the master's memory is the limit */
@@ -121,7 +122,10 @@ static void on_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
     char *value = NULL;
     size_t len_bytes = 0;
     enum gfs_err err = GFS_ERR_NO_ATTR;
-    if (!has_no_xattrs(req, ino)) {
+    if (strcmp(name, UMOUNT_XATTR) == 0) {
+        const struct mount *mount = fuse_req_userdata(req);
+        drain_wait_closed(mount->drain);
+    } else if (!has_no_xattrs(req, ino)) {
         struct request request;
         request_init(&request, req, ino);
         err =
@@ -211,6 +215,7 @@ static void on_statfs(fuse_req_t req, fuse_ino_t ino)
     const struct mount *mount = fuse_req_userdata(req);
     struct gfs_statfs cluster;
     struct gfs_policy *policy = NULL;
+    drain_wait_closed(mount->drain); /* for umount(8); see umount.h */
     enum gfs_err err = gfs_statfs(mount->fs, &cluster);
     if (err == GFS_OK) {
         err = gfs_policy_get(mount->fs, mount->options.subdir, &policy);

@@ -71,6 +71,7 @@ static enum gfs_err sync_handle(struct drain *drain, struct handle *handle, bool
     uint64_t charged_bytes = entry->charged_bytes;
     entry->charged_bytes = 0;
     entry->syncs++;
+    bool unlocks = atomic_exchange(&handle->has_close_lock, false);
     pthread_mutex_unlock(&drain->lock);
     enum gfs_err err = drain->sync_fn(drain->mount, handle);
     if (err != GFS_OK && in_background) {
@@ -78,6 +79,9 @@ static enum gfs_err sync_handle(struct drain *drain, struct handle *handle, bool
                   gfs_file_inode(handle->file), gfs_last_error());
         int code = gfs_err_errno(err);
         handle_keep_error(handle, code == EDQUOT || code == ENOSPC || code == EFBIG ? code : EIO);
+    }
+    if (unlocks) {
+        handle_unlock_close(handle);
     }
     pthread_mutex_lock(&drain->lock);
     entry->syncs--;
@@ -256,17 +260,34 @@ enum gfs_err drain_sync(struct drain *drain, struct handle *handle)
     return err;
 }
 
+static bool is_unsynced(const struct drain_entry *entry)
+{
+    return entry->handle != NULL || entry->syncs > 0;
+}
+
 void drain_close(struct drain *drain, struct handle *handle)
 {
     struct drain_entry *entry = &handle->drain;
     pthread_mutex_lock(&drain->lock);
-    if (entry->close_number == 0 && (entry->handle != NULL || entry->syncs > 0)) {
+    if (entry->close_number == 0 && (is_unsynced(entry) || handle->has_close_lock)) {
         entry->handle = entry->handle != NULL ? dequeue(drain, entry) : handle_hold(handle);
         entry->close_number = ++drain->closes;
         DL_APPEND(drain->closed, entry);
         pthread_cond_signal(&drain->has_work);
     }
     pthread_mutex_unlock(&drain->lock);
+}
+
+bool drain_close_early(struct drain *drain, struct handle *handle)
+{
+    pthread_mutex_lock(&drain->lock);
+    bool has_data = is_unsynced(&handle->drain);
+    pthread_mutex_unlock(&drain->lock);
+    if (!has_data || !handle_lock_close(handle)) {
+        return false;
+    }
+    drain_close(drain, handle);
+    return true;
 }
 
 static bool is_closing(const struct drain *drain, uint64_t last_number)

@@ -32,6 +32,9 @@ bool drain_is_waiting(struct drain *drain, const struct handle *handle);
 enum gfs_err drain_sync(struct drain *drain, struct handle *handle) GFS_MUST_CHECK;
 /* Has the handle synced as soon as a thread is free, if it has unsynced data. */
 void drain_close(struct drain *drain, struct handle *handle);
+/* The same, and other clients wait to open the file until then. False: nothing was done, and the
+ * caller must sync. */
+bool drain_close_early(struct drain *drain, struct handle *handle);
 /* Waits for the syncs of all earlier calls of drain_close. */
 void drain_wait_closed(struct drain *drain);
 

@@ -222,9 +222,8 @@ static void on_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *info
     struct mount *mount = fuse_req_userdata(req);
     struct handle *handle = handlers_handle(info);
     int error = 0;
-    if (mount->options.async_close) {
-        drain_close(mount->drain, handle);
-    } else if (handle->writes) {
+    if (handle->writes &&
+        !(mount->options.async_close && drain_close_early(mount->drain, handle))) {
         error = request_errno(drain_sync(mount->drain, handle));
     }
     if (handle_was_locked(handle)) {

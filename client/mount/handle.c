@@ -16,6 +16,7 @@ struct handle_inode {
     uint64_t number;
     struct handle_table *table;
     atomic_bool was_locked;
+    atomic_bool is_closing; /* a handle is taking, holding or releasing the close lock */
 
     pthread_mutex_t append_turn; /* held through an append; comes before the table's lock */
     bool has_append_lock;        /* under append_turn */
@@ -149,7 +150,7 @@ void handle_drop(struct handle *take_handle)
     if (--take_handle->refs > 0) {
         return;
     }
-    assert(!take_handle->has_append_lock);
+    assert(!take_handle->has_append_lock && !take_handle->has_close_lock);
     struct handle_inode *inode = take_handle->inode;
     struct handle_table *table = inode->table;
     gfs_abandon(take_handle->file);
@@ -168,15 +169,21 @@ void handle_drop(struct handle *take_handle)
 
 /* ---- appends -------------------------------------------------------------------------------- */
 
-static enum gfs_err set_append_lock(struct handle *handle, enum gfs_lock_type type)
+static enum gfs_err set_flock(struct handle *handle, uint64_t owner, enum gfs_lock_type type,
+                              uint32_t wait_ms)
 {
     const struct gfs_lock lock = {
         .struct_size = sizeof(lock),
         .type = type,
         .flock = true,
-        .owner = GFS_LOCK_OWNER_APPEND,
+        .owner = owner,
     };
-    return gfs_setlk(handle->file, &lock, GFS_WAIT_FOREVER, NULL);
+    return gfs_setlk(handle->file, &lock, wait_ms, NULL);
+}
+
+static enum gfs_err set_append_lock(struct handle *handle, enum gfs_lock_type type)
+{
+    return set_flock(handle, GFS_LOCK_OWNER_APPEND, type, GFS_WAIT_FOREVER);
 }
 
 enum gfs_err handle_append(struct handle *handle, const void *data, size_t len_bytes,
@@ -215,6 +222,32 @@ enum gfs_err handle_sync(struct handle *handle)
     handle->inode->has_append_lock = false;
     pthread_mutex_unlock(&handle->inode->append_turn);
     return err;
+}
+
+/* ---- early closes ------------------------------------------------------------------------- */
+
+bool handle_lock_close(struct handle *handle)
+{
+    if (handle->has_close_lock) {
+        return true;
+    }
+    if (atomic_exchange(&handle->inode->is_closing, true)) {
+        return false;
+    }
+    if (set_flock(handle, GFS_LOCK_OWNER_CLOSE, GFS_LOCK_EXCLUSIVE, 0) != GFS_OK) {
+        handle->inode->is_closing = false;
+        return false;
+    }
+    handle->has_close_lock = true;
+    return true;
+}
+
+void handle_unlock_close(struct handle *handle)
+{
+    /* The lock ends whatever the result. A failure is that of a sync, which has its own report. */
+    enum gfs_err err = set_flock(handle, GFS_LOCK_OWNER_CLOSE, GFS_LOCK_NONE, 0);
+    (void)err;
+    handle->inode->is_closing = false;
 }
 
 /* ---- shared state --------------------------------------------------------------------------- */

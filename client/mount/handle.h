@@ -5,6 +5,9 @@
  * An append takes the file's append lock at the master (GFS_LOCK_OWNER_APPEND) and writes at the
  * size that it then finds. The mount keeps the lock for further appends until the next sync of the
  * handle that took it, which drain.c brings about soon.
+ *
+ * A close that returns before its sync takes the close lock (GFS_LOCK_OWNER_CLOSE), for which the
+ * master makes the opens of other clients wait. The next sync of that handle releases it.
  */
 #ifndef MOUNT_HANDLE_H
 #define MOUNT_HANDLE_H
@@ -36,6 +39,7 @@ struct handle {
 
     atomic_uint refs;
     atomic_bool has_append_lock;
+    atomic_bool has_close_lock;     /* and no sync has begun that will release it */
     _Atomic uint64_t opened_change; /* the file's version at the open; 0 after the first read */
     struct drain_entry drain;
 
@@ -66,6 +70,12 @@ enum gfs_err handle_append(struct handle *handle, const void *data, size_t len_b
                            uint64_t *ret_offset) GFS_MUST_CHECK;
 /* gfs_sync; also lets other mounts append. */
 enum gfs_err handle_sync(struct handle *handle) GFS_MUST_CHECK;
+
+/* Takes the close lock, after which the caller must have the handle synced. False: an earlier close
+ * of the file still holds it, here or elsewhere, or the master refused. */
+bool handle_lock_close(struct handle *handle);
+/* REQUIRES: the caller has cleared has_close_lock, and then synced. */
+void handle_unlock_close(struct handle *handle);
 
 /* Keeps an errno for the handle's next close or fsync, or else the next fsync of its file. */
 void handle_keep_error(struct handle *handle, int error);

@@ -14,6 +14,7 @@
 #include "handlers.h"
 #include "invalidate.h"
 #include "monitor.h"
+#include "umount.h"
 #include "watchdog.h"
 
 #define THREADS_MAX     64U
@@ -194,6 +195,9 @@ int main(int argc, char **argv)
 {
     struct mount mount = {0};
     char mountpoint[PATH_MAX];
+    if (umount_is_helper()) {
+        return umount_run_helper(argc, argv);
+    }
     options_parse(argc, argv, &mount.options);
     if (!check_machine(mount.options.mountpoint)) {
         free(mount.options.kernel);

@@ -25,15 +25,17 @@ static bool owner_is_before(const struct lock_owner *a, const struct lock_owner 
     return a->id != b->id ? a->id < b->id : !a->flock && b->flock;
 }
 
-static bool is_for_appends(const struct lock_owner *owner)
+/* 0: an ordinary one. */
+static uint64_t special_owner(const struct lock_owner *owner)
 {
-    return owner->flock && owner->id == GFS_LOCK_OWNER_APPEND;
+    bool is_special = owner->id == GFS_LOCK_OWNER_APPEND || owner->id == GFS_LOCK_OWNER_CLOSE;
+    return owner->flock && is_special ? owner->id : 0;
 }
 
 bool lock_ranges_overlap(const struct lock_range *a, const struct lock_range *b)
 {
     return a->start <= b->end && b->start <= a->end && a->owner.flock == b->owner.flock &&
-           is_for_appends(&a->owner) == is_for_appends(&b->owner);
+           special_owner(&a->owner) == special_owner(&b->owner);
 }
 
 bool lock_ranges_conflict(const struct lock_range *a, const struct lock_range *b)

@@ -9,11 +9,14 @@
 
 /* ---- dispatch ------------------------------------------------------------------------------ */
 
-static void admit(struct service *service, struct rpc_request *take_request)
+/* `resume` continues a request that has to wait for a close lock; NULL: it has waited. */
+static void admit(struct service *service, struct rpc_request *take_request,
+                  service_admit_fn *resume)
 {
     struct request request;
     request_init(&request, service->parts.ns, take_request);
     if (pipeline_authorize(service, &request) && service_rollback_admits(service, &request) &&
+        (resume == NULL || service_locks_admit(service, &request, resume)) &&
         pipeline_authorize_tree(service, &request, 0)) {
         uint32_t type = take_request->type; /* the handler may free the request */
         uint64_t began_us = service->request_us = clock_now_us();
@@ -23,7 +26,8 @@ static void admit(struct service *service, struct rpc_request *take_request)
     }
 }
 
-static void handle(struct service *service, struct rpc_request *take_request)
+static void handle(struct service *service, struct rpc_request *take_request,
+                   service_admit_fn *resume)
 {
     if (request_type_of(take_request->type) == NULL) {
         service_refuse(take_request, GFS_ERR_PROTO, "not a request to a master");
@@ -36,15 +40,20 @@ static void handle(struct service *service, struct rpc_request *take_request)
     } else if (!service_client_heard(service, take_request)) {
         service_refuse(take_request, GFS_ERR_CONN, "the client has a newer connection");
     } else {
-        admit(service, take_request);
+        admit(service, take_request, resume);
     }
+}
+
+static void handle_again(struct service *service, struct rpc_request *take_request)
+{
+    handle(service, take_request, NULL);
 }
 
 static void request_task(struct loop_task *task)
 {
     struct rpc_request *request =
         (struct rpc_request *)((char *)task - offsetof(struct rpc_request, task));
-    handle(request->arg, request);
+    handle(request->arg, request, handle_again);
 }
 
 /* Attached to connections of chunkservers and of clients that WAIT, so that the metadata loop
@@ -75,7 +84,7 @@ void service_on_request(void *arg, struct rpc_request *take_request)
         watch_conn(service, take_request->conn);
     }
     if (loop_is_current(service->parts.loop)) {
-        handle(service, take_request);
+        handle(service, take_request, handle_again);
         return;
     }
     take_request->arg = service;

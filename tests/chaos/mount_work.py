@@ -3,8 +3,8 @@
     mount_work.py DIR LEDGER SEED SECONDS
 
 It creates files, overwrites parts of one that stays open, and appends to a log that other mounts
-share. What `close` or `fsync` has acknowledged goes into LEDGER, as lines of JSON. Any error ends it:
-the faults are shorter than a session's timeout, so they may only delay its calls.
+share. What `close` or `fsync` has acknowledged goes into LEDGER, as lines of JSON. Any error ends
+it: the faults are shorter than a session's timeout, so they may only delay its calls.
 """
 
 import hashlib

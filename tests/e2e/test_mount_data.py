@@ -151,7 +151,7 @@ def test_data_drains_without_a_close(mount, other_mount):
 
 def signal_servers(cluster, signo):
     for server in cluster.servers:
-        server.proc.send_signal(signo)
+        server.signal(signo)
 
 
 def test_async_close_returns_early_and_unmounting_drains(cluster, make_mount):
@@ -173,6 +173,31 @@ def test_async_close_returns_early_and_unmounting_drains(cluster, make_mount):
         signal_servers(cluster, signal.SIGCONT)
     assert mount.finish() == 0
     assert cluster.get_bytes("/f") == b"late"
+
+
+def test_an_open_elsewhere_waits_for_an_async_close(cluster, make_mount, other_mount):
+    mount = make_mount(cluster, "-o", "async_close")
+    write(other_mount / "f", b"old")
+    assert read(other_mount / "f") == b"old"
+    fd = os.open(mount / "f", os.O_WRONLY)
+    signal_servers(cluster, signal.SIGSTOP)
+    try:
+        os.write(fd, b"new and longer")
+        os.close(fd)
+        assert len(cluster.json("locks")) == 1
+        readers = [subprocess.Popen(["cat", other_mount / "f"], stdout=subprocess.PIPE),
+                   cluster.popen("--timeout", 120, "cat", "/f", stdout=subprocess.PIPE)]
+        wait_until(lambda: "async_close" in cluster.ctl("--timeout", 1, "stat", "/f").err,
+                   "an impatient client is told why it waited", 60)
+    finally:
+        signal_servers(cluster, signal.SIGCONT)
+    for reader in readers:
+        assert reader.communicate(timeout=60 * SLOW)[0] == b"new and longer"
+    for number in range(10):
+        write(mount / "f", b"x" * number)
+        assert read(other_mount / "f") == b"x" * number
+    os.statvfs(mount.path)
+    assert cluster.json("locks") == []
 
 
 def test_an_error_after_an_async_close_reaches_the_log_and_the_next_fsync(cluster, make_mount):

@@ -28,6 +28,7 @@ mknod -m 666 dev/null c 1 3
 mknod -m 666 dev/urandom c 1 9
 ln -s "$PWD/syslog" dev/log
 ln -s "$GFS_MOUNT" sbin/mount.gfs
+ln -s "$GFS_MOUNT" sbin/umount.fuse.gfs
 mkdir dev/shm
 mount --rbind /dev/shm dev/shm  # the test's directory may be there
 mount --rbind dev /dev
@@ -73,6 +74,28 @@ def test_fstab_mounts_once_and_logs_to_syslog(cluster, folder):
 
 
 @pytest.mark.root
+def test_umount_waits_for_files_that_were_closed_early(make_cluster, folder):
+    """umount(8) calls statfs for an absolute path, and runs the helper for a relative one."""
+    cluster = make_cluster(servers=1, master_options=["--min-replicas", "1", "--dead-missed", "600",
+                                                      "--session-timeout-ms", "600000"])
+    said = in_private_machine(cluster.master.addr, folder, f"""
+        for target in "$HERE/m" m; do
+            "$GFS_MOUNT" -o async_close,connect_timeout=2m "gfs://$ADDR/" m
+            kill -STOP {cluster.servers[0].pid}
+            echo data >"m/${{#target}}"
+            umount "$target" &
+            {BIN}/gfsctl --master "$ADDR" --timeout 1 stat "/${{#target}}" 2>>errors ||
+                findmnt -n -o FSTYPE --mountpoint "$HERE/m" || true
+            kill -CONT {cluster.servers[0].pid}
+            wait $!
+            findmnt --mountpoint "$HERE/m" || echo absent
+        done""")
+    assert said == ["fuse.gfs", "absent"] * 2
+    assert cluster.get_bytes("/1") == b"data\n"
+    wait_until(lambda: cluster.json("sessions") == [], "the daemons have ended")
+
+
+@pytest.mark.root
 def test_the_helper_has_the_flags_and_statuses_of_mount(cluster, folder):
     said = in_private_machine(cluster.master.addr, folder, """
         try() { status mount -t gfs -o connect_timeout=2m "$@" 2>>errors; }
@@ -92,6 +115,8 @@ def test_an_ordinary_user_mounts_through_fusermount(cluster, folder):
         shutil.copy(os.environ["GFS_CREDENTIAL"], folder + "/credential")
     said = in_private_machine(cluster.master.addr, folder, """
         cp "$GFS_MOUNT" /run
+        chmod 755 /sbin
+        ln -sf /run/gfs-mount /sbin/umount.fuse.gfs
         if [ -e credential ]; then cp credential /run; export GFS_CREDENTIAL=/run/credential; fi
         cd /run
         mkdir m
@@ -100,7 +125,9 @@ def test_an_ordinary_user_mounts_through_fusermount(cluster, folder):
             HOME=/run ./gfs-mount -o connect_timeout=2m "gfs://$ADDR/" m
             echo mine >m/f
             findmnt -n -o OPTIONS --mountpoint /run/m | grep -o "user_id=[0-9]*"
-            fusermount3 -u m'""")
+            fusermount3 -u m
+            HOME=/run ./gfs-mount -o connect_timeout=2m,async_close "gfs://$ADDR/" m
+            umount m'""")
     assert said == ["user_id=65534"]
     assert cluster.get_bytes("/f") == b"mine\n"
     wait_until(lambda: cluster.json("sessions") == [], "the daemon has ended")

@@ -1,4 +1,5 @@
 /* LOCK and LOCKS at the master, and the fencing of an evicted session. */
+#include "gfs_inode.h"
 #include "master_calls.h"
 #include "session.pb-c.h"
 
@@ -164,6 +165,62 @@ static void a_close_wakes_the_waiter_and_no_request_waits_for_the_journal(void *
     assert_int_equal(count_locks(), 1);
 }
 
+static void set_close_lock(struct client *client, bool held)
+{
+    client->lock.flock = true;
+    client->lock.owner = GFS_LOCK_OWNER_CLOSE;
+    client->lock.type = held ? EXCLUSIVE : GFS__LOCK_TYPE__LOCK_TYPE_UNLOCK;
+    client->msg.action = held ? ACQUIRE : GFS__LOCK_ACTION__LOCK_ACTION_RELEASE;
+    assert_int_equal(ask(client), GFS_OK);
+}
+
+static void a_writers_close_lock_holds_back_the_opens_of_others(void **state)
+{
+    struct client writer, reader;
+    begin(&writer, true);
+    begin(&reader, false);
+    Gfs__LookupRequest lookup = GFS__LOOKUP_REQUEST__INIT;
+    Gfs__CreateRequest create = GFS__CREATE_REQUEST__INIT;
+    Gfs__TruncateRequest truncate = GFS__TRUNCATE_REQUEST__INIT;
+    Gfs__OpenRequest open = GFS__OPEN_REQUEST__INIT;
+    Gfs__Context context = reader.context;
+    lookup.path = create.path = rig_bytes("/file");
+    open.inode = truncate.inode = file;
+    open.read = true;
+    open.context = &context;
+    context.handle = 2;
+
+    set_close_lock(&reader, true);
+    assert_int_equal(rig_do(GFS_MSG_LOOKUP, &lookup), GFS_OK);
+    set_close_lock(&reader, false);
+    set_close_lock(&writer, true);
+    struct rig_answer answers[4];
+    rig_begin(rig.client, GFS_MSG_LOOKUP, &lookup, &answers[0]);
+    rig_begin(rig.client, GFS_MSG_CREATE, &create, &answers[1]);
+    rig_begin(rig.client, GFS_MSG_TRUNCATE, &truncate, &answers[2]);
+    rig_begin(rig.client, GFS_MSG_OPEN, &open, &answers[3]);
+    set_close_lock(&reader, false); /* which it does not hold */
+    for (size_t i = 0; i < 4; i++) {
+        assert_int_equal(rig_end(&answers[i]), GFS_ERR_BUSY);
+    }
+    context.session = writer.context.session;
+    assert_int_equal(rig_do(GFS_MSG_OPEN, &open), GFS_OK);
+    reader.lock.owner = 1;
+    reader.lock.type = EXCLUSIVE;
+    reader.msg.action = ACQUIRE;
+    assert_int_equal(ask(&reader), GFS_OK);
+
+    enum gfs_err err = GFS_ERR_BUSY; /* also if the release takes a second */
+    for (int i = 0; i < 60 && err == GFS_ERR_BUSY; i++) {
+        rig_begin(rig.client, GFS_MSG_LOOKUP, &lookup, &answers[0]);
+        set_close_lock(&writer, false);
+        set_close_lock(&writer, true);
+        err = rig_end(&answers[0]);
+        rig_free_msg(&answers[0]);
+    }
+    assert_int_equal(err, GFS_OK);
+}
+
 static void a_listing_has_pages(void **state)
 {
     struct client client;
@@ -315,6 +372,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(bad_requests_change_nothing),
         TEST(a_close_wakes_the_waiter_and_no_request_waits_for_the_journal),
+        TEST(a_writers_close_lock_holds_back_the_opens_of_others),
         TEST(a_listing_has_pages),
         TEST(a_deposed_leader_grants_no_lock_and_extends_no_lease),
         TEST(a_lock_passes_on_when_the_replicas_refuse_the_old_lease),

@@ -14,6 +14,12 @@ void service_locks_tick(struct service *service);
 void service_locks_stop(struct service *service);
 void service_locks_free(struct service *service);
 
+typedef void service_admit_fn(struct service *service, struct rpc_request *take_request);
+/* False: the authorized request opens a file whose close lock another session holds, and was taken.
+ * It is refused, or passed to `resume` once that lock has been released. */
+bool service_locks_admit(struct service *service, const struct request *request,
+                         service_admit_fn *resume);
+
 /* May be repeated. INVAL, WOULD_BLOCK, NO_LOCKS. REQUIRES: the session has the file open. */
 enum gfs_err service_locks_reclaim(struct service *service, uint64_t session,
                                    const Gfs__Lock *lock) GFS_MUST_CHECK;

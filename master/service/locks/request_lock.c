@@ -60,6 +60,18 @@ static void start_waiting(struct op *take_op, const struct request *request)
                        msg->ticket, msg->wait_ms);
 }
 
+/* A repetition, or the release of a lock that is not held, must not wake those that wait. */
+static enum gfs_err release(struct service *service, const struct lock_request *lock)
+{
+    struct lock_table *table = service_lock_table(service);
+    uint32_t before = lock_table_count(table, lock->range.owner.session);
+    enum gfs_err err = lock_table_release(table, lock, loop_now_ms());
+    if (lock_table_count(table, lock->range.owner.session) < before) {
+        service_locks_released(service, lock->inode, &lock->range.owner);
+    }
+    return err;
+}
+
 static enum gfs_err apply(struct op *op, struct request *request)
 {
     const Gfs__LockRequest *msg = request->msg;
@@ -79,7 +91,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
         err = lock_table_acquire(table, &lock, loop_now_ms(), &conflict);
         break;
     case GFS__LOCK_ACTION__LOCK_ACTION_RELEASE:
-        err = lock_table_release(table, &lock, loop_now_ms());
+        err = release(op->service, &lock);
         break;
     case GFS__LOCK_ACTION__LOCK_ACTION_CANCEL:
         err = lock_table_cancel(table, &lock, loop_now_ms());

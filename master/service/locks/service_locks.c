@@ -5,6 +5,9 @@
 #include <uthash.h>
 #include <utlist.h>
 
+#include "close_waits.h"
+#include "gfs_inode.h"
+
 #define WAIT_MAX_MS       60000U
 #define SESSION_POLLS_MAX 256U /* below a connection's request limit, so it stays usable */
 
@@ -29,6 +32,7 @@ struct service_locks {
     struct lock_table *table;
     struct poll *polls;
     struct poller *pollers;
+    struct close_waits close_waits;
 };
 
 struct lock_table *service_lock_table(const struct service *service)
@@ -149,6 +153,19 @@ static void end_polls(struct service_locks *locks, uint64_t until_ms)
     }
 }
 
+bool service_locks_admit(struct service *service, const struct request *request,
+                         service_admit_fn *resume)
+{
+    return close_waits_admit(&service->locks->close_waits, request, resume);
+}
+
+void service_locks_released(struct service *service, uint64_t inode, const struct lock_owner *owner)
+{
+    if (owner->flock && owner->id == GFS_LOCK_OWNER_CLOSE) {
+        close_waits_released(&service->locks->close_waits, inode);
+    }
+}
+
 /* ---- life ---------------------------------------------------------------------------------- */
 
 enum gfs_err service_locks_init(struct service *service)
@@ -158,7 +175,10 @@ enum gfs_err service_locks_init(struct service *service)
         return GFS_ERR_NO_MEMORY;
     }
     service->locks->table = lock_table_new(wake);
-    return service->locks->table != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
+    if (service->locks->table == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    return close_waits_init(&service->locks->close_waits, service, service->locks->table);
 }
 
 void service_locks_tick(struct service *service)
@@ -171,6 +191,7 @@ void service_locks_tick(struct service *service)
 void service_locks_stop(struct service *service)
 {
     if (service->locks != NULL) {
+        close_waits_stop(&service->locks->close_waits);
         end_polls(service->locks, UINT64_MAX);
         assert(service->locks->polls == NULL && service->locks->pollers == NULL);
     }

@@ -10,6 +10,10 @@ struct lock_table *service_lock_table(const struct service *service);
 void service_locks_wait(struct service *service, struct rpc_request *take_request, uint64_t session,
                         uint64_t ticket, uint32_t wait_ms);
 
+/* The owner has released its locks in a range of the file. */
+void service_locks_released(struct service *service, uint64_t inode,
+                            const struct lock_owner *owner);
+
 /* Returns what is wrong with the lock, or NULL. */
 const char *lock_from_message(const Gfs__Lock *lock, uint64_t session,
                               struct lock_range *ret_range);

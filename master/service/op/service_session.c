@@ -62,8 +62,8 @@ static enum gfs_err find_open_file(const struct service *service, struct request
     return GFS_OK;
 }
 
-static bool has_open_for_writing(const struct service *service, const struct session *session,
-                                 uint64_t inode)
+bool service_session_writes(const struct service *service, const struct session *session,
+                            uint64_t inode)
 {
     if (session == NULL || !session_has_open(service->sessions, session, inode)) {
         return false;
@@ -83,7 +83,7 @@ static bool writes_to_trash(const struct service *service, const struct request 
     return target->access == REQUEST_FILE_WRITE && !target->may_be_gone &&
            request->open_file == NULL && ns_inode(request->ns, target->id, &inode) == GFS_OK &&
            ns_is_held(inode) && ns_is_kept(request->ns, inode) &&
-           !has_open_for_writing(service, request->session, target->id);
+           !service_session_writes(service, request->session, target->id);
 }
 
 enum gfs_err request_find_session(struct service *service, struct request *request,

@@ -21,6 +21,9 @@ enum gfs_err service_session_renew(struct service *service, const struct rpc_req
  */
 enum gfs_err request_find_session(struct service *service, struct request *request,
                                   const char **ret_why) GFS_MUST_CHECK;
+/* Whether the session, which may be NULL, has the file open for writing. */
+bool service_session_writes(const struct service *service, const struct session *session,
+                            uint64_t inode);
 /* For an op that has waited: whether its session has ended, or its handle was closed, meanwhile. */
 enum gfs_err op_session_err(const struct op *op) GFS_MUST_CHECK;
 /* True if the op's handle is open, and for this inode. */
