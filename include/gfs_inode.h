@@ -198,8 +198,9 @@ GFS_API enum gfs_err gfs_link_at(struct gfs *fs, uint64_t from_base, const char 
                                  const struct gfs_call *call) GFS_MUST_CHECK;
 
 enum gfs_remove_flags {
-    GFS_REMOVE_DIR = 1, /* an empty directory, as rmdir; otherwise as unlink */
-    GFS_REMOVE_NOW = 2, /* bypass the trash */
+    GFS_REMOVE_DIR = 1,  /* an empty directory, as rmdir; otherwise as unlink */
+    GFS_REMOVE_NOW = 2,  /* bypass the trash */
+    GFS_REMOVE_TREE = 4, /* a file, or a directory with all below it, in one step */
 };
 GFS_API enum gfs_err gfs_remove_at(struct gfs *fs, uint64_t base, const char *path, uint32_t flags,
                                    const struct gfs_call *call) GFS_MUST_CHECK;

@@ -160,8 +160,9 @@ enum gfs_err gfs_remove_at(struct gfs *fs, uint64_t base, const char *path, uint
     gfs__remove_request__init(msg);
     msg->base_inode = base;
     msg->path = operation_path(op, base, path);
-    operation_check_flags(op, flags, GFS_REMOVE_DIR | GFS_REMOVE_NOW);
+    operation_check_flags(op, flags, GFS_REMOVE_DIR | GFS_REMOVE_NOW | GFS_REMOVE_TREE);
     msg->directory = (flags & GFS_REMOVE_DIR) != 0;
+    msg->recursive = (flags & GFS_REMOVE_TREE) != 0;
     msg->now = (flags & GFS_REMOVE_NOW) != 0;
     msg->condition = operation_condition(op);
     msg->op_id = operation_id(op);

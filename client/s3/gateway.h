@@ -21,6 +21,9 @@ struct counters {
     _Atomic uint64_t received_bytes;
     _Atomic uint64_t sent_bytes;
     _Atomic uint64_t read_ahead_bytes;
+    _Atomic uint64_t multipart_copied_bytes;
+    _Atomic uint64_t expired;
+    _Atomic uint64_t expiry_scans;
 };
 
 struct gateway {

@@ -9,6 +9,7 @@
 #include "bucket.h"
 #include "common/audit/audit.h"
 #include "common/confine/confine.h"
+#include "expiry.h"
 #include "monitor.h"
 #include "server.h"
 
@@ -22,6 +23,7 @@ struct program {
     struct gateway gateway;
     struct loop *loop;
     struct server *server;
+    struct expiry *expiry;
     struct http *http;
     uint64_t stop_by_ms; /* 0: it is not stopping */
 };
@@ -162,6 +164,11 @@ static bool start(struct program *program)
     if (!open_audit(gateway) || !make_parts(program) || !open_http(program)) {
         return false;
     }
+    program->expiry = expiry_start(gateway);
+    if (program->expiry == NULL) {
+        log_plain("gfs-s3: cannot start the thread for lifecycle rules");
+        return false;
+    }
     program->server = server_start(gateway);
     return program->server != NULL;
 }
@@ -184,6 +191,7 @@ static void serve(struct program *program)
 static void release(struct program *program)
 {
     struct gateway *gateway = &program->gateway;
+    expiry_stop(program->expiry);
     server_free(program->server);
     http_free(program->http);
     loop_timer_release(&program->tick);

@@ -62,9 +62,9 @@ void object_send_version(struct request *request, const struct object *object, c
 
 /* ---- object_delete.c ---- */
 
-/* As DeleteObject in request->bucket. A NULL version means the key. A non-zero if_inode spares an
- * object that has been replaced since: PRECONDITION_FAILED. */
+/* As DeleteObject in request->bucket. A NULL version means the key. It spares a file that
+ * no longer has the inode and change counter of `seen`: PRECONDITION_FAILED. */
 enum s3_err object_delete(struct request *request, const char *key, const char *version,
-                          uint64_t if_inode) GFS_MUST_CHECK;
+                          const struct gfs_inode_attr *seen) GFS_MUST_CHECK;
 
 #endif

@@ -14,11 +14,11 @@
 struct deletion {
     const char *key;
     const char *version; /* NULL: none is named */
-    /* Conditions; NULL or 0: there is none. */
+    /* Conditions; NULL: there is none. */
     const char *if_etag;
     const char *if_time;
     const char *if_size;
-    uint64_t if_inode;
+    const struct gfs_inode_attr *if_unchanged;
 
     enum s3_err err;
     char marker[VERSION_ID_TEXT_BYTES]; /* the delete marker that was made or removed; "": none */
@@ -28,7 +28,7 @@ struct deletion {
 static bool is_conditional(const struct deletion *deletion)
 {
     return deletion->if_etag != NULL || deletion->if_time != NULL || deletion->if_size != NULL ||
-           deletion->if_inode != 0;
+           deletion->if_unchanged != NULL;
 }
 
 /* A condition that cannot be parsed does not hold. */
@@ -46,7 +46,9 @@ static bool conditions_hold(const struct deletion *deletion, const struct versio
                                        size_bytes == version->attr.size_bytes)) {
         return false;
     }
-    return (deletion->if_inode == 0 || deletion->if_inode == version->attr.inode) &&
+    const struct gfs_inode_attr *seen = deletion->if_unchanged;
+    return (seen == NULL ||
+            (seen->inode == version->attr.inode && seen->change == version->attr.change)) &&
            (deletion->if_etag == NULL ||
             conditions_list_has(deletion->if_etag, version->etag, false));
 }
@@ -175,9 +177,9 @@ static enum s3_err delete_one(struct request *request, struct deletion *deletion
 }
 
 enum s3_err object_delete(struct request *request, const char *key, const char *version,
-                          uint64_t if_inode)
+                          const struct gfs_inode_attr *seen)
 {
-    struct deletion deletion = {.key = key, .version = version, .if_inode = if_inode};
+    struct deletion deletion = {.key = key, .version = version, .if_unchanged = seen};
     return delete_one(request, &deletion);
 }
 

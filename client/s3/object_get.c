@@ -4,6 +4,7 @@
 
 #include "conditions.h"
 #include "download.h"
+#include "lifecycle.h"
 #include "operation.h"
 #include "text.h"
 
@@ -198,6 +199,9 @@ static enum s3_err get_object(struct request *request)
         send_description(request, object, &selection);
         response_stream(request, selection.range.len_bytes, download_read,
                         is_head ? NULL : download_new(request, object, selection.range));
+    }
+    if (err == S3_OK && version == NULL) {
+        lifecycle_send_expiration(request, request->key, &object->attr, &object->meta.tags);
     }
     return err;
 }

@@ -160,7 +160,7 @@ const char *object_meta_checksum(struct request *request, const struct object_me
                               : request_printf(request, "%s", text);
 }
 
-static const char *checksum_scope(const struct object_meta *meta)
+const char *object_meta_checksum_scope(const struct object_meta *meta)
 {
     return meta->is_composite ? "COMPOSITE" : "FULL_OBJECT";
 }
@@ -170,7 +170,7 @@ void object_meta_send_checksum(struct request *request, const struct object_meta
     if (meta->checksum.type != CHECKSUM_NONE) {
         response_header(request, checksum_info(meta->checksum.type)->header, "%s",
                         object_meta_checksum(request, meta));
-        response_header(request, "x-amz-checksum-type", "%s", checksum_scope(meta));
+        response_header(request, "x-amz-checksum-type", "%s", object_meta_checksum_scope(meta));
     }
 }
 
@@ -179,6 +179,6 @@ void object_meta_write_checksum(struct request *request, const struct object_met
     if (meta->checksum.type != CHECKSUM_NONE) {
         xml_text(out, checksum_info(meta->checksum.type)->element,
                  object_meta_checksum(request, meta));
-        xml_text(out, "ChecksumType", checksum_scope(meta));
+        xml_text(out, "ChecksumType", object_meta_checksum_scope(meta));
     }
 }

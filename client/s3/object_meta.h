@@ -39,6 +39,7 @@ enum s3_err object_meta_from_fields(struct request *request, const struct fields
 bool object_meta_keeps(const char *name);
 /* As S3 shows it: base64, and the number of parts if it is composite. */
 const char *object_meta_checksum(struct request *request, const struct object_meta *meta);
+const char *object_meta_checksum_scope(const struct object_meta *meta); /* its ChecksumType */
 /* Adds the headers of the checksum and its type to the response, if there is one. */
 void object_meta_send_checksum(struct request *request, const struct object_meta *meta);
 /* The same as XML elements. */

@@ -3,6 +3,7 @@
 #include <time.h>
 
 #include "conditions.h"
+#include "lifecycle.h"
 #include "object.h"
 #include "versions.h"
 
@@ -194,6 +195,9 @@ enum s3_err object_commit(struct object_writer *writer, struct object_meta *inou
     if (err == S3_OK && !version_id_is_null(id)) {
         version_id_format(id, inout_meta->version);
         response_header(request, "x-amz-version-id", "%s", inout_meta->version);
+    }
+    if (err == S3_OK) {
+        lifecycle_send_expiration(request, writer->versions.key, &writer->attr, &inout_meta->tags);
     }
     return err;
 }

@@ -6,6 +6,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "common/auth/auth.h"
 #include "text.h"
@@ -132,6 +133,37 @@ enum s3_err request_check_key(struct request *request, const char *key)
                              : request_fail(request, S3_ERR_INVALID_URI, "The key is not UTF-8.");
 }
 
+const char *request_url_encode(struct request *request, const char *text, const char *keep)
+{
+    size_t max_bytes = 3 * strlen(text) + 1;
+    char *encoded = request_alloc(request, max_bytes);
+    FILE *out = fmemopen(encoded, max_bytes, "w");
+    if (out == NULL) {
+        abort(); /* as need_memory does */
+    }
+    text_write_url(out, text, keep);
+    fclose(out);
+    return encoded;
+}
+
+const char *request_object_url(struct request *request)
+{
+    const char *host = request_header(request, "host");
+    const char *bucket = request->is_virtual_host ? "" : request->bucket_name;
+    return request_printf(request, "%s://%s/%s%s%s",
+                          request->gateway->options.tls_key[0] != '\0' ? "https" : "http",
+                          host != NULL ? host : "", request_url_encode(request, bucket, ""),
+                          request->is_virtual_host ? "" : "/",
+                          request_url_encode(request, request->key, "/"));
+}
+
+int64_t request_now_ms(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME, &now);
+    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
 /* ---- errors ---- */
 
 enum s3_err request_fail(struct request *request, enum s3_err err, const char *fmt, ...)
@@ -195,9 +227,10 @@ FILE *response_xml(struct request *request, const char *root)
         abort(); /* as need_memory does */
     }
     response->xml_root = root;
-    /* Some SDKs do not recognize an error that has the namespace. */
+    /* S3 sends these without the namespace, and some SDKs do not recognize them with it. */
+    bool is_bare = strcmp(root, "Error") == 0 || strcmp(root, "PostResponse") == 0;
     fprintf(response->xml, "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<%s%s>", root,
-            strcmp(root, "Error") == 0 ? "" : " xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"");
+            is_bare ? "" : " xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"");
     return response->xml;
 }
 

@@ -115,6 +115,11 @@ enum s3_err request_query_number(struct request *request, const char *name,
                                  uint64_t *inout_value) GFS_MUST_CHECK;
 /* Whether a key from a header, a form or XML is legal. */
 enum s3_err request_check_key(struct request *request, const char *key) GFS_MUST_CHECK;
+/* As text_write_url. */
+const char *request_url_encode(struct request *request, const char *text, const char *keep);
+/* Of request->key, addressed as this request is. */
+const char *request_object_url(struct request *request);
+int64_t request_now_ms(void); /* since the epoch */
 
 /* ---- errors: the client gets the error that the operation returns ---- */
 

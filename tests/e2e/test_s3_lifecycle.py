@@ -1,0 +1,137 @@
+"""Lifecycle rules. A day lasts 1 ms here, so a rule is due at once or, with MANY days, never."""
+
+import contextlib
+import datetime
+import email.utils
+
+import pytest
+
+from gateways import error_of
+from patient import patient_daemons  # noqa: F401
+from waiting import wait_until
+
+GATEWAY_OPTIONS = ("--lifecycle-interval-ms", "0")
+MANY = 10 ** 9
+SCANS = "gfs_s3_lifecycle_scans_total"
+
+
+def rule(**parts):
+    return {"Status": "Enabled", "Filter": {}, **parts}
+
+
+def set_rules(s3, bucket, *rules):
+    s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": rules})
+
+
+def expire(site, gateways=1, scans=2):
+    """Runs whole scans on new gateways."""
+    with contextlib.ExitStack() as stack:
+        started = []
+        for _ in range(gateways):
+            started.append(site.add_gateway("--lifecycle-interval-ms", "20",
+                                            "--lifecycle-day-ms", "1"))
+            stack.callback(started[-1].terminate)
+        for gateway in started:
+            wait_until(lambda: gateway.metric(SCANS) >= scans, "the scans end", 60)
+
+
+def keys(s3, bucket):
+    return [each["Key"] for each in s3.list_objects(Bucket=bucket).get("Contents", [])]
+
+
+def versions(s3, bucket, kind="Versions"):
+    return [each["VersionId"] for each in s3.list_object_versions(Bucket=bucket).get(kind, [])]
+
+
+def test_the_configuration_is_kept(s3, bucket):
+    missing = (404, "NoSuchLifecycleConfiguration")
+    assert error_of(s3.get_bucket_lifecycle_configuration, Bucket=bucket) == missing
+    named = rule(ID="a", Filter={"Prefix": "logs/"}, Expiration={"Days": 3})
+    set_rules(s3, bucket, named, rule(Expiration={"Days": 9}))
+    first, second = s3.get_bucket_lifecycle_configuration(Bucket=bucket)["Rules"]
+    assert first == named and second["ID"]
+    s3.delete_bucket_lifecycle(Bucket=bucket)
+    assert error_of(s3.get_bucket_lifecycle_configuration, Bucket=bucket) == missing
+
+
+@pytest.mark.parametrize("code, text", [
+    ("InvalidRequest", "<Filter/>"),
+    ("MalformedXML", "<Expiration><Days>1</Days></Expiration>"),
+    ("MalformedXML", "<Filter><Suffix>a</Suffix></Filter><Expiration><Days>1</Days></Expiration>"),
+    ("MalformedXML", "<Filter>a</Filter><Expiration><Days>1</Days></Expiration>"),
+    ("MalformedXML", "<Filter/><Expiration><Days>1</Days><Date>2030-01-01T00:00:00Z</Date>"
+                     "</Expiration>"),
+    ("InvalidArgument", "<Filter/><Expiration><Days>0</Days></Expiration>"),
+    ("InvalidArgument", "<Filter/><Expiration><Date>2030-01-01T01:00:00Z</Date></Expiration>"),
+    ("InvalidRequest", "<Filter><ObjectSizeLessThan>0</ObjectSizeLessThan></Filter>"
+                       "<Expiration><Days>1</Days></Expiration>"),
+    ("InvalidRequest", "<Filter><Tag><Key>a</Key><Value/></Tag></Filter><AbortIncompleteMultipart"
+                       "Upload><DaysAfterInitiation>1</DaysAfterInitiation></AbortIncomplete"
+                       "MultipartUpload>"),
+    ("NotImplemented", "<Filter/><Transition><Days>1</Days></Transition>"),
+])
+def test_a_doubtful_rule_is_refused(site, bucket, code, text):
+    body = (f"<LifecycleConfiguration><Rule><Status>Enabled</Status>{text}</Rule>"
+            "</LifecycleConfiguration>")
+    assert f"<Code>{code}<" in site.gateway.send(site.key, "PUT", f"/{bucket}?lifecycle",
+                                                 body)[2].decode()
+
+
+def test_responses_tell_the_earliest_expiry(s3, bucket):
+    set_rules(s3, bucket, rule(ID="late", Filter={"Prefix": "a"}, Expiration={"Days": 400}),
+              rule(ID="so on", Filter={"Prefix": "a/"}, Expiration={"Days": 300}))
+    assert "Expiration" not in s3.put_object(Bucket=bucket, Key="b")
+    told = s3.put_object(Bucket=bucket, Key="a/b")["Expiration"]
+    head = s3.head_object(Bucket=bucket, Key="a/b")
+    assert head["Expiration"] == told and told.endswith(', rule-id="so%20on"')
+    date = email.utils.parsedate_to_datetime(told.split('"')[1])
+    assert date.time() == datetime.time(0) and (date - head["LastModified"]).days in (300, 301)
+
+
+def test_objects_and_uploads_expire_as_the_filters_say(site, s3, bucket):
+    soon = {"Days": 1}
+    set_rules(
+        s3, bucket,
+        rule(Filter={"Prefix": "days/"}, Expiration=soon),
+        rule(Filter={"Prefix": "days/nested"}, Expiration={"Days": MANY}),
+        rule(Filter={"Prefix": "young"}, Expiration={"Days": MANY}),
+        rule(Filter={"Prefix": "past"}, Expiration={"Date": datetime.datetime(2001, 1, 1)}),
+        rule(Filter={"Prefix": "future"}, Expiration={"Date": datetime.datetime(2999, 1, 1)}),
+        rule(Filter={"Prefix": "off"}, Expiration=soon, Status="Disabled"),
+        rule(Filter={"And": {"Prefix": "size", "ObjectSizeGreaterThan": 5,
+                             "ObjectSizeLessThan": 7}}, Expiration=soon),
+        rule(Filter={"And": {"Prefix": "tag", "Tags": [{"Key": "a", "Value": "1"},
+                                                       {"Key": "b", "Value": "2"}]}},
+             Expiration=soon),
+        rule(Filter={"Prefix": "up/"}, AbortIncompleteMultipartUpload={"DaysAfterInitiation": 1}))
+    kept = ["days", "future", "off", "size5", "size567", "tag-one", "up/object", "young"]
+    for key in kept + ["days/a", "days/nested/b", "past", "size56", "tag-both"]:
+        s3.put_object(Bucket=bucket, Key=key, Body=key.encode(),
+                      Tagging="a=1&b=2" if key in ("tag-both", "off") else "a=1")
+    site.cluster.put_bytes(b"from elsewhere", f"/buckets/{bucket}/days/file")
+    for key in ("up/a", "days/upload"):
+        s3.create_multipart_upload(Bucket=bucket, Key=key)
+    expire(site)
+    assert keys(s3, bucket) == kept
+    assert [each["Key"] for each in s3.list_multipart_uploads(Bucket=bucket)["Uploads"]] == [
+        "days/upload"]
+
+
+def test_versions_expire_under_two_gateways(site, s3, bucket):
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    made = {key: [s3.put_object(Bucket=bucket, Key=key)["VersionId"] for _ in range(count)]
+            for key, count in (("current", 1), ("gone", 2), ("hidden", 1), ("keep", 4))}
+    s3.delete_object(Bucket=bucket, Key="gone")
+    hiding = s3.delete_object(Bucket=bucket, Key="hidden")["VersionId"]
+    markers = {"ExpiredObjectDeleteMarker": True}
+    set_rules(s3, bucket,
+              rule(Filter={"Prefix": "current"}, Expiration={"Days": 1}),
+              rule(Filter={"Prefix": "gone"}, Expiration=markers,
+                   NoncurrentVersionExpiration={"NoncurrentDays": 1}),
+              rule(Filter={"Prefix": "hidden"}, Expiration=markers),
+              rule(Filter={"Prefix": "keep"},
+                   NoncurrentVersionExpiration={"NoncurrentDays": 1, "NewerNoncurrentVersions": 2}))
+    expire(site, gateways=2, scans=3)
+    assert keys(s3, bucket) == ["keep"]
+    assert versions(s3, bucket) == made["current"] + made["hidden"] + made["keep"][:0:-1]
+    assert versions(s3, bucket, "DeleteMarkers")[1:] == [hiding]
