@@ -231,6 +231,7 @@ static enum s3_err load_settings(struct request *request, struct bucket *bucket)
                                   S3_ERR_NO_SUCH_BUCKET);
     for (size_t at = 0; err == S3_OK && at < len_bytes; at += strlen(names + at) + 1) {
         bucket->has_posix_acl |= strcmp(names + at, "system.posix_acl_access") == 0;
+        bucket->has_default_acl |= strcmp(names + at, "system.posix_acl_default") == 0;
         for (enum bucket_document which = 0; which <= BUCKET_VERSIONING; which++) {
             if (strcmp(names + at, XATTRS[which]) == 0) {
                 err = load_setting(request, which, bucket);
@@ -245,7 +246,9 @@ static enum s3_err load_settings(struct request *request, struct bucket *bucket)
  * share them. The exception is a directory that others may enter but not list. */
 static uint32_t file_mode_of(const struct bucket *bucket)
 {
-    uint32_t mode = 0644 | (bucket->mode & 022);
+    /* With an ACL the group's bits are its mask, which suits only a file that inherits an ACL. */
+    bool is_mask = bucket->has_posix_acl && !bucket->has_default_acl;
+    uint32_t mode = 0644 | (bucket->mode & (is_mask ? 002 : 022));
     for (unsigned shift = 0; shift <= 3 && !bucket->is_public_read; shift += 3) {
         if ((bucket->mode >> shift & 5) == 1) {
             mode &= ~(6U << shift);
@@ -396,7 +399,9 @@ enum s3_err bucket_admit(struct request *request, const struct bucket *bucket,
     }
     bool reads = (operation_flags & OPERATION_PUBLIC_READ) != 0 ||
                  strcmp(request->method, "GET") == 0 || strcmp(request->method, "HEAD") == 0;
-    uint32_t rights = bucket_rights(request, bucket->mode, bucket->uid, bucket->gid);
+    uint32_t rights = bucket->is_public_write
+                          ? S_IRWXO
+                          : bucket_rights(request, bucket->mode, bucket->uid, bucket->gid);
     return request->gateway->has_credential || (rights & (reads ? S_IROTH : S_IWOTH)) != 0
                ? S3_OK
                : S3_ERR_ACCESS_DENIED;

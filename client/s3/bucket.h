@@ -38,6 +38,7 @@ struct bucket {
     bool is_public_read;
     bool is_public_write;
     bool has_posix_acl;
+    bool has_default_acl;
     bool has_cors;
     bool has_lifecycle;
 };

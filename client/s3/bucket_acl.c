@@ -15,6 +15,11 @@ static enum s3_err refuse_grant(struct request *request)
                         "users access with file permissions.");
 }
 
+static enum s3_err refuse_public(struct request *request)
+{
+    return request_fail(request, S3_ERR_ACCESS_DENIED, "The bucket has BlockPublicAcls set.");
+}
+
 static enum s3_err parse_fields(struct request *request, const struct fields *fields,
                                 uint32_t *ret_grants)
 {
@@ -31,6 +36,10 @@ static enum s3_err parse_fields(struct request *request, const struct fields *fi
         if (!is_acl || value[0] == '\0' || strcmp(value, "bucket-owner-read") == 0 ||
             strcmp(value, "bucket-owner-full-control") == 0 || policy_parse_acl(value, &grants)) {
             continue;
+        }
+        if (strcmp(value, "authenticated-read") == 0 && request->bucket != NULL &&
+            (request->bucket->access.block & BUCKET_BLOCK_ACLS) != 0) {
+            return refuse_public(request);
         }
         return strcmp(value, "authenticated-read") == 0 || strcmp(value, "aws-exec-read") == 0 ||
                        strcmp(value, "log-delivery-write") == 0
@@ -159,7 +168,7 @@ enum s3_err bucket_acl_check_object(struct request *request, uint32_t grants)
 {
     const struct bucket *bucket = request->bucket;
     if (grants != 0 && (bucket->access.block & BUCKET_BLOCK_ACLS) != 0) {
-        return request_fail(request, S3_ERR_ACCESS_DENIED, "The bucket has BlockPublicAcls set.");
+        return refuse_public(request);
     }
     if (((grants & POLICY_READ) != 0 && !bucket->is_public_read) ||
         ((grants & POLICY_WRITE) != 0 && !bucket->is_public_write)) {

@@ -123,8 +123,12 @@ enum s3_err bucket_area(struct request *request, const struct bucket *bucket, en
     struct gfs_inode_attr dir = {.struct_size = sizeof(dir)};
     enum gfs_err err = gfs_stat_at(fs, bucket->inode, PATHS[area], &dir, &request->call);
     bool is_missing = err == GFS_ERR_NOT_FOUND && create;
-    if (is_missing || err == GFS_ERR_ACCESS ||
-        (err == GFS_OK && !is_current(request, bucket, &dir))) {
+    /* A user who cannot enter the bucket causes no change. */
+    bool is_outdated =
+        err == GFS_ERR_ACCESS
+            ? gfs_stat_at(fs, bucket->inode, GFS_OBJECT_PRIVATE_DIR, &dir, &request->call) == GFS_OK
+            : err == GFS_OK && !is_current(request, bucket, &dir);
+    if (is_missing || is_outdated) {
         /* The permissions that are copied must not be older than those that they replace. */
         const struct bucket *now = NULL;
         bucket_forget(request->gateway, bucket->name);

@@ -7,6 +7,7 @@
 
 #include "operation.h"
 
+#define MODE_ROUNDS_MAX     8U
 #define TAGS_MAX            50U
 #define TAG_KEY_MAX_CHARS   128U
 #define TAG_VALUE_MAX_CHARS 256U
@@ -75,6 +76,27 @@ static enum s3_err change_mode(struct request *request, uint32_t from, uint32_t 
     return request_gfs(request, err, S3_ERR_NO_SUCH_BUCKET);
 }
 
+/* Makes the mode fit the stored configuration, which other requests may be changing too. `granted`
+ * has the bits that may have been set for an earlier configuration. */
+static enum s3_err match_mode(struct request *request, uint32_t granted)
+{
+    uint64_t inode = request->bucket->inode;
+    for (unsigned round = 0; round < MODE_ROUNDS_MAX; round++) {
+        enum s3_err err = bucket_reload(request);
+        if (err != S3_OK || request->bucket->inode != inode || !request->gateway->has_credential) {
+            return err;
+        }
+        const struct bucket *bucket = request->bucket;
+        uint32_t mode = (bucket->mode & ~granted) | mode_for(&bucket->access);
+        granted |= mode_for(&bucket->access);
+        err = change_mode(request, bucket->mode, mode);
+        if (err != S3_OK || mode == bucket->mode) {
+            return err;
+        }
+    }
+    return S3_ERR_SLOW_DOWN;
+}
+
 /* Permissions are taken away first and given last, so a crash leaves the bucket no more open than
  * its configuration says, and repeating the request completes the change. */
 enum s3_err bucket_config_set_access(struct request *request, enum bucket_document which,
@@ -86,16 +108,7 @@ enum s3_err bucket_config_set_access(struct request *request, enum bucket_docume
     if (err == S3_OK) {
         err = bucket_put_text(request, bucket, which, text);
     }
-    /* Another request may have changed one of the other two settings. */
-    if (err == S3_OK) {
-        err = bucket_reload(request);
-    }
-    if (err != S3_OK || request->bucket->inode != bucket->inode) {
-        return err;
-    }
-    uint32_t mode = request->bucket->mode;
-    return change_mode(request, mode,
-                       (mode & ~mode_for(&bucket->access)) | mode_for(&request->bucket->access));
+    return err == S3_OK ? match_mode(request, mode_for(&bucket->access)) : err;
 }
 
 enum s3_err bucket_config_set_acl(struct request *request, uint32_t grants)

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "bucket.h"
+#include "bucket_config.h"
 #include "gfs_object.h"
 #include "operation.h"
 
@@ -90,7 +90,7 @@ static enum gfs_err check_no_objects(struct request *request, uint64_t base)
 }
 
 /* Uploads go last, when nothing else is left that would keep the bucket. */
-static enum gfs_err remove_bucket(struct request *request, uint64_t versions, uint64_t uploads)
+static enum gfs_err remove_leftovers(struct request *request, uint64_t versions, uint64_t uploads)
 {
     struct gfs *fs = request->gateway->fs;
     const struct bucket *bucket = request->bucket;
@@ -114,43 +114,50 @@ static enum gfs_err remove_bucket(struct request *request, uint64_t versions, ui
     if (err == GFS_OK) {
         err = prune_tree(&(struct prune){request, false, 0}, bucket->inode);
     }
-    /* Not into the trash: other gateways still know the inode, and must not publish there. */
+    return err;
+}
+
+/* Not into the trash: other gateways still know the inode, and must not publish there. */
+static enum gfs_err remove_directory(struct request *request)
+{
     struct gfs_call call = request->call;
     call.flags = 0;
-    call.if_inode = bucket->inode;
-    return err == GFS_OK ? gfs_remove_at(fs, 0, bucket_path(request, bucket->name),
-                                         GFS_REMOVE_DIR | GFS_REMOVE_NOW, &call)
-                         : err;
+    call.if_inode = request->bucket->inode;
+    return gfs_remove_at(request->gateway->fs, 0, bucket_path(request, request->bucket_name),
+                         GFS_REMOVE_DIR | GFS_REMOVE_NOW, &call);
 }
 
 static enum s3_err delete_bucket(struct request *request)
 {
-    uint64_t versions = 0;
-    uint64_t uploads = 0;
-    enum s3_err err = bucket_reload(request);
-    if (err == S3_OK) {
-        err = bucket_check_owner(request, request->bucket);
-    }
-    if (err == S3_OK) {
-        err = bucket_area(request, request->bucket, BUCKET_VERSIONS, false, &versions);
-    }
-    if (err == S3_OK) {
-        err = bucket_area(request, request->bucket, BUCKET_UPLOADS, false, &uploads);
-    }
-    if (err != S3_OK) {
-        return err;
-    }
-    enum gfs_err removed = remove_bucket(request, versions, uploads);
-    bucket_forget(request->gateway, request->bucket_name);
+    /* The first attempt also shows whether the user may, before anything is removed. */
+    enum gfs_err removed = remove_directory(request);
     if (removed == GFS_ERR_NOT_EMPTY) {
+        uint64_t versions = 0;
+        uint64_t uploads = 0;
+        enum s3_err err = bucket_area(request, request->bucket, BUCKET_VERSIONS, false, &versions);
+        if (err == S3_OK) {
+            err = bucket_area(request, request->bucket, BUCKET_UPLOADS, false, &uploads);
+        }
+        if (err != S3_OK) {
+            return err;
+        }
+        removed = remove_leftovers(request, versions, uploads);
+        removed = removed == GFS_OK ? remove_directory(request) : removed;
+    }
+    bucket_forget(request->gateway, request->bucket_name);
+    /* NOT_DIR: an object has taken the name of a directory. */
+    if (removed == GFS_ERR_NOT_EMPTY || removed == GFS_ERR_NOT_DIR) {
         return request_fail(request, S3_ERR_BUCKET_NOT_EMPTY,
                             "The bucket holds objects, versions, links or special files.");
     }
     if (removed == GFS_ERR_PRECONDITION) {
         return S3_ERR_NO_SUCH_BUCKET;
     }
-    request->response.status = removed == GFS_OK ? 204 : 0;
+    request->response.status = 204;
     return request_gfs(request, removed, S3_ERR_NO_SUCH_BUCKET);
 }
 
-const struct operation operation_delete_bucket = {.finish = delete_bucket};
+const struct operation operation_delete_bucket = {
+    .begin = bucket_config_begin,
+    .finish = delete_bucket,
+};

@@ -81,6 +81,12 @@ static uint32_t of_action(struct parse *parse, const char *action)
 /* Returns the grants that apply to such a resource. */
 static uint32_t of_resource(struct parse *parse, const char *arn)
 {
+    if (strcmp(arn, ARN_PREFIX "*") == 0) {
+        return POLICY_READ;
+    }
+    if (strcmp(arn, ARN_PREFIX "*/*") == 0) {
+        return ON_OBJECTS;
+    }
     size_t name_bytes = strlen(parse->bucket_name);
     if (strncmp(arn, ARN_PREFIX, strlen(ARN_PREFIX)) == 0 &&
         strncmp(arn + strlen(ARN_PREFIX), parse->bucket_name, name_bytes) == 0) {
@@ -143,6 +149,9 @@ static uint32_t of_statement(struct parse *parse, const cJSON *statement)
         cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(statement, "Effect"));
     if (effect == NULL || (strcmp(effect, "Allow") != 0 && strcmp(effect, "Deny") != 0)) {
         return fail(parse, S3_ERR_MALFORMED_POLICY, "The Effect must be Allow or Deny.");
+    }
+    if (strcmp(effect, "Allow") == 0 && cJSON_HasObjectItem(statement, "NotPrincipal")) {
+        return fail(parse, S3_ERR_MALFORMED_POLICY, "NotPrincipal needs the Effect Deny.");
     }
     if (strcmp(effect, "Deny") == 0 || !has_only(statement, members)) {
         return fail(parse, S3_ERR_NOT_IMPLEMENTED,

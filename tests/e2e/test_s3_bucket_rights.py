@@ -30,6 +30,15 @@ def check_creation(site, ann, bob):
                  bob.delete_bucket):
         assert error_of(call, Bucket="ann") == DENIED
     assert error_of(bob.head_bucket, Bucket="ann")[0] == 403
+    ann.put_bucket_versioning(Bucket="ann", VersioningConfiguration={"Status": "Enabled"})
+    assert error_of(bob.delete_object, Bucket="ann", Key="k") == DENIED
+    assert not site.cluster.exists("/buckets/ann/.s3")
+
+    site.cluster.ok("mkdir", "/buckets/ann/empty")
+    site.cluster.ok("chmod", "755", "/buckets")
+    assert error_of(ann.delete_bucket, Bucket="ann") == DENIED
+    assert site.cluster.exists("/buckets/ann/empty")
+    site.cluster.ok("chmod", "1777", "/buckets")
 
     rules = [{"AllowedOrigins": ["*"], "AllowedMethods": ["PUT"]}]
     ann.put_bucket_cors(Bucket="ann", CORSConfiguration={"CORSRules": rules})
@@ -83,6 +92,14 @@ def check_shared(site, ann, bob, bobs_credential):
     bob.head_bucket(Bucket="shared")
     assert error_of(bob.delete_object, Bucket="shared", Key="k") == DENIED
     assert mode_of(site.cluster, path + "/.s3/versions") == f"750 {ANN}"
+
+    site.cluster.ok("chmod", "700", path)
+    site.cluster.ok("setfacl", f"u:{BOB}:rwx", path)
+    bob.head_bucket(Bucket="shared")
+    bob.put_object(Bucket="shared", Key="a/k")
+    assert mode_of(site.cluster, path + "/a/k") == f"644 {BOB}"
+    assert f"user:{BOB}:rwx" in site.cluster.ok("getfacl", path + "/.s3/versions").text.replace(
+        "bob", str(BOB))
 
 
 def test_permissions_of_buckets(authority, make_cluster, make_site):

@@ -36,6 +36,7 @@ static void an_action_is_granted_on_its_own_kind_of_resource(void **state)
         uint32_t grants;
     } cases[] = {
         {ONE(ALLOW GET OBJECTS), POLICY_GET},
+        {ONE(ALLOW GET "'Resource':'arn:aws:s3:::*/*'"), POLICY_GET},
         {ONE("'Sid':'[{','Effect':'Allow','Principal':{'AWS':['*']}," GET BOTH), POLICY_GET},
         {ONE(ALLOW "'Action':['s3:listbucket','s3:GetObject']," OBJECTS), POLICY_GET},
         {ONE(ALLOW GET OBJECTS "},{" ALLOW "'Action':'s3:ListBucket'," BOTH),
@@ -86,6 +87,7 @@ static void other_text_is_malformed(void **state)
         "{'Statement':[[[[[[[[[[[[1]]]]]]]]]]]]}",
         ONE(ALLOW GET OBJECTS) "x",
         ONE(ALLOW OBJECTS),
+        ONE("'Effect':'Allow','NotPrincipal':'*'," GET OBJECTS),
         ONE(ALLOW "'Action':[1]," OBJECTS),
         ONE(ALLOW GET "'Resource':'arn:aws:s3:::b'"),
         ONE(ALLOW GET "'Resource':'arn:aws:s3:::b2/*'"),
