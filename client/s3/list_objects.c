@@ -68,7 +68,6 @@ static enum s3_err parse_query(struct request *request, struct page *page)
     if (encoding != NULL && strcasecmp(encoding, "url") != 0) {
         return request_fail(request, S3_ERR_INVALID_ARGUMENT, "The encoding-type must be url.");
     }
-    page->request = request;
     page->url_encoded = encoding != NULL;
     page->max_keys = KEYS_MAX;
     enum s3_err err = request_query_number(request, "max-keys", &page->max_keys);
@@ -136,7 +135,7 @@ static bool needs_encoding(const char *text)
 
 static enum s3_err list_objects(struct request *request)
 {
-    struct page page = {.with_owner = true};
+    struct page page = {.request = request, .with_owner = true};
     enum s3_err err = parse_query(request, &page);
     page.query.after = non_empty(request_query(request, "marker"));
     if (err == S3_OK) {
@@ -181,7 +180,10 @@ static enum s3_err list_objects_v2(struct request *request)
     const char *fetch_owner = request_query(request, "fetch-owner");
     const char *start_after = non_empty(request_query(request, "start-after"));
     const char *token = request_query(request, "continuation-token");
-    struct page page = {.with_owner = fetch_owner != NULL && strcasecmp(fetch_owner, "true") == 0};
+    struct page page = {
+        .request = request,
+        .with_owner = fetch_owner != NULL && strcasecmp(fetch_owner, "true") == 0,
+    };
     enum s3_err err = parse_query(request, &page);
     page.query.after = start_after;
     if (err == S3_OK && non_empty(token) != NULL) {

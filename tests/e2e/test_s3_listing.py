@@ -78,7 +78,8 @@ def test_against_the_model(site, bucket, seed):
     questions = [("", delimiter, "", 7) for delimiter in ("", "/")]
     for _ in range(50):
         prefix = rng.choice(keys)[:rng.randint(0, 3)]
-        after = rng.choice(["", rng.choice(keys), rng.choice(keys)[:2], prefix + random_text(rng, 2)])
+        after = rng.choice(["", rng.choice(keys), rng.choice(keys)[:2],
+                            prefix + random_text(rng, 2)])
         questions.append((prefix, rng.choice(["", "/", "/", random_text(rng, 2)]), after,
                           rng.choice([2, 11, 1000])))
     for number, question in enumerate(questions):

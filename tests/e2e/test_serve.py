@@ -108,19 +108,22 @@ def test_the_default_address_needs_no_settings(serve, data):
 
 def test_it_runs_an_s3_gateway(serve, data):
     one = serve(*ANY_PORT, "--servers", "1", "--s3", "127.0.0.1:0", data)
-    addr, command = re.search(r"S3 endpoint: http://(\S+) \(get a key with: gfsctl (.*)\)", one.text).groups()
+    pattern = r"S3 endpoint: http://(\S+) \(get a key with: gfsctl (.*)\)"
+    addr, command = re.search(pattern, one.text).groups()
     subprocess.run([GFSCTL, *command.split()], check=True, stdout=subprocess.DEVNULL)
 
     def answers():
+        connection = http.client.HTTPConnection(addr, timeout=30 * SLOW)
         try:
-            with contextlib.closing(http.client.HTTPConnection(addr, timeout=30 * SLOW)) as connection:
+            with contextlib.closing(connection):
                 connection.request("GET", "/")
                 return b"AccessDenied" in connection.getresponse().read()
         except OSError:
             return False
 
     assert answers()
-    assert "s3 did not start" in refused(*ANY_PORT, "--servers", "1", "--s3", addr, data.parent / "other")
+    assert "s3 did not start" in refused(*ANY_PORT, "--servers", "1", "--s3", addr,
+                                         data.parent / "other")
     assert "--s3: invalid address" in refused("--s3", "a b", data)
     first = pids(data)["s3"]
     os.kill(first, signal.SIGKILL)
