@@ -8,6 +8,7 @@ import pytest
 from daemon import BIN
 from hosts import HostGroup, Switch
 from masters import in_use
+from patient import valid_for
 from waiting import TimedOut, wait_until
 
 pytestmark = [pytest.mark.root, pytest.mark.timing]
@@ -15,6 +16,7 @@ pytestmark = [pytest.mark.root, pytest.mark.timing]
 LOG_ENTRIES = 16
 FILES = 100000  # their metadata takes seconds to copy
 AWAY_MS = 14000  # longer than one request for a part waits
+KEPT_S = 60  # how long the leader keeps a copy that nobody asks for
 
 
 @pytest.fixture
@@ -57,19 +59,27 @@ def test_the_state_is_copied_on_where_the_connection_broke(group):
     group.wait_whole()
     away = group.follower()
     away.kill()
-    subprocess.run(group.client.wrap([os.path.join(BIN, "gfs-bench"), "meta", "--files", str(FILES),
-                                      "--master", group.master.addr]), check=True,
-                   stdout=subprocess.DEVNULL)
+    with subprocess.Popen(group.client.wrap([os.path.join(BIN, "gfs-bench"), "meta", "--files", str(FILES),
+                                             "--master", group.master.addr]),
+                          stdout=subprocess.DEVNULL) as bench:
+        try:
+            wait_until(lambda: bench.poll() is not None or group.json("df")["files"] >= FILES,
+                       "the files are made", 60)
+            assert not bench.poll()
+        finally:
+            bench.kill()  # it would go on to stat them a million times
     away.start()
     wait_until(lambda: "event=state_copying" in away.log(100), "it copies the state", 30)
     wait_until(lambda: copied_bytes(away) > 1 << 20, "the first of it")
-    group.host_of(away).stand_still()
-    wait_until(lambda: age_ms(group, away) > AWAY_MS, "nobody has heard of it for long", 40)
-    if "event=state_copied" in away.log(100):
-        raise TimedOut("the link was not cut before the copy ended")
-    group.host_of(away).heal()
-    wait_until(lambda: "event=state_taken" in away.log(100), "it has the state", 40)
-    with group.planned_elections(1):
-        assert away.log(1000).count("event=state_copying") == 1
-        assert "event=state_not_copied" not in away.log(1000)
+    before = len(away.log(1000))  # a first attempt may have found the leader too busy
+    with valid_for(KEPT_S), group.planned_elections(1):
+        group.host_of(away).stand_still()
+        wait_until(lambda: age_ms(group, away) > AWAY_MS, "nobody has heard of it for long", 40)
+        if "event=state_copied" in away.log(100):
+            raise TimedOut("the link was not cut before the copy ended")
+        group.host_of(away).heal()
+        wait_until(lambda: "event=state_taken" in away.log(100), "it has the state", 40)
+        since_cut = away.log(1000)[before:].partition("event=state_taken")[0]
+        assert "event=state_copying" not in since_cut
+        assert "event=state_not_copied" not in since_cut
     group.wait_whole()
