@@ -1,10 +1,13 @@
 """A cluster under test: one master, some chunkservers, gfsctl; all in a folder of its own."""
 
+import contextlib
+import functools
 import itertools
 import json
 import os
 import random
 import subprocess
+import threading
 
 from daemon import BIN, Daemon
 from waiting import SLOW, TimedOut, wait_until
@@ -32,8 +35,23 @@ def ctl_program(args):
     return os.path.join(PLAIN_BIN if is_plain else BIN, "gfsctl")
 
 
+@functools.lru_cache(maxsize=4)
 def random_bytes(size, seed=1):
     return random.Random(seed).randbytes(size)
+
+
+def run_fed(argv, data, **options):
+    """subprocess.run with input=data, which by itself would write 4 KiB at a time."""
+    if data is None or len(data) <= BLOCK:
+        return subprocess.run(argv, input=data, **options)
+    source, sink = os.pipe()
+
+    def feed():
+        with contextlib.suppress(BrokenPipeError), open(sink, "wb") as pipe:
+            pipe.write(data)
+    threading.Thread(target=feed, daemon=True).start()
+    with open(source, "rb") as pipe:
+        return subprocess.run(argv, stdin=pipe, **options)
 
 
 class Result:
@@ -95,8 +113,8 @@ class Cluster:
 
     def ctl(self, *args, stdin=b"", timeout_s=CTL_TIMEOUT_S, cwd=None):
         """Runs gfsctl to its end, whatever that is."""
-        done = subprocess.run(self.ctl_argv(*args), input=stdin, capture_output=True, cwd=cwd,
-                              timeout=timeout_s * SLOW)
+        done = run_fed(self.ctl_argv(*args), stdin, capture_output=True, cwd=cwd,
+                       timeout=timeout_s * SLOW)
         return Result(args, done.returncode, done.stdout, done.stderr)
 
     def ok(self, *args, **options):

@@ -2,6 +2,7 @@
 
 import array
 import contextlib
+import glob
 import io
 import multiprocessing
 import os
@@ -408,12 +409,13 @@ def test_a_library_that_is_missing_or_does_not_fit(folder):
 
 def test_pip_installs_it_without_a_network(folder, cluster):
     venv = os.path.join(folder, "venv")
-    subprocess.run([sys.executable, "-m", "venv", venv], check=True)
+    subprocess.run([sys.executable, "-m", "venv", "--without-pip", venv], check=True)
+    pip = max(glob.glob("/usr/share/python-wheels/pip-*.whl")) + "/pip"  # what venv would install
     env = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
     env |= {"PIP_INDEX_URL": "http://127.0.0.1:1/", "PIP_DISABLE_PIP_VERSION_CHECK": "1"}
     env.pop("GFS_LIBRARY", None)
     library = os.path.join(BUILD, "lib", "libgfs.so")  # tools/fresh_install.sh lets pip compile it
-    subprocess.run([f"{venv}/bin/pip", "install", "-q", f"--config-settings=library={library}",
+    subprocess.run([f"{venv}/bin/python", pip, "install", "-q", f"--config-settings=library={library}",
                     os.path.join(ROOT, "python")], check=True, env=env)
     out = subprocess.run([f"{venv}/bin/python", "-c", "import gfs; print(gfs._library.lib._name); "
                           f"print(gfs.connect('{cluster.master.addr}').listdir())"],

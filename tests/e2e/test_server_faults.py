@@ -14,6 +14,8 @@ from waiting import SLOW, wait_until
 pytestmark = pytest.mark.timing
 
 FINISH_S = 60
+# The servers are alike, and a sanitizer's time grows with every byte.
+VICTIMS = [1] if os.environ.get("SANITIZE") else [0, 1, 2]
 
 
 def begin_put(cluster, data, fed, path="/f", *options):
@@ -52,7 +54,7 @@ def finish_get(get, head):
     return data
 
 
-@pytest.mark.parametrize("victim", [0, 1, 2])
+@pytest.mark.parametrize("victim", VICTIMS)
 @pytest.mark.parametrize("servers", [3, 4])
 def test_a_chunkserver_killed_in_the_middle_of_put(make_cluster, servers, victim):
     cluster = make_cluster(servers=servers)
@@ -156,7 +158,7 @@ def test_a_chunkserver_cut_out_by_mistake_is_back_at_once_with_few_copies(make_c
     assert cluster.get_bytes("/f") == data
 
 
-@pytest.mark.parametrize("victim", [0, 1, 2])
+@pytest.mark.parametrize("victim", VICTIMS)
 def test_a_chunkserver_killed_in_the_middle_of_get(cluster, victim):
     data = random_bytes(48 * MIB + 3)
     cluster.put_bytes(data, "/f", "--chunk-size", "1M")

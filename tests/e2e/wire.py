@@ -1,5 +1,6 @@
 """Frames made by hand, for peers that mean harm. The layout is in common/rpc/frame.h."""
 
+import ctypes
 import hmac
 import socket
 import ssl
@@ -19,26 +20,15 @@ TOKEN_READ, TOKEN_WRITE, TOKEN_ORDER = 1, 2, 3
 HOLDER_USER, HOLDER_CHUNKSERVER = 0, 2
 PEER_ID = bytes(range(16))
 
+ISAL = ctypes.CDLL("libisal.so.2")
+ISAL.crc32_iscsi.argtypes = ctypes.c_char_p, ctypes.c_int, ctypes.c_uint
+ISAL.crc32_iscsi.restype = ctypes.c_uint
+
 credentials = {}  # by role, for peers whose test gives none; conftest.py fills it
 
 
-def make_crc_table():
-    table = []
-    for value in range(256):
-        for _ in range(8):
-            value = (value >> 1) ^ (0x82F63B78 if value & 1 else 0)
-        table.append(value)
-    return table
-
-
-CRC_TABLE = make_crc_table()
-
-
 def crc32c(data):
-    crc = 0xFFFFFFFF
-    for byte in data:
-        crc = (crc >> 8) ^ CRC_TABLE[(crc ^ byte) & 0xFF]
-    return crc ^ 0xFFFFFFFF
+    return ISAL.crc32_iscsi(bytes(data), len(data), 0xFFFFFFFF) ^ 0xFFFFFFFF
 
 
 def varint(value):

@@ -241,7 +241,8 @@ static RIG_UNUSED void rig_expect(struct rig *rig, uint64_t handle, uint32_t off
     uint8_t *buf = malloc(length + 1);
     assert_non_null(buf);
     assert_int_equal(rig_read(rig, handle, offset, length, buf), GFS_OK);
-    for (uint32_t i = 0; i < length; i++) {
+    bool is_same = want != NULL && memcmp(buf, want, length) == 0;
+    for (uint32_t i = 0; !is_same && i < length; i++) {
         if (buf[i] != (want != NULL ? want[i] : 0))
             fail_msg("handle %llu: byte %u is wrong", (unsigned long long)handle, offset + i);
     }

@@ -36,7 +36,7 @@ static size_t chunks_count_good(struct rig *rig)
     for (uint64_t c = 0; c < CHUNKS; c++) {
         enum gfs_err err = rig_read(rig, c + 1, 0, CHUNK_BYTES, buf);
         if (err == GFS_OK) {
-            assert_memory_equal(buf, data[c], CHUNK_BYTES);
+            assert_int_equal(memcmp(buf, data[c], CHUNK_BYTES), 0);
             good++;
             continue;
         }
@@ -191,7 +191,7 @@ static void a_flipped_bit_in_the_index_costs_nothing(void **state)
         for (uint64_t c = 0; c < CHUNKS; c++) {
             enum gfs_err err = rig_read(&image, c + 1, 0, CHUNK_BYTES, buf);
             if (err == GFS_OK)
-                assert_memory_equal(buf, data[c], CHUNK_BYTES);
+                assert_int_equal(memcmp(buf, data[c], CHUNK_BYTES), 0);
             else
                 assert_int_equal(err, GFS_ERR_IO);
             assert_false(rig_is_corrupt(&image, c + 1));
