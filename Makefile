@@ -103,6 +103,8 @@ LIBGFS_PKGS     := libevent_core libssl libcrypto libprotobuf-c libisal
 LIBGFS_COMMON_O := $(filter $(addprefix $(BUILD)/obj/common/,auth/% base/% locks/% loop/% masters/% rpc/% \
                    pack/% process/uuid.o),$(COMMON_O))
 LIBGFS_COMMON_A := $(BUILD)/lib/libgfs-common.a
+# More flags for the library alone. CI builds with -g1, which is quicker, and abi-check needs types.
+$(CLIENT_O) $(LIBGFS_COMMON_O): CFLAGS += $(LIBGFS_OPT)
 
 BIN   := $(BUILD)/bin
 PROGS := $(BIN)/gfs-master $(BIN)/gfs-chunkserver $(BIN)/gfsctl $(BIN)/gfs-mount $(BIN)/gfs-s3 $(BIN)/gfs-bench

@@ -22,24 +22,30 @@ import signal
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 import xml.etree.ElementTree as ElementTree
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import FIRST_COMPLETED, ThreadPoolExecutor, wait
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 BUILD = os.path.join(ROOT, os.environ.get("BUILD", "build"))
 SANITIZE = os.environ.get("SANITIZE", "")
 PROGRAM_TIMEOUT_S = 600 if SANITIZE else 240
 E2E_TIMEOUT_S = 1200 if SANITIZE else 600
-# Tests wait longer than they compute, except under a sanitizer. All suites share the workers.
-WORKERS = (3 if SANITIZE else 4) * (os.cpu_count() or 2)
+# Tests wait longer than they compute. All suites share the workers; beyond WORKERS, a test starts
+# only after the processors were idle for IDLE_SHARE of IDLE_LOOK_S.
+WORKERS = 3 * (os.cpu_count() or 2)
+WORKERS_MAX = 2 * WORKERS
+IDLE_SHARE = 0.2
+IDLE_LOOK_S = 0.5
 # Files whose tests take long go first and in parts, so that none runs alone at the end.
 E2E_LONG = {"server_faults": 4, "integrity": 2, "rolling_upgrade": 3, "partitions": 2, "corruption": 2, "hostile": 1,
             "full_links": 1, "drill": 1, "repair": 1, "interrupt": 1, "tail": 1, "records": 1,
             "snapshot": 1, "namespace": 1, "credentials_change": 2, "masters_change": 2, "stolen_server": 1,
             "rollback": 1, "mapreduce": 2, "encryption": 1, "trees": 1, "rebuild": 1, "examples": 1,
             "masters_cut": 1, "rights": 1, "python": 1, "strangers": 1, "security": 1, "libgfs": 1,
-            "servers": 1, "mount_faults": 1}
+            "servers": 1, "mount_faults": 1, "disk_hangs": 1, "masters_anew": 1, "options": 1,
+            "install": 1}
 UNIT_LONG = ("test_store_compact", "test_store_faults", "test_store_full", "test_store_tail",
              "test_rpc_silence", "test_raft_node", "test_master_loop", "test_master_loop_walks",
              "test_master_loop_chunks", "test_raft_sim", "test_rpc_secure", "test_store_convert",
@@ -64,6 +70,7 @@ class Tally:
         self.passed = 0
         self.failed = 0
         self.skipped = 0
+        self.cpu_s = 0.0
         self.failures = []
         self.timed_out = []  # (failures, a function that runs them again)
         self.rerun = []  # passed when rerun
@@ -76,6 +83,7 @@ class Tally:
         self.passed += other.passed
         self.failed += other.failed
         self.skipped += other.skipped
+        self.cpu_s += other.cpu_s
         self.failures += other.failures
         self.timed_out += other.timed_out
         self.rerun += other.rerun
@@ -105,15 +113,20 @@ def command(argv):
     return ["setarch", "-R"] + argv if "thread" in SANITIZE else argv
 
 
-def run_program(argv, env):
-    """Returns (exit code or None for a hang, output)."""
-    try:
-        done = subprocess.run(command(argv), env=env, cwd=ROOT, stdin=subprocess.DEVNULL,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                              timeout=PROGRAM_TIMEOUT_S)
-        return done.returncode, done.stdout.decode(errors="replace")
-    except subprocess.TimeoutExpired as late:
-        return None, (late.stdout or b"").decode(errors="replace")
+def run_program(argv, env, timeout_s=PROGRAM_TIMEOUT_S, stop=signal.SIGKILL):
+    """Returns (exit code or None for a hang, output, CPU seconds with those of its children)."""
+    with tempfile.TemporaryFile() as output:
+        proc = subprocess.Popen(command(argv), env=env, cwd=ROOT, stdin=subprocess.DEVNULL,
+                                stdout=output, stderr=subprocess.STDOUT)
+        late = threading.Event()
+        timer = threading.Timer(timeout_s, lambda: (late.set(), os.kill(proc.pid, stop)))
+        timer.start()
+        _, status, usage = os.wait4(proc.pid, 0)
+        timer.cancel()
+        proc.returncode = os.waitstatus_to_exitcode(status)
+        output.seek(0)
+        return (None if late.is_set() else proc.returncode, output.read().decode(errors="replace"),
+                usage.ru_utime + usage.ru_stime)
 
 
 def run_unit_program(program):
@@ -125,7 +138,7 @@ def run_unit_program(program):
     began = time.monotonic()
     with tempfile.TemporaryDirectory(prefix="gfs-unit-", dir=temporary_dir(bool(SANITIZE))) as tmp:
         env = dict(environment(), CMOCKA_MESSAGE_OUTPUT="TAP", TMPDIR=tmp)
-        code, out = run_program([program], env)
+        code, out, tally.cpu_s = run_program([program], env)
     for line in out.splitlines():
         match = re.match(r"(not ok|ok) \d+(?: - )?(.*)", line)
         if not match:
@@ -138,7 +151,8 @@ def run_unit_program(program):
         else:
             tally.fail(f"{name}: {match[2].strip()}")
     if time.monotonic() - began > UNIT_NAMED_S:
-        print(f"-- {name}: {tally.passed} passed, {time.monotonic() - began:.0f} s", flush=True)
+        print(f"-- {name}: {tally.passed} passed, {time.monotonic() - began:.0f} s, "
+              f"{tally.cpu_s:.1f} CPU s", flush=True)
     how = "hung" if code is None else f"exit code {code}"
     if code != 0 and not tally.failed:
         tally.fail(f"{name}: {how}")
@@ -183,7 +197,7 @@ def replay_program(program):
     name = os.path.basename(program)
     corpus = os.path.join(ROOT, "tests", "fuzz", "corpus", name.removeprefix("fuzz_"))
     files = sorted(glob.glob(os.path.join(corpus, "*")))
-    code, out = run_program([program] + files, environment())
+    code, out, tally.cpu_s = run_program([program] + files, environment())
     if code == 0 and files:
         tally.passed += 1
     else:
@@ -227,25 +241,20 @@ def run_e2e_file(path, part, extra):
     argv = ["/usr/bin/python3", "-B", "-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider",
             f"--junit-xml={report}", "--durations=3", "--part", part, path] + extra
     env = dict(environment(), TMPDIR=temporary_dir("address" not in SANITIZE))
-    with subprocess.Popen(command(argv), env=env, cwd=ROOT, stdin=subprocess.DEVNULL,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as proc:
-        try:
-            out = proc.communicate(timeout=E2E_TIMEOUT_S)[0].decode(errors="replace")
-        except subprocess.TimeoutExpired:
-            # SIGINT lets it end the daemons it started.
-            proc.send_signal(signal.SIGINT)
-            out = proc.communicate()[0].decode(errors="replace")
-            tally.fail(f"{name}: not done after {E2E_TIMEOUT_S} s")
+    # SIGINT lets it end the daemons it started.
+    code, out, tally.cpu_s = run_program(argv, env, E2E_TIMEOUT_S, signal.SIGINT)
+    if code is None:
+        tally.fail(f"{name}: not done after {E2E_TIMEOUT_S} s")
     if os.path.exists(report):
         read_report(report, path.partition("::")[0], extra, out, tally)
-    elif proc.returncode != PYTEST_NO_TESTS:
-        tally.fail(f"{name}: pytest ended with {proc.returncode} and no report")
+    elif code != PYTEST_NO_TESTS:
+        tally.fail(f"{name}: pytest ended with {code} and no report")
     left_out = re.search(r"(\d+) deselected", out)
     if left_out:
         tally.skipped += int(left_out[1])
         print(f"skipped {name}: {left_out[1]} tests that need root (mounts): run them as root")
     print(f"-- {name}: {tally.passed} passed, {tally.failed} failed, "
-          f"{time.monotonic() - began:.0f} s", flush=True)
+          f"{time.monotonic() - began:.0f} s, {tally.cpu_s:.1f} CPU s", flush=True)
     if tally.failed:
         print(out, flush=True)
     return tally
@@ -269,8 +278,8 @@ def suite_e2e(args):
 
 def run_seeds(name, first, count, *more):
     tally = Tally()
-    code, out = run_program([os.path.join(BUILD, "tests", "sim"), "--seed", str(first), "--seeds",
-                             str(count), "--jobs", "2", *more], environment())
+    code, out, tally.cpu_s = run_program([os.path.join(BUILD, "tests", "sim"), "--seed", str(first),
+                                          "--seeds", str(count), "--jobs", "2", *more], environment())
     print(f"-- sim: {name}: {(out.splitlines() or ['no output'])[-1]}", flush=True)
     if code == 0:
         tally.passed += 1
@@ -291,6 +300,29 @@ def suite_sim(args):
 SUITES = {"unit": suite_unit, "replay": suite_replay, "sim": suite_sim, "e2e": suite_e2e}
 
 
+def cpu_ticks():
+    """(idle, all) of the machine so far."""
+    with open("/proc/stat") as stat:
+        ticks = [int(word) for word in stat.readline().split()[1:9]]
+    return ticks[3] + ticks[4], sum(ticks)
+
+
+def run_jobs(jobs):
+    """Starts the functions in order, and returns their results."""
+    started, running = [], set()
+    with ThreadPoolExecutor(max_workers=WORKERS_MAX) as pool:
+        for job in jobs:
+            while len(running) >= WORKERS:
+                before = cpu_ticks()
+                ended, running = wait(running, IDLE_LOOK_S, FIRST_COMPLETED)
+                idle, total = (now - then for now, then in zip(cpu_ticks(), before))
+                if not ended and len(running) < WORKERS_MAX and idle > IDLE_SHARE * total:
+                    break
+            started.append(pool.submit(job))
+            running.add(started[-1])
+    return [future.result() for future in started]
+
+
 def main():
     parser = argparse.ArgumentParser(description="run the tests of a build")
     parser.add_argument("--name", default="test")
@@ -309,9 +341,8 @@ def main():
     jobs = [(rank, suite, job) for suite in args.suites for rank, job in SUITES[suite](args)]
     jobs.sort(key=lambda job: job[0])
     tallies = {suite: Tally() for suite in args.suites}
-    with ThreadPoolExecutor(max_workers=WORKERS) as pool:
-        for (_, suite, _), tally in zip(jobs, pool.map(lambda job: job[2](), jobs)):
-            tallies[suite].add(tally)
+    for (_, suite, _), tally in zip(jobs, run_jobs([job for _, _, job in jobs])):
+        tallies[suite].add(tally)
 
     total = Tally()
     for suite, tally in tallies.items():
@@ -319,7 +350,7 @@ def main():
         if tally.passed + tally.failed + tally.skipped == 0:
             tally.fail(f"{suite}: ran no test")
         print(f"== {args.name}: {suite}: {tally.passed} passed, {tally.failed} failed, "
-              f"{tally.skipped} skipped", flush=True)
+              f"{tally.skipped} skipped, {tally.cpu_s:.0f} CPU s", flush=True)
         total.add(tally)
     if os.environ.get("CI") and total.skipped:
         total.failures.append(f"{total.skipped} skipped: CI skips none")
