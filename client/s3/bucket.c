@@ -12,7 +12,8 @@
 #include "operation.h"
 
 #define CACHE_SLOTS    1024U
-#define CACHE_US       1000000U
+#define CACHE_US       200000U                   /* from when the lookup was sent */
+#define OUTLAST_US     (CACHE_US + CACHE_US / 4) /* clocks run at different rates */
 #define NAME_MAX_BYTES 255U
 
 static const char *const XATTRS[] = {
@@ -68,6 +69,14 @@ void bucket_forget(struct gateway *gateway, const char *name)
     slot->expires_us = 0;
     slot->generation++;
     pthread_mutex_unlock(&gateway->buckets->lock);
+}
+
+void bucket_outlast_caches(void)
+{
+    uint64_t now_us = clock_now_us();
+    for (uint64_t end_us = now_us + OUTLAST_US; now_us < end_us; now_us = clock_now_us()) {
+        clock_sleep_us(end_us - now_us);
+    }
 }
 
 /* ---- configuration ------------------------------------------------------------------------- */
@@ -328,6 +337,17 @@ enum s3_err bucket_reload(struct request *request)
     assert(request->bucket_name != NULL);
     bucket_forget(request->gateway, request->bucket_name);
     return bucket_find(request, request->bucket_name, &request->bucket);
+}
+
+enum s3_err bucket_recheck(struct request *request, uint32_t operation_flags)
+{
+    const struct bucket *now = request->bucket;
+    enum s3_err err = bucket_find(request, request->bucket->name, &now);
+    if (err != S3_OK || now->inode != request->bucket->inode) {
+        return err != S3_OK ? err : S3_ERR_NO_SUCH_BUCKET;
+    }
+    request->bucket = now;
+    return bucket_admit(request, now, operation_flags);
 }
 
 /* ---- who may ------------------------------------------------------------------------------- */

@@ -1,7 +1,6 @@
 /*
  * bucket: a directory below the root, and its configuration. Each setting is an extended attribute
- * that only the directory's owner can change and anybody can read. Buckets are cached for a second,
- * so a change made through another gateway can take that long.
+ * that only the directory's owner can change and anybody can read. Buckets are cached for 200 ms.
  */
 #ifndef S3_BUCKET_H
 #define S3_BUCKET_H
@@ -53,6 +52,10 @@ enum s3_err bucket_find(struct request *request, const char *name,
 void bucket_forget(struct gateway *gateway, const char *name);
 /* Sets request->bucket to the present state of the bucket that the request names. */
 enum s3_err bucket_reload(struct request *request) GFS_MUST_CHECK;
+/* Finds and admits request->bucket again, for a request that may have begun long ago. */
+enum s3_err bucket_recheck(struct request *request, uint32_t operation_flags) GFS_MUST_CHECK;
+/* Sleeps until no gateway uses what it had cached before this call. */
+void bucket_outlast_caches(void);
 char *bucket_path(struct request *request, const char *name);
 
 /* ---- who may ---- */

@@ -108,7 +108,12 @@ enum s3_err bucket_config_set_access(struct request *request, enum bucket_docume
     if (err == S3_OK) {
         err = bucket_put_text(request, bucket, which, text);
     }
-    return err == S3_OK ? match_mode(request, mode_for(&bucket->access)) : err;
+    err = err == S3_OK ? match_mode(request, mode_for(&bucket->access)) : err;
+    /* Also if nothing has changed: this may repeat a request that is still waiting. */
+    if (err == S3_OK && request->operation != &operation_create_bucket) {
+        bucket_outlast_caches();
+    }
+    return err;
 }
 
 enum s3_err bucket_config_set_acl(struct request *request, uint32_t grants)
@@ -159,7 +164,11 @@ static enum s3_err put_bucket_versioning(struct request *request)
         return request_fail(request, S3_ERR_MALFORMED_XML,
                             "The Status must be Enabled or Suspended.");
     }
-    return bucket_put_text(request, request->bucket, BUCKET_VERSIONING, status);
+    err = bucket_put_text(request, request->bucket, BUCKET_VERSIONING, status);
+    if (err == S3_OK) {
+        bucket_outlast_caches();
+    }
+    return err;
 }
 
 const struct operation operation_put_bucket_versioning = {

@@ -116,6 +116,11 @@ static enum s3_err run_operation(struct dispatch *dispatch)
     if (err == S3_OK && dispatch->parser != NULL) {
         err = xml_parser_finish(dispatch->parser, &request->xml);
     }
+    /* The body may have taken long. An operation that has a `begin` sees to that itself. */
+    if (err == S3_OK && request->bucket != NULL && request->content_bytes != 0 &&
+        request->operation->begin == NULL) {
+        err = bucket_recheck(request, request->operation->flags);
+    }
     err = err == S3_OK ? request->operation->finish(request) : err;
     if (request->response.is_broken) {
         request->response.headers.count = 0;

@@ -5,6 +5,7 @@
 #include "conditions.h"
 #include "lifecycle.h"
 #include "object.h"
+#include "operation.h"
 #include "versions.h"
 
 /* From this size on, a condition is also checked before the body is asked for. */
@@ -167,10 +168,25 @@ static enum s3_err replace_current(struct object_writer *writer, const struct ob
     return versions_result(versions, err == GFS_OK ? versions_added(versions, *inout_id) : err);
 }
 
+/* Versioning or public access may have changed while the data was written. */
+static enum s3_err follow_bucket(struct object_writer *writer)
+{
+    struct request *request = writer->request;
+    enum s3_err err = bucket_recheck(request, OPERATION_PUBLIC_WRITE);
+    return err == S3_OK && request->bucket->versioning != writer->versions.bucket->versioning
+               ? versions_init(&writer->versions, request, request->bucket, writer->versions.key,
+                               true)
+               : err;
+}
+
 enum s3_err object_commit(struct object_writer *writer, struct object_meta *inout_meta)
 {
     struct request *request = writer->request;
     assert(writer->file != NULL);
+    enum s3_err refusal = follow_bucket(writer);
+    if (refusal != S3_OK) {
+        return refusal;
+    }
     if (writer->is_lent) {
         struct gfs_attr attr;
         enum gfs_err err = gfs_fstat(writer->file, &attr);

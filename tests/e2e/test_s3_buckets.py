@@ -7,7 +7,6 @@ import pytest
 
 from gateways import error_of
 from patient import patient_daemons  # noqa: F401
-from waiting import wait_until
 
 DENIED, UNSUPPORTED = (403, "AccessDenied"), (501, "NotImplemented")
 NOT_EMPTY = (409, "BucketNotEmpty")
@@ -220,9 +219,9 @@ def test_the_public_access_block(site, s3, anybody, bucket):
     s3.put_public_access_block(Bucket=bucket, PublicAccessBlockConfiguration=block)
     assert s3.get_public_access_block(Bucket=bucket)["PublicAccessBlockConfiguration"] == block
     assert error_of(anybody.list_objects, Bucket=bucket) == DENIED
+    assert other.send(None, "GET", "/" + bucket)[0] == 403
     assert error_of(s3.put_bucket_acl, Bucket=bucket, ACL="public-read-write") == DENIED
     assert error_of(s3.put_bucket_policy, Bucket=bucket, Policy=policy(bucket)) == DENIED
-    wait_until(lambda: other.send(None, "GET", "/" + bucket)[0] == 403, "the cache expires", 60)
     s3.delete_public_access_block(Bucket=bucket)
     anybody.list_objects(Bucket=bucket)
 

@@ -19,6 +19,8 @@ from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
 GATEWAY_OPTIONS = ("--domain", "s3.test,eu.s3.test")
+PATIENT = ("--client-timeout-s", "600")
+RECEIVED = "gfs_s3_received_bytes_total"
 
 
 def code_of(body):
@@ -139,6 +141,41 @@ def test_a_short_or_stalled_body_stores_nothing(site, s3, bucket):
     stalled.send(b"x")
     assert result_of(stalled) == (400, "RequestTimeout")
     assert keys_of(s3, bucket) == []
+
+
+def begin_slowly(gateway, key, method, target, body):
+    """A connection on which the request has been admitted, and lacks the last byte."""
+    received = gateway.metric(RECEIVED)
+    connection = gateway.connect()
+    connection.request(method, target, body[:-1],
+                       {**gateway.sign(key, method, target), "Content-Length": len(body)})
+    wait_until(lambda: gateway.metric(RECEIVED) == received + len(body) - 1, "it has begun", 60)
+    return connection
+
+
+def test_versioning_holds_at_once_on_other_gateways_and_for_running_uploads(site, s3, bucket):
+    other = site.add_gateway(*PATIENT)
+    slow = begin_slowly(other, site.key, "PUT", f"/{bucket}/k", b"333")
+    assert other.send(site.key, "PUT", f"/{bucket}/k", b"1")[0] == 200
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    assert other.send(site.key, "PUT", f"/{bucket}/k", b"22")[0] == 200
+    slow.send(b"3")
+    assert result_of(slow) == (200, None)
+    assert [each["Size"] for each in s3.list_object_versions(Bucket=bucket)["Versions"]] == [3, 2, 1]
+
+
+def test_a_slow_body_does_not_prolong_public_access(site, s3, bucket):
+    other = site.add_gateway(*PATIENT)
+    s3.put_object(Bucket=bucket, Key="k", Body=b"kept")
+    s3.put_bucket_acl(Bucket=bucket, ACL="public-read-write")
+    body = b"<Delete><Object><Key>k</Key></Object></Delete>"
+    slow = [begin_slowly(other, None, method, f"/{bucket}{target}", body) for method, target in (
+        ("PUT", "/k"), ("GET", "/k"), ("DELETE", "/k"), ("POST", "?delete"))]
+    s3.put_bucket_acl(Bucket=bucket, ACL="private")
+    for connection in slow:
+        connection.send(body[-1:])
+        assert result_of(connection) == (403, "AccessDenied")
+    assert s3.get_object(Bucket=bucket, Key="k")["Body"].read() == b"kept"
 
 
 def test_idle_connections_keep_nobody_out(site, s3, bucket):
