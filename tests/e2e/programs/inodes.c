@@ -145,8 +145,11 @@ static enum gfs_err put(const char *text, const struct gfs_inode_attr *over,
                                           .parents = true};
     const struct gfs_xattr xattr = {sizeof(xattr), "user.etag", text, strlen(text)};
     const struct gfs_inode_attr times = {.struct_size = sizeof(times), .mtime_ns = 7};
-    const struct gfs_publish_options options = {sizeof(options), &times, GFS_SET_MTIME,
-                                                &xattr,          1,      NULL};
+    const struct gfs_publish_options options = {.struct_size = sizeof(options),
+                                                .attr = &times,
+                                                .which = GFS_SET_MTIME,
+                                                .xattrs = &xattr,
+                                                .xattr_count = 1};
     int flags = GFS_OPEN_WRITE | GFS_OPEN_CREATE | GFS_OPEN_ATOMIC;
     OK(gfs_open_at(fs, dir, "p/q/object", flags, &new_file, &file, NULL, NULL));
     OK(gfs_write(file, text, strlen(text)));
@@ -169,6 +172,48 @@ static void publishing(void)
     CHECK(put("late", &first, NULL) == GFS_ERR_PRECONDITION);
     OK(gfs_stat_at(fs, dir, "p/q/object", &first, NULL));
     CHECK(first.inode == second.inode && first.size_bytes == 6 && first.mode == (S_IFREG | 0600));
+}
+
+/* The source is written with the least memory, and its copy is published at the third try. */
+static void copying(void)
+{
+    static char data[(2 << 20) + 1];
+    const int flags = GFS_OPEN_WRITE | GFS_OPEN_CREATE | GFS_OPEN_ATOMIC;
+    const struct gfs_new_file empty = {.struct_size = sizeof(empty),
+                                       .mode = 0600,
+                                       .no_first_chunk = true};
+    const struct gfs_call own = {.struct_size = sizeof(own), .flags = GFS_CALL_NO_SESSION};
+    struct gfs_file *from, *to;
+    ATTR(old);
+    data[sizeof(data) - 1] = 'z';
+    gfs_set_write_memory(fs, 1);
+    OK(gfs_open_at(fs, dir, "p/big", flags, NULL, &to, NULL, NULL));
+    OK(gfs_write(to, data, sizeof(data)));
+    OK(gfs_publish(to, NULL, NULL, NULL));
+    gfs_set_write_memory(fs, 0);
+
+    uint64_t shared_bytes = 0;
+    OK(gfs_open_at(fs, dir, "p/big", GFS_OPEN_READ, NULL, &from, NULL, &own));
+    OK(gfs_open_at(fs, dir, "p/q/object", flags, &empty, &to, NULL, NULL));
+    OK(gfs_share_chunks(from, to, 0, sizeof(data), &shared_bytes));
+    CHECK(shared_bytes == sizeof(data));
+    OK(gfs_close(from));
+    struct gfs_publish_options options = {.struct_size = sizeof(options),
+                                          .no_replace = true,
+                                          .keeps_file = true};
+    CHECK(gfs_publish(to, &options, NULL, NULL) == GFS_ERR_EXISTS);
+    options.no_replace = false;
+    struct gfs_call call = {.struct_size = sizeof(call), .if_inode = dir};
+    CHECK(gfs_publish(to, &options, NULL, &call) == GFS_ERR_PRECONDITION);
+    OK(gfs_stat_at(fs, dir, "p/q/object", &old, NULL));
+    call.if_inode = old.inode;
+    OK(gfs_publish(to, &options, NULL, &call));
+
+    size_t len = 0;
+    OK(gfs_open_at(fs, dir, "p/q/object", GFS_OPEN_READ, NULL, &from, NULL, &own));
+    OK(gfs_pread(from, sizeof(data) - 1, data, 2, &len));
+    CHECK(len == 1 && data[0] == 'z');
+    OK(gfs_close(from));
 }
 
 static void start_many(uint64_t parent, enum gfs_err *ret_errs)
@@ -378,6 +423,7 @@ static void scene_calls(void)
     links();
     attributes();
     publishing();
+    copying();
     listing();
     CHECK(gfs_session_id(fs) == 0);
     open_files();
