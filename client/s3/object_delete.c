@@ -61,7 +61,7 @@ static bool is_plain(const struct request *request, const struct deletion *delet
 }
 
 static enum gfs_err add_marker(struct versions *versions, struct deletion *deletion,
-                               struct version_id id)
+                               struct version_id id, bool has_removed)
 {
     enum gfs_err err = versions_add_marker(versions, id);
     if (err == GFS_OK) {
@@ -69,7 +69,7 @@ static enum gfs_err add_marker(struct versions *versions, struct deletion *delet
         return versions_added(versions, id);
     }
     /* The request fails, for a quota perhaps, so the object should come back. */
-    enum gfs_err ignored = versions_removed(versions, id);
+    enum gfs_err ignored = has_removed ? versions_removed(versions, id) : GFS_OK;
     (void)ignored;
     return err;
 }
@@ -96,7 +96,8 @@ static enum s3_err delete_current(struct versions *versions, struct deletion *de
         }
     } while (err == GFS_ERR_PRECONDITION && versions_retry(versions));
     if (err == GFS_OK && versions->archive != 0) {
-        err = add_marker(versions, deletion, versions_next_id(versions, &current, &other, 0));
+        err = add_marker(versions, deletion, versions_next_id(versions, &current, &other, 0),
+                         current.exists);
     }
     return versions_result(versions, err);
 }
@@ -183,6 +184,15 @@ enum s3_err object_delete(struct request *request, const char *key, const char *
     return delete_one(request, &deletion);
 }
 
+/* Versions are what protects a public bucket from its visitors. */
+static enum s3_err check_anonymous(const struct request *request, const struct deletion *deletion)
+{
+    return request->principal.user == NULL && deletion->version != NULL &&
+                   request->bucket->versioning != BUCKET_UNVERSIONED
+               ? S3_ERR_ACCESS_DENIED
+               : S3_OK;
+}
+
 static enum s3_err delete_object(struct request *request)
 {
     struct deletion deletion = {
@@ -192,7 +202,8 @@ static enum s3_err delete_object(struct request *request)
         .if_time = request_header(request, "x-amz-if-match-last-modified-time"),
         .if_size = request_header(request, "x-amz-if-match-size"),
     };
-    enum s3_err err = delete_one(request, &deletion);
+    enum s3_err err = check_anonymous(request, &deletion);
+    err = err == S3_OK ? delete_one(request, &deletion) : err;
     if (err != S3_OK) {
         return err;
     }
@@ -216,6 +227,7 @@ struct window {
     pthread_mutex_t lock;
     pthread_cond_t changed;
     size_t in_flight;
+    _Atomic bool is_unavailable; /* each further key would wait as long for the master */
 };
 
 static void window_wait(struct window *window, size_t most, size_t added)
@@ -228,12 +240,20 @@ static void window_wait(struct window *window, size_t most, size_t added)
     pthread_mutex_unlock(&window->lock);
 }
 
+static void note_result(struct window *window, enum s3_err err)
+{
+    if (err == S3_ERR_SERVICE_UNAVAILABLE) {
+        window->is_unavailable = true;
+    }
+}
+
 static void removed(void *arg, enum gfs_err err)
 {
     struct deletion *deletion = arg;
     struct window *window = deletion->window;
     pthread_mutex_lock(&window->lock);
     deletion->err = plain_result(err);
+    note_result(window, deletion->err);
     window->in_flight--;
     pthread_cond_signal(&window->changed);
     pthread_mutex_unlock(&window->lock);
@@ -258,14 +278,16 @@ static bool begin_removal(struct request *request, struct deletion *deletion, st
 static void delete_all(struct request *request, struct deletion *deletions, size_t count)
 {
     struct window window = {.lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
-    bool is_unavailable = false; /* each further key would wait as long for the master */
     for (struct deletion *deletion = deletions; deletion < deletions + count; deletion++) {
         deletion->err =
-            is_unavailable ? S3_ERR_SERVICE_UNAVAILABLE : request_check_key(request, deletion->key);
+            window.is_unavailable ? S3_ERR_SERVICE_UNAVAILABLE : check_anonymous(request, deletion);
+        if (deletion->err == S3_OK) {
+            deletion->err = request_check_key(request, deletion->key);
+        }
         if (deletion->err == S3_OK &&
             (!is_plain(request, deletion) || !begin_removal(request, deletion, &window))) {
             deletion->err = delete_one(request, deletion);
-            is_unavailable = deletion->err == S3_ERR_SERVICE_UNAVAILABLE;
+            note_result(&window, deletion->err);
         }
     }
     window_wait(&window, 0, 0);

@@ -118,6 +118,8 @@ static enum s3_err find_target(struct request *request, const char *key, const c
         response_header(request, "x-amz-version-id", "%s", text);
         text_http_date(marker.attr.mtime_s, text);
         response_header(request, "Last-Modified", "%s", text);
+    } else if (err == S3_ERR_NO_SUCH_KEY) {
+        response_header(request, "x-amz-delete-marker", "false");
     }
     return err;
 }

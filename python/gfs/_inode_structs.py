@@ -52,7 +52,7 @@ class NewFile(_Sized):
     """struct gfs_new_file"""
     _fields_ = [("struct_size", c_size_t), ("mode", c_uint32), ("goal", c_uint32),
                 ("chunk_size_bytes", c_uint32), ("expected_bytes", c_uint64), ("parents", c_bool),
-                ("first_chunk", c_bool)]
+                ("first_chunk", c_bool), ("no_first_chunk", c_bool)]
 
 
 class Lock(_Sized):

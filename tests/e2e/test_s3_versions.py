@@ -138,6 +138,29 @@ def test_a_delete_marker_hides_the_file_and_can_be_undone(site, s3, versioned):
     assert copied["CopySourceVersionId"] == old != copied["VersionId"]
     got = s3.get_object(**at)
     assert (got["Body"].read(), got["Metadata"], got["TagCount"]) == (b"old", {"m": "1"}, 1)
+    copy, original = (site.cluster.json("stat", f"/buckets/{versioned}/{name}")["chunks"][0]
+                      for name in ("dir/k", f".s3/versions/dir/k\x01\x01{old}"))
+    assert copy["handle"] == original["handle"]
+
+
+def test_anonymous_requests_cannot_delete_versions(site, s3, versioned):
+    at = {"Bucket": versioned, "Key": "k"}
+    old, new = (s3.put_object(Body=body, **at)["VersionId"] for body in (b"old", b"new"))
+    s3.put_bucket_acl(Bucket=versioned, ACL="public-read-write")
+    anybody = site.gateway.client(None)
+    assert error_of(anybody.delete_object, VersionId=new, **at)[0] == 403
+    done = anybody.delete_objects(Bucket=versioned,
+                                  Delete={"Objects": [{"Key": "k", "VersionId": old}]})
+    assert done["Errors"][0]["Code"] == "AccessDenied"
+    assert len(listed(s3, versioned)[0]) == 2
+
+
+def test_an_object_stays_if_its_version_cannot_be_kept(site, s3, versioned):
+    s3.put_object(Bucket=versioned, Key="limited/k", Body=b"old")
+    site.cluster.ok("policy", "set", f"/buckets/{versioned}/limited", "quota_bytes=1G")
+    for call in s3.put_object, s3.delete_object:
+        assert error_of(call, Bucket=versioned, Key="limited/k") == (409, "InvalidBucketState")
+    assert read(s3, versioned, "limited/k") == b"old"
 
 
 def test_changes_by_other_means(site, s3, versioned):
