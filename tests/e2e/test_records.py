@@ -74,6 +74,7 @@ def each_once(cluster, expected, path="/r"):
 
 def replicas_are_identical(cluster, path="/r"):
     cluster.wait_replicas_ok(path, 3)
+    cluster.ok("set", "repair_grace_s", "0")  # a round without a slow starter leaves it stale
     sums = []
     for alone in cluster.servers:
         others = [server for server in cluster.servers if server is not alone]
@@ -83,6 +84,7 @@ def replicas_are_identical(cluster, path="/r"):
         for server in others:
             server.start()
         cluster.wait_servers_up(len(cluster.servers))
+        cluster.wait_replicas_ok(path, 3)
     assert sums[0] == sums[1] == sums[2]
 
 

@@ -8,6 +8,8 @@ import pytest
 from gateways import error_of
 from patient import patient_daemons  # noqa: F401
 
+pytestmark = pytest.mark.timing
+
 DENIED, UNSUPPORTED = (403, "AccessDenied"), (501, "NotImplemented")
 NOT_EMPTY = (409, "BucketNotEmpty")
 ALL_USERS = {"Type": "Group", "URI": "http://acs.amazonaws.com/groups/global/AllUsers"}

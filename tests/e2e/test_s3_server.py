@@ -18,6 +18,8 @@ from gateways import error_of
 from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
+pytestmark = pytest.mark.timing
+
 GATEWAY_OPTIONS = ("--domain", "s3.test,eu.s3.test")
 PATIENT = ("--client-timeout-s", "600")
 RECEIVED = "gfs_s3_received_bytes_total"

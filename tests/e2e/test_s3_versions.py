@@ -8,6 +8,8 @@ import pytest
 from gateways import error_of
 from patient import patient_daemons  # noqa: F401
 
+pytestmark = pytest.mark.timing
+
 KEYS = ["a", "a\x01", "a\x01\x01b", "a-b", "a/", "a/b", "a/c/d", "z" * 1024]
 
 
