@@ -4,10 +4,14 @@ import json
 import os
 import subprocess
 
+import pytest
+
 from authority import credentials
 from daemon import BIN
 from gateways import error_of
 from patient import patient_daemons  # noqa: F401
+
+pytestmark = pytest.mark.timing
 
 DENIED = (403, "AccessDenied")
 ANN, BOB, STAFF = 1000, 1001, 1500

@@ -18,7 +18,8 @@ def post(site, bucket, fields, data=b"data", filename="name.txt", end=b"\r\n--Xy
     head = '--XyZ\r\nContent-Disposition: form-data; name="{}"{}\r\n\r\n'
     body = "".join(head.format(name, "") + value + "\r\n" for name, value in fields.items())
     body += head.format("file", f'; filename="{filename}"')
-    status, headers, text = site.gateway.send(None, "POST", f"/{bucket}", body.encode() + data + end,
+    status, headers, text = site.gateway.send(None, "POST", f"/{bucket}",
+                                              body.encode() + data + end,
                                               {"Content-Type": "multipart/form-data; boundary=XyZ"})
     text = text.decode()
     return status, headers, text.split("Code>")[1][:-2] if status >= 400 else text

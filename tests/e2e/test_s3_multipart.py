@@ -204,7 +204,8 @@ def test_checksums(site, s3, bucket, kind):
     client.meta.events.register("before-sign.s3.CreateMultipartUpload", add_kind)
     upload = Upload(site, client, bucket, ChecksumAlgorithm="CRC32")
     assert upload.put(1, A)["ChecksumCRC32"] == crc32(A)
-    assert error_of(upload.put, number=2, data=LAST, ChecksumAlgorithm="SHA1")[1] == "InvalidRequest"
+    assert error_of(upload.put, number=2, data=LAST,
+                    ChecksumAlgorithm="SHA1")[1] == "InvalidRequest"
     upload.put(2, LAST, ChecksumCRC32=crc32(LAST))
     of_parts = crc32(base64.b64decode(crc32(A)) + base64.b64decode(crc32(LAST))) + "-2"
     expected = of_parts if kind == "COMPOSITE" else crc32(A + LAST)

@@ -65,7 +65,8 @@ def test_an_object_keeps_its_bytes_headers_and_checksum(site, s3, bucket):
 def test_ranges_and_conditions_of_reads(site, s3, bucket):
     data = random_bytes(3 * MIB + 5)
     etag = s3.put_object(Bucket=bucket, Key="k", Body=data)["ETag"]
-    date = s3.head_object(Bucket=bucket, Key="k")["ResponseMetadata"]["HTTPHeaders"]["last-modified"]
+    response = s3.head_object(Bucket=bucket, Key="k")["ResponseMetadata"]
+    date = response["HTTPHeaders"]["last-modified"]
     past = "Sat, 01 Jan 2000 00:00:00 GMT"
     for headers, status, body in [
             ({}, 200, data),
@@ -129,7 +130,8 @@ def test_conditional_writes_and_deletes(site, s3, bucket):
     assert send("PUT", If_None_Match="*") == send("PUT", If_Match='"other"') == 412
     assert send("DELETE", If_Match='"other"') == send("DELETE", x_amz_if_match_size="4") == 412
     body = '<Delete><Object><Key>k</Key><ETag>"other"</ETag></Object></Delete>'
-    assert b"PreconditionFailed" in site.gateway.send(site.key, "POST", f"/{bucket}?delete", body)[2]
+    assert b"PreconditionFailed" in site.gateway.send(site.key, "POST", f"/{bucket}?delete",
+                                                      body)[2]
     assert read(s3, bucket, "k") == b"one"
     assert [send("PUT", If_Match=etag), send("PUT", If_Match=etag)] == [200, 412]
     assert send("DELETE", If_Match="*", x_amz_if_match_size="0") == 204

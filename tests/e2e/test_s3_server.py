@@ -184,7 +184,7 @@ def test_idle_connections_keep_nobody_out(site, s3, bucket):
     gateway = site.add_gateway()
     idle = [socket.create_connection(("127.0.0.1", gateway.port)) for _ in range(200)]
     try:
-        wait_until(lambda: gateway.metric("gfs_s3_connections") == len(idle), "all are accepted", 60)
+        wait_until(lambda: gateway.metric("gfs_s3_connections") == len(idle), "all accepted", 60)
         assert gateway.send(site.key, "PUT", f"/{bucket}/k", b"x")[0] == 200
         assert gateway.terminate() == 0
     finally:
