@@ -8,6 +8,7 @@
 #include "text.h"
 
 #define DIGEST_BYTES 20U
+#define PATHS_MAX    3U
 
 /* The parameters that are signed, sorted. */
 static const char *const SUBRESOURCES[] = {
@@ -90,12 +91,8 @@ static void write_amz_headers(FILE *out, const struct fields *headers)
     }
 }
 
-static void write_resource(FILE *out, const struct request *request, bool adds_slash)
+static void write_subresources(FILE *out, const struct request *request)
 {
-    if (request->is_virtual_host) {
-        fprintf(out, "/%s", request->bucket_name);
-    }
-    fprintf(out, "%s%s", request->raw_path, adds_slash ? "/" : "");
     char separator = '?';
     for (size_t i = 0; i < sizeof(SUBRESOURCES) / sizeof(SUBRESOURCES[0]); i++) {
         const char *value = request_query(request, SUBRESOURCES[i]);
@@ -113,7 +110,7 @@ static const char *header_or_empty(const struct request *request, const char *na
     return value != NULL ? value : "";
 }
 
-static enum s3_err verify_request(const struct request *request, const char *date, bool adds_slash,
+static enum s3_err verify_request(const struct request *request, const char *date, const char *path,
                                   const char *signature, const char *secret)
 {
     char *text = NULL;
@@ -125,13 +122,40 @@ static enum s3_err verify_request(const struct request *request, const char *dat
     fprintf(out, "%s\n%s\n%s\n%s\n", request->method, header_or_empty(request, "content-md5"),
             header_or_empty(request, "content-type"), date);
     write_amz_headers(out, &request->headers);
-    write_resource(out, request, adds_slash);
+    fputs(path, out);
+    write_subresources(out, request);
     bool is_written = ferror(out) == 0;
     enum s3_err err = fclose(out) == 0 && is_written && text != NULL
                           ? verify_text(text, signature, secret)
                           : S3_ERR_INTERNAL_ERROR;
     free(text);
     return err;
+}
+
+/* The path by the specification, and as boto writes it. Returns how many there are. */
+static size_t list_paths(struct request *request, const char *ret_paths[PATHS_MAX])
+{
+    const char *path =
+        request->is_virtual_host
+            ? request_printf(request, "/%s%s", request->bucket_name, request->raw_path)
+            : request->raw_path;
+    int len = (int)strlen(path);
+    size_t count = 0;
+    ret_paths[count++] = path;
+    if (request->bucket_name != NULL && request->key == NULL) {
+        if (path[len - 1] == '/') {
+            len--;
+        } else {
+            ret_paths[count++] = request_printf(request, "%s/", path);
+        }
+    }
+    /* Debian 12's botocore appends the parameter that selects the operation. */
+    if (request->raw_query[0] != '\0') {
+        ret_paths[count++] =
+            request_printf(request, "%.*s?%.*s", len, path, (int)strcspn(request->raw_query, "&"),
+                           request->raw_query);
+    }
+    return count;
 }
 
 enum s3_err sigv2_verify(struct request *request, const struct authorization *authorization,
@@ -146,15 +170,12 @@ enum s3_err sigv2_verify(struct request *request, const struct authorization *au
     const char *dates[] = {date, ""};
     size_t date_count =
         !authorization->is_in_query && request_header(request, "x-amz-date") ? 2 : 1;
-    /* For the path /bucket, boto signs /bucket/. */
-    bool lacks_slash = request->key == NULL && strchr(request->raw_path + 1, '/') == NULL &&
-                       request->raw_path[1] != '\0';
+    const char *paths[PATHS_MAX];
+    size_t count = date_count * list_paths(request, paths);
     enum s3_err err = S3_ERR_SIGNATURE_DOES_NOT_MATCH;
-    for (size_t i = 0; i < date_count && err == S3_ERR_SIGNATURE_DOES_NOT_MATCH; i++) {
-        err = verify_request(request, dates[i], false, authorization->signature, secret);
-        if (err == S3_ERR_SIGNATURE_DOES_NOT_MATCH && lacks_slash) {
-            err = verify_request(request, dates[i], true, authorization->signature, secret);
-        }
+    for (size_t i = 0; i < count && err == S3_ERR_SIGNATURE_DOES_NOT_MATCH; i++) {
+        err = verify_request(request, dates[i % date_count], paths[i / date_count],
+                             authorization->signature, secret);
     }
     return err;
 }
