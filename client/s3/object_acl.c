@@ -28,6 +28,9 @@ static enum s3_err put_object_acl(struct request *request)
     uint32_t grants = 0;
     enum s3_err err =
         object_stat(request, request->key, request_query(request, "versionId"), &object);
+    if (err == S3_OK && object->attr.uid != request->principal.caller.uid) {
+        err = bucket_check_owner(request, request->bucket);
+    }
     if (err == S3_OK) {
         err = bucket_acl_parse(request, object->attr.uid, &grants);
     }
