@@ -341,7 +341,7 @@ tests: all unit replayers
 submake = $(MAKE) --no-print-directory -j$(JOBS)
 ASAN_FLAGS = BUILD=$(BUILD)/asan SANITIZE=address,undefined OPT="-O1 -g1" WERROR=-Werror
 # Tests whose packages (pandas, dask, a browser, Prometheus, S3 clients) take a minute to install: make test-python.
-DATA_TESTS = python_data mapreduce_dask web_page machines prometheus
+DATA_TESTS = python_data mapreduce_dask web_page machines prometheus s3_clients
 # Not part of `make test`: these, and what needs the programs of the earlier releases.
 APART = $(DATA_TESTS) rolling_upgrade format_upgrade
 # Saturated links and floods of handshakes, a minute each: make test-load, a part of make test-long.
@@ -607,7 +607,7 @@ help:
 	@echo "make test-secure   the end-to-end tests with credentials everywhere; DATA_LOG=segment: on segments"
 	@echo "make test-load     the end-to-end tests with saturated links and floods of handshakes (root)"
 	@echo "make test-threads  the end-to-end tests with NET_THREADS=3 network threads in every daemon"
-	@echo "make test-python   pandas, dask and zarr on the cluster, MapReduce on workers; installs them"
+	@echo "make test-python   pandas, dask and zarr on the cluster, MapReduce on workers, S3 clients; installs them"
 	@echo "make test-python-current  the same with current releases of them: CURRENT_PYTHON=ENV/bin/python"
 	@echo "make test-upgrade  builds the earlier releases; rolling upgrades from each, under load, in every order"
 	@echo "make test-mixed    a group of masters built with libraft 0.15 and with 0.22; downloads the other one"

@@ -95,8 +95,10 @@ def test_list_buckets_in_pages(site, s3):
 
 def test_delete_removes_leftovers_but_no_data(site, s3, bucket):
     path = "/buckets/" + bucket
-    site.cluster.ok("mkdir", "-p", path + "/a/b/c", path + "/d", path + "/.s3/uploads/x/y")
-    site.cluster.put_bytes(b"", path + "/.s3/uploads/x/y/part")
+    site.cluster.ok("mkdir", "-p", path + "/a/b/c", path + "/d")
+    upload = {"Bucket": bucket, "Key": "x/y"}
+    upload["UploadId"] = s3.create_multipart_upload(**upload)["UploadId"]
+    s3.upload_part(**upload, PartNumber=1, Body=b"part")
     s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
     version = s3.put_object(Bucket=bucket, Key="z")["VersionId"]
     assert error_of(s3.delete_bucket, Bucket=bucket) == NOT_EMPTY
@@ -107,7 +109,7 @@ def test_delete_removes_leftovers_but_no_data(site, s3, bucket):
         s3.delete_object(Bucket=bucket, Key="z", VersionId=each)
     site.cluster.ok("ln", "-s", "nowhere", path + "/d/link")
     assert error_of(s3.delete_bucket, Bucket=bucket) == NOT_EMPTY
-    assert site.cluster.exists(path + "/.s3/uploads/x/y/part")
+    assert len(s3.list_parts(**upload)["Parts"]) == 1
     site.cluster.ok("rm", path + "/d/link")
     s3.delete_bucket(Bucket=bucket)
     assert not site.cluster.exists(path)

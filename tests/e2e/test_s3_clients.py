@@ -1,0 +1,110 @@
+"""Debian's S3 clients against gfs-s3, with their default settings wherever possible."""
+
+import json
+import random
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from patient import patient_daemons  # noqa: F401
+from waiting import SLOW
+
+MIB = 1 << 20
+
+
+def contents(top):
+    return {str(path.relative_to(top)): path.read_bytes()
+            for path in top.rglob("*") if path.is_file()}
+
+
+@pytest.fixture
+def tree(folder):
+    """Its large file is a multipart upload for each client."""
+    top = Path(folder) / "tree"
+    (top / "dir/deep").mkdir(parents=True)
+    for name, size in {"empty": 0, "a b+c%20&é": 10, "dir.txt": 1, "dir/deep/file": 70000,
+                       "dir/large": 9 * MIB}.items():
+        (top / name).write_bytes(random.Random(size).randbytes(size))
+    return top
+
+
+@pytest.fixture
+def run(site, folder):
+    """Runs a program of /usr/bin that knows only this gateway and its key."""
+    key = site.key
+    env = {"HOME": folder, "PATH": "/usr/bin:/bin", "LC_ALL": "C.UTF-8",
+           "AWS_EC2_METADATA_DISABLED": "true", "AWS_DEFAULT_REGION": "us-east-1",
+           "AWS_ACCESS_KEY_ID": key["access_key"], "AWS_SECRET_ACCESS_KEY": key["secret_key"]}
+
+    def run(program, *words, **more_env):
+        done = subprocess.run(["/usr/bin/" + program, *map(str, words)], env={**env, **more_env},
+                              cwd=folder, stdin=subprocess.DEVNULL, capture_output=True, text=True,
+                              timeout=180 * SLOW)
+        assert done.returncode == 0, done.stdout + done.stderr
+        return done.stdout
+
+    return run
+
+
+def test_awscli(site, run, tree):
+    def aws(*words):
+        return run("aws", "--endpoint-url", site.gateway.url, "s3", *words)
+
+    aws("mb", "s3://aws")
+    aws("sync", tree, "s3://aws/first")
+    assert site.cluster.get_bytes("/buckets/aws/first/dir/large") == contents(tree)["dir/large"]
+    aws("mv", "--recursive", "s3://aws/first", "s3://aws/second")
+    aws("sync", "s3://aws/second", "back")
+    assert contents(tree.parent / "back") == contents(tree)
+    aws("rb", "--force", "s3://aws")
+    assert not site.cluster.exists("/buckets/aws")
+
+
+def test_s3cmd(site, run, tree):
+    (tree.parent / ".s3cfg").write_text(
+        f"[default]\nhost_base = {site.gateway.addr}\nhost_bucket = {site.gateway.addr}\n"
+        f"access_key = {site.key['access_key']}\nsecret_key = {site.key['secret_key']}\n"
+        "use_https = False\nmultipart_chunk_size_mb = 5\n")
+    run("s3cmd", "mb", "s3://s3cmd")
+    run("s3cmd", "sync", f"{tree}/", "s3://s3cmd/")
+    assert "upload" not in run("s3cmd", "sync", f"{tree}/", "s3://s3cmd/")
+    run("s3cmd", "setacl", "--acl-public", "s3://s3cmd")
+    assert site.gateway.send(None, "GET", "/s3cmd/empty")[0] == 200
+    assert "*anon*: READ" in run("s3cmd", "info", "s3://s3cmd", "s3://s3cmd/empty")
+    run("s3cmd", "sync", "s3://s3cmd/", "back/")
+    assert contents(tree.parent / "back") == contents(tree)
+    run("s3cmd", "rb", "--recursive", "s3://s3cmd")
+    assert not site.cluster.exists("/buckets/s3cmd")
+
+
+def test_rclone(site, run, tree):
+    (tree.parent / "rclone.conf").write_text(
+        f"[gfs]\ntype = s3\nprovider = Other\nendpoint = {site.gateway.url}\n"
+        f"access_key_id = {site.key['access_key']}\nsecret_access_key = {site.key['secret_key']}\n"
+        "upload_cutoff = 5M\n")
+
+    def rclone(*words):
+        return run("rclone", "--config", "rclone.conf", *words)
+
+    rclone("sync", tree, "gfs:rclone")
+    (tree / "dir/deep/file").rename(tree / "moved")
+    (tree / "empty").write_text("no longer")
+    rclone("sync", "--track-renames", tree, "gfs:rclone")
+    rclone("check", tree, "gfs:rclone")
+    rclone("check", "--download", tree, "gfs:rclone")
+    assert {each["Path"] for each in json.loads(rclone("lsjson", "gfs:rclone/dir"))} == {"large"}
+    rclone("purge", "gfs:rclone")
+    assert not site.cluster.exists("/buckets/rclone")
+
+
+def test_restic(site, run, tree):
+    def restic(*words):
+        return run("restic", "--no-cache", "--repo", f"s3:{site.gateway.url}/restic", *words,
+                   RESTIC_PASSWORD="test")
+
+    restic("init")
+    restic("backup", "tree")
+    assert "no errors were found" in restic("check", "--read-data")
+    restic("restore", "latest", "--target", "back")
+    assert contents(tree.parent / "back/tree") == contents(tree)
