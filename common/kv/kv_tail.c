@@ -22,6 +22,8 @@ struct pass {
     bool cuts;
     bool keeps_copy; /* of what it cuts off */
     bool found_torn;
+    char torn_name[NAME_BYTES]; /* an earlier log that has lost more than a marker; empty: none */
+    size_t torn_at;
     char *text;
     size_t text_bytes;
 };
@@ -160,60 +162,55 @@ static enum gfs_err check_manifest(struct pass *pass, const char *name, uint64_t
     return err;
 }
 
+typedef enum gfs_err log_fn(struct pass *pass, const char *name, const struct file *file);
+
 /* An unsynced marker can be torn although a later write has reached the disk: the one write that
  * was under way, or those of a newer log. */
-static enum gfs_err check_logs(struct pass *pass, uint64_t number)
+static enum gfs_err check_log(struct pass *pass, const char *name, const struct file *file)
 {
-    char torn_name[NAME_BYTES] = ""; /* an earlier log that has lost more than a marker */
-    size_t torn_at = 0;
-    enum gfs_err err;
-    while ((err = find_log(pass, number, &number)) == GFS_OK && number != NO_LOG) {
+    const struct kv_log *log = &file->log;
+    if (pass->torn_name[0] != '\0' && log->valid_bytes > 0) {
+        return damaged(pass, pass->torn_name, pass->torn_at);
+    }
+    if (log->later_records > (log->bad_is_marker ? 1 : 0)) {
+        return damaged(pass, name, log->valid_bytes);
+    }
+    if (log->valid_bytes == file->len_bytes) {
+        return GFS_OK;
+    }
+    if (!log->bad_is_marker || log->later_records > 0) {
+        snprintf(pass->torn_name, sizeof(pass->torn_name), "%s", name);
+        pass->torn_at = log->valid_bytes;
+    }
+    return drop_tail(pass, file);
+}
+
+static enum gfs_err cut_provisional(struct pass *pass, const char *name, const struct file *file)
+{
+    size_t offset = kv_log_first_provisional(file->data, file->len_bytes);
+    return offset < file->len_bytes ? cut_at(pass, file, offset) : GFS_OK;
+}
+
+/* In order, from the log `number` on, until one fails. */
+static enum gfs_err visit_logs(struct pass *pass, uint64_t number, log_fn *visit)
+{
+    enum gfs_err err = GFS_OK;
+    pass->torn_name[0] = '\0';
+    while (err == GFS_OK && (err = find_log(pass, number, &number)) == GFS_OK && number != NO_LOG) {
         char name[NAME_BYTES];
         struct file file;
         snprintf(name, sizeof(name), "%06" PRIu64 ".log", number++);
         err = load(pass, name, &file);
-        const struct kv_log *log = &file.log;
-        if (err == GFS_OK && torn_name[0] != '\0' && log->valid_bytes > 0) {
-            err = damaged(pass, torn_name, torn_at);
-        } else if (err == GFS_OK && log->later_records > (log->bad_is_marker ? 1 : 0)) {
-            err = damaged(pass, name, log->valid_bytes);
-        } else if (err == GFS_OK && log->valid_bytes < file.len_bytes) {
-            if (!log->bad_is_marker || log->later_records > 0) {
-                memcpy(torn_name, name, sizeof(name));
-                torn_at = log->valid_bytes;
-            }
-            err = drop_tail(pass, &file);
+        if (err == GFS_OK) {
+            err = visit(pass, name, &file);
         }
         free(file.data);
-        if (err != GFS_OK) {
-            break;
-        }
     }
     return err;
 }
 
-static enum gfs_err cut_provisional(struct pass *pass, uint64_t number)
-{
-    enum gfs_err err;
-    while ((err = find_log(pass, number, &number)) == GFS_OK && number != NO_LOG) {
-        char name[NAME_BYTES];
-        struct file file;
-        snprintf(name, sizeof(name), "%06" PRIu64 ".log", number++);
-        err = load(pass, name, &file);
-        size_t offset = err == GFS_OK ? kv_log_first_provisional(file.data, file.len_bytes) : 0;
-        if (err == GFS_OK && offset < file.len_bytes) {
-            err = cut_at(pass, &file, offset);
-        }
-        free(file.data);
-        if (err != GFS_OK) {
-            break;
-        }
-    }
-    return err;
-}
-
-/* Checks the manifest, then has each_log go through the logs from the first one that it needs. */
-static enum gfs_err run(struct pass *pass, enum gfs_err (*each_log)(struct pass *, uint64_t))
+/* Checks the manifest, then visits the logs from the first one that it needs. */
+static enum gfs_err run(struct pass *pass, log_fn *visit)
 {
     struct file current;
     uint64_t first_log = 0;
@@ -228,17 +225,17 @@ static enum gfs_err run(struct pass *pass, enum gfs_err (*each_log)(struct pass 
     if (err == GFS_ERR_NOT_FOUND) {
         return GFS_OK; /* kv_open judges what is missing */
     }
-    return err == GFS_OK ? each_log(pass, first_log) : err;
+    return err == GFS_OK ? visit_logs(pass, first_log, visit) : err;
 }
 
 enum gfs_err kv_check_tail(const char *path, char *ret_text, size_t text_bytes)
 {
     struct pass pass = {.dir = path, .keeps_copy = true, .text_bytes = text_bytes};
     pass.text = ret_text;
-    enum gfs_err err = run(&pass, check_logs);
+    enum gfs_err err = run(&pass, check_log);
     if (err == GFS_OK && pass.found_torn) {
         pass.cuts = true;
-        err = run(&pass, check_logs);
+        err = run(&pass, check_log);
     }
     if (err == GFS_OK) {
         ret_text[0] = '\0';

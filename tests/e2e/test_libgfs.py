@@ -95,20 +95,22 @@ def test_the_header_serves_cxx(folder):
     run(["g++", "-Wall", "-Werror", "-fsyntax-only", "-I", os.path.join(ROOT, "include"), source])
 
 
-def test_each_installation_has_its_own_paths(folder):
+def install(dest, prefix):
     env = {name: value for name, value in os.environ.items() if not name.startswith("MAKE")}
+    run(["make", "-s", "-C", ROOT, "install", f"DESTDIR={dest}", f"PREFIX={prefix}",
+         f"BUILD={os.path.relpath(BUILD, ROOT)}"] + ([f"SANITIZE={SANITIZE}"] if SANITIZE else []), env=env)
+
+
+def test_each_installation_has_its_own_paths(folder):
     for prefix in ("/first", "/second"):
-        run(["make", "-s", "-C", ROOT, "install", f"DESTDIR={folder}", f"PREFIX={prefix}",
-             f"SANITIZE={SANITIZE}", f"BUILD={os.path.relpath(BUILD, ROOT)}"], env=env)
+        install(folder, prefix)
         with open(f"{folder}{prefix}/lib/pkgconfig/gfs.pc") as file:
             assert f"libdir={prefix}/lib" in file.read()
 
 
 def test_an_installed_copy_is_complete(cluster, folder):
     dest, prefix = os.path.join(folder, "dest"), "/opt/gfs"
-    env = {name: value for name, value in os.environ.items() if not name.startswith("MAKE")}
-    run(["make", "-s", "-C", ROOT, "install", f"DESTDIR={dest}", f"PREFIX={prefix}",
-         f"BUILD={os.path.relpath(BUILD, ROOT)}"] + ([f"SANITIZE={SANITIZE}"] if SANITIZE else []), env=env)
+    install(dest, prefix)
     installed = dest + prefix
     for path in ("bin/gfs-master", "bin/gfs-chunkserver", "bin/gfsctl", "bin/gfs-bench",
                  "include/gfs/gfs.h", "include/gfs/gfs_admin.h", "lib/libgfs.a", "lib/libgfs.so", "lib/libgfs.so.0",
@@ -123,10 +125,10 @@ def test_an_installed_copy_is_complete(cluster, folder):
     if not SANITIZE:
         packages = f"{installed}/lib/python3.{sys.version_info.minor}/dist-packages"
         said = run([sys.executable, "-B", "-c", "import gfs; print(gfs._library.lib._name)"], cwd=folder,
-                   env={**env, "PYTHONPATH": packages})
+                   env={**os.environ, "PYTHONPATH": packages})
         assert said.strip() == f"{installed}/lib/libgfs.so.0"
         assert "gfs-mapreduce run" in run([f"{installed}/bin/gfs-mapreduce", "run", "--help"],
-                                          env={**env, "PYTHONPATH": "", "PYTHONDONTWRITEBYTECODE": "1"})
+                                          env={**os.environ, "PYTHONPATH": "", "PYTHONDONTWRITEBYTECODE": "1"})
     for path in ("README.md", "deploy/compose.yaml", "deploy/kubernetes/gfs.yaml"):
         assert os.path.exists(os.path.join(installed, "share/doc/gfs", path)), path
     run([sys.executable, "-B", os.path.join(ROOT, "tools", "links.py"), f"{installed}/share/doc/gfs"])
