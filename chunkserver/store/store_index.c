@@ -181,18 +181,15 @@ static enum gfs_err index_write(struct store_index *index, struct kv_batch *batc
     return err;
 }
 
-static enum gfs_err mark_get(struct store_index *index, const char *key, uint64_t *ret_seq)
+static enum gfs_err mark_get(struct store_index *index, const char *key, uint64_t *inout_seq)
 {
     struct kv_value value;
     enum gfs_err err = index_get(index, key, KEY_MARK_BYTES, &value);
-    if (err == GFS_ERR_NOT_FOUND) {
-        *ret_seq = 0;
-        return GFS_OK;
+    if (err != GFS_OK) {
+        return err == GFS_ERR_NOT_FOUND ? GFS_OK : err; /* a missing mark keeps its default */
     }
-    if (err != GFS_OK)
-        return err;
     if (value.len_bytes == 8)
-        *ret_seq = store_get_u64(value.data);
+        *inout_seq = store_get_u64(value.data);
     else
         err = GFS_ERR_CORRUPT;
     kv_value_release(&value);
@@ -201,8 +198,10 @@ static enum gfs_err mark_get(struct store_index *index, const char *key, uint64_
 
 enum gfs_err store_index_marks(struct store_index *index, struct store_index_marks *ret_marks)
 {
-    struct store_index_marks marks;
+    struct store_index_marks marks = {.watermark_seq = UINT64_MAX};
     enum gfs_err err = mark_get(index, KEY_WATERMARK, &marks.watermark_seq);
+    marks.has_watermark = marks.watermark_seq != UINT64_MAX;
+    marks.watermark_seq = marks.has_watermark ? marks.watermark_seq : 0;
     if (err == GFS_OK)
         err = mark_get(index, KEY_APPLIED, &marks.applied_seq);
     if (err == GFS_OK)

@@ -53,6 +53,7 @@ struct store_index_marks {
     uint64_t settled_seq;   /* records up to it were settled when the server stopped */
     uint64_t replayed_seq; /* not 0: a replay was cut off there, and has written over what the index
                             * knew of later records */
+    bool has_watermark;    /* if only 0: a recovery has finished with this index */
 };
 enum gfs_err store_index_marks(struct store_index *index,
                                struct store_index_marks *ret_marks) GFS_MUST_CHECK;

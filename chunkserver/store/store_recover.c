@@ -349,7 +349,7 @@ static enum gfs_err recover_finish(struct store *store, struct store_replay *rep
         return err;
     store->watermark_seq = last;
     store->damage.chunks = store->recovered_count;
-    store->damage.index_rebuilt = replay->rebuild && set->count > 0;
+    store->damage.index_rebuilt = !replay->marks.has_watermark && set->count > 0;
     store_log_set_aside(&store->log);
     err = store_log_relist(&store->log);
     if (err != GFS_OK)

@@ -7,6 +7,8 @@
 #include <sys/mount.h>
 #include <sys/resource.h>
 
+#include "chunkserver/store/store_index.h"
+
 #define CHUNKS      6
 #define CHUNK_BYTES 500000u
 #define FLIPS       40
@@ -382,6 +384,22 @@ static void an_index_that_is_gone_is_made_again(void **state)
     assert_int_equal(chunks_count_good(rig), CHUNKS);
 }
 
+static void a_store_that_crashes_before_its_first_watermark_reports_no_damage(void **state)
+{
+    struct rig *rig = *state;
+    chunks_write(rig);
+    store_close(rig->store);
+    char path[512];
+    struct store_index *index;
+    snprintf(path, sizeof(path), "%s/index", rig->path);
+    assert_int_equal(store_index_open(path, true, &index), GFS_OK);
+    assert_int_equal(store_index_advance(index, 0), GFS_OK); /* as the first start leaves it */
+    store_index_close(index);
+    rig_open(rig);
+    assert_false(store_damage(rig->store).index_rebuilt);
+    assert_int_equal(chunks_count_good(rig), CHUNKS);
+}
+
 static void a_directory_of_another_format_is_refused(void **state)
 {
     struct rig *rig = *state;
@@ -508,6 +526,7 @@ int main(int argc, char **argv)
         STORE_TEST(a_flipped_bit_in_the_index_costs_nothing),
         STORE_TEST(a_database_that_does_not_open_is_set_aside),
         STORE_TEST(an_index_that_is_gone_is_made_again),
+        STORE_TEST(a_store_that_crashes_before_its_first_watermark_reports_no_damage),
         STORE_TEST(a_directory_of_another_format_is_refused),
         STORE_TEST(a_torn_end_of_the_log_is_no_loss),
         STORE_TEST(a_write_error_fails_the_store_for_good),
