@@ -38,8 +38,8 @@ struct rig_server {
     uint8_t id[GFS_UUID_BYTES];
     struct rig_chunk chunks[RIG_CHUNKS];
     int copies, raises, grants;
-    enum gfs_err copy_err; /* OK: none */
-    bool holds_raises;     /* keeps SET_VERSION waiting */
+    enum gfs_err copy_err, revoke_err; /* OK: none */
+    bool holds_raises;                 /* keeps SET_VERSION waiting */
     struct rpc_request *held[RIG_CHUNKS];
     size_t held_count;
 };
@@ -246,7 +246,11 @@ static void rig_on_request(void *arg, struct rpc_request *request)
         if (!grant->revoke && grant->chunk_size != GFS_CHUNK_SIZE_MIN_BYTES) {
             abort(); /* not the test's thread: no assert */
         }
-        rpc_reply(request, &empty.base, NULL);
+        if (grant->revoke && server->revoke_err != GFS_OK) {
+            rpc_reply_error(request, server->revoke_err, 0, NULL);
+        } else {
+            rpc_reply(request, &empty.base, NULL);
+        }
         break;
     default:
         rpc_reply(request, &empty.base, NULL);

@@ -129,6 +129,9 @@ struct service_revocation {
     uint32_t pending;            /* replies, and what the caller adds */
     void (*done)(struct op *op); /* when a reply takes `pending` to 0; never within the call */
 };
+/* True if a truncation to this length should wait: the primaries may not have reported yet. */
+bool service_revoke_awaits_reports(const struct service *service, const struct inode *inode,
+                                   uint64_t length_bytes);
 /* Call before a truncation to this length, in the same turn of the loop. Harmless if it fails. */
 void service_revoke_dropped(struct service_revocation *revocation, const struct inode *inode,
                             uint64_t length_bytes);
@@ -210,6 +213,7 @@ void service_lazy_commit(struct op *take_op, bool all_listed);
 /* True if some file, or this one, may have acknowledged records beyond its recorded length. */
 bool service_lazy_recovers_any(const struct service *service);
 bool service_lazy_recovers(const struct service *service, uint64_t inode);
+bool service_lazy_recovers_chunk(const struct service *service, uint64_t handle);
 /* A good replica of this length was reported. */
 void service_lazy_note_report(struct service *service, const struct chunk *chunk, uint16_t slot,
                               uint32_t length_bytes);

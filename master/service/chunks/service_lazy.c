@@ -187,6 +187,13 @@ bool service_lazy_recovers(const struct service *service, uint64_t inode)
     return false;
 }
 
+bool service_lazy_recovers_chunk(const struct service *service, uint64_t handle)
+{
+    const struct lazy_chunk *entry =
+        service->lazy->recovering > 0 ? find(service->lazy, handle) : NULL;
+    return entry != NULL && entry->state == LAZY_RECOVERING;
+}
+
 /* The chunk of an entry, if it is still as the appends left it. */
 static struct chunk *chunk_of(const struct service *service, const struct lazy_chunk *entry)
 {

@@ -2,6 +2,9 @@
  * Revokes the leases of chunks that a truncation drops. Their primaries would otherwise go on
  * acknowledging writes that no file has. A dropped chunk gets no new lease, so its writer is
  * refused, asks the master, and sends the write to a new chunk.
+ *
+ * If the primary cannot be told, a round raises the version of the other replicas. They then refuse
+ * its writes, and a write needs all replicas.
  */
 #include <stdlib.h>
 
@@ -15,29 +18,66 @@ struct revoke_call {
     struct loop *loop;
     struct loop_task task;
     uint64_t handle;
-    uint16_t slot;
+    uint32_t length_bytes; /* of the chunk, before it was dropped */
+    uint16_t slot;         /* SERVICE_NO_SLOT: the primary is not known */
+    bool was_told;
     bool has_timer;
     struct loop_timer timer;
+    struct op round; /* the round's waiter: an op without a request */
 };
 
-static void call_arrived(struct loop_task *task)
+static void call_end(struct revoke_call *take_call)
 {
-    struct revoke_call *call =
-        (struct revoke_call *)((char *)task - offsetof(struct revoke_call, task));
-    struct service_revocation *revocation = call->revocation;
-    if (call->has_timer) {
-        loop_timer_release(&call->timer);
+    struct service_revocation *revocation = take_call->revocation;
+    if (take_call->has_timer) {
+        loop_timer_release(&take_call->timer);
     }
-    free(call);
+    free(take_call);
     if (--revocation->pending == 0) {
         revocation->done(revocation->op);
     }
 }
 
-/* On any loop. After an error the lease expires: it is not extended. */
+/* The round of a dropped chunk fails, but only after its replicas have the new version. */
+static void round_ended(struct op *op, enum gfs_err err, const struct lease_grant *grant)
+{
+    call_end((struct revoke_call *)((char *)op - offsetof(struct revoke_call, round)));
+}
+
+/* False: the lease is left to expire. It is not extended. */
+static bool begin_round(struct service *service, struct revoke_call *call)
+{
+    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), call->handle);
+    if (chunk == NULL || service->stopping || service->saw_impossible) {
+        return false;
+    }
+    struct lease_chunk state;
+    service_lease_chunk(service, chunk, &call->slot, 1, &state);
+    if (chunk_released(chunk)) { /* it has neither field any more */
+        state.length_bytes = call->length_bytes;
+        state.cut = false;
+    }
+    call->round = (struct op){.service = service, .leased = round_ended};
+    return lease_settle(service->leases, &state, &call->round.waiter) == GFS_OK;
+}
+
+static void call_arrived(struct loop_task *task)
+{
+    struct revoke_call *call =
+        (struct revoke_call *)((char *)task - offsetof(struct revoke_call, task));
+    struct service *service = call->revocation->op->service;
+    if (!call->was_told && begin_round(service, call)) {
+        service_run_effects(service);
+    } else {
+        call_end(call);
+    }
+}
+
+/* On any loop. answer is NULL if nothing was sent. */
 static void call_done(void *arg, const struct rpc_answer *answer)
 {
     struct revoke_call *call = arg;
+    call->was_told = answer != NULL && answer->err == GFS_OK;
     call->task.fn = call_arrived;
     loop_post(call->loop, &call->task);
 }
@@ -69,13 +109,14 @@ static void call_due(struct loop_timer *timer)
     call_send((struct revoke_call *)((char *)timer - offsetof(struct revoke_call, timer)));
 }
 
-static void revoke_at(struct service_revocation *revocation, uint64_t handle, uint16_t slot,
-                      uint64_t delay_ms)
+static void revoke_at(struct service_revocation *revocation, const struct chunk *chunk,
+                      uint16_t slot, uint64_t delay_ms)
 {
     struct revoke_call *call = need_memory(sizeof(*call));
     *call = (struct revoke_call){.revocation = revocation,
                                  .loop = revocation->op->service->parts.loop,
-                                 .handle = handle,
+                                 .handle = chunk->handle,
+                                 .length_bytes = chunk->length_bytes,
                                  .slot = slot};
     revocation->pending++;
     call->has_timer = delay_ms > 0 && loop_timer_init(&call->timer, call->loop, call_due) == GFS_OK;
@@ -99,23 +140,76 @@ static uint64_t grace_ms(const struct service *service, const struct chunk *chun
     return age_ms < REVOKE_GRACE_MS ? REVOKE_GRACE_MS - age_ms : 0;
 }
 
+/* True while leases of an earlier master may be live. */
+static bool is_young(const struct service *service)
+{
+    return loop_now_ms() - service->started_ms < service->parts.options->lease_ms;
+}
+
 static void revoke_chunk(struct service_revocation *revocation, const struct chunk *chunk)
 {
     const struct service *service = revocation->op->service;
     uint32_t version = 0;
     uint16_t primary = 0;
     if (lease_holder(service->leases, chunk->handle, &version, &primary)) {
-        revoke_at(revocation, chunk->handle, primary, grace_ms(service, chunk));
+        revoke_at(revocation, chunk, primary, grace_ms(service, chunk));
+        return;
+    }
+    if (chunk->references > 1) { /* a shared chunk has no lease */
         return;
     }
     /* The lease from before a round, or from an earlier master, may be on any replica. */
-    bool is_young = loop_now_ms() - service->started_ms < service->parts.options->lease_ms;
-    if (is_young || lease_is_known(service->leases, chunk->handle)) {
+    if (is_young(service) || lease_is_known(service->leases, chunk->handle)) {
         for (uint32_t i = 0; i < chunk->location_count; i++) {
-            revoke_at(revocation, chunk->handle,
+            revoke_at(revocation, chunk,
                       chunk_location(ns_chunkmap(service->parts.ns), chunk, i).server, 0);
         }
     }
+    /* Or on a server that has not reported, or has gone down, which leaves the chunk in doubt. */
+    if (chunk->doubted || (is_young(service) && chunk->location_count < chunk->goal &&
+                           service_is_somebody_unheard(service))) {
+        revoke_at(revocation, chunk, SERVICE_NO_SLOT, 0);
+    }
+}
+
+/* The chunks that a truncation drops, as far as they are examined one by one. */
+struct dropped {
+    uint32_t first, end;
+};
+
+static struct dropped find_dropped(const struct namespace *ns, const struct inode *inode,
+                                   uint64_t length_bytes)
+{
+    struct inode_attr attr;
+    ns_attr(ns, inode, &attr);
+    uint32_t end = attr.type == INODE_FILE ? attr.chunk_count : 0;
+    uint32_t first = end;
+    while (first > 0 && end - first < REVOKE_LOOK_CHUNKS &&
+           (uint64_t)(first - 1) * attr.chunk_size_bytes >= length_bytes) {
+        first--;
+    }
+    return (struct dropped){first, end};
+}
+
+bool service_revoke_awaits_reports(const struct service *service, const struct inode *inode,
+                                   uint64_t length_bytes)
+{
+    if (!is_young(service) || !service_is_starting(service)) {
+        return false;
+    }
+    struct dropped dropped = find_dropped(service->parts.ns, inode, length_bytes);
+    for (uint32_t i = dropped.first; i < dropped.end; i++) {
+        const struct chunk *chunk = ns_chunk_at(service->parts.ns, inode, i);
+        if (chunk == NULL || chunk->references > 1) {
+            continue;
+        }
+        struct lease_chunk state;
+        service_lease_chunk(service, chunk, NULL, 0, &state);
+        if (service_awaits_replicas(service, &state, chunk->goal)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void service_revoke_dropped(struct service_revocation *revocation, const struct inode *inode,
@@ -123,22 +217,14 @@ void service_revoke_dropped(struct service_revocation *revocation, const struct 
 {
     const struct service *service = revocation->op->service;
     const struct namespace *ns = service->parts.ns;
-    struct inode_attr attr;
-    ns_attr(ns, inode, &attr);
-    if (attr.type != INODE_FILE) {
-        return;
-    }
-    uint32_t end = attr.chunk_count;
-    for (; end > 0 && (uint64_t)(end - 1) * attr.chunk_size_bytes >= length_bytes; end--) {
-        if (attr.chunk_count - end == REVOKE_LOOK_CHUNKS) {
-            break;
-        }
-        const struct chunk *chunk = ns_chunk_at(ns, inode, end - 1);
+    struct dropped dropped = find_dropped(ns, inode, length_bytes);
+    for (uint32_t i = dropped.end; i > dropped.first; i--) {
+        const struct chunk *chunk = ns_chunk_at(ns, inode, i - 1);
         if (chunk != NULL) {
             revoke_chunk(revocation, chunk);
         }
     }
-    if (attr.chunk_count - end < REVOKE_LOOK_CHUNKS) {
+    if (dropped.end - dropped.first < REVOKE_LOOK_CHUNKS) {
         return;
     }
     /* A long file: go by the leases instead. Writers of the chunks that stay ask for new ones. */
@@ -147,7 +233,7 @@ void service_revoke_dropped(struct service_revocation *revocation, const struct 
     while (lease_next_granted(service->leases, &cursor, &grant)) {
         const struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), grant.handle);
         if (chunk != NULL && ns_chunk_owner(ns, chunk) == inode) {
-            revoke_at(revocation, grant.handle, grant.members[0], 0);
+            revoke_at(revocation, chunk, grant.members[0], 0);
         }
     }
 }

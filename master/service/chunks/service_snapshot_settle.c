@@ -78,6 +78,11 @@ static bool may_be_in_doubt(const struct service_snapshot *snapshot, const struc
 
 static bool wants_settling(const struct service_snapshot *snapshot, const struct chunk *chunk)
 {
+    /* Once it is shared, its length cannot be recovered. A round while its file was in the trash
+     * has not done that. */
+    if (chunk->references == 1 && service_lazy_recovers_chunk(snapshot->service, chunk->handle)) {
+        return true;
+    }
     const struct settled_chunk *settled;
     HASH_FIND(hh, snapshot->settled, &chunk->handle, sizeof(chunk->handle), settled);
     return chunk->references <= 1 && (settled == NULL || settled->version != chunk->version) &&

@@ -126,6 +126,9 @@ static enum gfs_err check(struct op *op, struct request *request)
     const struct inode *inode = request->file.inode;
     struct service *service = op->service;
     enum gfs_err err = service_begin_write(op, request->file.inode);
+    if (err == GFS_OK && service_revoke_awaits_reports(service, inode, msg->length)) {
+        return GFS_ERR_STARTING;
+    }
     const struct chunk *chunk = find_cut(service->parts.ns, inode, msg->length);
     if (err != GFS_OK || chunk == NULL) {
         return err;
