@@ -10,6 +10,8 @@ import pytest
 from patient import patient_daemons  # noqa: F401
 from waiting import SLOW
 
+pytestmark = pytest.mark.timing
+
 MIB = 1 << 20
 
 
