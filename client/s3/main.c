@@ -12,6 +12,7 @@
 #include "expiry.h"
 #include "monitor.h"
 #include "server.h"
+#include "setup_check.h"
 
 #define TICK_MS       1000U
 #define DRAIN_TICK_MS 20U
@@ -66,9 +67,12 @@ static bool connect_cluster(struct gateway *gateway)
     };
     struct gfs_identity identity;
     const char *master = options->master[0] != '\0' ? options->master : NULL;
-    if (gfs_connect(master, &library, &gateway->fs) != GFS_OK ||
-        gfs_whoami(gateway->fs, &identity) != GFS_OK) {
-        log_plain("gfs-s3: %s", gfs_last_error());
+    enum gfs_err err = gfs_connect(master, &library, &gateway->fs);
+    if (err != GFS_OK || gfs_whoami(gateway->fs, &identity) != GFS_OK) {
+        /* The library would also suggest GFS_CREDENTIAL, which is not read here. */
+        log_plain("gfs-s3: %s", err == GFS_ERR_CREDENTIAL && options->credential[0] == '\0'
+                                    ? "the cluster needs --credential FILE, of the role gateway"
+                                    : gfs_last_error());
         return false;
     }
     gateway->has_credential = identity.is_proven;
@@ -157,7 +161,8 @@ static bool start(struct program *program)
     if (gateway->options.seccomp) {
         confine(CONFINE_NO_PROGRAMS);
     }
-    if (!plan_descriptors(&gateway->options) || !connect_cluster(gateway)) {
+    if (!plan_descriptors(&gateway->options) || !connect_cluster(gateway) ||
+        !setup_check(gateway)) {
         return false;
     }
     daemon_hold_signals();

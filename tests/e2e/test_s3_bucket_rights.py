@@ -10,6 +10,7 @@ from authority import credentials
 from daemon import BIN
 from gateways import error_of
 from patient import patient_daemons  # noqa: F401
+from waiting import SLOW
 
 pytestmark = pytest.mark.timing
 
@@ -19,6 +20,20 @@ ANN, BOB, STAFF = 1000, 1001, 1500
 
 def mode_of(cluster, path):
     return cluster.ok("stat", "--format", "%a %u", path).text.strip()
+
+
+def check_wrong_starts(site, authority):
+    for args, said in (
+            ([], "of the role gateway"),
+            (["--credential", authority.user("eve")], "--role gateway"),
+            (["--credential", os.environ["GFS_CREDENTIAL"]], "--role gateway"),
+            ([*site.args, "--root", "/buckets2"], "/buckets2 is outside /buckets"),
+            ([*site.args, "--root", "/buckets/../x"], "--root")):
+        done = subprocess.run([os.path.join(BIN, "gfs-s3"), "--master", site.cluster.master.addr,
+                               "--listen", "127.0.0.1:0", *args],
+                              capture_output=True, text=True, timeout=60 * SLOW)
+        assert done.returncode == 1 and said in done.stderr and done.stderr.count("\n") == 1, done
+    assert "event=s3_root" in site.gateway.log()
 
 
 def check_creation(site, ann, bob):
@@ -115,6 +130,8 @@ def test_permissions_of_buckets(authority, make_cluster, make_site):
         cluster.json("s3", "key", "add", name, "--uid", str(uid), "--gids", f"{uid},{STAFF}")
         for name, uid in (("ann", ANN), ("bob", BOB)))
     ann, bob, anybody = map(site.gateway.client, (site.ann, site.bob, None))
+    check_wrong_starts(site, authority)
     check_creation(site, ann, bob)
+    assert "s3_root" not in site.add_gateway().log()
     check_public(site, ann, anybody)
     check_shared(site, ann, bob, authority.user("bob", "--uid", str(BOB), "--gids", str(STAFF)))
