@@ -11,6 +11,9 @@
 
 /* A body up to this size is read before the status is sent, so a failure is still an S3 error. */
 #define SMALL_BODY_BYTES (256U << 10)
+/* Parsed XML stays in memory. Beyond the total, only short bodies are accepted. */
+#define XML_TOTAL_BYTES (32U << 20)
+#define XML_SHORT_BYTES (64U << 10)
 
 void dispatch_init(struct dispatch *dispatch, struct gateway *gateway)
 {
@@ -22,6 +25,7 @@ void dispatch_release(struct dispatch *dispatch)
 {
     request_release(&dispatch->request);
     xml_parser_free(dispatch->parser);
+    dispatch->request.gateway->xml_bytes -= dispatch->xml_bytes;
 }
 
 static enum s3_err admit(struct request *request)
@@ -35,9 +39,15 @@ static enum s3_err admit(struct request *request)
     return err == S3_OK ? bucket_admit(request, request->bucket, flags) : err;
 }
 
-static enum s3_err feed_parser(void *parser, const uint8_t *data, size_t len_bytes)
+static enum s3_err feed_parser(void *arg, const uint8_t *data, size_t len_bytes)
 {
-    return xml_parser_feed(parser, (const char *)data, len_bytes);
+    struct dispatch *dispatch = arg;
+    uint64_t total_bytes = dispatch->request.gateway->xml_bytes += len_bytes;
+    dispatch->xml_bytes += len_bytes;
+    if (total_bytes > XML_TOTAL_BYTES && dispatch->xml_bytes > XML_SHORT_BYTES) {
+        return S3_ERR_SLOW_DOWN;
+    }
+    return xml_parser_feed(dispatch->parser, (const char *)data, len_bytes);
 }
 
 /* A body that nobody takes has the same limit as XML. */
@@ -62,7 +72,7 @@ static enum s3_err set_default_sink(struct dispatch *dispatch)
     }
     dispatch->parser = xml_parser_new();
     request->sink = feed_parser;
-    request->sink_arg = dispatch->parser;
+    request->sink_arg = dispatch;
     return dispatch->parser != NULL ? S3_OK : S3_ERR_SLOW_DOWN;
 }
 

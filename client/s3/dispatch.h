@@ -10,6 +10,7 @@ struct dispatch {
     enum s3_err err;
     uint64_t began_us;
     struct xml_parser *parser;
+    uint64_t xml_bytes; /* its share of gateway.xml_bytes */
 };
 
 void dispatch_init(struct dispatch *dispatch, struct gateway *gateway);

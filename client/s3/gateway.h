@@ -34,6 +34,7 @@ struct gateway {
     struct bucket_cache *buckets;
     struct audit *audit; /* NULL: there is no audit log */
     _Atomic uint64_t next_request_id;
+    _Atomic uint64_t xml_bytes; /* of the bodies of all running requests */
     struct counters counters;
 };
 

@@ -68,6 +68,30 @@ static enum MHD_Result add_header(void *arg, enum MHD_ValueKind kind, const char
     return MHD_YES;
 }
 
+/* A proxy that found another end of the body than we do would take the rest for a request. */
+static enum s3_err read_length(struct request *request)
+{
+    const char *length = request_header(request, "content-length");
+    const char *coding = request_header(request, "transfer-encoding");
+    for (size_t i = 0; i < request->headers.count; i++) {
+        const struct field *header = &request->headers.items[i];
+        if (strcmp(header->name, "transfer-encoding") == 0 &&
+            (header->value != coding || strcasecmp(header->value, "chunked") != 0)) {
+            return request_fail(request, S3_ERR_NOT_IMPLEMENTED,
+                                "The only Transfer-Encoding is chunked.");
+        }
+        if (length != NULL && strcmp(header->name, "content-length") == 0 &&
+            (strcmp(header->value, length) != 0 ||
+             !text_parse_u64(length, &request->content_bytes))) {
+            return request_fail(request, S3_ERR_BAD_REQUEST, "Content-Length is not one number.");
+        }
+    }
+    if (coding != NULL) {
+        request->content_bytes = REQUEST_NO_LENGTH;
+    }
+    return S3_OK;
+}
+
 static void begin(struct exchange *exchange, struct MHD_Connection *conn, const char *method)
 {
     struct dispatch *dispatch = &exchange->dispatch;
@@ -76,11 +100,8 @@ static void begin(struct exchange *exchange, struct MHD_Connection *conn, const 
     request->gateway->counters.active_requests++;
     request->method = arena_copy(&request->arena, method, strlen(method));
     MHD_get_connection_values(conn, MHD_HEADER_KIND, add_header, dispatch);
-    const char *length = request_header(request, "content-length");
-    if (request_header(request, "transfer-encoding") != NULL) {
-        request->content_bytes = REQUEST_NO_LENGTH;
-    } else if (length != NULL && !text_parse_u64(length, &request->content_bytes)) {
-        dispatch->err = S3_ERR_BAD_REQUEST;
+    if (dispatch->err == S3_OK) {
+        dispatch->err = read_length(request);
     }
     exchange->is_body_pending = request->content_bytes != 0 || dispatch->err != S3_OK;
     if (dispatch->err == S3_OK) {
@@ -127,7 +148,10 @@ static enum MHD_Result respond(struct server *server, struct exchange *exchange,
         /* libmicrohttpd refuses an empty value, and the client trims a blank. */
         MHD_add_response_header(reply, header->name, header->value[0] ? header->value : " ");
     }
-    if (server->is_draining) {
+    const struct request *request = &exchange->dispatch.request;
+    bool has_two_lengths = request_header(request, "transfer-encoding") != NULL &&
+                           request_header(request, "content-length") != NULL;
+    if (server->is_draining || has_two_lengths) {
         MHD_add_response_header(reply, MHD_HTTP_HEADER_CONNECTION, "close");
     }
     server->gateway->counters.sent_bytes += response->source == NULL ? response->len_bytes : 0;

@@ -1,9 +1,11 @@
 """gfs-s3 as a server: starting, HTTPS, addressing, monitoring, and clients that misbehave."""
 
+import contextlib
 import http.client
 import json
 import os
 import re
+import select
 import signal
 import socket
 import ssl
@@ -143,6 +145,42 @@ def test_a_short_or_stalled_body_stores_nothing(site, s3, bucket):
     stalled.send(b"x")
     assert result_of(stalled) == (400, "RequestTimeout")
     assert keys_of(s3, bucket) == []
+
+
+def test_a_body_needs_one_clear_end(site, s3, bucket):
+    def put(framing, body):
+        connection = site.gateway.connect()
+        connection.putrequest("PUT", f"/{bucket}/k")
+        for header in (*site.gateway.sign(site.key, "PUT", f"/{bucket}/k").items(), *framing):
+            connection.putheader(*header)
+        connection.endheaders(body)
+        return connection
+
+    chunked, whole = ("Transfer-Encoding", "chunked"), b"1\r\nx\r\n0\r\n\r\n"
+    assert result_of(put([("Content-Length", 1), ("Content-Length", 2)], b"xy"))[0] == 400
+    assert result_of(put([chunked, ("Transfer-Encoding", "gzip")], whole))[0] == 501
+    cut = put([chunked], whole[:6])
+    cut.sock.shutdown(socket.SHUT_WR)
+    assert result_of(cut) == (400, "IncompleteBody")
+    assert keys_of(s3, bucket) == []
+    with put([chunked, ("Content-Length", 1)], whole).getresponse() as response:
+        assert response.status == 200 and response.will_close
+
+
+def test_long_xml_bodies_share_a_limit(site, bucket):
+    gateway, target = site.add_gateway(*PATIENT), f"/{bucket}?delete"
+    start = b"<Delete>" + (b"<a>" + b"x" * 8000 + b"</a>") * 500
+    end = b"<Object><Key>k</Key></Object></Delete>"
+    held = [gateway.connect() for _ in range(9)]
+    for connection in held:
+        headers = {**gateway.sign(site.key, "POST", target), "Content-Length": len(start + end)}
+        with contextlib.suppress(ConnectionError):
+            connection.request("POST", target, start, headers)
+    answered = select.select([connection.sock for connection in held], [], [], 60 * SLOW)[0]
+    assert answered[0].recv(12) == b"HTTP/1.1 503"
+    for connection in held:
+        connection.close()
+    wait_until(lambda: gateway.send(site.key, "POST", target, start + end)[0] == 200, "room", 60)
 
 
 def begin_slowly(gateway, key, method, target, body):
