@@ -88,13 +88,14 @@ def pytest_runtest_makereport(item, call):
         if getattr(item, "timed_out", False) and not report.failed:
             report.user_properties.append(("rerun", "timed out"))
     elif report.failed and call.excinfo and item.get_closest_marker("timing"):
-        item.timed_out = call.excinfo.errisinstance(TIME_OUTS)
+        item.timed_out = call.excinfo.errisinstance(TIME_OUTS) or hasattr(item, "is_late")
 
 
 @pytest.fixture(autouse=True)
-def deadline():
+def deadline(request):
     """A test that hangs fails."""
     def late(signo, frame):
+        request.node.is_late = True  # a library may wrap the exception in one of its own
         raise TimedOut(f"the test took more than {TEST_TIMEOUT_S * SLOW} s")
     old = signal.signal(signal.SIGALRM, late)
     signal.alarm(TEST_TIMEOUT_S * SLOW)

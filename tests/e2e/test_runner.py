@@ -12,6 +12,7 @@ import run_tests  # noqa: E402
 
 SAMPLES = '''
 import os
+import signal
 import pytest
 from waiting import TimedOut
 
@@ -27,6 +28,16 @@ def test_marked_and_late():
 @pytest.mark.timing
 def test_marked_and_wrong():
     fail_once("b", AssertionError())
+
+@pytest.mark.timing
+def test_wrapped():
+    try:
+        fail_once("d", KeyError())
+    except KeyError:
+        try:
+            signal.raise_signal(signal.SIGALRM)
+        except TimedOut:
+            raise ValueError() from None
 
 def test_unmarked_and_late():
     fail_once("c", TimedOut())
@@ -62,8 +73,8 @@ def test_end_to_end_tests(folder, monkeypatch):
     monkeypatch.setattr(run_tests, "SANITIZE", "")
     tally = run_tests.run_e2e_file(path, "1/1", ["-p", "conftest", "--rootdir", folder])
     run_tests.rerun_timed_out(tally)
-    assert tally.rerun == ["test_samples: test_marked_and_late"]
-    assert (tally.passed, tally.failed) == (1, 3)
+    assert tally.rerun == ["test_samples: test_marked_and_late", "test_samples: test_wrapped"]
+    assert (tally.passed, tally.failed) == (2, 3)
 
 
 def test_unit_tests(folder):
