@@ -69,7 +69,7 @@ static enum gfs_err add_marker(struct versions *versions, struct deletion *delet
         return versions_added(versions, id);
     }
     /* The request fails, for a quota perhaps, so the object should come back. */
-    enum gfs_err ignored = has_removed ? versions_removed(versions, id) : GFS_OK;
+    enum gfs_err ignored = has_removed ? versions_removed(versions, id, true) : GFS_OK;
     (void)ignored;
     return err;
 }
@@ -141,7 +141,7 @@ static enum s3_err delete_version(struct versions *versions, struct deletion *de
     } while (err == GFS_OK || (err == GFS_ERR_PRECONDITION && versions_retry(versions)));
     /* Also for a marker that was not found: an earlier try may have ended before this step. */
     if (err == GFS_OK && (was_current || version_id_is_marker(first.id))) {
-        err = versions_removed(versions, first.id);
+        err = versions_removed(versions, first.id, was_current);
     }
     if (first.exists && version_id_is_marker(first.id)) {
         version_id_format(first.id, deletion->marker);

@@ -9,8 +9,9 @@
 
 #include "compound_key.h"
 
-#define RACES_MAX    200U
-#define PAUSE_MAX_US 20000U
+#define FIND_ROUNDS_MAX 16U
+#define RACES_MAX       200U
+#define PAUSE_MAX_US    20000U
 
 struct gfs_call versions_call(const struct request *request)
 {
@@ -176,16 +177,30 @@ static enum gfs_err find_archived(const struct versions *versions, struct versio
     return err;
 }
 
+/*
+ * A version can move between the two places while they are looked at. It has not if the plain file
+ * stayed the same. Without a plain file that cannot be told, so the archive is asked twice.
+ */
 enum gfs_err versions_find(const struct versions *versions, struct version_id wanted,
                            struct version *ret_version)
 {
     enum gfs_err err = find_current(versions, wanted, ret_version);
-    if (err != GFS_OK || ret_version->exists || versions->archive == 0) {
-        return err;
+    for (uint32_t round = 0; round < FIND_ROUNDS_MAX; round++) {
+        if (err != GFS_OK || ret_version->exists || versions->archive == 0) {
+            break;
+        }
+        const struct gfs_inode_attr before = ret_version->attr;
+        err = find_archived(versions, wanted, ret_version);
+        if (err != GFS_OK || ret_version->exists) {
+            break;
+        }
+        err = find_current(versions, wanted, ret_version);
+        if (ret_version->attr.inode == before.inode && ret_version->attr.change == before.change &&
+            (before.inode != 0 || round > 0)) {
+            break;
+        }
     }
-    err = find_archived(versions, wanted, ret_version);
-    /* It may have become current between the two lookups. */
-    return err != GFS_OK || ret_version->exists ? err : find_current(versions, wanted, ret_version);
+    return err;
 }
 
 /* ---- changing ---- */
@@ -314,17 +329,17 @@ static enum gfs_err settle(struct versions *versions, bool may_demote, uint64_t 
         if (current.exists && may_demote && version_id_compare(other.id, current.id) > 0) {
             err = link_into_archive(versions, &current);
             err = err == GFS_OK ? versions_unlink(versions, &current) : err;
-            promotes_upto = UINT64_MAX;
         } else if (!current.exists && !version_id_is_marker(other.id) &&
                    other.id.stamp < promotes_upto) {
             err = versions_promote(versions, &other, &current);
-            may_demote |= err == GFS_OK;
         } else {
             return GFS_OK;
         }
         if (err != GFS_OK && err != GFS_ERR_PRECONDITION) {
             return err;
         }
+        may_demote = true;
+        promotes_upto = UINT64_MAX;
         if (!versions_retry(versions)) {
             return GFS_ERR_PRECONDITION;
         }
@@ -357,9 +372,11 @@ enum gfs_err versions_added(struct versions *versions, struct version_id id)
     return err == GFS_OK && version_id_is_null(id) ? remove_older_nulls(versions, id) : err;
 }
 
-enum gfs_err versions_removed(struct versions *versions, struct version_id id)
+enum gfs_err versions_removed(struct versions *versions, struct version_id id, bool was_current)
 {
-    return versions->archive != 0 ? settle(versions, false, id.stamp) : GFS_OK;
+    return versions->archive != 0
+               ? settle(versions, was_current, was_current ? UINT64_MAX : id.stamp)
+               : GFS_OK;
 }
 
 enum s3_err versions_result(const struct versions *versions, enum gfs_err err)

@@ -71,7 +71,8 @@ bool versions_retry(struct versions *versions);
  * version that a concurrent request has left older than another. */
 enum gfs_err versions_added(struct versions *versions, struct version_id id) GFS_MUST_CHECK;
 /* After this version was removed: makes the next one current if it has become the newest. */
-enum gfs_err versions_removed(struct versions *versions, struct version_id id) GFS_MUST_CHECK;
+enum gfs_err versions_removed(struct versions *versions, struct version_id id,
+                              bool was_current) GFS_MUST_CHECK;
 /* The outcome of an operation. */
 enum s3_err versions_result(const struct versions *versions, enum gfs_err err) GFS_MUST_CHECK;
 

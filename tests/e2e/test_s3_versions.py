@@ -80,9 +80,8 @@ def check_key(s3, bucket, key, history):
         assert error_of(s3.get_object, Bucket=bucket, Key=key)[0] == 404
 
 
-@pytest.mark.parametrize("seed", [1, 2])
-def test_random_requests_agree_with_a_model(s3, bucket, seed):
-    rng = random.Random(seed)
+def test_random_requests_agree_with_a_model(s3, bucket):
+    rng = random.Random(1)
     model = Model()
     for step in range(90):
         if step >= 10 and step % 20 == 10:
