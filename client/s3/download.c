@@ -1,5 +1,6 @@
 #include "download.h"
 
+#include <stdatomic.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -46,9 +47,10 @@ struct download *download_new(struct request *request, const struct object *obje
 static void reserve(struct download *download, uint64_t offset)
 {
     _Atomic uint64_t *total_bytes = &download->gateway->counters.read_ahead_bytes;
-    uint32_t bytes = *total_bytes < AHEAD_TOTAL_BYTES / 2 ? AHEAD_WIDE_BYTES : AHEAD_NARROW_BYTES;
-    if ((*total_bytes += bytes) > AHEAD_TOTAL_BYTES) {
-        *total_bytes -= bytes;
+    uint32_t bytes =
+        atomic_load(total_bytes) < AHEAD_TOTAL_BYTES / 2 ? AHEAD_WIDE_BYTES : AHEAD_NARROW_BYTES;
+    if (atomic_fetch_add(total_bytes, bytes) + bytes > AHEAD_TOTAL_BYTES) {
+        atomic_fetch_sub(total_bytes, bytes);
         return;
     }
     download->ahead_bytes = bytes;

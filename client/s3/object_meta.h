@@ -11,8 +11,8 @@
 #define OBJECT_HEADERS_MAX   100U /* a response needs room for its own too */
 
 struct object_part {
-    uint32_t number;
     uint64_t size_bytes;
+    uint32_t number;
     struct checksum checksum;
 };
 

@@ -70,7 +70,7 @@ static enum s3_err load_version(struct request *request, const char *text, bool 
         return request_fail(request, S3_ERR_INVALID_ARGUMENT, "The version id is not valid.");
     }
     struct versions versions;
-    struct version version;
+    struct version version = {0};
     enum s3_err err = versions_init(&versions, request, object->bucket, object->key, false);
     if (err == S3_OK) {
         err = versions_result(&versions, versions_find(&versions, wanted, &version));
@@ -198,7 +198,7 @@ static enum s3_err parse_copy_source(struct request *request, struct copy_source
     }
     char *key = text_decode_url(path, false) ? path + (path[0] == '/') : NULL;
     const char *bucket = strsep(&key, "/");
-    if (key == NULL || key[0] == '\0' || bucket[0] == '\0') {
+    if (bucket == NULL || key == NULL || key[0] == '\0' || bucket[0] == '\0') {
         return request_fail(request, S3_ERR_INVALID_ARGUMENT,
                             "x-amz-copy-source must be BUCKET/KEY, encoded as in a URL.");
     }

@@ -124,8 +124,9 @@ static void the_largest_table_of_parts_fits_an_attribute(void **state)
     static struct object_part parts[OBJECT_PARTS_MAX];
     uint64_t size_bytes = 0;
     for (uint32_t i = 0; i < OBJECT_PARTS_MAX; i++) {
-        parts[i] =
-            (struct object_part){i + 1, i % 2 ? 5U << 20 : 5ULL << 30, {CHECKSUM_SHA256, {9}}};
+        parts[i] = (struct object_part){.number = i + 1,
+                                        .size_bytes = i % 2 ? 5U << 20 : 5ULL << 30,
+                                        .checksum = {CHECKSUM_SHA256, {9}}};
         size_bytes += parts[i].size_bytes;
     }
     struct arena arena = {0};
