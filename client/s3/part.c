@@ -106,10 +106,10 @@ static void drop_file(void *arg)
 
 /* Leaves writer->file NULL if the quota does not reach that far: it counts the holes that sparse
  * part numbers leave. */
-static enum gfs_err open_in_place(struct part_writer *writer)
+static enum gfs_err open_in_place(struct part_writer *writer, uint64_t part_bytes)
 {
     const struct upload *upload = writer->upload;
-    uint64_t offset = (writer->part.number - 1) * upload->part_bytes;
+    uint64_t offset = (writer->part.number - 1) * part_bytes;
     uint64_t end = offset + writer->part.size_bytes;
     enum gfs_err err = open_data(writer->request, upload, 0, GFS_OPEN_WRITE, NULL, &writer->file);
     if (err == GFS_OK && end > upload->staging.size_bytes) {
@@ -136,7 +136,7 @@ static enum gfs_err open_own_file(struct part_writer *writer)
                      &new_file, &writer->file);
 }
 
-enum s3_err part_create(struct request *request, struct upload *upload, uint32_t number,
+enum s3_err part_create(struct request *request, const struct upload *upload, uint32_t number,
                         uint64_t size_bytes, struct part_writer **ret_writer)
 {
     assert(number >= 1 && number <= OBJECT_PARTS_MAX && size_bytes <= OBJECT_PUT_MAX_BYTES);
@@ -151,11 +151,12 @@ enum s3_err part_create(struct request *request, struct upload *upload, uint32_t
     writer->is_first = err == GFS_OK;
     err = err == GFS_ERR_EXISTS ? GFS_OK : err;
     if (writer->is_first && size_bytes > 0) {
-        enum s3_err size_err = upload_choose_part_size(request, upload, number, size_bytes);
+        uint64_t part_bytes = 0;
+        enum s3_err size_err = upload_part_size(request, upload, number, size_bytes, &part_bytes);
         if (size_err != S3_OK) {
             return size_err;
         }
-        err = size_bytes <= upload->part_bytes ? open_in_place(writer) : GFS_OK;
+        err = size_bytes <= part_bytes ? open_in_place(writer, part_bytes) : GFS_OK;
     }
     if (err == GFS_OK && writer->file == NULL && size_bytes > 0) {
         err = open_own_file(writer);

@@ -22,7 +22,7 @@ struct part {
 
 struct part_writer; /* dropped when the request ends, unless it was committed */
 
-enum s3_err part_create(struct request *request, struct upload *upload, uint32_t number,
+enum s3_err part_create(struct request *request, const struct upload *upload, uint32_t number,
                         uint64_t size_bytes, struct part_writer **ret_writer) GFS_MUST_CHECK;
 /* A request_sink_fn. REQUIRES: the size is not exceeded. */
 enum s3_err part_append(void *writer, const uint8_t *data, size_t len_bytes) GFS_MUST_CHECK;

@@ -11,6 +11,7 @@
 #include "versions.h"
 
 #define META_XATTR       "user.s3.upload"
+#define LAYOUT_NAME      "layout" /* the file with the next two attributes */
 #define PART_SIZE_XATTR  "user.s3.part-size"
 #define FIRST_PART_XATTR "user.s3.first-part"
 
@@ -90,10 +91,10 @@ enum s3_err upload_create(struct request *request, const char *key, const struct
     if (err != GFS_OK) {
         return request_gfs(request, err, S3_ERR_NO_SUCH_BUCKET);
     }
-    char dir[COMPOUND_KEY_BYTES];
-    make_name("", ret_id, dir);
-    err = gfs_mkdir_at(fs, area, dir, (request->bucket->mode & ACCESSPERMS) | S_IRWXU, 0, NULL,
-                       &request->call);
+    /* As an implied directory it gets the owner and the ACL of the bucket, so that the bucket's
+     * owner can abort anybody's upload. */
+    make_name("", request_printf(request, "%s/" LAYOUT_NAME, ret_id), name);
+    err = gfs_mknod_at(fs, area, name, S_IFREG | new_file.mode, 0, NULL, &keyed);
     enum s3_err result = request_gfs(request, err, S3_ERR_NO_SUCH_BUCKET);
     if (result == S3_ERR_QUOTA_EXCEEDED && upload_remove(request, key, ret_id) != S3_OK) {
         return S3_ERR_INTERNAL_ERROR;
@@ -130,30 +131,16 @@ static enum s3_err find_staging(struct request *request, struct upload *upload)
     return is_valid ? S3_OK : S3_ERR_NO_SUCH_UPLOAD;
 }
 
-static uint64_t parse_part_size(const char *value, size_t len_bytes)
-{
-    uint64_t stored = 0;
-    if (value != NULL && len_bytes == sizeof(stored)) {
-        memcpy(&stored, value, sizeof(stored));
-    }
-    return MIN(le64toh(stored), OBJECT_PUT_MAX_BYTES);
-}
-
 static enum s3_err find_dir(struct request *request, struct upload *upload)
 {
     char name[COMPOUND_KEY_BYTES];
     make_name("", upload->id, name);
-    struct gfs_xattr_fetch fetch = {.struct_size = sizeof(fetch), .name = PART_SIZE_XATTR};
-    struct gfs_call call = request->call;
-    call.fetch = &fetch;
     struct gfs_inode_attr dir = {.struct_size = sizeof(dir)};
-    enum gfs_err err = gfs_stat_at(request->gateway->fs, upload->area, name, &dir, &call);
+    enum gfs_err err = gfs_stat_at(request->gateway->fs, upload->area, name, &dir, &request->call);
     if (err != GFS_OK) {
         return request_gfs(request, err, S3_ERR_NO_SUCH_UPLOAD);
     }
     upload->dir = dir.inode;
-    upload->part_bytes = parse_part_size(fetch.value, fetch.len_bytes);
-    gfs_free(fetch.value);
     return S_ISDIR(dir.mode) ? S3_OK : S3_ERR_NO_SUCH_UPLOAD;
 }
 
@@ -198,76 +185,85 @@ enum s3_err upload_remove(struct request *request, const char *key, const char *
 
 /* ---- the part size ---- */
 
-/* The first proposal wins. */
-static enum s3_err propose_part_size(struct request *request, struct upload *upload,
-                                     uint64_t part_bytes)
+/* Leaves *inout_value as it is if the attribute is not set. */
+static enum s3_err read_layout(struct request *request, const struct upload *upload,
+                               const char *xattr, void *inout_value, size_t value_bytes)
 {
-    uint64_t stored = htole64(part_bytes);
-    enum gfs_err err = gfs_setxattr_at(request->gateway->fs, upload->dir, "", PART_SIZE_XATTR,
-                                       &stored, sizeof(stored), GFS_XATTR_CREATE, &request->call);
-    if (err == GFS_OK) {
-        upload->part_bytes = part_bytes;
+    char *value = NULL;
+    size_t len_bytes = 0;
+    enum gfs_err err = gfs_getxattr_at(request->gateway->fs, upload->dir, LAYOUT_NAME, xattr,
+                                       &value, &len_bytes, &request->call);
+    if (err == GFS_OK && len_bytes == value_bytes) {
+        memcpy(inout_value, value, value_bytes);
     }
-    return err == GFS_ERR_EXISTS ? find_dir(request, upload)
+    gfs_free(value);
+    return err == GFS_ERR_NO_ATTR ? S3_OK : request_gfs(request, err, S3_ERR_NO_SUCH_UPLOAD);
+}
+
+/* The first value stays, and *inout_value becomes that one. */
+static enum s3_err set_layout_once(struct request *request, const struct upload *upload,
+                                   const char *xattr, void *inout_value, size_t value_bytes)
+{
+    enum gfs_err err = gfs_setxattr_at(request->gateway->fs, upload->dir, LAYOUT_NAME, xattr,
+                                       inout_value, value_bytes, GFS_XATTR_CREATE, &request->call);
+    return err == GFS_ERR_EXISTS ? read_layout(request, upload, xattr, inout_value, value_bytes)
                                  : request_gfs(request, err, S3_ERR_NO_SUCH_UPLOAD);
 }
 
-static enum s3_err await_part_size(struct request *request, struct upload *upload,
-                                   uint64_t size_bytes)
+/* Proposes a size, or only looks if that is 0. */
+static enum s3_err settle_part_size(struct request *request, const struct upload *upload,
+                                    uint64_t proposed_bytes, uint64_t *ret_part_bytes)
 {
-    uint64_t end_us = clock_now_us() + 1000 * request->gateway->options.part_wait_ms;
-    enum s3_err err = find_dir(request, upload);
-    for (uint64_t pause_us = 1000; err == S3_OK && upload->part_bytes == 0; pause_us *= 2) {
-        if (clock_now_us() >= end_us) {
-            return size_bytes >= UPLOAD_PART_MIN_BYTES
-                       ? propose_part_size(request, upload, size_bytes)
-                       : S3_OK;
-        }
-        pause_us = MIN(pause_us, POLL_MAX_US);
-        clock_sleep_us(pause_us);
-        err = find_dir(request, upload);
-    }
+    uint64_t stored = htole64(proposed_bytes);
+    enum s3_err err =
+        proposed_bytes != 0
+            ? set_layout_once(request, upload, PART_SIZE_XATTR, &stored, sizeof(stored))
+            : read_layout(request, upload, PART_SIZE_XATTR, &stored, sizeof(stored));
+    *ret_part_bytes = MIN(le64toh(stored), OBJECT_PUT_MAX_BYTES);
     return err;
 }
 
-struct first_part {
-    uint64_t number;
-    uint64_t size_bytes;
-};
+static enum s3_err await_part_size(struct request *request, const struct upload *upload,
+                                   uint64_t size_bytes, uint64_t *ret_part_bytes)
+{
+    uint64_t end_us = clock_now_us() + 1000 * request->gateway->options.part_wait_ms;
+    for (uint64_t pause_us = 1000; clock_now_us() < end_us;
+         pause_us = MIN(2 * pause_us, POLL_MAX_US)) {
+        clock_sleep_us(pause_us);
+        enum s3_err err = settle_part_size(request, upload, 0, ret_part_bytes);
+        if (err != S3_OK || *ret_part_bytes != 0) {
+            return err;
+        }
+    }
+    return settle_part_size(request, upload, size_bytes >= UPLOAD_PART_MIN_BYTES ? size_bytes : 0,
+                            ret_part_bytes);
+}
 
 /* Any part but the last has the regular size. Part 1 will do, and so will the lower of any two. A
  * part that arrives first may be the last, so it announces itself and waits for a second one. */
-enum s3_err upload_choose_part_size(struct request *request, struct upload *upload, uint32_t number,
-                                    uint64_t size_bytes)
+enum s3_err upload_part_size(struct request *request, const struct upload *upload, uint32_t number,
+                             uint64_t size_bytes, uint64_t *ret_part_bytes)
 {
     assert(size_bytes > 0);
-    struct gfs *fs = request->gateway->fs;
-    if (upload->part_bytes != 0) {
-        return S3_OK;
+    enum s3_err err =
+        settle_part_size(request, upload, number == 1 ? size_bytes : 0, ret_part_bytes);
+    if (err != S3_OK || *ret_part_bytes != 0) {
+        return err;
     }
-    if (number == 1) {
-        return propose_part_size(request, upload, size_bytes);
+    struct {
+        uint64_t number;
+        uint64_t size_bytes;
+    } first = {htole64(number), htole64(size_bytes)};
+    err = set_layout_once(request, upload, FIRST_PART_XATTR, &first, sizeof(first));
+    if (err != S3_OK) {
+        return err;
     }
-    struct first_part first = {htole64(number), htole64(size_bytes)};
-    enum gfs_err err = gfs_setxattr_at(fs, upload->dir, "", FIRST_PART_XATTR, &first, sizeof(first),
-                                       GFS_XATTR_CREATE, &request->call);
-    if (err == GFS_OK) {
-        return await_part_size(request, upload, size_bytes);
+    if (le64toh(first.number) == number) {
+        return await_part_size(request, upload, size_bytes, ret_part_bytes);
     }
-    char *value = NULL;
-    size_t len_bytes = 0;
-    if (err == GFS_ERR_EXISTS) {
-        err = gfs_getxattr_at(fs, upload->dir, "", FIRST_PART_XATTR, &value, &len_bytes,
-                              &request->call);
-    }
-    if (err != GFS_OK) {
-        return request_gfs(request, err, S3_ERR_NO_SUCH_UPLOAD);
-    }
-    memcpy(&first, value, MIN(len_bytes, sizeof(first)));
-    gfs_free(value);
-    uint64_t first_bytes = MIN(le64toh(first.size_bytes), OBJECT_PUT_MAX_BYTES);
-    return propose_part_size(request, upload,
-                             le64toh(first.number) < number ? first_bytes : size_bytes);
+    return settle_part_size(request, upload,
+                            le64toh(first.number) < number ? le64toh(first.size_bytes) : size_bytes,
+                            ret_part_bytes);
 }
 
 /* ---- listing ---- */
@@ -279,7 +275,7 @@ void upload_cursor_after(const char *key, const char *id, struct upload_cursor *
 
 void upload_cursor_skip_prefix(const char *prefix, struct upload_cursor *inout_cursor)
 {
-    struct upload_cursor past;
+    struct upload_cursor past = {0};
     make_name(prefix, NULL, past.after);
     memcpy(strchr(past.after, '\0'), AFTER_ALL, sizeof(AFTER_ALL));
     if (strcmp(past.after, inout_cursor->after) > 0) {

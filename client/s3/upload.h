@@ -20,7 +20,6 @@ struct upload {
     uint64_t area; /* the inode of BUCKET_UPLOADS */
     uint64_t dir;
     struct gfs_inode_attr staging;
-    uint64_t part_bytes;     /* the distance between parts in the staging file; 0: not set yet */
     struct object_meta meta; /* of the checksum, only the type */
 };
 
@@ -31,10 +30,10 @@ enum s3_err upload_find(struct request *request, struct upload **ret_upload) GFS
 /* Bypasses the trash. NO_SUCH_UPLOAD: nothing was left of it. */
 enum s3_err upload_remove(struct request *request, const char *key, const char *id) GFS_MUST_CHECK;
 
-/* Sets upload->part_bytes if it can, given that a part of this number and size is arriving.
- * REQUIRES: size_bytes is not 0. */
-enum s3_err upload_choose_part_size(struct request *request, struct upload *upload, uint32_t number,
-                                    uint64_t size_bytes) GFS_MUST_CHECK;
+/* The distance between parts in the staging file, given that the first attempt of a part of this
+ * number and size is arriving; 0: it is not known yet. It may wait. REQUIRES: size_bytes > 0. */
+enum s3_err upload_part_size(struct request *request, const struct upload *upload, uint32_t number,
+                             uint64_t size_bytes, uint64_t *ret_part_bytes) GFS_MUST_CHECK;
 
 /* ---- listing, by key and then by age ---- */
 

@@ -12,6 +12,7 @@ from waiting import SLOW
 
 pytestmark = pytest.mark.timing
 
+GATEWAY_OPTIONS = ("--part-wait-ms", "60000")
 MIB = 1 << 20
 
 
@@ -44,6 +45,7 @@ def run(site, folder):
                               cwd=folder, stdin=subprocess.DEVNULL, capture_output=True, text=True,
                               timeout=180 * SLOW)
         assert done.returncode == 0, done.stdout + done.stderr
+        assert site.gateway.metric("gfs_s3_multipart_copied_bytes_total") == 0
         return done.stdout
 
     return run

@@ -6,6 +6,7 @@ import email.utils
 
 import pytest
 
+from authority import credentials
 from gateways import error_of
 from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
@@ -137,3 +138,28 @@ def test_versions_expire_under_two_gateways(site, s3, bucket):
     assert keys(s3, bucket) == ["keep"]
     assert versions(s3, bucket) == made["current"] + made["hidden"] + made["keep"][:0:-1]
     assert versions(s3, bucket, "DeleteMarkers")[1:] == [hiding]
+
+
+def test_rules_act_as_the_owner_also_on_the_uploads_of_others(authority, make_cluster, make_site):
+    cluster = make_cluster(**credentials(authority))
+    site = make_site(cluster, *GATEWAY_OPTIONS, "--credential", authority.issue(
+        "gateway", "s3", "--caller-uids", "1000-1999", "--directory", "/buckets"))
+    gateway = site.add_gateway()
+    ann, bob = (
+        gateway.client(cluster.json("s3", "key", "add", name, "--uid", uid, "--gids", uid))
+        for name, uid in (("ann", "1000"), ("bob", "1001")))
+    cluster.ok("mkdir", "-p", "/buckets/shared/locked")
+    cluster.put_bytes(b"", "/buckets/shared/locked/file")
+    cluster.ok("chown", "1000:1000", "/buckets/shared")
+    cluster.ok("setfacl", "u:1001:rwx", "/buckets/shared")
+    upload = {"Bucket": "shared", "Key": "a/b"}
+    upload["UploadId"] = bob.create_multipart_upload(**upload)["UploadId"]
+    for _ in range(2):
+        bob.upload_part(PartNumber=1, Body=b"data", **upload)
+    bob.put_object(Bucket="shared", Key="object")
+    set_rules(ann, "shared", rule(Expiration={"Days": 1},
+                                  AbortIncompleteMultipartUpload={"DaysAfterInitiation": 1}))
+    expire(site)
+    assert keys(ann, "shared") == ["locked/file"]
+    assert "Uploads" not in ann.list_multipart_uploads(Bucket="shared")
+    assert "bucket=shared removed=2 result=AccessDenied" in site.gateways[-1].log(10000)
