@@ -31,9 +31,9 @@ static bool starts_with(const char *text, const char *prefix)
 /* A browser uses the last of several content types, so each one must match. */
 static bool all_start_with(const char *list, const char *prefix)
 {
-    for (const char *item = list; starts_with(item, prefix); item += strspn(item, " ")) {
+    for (const char *item = list; starts_with(item, prefix); item += 1 + strspn(item + 1, " ")) {
         item = strchr(item, ',');
-        if (item++ == NULL) {
+        if (item == NULL) {
             return true;
         }
     }
