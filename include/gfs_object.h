@@ -72,11 +72,13 @@ struct gfs_access_key {
     uint32_t gid_count;
     uint32_t gids[GFS_ACCESS_KEY_GIDS_MAX]; /* the primary group first */
     int64_t created_ms;
+    char directory[256]; /* with credentials, the key is for gateways whose root is inside */
 };
 
-/* These three are for administrators. */
+/* These three are for administrators. A NULL directory is /buckets. */
 GFS_API enum gfs_err gfs_access_key_add(struct gfs *fs, const char *user, uint32_t uid,
                                         const uint32_t *gids, size_t gid_count,
+                                        const char *directory,
                                         struct gfs_access_key *ret_key) GFS_MUST_CHECK;
 /* Removes that key, or else all keys of that user. NOT_FOUND: there is none. */
 GFS_API enum gfs_err gfs_access_key_remove(struct gfs *fs,
@@ -85,7 +87,7 @@ GFS_API enum gfs_err gfs_access_keys(struct gfs *fs,
                                      void (*each)(void *arg, const struct gfs_access_key *key),
                                      void *arg) GFS_MUST_CHECK;
 /* For a gateway: a key with its secret. NOT_FOUND: there is no such usable key. ACCESS: the
- * credential may not act for the key's user. */
+ * credential may not act for the key's user, or cannot reach all of its directory. */
 GFS_API enum gfs_err gfs_access_key_get(struct gfs *fs, const char *access_key,
                                         struct gfs_access_key *ret_key) GFS_MUST_CHECK;
 

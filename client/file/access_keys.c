@@ -34,6 +34,7 @@ static enum gfs_err take_key(void *arg, const ProtobufCMessage *msg)
     snprintf(key->access_key, sizeof(key->access_key), "%s", from->access_key);
     snprintf(key->secret_key, sizeof(key->secret_key), "%s", from->secret_key);
     snprintf(key->user, sizeof(key->user), "%s", from->name);
+    snprintf(key->directory, sizeof(key->directory), "%s", from->directory);
     return GFS_OK;
 }
 
@@ -90,7 +91,7 @@ static void make_access_key(char ret_text[GFS_ACCESS_KEY_CHARS + 1])
 }
 
 enum gfs_err gfs_access_key_add(struct gfs *fs, const char *user, uint32_t uid,
-                                const uint32_t *gids, size_t gid_count,
+                                const uint32_t *gids, size_t gid_count, const char *directory,
                                 struct gfs_access_key *ret_key)
 {
     if (user == NULL || gids == NULL || gid_count > GFS_ACCESS_KEY_GIDS_MAX) {
@@ -104,6 +105,7 @@ enum gfs_err gfs_access_key_add(struct gfs *fs, const char *user, uint32_t uid,
     fs_make_id(fs, id);
     msg.access_key = access_key;
     msg.name = (char *)user;
+    msg.directory = (char *)(directory != NULL ? directory : "");
     msg.uid = uid;
     msg.gids = (uint32_t *)gids;
     msg.n_gids = gid_count;

@@ -529,14 +529,16 @@ const struct ctl_command ctl_commands[] = {
      "key add NAME makes an access key for the user NAME, and prints it with its secret, which is "
      "not shown again. Requests that are signed with it have that user's file permissions. The "
      "user's ids come from the CA's names file or this machine's accounts, or from --uid and "
-     "--gids. In a cluster without credentials any name will do.\n\n"
+     "--gids. The key works at gateways whose root is /buckets, or else inside --directory. In a "
+     "cluster without credentials it works at all gateways, and any name will do.\n\n"
      "key ls lists the keys. key rm removes one access key, or all keys of a user; gateways refuse "
      "them within 3 seconds. Only administrators may use this command.",
      "gfsctl s3 key add ann\n"
      "gfsctl s3 key add backup --uid 1200 --gids 1200,34\n"
      "gfsctl s3 key ls\n"
      "gfsctl s3 key rm ann",
-     COMMANDS_HAS(UID) | COMMANDS_HAS(GIDS), 2, 3, s3_keys_check, s3_keys_run},
+     COMMANDS_HAS(UID) | COMMANDS_HAS(GIDS) | COMMANDS_HAS(DIRECTORY), 2, 3, s3_keys_check,
+     s3_keys_run},
     {"shell", "", "run commands interactively, with history and completion",
      "Type gfsctl commands without the word gfsctl; quoting works as in sh. cd [PATH|-] changes "
      "the working directory in the cluster, pwd prints it, and relative paths start from it. Tab "

@@ -13,16 +13,23 @@ static enum s3_err fetch_key(struct request *request, const char *access_key,
     struct gateway *gateway = request->gateway;
     uint64_t asked_ms = clock_now_us() / 1000;
     enum gfs_err err = gfs_access_key_get(gateway->fs, access_key, ret_key);
+    if (err == GFS_OK && gateway->has_credential &&
+        !options_root_is_inside(&gateway->options, ret_key->directory)) {
+        err = GFS_ERR_ACCESS;
+        request->cause = "the access key is for another directory";
+    } else if (err != GFS_OK) {
+        request->cause = request_printf(request, "%s", gfs_last_error());
+    }
     if (err == GFS_OK) {
         key_cache_put(gateway->keys, ret_key, asked_ms);
     } else if (err == GFS_ERR_NOT_FOUND || err == GFS_ERR_ACCESS) {
         key_cache_drop(gateway->keys, access_key);
     }
-    enum s3_err result = request_gfs(request, err, S3_ERR_INVALID_ACCESS_KEY_ID);
     return err == GFS_ERR_ACCESS
                ? request_fail(request, S3_ERR_ACCESS_DENIED,
-                              "This gateway's credential may not act for the user of this key.")
-               : result;
+                              "The key is for another directory than this gateway's (see gfsctl s3 "
+                              "key add --directory), or for a user that it may not act for.")
+               : s3_err_from_gfs(err, S3_ERR_INVALID_ACCESS_KEY_ID);
 }
 
 static enum s3_err find_key(struct request *request, const char *access_key,

@@ -1,6 +1,7 @@
 #include "options.h"
 
 #include <stdio.h>
+#include <string.h>
 
 static const struct config_option OPTIONS[] = {
 #define OPT(name, type, default_text, min, max, unit, help)                              \
@@ -23,6 +24,13 @@ static bool check(const void *values, char ret_why[CONFIG_WHY_BYTES])
         return false;
     }
     return true;
+}
+
+bool options_root_is_inside(const struct options *options, const char *directory)
+{
+    size_t len = strcmp(directory, "/") == 0 ? 0 : strlen(directory);
+    return strncmp(options->root, directory, len) == 0 &&
+           (options->root[len] == '/' || options->root[len] == '\0');
 }
 
 const struct config_program options_program = {

@@ -1,7 +1,5 @@
 #include "setup_check.h"
 
-#include <string.h>
-
 #include "common/auth/auth.h"
 #include "common/base/base.h"
 #include "gfs_object.h"
@@ -39,12 +37,6 @@ static bool check_keys(struct gfs *fs)
     return true;
 }
 
-static bool is_inside(const char *path, const char *directory)
-{
-    size_t len = strlen(directory);
-    return len == 1 || (strncmp(path, directory, len) == 0 && strchr("/", path[len]) != NULL);
-}
-
 /* As nobody, like the scan for lifecycle rules. `directory`: the credential's. */
 static bool check_root(const struct gateway *gateway, const char *directory)
 {
@@ -53,7 +45,7 @@ static bool check_root(const struct gateway *gateway, const char *directory)
     struct gfs_listing *listing = NULL;
     enum gfs_err err = gfs_list_at(gateway->fs, 0, root, NULL, 1, &listing, &call);
     gfs_free(listing);
-    if (err == GFS_ERR_ACCESS && !is_inside(root, directory)) {
+    if (err == GFS_ERR_ACCESS && !options_root_is_inside(&gateway->options, directory)) {
         log_plain("gfs-s3: --root %s is outside %s, the only directory that %s can reach", root,
                   directory, gateway->options.credential);
         return false;

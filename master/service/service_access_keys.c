@@ -16,12 +16,13 @@
 #include "service_impl.h"
 #include "store.pb-c.h"
 
-#define KEYS_MAX         10000U
-#define KEYS_PAGE        256U
-#define ID_BYTES         GFS_ACCESS_KEY_CHARS
-#define RECORD_KEY_BYTES (1U + ID_BYTES)
-#define SECRET_BYTES     (GFS_SECRET_KEY_CHARS / 2U)
-#define CHECK_BYTES      (AUTH_HMAC_BYTES - SECRET_BYTES)
+#define KEYS_MAX          10000U
+#define DEFAULT_DIRECTORY "/buckets"
+#define KEYS_PAGE         256U
+#define ID_BYTES          GFS_ACCESS_KEY_CHARS
+#define RECORD_KEY_BYTES  (1U + ID_BYTES)
+#define SECRET_BYTES      (GFS_SECRET_KEY_CHARS / 2U)
+#define CHECK_BYTES       (AUTH_HMAC_BYTES - SECRET_BYTES)
 
 struct access_key {
     char id[ID_BYTES + 1];
@@ -29,6 +30,7 @@ struct access_key {
     uint32_t uid;
     uint32_t gid_count;
     uint32_t gids[AUTH_GIDS_MAX];
+    char directory[AUTH_DIRECTORY_BYTES];
     int64_t created_ms;
     uint8_t salt[GFS_UUID_BYTES];
     uint8_t check[CHECK_BYTES];
@@ -96,6 +98,13 @@ static bool set_user(struct access_key *key, const char *name, uint32_t uid, con
     return true;
 }
 
+static bool set_directory(struct access_key *key, const char *directory)
+{
+    directory = directory[0] != '\0' ? directory : DEFAULT_DIRECTORY;
+    snprintf(key->directory, sizeof(key->directory), "%s", directory);
+    return auth_directory_is_valid(directory);
+}
+
 /* ---- records ---- */
 
 static void record_key(const struct access_key *key, uint8_t ret_key[RECORD_KEY_BYTES])
@@ -114,7 +123,8 @@ static enum gfs_err load_one(struct service_access_keys *keys, struct kv_iter *i
     enum gfs_err err = GFS_ERR_CORRUPT;
     if (record != NULL && name_bytes == RECORD_KEY_BYTES && record->salt.len == sizeof(key.salt) &&
         record->check.len == sizeof(key.check) &&
-        set_user(&key, record->name, record->uid, record->gids, record->n_gids)) {
+        set_user(&key, record->name, record->uid, record->gids, record->n_gids) &&
+        set_directory(&key, record->directory)) {
         memcpy(key.id, name + 1, ID_BYTES);
         memcpy(key.salt, record->salt.data, sizeof(key.salt));
         memcpy(key.check, record->check.data, sizeof(key.check));
@@ -167,6 +177,7 @@ static enum gfs_err store(struct service *service, struct access_key *key)
     uint8_t name[RECORD_KEY_BYTES];
     Gfs__AccessKeyRecord record = GFS__ACCESS_KEY_RECORD__INIT;
     record.name = key->name;
+    record.directory = key->directory;
     record.uid = key->uid;
     record.gids = key->gids;
     record.n_gids = key->gid_count;
@@ -233,6 +244,7 @@ static enum gfs_err describe(struct op *op, const struct access_key *key, bool w
     ret_info->secret_key = copy_text(op, secret);
     ret_info->access_key = copy_text(op, key->id);
     ret_info->name = copy_text(op, key->name);
+    ret_info->directory = copy_text(op, key->directory);
     ret_info->uid = key->uid;
     ret_info->gids = (uint32_t *)op_copy(op, key->gids, key->gid_count * sizeof(uint32_t)).data;
     ret_info->n_gids = key->gid_count;
@@ -310,6 +322,13 @@ static enum gfs_err apply_add(struct op *op, struct request *request)
         snprintf(op->detail, sizeof(op->detail),
                  "a user needs 1 to %u groups, and a name of 1 to %d letters, digits or . _ - @ :",
                  AUTH_GIDS_MAX, AUTH_NAME_BYTES - 1);
+        return GFS_ERR_INVAL;
+    }
+    if (!set_directory(&key, msg->directory)) {
+        snprintf(
+            op->detail, sizeof(op->detail),
+            "a directory is an absolute path of at most %u bytes, without . or .. or a final /",
+            AUTH_DIRECTORY_BYTES - 1);
         return GFS_ERR_INVAL;
     }
     memcpy(key.id, msg->access_key, ID_BYTES);
@@ -407,6 +426,14 @@ static enum gfs_err apply_get(struct op *op, struct request *request)
          !auth_act_for(&who->delegation, key->uid, key->gids[0], NULL, 0, &ids))) {
         snprintf(op->detail, sizeof(op->detail),
                  "the credential of %s may not act for the user of this access key", who->name);
+        return GFS_ERR_ACCESS;
+    }
+    /* With the secret, its holder could reach that directory through another gateway. */
+    if (who != NULL && key != NULL &&
+        !ns_confine_has_path(&ids, key->directory, strlen(key->directory))) {
+        snprintf(op->detail, sizeof(op->detail),
+                 "the access key is for a directory outside that of the credential of %s",
+                 who->name);
         return GFS_ERR_ACCESS;
     }
     return reply_with_secret(op, key);

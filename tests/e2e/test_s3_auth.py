@@ -20,7 +20,7 @@ import pytest
 from authority import Authority, credentials
 from cluster import Cluster, random_bytes
 from daemon import ROOT
-from gateways import Site, error_of
+from gateways import Gateway, Site, error_of
 from patient import patient_daemons  # noqa: F401
 from test_rights_walk import ACCESS, User, message
 from waiting import wait_until
@@ -429,6 +429,20 @@ def test_only_a_gateway_for_its_user_gets_a_secret(site):
         key = site.add_key("other", "--uid", uid, "--gids", gid)
         assert fetch(site.credential, key) == (ACCESS, None)
     assert code_of(site.gateway.send(key, "GET", "/")[2]) == "AccessDenied"
+
+
+def test_a_key_and_its_secret_stay_in_their_directory(site):
+    mount, wide = (site.authority.issue("gateway", name, "--caller-uids", "1000-1999",
+                                        "--directory", path)
+                   for name, path in (("mount", "/home"), ("wide", "/")))
+    at_home = site.add_key("ann", "--directory", "/home")
+    for key, err in ((site.key, ACCESS), (at_home, 0)):
+        request = message(key["access_key"].encode())
+        assert User(site.cluster.master, mount).ask("ACCESS_KEY_GET", request)[0] == err
+    site.gateways.append(Gateway(site.cluster, "s3-wide", ["--credential", wide]))
+    gateway = site.gateways[-1].start()
+    assert [gateway.send(key, "GET", "/")[0] for key in (site.key, at_home)] == [200, 403]
+    assert "absolute" in site.cluster.fails("s3", "key", "add", "ann", "--directory", "x").err
 
 
 def test_backups_and_logs_hold_no_secret(site, s3, bucket):

@@ -49,7 +49,8 @@ def group(no_credentials, folder):
 def test_keys_are_added_listed_and_removed(no_credentials, make_cluster):
     cluster = make_cluster(servers=0)
     assert cluster.ok("s3", "key", "ls").lines == ["no access keys"]
-    keys = [add(cluster, name) for name in ("no-account", "no-account", "no-account-2", "root")]
+    keys = [add(cluster, name, "--directory", "/data")
+            for name in ("no-account", "no-account", "no-account-2", "root")]
     assert len({key["secret_key"] for key in keys}) == 4
     assert keys[0]["uid"] == keys[1]["uid"] != keys[2]["uid"] and keys[3]["uid"] == 0
     assert listed(cluster) == {
@@ -64,6 +65,7 @@ def test_keys_are_added_listed_and_removed(no_credentials, make_cluster):
     cluster.master.kill()
     cluster.master.start()
     assert list(listed(cluster)) == [keys[2]["access_key"]]
+    assert listed(cluster)[keys[2]["access_key"]]["directory"] == "/data"
     assert secret_of(cluster.master, None, keys[2]) == keys[2]["secret_key"]
 
 

@@ -31,6 +31,7 @@ static cJSON *json_of(const struct gfs_access_key *key)
         out_append(gids, cJSON_CreateNumber(key->gids[i]));
     }
     out_add(object, "gids", gids);
+    out_add_text(object, "directory", key->directory);
     out_add_seconds(object, "created", key->created_ms);
     cJSON_AddBoolToObject(object, "usable", key->is_usable);
     return object;
@@ -82,7 +83,8 @@ static enum ctl_exit add_key(const struct ctl *ctl, const char *name)
         return result;
     }
     struct gfs_access_key key = {.struct_size = sizeof(key)};
-    enum gfs_err err = gfs_access_key_add(ctl->fs, name, ids.uid, ids.gids, ids.gid_count, &key);
+    enum gfs_err err =
+        gfs_access_key_add(ctl->fs, name, ids.uid, ids.gids, ids.gid_count, ctl->directory, &key);
     if (err != GFS_OK) {
         return ctl_fail_gfs(ctl, err, NULL);
     }
@@ -108,10 +110,11 @@ static void print_key(void *arg, const struct gfs_access_key *key)
     roster_gids_text(&ids, gids);
     out_time(key->created_ms, created);
     if (listing->count++ == 0) {
-        printf("%-20s %-16s %-10s %-16s %s\n", "ACCESS KEY", "USER", "UID", "GIDS", "CREATED");
+        printf("%-20s %-16s %-10s %-16s %-16s %s\n", "ACCESS KEY", "USER", "UID", "GIDS",
+               "DIRECTORY", "CREATED");
     }
-    printf("%-20s %-16s %-10u %-16s %s%s\n", OUT_SAFE(key->access_key), OUT_SAFE(key->user),
-           key->uid, gids, created,
+    printf("%-20s %-16s %-10u %-16s %-16s %s%s\n", OUT_SAFE(key->access_key), OUT_SAFE(key->user),
+           key->uid, gids, OUT_SAFE(key->directory), created,
            key->is_usable ? "" : " (unusable: made before the cluster's present credentials)");
 }
 
@@ -156,8 +159,8 @@ enum ctl_exit s3_keys_check(struct ctl *ctl)
                          : adds ? "needs the name of a user"
                                 : "needs an access key or the name of a user");
     }
-    if (!adds && (ctl->uid != NULL || ctl->gids != NULL)) {
-        return ctl_usage(ctl, "--uid and --gids are only for key add");
+    if (!adds && (ctl->uid != NULL || ctl->gids != NULL || ctl->directory != NULL)) {
+        return ctl_usage(ctl, "--uid, --gids and --directory are only for key add");
     }
     if (adds && !auth_name_is_valid(ctl->args[2])) {
         return ctl_usage(ctl, "invalid name '%s'; use up to %d letters, digits and . _ - @ :",
