@@ -104,6 +104,31 @@ static void write_subresources(FILE *out, const struct request *request)
     }
 }
 
+/* The signed text has no escapes, so a value with "&versionId" in it reads like two parameters. */
+static bool hides_subresource(const char *value)
+{
+    for (const char *at = strchr(value, '&'); at != NULL; at = strchr(at + 1, '&')) {
+        for (size_t i = 0; i < sizeof(SUBRESOURCES) / sizeof(SUBRESOURCES[0]); i++) {
+            size_t len = strlen(SUBRESOURCES[i]);
+            if (strcspn(at + 1, "=&") == len && strncmp(at + 1, SUBRESOURCES[i], len) == 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static bool is_ambiguous(const struct request *request)
+{
+    for (size_t i = 0; i < sizeof(SUBRESOURCES) / sizeof(SUBRESOURCES[0]); i++) {
+        const char *value = request_query(request, SUBRESOURCES[i]);
+        if (value != NULL && hides_subresource(value)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static const char *header_or_empty(const struct request *request, const char *name)
 {
     const char *value = request_header(request, name);
@@ -149,11 +174,12 @@ static size_t list_paths(struct request *request, const char *ret_paths[PATHS_MA
             ret_paths[count++] = request_printf(request, "%s/", path);
         }
     }
-    /* Debian 12's botocore appends the parameter that selects the operation. */
-    if (request->raw_query[0] != '\0') {
+    /* Debian 12's botocore appends the parameter that selects the operation. A "?" in it could
+     * stand for the subresources, and so turn DeleteObjectTagging into DeleteObject. */
+    size_t first_len = strcspn(request->raw_query, "&");
+    if (first_len > 0 && memchr(request->raw_query, '?', first_len) == NULL) {
         ret_paths[count++] =
-            request_printf(request, "%.*s?%.*s", len, path, (int)strcspn(request->raw_query, "&"),
-                           request->raw_query);
+            request_printf(request, "%.*s?%.*s", len, path, (int)first_len, request->raw_query);
     }
     return count;
 }
@@ -163,6 +189,9 @@ enum s3_err sigv2_verify(struct request *request, const struct authorization *au
 {
     if (authorization->policy != NULL) {
         return verify_text(authorization->policy, authorization->signature, secret);
+    }
+    if (is_ambiguous(request)) {
+        return S3_ERR_SIGNATURE_DOES_NOT_MATCH;
     }
     const char *date = authorization->is_in_query ? request_query(request, "Expires")
                                                   : header_or_empty(request, "date");

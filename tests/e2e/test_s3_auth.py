@@ -324,6 +324,25 @@ def test_what_boto_presigns(site, s3, bucket, version, style):
     assert send("POST", post["url"], form_body(post["fields"]), FORM_TYPE)[0] == 204
 
 
+def test_version_2_parameters_cannot_be_merged_into_another_request(site, s3, bucket):
+    s3.put_object(Bucket=bucket, Key="k", Body=b"kept")
+    path, expires = f"/{bucket}/k", 1 << 32
+
+    def send(method, signed, query):
+        text = f"{method}\n\n\n{expires}\n{path}?{signed}".encode()
+        signature = b64(hmac.digest(site.key["secret_key"].encode(), text, "sha1"))
+        return site.gateway.send(None, method, f"{path}?{query}&" + urllib.parse.urlencode({
+            "AWSAccessKeyId": site.key["access_key"], "Expires": expires,
+            "Signature": signature}))[0]
+
+    assert send("DELETE", "tagging?tagging", "tagging") == 204  # as botocore signs it
+    assert send("DELETE", "tagging?tagging", "tagging?tagging") == 403
+    signed = "response-expires=a&b&versionId=null"
+    assert send("GET", signed, "response-expires=a%26b&versionId=null") == 200
+    assert send("GET", signed, "response-expires=a%26b%26versionId=null") == 403
+    assert s3.get_object(Bucket=bucket, Key="k")["Body"].read() == b"kept"
+
+
 def test_a_presigned_url_expires(site, s3, bucket):
     url = s3.generate_presigned_url("list_objects", {"Bucket": bucket}, 1)
     target = url.removeprefix(site.gateway.url)
