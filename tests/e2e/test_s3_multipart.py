@@ -15,7 +15,7 @@ from waiting import wait_until
 
 pytestmark = pytest.mark.timing
 
-GATEWAY_OPTIONS = ("--part-wait-ms", "60000")
+GATEWAY_OPTIONS = ("--part-wait-ms", "60000", "--client-timeout-s", "600")
 MIB = 1 << 20
 # Parts begin inside chunks and inside blocks.
 A, B, OTHER = (random_bytes(5 * MIB + 1000, seed) for seed in (1, 2, 3))
