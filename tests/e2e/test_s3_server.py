@@ -201,7 +201,8 @@ def test_versioning_holds_at_once_on_other_gateways_and_for_running_uploads(site
     assert other.send(site.key, "PUT", f"/{bucket}/k", b"22")[0] == 200
     slow.send(b"3")
     assert result_of(slow) == (200, None)
-    assert [each["Size"] for each in s3.list_object_versions(Bucket=bucket)["Versions"]] == [3, 2, 1]
+    versions = s3.list_object_versions(Bucket=bucket)["Versions"]
+    assert [each["Size"] for each in versions] == [3, 2, 1]
 
 
 def test_a_slow_body_does_not_prolong_public_access(site, s3, bucket):
