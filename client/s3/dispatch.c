@@ -1,5 +1,6 @@
 #include "dispatch.h"
 
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -42,9 +43,9 @@ static enum s3_err admit(struct request *request)
 static enum s3_err feed_parser(void *arg, const uint8_t *data, size_t len_bytes)
 {
     struct dispatch *dispatch = arg;
-    uint64_t total_bytes = dispatch->request.gateway->xml_bytes += len_bytes;
+    uint64_t before_bytes = atomic_fetch_add(&dispatch->request.gateway->xml_bytes, len_bytes);
     dispatch->xml_bytes += len_bytes;
-    if (total_bytes > XML_TOTAL_BYTES && dispatch->xml_bytes > XML_SHORT_BYTES) {
+    if (before_bytes + len_bytes > XML_TOTAL_BYTES && dispatch->xml_bytes > XML_SHORT_BYTES) {
         return S3_ERR_SLOW_DOWN;
     }
     return xml_parser_feed(dispatch->parser, (const char *)data, len_bytes);
