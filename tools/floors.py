@@ -24,9 +24,9 @@ LIBRARIES = [
     (r"<seccomp\.h>", r"common/confine/[^/]*\.c$"),
     (r"<microhttpd\.h>", r"common/http/[^/]*\.c$|client/s3/server\.c$"),
     (r"<gnutls/", r"client/s3/server\.c$"),
-    (r"<expat\.h>", r"client/s3/xml_parser\.c$"),
+    (r"<expat\.h>", r"client/s3/base/xml_parser\.c$"),
     (r"<leveldb/", r"common/kv/[^/]*\.[ch]$|bench/[^/]*engine[^/]*\.c$"),
-    (r"<openssl/", r"(common/(auth|seal|token)|client/s3)/[^/]*\.[ch]$"),
+    (r"<openssl/", r"(common/(auth|seal|token)|client/s3/(auth|base))/[^/]*\.[ch]$"),
 ]
 INCLUDE = re.compile(r'^\s*#\s*include\s+([<"][^>"]+[>"])')
 HEAD_LINES = 40

@@ -4,11 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "auth.h"
-#include "bucket.h"
+#include "client/s3/auth/s3_auth.h"
+#include "client/s3/bucket/s3_bucket.h"
 #include "common/loop/loop.h"
-#include "cors.h"
-#include "payload.h"
 
 /* A body up to this size is read before the status is sent, so a failure is still an S3 error. */
 #define SMALL_BODY_BYTES (256U << 10)

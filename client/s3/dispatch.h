@@ -2,7 +2,7 @@
 #ifndef S3_DISPATCH_H
 #define S3_DISPATCH_H
 
-#include "route.h"
+#include "client/s3/request/s3_request.h"
 
 struct dispatch {
     struct request request;

@@ -8,10 +8,10 @@
 #include <sys/param.h>
 #include <sys/stat.h>
 
+#include "client/s3/bucket/s3_bucket.h"
+#include "client/s3/multipart/s3_multipart.h"
+#include "client/s3/object/s3_object.h"
 #include "common/loop/loop.h"
-#include "lifecycle.h"
-#include "upload.h"
-#include "version_walk.h"
 
 #define STEP_ENTRIES   1000U
 #define FIRST_SCAN_MS  60000U /* so that a gateway that is often restarted scans too */

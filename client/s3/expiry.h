@@ -8,7 +8,7 @@
 #ifndef S3_EXPIRY_H
 #define S3_EXPIRY_H
 
-#include "gateway.h"
+#include "client/s3/request/s3_request.h"
 
 struct expiry;
 

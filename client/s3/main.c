@@ -5,8 +5,8 @@
 #include <string.h>
 #include <sys/random.h>
 
-#include "auth.h"
-#include "bucket.h"
+#include "client/s3/auth/s3_auth.h"
+#include "client/s3/bucket/s3_bucket.h"
 #include "common/audit/audit.h"
 #include "common/confine/confine.h"
 #include "expiry.h"

@@ -2,10 +2,10 @@
 
 #include <string.h>
 
+#include "client/s3/base/s3_base.h"
 #include "common/audit/audit.h"
 #include "common/base/base.h"
 #include "common/metrics/metrics.h"
-#include "text.h"
 
 #define STATUS_CLASSES 6U
 #define READY_MS       5000U

@@ -10,11 +10,11 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "client/s3/base/s3_base.h"
 #include "common/base/base.h"
 #include "connections.h"
 #include "dispatch.h"
 #include "monitor.h"
-#include "text.h"
 
 #define BACKLOG 1024
 /* For the headers of a request, and then for its body in pieces. */

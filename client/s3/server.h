@@ -2,7 +2,7 @@
 #ifndef S3_SERVER_H
 #define S3_SERVER_H
 
-#include "gateway.h"
+#include "client/s3/request/s3_request.h"
 
 struct server;
 

@@ -2,7 +2,7 @@
 #ifndef S3_SETUP_CHECK_H
 #define S3_SETUP_CHECK_H
 
-#include "gateway.h"
+#include "client/s3/request/s3_request.h"
 
 /* Logs one line for a mistake. False: it is in the options, so only a restart can mend it. */
 bool setup_check(const struct gateway *gateway);

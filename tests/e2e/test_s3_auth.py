@@ -28,7 +28,7 @@ from waiting import wait_until
 pytestmark = pytest.mark.timing
 
 Row = collections.namedtuple("Row", "name method target selector")
-with open(os.path.join(ROOT, "client", "s3", "operations.tbl")) as table:
+with open(os.path.join(ROOT, "client", "s3", "request", "operations.tbl")) as table:
     TABLE = table.read()
 ALL_ROWS = [Row(*found) for found in
             re.findall(r'^OPERATION\((\w+),\s*\w+,\s*(\w+),\s*(\w+),\s*"(.*)"\)', TABLE, re.M)]

@@ -7,9 +7,9 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "client/s3/route.h"
-#include "client/s3/sigv2.h"
-#include "client/s3/sigv4.h"
+#include "client/s3/auth/sigv2.h"
+#include "client/s3/auth/sigv4.h"
+#include "client/s3/request/route.h"
 
 #define NOW_S 1369353600 /* 20130524T000000Z */
 

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "client/s3/chunked.h"
+#include "client/s3/auth/chunked.h"
 #include "common/base/base.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len_bytes);

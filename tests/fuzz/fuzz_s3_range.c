@@ -3,9 +3,9 @@
 #include <assert.h>
 #include <string.h>
 
-#include "client/s3/conditions.h"
-#include "client/s3/object_record.h"
-#include "client/s3/range.h"
+#include "client/s3/object/conditions.h"
+#include "client/s3/object/object_record.h"
+#include "client/s3/object/range.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len_bytes);
 

@@ -10,12 +10,12 @@
 
 #include <cmocka.h>
 
-#include "client/s3/chunked.h"
-#include "client/s3/key_cache.h"
-#include "client/s3/payload.h"
-#include "client/s3/route.h"
-#include "client/s3/sigv2.h"
-#include "client/s3/sigv4.h"
+#include "client/s3/auth/chunked.h"
+#include "client/s3/auth/key_cache.h"
+#include "client/s3/auth/payload.h"
+#include "client/s3/auth/sigv2.h"
+#include "client/s3/auth/sigv4.h"
+#include "client/s3/request/route.h"
 
 #define KEY      "AKIAIOSFODNN7EXAMPLE"
 #define SECRET   "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY"

@@ -8,8 +8,8 @@
 
 #include <cmocka.h>
 
-#include "client/s3/checksum.h"
-#include "client/s3/text.h"
+#include "client/s3/base/checksum.h"
+#include "client/s3/base/text.h"
 
 static uint8_t noise[3000];
 

@@ -6,10 +6,10 @@
 
 #include <cmocka.h>
 
-#include "client/s3/compound_key.h"
-#include "client/s3/conditions.h"
-#include "client/s3/object_record.h"
-#include "client/s3/range.h"
+#include "client/s3/object/compound_key.h"
+#include "client/s3/object/conditions.h"
+#include "client/s3/object/object_record.h"
+#include "client/s3/object/range.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "client/s3/policy.h"
+#include "client/s3/bucket/policy.h"
 
 #define ALLOW       "'Effect':'Allow','Principal':'*',"
 #define GET         "'Action':'s3:GetObject',"

@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
-#include "client/s3/text.h"
-#include "client/s3/xml.h"
+#include "client/s3/base/text.h"
+#include "client/s3/base/xml.h"
 
 static void base64_and_hex_round_trip(void **state)
 {

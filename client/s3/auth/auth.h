@@ -1,0 +1,14 @@
+/* auth: who signed a request. */
+#ifndef S3_AUTH_H
+#define S3_AUTH_H
+
+#include "client/s3/request/s3_request.h"
+#include "key_cache.h"
+
+/* Verifies the signature of the headers or the query, and sets request->principal, request->call
+ * and request->signer. A request without one is anonymous, which is no error here. */
+enum s3_err auth_request(struct request *request) GFS_MUST_CHECK;
+/* The same for the fields of a POST form, with names in lower case: the signature of `policy`. */
+enum s3_err auth_form(struct request *request, const struct fields *form) GFS_MUST_CHECK;
+
+#endif

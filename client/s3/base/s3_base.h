@@ -1,0 +1,14 @@
+/*
+ * s3_base: errors, text encodings, XML and checksums.
+ * Door of client/s3/base.
+ */
+#ifndef S3_BASE_MODULE_H
+#define S3_BASE_MODULE_H
+
+#include "arena.h"
+#include "checksum.h"
+#include "errors.h"
+#include "text.h"
+#include "xml.h"
+
+#endif

@@ -1,0 +1,300 @@
+/* Also the operations for versioning and tags, and for the features that a bucket never has. */
+#include "bucket_config.h"
+
+#include <assert.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "client/s3/request/s3_request.h"
+
+#define MODE_ROUNDS_MAX     8U
+#define TAGS_MAX            50U
+#define TAG_KEY_MAX_CHARS   128U
+#define TAG_VALUE_MAX_CHARS 256U
+
+enum s3_err bucket_config_begin(struct request *request)
+{
+    enum s3_err err = bucket_reload(request);
+    return err == S3_OK ? bucket_check_owner(request, request->bucket) : err;
+}
+
+enum s3_err bucket_config_check_root(struct request *request, const char *root)
+{
+    return request->xml != NULL && strcmp(request->xml->name, root) == 0
+               ? S3_OK
+               : request_fail(request, S3_ERR_MALFORMED_XML, "The body must be a %s.", root);
+}
+
+enum s3_err bucket_config_respond(struct request *request, enum bucket_document which,
+                                  const char *root, enum s3_err missing)
+{
+    const struct xml_element *document = NULL;
+    enum s3_err err = bucket_get_document(request, request->bucket, which, &document);
+    if (err != S3_OK || document == NULL) {
+        return err != S3_OK ? err : missing;
+    }
+    FILE *out = response_xml(request, root);
+    for (const struct xml_element *item = document->child; item != NULL; item = item->next) {
+        xml_tree(out, item);
+    }
+    return S3_OK;
+}
+
+static enum s3_err without_content(struct request *request, enum s3_err err)
+{
+    if (err == S3_OK) {
+        request->response.status = 204;
+    }
+    return err;
+}
+
+enum s3_err bucket_config_remove(struct request *request, enum bucket_document which)
+{
+    return without_content(request, bucket_put_text(request, request->bucket, which, NULL));
+}
+
+/* ---- public access ------------------------------------------------------------------------- */
+
+/* What anonymous requests, which run as nobody, need of the directory. */
+static uint32_t mode_for(const struct bucket_access *access)
+{
+    uint32_t grants = bucket_public_grants(access);
+    return (grants != 0 ? S_IXOTH : 0U) |
+           ((grants & (POLICY_LIST | POLICY_LIST_VERSIONS)) != 0 ? S_IROTH : 0U) |
+           ((grants & POLICY_WRITE) != 0 ? S_IWOTH : 0U);
+}
+
+static enum s3_err change_mode(struct request *request, uint32_t from, uint32_t to)
+{
+    if (from == to || !request->gateway->has_credential) {
+        return S3_OK;
+    }
+    struct gfs_inode_attr attr = {.struct_size = sizeof(attr), .mode = to};
+    enum gfs_err err = gfs_setattr_at(request->gateway->fs, request->bucket->inode, "", &attr,
+                                      GFS_SET_MODE, NULL, &request->call);
+    bucket_forget(request->gateway, request->bucket_name);
+    return request_gfs(request, err, S3_ERR_NO_SUCH_BUCKET);
+}
+
+/* Makes the mode fit the stored configuration, which other requests may be changing too. `granted`
+ * has the bits that may have been set for an earlier configuration. */
+static enum s3_err match_mode(struct request *request, uint32_t granted)
+{
+    uint64_t inode = request->bucket->inode;
+    for (unsigned round = 0; round < MODE_ROUNDS_MAX; round++) {
+        enum s3_err err = bucket_reload(request);
+        if (err != S3_OK || request->bucket->inode != inode || !request->gateway->has_credential) {
+            return err;
+        }
+        const struct bucket *bucket = request->bucket;
+        uint32_t mode = (bucket->mode & ~granted) | mode_for(&bucket->access);
+        granted |= mode_for(&bucket->access);
+        err = change_mode(request, bucket->mode, mode);
+        if (err != S3_OK || mode == bucket->mode) {
+            return err;
+        }
+    }
+    return S3_ERR_SLOW_DOWN;
+}
+
+/* Permissions are taken away first and given last, so a crash leaves the bucket no more open than
+ * its configuration says, and repeating the request completes the change. */
+enum s3_err bucket_config_set_access(struct request *request, enum bucket_document which,
+                                     const char *text, const struct bucket_access *next)
+{
+    const struct bucket *bucket = request->bucket;
+    uint32_t narrowed = bucket->mode & ~(mode_for(&bucket->access) & ~mode_for(next));
+    enum s3_err err = change_mode(request, bucket->mode, narrowed);
+    if (err == S3_OK) {
+        err = bucket_put_text(request, bucket, which, text);
+    }
+    err = err == S3_OK ? match_mode(request, mode_for(&bucket->access)) : err;
+    /* Also if nothing has changed: this may repeat a request that is still waiting. */
+    if (err == S3_OK && request->operation != &operation_create_bucket) {
+        bucket_outlast_caches();
+    }
+    return err;
+}
+
+enum s3_err bucket_config_set_acl(struct request *request, uint32_t grants)
+{
+    assert(policy_acl_name(grants) != NULL);
+    enum s3_err err = bucket_config_begin(request);
+    if (err != S3_OK) {
+        return err;
+    }
+    struct bucket_access next = request->bucket->access;
+    if (grants != 0 && (next.block & BUCKET_BLOCK_ACLS) != 0) {
+        return request_fail(request, S3_ERR_ACCESS_DENIED, "The bucket has BlockPublicAcls set.");
+    }
+    next.acl = grants;
+    return bucket_config_set_access(request, BUCKET_ACL,
+                                    grants != 0 ? policy_acl_name(grants) : NULL, &next);
+}
+
+/* ---- versioning ---------------------------------------------------------------------------- */
+
+static enum s3_err get_bucket_versioning(struct request *request)
+{
+    static const char *const states[] = {
+        [BUCKET_VERSIONED] = "Enabled", [BUCKET_SUSPENDED] = "Suspended"};
+    xml_text(response_xml(request, "VersioningConfiguration"), "Status",
+             states[request->bucket->versioning]);
+    return S3_OK;
+}
+
+const struct operation operation_get_bucket_versioning = {
+    .begin = bucket_config_begin,
+    .finish = get_bucket_versioning,
+};
+
+static enum s3_err put_bucket_versioning(struct request *request)
+{
+    enum s3_err err = bucket_config_check_root(request, "VersioningConfiguration");
+    if (err != S3_OK) {
+        return err;
+    }
+    const char *mfa = xml_child_text(request->xml, "MfaDelete");
+    if ((mfa != NULL && strcmp(mfa, "Disabled") != 0) ||
+        request_header(request, "x-amz-mfa") != NULL) {
+        return request_fail(request, S3_ERR_NOT_IMPLEMENTED, "MFA delete is not supported.");
+    }
+    const char *status = xml_child_text(request->xml, "Status");
+    if (status == NULL || (strcmp(status, "Enabled") != 0 && strcmp(status, "Suspended") != 0)) {
+        return request_fail(request, S3_ERR_MALFORMED_XML,
+                            "The Status must be Enabled or Suspended.");
+    }
+    err = bucket_put_text(request, request->bucket, BUCKET_VERSIONING, status);
+    if (err == S3_OK) {
+        bucket_outlast_caches();
+    }
+    return err;
+}
+
+const struct operation operation_put_bucket_versioning = {
+    .flags = OPERATION_XML_BODY,
+    .begin = bucket_config_begin,
+    .finish = put_bucket_versioning,
+};
+
+/* ---- tags ---------------------------------------------------------------------------------- */
+
+static size_t count_characters(const char *utf8)
+{
+    size_t count = 0;
+    for (; *utf8 != '\0'; utf8++) {
+        count += ((unsigned char)*utf8 & 0xc0U) != 0x80U;
+    }
+    return count;
+}
+
+enum s3_err bucket_config_check_tags(struct request *request, const struct xml_element *tags)
+{
+    const char *keys[TAGS_MAX];
+    size_t count = 0;
+    for (const struct xml_element *tag = tags != NULL ? tags->child : NULL; tag != NULL;
+         tag = tag->next) {
+        const char *key = xml_child_text(tag, "Key");
+        const char *value = xml_child_text(tag, "Value");
+        if (strcmp(tag->name, "Tag") != 0 || key == NULL || value == NULL) {
+            return request_fail(request, S3_ERR_MALFORMED_XML, "A Tag has a Key and a Value.");
+        }
+        if (count == TAGS_MAX || key[0] == '\0' || count_characters(key) > TAG_KEY_MAX_CHARS ||
+            count_characters(value) > TAG_VALUE_MAX_CHARS) {
+            return request_fail(request, S3_ERR_INVALID_TAG,
+                                "A bucket has at most 50 tags, with keys of 1 to 128 characters "
+                                "and values of at most 256.");
+        }
+        for (size_t i = 0; i < count; i++) {
+            if (strcmp(keys[i], key) == 0) {
+                return request_fail(request, S3_ERR_INVALID_TAG, "Two tags have the same key.");
+            }
+        }
+        keys[count++] = key;
+    }
+    return S3_OK;
+}
+
+enum s3_err bucket_config_set_tags(struct request *request, const struct xml_element *tags)
+{
+    const struct xml_element set = {.name = "TagSet", .text = "", .child = tags->child};
+    const struct xml_element root = {.name = "Tagging", .text = "", .child = &set};
+    return bucket_put_document(request, request->bucket, BUCKET_TAGGING,
+                               tags->child != NULL ? &root : NULL);
+}
+
+static enum s3_err put_bucket_tagging(struct request *request)
+{
+    const struct xml_element *tags = xml_child(request->xml, "TagSet");
+    if (tags == NULL || strcmp(request->xml->name, "Tagging") != 0) {
+        return request_fail(request, S3_ERR_MALFORMED_XML,
+                            "The body must be a Tagging with a TagSet.");
+    }
+    enum s3_err err = bucket_config_check_tags(request, tags);
+    return without_content(request, err == S3_OK ? bucket_config_set_tags(request, tags) : err);
+}
+
+const struct operation operation_put_bucket_tagging = {
+    .flags = OPERATION_XML_BODY,
+    .begin = bucket_config_begin,
+    .finish = put_bucket_tagging,
+};
+
+static enum s3_err get_bucket_tagging(struct request *request)
+{
+    return bucket_config_respond(request, BUCKET_TAGGING, "Tagging", S3_ERR_NO_SUCH_TAG_SET);
+}
+
+const struct operation operation_get_bucket_tagging = {
+    .begin = bucket_config_begin,
+    .finish = get_bucket_tagging,
+};
+
+static enum s3_err delete_bucket_tagging(struct request *request)
+{
+    return bucket_config_remove(request, BUCKET_TAGGING);
+}
+
+const struct operation operation_delete_bucket_tagging = {
+    .begin = bucket_config_begin,
+    .finish = delete_bucket_tagging,
+};
+
+/* ---- features that are never configured ---------------------------------------------------- */
+
+static enum s3_err respond_empty(struct request *request, const char *root)
+{
+    response_xml(request, root);
+    return S3_OK;
+}
+
+/* Tools read all of these before they use a bucket, and take NotImplemented for a failure. */
+#define UNCONFIGURED(function, answer)                                           \
+    static enum s3_err function(struct request *request)                         \
+    {                                                                            \
+        return answer;                                                           \
+    }                                                                            \
+    const struct operation operation_##function = {.begin = bucket_config_begin, \
+                                                   .finish = (function)}
+
+UNCONFIGURED(get_bucket_accelerate_configuration,
+             respond_empty(request, "AccelerateConfiguration"));
+UNCONFIGURED(get_bucket_encryption, S3_ERR_NO_ENCRYPTION_CONFIGURATION);
+UNCONFIGURED(get_bucket_logging, respond_empty(request, "BucketLoggingStatus"));
+UNCONFIGURED(get_bucket_notification_configuration,
+             respond_empty(request, "NotificationConfiguration"));
+UNCONFIGURED(get_bucket_ownership_controls, S3_ERR_NO_OWNERSHIP_CONTROLS);
+UNCONFIGURED(get_bucket_replication, S3_ERR_NO_REPLICATION_CONFIGURATION);
+UNCONFIGURED(get_bucket_website, S3_ERR_NO_SUCH_WEBSITE_CONFIGURATION);
+UNCONFIGURED(get_object_lock_configuration, S3_ERR_NO_OBJECT_LOCK_CONFIGURATION);
+
+static enum s3_err get_bucket_request_payment(struct request *request)
+{
+    xml_text(response_xml(request, "RequestPaymentConfiguration"), "Payer", "BucketOwner");
+    return S3_OK;
+}
+
+const struct operation operation_get_bucket_request_payment = {
+    .begin = bucket_config_begin,
+    .finish = get_bucket_request_payment,
+};

@@ -1,0 +1,195 @@
+/* CreateBucket, HeadBucket and GetBucketLocation. */
+#include <arpa/inet.h>
+#include <string.h>
+#include <strings.h>
+
+#include "bucket_acl.h"
+#include "bucket_config.h"
+#include "client/s3/base/s3_base.h"
+#include "client/s3/request/s3_request.h"
+
+#define DEFAULT_REGION "us-east-1"
+#define ROOT_MODE      01777U
+
+/* The rules of AWS, which make it a host name. Existing directories may have any name. */
+static bool is_valid_name(const char *name)
+{
+    size_t len_bytes = strlen(name);
+    struct in_addr address;
+    return len_bytes >= 3 && len_bytes <= 63 &&
+           strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789.-") == len_bytes &&
+           strchr(".-", name[0]) == NULL && strchr(".-", name[len_bytes - 1]) == NULL &&
+           strstr(name, "..") == NULL && strstr(name, ".-") == NULL && strstr(name, "-.") == NULL &&
+           inet_pton(AF_INET, name, &address) != 1;
+}
+
+static enum s3_err check_request(struct request *request)
+{
+    if (!is_valid_name(request->bucket_name)) {
+        return request_fail(request, S3_ERR_INVALID_BUCKET_NAME,
+                            "A bucket name is a host name of 3 to 63 lower-case letters, digits, "
+                            "dots and hyphens.");
+    }
+    const char *lock = request_header(request, "x-amz-bucket-object-lock-enabled");
+    if (lock != NULL && strcasecmp(lock, "false") != 0) {
+        return request_fail(request, S3_ERR_NOT_IMPLEMENTED, "Object lock is not supported.");
+    }
+    const char *ownership = request_header(request, "x-amz-object-ownership");
+    if (ownership != NULL && strcmp(ownership, "ObjectWriter") != 0) {
+        return request_fail(request, S3_ERR_NOT_IMPLEMENTED, "Objects belong to their writer.");
+    }
+    if (request->xml == NULL) {
+        return S3_OK;
+    }
+    if (strcmp(request->xml->name, "CreateBucketConfiguration") != 0) {
+        return S3_ERR_MALFORMED_XML;
+    }
+    for (const struct xml_element *item = request->xml->child; item != NULL; item = item->next) {
+        if (strcmp(item->name, "LocationConstraint") != 0 && strcmp(item->name, "Tags") != 0) {
+            return request_fail(request, S3_ERR_NOT_IMPLEMENTED,
+                                "Only LocationConstraint and Tags are supported.");
+        }
+    }
+    return bucket_config_check_tags(request, xml_child(request->xml, "Tags"));
+}
+
+/* Not as the principal, who would then own the directory of all buckets. */
+static enum gfs_err make_root(struct request *request)
+{
+    struct gfs *fs = request->gateway->fs;
+    const char *root = request->gateway->options.root;
+    enum gfs_err err = gfs_mkdir_at(fs, 0, root, ROOT_MODE, 0, NULL, NULL);
+    if (err == GFS_ERR_NOT_FOUND) {
+        struct gfs_inode_attr attr = {.struct_size = sizeof(attr), .mode = ROOT_MODE};
+        err = gfs_mkdir_at(fs, 0, root, 0755, GFS_MKDIR_PARENTS, NULL, NULL);
+        if (err == GFS_OK) {
+            err = gfs_setattr_at(fs, 0, root, &attr, GFS_SET_MODE, NULL, NULL);
+        }
+    }
+    return err == GFS_ERR_EXISTS ? GFS_OK : err;
+}
+
+static enum s3_err make_directory(struct request *request)
+{
+    struct gfs *fs = request->gateway->fs;
+    const char *root = request->gateway->options.root;
+    const char *path = bucket_path(request, request->bucket_name);
+    struct gfs_call call = request->call;
+    call.flags = 0; /* the root may be reached through links */
+    enum gfs_err err = gfs_mkdir_at(fs, 0, path, 0700, 0, NULL, &call);
+    if (err == GFS_ERR_NOT_FOUND) {
+        err = make_root(request);
+        if (err == GFS_OK) {
+            err = gfs_mkdir_at(fs, 0, path, 0700, 0, NULL, &call);
+        }
+    }
+    if (err == GFS_ERR_ACCESS || err == GFS_ERR_PERM) {
+        return request_fail(request, S3_ERR_ACCESS_DENIED,
+                            "You may not create a directory in %s. To allow that, an "
+                            "administrator runs: gfsctl mkdir -p %s && gfsctl chmod 1777 %s",
+                            root, root, root);
+    }
+    if (err == GFS_ERR_NOT_DIR || err == GFS_ERR_NOT_FOUND) {
+        return request_fail(request, S3_ERR_INVALID_BUCKET_STATE,
+                            "The gateway's root, %s, is not a directory.", root);
+    }
+    return err == GFS_ERR_EXISTS ? S3_ERR_BUCKET_ALREADY_EXISTS
+                                 : request_gfs(request, err, S3_ERR_INTERNAL_ERROR);
+}
+
+/* As at AWS, repeating the request succeeds in us-east-1. It never changes the bucket. */
+static enum s3_err answer_existing(struct request *request, uint32_t grants)
+{
+    enum s3_err err = bucket_reload(request);
+    if (err != S3_OK && err != S3_ERR_NO_SUCH_BUCKET) {
+        return err;
+    }
+    if (err != S3_OK || bucket_check_owner(request, request->bucket) != S3_OK) {
+        return request_fail(request, S3_ERR_BUCKET_ALREADY_EXISTS, "The name is taken.");
+    }
+    return strcmp(request->gateway->options.region, DEFAULT_REGION) == 0 &&
+                   request->bucket->access.acl == grants && xml_child(request->xml, "Tags") == NULL
+               ? S3_OK
+               : S3_ERR_BUCKET_ALREADY_OWNED_BY_YOU;
+}
+
+static enum s3_err configure(struct request *request, uint32_t grants)
+{
+    const struct xml_element *tags = xml_child(request->xml, "Tags");
+    enum s3_err err = grants != 0 ? bucket_config_set_acl(request, grants) : S3_OK;
+    if (err == S3_OK && tags != NULL) {
+        err = bucket_reload(request);
+    }
+    return err == S3_OK && tags != NULL ? bucket_config_set_tags(request, tags) : err;
+}
+
+static enum s3_err create_bucket(struct request *request)
+{
+    uint32_t grants = 0;
+    enum s3_err err =
+        request->principal.access_key != NULL ? check_request(request) : S3_ERR_ACCESS_DENIED;
+    if (err == S3_OK) {
+        err = bucket_acl_from_headers(request, &grants);
+    }
+    if (err != S3_OK) {
+        return err;
+    }
+    err = make_directory(request);
+    bucket_forget(request->gateway, request->bucket_name);
+    if (err == S3_OK) {
+        err = configure(request, grants);
+    } else if (err == S3_ERR_BUCKET_ALREADY_EXISTS) {
+        err = answer_existing(request, grants);
+    }
+    if (err == S3_OK) {
+        response_header(request, "Location", "/%s", request->bucket_name);
+    }
+    return err;
+}
+
+const struct operation operation_create_bucket = {
+    .flags = OPERATION_XML_BODY | OPERATION_NO_BUCKET,
+    .finish = create_bucket,
+};
+
+/* Clients wait with this for a bucket to appear or disappear, so it does not use the cache. */
+static enum s3_err head_bucket(struct request *request)
+{
+    response_header(request, "x-amz-bucket-region", "%s", request->gateway->options.region);
+    enum s3_err err = bucket_reload(request);
+    if (err != S3_OK || !request->gateway->has_credential) {
+        return err;
+    }
+    struct gfs_listing *listing = NULL;
+    enum gfs_err listed = gfs_list_at(request->gateway->fs, request->bucket->inode, "", NULL, 1,
+                                      &listing, &request->call);
+    gfs_free(listing);
+    return request_gfs(request, listed, S3_ERR_NO_SUCH_BUCKET);
+}
+
+const struct operation operation_head_bucket = {
+    .flags = OPERATION_PUBLIC_READ,
+    .finish = head_bucket,
+};
+
+static enum s3_err get_bucket_location(struct request *request)
+{
+    const char *region = request->gateway->options.region;
+    struct gfs_inode_attr attr = {.struct_size = sizeof(attr)};
+    /* Looking up any name needs permission to enter the directory. */
+    enum gfs_err err =
+        gfs_stat_at(request->gateway->fs, request->bucket->inode, "-", &attr, &request->call);
+    if (err != GFS_OK && err != GFS_ERR_NOT_FOUND) {
+        return request_gfs(request, err, S3_ERR_NO_SUCH_BUCKET);
+    }
+    FILE *out = response_xml(request, "LocationConstraint");
+    if (strcmp(region, DEFAULT_REGION) != 0) {
+        text_write_url(out, region, "");
+    }
+    return S3_OK;
+}
+
+const struct operation operation_get_bucket_location = {
+    .flags = OPERATION_PUBLIC_READ,
+    .finish = get_bucket_location,
+};

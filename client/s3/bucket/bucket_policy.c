@@ -1,0 +1,167 @@
+/* The operations for a bucket's policy and its public access block. */
+#include <string.h>
+#include <strings.h>
+
+#include "bucket_config.h"
+#include "client/s3/request/s3_request.h"
+
+#define BLOCK_ROOT "PublicAccessBlockConfiguration"
+
+struct policy_text {
+    struct request *request;
+    size_t len_bytes;
+    char text[POLICY_MAX_BYTES + 1];
+};
+
+static enum s3_err take_policy(void *arg, const uint8_t *data, size_t len_bytes)
+{
+    struct policy_text *policy = arg;
+    if (len_bytes > POLICY_MAX_BYTES - policy->len_bytes || memchr(data, 0, len_bytes) != NULL) {
+        return request_fail(policy->request, S3_ERR_MALFORMED_POLICY,
+                            "A policy is JSON of at most 20 KiB.");
+    }
+    memcpy(policy->text + policy->len_bytes, data, len_bytes);
+    policy->len_bytes += len_bytes;
+    return S3_OK;
+}
+
+static enum s3_err begin_policy(struct request *request)
+{
+    struct policy_text *policy = request_alloc(request, sizeof(*policy));
+    policy->request = request;
+    request->sink = take_policy;
+    request->sink_arg = policy;
+    return bucket_config_begin(request);
+}
+
+static enum s3_err put_bucket_policy(struct request *request)
+{
+    const struct policy_text *policy = request->sink_arg;
+    enum s3_err err = bucket_config_begin(request); /* the body may have taken long */
+    if (err != S3_OK) {
+        return err;
+    }
+    struct bucket_access next = request->bucket->access;
+    const char *reason = NULL;
+    err = policy_parse(policy->text, request->bucket_name, &next.policy, &reason);
+    if (err != S3_OK) {
+        return request_fail(request, err, "%s", reason);
+    }
+    if ((next.block & BUCKET_BLOCK_POLICY) != 0) {
+        return request_fail(request, S3_ERR_ACCESS_DENIED, "The bucket has BlockPublicPolicy set.");
+    }
+    request->response.status = 204;
+    return bucket_config_set_access(request, BUCKET_POLICY, policy->text, &next);
+}
+
+const struct operation operation_put_bucket_policy = {
+    .begin = begin_policy,
+    .finish = put_bucket_policy,
+};
+
+static bool send_policy(void *text, uint64_t offset, uint8_t *buf, size_t len_bytes)
+{
+    memcpy(buf, (const char *)text + offset, len_bytes);
+    return true;
+}
+
+static enum s3_err get_bucket_policy(struct request *request)
+{
+    const char *text = NULL;
+    enum s3_err err = bucket_get_text(request, request->bucket, BUCKET_POLICY, &text);
+    if (err != S3_OK || text == NULL) {
+        return err != S3_OK ? err : S3_ERR_NO_SUCH_BUCKET_POLICY;
+    }
+    response_header(request, "Content-Type", "application/json");
+    response_stream(request, strlen(text), send_policy, request_printf(request, "%s", text));
+    return S3_OK;
+}
+
+const struct operation operation_get_bucket_policy = {
+    .begin = bucket_config_begin,
+    .finish = get_bucket_policy,
+};
+
+static enum s3_err delete_bucket_policy(struct request *request)
+{
+    struct bucket_access next = request->bucket->access;
+    next.policy = 0;
+    request->response.status = 204;
+    return bucket_config_set_access(request, BUCKET_POLICY, NULL, &next);
+}
+
+const struct operation operation_delete_bucket_policy = {
+    .begin = bucket_config_begin,
+    .finish = delete_bucket_policy,
+};
+
+static enum s3_err get_bucket_policy_status(struct request *request)
+{
+    xml_bool(response_xml(request, "PolicyStatus"), "IsPublic",
+             bucket_public_grants(&request->bucket->access) != 0);
+    return S3_OK;
+}
+
+const struct operation operation_get_bucket_policy_status = {
+    .begin = bucket_config_begin,
+    .finish = get_bucket_policy_status,
+};
+
+/* ---- the public access block --------------------------------------------------------------- */
+
+static enum s3_err put_public_access_block(struct request *request)
+{
+    enum s3_err err = bucket_config_check_root(request, BLOCK_ROOT);
+    if (err == S3_OK) {
+        err = bucket_config_begin(request);
+    }
+    if (err != S3_OK) {
+        return err;
+    }
+    struct bucket_access next = request->bucket->access;
+    next.block = bucket_block_of(request->xml);
+    const char *settings = "";
+    for (uint32_t setting = 1; setting <= BUCKET_IGNORE_POLICY; setting <<= 1) {
+        const char *name = bucket_block_name(setting);
+        const char *value = xml_child_text(request->xml, name);
+        if (value != NULL && strcasecmp(value, "true") != 0 && strcasecmp(value, "false") != 0) {
+            return request_fail(request, S3_ERR_MALFORMED_XML, "%s must be true or false.", name);
+        }
+        settings = request_printf(request, "%s<%s>%s</%s>", settings, name,
+                                  (next.block & setting) != 0 ? "true" : "false", name);
+    }
+    return bucket_config_set_access(request, BUCKET_PUBLIC_BLOCK,
+                                    request_printf(request, "<" BLOCK_ROOT ">%s</" BLOCK_ROOT ">",
+                                                   settings),
+                                    &next);
+}
+
+const struct operation operation_put_public_access_block = {
+    .flags = OPERATION_XML_BODY,
+    .begin = bucket_config_begin,
+    .finish = put_public_access_block,
+};
+
+static enum s3_err get_public_access_block(struct request *request)
+{
+    return bucket_config_respond(request, BUCKET_PUBLIC_BLOCK, BLOCK_ROOT,
+                                 S3_ERR_NO_SUCH_PUBLIC_ACCESS_BLOCK);
+}
+
+const struct operation operation_get_public_access_block = {
+    .begin = bucket_config_begin,
+    .finish = get_public_access_block,
+};
+
+static enum s3_err delete_public_access_block(struct request *request)
+{
+    struct bucket_access next = request->bucket->access;
+    next.block = 0;
+    request->response.status = 204;
+    return bucket_config_set_access(request, BUCKET_PUBLIC_BLOCK, NULL, &next);
+}
+
+const struct operation operation_delete_public_access_block = {
+    .begin = bucket_config_begin,
+    .finish = delete_public_access_block,
+};

@@ -1,0 +1,125 @@
+/* ListBuckets: the directories below the root that the principal owns or may list. */
+#include <string.h>
+#include <sys/stat.h>
+
+#include "bucket.h"
+#include "client/s3/base/s3_base.h"
+#include "client/s3/request/s3_request.h"
+
+#define BUCKETS_MAX    10000U /* in one response */
+#define NAME_MAX_BYTES 255U
+
+struct page {
+    struct request *request;
+    FILE *out;
+    const char *prefix;
+    uint64_t room;
+    char position[NAME_MAX_BYTES + 1]; /* the last name that was examined */
+    char last[NAME_MAX_BYTES + 1];     /* the last one that was written */
+    bool is_truncated;
+    bool is_done;
+};
+
+static bool may_list(struct request *request, const struct gfs_inode_attr *dir)
+{
+    if (!request->gateway->has_credential) {
+        return (bucket_rights(request, dir->mode, dir->uid, dir->gid) & S_IROTH) != 0;
+    }
+    if (dir->uid == request->principal.caller.uid) {
+        return true;
+    }
+    struct gfs_listing *listing = NULL; /* only the master knows what an ACL allows */
+    bool is_allowed = (dir->mode & (S_IRGRP | S_IROTH)) != 0 &&
+                      gfs_list_at(request->gateway->fs, dir->inode, "", NULL, 1, &listing,
+                                  &request->call) == GFS_OK;
+    gfs_free(listing);
+    return is_allowed;
+}
+
+static void add_entry(struct page *page, const char *name, const struct gfs_inode_attr *attr)
+{
+    snprintf(page->position, sizeof(page->position), "%s", name);
+    int order = strncmp(name, page->prefix, strlen(page->prefix));
+    page->is_done = order > 0;
+    if (order != 0 || !S_ISDIR(attr->mode) || !text_is_utf8(name) ||
+        !may_list(page->request, attr)) {
+        return;
+    }
+    if (page->room == 0) {
+        page->is_truncated = page->is_done = true;
+        return;
+    }
+    page->room--;
+    memcpy(page->last, page->position, sizeof(page->last));
+    xml_open(page->out, "Bucket");
+    xml_text(page->out, "Name", name);
+    /* Nothing updates the atime, so it stays the time of creation. */
+    xml_date(page->out, "CreationDate", attr->atime_s * 1000);
+    xml_text(page->out, "BucketRegion", page->request->gateway->options.region);
+    xml_close(page->out, "Bucket");
+}
+
+static enum gfs_err add_entries(struct page *page)
+{
+    const struct gateway *gateway = page->request->gateway;
+    struct gfs_call call = page->request->call;
+    call.flags = GFS_CALL_FOLLOW;
+    while (!page->is_done) {
+        struct gfs_listing *listing = NULL;
+        enum gfs_err err =
+            gfs_list_at(gateway->fs, 0, gateway->options.root, page->position, 0, &listing, &call);
+        if (err != GFS_OK) {
+            return err == GFS_ERR_NOT_FOUND ? GFS_OK : err;
+        }
+        for (size_t i = 0; i < gfs_listing_count(listing) && !page->is_done; i++) {
+            struct gfs_inode_attr attr = {.struct_size = sizeof(attr)};
+            add_entry(page, gfs_listing_entry(listing, i, &attr), &attr);
+        }
+        page->is_done |= !gfs_listing_more(listing);
+        gfs_free(listing);
+    }
+    return GFS_OK;
+}
+
+static enum s3_err list_buckets(struct request *request)
+{
+    const char *prefix = request_query(request, "prefix");
+    const char *region = request_query(request, "bucket-region");
+    const char *token = request_query(request, "continuation-token");
+    struct page page = {
+        .request = request,
+        .prefix = prefix != NULL ? prefix : "",
+        .room = BUCKETS_MAX,
+        .is_done = region != NULL && strcmp(region, request->gateway->options.region) != 0,
+    };
+    if (request->principal.access_key == NULL) {
+        return S3_ERR_ACCESS_DENIED;
+    }
+    if (request_query_number(request, "max-buckets", &page.room) != S3_OK || page.room == 0 ||
+        page.room > BUCKETS_MAX) {
+        return request_fail(request, S3_ERR_INVALID_ARGUMENT, "max-buckets must be 1 to 10000.");
+    }
+    size_t len_bytes = 0;
+    if (token != NULL && token[0] != '\0' &&
+        !text_parse_base64(token, (uint8_t *)page.position, NAME_MAX_BYTES, &len_bytes)) {
+        return request_fail(request, S3_ERR_INVALID_ARGUMENT,
+                            "The continuation token is not valid.");
+    }
+    page.out = response_xml(request, "ListAllMyBucketsResult");
+    bucket_write_owner(request, page.out, "Owner", request->principal.caller.uid);
+    xml_open(page.out, "Buckets");
+    enum s3_err err = request_gfs(request, add_entries(&page), S3_ERR_INTERNAL_ERROR);
+    xml_close(page.out, "Buckets");
+    if (page.is_truncated) {
+        char next[TEXT_BASE64_BYTES(NAME_MAX_BYTES)];
+        text_base64((const uint8_t *)page.last, strlen(page.last), next);
+        xml_text(page.out, "ContinuationToken", next);
+    }
+    xml_text(page.out, "Prefix", prefix);
+    return err;
+}
+
+const struct operation operation_list_buckets = {
+    .flags = OPERATION_NO_BUCKET,
+    .finish = list_buckets,
+};

@@ -1,0 +1,333 @@
+#include "upload.h"
+
+#include <assert.h>
+#include <endian.h>
+#include <string.h>
+#include <sys/param.h>
+#include <sys/stat.h>
+
+#include "client/s3/base/s3_base.h"
+#include "client/s3/object/s3_object.h"
+#include "common/loop/loop.h"
+
+#define META_XATTR       "user.s3.upload"
+#define LAYOUT_NAME      "layout" /* the file with the next two attributes */
+#define PART_SIZE_XATTR  "user.s3.part-size"
+#define FIRST_PART_XATTR "user.s3.first-part"
+
+/* A name is a compound key with the id as its suffix. The directories have the empty key, so they
+ * sort before all staging files. */
+#define AFTER_ALL "\377" /* no UTF-8 text has this byte */
+
+#define ID_TIME_BYTES   6
+#define ID_RANDOM_BYTES 10
+#define ID_BYTES        (ID_TIME_BYTES + ID_RANDOM_BYTES)
+#define POLL_MAX_US     50000U
+
+/* ---- names ---- */
+
+static void make_name(const char *key, const char *id, char ret_name[COMPOUND_KEY_BYTES])
+{
+    bool fits = compound_key_join(key, id, ret_name);
+    assert(fits);
+}
+
+static bool parse_id(const char *id, int64_t *ret_initiated_ms)
+{
+    uint8_t bytes[ID_BYTES];
+    if (!text_parse_hex(id, bytes, sizeof(bytes))) {
+        return false;
+    }
+    *ret_initiated_ms = 0;
+    for (size_t i = 0; i < ID_TIME_BYTES; i++) {
+        *ret_initiated_ms = *ret_initiated_ms << 8 | bytes[i];
+    }
+    return true;
+}
+
+static void make_id(char ret_id[UPLOAD_ID_BYTES])
+{
+    _Static_assert(TEXT_HEX_BYTES(ID_BYTES) == UPLOAD_ID_BYTES && ID_BYTES == GFS_UUID_BYTES, "id");
+    uint8_t bytes[ID_BYTES];
+    uuid_make(bytes);
+    uint64_t now_ms = (uint64_t)request_now_ms();
+    for (size_t i = ID_TIME_BYTES; i > 0; i--, now_ms >>= 8) {
+        bytes[i - 1] = (uint8_t)now_ms;
+    }
+    text_hex(bytes, sizeof(bytes), ret_id);
+}
+
+/* ---- creating, finding and removing ---- */
+
+enum s3_err upload_create(struct request *request, const char *key, const struct object_meta *meta,
+                          char ret_id[UPLOAD_ID_BYTES])
+{
+    struct gfs *fs = request->gateway->fs;
+    uint64_t area = 0;
+    enum s3_err area_err = bucket_area(request, request->bucket, BUCKET_UPLOADS, true, &area);
+    if (area_err != S3_OK) {
+        return area_err;
+    }
+    char name[COMPOUND_KEY_BYTES];
+    make_id(ret_id);
+    make_name(key, ret_id, name);
+    struct gfs_xattr xattr = {.struct_size = sizeof(xattr), .name = META_XATTR};
+    object_meta_pack(request, meta, &xattr.value, &xattr.len_bytes);
+    const struct gfs_publish_options options = {.struct_size = sizeof(options),
+                                                .xattrs = &xattr,
+                                                .xattr_count = 1};
+    const struct gfs_new_file new_file = {.struct_size = sizeof(new_file),
+                                          .mode = request->bucket->file_mode,
+                                          .parents = true,
+                                          .no_first_chunk = true};
+    const struct gfs_call keyed = versions_call(request);
+    struct gfs_file *file = NULL;
+    enum gfs_err err =
+        gfs_open_at(fs, area, name, GFS_OPEN_WRITE | GFS_OPEN_CREATE | GFS_OPEN_ATOMIC, &new_file,
+                    &file, NULL, &keyed);
+    if (err == GFS_OK) {
+        err = gfs_publish(file, &options, NULL, &keyed);
+    }
+    if (err != GFS_OK) {
+        return request_gfs(request, err, S3_ERR_NO_SUCH_BUCKET);
+    }
+    /* As an implied directory it gets the owner and the ACL of the bucket, so that the bucket's
+     * owner can abort anybody's upload. */
+    make_name("", request_printf(request, "%s/" LAYOUT_NAME, ret_id), name);
+    err = gfs_mknod_at(fs, area, name, S_IFREG | new_file.mode, 0, NULL, &keyed);
+    enum s3_err result = request_gfs(request, err, S3_ERR_NO_SUCH_BUCKET);
+    if (result == S3_ERR_QUOTA_EXCEEDED && upload_remove(request, key, ret_id) != S3_OK) {
+        return S3_ERR_INTERNAL_ERROR;
+    }
+    return result;
+}
+
+static enum s3_err find_area(struct request *request, const char *id, uint64_t *ret_area)
+{
+    int64_t initiated_ms = 0;
+    if (!parse_id(id, &initiated_ms)) {
+        return S3_ERR_NO_SUCH_UPLOAD;
+    }
+    enum s3_err err = bucket_area(request, request->bucket, BUCKET_UPLOADS, false, ret_area);
+    return err == S3_OK && *ret_area == 0 ? S3_ERR_NO_SUCH_UPLOAD : err;
+}
+
+static enum s3_err find_staging(struct request *request, struct upload *upload)
+{
+    char name[COMPOUND_KEY_BYTES];
+    make_name(upload->key, upload->id, name);
+    struct gfs_xattr_fetch fetch = {.struct_size = sizeof(fetch), .name = META_XATTR};
+    struct gfs_call call = versions_call(request);
+    call.fetch = &fetch;
+    upload->staging.struct_size = sizeof(upload->staging);
+    enum gfs_err err =
+        gfs_stat_at(request->gateway->fs, upload->area, name, &upload->staging, &call);
+    if (err != GFS_OK) {
+        return request_gfs(request, err, S3_ERR_NO_SUCH_UPLOAD);
+    }
+    bool is_valid = fetch.value != NULL &&
+                    object_meta_unpack(request, fetch.value, fetch.len_bytes, &upload->meta);
+    gfs_free(fetch.value);
+    return is_valid ? S3_OK : S3_ERR_NO_SUCH_UPLOAD;
+}
+
+static enum s3_err find_dir(struct request *request, struct upload *upload)
+{
+    char name[COMPOUND_KEY_BYTES];
+    make_name("", upload->id, name);
+    struct gfs_inode_attr dir = {.struct_size = sizeof(dir)};
+    enum gfs_err err = gfs_stat_at(request->gateway->fs, upload->area, name, &dir, &request->call);
+    if (err != GFS_OK) {
+        return request_gfs(request, err, S3_ERR_NO_SUCH_UPLOAD);
+    }
+    upload->dir = dir.inode;
+    return S_ISDIR(dir.mode) ? S3_OK : S3_ERR_NO_SUCH_UPLOAD;
+}
+
+enum s3_err upload_find(struct request *request, struct upload **ret_upload)
+{
+    struct upload *upload = request_alloc(request, sizeof(*upload));
+    upload->key = request->key;
+    upload->id = request_query(request, "uploadId");
+    enum s3_err err = find_area(request, upload->id, &upload->area);
+    err = err == S3_OK ? find_staging(request, upload) : err;
+    err = err == S3_OK ? find_dir(request, upload) : err;
+    if (err == S3_OK) {
+        *ret_upload = upload;
+    }
+    return err;
+}
+
+enum s3_err upload_remove(struct request *request, const char *key, const char *id)
+{
+    struct gfs *fs = request->gateway->fs;
+    uint64_t area = 0;
+    enum s3_err area_err = find_area(request, id, &area);
+    if (area_err != S3_OK) {
+        return area_err;
+    }
+    char name[COMPOUND_KEY_BYTES];
+    char dir[COMPOUND_KEY_BYTES];
+    make_name(key, id, name);
+    make_name("", id, dir);
+    const struct gfs_call keyed = versions_call(request);
+    /* The id may be that of another key's upload. */
+    enum gfs_err err = gfs_stat_at(fs, area, name, NULL, &keyed);
+    if (err != GFS_OK) {
+        return request_gfs(request, err, S3_ERR_NO_SUCH_UPLOAD);
+    }
+    err = gfs_remove_at(fs, area, dir, GFS_REMOVE_TREE | GFS_REMOVE_NOW, &request->call);
+    if (err == GFS_OK || err == GFS_ERR_NOT_FOUND) {
+        err = gfs_remove_at(fs, area, name, GFS_REMOVE_NOW, &keyed);
+    }
+    return request_gfs(request, err, S3_OK);
+}
+
+/* ---- the part size ---- */
+
+/* Leaves *inout_value as it is if the attribute is not set. */
+static enum s3_err read_layout(struct request *request, const struct upload *upload,
+                               const char *xattr, void *inout_value, size_t value_bytes)
+{
+    char *value = NULL;
+    size_t len_bytes = 0;
+    enum gfs_err err = gfs_getxattr_at(request->gateway->fs, upload->dir, LAYOUT_NAME, xattr,
+                                       &value, &len_bytes, &request->call);
+    if (err == GFS_OK && len_bytes == value_bytes) {
+        memcpy(inout_value, value, value_bytes);
+    }
+    gfs_free(value);
+    return err == GFS_ERR_NO_ATTR ? S3_OK : request_gfs(request, err, S3_ERR_NO_SUCH_UPLOAD);
+}
+
+/* The first value stays, and *inout_value becomes that one. */
+static enum s3_err set_layout_once(struct request *request, const struct upload *upload,
+                                   const char *xattr, void *inout_value, size_t value_bytes)
+{
+    enum gfs_err err = gfs_setxattr_at(request->gateway->fs, upload->dir, LAYOUT_NAME, xattr,
+                                       inout_value, value_bytes, GFS_XATTR_CREATE, &request->call);
+    return err == GFS_ERR_EXISTS ? read_layout(request, upload, xattr, inout_value, value_bytes)
+                                 : request_gfs(request, err, S3_ERR_NO_SUCH_UPLOAD);
+}
+
+/* Proposes a size, or only looks if that is 0. */
+static enum s3_err settle_part_size(struct request *request, const struct upload *upload,
+                                    uint64_t proposed_bytes, uint64_t *ret_part_bytes)
+{
+    uint64_t stored = htole64(proposed_bytes);
+    enum s3_err err =
+        proposed_bytes != 0
+            ? set_layout_once(request, upload, PART_SIZE_XATTR, &stored, sizeof(stored))
+            : read_layout(request, upload, PART_SIZE_XATTR, &stored, sizeof(stored));
+    *ret_part_bytes = MIN(le64toh(stored), OBJECT_PUT_MAX_BYTES);
+    return err;
+}
+
+static enum s3_err await_part_size(struct request *request, const struct upload *upload,
+                                   uint64_t size_bytes, uint64_t *ret_part_bytes)
+{
+    uint64_t end_us = clock_now_us() + 1000 * request->gateway->options.part_wait_ms;
+    for (uint64_t pause_us = 1000; clock_now_us() < end_us;
+         pause_us = MIN(2 * pause_us, POLL_MAX_US)) {
+        clock_sleep_us(pause_us);
+        enum s3_err err = settle_part_size(request, upload, 0, ret_part_bytes);
+        if (err != S3_OK || *ret_part_bytes != 0) {
+            return err;
+        }
+    }
+    return settle_part_size(request, upload, size_bytes >= UPLOAD_PART_MIN_BYTES ? size_bytes : 0,
+                            ret_part_bytes);
+}
+
+/* Any part but the last has the regular size. Part 1 will do, and so will the lower of any two. A
+ * part that arrives first may be the last, so it announces itself and waits for a second one. */
+enum s3_err upload_part_size(struct request *request, const struct upload *upload, uint32_t number,
+                             uint64_t size_bytes, uint64_t *ret_part_bytes)
+{
+    assert(size_bytes > 0);
+    enum s3_err err =
+        settle_part_size(request, upload, number == 1 ? size_bytes : 0, ret_part_bytes);
+    if (err != S3_OK || *ret_part_bytes != 0) {
+        return err;
+    }
+    struct {
+        uint64_t number;
+        uint64_t size_bytes;
+    } first = {htole64(number), htole64(size_bytes)};
+    err = set_layout_once(request, upload, FIRST_PART_XATTR, &first, sizeof(first));
+    if (err != S3_OK) {
+        return err;
+    }
+    if (le64toh(first.number) == number) {
+        return await_part_size(request, upload, size_bytes, ret_part_bytes);
+    }
+    return settle_part_size(request, upload,
+                            le64toh(first.number) < number ? le64toh(first.size_bytes) : size_bytes,
+                            ret_part_bytes);
+}
+
+/* ---- listing ---- */
+
+void upload_cursor_after(const char *key, const char *id, struct upload_cursor *ret_cursor)
+{
+    make_name(key, id != NULL ? id : AFTER_ALL, ret_cursor->after);
+}
+
+void upload_cursor_skip_prefix(const char *prefix, struct upload_cursor *inout_cursor)
+{
+    struct upload_cursor past = {0};
+    make_name(prefix, NULL, past.after);
+    memcpy(strchr(past.after, '\0'), AFTER_ALL, sizeof(AFTER_ALL));
+    if (strcmp(past.after, inout_cursor->after) > 0) {
+        *inout_cursor = past;
+    }
+}
+
+struct listing {
+    upload_entry_fn *each;
+    void *arg;
+    struct upload_cursor *cursor;
+};
+
+static void take_entry(void *arg, const struct gfs_object_entry *listed)
+{
+    const struct listing *listing = arg;
+    char key[COMPOUND_KEY_BYTES];
+    snprintf(listing->cursor->after, sizeof(listing->cursor->after), "%s", listed->key);
+    snprintf(key, sizeof(key), "%s", listed->key);
+    struct upload_entry entry = {.key = key,
+                                 .id = compound_key_split(key),
+                                 .uid = listed->attr->uid};
+    if (entry.id != NULL && strlen(key) <= REQUEST_KEY_MAX_BYTES &&
+        parse_id(entry.id, &entry.initiated_ms)) {
+        listing->each(listing->arg, &entry);
+    }
+}
+
+enum s3_err upload_list(struct request *request, const char *prefix,
+                        struct upload_cursor *inout_cursor, uint32_t limit, upload_entry_fn *each,
+                        void *arg, bool *ret_more)
+{
+    uint64_t area = 0;
+    enum s3_err err = bucket_area(request, request->bucket, BUCKET_UPLOADS, false, &area);
+    *ret_more = false;
+    if (err != S3_OK || area == 0 || strlen(prefix) > REQUEST_KEY_MAX_BYTES) {
+        return err;
+    }
+    char name_prefix[COMPOUND_KEY_BYTES];
+    make_name(prefix, NULL, name_prefix);
+    struct upload_cursor start;
+    upload_cursor_after("", NULL, &start);
+    if (strcmp(inout_cursor->after, start.after) > 0) {
+        start = *inout_cursor;
+    }
+    const struct gfs_object_query query = {.struct_size = sizeof(query),
+                                           .prefix = name_prefix,
+                                           .after = start.after,
+                                           .limit = limit};
+    struct listing listing = {each, arg, inout_cursor};
+    return request_gfs(request,
+                       gfs_list_objects(request->gateway->fs, area, &query, take_entry, &listing,
+                                        ret_more, &request->call),
+                       S3_ERR_NO_SUCH_BUCKET);
+}

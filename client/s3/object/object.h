@@ -1,0 +1,70 @@
+/*
+ * object: a file and its metadata. Every kind of upload creates a private file, fills it and
+ * commits it, so an object appears whole or not at all.
+ */
+#ifndef S3_OBJECT_H
+#define S3_OBJECT_H
+
+#include "client/s3/bucket/s3_bucket.h"
+#include "object_record.h"
+
+#define OBJECT_PUT_MAX_BYTES (5ULL << 30)
+
+/* ---- object_write.c: into request->bucket ---- */
+
+struct object_writer; /* dropped when the request ends, unless it was committed */
+
+/* size_bytes may be REQUEST_NO_LENGTH. With a `like`, the file gets its chunk size and goal (0: the
+ * directory's), and can share its chunks. */
+enum s3_err object_create(struct request *request, const char *key, uint64_t size_bytes,
+                          const struct gfs_inode_attr *like,
+                          struct object_writer **ret_writer) GFS_MUST_CHECK;
+/* A request_sink_fn that appends, up to OBJECT_PUT_MAX_BYTES. */
+enum s3_err object_append(void *writer, const uint8_t *data, size_t len_bytes) GFS_MUST_CHECK;
+struct gfs_file *object_file(struct object_writer *writer);
+/* Publishes the object durably, under the request's If-Match and If-None-Match, and keeps the
+ * previous version if the bucket says so. Adds x-amz-version-id to the response. An empty ETag is
+ * replaced by one that is no MD5. */
+enum s3_err object_commit(struct object_writer *writer,
+                          struct object_meta *inout_meta) GFS_MUST_CHECK;
+/* Of the committed file. */
+const struct gfs_inode_attr *object_attr(const struct object_writer *writer);
+
+/* ---- object_read.c ---- */
+
+struct object {
+    const struct bucket *bucket;
+    const char *key;
+    bool has_version;      /* the client named one */
+    struct gfs_file *file; /* closed when the request ends; NULL after object_stat */
+    struct gfs_inode_attr attr;
+    struct object_meta meta;
+    const void *record; /* NULL: the file has none */
+    size_t record_bytes;
+};
+
+/* A version in request->bucket; NULL: the current one. Both need permission to read the file. If it
+ * is a delete marker, the response gets headers that say so. */
+enum s3_err object_stat(struct request *request, const char *key, const char *version,
+                        struct object **ret_object) GFS_MUST_CHECK;
+enum s3_err object_open(struct request *request, const char *key, const char *version,
+                        struct object **ret_object) GFS_MUST_CHECK;
+/* Opens what x-amz-copy-source names, and checks the x-amz-copy-source-if-* headers. Adds
+ * x-amz-copy-source-version-id to the response. */
+enum s3_err object_open_copy_source(struct request *request,
+                                    struct object **ret_object) GFS_MUST_CHECK;
+/* Whether an open object has been written in place, by other means. False if it is gone. */
+bool object_was_written(const struct object *object);
+/* Sets object->meta.parts. Without a table that fits, it sets part_count to 0. */
+enum s3_err object_load_parts(struct request *request, struct object *object) GFS_MUST_CHECK;
+/* Adds the version to the response under this name, if its bucket has ever been versioned. */
+void object_send_version(struct request *request, const struct object *object, const char *header);
+
+/* ---- object_delete.c ---- */
+
+/* As DeleteObject in request->bucket. A NULL version means the key. It spares a file that
+ * no longer has the inode and change counter of `seen`: PRECONDITION_FAILED. */
+enum s3_err object_delete(struct request *request, const char *key, const char *version,
+                          const struct gfs_inode_attr *seen) GFS_MUST_CHECK;
+
+#endif

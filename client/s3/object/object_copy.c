@@ -1,0 +1,161 @@
+/* CopyObject. The copy shares the source's chunks unless their policies differ. */
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "client/s3/request/s3_request.h"
+#include "download.h"
+
+#define COPY_BLOCK_BYTES (256U << 10)
+
+static enum s3_err read_directive(struct request *request, const char *name, bool *ret_replaces)
+{
+    const char *value = request_header(request, name);
+    *ret_replaces = value != NULL && strcmp(value, "REPLACE") == 0;
+    return value == NULL || *ret_replaces || strcmp(value, "COPY") == 0
+               ? S3_OK
+               : request_fail(request, S3_ERR_INVALID_ARGUMENT, "%s is COPY or REPLACE.", name);
+}
+
+/* *ret_type: the checksum that has to be computed; NONE: that of the source stays. */
+static enum s3_err read_algorithm(struct request *request, const struct object_meta *source,
+                                  enum checksum_type *ret_type)
+{
+    const char *name = request_header(request, "x-amz-checksum-algorithm");
+    enum checksum_type type = name != NULL ? checksum_named(name) : CHECKSUM_NONE;
+    if (name != NULL && type == CHECKSUM_NONE) {
+        return request_fail(request, S3_ERR_INVALID_REQUEST, "%s is no checksum algorithm.", name);
+    }
+    *ret_type = type == source->checksum.type && !source->is_composite ? CHECKSUM_NONE : type;
+    return S3_OK;
+}
+
+static enum s3_err make_meta(struct request *request, const struct object *source,
+                             struct object_meta *ret_meta)
+{
+    struct object_meta *given = request_alloc(request, sizeof(*given));
+    bool replaces_headers = false;
+    bool replaces_tags = false;
+    enum s3_err err = object_meta_from_fields(request, &request->headers, given);
+    err =
+        err == S3_OK ? read_directive(request, "x-amz-metadata-directive", &replaces_headers) : err;
+    err = err == S3_OK ? read_directive(request, "x-amz-tagging-directive", &replaces_tags) : err;
+    if (err != S3_OK) {
+        return err;
+    }
+    bool is_itself = source->bucket->inode == request->bucket->inode && !source->has_version &&
+                     strcmp(source->key, request->key) == 0;
+    if (is_itself && !replaces_headers && !replaces_tags &&
+        request_header(request, "x-amz-storage-class") == NULL &&
+        request_header(request, "x-amz-checksum-algorithm") == NULL) {
+        return request_fail(request, S3_ERR_INVALID_REQUEST,
+                            "A copy of an object onto itself must change its metadata.");
+    }
+    *ret_meta = source->meta;
+    ret_meta->upload_id[0] = '\0';
+    if (replaces_headers) {
+        ret_meta->headers = given->headers;
+    }
+    if (replaces_tags) {
+        ret_meta->tags = given->tags;
+    }
+    return S3_OK;
+}
+
+/* *ret_bytes: how much of the beginning is shared. */
+static enum s3_err share(struct request *request, const struct object *source, struct gfs_file *to,
+                         uint64_t *ret_bytes)
+{
+    uint64_t offset = 0;
+    uint64_t shared_bytes = 1;
+    enum gfs_err err = GFS_OK;
+    while (err == GFS_OK && shared_bytes > 0 && offset < source->attr.size_bytes) {
+        shared_bytes = 0;
+        err = gfs_share_chunks(source->file, to, offset, source->attr.size_bytes - offset,
+                               &shared_bytes);
+        offset += shared_bytes;
+    }
+    *ret_bytes = offset;
+    /* The second: the source has been replaced, but its data may still be readable. */
+    return err == GFS_ERR_INVAL || err == GFS_ERR_STALE_HANDLE
+               ? S3_OK
+               : request_gfs(request, err, S3_ERR_NO_SUCH_KEY);
+}
+
+/* Writes what is not shared. With a hasher, it reads the rest too. */
+static enum s3_err copy_rest(struct request *request, const struct object *source,
+                             struct gfs_file *to, uint64_t shared_bytes, struct hasher *hasher)
+{
+    uint64_t start = hasher != NULL ? 0 : shared_bytes;
+    const struct range range = {.offset = start, .len_bytes = source->attr.size_bytes - start};
+    if (range.len_bytes == 0) {
+        return S3_OK;
+    }
+    struct download *download = download_new(request, source, range);
+    uint8_t *block = request_alloc(request, COPY_BLOCK_BYTES);
+    enum gfs_err err = GFS_OK;
+    for (uint64_t done = 0; err == GFS_OK && done < range.len_bytes; done += COPY_BLOCK_BYTES) {
+        size_t len_bytes = MIN(COPY_BLOCK_BYTES, range.len_bytes - done);
+        if (!download_read(download, done, block, len_bytes)) {
+            return request_gfs(request, GFS_ERR_NO_REPLICA, S3_OK);
+        }
+        if (hasher != NULL) {
+            hasher_update(hasher, block, len_bytes);
+        }
+        if (start + done >= shared_bytes) {
+            err = gfs_pwrite(to, start + done, block, len_bytes);
+        }
+    }
+    return request_gfs(request, err, S3_ERR_INTERNAL_ERROR);
+}
+
+static enum s3_err fill(struct request *request, const struct object *source, struct gfs_file *to,
+                        enum checksum_type computed, struct object_meta *inout_meta)
+{
+    struct hasher *hasher = computed != CHECKSUM_NONE ? hasher_new(computed) : NULL;
+    if (computed != CHECKSUM_NONE && hasher == NULL) {
+        return S3_ERR_SLOW_DOWN;
+    }
+    uint64_t shared_bytes = 0;
+    enum s3_err err = share(request, source, to, &shared_bytes);
+    err = err == S3_OK ? copy_rest(request, source, to, shared_bytes, hasher) : err;
+    if (hasher != NULL) {
+        hasher_finish(hasher, &inout_meta->checksum);
+        hasher_free(hasher);
+        inout_meta->is_composite = false;
+    }
+    if (err == S3_OK && object_was_written(source)) {
+        return request_fail(request, S3_ERR_SERVICE_UNAVAILABLE,
+                            "The source was written during the copy. Try again.");
+    }
+    return err;
+}
+
+static enum s3_err copy_object(struct request *request)
+{
+    struct object *source = NULL;
+    struct object_meta *meta = request_alloc(request, sizeof(*meta));
+    enum checksum_type computed = CHECKSUM_NONE;
+    enum s3_err err = object_open_copy_source(request, &source);
+    err = err == S3_OK ? object_load_parts(request, source) : err;
+    err = err == S3_OK ? make_meta(request, source, meta) : err;
+    err = err == S3_OK ? read_algorithm(request, meta, &computed) : err;
+    if (err != S3_OK) {
+        return err;
+    }
+    const struct gfs_inode_attr like = {.chunk_size_bytes = source->attr.chunk_size_bytes};
+    struct object_writer *writer = NULL;
+    err = object_create(request, request->key, source->attr.size_bytes, &like, &writer);
+    err = err == S3_OK ? fill(request, source, object_file(writer), computed, meta) : err;
+    err = err == S3_OK ? object_commit(writer, meta) : err;
+    if (err == S3_OK) {
+        FILE *out = response_xml(request, "CopyObjectResult");
+        xml_date(out, "LastModified", object_attr(writer)->mtime_s * 1000);
+        xml_text(out, "ETag", request_printf(request, "\"%s\"", meta->etag));
+        object_meta_write_checksum(request, meta, out);
+    }
+    return err;
+}
+
+const struct operation operation_copy_object = {.flags = OPERATION_PUBLIC_WRITE,
+                                                .finish = copy_object};

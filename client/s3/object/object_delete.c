@@ -1,0 +1,354 @@
+/* DeleteObject and DeleteObjects. */
+#include <pthread.h>
+#include <string.h>
+
+#include "client/s3/base/s3_base.h"
+#include "client/s3/request/s3_request.h"
+#include "conditions.h"
+#include "object.h"
+#include "versions.h"
+
+#define DELETE_KEYS_MAX   1000U
+#define DELETE_WINDOW_MAX 64U /* removals that share a sync of the master's journal */
+
+struct deletion {
+    const char *key;
+    const char *version; /* NULL: none is named */
+    /* Conditions; NULL: there is none. */
+    const char *if_etag;
+    const char *if_time;
+    const char *if_size;
+    const struct gfs_inode_attr *if_unchanged;
+
+    enum s3_err err;
+    char marker[VERSION_ID_TEXT_BYTES]; /* the delete marker that was made or removed; "": none */
+    struct window *window;              /* while its removal is in flight */
+};
+
+static bool is_conditional(const struct deletion *deletion)
+{
+    return deletion->if_etag != NULL || deletion->if_time != NULL || deletion->if_size != NULL ||
+           deletion->if_unchanged != NULL;
+}
+
+/* A condition that cannot be parsed does not hold. */
+static bool conditions_hold(const struct deletion *deletion, const struct version *version)
+{
+    const char *time = deletion->if_time;
+    int64_t time_s = 0;
+    uint64_t size_bytes = 0;
+    if (time != NULL &&
+        !((text_parse_http_date(time, &time_s) || text_parse_iso_date(time, &time_s)) &&
+          time_s == version->attr.mtime_s)) {
+        return false;
+    }
+    if (deletion->if_size != NULL && !(text_parse_u64(deletion->if_size, &size_bytes) &&
+                                       size_bytes == version->attr.size_bytes)) {
+        return false;
+    }
+    const struct gfs_inode_attr *seen = deletion->if_unchanged;
+    return (seen == NULL ||
+            (seen->inode == version->attr.inode && seen->change == version->attr.change)) &&
+           (deletion->if_etag == NULL ||
+            conditions_list_has(deletion->if_etag, version->etag, false));
+}
+
+/* Whether one request to the master does it. */
+static bool is_plain(const struct request *request, const struct deletion *deletion)
+{
+    return request->bucket->versioning == BUCKET_UNVERSIONED && !is_conditional(deletion) &&
+           (deletion->version == NULL || strcmp(deletion->version, "null") == 0);
+}
+
+static enum gfs_err add_marker(struct versions *versions, struct deletion *deletion,
+                               struct version_id id, bool has_removed)
+{
+    enum gfs_err err = versions_add_marker(versions, id);
+    if (err == GFS_OK) {
+        version_id_format(id, deletion->marker);
+        return versions_added(versions, id);
+    }
+    /* The request fails, for a quota perhaps, so the object should come back. */
+    enum gfs_err ignored = has_removed ? versions_removed(versions, id, true) : GFS_OK;
+    (void)ignored;
+    return err;
+}
+
+/* The removal of the plain file decides a race, so it comes before the delete marker. */
+static enum s3_err delete_current(struct versions *versions, struct deletion *deletion)
+{
+    struct version current;
+    struct version other;
+    enum gfs_err err;
+    do {
+        err = versions_newest(versions, &current, &other);
+        if (err == GFS_OK && is_conditional(deletion)) {
+            if (!current.exists && !version_id_is_marker(other.id)) {
+                return S3_OK;
+            }
+            if (!conditions_hold(deletion, current.exists ? &current : &other)) {
+                return S3_ERR_PRECONDITION_FAILED;
+            }
+        }
+        if (err == GFS_OK && current.exists) {
+            err = versions_preserve(versions, &current);
+            err = err == GFS_OK ? versions_unlink(versions, &current) : err;
+        }
+    } while (err == GFS_ERR_PRECONDITION && versions_retry(versions));
+    if (err == GFS_OK && versions->archive != 0) {
+        err = add_marker(versions, deletion, versions_next_id(versions, &current, &other, 0),
+                         current.exists);
+    }
+    return versions_result(versions, err);
+}
+
+/* The next version takes the place of a current one in the same step. */
+static enum gfs_err remove_version(struct versions *versions, const struct version *version)
+{
+    struct version current;
+    struct version other = {0};
+    if (version->is_current && versions->archive != 0) {
+        enum gfs_err err = versions_newest(versions, &current, &other);
+        if (err != GFS_OK || current.attr.inode != version->attr.inode) {
+            return err != GFS_OK ? err : GFS_ERR_PRECONDITION;
+        }
+    }
+    return other.exists && !version_id_is_marker(other.id)
+               ? versions_promote(versions, &other, version)
+               : versions_unlink(versions, version);
+}
+
+/* It goes on until the version has no name left, since it may have two. */
+static enum s3_err delete_version(struct versions *versions, struct deletion *deletion,
+                                  struct version_id wanted)
+{
+    struct version first = {.id = wanted};
+    bool was_current = false;
+    enum gfs_err err;
+    do {
+        struct version version;
+        err = versions_find(versions, wanted, &version);
+        if (err != GFS_OK || !version.exists ||
+            (first.exists && version_id_compare(version.id, first.id) > 0)) {
+            break;
+        }
+        if (!first.exists && !conditions_hold(deletion, &version)) {
+            return S3_ERR_PRECONDITION_FAILED;
+        }
+        err = remove_version(versions, &version);
+        was_current |= err == GFS_OK && version.is_current;
+        first = err == GFS_OK && !first.exists ? version : first;
+    } while (err == GFS_OK || (err == GFS_ERR_PRECONDITION && versions_retry(versions)));
+    /* Also for a marker that was not found: an earlier try may have ended before this step. */
+    if (err == GFS_OK && (was_current || version_id_is_marker(first.id))) {
+        err = versions_removed(versions, first.id, was_current);
+    }
+    if (first.exists && version_id_is_marker(first.id)) {
+        version_id_format(first.id, deletion->marker);
+    }
+    return versions_result(versions, err);
+}
+
+static enum s3_err plain_result(enum gfs_err err)
+{
+    return s3_err_from_gfs(err, err == GFS_ERR_STALE_HANDLE ? S3_ERR_NO_SUCH_BUCKET : S3_OK);
+}
+
+static enum s3_err delete_one(struct request *request, struct deletion *deletion)
+{
+    if (is_plain(request, deletion)) {
+        const struct gfs_call call = versions_call(request);
+        enum gfs_err err =
+            gfs_remove_at(request->gateway->fs, request->bucket->inode, deletion->key, 0, &call);
+        return plain_result(err) == S3_OK ? S3_OK
+                                          : request_gfs(request, err, S3_ERR_NO_SUCH_BUCKET);
+    }
+    struct version_id wanted = {0};
+    if (deletion->version != NULL && !version_id_parse(deletion->version, &wanted)) {
+        return request_fail(request, S3_ERR_INVALID_ARGUMENT, "The version id is not valid.");
+    }
+    struct versions versions;
+    enum s3_err err = versions_init(&versions, request, request->bucket, deletion->key,
+                                    deletion->version == NULL);
+    if (err != S3_OK) {
+        return err;
+    }
+    return deletion->version != NULL ? delete_version(&versions, deletion, wanted)
+                                     : delete_current(&versions, deletion);
+}
+
+enum s3_err object_delete(struct request *request, const char *key, const char *version,
+                          const struct gfs_inode_attr *seen)
+{
+    struct deletion deletion = {.key = key, .version = version, .if_unchanged = seen};
+    return delete_one(request, &deletion);
+}
+
+/* Versions are what protects a public bucket from its visitors. */
+static enum s3_err check_anonymous(const struct request *request, const struct deletion *deletion)
+{
+    return request->principal.user == NULL && deletion->version != NULL &&
+                   request->bucket->versioning != BUCKET_UNVERSIONED
+               ? S3_ERR_ACCESS_DENIED
+               : S3_OK;
+}
+
+static enum s3_err delete_object(struct request *request)
+{
+    struct deletion deletion = {
+        .key = request->key,
+        .version = request_query(request, "versionId"),
+        .if_etag = request_header(request, "if-match"),
+        .if_time = request_header(request, "x-amz-if-match-last-modified-time"),
+        .if_size = request_header(request, "x-amz-if-match-size"),
+    };
+    enum s3_err err = check_anonymous(request, &deletion);
+    err = err == S3_OK ? delete_one(request, &deletion) : err;
+    if (err != S3_OK) {
+        return err;
+    }
+    if (deletion.marker[0] != '\0') {
+        response_header(request, "x-amz-delete-marker", "true");
+    }
+    if (deletion.marker[0] != '\0' || deletion.version != NULL) {
+        response_header(request, "x-amz-version-id", "%s",
+                        deletion.version != NULL ? deletion.version : deletion.marker);
+    }
+    request->response.status = 204;
+    return S3_OK;
+}
+
+const struct operation operation_delete_object = {.flags = OPERATION_PUBLIC_WRITE,
+                                                  .finish = delete_object};
+
+/* ---- DeleteObjects ---- */
+
+struct window {
+    pthread_mutex_t lock;
+    pthread_cond_t changed;
+    size_t in_flight;
+    _Atomic bool is_unavailable; /* each further key would wait as long for the master */
+};
+
+static void window_wait(struct window *window, size_t most, size_t added)
+{
+    pthread_mutex_lock(&window->lock);
+    while (window->in_flight > most) {
+        pthread_cond_wait(&window->changed, &window->lock);
+    }
+    window->in_flight += added;
+    pthread_mutex_unlock(&window->lock);
+}
+
+static void note_result(struct window *window, enum s3_err err)
+{
+    if (err == S3_ERR_SERVICE_UNAVAILABLE) {
+        window->is_unavailable = true;
+    }
+}
+
+static void removed(void *arg, enum gfs_err err)
+{
+    struct deletion *deletion = arg;
+    struct window *window = deletion->window;
+    pthread_mutex_lock(&window->lock);
+    deletion->err = plain_result(err);
+    note_result(window, deletion->err);
+    window->in_flight--;
+    pthread_cond_signal(&window->changed);
+    pthread_mutex_unlock(&window->lock);
+}
+
+/* False: the library takes no more asynchronous calls at present. */
+static bool begin_removal(struct request *request, struct deletion *deletion, struct window *window)
+{
+    struct gfs_call call = versions_call(request);
+    call.done = removed;
+    call.arg = deletion;
+    deletion->window = window;
+    window_wait(window, DELETE_WINDOW_MAX - 1, 1);
+    enum gfs_err err =
+        gfs_remove_at(request->gateway->fs, request->bucket->inode, deletion->key, 0, &call);
+    if (err != GFS_OK) {
+        removed(deletion, err);
+    }
+    return err == GFS_OK;
+}
+
+static void delete_all(struct request *request, struct deletion *deletions, size_t count)
+{
+    struct window window = {.lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
+    for (struct deletion *deletion = deletions; deletion < deletions + count; deletion++) {
+        deletion->err =
+            window.is_unavailable ? S3_ERR_SERVICE_UNAVAILABLE : check_anonymous(request, deletion);
+        if (deletion->err == S3_OK) {
+            deletion->err = request_check_key(request, deletion->key);
+        }
+        if (deletion->err == S3_OK &&
+            (!is_plain(request, deletion) || !begin_removal(request, deletion, &window))) {
+            deletion->err = delete_one(request, deletion);
+            note_result(&window, deletion->err);
+        }
+    }
+    window_wait(&window, 0, 0);
+    pthread_cond_destroy(&window.changed);
+    pthread_mutex_destroy(&window.lock);
+}
+
+static void write_outcome(FILE *out, const struct deletion *deletion)
+{
+    const char *element = deletion->err == S3_OK ? "Deleted" : "Error";
+    xml_open(out, element);
+    xml_text(out, "Key", deletion->key);
+    xml_text(out, "VersionId", deletion->version);
+    if (deletion->err != S3_OK) {
+        xml_text(out, "Code", s3_err_info(deletion->err)->code);
+        xml_text(out, "Message", s3_err_info(deletion->err)->message);
+    } else if (deletion->marker[0] != '\0') {
+        xml_bool(out, "DeleteMarker", true);
+        xml_text(out, "DeleteMarkerVersionId", deletion->marker);
+    }
+    xml_close(out, element);
+}
+
+static enum s3_err delete_objects(struct request *request)
+{
+    const struct xml_element *first = xml_child(request->xml, "Object");
+    size_t count = 0;
+    for (const struct xml_element *object = first; object != NULL; object = xml_next(object)) {
+        const char *key = xml_child_text(object, "Key");
+        if (key == NULL || key[0] == '\0' || ++count > DELETE_KEYS_MAX) {
+            count = 0;
+            break;
+        }
+    }
+    if (count == 0 || strcmp(request->xml->name, "Delete") != 0) {
+        return request_fail(request, S3_ERR_MALFORMED_XML,
+                            "Expected <Delete> with 1 to 1000 objects, each with a key.");
+    }
+    struct deletion *deletions = request_alloc(request, count * sizeof(*deletions));
+    struct deletion *next = deletions;
+    for (const struct xml_element *object = first; object != NULL; object = xml_next(object)) {
+        const char *version = xml_child_text(object, "VersionId");
+        *next++ =
+            (struct deletion){.key = xml_child_text(object, "Key"),
+                              .version = version != NULL && version[0] != '\0' ? version : NULL,
+                              .if_etag = xml_child_text(object, "ETag"),
+                              .if_time = xml_child_text(object, "LastModifiedTime"),
+                              .if_size = xml_child_text(object, "Size")};
+    }
+    delete_all(request, deletions, count);
+    const char *quiet = xml_child_text(request->xml, "Quiet");
+    bool is_quiet = quiet != NULL && strcasecmp(quiet, "true") == 0;
+    FILE *out = response_xml(request, "DeleteResult");
+    for (size_t i = 0; i < count; i++) {
+        if (!is_quiet || deletions[i].err != S3_OK) {
+            write_outcome(out, &deletions[i]);
+        }
+    }
+    return S3_OK;
+}
+
+const struct operation operation_delete_objects = {.flags =
+                                                       OPERATION_XML_BODY | OPERATION_PUBLIC_WRITE,
+                                                   .finish = delete_objects};

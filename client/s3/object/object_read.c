@@ -1,0 +1,240 @@
+#include <string.h>
+#include <sys/stat.h>
+
+#include "client/s3/base/s3_base.h"
+#include "client/s3/request/s3_request.h"
+#include "conditions.h"
+#include "object.h"
+#include "versions.h"
+
+static void close_file(void *file)
+{
+    gfs_abandon(file);
+}
+
+/* A stat that fetches an attribute needs permission to read the file too. */
+static enum gfs_err load(struct request *request, uint64_t base, const char *key, bool opens,
+                         struct object *object)
+{
+    struct gfs *fs = request->gateway->fs;
+    struct gfs_xattr_fetch fetch = {.struct_size = sizeof(fetch), .name = OBJECT_RECORD_XATTR};
+    struct gfs_call call = versions_call(request);
+    call.fetch = &fetch;
+    call.flags |= opens ? GFS_CALL_NO_SESSION : 0;
+    object->attr.struct_size = sizeof(object->attr);
+    enum gfs_err err =
+        opens ? gfs_open_at(fs, base, key, GFS_OPEN_READ, NULL, &object->file, &object->attr, &call)
+              : gfs_stat_at(fs, base, key, &object->attr, &call);
+    if (fetch.value != NULL) {
+        request_defer(request, gfs_free, fetch.value);
+    }
+    if (err != GFS_OK) {
+        return err;
+    }
+    if (opens) {
+        request_defer(request, close_file, object->file);
+    }
+    object->record = fetch.value;
+    object->record_bytes = fetch.len_bytes;
+    object_record_unpack(&request->arena, &object->attr, fetch.value, fetch.len_bytes,
+                         &object->meta, NULL);
+    return S_ISREG(object->attr.mode) ? GFS_OK : GFS_ERR_NOT_FOUND;
+}
+
+/* *ret_marker: the delete marker that is the reason for an error, if there is one. */
+static enum s3_err load_current(struct request *request, bool opens, struct object *object,
+                                struct version *ret_marker)
+{
+    enum gfs_err loaded = load(request, object->bucket->inode, object->key, opens, object);
+    if (loaded != GFS_ERR_NOT_FOUND) {
+        return request_gfs(request, loaded,
+                           loaded == GFS_ERR_STALE_HANDLE ? S3_ERR_NO_SUCH_BUCKET
+                                                          : S3_ERR_NO_SUCH_KEY);
+    }
+    struct versions versions;
+    struct version current;
+    struct version other;
+    if (versions_init(&versions, request, object->bucket, object->key, false) == S3_OK &&
+        versions.archive != 0 && versions_newest(&versions, &current, &other) == GFS_OK &&
+        version_id_is_marker(other.id)) {
+        *ret_marker = other;
+    }
+    return S3_ERR_NO_SUCH_KEY;
+}
+
+static enum s3_err load_version(struct request *request, const char *text, bool opens,
+                                struct object *object, struct version *ret_marker)
+{
+    struct version_id wanted;
+    if (!version_id_parse(text, &wanted)) {
+        return request_fail(request, S3_ERR_INVALID_ARGUMENT, "The version id is not valid.");
+    }
+    struct versions versions;
+    struct version version = {0};
+    enum s3_err err = versions_init(&versions, request, object->bucket, object->key, false);
+    if (err == S3_OK) {
+        err = versions_result(&versions, versions_find(&versions, wanted, &version));
+    }
+    if (err != S3_OK || !version.exists) {
+        return err != S3_OK ? err : S3_ERR_NO_SUCH_VERSION;
+    }
+    if (version_id_is_marker(version.id)) {
+        *ret_marker = version;
+        return request_fail(request, S3_ERR_METHOD_NOT_ALLOWED, "The version is a delete marker.");
+    }
+    err = request_gfs(request, load(request, version.attr.inode, "", opens, object),
+                      S3_ERR_NO_SUCH_VERSION);
+    snprintf(object->meta.version, sizeof(object->meta.version), "%s",
+             version_id_is_null(wanted) ? "" : text);
+    return err;
+}
+
+static enum s3_err find(struct request *request, const struct bucket *bucket, const char *key,
+                        const char *version, bool opens, struct object **ret_object,
+                        struct version *ret_marker)
+{
+    struct object *object = request_alloc(request, sizeof(*object));
+    object->bucket = bucket;
+    object->key = key;
+    object->has_version = version != NULL;
+    *ret_marker = (struct version){0};
+    enum s3_err err = version != NULL ? load_version(request, version, opens, object, ret_marker)
+                                      : load_current(request, opens, object, ret_marker);
+    if (err == S3_OK) {
+        *ret_object = object;
+    }
+    return err;
+}
+
+static enum s3_err find_target(struct request *request, const char *key, const char *version,
+                               bool opens, struct object **ret_object)
+{
+    struct version marker;
+    enum s3_err err = find(request, request->bucket, key, version, opens, ret_object, &marker);
+    if (marker.exists) {
+        char text[TEXT_DATE_BYTES];
+        version_id_format(marker.id, text);
+        response_header(request, "x-amz-delete-marker", "true");
+        response_header(request, "x-amz-version-id", "%s", text);
+        text_http_date(marker.attr.mtime_s, text);
+        response_header(request, "Last-Modified", "%s", text);
+    } else if (err == S3_ERR_NO_SUCH_KEY) {
+        response_header(request, "x-amz-delete-marker", "false");
+    }
+    return err;
+}
+
+enum s3_err object_stat(struct request *request, const char *key, const char *version,
+                        struct object **ret_object)
+{
+    return find_target(request, key, version, false, ret_object);
+}
+
+enum s3_err object_open(struct request *request, const char *key, const char *version,
+                        struct object **ret_object)
+{
+    return find_target(request, key, version, true, ret_object);
+}
+
+void object_send_version(struct request *request, const struct object *object, const char *header)
+{
+    if (object->bucket->versioning != BUCKET_UNVERSIONED) {
+        response_header(request, header, "%s",
+                        object->meta.version[0] != '\0' ? object->meta.version : "null");
+    }
+}
+
+bool object_was_written(const struct object *object)
+{
+    const struct gfs_inode_attr *before = &object->attr;
+    struct gfs_attr now;
+    return gfs_fstat(object->file, &now) == GFS_OK &&
+           (now.size_bytes != before->size_bytes ||
+            now.mtime_ms != before->mtime_s * 1000 + before->mtime_ns / 1000000);
+}
+
+enum s3_err object_load_parts(struct request *request, struct object *object)
+{
+    if (object->meta.part_count == 0) {
+        return S3_OK;
+    }
+    char *table = NULL;
+    size_t len_bytes = 0;
+    enum gfs_err err = gfs_getxattr_at(request->gateway->fs, object->attr.inode, "",
+                                       OBJECT_PARTS_XATTR, &table, &len_bytes, &request->call);
+    if (err == GFS_ERR_STALE_HANDLE) {
+        return request_fail(request, S3_ERR_SERVICE_UNAVAILABLE,
+                            "The object was replaced meanwhile. Try again.");
+    }
+    if (err != GFS_OK && err != GFS_ERR_NO_ATTR) {
+        return request_gfs(request, err, S3_ERR_NO_SUCH_KEY);
+    }
+    if (!object_record_unpack_parts(&request->arena, table, len_bytes, object->attr.size_bytes,
+                                    &object->meta)) {
+        object->meta.part_count = 0;
+        if (object->meta.is_composite) {
+            object->meta.checksum.type = CHECKSUM_NONE;
+        }
+    }
+    gfs_free(table);
+    return S3_OK;
+}
+
+struct copy_source {
+    const char *bucket;
+    const char *key;
+    const char *version;
+};
+
+static enum s3_err parse_copy_source(struct request *request, struct copy_source *ret_source)
+{
+    static const char parameter[] = "?versionId=";
+    const char *header = request_header(request, "x-amz-copy-source");
+    char *path = request_printf(request, "%s", header != NULL ? header : "");
+    char *version = strstr(path, parameter);
+    if (version != NULL) {
+        *version = '\0';
+        version += strlen(parameter);
+    }
+    char *key = text_decode_url(path, false) ? path + (path[0] == '/') : NULL;
+    const char *bucket = strsep(&key, "/");
+    if (bucket == NULL || key == NULL || key[0] == '\0' || bucket[0] == '\0') {
+        return request_fail(request, S3_ERR_INVALID_ARGUMENT,
+                            "x-amz-copy-source must be BUCKET/KEY, encoded as in a URL.");
+    }
+    *ret_source = (struct copy_source){.bucket = bucket, .key = key, .version = version};
+    return request_check_key(request, key);
+}
+
+enum s3_err object_open_copy_source(struct request *request, struct object **ret_object)
+{
+    struct copy_source source = {0};
+    const struct bucket *bucket = NULL;
+    struct object *object = NULL;
+    struct version marker = {0};
+    enum s3_err err = object_refuse_unsupported(request, &request->headers);
+    err = err == S3_OK ? parse_copy_source(request, &source) : err;
+    err = err == S3_OK ? bucket_find(request, source.bucket, &bucket) : err;
+    err = err == S3_OK ? bucket_admit(request, bucket, OPERATION_PUBLIC_READ) : err;
+    if (err == S3_OK) {
+        err = find(request, bucket, source.key, source.version, true, &object, &marker);
+    }
+    if (err != S3_OK) {
+        return marker.exists && source.version != NULL
+                   ? request_fail(request, S3_ERR_INVALID_REQUEST,
+                                  "The source of a copy cannot be a delete marker.")
+                   : err;
+    }
+    const struct conditions conditions = {
+        .if_match = request_header(request, "x-amz-copy-source-if-match"),
+        .if_none_match = request_header(request, "x-amz-copy-source-if-none-match"),
+        .if_modified_since = request_header(request, "x-amz-copy-source-if-modified-since"),
+        .if_unmodified_since = request_header(request, "x-amz-copy-source-if-unmodified-since"),
+    };
+    if (conditions_check(&conditions, object->meta.etag, object->attr.mtime_s) != CONDITIONS_HOLD) {
+        return S3_ERR_PRECONDITION_FAILED;
+    }
+    object_send_version(request, object, "x-amz-copy-source-version-id");
+    *ret_object = object;
+    return S3_OK;
+}

@@ -1,0 +1,219 @@
+#include <assert.h>
+#include <string.h>
+#include <time.h>
+
+#include "client/s3/bucket/s3_bucket.h"
+#include "client/s3/request/s3_request.h"
+#include "conditions.h"
+#include "object.h"
+#include "versions.h"
+
+/* From this size on, a condition is also checked before the body is asked for. */
+#define EARLY_CHECK_BYTES (1U << 20)
+
+struct object_writer {
+    struct request *request;
+    struct versions versions;
+    struct conditions conditions;
+    struct gfs_file *file; /* NULL: it is published, or gone */
+    bool is_lent;          /* attr.size_bytes may be wrong */
+    struct gfs_inode_attr attr;
+};
+
+static void drop(void *arg)
+{
+    struct object_writer *writer = arg;
+    gfs_abandon(writer->file);
+}
+
+static bool is_conditional(const struct object_writer *writer)
+{
+    return writer->conditions.if_match != NULL || writer->conditions.if_none_match != NULL;
+}
+
+static enum s3_err check_conditions(const struct object_writer *writer,
+                                    const struct version *current)
+{
+    if (!current->exists) {
+        return writer->conditions.if_match != NULL ? S3_ERR_NO_SUCH_KEY : S3_OK;
+    }
+    return conditions_check(&writer->conditions, current->etag, current->attr.mtime_s) ==
+                   CONDITIONS_HOLD
+               ? S3_OK
+               : S3_ERR_PRECONDITION_FAILED;
+}
+
+static enum s3_err check_early(struct object_writer *writer)
+{
+    struct version current;
+    enum gfs_err err = versions_current(&writer->versions, &current);
+    return err == GFS_OK ? check_conditions(writer, &current)
+                         : versions_result(&writer->versions, err);
+}
+
+enum s3_err object_create(struct request *request, const char *key, uint64_t size_bytes,
+                          const struct gfs_inode_attr *like, struct object_writer **ret_writer)
+{
+    struct object_writer *writer = request_alloc(request, sizeof(*writer));
+    writer->request = request;
+    writer->conditions.if_match = request_header(request, "if-match");
+    writer->conditions.if_none_match = request_header(request, "if-none-match");
+    writer->attr.struct_size = sizeof(writer->attr);
+    enum s3_err err = versions_init(&writer->versions, request, request->bucket, key, true);
+    if (err == S3_OK && is_conditional(writer) && size_bytes >= EARLY_CHECK_BYTES) {
+        err = check_early(writer);
+    }
+    if (err != S3_OK) {
+        return err;
+    }
+    const struct gfs_new_file new_file = {
+        .struct_size = sizeof(new_file),
+        .mode = request->bucket->file_mode,
+        .goal = like != NULL ? like->goal : 0,
+        .chunk_size_bytes = like != NULL ? like->chunk_size_bytes : 0,
+        .expected_bytes = size_bytes != REQUEST_NO_LENGTH ? size_bytes : 0,
+        .parents = true,
+        .no_first_chunk = like != NULL || size_bytes == 0,
+    };
+    const struct gfs_call call = versions_call(request);
+    err = request_gfs(request,
+                      gfs_open_at(request->gateway->fs, request->bucket->inode, key,
+                                  GFS_OPEN_WRITE | GFS_OPEN_CREATE | GFS_OPEN_ATOMIC, &new_file,
+                                  &writer->file, &writer->attr, &call),
+                      S3_ERR_NO_SUCH_BUCKET);
+    if (err == S3_OK) {
+        request_defer(request, drop, writer);
+        *ret_writer = writer;
+    }
+    return err;
+}
+
+enum s3_err object_append(void *arg, const uint8_t *data, size_t len_bytes)
+{
+    struct object_writer *writer = arg;
+    if (len_bytes > OBJECT_PUT_MAX_BYTES - writer->attr.size_bytes) {
+        return S3_ERR_ENTITY_TOO_LARGE;
+    }
+    writer->attr.size_bytes += len_bytes;
+    return request_gfs(writer->request, gfs_write(writer->file, data, len_bytes),
+                       S3_ERR_INTERNAL_ERROR);
+}
+
+struct gfs_file *object_file(struct object_writer *writer)
+{
+    writer->is_lent = true;
+    return writer->file;
+}
+
+const struct gfs_inode_attr *object_attr(const struct object_writer *writer)
+{
+    assert(writer->file == NULL);
+    return &writer->attr;
+}
+
+/* current: the file to replace, which need not exist; NULL: whatever has the name. */
+static enum gfs_err publish(struct object_writer *writer, const struct object_meta *meta,
+                            struct version_id id, const struct version *current)
+{
+    struct arena arena = {0};
+    struct gfs_xattr xattrs[2] = {object_record_pack(&arena, meta, &writer->attr, id)};
+    struct gfs_publish_options options = {
+        .struct_size = sizeof(options),
+        .attr = &writer->attr,
+        .which = GFS_SET_MTIME,
+        .xattrs = xattrs,
+        .xattr_count = 1,
+        .no_replace = current != NULL && !current->exists,
+        .keeps_file = true,
+    };
+    if (meta->part_count > 0 && meta->parts != NULL) {
+        xattrs[options.xattr_count++] = object_record_pack_parts(&arena, meta);
+    }
+    struct gfs_call call = versions_call(writer->request);
+    if (current != NULL && current->exists) {
+        call.if_inode = current->attr.inode;
+        call.if_change = current->attr.change;
+    }
+    enum gfs_err err = gfs_publish(writer->file, &options, NULL, &call);
+    arena_release(&arena);
+    if (err == GFS_ERR_EXISTS || err == GFS_ERR_PRECONDITION) {
+        return GFS_ERR_PRECONDITION;
+    }
+    writer->file = NULL;
+    return err;
+}
+
+/* The master publishes the file only if the one that the conditions were checked on is still there.
+ */
+static enum s3_err replace_current(struct object_writer *writer, const struct object_meta *meta,
+                                   struct version_id *inout_id)
+{
+    struct versions *versions = &writer->versions;
+    uint64_t now_ns = inout_id->stamp;
+    enum gfs_err err;
+    do {
+        struct version current;
+        struct version other;
+        err = versions_newest(versions, &current, &other);
+        enum s3_err refusal = err == GFS_OK ? check_conditions(writer, &current) : S3_OK;
+        if (refusal != S3_OK) {
+            return refusal;
+        }
+        if (err == GFS_OK) {
+            *inout_id = versions_next_id(versions, &current, &other, now_ns);
+            err = versions_preserve(versions, &current);
+        }
+        err = err == GFS_OK ? publish(writer, meta, *inout_id, &current) : err;
+    } while (err == GFS_ERR_PRECONDITION && versions_retry(versions));
+    return versions_result(versions, err == GFS_OK ? versions_added(versions, *inout_id) : err);
+}
+
+/* Versioning or public access may have changed while the data was written. */
+static enum s3_err follow_bucket(struct object_writer *writer)
+{
+    struct request *request = writer->request;
+    enum s3_err err = bucket_recheck(request, OPERATION_PUBLIC_WRITE);
+    return err == S3_OK && request->bucket->versioning != writer->versions.bucket->versioning
+               ? versions_init(&writer->versions, request, request->bucket, writer->versions.key,
+                               true)
+               : err;
+}
+
+enum s3_err object_commit(struct object_writer *writer, struct object_meta *inout_meta)
+{
+    struct request *request = writer->request;
+    assert(writer->file != NULL);
+    enum s3_err refusal = follow_bucket(writer);
+    if (refusal != S3_OK) {
+        return refusal;
+    }
+    if (writer->is_lent) {
+        struct gfs_attr attr;
+        enum gfs_err err = gfs_fstat(writer->file, &attr);
+        if (err != GFS_OK) {
+            return request_gfs(request, err, S3_ERR_INTERNAL_ERROR);
+        }
+        writer->attr.size_bytes = attr.size_bytes;
+    }
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME, &now);
+    writer->attr.mtime_s = now.tv_sec;
+    writer->attr.mtime_ns = (uint32_t)now.tv_nsec;
+    if (inout_meta->etag[0] == '\0') {
+        object_etag(&writer->attr, NULL, 0, inout_meta->etag);
+    }
+    struct version_id id = {.stamp = (uint64_t)now.tv_sec * 1000000000U + (uint64_t)now.tv_nsec};
+    enum s3_err err =
+        writer->versions.archive != 0 || is_conditional(writer)
+            ? replace_current(writer, inout_meta, &id)
+            : versions_result(&writer->versions, publish(writer, inout_meta, id, NULL));
+    inout_meta->version[0] = '\0';
+    if (err == S3_OK && !version_id_is_null(id)) {
+        version_id_format(id, inout_meta->version);
+        response_header(request, "x-amz-version-id", "%s", inout_meta->version);
+    }
+    if (err == S3_OK) {
+        lifecycle_send_expiration(request, writer->versions.key, &writer->attr, &inout_meta->tags);
+    }
+    return err;
+}

@@ -1,0 +1,14 @@
+/*
+ * s3_object: objects and versions, and the operations that read, write and list them.
+ * Door of client/s3/object.
+ */
+#ifndef S3_OBJECT_MODULE_H
+#define S3_OBJECT_MODULE_H
+
+#include "compound_key.h"
+#include "download.h"
+#include "object.h"
+#include "version_walk.h"
+#include "versions.h"
+
+#endif

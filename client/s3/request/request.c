@@ -1,0 +1,244 @@
+#include "request.h"
+
+#include <assert.h>
+#include <ctype.h>
+#include <stdarg.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "client/s3/base/s3_base.h"
+#include "common/auth/auth.h"
+
+struct cleanup {
+    void (*release)(void *arg);
+    void *arg;
+    struct cleanup *next;
+};
+
+void request_init(struct request *request, struct gateway *gateway)
+{
+    *request = (struct request){
+        .gateway = gateway,
+        .raw_query = "",
+        .principal.caller = {.struct_size = sizeof(struct gfs_caller),
+                             .uid = AUTH_ID_NOBODY,
+                             .gid = AUTH_ID_NOBODY},
+        .call = {.struct_size = sizeof(struct gfs_call),
+                 .flags = GFS_CALL_NO_SYMLINKS,
+                 .caller = &request->principal.caller},
+    };
+    snprintf(request->id, sizeof(request->id), "%016llX",
+             (unsigned long long)atomic_fetch_add(&gateway->next_request_id, 1));
+}
+
+void request_release(struct request *request)
+{
+    while (request->cleanups != NULL) {
+        struct cleanup *cleanup = request->cleanups;
+        request->cleanups = cleanup->next;
+        cleanup->release(cleanup->arg);
+    }
+    response_drop_body(request);
+    arena_release(&request->arena);
+}
+
+void *request_alloc(struct request *request, size_t bytes)
+{
+    return arena_alloc(&request->arena, bytes);
+}
+
+__attribute__((format(printf, 2, 0))) static char *format(struct request *request, const char *fmt,
+                                                          va_list args)
+{
+    va_list again;
+    va_copy(again, args);
+    int len = vsnprintf(NULL, 0, fmt, again);
+    va_end(again);
+    assert(len >= 0);
+    char *text = request_alloc(request, (size_t)len + 1);
+    vsnprintf(text, (size_t)len + 1, fmt, args);
+    return text;
+}
+
+char *request_printf(struct request *request, const char *fmt, ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    char *text = format(request, fmt, args);
+    va_end(args);
+    return text;
+}
+
+void request_defer(struct request *request, void (*release)(void *arg), void *arg)
+{
+    struct cleanup *cleanup = request_alloc(request, sizeof(*cleanup));
+    *cleanup = (struct cleanup){.release = release, .arg = arg, .next = request->cleanups};
+    request->cleanups = cleanup;
+}
+
+/* ---- input ---- */
+
+const char *fields_get(const struct fields *fields, const char *name)
+{
+    for (size_t i = 0; i < fields->count; i++) {
+        if (strcmp(fields->items[i].name, name) == 0) {
+            return fields->items[i].value;
+        }
+    }
+    return NULL;
+}
+
+bool fields_add(struct fields *fields, const char *name, const char *value)
+{
+    if (fields->count == REQUEST_FIELDS_MAX) {
+        return false;
+    }
+    fields->items[fields->count++] = (struct field){.name = name, .value = value};
+    return true;
+}
+
+const char *request_header(const struct request *request, const char *lower_case_name)
+{
+    return fields_get(&request->headers, lower_case_name);
+}
+
+const char *request_query(const struct request *request, const char *name)
+{
+    return fields_get(&request->query, name);
+}
+
+enum s3_err request_query_number(struct request *request, const char *name, uint64_t *inout_value)
+{
+    const char *text = request_query(request, name);
+    uint64_t value = *inout_value;
+    if (text != NULL && (!text_parse_u64(text, &value) || value > INT32_MAX)) {
+        return request_fail(request, S3_ERR_INVALID_ARGUMENT, "%s must be an integer from 0 to %d.",
+                            name, INT32_MAX);
+    }
+    *inout_value = value;
+    return S3_OK;
+}
+
+enum s3_err request_check_key(struct request *request, const char *key)
+{
+    if (strlen(key) > REQUEST_KEY_MAX_BYTES) {
+        return S3_ERR_KEY_TOO_LONG;
+    }
+    if (key[0] == '\0') {
+        return request_fail(request, S3_ERR_INVALID_ARGUMENT, "The key is empty.");
+    }
+    return text_is_utf8(key) ? S3_OK
+                             : request_fail(request, S3_ERR_INVALID_URI, "The key is not UTF-8.");
+}
+
+const char *request_url_encode(struct request *request, const char *text, const char *keep)
+{
+    size_t max_bytes = 3 * strlen(text) + 1;
+    char *encoded = request_alloc(request, max_bytes);
+    FILE *out = fmemopen(encoded, max_bytes, "w");
+    if (out == NULL) {
+        abort(); /* as need_memory does */
+    }
+    text_write_url(out, text, keep);
+    fclose(out);
+    return encoded;
+}
+
+const char *request_object_url(struct request *request)
+{
+    const char *host = request_header(request, "host");
+    const char *bucket = request->is_virtual_host ? "" : request->bucket_name;
+    return request_printf(request, "%s://%s/%s%s%s",
+                          request->gateway->options.tls_key[0] != '\0' ? "https" : "http",
+                          host != NULL ? host : "", request_url_encode(request, bucket, ""),
+                          request->is_virtual_host ? "" : "/",
+                          request_url_encode(request, request->key, "/"));
+}
+
+int64_t request_now_ms(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME, &now);
+    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
+/* ---- errors ---- */
+
+enum s3_err request_fail(struct request *request, enum s3_err err, const char *fmt, ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    request->message = format(request, fmt, args);
+    request->message_err = err;
+    va_end(args);
+    return err;
+}
+
+enum s3_err request_gfs(struct request *request, enum gfs_err err, enum s3_err missing)
+{
+    if (err != GFS_OK) {
+        request->cause = request_printf(request, "%s", gfs_last_error());
+    }
+    return s3_err_from_gfs(err, missing);
+}
+
+const char *request_message(const struct request *request, enum s3_err err)
+{
+    return err == request->message_err ? request->message : s3_err_info(err)->message;
+}
+
+/* ---- the response ---- */
+
+void response_header(struct request *request, const char *name, const char *fmt, ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    char *value = format(request, fmt, args);
+    va_end(args);
+    for (char *at = value; *at != '\0'; at++) {
+        if (iscntrl((unsigned char)*at)) {
+            *at = ' ';
+        }
+    }
+    request->response.is_broken |= !fields_add(&request->response.headers, name, value);
+}
+
+void response_drop_body(struct request *request)
+{
+    struct response *response = &request->response;
+    if (response->xml != NULL) {
+        fclose(response->xml);
+    }
+    free(response->text);
+    response->xml = NULL;
+    response->text = NULL;
+    response->source = NULL;
+    response->len_bytes = 0;
+}
+
+FILE *response_xml(struct request *request, const char *root)
+{
+    struct response *response = &request->response;
+    response_drop_body(request);
+    response->xml = open_memstream(&response->text, &response->len_bytes);
+    if (response->xml == NULL) {
+        abort(); /* as need_memory does */
+    }
+    response->xml_root = root;
+    /* S3 sends these without the namespace, and some SDKs do not recognize them with it. */
+    bool is_bare = strcmp(root, "Error") == 0 || strcmp(root, "PostResponse") == 0;
+    fprintf(response->xml, "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<%s%s>", root,
+            is_bare ? "" : " xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"");
+    return response->xml;
+}
+
+void response_stream(struct request *request, uint64_t len_bytes, response_source_fn *source,
+                     void *arg)
+{
+    response_drop_body(request);
+    request->response.source = source;
+    request->response.source_arg = arg;
+    request->response.len_bytes = len_bytes;
+}

@@ -1,0 +1,147 @@
+/*
+ * request: one S3 request, from its headers to its response. It belongs to its connection's thread.
+ * Every string in it lives until the request ends.
+ */
+#ifndef S3_REQUEST_H
+#define S3_REQUEST_H
+
+#include <stdio.h>
+
+#include "client/s3/base/s3_base.h"
+#include "gateway.h"
+
+#define REQUEST_FIELDS_MAX    128U /* of headers, and of query parameters */
+#define REQUEST_KEY_MAX_BYTES 1024U
+#define REQUEST_NO_LENGTH     UINT64_MAX
+#define REQUEST_ID_BYTES      17
+
+struct field {
+    const char *name;
+    const char *value; /* "" for a parameter without one */
+};
+
+struct fields {
+    struct field items[REQUEST_FIELDS_MAX]; /* in the order of arrival; names may repeat */
+    size_t count;
+};
+
+/* Who signed the request. */
+struct principal {
+    const char *access_key; /* NULL: anonymous */
+    const char *user;       /* the cluster user's name; NULL: anonymous */
+    struct gfs_caller caller;
+};
+
+/* Takes the decoded body, piece by piece. */
+typedef enum s3_err request_sink_fn(void *arg, const uint8_t *data, size_t len_bytes);
+/* Fills `buf` with the next bytes of a response. False ends the connection. */
+typedef bool response_source_fn(void *arg, uint64_t offset, uint8_t *buf, size_t len_bytes);
+
+struct response {
+    unsigned status; /* 0: 200 */
+    struct fields headers;
+    bool is_broken; /* a header did not fit */
+    /* The body is `text`, which `xml` may still be writing, or comes from `source`. */
+    size_t len_bytes;
+    char *text;
+    FILE *xml;
+    const char *xml_root;
+    response_source_fn *source;
+    void *source_arg;
+};
+
+struct request {
+    struct gateway *gateway;
+    char id[REQUEST_ID_BYTES];
+
+    /* As received. */
+    const char *method;
+    const char *raw_path;   /* not decoded, without the query */
+    const char *raw_query;  /* "": none */
+    struct fields headers;  /* names in lower case, values trimmed */
+    struct fields query;    /* decoded */
+    uint64_t content_bytes; /* Content-Length, or REQUEST_NO_LENGTH for a chunked body */
+
+    /* Set by the steps before the operation begins. */
+    const char *bucket_name; /* NULL: the request is for the service */
+    const char *key;         /* NULL: it is for the bucket; else valid UTF-8 within the limit */
+    bool is_virtual_host;    /* the bucket was named by the Host header */
+    const struct operation *operation;
+    struct principal principal;
+    struct gfs_call call;        /* the principal, and no links; copy it to add to it */
+    struct signer *signer;       /* for signed chunks; NULL: the request has no SigV4 header */
+    const struct bucket *bucket; /* NULL with OPERATION_NO_BUCKET, or for the service */
+    struct payload *payload;
+
+    /* The operation's. With no sink, the body is XML or is dropped; see struct operation. */
+    void *state;
+    request_sink_fn *sink;
+    void *sink_arg;
+    const struct xml_element *xml; /* in `finish`, with OPERATION_XML_BODY; NULL: an empty body */
+
+    struct response response;
+    const char *message; /* replaces the default message of message_err */
+    enum s3_err message_err;
+    const char *cause; /* the last failure of libgfs, for the log */
+    struct cleanup *cleanups;
+    struct arena arena;
+};
+
+void request_init(struct request *request, struct gateway *gateway);
+/* Runs the deferred functions, newest first. */
+void request_release(struct request *request);
+
+/* ---- memory that is freed when the request ends; for small, bounded amounts ---- */
+
+void *request_alloc(struct request *request, size_t bytes); /* zeroed; never NULL */
+char *request_printf(struct request *request, const char *fmt, ...)
+    __attribute__((format(printf, 2, 3)));
+/* `release` runs when the request ends, however it ends: after the response, or with the
+ * connection. */
+void request_defer(struct request *request, void (*release)(void *arg), void *arg);
+
+/* ---- input ---- */
+
+/* The first value of that name; NULL: there is none. */
+const char *fields_get(const struct fields *fields, const char *name);
+/* False: there are REQUEST_FIELDS_MAX already. The strings are borrowed. */
+bool fields_add(struct fields *fields, const char *name, const char *value);
+const char *request_header(const struct request *request, const char *lower_case_name);
+const char *request_query(const struct request *request, const char *name);
+/* A parameter of 0 to INT32_MAX; *inout_value stays if it is absent. */
+enum s3_err request_query_number(struct request *request, const char *name,
+                                 uint64_t *inout_value) GFS_MUST_CHECK;
+/* Whether a key from a header, a form or XML is legal. */
+enum s3_err request_check_key(struct request *request, const char *key) GFS_MUST_CHECK;
+/* As text_write_url. */
+const char *request_url_encode(struct request *request, const char *text, const char *keep);
+/* Of request->key, addressed as this request is. */
+const char *request_object_url(struct request *request);
+int64_t request_now_ms(void); /* since the epoch */
+
+/* ---- errors: the client gets the error that the operation returns ---- */
+
+/* Sets the message, and returns err. */
+enum s3_err request_fail(struct request *request, enum s3_err err, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4))) GFS_MUST_CHECK;
+/* s3_err_from_gfs for the libgfs call that has just returned, keeping its message for the log.
+ * GFS_OK gives S3_OK. */
+enum s3_err request_gfs(struct request *request, enum gfs_err err,
+                        enum s3_err missing) GFS_MUST_CHECK;
+
+const char *request_message(const struct request *request, enum s3_err err);
+
+/* ---- the response ---- */
+
+/* Headers are sent with errors too, so add those of a success last. Control characters in the value
+ * become spaces. The name is borrowed. */
+void response_header(struct request *request, const char *name, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
+/* Begins an XML body. The root element is closed when the response is sent. */
+FILE *response_xml(struct request *request, const char *root);
+/* A body of len_bytes that is read as the client takes it. For HEAD only the length is used. */
+void response_stream(struct request *request, uint64_t len_bytes, response_source_fn *source,
+                     void *arg);
+void response_drop_body(struct request *request);
+
+#endif
