@@ -12,6 +12,7 @@
 #include "entries.h"
 #include "inode.h"
 #include "link_table.h"
+#include "orphans.h"
 #include "policy_inner.h"
 #include "record.h"
 
@@ -99,6 +100,18 @@ static uint32_t orphans_reap(struct namespace *ns, uint32_t max, int64_t now_ms,
         }
     }
     return done;
+}
+
+bool ns_is_being_freed(const struct namespace *ns, const struct inode *file)
+{
+    if (ns->trash.first == 0 || file->has_links || orphan_is_due(ns, file)) {
+        return false;
+    }
+    const struct dentry *top = inode_dentry(ns, file);
+    while (top->parent != 0) {
+        top = dentry_above(ns, top);
+    }
+    return dentry_inode(ns, top)->trash;
 }
 
 /* Down to something without entries. */

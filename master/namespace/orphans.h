@@ -24,6 +24,9 @@ void ns_hold(struct namespace *ns, struct inode *inode);
 /* For its last close. It frees nothing: ns_reap does. */
 void ns_unhold(struct namespace *ns, struct inode *inode);
 bool ns_is_held(const struct inode *inode);
+/* The file is in a deleted tree and nothing holds it, so ns_reap may have taken some of its chunks.
+ */
+bool ns_is_being_freed(const struct namespace *ns, const struct inode *file);
 /* While on, any file may be open: those that would be freed become orphans, and orphans count as
  * held. */
 void ns_hold_all(struct namespace *ns, bool on);

@@ -285,6 +285,25 @@ static void a_running_snapshot_sees_neither_moves_nor_pruning(void **state)
     assert_int_equal(stored("/copy").entry_count, entries[same]);
 }
 
+/* The file is freed in slices, and the chunks that are gone would be read as holes. */
+static void a_file_in_a_deleted_tree_shows_no_chunks(void **state)
+{
+    make_bucket();
+    Gfs__ChunksRequest chunks = GFS__CHUNKS_REQUEST__INIT;
+    Gfs__RemoveRequest removal = GFS__REMOVE_REQUEST__INIT;
+    removal.recursive = true;
+    removal.path = rig_bytes("/b/kept");
+    chunks.inode = put("kept/a/f");
+    OK(rig_do(GFS_MSG_REMOVE, &removal));
+    OK(rig_do(GFS_MSG_CHUNKS, &chunks));
+
+    removal.now = true;
+    removal.path = rig_bytes("/b/deleted");
+    chunks.inode = put("deleted/a/f");
+    OK(rig_do(GFS_MSG_REMOVE, &removal));
+    assert_int_equal(rig_do(GFS_MSG_CHUNKS, &chunks), GFS_ERR_STALE_HANDLE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -297,6 +316,7 @@ int main(void)
         TEST(only_unchanged_implied_directories_are_pruned),
         TEST(undelete_brings_pruned_directories_back),
         TEST(a_failed_change_leaves_no_directories),
+        TEST(a_file_in_a_deleted_tree_shows_no_chunks),
         cmocka_unit_test_setup_teardown(a_running_snapshot_sees_neither_moves_nor_pruning,
                                         setup_with_filler, rig_teardown),
     };

@@ -202,6 +202,9 @@ static enum gfs_err apply(struct op *op, struct request *request)
 {
     const Gfs__ChunksRequest *msg = request->msg;
     struct inode *inode = request->file.inode;
+    if (ns_is_being_freed(request->ns, inode)) {
+        return GFS_ERR_STALE_HANDLE; /* the chunks that are gone would be read as holes */
+    }
     enum gfs_err err = msg->all_replicas ? GFS_OK : service_check_data(op, inode, false);
     if (err != GFS_OK) {
         return err;
