@@ -105,8 +105,11 @@ static enum s3_err expire_version(struct scan *scan, const struct version_entry 
 static enum s3_err examine_version(struct scan *scan, struct key_history *history,
                                    const struct version_entry *entry)
 {
+    /* Losing its plain name set its ctime. The next version's mtime alone can be far too early:
+     * that file may have been written by other means, or listed before this one existed. */
+    int64_t changed_ms = lifecycle_time_ms(entry->attr.ctime_s, entry->attr.ctime_ns);
     struct lifecycle_item item = {.kind = LIFECYCLE_NONCURRENT,
-                                  .since_ms = history->newer_ms,
+                                  .since_ms = MAX(history->newer_ms, changed_ms),
                                   .newer_noncurrent = history->noncurrent};
     history->newer_ms = lifecycle_time_ms(entry->attr.mtime_s, entry->attr.mtime_ns);
     history->has_lone_marker = entry->is_latest && entry->is_marker;
@@ -172,9 +175,7 @@ static enum s3_err step_keys(struct scan *scan)
                 break;
             }
             snprintf(scan->key, sizeof(scan->key), "%s", entry->key);
-            /* If no version is the latest, this one has lost its plain name at its ctime. */
-            history = (struct key_history){
-                .newer_ms = lifecycle_time_ms(entry->attr.ctime_s, entry->attr.ctime_ns)};
+            history = (struct key_history){0};
         }
         err = err == S3_OK ? examine_version(scan, &history, entry) : err;
     }

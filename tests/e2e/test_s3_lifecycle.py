@@ -3,6 +3,7 @@
 import contextlib
 import datetime
 import email.utils
+import os
 
 import pytest
 
@@ -163,3 +164,17 @@ def test_rules_act_as_the_owner_also_on_the_uploads_of_others(authority, make_cl
     assert keys(ann, "shared") == ["locked/file"]
     assert "Uploads" not in ann.list_multipart_uploads(Bucket="shared")
     assert "bucket=shared removed=2 result=AccessDenied" in site.gateways[-1].log(10000)
+
+
+def test_a_file_with_an_old_mtime_does_not_age_the_versions_before_it(site, s3, bucket, tmp_path):
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    key = f"{tmp_path.name}/k"
+    older = s3.put_object(Bucket=bucket, Key=key)["VersionId"]
+    s3.put_object(Bucket=bucket, Key=key)
+    (tmp_path / "k").write_bytes(b"from 1970")
+    os.utime(tmp_path / "k", (1000, 1000))
+    site.cluster.ok("put", "-r", "--force", str(tmp_path), f"/buckets/{bucket}")
+    assert s3.head_object(Bucket=bucket, Key=key)["LastModified"].year == 1970
+    set_rules(s3, bucket, rule(NoncurrentVersionExpiration={"NoncurrentDays": MANY}))
+    expire(site)
+    assert versions(s3, bucket)[1:] == [older]
