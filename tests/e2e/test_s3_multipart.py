@@ -191,6 +191,18 @@ def test_completion_needs_the_quota_only_once(site, bucket, upload):
     assert stored_bytes(site, bucket) == len(A + LAST)
 
 
+def test_the_policies_of_the_objects_directory_apply(site, bucket, upload):
+    directory = f"/buckets/{bucket}/dir"
+    site.cluster.ok("mkdir", directory)
+    site.cluster.ok("policy", "set", directory, "quota_bytes=5")
+    upload.put(1, LAST)
+    assert error_of(upload.complete) == (403, "QuotaExceeded")
+    site.cluster.ok("policy", "set", directory, "quota_bytes=1M", "goal=2")
+    upload.complete()
+    assert upload.holds(LAST)
+    assert site.cluster.json("stat", f"{directory}/object")["goal"] == 2
+
+
 def crc32(data):
     return base64.b64encode(zlib.crc32(data).to_bytes(4, "big")).decode()
 

@@ -280,7 +280,7 @@ static enum s3_err share_staging(const struct completion *self, uint64_t *ret_sh
         err =
             gfs_share_chunks(self->staging, object, shared_bytes, chunks_end - shared_bytes, &step);
     }
-    /* INVAL: the two files differ, since a policy has changed. */
+    /* INVAL: the two files differ in their goal or label. */
     err = err == GFS_ERR_INVAL ? GFS_OK : err;
     if (err == GFS_OK && shared_bytes > self->size_bytes) {
         err = gfs_ftruncate(object, self->size_bytes);
@@ -320,7 +320,7 @@ static enum s3_err assemble(struct completion *self)
 {
     uint64_t shared_bytes = 0;
     enum s3_err err = object_create(self->request, self->upload->key, REQUEST_NO_LENGTH,
-                                    &self->upload->staging, &self->writer);
+                                    self->upload->staging.chunk_size_bytes, &self->writer);
     err = err == S3_OK ? share_staging(self, &shared_bytes) : err;
     for (uint32_t i = 0; err == S3_OK && i < self->count; i++) {
         const struct listed_part *part = &self->parts[i];
@@ -338,6 +338,20 @@ static void remove_upload(struct request *request)
     (void)err;
 }
 
+/* False if only a quota further down refuses the object. Removing the parts would not help then. */
+static bool is_bucket_full(const struct completion *self)
+{
+    const struct gfs_new_file new_file = {.struct_size = sizeof(new_file),
+                                          .expected_bytes = self->size_bytes,
+                                          .no_first_chunk = true};
+    struct gfs_file *probe = NULL;
+    enum gfs_err err = gfs_open_at(self->request->gateway->fs, self->upload->dir, "probe",
+                                   GFS_OPEN_WRITE | GFS_OPEN_CREATE | GFS_OPEN_ATOMIC, &new_file,
+                                   &probe, NULL, &self->request->call);
+    gfs_abandon(probe);
+    return err == GFS_ERR_QUOTA;
+}
+
 /* If the quota has no room for both the parts and the object, the parts go first. The upload is
  * then lost if the object cannot be published after all. */
 static enum s3_err publish(struct completion *self, struct object_meta *inout_meta)
@@ -351,7 +365,7 @@ static enum s3_err publish(struct completion *self, struct object_meta *inout_me
     if (err == S3_OK) {
         remove_upload(request);
     }
-    if (err != S3_ERR_QUOTA_EXCEEDED) {
+    if (err != S3_ERR_QUOTA_EXCEEDED || !is_bucket_full(self)) {
         return err;
     }
     err = assemble(self);

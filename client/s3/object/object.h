@@ -14,10 +14,10 @@
 
 struct object_writer; /* dropped when the request ends, unless it was committed */
 
-/* size_bytes may be REQUEST_NO_LENGTH. With a `like`, the file gets its chunk size and goal (0: the
- * directory's), and can share its chunks. */
+/* size_bytes may be REQUEST_NO_LENGTH. chunk_size_bytes: that of a file whose chunks it will share;
+ * 0: there is none. Its goal is always that of its directory. */
 enum s3_err object_create(struct request *request, const char *key, uint64_t size_bytes,
-                          const struct gfs_inode_attr *like,
+                          uint32_t chunk_size_bytes,
                           struct object_writer **ret_writer) GFS_MUST_CHECK;
 /* A request_sink_fn that appends, up to OBJECT_PUT_MAX_BYTES. */
 enum s3_err object_append(void *writer, const uint8_t *data, size_t len_bytes) GFS_MUST_CHECK;

@@ -143,9 +143,9 @@ static enum s3_err copy_object(struct request *request)
     if (err != S3_OK) {
         return err;
     }
-    const struct gfs_inode_attr like = {.chunk_size_bytes = source->attr.chunk_size_bytes};
     struct object_writer *writer = NULL;
-    err = object_create(request, request->key, source->attr.size_bytes, &like, &writer);
+    err = object_create(request, request->key, source->attr.size_bytes,
+                        source->attr.chunk_size_bytes, &writer);
     err = err == S3_OK ? fill(request, source, object_file(writer), computed, meta) : err;
     err = err == S3_OK ? object_commit(writer, meta) : err;
     if (err == S3_OK) {

@@ -52,7 +52,7 @@ static enum s3_err check_early(struct object_writer *writer)
 }
 
 enum s3_err object_create(struct request *request, const char *key, uint64_t size_bytes,
-                          const struct gfs_inode_attr *like, struct object_writer **ret_writer)
+                          uint32_t chunk_size_bytes, struct object_writer **ret_writer)
 {
     struct object_writer *writer = request_alloc(request, sizeof(*writer));
     writer->request = request;
@@ -69,11 +69,10 @@ enum s3_err object_create(struct request *request, const char *key, uint64_t siz
     const struct gfs_new_file new_file = {
         .struct_size = sizeof(new_file),
         .mode = request->bucket->file_mode,
-        .goal = like != NULL ? like->goal : 0,
-        .chunk_size_bytes = like != NULL ? like->chunk_size_bytes : 0,
+        .chunk_size_bytes = chunk_size_bytes,
         .expected_bytes = size_bytes != REQUEST_NO_LENGTH ? size_bytes : 0,
         .parents = true,
-        .no_first_chunk = like != NULL || size_bytes == 0,
+        .no_first_chunk = chunk_size_bytes != 0 || size_bytes == 0,
     };
     const struct gfs_call call = versions_call(request);
     err = request_gfs(request,
