@@ -18,6 +18,7 @@ enum checksum_type {
 };
 
 #define CHECKSUM_MAX_BYTES 32
+#define CHECKSUM_MD5_BYTES 16
 
 struct checksum {
     enum checksum_type type;

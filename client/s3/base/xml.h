@@ -49,6 +49,7 @@ void xml_bool(FILE *out, const char *name, bool value);
 void xml_date(FILE *out, const char *name, int64_t time_ms);
 /* A key, prefix or marker of a listing; url_encoded: the client asked for encoding-type=url. */
 void xml_key(FILE *out, const char *name, const char *key, bool url_encoded);
+void xml_common_prefix(FILE *out, const char *prefix, bool url_encoded);
 /* An element with all below it, to store a configuration or to return it. */
 void xml_tree(FILE *out, const struct xml_element *element);
 

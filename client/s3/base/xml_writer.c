@@ -96,6 +96,13 @@ void xml_key(FILE *out, const char *name, const char *key, bool url_encoded)
     xml_close(out, name);
 }
 
+void xml_common_prefix(FILE *out, const char *prefix, bool url_encoded)
+{
+    xml_open(out, "CommonPrefixes");
+    xml_key(out, "Prefix", prefix, url_encoded);
+    xml_close(out, "CommonPrefixes");
+}
+
 /* NOLINTNEXTLINE(misc-no-recursion): trees have at most XML_DEPTH_MAX levels */
 void xml_tree(FILE *out, const struct xml_element *element)
 {

@@ -12,8 +12,6 @@
 #include "client/s3/request/s3_request.h"
 #include "part.h"
 
-#define MD5_BYTES 16
-
 struct listed_part {
     uint32_t number;
     const struct xml_element *element;
@@ -41,7 +39,8 @@ static void parse_etag(struct request *request, const char *etag, struct checksu
     if (len >= 2 && etag[0] == '"' && etag[len - 1] == '"') {
         etag = arena_copy(&request->arena, etag + 1, len - 2);
     }
-    ret_md5->type = text_parse_hex(etag, ret_md5->bytes, MD5_BYTES) ? CHECKSUM_MD5 : CHECKSUM_NONE;
+    ret_md5->type =
+        text_parse_hex(etag, ret_md5->bytes, CHECKSUM_MD5_BYTES) ? CHECKSUM_MD5 : CHECKSUM_NONE;
 }
 
 static enum s3_err parse_list(struct completion *self)
@@ -103,8 +102,8 @@ static enum s3_err compute_etag(struct completion *self)
     struct checksum md5;
     enum s3_err err = digest_of_digests(self, CHECKSUM_MD5, &md5);
     if (err == S3_OK) {
-        char hex[TEXT_HEX_BYTES(MD5_BYTES)];
-        text_hex(md5.bytes, MD5_BYTES, hex);
+        char hex[TEXT_HEX_BYTES(CHECKSUM_MD5_BYTES)];
+        text_hex(md5.bytes, CHECKSUM_MD5_BYTES, hex);
         snprintf(self->etag, sizeof(self->etag), "%s-%" PRIu32, hex, self->count);
     }
     return err;

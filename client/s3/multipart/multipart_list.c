@@ -115,32 +115,21 @@ static void add_upload(void *arg, const struct upload_entry *upload)
     }
 }
 
-static const char *parameter(const struct request *request, const char *name)
-{
-    const char *value = request_query(request, name);
-    return value != NULL ? value : "";
-}
-
 static enum s3_err parse_listing(struct request *request, struct upload_page *ret_page)
 {
-    const char *encoding = request_query(request, "encoding-type");
     *ret_page = (struct upload_page){.request = request,
-                                     .prefix = parameter(request, "prefix"),
-                                     .delimiter = parameter(request, "delimiter"),
-                                     .key_marker = parameter(request, "key-marker"),
-                                     .id_marker = parameter(request, "upload-id-marker"),
-                                     .url_encoded = encoding != NULL,
+                                     .prefix = request_query_text(request, "prefix"),
+                                     .delimiter = request_query_text(request, "delimiter"),
+                                     .key_marker = request_query_text(request, "key-marker"),
+                                     .id_marker = request_query_text(request, "upload-id-marker"),
                                      .limit = PAGE_MAX};
-    if (encoding != NULL && strcmp(encoding, "url") != 0) {
-        return request_fail(request, S3_ERR_INVALID_ARGUMENT, "encoding-type must be url.");
-    }
     if (strlen(ret_page->key_marker) > REQUEST_KEY_MAX_BYTES ||
         strlen(ret_page->id_marker) >= UPLOAD_ID_BYTES) {
         return request_fail(request, S3_ERR_INVALID_ARGUMENT, "A marker is too long.");
     }
     enum s3_err err = request_query_number(request, "max-uploads", &ret_page->limit);
     ret_page->limit = MIN(ret_page->limit, PAGE_MAX);
-    return err;
+    return err == S3_OK ? request_query_encoding(request, &ret_page->url_encoded) : err;
 }
 
 static enum s3_err fill_page(struct upload_page *page)
@@ -176,9 +165,7 @@ static void write_entries(const struct upload_page *page, FILE *out)
     }
     for (const struct upload_entry *entry = page->entries; entry < end; entry++) {
         if (entry->id == NULL) {
-            xml_open(out, "CommonPrefixes");
-            xml_key(out, "Prefix", entry->key, page->url_encoded);
-            xml_close(out, "CommonPrefixes");
+            xml_common_prefix(out, entry->key, page->url_encoded);
         }
     }
 }

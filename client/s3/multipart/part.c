@@ -12,7 +12,6 @@
 #define RECORD_NAME  "part-%05" PRIu32
 #define DATA_NAME    "data-%016" PRIx64
 #define NAME_BYTES   24
-#define MD5_BYTES    16
 
 /* Little-endian. A later release may append fields. */
 struct record {
@@ -22,7 +21,7 @@ struct record {
     uint64_t file;
     uint64_t offset;
     uint64_t modified_ms;
-    uint8_t md5[MD5_BYTES];
+    uint8_t md5[CHECKSUM_MD5_BYTES];
     uint8_t checksum[CHECKSUM_MAX_BYTES];
 };
 _Static_assert(sizeof(struct record) == 88, "the stored form has no padding");
@@ -268,8 +267,8 @@ enum s3_err part_list(struct request *request, const struct upload *upload, uint
 
 const char *part_etag(struct request *request, const struct part *part)
 {
-    char hex[TEXT_HEX_BYTES(MD5_BYTES)];
-    text_hex(part->md5.bytes, MD5_BYTES, hex);
+    char hex[TEXT_HEX_BYTES(CHECKSUM_MD5_BYTES)];
+    text_hex(part->md5.bytes, CHECKSUM_MD5_BYTES, hex);
     return request_printf(request, "\"%s\"", hex);
 }
 

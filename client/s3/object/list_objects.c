@@ -32,9 +32,7 @@ static void add_entry(void *arg, const struct gfs_object_entry *entry)
     page->last[key_bytes] = '\0';
     page->count++;
     if (entry->attr == NULL) {
-        xml_open(page->prefixes, "CommonPrefixes");
-        xml_key(page->prefixes, "Prefix", entry->key, page->url_encoded);
-        xml_close(page->prefixes, "CommonPrefixes");
+        xml_common_prefix(page->prefixes, entry->key, page->url_encoded);
         return;
     }
     char etag[OBJECT_ETAG_BYTES];
@@ -64,11 +62,6 @@ static enum s3_err parse_query(struct request *request, struct page *page)
             return request_fail(request, S3_ERR_INVALID_ARGUMENT, "The %s is too long.", keys[i]);
         }
     }
-    const char *encoding = request_query(request, "encoding-type");
-    if (encoding != NULL && strcasecmp(encoding, "url") != 0) {
-        return request_fail(request, S3_ERR_INVALID_ARGUMENT, "The encoding-type must be url.");
-    }
-    page->url_encoded = encoding != NULL;
     page->max_keys = KEYS_MAX;
     enum s3_err err = request_query_number(request, "max-keys", &page->max_keys);
     page->query = (struct gfs_object_query){
@@ -78,7 +71,7 @@ static enum s3_err parse_query(struct request *request, struct page *page)
         .limit = page->max_keys < KEYS_MAX ? (uint32_t)page->max_keys : KEYS_MAX,
         .xattr = OBJECT_RECORD_XATTR,
     };
-    return err;
+    return err == S3_OK ? request_query_encoding(request, &page->url_encoded) : err;
 }
 
 static void skip_entry(void *arg, const struct gfs_object_entry *entry)

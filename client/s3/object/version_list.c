@@ -67,35 +67,27 @@ static enum s3_err write_entries(struct listing *listing, uint64_t max_keys)
     return err;
 }
 
-static const char *parameter(const struct request *request, const char *name)
-{
-    const char *value = request_query(request, name);
-    return value != NULL ? value : "";
-}
-
 static enum s3_err list_versions(struct request *request)
 {
     struct listing *listing = request_alloc(request, sizeof(*listing));
-    const char *encoding = request_query(request, "encoding-type");
     uint64_t max_keys = PAGE_KEYS_MAX;
     enum s3_err err = request_query_number(request, "max-keys", &max_keys);
+    err = err == S3_OK ? request_query_encoding(request, &listing->is_url_encoded) : err;
     if (err != S3_OK) {
         return err;
     }
-    const struct version_query query = {.prefix = parameter(request, "prefix"),
-                                        .delimiter = parameter(request, "delimiter"),
-                                        .key_marker = parameter(request, "key-marker"),
-                                        .version_marker = parameter(request, "version-id-marker"),
+    const struct version_query query = {.prefix = request_query_text(request, "prefix"),
+                                        .delimiter = request_query_text(request, "delimiter"),
+                                        .key_marker = request_query_text(request, "key-marker"),
+                                        .version_marker =
+                                            request_query_text(request, "version-id-marker"),
                                         .expected = (uint32_t)MIN(max_keys, PAGE_KEYS_MAX)};
-    if (encoding != NULL && strcmp(encoding, "url") != 0) {
-        return request_fail(request, S3_ERR_INVALID_ARGUMENT, "encoding-type can only be url.");
-    }
     if (query.version_marker[0] != '\0' && query.key_marker[0] == '\0') {
         return request_fail(request, S3_ERR_INVALID_ARGUMENT,
                             "version-id-marker needs key-marker.");
     }
     FILE *out = listing->out = response_xml(request, "ListVersionsResult");
-    bool is_url_encoded = listing->is_url_encoded = encoding != NULL;
+    bool is_url_encoded = listing->is_url_encoded;
     listing->request = request;
     listing->query = query;
     xml_text(out, "Name", request->bucket->name);
@@ -106,12 +98,10 @@ static enum s3_err list_versions(struct request *request)
     if (query.delimiter[0] != '\0') {
         xml_key(out, "Delimiter", query.delimiter, is_url_encoded);
     }
-    xml_text(out, "EncodingType", encoding);
+    xml_text(out, "EncodingType", is_url_encoded ? "url" : NULL);
     err = write_entries(listing, query.expected);
     for (size_t i = 0; i < listing->prefix_count; i++) {
-        xml_open(out, "CommonPrefixes");
-        xml_key(out, "Prefix", listing->prefixes[i], is_url_encoded);
-        xml_close(out, "CommonPrefixes");
+        xml_common_prefix(out, listing->prefixes[i], is_url_encoded);
     }
     return err;
 }

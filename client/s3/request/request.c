@@ -109,6 +109,21 @@ const char *request_query(const struct request *request, const char *name)
     return fields_get(&request->query, name);
 }
 
+const char *request_query_text(const struct request *request, const char *name)
+{
+    const char *value = request_query(request, name);
+    return value != NULL ? value : "";
+}
+
+enum s3_err request_query_encoding(struct request *request, bool *ret_url_encoded)
+{
+    const char *encoding = request_query(request, "encoding-type");
+    *ret_url_encoded = encoding != NULL;
+    return encoding == NULL || strcasecmp(encoding, "url") == 0
+               ? S3_OK
+               : request_fail(request, S3_ERR_INVALID_ARGUMENT, "encoding-type must be url.");
+}
+
 enum s3_err request_query_number(struct request *request, const char *name, uint64_t *inout_value)
 {
     const char *text = request_query(request, name);

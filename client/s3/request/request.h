@@ -108,6 +108,10 @@ const char *fields_get(const struct fields *fields, const char *name);
 bool fields_add(struct fields *fields, const char *name, const char *value);
 const char *request_header(const struct request *request, const char *lower_case_name);
 const char *request_query(const struct request *request, const char *name);
+/* The same, but "" if it is absent. */
+const char *request_query_text(const struct request *request, const char *name);
+/* The encoding-type of a listing. */
+enum s3_err request_query_encoding(struct request *request, bool *ret_url_encoded) GFS_MUST_CHECK;
 /* A parameter of 0 to INT32_MAX; *inout_value stays if it is absent. */
 enum s3_err request_query_number(struct request *request, const char *name,
                                  uint64_t *inout_value) GFS_MUST_CHECK;
