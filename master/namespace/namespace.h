@@ -185,6 +185,8 @@ bool ns_resolved_has_name(const struct ns_resolved *at);
 size_t ns_path(const struct namespace *ns, const struct inode *inode, void *ret_path, size_t cap);
 /* A directory with entries. */
 bool ns_is_populated(const struct inode *inode);
+/* The entry of a directory that has exactly one; otherwise NULL. */
+struct inode *ns_only_entry(const struct namespace *ns, const struct inode *inode);
 /* Its access control list; NULL: it has none. Valid as long as the namespace. */
 const struct acl *ns_acl(const struct namespace *ns, const struct inode *inode);
 

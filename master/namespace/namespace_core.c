@@ -320,6 +320,11 @@ bool ns_is_populated(const struct inode *inode)
     return inode->is_dir && inode->count > 0;
 }
 
+struct inode *ns_only_entry(const struct namespace *ns, const struct inode *inode)
+{
+    return inode->is_dir && inode->count == 1 ? dentry_inode(ns, entries_any(ns, inode)) : NULL;
+}
+
 const struct acl *ns_acl(const struct namespace *ns, const struct inode *inode)
 {
     return ns->owners[inode->owner].acl;

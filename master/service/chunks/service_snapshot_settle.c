@@ -181,6 +181,10 @@ void snapshot_enters(struct service_snapshot *snapshot, const struct inode *inod
     } else if (ns_is_below(ns, inode, snapshot->root)) {
         uint32_t index = 0;
         snapshot->look_left = SNAPSHOT_ENTERS_MAX;
+        /* The directories that are made for a new file need no new scan. */
+        while (ns_only_entry(ns, inode) != NULL) {
+            inode = ns_only_entry(ns, inode);
+        }
         if (ns_is_populated(inode) || !look_at_chunks(snapshot, inode, &index)) {
             snapshot->look_again = true;
         }

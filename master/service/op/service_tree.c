@@ -129,17 +129,26 @@ void service_tree_authorize(struct service *service, struct rpc_request *take_re
 
 void service_tree_changed(struct service *service, struct inode *inode)
 {
+    const struct namespace *ns = service->parts.ns;
     struct service_tree *tree;
     DL_FOREACH (service->trees, tree) {
         if (tree->refused != NULL || !ns_is_below(service->parts.ns, inode, tree->walk.top)) {
             continue;
         }
-        if (ns_is_populated(inode) || ns_has_links(service->parts.ns, inode)) {
+        /* The directories that are made for a new file need no new walk. */
+        struct inode *last = inode;
+        while (ns_only_entry(ns, last) != NULL) {
+            last = ns_only_entry(ns, last);
+        }
+        if (ns_is_populated(last) || ns_has_links(ns, inode)) {
             uint64_t top = tree->walk.top;
             ns_walk_release(&tree->walk);
             ns_walk_init(&tree->walk, top);
-        } else {
-            check(tree, ns_parent(service->parts.ns, inode), inode);
+            continue;
+        }
+        for (struct inode *at = inode; at != NULL && tree->refused == NULL;
+             at = ns_only_entry(ns, at)) {
+            check(tree, ns_parent(ns, at), at);
         }
     }
 }
