@@ -179,11 +179,11 @@ static void test_leases_below_are_held_back_meanwhile(void **state)
 }
 
 /* What comes into the source while it is held is settled too. */
-static void test_a_file_renamed_into_it_meanwhile_is_settled(void **state)
+static void check_late_file(const char *path, const char *copy_path)
 {
     make_dir("/d");
     uint64_t file = make_file("/d/f");
-    uint64_t late = make_file("/late");
+    uint64_t late = make_file(path);
     write_file(file, 1000);
     write_file(late, 1000);
     struct rig_answer leased, answer;
@@ -205,8 +205,20 @@ static void test_a_file_renamed_into_it_meanwhile_is_settled(void **state)
     assert_false(rig_write(old, 2000));
     rig_free_msg(&leased);
     uint64_t copy = 0, length = 0;
-    assert_int_equal(lookup("/s/late", &copy, &length), GFS_OK);
+    assert_int_equal(lookup(copy_path, &copy, &length), GFS_OK);
     assert_int_equal(length, 1000);
+}
+
+static void test_a_file_renamed_into_it_meanwhile_is_settled(void **state)
+{
+    check_late_file("/late", "/s/late");
+}
+
+static void test_so_is_the_only_file_of_a_tree_renamed_into_it(void **state)
+{
+    make_dir("/late");
+    make_dir("/late/a");
+    check_late_file("/late/a/f", "/s/late/a/f");
 }
 
 static void close_server(size_t i)
@@ -539,6 +551,7 @@ int main(void)
         TEST(test_a_retry_finds_the_first_try_and_errors_change_nothing),
         TEST(test_leases_below_are_held_back_meanwhile),
         TEST(test_a_file_renamed_into_it_meanwhile_is_settled),
+        TEST(test_so_is_the_only_file_of_a_tree_renamed_into_it),
         TEST(test_leases_of_servers_that_went_away_are_ended),
         TEST(test_a_source_whose_replicas_differ_is_settled_first),
         TEST(test_uncommitted_bytes_stay_with_their_file),
