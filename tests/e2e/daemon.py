@@ -21,7 +21,7 @@ NET_THREADS = os.environ.get("NET_THREADS")
 START_TIMEOUT_S = 20
 STOP_TIMEOUT_S = 20
 FREEZE_TIMEOUT_S = 5
-CANNOT_LISTEN = re.compile(r"event=start_failed.*=CONN\b")
+CANNOT_LISTEN = re.compile(r"event=start_failed.*=CONN\b|gfs-s3: cannot listen on")
 
 
 def tail(path, lines=15):
@@ -134,8 +134,12 @@ class Daemon:
 
     def http(self):
         """The address of the next line, of one that runs with --http."""
-        with open(self.out_path) as out:
-            lines = out.read().splitlines()
+        def both_lines():  # they are written one after the other
+            with open(self.out_path) as out:
+                text = out.read()
+            return text.count("\n") >= 2 and text.splitlines()
+
+        lines = wait_until(both_lines, f"{self.name} tells its HTTP address", START_TIMEOUT_S)
         assert lines[1].startswith("http on 127.0.0.1:"), lines
         return lines[1].removeprefix("http on ")
 

@@ -15,12 +15,14 @@ import pytest
 
 from cluster import Cluster
 from daemon import Daemon
+from patient import valid_for
 from waiting import SLOW
 
 os.environ.update(AWS_EC2_METADATA_DISABLED="true", AWS_CONFIG_FILE=os.devnull,
                   AWS_SHARED_CREDENTIALS_FILE=os.devnull, NO_PROXY="*", no_proxy="*")
 
 BUCKET_NUMBERS = itertools.count()
+LINGER_S = 2  # after an early response, the gateway waits this long for more of the body
 
 
 class Gateway(Daemon):
@@ -56,7 +58,9 @@ class Gateway(Daemon):
         """Sends a request as it is written, signed unless key is None: (status, headers, body)."""
         connection = self.connect()
         try:
-            connection.request(method, target, body, self.sign(key, method, target, headers))
+            headers = self.sign(key, method, target, headers)
+            with valid_for(LINGER_S):
+                connection.request(method, target, body, headers)
             response = connection.getresponse()
             return response.status, response.headers, response.read()
         finally:
