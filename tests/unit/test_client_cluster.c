@@ -250,7 +250,9 @@ static void a_master_that_is_not_there_is_an_error_soon(void **state)
 {
     struct gfs *fs;
     struct gfs_options opts = {.timeout_ms = 300};
-    assert_int_equal(gfs_connect("127.0.0.1:1", &opts, &fs), GFS_ERR_CONN);
+    enum gfs_err err = gfs_connect("127.0.0.1:1", &opts, &fs);
+    assert_in_time(err != GFS_ERR_TIMEOUT);
+    assert_int_equal(err, GFS_ERR_CONN);
     assert_non_null(strstr(gfs_last_error(), "127.0.0.1:1"));
     assert_int_equal(gfs_connect("no address", &opts, &fs), GFS_ERR_INVAL);
 }

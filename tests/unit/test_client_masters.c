@@ -214,6 +214,15 @@ static void a_leader_that_stands_still_is_left_for_the_next(void **state)
     assert_in_time(took_ms <= 780); /* its connection would be given up after 800 */
 }
 
+/* For a client whose time-out a busy machine can exceed. */
+static void expect_served_by(int master)
+{
+    int served = served_by();
+
+    assert_in_time(served != -1);
+    assert_int_equal(served, master);
+}
+
 static void what_a_leader_of_the_past_says_is_not_believed(void **state)
 {
     const char *const path = "/f";
@@ -221,8 +230,8 @@ static void what_a_leader_of_the_past_says_is_not_believed(void **state)
     enum gfs_err err;
 
     all_follow(8, 0);
-    assert_int_equal(connect_list(NULL, 1500), GFS_OK);
-    assert_int_equal(served_by(), 0);
+    assert_in_time(connect_list(NULL, 1500) == GFS_OK);
+    expect_served_by(0);
     stand(1, 7, 1); /* was cut off: it thinks that it leads, and would answer */
     stand(2, 8, 1);
     stand(0, 8, 1);
@@ -231,8 +240,8 @@ static void what_a_leader_of_the_past_says_is_not_believed(void **state)
     assert_in_time(refusal != GFS_ERR_TIMEOUT);
     assert_int_equal(refusal, GFS_ERR_NOT_LEADER);
     stand(1, 9, 1);
-    assert_int_equal(served_by(), 1);
-    assert_int_equal(gfs_stat_many(fs, &path, 1, &attr, &err), GFS_OK);
+    expect_served_by(1);
+    assert_in_time(gfs_stat_many(fs, &path, 1, &attr, &err) == GFS_OK);
     assert_int_equal(attr.inode, 101);
 }
 

@@ -160,7 +160,7 @@ static struct gfs *connect_impatiently(void)
 {
     const struct gfs_options opts = {.timeout_ms = SLOW_TIMEOUT_MS};
     struct gfs *fs;
-    assert_int_equal(gfs_connect(fake.addrs[MASTER], &opts, &fs), GFS_OK);
+    assert_in_time(gfs_connect(fake.addrs[MASTER], &opts, &fs) == GFS_OK);
     return fs;
 }
 

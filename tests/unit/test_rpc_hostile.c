@@ -87,6 +87,7 @@ static int dial_and_greet(void)
     int fd = dial();
 
     say_hello(fd, &hello);
+    assert_in_time(recv(fd, message, 1, MSG_PEEK) == 1); /* before the server's hello_timeout_ms */
     hear(fd, &header, message);
     assert_int_equal(header.flags, FRAME_FLAG_REPLY);
     return fd;
@@ -325,16 +326,18 @@ static void a_peer_that_does_not_read_is_ended(void **state)
                                 .reply_bytes = 1u << 20,
                                 .requests_max = 8};
     Gfs__ReadRequest msg = GFS__READ_REQUEST__INIT;
-    uint8_t frame[512];
-    size_t len;
+    const struct frame_header header = {.type = GFS_MSG_READ, .id = 1};
+    uint8_t frames[40 * 512];
+    size_t len = 0;
     int fd;
 
     start_server("127.0.0.1:0", &limits);
     fd = dial_and_greet();
     msg.length = LARGE;
-    len = make_request(frame, (struct frame_header){.type = GFS_MSG_READ, .id = 1}, &msg.base);
-    for (int i = 0; i < 40; i++)
-        say(fd, frame, len);
+    for (int i = 0; i < 40; i++) {
+        len += make_request(frames + len, header, &msg.base);
+    }
+    say(fd, frames, len); /* at once: the connection may be gone before a second send */
     WAIT_FOR(atomic_load(&t.closes) == 1);
     WAIT_FOR(atomic_load(&t.released) == atomic_load(&t.served));
     assert_true(atomic_load(&t.served) < 40);

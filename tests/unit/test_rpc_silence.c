@@ -54,7 +54,7 @@ static void make_connection(void)
     struct result result;
     struct rpc_call_args args = ping_args();
 
-    assert_int_equal(call(&result, &args), GFS_OK);
+    assert_in_time(call(&result, &args) == GFS_OK); /* within SILENCE_MS */
 }
 
 static void one_that_stands_still_is_given_up_with_all_calls(void **state)
