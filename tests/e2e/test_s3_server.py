@@ -66,6 +66,9 @@ def certificate(site):
 def test_a_wrong_start_gets_one_line(site, certificate):
     for args, status, said in (
             (["--root", "buckets"], 2, "not an absolute path"),
+            (["--domain", "s3.test:7490"], 2, "plain host name"),
+            (["--domain", "*.s3.test"], 2, "plain host name"),
+            (["--domain", ".s3.test"], 2, "plain host name"),
             (["--tls-key", certificate[1]], 2, "needs both"),
             (["--tls-certificate", "/none", "--tls-key", certificate[1]], 1, "/none: No such file"),
             (["--tls-certificate", certificate[1], "--tls-key", certificate[0]], 1, "cannot use"),

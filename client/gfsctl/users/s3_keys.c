@@ -137,7 +137,7 @@ static enum ctl_exit remove_keys(const struct ctl *ctl, const char *name)
 {
     enum gfs_err err = gfs_access_key_remove(ctl->fs, name);
     if (err == GFS_ERR_NOT_FOUND) { /* the usual text is about files */
-        return ctl_fail(ctl, "there is no access key of or named %s; see gfsctl s3 key ls", name);
+        return ctl_fail(ctl, "no access key has the id or user %s; see gfsctl s3 key ls", name);
     }
     if (err != GFS_OK) {
         return ctl_fail_gfs(ctl, err, NULL);

@@ -19,6 +19,12 @@ static bool check(const void *values, char ret_why[CONFIG_WHY_BYTES])
                  options->root);
         return false;
     }
+    if (options->domain[0] == '.' || strpbrk(options->domain, ":/*") != NULL) {
+        snprintf(ret_why, CONFIG_WHY_BYTES,
+                 "--domain: \"%.200s\" must be a plain host name, such as s3.example.com",
+                 options->domain);
+        return false;
+    }
     if ((options->tls_certificate[0] == '\0') != (options->tls_key[0] == '\0')) {
         snprintf(ret_why, CONFIG_WHY_BYTES, "HTTPS needs both --tls-certificate and --tls-key");
         return false;
