@@ -33,7 +33,7 @@ class Header:
 
     def __init__(self, include):
         self.include = include
-        path = os.path.join(include, "gfs_inode.h")  # it includes gfs.h
+        path = os.path.join(include, "gfs_object.h")  # it includes all the others
         if not os.path.exists(path):
             path = os.path.join(include, "gfs.h")
         text = " ".join(run("gcc", "-E", "-P", path).split())
