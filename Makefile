@@ -346,6 +346,9 @@ DATA_TESTS = python_data mapreduce_dask web_page machines prometheus s3_clients
 APART = $(DATA_TESTS) rolling_upgrade format_upgrade
 # Saturated links and floods of handshakes, a minute each: make test-load, a part of make test-long.
 LOAD_TESTS = full_links strangers
+# Long series of kills, freezes, partitions and damage: make test-faults, which CI runs too.
+FAULT_TESTS = server_faults masters_once masters_change masters_cut masters_state masters_anew \
+              credentials_change stolen_server rollback drill partitions corruption integrity disk_hangs
 # What is about speed says nothing under a sanitizer.
 # Python would have to be under it as well.
 ASAN_SKIPS = full_links chain_speed options growth install \
@@ -355,7 +358,8 @@ ASAN_ONLY ?=
 # End-to-end tests in which threads of a daemon meet in every way there is; ThreadSanitizer finds in the
 # others what it finds in these.
 TSAN_ONLY = server_faults integrity records repair rebuild reclaim slow_server disk_hangs \
-            masters masters_failover masters_grow net_threads
+            masters masters_failover masters_grow net_threads s3_server s3_objects s3_versions \
+            s3_multipart s3_lifecycle
 # Of one thread, or about how long things take: nothing to be found there, slowly.
 TSAN_SKIPS = image master_loop master_loop_chunks master_loop_walks master_scale namespace_random \
              trash_random follow snapshot_random snapshot_tree quota repair repair_pace raft_sim trash chunkmap
@@ -378,8 +382,10 @@ RUN_TESTS = $(PYTHON) tools/run_tests.py
 test: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) tests $(BUILD)/tests/sim
 	@BUILD=$(BUILD) $(RUN_TESTS) --name test unit replay sim e2e $(APART:%=--skip %) \
-	    $(LOAD_TESTS:%=--skip %)
-.PHONY: test-load
+	    $(LOAD_TESTS:%=--skip %) $(FAULT_TESTS:%=--skip %)
+.PHONY: test-faults test-load
+test-faults:
+	@$(MAKE) --no-print-directory test-e2e ONLY="$(FAULT_TESTS)"
 test-load:
 	@$(MAKE) --no-print-directory test-e2e ONLY="$(LOAD_TESTS)"
 .PHONY: test-long
@@ -392,8 +398,8 @@ test-e2e: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all
 	@BUILD=$(BUILD) $(RUN_TESTS) --name test-e2e e2e $(ONLY:%=--only %) $(APART:%=--skip %)
 # Every cluster with credentials, but in tests that ask for `no_credentials`. Skipped: the benches of growth, which
-# speak in the clear, and APART: python_data, mapreduce_dask, web_page, machines, prometheus and the upgrades.
-SECURE_SKIPS = growth
+# speak in the clear, the S3 tests, which issue their own, and APART.
+SECURE_SKIPS = growth $(patsubst tests/e2e/test_%.py,%,$(wildcard tests/e2e/test_s3_*.py))
 test-secure: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all
 	@SECURE=1 BUILD=$(BUILD) $(RUN_TESTS) --name test-secure e2e $(ONLY:%=--only %) \
@@ -427,11 +433,10 @@ STALL_TESTS = $(BUILD)/tests/test_master_loop $(BUILD)/tests/test_master_loop_wa
 test-stalls: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) $(STALL_TESTS)
 	@code=0; for test in $(STALL_TESTS); do FILES=$(FILES) $$test || code=1; done; exit $$code
-# What the next two need, without running it.
+# What the next target needs, without running it.
 .PHONY: sanitized
 sanitized:
 	@$(submake) $(ASAN_FLAGS) tests
-	@$(submake) $(TSAN_FLAGS) tests UNIT_SKIPS="$(or $(TSAN_UNIT_SKIPS),$(UNIT_SKIPS))"
 # Here chunkservers keep their data in segments, elsewhere in LevelDB.
 test-asan: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) $(BIN)/gfsctl
@@ -602,6 +607,7 @@ help:
 	@echo "make mapreduce-demo  the programs of the MapReduce paper on 200 MB of this machine's documentation"
 	@echo "make cluster       gfsctl serve in the background; make cluster-stop ends it; MASTERS=3: a group of masters"
 	@echo "make test          unit tests, 50 seeds of the simulator, end-to-end tests (test-unit, test-e2e: one of them)"
+	@echo "make test-faults   the longer end-to-end tests of kills, partitions and damage; CI runs them too"
 	@echo "make test-long     campaigns too long for CI: fresh machine, sweep, fuzzing, upgrades, planted bugs (root)"
 	@echo "make test-e2e      ONLY=\"tail records\": only tests/e2e/test_tail.py and test_records.py"
 	@echo "make test-secure   the end-to-end tests with credentials everywhere; DATA_LOG=segment: on segments"
