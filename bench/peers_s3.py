@@ -17,7 +17,7 @@ from peers_machine import MIB, REPLICAS, Failure, Figures, run, sync_file_system
 from peers_mount import MASTER, expect, seconds_of
 from peers_systems import SMALL_BYTES, SMALL_CLIENTS, Plan, System
 
-ENDPOINT = "127.0.0.1:7480"
+ENDPOINT = "127.0.0.1:7490"
 DUMMY_KEY = {"access_key": "benchmark", "secret_key": "benchmark-secret"}
 MEMORY_UPLOADS, MEMORY_UPLOAD_BYTES = 64, 16 * MIB
 

@@ -63,7 +63,7 @@ static void every_form_of_a_date_is_the_same_time(void **state)
     const char *const iso[] = {"1994-11-06T08:49:37Z", "19941106T084937Z",
                                "1994-11-06T08:49:37.123456Z", "1994-11-06T07:49:37-01:00"};
     char text[TEXT_DATE_BYTES];
-    int64_t a, b;
+    int64_t a = 0, b = 0;
     for (size_t i = 0; i < 4; i++) {
         assert_true(text_parse_http_date(http[i], &a) && text_parse_iso_date(iso[i], &b));
         assert_int_equal(a, 784111777);
