@@ -144,7 +144,7 @@ static void write_error(struct request *request, enum s3_err err)
     xml_text(out, "Code", s3_err_info(err)->code);
     xml_text(out, "Message", request_message(request, err));
     xml_text(out, "BucketName", request->bucket_name);
-    xml_text(out, "Key", request->key);
+    xml_key(out, "Key", request->key, false);
     xml_text(out, "RequestId", request->id);
     request->response.status = s3_err_info(err)->status;
 }

@@ -1,5 +1,7 @@
 """ListObjects in both versions, against a sorted flat list of the keys."""
 
+import itertools
+import os
 import random
 import urllib.parse
 import xml.etree.ElementTree
@@ -114,3 +116,28 @@ def test_limits_and_bad_parameters(site, s3, bucket):
     for wrong in ({"MaxKeys": -1}, {"ContinuationToken": "?"}, {"EncodingType": "hex"},
                   {"StartAfter": "x" * 3000}):
         assert error_of(s3.list_objects_v2, Bucket=bucket, **wrong) == (400, "InvalidArgument")
+
+
+def test_names_that_are_not_utf8_are_objects_and_hide_no_other(site, s3, bucket):
+    keys = {b"a\x80": "a\ufffd~80", "aé".encode(): "aé", b"a\xe9/\xff": "a\ufffd~E9/\ufffd~FF",
+            "a\ufffd~80".encode(): "a\ufffd~~80", b"a\xff": "a\ufffd~FF", b"b": "b"}
+    top = f"/buckets/{bucket}/"
+    site.cluster.ok("mkdir", top + os.fsdecode(b"a\xe9"))
+    site.cluster.ok("touch", *(top + os.fsdecode(name) for name in keys))
+    keys = list(keys.values())
+    for operation, element in (("list_objects", "Contents"), ("list_objects_v2", "Contents"),
+                               ("list_object_versions", "Versions")):
+        pages = s3.get_paginator(operation).paginate(Bucket=bucket, MaxKeys=1)
+        assert [page[element][0]["Key"] for page in itertools.islice(pages, 10)] == keys
+    directory, = s3.list_objects(Bucket=bucket, Delimiter="/")["CommonPrefixes"]
+    assert s3.list_objects(Bucket=bucket, **directory)["Contents"][0]["Key"] == keys[2]
+
+    s3.put_object(Bucket=bucket, Key=keys[0], Body=b"data")
+    s3.copy_object(Bucket=bucket, Key=keys[2], CopySource={"Bucket": bucket, "Key": keys[0]})
+    assert [s3.get_object(Bucket=bucket, Key=key)["Body"].read() for key in keys] == [
+        b"data", b"", b"data", b"", b"", b""]
+    assert error_of(s3.put_object, Bucket=bucket, Key="\ufffd~C3\ufffd~A9") == (400, "InvalidURI")
+    s3.delete_object(Bucket=bucket, Key=keys.pop(0))
+    objects = [{"Key": key} for key in keys]
+    assert s3.delete_objects(Bucket=bucket, Delete={"Objects": objects})["Deleted"] == objects
+    s3.delete_bucket(Bucket=bucket)

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "client/s3/base/key_escape.h"
 #include "client/s3/base/text.h"
 #include "client/s3/base/xml.h"
 
@@ -122,12 +123,32 @@ static void xml_past_a_limit_is_refused(void **state)
     expect_xml(text, "MalformedXML");
 }
 
+static void every_path_has_a_key_of_its_own(void **state)
+{
+    static const char *const pieces[] = {"\uFFFD", "~", "C3", "A9", "2F", "\xc3", "\xa9", ""};
+    for (unsigned choice = 0; choice < 1U << 18; choice++) {
+        char path[32] = "", text[128];
+        char *end = path;
+        for (unsigned shift = 0; shift < 18; shift += 3) {
+            end = stpcpy(end, pieces[choice >> shift & 7]);
+        }
+        char *key = key_escape(path);
+        snprintf(text, sizeof(text), "%s", key != NULL ? key : path);
+        free(key);
+        assert_true(text_is_utf8(text) && key_unescape(text));
+        assert_string_equal(text, path);
+    }
+    assert_false(key_unescape((char[]){"\uFFFD~C3\uFFFD~A9"}));
+    assert_false(key_unescape((char[]){"\xff"}));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(base64_and_hex_round_trip),
         cmocka_unit_test(numbers_are_digits_that_fit),
         cmocka_unit_test(urls_decode_strictly),
+        cmocka_unit_test(every_path_has_a_key_of_its_own),
         cmocka_unit_test(every_form_of_a_date_is_the_same_time),
         cmocka_unit_test(xml_keeps_text_and_drops_the_rest),
         cmocka_unit_test(xml_past_a_limit_is_refused),

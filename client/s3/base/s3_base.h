@@ -8,6 +8,7 @@
 #include "arena.h"
 #include "checksum.h"
 #include "errors.h"
+#include "key_escape.h"
 #include "text.h"
 #include "xml.h"
 

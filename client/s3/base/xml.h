@@ -47,7 +47,7 @@ void xml_text(FILE *out, const char *name, const char *text); /* nothing if text
 void xml_number(FILE *out, const char *name, uint64_t value);
 void xml_bool(FILE *out, const char *name, bool value);
 void xml_date(FILE *out, const char *name, int64_t time_ms);
-/* A key, prefix or marker of a listing; url_encoded: the client asked for encoding-type=url. */
+/* A key, prefix or marker, with key_escape; url_encoded: the client sent encoding-type=url. */
 void xml_key(FILE *out, const char *name, const char *key, bool url_encoded);
 void xml_common_prefix(FILE *out, const char *prefix, bool url_encoded);
 /* An element with all below it, to store a configuration or to return it. */

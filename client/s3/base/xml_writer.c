@@ -1,6 +1,8 @@
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "common/base/base.h"
+#include "key_escape.h"
 #include "text.h"
 #include "xml.h"
 
@@ -87,13 +89,18 @@ void xml_date(FILE *out, const char *name, int64_t time_ms)
 
 void xml_key(FILE *out, const char *name, const char *key, bool url_encoded)
 {
-    if (key == NULL || !url_encoded) {
-        xml_text(out, name, key);
+    if (key == NULL) {
         return;
     }
+    char *escaped = key_escape(key);
     xml_open(out, name);
-    text_write_url(out, key, "/");
+    if (url_encoded) {
+        text_write_url(out, escaped != NULL ? escaped : key, "/");
+    } else {
+        write_escaped(out, escaped != NULL ? escaped : key);
+    }
     xml_close(out, name);
+    free(escaped);
 }
 
 void xml_common_prefix(FILE *out, const char *prefix, bool url_encoded)

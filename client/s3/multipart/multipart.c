@@ -51,7 +51,7 @@ static enum s3_err create_multipart_upload(struct request *request)
     }
     FILE *out = response_xml(request, "InitiateMultipartUploadResult");
     xml_text(out, "Bucket", request->bucket_name);
-    xml_text(out, "Key", request->key);
+    xml_key(out, "Key", request->key, false);
     xml_text(out, "UploadId", id);
     return S3_OK;
 }

@@ -382,7 +382,7 @@ static void respond(struct request *request, const struct object_meta *meta)
     FILE *out = response_xml(request, "CompleteMultipartUploadResult");
     xml_text(out, "Location", request_object_url(request));
     xml_text(out, "Bucket", request->bucket_name);
-    xml_text(out, "Key", request->key);
+    xml_key(out, "Key", request->key, false);
     xml_text(out, "ETag", request_printf(request, "\"%s\"", meta->etag));
     object_meta_write_checksum(request, meta, out);
 }

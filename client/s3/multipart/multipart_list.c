@@ -56,7 +56,7 @@ static enum s3_err list_parts(struct request *request)
     page.left = MIN(page.left, PAGE_MAX);
     page.out = response_xml(request, "ListPartsResult");
     xml_text(page.out, "Bucket", request->bucket_name);
-    xml_text(page.out, "Key", upload->key);
+    xml_key(page.out, "Key", upload->key, false);
     xml_text(page.out, "UploadId", upload->id);
     write_owners(request, page.out, upload->staging.uid);
     if (upload->meta.checksum.type != CHECKSUM_NONE) {
@@ -118,9 +118,9 @@ static void add_upload(void *arg, const struct upload_entry *upload)
 static enum s3_err parse_listing(struct request *request, struct upload_page *ret_page)
 {
     *ret_page = (struct upload_page){.request = request,
-                                     .prefix = request_query_text(request, "prefix"),
-                                     .delimiter = request_query_text(request, "delimiter"),
-                                     .key_marker = request_query_text(request, "key-marker"),
+                                     .prefix = request_query_key(request, "prefix"),
+                                     .delimiter = request_query_key(request, "delimiter"),
+                                     .key_marker = request_query_key(request, "key-marker"),
                                      .id_marker = request_query_text(request, "upload-id-marker"),
                                      .limit = PAGE_MAX};
     if (strlen(ret_page->key_marker) > REQUEST_KEY_MAX_BYTES ||

@@ -57,8 +57,7 @@ static enum s3_err parse_query(struct request *request, struct page *page)
 {
     static const char *const keys[] = {"prefix", "delimiter", "marker", "start-after"};
     for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
-        const char *key = request_query(request, keys[i]);
-        if (key != NULL && strlen(key) > GFS_OBJECT_KEY_MAX_BYTES) {
+        if (strlen(request_query_key(request, keys[i])) > GFS_OBJECT_KEY_MAX_BYTES) {
             return request_fail(request, S3_ERR_INVALID_ARGUMENT, "The %s is too long.", keys[i]);
         }
     }
@@ -66,8 +65,8 @@ static enum s3_err parse_query(struct request *request, struct page *page)
     enum s3_err err = request_query_number(request, "max-keys", &page->max_keys);
     page->query = (struct gfs_object_query){
         .struct_size = sizeof(page->query),
-        .prefix = non_empty(request_query(request, "prefix")),
-        .delimiter = non_empty(request_query(request, "delimiter")),
+        .prefix = non_empty(request_query_key(request, "prefix")),
+        .delimiter = non_empty(request_query_key(request, "delimiter")),
         .limit = page->max_keys < KEYS_MAX ? (uint32_t)page->max_keys : KEYS_MAX,
         .xattr = OBJECT_RECORD_XATTR,
     };
@@ -130,7 +129,7 @@ static enum s3_err list_objects(struct request *request)
 {
     struct page page = {.request = request, .with_owner = true};
     enum s3_err err = parse_query(request, &page);
-    page.query.after = non_empty(request_query(request, "marker"));
+    page.query.after = non_empty(request_query_key(request, "marker"));
     if (err == S3_OK) {
         err = write_page(&page);
     }
@@ -171,7 +170,7 @@ static enum s3_err list_objects_v2(struct request *request)
         return list_objects(request);
     }
     const char *fetch_owner = request_query(request, "fetch-owner");
-    const char *start_after = non_empty(request_query(request, "start-after"));
+    const char *start_after = non_empty(request_query_key(request, "start-after"));
     const char *token = request_query(request, "continuation-token");
     struct page page = {
         .request = request,

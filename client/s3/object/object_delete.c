@@ -13,7 +13,8 @@
 
 struct deletion {
     const char *key;
-    const char *version; /* NULL: none is named */
+    const char *sent_key; /* in DeleteObjects, before it is parsed */
+    const char *version;  /* NULL: none is named */
     /* Conditions; NULL: there is none. */
     const char *if_etag;
     const char *if_time;
@@ -282,7 +283,7 @@ static void delete_all(struct request *request, struct deletion *deletions, size
         deletion->err =
             window.is_unavailable ? S3_ERR_SERVICE_UNAVAILABLE : check_anonymous(request, deletion);
         if (deletion->err == S3_OK) {
-            deletion->err = request_check_key(request, deletion->key);
+            deletion->err = request_parse_key(request, deletion->sent_key, &deletion->key);
         }
         if (deletion->err == S3_OK &&
             (!is_plain(request, deletion) || !begin_removal(request, deletion, &window))) {
@@ -299,7 +300,7 @@ static void write_outcome(FILE *out, const struct deletion *deletion)
 {
     const char *element = deletion->err == S3_OK ? "Deleted" : "Error";
     xml_open(out, element);
-    xml_text(out, "Key", deletion->key);
+    xml_text(out, "Key", deletion->sent_key);
     xml_text(out, "VersionId", deletion->version);
     if (deletion->err != S3_OK) {
         xml_text(out, "Code", s3_err_info(deletion->err)->code);
@@ -331,7 +332,7 @@ static enum s3_err delete_objects(struct request *request)
     for (const struct xml_element *object = first; object != NULL; object = xml_next(object)) {
         const char *version = xml_child_text(object, "VersionId");
         *next++ =
-            (struct deletion){.key = xml_child_text(object, "Key"),
+            (struct deletion){.sent_key = xml_child_text(object, "Key"),
                               .version = version != NULL && version[0] != '\0' ? version : NULL,
                               .if_etag = xml_child_text(object, "ETag"),
                               .if_time = xml_child_text(object, "LastModifiedTime"),

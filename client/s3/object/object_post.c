@@ -51,9 +51,7 @@ static enum s3_err take_key(struct post *post, const char *filename)
          field++) {
         if (strcmp(field->name, "key") == 0) {
             field->value = expand_key(request, field->value, filename);
-            enum s3_err err = request_check_key(request, field->value);
-            request->key = err == S3_OK ? field->value : NULL;
-            return err;
+            return request_parse_key(request, field->value, &request->key);
         }
     }
     return request_fail(request, S3_ERR_INVALID_ARGUMENT,
@@ -178,7 +176,7 @@ static bool redirect(const struct post *post)
     response_header(request, "Location", "%.*s%cbucket=%s&key=%s&etag=%%22%s%%22%s", (int)len, url,
                     memchr(url, '?', len) != NULL ? '&' : '?',
                     request_url_encode(request, request->bucket_name, ""),
-                    request_url_encode(request, request->key, ""), post->meta.etag, url + len);
+                    request_key_for_url(request, ""), post->meta.etag, url + len);
     request->response.status = 303;
     return true;
 }
@@ -201,7 +199,7 @@ static void respond(const struct post *post)
         FILE *out = response_xml(request, "PostResponse");
         xml_text(out, "Location", location);
         xml_text(out, "Bucket", request->bucket_name);
-        xml_text(out, "Key", request->key);
+        xml_key(out, "Key", request->key, false);
         xml_text(out, "ETag", etag);
     }
 }

@@ -202,8 +202,8 @@ static enum s3_err parse_copy_source(struct request *request, struct copy_source
         return request_fail(request, S3_ERR_INVALID_ARGUMENT,
                             "x-amz-copy-source must be BUCKET/KEY, encoded as in a URL.");
     }
-    *ret_source = (struct copy_source){.bucket = bucket, .key = key, .version = version};
-    return request_check_key(request, key);
+    *ret_source = (struct copy_source){.bucket = bucket, .version = version};
+    return request_parse_key(request, key, &ret_source->key);
 }
 
 enum s3_err object_open_copy_source(struct request *request, struct object **ret_object)

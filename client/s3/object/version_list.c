@@ -76,9 +76,9 @@ static enum s3_err list_versions(struct request *request)
     if (err != S3_OK) {
         return err;
     }
-    const struct version_query query = {.prefix = request_query_text(request, "prefix"),
-                                        .delimiter = request_query_text(request, "delimiter"),
-                                        .key_marker = request_query_text(request, "key-marker"),
+    const struct version_query query = {.prefix = request_query_key(request, "prefix"),
+                                        .delimiter = request_query_key(request, "delimiter"),
+                                        .key_marker = request_query_key(request, "key-marker"),
                                         .version_marker =
                                             request_query_text(request, "version-id-marker"),
                                         .expected = (uint32_t)MIN(max_keys, PAGE_KEYS_MAX)};

@@ -115,6 +115,13 @@ const char *request_query_text(const struct request *request, const char *name)
     return value != NULL ? value : "";
 }
 
+const char *request_query_key(struct request *request, const char *name)
+{
+    const char *text = request_query_text(request, name);
+    char *key = arena_copy(&request->arena, text, strlen(text));
+    return key_unescape(key) ? key : text;
+}
+
 enum s3_err request_query_encoding(struct request *request, bool *ret_url_encoded)
 {
     const char *encoding = request_query(request, "encoding-type");
@@ -136,16 +143,31 @@ enum s3_err request_query_number(struct request *request, const char *name, uint
     return S3_OK;
 }
 
-enum s3_err request_check_key(struct request *request, const char *key)
+enum s3_err request_parse_key(struct request *request, const char *text, const char **ret_key)
 {
+    char *key = arena_copy(&request->arena, text, strlen(text));
+    bool is_valid = key_unescape(key);
     if (strlen(key) > REQUEST_KEY_MAX_BYTES) {
         return S3_ERR_KEY_TOO_LONG;
     }
     if (key[0] == '\0') {
         return request_fail(request, S3_ERR_INVALID_ARGUMENT, "The key is empty.");
     }
-    return text_is_utf8(key) ? S3_OK
-                             : request_fail(request, S3_ERR_INVALID_URI, "The key is not UTF-8.");
+    if (!is_valid) {
+        return request_fail(request, S3_ERR_INVALID_URI,
+                            "The key is not UTF-8, or escapes bytes that are.");
+    }
+    *ret_key = key;
+    return S3_OK;
+}
+
+const char *request_key_for_url(struct request *request, const char *keep)
+{
+    char *escaped = key_escape(request->key);
+    const char *encoded =
+        request_url_encode(request, escaped != NULL ? escaped : request->key, keep);
+    free(escaped);
+    return encoded;
 }
 
 const char *request_url_encode(struct request *request, const char *text, const char *keep)
@@ -168,8 +190,7 @@ const char *request_object_url(struct request *request)
     return request_printf(request, "%s://%s/%s%s%s",
                           request->gateway->options.tls_key[0] != '\0' ? "https" : "http",
                           host != NULL ? host : "", request_url_encode(request, bucket, ""),
-                          request->is_virtual_host ? "" : "/",
-                          request_url_encode(request, request->key, "/"));
+                          request->is_virtual_host ? "" : "/", request_key_for_url(request, "/"));
 }
 
 int64_t request_now_ms(void)

@@ -64,7 +64,7 @@ struct request {
 
     /* Set by the steps before the operation begins. */
     const char *bucket_name; /* NULL: the request is for the service */
-    const char *key;         /* NULL: it is for the bucket; else valid UTF-8 within the limit */
+    const char *key;         /* NULL: it is for the bucket; else from request_parse_key */
     bool is_virtual_host;    /* the bucket was named by the Host header */
     const struct operation *operation;
     struct principal principal;
@@ -110,15 +110,20 @@ const char *request_header(const struct request *request, const char *lower_case
 const char *request_query(const struct request *request, const char *name);
 /* The same, but "" if it is absent. */
 const char *request_query_text(const struct request *request, const char *name);
+/* The same for a prefix, delimiter or marker, which is unescaped like a key. */
+const char *request_query_key(struct request *request, const char *name);
 /* The encoding-type of a listing. */
 enum s3_err request_query_encoding(struct request *request, bool *ret_url_encoded) GFS_MUST_CHECK;
 /* A parameter of 0 to INT32_MAX; *inout_value stays if it is absent. */
 enum s3_err request_query_number(struct request *request, const char *name,
                                  uint64_t *inout_value) GFS_MUST_CHECK;
-/* Whether a key from a header, a form or XML is legal. */
-enum s3_err request_check_key(struct request *request, const char *key) GFS_MUST_CHECK;
+/* Checks and unescapes a key from the URI, a header, a form or XML. */
+enum s3_err request_parse_key(struct request *request, const char *text,
+                              const char **ret_key) GFS_MUST_CHECK;
 /* As text_write_url. */
 const char *request_url_encode(struct request *request, const char *text, const char *keep);
+/* The same for request->key, as clients see it. */
+const char *request_key_for_url(struct request *request, const char *keep);
 /* Of request->key, addressed as this request is. */
 const char *request_object_url(struct request *request);
 int64_t request_now_ms(void); /* since the epoch */

@@ -100,8 +100,7 @@ enum s3_err route_parse(struct request *request, const char *uri)
     }
     enum s3_err err = parse_query(request);
     if (err == S3_OK && key != NULL && key[0] != '\0') {
-        err = request_check_key(request, key);
-        request->key = err == S3_OK ? key : NULL;
+        err = request_parse_key(request, key, &request->key);
     }
     return err;
 }
