@@ -1,6 +1,7 @@
 /*
  * DeleteBucket. Only the files of unfinished uploads are unlinked. Everything else goes by rmdir,
- * which fails if an object or a version has arrived, so none is ever lost.
+ * which fails if an object or a version has arrived, so none is ever lost. The directories go to
+ * the trash, where a gateway that still knows their inodes cannot reach them.
  */
 #include <string.h>
 #include <sys/stat.h>
@@ -15,7 +16,7 @@
 
 struct prune {
     struct request *request;
-    bool removes_files;
+    bool is_uploads; /* files are removed too, and nothing goes to the trash */
     uint64_t spared; /* a directory that is left alone */
 };
 
@@ -35,11 +36,11 @@ static enum gfs_err prune_page(const struct prune *prune, uint64_t dir, uint64_t
         struct gfs_inode_attr attr = {.struct_size = sizeof(attr)};
         const char *name = gfs_listing_entry(listing, i, &attr);
         bool is_dir = S_ISDIR(attr.mode);
-        if (!is_dir && !prune->removes_files) {
+        if (!is_dir && !prune->is_uploads) {
             err = GFS_ERR_NOT_EMPTY;
         } else if (attr.inode != prune->spared) {
-            err =
-                gfs_remove_at(fs, dir, name, GFS_REMOVE_NOW | (is_dir ? GFS_REMOVE_DIR : 0), call);
+            uint32_t flags = prune->is_uploads ? GFS_REMOVE_NOW : 0;
+            err = gfs_remove_at(fs, dir, name, flags | (is_dir ? GFS_REMOVE_DIR : 0), call);
             *ret_child = err == GFS_ERR_NOT_EMPTY ? attr.inode : 0;
             err = err == GFS_ERR_NOT_EMPTY || err == GFS_ERR_NOT_FOUND ? GFS_OK : err;
         }
@@ -117,14 +118,13 @@ static enum gfs_err remove_leftovers(struct request *request, uint64_t versions,
     return err;
 }
 
-/* Not into the trash: other gateways still know the inode, and must not publish there. */
 static enum gfs_err remove_directory(struct request *request)
 {
     struct gfs_call call = request->call;
     call.flags = 0;
     call.if_inode = request->bucket->inode;
     return gfs_remove_at(request->gateway->fs, 0, bucket_path(request, request->bucket_name),
-                         GFS_REMOVE_DIR | GFS_REMOVE_NOW, &call);
+                         GFS_REMOVE_DIR, &call);
 }
 
 static enum s3_err delete_bucket(struct request *request)
