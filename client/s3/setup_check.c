@@ -50,14 +50,18 @@ static bool check_root(const struct gateway *gateway, const char *directory)
                   directory, gateway->options.credential);
         return false;
     }
+    if (err == GFS_ERR_NOT_DIR || err == GFS_ERR_SYMLINK_LOOP) {
+        log_plain("gfs-s3: --root %s is not a directory in the cluster", root);
+        return false;
+    }
     if (err == GFS_ERR_BAD_PATH || err == GFS_ERR_NAME_TOO_LONG) {
         log_plain("gfs-s3: --root: %s", gfs_last_error());
         return false;
     }
     bool is_missing = err == GFS_ERR_NOT_FOUND && gateway->has_credential; /* else we make it */
-    if (is_missing || err == GFS_ERR_ACCESS || err == GFS_ERR_NOT_DIR) {
+    if (is_missing || err == GFS_ERR_ACCESS) {
         log_event(LOG_WARN, "s3_root",
-                  "hint=\"the root is missing, or is not a directory that everybody can list; an "
+                  "hint=\"the root is missing, or not everybody can list it; an "
                   "administrator runs: gfsctl mkdir -p %s && gfsctl chmod 1777 %s\"",
                   root, root);
     }

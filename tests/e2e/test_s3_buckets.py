@@ -2,11 +2,16 @@
 
 import concurrent.futures
 import json
+import os
+import subprocess
 
 import pytest
 
+from daemon import BIN
 from gateways import error_of
 from patient import patient_daemons  # noqa: F401
+from test_s3_auth import ROWS, Signer, Target
+from waiting import SLOW
 
 pytestmark = pytest.mark.timing
 
@@ -52,6 +57,20 @@ def test_a_bucket_is_a_private_directory(site, s3, bob, bucket):
     s3.delete_bucket(Bucket=bucket, ExpectedBucketOwner=str(site.key["uid"]))
     assert not site.cluster.exists(path)
     assert error_of(s3.delete_bucket, Bucket=bucket) == (404, "NoSuchBucket")
+
+
+def test_every_operation_on_a_private_bucket_is_refused_to_others(site, s3, bucket):
+    rows = [row for row in ROWS if row.name not in ("CreateBucket", "ListBuckets")]
+    assert Target(site, s3, bucket).accepted(Signer(site.add_key("eve")), "AccessDenied",
+                                             rows) == {}
+
+
+def test_a_bucket_that_is_public_for_reading_refuses_every_change(site, s3, bucket):
+    s3.put_bucket_acl(Bucket=bucket, ACL="public-read")
+    target = Target(site, s3, bucket)
+    rows = [row for row in ROWS if row.method not in ("GET", "HEAD") and row.name != "CreateBucket"]
+    for signer in (None, Signer(site.add_key("eve"))):
+        assert target.accepted(signer, "AccessDenied", rows) == {}
 
 
 def test_bad_names_and_unsupported_requests_create_nothing(site, s3):
@@ -113,6 +132,45 @@ def test_delete_removes_leftovers_but_no_data(site, s3, bucket):
     site.cluster.ok("rm", path + "/d/link")
     s3.delete_bucket(Bucket=bucket)
     assert not site.cluster.exists(path)
+
+
+def test_undelete_restores_a_bucket_as_it_was(site, s3, bob, bucket):
+    path = "/buckets/" + bucket
+    paths = [path + below for below in ("", "/empty", "/.s3", "/.s3/versions")]
+
+    def state():
+        return (site.cluster.ok("stat", "--format", "%a %u %g", *paths).text,
+                site.cluster.ok("getfattr", "-d", "-m", "-", *paths).text,
+                s3.list_object_versions(Bucket=bucket)["Versions"])
+
+    s3.put_bucket_tagging(Bucket=bucket, Tagging={"TagSet": [{"Key": "a", "Value": "b"}]})
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    versions = [s3.put_object(Bucket=bucket, Key="a/k", Body=body)["VersionId"]
+                for body in (b"old", b"new")]
+    s3.create_multipart_upload(Bucket=bucket, Key="unfinished")
+    site.cluster.ok("mkdir", path + "/empty")
+    site.cluster.ok("chmod", "750", path)
+    before = state()
+    for version in versions:
+        s3.delete_object(Bucket=bucket, Key="a/k", VersionId=version)
+    s3.delete_bucket(Bucket=bucket)
+    site.cluster.ok("undelete", "-r", path)
+    assert state() == before
+    assert "Uploads" not in s3.list_multipart_uploads(Bucket=bucket)
+    assert error_of(bob.get_object, Bucket=bucket, Key="a/k") == DENIED
+
+
+def test_a_root_that_is_a_file_is_named_as_the_cause(site):
+    gateway = site.add_gateway("--root", "/later")
+    site.cluster.put_bytes(b"", "/later")
+    for method, target in (("GET", "/"), ("PUT", "/new"), ("GET", "/new/key")):
+        status, _, body = gateway.send(site.key, method, target)
+        assert status == 409 and b"root, /later, is not a directory" in body, target
+    for root in ("/later", "/later/below"):
+        done = subprocess.run([os.path.join(BIN, "gfs-s3"), "--master", site.cluster.master.addr,
+                               "--listen", "127.0.0.1:0", "--root", root],
+                              capture_output=True, text=True, timeout=60 * SLOW)
+        assert done.returncode == 1 and f"--root {root} is not a directory" in done.stderr
 
 
 def test_a_put_and_the_deletion_of_its_bucket_never_both_succeed(site):

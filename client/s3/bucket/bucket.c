@@ -272,6 +272,13 @@ char *bucket_path(struct request *request, const char *name)
     return request_printf(request, "%s%s%s", root, root[strlen(root) - 1] == '/' ? "" : "/", name);
 }
 
+enum s3_err bucket_fail_root(struct request *request)
+{
+    return request_fail(request, S3_ERR_INVALID_BUCKET_STATE,
+                        "The gateway's root, %s, is not a directory.",
+                        request->gateway->options.root);
+}
+
 static enum s3_err load(struct request *request, struct bucket *bucket)
 {
     struct gfs_inode_attr attr = {.struct_size = sizeof(attr)};
@@ -279,8 +286,10 @@ static enum s3_err load(struct request *request, struct bucket *bucket)
     call.flags = 0; /* the root may be reached through links */
     enum gfs_err found =
         gfs_stat_at(request->gateway->fs, 0, bucket_path(request, bucket->name), &attr, &call);
-    if (found == GFS_ERR_NOT_FOUND || found == GFS_ERR_NOT_DIR ||
-        (found == GFS_OK && !S_ISDIR(attr.mode))) {
+    if (found == GFS_ERR_NOT_DIR) {
+        return bucket_fail_root(request);
+    }
+    if (found == GFS_ERR_NOT_FOUND || (found == GFS_OK && !S_ISDIR(attr.mode))) {
         return S3_ERR_NO_SUCH_BUCKET;
     }
     if (found != GFS_OK) {

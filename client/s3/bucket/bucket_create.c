@@ -90,8 +90,7 @@ static enum s3_err make_directory(struct request *request)
                             root, root, root);
     }
     if (err == GFS_ERR_NOT_DIR || err == GFS_ERR_NOT_FOUND) {
-        return request_fail(request, S3_ERR_INVALID_BUCKET_STATE,
-                            "The gateway's root, %s, is not a directory.", root);
+        return bucket_fail_root(request);
     }
     return err == GFS_ERR_EXISTS ? S3_ERR_BUCKET_ALREADY_EXISTS
                                  : request_gfs(request, err, S3_ERR_INTERNAL_ERROR);

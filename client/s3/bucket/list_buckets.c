@@ -59,7 +59,7 @@ static void add_entry(struct page *page, const char *name, const struct gfs_inod
     xml_close(page->out, "Bucket");
 }
 
-static enum gfs_err add_entries(struct page *page)
+static enum s3_err add_entries(struct page *page)
 {
     const struct gateway *gateway = page->request->gateway;
     struct gfs_call call = page->request->call;
@@ -68,8 +68,15 @@ static enum gfs_err add_entries(struct page *page)
         struct gfs_listing *listing = NULL;
         enum gfs_err err =
             gfs_list_at(gateway->fs, 0, gateway->options.root, page->position, 0, &listing, &call);
-        if (err != GFS_OK) {
-            return err == GFS_ERR_NOT_FOUND ? GFS_OK : err;
+        if (err == GFS_ERR_NOT_DIR || err == GFS_ERR_SYMLINK_LOOP) {
+            return bucket_fail_root(page->request);
+        }
+        if (err == GFS_ERR_ACCESS) {
+            return request_fail(page->request, S3_ERR_ACCESS_DENIED,
+                                "You may not list the gateway's root, %s.", gateway->options.root);
+        }
+        if (err != GFS_OK) { /* a missing root has no buckets */
+            return request_gfs(page->request, err, S3_OK);
         }
         for (size_t i = 0; i < gfs_listing_count(listing) && !page->is_done; i++) {
             struct gfs_inode_attr attr = {.struct_size = sizeof(attr)};
@@ -78,7 +85,7 @@ static enum gfs_err add_entries(struct page *page)
         page->is_done |= !gfs_listing_more(listing);
         gfs_free(listing);
     }
-    return GFS_OK;
+    return S3_OK;
 }
 
 static enum s3_err list_buckets(struct request *request)
@@ -108,7 +115,7 @@ static enum s3_err list_buckets(struct request *request)
     page.out = response_xml(request, "ListAllMyBucketsResult");
     bucket_write_owner(request, page.out, "Owner", request->principal.caller.uid);
     xml_open(page.out, "Buckets");
-    enum s3_err err = request_gfs(request, add_entries(&page), S3_ERR_INTERNAL_ERROR);
+    enum s3_err err = add_entries(&page);
     xml_close(page.out, "Buckets");
     if (page.is_truncated) {
         char next[TEXT_BASE64_BYTES(NAME_MAX_BYTES)];
