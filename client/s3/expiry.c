@@ -11,12 +11,20 @@
 #include "client/s3/bucket/s3_bucket.h"
 #include "client/s3/multipart/s3_multipart.h"
 #include "client/s3/object/s3_object.h"
+#include "common/audit/audit.h"
 #include "common/loop/loop.h"
 
 #define STEP_ENTRIES   1000U
 #define FIRST_SCAN_MS  60000U /* so that a gateway that is often restarted scans too */
 #define NAME_MAX_BYTES 255U
 #define AFTER_ALL      "\377" /* no UTF-8 text has this byte */
+
+static const char *const AUDIT_NAMES[] = {
+    [LIFECYCLE_CURRENT] = "ExpireObject",
+    [LIFECYCLE_NONCURRENT] = "ExpireVersion",
+    [LIFECYCLE_LONE_MARKER] = "ExpireDeleteMarker",
+    [LIFECYCLE_UPLOAD] = "ExpireUpload",
+};
 
 struct expiry {
     struct gateway *gateway;
@@ -67,14 +75,32 @@ static bool is_due(const struct scan *scan, const struct lifecycle_item *item)
 }
 
 /* A failure that concerns one file does not end the scan. */
-static enum s3_err note_removal(struct scan *scan, enum s3_err err)
+static enum s3_err note_removal(struct scan *scan, enum lifecycle_kind kind, const char *key,
+                                uint64_t began_us, enum s3_err err)
 {
+    struct gateway *gateway = scan->expiry->gateway;
+    if (err == S3_ERR_PRECONDITION_FAILED || err == S3_ERR_NO_SUCH_UPLOAD) {
+        return S3_OK;
+    }
     if (err == S3_OK) {
         scan->removed++;
-        scan->expiry->gateway->counters.expired++;
-    } else if (err != S3_ERR_PRECONDITION_FAILED && err != S3_ERR_NO_SUCH_UPLOAD) {
+        gateway->counters.expired++;
+    } else {
         scan->err = err;
     }
+    const struct audit_entry entry = {
+        .who = "",
+        .access_key = "",
+        .from = "",
+        .what = AUDIT_NAMES[kind],
+        .bucket = scan->bucket,
+        .key = key,
+        .result = err != S3_OK ? s3_err_info(err)->code : "OK",
+        .took_ms = (clock_now_us() - began_us) / 1000,
+        .is_denial = err == S3_ERR_ACCESS_DENIED,
+        .is_change = true,
+    };
+    audit_record(gateway->audit, &entry);
     return err == S3_ERR_SERVICE_UNAVAILABLE ? err : S3_OK;
 }
 
@@ -94,7 +120,9 @@ static enum s3_err expire_version(struct scan *scan, const struct version_entry 
     enum s3_err err = S3_OK;
     if (is_due(scan, &item)) {
         const char *version = item.kind == LIFECYCLE_CURRENT ? NULL : entry->version;
-        err = note_removal(scan, object_delete(&request, scan->key, version, &entry->attr));
+        uint64_t began_us = clock_now_us();
+        err = object_delete(&request, scan->key, version, &entry->attr);
+        err = note_removal(scan, item.kind, scan->key, began_us, err);
     }
     request_release(&request);
     return err;
@@ -221,7 +249,9 @@ static enum s3_err step_uploads(struct scan *scan)
     enum s3_err err = upload_list(request, "", &scan->cursor, STEP_ENTRIES, collect_upload, &due,
                                   &scan->has_more_uploads);
     for (size_t i = 0; err == S3_OK && i < due.count && !scan->expiry->is_stopping; i++) {
-        err = note_removal(scan, upload_remove(request, due.entries[i].key, due.entries[i].id));
+        uint64_t began_us = clock_now_us();
+        err = upload_remove(request, due.entries[i].key, due.entries[i].id);
+        err = note_removal(scan, LIFECYCLE_UPLOAD, due.entries[i].key, began_us, err);
     }
     return err;
 }
@@ -281,8 +311,9 @@ static void scan_buckets(struct expiry *expiry)
         enum gfs_err err =
             gfs_list_at(gateway->fs, 0, gateway->options.root, name, 0, &listing, &call);
         if (err != GFS_OK && err != GFS_ERR_NOT_FOUND) {
-            log_event(LOG_WARN, "s3_expiry", "result=%s",
-                      s3_err_info(s3_err_from_gfs(err, S3_ERR_NO_SUCH_BUCKET))->code);
+            log_event(LOG_WARN, "s3_expiry", "result=%s cause=\"cannot list the root: %s\"",
+                      s3_err_info(s3_err_from_gfs(err, S3_ERR_INVALID_BUCKET_STATE))->code,
+                      gfs_err_text(err));
         }
         more = err == GFS_OK && gfs_listing_more(listing);
         for (size_t i = 0; err == GFS_OK && i < gfs_listing_count(listing); i++) {

@@ -3,6 +3,7 @@
 import contextlib
 import datetime
 import email.utils
+import json
 import os
 
 import pytest
@@ -27,13 +28,13 @@ def set_rules(s3, bucket, *rules):
     s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": rules})
 
 
-def expire(site, gateways=1, scans=2):
+def expire(site, *options, gateways=1, scans=2):
     """Runs whole scans on new gateways."""
     with contextlib.ExitStack() as stack:
         started = []
         for _ in range(gateways):
             started.append(site.add_gateway("--lifecycle-interval-ms", "20",
-                                            "--lifecycle-day-ms", "1"))
+                                            "--lifecycle-day-ms", "1", *options))
             stack.callback(started[-1].terminate)
         for gateway in started:
             wait_until(lambda: gateway.metric(SCANS) >= scans, "the scans end", 60)
@@ -139,6 +140,23 @@ def test_versions_expire_under_two_gateways(site, s3, bucket):
     assert keys(s3, bucket) == ["keep"]
     assert versions(s3, bucket) == made["current"] + made["hidden"] + made["keep"][:0:-1]
     assert versions(s3, bucket, "DeleteMarkers")[1:] == [hiding]
+
+
+def test_removals_are_in_the_audit_log(site, s3, bucket):
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    for key in ("old", "stays"):
+        s3.put_object(Bucket=bucket, Key=key)
+    s3.create_multipart_upload(Bucket=bucket, Key="old upload")
+    set_rules(s3, bucket, rule(Filter={"Prefix": "old"}, Expiration={"Days": 1},
+                               NoncurrentVersionExpiration={"NoncurrentDays": 1},
+                               AbortIncompleteMultipartUpload={"DaysAfterInitiation": 1}))
+    folder = os.path.join(site.cluster.folder, "audit")
+    expire(site, "--audit-dir", folder, scans=4)
+    with open(os.path.join(folder, "audit.log")) as file:
+        lines = [line for line in map(json.loads, file) if line["bucket"] == bucket]
+    assert sorted((line["what"], line["key"], line["result"]) for line in lines) == [
+        ("ExpireDeleteMarker", "old", "OK"), ("ExpireObject", "old", "OK"),
+        ("ExpireUpload", "old upload", "OK"), ("ExpireVersion", "old", "OK")]
 
 
 def test_rules_act_as_the_owner_also_on_the_uploads_of_others(authority, make_cluster, make_site):
