@@ -3,6 +3,7 @@
 import base64
 import collections
 import datetime
+import email.utils
 import glob
 import hashlib
 import hmac
@@ -123,8 +124,11 @@ def b64(data):
 
 
 class Signer:
+    """Version 4, in a header."""
+
     def __init__(self, key, age_s=0):
-        self.time = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime(time.time() - age_s))
+        self.given, self.time_s = key, int(time.time()) - age_s
+        self.time = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime(self.time_s))
         self.scope = f"{self.time[:8]}/moon-1/s3/aws4_request"
         self.credential = f"{key['access_key']}/{self.scope}"
         self.key = ("AWS4" + key["secret_key"]).encode()
@@ -137,24 +141,83 @@ class Signer:
         self.last = mac(self.key, text).hex()
         return self.last
 
+    def sign_request(self, method, path, query, headers):
+        lines = [f"{name}:{headers[name]}" for name in sorted(headers)]
+        text = "\n".join([method, path, query, *lines, "", ";".join(sorted(headers)),
+                          headers.get("x-amz-content-sha256", "UNSIGNED-PAYLOAD")])
+        return self.sign("", sha256(text.encode()))
+
+    def request(self, host, method, path, query, headers):
+        """The query and the headers with a signature."""
+        return query, self.headers(host, method, path, query, headers)
+
     def headers(self, host, method, path, query, headers):
         headers = {"host": host, "x-amz-date": self.time,
                    "x-amz-content-sha256": "UNSIGNED-PAYLOAD", **headers}
         names = ";".join(sorted(headers))
-        lines = [f"{name}:{headers[name]}" for name in sorted(headers)]
-        text = "\n".join([method, path, query, *lines, "", names, headers["x-amz-content-sha256"]])
-        signature = self.sign("", sha256(text.encode()))
+        signature = self.sign_request(method, path, query, headers)
         return {**headers, "authorization": f"AWS4-HMAC-SHA256 Credential={self.credential}, "
                                             f"SignedHeaders={names}, Signature={signature}"}
+
+    def policy(self, bucket, fields):
+        until = datetime.datetime.strptime(self.time, "%Y%m%dT%H%M%SZ") + datetime.timedelta(0, 900)
+        conditions = [{name: value} for name, value in {**fields, "bucket": bucket}.items()]
+        return b64(json.dumps({"expiration": f"{until.isoformat()}Z",
+                               "conditions": conditions}).encode())
 
     def form(self, bucket):
         fields = {"key": "key", "x-amz-algorithm": "AWS4-HMAC-SHA256", "x-amz-date": self.time,
                   "x-amz-credential": self.credential}
-        until = datetime.datetime.strptime(self.time, "%Y%m%dT%H%M%SZ") + datetime.timedelta(0, 900)
-        conditions = [{name: value} for name, value in {**fields, "bucket": bucket}.items()]
-        policy = b64(json.dumps({"expiration": f"{until.isoformat()}Z",
-                                 "conditions": conditions}).encode())
+        policy = self.policy(bucket, fields)
         return {**fields, "policy": policy, "x-amz-signature": mac(self.key, policy).hex()}
+
+
+class UrlSigner(Signer):
+    def request(self, host, method, path, query, headers):
+        headers = {"host": host, **headers}
+        query = urllib.parse.urlencode({
+            "X-Amz-Algorithm": "AWS4-HMAC-SHA256", "X-Amz-Credential": self.credential,
+            "X-Amz-Date": self.time, "X-Amz-Expires": 900,
+            "X-Amz-SignedHeaders": ";".join(sorted(headers))}) + (query and "&" + query)
+        return f"{query}&X-Amz-Signature={self.sign_request(method, path, query, headers)}", headers
+
+
+class Signer2(Signer):
+    """Version 2, as the botocore of Debian 12 signs."""
+
+    def sign(self, text):
+        return b64(hmac.digest(self.given["secret_key"].encode(), text.encode(), "sha1"))
+
+    def sign_request(self, method, path, query, headers):
+        from botocore.auth import HmacV1Auth
+        words = [word.removesuffix("=") for word in query.split("&") if word]
+        signed = [word for word in words if word.split("=")[0] in HmacV1Auth.QSAOfInterest]
+        path += "".join("?" + word for word in query.split("&")[:1] if words != signed)
+        lines = [f"{name}:{headers[name]}" for name in sorted(headers) if name.startswith("x-amz-")]
+        return self.sign("\n".join([method, headers["content-md5"], "", headers["date"], *lines,
+                                    path + ("?" if signed else "") + "&".join(signed)]))
+
+    def request(self, host, method, path, query, headers):
+        headers = {**headers, "date": email.utils.formatdate(self.time_s, usegmt=True)}
+        signature = self.sign_request(method, path, query, headers)
+        return query, {**headers, "authorization": f"AWS {self.given['access_key']}:{signature}"}
+
+    def form(self, bucket):
+        policy = self.policy(bucket, {"key": "key"})
+        return {"key": "key", "AWSAccessKeyId": self.given["access_key"], "policy": policy,
+                "signature": self.sign(policy)}
+
+
+class UrlSigner2(Signer2):
+    def request(self, host, method, path, query, headers):
+        expires = str(self.time_s + 900)
+        signature = self.sign_request(method, path, query, {**headers, "date": expires})
+        return (query and query + "&") + urllib.parse.urlencode({
+            "AWSAccessKeyId": self.given["access_key"], "Expires": expires,
+            "Signature": signature}), headers
+
+
+SIGNERS = [Signer, UrlSigner, Signer2, UrlSigner2]
 
 
 def form_body(fields):
@@ -199,12 +262,15 @@ class Target:
         if row.name == "PostObject":
             body, headers = form_body(signer.form(bucket) if signer else {"key": "key"}), FORM_TYPE
         elif signer:
-            headers = signer.headers(self.site.gateway.addr, row.method, path, query, headers)
+            query, headers = signer.request(self.site.gateway.addr, row.method, path, query,
+                                            headers)
         status, _, body = self.site.gateway.send(None, row.method, f"{path}?{query}", body, headers)
         return status, code_of(body)
 
     def state(self):
-        return self.site.cluster.ok("ls", "-lR", f"/buckets/{self.bucket}").text
+        path, ok = f"/buckets/{self.bucket}", self.site.cluster.ok
+        return (ok("ls", "-lR", path).text,
+                ok("getfattr", "-d", "-m", "-", path, path + "/key").text)
 
     def accepted(self, signer, code, rows=ROWS):
         """The rows that are not refused with that code. None of them may change anything."""
@@ -221,11 +287,12 @@ def target(site, s3):
     return Target(site, s3, "target")
 
 
-def test_every_operation_is_allowed_to_the_owner(site, s3, bucket):
+@pytest.mark.parametrize("kind", SIGNERS)
+def test_every_operation_is_allowed_to_the_owner(site, s3, bucket, kind):
     """Otherwise the refusals below might be due to the requests."""
     assert len(ALL_ROWS) == len(re.findall("^OPERATION", TABLE, re.M))
     target = Target(site, s3, bucket)
-    answers = {row.name: target.send(row, Signer(site.key))
+    answers = {row.name: target.send(row, kind(site.key))
                for row in sorted(ROWS, key=lambda row: row.method == "DELETE")}
     assert {name: answer for name, answer in answers.items()
             if answer[0] in (400, 403) or answer[0] >= 500} == {}
@@ -235,14 +302,18 @@ def test_every_operation_is_refused_without_a_signature(target):
     assert target.accepted(None, "AccessDenied") == {}
 
 
-def test_every_operation_is_refused_with_a_wrong_signature(site, target):
-    signer = Signer({**site.key, "secret_key": "wrong"})
+@pytest.mark.parametrize("kind", SIGNERS)
+def test_every_operation_is_refused_with_a_wrong_signature(site, target, kind):
+    signer = kind({**site.key, "secret_key": "wrong"})
     assert target.accepted(signer, "SignatureDoesNotMatch") == {}
 
 
 def test_every_operation_is_refused_with_an_expired_signature(site, target):
-    signer = Signer(site.key, age_s=1000)
-    assert target.accepted(signer, "RequestTimeTooSkewed") == {"PostObject": (403, "AccessDenied")}
+    for kind in (Signer, Signer2):
+        assert target.accepted(kind(site.key, age_s=1000), "RequestTimeTooSkewed") == {
+            "PostObject": (403, "AccessDenied")}
+    for kind in (UrlSigner, UrlSigner2):
+        assert target.accepted(kind(site.key, age_s=1000), "AccessDenied") == {}
 
 
 def test_every_operation_is_refused_with_a_removed_key(site, s3, target):
@@ -251,7 +322,8 @@ def test_every_operation_is_refused_with_a_removed_key(site, s3, target):
     assert target.send(row, Signer(key)) == (200, None)
     site.cluster.ok("s3", "key", "rm", key["access_key"])
     wait_until(lambda: target.send(row, Signer(key))[0] == 403, "the key is refused")
-    assert target.accepted(Signer(key), "InvalidAccessKeyId") == {}
+    for kind in (Signer, UrlSigner2):
+        assert target.accepted(kind(key), "InvalidAccessKeyId") == {}
     s3.head_object(Bucket=target.bucket, Key="key")
 
 
@@ -341,6 +413,18 @@ def test_version_2_parameters_cannot_be_merged_into_another_request(site, s3, bu
     assert send("GET", signed, "response-expires=a%26b&versionId=null") == 200
     assert send("GET", signed, "response-expires=a%26b%26versionId=null") == 403
     assert s3.get_object(Bucket=bucket, Key="k")["Body"].read() == b"kept"
+
+
+@pytest.mark.parametrize("signed", ["", "list-type=2"])
+def test_no_parameter_turns_a_version_2_signature_into_another_operation(site, target, signed):
+    class Forger(UrlSigner2):
+        def request(self, host, method, path, query, headers):
+            rest, headers = super().request(host, method, path, signed, headers)
+            return f"{rest}&{query}" if signed else f"{query}&{rest}", headers
+
+    # Both versions of ListObjects show the same, and headers are signed.
+    rows = [row for row in ROWS if row.selector not in ("", "list-type", "x-amz-copy-source")]
+    assert target.accepted(Forger(site.key), "SignatureDoesNotMatch", rows) == {}
 
 
 def test_a_presigned_url_expires(site, s3, bucket):

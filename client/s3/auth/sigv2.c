@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "client/s3/base/s3_base.h"
+#include "client/s3/request/s3_request.h"
 
 #define DIGEST_BYTES 20U
 #define PATHS_MAX    3U
@@ -104,15 +105,29 @@ static void write_subresources(FILE *out, const struct request *request)
     }
 }
 
+/* Whether the text, up to its first "=" or "&", is this name. */
+static bool begins_with_name(const char *text, const char *name)
+{
+    size_t len = strlen(name);
+    return strcspn(text, "=&") == len && strncmp(text, name, len) == 0;
+}
+
+static bool begins_with_subresource(const char *text)
+{
+    for (size_t i = 0; i < sizeof(SUBRESOURCES) / sizeof(SUBRESOURCES[0]); i++) {
+        if (begins_with_name(text, SUBRESOURCES[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The signed text has no escapes, so a value with "&versionId" in it reads like two parameters. */
 static bool hides_subresource(const char *value)
 {
     for (const char *at = strchr(value, '&'); at != NULL; at = strchr(at + 1, '&')) {
-        for (size_t i = 0; i < sizeof(SUBRESOURCES) / sizeof(SUBRESOURCES[0]); i++) {
-            size_t len = strlen(SUBRESOURCES[i]);
-            if (strcspn(at + 1, "=&") == len && strncmp(at + 1, SUBRESOURCES[i], len) == 0) {
-                return true;
-            }
+        if (begins_with_subresource(at + 1)) {
+            return true;
         }
     }
     return false;
@@ -157,8 +172,25 @@ static enum s3_err verify_request(const struct request *request, const char *dat
     return err;
 }
 
-/* The path by the specification, and as boto writes it. Returns how many there are. */
-static size_t list_paths(struct request *request, const char *ret_paths[PATHS_MAX])
+/* A parameter that selects an operation but is newer than version 2; NULL: there is none. One that
+ * is not the query's first is preferred. */
+static const char *find_newer_selector(const struct request *request)
+{
+    const char *found = NULL;
+    for (size_t i = 0; i < request->query.count; i++) {
+        const char *name = request->query.items[i].name;
+        if (route_is_subresource(name) && !begins_with_subresource(name) &&
+            (found == NULL || !begins_with_name(request->raw_query, name))) {
+            found = name;
+        }
+    }
+    return found;
+}
+
+/* The path by the specification, and as boto writes it, but only the forms that include `selector`
+ * unless that is NULL. Returns how many there are. */
+static size_t list_paths(struct request *request, const char *selector,
+                         const char *ret_paths[PATHS_MAX])
 {
     const char *path =
         request->is_virtual_host
@@ -174,10 +206,12 @@ static size_t list_paths(struct request *request, const char *ret_paths[PATHS_MA
             ret_paths[count++] = request_printf(request, "%s/", path);
         }
     }
+    count = selector == NULL ? count : 0;
     /* Debian 12's botocore appends the parameter that selects the operation. A "?" in it could
      * stand for the subresources, and so turn DeleteObjectTagging into DeleteObject. */
     size_t first_len = strcspn(request->raw_query, "&");
-    if (first_len > 0 && memchr(request->raw_query, '?', first_len) == NULL) {
+    if (first_len > 0 && memchr(request->raw_query, '?', first_len) == NULL &&
+        (selector == NULL || begins_with_name(request->raw_query, selector))) {
         ret_paths[count++] =
             request_printf(request, "%.*s?%.*s", len, path, (int)first_len, request->raw_query);
     }
@@ -200,11 +234,16 @@ enum s3_err sigv2_verify(struct request *request, const struct authorization *au
     size_t date_count =
         !authorization->is_in_query && request_header(request, "x-amz-date") ? 2 : 1;
     const char *paths[PATHS_MAX];
-    size_t count = date_count * list_paths(request, paths);
+    const char *selector = find_newer_selector(request);
+    size_t count = date_count * list_paths(request, selector, paths);
     enum s3_err err = S3_ERR_SIGNATURE_DOES_NOT_MATCH;
     for (size_t i = 0; i < count && err == S3_ERR_SIGNATURE_DOES_NOT_MATCH; i++) {
         err = verify_request(request, dates[i % date_count], paths[i / date_count],
                              authorization->signature, secret);
+    }
+    if (err == S3_ERR_SIGNATURE_DOES_NOT_MATCH && selector != NULL) {
+        return request_fail(request, err,
+                            "The signature does not cover ?%s. Use Signature Version 4.", selector);
     }
     return err;
 }

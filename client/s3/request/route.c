@@ -42,6 +42,11 @@ static bool has_word(const char *words, const char *word)
     return false;
 }
 
+bool route_is_subresource(const char *name)
+{
+    return has_word(SUBRESOURCES, name);
+}
+
 static enum s3_err parse_query(struct request *request)
 {
     char *rest = request_printf(request, "%s", request->raw_query);
@@ -140,7 +145,7 @@ enum s3_err route_find(struct request *request, enum route_id *ret_id)
     }
     for (size_t i = 0; i < request->query.count && strcmp(request->method, "OPTIONS") != 0; i++) {
         const char *name = request->query.items[i].name;
-        if (has_word(SUBRESOURCES, name) && (best == NULL || !has_word(best->selector, name))) {
+        if (route_is_subresource(name) && (best == NULL || !has_word(best->selector, name))) {
             return request_fail(request, S3_ERR_NOT_IMPLEMENTED, "%s with ?%s is not implemented.",
                                 request->method, name);
         }

@@ -17,6 +17,8 @@ enum route_id {
 enum s3_err route_parse(struct request *request, const char *uri) GFS_MUST_CHECK;
 /* Sets request->operation. */
 enum s3_err route_find(struct request *request, enum route_id *ret_id) GFS_MUST_CHECK;
+/* Whether a query parameter of this name selects another operation. */
+bool route_is_subresource(const char *name);
 const char *route_name(enum route_id id); /* "GetObject" */
 
 #endif
