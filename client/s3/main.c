@@ -6,7 +6,6 @@
 #include <sys/random.h>
 
 #include "client/s3/auth/s3_auth.h"
-#include "client/s3/bucket/s3_bucket.h"
 #include "common/audit/audit.h"
 #include "common/confine/confine.h"
 #include "expiry.h"
@@ -126,9 +125,7 @@ static bool make_parts(struct program *program)
     struct gateway *gateway = &program->gateway;
     uint64_t first_id = 0;
     gateway->keys = key_cache_new();
-    gateway->buckets = bucket_cache_new();
-    if (gateway->keys == NULL || gateway->buckets == NULL ||
-        getrandom(&first_id, sizeof(first_id), 0) < 0 ||
+    if (gateway->keys == NULL || getrandom(&first_id, sizeof(first_id), 0) < 0 ||
         loop_new("gfs-s3", &program->loop) != GFS_OK ||
         loop_timer_init(&program->tick, program->loop, on_tick) != GFS_OK ||
         loop_on_signal(program->loop, SIGTERM, on_stop_signal, program) != GFS_OK ||
@@ -203,7 +200,6 @@ static void release(struct program *program)
     loop_free(program->loop);
     gfs_disconnect(gateway->fs);
     audit_free(gateway->audit);
-    bucket_cache_free(gateway->buckets);
     key_cache_free(gateway->keys);
     config_release(&options_program, &gateway->options);
 }

@@ -35,40 +35,24 @@ struct slot {
     uint64_t generation; /* a load that began before the last bucket_forget is not kept */
 };
 
-struct bucket_cache {
+/* A process has one gateway. */
+static struct {
     pthread_mutex_t lock;
     struct slot slots[CACHE_SLOTS]; /* by the hash of the name */
-};
+} cache = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
-struct bucket_cache *bucket_cache_new(void)
+static struct slot *slot_of(const char *name)
 {
-    struct bucket_cache *cache = calloc(1, sizeof(*cache));
-    if (cache != NULL) {
-        pthread_mutex_init(&cache->lock, NULL);
-    }
-    return cache;
+    return &cache.slots[crc32c(0, name, strlen(name)) % CACHE_SLOTS];
 }
 
-void bucket_cache_free(struct bucket_cache *cache)
+void bucket_forget(const char *name)
 {
-    if (cache != NULL) {
-        pthread_mutex_destroy(&cache->lock);
-        free(cache);
-    }
-}
-
-static struct slot *slot_of(struct bucket_cache *cache, const char *name)
-{
-    return &cache->slots[crc32c(0, name, strlen(name)) % CACHE_SLOTS];
-}
-
-void bucket_forget(struct gateway *gateway, const char *name)
-{
-    struct slot *slot = slot_of(gateway->buckets, name);
-    pthread_mutex_lock(&gateway->buckets->lock);
+    struct slot *slot = slot_of(name);
+    pthread_mutex_lock(&cache.lock);
     slot->expires_us = 0;
     slot->generation++;
-    pthread_mutex_unlock(&gateway->buckets->lock);
+    pthread_mutex_unlock(&cache.lock);
 }
 
 void bucket_outlast_caches(void)
@@ -141,7 +125,7 @@ enum s3_err bucket_put_text(struct request *request, const struct bucket *bucket
         text == NULL ? gfs_removexattr_at(fs, bucket->inode, "", XATTRS[which], &request->call)
                      : gfs_setxattr_at(fs, bucket->inode, "", XATTRS[which], text, strlen(text), 0,
                                        &request->call);
-    bucket_forget(request->gateway, bucket->name);
+    bucket_forget(bucket->name);
     if (err == GFS_ERR_ATTR_TOO_LARGE || err == GFS_ERR_ATTRS_FULL) {
         return request_fail(request, S3_ERR_MAX_MESSAGE_LENGTH_EXCEEDED,
                             "A bucket holds 64 KiB of one configuration, and 128 KiB of all.");
@@ -313,29 +297,28 @@ enum s3_err bucket_find(struct request *request, const char *name, const struct 
         return S3_ERR_INVALID_BUCKET_NAME;
     }
     struct bucket *bucket = request_alloc(request, sizeof(*bucket));
-    struct bucket_cache *cache = request->gateway->buckets;
-    struct slot *slot = slot_of(cache, name);
+    struct slot *slot = slot_of(name);
     uint64_t now_us = clock_now_us();
-    pthread_mutex_lock(&cache->lock);
+    pthread_mutex_lock(&cache.lock);
     uint64_t generation = slot->generation;
     if (now_us < slot->expires_us && strcmp(slot->name, name) == 0) {
         *bucket = slot->bucket;
     }
-    pthread_mutex_unlock(&cache->lock);
+    pthread_mutex_unlock(&cache.lock);
     bucket->name = request_printf(request, "%s", name);
     if (bucket->inode == 0) {
         enum s3_err err = load(request, bucket);
         if (err != S3_OK) {
             return err;
         }
-        pthread_mutex_lock(&cache->lock);
+        pthread_mutex_lock(&cache.lock);
         if (slot->generation == generation) {
             memcpy(slot->name, name, strlen(name) + 1);
             slot->bucket = *bucket;
             slot->bucket.name = NULL;
             slot->expires_us = now_us + CACHE_US;
         }
-        pthread_mutex_unlock(&cache->lock);
+        pthread_mutex_unlock(&cache.lock);
     }
     *ret_bucket = bucket;
     return S3_OK;
@@ -344,7 +327,7 @@ enum s3_err bucket_find(struct request *request, const char *name, const struct 
 enum s3_err bucket_reload(struct request *request)
 {
     assert(request->bucket_name != NULL);
-    bucket_forget(request->gateway, request->bucket_name);
+    bucket_forget(request->bucket_name);
     return bucket_find(request, request->bucket_name, &request->bucket);
 }
 

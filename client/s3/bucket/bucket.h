@@ -42,14 +42,11 @@ struct bucket {
     bool has_lifecycle;
 };
 
-struct bucket_cache *bucket_cache_new(void); /* NULL: out of memory */
-void bucket_cache_free(struct bucket_cache *cache);
-
 /* As the request's principal. The result lives as long as the request. NO_SUCH_BUCKET. */
 enum s3_err bucket_find(struct request *request, const char *name,
                         const struct bucket **ret_bucket) GFS_MUST_CHECK;
 /* Drops the bucket from the cache. */
-void bucket_forget(struct gateway *gateway, const char *name);
+void bucket_forget(const char *name);
 /* Sets request->bucket to the present state of the bucket that the request names. */
 enum s3_err bucket_reload(struct request *request) GFS_MUST_CHECK;
 /* Finds and admits request->bucket again, for a request that may have begun long ago. */

@@ -144,10 +144,7 @@ static enum s3_err get_bucket_acl(struct request *request)
     return S3_OK;
 }
 
-const struct operation operation_get_bucket_acl = {
-    .begin = bucket_config_begin,
-    .finish = get_bucket_acl,
-};
+BUCKET_CONFIG_OPERATION(get_bucket_acl, 0);
 
 static enum s3_err put_bucket_acl(struct request *request)
 {
@@ -156,11 +153,7 @@ static enum s3_err put_bucket_acl(struct request *request)
     return err == S3_OK ? bucket_config_set_acl(request, grants) : err;
 }
 
-const struct operation operation_put_bucket_acl = {
-    .flags = OPERATION_XML_BODY,
-    .begin = bucket_config_begin,
-    .finish = put_bucket_acl,
-};
+BUCKET_CONFIG_OPERATION(put_bucket_acl, OPERATION_XML_BODY);
 
 /* ---- objects ------------------------------------------------------------------------------- */
 

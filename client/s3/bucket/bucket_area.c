@@ -131,7 +131,7 @@ enum s3_err bucket_area(struct request *request, const struct bucket *bucket, en
     if (is_missing || is_outdated) {
         /* The permissions that are copied must not be older than those that they replace. */
         const struct bucket *now = NULL;
-        bucket_forget(request->gateway, bucket->name);
+        bucket_forget(bucket->name);
         enum s3_err lost = bucket_find(request, bucket->name, &now);
         if (lost != S3_OK || now->inode != bucket->inode) {
             return lost != S3_OK ? lost : S3_ERR_NO_SUCH_BUCKET;

@@ -50,7 +50,12 @@ static enum s3_err without_content(struct request *request, enum s3_err err)
 
 enum s3_err bucket_config_remove(struct request *request, enum bucket_document which)
 {
-    return without_content(request, bucket_put_text(request, request->bucket, which, NULL));
+    if (which != BUCKET_POLICY && which != BUCKET_PUBLIC_BLOCK) {
+        return without_content(request, bucket_put_text(request, request->bucket, which, NULL));
+    }
+    struct bucket_access next = request->bucket->access;
+    *(which == BUCKET_POLICY ? &next.policy : &next.block) = 0;
+    return without_content(request, bucket_config_set_access(request, which, NULL, &next));
 }
 
 /* ---- public access ------------------------------------------------------------------------- */
@@ -72,7 +77,7 @@ static enum s3_err change_mode(struct request *request, uint32_t from, uint32_t 
     struct gfs_inode_attr attr = {.struct_size = sizeof(attr), .mode = to};
     enum gfs_err err = gfs_setattr_at(request->gateway->fs, request->bucket->inode, "", &attr,
                                       GFS_SET_MODE, NULL, &request->call);
-    bucket_forget(request->gateway, request->bucket_name);
+    bucket_forget(request->bucket_name);
     return request_gfs(request, err, S3_ERR_NO_SUCH_BUCKET);
 }
 
@@ -143,10 +148,7 @@ static enum s3_err get_bucket_versioning(struct request *request)
     return S3_OK;
 }
 
-const struct operation operation_get_bucket_versioning = {
-    .begin = bucket_config_begin,
-    .finish = get_bucket_versioning,
-};
+BUCKET_CONFIG_OPERATION(get_bucket_versioning, 0);
 
 static enum s3_err put_bucket_versioning(struct request *request)
 {
@@ -171,11 +173,7 @@ static enum s3_err put_bucket_versioning(struct request *request)
     return err;
 }
 
-const struct operation operation_put_bucket_versioning = {
-    .flags = OPERATION_XML_BODY,
-    .begin = bucket_config_begin,
-    .finish = put_bucket_versioning,
-};
+BUCKET_CONFIG_OPERATION(put_bucket_versioning, OPERATION_XML_BODY);
 
 /* ---- tags ---------------------------------------------------------------------------------- */
 
@@ -234,31 +232,10 @@ static enum s3_err put_bucket_tagging(struct request *request)
     return without_content(request, err == S3_OK ? bucket_config_set_tags(request, tags) : err);
 }
 
-const struct operation operation_put_bucket_tagging = {
-    .flags = OPERATION_XML_BODY,
-    .begin = bucket_config_begin,
-    .finish = put_bucket_tagging,
-};
-
-static enum s3_err get_bucket_tagging(struct request *request)
-{
-    return bucket_config_respond(request, BUCKET_TAGGING, "Tagging", S3_ERR_NO_SUCH_TAG_SET);
-}
-
-const struct operation operation_get_bucket_tagging = {
-    .begin = bucket_config_begin,
-    .finish = get_bucket_tagging,
-};
-
-static enum s3_err delete_bucket_tagging(struct request *request)
-{
-    return bucket_config_remove(request, BUCKET_TAGGING);
-}
-
-const struct operation operation_delete_bucket_tagging = {
-    .begin = bucket_config_begin,
-    .finish = delete_bucket_tagging,
-};
+BUCKET_CONFIG_OPERATION(put_bucket_tagging, OPERATION_XML_BODY);
+BUCKET_CONFIG_CALL(get_bucket_tagging, bucket_config_respond(request, BUCKET_TAGGING, "Tagging",
+                                                             S3_ERR_NO_SUCH_TAG_SET));
+BUCKET_CONFIG_CALL(delete_bucket_tagging, bucket_config_remove(request, BUCKET_TAGGING));
 
 /* ---- features that are never configured ---------------------------------------------------- */
 
@@ -269,24 +246,16 @@ static enum s3_err respond_empty(struct request *request, const char *root)
 }
 
 /* Tools read all of these before they use a bucket, and take NotImplemented for a failure. */
-#define UNCONFIGURED(function, answer)                                           \
-    static enum s3_err function(struct request *request)                         \
-    {                                                                            \
-        return answer;                                                           \
-    }                                                                            \
-    const struct operation operation_##function = {.begin = bucket_config_begin, \
-                                                   .finish = (function)}
-
-UNCONFIGURED(get_bucket_accelerate_configuration,
-             respond_empty(request, "AccelerateConfiguration"));
-UNCONFIGURED(get_bucket_encryption, S3_ERR_NO_ENCRYPTION_CONFIGURATION);
-UNCONFIGURED(get_bucket_logging, respond_empty(request, "BucketLoggingStatus"));
-UNCONFIGURED(get_bucket_notification_configuration,
-             respond_empty(request, "NotificationConfiguration"));
-UNCONFIGURED(get_bucket_ownership_controls, S3_ERR_NO_OWNERSHIP_CONTROLS);
-UNCONFIGURED(get_bucket_replication, S3_ERR_NO_REPLICATION_CONFIGURATION);
-UNCONFIGURED(get_bucket_website, S3_ERR_NO_SUCH_WEBSITE_CONFIGURATION);
-UNCONFIGURED(get_object_lock_configuration, S3_ERR_NO_OBJECT_LOCK_CONFIGURATION);
+BUCKET_CONFIG_CALL(get_bucket_accelerate_configuration,
+                   respond_empty(request, "AccelerateConfiguration"));
+BUCKET_CONFIG_CALL(get_bucket_encryption, S3_ERR_NO_ENCRYPTION_CONFIGURATION);
+BUCKET_CONFIG_CALL(get_bucket_logging, respond_empty(request, "BucketLoggingStatus"));
+BUCKET_CONFIG_CALL(get_bucket_notification_configuration,
+                   respond_empty(request, "NotificationConfiguration"));
+BUCKET_CONFIG_CALL(get_bucket_ownership_controls, S3_ERR_NO_OWNERSHIP_CONTROLS);
+BUCKET_CONFIG_CALL(get_bucket_replication, S3_ERR_NO_REPLICATION_CONFIGURATION);
+BUCKET_CONFIG_CALL(get_bucket_website, S3_ERR_NO_SUCH_WEBSITE_CONFIGURATION);
+BUCKET_CONFIG_CALL(get_object_lock_configuration, S3_ERR_NO_OBJECT_LOCK_CONFIGURATION);
 
 static enum s3_err get_bucket_request_payment(struct request *request)
 {
@@ -294,7 +263,4 @@ static enum s3_err get_bucket_request_payment(struct request *request)
     return S3_OK;
 }
 
-const struct operation operation_get_bucket_request_payment = {
-    .begin = bucket_config_begin,
-    .finish = get_bucket_request_payment,
-};
+BUCKET_CONFIG_OPERATION(get_bucket_request_payment, 0);

@@ -6,6 +6,19 @@
 
 /* Reloads request->bucket, and refuses all but its owner. It suits an operation's `begin`. */
 enum s3_err bucket_config_begin(struct request *request) GFS_MUST_CHECK;
+/* Defines an operation for the owner only, which `function` finishes. */
+#define BUCKET_CONFIG_OPERATION(function, operation_flags)                       \
+    const struct operation operation_##function = {.flags = (operation_flags),   \
+                                                   .begin = bucket_config_begin, \
+                                                   .finish = (function)}
+/* The same, and the function too, if it only returns an expression of `request`. */
+#define BUCKET_CONFIG_CALL(function, result)             \
+    static enum s3_err function(struct request *request) \
+    {                                                    \
+        return result;                                   \
+    }                                                    \
+    BUCKET_CONFIG_OPERATION(function, 0)
+
 /* MALFORMED_XML unless the body has this root. */
 enum s3_err bucket_config_check_root(struct request *request, const char *root) GFS_MUST_CHECK;
 /* Responds with a stored document, or returns `missing`. */

@@ -134,7 +134,7 @@ static enum s3_err create_bucket(struct request *request)
         return err;
     }
     err = make_directory(request);
-    bucket_forget(request->gateway, request->bucket_name);
+    bucket_forget(request->bucket_name);
     if (err == S3_OK) {
         err = configure(request, grants);
     } else if (err == S3_ERR_BUCKET_ALREADY_EXISTS) {

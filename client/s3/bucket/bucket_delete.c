@@ -144,7 +144,7 @@ static enum s3_err delete_bucket(struct request *request)
         removed = remove_leftovers(request, versions, uploads);
         removed = removed == GFS_OK ? remove_directory(request) : removed;
     }
-    bucket_forget(request->gateway, request->bucket_name);
+    bucket_forget(request->bucket_name);
     /* NOT_DIR: an object has taken the name of a directory. */
     if (removed == GFS_ERR_NOT_EMPTY || removed == GFS_ERR_NOT_DIR) {
         return request_fail(request, S3_ERR_BUCKET_NOT_EMPTY,
@@ -157,7 +157,4 @@ static enum s3_err delete_bucket(struct request *request)
     return request_gfs(request, removed, S3_ERR_NO_SUCH_BUCKET);
 }
 
-const struct operation operation_delete_bucket = {
-    .begin = bucket_config_begin,
-    .finish = delete_bucket,
-};
+BUCKET_CONFIG_OPERATION(delete_bucket, 0);

@@ -77,23 +77,8 @@ static enum s3_err get_bucket_policy(struct request *request)
     return S3_OK;
 }
 
-const struct operation operation_get_bucket_policy = {
-    .begin = bucket_config_begin,
-    .finish = get_bucket_policy,
-};
-
-static enum s3_err delete_bucket_policy(struct request *request)
-{
-    struct bucket_access next = request->bucket->access;
-    next.policy = 0;
-    request->response.status = 204;
-    return bucket_config_set_access(request, BUCKET_POLICY, NULL, &next);
-}
-
-const struct operation operation_delete_bucket_policy = {
-    .begin = bucket_config_begin,
-    .finish = delete_bucket_policy,
-};
+BUCKET_CONFIG_OPERATION(get_bucket_policy, 0);
+BUCKET_CONFIG_CALL(delete_bucket_policy, bucket_config_remove(request, BUCKET_POLICY));
 
 static enum s3_err get_bucket_policy_status(struct request *request)
 {
@@ -102,10 +87,7 @@ static enum s3_err get_bucket_policy_status(struct request *request)
     return S3_OK;
 }
 
-const struct operation operation_get_bucket_policy_status = {
-    .begin = bucket_config_begin,
-    .finish = get_bucket_policy_status,
-};
+BUCKET_CONFIG_OPERATION(get_bucket_policy_status, 0);
 
 /* ---- the public access block --------------------------------------------------------------- */
 
@@ -136,32 +118,8 @@ static enum s3_err put_public_access_block(struct request *request)
                                     &next);
 }
 
-const struct operation operation_put_public_access_block = {
-    .flags = OPERATION_XML_BODY,
-    .begin = bucket_config_begin,
-    .finish = put_public_access_block,
-};
-
-static enum s3_err get_public_access_block(struct request *request)
-{
-    return bucket_config_respond(request, BUCKET_PUBLIC_BLOCK, BLOCK_ROOT,
-                                 S3_ERR_NO_SUCH_PUBLIC_ACCESS_BLOCK);
-}
-
-const struct operation operation_get_public_access_block = {
-    .begin = bucket_config_begin,
-    .finish = get_public_access_block,
-};
-
-static enum s3_err delete_public_access_block(struct request *request)
-{
-    struct bucket_access next = request->bucket->access;
-    next.block = 0;
-    request->response.status = 204;
-    return bucket_config_set_access(request, BUCKET_PUBLIC_BLOCK, NULL, &next);
-}
-
-const struct operation operation_delete_public_access_block = {
-    .begin = bucket_config_begin,
-    .finish = delete_public_access_block,
-};
+BUCKET_CONFIG_OPERATION(put_public_access_block, OPERATION_XML_BODY);
+BUCKET_CONFIG_CALL(get_public_access_block,
+                   bucket_config_respond(request, BUCKET_PUBLIC_BLOCK, BLOCK_ROOT,
+                                         S3_ERR_NO_SUCH_PUBLIC_ACCESS_BLOCK));
+BUCKET_CONFIG_CALL(delete_public_access_block, bucket_config_remove(request, BUCKET_PUBLIC_BLOCK));

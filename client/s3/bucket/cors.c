@@ -224,28 +224,7 @@ static enum s3_err put_bucket_cors(struct request *request)
     return bucket_put_document(request, request->bucket, BUCKET_CORS, request->xml);
 }
 
-const struct operation operation_put_bucket_cors = {
-    .flags = OPERATION_XML_BODY,
-    .begin = bucket_config_begin,
-    .finish = put_bucket_cors,
-};
-
-static enum s3_err get_bucket_cors(struct request *request)
-{
-    return bucket_config_respond(request, BUCKET_CORS, ROOT, S3_ERR_NO_SUCH_CORS_CONFIGURATION);
-}
-
-const struct operation operation_get_bucket_cors = {
-    .begin = bucket_config_begin,
-    .finish = get_bucket_cors,
-};
-
-static enum s3_err delete_bucket_cors(struct request *request)
-{
-    return bucket_config_remove(request, BUCKET_CORS);
-}
-
-const struct operation operation_delete_bucket_cors = {
-    .begin = bucket_config_begin,
-    .finish = delete_bucket_cors,
-};
+BUCKET_CONFIG_OPERATION(put_bucket_cors, OPERATION_XML_BODY);
+BUCKET_CONFIG_CALL(get_bucket_cors, bucket_config_respond(request, BUCKET_CORS, ROOT,
+                                                          S3_ERR_NO_SUCH_CORS_CONFIGURATION));
+BUCKET_CONFIG_CALL(delete_bucket_cors, bucket_config_remove(request, BUCKET_CORS));

@@ -427,29 +427,8 @@ static enum s3_err put_bucket_lifecycle(struct request *request)
                         : err;
 }
 
-const struct operation operation_put_bucket_lifecycle = {
-    .flags = OPERATION_XML_BODY,
-    .begin = bucket_config_begin,
-    .finish = put_bucket_lifecycle,
-};
-
-static enum s3_err get_bucket_lifecycle(struct request *request)
-{
-    return bucket_config_respond(request, BUCKET_LIFECYCLE, ROOT,
-                                 S3_ERR_NO_SUCH_LIFECYCLE_CONFIGURATION);
-}
-
-const struct operation operation_get_bucket_lifecycle = {
-    .begin = bucket_config_begin,
-    .finish = get_bucket_lifecycle,
-};
-
-static enum s3_err delete_bucket_lifecycle(struct request *request)
-{
-    return bucket_config_remove(request, BUCKET_LIFECYCLE);
-}
-
-const struct operation operation_delete_bucket_lifecycle = {
-    .begin = bucket_config_begin,
-    .finish = delete_bucket_lifecycle,
-};
+BUCKET_CONFIG_OPERATION(put_bucket_lifecycle, OPERATION_XML_BODY);
+BUCKET_CONFIG_CALL(get_bucket_lifecycle,
+                   bucket_config_respond(request, BUCKET_LIFECYCLE, ROOT,
+                                         S3_ERR_NO_SUCH_LIFECYCLE_CONFIGURATION));
+BUCKET_CONFIG_CALL(delete_bucket_lifecycle, bucket_config_remove(request, BUCKET_LIFECYCLE));

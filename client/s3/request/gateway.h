@@ -31,7 +31,6 @@ struct gateway {
     struct gfs *fs;
     bool has_credential; /* the master checks permissions */
     struct key_cache *keys;
-    struct bucket_cache *buckets;
     struct audit *audit; /* NULL: there is no audit log */
     _Atomic uint64_t next_request_id;
     _Atomic uint64_t xml_bytes; /* of the bodies of all running requests */
