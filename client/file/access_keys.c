@@ -1,20 +1,14 @@
 /* Calls of gfs_object.h: the access keys of the S3 gateway. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "access_key.pb-c.h"
-#include "client/session/session.h"
 #include "common/process/process.h"
 #include "gfs_object.h"
+#include "newer_call.h"
 
+#define FEATURE       "access keys"
 #define KEY_MIN_BYTES sizeof(struct gfs_access_key)
-
-struct page {
-    struct gfs_access_key *keys;
-    size_t count;
-    bool more;
-};
 
 static enum gfs_err take_key(void *arg, const ProtobufCMessage *msg)
 {
@@ -38,29 +32,6 @@ static enum gfs_err take_key(void *arg, const ProtobufCMessage *msg)
     return GFS_OK;
 }
 
-static enum gfs_err take_page(void *arg, const ProtobufCMessage *msg)
-{
-    const Gfs__AccessKeysReply *reply = (const Gfs__AccessKeysReply *)msg;
-    struct page *page = arg;
-    free(page->keys);
-    *page = (struct page){calloc(reply->n_keys + 1, sizeof(*page->keys)), reply->n_keys,
-                          reply->more && reply->n_keys > 0};
-    enum gfs_err err = page->keys != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
-    for (size_t i = 0; err == GFS_OK && i < reply->n_keys; i++) {
-        err = take_key(&page->keys[i], &reply->keys[i]->base);
-    }
-    return err;
-}
-
-/* A master of an older release does not know the request. */
-static enum gfs_err call_keys(struct gfs *fs, const struct call *call)
-{
-    enum gfs_err err = call_master(fs, call);
-    return err == GFS_ERR_VERSION
-               ? failure_set(GFS_ERR_UNSUPPORTED, "the master's release has no access keys")
-               : err;
-}
-
 static enum gfs_err call_for_key(struct gfs *fs, enum gfs_msg type, const ProtobufCMessage *msg,
                                  struct gfs_access_key *ret_key)
 {
@@ -70,7 +41,7 @@ static enum gfs_err call_for_key(struct gfs *fs, enum gfs_msg type, const Protob
     if (ret_key == NULL || ret_key->struct_size < KEY_MIN_BYTES) {
         return failure_set(GFS_ERR_INVAL, "access key: struct_size is not set");
     }
-    enum gfs_err err = call_keys(fs, &call);
+    enum gfs_err err = newer_call(fs, &call, FEATURE);
     if (err == GFS_OK) {
         key.struct_size = ret_key->struct_size;
         *ret_key = key;
@@ -137,7 +108,7 @@ enum gfs_err gfs_access_key_remove(struct gfs *fs, const char *access_key_or_use
     fs_make_id(fs, id);
     msg.name = (char *)access_key_or_user;
     msg.op_id = (ProtobufCBinaryData){.len = sizeof(id), .data = id};
-    return call_keys(fs, &call);
+    return newer_call(fs, &call, FEATURE);
 }
 
 enum gfs_err gfs_access_keys(struct gfs *fs,
@@ -146,23 +117,28 @@ enum gfs_err gfs_access_keys(struct gfs *fs,
     if (each == NULL) {
         return failure_set(GFS_ERR_INVAL, "access keys: the callback is missing");
     }
-    char after[GFS_ACCESS_KEY_CHARS + 1] = "";
-    struct page page = {.more = true};
+    struct gfs_access_key key = {0};
     Gfs__AccessKeysRequest msg = GFS__ACCESS_KEYS_REQUEST__INIT;
-    const struct call call = {.type = GFS_MSG_ACCESS_KEYS,
-                              .msg = &msg.base,
-                              .take = take_page,
-                              .arg = &page,
-                              .what = "access keys"};
-    msg.after = after;
-    enum gfs_err err = GFS_OK;
-    while (err == GFS_OK && page.more) {
-        err = call_keys(fs, &call);
-        for (size_t i = 0; err == GFS_OK && i < page.count; i++) {
-            each(arg, &page.keys[i]);
-            memcpy(after, page.keys[i].access_key, sizeof(after));
+    const struct call call = {.type = GFS_MSG_ACCESS_KEYS, .msg = &msg.base, .what = "access keys"};
+    msg.after = key.access_key; /* of the last one */
+    for (bool more = true; more;) {
+        ProtobufCMessage *copy = NULL;
+        enum gfs_err err = newer_call_copy(fs, &call, FEATURE, &copy);
+        if (err != GFS_OK) {
+            return err;
+        }
+        const Gfs__AccessKeysReply *reply = (const Gfs__AccessKeysReply *)copy;
+        for (size_t i = 0; err == GFS_OK && i < reply->n_keys; i++) {
+            err = take_key(&key, &reply->keys[i]->base);
+            if (err == GFS_OK) {
+                each(arg, &key);
+            }
+        }
+        more = reply->more && reply->n_keys > 0;
+        protobuf_c_message_free_unpacked(copy, NULL);
+        if (err != GFS_OK) {
+            return failure_set(err, "access keys: the master's reply is malformed");
         }
     }
-    free(page.keys);
-    return err;
+    return GFS_OK;
 }

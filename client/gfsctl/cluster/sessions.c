@@ -10,12 +10,6 @@
 
 #define ID_DIGITS 16
 
-struct listing {
-    const struct ctl *ctl;
-    struct out_list list;
-    size_t count;
-};
-
 static void add_json(struct out_list *list, const struct gfs_session_info *session)
 {
     char id[ID_DIGITS + 1];
@@ -36,12 +30,12 @@ static void add_json(struct out_list *list, const struct gfs_session_info *sessi
 
 static void print_session(void *arg, const struct gfs_session_info *session)
 {
-    struct listing *listing = arg;
-    if (listing->ctl->json) {
-        add_json(&listing->list, session);
+    struct rows *rows = arg;
+    if (rows->ctl->json) {
+        add_json(&rows->list, session);
         return;
     }
-    if (listing->count++ == 0) {
+    if (rows->count++ == 0) {
         printf("%-16s %-10s %-20s %-21s %7s %6s %6s %6s %s\n", "ID", "STATE", "USER", "ADDR", "PID",
                "SILENT", "FILES", "LOCKS", "NAME");
     }
@@ -55,17 +49,8 @@ static void print_session(void *arg, const struct gfs_session_info *session)
 
 static enum ctl_exit list_sessions(const struct ctl *ctl)
 {
-    struct listing listing = {.ctl = ctl};
-    enum gfs_err err = gfs_sessions(ctl->fs, print_session, &listing);
-    if (err != GFS_OK) {
-        return ctl_fail_gfs(ctl, err, NULL);
-    }
-    if (ctl->json) {
-        out_list_end(&listing.list);
-    } else if (listing.count == 0) {
-        printf("no sessions\n");
-    }
-    return CTL_OK;
+    struct rows rows = {.ctl = ctl};
+    return rows_end(&rows, gfs_sessions(ctl->fs, print_session, &rows), "no sessions");
 }
 
 enum ctl_exit sessions_check(struct ctl *ctl)

@@ -18,6 +18,7 @@
 #include "paths.h"
 #include "profile.h"
 #include "progress.h"
+#include "rows.h"
 #include "sink.h"
 
 #endif

@@ -12,12 +12,6 @@
 /* Made-up ids lie from here to twice this, far above those of accounts. */
 #define MADE_UP_ID_MIN (1U << 30)
 
-struct listing {
-    const struct ctl *ctl;
-    struct out_list list;
-    size_t count;
-};
-
 static cJSON *json_of(const struct gfs_access_key *key)
 {
     cJSON *object = out_object(), *gids = out_array();
@@ -99,9 +93,9 @@ static enum ctl_exit add_key(const struct ctl *ctl, const char *name)
 
 static void print_key(void *arg, const struct gfs_access_key *key)
 {
-    struct listing *listing = arg;
-    if (listing->ctl->json) {
-        out_list_add(&listing->list, json_of(key));
+    struct rows *rows = arg;
+    if (rows->ctl->json) {
+        out_list_add(&rows->list, json_of(key));
         return;
     }
     char created[OUT_TIME_TEXT_BYTES], gids[ROSTER_GIDS_TEXT_BYTES];
@@ -109,7 +103,7 @@ static void print_key(void *arg, const struct gfs_access_key *key)
     memcpy(ids.gids, key->gids, sizeof(ids.gids));
     roster_gids_text(&ids, gids);
     out_time(key->created_ms, created);
-    if (listing->count++ == 0) {
+    if (rows->count++ == 0) {
         printf("%-20s %-16s %-10s %-16s %-16s %s\n", "ACCESS KEY", "USER", "UID", "GIDS",
                "DIRECTORY", "CREATED");
     }
@@ -120,17 +114,8 @@ static void print_key(void *arg, const struct gfs_access_key *key)
 
 static enum ctl_exit list_keys(const struct ctl *ctl)
 {
-    struct listing listing = {.ctl = ctl};
-    enum gfs_err err = gfs_access_keys(ctl->fs, print_key, &listing);
-    if (err != GFS_OK) {
-        return ctl_fail_gfs(ctl, err, NULL);
-    }
-    if (ctl->json) {
-        out_list_end(&listing.list);
-    } else if (listing.count == 0) {
-        printf("no access keys\n");
-    }
-    return CTL_OK;
+    struct rows rows = {.ctl = ctl};
+    return rows_end(&rows, gfs_access_keys(ctl->fs, print_key, &rows), "no access keys");
 }
 
 static enum ctl_exit remove_keys(const struct ctl *ctl, const char *name)
