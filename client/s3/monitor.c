@@ -1,5 +1,6 @@
 #include "monitor.h"
 
+#include <netdb.h>
 #include <string.h>
 
 #include "client/s3/base/s3_base.h"
@@ -93,8 +94,10 @@ static const char *or_empty(const char *text)
 static void write_path(FILE *out, const struct request *request)
 {
     text_write_url(out, or_empty(request->bucket_name), "");
-    fputc('/', out);
-    text_write_url(out, or_empty(request->key), "/");
+    if (request->key != NULL) {
+        fputc('/', out);
+        text_write_url(out, request->key, "/");
+    }
 }
 
 /* The path is percent-encoded, so that a key cannot forge fields. The query is left out, because it
@@ -110,7 +113,9 @@ static void log_request(const struct dispatch *dispatch, const struct audit_entr
         write_path(out, request);
         fclose(out);
     }
-    snprintf(cause, sizeof(cause), "%s", dispatch->err != S3_OK ? or_empty(request->cause) : "");
+    const char *message = dispatch->err == request->message_err ? request->message : NULL;
+    snprintf(cause, sizeof(cause), "%s",
+             dispatch->err != S3_OK && request->cause != NULL ? request->cause : or_empty(message));
     for (char *quote = strpbrk(cause, "\"\\"); quote != NULL; quote = strpbrk(quote, "\"\\")) {
         *quote = '\'';
     }
@@ -120,7 +125,32 @@ static void log_request(const struct dispatch *dispatch, const struct audit_entr
               (unsigned long long)entry->took_ms, cause);
 }
 
-void monitor_record(const struct dispatch *dispatch, int fd)
+static void format_peer(const struct sockaddr *peer, char ret_text[ADDR_TEXT_MAX_BYTES])
+{
+    bool is_v6 = peer->sa_family == AF_INET6;
+    char host[INET6_ADDRSTRLEN], port[sizeof("65535")];
+    if (getnameinfo(peer, is_v6 ? sizeof(struct sockaddr_in6) : sizeof(struct sockaddr_in), host,
+                    sizeof(host), port, sizeof(port), NI_NUMERICHOST | NI_NUMERICSERV) == 0) {
+        snprintf(ret_text, ADDR_TEXT_MAX_BYTES, is_v6 ? "[%s]:%s" : "%s:%s", host, port);
+    }
+}
+
+/* A request for several keys gets a line for each. */
+static void audit_request(const struct request *request, struct audit_entry entry)
+{
+    if (request->outcome_count == 0) {
+        audit_record(request->gateway->audit, &entry);
+    }
+    for (size_t i = 0; i < request->outcome_count; i++) {
+        enum s3_err err = request->outcomes[i].err;
+        entry.key = request->outcomes[i].key;
+        entry.result = err != S3_OK ? s3_err_info(err)->code : "OK";
+        entry.is_denial = err == S3_ERR_ACCESS_DENIED;
+        audit_record(request->gateway->audit, &entry);
+    }
+}
+
+void monitor_record(const struct dispatch *dispatch, const struct sockaddr *peer)
 {
     const struct request *request = &dispatch->request;
     const struct s3_err_info *error = dispatch->err != S3_OK ? s3_err_info(dispatch->err) : NULL;
@@ -137,8 +167,8 @@ void monitor_record(const struct dispatch *dispatch, int fd)
     if (!is_logged && request->gateway->audit == NULL) {
         return;
     }
-    char from[ADDR_TEXT_MAX_BYTES];
-    addr_of_socket(fd, true, from);
+    char from[ADDR_TEXT_MAX_BYTES] = "?";
+    format_peer(peer, from);
     const struct audit_entry entry = {
         .who = or_empty(request->principal.user),
         .access_key = or_empty(request->principal.access_key),
@@ -151,7 +181,7 @@ void monitor_record(const struct dispatch *dispatch, int fd)
         .is_denial = status == 403,
         .is_change = request->method[0] == 'P' || request->method[0] == 'D',
     };
-    audit_record(request->gateway->audit, &entry);
+    audit_request(request, entry);
     if (is_logged) {
         log_request(dispatch, &entry, is_notable ? LOG_WARN : LOG_DEBUG);
     }

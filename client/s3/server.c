@@ -250,7 +250,8 @@ static void on_completed(void *arg, struct MHD_Connection *conn, void **state,
         send_error_directly(exchange, conn);
     }
     if (exchange->has_begun) {
-        monitor_record(dispatch, connection->fd);
+        monitor_record(dispatch, MHD_get_connection_info(conn, MHD_CONNECTION_INFO_CLIENT_ADDRESS)
+                                     ->client_addr);
     }
     connection_set_timeout(connection, 0);
     dispatch_release(dispatch);
@@ -301,7 +302,12 @@ static bool load_certificate(struct server *server)
     }
     if (code < 0) {
         log_plain("gfs-s3: cannot use the certificate %s with the key %s: %s",
-                  options->tls_certificate, options->tls_key, gnutls_strerror(code));
+                  options->tls_certificate, options->tls_key,
+                  code == GNUTLS_E_DECRYPTION_FAILED
+                      ? "the key has a passphrase; openssl pkey removes it"
+                  : code == GNUTLS_E_REQUESTED_DATA_NOT_AVAILABLE
+                      ? "they are swapped, or not in PEM form"
+                      : gnutls_strerror(code));
     }
     return code >= 0;
 }

@@ -39,6 +39,9 @@ def check_wrong_starts(site, authority):
 def check_creation(site, ann, bob):
     status, _, body = site.gateway.send(site.ann, "PUT", "/ann")
     assert status == 403 and b"gfsctl chmod 1777 /buckets" in body
+    for target in ("/", "/ann/key"):
+        status, _, body = site.gateway.send(site.ann, "GET", target)
+        assert status == 403 and b"root, /buckets, is missing" in body, target
     site.cluster.ok("mkdir", "-p", "/buckets")
     site.cluster.ok("chmod", "1777", "/buckets")
     for name in ("ann", "public", "shared"):

@@ -9,6 +9,7 @@ import select
 import signal
 import socket
 import ssl
+import struct
 import subprocess
 import urllib.error
 
@@ -64,6 +65,9 @@ def certificate(site):
 
 
 def test_a_wrong_start_gets_one_line(site, certificate):
+    locked = os.path.join(site.cluster.folder, "locked.pem")
+    subprocess.run(["openssl", "pkey", "-in", certificate[1], "-aes256", "-passout", "pass:secret",
+                    "-out", locked], check=True, capture_output=True)
     for args, status, said in (
             (["--root", "buckets"], 2, "not an absolute path"),
             (["--domain", "s3.test:7490"], 2, "plain host name"),
@@ -72,6 +76,7 @@ def test_a_wrong_start_gets_one_line(site, certificate):
             (["--tls-key", certificate[1]], 2, "needs both"),
             (["--tls-certificate", "/none", "--tls-key", certificate[1]], 1, "/none: No such file"),
             (["--tls-certificate", certificate[1], "--tls-key", certificate[0]], 1, "cannot use"),
+            (["--tls-certificate", certificate[0], "--tls-key", locked], 1, "has a passphrase"),
             (["--listen", site.gateway.addr], 1, "Address already in use"),
             (["--listen", "0.0.0.0:0"], 1, "--credential FILE"),
             (["--http", "0.0.0.0:0"], 1, "--credential FILE")):
@@ -264,6 +269,37 @@ def test_metrics_audit_and_log_tell_what_happened(site, bucket):
         ("ann", "PutObject", key, "OK"), (None, "GetObject", "k", "AccessDenied")}
     log = gateway.log(10000)
     assert log.count("event=s3_request") == 2 and "result=forged" not in log
+
+
+def test_the_audit_log_names_each_deleted_key_and_a_client_that_is_gone(site, bucket):
+    audit = os.path.join(site.cluster.folder, "audit-more")
+    gateway = site.add_gateway("--audit-dir", audit, *PATIENT)
+    connection = begin_put(gateway, site.key, f"/{bucket}/c", 2)
+    connection.send(b"x")
+    wait_until(lambda: gateway.metric(RECEIVED) == 1, "the PUT has begun", 60)
+    address = "%s:%d" % connection.sock.getsockname()
+    connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    connection.close()
+    gateway.client(site.key).delete_objects(Bucket=bucket, Delete={
+        "Objects": [{"Key": "a"}, {"Key": "b", "VersionId": "wrong"}], "Quiet": True})
+    wait_until(lambda: gateway.metric("gfs_s3_requests_active") == 0, "both have ended", 60)
+    assert gateway.terminate() == 0
+    lines = [json.loads(line) for line in tail(f"{audit}/audit.log").splitlines()]
+    assert sorted((line["what"], line.get("key"), line["result"]) for line in lines) == [
+        ("DeleteObjects", "a", "OK"), ("DeleteObjects", "b", "InvalidArgument"),
+        ("PutObject", "c", "IncompleteBody")]
+    assert [line["from"] for line in lines if line["what"] == "PutObject"] == [address]
+
+
+def test_the_log_gives_the_cause_of_a_denial(site, bucket):
+    gateway = site.add_gateway()
+    assert gateway.send({**site.key, "secret_key": "wrong"}, "GET", "/")[0] == 403
+    assert gateway.send(site.key, "GET", "/" + bucket,
+                        headers={"x-amz-expected-bucket-owner": "1"})[0] == 403
+    assert gateway.terminate() == 0
+    log = gateway.log(10000)
+    assert re.search(f'path="/" .* cause="access key {site.key["access_key"]} of ann"', log)
+    assert 'cause="The bucket has another owner."' in log
 
 
 def test_it_is_ready_while_the_master_answers(make_cluster, make_site):

@@ -61,6 +61,9 @@ static enum s3_err authenticate(struct request *request, const struct authorizat
                   ? sigv4_verify(request, authorization, key->secret_key)
                   : sigv2_verify(request, authorization, key->secret_key);
     }
+    if (err == S3_ERR_SIGNATURE_DOES_NOT_MATCH) {
+        request->cause = request_printf(request, "access key %s of %s", key->access_key, key->user);
+    }
     explicit_bzero(key->secret_key, sizeof(key->secret_key));
     if (err == S3_OK) {
         request->principal = (struct principal){

@@ -256,11 +256,20 @@ char *bucket_path(struct request *request, const char *name)
     return request_printf(request, "%s%s%s", root, root[strlen(root) - 1] == '/' ? "" : "/", name);
 }
 
-enum s3_err bucket_fail_root(struct request *request)
+enum s3_err bucket_root_result(struct request *request, enum gfs_err err, enum s3_err missing)
 {
-    return request_fail(request, S3_ERR_INVALID_BUCKET_STATE,
-                        "The gateway's root, %s, is not a directory.",
-                        request->gateway->options.root);
+    const char *root = request->gateway->options.root;
+    enum s3_err result = request_gfs(request, err, missing);
+    if (err == GFS_ERR_NOT_DIR || err == GFS_ERR_SYMLINK_LOOP) {
+        return request_fail(request, S3_ERR_INVALID_BUCKET_STATE,
+                            "The gateway's root, %s, is not a directory.", root);
+    }
+    /* A credential that is confined to the root cannot tell these apart. */
+    return err == GFS_ERR_ACCESS
+               ? request_fail(request, result,
+                              "The gateway's root, %s, is missing, or you have no access to it.",
+                              root)
+               : result;
 }
 
 static enum s3_err load(struct request *request, struct bucket *bucket)
@@ -270,14 +279,11 @@ static enum s3_err load(struct request *request, struct bucket *bucket)
     call.flags = 0; /* the root may be reached through links */
     enum gfs_err found =
         gfs_stat_at(request->gateway->fs, 0, bucket_path(request, bucket->name), &attr, &call);
-    if (found == GFS_ERR_NOT_DIR) {
-        return bucket_fail_root(request);
-    }
-    if (found == GFS_ERR_NOT_FOUND || (found == GFS_OK && !S_ISDIR(attr.mode))) {
-        return S3_ERR_NO_SUCH_BUCKET;
-    }
     if (found != GFS_OK) {
-        return request_gfs(request, found, S3_ERR_NO_SUCH_BUCKET);
+        return bucket_root_result(request, found, S3_ERR_NO_SUCH_BUCKET);
+    }
+    if (!S_ISDIR(attr.mode)) {
+        return S3_ERR_NO_SUCH_BUCKET;
     }
     bucket->inode = attr.inode;
     bucket->uid = attr.uid;

@@ -54,8 +54,9 @@ enum s3_err bucket_recheck(struct request *request, uint32_t operation_flags) GF
 /* Sleeps until no gateway uses what it had cached before this call. */
 void bucket_outlast_caches(void);
 char *bucket_path(struct request *request, const char *name);
-/* The error for a root that is not a directory. */
-enum s3_err bucket_fail_root(struct request *request) GFS_MUST_CHECK;
+/* request_gfs for a call on the root or a name in it. Its messages name a wrong root. */
+enum s3_err bucket_root_result(struct request *request, enum gfs_err err,
+                               enum s3_err missing) GFS_MUST_CHECK;
 
 /* ---- who may ---- */
 

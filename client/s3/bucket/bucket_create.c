@@ -89,11 +89,11 @@ static enum s3_err make_directory(struct request *request)
                             "administrator runs: gfsctl mkdir -p %s && gfsctl chmod 1777 %s",
                             root, root, root);
     }
-    if (err == GFS_ERR_NOT_DIR || err == GFS_ERR_NOT_FOUND) {
-        return bucket_fail_root(request);
-    }
-    return err == GFS_ERR_EXISTS ? S3_ERR_BUCKET_ALREADY_EXISTS
-                                 : request_gfs(request, err, S3_ERR_INTERNAL_ERROR);
+    /* NOT_FOUND: the root is a link to nothing. */
+    return err == GFS_ERR_EXISTS
+               ? S3_ERR_BUCKET_ALREADY_EXISTS
+               : bucket_root_result(request, err == GFS_ERR_NOT_FOUND ? GFS_ERR_NOT_DIR : err,
+                                    S3_ERR_INTERNAL_ERROR);
 }
 
 /* As at AWS, repeating the request succeeds in us-east-1. It never changes the bucket. */

@@ -110,7 +110,8 @@ void cors_add_headers(struct request *request)
 {
     const char *origin = request_header(request, "origin");
     const char *method = request_header(request, "access-control-request-method");
-    const char *message = request->message;
+    const char *message = request->message, *cause = request->cause;
+    enum s3_err message_err = request->message_err;
     const struct bucket *bucket = request->bucket;
     const struct xml_element *root = NULL;
     if (request->bucket_name == NULL || strcmp(request->method, "OPTIONS") == 0) {
@@ -127,6 +128,8 @@ void cors_add_headers(struct request *request)
         }
     }
     request->message = message;
+    request->message_err = message_err;
+    request->cause = cause;
 }
 
 static enum s3_err preflight(struct request *request)

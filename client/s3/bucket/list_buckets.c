@@ -68,15 +68,8 @@ static enum s3_err add_entries(struct page *page)
         struct gfs_listing *listing = NULL;
         enum gfs_err err =
             gfs_list_at(gateway->fs, 0, gateway->options.root, page->position, 0, &listing, &call);
-        if (err == GFS_ERR_NOT_DIR || err == GFS_ERR_SYMLINK_LOOP) {
-            return bucket_fail_root(page->request);
-        }
-        if (err == GFS_ERR_ACCESS) {
-            return request_fail(page->request, S3_ERR_ACCESS_DENIED,
-                                "You may not list the gateway's root, %s.", gateway->options.root);
-        }
         if (err != GFS_OK) { /* a missing root has no buckets */
-            return request_gfs(page->request, err, S3_OK);
+            return bucket_root_result(page->request, err, S3_OK);
         }
         for (size_t i = 0; i < gfs_listing_count(listing) && !page->is_done; i++) {
             struct gfs_inode_attr attr = {.struct_size = sizeof(attr)};

@@ -342,7 +342,10 @@ static enum s3_err delete_objects(struct request *request)
     const char *quiet = xml_child_text(request->xml, "Quiet");
     bool is_quiet = quiet != NULL && strcasecmp(quiet, "true") == 0;
     FILE *out = response_xml(request, "DeleteResult");
+    request->outcomes = request_alloc(request, count * sizeof(*request->outcomes));
+    request->outcome_count = count;
     for (size_t i = 0; i < count; i++) {
+        request->outcomes[i] = (struct key_outcome){deletions[i].sent_key, deletions[i].err};
         if (!is_quiet || deletions[i].err != S3_OK) {
             write_outcome(out, &deletions[i]);
         }

@@ -32,6 +32,12 @@ struct principal {
     struct gfs_caller caller;
 };
 
+/* What became of one of several keys in a request. */
+struct key_outcome {
+    const char *key;
+    enum s3_err err;
+};
+
 /* Takes the decoded body, piece by piece. */
 typedef enum s3_err request_sink_fn(void *arg, const uint8_t *data, size_t len_bytes);
 /* Fills `buf` with the next bytes of a response. False ends the connection. */
@@ -82,7 +88,9 @@ struct request {
     struct response response;
     const char *message; /* replaces the default message of message_err */
     enum s3_err message_err;
-    const char *cause; /* the last failure of libgfs, for the log */
+    const char *cause;            /* for the log; mostly the last failure of libgfs */
+    struct key_outcome *outcomes; /* for the audit log */
+    size_t outcome_count;
     struct cleanup *cleanups;
     struct arena arena;
 };
