@@ -18,22 +18,30 @@ struct page {
     char last[NAME_MAX_BYTES + 1];     /* the last one that was written */
     bool is_truncated;
     bool is_done;
+    enum s3_err err;
 };
 
-static bool may_list(struct request *request, const struct gfs_inode_attr *dir)
+static bool may_list(struct page *page, const struct gfs_inode_attr *dir)
 {
+    struct request *request = page->request;
     if (!request->gateway->has_credential) {
         return (bucket_rights(request, dir->mode, dir->uid, dir->gid) & S_IROTH) != 0;
     }
     if (dir->uid == request->principal.caller.uid) {
         return true;
     }
+    if ((dir->mode & (S_IRGRP | S_IROTH)) == 0) {
+        return false;
+    }
     struct gfs_listing *listing = NULL; /* only the master knows what an ACL allows */
-    bool is_allowed = (dir->mode & (S_IRGRP | S_IROTH)) != 0 &&
-                      gfs_list_at(request->gateway->fs, dir->inode, "", NULL, 1, &listing,
-                                  &request->call) == GFS_OK;
+    enum gfs_err err =
+        gfs_list_at(request->gateway->fs, dir->inode, "", NULL, 1, &listing, &request->call);
     gfs_free(listing);
-    return is_allowed;
+    if (err != GFS_ERR_ACCESS) {
+        page->err = request_gfs(request, err, S3_OK);
+        page->is_done = page->err != S3_OK;
+    }
+    return err == GFS_OK;
 }
 
 static void add_entry(struct page *page, const char *name, const struct gfs_inode_attr *attr)
@@ -41,8 +49,7 @@ static void add_entry(struct page *page, const char *name, const struct gfs_inod
     snprintf(page->position, sizeof(page->position), "%s", name);
     int order = strncmp(name, page->prefix, strlen(page->prefix));
     page->is_done = order > 0;
-    if (order != 0 || !S_ISDIR(attr->mode) || !text_is_utf8(name) ||
-        !may_list(page->request, attr)) {
+    if (order != 0 || !S_ISDIR(attr->mode) || !text_is_utf8(name) || !may_list(page, attr)) {
         return;
     }
     if (page->room == 0) {
@@ -78,7 +85,7 @@ static enum s3_err add_entries(struct page *page)
         page->is_done |= !gfs_listing_more(listing);
         gfs_free(listing);
     }
-    return S3_OK;
+    return page->err;
 }
 
 static enum s3_err list_buckets(struct request *request)
