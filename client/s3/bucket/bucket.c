@@ -70,6 +70,18 @@ static void release_parser(void *parser)
     xml_parser_free(parser);
 }
 
+enum s3_err bucket_parse_xml(struct request *request, const char *text,
+                             const struct xml_element **ret_root)
+{
+    struct xml_parser *parser = xml_parser_new();
+    if (parser == NULL) {
+        return S3_ERR_SLOW_DOWN;
+    }
+    request_defer(request, release_parser, parser);
+    enum s3_err err = xml_parser_feed(parser, text, strlen(text));
+    return err == S3_OK ? xml_parser_finish(parser, ret_root) : err;
+}
+
 enum s3_err bucket_get_text(struct request *request, const struct bucket *bucket,
                             enum bucket_document which, const char **ret_text)
 {
@@ -99,18 +111,13 @@ enum s3_err bucket_get_document(struct request *request, const struct bucket *bu
         *ret_root = NULL;
         return S3_OK;
     }
-    struct xml_parser *parser = xml_parser_new();
-    if (parser == NULL) {
-        return S3_ERR_SLOW_DOWN;
-    }
-    request_defer(request, release_parser, parser);
-    if (xml_parser_feed(parser, text, strlen(text)) != S3_OK ||
-        xml_parser_finish(parser, ret_root) != S3_OK) {
+    err = bucket_parse_xml(request, text, ret_root);
+    if (err != S3_OK && err != S3_ERR_SLOW_DOWN) {
         return request_fail(request, S3_ERR_INTERNAL_ERROR,
                             "The attribute %s of the bucket's directory is not valid XML.",
                             XATTRS[which]);
     }
-    return S3_OK;
+    return err;
 }
 
 enum s3_err bucket_put_text(struct request *request, const struct bucket *bucket,

@@ -91,6 +91,9 @@ enum bucket_document {
 
 #define BUCKET_DOCUMENT_MAX_BYTES (64U << 10)
 
+/* The elements live as long as the request. */
+enum s3_err bucket_parse_xml(struct request *request, const char *text,
+                             const struct xml_element **ret_root) GFS_MUST_CHECK;
 /* *ret_root is NULL if there is no such document. Anybody may read it. */
 enum s3_err bucket_get_document(struct request *request, const struct bucket *bucket,
                                 enum bucket_document which,

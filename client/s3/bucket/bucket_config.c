@@ -6,11 +6,9 @@
 #include <sys/stat.h>
 
 #include "client/s3/request/s3_request.h"
+#include "tags.h"
 
-#define MODE_ROUNDS_MAX     8U
-#define TAGS_MAX            50U
-#define TAG_KEY_MAX_CHARS   128U
-#define TAG_VALUE_MAX_CHARS 256U
+#define MODE_ROUNDS_MAX 8U
 
 enum s3_err bucket_config_begin(struct request *request)
 {
@@ -177,42 +175,6 @@ BUCKET_CONFIG_OPERATION(put_bucket_versioning, OPERATION_XML_BODY);
 
 /* ---- tags ---------------------------------------------------------------------------------- */
 
-static size_t count_characters(const char *utf8)
-{
-    size_t count = 0;
-    for (; *utf8 != '\0'; utf8++) {
-        count += ((unsigned char)*utf8 & 0xc0U) != 0x80U;
-    }
-    return count;
-}
-
-enum s3_err bucket_config_check_tags(struct request *request, const struct xml_element *tags)
-{
-    const char *keys[TAGS_MAX];
-    size_t count = 0;
-    for (const struct xml_element *tag = tags != NULL ? tags->child : NULL; tag != NULL;
-         tag = tag->next) {
-        const char *key = xml_child_text(tag, "Key");
-        const char *value = xml_child_text(tag, "Value");
-        if (strcmp(tag->name, "Tag") != 0 || key == NULL || value == NULL) {
-            return request_fail(request, S3_ERR_MALFORMED_XML, "A Tag has a Key and a Value.");
-        }
-        if (count == TAGS_MAX || key[0] == '\0' || count_characters(key) > TAG_KEY_MAX_CHARS ||
-            count_characters(value) > TAG_VALUE_MAX_CHARS) {
-            return request_fail(request, S3_ERR_INVALID_TAG,
-                                "A bucket has at most 50 tags, with keys of 1 to 128 characters "
-                                "and values of at most 256.");
-        }
-        for (size_t i = 0; i < count; i++) {
-            if (strcmp(keys[i], key) == 0) {
-                return request_fail(request, S3_ERR_INVALID_TAG, "Two tags have the same key.");
-            }
-        }
-        keys[count++] = key;
-    }
-    return S3_OK;
-}
-
 enum s3_err bucket_config_set_tags(struct request *request, const struct xml_element *tags)
 {
     const struct xml_element set = {.name = "TagSet", .text = "", .child = tags->child};
@@ -228,7 +190,7 @@ static enum s3_err put_bucket_tagging(struct request *request)
         return request_fail(request, S3_ERR_MALFORMED_XML,
                             "The body must be a Tagging with a TagSet.");
     }
-    enum s3_err err = bucket_config_check_tags(request, tags);
+    enum s3_err err = tags_check_bucket(request, tags);
     return without_content(request, err == S3_OK ? bucket_config_set_tags(request, tags) : err);
 }
 

@@ -27,9 +27,7 @@ enum s3_err bucket_config_respond(struct request *request, enum bucket_document 
 enum s3_err bucket_config_remove(struct request *request,
                                  enum bucket_document which) GFS_MUST_CHECK;
 
-/* `tags` holds Tag elements, and may be NULL for the check. */
-enum s3_err bucket_config_check_tags(struct request *request,
-                                     const struct xml_element *tags) GFS_MUST_CHECK;
+/* `tags` holds Tag elements. */
 enum s3_err bucket_config_set_tags(struct request *request,
                                    const struct xml_element *tags) GFS_MUST_CHECK;
 

@@ -7,6 +7,7 @@
 #include "bucket_config.h"
 #include "client/s3/base/s3_base.h"
 #include "client/s3/request/s3_request.h"
+#include "tags.h"
 
 #define DEFAULT_REGION "us-east-1"
 #define ROOT_MODE      01777U
@@ -50,7 +51,7 @@ static enum s3_err check_request(struct request *request)
                                 "Only LocationConstraint and Tags are supported.");
         }
     }
-    return bucket_config_check_tags(request, xml_child(request->xml, "Tags"));
+    return tags_check_bucket(request, xml_child(request->xml, "Tags"));
 }
 
 /* Not as the principal, who would then own the directory of all buckets. */

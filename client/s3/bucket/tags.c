@@ -2,8 +2,10 @@
 
 #include <string.h>
 
+#include "bucket.h"
 #include "client/s3/base/s3_base.h"
 
+#define BUCKET_TAGS_MAX      50U
 #define KEY_MAX_CHARACTERS   128U
 #define VALUE_MAX_CHARACTERS 256U
 
@@ -20,11 +22,11 @@ static bool is_text(const char *text, size_t max_characters)
 }
 
 static enum s3_err add_tag(struct request *request, const char *key, const char *value,
-                           struct fields *tags)
+                           size_t count_max, struct fields *tags)
 {
     const char *wrong = NULL;
-    if (tags->count == TAGS_MAX) {
-        wrong = "An object has at most 10 tags.";
+    if (tags->count == count_max) {
+        wrong = "An object has at most 10 tags, and a bucket 50.";
     } else if (key[0] == '\0' || !is_text(key, KEY_MAX_CHARACTERS)) {
         wrong = "The key of a tag is text of 1 to 128 characters.";
     } else if (!is_text(value, VALUE_MAX_CHARACTERS)) {
@@ -56,8 +58,23 @@ enum s3_err tags_from_query(struct request *request, const char *query, struct f
                                 "x-amz-tagging must be encoded like the query of a URL.");
         }
         if (key[0] != '\0' || value != NULL) {
-            err = add_tag(request, key, value != NULL ? value : "", ret_tags);
+            err = add_tag(request, key, value != NULL ? value : "", TAGS_MAX, ret_tags);
         }
+    }
+    return err;
+}
+
+static enum s3_err read_set(struct request *request, const struct xml_element *set,
+                            size_t count_max, struct fields *ret_tags)
+{
+    enum s3_err err = S3_OK;
+    ret_tags->count = 0;
+    for (const struct xml_element *tag = set->child; err == S3_OK && tag != NULL; tag = tag->next) {
+        const char *key = xml_child_text(tag, "Key");
+        const char *value = xml_child_text(tag, "Value");
+        err = strcmp(tag->name, "Tag") == 0 && key != NULL && value != NULL
+                  ? add_tag(request, key, value, count_max, ret_tags)
+                  : request_fail(request, S3_ERR_MALFORMED_XML, "A Tag has a Key and a Value.");
     }
     return err;
 }
@@ -66,34 +83,21 @@ enum s3_err tags_from_xml(struct request *request, const struct xml_element *roo
                           struct fields *ret_tags)
 {
     const struct xml_element *set = xml_child(root, "TagSet");
-    enum s3_err err =
-        set != NULL && strcmp(root->name, "Tagging") == 0 ? S3_OK : S3_ERR_MALFORMED_XML;
-    ret_tags->count = 0;
-    for (const struct xml_element *tag = xml_child(set, "Tag"); err == S3_OK && tag != NULL;
-         tag = xml_next(tag)) {
-        const char *key = xml_child_text(tag, "Key");
-        const char *value = xml_child_text(tag, "Value");
-        err = key != NULL && value != NULL ? add_tag(request, key, value, ret_tags)
-                                           : S3_ERR_MALFORMED_XML;
-    }
-    return err;
-}
-
-static void free_parser(void *parser)
-{
-    xml_parser_free(parser);
+    return set != NULL && strcmp(root->name, "Tagging") == 0
+               ? read_set(request, set, TAGS_MAX, ret_tags)
+               : S3_ERR_MALFORMED_XML;
 }
 
 enum s3_err tags_from_document(struct request *request, const char *document,
                                struct fields *ret_tags)
 {
-    struct xml_parser *parser = xml_parser_new();
-    if (parser == NULL) {
-        return S3_ERR_SLOW_DOWN;
-    }
-    request_defer(request, free_parser, parser);
     const struct xml_element *root = NULL;
-    enum s3_err err = xml_parser_feed(parser, document, strlen(document));
-    err = err == S3_OK ? xml_parser_finish(parser, &root) : err;
+    enum s3_err err = bucket_parse_xml(request, document, &root);
     return err == S3_OK ? tags_from_xml(request, root, ret_tags) : err;
+}
+
+enum s3_err tags_check_bucket(struct request *request, const struct xml_element *set)
+{
+    struct fields tags;
+    return set != NULL ? read_set(request, set, BUCKET_TAGS_MAX, &tags) : S3_OK;
 }

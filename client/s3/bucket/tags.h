@@ -1,4 +1,4 @@
-/* tags: an object's tags as requests give them. They are checked, and sorted by key. */
+/* tags: tags as requests give them. They are checked, and sorted by key. */
 #ifndef S3_TAGS_H
 #define S3_TAGS_H
 
@@ -15,5 +15,8 @@ enum s3_err tags_from_xml(struct request *request, const struct xml_element *roo
 /* The same as text. */
 enum s3_err tags_from_document(struct request *request, const char *document,
                                struct fields *ret_tags) GFS_MUST_CHECK;
+/* The Tag elements in `set`, which may be NULL, with the higher limit of a bucket. */
+enum s3_err tags_check_bucket(struct request *request,
+                              const struct xml_element *set) GFS_MUST_CHECK;
 
 #endif
