@@ -5,6 +5,7 @@ import datetime
 import email.utils
 import json
 import os
+import re
 
 import pytest
 
@@ -157,6 +158,19 @@ def test_removals_are_in_the_audit_log(site, s3, bucket):
     assert sorted((line["what"], line["key"], line["result"]) for line in lines) == [
         ("ExpireDeleteMarker", "old", "OK"), ("ExpireObject", "old", "OK"),
         ("ExpireUpload", "old upload", "OK"), ("ExpireVersion", "old", "OK")]
+
+
+def test_of_two_gateways_only_one_counts_a_removal(site, s3, bucket, tmp_path):
+    for number in range(100):
+        (tmp_path / str(number)).touch()
+    site.cluster.ok("put", "-r", str(tmp_path), f"/buckets/{bucket}")
+    gateways = [site.add_gateway("--lifecycle-interval-ms", "10", "--lifecycle-day-ms", "1")
+                for _ in range(2)]
+    set_rules(s3, bucket, rule(Expiration={"Days": 1}))
+    wait_until(lambda: not keys(s3, bucket), "all have expired", 60)
+    assert [gateway.terminate() for gateway in gateways] == [0, 0]
+    logs = "".join(gateway.log(10000) for gateway in gateways)
+    assert sum(map(int, re.findall(rf"bucket={bucket} removed=(\d+)", logs))) == 100
 
 
 def test_rules_act_as_the_owner_also_on_the_uploads_of_others(authority, make_cluster, make_site):

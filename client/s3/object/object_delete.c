@@ -85,7 +85,7 @@ static enum s3_err delete_current(struct versions *versions, struct deletion *de
         err = versions_newest(versions, &current, &other);
         if (err == GFS_OK && is_conditional(deletion)) {
             if (!current.exists && !version_id_is_marker(other.id)) {
-                return S3_OK;
+                return deletion->if_unchanged != NULL ? S3_ERR_PRECONDITION_FAILED : S3_OK;
             }
             if (!conditions_hold(deletion, current.exists ? &current : &other)) {
                 return S3_ERR_PRECONDITION_FAILED;
@@ -146,6 +146,9 @@ static enum s3_err delete_version(struct versions *versions, struct deletion *de
     }
     if (first.exists && version_id_is_marker(first.id)) {
         version_id_format(first.id, deletion->marker);
+    }
+    if (err == GFS_OK && !first.exists && deletion->if_unchanged != NULL) {
+        return S3_ERR_PRECONDITION_FAILED;
     }
     return versions_result(versions, err);
 }
