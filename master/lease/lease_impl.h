@@ -59,6 +59,7 @@ struct lease_table {
     struct lease_options options;
     struct lease *by_handle;
     struct lease *granted;
+    size_t granted_count;
     uint32_t waiter_count;
     bool epoch_wanted;
     bool closed;

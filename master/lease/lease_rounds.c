@@ -265,6 +265,7 @@ static void grant_done(struct lease_table *table, struct lease *lease, uint64_t 
     lease->rounds = 0;
     lease->expires_ms = now_ms + table->options.lease_ms;
     DL_APPEND(table->granted, lease);
+    table->granted_count++;
     lease_answer_all(table, lease, GFS_OK);
 }
 

@@ -110,6 +110,7 @@ void lease_leave_granted(struct lease_table *table, struct lease *lease)
 {
     if (lease->state == LEASE_GRANTED) {
         DL_DELETE(table->granted, lease);
+        table->granted_count--;
         lease->state = LEASE_IDLE;
     }
 }
@@ -240,6 +241,10 @@ void lease_tick(struct lease_table *table, uint64_t now_ms)
 
 bool lease_is_moving(const struct lease_table *table, uint64_t handle)
 {
+    /* The repair scan asks for every chunk, and mostly there is no round at all. */
+    if (table->granted_count == HASH_COUNT(table->by_handle)) {
+        return false;
+    }
     const struct lease *lease = lease_find(table, handle);
     return lease != NULL && lease_moving(lease);
 }

@@ -432,7 +432,7 @@ static void clean(struct service *service, struct chunk *chunk)
 /* True if a round is running or about to start, which may change what the chunk needs. */
 static bool is_moving(const struct service *service, const struct chunk *chunk)
 {
-    return (lease_count(service->leases) > 0 && lease_is_moving(service->leases, chunk->handle)) ||
+    return lease_is_moving(service->leases, chunk->handle) ||
            service_settle_is_likely(service, chunk->handle);
 }
 
