@@ -97,8 +97,9 @@ static void try_done(void *arg, const struct rpc_answer *answer)
         try_take(try, answer);
         try->done = true;
         group->is_changed = true;
-        pthread_cond_signal(&group->changed);
         pthread_mutex_unlock(&group->lock);
+        /* Unlocked, or the woken thread would block at once. fs->lock keeps the group alive. */
+        pthread_cond_signal(&group->changed);
     }
     pthread_mutex_unlock(&fs->lock);
     try_unref(try);
