@@ -1,8 +1,10 @@
 #include "sigv4.h"
 
 #include <ctype.h>
+#include <openssl/core_names.h>
 #include <openssl/crypto.h>
-#include <openssl/hmac.h>
+#include <openssl/evp.h>
+#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,21 +14,47 @@
 #define DIGEST_TEXT  TEXT_HEX_BYTES(DIGEST_BYTES)
 
 struct signer {
+    EVP_MAC_CTX *mac;
     uint8_t key[DIGEST_BYTES];
     const char *context;        /* the timestamp and the scope, on two lines */
     char previous[DIGEST_TEXT]; /* the last signature that was verified */
 };
 
-/* The key and the result may be the same. */
-static bool hmac(const void *key, size_t key_bytes, const char *text, uint8_t ret_mac[DIGEST_BYTES])
+/* Looking up an algorithm costs more than using it, so each signer copies this context. */
+static pthread_once_t algorithms_once = PTHREAD_ONCE_INIT;
+static EVP_MAC_CTX *prototype; /* NULL: libcrypto lacks an algorithm */
+static EVP_MD *sha256_digest;
+
+static void fetch_algorithms(void)
 {
-    return HMAC(EVP_sha256(), key, (int)key_bytes, (const uint8_t *)text, strlen(text), ret_mac,
-                NULL) != NULL;
+    const OSSL_PARAM params[] = {OSSL_PARAM_construct_utf8_string(OSSL_MAC_PARAM_DIGEST,
+                                                                  (char *)"SHA256", 0),
+                                 OSSL_PARAM_construct_end()};
+    static const uint8_t unused_key[DIGEST_BYTES];
+    EVP_MAC *mac = EVP_MAC_fetch(NULL, "HMAC", NULL);
+    sha256_digest = EVP_MD_fetch(NULL, "SHA256", NULL);
+    prototype = mac != NULL && sha256_digest != NULL ? EVP_MAC_CTX_new(mac) : NULL;
+    if (prototype != NULL && EVP_MAC_init(prototype, unused_key, DIGEST_BYTES, params) != 1) {
+        EVP_MAC_CTX_free(prototype);
+        prototype = NULL;
+    }
+    EVP_MAC_free(mac);
 }
 
-static void wipe(void *signer)
+/* The key and the result may be the same. */
+static bool hmac(struct signer *signer, const void *key, size_t key_bytes, const char *text,
+                 uint8_t ret_mac[DIGEST_BYTES])
 {
-    explicit_bzero(signer, sizeof(struct signer));
+    return EVP_MAC_init(signer->mac, key, key_bytes, NULL) == 1 &&
+           EVP_MAC_update(signer->mac, (const uint8_t *)text, strlen(text)) == 1 &&
+           EVP_MAC_final(signer->mac, ret_mac, NULL, DIGEST_BYTES) == 1;
+}
+
+static void wipe(void *arg)
+{
+    struct signer *signer = arg;
+    EVP_MAC_CTX_free(signer->mac);
+    explicit_bzero(signer, sizeof(*signer));
 }
 
 static struct signer *signer_new(struct request *request, const struct authorization *auth,
@@ -34,13 +62,16 @@ static struct signer *signer_new(struct request *request, const struct authoriza
 {
     struct signer *signer = request_alloc(request, sizeof(*signer));
     request_defer(request, wipe, signer);
+    pthread_once(&algorithms_once, fetch_algorithms);
+    signer->mac = prototype != NULL ? EVP_MAC_CTX_dup(prototype) : NULL;
     signer->context = request_printf(request, "%s\n%s/%s/s3/aws4_request", auth->timestamp,
                                      auth->day, auth->region);
     char *first = request_printf(request, "AWS4%s", secret);
-    bool is_done = hmac(first, strlen(first), auth->day, signer->key) &&
-                   hmac(signer->key, DIGEST_BYTES, auth->region, signer->key) &&
-                   hmac(signer->key, DIGEST_BYTES, "s3", signer->key) &&
-                   hmac(signer->key, DIGEST_BYTES, "aws4_request", signer->key);
+    bool is_done = signer->mac != NULL &&
+                   hmac(signer, first, strlen(first), auth->day, signer->key) &&
+                   hmac(signer, signer->key, DIGEST_BYTES, auth->region, signer->key) &&
+                   hmac(signer, signer->key, DIGEST_BYTES, "s3", signer->key) &&
+                   hmac(signer, signer->key, DIGEST_BYTES, "aws4_request", signer->key);
     explicit_bzero(first, strlen(first));
     return is_done ? signer : NULL;
 }
@@ -49,7 +80,7 @@ static bool verify_text(struct signer *signer, const char *text, const char *sig
 {
     uint8_t given[DIGEST_BYTES], right[DIGEST_BYTES];
     if (!text_parse_hex(signature, given, sizeof(given)) ||
-        !hmac(signer->key, DIGEST_BYTES, text, right) ||
+        !hmac(signer, signer->key, DIGEST_BYTES, text, right) ||
         CRYPTO_memcmp(given, right, sizeof(right)) != 0) {
         return false;
     }
@@ -154,7 +185,7 @@ static bool hash_request(struct request *request, const struct authorization *au
     is_done = ferror(out) == 0 && is_done;
     uint8_t digest[DIGEST_BYTES];
     is_done = fclose(out) == 0 && is_done && text != NULL &&
-              EVP_Digest(text, len_bytes, digest, NULL, EVP_sha256(), NULL) == 1;
+              EVP_Digest(text, len_bytes, digest, NULL, sha256_digest, NULL) == 1;
     if (is_done) {
         text_hex(digest, sizeof(digest), ret_hash);
     }
