@@ -22,7 +22,7 @@ ROLES = ("master/", "chunkserver/", "client/")
 LIBRARIES = [
     (r"<event2/|<event\.h>", r"common/(loop|rpc|http)/[^/]*\.[ch]$|tests/unit/test_loop\.c$"),
     (r"<seccomp\.h>", r"common/confine/[^/]*\.c$"),
-    (r"<microhttpd\.h>", r"common/http/[^/]*\.c$|client/s3/server\.c$"),
+    (r"<microhttpd\.h>", r"common/http/[^/]*\.c$|client/s3/(server|listener)\.c$"),
     (r"<gnutls/", r"client/s3/server\.c$"),
     (r"<expat\.h>", r"client/s3/base/xml_parser\.c$"),
     (r"<leveldb/", r"common/kv/[^/]*\.[ch]$|bench/[^/]*engine[^/]*\.c$"),

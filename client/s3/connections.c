@@ -18,6 +18,9 @@ struct connection *connections_add(struct connections *connections, int fd)
     *connection = (struct connection){.fd = fd};
     pthread_mutex_lock(&connections->lock);
     DL_APPEND(connections->list, connection);
+    if (connections->is_stopping) {
+        shutdown(fd, SHUT_RDWR);
+    }
     pthread_mutex_unlock(&connections->lock);
     return connection;
 }
@@ -41,6 +44,16 @@ void connections_expire(struct connections *connections)
                                            now_ms + LAST_RESPONSE_MS)) {
             shutdown(each->fd, atomic_exchange(&each->has_timed_out, true) ? SHUT_RDWR : SHUT_RD);
         }
+    }
+    pthread_mutex_unlock(&connections->lock);
+}
+
+void connections_stop(struct connections *connections)
+{
+    pthread_mutex_lock(&connections->lock);
+    connections->is_stopping = true;
+    for (struct connection *each = connections->list; each != NULL; each = each->next) {
+        shutdown(each->fd, SHUT_RDWR);
     }
     pthread_mutex_unlock(&connections->lock);
 }

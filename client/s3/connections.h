@@ -22,6 +22,7 @@ struct connection {
 struct connections {
     pthread_mutex_t lock;
     struct connection *list;
+    atomic_bool is_stopping;
 };
 
 struct connection *connections_add(struct connections *connections, int fd);
@@ -29,6 +30,8 @@ struct connection *connections_add(struct connections *connections, int fd);
 void connections_remove(struct connections *connections, struct connection *take_connection);
 /* Shuts down the overdue ones: first for reading, so that an error can still be sent. */
 void connections_expire(struct connections *connections);
+/* Shuts down all of them, and those that are added later. */
+void connections_stop(struct connections *connections);
 
 /* The client has this long for its next step; 0: we are not waiting for it. */
 void connection_set_timeout(struct connection *connection, uint64_t timeout_s);

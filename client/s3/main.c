@@ -9,6 +9,7 @@
 #include "common/audit/audit.h"
 #include "common/confine/confine.h"
 #include "expiry.h"
+#include "listener.h"
 #include "monitor.h"
 #include "server.h"
 #include "setup_check.h"
@@ -96,11 +97,12 @@ static bool plan_descriptors(struct options *options)
     char detail[DESCRIPTORS_DETAIL_BYTES];
     struct descriptors plan;
     descriptors_raise();
-    if (descriptors_plan(options->conn_max, &plan, detail) != GFS_OK) {
+    if (descriptors_plan(options->conn_max * LISTENER_FDS_PER_CONNECTION, &plan, detail) !=
+        GFS_OK) {
         log_plain("gfs-s3: %s", detail);
         return false;
     }
-    options->conn_max = plan.conn_max;
+    options->conn_max = plan.conn_max / LISTENER_FDS_PER_CONNECTION;
     return true;
 }
 

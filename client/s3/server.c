@@ -8,17 +8,18 @@
 #include <string.h>
 #include <sys/param.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include "client/s3/base/s3_base.h"
 #include "common/base/base.h"
 #include "connections.h"
 #include "dispatch.h"
+#include "listener.h"
 #include "monitor.h"
 
 #define BACKLOG 1024
-/* For the headers of a request, and then for its body in pieces. */
-#define CONNECTION_BYTES     (64U << 10)
+/* For the headers of a request, and then for its body in pieces. libmicrohttpd would map a larger
+ * buffer anew for each connection, and it clears the whole buffer after each request. */
+#define CONNECTION_BYTES     (32U << 10)
 #define THREAD_STACK_BYTES   (1U << 20)
 #define RESPONSE_BLOCK_BYTES (256U << 10)
 /* For the headers of the next request, and for each block of a response. */
@@ -27,8 +28,7 @@
 
 struct server {
     struct gateway *gateway;
-    struct MHD_Daemon *daemon;
-    int fd; /* -1 while the daemon owns it */
+    struct listener *listener;
     char addr[ADDR_TEXT_MAX_BYTES];
     gnutls_datum_t certificate, key;
     struct connections connections;
@@ -243,9 +243,9 @@ static void on_completed(void *arg, struct MHD_Connection *conn, void **state,
     bool lingers = exchange->is_body_pending;
     if (exchange->has_begun && !exchange->is_answered) {
         if (dispatch->err == S3_OK) {
-            dispatch->err = code == MHD_REQUEST_TERMINATED_DAEMON_SHUTDOWN ? S3_ERR_SLOW_DOWN
-                            : connection->has_timed_out                    ? S3_ERR_REQUEST_TIMEOUT
-                                                                           : S3_ERR_INCOMPLETE_BODY;
+            dispatch->err = server->connections.is_stopping ? S3_ERR_SLOW_DOWN
+                            : connection->has_timed_out     ? S3_ERR_REQUEST_TIMEOUT
+                                                            : S3_ERR_INCOMPLETE_BODY;
         }
         send_error_directly(exchange, conn);
     }
@@ -275,6 +275,8 @@ static void on_connection(void *arg, struct MHD_Connection *conn, void **state,
         server->gateway->counters.connections++;
     } else {
         connections_remove(&server->connections, *state);
+        listener_give_back(server->listener,
+                           MHD_get_connection_info(conn, MHD_CONNECTION_INFO_DAEMON)->daemon);
         server->gateway->counters.connections--;
     }
 }
@@ -312,8 +314,9 @@ static bool load_certificate(struct server *server)
     return code >= 0;
 }
 
-static bool start_daemon(struct server *server)
+static struct MHD_Daemon *start_daemon(void *arg)
 {
+    struct server *server = arg;
     bool is_tls = server->key.data != NULL;
     const struct MHD_OptionItem tls[] = {
         {is_tls ? MHD_OPTION_HTTPS_MEM_CERT : MHD_OPTION_END, 0, server->certificate.data},
@@ -322,46 +325,42 @@ static bool start_daemon(struct server *server)
         {MHD_OPTION_END, 0, NULL},
     };
     const struct MHD_OptionItem limits[] = {
-        {MHD_OPTION_LISTEN_SOCKET, server->fd, NULL},
-        {MHD_OPTION_CONNECTION_LIMIT, (intptr_t)server->gateway->options.conn_max, NULL},
         {MHD_OPTION_CONNECTION_MEMORY_LIMIT, CONNECTION_BYTES, NULL},
         {MHD_OPTION_THREAD_STACK_SIZE, THREAD_STACK_BYTES, NULL},
         {MHD_OPTION_END, 0, NULL},
     };
-    server->daemon =
-        MHD_start_daemon(MHD_USE_THREAD_PER_CONNECTION | MHD_USE_POLL_INTERNAL_THREAD |
-                             MHD_USE_ITC | (is_tls ? MHD_USE_TLS : 0),
-                         0, NULL, NULL, on_request, server, MHD_OPTION_URI_LOG_CALLBACK, on_uri,
-                         server, MHD_OPTION_NOTIFY_COMPLETED, on_completed, server,
-                         MHD_OPTION_NOTIFY_CONNECTION, on_connection, server, MHD_OPTION_ARRAY,
-                         limits, MHD_OPTION_ARRAY, tls, MHD_OPTION_END);
-    if (server->daemon == NULL) {
-        log_plain("gfs-s3: cannot start the HTTP server: %s", strerror(errno));
-        return false;
-    }
-    server->fd = -1;
-    return true;
+    return MHD_start_daemon(MHD_USE_NO_LISTEN_SOCKET | MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_ITC |
+                                (is_tls ? MHD_USE_TLS : 0),
+                            0, NULL, NULL, on_request, server, MHD_OPTION_URI_LOG_CALLBACK, on_uri,
+                            server, MHD_OPTION_NOTIFY_COMPLETED, on_completed, server,
+                            MHD_OPTION_NOTIFY_CONNECTION, on_connection, server, MHD_OPTION_ARRAY,
+                            limits, MHD_OPTION_ARRAY, tls, MHD_OPTION_END);
 }
 
 static bool start_listening(struct server *server)
 {
-    const char *listen = server->gateway->options.listen;
-    enum gfs_err err = addr_listen(listen, BACKLOG, &server->fd, server->addr);
+    const struct options *options = &server->gateway->options;
+    int fd;
+    enum gfs_err err = addr_listen(options->listen, BACKLOG, &fd, server->addr);
     if (err != GFS_OK) {
-        log_plain("gfs-s3: cannot listen on %s: %s", listen,
+        log_plain("gfs-s3: cannot listen on %s: %s", options->listen,
                   err == GFS_ERR_LOCAL ? strerror(errno) : gfs_err_text(err));
+        return false;
     }
-    return err == GFS_OK;
+    server->listener = listener_new(fd, options->conn_max, start_daemon, server);
+    if (!listener_start(server->listener)) {
+        log_plain("gfs-s3: cannot start the HTTP server: %s", strerror(errno));
+        return false;
+    }
+    return true;
 }
 
 struct server *server_start(struct gateway *gateway)
 {
     struct server *server = need_memory(sizeof(*server));
-    *server = (struct server){.gateway = gateway,
-                              .fd = -1,
-                              .connections.lock = PTHREAD_MUTEX_INITIALIZER};
+    *server = (struct server){.gateway = gateway, .connections.lock = PTHREAD_MUTEX_INITIALIZER};
     if ((gateway->options.tls_key[0] == '\0' || load_certificate(server)) &&
-        start_listening(server) && start_daemon(server)) {
+        start_listening(server)) {
         return server;
     }
     server_free(server);
@@ -380,10 +379,8 @@ void server_tick(struct server *server)
 
 void server_drain(struct server *server)
 {
-    if (!atomic_exchange(&server->is_draining, true)) {
-        server->fd = MHD_quiesce_daemon(server->daemon);
-        shutdown(server->fd, SHUT_RDWR); /* it may be closed only after the daemon has stopped */
-    }
+    server->is_draining = true;
+    listener_close(server->listener);
 }
 
 void server_free(struct server *server)
@@ -391,12 +388,8 @@ void server_free(struct server *server)
     if (server == NULL) {
         return;
     }
-    if (server->daemon != NULL) {
-        MHD_stop_daemon(server->daemon);
-    }
-    if (server->fd >= 0) {
-        close(server->fd);
-    }
+    connections_stop(&server->connections);
+    listener_free(server->listener);
     gnutls_free(server->certificate.data);
     gnutls_free(server->key.data);
     free(server);

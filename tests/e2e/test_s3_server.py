@@ -241,6 +241,30 @@ def test_idle_connections_keep_nobody_out(site, s3, bucket):
             connection.close()
 
 
+def test_threads_are_reused_up_to_the_limit_and_spare_ones_end(site, bucket):
+    gateway = site.add_gateway("--conn-max", "100")
+
+    def threads():
+        return len(os.listdir(f"/proc/{gateway.pid}/task"))
+
+    def connect():
+        return socket.create_connection(("127.0.0.1", gateway.port), timeout=60 * SLOW)
+
+    def wait_for(count):
+        wait_until(lambda: gateway.metric("gfs_s3_connections") == count, f"{count} are open", 60)
+
+    for _ in range(2):
+        with contextlib.ExitStack() as stack:
+            for _ in range(100):
+                stack.enter_context(connect())
+            wait_for(100)
+            most = threads()
+            assert stack.enter_context(connect()).recv(1) == b""
+        wait_for(0)
+        wait_until(lambda: threads() <= most - 30, "spare threads end", 60)
+    assert gateway.send(site.key, "PUT", f"/{bucket}/k", b"x")[0] == 200
+
+
 def test_sigterm_lets_a_running_upload_finish(site, s3, bucket):
     gateway = site.add_gateway()
     upload = begin_put(gateway, site.key, f"/{bucket}/k", 2)
