@@ -439,6 +439,19 @@ bool ns_is_below(const struct namespace *ns, const struct inode *inode, uint64_t
     return false;
 }
 
+bool ns_next_parent_below(const struct namespace *ns, const struct inode *inode, uint64_t top_id,
+                          uint32_t *inout_at, const struct inode **ret_dir)
+{
+    while (*inout_at < inode_dentry_count(ns, inode)) {
+        const struct dentry *dentry = inode_dentry_at(ns, inode, (*inout_at)++);
+        if (dentry_is_below(ns, dentry, top_id)) {
+            *ret_dir = ns_dentry_dir(ns, dentry);
+            return true;
+        }
+    }
+    return false;
+}
+
 bool ns_is_removed(const struct namespace *ns, const struct inode *inode)
 {
     bool may_be_open = inode->held || (inode->orphan && ns->holds_all);

@@ -24,6 +24,10 @@ enum gfs_err ns_exchange(struct namespace *ns, const struct ns_resolved *a,
 bool ns_has_links(const struct namespace *ns, const struct inode *inode);
 /* The directory of the inode's only or primary name; NULL: none. */
 const struct inode *ns_parent(const struct namespace *ns, const struct inode *inode);
+/* Iterates over the directories of those names of the inode that are below `top_id`. *inout_at
+ * starts at 0. False: there is no more. */
+bool ns_next_parent_below(const struct namespace *ns, const struct inode *inode, uint64_t top_id,
+                          uint32_t *inout_at, const struct inode **ret_dir);
 /* The directory that the entry is in; NULL: none. */
 const struct inode *ns_dentry_dir(const struct namespace *ns, const struct dentry *dentry);
 

@@ -7,6 +7,7 @@
 #include "master_calls.h"
 #include "master_explain.h"
 
+#include "inode.pb-c.h"
 #include "master/namespace/inode.h"
 #include "rebuild.pb-c.h"
 #include "servers.pb-c.h"
@@ -146,13 +147,22 @@ static void door_close(void)
     authority_end();
 }
 
+static void user_begin(enum gfs_msg type, const void *msg, struct rig_answer *ret_answer)
+{
+    *ret_answer = (struct rig_answer){.err = GFS_OK};
+    struct rpc_call_args args = {.type = type,
+                                 .msg = msg,
+                                 .timeout_ms = RIG_CALL_MS,
+                                 .done = rig_answered,
+                                 .arg = ret_answer};
+    sem_init(&ret_answer->done, 0, 0);
+    rpc_client_call(door.client, rpc_server_addr(door.net), &args);
+}
+
 static enum gfs_err user_do(enum gfs_msg type, const void *msg)
 {
-    struct rig_answer answer = {.err = GFS_OK};
-    struct rpc_call_args args = {
-        .type = type, .msg = msg, .timeout_ms = RIG_CALL_MS, .done = rig_answered, .arg = &answer};
-    sem_init(&answer.done, 0, 0);
-    rpc_client_call(door.client, rpc_server_addr(door.net), &args);
+    struct rig_answer answer;
+    user_begin(type, msg, &answer);
     enum gfs_err err = rig_end(&answer);
     rig_free_msg(&answer);
     return err;
@@ -190,6 +200,35 @@ static void test_rights_do_not_hold_the_loop(void **state)
     watch_begin();
     assert_int_equal(user_do(GFS_MSG_REMOVE, &removal), GFS_OK);
     watch_end("a user's rm -r");
+}
+
+/* As the writes to a versioned bucket make them. The walk is refused at its last file. */
+static void test_new_links_do_not_starve_the_check_of_a_tree(void **state)
+{
+    Gfs__SetattrRequest mode = GFS__SETATTR_REQUEST__INIT;
+    Gfs__SnapshotRequest snapshot = GFS__SNAPSHOT_REQUEST__INIT;
+    Gfs__LinkRequest link = GFS__LINK_REQUEST__INIT;
+    Gfs__RemoveRequest removal = GFS__REMOVE_REQUEST__INIT;
+    make_file("/d/a");
+    make_file("/d/z");
+    mode.path = rig_bytes("/d/z");
+    mode.set_mode = mode.set_uid = removal.now = true;
+    mode.mode = 0600;
+    mode.uid = 1234;
+    assert_int_equal(rig_do(GFS_MSG_SETATTR, &mode), GFS_OK);
+    snapshot.from = rig_bytes("/d");
+    snapshot.to = rig_bytes("/s");
+    link.from = rig_bytes("/d/a");
+    link.to = removal.path = rig_bytes("/d/b");
+
+    struct rig_answer answer;
+    user_begin(GFS_MSG_SNAPSHOT, &snapshot, &answer);
+    while (sem_trywait(&answer.done) != 0) {
+        assert_int_equal(rig_do(GFS_MSG_LINK, &link), GFS_OK);
+        assert_int_equal(rig_do(GFS_MSG_REMOVE, &removal), GFS_OK);
+    }
+    sem_destroy(&answer.done);
+    assert_int_equal(answer.err, GFS_ERR_ACCESS);
 }
 
 /* ---- chunkservers --------------------------------------------------------------------------- */
@@ -259,6 +298,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_orphans_do_not_hold_the_loop),
         cmocka_unit_test(test_rights_do_not_hold_the_loop),
+        cmocka_unit_test(test_new_links_do_not_starve_the_check_of_a_tree),
         cmocka_unit_test(test_duties_of_servers_do_not_hold_the_loop),
     };
     return cmocka_run_group_tests(tests, setup_all, teardown_all);

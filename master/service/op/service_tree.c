@@ -7,8 +7,8 @@
  *                +------- the path leads elsewhere -------+
  *
  * Other requests change names and permissions between slices. An inode that enters the tree or gets
- * new permissions is checked at that moment (service_tree_changed); if it is a directory with
- * entries or has several names, the walk restarts. So everything the handler finds has been
+ * new permissions is checked at that moment, under each of its names (service_tree_changed); if it
+ * is a directory with entries, the walk restarts. So everything the handler finds has been
  * checked, in the same turn of the loop or before. If the tree keeps changing, the request ends at
  * its deadline.
  */
@@ -140,7 +140,7 @@ void service_tree_changed(struct service *service, struct inode *inode)
         while (ns_only_entry(ns, last) != NULL) {
             last = ns_only_entry(ns, last);
         }
-        if (ns_is_populated(last) || ns_has_links(ns, inode)) {
+        if (ns_is_populated(last)) {
             uint64_t top = tree->walk.top;
             ns_walk_release(&tree->walk);
             ns_walk_init(&tree->walk, top);
@@ -148,7 +148,10 @@ void service_tree_changed(struct service *service, struct inode *inode)
         }
         for (struct inode *at = inode; at != NULL && tree->refused == NULL;
              at = ns_only_entry(ns, at)) {
-            check(tree, ns_parent(ns, at), at);
+            const struct inode *dir = NULL;
+            for (uint32_t name = 0; ns_next_parent_below(ns, at, tree->walk.top, &name, &dir);) {
+                check(tree, dir, at);
+            }
         }
     }
 }
