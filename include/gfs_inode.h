@@ -52,6 +52,13 @@ struct gfs_xattr_fetch {
     size_t len_bytes;
 };
 
+struct gfs_xattr {
+    size_t struct_size;
+    const char *name;
+    const void *value;
+    size_t len_bytes;
+};
+
 #define GFS_ASYNC_CALLS_MAX 1024U /* in flight for one struct gfs */
 
 struct gfs_cancel_token; /* ends waits for locks */
@@ -81,6 +88,9 @@ struct gfs_call {
     void (*done)(void *arg, enum gfs_err err);
     void *arg;
     struct gfs_xattr_fetch *fetch; /* for gfs_stat_at, and for gfs_open_at without CREATE */
+    /* For gfs_remove_at and gfs_publish: fail with PRECONDITION unless the directory `base` has
+     * this extended attribute with this value. A missing attribute counts as empty. */
+    const struct gfs_xattr *if_base_xattr;
 };
 
 /* ---- attributes ---- */
@@ -224,7 +234,9 @@ struct gfs_new_file {
     uint64_t expected_bytes;
     bool parents;     /* with ATOMIC: missing directories are made when it is published */
     bool first_chunk; /* it will be written from its start: the first lease comes with the file */
-    bool no_first_chunk; /* with ATOMIC, which implies first_chunk: it stays empty, or shares */
+    /* With ATOMIC, which implies first_chunk: it stays empty, or shares chunks. Quotas do not limit
+     * its writes until it is published. */
+    bool no_first_chunk;
 };
 
 /*
@@ -268,12 +280,6 @@ GFS_API void gfs_set_write_memory(struct gfs *fs, uint64_t max_bytes);
 GFS_API enum gfs_err gfs_share_chunks(struct gfs_file *from, struct gfs_file *to, uint64_t offset,
                                       uint64_t len_bytes, uint64_t *ret_len_bytes) GFS_MUST_CHECK;
 
-struct gfs_xattr {
-    size_t struct_size;
-    const char *name;
-    const void *value;
-    size_t len_bytes;
-};
 struct gfs_publish_options {
     size_t struct_size;
     const struct gfs_inode_attr *attr; /* with `which`, as in gfs_setattr_at, but not the size */
@@ -284,6 +290,10 @@ struct gfs_publish_options {
     const char *target;
     bool no_replace; /* EXISTS if the name is taken, as if it had been opened with EXCLUSIVE */
     bool keeps_file; /* after EXISTS or PRECONDITION the file stays open, for another try */
+    /* If the file is named by an object key: a non-empty directory that is deleted in the same
+     * step, as by TREE and NOW. Quotas count it as gone. NOT_FOUND: it does not exist. */
+    uint64_t removed_base;
+    const char *removed_path; /* NULL: none */
 };
 /*
  * gfs_close of an ATOMIC file from gfs_open_at: it gets its name, data and attributes in one step,

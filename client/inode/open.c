@@ -170,7 +170,8 @@ static struct file_cache_args cache_args(const struct open_op *self)
         .size_bytes = self->op.attr.size_bytes,
         .flags = self->flags,
         .lease = self->has_lease ? &self->lease : NULL,
-        .room_bytes = self->room_bytes,
+        /* The files whose chunks it shares may be removed when it is published. */
+        .room_bytes = self->create.first_chunk ? self->room_bytes : UINT64_MAX,
     };
 }
 
@@ -301,6 +302,9 @@ static void make_create(struct open_op *self, const struct gfs_new_file *new_fil
     msg->first_chunk = msg->anonymous;
     msg->open_read = self->open.read && op->needs_session;
     msg->open_write = self->open.write && op->needs_session;
+    if (op->options.if_base_xattr != NULL) {
+        operation_refuse(op, GFS_ERR_INVAL, "pass if_base_xattr to gfs_publish");
+    }
     msg->condition = msg->anonymous ? NULL : operation_condition(op);
     if (new_file != NULL) {
         msg->mode = GFS_IS_LINK(new_file->mode) ? new_file->mode : new_file->mode & 07777;

@@ -110,14 +110,41 @@ Gfs__Follow operation_follow(const struct operation *op)
                                                : GFS__FOLLOW__FOLLOW_PARENTS;
 }
 
+static bool has_condition(const struct operation *op)
+{
+    return op->options.if_inode != 0 || op->options.if_base_xattr != NULL;
+}
+
+static Gfs__Xattr *make_base_xattr(struct operation *op, const struct gfs_xattr *given)
+{
+    if (given->name == NULL || (given->value == NULL && given->len_bytes > 0)) {
+        operation_refuse(op, GFS_ERR_INVAL, "if_base_xattr needs a name and a value");
+        return NULL;
+    }
+    Gfs__Xattr *xattr = operation_alloc(op, sizeof(*xattr));
+    if (xattr != NULL) {
+        gfs__xattr__init(xattr);
+        xattr->name = operation_bytes(op, given->name, strlen(given->name));
+        xattr->value = operation_bytes(op, given->value, given->len_bytes);
+    }
+    op->context.features |= GFS_FEATURE_OBJECTS;
+    return xattr;
+}
+
 Gfs__Condition *operation_condition(struct operation *op)
 {
-    Gfs__Condition *condition =
-        op->options.if_inode != 0 ? operation_alloc(op, sizeof(*condition)) : NULL;
-    if (condition != NULL) {
-        gfs__condition__init(condition);
-        condition->inode = op->options.if_inode;
-        condition->change = op->options.if_change;
+    Gfs__Condition *condition = has_condition(op) ? operation_alloc(op, sizeof(*condition)) : NULL;
+    if (condition == NULL) {
+        return NULL;
+    }
+    gfs__condition__init(condition);
+    condition->inode = op->options.if_inode;
+    condition->change = op->options.if_change;
+    condition->any_inode = op->options.if_inode == 0;
+    struct gfs_xattr xattr;
+    if (op->options.if_base_xattr != NULL &&
+        operation_struct(op, op->options.if_base_xattr, &xattr, sizeof(xattr))) {
+        condition->base_xattr = make_base_xattr(op, &xattr);
     }
     return condition;
 }
@@ -199,7 +226,7 @@ static void check_options(struct operation *op)
     if (options->if_inode == 0 && options->if_change != 0) {
         operation_refuse(op, GFS_ERR_INVAL, "if_change needs if_inode");
     }
-    if (options->if_inode != 0 && !(op->flags & OPERATION_CONDITION)) {
+    if (has_condition(op) && !(op->flags & OPERATION_CONDITION)) {
         operation_refuse(op, GFS_ERR_INVAL, "this call takes no condition");
     }
     if (options->cancel != NULL && !(op->flags & OPERATION_CANCEL)) {

@@ -146,6 +146,12 @@ static void add_options(struct publish_op *self, const struct gfs_publish_option
     }
     self->msg.replace &= !options.no_replace;
     self->keeps_file = options.keeps_file;
+    if (options.removed_path != NULL) {
+        self->msg.removed_base = options.removed_base;
+        self->msg.removed_path =
+            operation_bytes(op, options.removed_path,
+                            strnlen(options.removed_path, GFS_PATH_MAX_BYTES + 1));
+    }
     add_xattrs(self, options.xattrs, options.xattr_count);
     if (options.target != NULL) {
         size_t target_bytes = strnlen(options.target, GFS_PATH_MAX_BYTES + 1);
@@ -193,8 +199,9 @@ enum gfs_err gfs_publish(struct gfs_file *file, const struct gfs_publish_options
     self->file = CONTAINER_OF(file, struct private_file, file);
     self->is_sync = operation_is_sync(call);
     self->msg = self->file->publish;
-    if (op->options.if_inode != 0) {
-        self->msg.condition = operation_condition(op);
+    Gfs__Condition *condition = operation_condition(op);
+    if (condition != NULL) {
+        self->msg.condition = condition;
     }
     add_options(self, options);
     op->before = publish_before;

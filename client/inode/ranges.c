@@ -81,10 +81,6 @@ enum gfs_err gfs_share_chunks(struct gfs_file *from, struct gfs_file *to, uint64
     if (msg.range_length > 0) {
         err = change(to, what, GFS_MSG_SNAPSHOT, &msg.base);
     }
-    if (err == GFS_OK && msg.range_length > 0 && (to->flags & GFS_OPEN_ATOMIC)) {
-        /* The source may be removed before the publish, so only the publish can check quotas. */
-        writer_set_room(to->writer, UINT64_MAX);
-    }
     if (err == GFS_OK) {
         *ret_len_bytes = msg.range_length;
     }

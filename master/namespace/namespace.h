@@ -238,6 +238,12 @@ enum gfs_err ns_create(struct namespace *ns, const struct ns_resolved *at,
 enum gfs_err ns_publish(struct namespace *ns, struct inode *inode, const struct ns_resolved *at,
                         bool replace, const struct ns_bin *bin, int64_t now_ms,
                         struct changes *changes) GFS_MUST_CHECK;
+/* The same, but quotas count the directory `leaving` as gone, because the caller removes it next.
+ * It may be NULL. */
+enum gfs_err ns_publish_instead(struct namespace *ns, struct inode *inode,
+                                const struct ns_resolved *at, bool replace,
+                                const struct inode *leaving, const struct ns_bin *bin,
+                                int64_t now_ms, struct changes *changes) GFS_MUST_CHECK;
 enum gfs_err ns_publish_check(const struct namespace *ns, const struct inode *inode,
                               const struct ns_resolved *at, bool replace) GFS_MUST_CHECK;
 /* Drops an anonymous file and its chunks. INVAL when it is not anonymous. */

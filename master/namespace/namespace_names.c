@@ -252,12 +252,20 @@ enum gfs_err ns_publish(struct namespace *ns, struct inode *inode, const struct 
                         bool replace, const struct ns_bin *bin, int64_t now_ms,
                         struct changes *changes)
 {
+    return ns_publish_instead(ns, inode, at, replace, NULL, bin, now_ms, changes);
+}
+
+enum gfs_err ns_publish_instead(struct namespace *ns, struct inode *inode,
+                                const struct ns_resolved *at, bool replace,
+                                const struct inode *leaving, const struct ns_bin *bin,
+                                int64_t now_ms, struct changes *changes)
+{
     struct inode *parent = at->dir;
     struct inode *there = at->inode;
     struct ns_memo memo = {0};
     enum gfs_err err = ns_publish_check(ns, inode, at, replace);
     if (err == GFS_OK) {
-        err = quota_check_move(ns, inode, NULL, parent, there);
+        err = quota_check_publish(ns, inode, parent, there, leaving);
     }
     if (err == GFS_OK) {
         err = entries_reserve(ns, at->name.len_bytes, 1);

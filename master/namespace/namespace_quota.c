@@ -104,18 +104,40 @@ enum gfs_err quota_check_length(struct namespace *ns, const struct inode *file,
     return quota_check(ns, charged_dir(ns, file), NULL, &growth);
 }
 
-enum gfs_err quota_check_move(struct namespace *ns, const struct inode *inode,
-                              const struct inode *from, const struct inode *to,
-                              const struct inode *there)
+static struct quota_growth move_growth(const struct namespace *ns, const struct inode *inode,
+                                       const struct inode *there)
 {
     struct dir_use use = inode_use(ns, inode);
     struct dir_use gone = there != NULL ? inode_use(ns, there) : (struct dir_use){0};
     if (there != NULL && !there->is_dir && inode_nlink(ns, there) > 1) {
         gone.bytes = 0; /* they stay, under its other names */
     }
-    struct quota_growth growth = {(int64_t)(use.bytes - gone.bytes),
-                                  (int64_t)(use.inodes - gone.inodes)};
+    return (struct quota_growth){(int64_t)(use.bytes - gone.bytes),
+                                 (int64_t)(use.inodes - gone.inodes)};
+}
+
+enum gfs_err quota_check_move(struct namespace *ns, const struct inode *inode,
+                              const struct inode *from, const struct inode *to,
+                              const struct inode *there)
+{
+    struct quota_growth growth = move_growth(ns, inode, there);
     return quota_check(ns, to, from, &growth);
+}
+
+enum gfs_err quota_check_publish(struct namespace *ns, const struct inode *file,
+                                 const struct inode *to, const struct inode *there,
+                                 const struct inode *leaving)
+{
+    struct quota_growth growth = move_growth(ns, file, there);
+    if (leaving == NULL || ns_has_links(ns, leaving)) { /* other names may keep its bytes */
+        return quota_check(ns, to, NULL, &growth);
+    }
+    /* Only the quotas above both directories gain from the removal. */
+    enum gfs_err err = quota_check(ns, to, leaving, &growth);
+    struct dir_use freed = inode_use(ns, leaving);
+    growth.bytes -= (int64_t)freed.bytes;
+    growth.inodes -= (int64_t)freed.inodes;
+    return err == GFS_OK ? quota_check(ns, to, NULL, &growth) : err;
 }
 
 enum gfs_err ns_quota_check(struct namespace *ns, const struct inode *inode, uint64_t bytes)

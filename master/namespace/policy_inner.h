@@ -60,5 +60,9 @@ enum gfs_err quota_check_length(struct namespace *ns, const struct inode *file,
 enum gfs_err quota_check_move(struct namespace *ns, const struct inode *inode,
                               const struct inode *from, const struct inode *to,
                               const struct inode *there) GFS_MUST_CHECK;
+/* The same for a file without a name, while the directory `leaving` (NULL: none) is removed. */
+enum gfs_err quota_check_publish(struct namespace *ns, const struct inode *file,
+                                 const struct inode *to, const struct inode *there,
+                                 const struct inode *leaving) GFS_MUST_CHECK;
 
 #endif

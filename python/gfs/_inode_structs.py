@@ -34,7 +34,7 @@ class Call(_Sized):
     _fields_ = [("struct_size", c_size_t), ("flags", c_uint32), ("caller", c_void_p),
                 ("file", c_void_p), ("if_inode", c_uint64), ("if_change", c_uint64),
                 ("cancel", c_void_p), ("done", c_void_p), ("arg", c_void_p),
-                ("fetch", c_void_p)]
+                ("fetch", c_void_p), ("if_base_xattr", c_void_p)]
 
 
 class InodeAttr(_Sized):

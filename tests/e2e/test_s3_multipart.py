@@ -191,6 +191,37 @@ def test_completion_needs_the_quota_only_once(site, bucket, upload):
     assert stored_bytes(site, bucket) == len(A + LAST)
 
 
+def test_a_completion_that_fails_under_a_tight_quota_loses_nothing(site, bucket, upload):
+    upload.put(1, LAST)
+    directory = f"/buckets/{bucket}/dir"
+    site.cluster.ok("mkdir", directory)
+    site.cluster.ok("policy", "set", directory, "quota_bytes=5")
+    site.cluster.ok("policy", "set", f"/buckets/{bucket}", f"quota_bytes={len(LAST)}")
+    assert error_of(upload.complete) == (403, "QuotaExceeded")
+    site.cluster.ok("policy", "set", directory, "quota_bytes=1M")
+    upload.complete()
+    assert upload.holds(LAST) and stored_bytes(site, bucket) == len(LAST)
+
+
+def test_parts_that_are_copied_need_the_quota_only_once_too(site, bucket, upload):
+    upload.put(1, b"x")
+    upload.put(1, LAST)
+    site.cluster.ok("policy", "set", f"/buckets/{bucket}", f"quota_bytes={len(LAST) + 1}")
+    assert upload.copies() == len(LAST) and upload.holds(LAST)
+
+
+def test_concurrent_completions_all_succeed_and_make_one_version(site, s3, bucket, upload, second):
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    upload.put(1, b"x")
+    upload.put(1, LAST)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        replies = list(pool.map(lambda client: upload.complete(s3=client),
+                                [s3, second.client(site.key)] * 2))
+    version, = s3.list_object_versions(Bucket=bucket)["Versions"]
+    assert {reply["VersionId"] for reply in replies} == {version["VersionId"]}
+    assert upload.holds(LAST) and "Uploads" not in s3.list_multipart_uploads(Bucket=bucket)
+
+
 def test_the_policies_of_the_objects_directory_apply(site, bucket, upload):
     directory = f"/buckets/{bucket}/dir"
     site.cluster.ok("mkdir", directory)

@@ -187,6 +187,26 @@ def test_a_version_that_a_crash_left_with_two_names_counts_once(site, s3, versio
     assert listed(s3, versioned)[0] == [("k", old, True)] and read(s3, versioned, "k") == b"old"
 
 
+@pytest.mark.parametrize("before", [None, "Suspended"])
+@pytest.mark.parametrize("change", ["put_object", "delete_object", "delete_objects"])
+def test_a_gateway_with_an_outdated_setting_loses_no_version(site, s3, bucket, before, change):
+    """Unlike PutBucketVersioning, gfsctl does not wait for the gateway's cache to expire."""
+    def set_status(status):
+        site.cluster.ok("setfattr", "-n", "system.s3.versioning", "-v", status,
+                        f"/buckets/{bucket}")
+
+    if before:
+        set_status(before)
+    s3.put_object(Bucket=bucket, Key="a", Body=b"old")
+    set_status("Enabled")
+    what = {"Delete": {"Objects": [{"Key": "a"}]}} if change == "delete_objects" else {"Key": "a"}
+    assert "Errors" not in getattr(s3, change)(Bucket=bucket, **what)
+    listing = s3.list_object_versions(Bucket=bucket)
+    entries = listing.get("Versions", []) + listing.get("DeleteMarkers", [])
+    assert sorted((each["VersionId"] == "null", each["IsLatest"]) for each in entries) == [
+        (False, True), (True, False)]
+
+
 def test_deleting_each_page_empties_the_bucket(s3, versioned):
     for key in "aaaaabbb":
         s3.put_object(Bucket=versioned, Key=key)

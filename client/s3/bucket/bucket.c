@@ -23,7 +23,7 @@ static const char *const XATTRS[] = {
     [BUCKET_PUBLIC_BLOCK] = "system.s3.public-access-block",
     [BUCKET_ACL] = "system.s3.acl",
     [BUCKET_POLICY] = "system.s3.policy",
-    [BUCKET_VERSIONING] = "system.s3.versioning",
+    [BUCKET_VERSIONING] = BUCKET_VERSIONING_XATTR,
 };
 
 /* ---- the cache ----------------------------------------------------------------------------- */

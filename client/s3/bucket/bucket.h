@@ -8,6 +8,8 @@
 #include "client/s3/request/s3_request.h"
 #include "policy.h"
 
+#define BUCKET_VERSIONING_XATTR "system.s3.versioning"
+
 enum bucket_versioning { BUCKET_UNVERSIONED, BUCKET_VERSIONED, BUCKET_SUSPENDED };
 
 /* The settings of PutPublicAccessBlock. */

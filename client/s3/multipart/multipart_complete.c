@@ -1,7 +1,8 @@
 /*
  * CompleteMultipartUpload. The object shares the chunks of the staging file, and the parts that are
  * not at their final offsets are copied over them. A late writer of the staging file therefore
- * cannot change the object, and a failure leaves the upload as it was.
+ * cannot change the object. The master publishes the object and deletes the parts in one step, so a
+ * failure leaves the upload as it was, and only one of several concurrent requests publishes.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -28,6 +29,7 @@ struct completion {
     uint64_t size_bytes;
     char etag[OBJECT_ETAG_BYTES];
     struct gfs_file *staging;
+    struct gfs_inode_attr staging_attr;
     struct object_writer *writer;
 };
 
@@ -271,7 +273,7 @@ static enum s3_err share_staging(const struct completion *self, uint64_t *ret_sh
     for (const struct listed_part *part = self->parts; part < self->parts + self->count; part++) {
         end = is_in_place(part) ? part->offset + part->stored.size_bytes : end;
     }
-    uint64_t chunks_end = roundup(end, self->upload->staging.chunk_size_bytes);
+    uint64_t chunks_end = roundup(end, self->staging_attr.chunk_size_bytes);
     uint64_t shared_bytes = 0;
     enum gfs_err err = GFS_OK;
     for (uint64_t step = 1; err == GFS_OK && step > 0 && shared_bytes < end; shared_bytes += step) {
@@ -292,8 +294,9 @@ static enum gfs_err copy_part(const struct completion *self, const struct listed
 {
     const struct part *stored = &part->stored;
     struct gfs_file *own = NULL;
-    enum gfs_err err =
-        stored->file != 0 ? part_open(self->request, self->upload, stored->file, &own) : GFS_OK;
+    enum gfs_err err = stored->file != 0
+                           ? part_open(self->request, self->upload, stored->file, &own, NULL)
+                           : GFS_OK;
     if (err != GFS_OK) {
         return err;
     }
@@ -319,12 +322,13 @@ static enum s3_err assemble(struct completion *self)
 {
     uint64_t shared_bytes = 0;
     enum s3_err err = object_create(self->request, self->upload->key, REQUEST_NO_LENGTH,
-                                    self->upload->staging.chunk_size_bytes, &self->writer);
+                                    self->staging_attr.chunk_size_bytes, &self->writer);
     err = err == S3_OK ? share_staging(self, &shared_bytes) : err;
     for (uint32_t i = 0; err == S3_OK && i < self->count; i++) {
         const struct listed_part *part = &self->parts[i];
         if (!is_in_place(part) || part->offset + part->stored.size_bytes > shared_bytes) {
-            err = request_gfs(self->request, copy_part(self, part), S3_ERR_NO_SUCH_UPLOAD);
+            /* A late attempt of the part may have replaced its file, so the client should retry. */
+            err = request_gfs(self->request, copy_part(self, part), S3_ERR_SLOW_DOWN);
         }
     }
     return err;
@@ -337,42 +341,19 @@ static void remove_upload(struct request *request)
     (void)err;
 }
 
-/* False if only a quota further down refuses the object. Removing the parts would not help then. */
-static bool is_bucket_full(const struct completion *self)
+static enum s3_err publish(struct completion *self)
 {
-    const struct gfs_new_file new_file = {.struct_size = sizeof(new_file),
-                                          .expected_bytes = self->size_bytes,
-                                          .no_first_chunk = true};
-    struct gfs_file *probe = NULL;
-    enum gfs_err err = gfs_open_at(self->request->gateway->fs, self->upload->dir, "probe",
-                                   GFS_OPEN_WRITE | GFS_OPEN_CREATE | GFS_OPEN_ATOMIC, &new_file,
-                                   &probe, NULL, &self->request->call);
-    gfs_abandon(probe);
-    return err == GFS_ERR_QUOTA;
-}
-
-/* If the quota has no room for both the parts and the object, the parts go first. The upload is
- * then lost if the object cannot be published after all. */
-static enum s3_err publish(struct completion *self, struct object_meta *inout_meta)
-{
-    struct request *request = self->request;
+    struct upload *upload = self->upload;
     enum s3_err err = assemble(self);
     if (err != S3_OK) {
         return err;
     }
-    err = object_commit(self->writer, inout_meta);
+    object_remove_on_commit(self->writer, upload->area, upload->dir_name);
+    err = object_commit(self->writer, &upload->meta);
     if (err == S3_OK) {
-        remove_upload(request);
+        remove_upload(self->request);
     }
-    if (err != S3_ERR_QUOTA_EXCEEDED || !is_bucket_full(self)) {
-        return err;
-    }
-    err = assemble(self);
-    if (err == S3_OK) {
-        err = request_gfs(request, gfs_sync(object_file(self->writer)), S3_ERR_INTERNAL_ERROR);
-    }
-    err = err == S3_OK ? upload_remove(request, request->key, self->upload->id) : err;
-    return err == S3_OK ? object_commit(self->writer, inout_meta) : err;
+    return err == S3_ERR_NO_SUCH_BUCKET ? S3_ERR_NO_SUCH_UPLOAD : err;
 }
 
 /* ---- the operation ---- */
@@ -412,10 +393,11 @@ static enum s3_err complete(struct completion *self)
     err = err == S3_OK ? check_parts(self) : err;
     err = err == S3_OK ? make_meta(self, &self->upload->meta) : err;
     if (err == S3_OK) {
-        err = request_gfs(request, part_open(request, self->upload, 0, &self->staging),
+        err = request_gfs(request,
+                          part_open(request, self->upload, 0, &self->staging, &self->staging_attr),
                           S3_ERR_NO_SUCH_UPLOAD);
     }
-    err = err == S3_OK ? publish(self, &self->upload->meta) : err;
+    err = err == S3_OK ? publish(self) : err;
     gfs_abandon(self->staging);
     if (err == S3_OK) {
         respond(request, &self->upload->meta);
@@ -425,7 +407,8 @@ static enum s3_err complete(struct completion *self)
 
 static enum s3_err complete_multipart_upload(struct request *request)
 {
-    struct completion self = {.request = request};
+    struct completion self = {.request = request,
+                              .staging_attr.struct_size = sizeof(self.staging_attr)};
     enum s3_err err = object_refuse_unsupported(request, &request->headers);
     err = err == S3_OK ? parse_list(&self) : err;
     err = err == S3_OK ? compute_etag(&self) : err;
@@ -434,7 +417,7 @@ static enum s3_err complete_multipart_upload(struct request *request)
     }
     err = complete(&self);
     /* A client that gave up on its first request may have lost a race against it. */
-    bool may_be_done = err == S3_ERR_NO_SUCH_UPLOAD || err == S3_ERR_PRECONDITION_FAILED;
+    bool may_be_done = err != S3_OK && err != S3_ERR_SERVICE_UNAVAILABLE;
     return may_be_done && repeat_response(&self) ? S3_OK : err;
 }
 

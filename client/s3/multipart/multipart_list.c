@@ -58,7 +58,7 @@ static enum s3_err list_parts(struct request *request)
     xml_text(page.out, "Bucket", request->bucket_name);
     xml_key(page.out, "Key", upload->key, false);
     xml_text(page.out, "UploadId", upload->id);
-    write_owners(request, page.out, upload->staging.uid);
+    write_owners(request, page.out, upload->uid);
     if (upload->meta.checksum.type != CHECKSUM_NONE) {
         xml_text(page.out, "ChecksumAlgorithm", checksum_info(upload->meta.checksum.type)->name);
         xml_text(page.out, "ChecksumType", object_meta_checksum_scope(&upload->meta));

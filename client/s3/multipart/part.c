@@ -76,22 +76,22 @@ static bool unpack(const void *data, size_t len_bytes, struct part *ret_part)
 /* Without a session each part has a write buffer of its own, and does not wait for the others. */
 static enum gfs_err open_data(struct request *request, const struct upload *upload, uint64_t file,
                               int flags, const struct gfs_new_file *new_file,
-                              struct gfs_file **ret_file)
+                              struct gfs_file **ret_file, struct gfs_inode_attr *ret_attr)
 {
-    char name[NAME_BYTES] = "";
+    char name[NAME_BYTES] = UPLOAD_STAGING_NAME;
     if (file != 0) {
         snprintf(name, sizeof(name), DATA_NAME, file);
     }
     struct gfs_call call = request->call;
     call.flags |= GFS_CALL_NO_SESSION;
-    return gfs_open_at(request->gateway->fs, file != 0 ? upload->dir : upload->staging.inode, name,
-                       flags, new_file, ret_file, NULL, &call);
+    return gfs_open_at(request->gateway->fs, upload->dir, name, flags, new_file, ret_file, ret_attr,
+                       &call);
 }
 
 enum gfs_err part_open(struct request *request, const struct upload *upload, uint64_t file,
-                       struct gfs_file **ret_file)
+                       struct gfs_file **ret_file, struct gfs_inode_attr *ret_attr)
 {
-    return open_data(request, upload, file, GFS_OPEN_READ, NULL, ret_file);
+    return open_data(request, upload, file, GFS_OPEN_READ, NULL, ret_file, ret_attr);
 }
 
 /* ---- writing ---- */
@@ -110,8 +110,10 @@ static enum gfs_err open_in_place(struct part_writer *writer, uint64_t part_byte
     const struct upload *upload = writer->upload;
     uint64_t offset = (writer->part.number - 1) * part_bytes;
     uint64_t end = offset + writer->part.size_bytes;
-    enum gfs_err err = open_data(writer->request, upload, 0, GFS_OPEN_WRITE, NULL, &writer->file);
-    if (err == GFS_OK && end > upload->staging.size_bytes) {
+    struct gfs_inode_attr attr = {.struct_size = sizeof(attr)};
+    enum gfs_err err =
+        open_data(writer->request, upload, 0, GFS_OPEN_WRITE, NULL, &writer->file, &attr);
+    if (err == GFS_OK && end > attr.size_bytes) {
         err = gfs_extend(writer->file, end);
     }
     if (err == GFS_ERR_QUOTA) {
@@ -132,7 +134,7 @@ static enum gfs_err open_own_file(struct part_writer *writer)
                                           .expected_bytes = writer->part.size_bytes};
     return open_data(writer->request, writer->upload, writer->part.file,
                      GFS_OPEN_WRITE | GFS_OPEN_CREATE | GFS_OPEN_EXCLUSIVE | GFS_OPEN_ATOMIC,
-                     &new_file, &writer->file);
+                     &new_file, &writer->file, NULL);
 }
 
 enum s3_err part_create(struct request *request, const struct upload *upload, uint32_t number,

@@ -30,9 +30,9 @@ enum s3_err part_append(void *writer, const uint8_t *data, size_t len_bytes) GFS
 enum s3_err part_commit(struct part_writer *writer, const struct checksum *md5,
                         const struct checksum *checksum, struct part *ret_part) GFS_MUST_CHECK;
 
-/* Opens a `file` of struct part for reading. The caller closes it. */
+/* Opens a `file` of struct part for reading. The caller closes it. ret_attr may be NULL. */
 enum gfs_err part_open(struct request *request, const struct upload *upload, uint64_t file,
-                       struct gfs_file **ret_file) GFS_MUST_CHECK;
+                       struct gfs_file **ret_file, struct gfs_inode_attr *ret_attr) GFS_MUST_CHECK;
 
 typedef void part_fn(void *arg, const struct part *part);
 /* Calls `each` for the first `limit` parts with a number above `after`, in order. */

@@ -11,12 +11,11 @@
 #include "common/loop/loop.h"
 
 #define META_XATTR       "user.s3.upload"
-#define LAYOUT_NAME      "layout" /* the file with the next two attributes */
-#define PART_SIZE_XATTR  "user.s3.part-size"
+#define PART_SIZE_XATTR  "user.s3.part-size" /* this and the next: of the staging file */
 #define FIRST_PART_XATTR "user.s3.first-part"
 
 /* A name is a compound key with the id as its suffix. The directories have the empty key, so they
- * sort before all staging files. */
+ * sort before all listed files. */
 #define AFTER_ALL "\377" /* no UTF-8 text has this byte */
 
 #define ID_TIME_BYTES   6
@@ -93,7 +92,7 @@ enum s3_err upload_create(struct request *request, const char *key, const struct
     }
     /* As an implied directory it gets the owner and the ACL of the bucket, so that the bucket's
      * owner can abort anybody's upload. */
-    make_name("", request_printf(request, "%s/" LAYOUT_NAME, ret_id), name);
+    make_name("", request_printf(request, "%s/" UPLOAD_STAGING_NAME, ret_id), name);
     err = gfs_mknod_at(fs, area, name, S_IFREG | new_file.mode, 0, NULL, &keyed);
     enum s3_err result = request_gfs(request, err, S3_ERR_NO_SUCH_BUCKET);
     if (result == S3_ERR_QUOTA_EXCEEDED && upload_remove(request, key, ret_id) != S3_OK) {
@@ -112,19 +111,19 @@ static enum s3_err find_area(struct request *request, const char *id, uint64_t *
     return err == S3_OK && *ret_area == 0 ? S3_ERR_NO_SUCH_UPLOAD : err;
 }
 
-static enum s3_err find_staging(struct request *request, struct upload *upload)
+static enum s3_err find_listed_file(struct request *request, struct upload *upload)
 {
     char name[COMPOUND_KEY_BYTES];
     make_name(upload->key, upload->id, name);
     struct gfs_xattr_fetch fetch = {.struct_size = sizeof(fetch), .name = META_XATTR};
     struct gfs_call call = versions_call(request);
     call.fetch = &fetch;
-    upload->staging.struct_size = sizeof(upload->staging);
-    enum gfs_err err =
-        gfs_stat_at(request->gateway->fs, upload->area, name, &upload->staging, &call);
+    struct gfs_inode_attr attr = {.struct_size = sizeof(attr)};
+    enum gfs_err err = gfs_stat_at(request->gateway->fs, upload->area, name, &attr, &call);
     if (err != GFS_OK) {
         return request_gfs(request, err, S3_ERR_NO_SUCH_UPLOAD);
     }
+    upload->uid = attr.uid;
     bool is_valid = fetch.value != NULL &&
                     object_meta_unpack(request, fetch.value, fetch.len_bytes, &upload->meta);
     gfs_free(fetch.value);
@@ -141,6 +140,7 @@ static enum s3_err find_dir(struct request *request, struct upload *upload)
         return request_gfs(request, err, S3_ERR_NO_SUCH_UPLOAD);
     }
     upload->dir = dir.inode;
+    upload->dir_name = request_printf(request, "%s", name);
     return S_ISDIR(dir.mode) ? S3_OK : S3_ERR_NO_SUCH_UPLOAD;
 }
 
@@ -150,7 +150,7 @@ enum s3_err upload_find(struct request *request, struct upload **ret_upload)
     upload->key = request->key;
     upload->id = request_query(request, "uploadId");
     enum s3_err err = find_area(request, upload->id, &upload->area);
-    err = err == S3_OK ? find_staging(request, upload) : err;
+    err = err == S3_OK ? find_listed_file(request, upload) : err;
     err = err == S3_OK ? find_dir(request, upload) : err;
     if (err == S3_OK) {
         *ret_upload = upload;
@@ -191,8 +191,8 @@ static enum s3_err read_layout(struct request *request, const struct upload *upl
 {
     char *value = NULL;
     size_t len_bytes = 0;
-    enum gfs_err err = gfs_getxattr_at(request->gateway->fs, upload->dir, LAYOUT_NAME, xattr,
-                                       &value, &len_bytes, &request->call);
+    enum gfs_err err = gfs_getxattr_at(request->gateway->fs, upload->dir, UPLOAD_STAGING_NAME,
+                                       xattr, &value, &len_bytes, &request->call);
     if (err == GFS_OK && len_bytes == value_bytes) {
         memcpy(inout_value, value, value_bytes);
     }
@@ -204,8 +204,9 @@ static enum s3_err read_layout(struct request *request, const struct upload *upl
 static enum s3_err set_layout_once(struct request *request, const struct upload *upload,
                                    const char *xattr, void *inout_value, size_t value_bytes)
 {
-    enum gfs_err err = gfs_setxattr_at(request->gateway->fs, upload->dir, LAYOUT_NAME, xattr,
-                                       inout_value, value_bytes, GFS_XATTR_CREATE, &request->call);
+    enum gfs_err err =
+        gfs_setxattr_at(request->gateway->fs, upload->dir, UPLOAD_STAGING_NAME, xattr, inout_value,
+                        value_bytes, GFS_XATTR_CREATE, &request->call);
     return err == GFS_ERR_EXISTS ? read_layout(request, upload, xattr, inout_value, value_bytes)
                                  : request_gfs(request, err, S3_ERR_NO_SUCH_UPLOAD);
 }

@@ -1,9 +1,10 @@
 /*
  * upload: a multipart upload in request->bucket, as the cluster stores it (docs/disk-format-s3.md).
  *
- * An upload is a staging file, which is listed under the upload's key and id, and a directory with
- * a record for each part. The staging file is made first and removed last, so whatever a crash
- * leaves is listed and can be aborted. The upload accepts requests only while its directory exists.
+ * An upload is an empty file, which is listed under the upload's key and id, and a directory with
+ * the staging file and a record for each part. The listed file is made first and removed last, so
+ * whatever a crash leaves can be aborted. The upload accepts requests only while its directory
+ * exists.
  */
 #ifndef S3_UPLOAD_H
 #define S3_UPLOAD_H
@@ -12,13 +13,15 @@
 
 #define UPLOAD_ID_BYTES       33 /* the time in ms and a random number, in hexadecimal */
 #define UPLOAD_PART_MIN_BYTES (5ULL << 20)
+#define UPLOAD_STAGING_NAME   "staging"
 
 struct upload {
     const char *key;
     const char *id;
     uint64_t area; /* the inode of BUCKET_UPLOADS */
     uint64_t dir;
-    struct gfs_inode_attr staging;
+    const char *dir_name; /* in the area */
+    uint32_t uid;
     struct object_meta meta; /* of the checksum, only the type */
 };
 

@@ -22,6 +22,9 @@ enum s3_err object_create(struct request *request, const char *key, uint64_t siz
 /* A request_sink_fn that appends, up to OBJECT_PUT_MAX_BYTES. */
 enum s3_err object_append(void *writer, const uint8_t *data, size_t len_bytes) GFS_MUST_CHECK;
 struct gfs_file *object_file(struct object_writer *writer);
+/* The commit deletes this directory in the same step, and needs no quota for what that frees. If it
+ * is missing, the commit fails with NO_SUCH_BUCKET. The path is borrowed. */
+void object_remove_on_commit(struct object_writer *writer, uint64_t base, const char *path);
 /* Publishes the object durably, under the request's If-Match and If-None-Match, and keeps the
  * previous version if the bucket says so. Adds x-amz-version-id to the response. An empty ETag is
  * replaced by one that is no MD5. */

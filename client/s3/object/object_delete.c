@@ -161,11 +161,13 @@ static enum s3_err plain_result(enum gfs_err err)
 static enum s3_err delete_one(struct request *request, struct deletion *deletion)
 {
     if (is_plain(request, deletion)) {
-        const struct gfs_call call = versions_call(request);
+        const struct gfs_call call = versions_change_call(request, request->bucket);
         enum gfs_err err =
             gfs_remove_at(request->gateway->fs, request->bucket->inode, deletion->key, 0, &call);
-        return plain_result(err) == S3_OK ? S3_OK
-                                          : request_gfs(request, err, S3_ERR_NO_SUCH_BUCKET);
+        if (err != GFS_ERR_PRECONDITION) {
+            return plain_result(err) == S3_OK ? S3_OK
+                                              : request_gfs(request, err, S3_ERR_NO_SUCH_BUCKET);
+        }
     }
     struct version_id wanted = {0};
     if (deletion->version != NULL && !version_id_parse(deletion->version, &wanted)) {
@@ -266,7 +268,7 @@ static void removed(void *arg, enum gfs_err err)
 /* False: the library takes no more asynchronous calls at present. */
 static bool begin_removal(struct request *request, struct deletion *deletion, struct window *window)
 {
-    struct gfs_call call = versions_call(request);
+    struct gfs_call call = versions_change_call(request, request->bucket);
     call.done = removed;
     call.arg = deletion;
     deletion->window = window;
@@ -295,6 +297,14 @@ static void delete_all(struct request *request, struct deletion *deletions, size
         }
     }
     window_wait(&window, 0, 0);
+    /* Versioning was enabled while these were in flight. */
+    for (struct deletion *deletion = deletions; deletion < deletions + count; deletion++) {
+        if (deletion->err == S3_ERR_PRECONDITION_FAILED && is_plain(request, deletion)) {
+            deletion->err =
+                window.is_unavailable ? S3_ERR_SERVICE_UNAVAILABLE : delete_one(request, deletion);
+            note_result(&window, deletion->err);
+        }
+    }
     pthread_cond_destroy(&window.changed);
     pthread_mutex_destroy(&window.lock);
 }

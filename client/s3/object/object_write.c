@@ -18,6 +18,8 @@ struct object_writer {
     struct gfs_file *file; /* NULL: it is published, or gone */
     bool is_lent;          /* attr.size_bytes may be wrong */
     struct gfs_inode_attr attr;
+    uint64_t removed_base;
+    const char *removed_path;
 };
 
 static void drop(void *arg)
@@ -104,6 +106,12 @@ struct gfs_file *object_file(struct object_writer *writer)
     return writer->file;
 }
 
+void object_remove_on_commit(struct object_writer *writer, uint64_t base, const char *path)
+{
+    writer->removed_base = base;
+    writer->removed_path = path;
+}
+
 const struct gfs_inode_attr *object_attr(const struct object_writer *writer)
 {
     assert(writer->file == NULL);
@@ -124,11 +132,13 @@ static enum gfs_err publish(struct object_writer *writer, const struct object_me
         .xattr_count = 1,
         .no_replace = current != NULL && !current->exists,
         .keeps_file = true,
+        .removed_base = writer->removed_base,
+        .removed_path = writer->removed_path,
     };
     if (meta->part_count > 0 && meta->parts != NULL) {
         xattrs[options.xattr_count++] = object_record_pack_parts(&arena, meta);
     }
-    struct gfs_call call = versions_call(writer->request);
+    struct gfs_call call = versions_change_call(writer->request, writer->versions.bucket);
     if (current != NULL && current->exists) {
         call.if_inode = current->attr.inode;
         call.if_change = current->attr.change;
@@ -202,10 +212,12 @@ enum s3_err object_commit(struct object_writer *writer, struct object_meta *inou
         object_etag(&writer->attr, NULL, 0, inout_meta->etag);
     }
     struct version_id id = {.stamp = (uint64_t)now.tv_sec * 1000000000U + (uint64_t)now.tv_nsec};
-    enum s3_err err =
-        writer->versions.archive != 0 || is_conditional(writer)
-            ? replace_current(writer, inout_meta, &id)
-            : versions_result(&writer->versions, publish(writer, inout_meta, id, NULL));
+    enum gfs_err plain_err = writer->versions.archive == 0 && !is_conditional(writer)
+                                 ? publish(writer, inout_meta, id, NULL)
+                                 : GFS_ERR_PRECONDITION;
+    enum s3_err err = plain_err == GFS_ERR_PRECONDITION
+                          ? replace_current(writer, inout_meta, &id)
+                          : versions_result(&writer->versions, plain_err);
     inout_meta->version[0] = '\0';
     if (err == S3_OK && !version_id_is_null(id)) {
         version_id_format(id, inout_meta->version);

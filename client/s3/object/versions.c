@@ -20,6 +20,19 @@ struct gfs_call versions_call(const struct request *request)
     return call;
 }
 
+struct gfs_call versions_change_call(const struct request *request, const struct bucket *bucket)
+{
+    static const struct gfs_xattr settings[] = {
+        [BUCKET_UNVERSIONED] = {sizeof(settings[0]), BUCKET_VERSIONING_XATTR, "", 0},
+        [BUCKET_SUSPENDED] = {sizeof(settings[0]), BUCKET_VERSIONING_XATTR, "Suspended",
+                              sizeof("Suspended") - 1},
+    };
+    struct gfs_call call = versions_call(request);
+    call.if_base_xattr =
+        bucket->versioning != BUCKET_VERSIONED ? &settings[bucket->versioning] : NULL;
+    return call;
+}
+
 enum s3_err versions_init(struct versions *versions, struct request *request,
                           const struct bucket *bucket, const char *key, bool to_write)
 {
@@ -263,7 +276,9 @@ enum gfs_err versions_preserve(const struct versions *versions, struct version *
 
 enum gfs_err versions_unlink(const struct versions *versions, const struct version *version)
 {
-    struct gfs_call call = versions_call(versions->request);
+    struct gfs_call call = version->is_current
+                               ? versions_change_call(versions->request, versions->bucket)
+                               : versions_call(versions->request);
     call.if_inode = version->attr.inode;
     if (version->is_current) {
         call.if_change = version->attr.change;
@@ -300,12 +315,30 @@ enum gfs_err versions_add_marker(const struct versions *versions, struct version
     return err == GFS_ERR_EXISTS ? GFS_OK : err; /* the null marker of a concurrent request */
 }
 
+/* If this fails, the next attempt is refused again. */
+static void reload_versioning(struct versions *versions)
+{
+    struct request *request = versions->request;
+    const struct bucket *now = NULL;
+    struct versions reloaded;
+    bucket_forget(request->gateway, versions->bucket->name);
+    if (bucket_find(request, versions->bucket->name, &now) == S3_OK &&
+        now->inode == versions->bucket->inode && now->versioning != versions->bucket->versioning &&
+        versions_init(&reloaded, request, now, versions->key, true) == S3_OK) {
+        versions->bucket = now;
+        versions->archive = reloaded.archive;
+    }
+}
+
 bool versions_retry(struct versions *versions)
 {
     if (++versions->races > RACES_MAX) {
         return false;
     }
     usleep((useconds_t)(random_number() % MIN(versions->races * 500U, PAUSE_MAX_US)));
+    if (versions->bucket->versioning != BUCKET_VERSIONED) {
+        reload_versioning(versions);
+    }
     return true;
 }
 

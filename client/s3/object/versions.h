@@ -30,6 +30,9 @@ struct versions {
 
 /* The request's call, for paths that are keys. */
 struct gfs_call versions_call(const struct request *request);
+/* The same for replacing or removing a current version. PRECONDITION also means that the bucket
+ * now keeps more versions than `bucket` says. */
+struct gfs_call versions_change_call(const struct request *request, const struct bucket *bucket);
 /* The archive is looked up if the bucket has ever been versioned, and made too if `to_write`. */
 enum s3_err versions_init(struct versions *versions, struct request *request,
                           const struct bucket *bucket, const char *key,
@@ -62,7 +65,7 @@ enum gfs_err versions_promote(const struct versions *versions, const struct vers
                               const struct version *current) GFS_MUST_CHECK;
 enum gfs_err versions_add_marker(const struct versions *versions,
                                  struct version_id id) GFS_MUST_CHECK;
-/* After PRECONDITION: pauses, and tells whether to try again. */
+/* After PRECONDITION: pauses, reloads the bucket's versioning, and tells whether to try again. */
 bool versions_retry(struct versions *versions);
 
 /* ---- ending a change; these retry by themselves ---- */

@@ -14,6 +14,12 @@
 enum gfs_err service_commit(struct op *op, struct inode *inode, const Gfs__CommitRequest *msg,
                             int64_t now_ms) GFS_MUST_CHECK;
 
+/* ---- request_remove.c ---- */
+/* The authorize_below of a request that removes a tree. */
+const char *service_authorize_removal(const struct namespace *ns, const struct ns_user *user,
+                                      const struct inode *dir, const struct inode *inode,
+                                      bool is_top);
+
 /* ---- service_at.c ---- */
 /* Resolves and authorizes a path as of at_ms; op->detail explains a time that is not covered.
  * lists: the caller also needs all entries of the directory. */

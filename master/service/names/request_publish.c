@@ -1,6 +1,19 @@
 /* PUBLISH: gives an anonymous file its name, together with its last commit. */
+#include <stdio.h>
+
 #include "names.h"
 #include "publish_attrs.h"
+
+static const struct ns_resolved *target_of(const struct request *request)
+{
+    return &request->paths[request->path_count - 1].at;
+}
+
+/* The directory that is deleted in the same step; NULL: there is none. */
+static const struct ns_resolved *removed_of(const struct request *request)
+{
+    return request->path_count > 1 ? &request->paths[0].at : NULL;
+}
 
 static void parse(struct request *request)
 {
@@ -8,21 +21,45 @@ static void parse(struct request *request)
     /* A retry succeeds even if another writer has replaced the file since. */
     request->file =
         (struct request_file){.access = REQUEST_FILE_WRITE, .id = msg->inode, .may_be_gone = true};
+    if (msg->removed_path.len > 0) {
+        request_add_path_at(request, msg->removed_base, msg->removed_path, GFS__FOLLOW__FOLLOW_NONE,
+                            NS_ACCESS_REMOVE, REQUEST_REMOVES_NAME);
+        request->recursive = true;
+    }
     request_add_path_at(request, msg->base_inode, msg->path, msg->follow, NS_ACCESS_REPLACE,
                         REQUEST_ADDS_NAME);
     if (msg->replace) {
-        request->paths[0].address.follow = (enum ns_follow)msg->follow;
+        request->paths[request->path_count - 1].address.follow = (enum ns_follow)msg->follow;
     }
     request->op_id = msg->op_id;
     request->condition = msg->condition;
 }
 
+static enum gfs_err check_removed(struct op *op, const struct request *request)
+{
+    const struct ns_resolved *removed = removed_of(request);
+    if (removed->err != GFS_OK) {
+        return removed->err;
+    }
+    if (!ns_is_key(&request->paths[1].address) || !ns_is_populated(removed->inode) ||
+        ns_is_below(request->ns, target_of(request)->dir, inode_id(removed->inode))) {
+        snprintf(op->detail, sizeof(op->detail),
+                 "to remove a directory, it must have entries, and the new name be a key outside");
+        return GFS_ERR_INVAL;
+    }
+    return GFS_OK;
+}
+
 static enum gfs_err check(struct op *op, struct request *request)
 {
     const Gfs__PublishRequest *msg = request->msg;
-    const struct ns_resolved *at = &request->paths[0].at;
+    const struct ns_resolved *at = target_of(request);
     struct inode *file = NULL;
-    enum gfs_err err = ns_inode_live(request->ns, msg->inode, &file);
+    enum gfs_err err = removed_of(request) != NULL ? check_removed(op, request) : GFS_OK;
+    if (err != GFS_OK) {
+        return err;
+    }
+    err = ns_inode_live(request->ns, msg->inode, &file);
     if (err == GFS_OK) {
         err = ns_publish_check(request->ns, file, at, msg->replace);
     }
@@ -55,7 +92,8 @@ static enum gfs_err make_parents(struct op *op, const struct request *request, i
 static enum gfs_err apply(struct op *op, struct request *request)
 {
     const Gfs__PublishRequest *msg = request->msg;
-    struct ns_resolved at = request->paths[0].at;
+    const struct ns_resolved *removed = removed_of(request);
+    struct ns_resolved at = *target_of(request);
     int64_t now_ms = service_wall_ms();
     struct service_bin store;
     struct publish_attrs attrs;
@@ -69,10 +107,18 @@ static enum gfs_err apply(struct op *op, struct request *request)
         err = make_parents(op, request, now_ms, &at);
     }
     if (err == GFS_OK) {
-        err = ns_publish(request->ns, request->file.inode, &at, msg->replace,
-                         service_bin(op, &at, false, &store), now_ms, &op->service->changes);
+        err =
+            ns_publish_instead(request->ns, request->file.inode, &at, msg->replace,
+                               removed != NULL ? removed->inode : NULL,
+                               service_bin(op, &at, false, &store), now_ms, &op->service->changes);
     }
     publish_attrs_end(op, request, &attrs, err == GFS_OK, now_ms);
+    if (err == GFS_OK && removed != NULL) {
+        /* Only a lack of memory fails here. The directory then stays, and the file is published. */
+        enum gfs_err ignored =
+            ns_remove(request->ns, removed, false, true, NULL, now_ms, &op->service->changes);
+        (void)ignored;
+    }
     request->result.inode = msg->inode;
     return err == GFS_OK ? set_reply(op, request) : err;
 }
@@ -80,6 +126,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
 const struct request_type request_publish = {
     .flags = REQUEST_GROWS_FILE | REQUEST_UNLINKS,
     .parse = parse,
+    .authorize_below = service_authorize_removal,
     .replay = set_reply,
     .check = check,
     .apply = apply,

@@ -12,8 +12,9 @@ static void parse(struct request *request)
     request->recursive = msg->recursive;
 }
 
-static const char *authorize_below(const struct namespace *ns, const struct ns_user *user,
-                                   const struct inode *dir, const struct inode *inode, bool is_top)
+const char *service_authorize_removal(const struct namespace *ns, const struct ns_user *user,
+                                      const struct inode *dir, const struct inode *inode,
+                                      bool is_top)
 {
     return ns_may_take(ns, user, dir, inode) ? NULL : SERVICE_FOREIGN_FILE;
 }
@@ -31,6 +32,6 @@ static enum gfs_err apply(struct op *op, struct request *request)
 const struct request_type request_remove = {
     .flags = REQUEST_UNLINKS,
     .parse = parse,
-    .authorize_below = authorize_below,
+    .authorize_below = service_authorize_removal,
     .apply = apply,
 };

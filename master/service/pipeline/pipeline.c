@@ -2,6 +2,7 @@
 
 #include <assert.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "common/audit/audit.h"
 #include "key_stages.h"
@@ -136,6 +137,26 @@ static void commit(struct op *take_op, struct request *request)
     }
 }
 
+static enum gfs_err check_base_xattr(struct op *op, const struct request *request,
+                                     const struct inode *base, const Gfs__Xattr *wanted)
+{
+    uint8_t buffer[ACL_XATTR_MAX_BYTES];
+    const struct ns_bytes name = {wanted->name.data, wanted->name.len};
+    struct ns_bytes value = {0};
+    enum gfs_err err = base != NULL
+                           ? ns_xattr_get(request->ns, &request->user, base, name, buffer, &value)
+                           : GFS_ERR_INVAL;
+    if (err != GFS_OK && err != GFS_ERR_NO_ATTR) {
+        return err;
+    }
+    if (value.len_bytes == wanted->value.len &&
+        (value.len_bytes == 0 || memcmp(value.data, wanted->value.data, value.len_bytes) == 0)) {
+        return GFS_OK;
+    }
+    snprintf(op->detail, sizeof(op->detail), "the attribute of its base has another value");
+    return GFS_ERR_PRECONDITION;
+}
+
 static enum gfs_err check_condition(struct op *op, const struct request *request)
 {
     const Gfs__Condition *wanted = request->condition;
@@ -147,6 +168,12 @@ static enum gfs_err check_condition(struct op *op, const struct request *request
     }
     if (at->err != GFS_OK && at->err != GFS_ERR_NOT_FOUND) {
         return at->err;
+    }
+    enum gfs_err err = wanted->base_xattr != NULL
+                           ? check_base_xattr(op, request, at->base, wanted->base_xattr)
+                           : GFS_OK;
+    if (err != GFS_OK || wanted->any_inode) {
+        return err;
     }
     if (at->inode == NULL) {
         why = wanted->inode != 0 ? "the name is free" : NULL;
@@ -167,7 +194,8 @@ static void change(struct op *take_op, struct request *request)
     struct service *service = take_op->service;
     const struct request_type *type = request->type;
     enum gfs_err err = request->condition != NULL ? check_condition(take_op, request) : GFS_OK;
-    bool has_keys = request->path_count > 0 && request->paths[0].address.follow == NS_FOLLOW_KEY;
+    bool has_keys = request->path_count > 0 &&
+                    request->paths[request->path_count - 1].address.follow == NS_FOLLOW_KEY;
     if (err == GFS_OK && has_keys) {
         err = key_stages_check(take_op, request);
     }
