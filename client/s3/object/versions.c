@@ -321,7 +321,7 @@ static void reload_versioning(struct versions *versions)
     struct request *request = versions->request;
     const struct bucket *now = NULL;
     struct versions reloaded;
-    bucket_forget(request->gateway, versions->bucket->name);
+    bucket_forget(versions->bucket->name);
     if (bucket_find(request, versions->bucket->name, &now) == S3_OK &&
         now->inode == versions->bucket->inode && now->versioning != versions->bucket->versioning &&
         versions_init(&reloaded, request, now, versions->key, true) == S3_OK) {

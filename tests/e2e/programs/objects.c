@@ -91,6 +91,35 @@ static void a_private_file_is_synced_when_it_is_closed(void)
     OK(gfs_remove_at(fs, bucket, "p/q", 0, &keyed));
 }
 
+static enum gfs_err publish_empty(const char *key, const char *removed, const char *base_value)
+{
+    const struct gfs_xattr xattr = {sizeof(xattr), XATTR, base_value, strlen(base_value)};
+    const struct gfs_publish_options options = {.struct_size = sizeof(options),
+                                                .removed_base = bucket,
+                                                .removed_path = removed};
+    struct gfs_call call = keyed;
+    struct gfs_file *file = NULL;
+    call.if_base_xattr = &xattr;
+    OK(gfs_open_at(fs, bucket, key, GFS_OPEN_WRITE | GFS_OPEN_CREATE | GFS_OPEN_ATOMIC, NULL, &file,
+                   NULL, &keyed));
+    return gfs_publish(file, &options, NULL, &call);
+}
+
+static void a_publish_removes_a_directory_or_changes_nothing(void)
+{
+    put("parts/1", 0);
+    OK(gfs_setxattr_at(fs, bucket, "", XATTR, "on", 2, 0, NULL));
+    CHECK(publish_empty("o/bject", "parts", "") == GFS_ERR_PRECONDITION);
+    CHECK(publish_empty("o/bject", "parts", "no") == GFS_ERR_PRECONDITION);
+    CHECK(publish_empty("o/bject", "missing", "on") == GFS_ERR_NOT_FOUND);
+    CHECK(publish_empty("o/bject", "parts/1", "on") == GFS_ERR_INVAL);
+    CHECK(publish_empty("parts/new/inside", "parts", "on") == GFS_ERR_INVAL);
+    CHECK(gfs_stat_at(fs, bucket, "o", NULL, NULL) == GFS_ERR_NOT_FOUND);
+    OK(publish_empty("o/bject", "parts", "on"));
+    CHECK(gfs_stat_at(fs, bucket, "parts", NULL, NULL) == GFS_ERR_NOT_FOUND);
+    OK(gfs_remove_at(fs, bucket, "o/bject", 0, &keyed));
+}
+
 struct seen {
     uint32_t files, prefixes, xattrs;
     char last[32];
@@ -174,6 +203,7 @@ int main(int argc, char **argv)
     } else {
         a_private_file_is_synced_when_it_is_closed();
         only_a_large_object_needs_a_session();
+        a_publish_removes_a_directory_or_changes_nothing();
         a_listing_takes_several_requests(argv[1]);
     }
     gfs_disconnect(fs);
