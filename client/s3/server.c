@@ -128,6 +128,16 @@ static ssize_t read_block(void *arg, uint64_t offset, char *buf, size_t max_byte
     return (ssize_t)len_bytes;
 }
 
+static bool must_close(const struct request *request)
+{
+    bool has_two_lengths = request_header(request, "transfer-encoding") != NULL &&
+                           request_header(request, "content-length") != NULL;
+    /* libmicrohttpd 1.0 sends no "100 Continue" for an empty body. botocore then misreads the next
+     * response on that connection, and hangs. */
+    bool skips_continue = request_header(request, "expect") != NULL && request->content_bytes == 0;
+    return has_two_lengths || skips_continue;
+}
+
 static enum MHD_Result respond(struct server *server, struct exchange *exchange,
                                struct MHD_Connection *conn)
 {
@@ -148,10 +158,7 @@ static enum MHD_Result respond(struct server *server, struct exchange *exchange,
         /* libmicrohttpd refuses an empty value, and the client trims a blank. */
         MHD_add_response_header(reply, header->name, header->value[0] ? header->value : " ");
     }
-    const struct request *request = &exchange->dispatch.request;
-    bool has_two_lengths = request_header(request, "transfer-encoding") != NULL &&
-                           request_header(request, "content-length") != NULL;
-    if (server->is_draining || has_two_lengths) {
+    if (server->is_draining || must_close(&exchange->dispatch.request)) {
         MHD_add_response_header(reply, MHD_HTTP_HEADER_CONNECTION, "close");
     }
     server->gateway->counters.sent_bytes += response->source == NULL ? response->len_bytes : 0;

@@ -326,6 +326,15 @@ def test_the_log_gives_the_cause_of_a_denial(site, bucket):
     assert 'cause="The bucket has another owner."' in log
 
 
+def test_an_upload_can_follow_an_empty_one(site, s3, bucket):
+    """boto3 sends both with "Expect: 100-continue", on one connection unless it is closed."""
+    for body in b"", b"full", b"", b"":
+        assert s3.put_object(Bucket=bucket, Key="k", Body=body)["ETag"]
+    _, headers, _ = site.gateway.send(site.key, "PUT", f"/{bucket}/k",
+                                      headers={"Expect": "100-continue"})
+    assert headers["Connection"] == "close"
+
+
 def test_it_is_ready_while_the_master_answers(make_cluster, make_site):
     cluster = make_cluster(servers=1)
     gateway = make_site(cluster).add_gateway()
