@@ -42,7 +42,12 @@ static void help_option(const struct args_option *option)
     char name[48];
     size_t column = HELP_OPTION_COLUMN;
     help_option_name(option, "    ", name, sizeof name);
-    printf("  %-*s", HELP_OPTION_COLUMN - 2, name);
+    int used = printf("  %s", name);
+    if (used >= HELP_OPTION_COLUMN) {
+        putchar('\n');
+        used = 0;
+    }
+    printf("%*s", HELP_OPTION_COLUMN - used, "");
     for (const char *word = option->help; *word;) {
         size_t len = strcspn(word, " ");
         if (column > HELP_OPTION_COLUMN && column + 1 + len > HELP_OPTION_WIDTH) {

@@ -52,6 +52,10 @@ def test_every_command_has_help(command):
     assert command in run("gfsctl", "--help").stdout
 
 
+def test_a_long_option_is_apart_from_its_description():
+    assert re.search(r"base64\n +how to", run("gfsctl", "getfattr", "--help").stdout)
+
+
 @pytest.mark.parametrize("program", PROGRAMS)
 def test_an_unknown_option_is_wrong_usage(program, folder):
     done = run(program, "--data", folder, "--no-such-option", cwd=folder)
