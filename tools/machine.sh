@@ -70,6 +70,7 @@ machine_make() { # PACKAGE,...
     apt-config dump | grep -E '^Acquire::(Check|http|Retries)' \
         >"$MACHINE/etc/apt/apt.conf.d/90host" || true
     echo force-unsafe-io >"$MACHINE/etc/dpkg/dpkg.cfg.d/disposable"
+    ln -sfn ../proc/self/mounts "$MACHINE/etc/mtab" # made at boot; fusermount3 needs it
     mount --bind "$MACHINE" "$MACHINE" # ip netns wants / to be a mount point
     mount -t proc proc "$MACHINE/proc"
     mount -t sysfs -o ro sysfs "$MACHINE/sys"

@@ -28,6 +28,7 @@ def wait_refusal(cluster, words, *args, **options):
     can end before the master has said why."""
     def says():
         err = cluster.fails(*args, **options).err
+        print(err)  # shown if the test fails
         return words in err and err
     return wait_until(says, f"{args} fails with {words!r}")
 

@@ -48,7 +48,9 @@ def test_an_object_keeps_its_bytes_headers_and_checksum(site, s3, bucket):
         assert (got["ContentEncoding"], got["ChecksumSHA256"]) == ("gzip", digest)
         assert got["ResponseMetadata"]["HTTPHeaders"]["x-amz-tagging-count"] == "2"
     got = s3.get_object(Bucket=bucket, Key="k", ResponseContentType="a/b\r\nX-Injected: 1")
-    assert got["ContentType"] == "a/b  X-Injected: 1" and "ChecksumSHA256" not in got
+    assert got["ContentType"] == "a/b  X-Injected: 1"
+    # Newer versions of boto3 always ask for the checksum.
+    assert "x-amz-checksum-sha256" not in site.gateway.send(site.key, "GET", f"/{bucket}/k")[1]
     assert "ChecksumSHA256" not in s3.get_object(Bucket=bucket, Key="k", Range="bytes=0-1",
                                                  ChecksumMode="ENABLED")
     got = s3.get_object_attributes(Bucket=bucket, Key="k",

@@ -2,6 +2,7 @@
 
 import os
 import pty
+import shlex
 import subprocess
 
 import pytest
@@ -141,7 +142,7 @@ def test_a_completed_name_arrives_unchanged(make_cluster, tmp_path, shell):
         gfsctl = "gfsctl " if setup else ""
         if setup:
             script = os.path.join(ROOT, "deploy", "gfsctl." + shell)
-            typist.types(setup.format(script) + "; echo re''ady\n", "ready")
+            typist.types(setup.format(shlex.quote(script)) + "; echo re''ady\n", "ready")
         else:
             typist.types("", "gfs> ")
         for way, begin in enumerate(typed):
