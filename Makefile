@@ -8,6 +8,9 @@
 # fuzz target. Missing Debian packages are installed by the first step of a build (tools/deps.sh),
 # so nothing is asked of pkg-config before a recipe runs.
 
+# Trying the built-in rules on every header takes a second in each run of make.
+MAKEFLAGS += --no-builtin-rules
+
 BUILD   ?= build
 # make predefines CC and AR; a value of the user's own stays.
 ifeq ($(origin CC),default)
@@ -244,7 +247,10 @@ $(BUILD)/tests/%: $(BUILD)/obj/tests/unit/%.o $(ROLE_LIBS)
 	@mkdir -p $(@D)
 	$(call say,LINK)
 	$(Q)$(call link_roles,,-lcmocka)
-$(UNIT_SRC:tests/unit/%.c=$(BUILD)/obj/tests/unit/%.o): | $(BUILD)/.deps-test
+UNIT_O := $(call obj,$(UNIT_SRC))
+$(UNIT_O): | $(BUILD)/.deps-test
+# A test runs once, so compiling it with -O2 costs more time than it saves.
+$(UNIT_O): private CFLAGS += $(if $(filter -O2,$(OPT)),-Og)
 
 # The checker of histories, for the simulator and for chaos.
 HISTORY_O := $(call obj,$(wildcard tests/sim/history*.c))
@@ -339,10 +345,9 @@ replayers: $(REPLAY_BIN)
 tests: all unit replayers
 
 submake = $(MAKE) --no-print-directory -j$(JOBS)
-ASAN_FLAGS = BUILD=$(BUILD)/asan SANITIZE=address,undefined OPT="-O1 -g1" WERROR=-Werror
+ASAN_FLAGS = BUILD=$(BUILD)/asan SANITIZE=address,undefined OPT="-Og -g1" WERROR=-Werror
 # Tests whose packages (pandas, dask, a browser, Prometheus, S3 clients) take a minute to install: make test-python.
 DATA_TESTS = python_data mapreduce_dask web_page machines prometheus s3_clients
-# Not part of `make test`: these, and what needs the programs of the earlier releases.
 APART = $(DATA_TESTS) rolling_upgrade format_upgrade
 # Saturated links and floods of handshakes, a minute each: make test-load, a part of make test-long.
 LOAD_TESTS = full_links strangers

@@ -52,8 +52,9 @@ def check_cppcheck():
             "--suppress=missingIncludeSystem", "--suppress=unmatchedSuppression",
             f"--suppressions-list={os.path.join(ROOT, 'tools', 'cppcheck.supp')}",
             "--include=/usr/include/uthash.h", "--include=/usr/include/utlist.h",
-            "-I.", "-Iinclude"]
-    files = [f for f in tracked(".c") if not f.startswith("tests/")]
+            "--project=tools/project.cppcheck", "--language=c", "-I.", "-Iinclude"]
+    inline = [f for f in tracked(".h") if any("static inline" in line for line in lines_of(f))]
+    files = [f for f in tracked(".c") + inline if not f.startswith("tests/")]
     if not files:
         return ["no C file"]
     try:
