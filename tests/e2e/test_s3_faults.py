@@ -1,5 +1,6 @@
 """Processes die during uploads: every 200 is kept, and nothing partial is visible."""
 
+import contextlib
 import itertools
 import os
 import threading
@@ -9,6 +10,7 @@ import botocore.exceptions
 import pytest
 
 from cluster import MIB, random_bytes
+from gateways import Gateway
 from masters import GroupCluster, in_use
 from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
@@ -101,3 +103,22 @@ def test_every_200_survives_losing_a_gateway_a_chunkserver_and_the_leader(group,
             assert response["Body"].read() == writer.body(found[key]), key
         assert all(found.get(key, 0) >= number for key, number in writer.acknowledged.items())
         assert writer.acknowledged[f"{writer.name}/same"] > 12, "it works again after the faults"
+
+
+def test_a_download_without_chunkservers_is_refused_before_its_status(cluster, make_site):
+    site = make_site(cluster).start()
+    sizes = (MIB // 2, 2 * MIB)
+    assert site.gateway.send(site.key, "PUT", "/faults")[0] == 200
+    for size in sizes:
+        assert site.gateway.send(site.key, "PUT", f"/faults/{size}", bytes(size))[0] == 200
+    for server in cluster.servers:
+        server.kill()
+    hasty = Gateway(cluster, "s3-hasty", ("--timeout-s", "1"))
+    site.gateways.append(hasty)
+
+    def starts():  # the limit also applies to its first request to the master
+        with contextlib.suppress(AssertionError):
+            return hasty.start()
+
+    wait_until(starts, "the gateway starts", 60)
+    assert [hasty.send(site.key, "GET", f"/faults/{size}")[0] for size in sizes] == [503, 503]

@@ -232,3 +232,53 @@ def test_a_copy_shares_chunks_unless_the_goal_differs(site, s3, bucket):
     outside = urllib.parse.quote(f"{other}/../{bucket}/{key}")
     assert site.gateway.send(site.key, "PUT", f"/{other}/k",
                              headers={"x-amz-copy-source": outside})[0] == 404
+
+
+def test_the_requests_of_hadoops_s3a_connector(site, s3, bucket):
+    def probe(path):
+        """getFileStatus: HEAD, then a short listing that tells an empty directory from others."""
+        assert error_of(s3.head_object, Bucket=bucket, Key=path)[0] == 404
+        page = s3.list_objects_v2(Bucket=bucket, Prefix=f"{path}/", Delimiter="/", MaxKeys=2)
+        return ([each["Key"] for each in page.get("Contents", [])]
+                + [each["Prefix"] for each in page.get("CommonPrefixes", [])])
+
+    assert probe("out") == []
+    s3.put_object(Bucket=bucket, Key="out/", ContentType="application/x-directory")
+    assert probe("out") == ["out/"]
+
+    # A task of the magic committer leaves an upload pending, and an empty file in its place.
+    data = random_bytes(2 * MIB)
+    target = {"Bucket": bucket, "Key": "out/part-0"}
+    upload = {**target, "UploadId": s3.create_multipart_upload(**target)["UploadId"]}
+    part = s3.upload_part(PartNumber=1, Body=data, **upload)["ETag"]
+    s3.put_object(Bucket=bucket, Key="out/__magic/job/part-0",
+                  Metadata={"x-hadoop-s3a-magic-data-length": str(len(data))})
+    assert probe("out") == ["out/", "out/__magic/"] and probe("out/part-0") == []
+    pending, = s3.list_multipart_uploads(Bucket=bucket, Prefix="out/")["Uploads"]
+    assert (pending["Key"], pending["UploadId"]) == (upload["Key"], upload["UploadId"])
+    etag = s3.complete_multipart_upload(
+        MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": part}]}, **upload)["ETag"].strip('"')
+
+    # A seek aborts the stream, and opens another with the ETag.
+    stream = s3.get_object(Range=f"bytes=0-{len(data) - 1}", IfMatch=etag, **target)["Body"]
+    assert stream.read(10) == data[:10]
+    stream.close()
+    assert read(s3, bucket, "out/part-0", Range=f"bytes=7-{MIB}", IfMatch=etag) == data[7:MIB + 1]
+
+    # A rename is a copy, in one request or in parts, and a bulk delete.
+    source = {"CopySource": target, "CopySourceIfMatch": etag}
+    s3.copy_object(Bucket=bucket, Key="new/a", MetadataDirective="REPLACE", **source)
+    copy = {"Bucket": bucket, "Key": "new/b"}
+    copy["UploadId"] = s3.create_multipart_upload(**copy)["UploadId"]
+    part = s3.upload_part_copy(PartNumber=1, CopySourceRange=f"bytes=0-{len(data) - 1}", **source,
+                               **copy)["CopyPartResult"]["ETag"]
+    s3.complete_multipart_upload(MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": part}]},
+                                 **copy)
+    for key in "out/", "out/__magic/job/part-0":
+        s3.copy_object(Bucket=bucket, Key=key.replace("out", "new"), CopySource=f"{bucket}/{key}")
+    old = ["out/part-0", "out/__magic/job/part-0", "out/__magic/job/", "out/__magic/", "out/", "out"]
+    assert "Errors" not in s3.delete_objects(
+        Bucket=bucket, Delete={"Objects": [{"Key": key} for key in old], "Quiet": True})
+    assert probe("out") == [] and not site.cluster.exists(f"/buckets/{bucket}/out")
+    assert keys(s3, bucket) == ["new/", "new/__magic/job/part-0", "new/a", "new/b"]
+    assert read(s3, bucket, "new/a") == read(s3, bucket, "new/b") == data

@@ -1,15 +1,12 @@
 /* CreateMultipartUpload, UploadPart, UploadPartCopy and AbortMultipartUpload. */
 #include <inttypes.h>
 #include <string.h>
-#include <sys/param.h>
 
 #include "client/s3/auth/s3_auth.h"
 #include "client/s3/base/s3_base.h"
 #include "client/s3/object/s3_object.h"
 #include "client/s3/request/s3_request.h"
 #include "part.h"
-
-#define COPY_STEP_BYTES (256U << 10)
 
 /* ---- create and abort ---- */
 
@@ -193,24 +190,14 @@ static enum s3_err parse_copy_range(struct request *request, uint64_t source_byt
     return S3_OK;
 }
 
-static enum s3_err copy_range(struct request *request, const struct part_request *state,
-                              const struct object *source, struct range range)
+static enum s3_err copy_block(void *arg, const uint8_t *data, size_t len_bytes)
 {
-    struct download *download = download_new(request, source, range);
-    uint8_t *buf = request_alloc(request, COPY_STEP_BYTES);
-    enum s3_err err = S3_OK;
-    for (uint64_t done = 0; err == S3_OK && done < range.len_bytes; done += COPY_STEP_BYTES) {
-        size_t len_bytes = MIN(range.len_bytes - done, COPY_STEP_BYTES);
-        if (!download_read(download, done, buf, len_bytes)) {
-            return request_gfs(request, GFS_ERR_NO_REPLICA, S3_OK);
-        }
-        hasher_update(state->md5, buf, len_bytes);
-        if (state->checksum != NULL) {
-            hasher_update(state->checksum, buf, len_bytes);
-        }
-        err = part_append(state->writer, buf, len_bytes);
+    const struct part_request *state = arg;
+    hasher_update(state->md5, data, len_bytes);
+    if (state->checksum != NULL) {
+        hasher_update(state->checksum, data, len_bytes);
     }
-    return err;
+    return part_append(state->writer, data, len_bytes);
 }
 
 static enum s3_err copy_part(struct request *request, struct part_request *state,
@@ -224,7 +211,7 @@ static enum s3_err copy_part(struct request *request, struct part_request *state
         err = part_create(request, state->upload, state->number, range.len_bytes, &state->writer);
     }
     if (err == S3_OK) {
-        err = copy_range(request, state, source, range);
+        err = download_into(request, source, range, copy_block, state);
     }
     if (err == S3_OK) {
         struct checksum md5;

@@ -5,9 +5,10 @@
 #include <sys/param.h>
 
 #define MIB                (1U << 20)
-#define LONG_BYTES         MIB /* a shorter download neither reads ahead nor holds its file */
-#define AHEAD_TOTAL_BYTES  (64 * MIB) /* of all downloads */
-#define AHEAD_WIDE_BYTES   (8 * MIB)  /* of one, until half of the total is taken */
+#define BLOCK_BYTES        (256U << 10) /* a download of one block does not read ahead */
+#define LONG_BYTES         MIB          /* a shorter one does not hold its file */
+#define AHEAD_TOTAL_BYTES  (64 * MIB)   /* of all downloads */
+#define AHEAD_WIDE_BYTES   (8 * MIB)    /* of one, until half of the total is taken */
 #define AHEAD_NARROW_BYTES (2 * MIB)
 
 struct download {
@@ -30,8 +31,44 @@ static void release(void *arg)
     gfs_abandon(download->held);
 }
 
-struct download *download_new(struct request *request, const struct object *object,
-                              struct range range)
+static void reserve(struct download *download, uint64_t offset)
+{
+    uint64_t left_bytes = download->range.offset + download->range.len_bytes - offset;
+    if (download->ahead_bytes > 0 || left_bytes <= BLOCK_BYTES) {
+        return;
+    }
+    _Atomic uint64_t *total_bytes = &download->gateway->counters.read_ahead_bytes;
+    uint32_t bytes =
+        atomic_load(total_bytes) < AHEAD_TOTAL_BYTES / 2 ? AHEAD_WIDE_BYTES : AHEAD_NARROW_BYTES;
+    bytes = (uint32_t)MIN(bytes, roundup(left_bytes + offset % MIB, MIB));
+    if (atomic_fetch_add(total_bytes, bytes) + bytes > AHEAD_TOTAL_BYTES) {
+        atomic_fetch_sub(total_bytes, bytes);
+        return;
+    }
+    download->ahead_bytes = bytes;
+    gfs_seek(download->object->file, offset);
+}
+
+static enum gfs_err borrow(struct download *download, uint64_t offset)
+{
+    /* libgfs reads no further than it is told, and whole requests end at a MiB. */
+    uint64_t limit = MIN(download->range.offset + download->range.len_bytes,
+                         offset - offset % MIB + download->ahead_bytes);
+    const void *data = NULL;
+    enum gfs_err err =
+        gfs_read_borrow(download->object->file, limit - offset, &data, &download->rest_bytes);
+    download->rest = data;
+    return err == GFS_OK && download->rest_bytes == 0 ? GFS_ERR_SHORT : err;
+}
+
+/* libgfs has then tried for the whole time limit, and the held file would take as long again. */
+static bool is_outage(enum gfs_err err)
+{
+    return err != GFS_OK && gfs_err_class(err) == GFS_ERR_CLASS_RETRY;
+}
+
+enum s3_err download_new(struct request *request, const struct object *object, struct range range,
+                         struct download **ret_download)
 {
     struct download *download = request_alloc(request, sizeof(*download));
     *download = (struct download){.gateway = request->gateway, .object = object, .range = range};
@@ -41,36 +78,22 @@ struct download *download_new(struct request *request, const struct object *obje
         download->held = NULL;
     }
     request_defer(request, release, download);
-    return download;
-}
-
-static void reserve(struct download *download, uint64_t offset)
-{
-    _Atomic uint64_t *total_bytes = &download->gateway->counters.read_ahead_bytes;
-    uint32_t bytes =
-        atomic_load(total_bytes) < AHEAD_TOTAL_BYTES / 2 ? AHEAD_WIDE_BYTES : AHEAD_NARROW_BYTES;
-    if (atomic_fetch_add(total_bytes, bytes) + bytes > AHEAD_TOTAL_BYTES) {
-        atomic_fetch_sub(total_bytes, bytes);
-        return;
+    reserve(download, range.offset);
+    enum gfs_err err = download->ahead_bytes > 0 ? borrow(download, range.offset) : GFS_OK;
+    if (is_outage(err)) {
+        return request_gfs(request, err, S3_OK);
     }
-    download->ahead_bytes = bytes;
-    gfs_seek(download->object->file, offset);
+    *ret_download = download;
+    return S3_OK;
 }
 
-static bool read_ahead(struct download *download, uint64_t offset, uint8_t *buf, size_t len_bytes)
+static enum gfs_err read_ahead(struct download *download, uint64_t offset, uint8_t *buf,
+                               size_t len_bytes)
 {
-    uint64_t end = download->range.offset + download->range.len_bytes;
     while (len_bytes > 0) {
-        if (download->rest_bytes == 0) {
-            /* libgfs reads no further than it is told, and whole requests end at a MiB. */
-            uint64_t limit = MIN(end, offset - offset % MIB + download->ahead_bytes);
-            const void *data;
-            if (gfs_read_borrow(download->object->file, limit - offset, &data,
-                                &download->rest_bytes) != GFS_OK ||
-                download->rest_bytes == 0) {
-                return false;
-            }
-            download->rest = data;
+        enum gfs_err err = download->rest_bytes == 0 ? borrow(download, offset) : GFS_OK;
+        if (err != GFS_OK) {
+            return err;
         }
         size_t taken_bytes = MIN(len_bytes, download->rest_bytes);
         memcpy(buf, download->rest, taken_bytes);
@@ -80,31 +103,45 @@ static bool read_ahead(struct download *download, uint64_t offset, uint8_t *buf,
         offset += taken_bytes;
         len_bytes -= taken_bytes;
     }
-    return true;
+    return GFS_OK;
 }
 
-static bool read_now(struct gfs_file *file, uint64_t offset, uint8_t *buf, size_t len_bytes)
+static enum gfs_err read_now(struct gfs_file *file, uint64_t offset, uint8_t *buf, size_t len_bytes)
 {
     size_t got_bytes = 0;
-    return gfs_pread(file, offset, buf, len_bytes, &got_bytes) == GFS_OK && got_bytes == len_bytes;
+    enum gfs_err err = gfs_pread(file, offset, buf, len_bytes, &got_bytes);
+    return err == GFS_OK && got_bytes != len_bytes ? GFS_ERR_SHORT : err;
 }
 
 bool download_read(void *arg, uint64_t offset, uint8_t *buf, size_t len_bytes)
 {
     struct download *download = arg;
-    uint64_t left_bytes = download->range.len_bytes - offset;
     uint64_t at = download->range.offset + offset;
-    if (download->ahead_bytes == 0 && left_bytes > LONG_BYTES) {
+    enum gfs_err err = GFS_OK;
+    if (!download->reads_held) {
         reserve(download, at);
+        err = download->ahead_bytes > 0 ? read_ahead(download, at, buf, len_bytes)
+                                        : read_now(download->object->file, at, buf, len_bytes);
+        download->reads_held = err != GFS_OK && !is_outage(err) && download->held != NULL;
     }
-    bool is_read =
-        !download->reads_held &&
-        (download->ahead_bytes > 0 ? read_ahead(download, at, buf, len_bytes)
-                                   : read_now(download->object->file, at, buf, len_bytes));
-    if (!is_read && download->held != NULL) {
-        download->reads_held = true;
-        is_read = read_now(download->held, at, buf, len_bytes);
+    if (download->reads_held) {
+        err = read_now(download->held, at, buf, len_bytes);
     }
-    bool is_last_of_several = offset > 0 && len_bytes == left_bytes;
-    return is_read && !(is_last_of_several && object_was_written(download->object));
+    bool is_last_of_several = offset > 0 && offset + len_bytes == download->range.len_bytes;
+    return err == GFS_OK && !(is_last_of_several && object_was_written(download->object));
+}
+
+enum s3_err download_into(struct request *request, const struct object *object, struct range range,
+                          request_sink_fn *sink, void *arg)
+{
+    struct download *download = NULL;
+    uint8_t *block = request_alloc(request, MIN(BLOCK_BYTES, range.len_bytes) + 1);
+    enum s3_err err = download_new(request, object, range, &download);
+    for (uint64_t done = 0; err == S3_OK && done < range.len_bytes; done += BLOCK_BYTES) {
+        size_t len_bytes = MIN(BLOCK_BYTES, range.len_bytes - done);
+        err = download_read(download, done, block, len_bytes)
+                  ? sink(arg, block, len_bytes)
+                  : request_gfs(request, GFS_ERR_NO_REPLICA, S3_OK);
+    }
+    return err;
 }

@@ -10,9 +10,13 @@
 
 struct download; /* lives as long as the request */
 
-struct download *download_new(struct request *request, const struct object *object,
-                              struct range range);
+/* If it reads ahead, it waits for the first data, so that an outage is still an S3 error. */
+enum s3_err download_new(struct request *request, const struct object *object, struct range range,
+                         struct download **ret_download) GFS_MUST_CHECK;
 /* A response_source_fn. It fails rather than return bytes of another version. */
 bool download_read(void *download, uint64_t offset, uint8_t *buf, size_t len_bytes);
+/* Passes the whole range to `sink`. */
+enum s3_err download_into(struct request *request, const struct object *object, struct range range,
+                          request_sink_fn *sink, void *arg) GFS_MUST_CHECK;
 
 #endif

@@ -6,8 +6,6 @@
 #include "client/s3/request/s3_request.h"
 #include "download.h"
 
-#define COPY_BLOCK_BYTES (256U << 10)
-
 static enum s3_err read_directive(struct request *request, const char *name, bool *ret_replaces)
 {
     const char *value = request_header(request, name);
@@ -82,31 +80,25 @@ static enum s3_err share(struct request *request, const struct object *source, s
                : request_gfs(request, err, S3_ERR_NO_SUCH_KEY);
 }
 
-/* Writes what is not shared. With a hasher, it reads the rest too. */
-static enum s3_err copy_rest(struct request *request, const struct object *source,
-                             struct gfs_file *to, uint64_t shared_bytes, struct hasher *hasher)
+struct copy {
+    struct request *request;
+    struct gfs_file *to;
+    struct hasher *hasher; /* NULL: only what is not shared is read */
+    uint64_t shared_bytes;
+    uint64_t offset;
+};
+
+static enum s3_err copy_block(void *arg, const uint8_t *data, size_t len_bytes)
 {
-    uint64_t start = hasher != NULL ? 0 : shared_bytes;
-    const struct range range = {.offset = start, .len_bytes = source->attr.size_bytes - start};
-    if (range.len_bytes == 0) {
-        return S3_OK;
+    struct copy *copy = arg;
+    if (copy->hasher != NULL) {
+        hasher_update(copy->hasher, data, len_bytes);
     }
-    struct download *download = download_new(request, source, range);
-    uint8_t *block = request_alloc(request, COPY_BLOCK_BYTES);
-    enum gfs_err err = GFS_OK;
-    for (uint64_t done = 0; err == GFS_OK && done < range.len_bytes; done += COPY_BLOCK_BYTES) {
-        size_t len_bytes = MIN(COPY_BLOCK_BYTES, range.len_bytes - done);
-        if (!download_read(download, done, block, len_bytes)) {
-            return request_gfs(request, GFS_ERR_NO_REPLICA, S3_OK);
-        }
-        if (hasher != NULL) {
-            hasher_update(hasher, block, len_bytes);
-        }
-        if (start + done >= shared_bytes) {
-            err = gfs_pwrite(to, start + done, block, len_bytes);
-        }
-    }
-    return request_gfs(request, err, S3_ERR_INTERNAL_ERROR);
+    enum gfs_err err = copy->offset + len_bytes > copy->shared_bytes
+                           ? gfs_pwrite(copy->to, copy->offset, data, len_bytes)
+                           : GFS_OK;
+    copy->offset += len_bytes;
+    return request_gfs(copy->request, err, S3_ERR_INTERNAL_ERROR);
 }
 
 static enum s3_err fill(struct request *request, const struct object *source, struct gfs_file *to,
@@ -116,9 +108,12 @@ static enum s3_err fill(struct request *request, const struct object *source, st
     if (computed != CHECKSUM_NONE && hasher == NULL) {
         return S3_ERR_SLOW_DOWN;
     }
-    uint64_t shared_bytes = 0;
-    enum s3_err err = share(request, source, to, &shared_bytes);
-    err = err == S3_OK ? copy_rest(request, source, to, shared_bytes, hasher) : err;
+    struct copy copy = {.request = request, .to = to, .hasher = hasher};
+    enum s3_err err = share(request, source, to, &copy.shared_bytes);
+    copy.offset = hasher != NULL ? 0 : MIN(copy.shared_bytes, source->attr.size_bytes);
+    const struct range rest = {.offset = copy.offset,
+                               .len_bytes = source->attr.size_bytes - copy.offset};
+    err = err == S3_OK ? download_into(request, source, rest, copy_block, &copy) : err;
     if (hasher != NULL) {
         hasher_finish(hasher, &inout_meta->checksum);
         hasher_free(hasher);

@@ -195,11 +195,14 @@ static enum s3_err get_object(struct request *request)
         break;
     }
     struct selection selection;
+    struct download *download = NULL;
     err = select_bytes(request, object, &selection);
+    if (err == S3_OK && !is_head) {
+        err = download_new(request, object, selection.range, &download);
+    }
     if (err == S3_OK) {
         send_description(request, object, &selection);
-        response_stream(request, selection.range.len_bytes, download_read,
-                        is_head ? NULL : download_new(request, object, selection.range));
+        response_stream(request, selection.range.len_bytes, download_read, download);
     }
     if (err == S3_OK && version == NULL) {
         lifecycle_send_expiration(request, request->key, &object->attr, &object->meta.tags);
