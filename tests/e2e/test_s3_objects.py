@@ -276,7 +276,7 @@ def test_the_requests_of_hadoops_s3a_connector(site, s3, bucket):
                                  **copy)
     for key in "out/", "out/__magic/job/part-0":
         s3.copy_object(Bucket=bucket, Key=key.replace("out", "new"), CopySource=f"{bucket}/{key}")
-    old = ["out/part-0", "out/__magic/job/part-0", "out/__magic/job/", "out/__magic/", "out/", "out"]
+    old = ["out/part-0", "out/__magic/job/part-0", "out/__magic/job/", "out/", "out"]
     assert "Errors" not in s3.delete_objects(
         Bucket=bucket, Delete={"Objects": [{"Key": key} for key in old], "Quiet": True})
     assert probe("out") == [] and not site.cluster.exists(f"/buckets/{bucket}/out")

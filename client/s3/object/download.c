@@ -80,11 +80,11 @@ enum s3_err download_new(struct request *request, const struct object *object, s
     request_defer(request, release, download);
     reserve(download, range.offset);
     enum gfs_err err = download->ahead_bytes > 0 ? borrow(download, range.offset) : GFS_OK;
-    if (is_outage(err)) {
-        return request_gfs(request, err, S3_OK);
+    enum s3_err result = is_outage(err) ? request_gfs(request, err, S3_OK) : S3_OK;
+    if (result == S3_OK) {
+        *ret_download = download;
     }
-    *ret_download = download;
-    return S3_OK;
+    return result;
 }
 
 static enum gfs_err read_ahead(struct download *download, uint64_t offset, uint8_t *buf,
