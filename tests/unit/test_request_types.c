@@ -23,6 +23,10 @@ static void check_type(const struct rpc_type *row, const struct request_type *ty
     ProtobufCBinaryData *op_id = field_of(msg, "op_id");
     uint32_t *shadow_ms = field_of(msg, "shadow_ms");
     protobuf_c_boolean *recursive = field_of(msg, "recursive");
+    ProtobufCBinaryData *removed_path = field_of(msg, "removed_path"); /* a tree too */
+    if (removed_path != NULL) {
+        *removed_path = (ProtobufCBinaryData){sizeof(id), id};
+    }
     if (op_id != NULL) {
         *op_id = (ProtobufCBinaryData){sizeof(id), id};
     }
