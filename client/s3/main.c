@@ -18,6 +18,9 @@
 #define DRAIN_TICK_MS 20U
 #define DRAIN_MS      10000U
 #define MALLOC_ARENAS 4
+/* Buffers of a MiB are reused, since fresh pages cost more than filling them. */
+#define MALLOC_MMAP_BYTES (2 << 20)
+#define MALLOC_TRIM_BYTES (8 << 20)
 
 struct program {
     struct loop_timer tick; /* first, so that its callback finds the rest */
@@ -221,6 +224,8 @@ int main(int argc, char **argv)
     signal(SIGPIPE, SIG_IGN);
     signal(SIGHUP, SIG_IGN);
     mallopt(M_ARENA_MAX, MALLOC_ARENAS);
+    mallopt(M_MMAP_THRESHOLD, MALLOC_MMAP_BYTES);
+    mallopt(M_TRIM_THRESHOLD, MALLOC_TRIM_BYTES);
     bool has_started = start(&program);
     if (has_started) {
         serve(&program);
