@@ -124,6 +124,23 @@ def check_shared(site, ann, bob, bobs_credential):
         "bob", str(BOB))
 
 
+def check_uploads_of_another_user(site, ann, bob):
+    for mode in "2770", "1777":
+        names = {"Bucket": f"uploads-{mode}", "Key": "k"}
+        ann.create_bucket(Bucket=names["Bucket"])
+        site.cluster.ok("chown", f":{STAFF}", f"/buckets/uploads-{mode}")
+        site.cluster.ok("chmod", mode, f"/buckets/uploads-{mode}")
+        for aborter in ann, bob, None:
+            upload = {**names, "UploadId": bob.create_multipart_upload(**names)["UploadId"]}
+            etag = bob.upload_part(PartNumber=1, Body=b"data", **upload)["ETag"]
+            if aborter:
+                aborter.abort_multipart_upload(**upload)
+        bob.complete_multipart_upload(MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": etag}]},
+                                      **upload)
+        assert ann.get_object(**names)["Body"].read() == b"data"
+        assert "Uploads" not in ann.list_multipart_uploads(Bucket=names["Bucket"])
+
+
 def test_permissions_of_buckets(authority, make_cluster, make_site):
     cluster = make_cluster(**credentials(authority))
     site = make_site(cluster, "--credential", authority.issue(
@@ -138,3 +155,4 @@ def test_permissions_of_buckets(authority, make_cluster, make_site):
     assert "s3_root" not in site.add_gateway().log()
     check_public(site, ann, anybody)
     check_shared(site, ann, bob, authority.user("bob", "--uid", str(BOB), "--gids", str(STAFF)))
+    check_uploads_of_another_user(site, ann, bob)

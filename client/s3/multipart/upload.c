@@ -58,6 +58,26 @@ static void make_id(char ret_id[UPLOAD_ID_BYTES])
 
 /* ---- creating, finding and removing ---- */
 
+/* As an implied directory, that of the parts gets the owner and the ACL of the bucket, so that the
+ * bucket's owner can abort anybody's upload. In a sticky area the uploader could not remove such a
+ * directory, so there it is the uploader's. */
+static enum gfs_err make_staging(struct request *request, uint64_t area, const char *id)
+{
+    struct gfs *fs = request->gateway->fs;
+    char dir[COMPOUND_KEY_BYTES];
+    make_name("", id, dir);
+    struct gfs_inode_attr attr = {.struct_size = sizeof(attr)};
+    enum gfs_err err = gfs_stat_at(fs, area, "", &attr, &request->call);
+    if (err == GFS_OK && (attr.mode & S_ISVTX) != 0) {
+        err = gfs_mkdir_at(fs, area, dir, attr.mode & ACCESSPERMS, 0, NULL, &request->call);
+    }
+    const struct gfs_call keyed = versions_call(request);
+    const char *name = request_printf(request, "%s/" UPLOAD_STAGING_NAME, dir);
+    return err == GFS_OK
+               ? gfs_mknod_at(fs, area, name, S_IFREG | request->bucket->file_mode, 0, NULL, &keyed)
+               : err;
+}
+
 enum s3_err upload_create(struct request *request, const char *key, const struct object_meta *meta,
                           char ret_id[UPLOAD_ID_BYTES])
 {
@@ -90,11 +110,8 @@ enum s3_err upload_create(struct request *request, const char *key, const struct
     if (err != GFS_OK) {
         return request_gfs(request, err, S3_ERR_NO_SUCH_BUCKET);
     }
-    /* As an implied directory it gets the owner and the ACL of the bucket, so that the bucket's
-     * owner can abort anybody's upload. */
-    make_name("", request_printf(request, "%s/" UPLOAD_STAGING_NAME, ret_id), name);
-    err = gfs_mknod_at(fs, area, name, S_IFREG | new_file.mode, 0, NULL, &keyed);
-    enum s3_err result = request_gfs(request, err, S3_ERR_NO_SUCH_BUCKET);
+    enum s3_err result =
+        request_gfs(request, make_staging(request, area, ret_id), S3_ERR_NO_SUCH_BUCKET);
     if (result == S3_ERR_QUOTA_EXCEEDED && upload_remove(request, key, ret_id) != S3_OK) {
         return S3_ERR_INTERNAL_ERROR;
     }
