@@ -201,6 +201,11 @@ enum gfs_err gfs_publish(struct gfs_file *file, const struct gfs_publish_options
     self->msg = self->file->publish;
     Gfs__Condition *condition = operation_condition(op);
     if (condition != NULL) {
+        if (condition->any_inode && self->msg.condition != NULL) { /* that of gfs_open_at stays */
+            condition->any_inode = false;
+            condition->inode = self->msg.condition->inode;
+            condition->change = self->msg.condition->change;
+        }
         self->msg.condition = condition;
     }
     add_options(self, options);

@@ -120,6 +120,23 @@ static void a_publish_removes_a_directory_or_changes_nothing(void)
     OK(gfs_remove_at(fs, bucket, "o/bject", 0, &keyed));
 }
 
+static void a_condition_on_the_base_keeps_that_of_the_open(void)
+{
+    const struct gfs_xattr xattr = {sizeof(xattr), "user.absent", "", 0};
+    struct gfs_inode_attr attr = {.struct_size = sizeof(attr)};
+    struct gfs_call opening = keyed, publishing = keyed;
+    struct gfs_file *file = NULL;
+    put("raced", 0);
+    OK(gfs_stat_at(fs, bucket, "raced", &attr, &keyed));
+    opening.if_inode = attr.inode;
+    publishing.if_base_xattr = &xattr;
+    OK(gfs_open_at(fs, bucket, "raced", GFS_OPEN_WRITE | GFS_OPEN_CREATE | GFS_OPEN_ATOMIC, NULL,
+                   &file, NULL, &opening));
+    put("raced", 0);
+    CHECK(gfs_publish(file, NULL, NULL, &publishing) == GFS_ERR_PRECONDITION);
+    OK(gfs_remove_at(fs, bucket, "raced", 0, &keyed));
+}
+
 struct seen {
     uint32_t files, prefixes, xattrs;
     char last[32];
@@ -204,6 +221,7 @@ int main(int argc, char **argv)
         a_private_file_is_synced_when_it_is_closed();
         only_a_large_object_needs_a_session();
         a_publish_removes_a_directory_or_changes_nothing();
+        a_condition_on_the_base_keeps_that_of_the_open();
         a_listing_takes_several_requests(argv[1]);
     }
     gfs_disconnect(fs);
