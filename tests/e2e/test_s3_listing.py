@@ -136,7 +136,9 @@ def test_names_that_are_not_utf8_are_objects_and_hide_no_other(site, s3, bucket)
     s3.copy_object(Bucket=bucket, Key=keys[2], CopySource={"Bucket": bucket, "Key": keys[0]})
     assert [s3.get_object(Bucket=bucket, Key=key)["Body"].read() for key in keys] == [
         b"data", b"", b"data", b"", b"", b""]
-    assert error_of(s3.put_object, Bucket=bucket, Key="\ufffd~C3\ufffd~A9") == (400, "InvalidURI")
+    keys.append("\ufffd~C3\ufffd~A9")
+    s3.put_object(Bucket=bucket, Key=keys[-1])
+    assert [each["Key"] for each in s3.list_objects(Bucket=bucket)["Contents"]] == keys
     s3.delete_object(Bucket=bucket, Key=keys.pop(0))
     objects = [{"Key": key} for key in keys]
     assert s3.delete_objects(Bucket=bucket, Delete={"Objects": objects})["Deleted"] == objects

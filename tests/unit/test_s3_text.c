@@ -138,8 +138,25 @@ static void every_path_has_a_key_of_its_own(void **state)
         assert_true(text_is_utf8(text) && key_unescape(text));
         assert_string_equal(text, path);
     }
-    assert_false(key_unescape((char[]){"\uFFFD~C3\uFFFD~A9"}));
     assert_false(key_unescape((char[]){"\xff"}));
+}
+
+static void every_key_has_a_path_of_its_own(void **state)
+{
+    static const char *const pieces[] = {"\uFFFD~C3",  "\uFFFD~A9",  "\uFFFD~F1", "\uFFFD~~C3",
+                                         "\uFFFD~~A9", "\uFFFD~~E2", "\xc3\xa9",  ""};
+    for (unsigned choice = 0; choice < 1U << 15; choice++) {
+        char key[64] = "", path[64];
+        char *end = key;
+        for (unsigned shift = 0; shift < 15; shift += 3) {
+            end = stpcpy(end, pieces[choice >> shift & 7]);
+        }
+        memcpy(path, key, sizeof(path));
+        assert_true(key_unescape(path));
+        char *again = key_escape(path);
+        assert_string_equal(again != NULL ? again : path, key);
+        free(again);
+    }
 }
 
 int main(void)
@@ -149,6 +166,7 @@ int main(void)
         cmocka_unit_test(numbers_are_digits_that_fit),
         cmocka_unit_test(urls_decode_strictly),
         cmocka_unit_test(every_path_has_a_key_of_its_own),
+        cmocka_unit_test(every_key_has_a_path_of_its_own),
         cmocka_unit_test(every_form_of_a_date_is_the_same_time),
         cmocka_unit_test(xml_keeps_text_and_drops_the_rest),
         cmocka_unit_test(xml_past_a_limit_is_refused),

@@ -154,8 +154,7 @@ enum s3_err request_parse_key(struct request *request, const char *text, const c
         return request_fail(request, S3_ERR_INVALID_ARGUMENT, "The key is empty.");
     }
     if (!is_valid) {
-        return request_fail(request, S3_ERR_INVALID_URI,
-                            "The key is not UTF-8, or escapes bytes that are.");
+        return request_fail(request, S3_ERR_INVALID_URI, "The key is not UTF-8.");
     }
     *ret_key = key;
     return S3_OK;
