@@ -127,3 +127,35 @@ tests:
             exp_annotations:
               summary: "3 replicas are corrupt, and are not repaired"
               action: "`gfsctl repair` says what is in the way"
+  - interval: 1m
+    input_series:
+      - {series: 'gfs_master_xattr_bytes{instance="m1"}', values: "10x10 90x60"}
+      - {series: 'gfs_master_xattr_limit_bytes{instance="m1"}', values: "100x70"}
+      - {series: 'gfs_s3_requests_total{instance="g1", operation="GetObject", status="2xx"}', values: "0+30x70"}
+      - {series: 'gfs_s3_requests_total{instance="g1", operation="PutObject", status="5xx"}', values: "0x10 0+10x60"}
+      - {series: 'gfs_credential_end_time_seconds{instance="g1"}', values: "0x70"}
+      - {series: 'gfs_s3_credential_end_time_seconds{instance="g1"}', values: "4800x70"}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: GfsXattrMemoryLow}
+      - eval_time: 40m
+        alertname: GfsXattrMemoryLow
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: m1}
+            exp_annotations:
+              summary: "90% of the memory for extended attributes is used; S3 uploads need it"
+              action: "raise `xattr_memory` and restart the masters, or `gfsctl trash purge`"
+      - {eval_time: 20m, alertname: GfsS3RequestsFail}
+      - eval_time: 40m
+        alertname: GfsS3RequestsFail
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: g1}
+            exp_annotations:
+              summary: "25% of the requests to g1 fail"
+              action: "the `s3_request` lines in the gateway's log name the cause"
+      - eval_time: 20m
+        alertname: GfsCredentialEnds
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: g1}
+            exp_annotations:
+              summary: "the credential of g1 ends in 1h 0m 0s"
+              action: "`gfsctl security renew`, and copy the new file there"

@@ -99,8 +99,22 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of all disk space is used"
           action: "add chunkservers, or `gfsctl trash purge`"
+      - alert: GfsXattrMemoryLow
+        expr: gfs_master_xattr_bytes / gfs_master_xattr_limit_bytes > 0.85
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the memory for extended attributes is used; S3 uploads need it"
+          action: "raise `xattr_memory` and restart the masters, or `gfsctl trash purge`"
+      - alert: GfsS3RequestsFail
+        expr: sum without(operation, status) (rate(gfs_s3_requests_total{status="5xx"}[5m])) / sum without(operation, status) (rate(gfs_s3_requests_total[5m])) > 0.05
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.instance }} fail"
+          action: "the `s3_request` lines in the gateway's log name the cause"
       - alert: GfsCredentialEnds
-        expr: (gfs_credential_end_time_seconds > 0) - time() < 30 * 86400
+        expr: (gfs_credential_end_time_seconds > 0 or gfs_s3_credential_end_time_seconds > 0 or gfs_mount_credential_end_time_seconds > 0) - time() < 30 * 86400
         for: 15m
         labels: {severity: warning}
         annotations:

@@ -92,6 +92,7 @@ struct ns_counters {
     uint64_t kept_entries, kept_files, kept_directories,
         kept_bytes; /* in the trash, of all these */
     uint64_t memory_bytes;
+    uint64_t xattr_bytes, xattr_max_bytes;
 };
 
 /* An empty namespace without even a root: ns_format makes it, or image_load (image.h) fills it. */

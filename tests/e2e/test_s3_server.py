@@ -19,6 +19,7 @@ from cluster import MIB, random_bytes
 from daemon import BIN, tail
 from gateways import LINGER_S, error_of
 from patient import patient_daemons, valid_for  # noqa: F401
+from test_http import HTTP, metrics
 from waiting import SLOW, wait_until
 
 pytestmark = pytest.mark.timing
@@ -333,6 +334,26 @@ def test_an_upload_can_follow_an_empty_one(site, s3, bucket):
     _, headers, _ = site.gateway.send(site.key, "PUT", f"/{bucket}/k",
                                       headers={"Expect": "100-continue"})
     assert headers["Connection"] == "close"
+
+
+def test_an_upload_says_when_the_masters_memory_for_metadata_is_used_up(make_cluster, make_site):
+    site = make_site(make_cluster(master_options=(*HTTP, "--xattr-memory", "64K"))).start()
+    assert site.gateway.send(site.key, "PUT", "/bucket")[0] == 200
+
+    def put(key):
+        return site.gateway.send(site.key, "PUT", f"/bucket/{key}",
+                                 headers={"x-amz-meta-a": "a" * 2000})
+    count = next(key for key in range(64) if put(key)[0] != 200)
+    status, _, body = put(count)
+    assert status == 507 and b"--xattr-memory" in body
+    assert not site.cluster.exists(f"/buckets/bucket/{count}")
+    figures = metrics(site.cluster.master)
+    assert figures["gfs_master_xattr_limit_bytes"] == {"": 65536}
+    assert 2000 * count < figures["gfs_master_xattr_bytes"][""] <= 65536
+
+    assert site.gateway.send(site.key, "DELETE", "/bucket/0")[0] == 204
+    site.cluster.ok("trash", "purge", "/")
+    wait_until(lambda: put(count)[0] == 200, "there is room again")
 
 
 def test_it_is_ready_while_the_master_answers(make_cluster, make_site):

@@ -33,8 +33,9 @@ enum s3_err s3_err_from_gfs(enum gfs_err err, enum s3_err missing)
     case GFS_ERR_QUOTA:
         return S3_ERR_QUOTA_EXCEEDED;
     case GFS_ERR_NO_SPACE:
-    case GFS_ERR_ATTRS_FULL:
         return S3_ERR_INSUFFICIENT_STORAGE;
+    case GFS_ERR_ATTRS_FULL:
+        return S3_ERR_INSUFFICIENT_XATTR_MEMORY;
     case GFS_ERR_TOO_LARGE:
         return S3_ERR_ENTITY_TOO_LARGE;
     case GFS_ERR_NAME_TOO_LONG:

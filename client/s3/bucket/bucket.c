@@ -135,7 +135,7 @@ enum s3_err bucket_put_text(struct request *request, const struct bucket *bucket
     bucket_forget(bucket->name);
     if (err == GFS_ERR_ATTR_TOO_LARGE || err == GFS_ERR_ATTRS_FULL) {
         return request_fail(request, S3_ERR_MAX_MESSAGE_LENGTH_EXCEEDED,
-                            "A bucket holds 64 KiB of one configuration, and 128 KiB of all.");
+                            "The configuration does not fit: %s", gfs_last_error());
     }
     return err == GFS_ERR_NO_ATTR ? S3_OK : request_gfs(request, err, S3_ERR_NO_SUCH_BUCKET);
 }
