@@ -147,6 +147,7 @@ static void add_options(struct publish_op *self, const struct gfs_publish_option
     self->msg.replace &= !options.no_replace;
     self->keeps_file = options.keeps_file;
     if (options.removed_path != NULL) {
+        op->context.features |= GFS_FEATURE_OBJECTS;
         self->msg.removed_base = options.removed_base;
         self->msg.removed_path =
             operation_bytes(op, options.removed_path,
@@ -166,6 +167,7 @@ static void add_options(struct publish_op *self, const struct gfs_publish_option
 static enum gfs_err publish_before(struct operation *op)
 {
     struct publish_op *self = (struct publish_op *)op;
+    self->file->context.features |= op->context.features; /* the request has the file's context */
     enum gfs_err err = end_file(self->file, &self->msg, self->keeps_file, &op->attr);
     self->file = NULL;
     return err;

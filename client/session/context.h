@@ -33,7 +33,7 @@ struct context {
     Gfs__Context msg;
     Gfs__Caller caller;          /* msg.caller points here, or is NULL */
     struct session_lease *lease; /* of msg.session; NULL: there is none */
-    uint64_t features;           /* that the master must have beside GFS_FEATURE_INODES */
+    _Atomic uint64_t features;   /* that the master must have beside GFS_FEATURE_INODES */
 };
 
 /* Copies `caller`, which may be NULL. The context can be released after a failure too. */

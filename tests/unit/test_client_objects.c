@@ -28,11 +28,25 @@ static void a_master_without_object_keys_is_refused(void **state)
     assert_non_null(strstr(gfs_last_error(), "older release"));
 }
 
+static void it_is_not_asked_to_remove_a_directory_with_a_publish(void **state)
+{
+    const struct gfs_publish_options options = {.struct_size = sizeof(options),
+                                                .removed_path = "/parts"};
+    struct gfs_file *file = NULL;
+    assert_int_equal(gfs_open_at(fake.fs, 0, "/new",
+                                 GFS_OPEN_WRITE | GFS_OPEN_CREATE | GFS_OPEN_ATOMIC, NULL, &file,
+                                 NULL, NULL),
+                     GFS_OK);
+    assert_int_equal(gfs_publish(file, &options, NULL, NULL), GFS_ERR_UNSUPPORTED);
+}
+
 int main(void)
 {
     fake_features = GFS_FEATURE_INODES;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_master_without_object_keys_is_refused, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(it_is_not_asked_to_remove_a_directory_with_a_publish,
+                                        set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
