@@ -25,8 +25,10 @@ DOCKER="docker.io docker-compose"
 [ "$DEBIAN" = 12 ] || DOCKER="$DOCKER docker-cli" # a package of its own since Debian 13
 WAIT_S=120
 
+# The lintian of Debian 12 is older than the field Static-Built-Using.
 lintian_is_content() {
-    lintian --fail-on error,warning "$BUILD"/packages/*.changes
+    lintian --fail-on none "$BUILD"/packages/*.changes >"$WORK/lintian" || return 1
+    ! grep '^[EW]: ' "$WORK/lintian" | grep -v ': unknown-field Static-Built-Using$'
 }
 
 # In another directory, of another depth, with another umask and time zone.
