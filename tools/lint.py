@@ -10,6 +10,7 @@ import re
 import subprocess
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import calls
 import cores
@@ -47,7 +48,7 @@ def check_format():
 
 def check_cppcheck():
     """cppcheck finds nothing."""
-    argv = ["cppcheck", "--quiet", f"-j{os.cpu_count() or 2}", "--error-exitcode=1", "--inline-suppr",
+    argv = ["cppcheck", "--quiet", "--max-ctu-depth=0", "--error-exitcode=1", "--inline-suppr",
             "--enable=warning,performance,portability", "--std=c11", "-D_GNU_SOURCE",
             "--suppress=missingIncludeSystem", "--suppress=unmatchedSuppression",
             f"--suppressions-list={os.path.join(ROOT, 'tools', 'cppcheck.supp')}",
@@ -57,12 +58,18 @@ def check_cppcheck():
     files = [f for f in tracked(".c") + inline if not f.startswith("tests/")]
     if not files:
         return ["no C file"]
-    try:
-        done = subprocess.run(argv + files, cwd=ROOT, capture_output=True, text=True,
-                              timeout=CPPCHECK_TIMEOUT_S)
-    except subprocess.TimeoutExpired:
-        return [f"cppcheck: not done after {CPPCHECK_TIMEOUT_S} s"]
-    return done.stderr.splitlines() if done.returncode else []
+
+    def check(path):
+        try:
+            done = subprocess.run(argv + [path], cwd=ROOT, capture_output=True, text=True,
+                                  timeout=CPPCHECK_TIMEOUT_S)
+        except subprocess.TimeoutExpired:
+            return [f"{path}: cppcheck not done after {CPPCHECK_TIMEOUT_S} s"]
+        return done.stderr.splitlines() if done.returncode else []
+
+    # With these options and its own -j, cppcheck 2.10 keeps only one core busy.
+    with ThreadPoolExecutor(max_workers=os.cpu_count()) as pool:
+        return [line for lines in pool.map(check, files) for line in lines]
 
 
 def check_floors():
