@@ -44,6 +44,12 @@ int getaddrinfo(const char *name, const char *service, const struct addrinfo *hi
     return real(strcmp(name, NAME) == 0 ? atomic_load(&name_is) : name, service, hints, ret_found);
 }
 
+/* A chunkserver syncs a new term before it registers. The time limits are not about the disk. */
+int fsync(int fd)
+{
+    return 0;
+}
+
 static void on_register(struct fake *fake, struct rpc_request *request)
 {
     const Gfs__RegisterRequest *msg = (const Gfs__RegisterRequest *)request->msg;
