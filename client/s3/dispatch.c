@@ -13,6 +13,8 @@
 /* Parsed XML stays in memory. Beyond the total, only short bodies are accepted. */
 #define XML_TOTAL_BYTES (32U << 20)
 #define XML_SHORT_BYTES (64U << 10)
+/* Of an operation whose object keeps being replaced. */
+#define TRIES_MAX 8U
 
 void dispatch_init(struct dispatch *dispatch, struct gateway *gateway)
 {
@@ -108,14 +110,26 @@ static enum s3_err read_small_body(struct request *request)
     if (response->text == NULL) {
         return S3_ERR_SLOW_DOWN;
     }
-    if (response->len_bytes > 0 &&
-        !response->source(response->source_arg, 0, (uint8_t *)response->text,
-                          response->len_bytes)) {
+    enum s3_err err = response->len_bytes == 0
+                          ? S3_OK
+                          : response->source(response->source_arg, 0, (uint8_t *)response->text,
+                                             response->len_bytes);
+    if (err != S3_OK) {
         response->headers.count = 0; /* they describe the object */
-        return request_gfs(request, GFS_ERR_NO_REPLICA, S3_OK);
+        return err;
     }
     response->source = NULL;
     return S3_OK;
+}
+
+static enum s3_err finish_operation(struct request *request)
+{
+    enum s3_err err = request->operation->finish(request);
+    if (request->response.is_broken) {
+        request->response.headers.count = 0;
+        return request_fail(request, S3_ERR_INTERNAL_ERROR, "The response has too many headers.");
+    }
+    return err == S3_OK ? read_small_body(request) : err;
 }
 
 static enum s3_err run_operation(struct dispatch *dispatch)
@@ -130,12 +144,14 @@ static enum s3_err run_operation(struct dispatch *dispatch)
         request->operation->begin == NULL) {
         err = bucket_recheck(request, request->operation->flags);
     }
-    err = err == S3_OK ? request->operation->finish(request) : err;
-    if (request->response.is_broken) {
-        request->response.headers.count = 0;
-        return request_fail(request, S3_ERR_INTERNAL_ERROR, "The response has too many headers.");
+    const struct cleanup *mark = request->cleanups;
+    err = err == S3_OK ? finish_operation(request) : err;
+    for (unsigned tries = 1; err != S3_OK && request->has_lost_object && tries < TRIES_MAX;
+         tries++) {
+        request_rewind(request, mark);
+        err = finish_operation(request);
     }
-    return err == S3_OK ? read_small_body(request) : err;
+    return err;
 }
 
 static void write_error(struct request *request, enum s3_err err)

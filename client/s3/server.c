@@ -118,10 +118,10 @@ static ssize_t read_block(void *arg, uint64_t offset, char *buf, size_t max_byte
     const struct response *response = &request->response;
     size_t len_bytes = MIN(max_bytes, response->len_bytes - offset);
     connection_set_timeout(exchange->connection, 0);
-    bool is_read = response->source(response->source_arg, offset, (uint8_t *)buf, len_bytes);
+    enum s3_err err = response->source(response->source_arg, offset, (uint8_t *)buf, len_bytes);
     connection_set_timeout(exchange->connection, IDLE_S);
-    if (!is_read) {
-        exchange->dispatch.err = request_gfs(request, GFS_ERR_NO_REPLICA, S3_OK);
+    if (err != S3_OK) {
+        exchange->dispatch.err = err;
         return MHD_CONTENT_READER_END_WITH_ERROR;
     }
     request->gateway->counters.sent_bytes += len_bytes;

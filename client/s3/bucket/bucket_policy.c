@@ -59,10 +59,10 @@ const struct operation operation_put_bucket_policy = {
     .finish = put_bucket_policy,
 };
 
-static bool send_policy(void *text, uint64_t offset, uint8_t *buf, size_t len_bytes)
+static enum s3_err send_policy(void *text, uint64_t offset, uint8_t *buf, size_t len_bytes)
 {
     memcpy(buf, (const char *)text + offset, len_bytes);
-    return true;
+    return S3_OK;
 }
 
 static enum s3_err get_bucket_policy(struct request *request)

@@ -12,7 +12,7 @@
 #define AHEAD_NARROW_BYTES (2 * MIB)
 
 struct download {
-    struct gateway *gateway;
+    struct request *request;
     const struct object *object;
     struct range range;
     /* Opened in the session, it keeps the data of a file that is removed; NULL: there is none. */
@@ -27,7 +27,7 @@ struct download {
 static void release(void *arg)
 {
     struct download *download = arg;
-    download->gateway->counters.read_ahead_bytes -= download->ahead_bytes;
+    download->request->gateway->counters.read_ahead_bytes -= download->ahead_bytes;
     gfs_abandon(download->held);
 }
 
@@ -37,7 +37,7 @@ static void reserve(struct download *download, uint64_t offset)
     if (download->ahead_bytes > 0 || left_bytes <= BLOCK_BYTES) {
         return;
     }
-    _Atomic uint64_t *total_bytes = &download->gateway->counters.read_ahead_bytes;
+    _Atomic uint64_t *total_bytes = &download->request->gateway->counters.read_ahead_bytes;
     uint32_t bytes =
         atomic_load(total_bytes) < AHEAD_TOTAL_BYTES / 2 ? AHEAD_WIDE_BYTES : AHEAD_NARROW_BYTES;
     bytes = (uint32_t)MIN(bytes, roundup(left_bytes + offset % MIB, MIB));
@@ -67,20 +67,29 @@ static bool is_outage(enum gfs_err err)
     return err != GFS_OK && gfs_err_class(err) == GFS_ERR_CLASS_RETRY;
 }
 
+static enum s3_err read_result(struct request *request, enum gfs_err err)
+{
+    if (err == GFS_ERR_STALE_HANDLE) {
+        return request_lose_object(request);
+    }
+    return err == GFS_OK ? S3_OK : request_gfs(request, GFS_ERR_NO_REPLICA, S3_OK);
+}
+
 enum s3_err download_new(struct request *request, const struct object *object, struct range range,
                          struct download **ret_download)
 {
     struct download *download = request_alloc(request, sizeof(*download));
-    *download = (struct download){.gateway = request->gateway, .object = object, .range = range};
+    *download = (struct download){.request = request, .object = object, .range = range};
     if (range.len_bytes > LONG_BYTES &&
         gfs_open_at(request->gateway->fs, object->attr.inode, "", GFS_OPEN_READ, NULL,
-                    &download->held, NULL, &request->call) != GFS_OK) {
-        download->held = NULL;
+                    &download->held, NULL, &request->call) == GFS_ERR_STALE_HANDLE) {
+        return request_lose_object(request);
     }
     request_defer(request, release, download);
     reserve(download, range.offset);
     enum gfs_err err = download->ahead_bytes > 0 ? borrow(download, range.offset) : GFS_OK;
-    enum s3_err result = is_outage(err) ? request_gfs(request, err, S3_OK) : S3_OK;
+    enum s3_err result =
+        is_outage(err) || download->held == NULL ? read_result(request, err) : S3_OK;
     if (result == S3_OK) {
         *ret_download = download;
     }
@@ -113,7 +122,7 @@ static enum gfs_err read_now(struct gfs_file *file, uint64_t offset, uint8_t *bu
     return err == GFS_OK && got_bytes != len_bytes ? GFS_ERR_SHORT : err;
 }
 
-bool download_read(void *arg, uint64_t offset, uint8_t *buf, size_t len_bytes)
+enum s3_err download_read(void *arg, uint64_t offset, uint8_t *buf, size_t len_bytes)
 {
     struct download *download = arg;
     uint64_t at = download->range.offset + offset;
@@ -128,7 +137,11 @@ bool download_read(void *arg, uint64_t offset, uint8_t *buf, size_t len_bytes)
         err = read_now(download->held, at, buf, len_bytes);
     }
     bool is_last_of_several = offset > 0 && offset + len_bytes == download->range.len_bytes;
-    return err == GFS_OK && !(is_last_of_several && object_was_written(download->object));
+    if (err == GFS_OK && is_last_of_several && object_was_written(download->object)) {
+        return request_fail(download->request, S3_ERR_SERVICE_UNAVAILABLE,
+                            "The object was written while it was read. Try again.");
+    }
+    return read_result(download->request, err);
 }
 
 enum s3_err download_into(struct request *request, const struct object *object, struct range range,
@@ -139,9 +152,8 @@ enum s3_err download_into(struct request *request, const struct object *object, 
     enum s3_err err = download_new(request, object, range, &download);
     for (uint64_t done = 0; err == S3_OK && done < range.len_bytes; done += BLOCK_BYTES) {
         size_t len_bytes = MIN(BLOCK_BYTES, range.len_bytes - done);
-        err = download_read(download, done, block, len_bytes)
-                  ? sink(arg, block, len_bytes)
-                  : request_gfs(request, GFS_ERR_NO_REPLICA, S3_OK);
+        err = download_read(download, done, block, len_bytes);
+        err = err == S3_OK ? sink(arg, block, len_bytes) : err;
     }
     return err;
 }

@@ -14,7 +14,7 @@ struct download; /* lives as long as the request */
 enum s3_err download_new(struct request *request, const struct object *object, struct range range,
                          struct download **ret_download) GFS_MUST_CHECK;
 /* A response_source_fn. It fails rather than return bytes of another version. */
-bool download_read(void *download, uint64_t offset, uint8_t *buf, size_t len_bytes);
+enum s3_err download_read(void *download, uint64_t offset, uint8_t *buf, size_t len_bytes);
 /* Passes the whole range to `sink`. */
 enum s3_err download_into(struct request *request, const struct object *object, struct range range,
                           request_sink_fn *sink, void *arg) GFS_MUST_CHECK;

@@ -163,8 +163,7 @@ enum s3_err object_load_parts(struct request *request, struct object *object)
     enum gfs_err err = gfs_getxattr_at(request->gateway->fs, object->attr.inode, "",
                                        OBJECT_PARTS_XATTR, &table, &len_bytes, &request->call);
     if (err == GFS_ERR_STALE_HANDLE) {
-        return request_fail(request, S3_ERR_SERVICE_UNAVAILABLE,
-                            "The object was replaced meanwhile. Try again.");
+        return request_lose_object(request);
     }
     if (err != GFS_OK && err != GFS_ERR_NO_ATTR) {
         return request_gfs(request, err, S3_ERR_NO_SUCH_KEY);

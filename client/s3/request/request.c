@@ -33,14 +33,24 @@ void request_init(struct request *request, struct gateway *gateway)
              (unsigned long long)atomic_fetch_add(&gateway->next_request_id, 1));
 }
 
-void request_release(struct request *request)
+void request_rewind(struct request *request, const struct cleanup *mark)
 {
-    while (request->cleanups != NULL) {
+    while (request->cleanups != mark) {
         struct cleanup *cleanup = request->cleanups;
         request->cleanups = cleanup->next;
         cleanup->release(cleanup->arg);
     }
     response_drop_body(request);
+    request->response = (struct response){0};
+    request->message_err = S3_OK;
+    request->message = NULL;
+    request->cause = NULL;
+    request->has_lost_object = false;
+}
+
+void request_release(struct request *request)
+{
+    request_rewind(request, NULL);
     arena_release(&request->arena);
 }
 
@@ -217,6 +227,13 @@ enum s3_err request_gfs(struct request *request, enum gfs_err err, enum s3_err m
         request->cause = request_printf(request, "%s", gfs_last_error());
     }
     return s3_err_from_gfs(err, missing);
+}
+
+enum s3_err request_lose_object(struct request *request)
+{
+    request->has_lost_object = true;
+    return request_fail(request, S3_ERR_SERVICE_UNAVAILABLE,
+                        "The object was replaced meanwhile. Try again.");
 }
 
 const char *request_message(const struct request *request, enum s3_err err)

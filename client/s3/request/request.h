@@ -40,8 +40,9 @@ struct key_outcome {
 
 /* Takes the decoded body, piece by piece. */
 typedef enum s3_err request_sink_fn(void *arg, const uint8_t *data, size_t len_bytes);
-/* Fills `buf` with the next bytes of a response. False ends the connection. */
-typedef bool response_source_fn(void *arg, uint64_t offset, uint8_t *buf, size_t len_bytes);
+/* Fills `buf` with the next bytes of a response. Once that has begun, an error ends the
+ * connection. */
+typedef enum s3_err response_source_fn(void *arg, uint64_t offset, uint8_t *buf, size_t len_bytes);
 
 struct response {
     unsigned status; /* 0: 200 */
@@ -84,6 +85,7 @@ struct request {
     request_sink_fn *sink;
     void *sink_arg;
     const struct xml_element *xml; /* in `finish`, with OPERATION_XML_BODY; NULL: an empty body */
+    bool has_lost_object;          /* see request_lose_object */
 
     struct response response;
     const char *message; /* replaces the default message of message_err */
@@ -98,6 +100,9 @@ struct request {
 void request_init(struct request *request, struct gateway *gateway);
 /* Runs the deferred functions, newest first. */
 void request_release(struct request *request);
+/* Discards the response and the error, and runs the functions that were deferred since
+ * request->cleanups was `mark`. */
+void request_rewind(struct request *request, const struct cleanup *mark);
 
 /* ---- memory that is freed when the request ends; for small, bounded amounts ---- */
 
@@ -145,6 +150,9 @@ enum s3_err request_fail(struct request *request, enum s3_err err, const char *f
  * GFS_OK gives S3_OK. */
 enum s3_err request_gfs(struct request *request, enum gfs_err err,
                         enum s3_err missing) GFS_MUST_CHECK;
+/* The object that the operation reads was replaced or deleted after its lookup. If `finish` then
+ * fails, it is run again, so it must not have committed anything. */
+enum s3_err request_lose_object(struct request *request) GFS_MUST_CHECK;
 
 const char *request_message(const struct request *request, enum s3_err err);
 
