@@ -75,6 +75,11 @@ machine_make() { # PACKAGE,...
     mount -t proc proc "$MACHINE/proc"
     mount -t sysfs -o ro sysfs "$MACHINE/sys"
     mount --rbind /dev "$MACHINE/dev"
+    if [ -c /dev/fuse ] && [ "$(stat -c %a /dev/fuse)" != 666 ]; then
+        # Without udev only root may use FUSE. The machine gets a node with Debian's mode.
+        mknod -m 666 "$WORK/fuse" c 10 229
+        mount --bind "$WORK/fuse" "$MACHINE/dev/fuse"
+    fi
     mount --bind "$CACHE" "$MACHINE/var/cache/apt/archives"
 }
 

@@ -145,7 +145,7 @@ def run_unit_program(program):
             continue
         if "# SKIP" in line:
             tally.skipped += 1
-            print(f"skipped {name}: {match[2].partition('#')[0].strip()}", flush=True)
+            print(f"skipped {name}: {match[2].replace('# SKIP', '').strip()}", flush=True)
         elif match[1] == "ok":
             tally.passed += 1
         else:

@@ -26,6 +26,9 @@ signal.signal(signal.SIGINT, signal.default_int_handler)
 # Whoever runs the tests may have a credential, for a cluster of his own.
 os.environ["GFS_CREDENTIAL"] = os.environ["GFS_NAMES"] = ""
 
+# Tests expect the modes that this gives. An ordinary user of Debian 13 has 002.
+os.umask(0o022)
+
 TEST_TIMEOUT_S = 90
 TIME_OUTS = (TimedOut, subprocess.TimeoutExpired, TimeoutError)
 
@@ -71,7 +74,7 @@ def pytest_collection_modifyitems(config, items):
     items[:] = items[part - 1::count]
     for item in items:
         if item.get_closest_marker("fuse") and not os.access("/dev/fuse", os.R_OK | os.W_OK):
-            item.add_marker(pytest.mark.skip(reason="/dev/fuse is missing"))
+            item.add_marker(pytest.mark.skip(reason="no access to /dev/fuse"))
     if os.geteuid() == 0:
         return
     # Left out, not passed: run_tests.py tells how many, and in CI each counts as failed.

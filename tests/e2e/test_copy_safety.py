@@ -23,13 +23,11 @@ TIB = 1 << 40
 
 @pytest.fixture
 def cluster(make_cluster, tmp_path, monkeypatch):
-    """One chunkserver is enough. Tests run in their own directory, under the usual umask."""
+    """One chunkserver is enough. Tests run in their own directory."""
     monkeypatch.chdir(tmp_path)
-    old = os.umask(0o022)
     made = make_cluster(servers=1)
     made.ok("setgoal", "1", "/")
     yield made
-    os.umask(old)
 
 
 def write(path, data=b"x", mode=0o644):
