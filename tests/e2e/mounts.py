@@ -15,6 +15,12 @@ def is_mounted(path):
         return any(line.split()[1] == path for line in mounts)
 
 
+def own_root_directory(cluster):
+    """On a mount, an ordinary user cannot write to the / of a new cluster."""
+    if os.geteuid() != 0:
+        cluster.ok("chown", f"{os.geteuid()}:{os.getegid()}", "/")
+
+
 class Mount:
     """One process in the foreground; its log is beside the mount point."""
 
@@ -60,6 +66,8 @@ def make_mount(folder, make_cluster):
     mounts = []
 
     def make(cluster, *args):
+        if not mounts:
+            own_root_directory(cluster)
         mounts.append(Mount(cluster.master.addr, os.path.join(folder, f"mount{len(mounts)}"), args))
         return mounts[-1].wait_mounted()
 

@@ -10,7 +10,7 @@ import pytest
 
 from cluster import MIB, random_bytes
 from daemon import BIN
-from mounts import is_mounted, read, write
+from mounts import is_mounted, own_root_directory, read, write
 from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
@@ -111,6 +111,7 @@ def run(cluster, *args):
 
 
 def test_it_returns_once_the_mount_works(cluster, folder):
+    own_root_directory(cluster)
     path = os.path.join(folder, "mount")
     os.mkdir(path)
     done = run(cluster, path)

@@ -129,6 +129,7 @@ def test_a_personal_mount_acts_as_its_user(home, authority, make_mount):
     assert os.statvfs(mount.path).f_blocks > 0
 
 
+@pytest.mark.root
 def test_cp_preserves_attributes_with_either_kind_of_credential(home, authority, share, make_mount):
     ann = authority.user("ann", "--uid", str(ANN), "--gids", str(ANN))
     personal, shared = make_mount(home, "--credential", ann, "gfs:/srv/home"), share()
