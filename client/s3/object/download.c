@@ -1,5 +1,6 @@
 #include "download.h"
 
+#include <assert.h>
 #include <stdatomic.h>
 #include <string.h>
 #include <sys/param.h>
@@ -150,6 +151,7 @@ enum s3_err download_into(struct request *request, const struct object *object, 
     struct download *download = NULL;
     uint8_t *block = request_alloc(request, MIN(BLOCK_BYTES, range.len_bytes) + 1);
     enum s3_err err = download_new(request, object, range, &download);
+    assert(err != S3_OK || download != NULL);
     for (uint64_t done = 0; err == S3_OK && done < range.len_bytes; done += BLOCK_BYTES) {
         size_t len_bytes = MIN(BLOCK_BYTES, range.len_bytes - done);
         err = download_read(download, done, block, len_bytes);
