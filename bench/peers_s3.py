@@ -70,8 +70,12 @@ class Gateway(System):
     def measure_large(self) -> Figures:
         figures = {"put_mb_per_s": self.measure_writes()["write_mb_per_s"]}
         copy = self.large.with_name("copy")
-        figures["get_mb_per_s"] = self.rate(
-            self.plan.size / 1e6, lambda _: self.s5cmd("cp", "s3://bench/file0", copy))
+
+        def get() -> float:
+            copy.unlink(missing_ok=True)  # the next copy reuses its memory
+            return seconds_of(lambda: self.s5cmd("cp", "s3://bench/file0", copy))
+        figures |= self.measure_reads(get)
+        figures["get_mb_per_s"] = figures.pop("read_mb_per_s")
         run("cmp", self.large, copy)
         return figures
 
