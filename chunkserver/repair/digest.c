@@ -1,5 +1,5 @@
-/* DIGEST: the CRCs of a replica's blocks, for comparing replicas, for checksums, for a scrub of one
- * file. On a storage thread. */
+/* DIGEST: the CRCs and SHA-256 digests of a replica's blocks, for comparing replicas, for
+ * checksums, for a scrub of one file. On a storage thread. */
 #include "digest.h"
 
 #include <endian.h>
@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "chunk.pb-c.h"
+#include "common/auth/auth.h"
 #include "repair_inner.h"
 
 struct digest_job {
@@ -92,6 +93,10 @@ static void digest_answer(struct chunkserver *cs, struct rpc_request *request,
     reply.crcs = digest->crcs;
     reply.n_crcs = digest->count;
     reply.incoming = digest->chunk.incoming;
+    if (msg->sha256) {
+        reply.sha256s.data = digest->sha256s;
+        reply.sha256s.len = (size_t)digest->count * AUTH_SHA256_BYTES;
+    }
     if (msg->holes) {
         reply.holes.data = digest->holes;
         reply.holes.len = (digest->count + 7) / 8;
@@ -110,9 +115,11 @@ static void digest_run(struct storepool_job *base)
     enum gfs_err err = GFS_ERR_TIMEOUT;
 
     free(job);
-    if (loop_now_ms() < request->deadline_ms)
-        err = store_digest(cs->store, msg->handle, msg->version, msg->first_block, msg->count,
-                           msg->verify, &digest);
+    if (loop_now_ms() < request->deadline_ms) {
+        err = (msg->sha256 ? store_digest_sha256 : store_digest)(cs->store, msg->handle,
+                                                                 msg->version, msg->first_block,
+                                                                 msg->count, msg->verify, &digest);
+    }
     if (err == GFS_OK) {
         err = rights_check_version(rights_who(cs->options->auth, request), request,
                                    digest.chunk.version);

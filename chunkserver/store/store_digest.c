@@ -1,88 +1,140 @@
 /*
- * The CRCs of a chunk's blocks. Two replicas are compared by what the headers of their records say,
- * without a look at the data: that takes a moment for the largest chunk, where reading it could
- * take half a minute. A chunk that is known to have lost something is read, to find out what.
+ * The CRCs and SHA-256 digests of a chunk's blocks. CRCs come from the headers of the records,
+ * which takes a moment for the largest chunk, but they can only show that blocks differ. SHA-256
+ * shows that blocks are equal, and needs their bytes. A chunk that is known to have lost something
+ * is read, to find out what.
  */
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/auth/auth.h"
 #include "common/base/base.h"
 #include "store_impl.h"
 
 #define STORE_DIGEST_BAD   UINT32_MAX
 #define STORE_DIGEST_TRIES 4u
 
-/* One block; STORE_DIGEST_BAD when it cannot be read. SHORT: the chunk was cut meanwhile. */
-static enum gfs_err block_crc(struct store *store, const struct store_chunk *chunk, uint32_t block,
-                              bool reads, uint32_t *ret_crc, bool *ret_hole)
+struct digest_query {
+    uint64_t handle;
+    uint32_t min_version;
+    uint32_t first_block;
+    uint32_t count;
+    bool verify;
+    bool sha256;
+};
+
+static enum gfs_err piece_hash(const struct store_piece *piece, uint64_t faults_before_read,
+                               uint8_t *ret_sha256)
 {
+    if (!auth_sha256(piece->data, piece->length_bytes, ret_sha256)) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    /* A lost page may have become zeros between the CRC check and the hash. */
+    return kv_fault_count() == faults_before_read ? GFS_OK : GFS_ERR_IO;
+}
+
+/* Entry i; its CRC is STORE_DIGEST_BAD when it cannot be read. SHORT: the chunk was cut meanwhile.
+ */
+static enum gfs_err block_digest(struct store *store, struct store_digest *digest, uint32_t i,
+                                 bool reads)
+{
+    uint64_t handle = digest->chunk.handle;
+    uint64_t faults = kv_fault_count();
+    uint32_t block = digest->first_block + i;
     uint32_t at = block << GFS_BLOCK_SHIFT;
-    uint32_t length = chunk->length_bytes - at;
+    uint32_t length = digest->chunk.length_bytes - at;
     struct store_read *read;
     enum gfs_err err;
     if (length > GFS_BLOCK_SIZE_BYTES)
         length = GFS_BLOCK_SIZE_BYTES;
-    if (!reads && store_block_stored_crc(store, chunk->handle, block, length, ret_crc) == GFS_OK)
+    if (!reads && store_block_stored_crc(store, handle, block, length, &digest->crcs[i]) == GFS_OK)
         return GFS_OK;
-    err = store_read_any(store, chunk->handle, 0, true, at, length, &read);
-    if (err == GFS_ERR_CORRUPT) {
-        *ret_crc = STORE_DIGEST_BAD;
-        return err;
-    }
+    err = store_read_any(store, handle, 0, true, at, length, &read);
+    if (err == GFS_ERR_CORRUPT)
+        digest->crcs[i] = STORE_DIGEST_BAD;
     if (err != GFS_OK)
         return err;
-    *ret_crc = store_read_info(read)->pieces[0].crc;
-    *ret_hole = store_read_is_hole(read, 0);
+    const struct store_piece *piece = &store_read_info(read)->pieces[0];
+    digest->crcs[i] = piece->crc;
+    if (store_read_is_hole(read, 0)) {
+        digest->holes[i / 8] |= (uint8_t)(1u << i % 8);
+    }
+    if (digest->sha256s != NULL) {
+        err = piece_hash(piece, faults, digest->sha256s + (size_t)i * AUTH_SHA256_BYTES);
+    }
     store_read_release(read);
+    return err;
+}
+
+static enum gfs_err digest_allocate(struct store_digest *digest, bool sha256)
+{
+    size_t holes_bytes = digest->count / 8 + 1;
+    size_t sha256s_bytes = sha256 ? (size_t)digest->count * AUTH_SHA256_BYTES : 0;
+    digest->crcs =
+        calloc(1, (digest->count + 1u) * sizeof(*digest->crcs) + holes_bytes + sha256s_bytes);
+    if (digest->crcs == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    digest->holes = (uint8_t *)&digest->crcs[digest->count + 1];
+    digest->sha256s = sha256 ? digest->holes + holes_bytes : NULL;
     return GFS_OK;
 }
 
-static enum gfs_err digest_once(struct store *store, uint64_t handle, uint32_t min_version,
-                                uint32_t first_block, uint32_t count, bool verify,
+static enum gfs_err digest_once(struct store *store, const struct digest_query *query,
                                 struct store_digest *ret_digest)
 {
-    struct store_digest digest = {.first_block = first_block};
-    enum gfs_err err = store_chunk_get(store, handle, &digest.chunk);
+    struct store_digest digest = {.first_block = query->first_block};
+    enum gfs_err err = store_chunk_get(store, query->handle, &digest.chunk);
     if (err != GFS_OK)
         return err;
-    if (digest.chunk.version < min_version)
+    if (digest.chunk.version < query->min_version)
         return GFS_ERR_STALE_VERSION;
     uint32_t blocks = (uint32_t)(((uint64_t)digest.chunk.length_bytes + GFS_BLOCK_SIZE_BYTES - 1) >>
                                  GFS_BLOCK_SHIFT);
-    uint32_t left = first_block < blocks ? blocks - first_block : 0;
-    digest.count = count == 0 || count > left ? left : count;
-    digest.crcs = calloc(1, (digest.count + 1u) * sizeof(*digest.crcs) + digest.count / 8 + 1);
-    if (digest.crcs == NULL)
-        return GFS_ERR_NO_MEMORY;
-    digest.holes = (uint8_t *)&digest.crcs[digest.count + 1];
+    uint32_t left = query->first_block < blocks ? blocks - query->first_block : 0;
+    digest.count = query->count == 0 || query->count > left ? left : query->count;
+    err = digest_allocate(&digest, query->sha256);
     for (uint32_t i = 0; i < digest.count && err == GFS_OK; i++) {
-        bool hole = false;
-        err = block_crc(store, &digest.chunk, first_block + i, verify || digest.chunk.corrupt,
-                        &digest.crcs[i], &hole);
-        if (hole)
-            digest.holes[i / 8] |= (uint8_t)(1u << i % 8);
-        digest.bad_block = first_block + i;
-        if (err != GFS_OK && digest.crcs[i] == STORE_DIGEST_BAD && !verify)
+        err =
+            block_digest(store, &digest, i, query->verify || query->sha256 || digest.chunk.corrupt);
+        digest.bad_block = query->first_block + i;
+        if (err == GFS_ERR_CORRUPT && !query->verify)
             err = GFS_OK;
     }
     if (err == GFS_ERR_CORRUPT && !digest.chunk.corrupt)
-        store_mark_corrupt(store, handle);
+        store_mark_corrupt(store, query->handle);
     if (err != GFS_OK) {
         free(digest.crcs);
         digest.crcs = NULL;
         digest.holes = NULL;
+        digest.sha256s = NULL;
     }
     if (err == GFS_OK || err == GFS_ERR_CORRUPT)
         *ret_digest = digest;
     return err;
 }
 
+static enum gfs_err digest_with_retries(struct store *store, const struct digest_query *query,
+                                        struct store_digest *ret_digest)
+{
+    enum gfs_err err = GFS_ERR_SHORT;
+    for (uint32_t tries = 0; err == GFS_ERR_SHORT && tries < STORE_DIGEST_TRIES; tries++)
+        err = digest_once(store, query, ret_digest);
+    return err == GFS_ERR_SHORT ? GFS_ERR_BUSY : err;
+}
+
 enum gfs_err store_digest(struct store *store, uint64_t handle, uint32_t min_version,
                           uint32_t first_block, uint32_t count, bool verify,
                           struct store_digest *ret_digest)
 {
-    enum gfs_err err = GFS_ERR_SHORT;
-    for (uint32_t tries = 0; err == GFS_ERR_SHORT && tries < STORE_DIGEST_TRIES; tries++)
-        err = digest_once(store, handle, min_version, first_block, count, verify, ret_digest);
-    return err == GFS_ERR_SHORT ? GFS_ERR_BUSY : err;
+    struct digest_query query = {handle, min_version, first_block, count, verify, false};
+    return digest_with_retries(store, &query, ret_digest);
+}
+
+enum gfs_err store_digest_sha256(struct store *store, uint64_t handle, uint32_t min_version,
+                                 uint32_t first_block, uint32_t count, bool verify,
+                                 struct store_digest *ret_digest)
+{
+    struct digest_query query = {handle, min_version, first_block, count, verify, true};
+    return digest_with_retries(store, &query, ret_digest);
 }

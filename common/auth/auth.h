@@ -138,6 +138,11 @@ bool auth_squash_parse(const char *text, struct auth_squash *ret_squash);
 void auth_squash(const struct auth_squash *squash, const char *peer,
                  struct auth_subject *inout_subject);
 
+/* ---- SHA-256 ----------------------------------------------------------------------------------
+ * Any thread. false: out of memory. */
+#define AUTH_SHA256_BYTES 32u
+bool auth_sha256(const void *data, size_t data_bytes, uint8_t ret_digest[AUTH_SHA256_BYTES]);
+
 /* ---- HMAC-SHA-256 -----------------------------------------------------------------------------
  * Any thread. The key is in the secure heap, like private keys. NULL, false: out of memory. */
 #define AUTH_HMAC_BYTES 32u

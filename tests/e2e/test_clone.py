@@ -1,5 +1,6 @@
 """A replica copied slice by slice from one chunkserver to another. The test is their master."""
 
+import hashlib
 import struct
 
 import pytest
@@ -176,3 +177,11 @@ def test_a_source_that_is_gone_is_an_error_and_the_copy_stays(servers):
     servers.start_source()
     wait_until(lambda: servers.daemons[0].is_alive(), "the source is back")
     assert servers.clone_all(1, 1 << 20) == 3 * BLOCK + PART
+
+
+def test_digest_has_the_sha256_of_each_block_on_request(servers):
+    assert 8 not in servers.digest(0)
+    reply, _ = servers.clients[0].call(
+        wire.DIGEST, wire.field(1, HANDLE) + wire.field(3, 3) + wire.field(9, 1))
+    assert reply[8] == b"".join(hashlib.sha256(servers.data[at:at + BLOCK]).digest()
+                                for at in range(3 * BLOCK, LENGTH, BLOCK))
