@@ -1,8 +1,8 @@
 """Records a release in tests/upgrade/NAME (make kept-data RELEASE=NAME), and reads its data.
 
     data.tar.xz      data directories that its daemons wrote, a backup, and what its gfsctl saw in them
-    interface.json   its options, and the outcome of tests/upgrade/commands.txt
-    source.tar.xz    its public headers, two programs that use them, and its Python package
+    interface.json   its options, events, metrics, and the results of tests/upgrade/commands.txt
+    source.tar.xz    its public headers, programs that use them, and its Python package
 """
 
 import hashlib
@@ -12,13 +12,15 @@ import sys
 import tarfile
 import tempfile
 
+import kept_s3
 import released
 from cluster import MIB, Cluster
 from daemon import BUILD
 from masters import GroupCluster
-from released import FIRST
+from released import FIRST, FORMAT_2
 
 SOURCES = ["include/gfs.h", "include/gfs_admin.h", "include/gfs_err.h", "include/gfs_err.tbl",
+           "include/gfs_inode.h", "include/gfs_object.h", "tests/e2e/programs/objects.c",
            "tests/e2e/programs/api.c", "client/examples/copy.c", "python/gfs"]
 # A group's masters know each other by their addresses, so these have to be free.
 MASTERS = [f"127.71.70.{number}:7400" for number in (1, 2, 3)]
@@ -73,6 +75,11 @@ def fill(cluster, release, name):
         cluster.ok("set", "collect_delay_s", "77")
         cluster.ok("chown", "54321:54322", "/docs/70000")
         cluster.ok("setfacl", "u:54323:rw", "/docs/70000")
+    if release in FORMAT_2:
+        cluster.ok("ln", "/docs/70000", "/docs/hard-link")
+        cluster.ok("ln", "-s", "docs/70000", "/symlink")
+        cluster.ok("setfattr", "-n", "user.comment", "-v", "0x00ff", "/docs/70000", "/docs/empty")
+        cluster.ok("snapshot", "/docs", "/after")
     cluster.put_bytes(b"two", "/docs/two")
     cluster.ok("rm", "/docs/1")
 
@@ -96,6 +103,10 @@ def seen(cluster, release):
         options = {option["name"]: option["value"] for option in cluster.json("options")}
         found.update(policy=cluster.ok("policy", "get", "/docs").text,
                      acl=cluster.ok("getfacl", "/docs/70000").text, set=options["collect_delay_s"])
+    if release in FORMAT_2:
+        found.update(symlink=cluster.ok("readlink", "/symlink").text,
+                     xattrs=cluster.ok("getfattr", "-d", "/docs/hard-link", "/docs/empty",
+                                       "/after/70000").text)
     return found
 
 
@@ -129,12 +140,17 @@ def released_cluster(release, name, folder):
 
 
 def record_data(release, folder):
-    was = {}
+    was, s3 = {}, {}
     for name in kinds(release):
         cluster = released_cluster(release, name, folder)
         try:
             start(cluster, name)
             fill(cluster, release, name)
+            if name == "single" and release in FORMAT_2:
+                s3["key"] = cluster.json("s3", "key", "add", "ann")
+                with kept_s3.gateway(cluster, s3["key"]) as client:
+                    kept_s3.fill(cluster, client)
+                    s3["seen"] = kept_s3.seen(client)
             was[name] = seen(cluster, release)
             if name == "single" and release != FIRST:
                 with open(os.path.join(folder, "backup"), "wb") as file:
@@ -145,7 +161,7 @@ def record_data(release, folder):
         finally:
             cluster.kill_all()
     with open(os.path.join(folder, "seen.json"), "w") as file:
-        json.dump(was, file, indent=1)
+        json.dump({**was, "s3": s3}, file, indent=1)
     pack(release, "data.tar.xz", folder, ["seen.json", "backup", *was])
 
 
@@ -158,7 +174,9 @@ def record_interface(release, folder):
     finally:
         cluster.kill_all()
     with open(released.recorded(release, "interface.json"), "w") as file:
-        json.dump({"flags": sorted(released.flags()), "commands": commands}, file, indent=1)
+        names = released.monitored_names(os.path.dirname(BUILD)) if release in FORMAT_2 else ()
+        json.dump({"flags": sorted(released.flags()), "names": sorted(names),
+                   "commands": commands}, file, indent=1)
         file.write("\n")
 
 

@@ -18,6 +18,9 @@ with open(os.path.join(UPGRADE, "releases")) as listing:
 # Its struct layouts differ, so its programs need recompiling.
 FIRST = "ca73e0e"
 LATER = [release for release in RELEASES if release != FIRST]
+# They have no links, extended attributes, sessions, mount or gateway.
+FORMAT_1 = [FIRST, "5c86678"]
+FORMAT_2 = [release for release in RELEASES if release not in FORMAT_1]
 TEXT = b"first line\nsecond line\n"
 
 
@@ -102,14 +105,25 @@ def check_python(cluster, package_dir, library_dir):
     assert (done.returncode, done.stdout) == (0, "ok\n"), done.stderr
 
 
+def monitored_names(source):
+    """The events and metrics in a tree's manual, which `make lint` compares with the code."""
+    found = set()
+    for page in ("events", "metrics"):
+        with open(os.path.join(source, "docs", f"{page}.md")) as file:
+            for first_cell in re.findall(r"^\| (`[^|]*)\|", file.read(), re.M):
+                found.update(f"{page}: {name}" for name in re.findall(r"`(.*?)`", first_cell))
+    return found
+
+
 def flags():
     """Every option of the daemons, and every gfsctl command with its options, from the help."""
     def output(program, flag):
         return subprocess.check_output([os.path.join(BIN, program), flag], text=True)
     found = set()
-    for program in ("gfs-master", "gfs-chunkserver", "gfsctl", "gfs-bench"):
-        found.update(f"{program} {flag}"
-                     for flag in re.findall(r"^ +(--[\w-]+)", output(program, "--help"), re.M))
+    for program in ("gfs-master", "gfs-chunkserver", "gfsctl", "gfs-bench", "gfs-mount", "gfs-s3"):
+        if os.path.exists(os.path.join(BIN, program)):
+            found.update(f"{program} {flag}" for flag in re.findall(
+                r"^ +((?:--|-o )[\w-]+)", output(program, "--help"), re.M))
     for section in output("gfsctl", "--help-markdown").split("### `gfsctl ")[1:]:
         command = "gfsctl " + re.match(r"[\w-]+", section)[0]
         found.add(command)

@@ -20,7 +20,7 @@ from authority import Authority, credentials
 from cluster import Cluster
 from daemon import BIN, Daemon
 from masters import GroupCluster, new_addr
-from released import RELEASES, unpack
+from released import FORMAT_1, unpack
 from session_wire import message
 from test_rebuild import lose_master, rebuild, wait_told
 from test_rolling_upgrade import built, running
@@ -88,7 +88,7 @@ def restart(master, programs):
     master.start()
 
 
-@pytest.mark.parametrize("release, name", [(release, name) for release in RELEASES
+@pytest.mark.parametrize("release, name", [(release, name) for release in FORMAT_1
                                            for name in kept.kinds(release)])
 def test_released_data_gets_its_first_new_records(folder, release, name):
     unpack(release, "data.tar.xz", folder)
@@ -129,7 +129,7 @@ def log_cuts(path):
     return cuts
 
 
-@pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.parametrize("release", FORMAT_1)
 def test_a_crash_after_any_part_of_the_journal(folder, release):
     """The format is 2 exactly if there is a new record, and until then the last release starts."""
     unpack(release, "data.tar.xz", folder)
@@ -187,7 +187,7 @@ def test_backups_and_rebuilds_carry_the_format(cluster, folder):
             write_first_records(cluster.master)
     assert Client(cluster.master).done() == ALL_DONE
     assert "format 2" in refusal(OLD, "--data", data + "old", "--restore", backup)
-    for release in RELEASES:
+    for release in FORMAT_1:
         assert "format 2" in refusal(release, "--data", data, "--listen", "127.0.0.1:0")
 
 

@@ -9,11 +9,12 @@ import time
 import pytest
 
 import kept
+import kept_s3
 from cluster import random_bytes
 from daemon import BIN
 from masters import GroupCluster
 from patient import patient_daemons  # noqa: F401
-from released import FIRST, LATER, RELEASES, unpack
+from released import FIRST, FORMAT_2, LATER, RELEASES, unpack
 from waiting import SLOW, wait_until
 
 pytestmark = pytest.mark.timing
@@ -33,6 +34,8 @@ def test_everything_is_there_and_goes_on(folder, release, name):
         kept.start(cluster, name)
         assert kept.seen(cluster, release) == before[name]
         wait_until(lambda: cluster.ctl("fsck", "/").code == 0, "all is well", 60)
+        if name == "single" and release in FORMAT_2:
+            kept_s3.check(cluster, before["s3"])
         data = random_bytes(200_000)
         cluster.put_bytes(data, "/new")
         cluster.ok("append", "--lines", "/records", stdin=b"one more\n")

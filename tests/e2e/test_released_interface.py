@@ -11,7 +11,7 @@ import released
 from cluster import random_bytes
 from daemon import BUILD, ROOT
 from patient import patient_daemons  # noqa: F401
-from released import FIRST, LATER, RELEASES
+from released import FIRST, FORMAT_2, LATER, RELEASES
 from waiting import SLOW
 
 pytestmark = pytest.mark.timing
@@ -36,10 +36,11 @@ class Header:
         path = os.path.join(include, "gfs_object.h")  # it includes all the others
         if not os.path.exists(path):
             path = os.path.join(include, "gfs.h")
+        self.path = path
         text = " ".join(run("gcc", "-E", "-P", path).split())
         self.structs = dict(re.findall(r"struct (gfs_\w+) \{(.*?)\};", text))
         self.functions = {name: declaration for declaration, name in re.findall(
-            r'visibility\("default"\)\)\) ([^;(]*?\b(gfs_\w+)\([^;)]*\))', text)}
+            r'visibility\("default"\)\)\) ([^;(]*?\b(gfs_\w+)\([^;]*?\))(?:;| __attr)', text)}
         self.enumerators = re.findall(r"\bGFS_\w+", text)
         self.macros = set(re.findall(r"#define GFS_.*", run("gcc", "-E", "-dM", path)))
         assert self.structs and self.functions and self.enumerators and self.macros
@@ -48,7 +49,7 @@ class Header:
         lines = "".join(f'printf("{name} %d\\n", {name});\n' for name in enumerators)
         program = os.path.join(folder, "values")
         run("gcc", "-I", self.include, "-o", program, "-xc", "-",
-            input=f"#include <stdio.h>\n#include <gfs.h>\nint main(void) {{ {lines} }}")
+            input=f'#include <stdio.h>\n#include "{self.path}"\nint main(void) {{ {lines} }}')
         return run(program).splitlines()
 
 
@@ -64,7 +65,7 @@ def test_constants_and_prototypes_are_unchanged(folder, release):
     assert not old.functions.keys() - new.functions.keys()
     again = "".join(f"{declaration};\n" for declaration in old.functions.values())
     run("gcc", "-Werror", "-fsyntax-only", "-I", INCLUDE, "-xc", "-",
-        input="#include <gfs.h>\n" + again)
+        input=f'#include "{new.path}"\n' + again)
 
 
 def test_structs_are_frozen_or_carry_their_size(folder):
@@ -80,15 +81,26 @@ def test_structs_are_frozen_or_carry_their_size(folder):
             assert re.search(r"\bsize_t \w*size[,)]", user), f"{user} needs sizeof(struct {name})"
 
 
+@pytest.mark.parametrize("release", FORMAT_2)
+def test_released_structs_grow_only_at_their_end(folder, release):
+    old, new = released_header(release, folder), Header(INCLUDE)
+    assert not [name for name, fields in old.structs.items()
+                if not new.structs.get(name, "").startswith(fields)]
+
+
 def test_released_functions_keep_their_version_and_new_ones_get_another(folder):
     exported = re.findall(r" T (\w+)@@(\w+)$", run("nm", "-D", os.path.join(LIB, "libgfs.so")),
                           re.M)
     assert {name for name, _ in exported} == Header(INCLUDE).functions.keys()
-    assert ({name for name, node in exported if node == "GFS_1"} ==
-            released_header(FIRST_FROZEN, folder).functions.keys())
+    earlier = set()
+    for number, release in enumerate(LATER, 1):
+        functions = released_header(release, os.path.join(folder, release)).functions.keys()
+        assert {name for name, node in exported if node == f"GFS_{number}"} == functions - earlier
+        earlier = functions
     with open(os.path.join(ROOT, "debian", "libgfs0.symbols")) as file:
         listed = set(re.findall(r"^ (\S+)", file.read(), re.M))
-    assert listed == {f"(symver){node}" for _, node in exported}
+    assert listed == {f"(symver){node}" for _, node in exported} | {
+        f"(symver)GFS_{len(LATER) + 1}"}  # for the next release, and empty at first
 
 
 def stub_library(header, folder):
@@ -112,6 +124,9 @@ def test_released_programs_run_with_this_library(cluster, folder, release):
             "-L", lib, "-lgfs", "-lpthread")
         return run(program, cluster.master.addr, *args, env=dict(os.environ, LD_LIBRARY_PATH=LIB))
     assert build_and_run("tests/e2e/programs/api.c") == "ok\n"
+    if release in FORMAT_2:
+        for scene in ("put", "get", "calls"):
+            build_and_run("tests/e2e/programs/objects.c", scene)
     local = os.path.join(folder, "local")
     with open(local, "wb") as file:
         file.write(random_bytes(100_000))
@@ -123,6 +138,12 @@ def test_released_programs_run_with_this_library(cluster, folder, release):
 def test_command_lines_and_json_keys(cluster, release):
     assert not set(released.interface(release)["flags"]) - released.flags()
     released.check_commands(cluster, release)
+
+
+@pytest.mark.parametrize("release", FORMAT_2)
+def test_events_and_metrics_keep_their_names(release):
+    names = set(released.interface(release)["names"])
+    assert names and not names - released.monitored_names(ROOT)
 
 
 if not SANITIZE:  # Python cannot load a library that is built with a sanitizer

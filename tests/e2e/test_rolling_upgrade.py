@@ -19,7 +19,7 @@ import test_tree_metadata as trees
 from authority import Authority, credentials
 from daemon import BIN, BUILD, ROOT
 from masters import GroupCluster
-from released import FIRST, LATER, RELEASES
+from released import FIRST, FORMAT_1, LATER, RELEASES
 from waiting import SLOW, wait_until
 
 pytestmark = pytest.mark.timing
@@ -201,9 +201,9 @@ def upgrade(cluster, release, order, and_back=False):
 @pytest.mark.parametrize("order", itertools.permutations(ROLES), ids="-".join)
 @pytest.mark.parametrize("release", RELEASES)
 def test_any_order(folder, release, order):
-    """One order also goes back to the last release, and forward again: no format has moved."""
+    """One order also goes back to the release, and forward again: no format has moved."""
     with running(folder, release) as cluster:
-        upgrade(cluster, release, order, release == RELEASES[-1] and order == ROLES[::-1])
+        upgrade(cluster, release, order, release in LATER and order == ROLES[::-1])
 
 
 @pytest.mark.parametrize("order", [ROLES, ROLES[::-1]], ids="-".join)
@@ -216,12 +216,13 @@ def test_with_credentials_encryption_and_segments(folder, monkeypatch, release, 
     options = {name: given + kept.KEY for name, given in credentials(authority).items()}
     options["server_options"] += ["--data-log", "segment"]
     with running(folder, release, **options) as cluster:
-        upgrade(cluster, release, order, release == RELEASES[-1] and order == ROLES)
+        upgrade(cluster, release, order, release in LATER and order == ROLES)
 
 
-def test_masters_of_two_releases_take_turns_as_leader(folder):
+@pytest.mark.parametrize("release", LATER)
+def test_masters_of_two_releases_take_turns_as_leader(folder, release):
     """None takes the metadata for outdated, and a file stays in the trash."""
-    with running(folder, RELEASES[-1]) as cluster:
+    with running(folder, release) as cluster:
         clients = Clients(cluster, BIN)
         try:
             change(cluster, clients, "chunkservers", BIN)
@@ -246,9 +247,10 @@ def test_masters_of_two_releases_take_turns_as_leader(folder):
             clients.is_over = True
 
 
-def test_a_single_master_goes_forward_back_and_forward(folder):
-    with running(folder, RELEASES[-1], group=False) as cluster:
-        upgrade(cluster, RELEASES[-1], ROLES, and_back=True)
+@pytest.mark.parametrize("release", LATER)
+def test_a_single_master_goes_forward_back_and_forward(folder, release):
+    with running(folder, release, group=False) as cluster:
+        upgrade(cluster, release, ROLES, and_back=True)
 
 
 @pytest.mark.parametrize("release", RELEASES)
@@ -263,7 +265,7 @@ def test_this_gfsctl_with_released_daemons(folder, release):
         released.check_commands(cluster, release)
 
 
-@pytest.mark.parametrize("release", LATER)
+@pytest.mark.parametrize("release", FORMAT_1[1:])
 def test_tree_copies_to_released_daemons_warn_and_lose_no_data(folder, monkeypatch, release):
     with running(folder, release, servers=3, group=False) as cluster:
         monkeypatch.chdir(folder)
