@@ -218,7 +218,7 @@ static void send_entry(struct mount *mount, const struct entry *entry)
         handle_keep_error(entry->handle, request_errno(err));
     }
     cache_attr_changed(mount->cache, entry->inode);
-    invalidate_inode(mount, entry->inode, false);
+    invalidate_attrs(mount, entry->inode);
 }
 
 void deferred_send(struct mount *mount, uint64_t inode)

@@ -4,9 +4,11 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "common/base/base.h"
 #include "deferred.h"
 #include "handlers.h"
 #include "invalidate.h"
+#include "watchdog.h"
 
 #define CREATE_RUN_FILES 16U
 
@@ -40,7 +42,7 @@ static void on_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *info)
     /* Close-to-open consistency cannot wait for an invalidation. */
     info->keep_cache = cache_keeps_data(request.mount->cache, attr.inode, attr.change);
     if (!info->keep_cache && !cache_knows_only(request.mount->cache, attr.inode, attr.change)) {
-        invalidate_inode(request.mount, attr.inode, false);
+        invalidate_attrs(request.mount, attr.inode);
     }
     give_handle(request.mount, file, info);
     handlers_handle(info)->opened_change = attr.change;
@@ -141,10 +143,12 @@ static void on_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t offset,
     free(data);
 }
 
-void handlers_write_back(struct mount *mount, struct handle *handle)
+void handlers_write_back(struct mount *mount, struct handle *handle, pages_done_fn *done, void *arg)
 {
     if (handle_may_be_mapped(handle)) {
-        invalidate_inode(mount, gfs_file_inode(handle->file), true);
+        pages_drop(mount->pages, gfs_file_inode(handle->file), 0, done, arg);
+    } else {
+        done(arg);
     }
 }
 
@@ -156,7 +160,7 @@ void handlers_keep_pages(struct mount *mount, struct gfs_file *file)
     if (after != before) {
         /* An open that keeps the pages keeps the attributes too, and the sync has set the times. */
         cache_attr_changed(mount->cache, inode);
-        invalidate_inode(mount, inode, false);
+        invalidate_attrs(mount, inode);
         cache_data_written(mount->cache, inode, before, after);
     }
 }
@@ -175,6 +179,18 @@ enum gfs_err handlers_sync(struct mount *mount, struct handle *handle)
         cache_data_dropped(mount->cache, inode, 0); /* the pages have data that may be lost */
     }
     return err;
+}
+
+struct written {
+    fuse_req_t req;
+    size_t len_bytes;
+};
+
+static void reply_written(void *take_written)
+{
+    struct written *written = take_written;
+    fuse_reply_write(written->req, written->len_bytes);
+    free(written);
 }
 
 /* For an append, `offset` is the size that the kernel last saw. */
@@ -205,13 +221,17 @@ static void on_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t si
         return;
     }
     if (bypasses_pages) {
-        fuse_lowlevel_notify_inval_inode(mount->session, ino, MIN(offset, (off_t)at), 0);
+        struct written *written = need_memory(sizeof(*written));
+        *written = (struct written){req, size};
+        watchdog_note_written();
+        pages_drop(mount->pages, inode, MIN(offset, (off_t)at), reply_written, written);
+        return;
     }
     fuse_reply_write(req, size);
     /* O_APPEND was set by fcntl, and the kernel has cached the data in the wrong place. That page
      * is locked until the reply. */
-    if (!bypasses_pages && at != (uint64_t)offset) {
-        invalidate_inode(mount, inode, true);
+    if (at != (uint64_t)offset) {
+        pages_drop(mount->pages, inode, 0, NULL, NULL);
     }
 }
 

@@ -12,9 +12,10 @@ void files_add_handlers(struct fuse_lowlevel_ops *ops);
 void locks_add_handlers(struct fuse_lowlevel_ops *ops);
 void ranges_add_handlers(struct fuse_lowlevel_ops *ops);
 
-/* Makes the kernel write the dirty pages of shared mappings, and waits for that. It also drops the
- * file's clean pages: the kernel offers nothing less. */
-void handlers_write_back(struct mount *mount, struct handle *handle);
+/* Makes the kernel write the dirty pages of shared mappings, and then calls `done`. It also drops
+ * the file's clean pages: the kernel offers nothing less. */
+void handlers_write_back(struct mount *mount, struct handle *handle, pages_done_fn *done,
+                         void *arg);
 
 /* The drain's drain_sync_fn. */
 enum gfs_err handlers_sync(struct mount *mount, struct handle *handle) GFS_MUST_CHECK;

@@ -15,6 +15,7 @@
 #define INSTALL_TRIES   20
 #define INSTALL_WAIT_US 500
 #define STOP_WAIT_S     20
+#define NO_PAGES        (-1) /* as an offset */
 
 static pthread_rwlock_t sending = PTHREAD_RWLOCK_INITIALIZER; /* read while one is sent */
 static atomic_bool is_stopped;
@@ -44,13 +45,13 @@ void invalidate_stop(void)
 }
 
 /* ENOENT: the kernel does not have the inode. */
-static int send_inode(struct mount *mount, uint64_t inode, bool data)
+static int send_inode(struct mount *mount, uint64_t inode, off_t offset)
 {
     pthread_rwlock_rdlock(&sending);
-    int code = is_stopped ? 0
-                          : -fuse_lowlevel_notify_inval_inode(mount->session,
-                                                              mount_swap_root(mount, inode),
-                                                              data ? 0 : -1, 0);
+    int code = is_stopped
+                   ? 0
+                   : -fuse_lowlevel_notify_inval_inode(mount->session,
+                                                       mount_swap_root(mount, inode), offset, 0);
     pthread_rwlock_unlock(&sending);
     return code;
 }
@@ -79,7 +80,7 @@ void invalidate_missed(struct mount *mount)
     for (struct missed *next; entry != NULL; entry = next) {
         next = entry->hh.next;
         if (cache_has_inode(mount->cache, entry->inode) &&
-            send_inode(mount, entry->inode, false) == ENOENT) {
+            send_inode(mount, entry->inode, NO_PAGES) == ENOENT) {
             HASH_ADD(hh, missed, inode, sizeof(entry->inode), entry);
         } else {
             free(entry);
@@ -88,12 +89,12 @@ void invalidate_missed(struct mount *mount)
     pthread_mutex_unlock(&missed_lock);
 }
 
-void invalidate_inode(struct mount *mount, uint64_t inode, bool data)
+void invalidate_pages(struct mount *mount, uint64_t inode, off_t offset)
 {
     /* The kernel installs an inode when the process that asked for it runs again. Or it has dropped
      * the inode, and its FORGET may be queued behind the caller's request. */
     for (int i = 1; cache_has_inode(mount->cache, inode); i++) {
-        if (send_inode(mount, inode, data) != ENOENT) {
+        if (send_inode(mount, inode, offset) != ENOENT) {
             return;
         }
         if (i == INSTALL_TRIES) {
@@ -102,6 +103,11 @@ void invalidate_inode(struct mount *mount, uint64_t inode, bool data)
         }
         usleep(INSTALL_WAIT_US);
     }
+}
+
+void invalidate_attrs(struct mount *mount, uint64_t inode)
+{
+    invalidate_pages(mount, inode, NO_PAGES);
 }
 
 /* Expiring keeps the entry if the next lookup finds the same inode. Detaching it would also break
@@ -162,7 +168,7 @@ static void invalidate_everything(struct mount *mount)
         return;
     }
     for (size_t i = 0; i < count; i++) {
-        invalidate_inode(mount, inodes[i], true);
+        invalidate_pages(mount, inodes[i], 0);
     }
     free(inodes);
 }
@@ -187,5 +193,5 @@ void invalidate_changed(void *arg, const struct gfs_invalidation *what)
     if (what->data && cache_has_dir(mount->cache, what->inode)) {
         invalidate_names(mount, what->inode);
     }
-    invalidate_inode(mount, what->inode, what->data);
+    invalidate_pages(mount, what->inode, what->data ? 0 : NO_PAGES);
 }

@@ -5,14 +5,15 @@
 #include <sys/file.h>
 
 #include "handlers.h"
-#include "invalidate.h"
 
 struct wait {
     fuse_req_t req;
     struct mount *mount;
     struct handle *handle;
     struct gfs_cancel_token *cancel;
-    bool acquires;
+    struct gfs_lock lock;
+    bool blocks;
+    uint64_t change; /* of the file, once the lock is held */
 };
 
 static struct gfs_lock to_lock(const struct flock *lock, const struct fuse_file_info *info)
@@ -52,20 +53,38 @@ static void on_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *info
     fuse_reply_lock(req, &found);
 }
 
+static void reply_wait(struct wait *take_wait, enum gfs_err err)
+{
+    request_reply(take_wait->req, err == GFS_ERR_BUSY ? GFS_ERR_NO_LOCKS : err);
+    gfs_cancel_free(take_wait->cancel);
+    handle_drop(take_wait->handle);
+    free(take_wait);
+}
+
+static void revalidated(void *take_wait)
+{
+    struct wait *wait = take_wait;
+    cache_data_dropped(wait->mount->cache, gfs_file_inode(wait->handle->file), wait->change);
+    reply_wait(wait, GFS_OK);
+}
+
 /* The new holder must see what the previous one wrote. If that cannot be checked, assume that it
  * wrote. */
-static void revalidate(struct mount *mount, struct gfs_file *file)
+static void revalidate(struct wait *take_wait)
 {
+    struct mount *mount = take_wait->mount;
+    struct gfs_file *file = take_wait->handle->file;
     struct gfs_inode_attr attr = REQUEST_ATTR_INIT;
     const struct gfs_call call = {.struct_size = sizeof(call), .file = file};
     uint64_t inode = gfs_file_inode(file);
     handlers_keep_pages(mount, file); /* libgfs syncs by itself at an unlock */
-    uint64_t change = gfs_stat_at(mount->fs, inode, "", &attr, &call) == GFS_OK ? attr.change : 0;
-    if (!cache_keeps_data(mount->cache, inode, change)) {
-        cache_attr_changed(mount->cache, inode);
-        invalidate_inode(mount, inode, true);
-        cache_data_dropped(mount->cache, inode, change);
+    take_wait->change = gfs_stat_at(mount->fs, inode, "", &attr, &call) == GFS_OK ? attr.change : 0;
+    if (cache_keeps_data(mount->cache, inode, take_wait->change)) {
+        reply_wait(take_wait, GFS_OK);
+        return;
     }
+    cache_attr_changed(mount->cache, inode);
+    pages_drop(mount->pages, inode, 0, revalidated, take_wait);
 }
 
 static void on_interrupt(fuse_req_t req, void *arg)
@@ -77,54 +96,58 @@ static void wait_ended(void *arg, enum gfs_err err)
 {
     struct wait *wait = arg;
     fuse_req_interrupt_func(wait->req, NULL, NULL);
-    if (err == GFS_OK && wait->acquires) {
-        revalidate(wait->mount, wait->handle->file);
+    if (err == GFS_OK && wait->lock.type != GFS_LOCK_NONE) {
+        revalidate(wait);
+    } else {
+        reply_wait(wait, err);
     }
-    request_reply(wait->req, err == GFS_ERR_BUSY ? GFS_ERR_NO_LOCKS : err);
-    gfs_cancel_free(wait->cancel);
-    handle_drop(wait->handle);
-    free(wait);
 }
 
-/* The next holder must see what was written under the lock. libgfs syncs the file itself. */
-static void before_unlock(struct mount *mount, struct handle *handle)
+static void send_lock(struct wait *take_wait)
 {
-    if (handle_was_locked(handle)) {
-        handlers_write_back(mount, handle);
-        drain_wait_closed(mount->drain);
+    struct gfs_file *file = take_wait->handle->file;
+    const struct gfs_lock lock = take_wait->lock;
+    struct gfs_call call = {.struct_size = sizeof(call), .cancel = take_wait->cancel};
+    if (!take_wait->blocks || lock.type == GFS_LOCK_NONE) {
+        wait_ended(take_wait, gfs_setlk(file, &lock, 0, &call));
+        return;
     }
+    call.done = wait_ended;
+    call.arg = take_wait;
+    fuse_req_interrupt_func(take_wait->req, on_interrupt, take_wait->cancel);
+    enum gfs_err err = gfs_setlk(file, &lock, GFS_WAIT_FOREVER, &call);
+    if (err != GFS_OK) {
+        wait_ended(take_wait, err);
+    }
+}
+
+static void written_back(void *take_wait)
+{
+    struct wait *wait = take_wait;
+    drain_wait_closed(wait->mount->drain);
+    send_lock(wait);
 }
 
 static void set_lock(fuse_req_t req, struct handle *handle, const struct gfs_lock *lock,
                      bool blocks)
 {
     struct mount *mount = fuse_req_userdata(req);
-    struct gfs_file *file = handle->file;
-    if (lock->type == GFS_LOCK_EXCLUSIVE) {
-        handle_note_locked(handle);
-    } else {
-        before_unlock(mount, handle);
-    }
     struct wait *wait = calloc(1, sizeof(*wait));
     if (wait == NULL || gfs_cancel_new(mount->fs, &wait->cancel) != GFS_OK) {
         free(wait);
         fuse_reply_err(req, ENOLCK);
         return;
     }
-    *wait =
-        (struct wait){req, mount, handle_hold(handle), wait->cancel, lock->type != GFS_LOCK_NONE};
-    struct gfs_call call = {.struct_size = sizeof(call), .cancel = wait->cancel};
-    if (!blocks || !wait->acquires) {
-        wait_ended(wait, gfs_setlk(file, lock, 0, &call));
+    *wait = (struct wait){req, mount, handle_hold(handle), wait->cancel, *lock, blocks, 0};
+    if (lock->type == GFS_LOCK_EXCLUSIVE) {
+        handle_note_locked(handle);
+    } else if (handle_was_locked(handle)) {
+        /* The next holder must see what was written under the lock. libgfs syncs the file itself.
+         */
+        handlers_write_back(mount, handle, written_back, wait);
         return;
     }
-    call.done = wait_ended;
-    call.arg = wait;
-    fuse_req_interrupt_func(req, on_interrupt, wait->cancel);
-    enum gfs_err err = gfs_setlk(file, lock, GFS_WAIT_FOREVER, &call);
-    if (err != GFS_OK) {
-        wait_ended(wait, err);
-    }
+    send_lock(wait);
 }
 
 static void on_setlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *info,

@@ -169,7 +169,8 @@ static bool serve(struct mount *mount, int ready_fd)
     mount->handles = handle_table_new();
     mount->deferred = deferred_table_new();
     mount->drain = drain_start(mount->options.memory_bytes, handlers_sync, mount);
-    if (mount->drain == NULL) {
+    mount->pages = pages_start(invalidate_pages, mount);
+    if (mount->drain == NULL || mount->pages == NULL) {
         log_plain("gfs-mount: cannot start a thread");
         return false;
     }
@@ -187,6 +188,7 @@ static bool serve(struct mount *mount, int ready_fd)
         served = fuse_session_loop_mt(mount->session, config) >= 0;
     }
     fuse_loop_cfg_destroy(config);
+    pages_stop(mount->pages); /* first: the watchdog ends a process in which this hangs */
     watchdog_stop();
     return served;
 }
@@ -218,6 +220,7 @@ int main(int argc, char **argv)
     background_cancel_deadline();
     bool served =
         connected && (mount.options.is_fake || (attach(&mount) && serve(&mount, ready_fd)));
+    pages_stop(mount.pages);
     if (mount.session != NULL) {
         invalidate_stop();
         fuse_session_unmount(mount.session);
@@ -228,6 +231,7 @@ int main(int argc, char **argv)
     monitor_stop();
     gfs_disconnect(mount.fs);
     handle_table_free(mount.handles);
+    pages_free(mount.pages);
     if (mount.session != NULL) {
         fuse_remove_signal_handlers(mount.session);
         fuse_session_destroy(mount.session);

@@ -7,7 +7,8 @@
  *                 ^
  *                 +---- the master's invalidations, on a thread of libgfs
  *
- * This header has what all handlers share. Every handler replies exactly once.
+ * This header has what all handlers share. Every handler replies exactly once, and never waits for
+ * the kernel (pages.h).
  */
 #ifndef MOUNT_MOUNT_H
 #define MOUNT_MOUNT_H
@@ -19,6 +20,7 @@
 #include "drain.h"
 #include "gfs_inode.h"
 #include "options.h"
+#include "pages.h"
 
 /* Files that one thread has created and written in a row. It only guides a guess. */
 struct create_run {
@@ -34,6 +36,7 @@ struct mount {
     struct cache *cache;
     struct handle_table *handles;
     struct drain *drain;
+    struct pages *pages;
     struct gfs_identity identity;
     struct deferred_table *deferred;
     struct create_run create_run;

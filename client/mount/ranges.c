@@ -1,9 +1,11 @@
 /* Requests about ranges of a file: fallocate, SEEK_HOLE and SEEK_DATA, and copy_file_range. */
 #include <errno.h>
 #include <fcntl.h>
+#include <stdlib.h>
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "common/base/base.h"
 #include "deferred.h"
 #include "handlers.h"
 
@@ -82,28 +84,42 @@ static uint64_t find(const struct gfs_extent *extents, size_t count, uint64_t of
     return whence == SEEK_DATA ? UINT64_MAX : offset;
 }
 
+struct seek {
+    fuse_req_t req;
+    struct gfs_file *file;
+    uint64_t offset;
+    int whence;
+};
+
+static void reply_seek(void *take_seek)
+{
+    const struct seek seek = *(struct seek *)take_seek;
+    free(take_seek);
+    struct gfs_extent *extents = NULL;
+    size_t count = 0;
+    struct gfs_attr attr;
+    enum gfs_err err = list_extents(seek.file, &extents, &count);
+    if (err == GFS_OK) {
+        err = gfs_fstat(seek.file, &attr);
+    }
+    uint64_t found = find(extents, count, seek.offset, seek.whence);
+    gfs_free(extents);
+    if (err != GFS_OK) {
+        request_reply(seek.req, err);
+    } else if ((seek.whence == SEEK_DATA ? found : seek.offset) >= attr.size_bytes) {
+        fuse_reply_err(seek.req, ENXIO);
+    } else {
+        fuse_reply_lseek(seek.req, (off_t)MIN(found, attr.size_bytes));
+    }
+}
+
 /* The kernel handles every other `whence` itself. */
 static void on_lseek(fuse_req_t req, fuse_ino_t ino, off_t offset, int whence,
                      struct fuse_file_info *info)
 {
-    struct handle *handle = handlers_handle(info);
-    struct gfs_extent *extents = NULL;
-    size_t count = 0;
-    struct gfs_attr attr;
-    handlers_write_back(fuse_req_userdata(req), handle);
-    enum gfs_err err = list_extents(handle->file, &extents, &count);
-    if (err == GFS_OK) {
-        err = gfs_fstat(handle->file, &attr);
-    }
-    uint64_t found = find(extents, count, (uint64_t)offset, whence);
-    gfs_free(extents);
-    if (err != GFS_OK) {
-        request_reply(req, err);
-    } else if ((whence == SEEK_DATA ? found : (uint64_t)offset) >= attr.size_bytes) {
-        fuse_reply_err(req, ENXIO);
-    } else {
-        fuse_reply_lseek(req, (off_t)MIN(found, attr.size_bytes));
-    }
+    struct seek *seek = need_memory(sizeof(*seek));
+    *seek = (struct seek){req, handlers_file(info), (uint64_t)offset, whence};
+    handlers_write_back(fuse_req_userdata(req), handlers_handle(info), reply_seek, seek);
 }
 
 /* After EOPNOTSUPP the kernel copies by reads and writes, which report any real failure. */

@@ -1,5 +1,6 @@
 #include "watchdog.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <linux/fuse.h>
 #include <pthread.h>
@@ -36,7 +37,8 @@ struct pending {
     uint64_t since_ms;
     enum state state;
     bool is_abandoned;
-    void *message; /* while it is parked */
+    bool is_written; /* a WRITE whose data libgfs has */
+    void *message;   /* while it is parked */
     struct pending *prev, *next;
 };
 
@@ -102,10 +104,23 @@ static uint64_t second_node(const struct fuse_in_header *in)
 
 /* ---- the table; all with the lock ---- */
 
+/* Such a request may be waiting for a page, or be parked behind one that is. So the READ or WRITE
+ * of that page must pass it, which changes the outcome of neither. */
+static bool lets_data_pass(const struct pending *request)
+{
+    uint32_t opcode = request->in.opcode;
+    return request->is_written || opcode == FUSE_SETLK || opcode == FUSE_SETLKW ||
+           opcode == FUSE_FLUSH;
+}
+
 static bool holds_back(const struct pending *earlier, const struct pending *later)
 {
     uint32_t opcode = earlier->in.opcode;
     bool shares_node = false;
+    if ((later->in.opcode == FUSE_READ || later->in.opcode == FUSE_WRITE) &&
+        lets_data_pass(earlier)) {
+        return false;
+    }
     for (size_t i = 0; i < 2; i++) {
         shares_node |= earlier->nodes[i] == later->nodes[0] || earlier->nodes[i] == later->nodes[1];
     }
@@ -166,24 +181,30 @@ static ssize_t read_request(int fd, void *buffer, size_t size_bytes, void *arg)
     }
 }
 
-/* An abandoned change must not wait for a page that a request parked behind it has locked. Its
- * inode is invalidated when it has ended. */
-static bool skips_notifications(void)
+void watchdog_note_written(void)
 {
     struct pending *request;
     pthread_mutex_lock(&dog.lock);
     DL_SEARCH_SCALAR(dog.requests, request, in.unique, serving);
-    bool skips = request != NULL && request->is_abandoned && request->state == RUNNING &&
-                 is_change(request->in.opcode);
+    assert(request != NULL && request->in.opcode == FUSE_WRITE);
+    request->is_written = true;
     pthread_mutex_unlock(&dog.lock);
-    return skips;
+}
+
+/* Only the invalidation of attributes waits neither for a page nor for a directory's lock. */
+static bool may_block(const struct iovec *notification)
+{
+    const struct fuse_out_header *out = notification[0].iov_base;
+    const struct fuse_notify_inval_inode_out *inode = notification[1].iov_base;
+    return out->error != FUSE_NOTIFY_INVAL_INODE || inode->off >= 0;
 }
 
 static ssize_t write_reply(int fd, struct iovec *parts, int count, void *arg)
 {
     const struct fuse_out_header *out = parts[0].iov_base;
     if (out->unique == 0) {
-        return skips_notifications() ? (ssize_t)out->len : writev(fd, parts, count);
+        assert(serving == 0 || !may_block(parts)); /* see pages.h */
+        return writev(fd, parts, count);
     }
     struct pending *request;
     pthread_mutex_lock(&dog.lock);

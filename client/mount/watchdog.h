@@ -20,5 +20,7 @@ bool watchdog_start(struct mount *mount);
 /* After serving: waits for the parked requests that are running, and runs no more of them. The
  * watchdog still ends a process that is slow to exit after a signal. */
 void watchdog_stop(void);
+/* The WRITE that this thread serves has given its data to libgfs, and waits for pages_drop. */
+void watchdog_note_written(void);
 
 #endif

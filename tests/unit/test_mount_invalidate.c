@@ -26,9 +26,9 @@ static void it_is_repeated_until_the_kernel_has_the_inode_or_forgets_it(void **s
     for (uint64_t inode = 7; inode <= 8; inode++) {
         const struct gfs_inode_attr attr = {.inode = inode, .change = 1};
         cache_give_attr(mount.cache, cache_ticket(mount.cache), &attr, 1);
-        invalidate_inode(&mount, inode, false);
+        invalidate_attrs(&mount, inode);
     }
-    invalidate_inode(&mount, 7, true);
+    invalidate_pages(&mount, 7, 0);
     sent = 0;
     invalidate_missed(&mount);
     assert_int_equal(sent, 2);
@@ -41,7 +41,7 @@ static void it_is_repeated_until_the_kernel_has_the_inode_or_forgets_it(void **s
     assert_int_equal(accepted, 1);
 
     is_installed = false;
-    invalidate_inode(&mount, 7, false);
+    invalidate_attrs(&mount, 7);
     invalidate_stop();
     cache_free(mount.cache);
     invalidate_missed(NULL);

@@ -1,0 +1,38 @@
+"""More callers than the mount has threads, in calls that wait for the kernel's page cache."""
+
+import os
+import subprocess
+import sys
+
+import pytest
+
+from daemon import ROOT
+from mounts import write
+from patient import patient_daemons  # noqa: F401
+from programs.crowd import FIRST, NEXT
+from waiting import SLOW
+
+pytestmark = [pytest.mark.timing, pytest.mark.fuse]
+
+CALLERS = 100  # the mount serves requests on 64 threads
+
+
+@pytest.mark.parametrize("call, content", [("append", FIRST + NEXT), ("lock", FIRST),
+                                           ("unlock", b"FIRST line\n"), ("seek", b"FIRST line\n")])
+def test_the_mount_goes_on(make_cluster, make_mount, folder, call, content):
+    cluster = make_cluster(servers=1, master_options=["--min-replicas", "1"])
+    mount = make_mount(cluster)
+    source = os.path.join(folder, "crowd")
+    os.mkdir(source)
+    for number in range(CALLERS):
+        write(os.path.join(source, f"file{number}"), FIRST)
+    cluster.ok("put", "-r", source, "/")
+    crowd = subprocess.Popen([sys.executable, os.path.join(ROOT, "tests/e2e/programs/crowd.py"),
+                              mount / "crowd", str(mount.proc.pid), str(CALLERS), call])
+    try:
+        assert crowd.wait(40 * SLOW) == 0
+    finally:
+        if crowd.poll() is None:  # nothing else frees the processes of a deadlocked mount
+            subprocess.run(["umount", "-i", "-c", "-f", mount.path], check=False)
+            crowd.kill()
+    assert cluster.ok("cat", "/crowd/*").out == content * CALLERS
