@@ -322,6 +322,7 @@ static int run(struct main_state *state)
     if (atomic_load(&state->cs->in_service) > 0 || atomic_load(&state->cs->hangs)) {
         /* Time is up and something hangs. Nothing durable depends on an orderly end. */
         log_event(LOG_WARN, "stopped", "unfinished=%u", atomic_load(&state->cs->in_service));
+        log_flush();
         _exit(exit_code);
     }
     return exit_code;

@@ -327,7 +327,6 @@ static bool start_loop(struct program *program)
 {
     struct loop **loop = &program->master.loop;
     signal(SIGPIPE, SIG_IGN);
-    daemon_log();
     daemon_hold_signals();
     /* The database has no other copy: better to exit than to compact a table with a part
      * missing. */
@@ -406,6 +405,7 @@ static bool check_here(const void *values, char ret_why[CONFIG_WHY_BYTES])
 int main(int argc, char **argv)
 {
     group_restore_name(argv);
+    daemon_log();
     struct config_program checked = master_options_program;
     checked.check_here = check_here;
     struct program program = {.argv = argv, .master.dir.lock_fd = -1};

@@ -179,6 +179,7 @@ static bool serve(struct mount *mount, int ready_fd)
     }
     struct fuse_loop_config *config = fuse_loop_cfg_create();
     bool served = config != NULL && (ready_fd < 0 || background_detach(ready_fd));
+    log_start_writer();
     if (served && ready_fd >= 0) {
         log_event(LOG_INFO, "mounted", "path=\"%s\" master=%s dir=\"%s\"",
                   mount->options.mountpoint, mount->options.master, mount->options.subdir);

@@ -338,6 +338,7 @@ static __attribute__((noreturn)) void *watch(void *arg)
     if (!dog.is_stopping) {
         fuse_session_unmount(dog.mount->session);
     }
+    log_flush();
     _exit(1);
 }
 

@@ -212,6 +212,7 @@ static void release(struct program *program)
 int main(int argc, char **argv)
 {
     static struct program program;
+    daemon_log();
     const struct options *options = &program.gateway.options;
     enum config_result parsed =
         config_parse(&options_program, argc, argv, &program.gateway.options);
@@ -220,7 +221,6 @@ int main(int argc, char **argv)
     }
     log_set_level(options->log_level);
     log_set_json(options->log_format != 0);
-    daemon_log();
     signal(SIGPIPE, SIG_IGN);
     signal(SIGHUP, SIG_IGN);
     mallopt(M_ARENA_MAX, MALLOC_ARENAS);

@@ -1,15 +1,14 @@
 #include "need.h"
 
 #include <poll.h>
+#include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #define NEED_TRIES    100u
 #define NEED_PAUSE_MS 10
 
 void *need_memory(size_t bytes)
 {
-    static const char text[] = "out of memory; exiting\n";
     for (unsigned tries = 0; tries < NEED_TRIES; tries++) {
         void *memory = malloc(bytes);
         if (memory != NULL) {
@@ -17,7 +16,6 @@ void *need_memory(size_t bytes)
         }
         (void)poll(NULL, 0, NEED_PAUSE_MS);
     }
-    ssize_t written = write(STDERR_FILENO, text, sizeof(text) - 1);
-    (void)written;
+    (void)fputs("out of memory; exiting\n", stderr);
     abort();
 }

@@ -64,6 +64,8 @@ void confine(enum confine_programs programs)
     if (!err && programs == CONFINE_NO_PROGRAMS)
         err = deny(filter, running);
     if (!err)
+        err = seccomp_attr_set(filter, SCMP_FLTATR_CTL_TSYNC, 1); /* the log's threads */
+    if (!err)
         err = seccomp_load(filter);
     if (err)
         log_event(LOG_WARN, "no_seccomp", "why=\"%s\" hint=\"system calls are not filtered\"",

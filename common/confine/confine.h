@@ -7,7 +7,7 @@
 
 enum confine_programs { CONFINE_NO_PROGRAMS, CONFINE_MAY_RUN_PROGRAMS };
 
-/* Call before other threads start. The filter is permanent, and child programs inherit it; denied
+/* Applies to all threads. The filter is permanent, and child programs inherit it; denied
  * calls fail with EPERM. If the system has no seccomp, that is logged and the daemon continues. */
 void confine(enum confine_programs programs);
 

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "common/base/base.h"
+#include "common/process/process.h"
 #include "kv.h"
 
 static struct dirent *(*next_readdir)(DIR *dir);
@@ -38,6 +39,7 @@ __attribute__((visibility("default"))) struct dirent *readdir(DIR *dir)
         char safe[ESCAPE_BYTES(PATH_MAX)];
         escape_text(safe, sizeof(safe), path);
         fprintf(stderr, "cannot list %s: %m; check the disk and start again\n", safe);
+        log_flush();
         _exit(EXIT_FAILURE);
     }
     return entry;

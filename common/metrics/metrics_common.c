@@ -8,6 +8,7 @@
 
 #include "common/auth/auth.h"
 #include "common/kv/kv.h"
+#include "common/process/process.h"
 #include "metrics.h"
 
 #define LABELS_BYTES 96u

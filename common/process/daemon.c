@@ -372,6 +372,7 @@ void daemon_log(void)
 {
     if (log_journal_is_there())
         log_set_sink(log_journal_send);
+    log_start_writer();
 }
 
 void daemon_hold_signals(void)
@@ -397,15 +398,13 @@ bool daemon_wait_for_stop(uint32_t timeout_ms)
 
 void daemon_ready(const char *addr)
 {
-    printf("listening on %s\n", addr);
-    fflush(stdout);
+    log_stdout("listening on %s", addr);
     sd_notifyf(0, "READY=1\nSTATUS=serving on %s", addr);
 }
 
 void daemon_http(const char *addr)
 {
-    printf("http on %s\n", addr);
-    fflush(stdout);
+    log_stdout("http on %s", addr);
 }
 
 void daemon_stopping(void)

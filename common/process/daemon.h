@@ -52,7 +52,7 @@ enum gfs_err daemon_dir_is_encrypted(const char *path, bool *ret_is) GFS_MUST_CH
 enum gfs_err daemon_dir_stamp(struct daemon_dir *dir, const char *role) GFS_MUST_CHECK;
 void daemon_dir_release(struct daemon_dir *dir);
 
-/* Sends the log to the systemd journal, if standard error goes there. */
+/* Calls log_start_writer, and sends the log to the systemd journal if standard error goes there. */
 void daemon_log(void);
 
 /* Only the main thread handles signals: block them before any other thread starts, and unblock them
@@ -62,9 +62,9 @@ void daemon_let_signals(void);
 /* While signals are held: waits for SIGTERM or SIGINT. False if neither came in time. */
 bool daemon_wait_for_stop(uint32_t timeout_ms);
 
-/* sd_notify READY=1 and the line "listening on ADDR:PORT" on stdout, flushed. */
+/* sd_notify READY=1 and the line "listening on ADDR:PORT" on stdout. */
 void daemon_ready(const char *addr);
-/* The line "http on ADDR:PORT" on stdout, flushed. */
+/* The line "http on ADDR:PORT" on stdout. */
 void daemon_http(const char *addr);
 void daemon_stopping(void);
 /* rpc_events.on_refused: logs it. */

@@ -9,8 +9,17 @@
 #define COMMON_LOG_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 enum log_level { LOG_DEBUG, LOG_INFO, LOG_WARN, LOG_ERROR };
+
+/* From now on logging never blocks: lines are queued for a thread of their own, and dropped when
+ * the queue is full. So is whatever is printed to the stream stderr. exit() and crashes flush the
+ * queue. Other threads must not use stderr meanwhile. A forked child must not log. */
+void log_start_writer(void);
+/* Call before _exit and exec. Waits for queued lines, but not for a log that is stalled. */
+void log_flush(void);
+uint64_t log_dropped(void); /* lines, since log_start_writer */
 
 void log_set_level(enum log_level level);
 void log_set_json(bool json);
@@ -29,5 +38,7 @@ void log_event(enum log_level level, const char *event, const char *fmt, ...)
 /* Writes one line for a person to stderr, without time or level, whatever the log's format. The
  * text is escaped as by escape_text, and the newline is added. */
 void log_plain(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
+/* Writes one line to stdout, after the earlier lines of the log. The newline is added. */
+void log_stdout(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 
 #endif

@@ -82,7 +82,9 @@ void group_begin_anew(char *const *argv)
     if (close_range(3, ~0u, CLOSE_RANGE_CLOEXEC) != 0) {
         log_event(LOG_WARN, "descriptors_stay", "errno=%d", errno);
     }
+    log_flush();
     execv("/proc/self/exe", argv);
     log_event(LOG_ERROR, "cannot_begin_anew", "detail=\"%s\" action=exit", strerror(errno));
+    log_flush();
     _exit(1);
 }

@@ -61,6 +61,19 @@ def is_running(pid):
     return False
 
 
+def wait_logged(proc):
+    """Waits until the thread that writes the log is idle: a reply can overtake its log line."""
+    def is_writing(path):
+        with contextlib.suppress(OSError), open(path) as stat:
+            return re.search(r"\(gfs-log\) [RD]", stat.read())
+
+    if proc is not None and proc.poll() is None:
+        until = time.monotonic() + FREEZE_TIMEOUT_S
+        writers = list(filter(is_writing, glob.glob(f"/proc/{proc.pid}/task/*/stat")))
+        while any(map(is_writing, writers)) and time.monotonic() < until:
+            pause(0.001)
+
+
 def with_clock(offset):
     """The environment for a program without sanitizers whose clock is off by "+1d", say."""
     return dict(os.environ, FAKETIME=offset, FAKETIME_DONT_FAKE_MONOTONIC="1",
@@ -79,7 +92,7 @@ class Daemon:
         self.credential = self.credentials.get(program)  # unless args has one
         self.data = data or os.path.join(folder, name)
         self.out_path = os.path.join(folder, name + ".out")
-        self.log_path = os.path.join(folder, name + ".log")
+        self._log_path = os.path.join(folder, name + ".log")
         self.proc = None
         self.addr = None  # kept over restarts
         self.listen = "127.0.0.1:0"  # when it starts first
@@ -144,6 +157,11 @@ class Daemon:
         return lines[1].removeprefix("http on ")
 
     @property
+    def log_path(self):
+        wait_logged(self.proc)
+        return self._log_path
+
+    @property
     def port(self):
         return int(self.addr.rsplit(":", 1)[1])
 
@@ -165,6 +183,7 @@ class Daemon:
         """SIGKILL: the usual way to stop."""
         self.may_be_dead = True
         if self.is_alive():
+            wait_logged(self.proc)
             self.proc.kill()
         if self.proc is not None:
             self.proc.wait()

@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from daemon import BIN, tail
+from daemon import BIN, tail, wait_logged
 from waiting import SLOW, wait_until
 
 
@@ -38,6 +38,7 @@ class Mount:
         return os.path.join(self.path, name)
 
     def log(self):
+        wait_logged(self.proc)
         return tail(self.log_path, 60)
 
     def wait_mounted(self):

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "common/loop/loop.h"
+#include "common/process/process.h"
 #include "gfs_limits.h"
 #include "layout.h"
 #include "served_mount.h"
@@ -422,6 +423,7 @@ static enum ctl_exit run_cluster(struct serve *serve)
     if (start_daemons(serve) == CTL_OK && wait_until_ready(serve) == CTL_OK &&
         start_mount(serve) == CTL_OK && start_gateway(serve) == CTL_OK) {
         announce(serve);
+        log_start_writer(); /* a stalled terminal must not delay the restart of a daemon */
         supervise(serve);
     }
     enum ctl_exit result = supervisor_is_stopping() ? CTL_OK : CTL_FAILED;
