@@ -54,8 +54,12 @@ static enum gfs_err open_once(struct facts_db *db, const char *path)
                                  .verify = true,
                                  .clear = gfs_fact_clear,
                                  .write_buffer_bytes = WRITE_BUFFER};
-    enum gfs_err err = kv_open(path, &options, &db->kv, NULL);
+    struct kv_text text;
+    enum gfs_err err = kv_check_tail(path, text.text, sizeof(text.text));
 
+    if (err == GFS_OK) {
+        err = kv_open(path, &options, &db->kv, NULL);
+    }
     if (err != GFS_OK)
         return err;
     err = read_pass(db);
@@ -147,6 +151,14 @@ static enum gfs_err put_one(struct facts_db *db, struct kv_batch *batch, const G
     return GFS_OK;
 }
 
+/* The marker lets the next start tell damage to this write from a torn one. */
+static enum gfs_err write_durably(struct facts_db *db, struct kv_batch *batch)
+{
+    enum gfs_err err = kv_write(db->kv, batch, true);
+
+    return err == GFS_OK ? kv_mark_synced(db->kv) : err;
+}
+
 enum gfs_err facts_db_put(struct facts_db *db, Gfs__Fact *const *facts, size_t count)
 {
     struct kv_batch *batch = kv_batch_new();
@@ -155,7 +167,7 @@ enum gfs_err facts_db_put(struct facts_db *db, Gfs__Fact *const *facts, size_t c
     for (size_t i = 0; err == GFS_OK && i < count; i++)
         err = put_one(db, batch, facts[i]);
     if (err == GFS_OK && count > 0)
-        err = kv_write(db->kv, batch, true);
+        err = write_durably(db, batch);
     kv_batch_free(batch);
     return err;
 }
@@ -223,7 +235,7 @@ enum gfs_err facts_db_drop(struct facts_db *db, uint64_t pass, struct facts_key 
     }
     kv_iter_free(iter);
     if (err == GFS_OK && kv_batch_count(batch) > 0)
-        err = kv_write(db->kv, batch, true);
+        err = write_durably(db, batch);
     kv_batch_free(batch);
     return err;
 }

@@ -447,6 +447,9 @@ static enum gfs_err compact_run(struct store_compact *compact)
         err = scan_each(compact, meta_each);
     if (err == GFS_OK)
         err = store_watermark_advance(store);
+    if (err == GFS_OK) {
+        err = store_index_flush(store->index); /* see store_index_open */
+    }
     if (err == GFS_OK && !is_whole(compact))
         err = store_db_end_mark(compact->db, compact->plan.from_seq - 1);
     if (err != GFS_OK)

@@ -87,10 +87,9 @@ static void locks_init(struct store_index *index)
 
 enum gfs_err store_index_open(const char *path, bool fresh, struct store_index **ret_index)
 {
-    if (fresh) {
-        enum gfs_err err = kv_destroy(path, NULL);
-        if (err != GFS_OK)
-            return err;
+    enum gfs_err err = fresh ? kv_destroy(path, NULL) : kv_keep_intact_prefix(path);
+    if (err != GFS_OK) {
+        return err;
     }
     struct store_index *index = calloc(1, sizeof(*index));
     if (index == NULL)
@@ -99,7 +98,7 @@ enum gfs_err store_index_open(const char *path, bool fresh, struct store_index *
     snprintf(index->path, sizeof(index->path), "%s", path);
     const char *slash = strrchr(index->path, '/');
     index->name = slash != NULL ? slash + 1 : index->path;
-    enum gfs_err err = kv_start(index);
+    err = kv_start(index);
     if (err != GFS_OK) {
         store_index_close(index);
         return err;

@@ -34,7 +34,9 @@ struct store_extent {
 
 struct store_index;
 
-/* CORRUPT: it has to be rebuilt. With fresh, what is there is removed first. */
+/* CORRUPT: it has to be rebuilt. With fresh, what is there is removed first. Of a damaged log only
+ * the intact prefix is kept, which may restore the previous watermark. So call store_index_flush
+ * before destroying anything that a replay from that watermark would need. */
 enum gfs_err store_index_open(const char *path, bool fresh,
                               struct store_index **ret_index) GFS_MUST_CHECK;
 void store_index_close(struct store_index *index);

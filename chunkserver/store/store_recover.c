@@ -10,7 +10,7 @@
  *     concerned, so all of them are.
  *
  * A corrupt chunk is not served; the master learns of it and has it repaired from other replicas.
- * An index that is damaged is thrown away and made again from the whole log.
+ * An index with a damaged table or manifest is thrown away and made again from the whole log.
  *
  * A database that is missing is no damage: it may come back. If it is needed, the open fails before
  * it changes anything, until the database is there or an operator accepts the loss.
@@ -345,6 +345,10 @@ static enum gfs_err recover_finish(struct store *store, struct store_replay *rep
      * Bulk commits wait for that thread, so it must not inherit the keeper's low one. */
     if (err == GFS_OK)
         err = store_index_advance(store->index, last);
+    /* Damage to the index's log must not repeat a rebuild, or a replay of what is given up now. */
+    if (err == GFS_OK && (replay->rebuild || replay->gap || replay->aside)) {
+        err = store_index_flush(store->index);
+    }
     if (err != GFS_OK)
         return err;
     store->watermark_seq = last;

@@ -191,6 +191,20 @@ static enum gfs_err cut_provisional(struct pass *pass, const char *name, const s
     return offset < file->len_bytes ? cut_at(pass, file, offset) : GFS_OK;
 }
 
+/* Empties the logs behind the first bad record. The caller cuts that record's own log last: until
+ * then it tells the next start that those logs are invalid. */
+static enum gfs_err cut_behind_hole(struct pass *pass, const char *name, const struct file *file)
+{
+    if (pass->torn_name[0] != '\0') {
+        return cut_at(pass, file, 0);
+    }
+    if (file->log.valid_bytes < file->len_bytes) {
+        snprintf(pass->torn_name, sizeof(pass->torn_name), "%s", name);
+        pass->torn_at = file->log.valid_bytes;
+    }
+    return GFS_OK;
+}
+
 /* In order, from the log `number` on, until one fails. */
 static enum gfs_err visit_logs(struct pass *pass, uint64_t number, log_fn *visit)
 {
@@ -249,4 +263,21 @@ enum gfs_err kv_drop_provisional(const char *path)
     struct pass pass = {.dir = path, .cuts = true, .text = text, .text_bytes = sizeof(text)};
     enum gfs_err err = run(&pass, cut_provisional);
     return err == GFS_ERR_CORRUPT ? GFS_OK : err;
+}
+
+enum gfs_err kv_keep_intact_prefix(const char *path)
+{
+    char text[WHOLE_FILE_PATH_BYTES];
+    struct pass pass = {.dir = path, .cuts = true, .text = text, .text_bytes = sizeof(text)};
+    enum gfs_err err = run(&pass, cut_behind_hole);
+    if (err != GFS_OK || pass.torn_name[0] == '\0') {
+        return err == GFS_ERR_CORRUPT ? GFS_OK : err;
+    }
+    struct file file = {.data = NULL};
+    snprintf(file.path, sizeof(file.path), "%s/%s", path, pass.torn_name);
+    log_event(LOG_WARN, "log_suffix_dropped",
+              "file=\"%s\" offset=%zu hint=\"a crash left this log incomplete; its later writes "
+              "are replayed, and no data is lost\"",
+              file.path, pass.torn_at);
+    return cut_at(&pass, &file, pass.torn_at);
 }

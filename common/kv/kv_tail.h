@@ -44,4 +44,16 @@ enum gfs_err kv_check_tail(const char *path, char *ret_text, size_t text_bytes) 
  */
 enum gfs_err kv_drop_provisional(const char *path) GFS_MUST_CHECK;
 
+/*
+ * For a database with unsynced writes, whose owner can recover from any prefix of what it wrote
+ * since its last kv_flush. A power cut may lose a page in the middle of a log. LevelDB would then
+ * refuse the database, or apply the records behind the hole without those in it.
+ *
+ * Call before kv_open. Drops the first bad record and every later one, synced or not, and logs
+ * `log_suffix_dropped`. Cuts a torn record off the manifest. Leaves other damage to kv_open. A
+ * crash during the call changes nothing about the next call's result. OK also if there is no
+ * database. REQUIRES: no process has the database open.
+ */
+enum gfs_err kv_keep_intact_prefix(const char *path) GFS_MUST_CHECK;
+
 #endif

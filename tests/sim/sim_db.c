@@ -9,7 +9,8 @@
 #include "chunkserver/store/log/store_record.h"
 #include "sim_disk.h"
 
-#define DB_RETIRE_1000 20u /* writes after which a new log is begun */
+#define DB_RETIRE_1000 20u  /* writes after which a new log is begun */
+#define DB_HOLE_1000   300u /* power cuts that leave a hole in an index's log */
 
 void *sim_copy(const void *bytes, size_t len)
 {
@@ -123,6 +124,9 @@ void sim_db_make_durable(struct sim_db *db, uint64_t number, uint64_t log)
         if (db->pending[i].number > number || (log != UINT64_MAX && db->pending[i].log != log))
             db->pending[kept++] = db->pending[i];
     db->pending_count = kept;
+    if (log == UINT64_MAX && number > db->flushed_number) {
+        db->flushed_number = number < db->last_number ? number : db->last_number;
+    }
 }
 
 static bool is_among(const uint64_t *numbers, size_t count, uint64_t number)
@@ -147,12 +151,32 @@ static void versions_drop(struct sim_db *db, const uint64_t *numbers, size_t cou
     }
 }
 
+/* What is left once kv_keep_intact_prefix has run: nothing from some unflushed write on. */
+static void hole_make(struct sim_db *db)
+{
+    uint64_t from = sim_between(SIM_STREAM_DISK, db->flushed_number + 1, db->last_number);
+
+    sim_trace("%s has a hole in its log, and loses %llu writes", db->path,
+              (unsigned long long)(db->last_number - from + 1));
+    for (struct sim_key *key = db->head.next[0]; key; key = key->next[0]) {
+        while (key->newest && key->newest->number >= from) {
+            key->newest = key->newest->older;
+        }
+    }
+    db->has_hole = true;
+}
+
 void sim_db_lose(struct sim_db *db)
 {
     uint64_t *lost = calloc(db->pending_count + 1, sizeof(*lost));
     size_t lost_count = 0;
 
     assert(lost);
+    if (strstr(db->path, "/index") && db->flushed_number < db->last_number &&
+        sim_chance(SIM_STREAM_DISK, DB_HOLE_1000)) {
+        hole_make(db);
+        db->pending_count = 0;
+    }
     for (size_t i = 0; i < db->pending_count;) {
         size_t end = i, keep;
 

@@ -13,6 +13,7 @@
  * As measured of LevelDB (common/kv/kv.h): a sync covers what lies before it in the same log, not
  * what a retired log holds; only kv_flush covers that. A power cut keeps of each log some prefix of
  * what is not durable: later writes may be there where earlier ones are gone. A kill keeps all.
+ * In an index it may also leave a hole, which costs every later write, even a synced one.
  * Names of files and directories are durable at once: the power-cut rig looks after those.
  */
 #ifndef TESTS_SIM_SIM_DISK_H
@@ -63,11 +64,13 @@ struct sim_db {
     uint64_t key_count;
     uint64_t last_number;    /* written */
     uint64_t visible_number; /* what a new reader sees */
+    uint64_t flushed_number; /* in tables */
     uint64_t log;
     struct sim_pending *pending; /* by number */
     size_t pending_count, pending_capacity;
     uint64_t used_bytes;
     bool damaged_log;      /* a strict open refuses it; a lenient one drops a record */
+    bool has_hole;         /* in the index's log; the writes behind it are already undone */
     bool damaged_manifest; /* it does not open */
     uint8_t *pages;
     uint64_t size_bytes;

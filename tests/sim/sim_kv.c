@@ -73,6 +73,9 @@ enum gfs_err kv_open(const char *path, const struct kv_options *opts, struct kv 
         return fail(ret_text, GFS_ERR_LOCKED, "locked");
     if (db && (db->damaged_manifest || (db->damaged_log && opts->paranoid)))
         return fail(ret_text, GFS_ERR_CORRUPT, "corruption");
+    if (db && db->has_hole) {
+        sim_fail("%s is opened with a hole in its log", db->path);
+    }
     if (!db)
         db = sim_db_add(disk, path);
     if (db->damaged_log)
@@ -98,6 +101,18 @@ enum gfs_err __wrap_kv_drop_provisional(const char *path)
 
     if (db && !db->holder) {
         sim_db_drop_provisional(db);
+    }
+    return GFS_OK;
+}
+
+typeof(kv_keep_intact_prefix) __wrap_kv_keep_intact_prefix;
+
+enum gfs_err __wrap_kv_keep_intact_prefix(const char *path)
+{
+    struct sim_db *db = sim_db_find(sim_disk_of_path(path), path);
+
+    if (db && !db->holder) {
+        db->has_hole = false;
     }
     return GFS_OK;
 }

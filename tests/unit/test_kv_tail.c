@@ -226,6 +226,39 @@ static void the_manifest_is_checked_too(void **state)
     assert_opens_whole();
 }
 
+static size_t size_of(const char *path)
+{
+    struct stat info;
+    assert_int_equal(stat(path, &info), 0);
+    return (size_t)info.st_size;
+}
+
+/* LevelDB skips a zeroed block without an error, and applies what follows. */
+static void a_hole_drops_the_rest_of_its_log_and_all_newer_logs(void **state)
+{
+    char newer[128];
+    write_acknowledged(100);
+    size_t kept = load("*.log");
+    for (int i = 0; i < 80; i++) {
+        write_synced(1000);
+    }
+    close_database();
+    size_t len = load("*.log");
+    snprintf(newer, sizeof(newer), "%s/000900.log", dir);
+    store(newer, file.data, len);
+    assert_int_equal(kv_keep_intact_prefix(dir), GFS_OK);
+    assert_int_equal(size_of(file.path) + size_of(newer), 2 * len);
+
+    memset(spoiled + kept, 0, SECTOR_BYTES);
+    for (int crashed = 0; crashed < 2; crashed++) { /* between the two cuts */
+        store(file.path, spoiled, len);
+        assert_int_equal(kv_keep_intact_prefix(dir), GFS_OK);
+        assert_int_equal(size_of(file.path), kept);
+        assert_int_equal(size_of(newer), 0);
+    }
+    assert_opens_whole();
+}
+
 int main(void)
 {
 #define TAIL_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -236,6 +269,7 @@ int main(void)
         TAIL_TEST(a_lost_marker_before_the_write_under_way_is_torn),
         TAIL_TEST(a_bad_end_before_a_newer_log_is_damage),
         TAIL_TEST(the_manifest_is_checked_too),
+        TAIL_TEST(a_hole_drops_the_rest_of_its_log_and_all_newer_logs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -524,6 +524,28 @@ static void older_facts_do_not_replace_newer_ones(void **state)
     assert_int_equal(system(command), 0);
 }
 
+static void a_torn_write_costs_no_other_facts(void **state)
+{
+    char path[] = "/tmp/gfs-facts-XXXXXX", command[160];
+    struct facts_db *db;
+    struct facts_page page;
+    assert_non_null(mkdtemp(path));
+    assert_int_equal(facts_db_open(path, &db), GFS_OK);
+    put_fact(db, "Ia", "a", 5);
+    facts_db_close(db);
+    /* A complete record of two bytes, with a wrong checksum. */
+    snprintf(command, sizeof(command), "for f in %s/*.log; do printf 'torn\\2\\0\\1xy' >>$f; done",
+             path);
+    assert_int_equal(system(command), 0);
+    assert_int_equal(facts_db_open(path, &db), GFS_OK);
+    assert_int_equal(facts_db_page(db, NULL, 0, &page), GFS_OK);
+    assert_int_equal(page.count, 1);
+    facts_page_release(&page);
+    facts_db_close(db);
+    snprintf(command, sizeof(command), "rm -rf %s", path);
+    assert_int_equal(system(command), 0);
+}
+
 static void facts_are_taken_again_when_a_full_disk_has_space(void **state)
 {
     char path[] = "/tmp/gfs-facts-XXXXXX", command[64];
@@ -564,6 +586,7 @@ int main(void)
         cmocka_unit_test(too_much_to_tell_becomes_a_pass),
         cmocka_unit_test(a_server_that_comes_moves_keys_of_all),
         cmocka_unit_test(older_facts_do_not_replace_newer_ones),
+        cmocka_unit_test(a_torn_write_costs_no_other_facts),
         cmocka_unit_test(facts_are_taken_again_when_a_full_disk_has_space),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
