@@ -68,11 +68,12 @@ static enum gfs_err set_now(struct request *request, const struct gfs_inode_attr
 static void on_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set,
                        struct fuse_file_info *info)
 {
+    const struct mount *mount = fuse_req_userdata(req);
     const struct gfs_inode_attr wanted = {
         .struct_size = sizeof(wanted),
         .mode = st->st_mode,
-        .uid = st->st_uid,
-        .gid = st->st_gid,
+        .uid = idmap_to_cluster(mount->idmap.user, st->st_uid),
+        .gid = idmap_to_cluster(mount->idmap.group, st->st_gid),
         .size_bytes = (uint64_t)st->st_size,
         .atime_s = st->st_atim.tv_sec,
         .atime_ns = (uint32_t)st->st_atim.tv_nsec,

@@ -98,6 +98,9 @@ static bool connect_cluster(struct mount *mount)
     mount->has_credential = mount->identity.is_proven;
     mount->acts_for_callers = options->allow_other || !mount->identity.is_proven;
     mount->kernel_checks = mount->acts_for_callers;
+    if (!mount->acts_for_callers && !options->shows_cluster_ids) {
+        mount->idmap = idmap_of_user(&mount->identity);
+    }
     mount->root = root.inode;
     mount->cache = cache_new(root.inode, NAMES_MAX);
     if (mount->cache == NULL) {

@@ -19,6 +19,7 @@
 #include "cache.h"
 #include "drain.h"
 #include "gfs_inode.h"
+#include "idmap.h"
 #include "options.h"
 #include "pages.h"
 
@@ -38,6 +39,7 @@ struct mount {
     struct drain *drain;
     struct pages *pages;
     struct gfs_identity identity;
+    struct idmap idmap;
     struct deferred_table *deferred;
     struct create_run create_run;
     uint64_t root;         /* the inode of the mounted directory */

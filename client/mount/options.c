@@ -41,6 +41,7 @@ static const char USAGE[] =
     "  -o async_close      close returns before the data is durable\n"
     "  -o memory=SIZE      for written data that is not durable yet (default: 512M)\n"
     "  -o http=ADDR:PORT   serve /metrics and /healthz there\n"
+    "  -o idmap=user|none  show the credential's ids as yours (default), or as they are\n"
     "  -o allow_other      let other users use the mount\n"
     "  -o ro, nosuid, ...  as for any file system\n";
 
@@ -152,6 +153,11 @@ static void parse_option(struct options *options, char *name)
         options->timeout_ms = parse_timeout(value);
     } else if (value != NULL && strcmp(name, "memory") == 0) {
         options->memory_bytes = parse_memory(value);
+    } else if (value != NULL && strcmp(name, "idmap") == 0) {
+        options->shows_cluster_ids = strcmp(value, "none") == 0;
+        if (!options->shows_cluster_ids && strcmp(value, "user") != 0) {
+            refuse("idmap must be user or none, not", value);
+        }
     } else if (value == NULL && strcmp(name, "async_close") == 0) {
         options->async_close = true;
     } else if (is_among(name, KERNEL_OPTIONS, sizeof(KERNEL_OPTIONS) / sizeof(char *))) {

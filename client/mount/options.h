@@ -21,6 +21,7 @@ struct options {
     uint32_t timeout_ms;
     uint64_t memory_bytes; /* of unsynced data */
     bool async_close;
+    bool shows_cluster_ids; /* idmap=none */
     bool foreground;
     bool allow_other;
 };

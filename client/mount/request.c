@@ -68,14 +68,14 @@ void request_reply(fuse_req_t req, enum gfs_err err)
     fuse_reply_err(req, request_errno(err));
 }
 
-static struct stat to_stat(const struct gfs_inode_attr *attr)
+static struct stat to_stat(const struct mount *mount, const struct gfs_inode_attr *attr)
 {
     return (struct stat){
         .st_ino = attr->inode,
         .st_mode = attr->mode,
         .st_nlink = attr->nlink,
-        .st_uid = attr->uid,
-        .st_gid = attr->gid,
+        .st_uid = idmap_to_local(mount->idmap.user, attr->uid),
+        .st_gid = idmap_to_local(mount->idmap.group, attr->gid),
         .st_rdev = attr->rdev,
         .st_size = (off_t)attr->size_bytes,
         .st_blksize = REQUEST_BLOCK_BYTES,
@@ -93,7 +93,7 @@ void request_reply_attr(struct request *request, enum gfs_err err,
         request_reply(request->req, err);
         return;
     }
-    struct stat st = to_stat(attr);
+    struct stat st = to_stat(request->mount, attr);
     fuse_reply_attr(request->req, &st,
                     cache_give_attr(request->mount->cache, request->ticket, attr, 0));
 }
@@ -108,7 +108,7 @@ struct fuse_entry_param request_entry(struct request *request, const char *name,
     };
     if (attr != NULL) {
         entry.ino = mount_swap_root(request->mount, attr->inode);
-        entry.attr = to_stat(attr);
+        entry.attr = to_stat(request->mount, attr);
         entry.attr_timeout = cache_give_attr(cache, request->ticket, attr, 1);
     }
     return entry;

@@ -107,7 +107,7 @@ def test_a_personal_mount_acts_as_its_user(home, authority, make_mount):
         home.ok("chown", f"{ANN}:{STAFF}", f"/srv/home/{name}")
         home.ok("chmod", mode, f"/srv/home/{name}")
     home.ok("setfacl", f"u:{BOB}:rw", "/srv/home/acl")
-    mount = make_mount(home, "--credential", bob, "gfs:/srv/home")
+    mount = make_mount(home, "--credential", bob, "-o", "idmap=none", "gfs:/srv/home")
     write(mount / "own", b"data")
     os.chmod(mount / "own", 0o500)
     assert os.stat(mount / "own").st_uid == BOB
@@ -143,6 +143,28 @@ def test_cp_preserves_attributes_with_either_kind_of_credential(home, authority,
     ok(shared, ANN, "cp -p f copy")
     seen = os.stat(personal / "copy")
     assert (stat.S_IMODE(seen.st_mode), seen.st_uid, seen.st_mtime) == (0o750, ANN, 7)
+
+
+@pytest.mark.root
+@pytest.mark.parametrize("option, shown", [("defaults", "0 0"), ("idmap=none", "65534 65534")])
+def test_the_credentials_ids_are_the_local_users(home, authority, folder, option, shown):
+    """As root of a user namespace, which maps no other id."""
+    bob = authority.user("bob", "--uid", str(BOB), "--gids", f"{BOB},{STAFF}")
+    home.ok("mkdir", "/bob")
+    home.ok("chown", f"{BOB}:{BOB}", "/bob")
+    work = "" if option == "idmap=none" else """
+        install -m 640 source m/a; cp -p source m/b; sed -i s/x/y/ m/a; chown 0:0 m/b"""
+    done = subprocess.run(["unshare", "-Urm", "sh", "-ec", f"""
+        mkdir m; echo x >source
+        "$0" -o "credential=$1,connect_timeout=2m,{option}" gfs://{home.master.addr}/bob m
+        trap 'umount -i m' EXIT
+        stat -c '%u %g' m {work}""", os.path.join(BIN, "gfs-mount"), bob],
+                          cwd=folder, capture_output=True, text=True, timeout=60 * SLOW)
+    assert (done.returncode, done.stdout.strip(), done.stderr) == (0, shown, "")
+    for name in ("a", "b") if work else ():
+        seen = home.json("stat", f"/bob/{name}")
+        assert (seen["uid"], seen["gid"]) == (BOB, BOB)
+    assert not work or home.get_bytes("/bob/a") == b"y\n"
 
 
 def test_chunks_are_shared_only_with_a_user_who_may_read_the_source(home, authority, make_mount):
