@@ -181,6 +181,35 @@ enum gfs_err handlers_sync(struct mount *mount, struct handle *handle)
     return err;
 }
 
+static enum gfs_err clear_setid(fuse_req_t req, fuse_ino_t ino, struct gfs_file *file)
+{
+    struct request request;
+    struct gfs_inode_attr attr = REQUEST_ATTR_INIT;
+    request_init(&request, req, ino);
+    request.call.file = file;
+    enum gfs_err err = gfs_stat_at(request.fs, request.inode, "", &attr, &request.call);
+    if (err != GFS_OK || handle_setid_bits(attr.mode) == 0) {
+        return err;
+    }
+    attr.mode &= ~handle_setid_bits(attr.mode);
+    err = gfs_setattr_at(request.fs, request.inode, "", &attr, GFS_SET_MODE, NULL, &request.call);
+    cache_attr_changed(request.mount->cache, request.inode);
+    return err;
+}
+
+/* The kernel clears setuid and setgid only before writes that pass through its cache. */
+static enum gfs_err append(fuse_req_t req, fuse_ino_t ino, struct handle *handle, const char *data,
+                           size_t size, uint64_t *ret_offset)
+{
+    bool keeps_setid = !handle->bypasses_pages || fuse_req_ctx(req)->uid == 0;
+    enum gfs_err err = handle_append(handle, data, size, keeps_setid, ret_offset);
+    if (err != GFS_ERR_PRECONDITION) {
+        return err;
+    }
+    err = clear_setid(req, ino, handle->file);
+    return err == GFS_OK ? handle_append(handle, data, size, true, ret_offset) : err;
+}
+
 struct written {
     fuse_req_t req;
     size_t len_bytes;
@@ -208,7 +237,7 @@ static void on_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t si
     deferred_send(mount, inode);
     drain_begin_write(mount->drain, handle, size);
     enum gfs_err err = (info->flags & O_APPEND) && !info->writepage
-                           ? handle_append(handle, data, size, &at)
+                           ? append(req, ino, handle, data, size, &at)
                            : gfs_pwrite(handle->file, at, data, size);
     drain_end_write(mount->drain, handle, size);
     bool bypasses_pages = handle->bypasses_pages && !info->writepage;

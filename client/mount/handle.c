@@ -186,8 +186,13 @@ static enum gfs_err set_append_lock(struct handle *handle, enum gfs_lock_type ty
     return set_flock(handle, GFS_LOCK_OWNER_APPEND, type, GFS_WAIT_FOREVER);
 }
 
+uint32_t handle_setid_bits(uint32_t mode)
+{
+    return mode & (S_ISUID | (mode & S_IXGRP ? S_ISGID : 0));
+}
+
 enum gfs_err handle_append(struct handle *handle, const void *data, size_t len_bytes,
-                           uint64_t *ret_offset)
+                           bool allows_setid, uint64_t *ret_offset)
 {
     struct handle_inode *inode = handle->inode;
     struct gfs_attr attr;
@@ -201,6 +206,9 @@ enum gfs_err handle_append(struct handle *handle, const void *data, size_t len_b
     /* Asked each time: truncations and plain writes take no lock. */
     if (err == GFS_OK) {
         err = gfs_fstat(handle->file, &attr);
+    }
+    if (err == GFS_OK && !allows_setid && handle_setid_bits(attr.mode) != 0) {
+        err = GFS_ERR_PRECONDITION;
     }
     if (err == GFS_OK) {
         *ret_offset = attr.size_bytes;

@@ -65,9 +65,12 @@ struct handle *handle_hold(struct handle *handle);
 /* The last reference closes the file. Whoever has written must have synced. */
 void handle_drop(struct handle *take_handle);
 
-/* Writes at the end of the file, and sets *ret_offset to that place. */
+/* The bits of a mode that a write must clear: setuid, and setgid if the group may execute. */
+uint32_t handle_setid_bits(uint32_t mode);
+/* Writes at the end of the file, and sets *ret_offset to that place. PRECONDITION: the file has
+ * such bits, and `allows_setid` is false. */
 enum gfs_err handle_append(struct handle *handle, const void *data, size_t len_bytes,
-                           uint64_t *ret_offset) GFS_MUST_CHECK;
+                           bool allows_setid, uint64_t *ret_offset) GFS_MUST_CHECK;
 /* gfs_sync; also lets other mounts append. */
 enum gfs_err handle_sync(struct handle *handle) GFS_MUST_CHECK;
 

@@ -85,6 +85,19 @@ def test_acls_and_setuid_bits(share):
 
 
 @pytest.mark.root
+@pytest.mark.parametrize("has_credential", [False, True])
+def test_an_append_clears_setuid_like_any_write(request, make_mount, has_credential):
+    if has_credential:
+        mount = request.getfixturevalue("share")("--no-root-squash")
+    else:
+        mount = make_mount(request.getfixturevalue("cluster"), "-o", "allow_other")
+    for writer, before, after in ((BOB, 6777, 777), (ANN, 6755, 755), (ANN, 2666, 2666),
+                                  (0, 6777, 6777)):
+        ok(mount, 0, f"echo old >f; chown {ANN}:{ANN} f; chmod 00{before} f")
+        assert ok(mount, writer, "echo new >>f; stat -c %a f; cat f") == f"{after}\nold\nnew"
+
+
+@pytest.mark.root
 def test_an_open_file_outlives_its_name_and_its_permissions(share):
     mount = share()
     use = "echo data >&3; chmod 604 /dev/fd/3; stat -L --cached=never -c '%s %a %h' /dev/fd/3"
