@@ -1,5 +1,6 @@
 /* gfs-mount: connects, mounts, and serves the kernel until the file system is unmounted. */
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -38,6 +39,22 @@ static void on_init(void *arg, struct fuse_conn_info *conn)
     mount->can_expire = (conn->capable & FUSE_CAP_EXPIRE_ONLY) != 0;
 }
 
+/* A stat may be answered from the kernel's cache, but an open always needs the daemon. Nothing else
+ * is opened, because that would trigger an automount. */
+static bool is_dead_mount(const char *path)
+{
+    struct mounts_entry entry;
+    if (!mounts_find_at(path, &entry)) {
+        return false;
+    }
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) {
+        return errno == ENOTCONN;
+    }
+    close(fd);
+    return false;
+}
+
 static bool check_machine(const char *mountpoint)
 {
     struct stat st;
@@ -48,6 +65,9 @@ static bool check_machine(const char *mountpoint)
         return false;
     }
     int code = stat(mountpoint, &st) != 0 ? errno : S_ISDIR(st.st_mode) ? 0 : ENOTDIR;
+    if (code == 0 && is_dead_mount(mountpoint)) {
+        code = ENOTCONN;
+    }
     if (code != 0) {
         log_plain("gfs-mount: mount point %s: %s%s", mountpoint, strerror(code),
                   code == ENOTCONN ? "; unmount it first" : "");
@@ -205,12 +225,12 @@ int main(int argc, char **argv)
         return umount_run_helper(argc, argv);
     }
     options_parse(argc, argv, &mount.options);
+    if (realpath(mount.options.mountpoint, mountpoint) != NULL) {
+        mount.options.mountpoint = mountpoint; /* the daemon leaves its working directory */
+    }
     if (!check_machine(mount.options.mountpoint)) {
         free(mount.options.kernel);
         return mount.options.failure_status;
-    }
-    if (realpath(mount.options.mountpoint, mountpoint) != NULL) {
-        mount.options.mountpoint = mountpoint; /* the daemon leaves its working directory */
     }
     if (mount.options.is_helper && is_mounted(&mount.options)) {
         free(mount.options.kernel);

@@ -156,6 +156,15 @@ def test_an_ordinary_user_can_write_to_the_mount_of_serve(folder, no_credentials
     assert said == ["a", "mine"]
 
 
+@pytest.mark.parametrize("name, status", [("gfs-mount", 1), ("mount.gfs", 32)])
+def test_mounting_over_a_dead_mount_fails(cluster, mount, name, status):  # noqa: F811
+    os.stat(mount.path)  # which the kernel then caches
+    mount.kill()
+    done = subprocess.run([name, f"gfs://{cluster.master.addr}/", mount.path], executable=GFS_MOUNT,
+                          capture_output=True, text=True, timeout=60 * SLOW)
+    assert done.returncode == status and done.stderr.endswith("unmount it first\n"), done
+
+
 def test_a_silent_master_fails_the_start_in_one_line(folder):
     with socket.create_server(("127.0.0.1", 0)) as silent:
         addr = f"127.0.0.1:{silent.getsockname()[1]}"
