@@ -121,6 +121,7 @@ static bool connect_cluster(struct mount *mount)
     if (!mount->acts_for_callers && !options->shows_cluster_ids) {
         mount->idmap = idmap_of_user(&mount->identity);
     }
+    mount->sees_callers = request_sees_callers();
     mount->root = root.inode;
     mount->cache = cache_new(root.inode, NAMES_MAX);
     if (mount->cache == NULL) {

@@ -46,6 +46,7 @@ struct mount {
     bool has_credential;   /* the master checks permissions */
     bool kernel_checks;    /* the kernel checks permissions */
     bool acts_for_callers; /* calls carry the ids of the calling process */
+    bool sees_callers;     /* see request_sees_callers */
     bool can_expire;       /* the kernel can expire an entry without detaching it */
 };
 

@@ -1,21 +1,42 @@
 #include "request.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "common/base/base.h"
 #include "common/process/process.h"
 
 #define SECTOR_BYTES 512U
 
+bool request_sees_callers(void)
+{
+    char self[sizeof("4294967295")] = "";
+    return readlink("/proc/self", self, sizeof(self) - 1) > 0 && strtol(self, NULL, 10) == getpid();
+}
+
+/* The kernel gives pid 0 for a process outside the daemon's PID namespace. */
+static int read_groups(struct request *request)
+{
+    static atomic_bool has_warned;
+    if (request->mount->sees_callers && fuse_req_ctx(request->req)->pid != 0) {
+        return fuse_req_getgroups(request->req, GFS_CALLER_GROUPS_MAX, request->groups);
+    }
+    if (!atomic_exchange(&has_warned, true)) {
+        log_event(LOG_WARN, "groups_unknown",
+                  "msg=\"a caller is not visible in /proc, so only its primary group counts; run "
+                  "gfs-mount in the PID namespace of its callers\"");
+    }
+    return 0;
+}
+
 static void identify_caller(struct request *request)
 {
     const struct fuse_ctx *context = fuse_req_ctx(request->req);
     /* Without credentials only the owner of new files matters, and groups cost a read in /proc. */
-    int count = request->mount->has_credential
-                    ? fuse_req_getgroups(request->req, GFS_CALLER_GROUPS_MAX, request->groups)
-                    : 0;
+    int count = request->mount->has_credential ? read_groups(request) : 0;
     count = count < (int)GFS_CALLER_GROUPS_MAX ? count : (int)GFS_CALLER_GROUPS_MAX;
     request->caller = (struct gfs_caller){
         .struct_size = sizeof(request->caller),

@@ -23,6 +23,9 @@ struct request {
 
 void request_init(struct request *ret_request, fuse_req_t req, fuse_ino_t ino);
 uint64_t request_now_s(void);
+/* Whether /proc belongs to this PID namespace. If not, a caller's pid names another process there.
+ */
+bool request_sees_callers(void);
 
 /* The errno for the kernel. Logs failures of the cluster, which an errno cannot describe. */
 int request_errno(enum gfs_err err);

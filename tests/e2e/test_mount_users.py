@@ -9,7 +9,7 @@ import pytest
 from authority import credentials
 from cluster import MIB, random_bytes
 from daemon import BIN
-from mounts import is_mounted, read, write
+from mounts import Mount, is_mounted, read, write
 from patient import patient_daemons  # noqa: F401
 from waiting import SLOW
 
@@ -103,6 +103,21 @@ def test_an_open_file_outlives_its_name_and_its_permissions(share):
     use = "echo data >&3; chmod 604 /dev/fd/3; stat -L --cached=never -c '%s %a %h' /dev/fd/3"
     assert ok(mount, ANN, f"exec 3>f; rm f; {use}") == "5 604 0"
     assert ok(mount, ANN, f"mkdir d; exec 3>d/f; chmod 0 d/f d; {use}") == "5 604 1"
+
+
+@pytest.mark.root
+def test_a_mount_that_cannot_see_its_callers_groups_says_so(home, authority, share, folder):
+    ordinary = share()
+    ok(ordinary, ANN, "touch f")
+    credential = authority.issue("gateway", "boxed", *LIMITS)
+    boxed = Mount(home.master.addr, os.path.join(folder, "boxed"),
+                  ["--credential", credential, "-o", "allow_other", "gfs:/srv/home"],
+                  prefix=["unshare", "--pid", "--fork", "--kill-child"])
+    try:
+        ok(boxed.wait_mounted(), ANN, "mv f g; rm g")
+    finally:
+        assert boxed.finish() == 0
+    assert boxed.log().count("event=groups_unknown") == 1 and "groups_unknown" not in ordinary.log()
 
 
 @pytest.mark.root
