@@ -256,9 +256,15 @@ static enum gfs_err entry_fill(struct pushbuf_data *entry, const struct pushbuf_
     if (entry->total_bytes != part->total_bytes ||
         entry->first_block_bytes != part->first_block_bytes)
         return GFS_ERR_INVAL;
-    for (size_t i = 0; i < part->crc_count; i++)
-        if (entry->owners[first + i] && entry->pieces[first + i].crc != part->crcs[i])
+    for (size_t i = 0; i < part->crc_count; i++) {
+        const struct store_piece *piece = &entry->pieces[first + i];
+        const uint8_t *data =
+            part->buf->data + (piece_offset(part, first + i) - part->offset_bytes);
+
+        if (entry->owners[first + i] && memcmp(piece->data, data, piece->length_bytes) != 0) {
             return GFS_ERR_INVAL;
+        }
+    }
     for (size_t i = 0; i < part->crc_count; i++) {
         struct store_piece *piece = &entry->pieces[first + i];
         uint32_t from = piece_offset(part, first + i);

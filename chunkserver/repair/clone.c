@@ -14,6 +14,11 @@
  * replica good. So no state has to be durable: `places` only avoids comparing blocks twice, and
  * after a restart we begin at the first block again, fetching nothing twice. A clone may be
  * abandoned at any time: the master deletes the replica, or forgets it.
+ *
+ * The round need not read and hash a copy of a chunk that nobody has changed. A replica's bytes
+ * change only with its serial, or in a round, which first raises its version. So a place records
+ * the source's version, serial and length, which must be the same before every range and after
+ * every slice, and again when the round begins (clone_take_is_current).
  */
 #include <stddef.h>
 #include <stdlib.h>
@@ -37,6 +42,10 @@ struct clone_place {
     uint32_t block;
     uint64_t used_ms;
     bool busy; /* a slice is under way */
+    /* The source's state in which all blocks before `block` were copied; version 0: it changed. */
+    uint32_t version;
+    uint32_t length_bytes;
+    uint64_t serial;
 };
 
 struct cs_clone {
@@ -96,6 +105,39 @@ static void place_give(struct cs_clone *clones, struct clone_place *place)
     clones->running--;
 }
 
+static bool place_matches(const struct clone_place *place, uint32_t version,
+                          const Gfs__DigestReply *source)
+{
+    return version != 0 && place->version == version && place->serial == source->serial &&
+           place->length_bytes == source->chunk_length;
+}
+
+/* A version above the master's belongs to an unfinished round, which may be changing the source. */
+static void place_note_source(struct clone_place *place, uint32_t master_version,
+                              const Gfs__DigestReply *source)
+{
+    if (source->version != master_version || !place_matches(place, source->version, source)) {
+        place->version = 0;
+    }
+}
+
+bool clone_take_is_current(struct chunkserver *cs, uint64_t handle, uint32_t from_version,
+                           const Gfs__DigestReply *source)
+{
+    for (size_t i = 0; i < CLONE_PLACES_MAX; i++) {
+        struct clone_place *place = &cs->clone->places[i];
+
+        if (place->handle != handle) {
+            continue;
+        }
+        bool is_current = !place->busy && place_matches(place, from_version, source) &&
+                          (uint64_t)place->block << GFS_BLOCK_SHIFT >= place->length_bytes;
+        place->version = 0;
+        return is_current;
+    }
+    return false;
+}
+
 /* ---- one slice ---- */
 
 static void clone_free(struct clone *take_clone)
@@ -107,6 +149,7 @@ static void clone_free(struct clone *take_clone)
 
 static void clone_fail(struct clone *take_clone, enum gfs_err err, const char *detail)
 {
+    take_clone->place->version = 0;
     cs_reply_error(take_clone->cs, take_clone->request, err, detail);
     clone_free(take_clone);
 }
@@ -124,6 +167,50 @@ static void clone_end(struct clone *take_clone)
     reply.done = reply.blocks_done == reply.blocks_total;
     cs_reply(take_clone->cs, take_clone->request, &reply.base, NULL);
     clone_free(take_clone);
+}
+
+static void source_ask(struct clone *clone, uint32_t first_block, uint32_t count,
+                       void (*done)(void *arg, const struct rpc_answer *answer))
+{
+    Gfs__DigestRequest msg = GFS__DIGEST_REQUEST__INIT;
+
+    msg.handle = clone->pull.handle;
+    msg.version = clone->pull.version;
+    msg.token = clone->pull.token;
+    msg.first_block = first_block;
+    msg.count = count;
+    msg.holes = true;
+    msg.background = true;
+    rpc_client_call(clone->cs->control.client, clone->pull.source,
+                    &(struct rpc_call_args){.type = GFS_MSG_DIGEST,
+                                            .host = clone->pull.source_host,
+                                            .msg = &msg.base,
+                                            .timeout_ms = PULL_CALL_MS,
+                                            .is_named_by_peer = true,
+                                            .done = done,
+                                            .arg = clone});
+}
+
+static void source_rechecked(void *arg, const struct rpc_answer *answer)
+{
+    struct clone *clone = arg;
+
+    if (answer->err == GFS_OK) {
+        place_note_source(clone->place, clone->pull.version, (const Gfs__DigestReply *)answer->msg);
+    } else {
+        clone->place->version = 0;
+    }
+    clone_end(clone);
+}
+
+static void slice_end(struct clone *clone)
+{
+    if (clone->place->version == 0) {
+        clone_end(clone);
+        return;
+    }
+    source_ask(clone, GFS_CHUNK_SIZE_MAX_BYTES >> GFS_BLOCK_SHIFT, 1,
+               source_rechecked); /* no blocks */
 }
 
 static void range_ask(struct clone *clone);
@@ -146,12 +233,12 @@ static void proved(struct loop_task *task)
     clone->place->block = pull->block;
     if (pull->block >= total || pull->fetched_bytes >= pull->budget_bytes ||
         loop_now_ms() >= clone->end_ms)
-        clone_end(clone);
+        slice_end(clone);
     else
         range_ask(clone);
 }
 
-/* Storage thread. The round compares only headers, so verify the data itself here. */
+/* Storage thread. The round may compare only headers, so verify the data itself here. */
 static void prove(struct storepool_job *job)
 {
     struct clone *clone = (struct clone *)job;
@@ -219,6 +306,12 @@ static enum gfs_err range_take(struct clone *clone, const struct rpc_answer *ans
         return answer->err;
     if (reply->version < request_of(clone)->version || reply->corrupt || reply->incoming)
         return GFS_ERR_STALE_VERSION;
+    if (clone->place->block == 0) {
+        clone->place->version = reply->version;
+        clone->place->length_bytes = reply->chunk_length;
+        clone->place->serial = reply->serial;
+    }
+    place_note_source(clone->place, clone->pull.version, reply);
     return pull_take(&clone->pull, clone->place->block, clone->range_blocks, reply);
 }
 
@@ -245,23 +338,8 @@ static uint32_t range_blocks(const struct clone *clone)
 
 static void range_ask(struct clone *clone)
 {
-    Gfs__DigestRequest msg = GFS__DIGEST_REQUEST__INIT;
-
-    msg.handle = clone->pull.handle;
-    msg.version = clone->pull.version;
-    msg.token = clone->pull.token;
-    msg.first_block = clone->place->block;
-    msg.count = clone->range_blocks = range_blocks(clone);
-    msg.holes = true;
-    msg.background = true;
-    rpc_client_call(clone->cs->control.client, clone->pull.source,
-                    &(struct rpc_call_args){.type = GFS_MSG_DIGEST,
-                                            .host = clone->pull.source_host,
-                                            .msg = &msg.base,
-                                            .timeout_ms = PULL_CALL_MS,
-                                            .is_named_by_peer = true,
-                                            .done = range_told,
-                                            .arg = clone});
+    clone->range_blocks = range_blocks(clone);
+    source_ask(clone, clone->place->block, clone->range_blocks, range_told);
 }
 
 /* ---- the replica ---- */

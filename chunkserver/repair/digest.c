@@ -111,15 +111,18 @@ static void digest_run(struct storepool_job *base)
     struct chunkserver *cs = job->cs;
     struct rpc_request *request = job->request;
     const Gfs__DigestRequest *msg = (const Gfs__DigestRequest *)request->msg;
+    const struct store_digest_query query = {.handle = msg->handle,
+                                             .min_version = msg->version,
+                                             .first_block = msg->first_block,
+                                             .count = msg->count,
+                                             .verify = msg->verify,
+                                             .sha256 = msg->sha256};
     struct store_digest digest = {0};
     enum gfs_err err = GFS_ERR_TIMEOUT;
 
     free(job);
-    if (loop_now_ms() < request->deadline_ms) {
-        err = (msg->sha256 ? store_digest_sha256 : store_digest)(cs->store, msg->handle,
-                                                                 msg->version, msg->first_block,
-                                                                 msg->count, msg->verify, &digest);
-    }
+    if (loop_now_ms() < request->deadline_ms)
+        err = store_digest_by(cs->store, &query, &digest);
     if (err == GFS_OK) {
         err = rights_check_version(rights_who(cs->options->auth, request), request,
                                    digest.chunk.version);

@@ -1,5 +1,6 @@
 #include "pull.h"
 
+#include <assert.h>
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,22 +21,47 @@ static bool bit_is_set(const uint8_t *bits, uint32_t i)
     return bits && (bits[i / 8] & 1u << i % 8);
 }
 
+enum block_match { BLOCK_EQUAL, BLOCK_DIFFERS, BLOCK_NEEDS_HASH };
+
+static enum block_match hashes_match(const struct pull_hashes *hashes, uint32_t block)
+{
+    static const uint8_t unknown[AUTH_SHA256_BYTES];
+    size_t i = block - hashes->first_block;
+
+    if (block < hashes->first_block || i >= hashes->count) {
+        return BLOCK_NEEDS_HASH;
+    }
+    if (i >= hashes->ours.count || memcmp(hashes->source[i], unknown, sizeof unknown) == 0) {
+        return BLOCK_DIFFERS;
+    }
+    const uint8_t *ours = hashes->ours.sha256s + i * AUTH_SHA256_BYTES;
+    return memcmp(hashes->source[i], ours, AUTH_SHA256_BYTES) == 0 ? BLOCK_EQUAL : BLOCK_DIFFERS;
+}
+
 /* block must be within the source's length. Our bad blocks have the CRC ~0; a good one with that
  * CRC is fetched needlessly. */
-static bool block_differs(const struct pull *pull, uint32_t block)
+static enum block_match block_match(const struct pull *pull, uint32_t block)
 {
     uint32_t i = block - pull->first_block;
-    bool hole = bit_is_set(pull->holes, i);
+    bool source_is_hole = bit_is_set(pull->holes, i);
 
-    if (i >= pull->ours.count)
-        return !hole;
-    if (hole && bit_is_set(pull->ours.holes, i))
-        return false;
-    if (pull->ours.crcs[i] == UINT32_MAX)
-        return true;
-    return pull->crcs[i] != pull->ours.crcs[i] ||
-           block_bytes(pull->length_bytes, block) !=
-               block_bytes(pull->ours.chunk.length_bytes, block);
+    if (i >= pull->ours.count) {
+        return source_is_hole ? BLOCK_EQUAL : BLOCK_DIFFERS;
+    }
+    bool ours_is_hole = bit_is_set(pull->ours.holes, i);
+    if (source_is_hole && ours_is_hole) {
+        return BLOCK_EQUAL;
+    }
+    if (pull->ours.crcs[i] == UINT32_MAX || pull->crcs[i] != pull->ours.crcs[i] ||
+        block_bytes(pull->length_bytes, block) !=
+            block_bytes(pull->ours.chunk.length_bytes, block)) {
+        return BLOCK_DIFFERS;
+    }
+    /* A copy has such a hole if it was deleted and begun again. */
+    if (pull->is_current_copy && !ours_is_hole) {
+        return BLOCK_EQUAL;
+    }
+    return hashes_match(&pull->hashes, block);
 }
 
 static void pull_step(struct pull *pull);
@@ -95,6 +121,9 @@ static enum gfs_err run_take(struct pull *pull, const struct rpc_answer *answer)
 
     if (reply->n_crcs != pull->run_blocks)
         return GFS_ERR_PROTO;
+    if (pull->stands_still && reply->version != pull->version) {
+        return GFS_ERR_STALE_VERSION;
+    }
     for (uint32_t i = 0; i < pull->run_blocks; i++) {
         struct store_piece *piece = &pull->pieces[i];
         uint32_t block = pull->block + i;
@@ -140,7 +169,7 @@ static void run_fetch(struct pull *pull)
     msg.background = pull->background;
     while (pull->run_blocks < PULL_RUN_BLOCKS &&
            pull->block + pull->run_blocks < pull->first_block + pull->count &&
-           block_differs(pull, pull->block + pull->run_blocks)) {
+           block_match(pull, pull->block + pull->run_blocks) == BLOCK_DIFFERS) {
         uint32_t bytes = block_bytes(pull->length_bytes, pull->block + pull->run_blocks);
 
         if (pull->run_blocks > 0 && msg.length + bytes > left)
@@ -158,6 +187,114 @@ static void run_fetch(struct pull *pull)
                                             .arg = pull});
 }
 
+/* ---- SHA-256, on both servers at once ---- */
+
+static void hashes_arrived(struct pull *pull)
+{
+    if (--pull->hashes.pending > 0) {
+        return;
+    }
+    enum gfs_err err = pull->err != GFS_OK ? pull->err : pull->hashes.source_err;
+    if (err != GFS_OK) {
+        pull->done(pull, err);
+        return;
+    }
+    pull_step(pull);
+}
+
+static void ours_hashed(struct loop_task *task)
+{
+    hashes_arrived((struct pull *)((char *)task - offsetof(struct pull, task)));
+}
+
+static void ours_hash_end(struct pull *pull, enum gfs_err err)
+{
+    pull->err = err;
+    pull->task.fn = ours_hashed;
+    loop_post(pull->cs->control.loop, &pull->task);
+}
+
+/* Storage thread. */
+static void ours_hash(struct storepool_job *job)
+{
+    struct pull *pull = (struct pull *)((char *)job - offsetof(struct pull, hashes));
+    const struct store_digest_query query = {.handle = pull->handle,
+                                             .first_block = pull->hashes.first_block,
+                                             .count = pull->hashes.count,
+                                             .sha256 = true};
+
+    ours_hash_end(pull, store_digest_by(pull->cs->store, &query, &pull->hashes.ours));
+}
+
+static void ours_hash_dropped(struct storepool_job *job)
+{
+    ours_hash_end((struct pull *)((char *)job - offsetof(struct pull, hashes)), GFS_ERR_IO);
+}
+
+static enum gfs_err source_hashes_take(struct pull *pull, const Gfs__DigestReply *reply)
+{
+    if (pull->stands_still && reply->version != pull->version) {
+        return GFS_ERR_STALE_VERSION;
+    }
+    if (reply->sha256s.len > (size_t)pull->hashes.count * AUTH_SHA256_BYTES) {
+        return GFS_ERR_PROTO;
+    }
+    if (reply->sha256s.len > 0) {
+        memcpy(pull->hashes.source, reply->sha256s.data, reply->sha256s.len);
+    }
+    return GFS_OK;
+}
+
+static void source_hashed(void *arg, const struct rpc_answer *answer)
+{
+    struct pull *pull = arg;
+
+    pull->hashes.source_err = answer->err == GFS_OK
+                                  ? source_hashes_take(pull, (const Gfs__DigestReply *)answer->msg)
+                                  : answer->err;
+    hashes_arrived(pull);
+}
+
+/* Hashes the run of undecided blocks that begins at pull->block. */
+static void run_hash(struct pull *pull)
+{
+    Gfs__DigestRequest msg = GFS__DIGEST_REQUEST__INIT;
+    uint32_t left = pull->first_block + pull->count - pull->block;
+
+    msg.handle = pull->handle;
+    msg.version = pull->version;
+    msg.token = pull->token;
+    msg.first_block = pull->block;
+    msg.background = pull->background;
+    msg.sha256 = true;
+    while (msg.count < PULL_HASH_BLOCKS && msg.count < left &&
+           block_match(pull, pull->block + msg.count) == BLOCK_NEEDS_HASH) {
+        msg.count++;
+    }
+    assert(msg.count > 0);
+    free(pull->hashes.ours.crcs);
+    pull->hashes = (struct pull_hashes){.job = {.fn = ours_hash,
+                                                .dropped = ours_hash_dropped,
+                                                .key = pull->handle,
+                                                .background = pull->background},
+                                        .first_block = pull->block,
+                                        .count = msg.count,
+                                        .pending = 2};
+    enum gfs_err err = storepool_submit(pull->cs->pool, &pull->hashes.job);
+    if (err != GFS_OK) {
+        pull->done(pull, err);
+        return;
+    }
+    rpc_client_call(pull->cs->control.client, pull->source,
+                    &(struct rpc_call_args){.type = GFS_MSG_DIGEST,
+                                            .host = pull->source_host,
+                                            .msg = &msg.base,
+                                            .timeout_ms = PULL_CALL_MS,
+                                            .is_named_by_peer = true,
+                                            .done = source_hashed,
+                                            .arg = pull});
+}
+
 static void pull_step(struct pull *pull)
 {
     uint32_t end = pull->first_block + pull->count;
@@ -170,12 +307,15 @@ static void pull_step(struct pull *pull)
         pull->done(pull, GFS_ERR_STALE_VERSION); /* the master has gone on */
         return;
     }
-    while (pull->block < end && !block_differs(pull, pull->block))
+    while (pull->block < end && block_match(pull, pull->block) == BLOCK_EQUAL)
         pull->block++;
-    if (pull->block < end && pull->fetched_bytes < pull->budget_bytes)
-        run_fetch(pull);
-    else
+    if (pull->block == end || pull->fetched_bytes >= pull->budget_bytes) {
         pull->done(pull, GFS_OK);
+    } else if (block_match(pull, pull->block) == BLOCK_NEEDS_HASH) {
+        run_hash(pull);
+    } else {
+        run_fetch(pull);
+    }
 }
 
 void pull_run(struct pull *pull)
@@ -234,7 +374,10 @@ void pull_release(struct pull *pull)
     free(pull->crcs);
     free(pull->holes);
     free(pull->ours.crcs);
+    free(pull->hashes.ours.crcs);
     buf_unref(pull->data);
+    pull->hashes.ours.crcs = NULL;
+    pull->hashes.count = 0;
     pull->crcs = NULL;
     pull->holes = NULL;
     pull->ours.crcs = NULL;

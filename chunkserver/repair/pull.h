@@ -7,6 +7,9 @@
  *   pull_run      READ from the source and REPAIR, run of blocks after run, until nothing differs
  * or budget_bytes are spent; then `done`                           (control thread)
  *
+ * Different CRCs show that two blocks differ. Equal CRCs show nothing, so pull_run has both servers
+ * compute the SHA-256 of such blocks. If the source is too old for that, they are fetched.
+ *
  * Holes stay holes: a block past our end is not stored if it is a hole at the source; ADOPT sets
  * the length.
  */
@@ -16,9 +19,11 @@
 #include "chunk.pb-c.h"
 #include "chunkserver/server/server.h"
 #include "chunkserver/store/store.h"
+#include "common/auth/auth.h"
 
-#define PULL_RUN_BLOCKS 64u /* fetched with one READ; enough for a bulk commit */
-#define PULL_CALL_MS    20000u
+#define PULL_RUN_BLOCKS  64u  /* fetched with one READ; enough for a bulk commit */
+#define PULL_HASH_BLOCKS 128u /* hashed by one job */
+#define PULL_CALL_MS     20000u
 
 struct pull {
     /* The caller's; handle, source and deadline_ms before pull_run. */
@@ -31,7 +36,8 @@ struct pull {
     uint64_t deadline_ms;
     uint64_t budget_bytes; /* one block is fetched at least */
     bool background;       /* the source may serve others first */
-    bool stands_still;     /* the source is not written: its bytes must be those of its digest */
+    bool stands_still;     /* the source is not written: it must stay at `version` */
+    bool is_current_copy;  /* our blocks were copied from the source's present state */
     void (*done)(struct pull *pull, enum gfs_err err);
 
     /* the source's, from first_block on */
@@ -41,6 +47,17 @@ struct pull {
     uint32_t *crcs;
     uint8_t *holes;
     struct store_digest ours;
+
+    /* The latest SHA-256 comparison. */
+    struct pull_hashes {
+        struct storepool_job job; /* first */
+        uint32_t first_block;
+        uint32_t count;
+        uint32_t pending; /* of the two servers */
+        enum gfs_err source_err;
+        uint8_t source[PULL_HASH_BLOCKS][AUTH_SHA256_BYTES]; /* zeros: unknown */
+        struct store_digest ours;
+    } hashes;
 
     uint32_t block; /* the next to look at */
     uint32_t run_blocks;

@@ -2,6 +2,7 @@
 #ifndef CHUNKSERVER_REPAIR_INNER_H
 #define CHUNKSERVER_REPAIR_INNER_H
 
+#include "chunk.pb-c.h"
 #include "chunkserver/mutation/mutation.h"
 #include "chunkserver/store/store.h"
 #include "repair.h"
@@ -12,6 +13,10 @@ void copy_serve(struct chunkserver *cs, struct rpc_request *take_request);
 void clone_serve(struct chunkserver *cs, struct rpc_request *take_request);
 enum gfs_err clone_init(struct chunkserver *cs) GFS_MUST_CHECK;
 void clone_drop(struct chunkserver *cs);
+/* True if our copy is complete, and the chunk has not changed since the copy began. from_version is
+ * SYNC_CHUNK's. True at most once, because the caller goes on to change the replica. */
+bool clone_take_is_current(struct chunkserver *cs, uint64_t handle, uint32_t from_version,
+                           const Gfs__DigestReply *source);
 
 void sync_serve(struct chunkserver *cs, struct rpc_request *take_request);
 

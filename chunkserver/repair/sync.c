@@ -4,6 +4,7 @@
  *
  *   SYNC_CHUNK -> DIGEST of the source, with its window   (rpc)
  *              -> our own digest                          (storage thread)
+ *              -> SHA-256 of the blocks with equal CRCs, here and there            (pull.c)
  *              -> for each run of blocks that differ: READ from the source, REPAIR   (pull.c)
  *              -> window entries: REPAIR without data     (store): the source's, and as unknown
  *                 those that only we have
@@ -168,6 +169,9 @@ static void compared(struct loop_task *task)
     if (sync->err == GFS_OK)
         sync->err = mutation_mixed(cs->mutations, request_of(sync)->handle, &have, loop_now_ms());
     cs_unsettled_note(cs);
+    if (!sync->pull.ours.chunk.incoming) {
+        sync->pull.is_current_copy = false;
+    }
     if (sync->err != GFS_OK)
         sync_end(sync, sync->err);
     else
@@ -261,6 +265,8 @@ static enum gfs_err source_take(struct sync *sync, const struct rpc_answer *answ
     if (err != GFS_OK)
         return err;
     sync->serial = reply->serial;
+    sync->pull.is_current_copy =
+        clone_take_is_current(sync->cs, sync->pull.handle, request_of(sync)->from_version, reply);
     return window_take(sync, answer->payload);
 }
 

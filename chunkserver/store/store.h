@@ -277,7 +277,7 @@ struct store_digest {
     uint32_t bad_block; /* with CORRUPT: the first one */
     uint32_t *crcs; /* malloc'd: of each block's bytes below the chunk's length, holes as zeros */
     uint8_t *holes; /* in the same memory: bit i is set when nothing was ever written to block i */
-    uint8_t *sha256s; /* likewise, from store_digest_sha256: 32 bytes a block, zeros if it is bad */
+    uint8_t *sha256s; /* likewise, if asked for: 32 bytes a block, zeros if it is bad */
 };
 /*
  * CRC-32C of each block from first_block, at most count (0: all), of a chunk of at least
@@ -290,9 +290,17 @@ struct store_digest {
 enum gfs_err store_digest(struct store *store, uint64_t handle, uint32_t min_version,
                           uint32_t first_block, uint32_t count, bool verify,
                           struct store_digest *ret_digest) GFS_MUST_CHECK;
-/* The same with the SHA-256 of each block, for which every block is read. */
-enum gfs_err store_digest_sha256(struct store *store, uint64_t handle, uint32_t min_version,
-                                 uint32_t first_block, uint32_t count, bool verify,
-                                 struct store_digest *ret_digest) GFS_MUST_CHECK;
+struct store_digest_query {
+    uint64_t handle;
+    uint32_t min_version;
+    uint32_t first_block;
+    uint32_t count;
+    uint32_t end_bytes; /* the chunk is taken to end here at the latest; 0: no limit */
+    bool verify;
+    bool sha256; /* every block is read and hashed */
+};
+/* store_digest with more options. */
+enum gfs_err store_digest_by(struct store *store, const struct store_digest_query *query,
+                             struct store_digest *ret_digest) GFS_MUST_CHECK;
 
 #endif

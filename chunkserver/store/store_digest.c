@@ -14,15 +14,6 @@
 #define STORE_DIGEST_BAD   UINT32_MAX
 #define STORE_DIGEST_TRIES 4u
 
-struct digest_query {
-    uint64_t handle;
-    uint32_t min_version;
-    uint32_t first_block;
-    uint32_t count;
-    bool verify;
-    bool sha256;
-};
-
 static enum gfs_err piece_hash(const struct store_piece *piece, uint64_t faults_before_read,
                                uint8_t *ret_sha256)
 {
@@ -80,7 +71,7 @@ static enum gfs_err digest_allocate(struct store_digest *digest, bool sha256)
     return GFS_OK;
 }
 
-static enum gfs_err digest_once(struct store *store, const struct digest_query *query,
+static enum gfs_err digest_once(struct store *store, const struct store_digest_query *query,
                                 struct store_digest *ret_digest)
 {
     struct store_digest digest = {.first_block = query->first_block};
@@ -89,6 +80,9 @@ static enum gfs_err digest_once(struct store *store, const struct digest_query *
         return err;
     if (digest.chunk.version < query->min_version)
         return GFS_ERR_STALE_VERSION;
+    if (query->end_bytes != 0 && query->end_bytes < digest.chunk.length_bytes) {
+        digest.chunk.length_bytes = query->end_bytes;
+    }
     uint32_t blocks = (uint32_t)(((uint64_t)digest.chunk.length_bytes + GFS_BLOCK_SIZE_BYTES - 1) >>
                                  GFS_BLOCK_SHIFT);
     uint32_t left = query->first_block < blocks ? blocks - query->first_block : 0;
@@ -114,8 +108,8 @@ static enum gfs_err digest_once(struct store *store, const struct digest_query *
     return err;
 }
 
-static enum gfs_err digest_with_retries(struct store *store, const struct digest_query *query,
-                                        struct store_digest *ret_digest)
+enum gfs_err store_digest_by(struct store *store, const struct store_digest_query *query,
+                             struct store_digest *ret_digest)
 {
     enum gfs_err err = GFS_ERR_SHORT;
     for (uint32_t tries = 0; err == GFS_ERR_SHORT && tries < STORE_DIGEST_TRIES; tries++)
@@ -127,14 +121,10 @@ enum gfs_err store_digest(struct store *store, uint64_t handle, uint32_t min_ver
                           uint32_t first_block, uint32_t count, bool verify,
                           struct store_digest *ret_digest)
 {
-    struct digest_query query = {handle, min_version, first_block, count, verify, false};
-    return digest_with_retries(store, &query, ret_digest);
-}
-
-enum gfs_err store_digest_sha256(struct store *store, uint64_t handle, uint32_t min_version,
-                                 uint32_t first_block, uint32_t count, bool verify,
-                                 struct store_digest *ret_digest)
-{
-    struct digest_query query = {handle, min_version, first_block, count, verify, true};
-    return digest_with_retries(store, &query, ret_digest);
+    struct store_digest_query query = {.handle = handle,
+                                       .min_version = min_version,
+                                       .first_block = first_block,
+                                       .count = count,
+                                       .verify = verify};
+    return store_digest_by(store, &query, ret_digest);
 }

@@ -6,9 +6,10 @@
 #include "chunk.pb-c.h"
 #include "client/session/call.h"
 #include "client/session/fs.h"
+#include "common/auth/auth.h"
+#include "tests/sim/checksummed.h"
 
 #define CHECK_TIMEOUT_MS 5000u
-#define CHECK_BLOCKS_MAX 64u
 
 static int say_failed(void)
 {
@@ -43,13 +44,8 @@ static int final_log(struct chaos *chaos)
     if (gfs_open(chaos->fs, path, GFS_OPEN_READ, NULL, &reader) != GFS_OK)
         return say_failed();
     while ((err = gfs_read_record(reader, &at, &record, &len)) == GFS_OK && record != NULL) {
-        uint64_t value = 0;
-        bool whole = len >= sizeof(value) && len % sizeof(value) == 0;
-        if (len >= sizeof(value))
-            memcpy(&value, record, sizeof(value));
-        for (size_t i = 0; whole && i < len; i += sizeof(value))
-            whole = memcmp((const char *)record + i, &value, sizeof(value)) == 0;
-        if (!whole) {
+        uint64_t value = checksummed_value(record, 0, len);
+        if (value == CHECKSUMMED_TORN) {
             fprintf(stderr, "%s: the record that ends at %llu is torn\n", path,
                     (unsigned long long)at);
             err = GFS_ERR_CORRUPT;
@@ -79,8 +75,7 @@ struct digest {
     uint64_t serial;
     uint32_t version;
     uint32_t length_bytes;
-    uint32_t count;
-    uint32_t crcs[CHECK_BLOCKS_MAX];
+    uint8_t sha256[AUTH_SHA256_BYTES]; /* of the digests of all blocks */
 };
 
 static void digest_done(void *arg, const struct rpc_answer *answer)
@@ -93,10 +88,10 @@ static void digest_done(void *arg, const struct rpc_answer *answer)
         digest->serial = reply->serial;
         digest->version = reply->version;
         digest->length_bytes = reply->chunk_length;
-        digest->count =
-            reply->n_crcs < CHECK_BLOCKS_MAX ? (uint32_t)reply->n_crcs : CHECK_BLOCKS_MAX;
-        for (uint32_t i = 0; i < digest->count; i++)
-            digest->crcs[i] = reply->crcs[i];
+        if (reply->sha256s.len != reply->n_crcs * AUTH_SHA256_BYTES ||
+            !auth_sha256(reply->sha256s.data, reply->sha256s.len, digest->sha256)) {
+            digest->err = GFS_ERR_PROTO;
+        }
     }
     digest->done = true;
     pthread_cond_signal(&digest->wake);
@@ -117,6 +112,7 @@ static void digest_ask(struct chaos *chaos, const char *addr, uint64_t handle, u
     msg.handle = handle;
     msg.version = version;
     msg.verify = true;
+    msg.sha256 = true;
     rpc_client_call(chaos->fs->rpc, addr, &args);
     pthread_mutex_lock(&ret_digest->lock);
     while (!ret_digest->done)
@@ -127,8 +123,8 @@ static void digest_ask(struct chaos *chaos, const char *addr, uint64_t handle, u
 /* Their versions may differ: one may have taken part in a round that granted nothing. */
 static bool digest_same(const struct digest *a, const struct digest *b)
 {
-    return a->serial == b->serial && a->length_bytes == b->length_bytes && a->count == b->count &&
-           memcmp(a->crcs, b->crcs, a->count * sizeof(a->crcs[0])) == 0;
+    return a->serial == b->serial && a->length_bytes == b->length_bytes &&
+           memcmp(a->sha256, b->sha256, sizeof(a->sha256)) == 0;
 }
 
 /* The replicas that the master calls good hold the same bytes, at the same serial. */

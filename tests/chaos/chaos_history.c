@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "chaos_client.h"
+#include "tests/sim/checksummed.h"
 #include "tests/sim/history.h"
 
 static void note(struct chaos_log *log, const struct history_op *op)
@@ -75,13 +76,9 @@ bool chaos_read_region(struct chaos *chaos, uint32_t thread, struct gfs_file *re
     size_t len = 0;
     enum gfs_err err =
         gfs_pread(reader, (uint64_t)region * CHAOS_REGION_STRIDE, words, sizeof(words), &len);
-    uint64_t value = words[0];
     if (err != GFS_OK)
         return false;
-    /* Torn: a value that nobody wrote. */
-    for (size_t i = 0; i < CHAOS_REGION_BYTES / 8; i++)
-        if (len != sizeof(words) || words[i] != words[0])
-            value = UINT64_MAX;
+    uint64_t value = len == sizeof(words) ? checksummed_value(words, 0, len) : CHECKSUMMED_TORN;
     note(&chaos->log, &(struct history_op){.kind = HISTORY_READ,
                                            .proc = thread,
                                            .call_us = called_us,

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "chaos_client.h"
+#include "tests/sim/checksummed.h"
 
 #define WORK_REGION_THREADS 3
 #define WORK_APPEND_THREADS 2
@@ -47,8 +48,7 @@ static void region_write(struct worker *worker, uint32_t file, uint32_t region)
     char path[CHAOS_PATH_BYTES];
     enum gfs_err err = GFS_OK;
     uint64_t called_us = chaos_now_us();
-    for (size_t i = 0; i < CHAOS_REGION_BYTES / 8; i++)
-        words[i] = value;
+    checksummed_fill(words, 0, sizeof(words), value);
     chaos_region_path(worker->chaos, file, path);
     if (worker->files[file] == NULL)
         err = gfs_open(worker->chaos->fs, path, GFS_OPEN_READ | GFS_OPEN_WRITE, NULL,
@@ -103,10 +103,9 @@ static void *append_run(void *arg)
     uint64_t words[WORK_RECORD_MAX / 8 + 1];
     chaos_log_path(worker->chaos, path);
     while (chaos_now_us() < worker->ends_us) {
-        size_t len = 8 * (1 + draw(worker, WORK_RECORD_MAX / 8));
+        size_t len = 8 * (2 + draw(worker, WORK_RECORD_MAX / 8));
         uint64_t value = new_value(worker), offset = 0, called_us = chaos_now_us();
-        for (size_t i = 0; i < len / 8; i++)
-            words[i] = value;
+        checksummed_fill(words, 0, len, value);
         if (log == NULL &&
             gfs_open(worker->chaos->fs, path, GFS_OPEN_READ | GFS_OPEN_WRITE, NULL, &log) != GFS_OK)
             continue;

@@ -22,6 +22,12 @@ def client_of(server):
     return wire.Peer(server.port, wire.ROLE_CLIENT, wire.credentials.get(wire.ROLE_MASTER))
 
 
+def checksummed(text):
+    """A record that ends with its own CRC-32C: all such records of one length have the same CRC."""
+    body = text.ljust(60)
+    return body + struct.pack("<I", wire.crc32c(body))
+
+
 class Servers:
     """Two chunkservers whose master is dead. The first has a chunk: blocks 0 to 3 and the beginning
     of block 20, and nothing between them."""
@@ -103,7 +109,8 @@ class Servers:
                         wire.field(3, version) + wire.field(7, index))
         reply, _ = self.masters[1].call(
             wire.SYNC_CHUNK, wire.field(1, handle) + wire.field(2, version) +
-            wire.field(3, self.daemons[0].addr.encode()) + self.token(handle, version))
+            wire.field(3, self.daemons[0].addr.encode()) + wire.field(4, version - 1) +
+            self.token(handle, version))
         self.masters[1].call(wire.SETTLE, wire.field(1, wire.field(1, handle) +
                                                      wire.field(2, version)))
         return reply.get(3, 0)
@@ -185,3 +192,28 @@ def test_digest_has_the_sha256_of_each_block_on_request(servers):
         wire.DIGEST, wire.field(1, HANDLE) + wire.field(3, 3) + wire.field(9, 1))
     assert reply[8] == b"".join(hashlib.sha256(servers.data[at:at + BLOCK]).digest()
                                 for at in range(3 * BLOCK, LENGTH, BLOCK))
+
+
+@pytest.mark.parametrize("when", ["between slices", "after the copy", "after a restart",
+                                  "under a later version"])
+def test_a_write_that_keeps_the_crc_of_its_block_reaches_the_copy(servers, when):
+    def lease(version):
+        servers.masters[0].call(wire.SET_VERSION, wire.field(1, HANDLE) +
+                                wire.field(2, version - 1) + wire.field(3, version))
+        servers.grant(version)
+        return version
+
+    version = lease(2)
+    servers.write(version, 100, checksummed(b"old"))
+    servers.clone(version, 2 * BLOCK if when == "between slices" else 1 << 20)
+    if when == "after a restart":
+        servers.restart_target()
+    if when == "under a later version":
+        version = lease(3)
+    servers.write(version, 100, checksummed(b"new"))
+    assert servers.digest(0)[5][:4] == servers.digest(1)[5][:4]
+    if when in ("between slices", "after a restart"):
+        servers.clone_all(version, 1 << 20)
+    servers.revoke(version)
+    assert servers.join(version + 1) == (0 if when == "after a restart" else 1)
+    assert servers.read(1, version + 1) == bytes(servers.data)

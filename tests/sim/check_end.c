@@ -127,8 +127,10 @@ static bool replica_read(const struct chunk *chunk, uint32_t server, struct repl
     struct store *store = sim_chunkserver_of(node)->store;
     /* What it reads and finds bad is marked, and the simulator itself cannot wait for that. */
     bool may_be_bad = server == 0 && was_damaged();
-    enum gfs_err err =
-        store_digest(store, chunk->handle, 0, 0, 0, !may_be_bad, &ret_replica->digest);
+    const struct store_digest_query query = {.handle = chunk->handle,
+                                             .verify = !may_be_bad,
+                                             .sha256 = true};
+    enum gfs_err err = store_digest_by(store, &query, &ret_replica->digest);
 
     if (err == GFS_OK)
         err = store_window(store, chunk->handle, &ret_replica->window, &ret_replica->window_count);
@@ -170,7 +172,8 @@ static void check_two(const struct replica *one, const struct replica *other)
                  (unsigned long long)a->chunk.handle, other->node->name, b->chunk.length_bytes,
                  (unsigned long long)b->chunk.serial);
     for (uint32_t i = 0; i < a->count; i++)
-        if (a->crcs[i] != b->crcs[i])
+        if (memcmp(a->sha256s + (size_t)i * AUTH_SHA256_BYTES,
+                   b->sha256s + (size_t)i * AUTH_SHA256_BYTES, AUTH_SHA256_BYTES) != 0)
             sim_fail("block %u of %016llx differs between %s and %s", i,
                      (unsigned long long)a->chunk.handle, one->node->name, other->node->name);
 }

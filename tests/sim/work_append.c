@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "checksummed.h"
 #include "work.h"
 
 #define APPEND_PAUSE_US  (200 * SIM_MS)
@@ -33,6 +34,9 @@ static void *record_make(uint64_t value, size_t len)
     memcpy(bytes, &value, sizeof(value));
     for (size_t i = sizeof(value); i < len; i++)
         bytes[i] = byte_at(value, i);
+    if (len >= sizeof(value) + sizeof(uint32_t)) {
+        checksummed_finish(bytes, 0, len);
+    }
     return bytes;
 }
 
@@ -58,10 +62,12 @@ enum gfs_err work_log_read(struct worker *worker, struct gfs_file *file, uint64_
         if (len < sizeof(value))
             sim_fail("a record of %zu bytes is there that nobody appended", len);
         memcpy(&value, bytes, sizeof(value));
+        uint8_t *expected = record_make(value, len);
         for (size_t i = sizeof(value); i < len; i++)
-            if (bytes[i] != byte_at(value, i))
+            if (bytes[i] != expected[i])
                 sim_fail("record %llu near %llu has a wrong byte %zu", (unsigned long long)value,
                          (unsigned long long)before, i);
+        free(expected);
         records = realloc(records, (count + 1) * sizeof(*records));
         assert(records);
         records[count++] = (struct work_record){.value = value,

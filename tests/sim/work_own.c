@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/base/crc.h"
+#include "checksummed.h"
 #include "sim_disk.h"
 #include "work.h"
 
@@ -45,14 +45,16 @@ static void give_up(struct own *own, enum gfs_err err, const char *what)
     own->file = NULL;
 }
 
-static void fill(uint8_t *bytes, uint32_t len)
+static void fill(struct own *own, uint32_t from, uint32_t len)
 {
+    uint8_t *bytes = own->bytes + from;
     uint64_t state = work_value() * 0x9e3779b97f4a7c15u;
 
     for (uint32_t i = 0; i < len; i++) {
         state = state * 6364136223846793005u + 1442695040888963407u;
         bytes[i] = (uint8_t)(state >> 56);
     }
+    checksummed_finish(bytes, from, len);
 }
 
 static enum gfs_err compare(struct gfs_file *file, const char *path, const uint8_t *bytes,
@@ -96,7 +98,7 @@ static void begin_atomic(struct own *own)
                                 GFS_OPEN_WRITE | GFS_OPEN_CREATE | GFS_OPEN_ATOMIC, &create, &file);
 
     own->size = (uint32_t)work_draw(OWN_MAX_BYTES / 2);
-    fill(own->bytes, own->size);
+    fill(own, 0, own->size);
     if (err == GFS_OK && own->size > 0)
         err = gfs_pwrite(file, 0, own->bytes, own->size);
     if (err == GFS_OK)
@@ -157,7 +159,7 @@ static void do_write(struct own *own)
         from = (uint32_t)work_draw(OWN_MAX_BYTES);
     if (len > OWN_MAX_BYTES - from)
         len = OWN_MAX_BYTES - from;
-    fill(own->bytes + from, len);
+    fill(own, from, len);
     if (from + len > own->size)
         own->size = from + len;
     sim_trace("%s: write %u at %u", own->path, len, from);

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "checksummed.h"
 #include "work.h"
 
 #define REGION_PAUSE_US      (300 * SIM_MS)
@@ -9,7 +10,6 @@
 #define REGION_HEAT_PAUSE_US (30 * SIM_MS)
 #define REGION_HOT           2u
 #define REGION_WORDS         (131072u / 8)
-#define REGION_TORN          UINT64_MAX /* a value that nobody writes */
 
 struct region_files {
     struct gfs_file *open[WORK_FILES_MAX]; /* for writing */
@@ -25,18 +25,13 @@ enum gfs_err work_region_read(struct gfs_file *file, uint32_t region, uint64_t *
 {
     uint32_t len = work_regions[region].len_bytes;
     uint64_t *words = calloc(REGION_WORDS, sizeof(*words));
-    uint64_t value;
     size_t got = 0;
     enum gfs_err err = gfs_pread(file, work_regions[region].offset, words, len, &got);
 
     if (err == GFS_OK) {
         /* What lies behind the file's end was not written. */
         memset((char *)words + got, 0, len - got);
-        value = words[0];
-        for (uint32_t i = 1; i < len / 8; i++)
-            if (words[i] != words[0])
-                value = REGION_TORN;
-        *ret_value = value;
+        *ret_value = checksummed_value(words, work_regions[region].offset, len);
     }
     free(words);
     return err;
@@ -56,8 +51,7 @@ static enum gfs_err region_put(struct gfs_file *file, uint32_t region, uint64_t 
     uint64_t *words = malloc(len);
     enum gfs_err err;
 
-    for (uint32_t i = 0; i < len / 8; i++)
-        words[i] = value;
+    checksummed_fill(words, work_regions[region].offset, len, value);
     err = gfs_pwrite(file, work_regions[region].offset, words, len);
     free(words);
     return err;

@@ -10,6 +10,7 @@
 
 #include "chunkserver/chain/pushbuf.h"
 #include "common/base/crc.h"
+#include "tests/sim/checksummed.h"
 
 #define MIB (1u << 20)
 
@@ -192,6 +193,22 @@ static void the_same_id_with_other_bytes_is_refused(void **state)
     made.crcs[0] = crc32c(0, made.part.buf->data, 65536);
     assert_int_equal(pushbuf_add(pushbuf, &made.part, 0), GFS_ERR_INVAL);
     buf_unref(made.part.buf);
+    pushbuf_free(pushbuf);
+}
+
+static void other_bytes_with_the_same_crc_are_refused(void **state)
+{
+    struct pushbuf *pushbuf = pushbuf_new(&limits);
+
+    for (uint64_t value = 1; value <= 2; value++) {
+        struct made made;
+
+        make_part(&made, 1, 0, 4096, 4096, 65536);
+        checksummed_fill(made.part.buf->data, 0, 4096, value);
+        made.crcs[0] = crc32c(0, made.part.buf->data, 4096);
+        assert_int_equal(pushbuf_add(pushbuf, &made.part, 0), value == 1 ? GFS_OK : GFS_ERR_INVAL);
+        buf_unref(made.part.buf);
+    }
     pushbuf_free(pushbuf);
 }
 
@@ -423,6 +440,7 @@ int main(void)
         cmocka_unit_test(data_is_cut_where_the_chunk_has_its_blocks),
         cmocka_unit_test(repeated_and_overlapping_parts_are_harmless),
         cmocka_unit_test(the_same_id_with_other_bytes_is_refused),
+        cmocka_unit_test(other_bytes_with_the_same_crc_are_refused),
         cmocka_unit_test(one_flipped_bit_is_refused_and_not_kept),
         cmocka_unit_test(sizes_that_do_not_fit_are_refused),
         cmocka_unit_test(full_means_busy_until_the_oldest_may_go),

@@ -121,6 +121,10 @@ static void do_sync(struct service *service, const struct lease_effect *effect)
     msg.version = effect->grant.version;
     msg.source = source->addr;
     msg.source_host = source->host;
+    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), msg.handle);
+    if (chunk != NULL && !chunk_released(chunk) && !chunk->truncating) {
+        msg.from_version = chunk->version;
+    }
     const struct registry_server *target = registry_get(&service->registry, effect->slot);
     const struct token_wanted wanted = {target->link, source,      TOKEN_READ,
                                         msg.handle,   msg.version, 0};
