@@ -71,9 +71,15 @@ static enum gfs_err toward_master(const char *master_addr, int listen_port,
     return GFS_OK;
 }
 
-/* Of a name's addresses, prefers one of the IP version that we listen on. */
-static enum gfs_err from_option(const char *given, const char *listen, char *ret_addr,
-                                char *ret_detail)
+static bool is_same_host(const char *addr, const char *other)
+{
+    return strncmp(addr, other, (size_t)(strrchr(addr, ':') - addr) + 1) == 0;
+}
+
+/* Of a name's addresses, prefers the current one (may be empty), then one of the IP version that we
+ * listen on. */
+static enum gfs_err from_option(const char *given, const char *listen, const char *current,
+                                char *ret_addr, char *ret_detail)
 {
     char addrs[MASTERS_MAX][ADDR_TEXT_MAX_BYTES];
     size_t count, chosen = 0;
@@ -85,6 +91,11 @@ static enum gfs_err from_option(const char *given, const char *listen, char *ret
     }
     while (chosen < count && (addrs[chosen][0] == '[') != (listen[0] == '[')) {
         chosen++;
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (is_same_host(addrs[i], current)) {
+            chosen = i;
+        }
     }
     const char *addr = addrs[chosen < count ? chosen : 0];
     if (addr_is_wildcard(addr)) {
@@ -124,11 +135,30 @@ enum gfs_err advertise_addr(const char *given, const char *listen, const struct 
                             char ret_detail[ADVERTISE_DETAIL_BYTES])
 {
     if (given[0]) {
-        return from_option(given, listen, ret_addr, ret_detail);
+        return from_option(given, listen, "", ret_addr, ret_detail);
     }
     if (addr_is_wildcard(listen)) {
         return from_route(listen, masters, ret_addr, ret_detail);
     }
     snprintf(ret_addr, ADDR_TEXT_MAX_BYTES, "%s", listen);
     return GFS_OK;
+}
+
+bool advertise_may_move(const char *given, const char *listen)
+{
+    return given[0] != '\0' ? masters_has_names(given) : addr_is_wildcard(listen);
+}
+
+void advertise_renew(const char *given, const char *listen, const struct masters *masters,
+                     char inout_addr[ADDR_TEXT_MAX_BYTES])
+{
+    char addr[ADDR_TEXT_MAX_BYTES], detail[ADVERTISE_DETAIL_BYTES];
+    if (!advertise_may_move(given, listen) || (given[0] == '\0' && addr_is_local(inout_addr))) {
+        return;
+    }
+    enum gfs_err err = given[0] != '\0' ? from_option(given, listen, inout_addr, addr, detail)
+                                        : from_route(listen, masters, addr, detail);
+    if (err == GFS_OK) {
+        strcpy(inout_addr, addr);
+    }
 }

@@ -28,6 +28,7 @@ void cs_masters_failed(struct chunkserver *cs, const char *addr, const struct rp
                        enum gfs_err err);
 /* cs_names.c */
 enum gfs_err cs_names_init(struct chunkserver *cs) GFS_MUST_CHECK;
+void cs_names_go(struct chunkserver *cs);
 void cs_names_release(struct chunkserver *cs);
 /* Resolves the masters' names again: an unreachable one may have moved. Calls `changed` if the list
  * changed; was_one: it had a single entry before. */

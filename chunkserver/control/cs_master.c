@@ -207,7 +207,7 @@ static void registered(struct chunkserver *cs)
     master->failures = 0;
     master->refusals = 0;
     master->used_since_ms = loop_now_ms();
-    log_event(LOG_INFO, "registered", "master=%s addr=%s", cs->master_addr, cs->advertise);
+    log_event(LOG_INFO, "registered", "master=%s addr=%s", cs->master_addr, cs->masters.own_addr);
     report_begin(cs);
     loop_timer_arm(&master->timer, master->heartbeat_ms);
     cs_masters_look(cs);

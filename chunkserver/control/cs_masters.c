@@ -218,6 +218,7 @@ bool cs_masters_go(struct chunkserver *cs)
 {
     struct masters *list = &cs->masters.list;
 
+    cs_names_go(cs);
     if (list->count < 2)
         return true;
     if (!uuid_is_zero(cs->dir->cluster_id)) {

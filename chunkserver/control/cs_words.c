@@ -35,7 +35,7 @@ void cs_register_fill(struct chunkserver *cs, Gfs__RegisterRequest *msg)
     }
     msg->term = cs->dir->term;
     msg->mark = (Gfs__HistoryMark *)cs_mark_get(cs);
-    msg->addr = cs->advertise;
+    msg->addr = cs->masters.own_addr;
     msg->rack = (char *)cs->options->rack;
     msg->machine = (char *)cs->options->host;
     msg->rejoin = cs->options->rejoin;

@@ -104,9 +104,11 @@ struct cs_masters {
     bool told_old;          /* logged that a master has an old term */
     uint64_t old_since_ms;  /* since then only such a master leads; 0: no */
     struct loop_timer timer;
-    struct loop *names; /* resolves the names in --master; NULL: there are none */
+    struct loop *names; /* resolves names; NULL: no address can change */
     bool naming;
     uint64_t named_ms;
+    char own_addr[ADDR_TEXT_MAX_BYTES]; /* the advertised address, which may change */
+    struct loop_timer own_timer;
 };
 
 /* What a shadow master has been sent. Control thread only. cs_shadow.c. */
@@ -166,17 +168,17 @@ struct chunkserver {
     struct cs_net *nets;
     size_t net_count;
     struct rpc_server *server;
-    struct rpc_moves moves;        /* any thread: data passed on along chains */
-    struct rpc_stats *stats;       /* any thread: requests; NULL: nobody counts */
-    struct rpc_slow slow;          /* any thread */
-    struct audit *audit;           /* any thread; the program's; NULL: nothing is recorded */
-    char labels[LABEL_LIST_BYTES]; /* constant: as reported to masters */
-    struct token_ring *tokens;     /* any thread: keys to check clients' tokens */
-    struct seal_box *key_box;      /* decrypts those keys; NULL without a credential */
-    uint32_t conn_below;           /* see descriptors.h; 0: not limited */
-    const char *congestion;        /* of TCP; NULL: the system's */
-    char advertise[ADDR_TEXT_MAX_BYTES];
-    void (*stopped)(void *arg); /* control thread: drained, or cannot go on */
+    struct rpc_moves moves;              /* any thread: data passed on along chains */
+    struct rpc_stats *stats;             /* any thread: requests; NULL: nobody counts */
+    struct rpc_slow slow;                /* any thread */
+    struct audit *audit;                 /* any thread; the program's; NULL: nothing is recorded */
+    char labels[LABEL_LIST_BYTES];       /* constant: as reported to masters */
+    struct token_ring *tokens;           /* any thread: keys to check clients' tokens */
+    struct seal_box *key_box;            /* decrypts those keys; NULL without a credential */
+    uint32_t conn_below;                 /* see descriptors.h; 0: not limited */
+    const char *congestion;              /* of TCP; NULL: the system's */
+    char advertise[ADDR_TEXT_MAX_BYTES]; /* at the start; see masters.own_addr */
+    void (*stopped)(void *arg);          /* control thread: drained, or cannot go on */
     void *stopped_arg;
 
     /* Any thread. */

@@ -70,7 +70,8 @@ static void leave_silent(struct leader *leader)
 
 static void look_up_after(struct leader *leader, enum gfs_err err)
 {
-    if (masters_is_fault(err) && err != GFS_ERR_CANCELLED) {
+    /* The address of a master that has moved often does not even refuse connections. */
+    if (masters_is_fault(err) || err == GFS_ERR_TIMEOUT) {
         resolver_refresh(leader->resolver);
     }
 }
@@ -278,14 +279,19 @@ void leader_on_silent(void *arg, const char *addr)
     struct leader *leader = arg;
 
     pthread_mutex_lock(&leader->lock);
-    bool is_leader = leader->masters.count > 1 && strcmp(masters_now(&leader->masters), addr) == 0;
+    bool is_list = leader->masters.count > 1;
+    bool is_leader = strcmp(masters_now(&leader->masters), addr) == 0;
     if (is_leader)
         strcpy(leader->silent, addr);
     pthread_mutex_unlock(&leader->lock);
-    if (is_leader)
-        ping_all(leader);
-    else
+    if (!is_leader) {
         leave_silent(leader);
+        return;
+    }
+    resolver_refresh(leader->resolver);
+    if (is_list) {
+        ping_all(leader);
+    }
 }
 
 bool leader_is_list(struct leader *leader)

@@ -22,8 +22,37 @@ static bool is_numeric(const char *addr)
            strspn(addr, "0123456789abcdefABCDEF.:[]%") == strlen(addr);
 }
 
-/* The index of a named leader. It is added if it is not in the list: the group has grown. */
-static uint32_t named(struct masters *masters, const char *leader)
+static void replace(struct masters *masters, uint32_t at, const char *addr)
+{
+    for (uint32_t i = 0; i < masters->count; i++) {
+        masters->list[i].omits &= ~(1u << at);
+        if (masters->list[i].names == at) {
+            masters->list[i].names = MASTERS_NOBODY;
+        }
+    }
+    masters->list[at] = (struct masters_one){.names = MASTERS_NOBODY};
+    strcpy(masters->list[at].addr, addr);
+}
+
+/* A free slot. Masters that move fill the list with dead addresses, so in a full list one of those
+ * is reused. */
+static uint32_t place_for_named(struct masters *masters, uint32_t by)
+{
+    if (masters->count < MASTERS_MAX) {
+        return masters->count++;
+    }
+    for (uint32_t i = 0; i < masters->count; i++) {
+        const struct masters_one *one = &masters->list[i];
+        if (i != by && i != masters->now && one->failed && !one->answered) {
+            return i;
+        }
+    }
+    return MASTERS_NOBODY;
+}
+
+/* The index of a master that master `by` has named. It is added if it is not in the list: the group
+ * has grown, or a member has moved. */
+static uint32_t named(struct masters *masters, uint32_t by, const char *leader)
 {
     uint32_t i;
 
@@ -32,12 +61,10 @@ static uint32_t named(struct masters *masters, const char *leader)
     i = find(masters, leader);
     if (i != MASTERS_NOBODY)
         return masters->list[i].foreign ? MASTERS_NOBODY : i;
-    if (masters->count == MASTERS_MAX)
-        return MASTERS_NOBODY;
-    i = masters->count++;
-    memset(&masters->list[i], 0, sizeof(masters->list[i]));
-    strcpy(masters->list[i].addr, leader);
-    masters->list[i].names = MASTERS_NOBODY;
+    i = place_for_named(masters, by);
+    if (i != MASTERS_NOBODY) {
+        replace(masters, i, leader);
+    }
     return i;
 }
 
@@ -110,7 +137,7 @@ void masters_heard(struct masters *masters, const struct masters_word *word)
 
     if (i == MASTERS_NOBODY || masters->list[i].foreign)
         return;
-    names = word->follows ? named(masters, word->leader) : MASTERS_NOBODY;
+    names = word->follows ? named(masters, i, word->leader) : MASTERS_NOBODY;
     one = &masters->list[i];
     one->answered = true;
     one->failed = false;
@@ -127,7 +154,7 @@ void masters_heard(struct masters *masters, const struct masters_word *word)
 }
 
 /* The group may have grown since the list was given, or the list named only one member. */
-static void learn(struct masters *masters, const char *text)
+static void learn(struct masters *masters, uint32_t by, const char *text)
 {
     char addr[ADDR_TEXT_MAX_BYTES];
 
@@ -137,7 +164,7 @@ static void learn(struct masters *masters, const char *text)
         if (len < sizeof(addr)) {
             memcpy(addr, at, len);
             addr[len] = '\0';
-            named(masters, addr);
+            named(masters, by, addr);
         }
         at += len + (at[len] == ',');
     }
@@ -174,7 +201,7 @@ void masters_heard_pong(struct masters *masters, const char *addr, uint32_t term
     if (i != MASTERS_NOBODY)
         masters->list[i].omits = omitted_by(masters, pong->masters);
     if (pong->masters[0] && i != MASTERS_NOBODY && !masters->list[i].foreign && masters->settled) {
-        learn(masters, pong->masters);
+        learn(masters, i, pong->masters);
         choose(masters);
     }
 }
@@ -217,7 +244,7 @@ void masters_failed(struct masters *masters, const char *addr, enum gfs_err err,
 
     if (i == MASTERS_NOBODY)
         return;
-    names = named(masters, leader);
+    names = named(masters, i, leader);
     one = &masters->list[i];
     /* A timeout on a retry says less than the earlier failure: keep that reason. */
     if (err != GFS_ERR_TIMEOUT || !one->failed)
@@ -319,11 +346,7 @@ bool masters_renew(struct masters *masters, const struct masters *fresh)
         at = place_for_new(masters, fresh);
         if (at == MASTERS_NOBODY)
             break;
-        for (uint32_t j = 0; j < masters->count; j++)
-            if (masters->list[j].names == at)
-                masters->list[j].names = MASTERS_NOBODY;
-        masters->list[at] = (struct masters_one){.names = MASTERS_NOBODY};
-        strcpy(masters->list[at].addr, fresh->list[i].addr);
+        replace(masters, at, fresh->list[i].addr);
         changed = true;
     }
     if (changed)

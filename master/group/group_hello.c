@@ -121,6 +121,8 @@ static void hello_done(void *arg, const struct rpc_answer *answer)
     struct group_peer *peer = call->peer;
     uint32_t at = members_find(&call->group->form.members, peer->name);
     peer->hello_out = false;
+    peer->answers = answer->err == GFS_OK &&
+                    strcmp(((const Gfs__MasterHello *)answer->msg)->addr, peer->name) == 0;
     if (at < call->group->form.members.count && call->group->node != NULL) {
         struct form_said *said = &call->group->form.said[at];
         if (answer->err == GFS_OK) {

@@ -34,6 +34,7 @@ struct group_peer {
     uint32_t sending;
     uint64_t heard_ms; /* time of its last answer */
     bool hello_out;
+    bool answers; /* the last hello was answered, by the master of this name */
 };
 
 /* Entries on their way to database and memory. Owned by the raft loop, except that the news belong

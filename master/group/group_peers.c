@@ -8,15 +8,20 @@
  * So nobody has to be started anew when the group changes. A member that has not got the log yet
  * knows its leader, since that one speaks to it. A candidate that was added while we were down is
  * not on our list, and may need our vote: it is answered as a guest (Raft dissertation, 4.1).
+ *
+ * A master that does not answer may have moved, so its name is looked up again.
  */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/masters/masters.h"
 #include "common/process/process.h"
 #include "group_int.h"
 
-#define PEERS_AGAIN_MS 2000u /* a name that is not known is looked up again */
+#define PEERS_AGAIN_MS 2000u /* between lookups of a peer that does not answer */
+#define PEERS_SELF_MS  5000u /* between lookups of our own name */
+#define PEERS_ADDRS    16u   /* of one name */
 
 /* ---- names --------------------------------------------------------------------------------- */
 struct look_up {
@@ -35,17 +40,35 @@ static void look_up_told(struct loop_task *task)
     free(ask);
 }
 
+/* ask->addr stays if the lookup fails, or if it is still one of the name's addresses. */
+static void resolve(struct look_up *ask)
+{
+    char addrs[PEERS_ADDRS][ADDR_TEXT_MAX_BYTES];
+    size_t count;
+    if (addr_resolve_all(ask->name, GFS_PORT_MASTER_DEFAULT, addrs, PEERS_ADDRS, &count) !=
+        GFS_OK) {
+        return;
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(addrs[i], ask->addr) == 0) {
+            return;
+        }
+    }
+    strcpy(ask->addr, addrs[0]);
+}
+
 static void look_up_task(struct loop_task *task)
 {
     struct look_up *ask = (struct look_up *)task;
-    if (addr_resolve(ask->name, GFS_PORT_MASTER_DEFAULT, ask->addr) != GFS_OK) {
-        ask->addr[0] = '\0';
+    if (!atomic_load(&ask->group->stopping)) { /* a slow resolver would delay the stop */
+        resolve(ask);
     }
     ask->task.fn = look_up_told;
     loop_post(ask->group->loop, &ask->task);
 }
 
-enum gfs_err group_look_up(struct group *group, const char *name, group_named *done, void *arg)
+static enum gfs_err look_up(struct group *group, const char *name, const char *last_addr,
+                            group_named *done, void *arg)
 {
     struct look_up *ask = calloc(1, sizeof(*ask));
     if (ask == NULL) {
@@ -56,8 +79,14 @@ enum gfs_err group_look_up(struct group *group, const char *name, group_named *d
     ask->done = done;
     ask->arg = arg;
     snprintf(ask->name, sizeof(ask->name), "%s", name);
+    strcpy(ask->addr, last_addr);
     loop_post(group->names, &ask->task);
     return GFS_OK;
+}
+
+enum gfs_err group_look_up(struct group *group, const char *name, group_named *done, void *arg)
+{
+    return look_up(group, name, "", done, arg);
 }
 
 /* ---- one of them --------------------------------------------------------------------------- */
@@ -97,24 +126,51 @@ struct peer_ask {
     struct group_peer *peer;
 };
 
+static bool is_self(const struct group *group, const struct group_peer *peer)
+{
+    return strcmp(peer->name, group->options.listen) == 0;
+}
+
+static void peer_move(struct group *group, struct group_peer *peer, const char *addr)
+{
+    bool had_addr = peer->addr[0] != '\0';
+    bool must_listen = had_addr && is_self(group, peer);
+    if (must_listen && !addr_is_local(addr)) {
+        return;
+    }
+    if (had_addr) {
+        log_event(LOG_INFO, "master_moved", "name=%s addr=%s before=%s%s", peer->name, addr,
+                  peer->addr, must_listen ? " action=\"restarts itself to listen there\"" : "");
+    }
+    strcpy(peer->addr, addr);
+    group->peers_moved = true;
+    if (must_listen) {
+        group_tell_anew(group);
+    }
+}
+
 static void peer_named(void *arg, const char *addr)
 {
     struct peer_ask *ask = arg;
     struct group_peer *peer = ask->peer;
     peer->asked = false;
-    if (addr[0] != '\0' && ask->group->node != NULL) {
-        strcpy(peer->addr, addr);
-        ask->group->peers_moved = true;
+    peer->asked_ms = loop_now_ms();
+    if (ask->group->node != NULL && strcmp(addr, peer->addr) != 0) {
+        peer_move(ask->group, peer, addr);
     }
     group_peer_release(peer);
     free(ask);
 }
 
-/* Unless its name is known, or was asked for lately. */
+/* Unless its address is known to be right, or was asked for lately. */
 static void peer_look_up(struct group *group, struct group_peer *peer, uint64_t now_ms)
 {
-    if (peer->addr[0] != '\0' || peer->asked ||
-        (peer->asked_ms != 0 && now_ms - peer->asked_ms < PEERS_AGAIN_MS)) {
+    bool has_addr = peer->addr[0] != '\0';
+    if (peer->asked || (has_addr && (peer->answers || !masters_has_names(peer->name)))) {
+        return;
+    }
+    uint64_t pause_ms = has_addr && is_self(group, peer) ? PEERS_SELF_MS : PEERS_AGAIN_MS;
+    if (peer->asked_ms != 0 && now_ms < peer->asked_ms + pause_ms) {
         return;
     }
     struct peer_ask *ask = malloc(sizeof(*ask));
@@ -123,7 +179,7 @@ static void peer_look_up(struct group *group, struct group_peer *peer, uint64_t 
         return;
     }
     *ask = (struct peer_ask){group, peer};
-    if (group_look_up(group, peer->name, peer_named, ask) != GFS_OK) {
+    if (look_up(group, peer->name, peer->addr, peer_named, ask) != GFS_OK) {
         free(ask);
         return;
     }

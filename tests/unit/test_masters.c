@@ -160,6 +160,20 @@ static void who_moved_is_found_where_its_name_leads_now(void **state)
     assert_int_equal(masters.count, 4);
 }
 
+static void a_leader_that_moves_often_is_still_found(void **state)
+{
+    struct masters masters = three();
+
+    for (uint32_t term = 10; term < 10 + 3 * MASTERS_MAX; term++) {
+        char addr[ADDR_TEXT_MAX_BYTES];
+        snprintf(addr, sizeof(addr), "10.0.1.%u:7400", term);
+        follows(&masters, B, term, addr);
+        assert_true(masters.known);
+        assert_string_equal(masters_now(&masters), addr);
+        masters_failed(&masters, addr, GFS_ERR_CONN, "refused", NULL);
+    }
+}
+
 static void one_alone_is_always_asked(void **state)
 {
     struct masters masters = parsed(A);
@@ -317,6 +331,7 @@ int main(void)
         cmocka_unit_test(wrong_ones_are_told_and_the_others_taken),
         cmocka_unit_test(names_are_told_from_addresses),
         cmocka_unit_test(who_moved_is_found_where_its_name_leads_now),
+        cmocka_unit_test(a_leader_that_moves_often_is_still_found),
         cmocka_unit_test(one_alone_is_always_asked),
         cmocka_unit_test(a_failed_leader_is_left_and_the_next_one_found),
         cmocka_unit_test(who_is_named_is_asked_at_once),
