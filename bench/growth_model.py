@@ -26,7 +26,7 @@ TALLY_BYTES = 16384  # of a server that has replicas: master/chunks/tally.h
 MODEL_COSTS = ("heartbeat_ns", "replica_ns", "walk_ns", "copy_rate", "join_us")
 CHECK_CHUNK_BYTES = 4 * MIB  # as bench/repair has it
 CHECK_MIB_PER_RATE = 64  # a repair of about ten seconds
-OPTIONS = {"default": {}, "highest": {"cluster_rate": 0, "copies": 224, "server_rate": "64M"}}
+OPTIONS = {"idle": {}, "busy": {"tolerated_rate": "16M"}}
 
 
 def report_frame(chunks, choose):

@@ -477,6 +477,7 @@ enum gfs_err chunkserver_new(const struct cs_options *options, struct daemon_dir
     take_options(cs);
     atomic_store(&cs->unsettled, 1); /* reads ask the control thread until its first count */
     pthread_mutex_init(&cs->reads.lock, NULL);
+    pthread_mutex_init(&cs->throttle.lock, NULL);
     snprintf(ret_detail, CS_REASON_BYTES, "cannot start");
     err = init_parts(cs, ret_detail);
     if (err != GFS_OK) {
@@ -586,5 +587,6 @@ void chunkserver_free(struct chunkserver *cs)
     debug_delay_free(cs->delay);
     rpc_stats_free(cs->stats);
     pthread_mutex_destroy(&cs->reads.lock);
+    pthread_mutex_destroy(&cs->throttle.lock);
     free(cs);
 }

@@ -97,7 +97,7 @@ struct gfs_repair {
     bool eta_known;
     uint64_t eta_s;
     uint64_t copies_done, copies_failed, copies_dropped, superfluous_removed, bytes_copied;
-    uint64_t source_rate, target_rate, cluster_rate; /* limits; 0: none */
+    uint64_t source_rate, target_rate, cluster_rate; /* limits that are set; 0: none, or auto */
 };
 /* Status of automatic re-replication. Free *ret_repair with gfs_free. */
 GFS_API enum gfs_err gfs_repair_status(struct gfs *fs,
@@ -114,6 +114,17 @@ struct gfs_blocked {
 GFS_API enum gfs_err gfs_repair_status_blocked(struct gfs *fs, struct gfs_repair **ret_repair,
                                                struct gfs_blocked *ret_blocked,
                                                size_t blocked_size) GFS_MUST_CHECK;
+/* What keeps most copies from going faster. Passed with its size, like gfs_blocked. */
+struct gfs_repair_limit {
+    /* "hardware", "clients", "balancing", "old_servers", or the name of an option. "": nothing is
+     * being copied, or the master is of an older release. */
+    char name[32];
+};
+/* gfs_repair_status_blocked, and what limits the rate. */
+GFS_API enum gfs_err gfs_repair_status_limit(struct gfs *fs, struct gfs_repair **ret_repair,
+                                             struct gfs_blocked *ret_blocked, size_t blocked_size,
+                                             struct gfs_repair_limit *ret_limit,
+                                             size_t limit_size) GFS_MUST_CHECK;
 
 /* ---- policies: a directory's settings for its files ---- */
 struct gfs_policy_value {

@@ -288,6 +288,7 @@ static enum gfs_err model_add_server(struct model *model, uint16_t slot)
                                          .rack = rack,
                                          .version = GFS_VERSION_TEXT,
                                          .load.capacity_bytes = 1ull << 50,
+                                         .load.repair_rate = model->options->tolerated_rate,
                                          .link = &model->servers[slot]};
     double at_s = MODEL_HEARTBEAT_S * slot / (double)model->options->servers;
     model->servers[slot].unreported = model->replicas;

@@ -64,6 +64,11 @@ enum gfs_err cs_shadow_init(struct chunkserver *cs) GFS_MUST_CHECK;
 void cs_shadow_go(struct chunkserver *cs);
 void cs_shadow_release(struct chunkserver *cs);
 void cs_shadow_drop(struct chunkserver *cs);
+/* cs_throttle.c */
+void cs_throttle_tick(struct chunkserver *cs);
+/* For a heartbeat to the leader: HeartbeatRequest.repair_rate. */
+uint64_t cs_throttle_report(struct chunkserver *cs);
+void cs_throttle_take(struct chunkserver *cs, const Gfs__HeartbeatReply *reply);
 /* grant.c */
 void grant_serve(struct chunkserver *cs, struct rpc_request *take_request);
 /* orders.c */

@@ -7,6 +7,12 @@ static const struct cs_handler handlers[] = {
     {.type = GFS_MSG_DELETE_CHUNKS, .serve = delete_chunks_serve},
 };
 
+static void tick(struct chunkserver *cs)
+{
+    cs_mark_tick(cs);
+    cs_throttle_tick(cs);
+}
+
 static void drop(struct chunkserver *cs)
 {
     cs_shadow_drop(cs);
@@ -15,4 +21,4 @@ static void drop(struct chunkserver *cs)
 
 const struct cs_part control_part = {CS_HANDLERS(handlers), .init = cs_master_init,
                                      .go = cs_master_go,    .release = cs_master_release,
-                                     .tick = cs_mark_tick,  .drop = drop};
+                                     .tick = tick,          .drop = drop};

@@ -393,6 +393,7 @@ static void heartbeat_ok(struct chunkserver *cs, const Gfs__HeartbeatReply *repl
     master->used_since_ms = master->beat_sent_ms;
     cs_mark_take(cs, reply->mark);
     cs_keys_take(cs, reply->token_keys, reply->n_token_keys);
+    cs_throttle_take(cs, reply);
     for (size_t i = 0; i < reply->n_extended; i++)
         mutation_extend(cs->mutations, reply->extended[i],
                         cs_lease_expiry_ms(master->beat_sent_ms, lease_ms, reply->margin_ms));
@@ -512,6 +513,7 @@ static void heartbeat_send(struct chunkserver *cs)
     cs_heartbeat_fill(cs, &cs->delta, &lists->changes, &msg);
     heartbeat_vitals(cs, &vitals, &msg);
     heartbeat_peers(cs, &vitals, &msg);
+    msg.repair_rate = cs_throttle_report(cs);
     msg.extend = lists->extend;
     msg.n_extend = mutation_leases_used(cs->mutations, master->used_since_ms, now_ms, lists->extend,
                                         CS_HEARTBEAT_EXTENDS_MAX);

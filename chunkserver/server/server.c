@@ -3,14 +3,67 @@
 
 #include <stdlib.h>
 
+#include "chunk.pb-c.h"
 #include "chunkserver/mutation/mutation.h"
+#include "control.pb-c.h"
 #include "rpc.pb-c.h"
 
 /* ---- replies ---- */
 
+static void note_read(struct throttle *throttle, const Gfs__ReadRequest *msg, uint64_t took_us)
+{
+    if (msg->background) {
+        throttle_note_copy(throttle, msg->length, 0);
+        return;
+    }
+    throttle_note(throttle, THROTTLE_READ, msg->length, took_us);
+    if (msg->previous_us != 0) {
+        throttle_note(throttle, THROTTLE_CLIENT_READ, msg->previous_length, msg->previous_us);
+    }
+}
+
+/* Shows the throttle the clients' latency and the traffic of repair. */
+static void note_reply(struct throttle *throttle, const struct rpc_request *request,
+                       const ProtobufCMessage *reply, uint64_t took_us)
+{
+    const void *msg = request->msg;
+
+    switch (request->type) {
+    case GFS_MSG_READ:
+        if (request->peer_role == GFS_ROLE_CLIENT || ((const Gfs__ReadRequest *)msg)->background) {
+            note_read(throttle, msg, took_us);
+        }
+        break;
+    case GFS_MSG_PUSH:
+        throttle_note(throttle, THROTTLE_PUSH, request->payload ? request->payload->len_bytes : 0,
+                      took_us);
+        break;
+    case GFS_MSG_WRITE:
+        throttle_note(throttle, THROTTLE_COMMIT, ((const Gfs__WriteRequest *)msg)->length, took_us);
+        break;
+    case GFS_MSG_APPEND:
+        throttle_note(throttle, THROTTLE_COMMIT, ((const Gfs__AppendRequest *)msg)->length,
+                      took_us);
+        break;
+    case GFS_MSG_APPLY:
+        throttle_note(throttle, THROTTLE_COMMIT, ((const Gfs__ApplyRequest *)msg)->length, took_us);
+        break;
+    case GFS_MSG_CLONE_CHUNK:
+        throttle_note_copy(throttle, 0, ((const Gfs__CloneChunkReply *)reply)->bytes_copied);
+        break;
+    default:
+        break;
+    }
+}
+
 void cs_reply(struct chunkserver *cs, struct rpc_request *take_request,
               const ProtobufCMessage *reply, const struct rpc_payload *payload)
 {
+    uint64_t took_us = rpc_request_age_us(take_request);
+
+    pthread_mutex_lock(&cs->throttle.lock);
+    note_reply(&cs->throttle.core, take_request, reply, took_us);
+    pthread_mutex_unlock(&cs->throttle.lock);
     rpc_reply(take_request, reply, payload);
     atomic_fetch_sub(&cs->in_service, 1);
 }

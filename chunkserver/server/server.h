@@ -27,6 +27,7 @@
 #include "rights.h"
 #include "storepool.h"
 #include "streams.h"
+#include "throttle.h"
 #include "vitals.h"
 
 struct append_lease;
@@ -156,6 +157,12 @@ struct cs_reads {
     struct streams streams; /* likewise */
 };
 
+struct cs_throttle {
+    pthread_mutex_t lock;
+    struct throttle core; /* any thread, under lock */
+    uint64_t reported;    /* control thread: in the last heartbeat */
+};
+
 struct chunkserver {
     /* Set before the threads start, then read-only. */
     const struct cs_options *options;
@@ -189,6 +196,7 @@ struct chunkserver {
     atomic_uint in_service; /* requests not answered yet */
     atomic_int exit_code;
     struct cs_reads reads;
+    struct cs_throttle throttle;
     atomic_uint
         unsettled; /* chunks with mutations not to be shown: raised before they are stored */
 

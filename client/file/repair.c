@@ -1,4 +1,5 @@
 /* The call of gfs.h for the status of re-replication. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -56,6 +57,7 @@ static void take_copy(const Gfs__RepairCopy *from, char **inout_text,
 struct repair_answer {
     struct gfs_repair *repair;
     struct gfs_blocked blocked;
+    struct gfs_repair_limit limit;
 };
 
 /* One block: the status, its classes, its copies, the texts. */
@@ -101,6 +103,7 @@ static enum gfs_err repair_take(void *arg, const ProtobufCMessage *msg)
     };
     struct repair_answer *answer = arg;
     answer->repair = repair;
+    snprintf(answer->limit.name, sizeof(answer->limit.name), "%s", reply->limited_by);
     blocked_add(&answer->blocked, reply->blocked);
     return GFS_OK;
 }
@@ -112,6 +115,13 @@ enum gfs_err gfs_repair_status(struct gfs *fs, struct gfs_repair **ret_repair)
 
 enum gfs_err gfs_repair_status_blocked(struct gfs *fs, struct gfs_repair **ret_repair,
                                        struct gfs_blocked *ret_blocked, size_t blocked_size)
+{
+    return gfs_repair_status_limit(fs, ret_repair, ret_blocked, blocked_size, NULL, 0);
+}
+
+enum gfs_err gfs_repair_status_limit(struct gfs *fs, struct gfs_repair **ret_repair,
+                                     struct gfs_blocked *ret_blocked, size_t blocked_size,
+                                     struct gfs_repair_limit *ret_limit, size_t limit_size)
 {
     Gfs__RepairRequest msg = GFS__REPAIR_REQUEST__INIT;
     struct repair_answer answer = {0};
@@ -127,5 +137,6 @@ enum gfs_err gfs_repair_status_blocked(struct gfs *fs, struct gfs_repair **ret_r
     }
     *ret_repair = answer.repair;
     copy_sized(ret_blocked, blocked_size, &answer.blocked, sizeof(answer.blocked));
+    copy_sized(ret_limit, limit_size, &answer.limit, sizeof(answer.limit));
     return GFS_OK;
 }

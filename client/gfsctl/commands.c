@@ -303,7 +303,8 @@ const struct ctl_command ctl_commands[] = {
      "below_goal, drain (its server is being drained), spread (on too few racks or machines, or "
      "not on servers with its label), balance, surplus. BLOCKED counts chunks for which no "
      "chunkserver can send or receive a copy now. If no server can take some of the copies, the "
-     "cause and its remedy are shown instead of the time left.",
+     "cause and its remedy are shown instead of the time left. While copies run, the line "
+     "\"rate\" names what limits them: the hardware, the clients' latency, or an option.",
      "gfsctl repair\n"
      "gfsctl --json repair | jq .eta_s",
      0, 0, 0, NULL, repair_run},

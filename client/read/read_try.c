@@ -90,6 +90,9 @@ static void try_done(void *arg, const struct rpc_answer *answer)
     uint64_t now_ms = loop_now_ms();
     pthread_mutex_lock(&fs->lock);
     speed_end(&fs->speed, server, &try->speed, answer->err == GFS_OK, now_ms);
+    if (answer->err == GFS_OK) {
+        speed_keep_report(&fs->speed, server, try->bytes, clock_now_us() - try->began_us);
+    }
     note_health(fs, server, answer->err, now_ms);
     struct read_group *group = try->group;
     if (group != NULL) {
@@ -167,7 +170,9 @@ struct read_try *read_try_begin(struct gfs *fs, struct read_group *group,
     try->bytes = ask->bytes;
     try->dest = ask->dest != NULL ? ask->dest : try->own;
     try->group = group;
+    try->began_us = clock_now_us();
     pthread_mutex_lock(&fs->lock);
+    struct speed_report previous = speed_take_report(&fs->speed, replica->server, loop_now_ms());
     speed_begin(&fs->speed, replica->server, ask->bytes, loop_now_ms(), &try->speed);
     /* A trace belongs to the first receiver, which a rate of 0 selects. */
     uint32_t rate = fs->trace ? 0 : __atomic_load_n(&fs->read_bytes_per_ms, __ATOMIC_RELAXED);
@@ -179,6 +184,8 @@ struct read_try *read_try_begin(struct gfs *fs, struct read_group *group,
     msg.offset = ask->chunk_offset;
     msg.length = ask->bytes;
     msg.unsettled = ask->unsettled;
+    msg.previous_us = previous.took_us;
+    msg.previous_length = previous.bytes;
     msg.token = attr_give_token(&replica->pass.token);
     struct rpc_call_args args = {
         .type = GFS_MSG_READ,

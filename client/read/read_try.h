@@ -48,6 +48,7 @@ struct read_try {
     uint8_t *dest;
     uint8_t *own; /* NULL: dest is the caller's */
     struct speed_request speed;
+    uint64_t began_us;
     struct loop_task detach;
 
     struct read_group *group; /* fs->lock; NULL: given up */

@@ -101,6 +101,27 @@ void speed_end(struct speed *speed, const uint8_t server[GFS_UUID_BYTES],
         times_add(&found->times, us, now_ms);
 }
 
+void speed_keep_report(struct speed *speed, const uint8_t server[GFS_UUID_BYTES], uint32_t bytes,
+                       uint64_t took_us)
+{
+    struct speed_server *found = (struct speed_server *)find(speed, server);
+    if (found != NULL && took_us <= UINT32_MAX) {
+        found->report = (struct speed_report){.took_us = (uint32_t)took_us, .bytes = bytes};
+    }
+}
+
+struct speed_report speed_take_report(struct speed *speed, const uint8_t server[GFS_UUID_BYTES],
+                                      uint64_t now_ms)
+{
+    struct speed_server *found = (struct speed_server *)find(speed, server);
+    if (found == NULL || now_ms >= found->times.told_ms + SPEED_REPORT_MS) {
+        return (struct speed_report){0};
+    }
+    struct speed_report report = found->report;
+    found->report.took_us = 0;
+    return report;
+}
+
 void speed_is_late(struct speed *speed, const uint8_t server[GFS_UUID_BYTES],
                    const struct speed_request *request, uint64_t now_ms)
 {

@@ -22,8 +22,9 @@
 #define SPEED_UNIT_BYTES   (128u << 10)
 #define SPEED_FLOOR_US     1000u /* quicker ones are all the same */
 #define SPEED_BELIEVED_MS  10000u
-#define SPEED_SLOW_FACTOR  3u /* slow: this many times the fastest server's time */
-#define SPEED_NEAR_FACTOR  8u /* the same, for a server on this host */
+#define SPEED_SLOW_FACTOR  3u    /* slow: this many times the fastest server's time */
+#define SPEED_NEAR_FACTOR  8u    /* the same, for a server on this host */
+#define SPEED_REPORT_MS    1000u /* older reads are not reported */
 #define SPEED_REPLY_MAX_MS 3600000u
 
 struct speed_times { /* per unit; 0: not known */
@@ -32,12 +33,19 @@ struct speed_times { /* per unit; 0: not known */
     uint32_t most_us; /* about 95 of 100 are quicker */
 };
 
+/* One read, to be reported to its server, which cannot see the time spent in the network. */
+struct speed_report {
+    uint32_t took_us; /* 0: none */
+    uint32_t bytes;
+};
+
 struct speed_server {
     uint8_t id[GFS_UUID_BYTES];
     bool in_use;
     uint32_t requests; /* not answered yet */
     uint32_t units;    /* of them */
     struct speed_times times;
+    struct speed_report report;
 };
 
 struct speed {
@@ -57,6 +65,12 @@ void speed_begin(struct speed *speed, const uint8_t server[GFS_UUID_BYTES], uint
 /* Each request ends once. answered: it succeeded; an error says nothing about speed. */
 void speed_end(struct speed *speed, const uint8_t server[GFS_UUID_BYTES],
                const struct speed_request *request, bool answered, uint64_t now_ms);
+/* After speed_end of an answered read. */
+void speed_keep_report(struct speed *speed, const uint8_t server[GFS_UUID_BYTES], uint32_t bytes,
+                       uint64_t took_us);
+/* The server's latest read, once. */
+struct speed_report speed_take_report(struct speed *speed, const uint8_t server[GFS_UUID_BYTES],
+                                      uint64_t now_ms);
 /* The request is still pending: its age is a lower bound for the server's latency. */
 void speed_is_late(struct speed *speed, const uint8_t server[GFS_UUID_BYTES],
                    const struct speed_request *request, uint64_t now_ms);

@@ -50,7 +50,7 @@ enum config_type {
 #define CONFIG_FIELD_POWER  uint64_t
 #define CONFIG_FIELD_BOOL   bool
 
-/* A U64 whose default is this word also accepts it, and the program's `derive` replaces it. */
+/* A number whose default is this word also accepts it. The program's `derive` may replace it. */
 #define CONFIG_AUTO_TEXT "auto"
 #define CONFIG_AUTO      UINT64_MAX
 

@@ -35,7 +35,10 @@ static void config_format_number(const struct config_option *option, uint64_t va
 {
     char size[VALUE_TEXT_BYTES];
 
-    if (config_is_size(option)) {
+    if (value == CONFIG_AUTO && option->default_text &&
+        strcmp(option->default_text, CONFIG_AUTO_TEXT) == 0) {
+        snprintf(buf, buf_bytes, CONFIG_AUTO_TEXT);
+    } else if (config_is_size(option)) {
         value_format_size(value, size);
         snprintf(buf, buf_bytes, "%.24s", size);
     } else {

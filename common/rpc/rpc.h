@@ -108,6 +108,8 @@ struct rpc_request {
     struct auth_ids caller; /* the dispatcher's: for whom a credential with a delegation acts */
 };
 
+/* The time since the request arrived. */
+uint64_t rpc_request_age_us(struct rpc_request *request);
 /* reply: of the table's type. payload may be NULL. Both are consumed before the call returns,
  * payload bytes excepted (see rpc_payload). */
 void rpc_reply(struct rpc_request *take_request, const ProtobufCMessage *reply,

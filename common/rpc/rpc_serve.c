@@ -271,6 +271,11 @@ void rpc_serve_on_pushed(struct rpc_conn *conn, struct rpc_out *out)
     rpc_out_push(&conn->out, out);
 }
 
+uint64_t rpc_request_age_us(struct rpc_request *request)
+{
+    return clock_now_us() - rpc_serve_of(request)->began_us;
+}
+
 static void rpc_serve_count(const struct rpc_served *served, bool refused)
 {
     const struct rpc_stats_one one = {

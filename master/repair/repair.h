@@ -45,6 +45,9 @@
 #include "master/servers/servers.h"
 
 #define REPAIR_COPIES_MAX 256u
+#define REPAIR_RATE_MAX   (1ull << 40)
+#define REPAIR_RATE_AUTO \
+    UINT64_MAX /* as much as each chunkserver reports that its clients tolerate */
 
 /* Why, the gravest first. */
 enum repair_class {
@@ -65,7 +68,7 @@ const char *repair_class_name(enum repair_class cls);
 
 struct repair_limits {
     uint64_t grace_ms;        /* how long a server that went away is waited for */
-    uint64_t source_rate;     /* bytes a second; 0: no limit */
+    uint64_t source_rate;     /* bytes a second; 0: no limit; or REPAIR_RATE_AUTO */
     uint64_t target_rate;     /* likewise */
     uint64_t cluster_rate;    /* likewise */
     uint32_t copies_server;   /* at once that read of a server, and that write to it */
@@ -107,6 +110,7 @@ struct repair_view {
     const void *label_arg;
     struct repair_pool pools[REPAIR_POOLS_MAX];
     uint32_t pool_count;
+    bool has_old_servers; /* some that are up report no rate */
 };
 void repair_view_init(struct repair_view *ret_view, const struct chunkmap *map,
                       const struct registry *registry, const struct repair_limits *limits,
@@ -213,6 +217,25 @@ void repair_trimmed(struct repair *repair, const struct repair_view *view, uint6
 
 /* ---- what is told ---------------------------------------------------------------------------- */
 
+/* What keeps a copy from going faster. */
+enum repair_limit {
+    REPAIR_LIMIT_NONE,
+    REPAIR_LIMIT_HARDWARE, /* it waits for no rate */
+    REPAIR_LIMIT_CLIENTS,
+    REPAIR_LIMIT_SOURCE_RATE,
+    REPAIR_LIMIT_TARGET_RATE,
+    REPAIR_LIMIT_CLUSTER_RATE,
+    REPAIR_LIMIT_COPIES,
+    REPAIR_LIMIT_OLD_SERVERS,
+    REPAIR_LIMIT_BALANCING,
+    REPAIR_LIMITS,
+};
+const char *repair_limit_name(enum repair_limit limit);
+/* An estimate of the bytes a second that a large repair would reach now. 0: the operator has
+ * removed all limits. */
+uint64_t repair_expected_rate(const struct repair_view *view);
+bool repair_is_copying(const struct repair *repair);
+
 enum repair_state { REPAIR_COPYING, REPAIR_JOINING, REPAIR_TRIMMING };
 const char *repair_state_name(enum repair_state state);
 struct repair_copy {
@@ -232,6 +255,8 @@ struct repair_copy {
     uint64_t bytes;       /* copied so far */
     uint32_t blocks_done, blocks_total;
     uint64_t began_ms;
+    enum repair_limit waited_for; /* last; NONE: never */
+    uint64_t waited_until_ms;
 };
 struct repair_totals {
     uint64_t copies_done, copies_failed, copies_dropped, trims_done, bytes_copied;
@@ -247,7 +272,8 @@ struct repair_status {
     uint32_t copy_count;
     const struct repair_copy *copies;
     struct repair_totals totals;
-    uint64_t rate; /* bytes a second, over the last minute or since it began */
+    uint64_t rate;                /* bytes a second, over the last minute or since it began */
+    enum repair_limit limited_by; /* most copies; NONE: none is under way */
     uint64_t left_chunks, left_bytes;
     uint64_t eta_s; /* for all that is to be copied; REPAIR_ETA_UNKNOWN if any of it is blocked */
     uint64_t memory_bytes;

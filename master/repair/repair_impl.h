@@ -68,6 +68,21 @@ struct repair_meter {
 void repair_meter_add(struct repair_meter *meter, uint64_t bytes, uint64_t now_ms);
 uint64_t repair_meter_rate(struct repair_meter *meter, uint64_t now_ms);
 
+/* ---- the rates in force (repair_rate.c) ------------------------------------------------------ */
+
+struct repair_rate {
+    uint64_t bytes; /* a second; 0: no limit */
+    enum repair_limit cause;
+};
+struct repair_rate repair_source_rate(const struct repair_view *view,
+                                      const struct registry_server *server, enum repair_class cls);
+struct repair_rate repair_target_rate(const struct repair_view *view,
+                                      const struct registry_server *server, enum repair_class cls);
+/* When the copy's three buckets allow its next slice. Notes in the copy what it waits for. */
+uint64_t repair_slice_due(struct repair *repair, const struct repair_view *view,
+                          struct repair_copy *copy);
+uint32_t repair_slice_bytes(const struct repair_view *view, const struct repair_copy *copy);
+
 /* ---- servers (repair_plan.c) ----------------------------------------------------------------- */
 
 struct repair_slot {

@@ -94,6 +94,7 @@ static bool rank_target(const struct repair_slot *slot, const struct repair_view
         !repair_has_room(server, chunk) || !registry_may_hold(server, subject->label)) {
         return false;
     }
+    uint64_t rate = repair_target_rate(view, server, subject->verdict.cls).bytes;
     *ret_rank = (struct rank){
         .bad = (uint32_t)server->slow + (view->now_ms < slot->avoid_until_ms),
         .off_label = !registry_has_label(server, subject->label),
@@ -101,7 +102,7 @@ static bool rank_target(const struct repair_slot *slot, const struct repair_view
         .fresh = !has,
         .full = takes_enough(slot, view),
         .writes = slot->writes,
-        .debt_ms = repair_bucket_debt_ms(&slot->target, view->limits.target_rate, view->now_ms),
+        .debt_ms = repair_bucket_debt_ms(&slot->target, rate, view->now_ms),
         .reads = slot->reads,
         .fill = repair_fill(slot, server),
     };
@@ -148,7 +149,8 @@ static uint64_t rank_source(const struct repair_slot *slot, const struct repair_
     uint64_t bad =
         server->slow || registry_is_failing(server) || view->now_ms < slot->avoid_until_ms;
     uint64_t full = gives_enough(slot, view);
-    uint64_t debt_ms = repair_bucket_debt_ms(&slot->source, view->limits.source_rate, view->now_ms);
+    uint64_t rate = repair_source_rate(view, server, REPAIR_FEW).bytes;
+    uint64_t debt_ms = repair_bucket_debt_ms(&slot->source, rate, view->now_ms);
     debt_ms = debt_ms < UINT32_MAX ? debt_ms : UINT32_MAX;
     return bad << 63 | full << 62 | (uint64_t)slot->reads << 48 | debt_ms << 16 | slot->writes;
 }

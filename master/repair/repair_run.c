@@ -4,18 +4,15 @@
 
 #include "repair_impl.h"
 
-#define SLICE_MIN_BYTES (256u << 10)
-#define SLICE_MAX_BYTES (4u << 20)
-#define SLICES_A_SECOND 8u
-#define LOOK_AHEAD      32u /* queued chunks looked at for one that can go on */
-#define HEAVY_MAX       64u /* chunks to be moved that are known at once */
-#define TRIMS_MAX       8u  /* rounds at once: they move no data */
-#define AVOID_MS        5000u
-#define JOINS_MAX       8u
-#define JOINS_STRICT    4u
-#define JOIN_AGAIN_MS   500u
-#define METER_UNIT      1000u /* copies are counted in thousandths, rates of them are below one */
-#define IDLE_MS         1000u /* to look again when nothing is due */
+#define LOOK_AHEAD    32u /* queued chunks looked at for one that can go on */
+#define HEAVY_MAX     64u /* chunks to be moved that are known at once */
+#define TRIMS_MAX     8u  /* rounds at once: they move no data */
+#define AVOID_MS      5000u
+#define JOINS_MAX     8u
+#define JOINS_STRICT  4u
+#define JOIN_AGAIN_MS 500u
+#define METER_UNIT    1000u /* copies are counted in thousandths, rates of them are below one */
+#define IDLE_MS       1000u /* to look again when nothing is due */
 
 enum gfs_err repair_new(struct repair **ret_repair)
 {
@@ -58,6 +55,11 @@ static struct repair_copy *find_copy(const struct repair *repair, uint64_t handl
 const struct repair_copy *repair_copy_of(const struct repair *repair, uint64_t handle)
 {
     return find_copy(repair, handle);
+}
+
+bool repair_is_copying(const struct repair *repair)
+{
+    return repair->copy_count > repair->trims;
 }
 
 static void count_chunk(struct repair *repair, const struct repair_view *view,
@@ -393,24 +395,6 @@ static void start_all(struct repair *repair, const struct repair_view *view)
 
 /* ---- going on ------------------------------------------------------------------------------ */
 
-static uint64_t later(uint64_t one_ms, uint64_t other_ms)
-{
-    return one_ms > other_ms ? one_ms : other_ms;
-}
-
-/* The least of the rates that are set, spread over a second. */
-static uint32_t slice_bytes(const struct repair_limits *limits)
-{
-    uint64_t rates[] = {limits->source_rate, limits->target_rate, limits->cluster_rate};
-    uint64_t bytes = SLICE_MAX_BYTES;
-    for (size_t i = 0; i < sizeof(rates) / sizeof(rates[0]); i++) {
-        if (rates[i] != 0 && rates[i] / SLICES_A_SECOND < bytes) {
-            bytes = rates[i] / SLICES_A_SECOND;
-        }
-    }
-    return (uint32_t)(bytes > SLICE_MIN_BYTES ? bytes : SLICE_MIN_BYTES);
-}
-
 static void charge(struct repair *repair, const struct repair_copy *copy, int64_t bytes)
 {
     repair_bucket_take(&repair->slots[copy->source].source, bytes);
@@ -420,20 +404,15 @@ static void charge(struct repair *repair, const struct repair_copy *copy, int64_
 
 /* When the copy may have its next slice; UINT64_MAX: an event comes first. */
 static uint64_t copy_due(struct repair *repair, const struct repair_view *view,
-                         const struct repair_copy *copy)
+                         struct repair_copy *copy)
 {
-    const struct repair_limits *limits = &view->limits;
     if (copy->state != REPAIR_COPYING) {
         return copy->again_ms; /* rounds move hardly any data */
     }
     if (copy->cls != REPAIR_LAST && only_last(repair)) {
         return UINT64_MAX;
     }
-    uint64_t due_ms = repair_bucket_due(&repair->cluster, limits->cluster_rate, view->now_ms);
-    due_ms = later(due_ms, repair_bucket_due(&repair->slots[copy->source].source,
-                                             limits->source_rate, view->now_ms));
-    return later(due_ms, repair_bucket_due(&repair->slots[copy->target].target, limits->target_rate,
-                                           view->now_ms));
+    return repair_slice_due(repair, view, copy);
 }
 
 static void make_effect(struct repair *repair, const struct repair_view *view,
@@ -453,7 +432,7 @@ static void make_effect(struct repair *repair, const struct repair_view *view,
     };
     copy->calling = true;
     if (copy->state == REPAIR_COPYING) {
-        copy->asked_bytes = slice_bytes(&view->limits);
+        copy->asked_bytes = repair_slice_bytes(view, copy);
         ret_effect->max_bytes = copy->asked_bytes;
         charge(repair, copy, copy->asked_bytes);
     }

@@ -1,18 +1,27 @@
 #include "repair_impl.h"
 
-/* Before anything was copied, what the limits allow. */
-static uint64_t expected_rate(const struct repair_view *view)
+#define WAIT_COUNTS_MS 1000u /* after its end */
+
+static enum repair_limit limited_by(const struct repair *repair, const struct repair_view *view)
 {
-    const struct repair_limits *limits = &view->limits;
-    uint64_t rate = limits->cluster_rate != 0 ? limits->cluster_rate : UINT64_MAX;
-    uint64_t server = limits->source_rate != 0 ? limits->source_rate : UINT64_MAX;
-    if (limits->target_rate != 0 && limits->target_rate < server) {
-        server = limits->target_rate;
+    uint32_t counts[REPAIR_LIMITS] = {0};
+    enum repair_limit most = REPAIR_LIMIT_NONE;
+    bool is_full = repair->copy_count - repair->trims >= view->limits.copies_max;
+    for (uint32_t i = 0; i < repair->copy_count; i++) {
+        const struct repair_copy *copy = &repair->copies[i];
+        if (copy->state == REPAIR_TRIMMING) {
+            continue;
+        }
+        enum repair_limit limit = is_full ? REPAIR_LIMIT_COPIES : REPAIR_LIMIT_HARDWARE;
+        if (copy->waited_for != REPAIR_LIMIT_NONE &&
+            view->now_ms < copy->waited_until_ms + WAIT_COUNTS_MS) {
+            limit = copy->waited_for;
+        }
+        if (++counts[limit] > counts[most]) {
+            most = limit;
+        }
     }
-    if (server != UINT64_MAX && server * view->registry->up_count < rate) {
-        rate = server * view->registry->up_count;
-    }
-    return rate != UINT64_MAX ? rate : 0;
+    return most;
 }
 
 /* Every copy that is left has just failed, or has no source or target. */
@@ -30,7 +39,7 @@ static bool all_blocked(const struct repair_status *status)
 static uint64_t eta_s(struct repair *repair, const struct repair_view *view,
                       const struct repair_status *status)
 {
-    uint64_t rate = status->rate != 0 ? status->rate : expected_rate(view);
+    uint64_t rate = status->rate != 0 ? status->rate : repair_expected_rate(view);
     uint64_t chunk_rate = repair_meter_rate(&repair->copies_ended, view->now_ms);
     if (status->left_chunks == 0) {
         return 0;
@@ -55,6 +64,7 @@ void repair_status(struct repair *repair, const struct repair_view *view,
         .copies = repair->copies,
         .totals = repair->totals,
         .rate = repair_meter_rate(&repair->bytes, view->now_ms),
+        .limited_by = limited_by(repair, view),
         .memory_bytes = slab_memory_bytes(&repair->queue.entries) +
                         index_memory_bytes(&repair->queue.by_handle),
     };

@@ -102,8 +102,10 @@ void repair_view_assume_down(struct repair_view *view, const bool *down)
     view->pools[0] = (struct repair_pool){.label = 0};
     view->pools[1] = (struct repair_pool){.label = LABEL_ENCRYPTED};
     view->pool_count = 2;
+    view->has_old_servers = false;
     for (size_t i = 0; i < view->registry->count; i++) {
         const struct registry_server *server = view->registry->servers[i];
+        view->has_old_servers |= repair_is_up(view, server) && server->load.repair_rate == 0;
         if (repair_is_up(view, server) && server->duty == REGISTRY_IN_SERVICE &&
             !registry_is_failing(server)) {
             add_server(view, server);

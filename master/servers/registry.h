@@ -39,6 +39,7 @@ struct registry_load {
     bool read_only;
     bool hangs;                         /* its disk */
     uint32_t read_us, commit_us;        /* what they took lately, on average; 0: there were none */
+    uint64_t repair_rate;               /* HeartbeatRequest.repair_rate */
     bool counts;                        /* the next two are known */
     uint64_t read_bytes, written_bytes; /* since the server started */
     bool is_open;                       /* to peers without a credential */

@@ -56,6 +56,15 @@ static void each_class(FILE *out, const char *name, const struct figures *from)
     }
 }
 
+static void each_repair_limit(FILE *out, const char *name, const struct figures *from)
+{
+    for (enum repair_limit limit = REPAIR_LIMIT_NONE + 1; limit < REPAIR_LIMITS; limit++) {
+        char labels[48];
+        snprintf(labels, sizeof(labels), "by=\"%s\"", repair_limit_name(limit));
+        metrics_value(out, name, labels, from->repair->limited_by == limit);
+    }
+}
+
 static void each_commit(FILE *out, const char *name, const struct figures *from)
 {
     metrics_times(out, name, journal_commit_times(from->service->parts.journal));

@@ -79,6 +79,7 @@ CALLS = {
     "gfs_rollback": (P, BOOL, P, P, SIZE),
     "gfs_repair_status": (P, P),
     "gfs_repair_status_blocked": (P, P, P, SIZE),
+    "gfs_repair_status_limit": (P, P, P, SIZE, P, SIZE),
     "gfs_policy_get": (P, T, P),
     "gfs_policy_explain": (P, T, P),
     "gfs_policy_set": (P, T, P, SIZE, BOOL),

@@ -82,6 +82,14 @@ class Admin:
         lib.gfs_free(status)
         return take(blocked, values.Blocked)
 
+    def repair_limit(self) -> values.RepairLimit:
+        """What keeps most copies from going faster."""
+        status, limit = c_void_p(), values.RepairLimit.C()
+        call(lib.gfs_repair_status_limit, self._handle, byref(status), None, 0, byref(limit),
+             sizeof(limit))
+        lib.gfs_free(status)
+        return take(limit, values.RepairLimit)
+
     def server_hosts(self) -> dict[str, str]:
         """The machine of each chunkserver, by the server's id."""
         return {fact.name: fact.value for fact in self._array(lib.gfs_server_hosts, values.Fact)}

@@ -322,6 +322,11 @@ class Blocked:
     advice: Annotated[str, c_char * 200]
 
 
+@structure("gfs_repair_limit")
+class RepairLimit:
+    name: Annotated[str, c_char * 32]
+
+
 @structure("gfs_host_counts")
 class HostCounts:
     up: U32

@@ -24,11 +24,12 @@ def growth(folder, *words):
 
 
 @pytest.mark.parametrize("case, seconds", [
-    ("--servers 5 --racks 5 --files 1000 --chunk-size 4M", 600 * 4 / (4 * 16)),
+    ("--servers 5 --racks 5 --files 1000 --chunk-size 4M --server-rate 16M", 600 * 4 / (4 * 16)),
+    ("--servers 5 --racks 5 --files 1000 --chunk-size 4M --tolerated-rate 8M", 600 * 4 / (4 * 8)),
     ("--servers 5 --racks 5 --files 1000 --chunk-size 4M --copies 1 --server-rate 0", 600 * 0.022),
     (f"{LARGE} --chunk-size 4M --cluster-rate 100M --lost 25", 7_500_000 * 4 / 100),
     (f"{LARGE} --chunk-size 1K --played 9000 --replica-ns 0", 100_000_000 / 200_000),
-], ids=["servers", "one_copy", "cluster", "walk"])
+], ids=["servers", "clients", "one_copy", "cluster", "walk"])
 def test_the_model_finds_the_narrowest_limit(case, seconds):
     assert model(case)["repair_s"] == pytest.approx(seconds, rel=0.1)
 

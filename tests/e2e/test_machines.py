@@ -120,7 +120,7 @@ def test_an_impossible_repair_is_blocked(make_cluster, folder):
     shown = page(cluster)
     assert "Blocked for 12 chunks: too few" in shown and "/s, ready in" not in shown
     with gfs.connect(cluster.master.addr) as fs:
-        assert fs.repair_blocked().reason == "too_few_servers"
+        assert fs.repair_blocked().reason == "too_few_servers" and fs.repair_limit().name == ""
         assert fs.whatif_blocked(["host:b"]).chunks == FILES
 
     cluster.add_server("--host", "d")

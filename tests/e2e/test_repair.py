@@ -95,7 +95,8 @@ def test_repair_is_paced_and_tells_how_long_it_will_take(make_cluster):
     assert running["left_chunks"] > 0 and running["eta_s"] > 0
     copy = running["copies"][0]
     assert copy["class"] == "two_copies" and copy["path"].startswith("/f")
-    assert running["target_rate"] == 200 * 1024
+    assert running["target_rate"] == 200 * 1024 and running["source_rate"] == 0
+    wait_until(lambda: "limited by repair_target_rate" in cluster.ok("repair").text, "the limit named")
 
     def is_shown():
         handles = [copy["handle"] for copy in status(cluster)["copies"]]

@@ -20,6 +20,7 @@ struct served {
     uint64_t id;
     struct sim_node *node;
     uint32_t incarnation;
+    uint64_t began_us;
     struct msg_arena arena;
 };
 
@@ -393,6 +394,7 @@ static struct served *served_new(struct rpc_conn *conn, struct sim_frame *frame,
     served->type = type;
     served->id = frame->id;
     served->node = conn->owner->node;
+    served->began_us = sim->now_us;
     served->incarnation = served->node->incarnation;
     served_pending[served->node->index]++;
     served->request.type = type->type;
@@ -457,6 +459,11 @@ static void serve_push(struct served *served, struct sim_out *out)
     else
         out_free(out);
     rpc_conn_unref(conn);
+}
+
+uint64_t rpc_request_age_us(struct rpc_request *request)
+{
+    return sim->now_us - ((struct served *)request)->began_us;
 }
 
 void rpc_reply(struct rpc_request *take_request, const ProtobufCMessage *reply,

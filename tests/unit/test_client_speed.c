@@ -36,6 +36,18 @@ static void read_one(const uint8_t *server, uint32_t bytes, uint64_t now_ms, uin
     speed_end(&speed, server, &request, true, now_ms + took_ms);
 }
 
+static void a_read_is_reported_once_to_its_server_while_it_is_recent(void **state)
+{
+    read_one(FAST, KIB, 100, 2);
+    speed_keep_report(&speed, FAST, KIB, 2345);
+    assert_int_equal(speed_take_report(&speed, SLOW, 110).took_us, 0);
+    assert_int_equal(speed_take_report(&speed, FAST, 102 + SPEED_REPORT_MS).took_us, 0);
+    struct speed_report report = speed_take_report(&speed, FAST, 110);
+    assert_int_equal(report.took_us, 2345);
+    assert_int_equal(report.bytes, KIB);
+    assert_int_equal(speed_take_report(&speed, FAST, 110).took_us, 0);
+}
+
 static void a_mean_follows_what_is_measured(void **state)
 {
     uint64_t now_ms = 1;
@@ -164,6 +176,7 @@ static void a_read_is_late_when_another_would_have_answered(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(a_read_is_reported_once_to_its_server_while_it_is_recent),
         TEST(a_mean_follows_what_is_measured),
         TEST(long_reads_and_those_behind_others_are_no_slower),
         TEST(what_is_owed_counts_until_it_is_there),

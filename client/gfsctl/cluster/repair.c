@@ -1,6 +1,7 @@
 /* repair: the status of re-replication. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "client/gfsctl/core/core.h"
 #include "cluster.h"
@@ -49,7 +50,8 @@ cJSON *repair_blocked_json(const struct gfs_blocked *blocked)
     return object;
 }
 
-static void repair_json(const struct gfs_repair *repair, const struct gfs_blocked *blocked)
+static void repair_json(const struct gfs_repair *repair, const struct gfs_blocked *blocked,
+                        const char *limit)
 {
     cJSON *object = out_object();
     cJSON *classes = cJSON_CreateArray();
@@ -63,6 +65,7 @@ static void repair_json(const struct gfs_repair *repair, const struct gfs_blocke
     out_add_u64(object, "awaited", repair->awaited);
     out_add_u64(object, "lost", repair->lost);
     out_add_u64(object, "rate", repair->rate);
+    out_add_text(object, "limited_by", limit);
     out_add_u64(object, "left_bytes", repair->left_bytes);
     out_add_u64(object, "left_chunks", repair->left_chunks);
     if (repair->eta_known)
@@ -114,6 +117,22 @@ static void repair_left_human(const struct gfs_repair *repair, const struct gfs_
            OUT_COUNT(repair->left_chunks, "chunk"), left, rate, span);
 }
 
+static const char *repair_limit_text(const char *limit)
+{
+    static const char *const texts[][2] = {
+        {"hardware", "the speed of disks and network"},
+        {"clients", "the clients' latency"},
+        {"balancing", "the fixed rate of balancing"},
+        {"old_servers", "the fixed rate for chunkservers of an older release"},
+    };
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+        if (strcmp(limit, texts[i][0]) == 0) {
+            return texts[i][1];
+        }
+    }
+    return limit;
+}
+
 static void repair_copy_human(const struct ctl *ctl, const struct gfs_repair_copy *copy)
 {
     char done[OUT_SIZE_TEXT_BYTES], all[OUT_SIZE_TEXT_BYTES];
@@ -128,10 +147,13 @@ static void repair_copy_human(const struct ctl *ctl, const struct gfs_repair_cop
 }
 
 static void repair_human(const struct ctl *ctl, const struct gfs_repair *repair,
-                         const struct gfs_blocked *blocked)
+                         const struct gfs_blocked *blocked, const char *limit)
 {
     char bytes[OUT_SIZE_TEXT_BYTES];
     repair_left_human(repair, blocked);
+    if (limit[0] != '\0') {
+        printf("rate     limited by %s\n", OUT_SAFE(repair_limit_text(limit)));
+    }
     out_size(repair->bytes_copied, bytes);
     printf("done     %s, %s; %" PRIu64 " failed, %" PRIu64 " cancelled; %s removed\n",
            OUT_COUNT(repair->copies_done, "copy"), bytes, repair->copies_failed,
@@ -156,14 +178,16 @@ enum ctl_exit repair_run(struct ctl *ctl)
 {
     struct gfs_repair *repair;
     struct gfs_blocked blocked;
-    enum gfs_err err = gfs_repair_status_blocked(ctl->fs, &repair, &blocked, sizeof(blocked));
+    struct gfs_repair_limit limit;
+    enum gfs_err err =
+        gfs_repair_status_limit(ctl->fs, &repair, &blocked, sizeof(blocked), &limit, sizeof(limit));
     if (err != GFS_OK)
         return ctl_fail_gfs(ctl, err, NULL);
     journal_warning_print(ctl);
     if (ctl->json)
-        repair_json(repair, &blocked);
+        repair_json(repair, &blocked, limit.name);
     else
-        repair_human(ctl, repair, &blocked);
+        repair_human(ctl, repair, &blocked, limit.name);
     gfs_free(repair);
     return CTL_OK;
 }

@@ -17,6 +17,8 @@
 #define SLICE_TIMEOUT_MS 20000u
 #define START_WAIT_MS    5000u /* wait for servers after the master starts */
 
+_Static_assert(REPAIR_RATE_AUTO == CONFIG_AUTO, "the rate options are passed on as they are");
+
 struct service_repair {
     struct service *service;
     struct repair *core;

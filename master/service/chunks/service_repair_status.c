@@ -89,12 +89,16 @@ static void fill_classes(struct op *op, const struct repair_status *status, Gfs_
     reply->n_classes = REPAIR_CLASSES;
 }
 
+static uint64_t fixed_rate(uint64_t rate)
+{
+    return rate != REPAIR_RATE_AUTO ? rate : 0;
+}
+
 static enum gfs_err apply_repair(struct op *op, struct request *request)
 {
     struct service *service = op->service;
     Gfs__RepairReply *reply = op_alloc(op, 1, sizeof(*reply));
     if (reply != NULL) {
-        const struct master_options *options = service->parts.options;
         struct repair_view view;
         struct repair_status status;
         service_repair_view(service, &view);
@@ -106,6 +110,7 @@ static enum gfs_err apply_repair(struct op *op, struct request *request)
         reply->lost = status.lost;
         reply->blocked = service_blocked_copies(op, &status.shortages, NULL);
         reply->rate = status.rate;
+        reply->limited_by = copy_text(op, repair_limit_name(status.limited_by));
         reply->left_bytes = status.left_bytes;
         reply->left_chunks = status.left_chunks;
         reply->eta_known = status.eta_s != REPAIR_ETA_UNKNOWN;
@@ -115,9 +120,9 @@ static enum gfs_err apply_repair(struct op *op, struct request *request)
         reply->copies_dropped = status.totals.copies_dropped;
         reply->trims_done = status.totals.trims_done;
         reply->bytes_copied = status.totals.bytes_copied;
-        reply->source_rate = options->repair_source_rate;
-        reply->target_rate = options->repair_target_rate;
-        reply->cluster_rate = options->repair_cluster_rate;
+        reply->source_rate = fixed_rate(view.limits.source_rate);
+        reply->target_rate = fixed_rate(view.limits.target_rate);
+        reply->cluster_rate = fixed_rate(view.limits.cluster_rate);
         op->reply = &reply->base;
     }
     return GFS_OK;

@@ -36,9 +36,5 @@ bool service_recount_run(struct op *op, uint64_t id, Gfs__FsckReply *reply);
 struct why; /* service_why_lines.h */
 /* Adds repair's plans for the chunk, and what blocks them, to the answer. */
 void explain_repair(const struct service *service, const struct chunk *chunk, struct why *why);
-/* The total copy rate with this many servers (bytes a second; 0: no limit), and the grace period
- * before copying starts. */
-void explain_rate(const struct service *service, uint32_t servers, uint64_t *ret_bytes,
-                  uint32_t *ret_grace_s);
 
 #endif

@@ -194,11 +194,11 @@ static enum gfs_err apply_whatif(struct op *op, struct request *request)
         gfs__check_place__init(next);
         whatif.reply->next = next;
         fill_servers(&whatif);
-        explain_rate(service, whatif.reply->servers_left, &whatif.reply->rate_bytes,
-                     &whatif.reply->grace_s);
         service_repair_view(service, &whatif.now);
         whatif.then = whatif.now;
         repair_view_assume_down(&whatif.then, whatif.down);
+        whatif.reply->rate_bytes = repair_expected_rate(&whatif.then);
+        whatif.reply->grace_s = (uint32_t)service->parts.options->repair_grace_s;
         struct shortage_claims *claims = &whatif.shortages.claims;
         if (msg->claims.len == sizeof(*claims)) {
             memcpy(claims, msg->claims.data, sizeof(*claims));

@@ -118,17 +118,3 @@ void explain_repair(const struct service *service, const struct chunk *chunk, st
         say_class(service, &view, chunk, &verdict, why);
     }
 }
-
-static uint64_t lower_rate(uint64_t one, uint64_t other)
-{
-    return one == 0 ? other : other == 0 || one < other ? one : other;
-}
-
-void explain_rate(const struct service *service, uint32_t servers, uint64_t *ret_bytes,
-                  uint32_t *ret_grace_s)
-{
-    const struct master_options *options = service->parts.options;
-    uint64_t of_one = lower_rate(options->repair_source_rate, options->repair_target_rate);
-    *ret_bytes = lower_rate(options->repair_cluster_rate, of_one * servers);
-    *ret_grace_s = (uint32_t)options->repair_grace_s;
-}

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/process/process.h"
+#include "master/repair/repair.h"
 #include "master/service/chunks/chunks.h"
 #include "servers.h"
 
@@ -312,6 +313,8 @@ static void reply_heartbeat(struct service *service, struct rpc_request *take_re
     uint64_t *extended = malloc((count + 1) * sizeof(*extended));
     Gfs__HeartbeatReply reply = GFS__HEARTBEAT_REPLY__INIT;
     uint64_t now_ms = loop_now_ms();
+    reply.copying = repair_is_copying(service_repair_core(service));
+    reply.clock_ms = (uint32_t)now_ms;
     /* A new leader counts on all earlier leases to end within lease_ms of its start. */
     const struct service_group *group = &service->parts.group;
     bool leads = group->leads == NULL || group->leads(group->arg);
@@ -403,6 +406,7 @@ static void serve_heartbeat(struct service *service, struct rpc_request *take_re
         .hangs = msg->hangs,
         .read_us = msg->read_us,
         .commit_us = msg->commit_us,
+        .repair_rate = msg->repair_rate,
         .is_open = msg->is_open,
         .credential_until_s = msg->credential_until_s,
         .clock_ahead_h = clock_ahead_h(msg->clock_s),

@@ -1,0 +1,152 @@
+/* The rates in force: those that the operator has set, or else those that chunkservers report. */
+#include <sys/param.h>
+
+#include "repair_impl.h"
+
+/* For copies that do not follow the clients' latency. */
+#define FIXED_SERVER_RATE  (16ull << 20)
+#define FIXED_CLUSTER_RATE (1ull << 30)
+/* For estimates: what a hard disk writes while it also reads as much. */
+#define ASSUMED_SERVER_RATE (64ull << 20)
+
+#define SLICE_MIN_BYTES (256u << 10)
+#define SLICE_MAX_BYTES (8u << 20)
+#define SLICES_A_SECOND 8u
+
+const char *repair_limit_name(enum repair_limit limit)
+{
+    static const char *const NAMES[REPAIR_LIMITS] = {
+        [REPAIR_LIMIT_NONE] = "",
+        [REPAIR_LIMIT_HARDWARE] = "hardware",
+        [REPAIR_LIMIT_CLIENTS] = "clients",
+        [REPAIR_LIMIT_SOURCE_RATE] = "repair_source_rate",
+        [REPAIR_LIMIT_TARGET_RATE] = "repair_target_rate",
+        [REPAIR_LIMIT_CLUSTER_RATE] = "repair_cluster_rate",
+        [REPAIR_LIMIT_COPIES] = "repair_copies",
+        [REPAIR_LIMIT_OLD_SERVERS] = "old_servers",
+        [REPAIR_LIMIT_BALANCING] = "balancing",
+    };
+    return NAMES[limit];
+}
+
+static struct repair_rate automatic_rate(const struct registry_server *server,
+                                         enum repair_class cls)
+{
+    uint64_t tolerated = server->load.repair_rate;
+    if (tolerated == 0) {
+        return (struct repair_rate){FIXED_SERVER_RATE, REPAIR_LIMIT_OLD_SERVERS};
+    }
+    if (cls == REPAIR_BALANCE && tolerated > FIXED_SERVER_RATE) {
+        return (struct repair_rate){FIXED_SERVER_RATE, REPAIR_LIMIT_BALANCING};
+    }
+    if (tolerated >= REPAIR_RATE_MAX) {
+        return (struct repair_rate){0, REPAIR_LIMIT_NONE};
+    }
+    /* The last replica matters more than latency, and a copy of a hot chunk relieves clients. */
+    if (cls == REPAIR_LAST || cls == REPAIR_HOT) {
+        tolerated = MAX(tolerated, FIXED_SERVER_RATE);
+    }
+    return (struct repair_rate){tolerated, REPAIR_LIMIT_CLIENTS};
+}
+
+struct repair_rate repair_source_rate(const struct repair_view *view,
+                                      const struct registry_server *server, enum repair_class cls)
+{
+    if (view->limits.source_rate != REPAIR_RATE_AUTO) {
+        return (struct repair_rate){view->limits.source_rate, REPAIR_LIMIT_SOURCE_RATE};
+    }
+    return automatic_rate(server, cls);
+}
+
+struct repair_rate repair_target_rate(const struct repair_view *view,
+                                      const struct registry_server *server, enum repair_class cls)
+{
+    if (view->limits.target_rate != REPAIR_RATE_AUTO) {
+        return (struct repair_rate){view->limits.target_rate, REPAIR_LIMIT_TARGET_RATE};
+    }
+    return automatic_rate(server, cls);
+}
+
+static struct repair_rate cluster_rate(const struct repair_view *view, enum repair_class cls)
+{
+    if (view->limits.cluster_rate != REPAIR_RATE_AUTO) {
+        return (struct repair_rate){view->limits.cluster_rate, REPAIR_LIMIT_CLUSTER_RATE};
+    }
+    if (view->has_old_servers) {
+        return (struct repair_rate){FIXED_CLUSTER_RATE, REPAIR_LIMIT_OLD_SERVERS};
+    }
+    if (cls == REPAIR_BALANCE) {
+        return (struct repair_rate){FIXED_CLUSTER_RATE, REPAIR_LIMIT_BALANCING};
+    }
+    return (struct repair_rate){0, REPAIR_LIMIT_NONE};
+}
+
+static uint64_t lower_rate(uint64_t one, uint64_t other)
+{
+    return one == 0 || other == 0 ? MAX(one, other) : MIN(one, other);
+}
+
+enum { SOURCE, TARGET, CLUSTER, BUCKETS };
+
+static void rates_of(const struct repair_view *view, const struct repair_copy *copy,
+                     struct repair_rate ret_rates[BUCKETS])
+{
+    enum repair_class cls = (enum repair_class)copy->cls;
+    ret_rates[SOURCE] = repair_source_rate(view, registry_get(view->registry, copy->source), cls);
+    ret_rates[TARGET] = repair_target_rate(view, registry_get(view->registry, copy->target), cls);
+    ret_rates[CLUSTER] = cluster_rate(view, cls);
+}
+
+uint64_t repair_slice_due(struct repair *repair, const struct repair_view *view,
+                          struct repair_copy *copy)
+{
+    struct repair_bucket *buckets[BUCKETS] = {&repair->slots[copy->source].source,
+                                              &repair->slots[copy->target].target,
+                                              &repair->cluster};
+    struct repair_rate rates[BUCKETS];
+    uint64_t due_ms = view->now_ms;
+    rates_of(view, copy, rates);
+    for (size_t i = 0; i < BUCKETS; i++) {
+        uint64_t at_ms = repair_bucket_due(buckets[i], rates[i].bytes, view->now_ms);
+        if (at_ms > due_ms) {
+            due_ms = at_ms;
+            copy->waited_for = rates[i].cause;
+            copy->waited_until_ms = at_ms;
+        }
+    }
+    return due_ms;
+}
+
+uint32_t repair_slice_bytes(const struct repair_view *view, const struct repair_copy *copy)
+{
+    struct repair_rate rates[BUCKETS];
+    uint64_t bytes = SLICE_MAX_BYTES;
+    rates_of(view, copy, rates);
+    for (size_t i = 0; i < BUCKETS; i++) {
+        if (rates[i].bytes != 0) {
+            bytes = MIN(bytes, rates[i].bytes / SLICES_A_SECOND);
+        }
+    }
+    return (uint32_t)MAX(bytes, SLICE_MIN_BYTES);
+}
+
+uint64_t repair_expected_rate(const struct repair_view *view)
+{
+    const struct repair_limits *limits = &view->limits;
+    bool is_automatic =
+        limits->source_rate == REPAIR_RATE_AUTO || limits->target_rate == REPAIR_RATE_AUTO;
+    uint64_t sum = 0;
+    for (size_t i = 0; i < view->registry->count; i++) {
+        const struct registry_server *server = view->registry->servers[i];
+        if (!repair_is_up(view, server)) {
+            continue;
+        }
+        uint64_t rate = lower_rate(repair_source_rate(view, server, REPAIR_FEW).bytes,
+                                   repair_target_rate(view, server, REPAIR_FEW).bytes);
+        sum += rate == 0 && is_automatic ? ASSUMED_SERVER_RATE : rate;
+    }
+    if (view->registry->up_count > limits->copies_max) {
+        sum = sum / view->registry->up_count * limits->copies_max;
+    }
+    return lower_rate(sum, cluster_rate(view, REPAIR_FEW).bytes);
+}
