@@ -3,7 +3,6 @@
 
 #include <assert.h>
 #include <string.h>
-#include <sys/param.h>
 
 #define WINDOW_MS       200u
 #define IDLE_AFTER_MS   2000u
@@ -33,7 +32,8 @@ static uint32_t bucket_of(uint64_t us)
         return (uint32_t)us;
     }
     uint32_t shift = 60 - (uint32_t)__builtin_clzll(us);
-    return MIN(8 * shift + (uint32_t)(us >> shift), THROTTLE_BUCKETS - 1);
+    uint32_t bucket = 8 * shift + (uint32_t)(us >> shift);
+    return bucket < THROTTLE_BUCKETS ? bucket : THROTTLE_BUCKETS - 1;
 }
 
 static uint64_t bucket_start_us(uint32_t bucket)
@@ -83,6 +83,14 @@ static void end_learning(struct throttle_class *cls)
     cls->unjudged = 0;
 }
 
+static double clamp(double value, double low, double high)
+{
+    if (value < low) {
+        return low;
+    }
+    return value > high ? high : value;
+}
+
 /* The factor by which the class wants the rate changed. A burst of slow requests keeps the rate
  * from rising until enough others have made up for it. */
 static double judge(struct throttle_class *cls)
@@ -93,9 +101,8 @@ static double judge(struct throttle_class *cls)
         return RISE;
     }
     if (cls->window.total > 0) {
-        cls->allowance += earned - cls->slow;
-        cls->allowance = MIN(cls->allowance, 1 + SAVED_WINDOWS * earned);
-        cls->allowance = MAX(cls->allowance, -1 - OWED_WINDOWS * earned);
+        cls->allowance = clamp(cls->allowance + earned - cls->slow, -1 - OWED_WINDOWS * earned,
+                               1 + SAVED_WINDOWS * earned);
     }
     if (cls->allowance >= 0) {
         return RISE;
@@ -181,7 +188,8 @@ static void adjust(struct throttle *throttle, double factor)
     if (factor > 1 && throttle->copy_rate < rate / 2) {
         return; /* clients have not felt this rate yet */
     }
-    throttle->rate = MAX((uint64_t)((double)rate * factor), THROTTLE_MIN_RATE);
+    rate = (uint64_t)((double)rate * factor);
+    throttle->rate = rate > THROTTLE_MIN_RATE ? rate : THROTTLE_MIN_RATE;
 }
 
 void throttle_tick(struct throttle *throttle, uint64_t now_ms)
@@ -190,7 +198,7 @@ void throttle_tick(struct throttle *throttle, uint64_t now_ms)
     if (passed_ms < WINDOW_MS) {
         return;
     }
-    uint64_t copied = MAX(throttle->sent, throttle->received);
+    uint64_t copied = throttle->sent > throttle->received ? throttle->sent : throttle->received;
     throttle->copy_rate = (throttle->copy_rate + copied * 1000 / passed_ms) / 2;
     throttle->sent = throttle->received = 0;
     if (copied > 0) {
@@ -202,7 +210,7 @@ void throttle_tick(struct throttle *throttle, uint64_t now_ms)
     double factor = RISE;
     for (uint32_t i = 0; i < THROTTLE_CLASSES; i++) {
         double wanted = end_window(throttle, &throttle->classes[i], is_judged);
-        factor = MIN(factor, wanted);
+        factor = wanted < factor ? wanted : factor;
     }
     if (is_judged) {
         adjust(throttle, factor);

@@ -1,6 +1,4 @@
 /* The rates in force: those that the operator has set, or else those that chunkservers report. */
-#include <sys/param.h>
-
 #include "repair_impl.h"
 
 /* For copies that do not follow the clients' latency. */
@@ -12,6 +10,16 @@
 #define SLICE_MIN_BYTES (256u << 10)
 #define SLICE_MAX_BYTES (8u << 20)
 #define SLICES_A_SECOND 8u
+
+static uint64_t least(uint64_t one, uint64_t other)
+{
+    return one < other ? one : other;
+}
+
+static uint64_t most(uint64_t one, uint64_t other)
+{
+    return one > other ? one : other;
+}
 
 const char *repair_limit_name(enum repair_limit limit)
 {
@@ -44,7 +52,7 @@ static struct repair_rate automatic_rate(const struct registry_server *server,
     }
     /* The last replica matters more than latency, and a copy of a hot chunk relieves clients. */
     if (cls == REPAIR_LAST || cls == REPAIR_HOT) {
-        tolerated = MAX(tolerated, FIXED_SERVER_RATE);
+        tolerated = most(tolerated, FIXED_SERVER_RATE);
     }
     return (struct repair_rate){tolerated, REPAIR_LIMIT_CLIENTS};
 }
@@ -83,7 +91,7 @@ static struct repair_rate cluster_rate(const struct repair_view *view, enum repa
 
 static uint64_t lower_rate(uint64_t one, uint64_t other)
 {
-    return one == 0 || other == 0 ? MAX(one, other) : MIN(one, other);
+    return one == 0 || other == 0 ? most(one, other) : least(one, other);
 }
 
 enum { SOURCE, TARGET, CLUSTER, BUCKETS };
@@ -124,10 +132,10 @@ uint32_t repair_slice_bytes(const struct repair_view *view, const struct repair_
     rates_of(view, copy, rates);
     for (size_t i = 0; i < BUCKETS; i++) {
         if (rates[i].bytes != 0) {
-            bytes = MIN(bytes, rates[i].bytes / SLICES_A_SECOND);
+            bytes = least(bytes, rates[i].bytes / SLICES_A_SECOND);
         }
     }
-    return (uint32_t)MAX(bytes, SLICE_MIN_BYTES);
+    return (uint32_t)most(bytes, SLICE_MIN_BYTES);
 }
 
 uint64_t repair_expected_rate(const struct repair_view *view)

@@ -141,10 +141,7 @@ static void draw_master_options(void)
     args_number(args, "collect_unknown_percent", 0); /* no operator confirms */
     args_number(args, "anonymous_ttl_s", draw(60, 200));
     args_number(args, "repair_grace_s", draw(0, 6));
-    uint64_t rate_shift = draw(21, 26);
-    if (sim->options.seed % 2 == 0) { /* the others leave it automatic */
-        args_number(args, "repair_target_rate", 1u << rate_shift);
-    }
+    args_number(args, "repair_target_rate", 1u << draw(21, 26));
     args_number(args, "repair_copies_server", draw(1, 4));
     args_number(args, "balance_margin", draw(1, is_uneven() ? 1 : 12));
     args_number(args, "heat_reads_s", 1);
