@@ -8,39 +8,14 @@ import pytest
 
 from cluster import MASTER_OPTIONS
 from daemon import BIN, Daemon
-from masters import GroupCluster, new_addr
+from host_names import Hosts, new_ip
+from masters import GroupCluster
 from waiting import SLOW, wait_until
 
 pytestmark = [pytest.mark.root, pytest.mark.timing]
 
 PORT = 7399  # new_addr() leaves it free
 NAMES = ["a.test", "b.test", "c.test"]
-
-
-def new_ip():
-    return new_addr().split(":")[0]
-
-
-class Hosts:
-    def __init__(self, folder):
-        self.ips = {}
-        self.path = os.path.join(folder, "hosts")
-        switch = os.path.join(folder, "nsswitch.conf")
-        with open(switch, "w") as file:
-            file.write("hosts: files\n")
-        open(self.path, "w").close()
-        script = ('mount --bind "$1" /etc/hosts && mount --bind "$2" /etc/nsswitch.conf && '
-                  'shift 2 && exec "$@"')
-        self.prefix = ["unshare", "--mount", "sh", "-c", script, "sh", self.path, switch]
-
-    def set(self, ips):
-        """Rewrites the file in place, which its mounts need. An address of None removes the name."""
-        self.ips.update(ips)
-        with open(self.path, "w") as file:
-            file.write("".join(f"{ip} {name}\n" for name, ip in self.ips.items() if ip))
-
-    def move(self, *names):
-        self.set({name: new_ip() for name in names})
 
 
 class NamedGroup(GroupCluster):
