@@ -328,6 +328,17 @@ static void group_on_close(void *arg, struct rpc_conn *conn)
     }
 }
 
+static void on_denied(void *arg, const struct rpc_denied *denied)
+{
+    struct master *master = arg;
+    struct service *service =
+        master->group != NULL ? atomic_load(&master->serves) : master->service;
+    metrics_log_denied(NULL, denied);
+    if (service != NULL) {
+        service_on_denied(service, denied);
+    }
+}
+
 /* Peers that connected before the cluster id was known did not get it, and would wait for it. */
 static void tell_cluster(struct master *master, bool is_new)
 {
@@ -528,7 +539,7 @@ static bool start_net(struct master *master)
         .on_request = master->group != NULL ? group_on_request : alone_on_request,
         .on_close = master->group != NULL ? group_on_close : alone_on_close,
         .on_refused = daemon_on_refused,
-        .on_denied = metrics_log_denied,
+        .on_denied = on_denied,
         .arg = master,
     };
     prepare_grow(master);

@@ -128,6 +128,9 @@ static void ping_done(void *arg, const struct rpc_answer *answer)
     bool was_one = list->count == 1;
 
     cs->masters.pinged[ping->at] = false;
+    if (answer->err == GFS_ERR_CREDENTIAL) {
+        credential_log_refusal(ping->addr, answer->detail);
+    }
     if (answer->err == GFS_OK) {
         masters_heard_pong(list, ping->addr, answer->term, (const Gfs__Pong *)answer->msg);
     } else if (!was_one && (!cs->master.registered || strcmp(ping->addr, cs->master_addr) != 0)) {
@@ -188,6 +191,9 @@ void cs_masters_failed(struct chunkserver *cs, const char *addr, const struct rp
     struct masters *list = &cs->masters.list;
     bool was_one = list->count == 1;
 
+    if (err == GFS_ERR_CREDENTIAL) {
+        credential_log_refusal(addr, answer->detail);
+    }
     if (!masters_is_fault(err) && err != GFS_ERR_TIMEOUT)
         return;
     cs_names_look_up(cs, changed);

@@ -328,6 +328,7 @@ static __attribute__((noreturn)) void *watch(void *arg)
         clock_sleep_us((uint64_t)TICK_MS * 1000);
         bool is_stuck = tick() >= EXIT_STUCK_MS;
         invalidate_missed(dog.mount);
+        credential_log_expiry(gfs_credential_end_ms(dog.mount->fs) / 1000);
         signalled_ms += atomic_load(&dog.is_signalled) ? TICK_MS : 0;
         if (signalled_ms >= (is_stuck ? EXIT_STUCK_MS : EXIT_MS)) {
             break;

@@ -39,6 +39,7 @@ static void on_tick(struct loop_timer *timer)
     struct program *program = (struct program *)timer;
     server_tick(program->server);
     if (program->stop_by_ms == 0) {
+        credential_log_expiry(gfs_credential_end_ms(program->gateway.fs) / 1000);
         if (program->http != NULL) {
             monitor_probe(&program->gateway);
         }

@@ -309,7 +309,11 @@ const char *gfs_connect_note(const struct gfs *fs)
 
 int64_t gfs_credential_end_ms(const struct gfs *fs)
 {
-    return fs->auth != NULL ? auth_until_s(fs->auth) * 1000 : 0;
+    if (fs->auth == NULL) {
+        return 0;
+    }
+    auth_renew_if_ended(fs->auth);
+    return auth_until_s(fs->auth) * 1000;
 }
 
 const char *gfs_version(void)

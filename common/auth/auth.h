@@ -173,6 +173,7 @@ bool auth_file_has_changed(struct auth *auth);
 /* For programs that never call auth_reload: once the credential has expired, a new connection
  * rereads the file if it has changed. Call before the first connection. */
 void auth_follow_file(struct auth *auth);
+void auth_renew_if_ended(struct auth *auth); /* does so now */
 /* The steps for switching a running cluster to credentials. In ACCEPT and CONNECT, peers without
  * one are served as if we had none. In the order of the option's values. */
 enum auth_switching {
@@ -193,6 +194,8 @@ bool auth_masters_key(struct auth *auth, uint8_t ret_key[AUTH_MASTERS_KEY_BYTES]
 int64_t auth_until_s(struct auth *auth);
 enum auth_part { AUTH_PART_CERTIFICATE, AUTH_PART_AUTHORITY, AUTH_PART_LIST };
 enum auth_part auth_ends_first(struct auth *auth);
+#define AUTH_TIME_BYTES 32
+void auth_format_time(int64_t at_s, char ret_text[AUTH_TIME_BYTES]); /* "2026-01-31 12:00 UTC" */
 
 /* ---- a connection -----------------------------------------------------------------------------
  * One thread. The socket does not block, and stays the caller's. */

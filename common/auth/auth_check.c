@@ -14,12 +14,12 @@ int64_t auth_time_s(const ASN1_TIME *time)
     return ASN1_TIME_to_tm(time, &tm) == 1 ? (int64_t)timegm(&tm) : 0;
 }
 
-static void format_time(int64_t at_s, char ret_text[32])
+void auth_format_time(int64_t at_s, char ret_text[AUTH_TIME_BYTES])
 {
     time_t at = (time_t)at_s;
     struct tm tm;
 
-    if (!gmtime_r(&at, &tm) || !strftime(ret_text, 32, "%Y-%m-%d %H:%M UTC", &tm))
+    if (!gmtime_r(&at, &tm) || !strftime(ret_text, AUTH_TIME_BYTES, "%Y-%m-%d %H:%M UTC", &tm))
         strcpy(ret_text, "?");
 }
 
@@ -50,8 +50,8 @@ static bool explain_above(X509_STORE_CTX *context, const char *whose, char *ret_
     } else {
         return false;
     }
-    format_time(auth_time_s(limit), at);
-    format_time((int64_t)time(NULL), now);
+    auth_format_time(auth_time_s(limit), at);
+    auth_format_time((int64_t)time(NULL), now);
     snprintf(ret_detail, AUTH_DETAIL_BYTES,
              "%s cannot be checked: its %s %s, and the time here is %s; update it in the local "
              "credential, or set the clock",
@@ -72,17 +72,17 @@ static void explain(int error, const X509 *cert, const char *whose, char *ret_de
 {
     char at[32], now[32];
 
-    format_time((int64_t)time(NULL), now);
+    auth_format_time((int64_t)time(NULL), now);
     switch (error) {
     case X509_V_ERR_CERT_HAS_EXPIRED:
-        format_time(auth_time_s(X509_get0_notAfter(cert)), at);
+        auth_format_time(auth_time_s(X509_get0_notAfter(cert)), at);
         snprintf(ret_detail, AUTH_DETAIL_BYTES,
                  "%s expired at %s, and the time here is %s: renew it (gfsctl security renew), or "
                  "set the clock",
                  whose, at, now);
         return;
     case X509_V_ERR_CERT_NOT_YET_VALID:
-        format_time(auth_time_s(X509_get0_notBefore(cert)), at);
+        auth_format_time(auth_time_s(X509_get0_notBefore(cert)), at);
         snprintf(ret_detail, AUTH_DETAIL_BYTES,
                  "%s is not valid until %s, and the time here is %s: is a clock wrong?", whose, at,
                  now);

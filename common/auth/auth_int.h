@@ -108,8 +108,6 @@ struct auth_loaded {
 struct auth_loaded *auth_get_loaded(struct auth *auth); /* a reference */
 bool auth_is_current(const struct auth *auth, const struct auth_loaded *loaded);
 void auth_loaded_unref(struct auth_loaded *loaded);
-/* See auth_follow_file. */
-void auth_renew_if_ended(struct auth *auth);
 bool auth_data_is_clear(const struct auth *auth);
 
 /* ---- auth_tls.c ---- */

@@ -1,5 +1,6 @@
 #include "credential.h"
 
+#include <stdatomic.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <time.h>
@@ -7,22 +8,61 @@
 #include "common/base/base.h"
 #include "log.h"
 
-#define CREDENTIAL_WARN_MS  86400000u
-#define CREDENTIAL_WATCH_MS 2000u
+#define CREDENTIAL_WARN_MS   86400000u
+#define CREDENTIAL_WATCH_MS  2000u
+#define CREDENTIAL_REPEAT_MS 600000u /* of an error that lasts */
+
+/* Whether it is time to log an error again. */
+static bool is_due(_Atomic uint64_t *next_ms)
+{
+    uint64_t now_ms = loop_now_ms(), due_ms = atomic_load(next_ms);
+    return now_ms >= due_ms &&
+           atomic_compare_exchange_strong(next_ms, &due_ms, now_ms + CREDENTIAL_REPEAT_MS);
+}
+
+static void log_expiry(int64_t until_s, const char *what, const char *hint)
+{
+    static _Atomic uint64_t next_ms; /* a process has one credential */
+    if (until_s == 0 || (int64_t)time(NULL) < until_s) {
+        atomic_store(&next_ms, 0);
+    } else if (is_due(&next_ms)) {
+        char at[AUTH_TIME_BYTES];
+        auth_format_time(until_s, at);
+        log_event(LOG_ERROR, "credential_expired", "at=\"%s\" what=\"%s\" hint=\"%s\"", at, what,
+                  hint);
+    }
+}
+
+void credential_log_refusal(const char *addr, const char *why)
+{
+    static _Atomic uint64_t next_ms;
+    if (is_due(&next_ms)) {
+        log_event(LOG_ERROR, "credential_refused", "master=%s why=\"%s\"", addr, why);
+    }
+}
+
+static const char *const PARTS[] = {[AUTH_PART_CERTIFICATE] = "certificate",
+                                    [AUTH_PART_AUTHORITY] = "authority",
+                                    [AUTH_PART_LIST] = "revocation list"};
+
+static const char *remedy(enum auth_part part)
+{
+    return part == AUTH_PART_CERTIFICATE ? "gfsctl security renew" : "update it in all credentials";
+}
+
+void credential_log_expiry(int64_t until_s)
+{
+    log_expiry(until_s, "credential", remedy(AUTH_PART_CERTIFICATE));
+}
 
 static void warn_of_end(struct auth *auth)
 {
-    static const char *const parts[] = {[AUTH_PART_CERTIFICATE] = "certificate",
-                                        [AUTH_PART_AUTHORITY] = "authority",
-                                        [AUTH_PART_LIST] = "revocation list"};
     enum auth_part part = auth_ends_first(auth);
-    int64_t left_days = (auth_until_s(auth) - (int64_t)time(NULL)) / 86400;
+    int64_t left_s = auth_until_s(auth) - (int64_t)time(NULL);
 
-    if (left_days < CREDENTIAL_WARN_DAYS)
+    if (left_s > 0 && left_s / 86400 < CREDENTIAL_WARN_DAYS)
         log_event(LOG_WARN, "credential_ends", "days=%lld what=\"%s\" hint=\"%s\"",
-                  (long long)left_days, parts[part],
-                  part == AUTH_PART_CERTIFICATE ? "gfsctl security renew"
-                                                : "update it in all credentials");
+                  (long long)(left_s / 86400), PARTS[part], remedy(part));
 }
 
 static bool is_reachable(const char *listen)
@@ -141,6 +181,8 @@ static void on_watch(struct loop_timer *timer)
         watch->warned_ms = loop_now_ms();
         warn_of_end(watch->auth);
     }
+    enum auth_part part = auth_ends_first(watch->auth);
+    log_expiry(auth_until_s(watch->auth), PARTS[part], remedy(part));
     loop_timer_arm(timer, CREDENTIAL_WATCH_MS);
 }
 

@@ -36,7 +36,13 @@ struct credential_state {
 };
 struct credential_state credential_state(struct auth *auth, bool insecure);
 
-/* Reads the file again when it has changed, and warns once a day when expiry is near. On the loop's
+/* These two may be called often, on any thread: they log an error every ten minutes at most. */
+/* For a program without a credential_watch: logs if until_s has passed. 0: it has no credential. */
+void credential_log_expiry(int64_t until_s);
+/* A connection to a master failed because of its credential or ours. */
+void credential_log_refusal(const char *addr, const char *why);
+
+/* Reads the file again when it has changed, and logs when expiry is near or past. On the loop's
  * thread, or before it runs. auth may be NULL. */
 struct credential_watch {
     /* Set by the owner. Called after each reload; why: the reason for a failure, else "". */

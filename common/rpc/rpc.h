@@ -188,6 +188,7 @@ struct rpc_denied {
     const char *who;  /* from the certificate, "user ann"; "": not authenticated */
     const char *what; /* the message type */
     const char *why;
+    const uint8_t *server_id; /* the id claimed by a peer whose certificate is refused, or NULL */
 };
 
 /* Events that both servers and clients deliver, on the connection's loop. */

@@ -147,13 +147,16 @@ void rpc_secure_denied(const struct rpc_conn *conn, const char *what, const char
     struct rpc_audit *audit = conn->owner->limits.audit;
     const struct rpc_secure *secure = conn->secure;
     char who[AUTH_NAME_BYTES + 16] = "";
-    const struct rpc_denied denied = {conn->peer_addr, who, what, why};
+    struct rpc_denied denied = {conn->peer_addr, who, what, why, NULL};
 
     if (!secure)
         return;
     if (!secure->refusal[0])
         snprintf(who, sizeof(who), "%s %s", auth_role_name(secure->subject.role),
                  secure->subject.name);
+    if (secure->refusal[0] && secure->tls) {
+        denied.server_id = conn->peer_id;
+    }
     if (events->on_denied)
         events->on_denied(events->arg, &denied);
     if (audit && !is_answered)

@@ -121,6 +121,9 @@ static void hello_done(void *arg, const struct rpc_answer *answer)
     struct group_peer *peer = call->peer;
     uint32_t at = members_find(&call->group->form.members, peer->name);
     peer->hello_out = false;
+    if (answer->err == GFS_ERR_CREDENTIAL) {
+        credential_log_refusal(peer->name, answer->detail);
+    }
     peer->answers = answer->err == GFS_OK &&
                     strcmp(((const Gfs__MasterHello *)answer->msg)->addr, peer->name) == 0;
     if (at < call->group->form.members.count && call->group->node != NULL) {

@@ -222,6 +222,7 @@ enum gfs_err registry_register(struct registry *registry, const struct registry_
     server->doubts = 0;
     server->impossible_handle = 0;
     server->displaced = false;
+    server->credential_fault[0] = '\0';
     server->link = claim->link;
     server->load = claim->load;
     server->heard_ms = now_ms;
@@ -256,6 +257,7 @@ enum gfs_err registry_restore(struct registry *registry, const struct registry_r
     (void)set_machine(registry, server, record->machine);
     server->duty = record->duty;
     server->behind = record->behind;
+    server->credential_until_s = record->credential_until_s;
     server->maintenance_until_ms = record->maintenance_until_ms;
     server->forgotten = record->forgotten;
     registry->forgotten_count += record->forgotten;

@@ -28,6 +28,7 @@
 #define REGISTRY_RACK_MAX_BYTES    64u
 #define REGISTRY_VERSION_MAX_BYTES 32u
 #define REGISTRY_FAILING_MAX_BYTES 96u
+#define REGISTRY_FAULT_MAX_BYTES   200u
 #define REGISTRY_VIEWS_MAX         8u
 #define REGISTRY_VIEW_MS           10000u /* how long one counts */
 
@@ -100,6 +101,8 @@ struct registry_server {
     char version[REGISTRY_VERSION_MAX_BYTES];
     struct registry_load load;
     uint64_t heard_ms;
+    int64_t credential_until_s; /* as last told, and kept in its record; 0: unknown */
+    char credential_fault[REGISTRY_FAULT_MAX_BYTES]; /* why it cannot register; "": none known */
     char rival[REGISTRY_ADDR_MAX_BYTES]; /* where another server with this id was refused */
     uint64_t rival_ms;                   /* last */
     bool displaced;                      /* an empty, unknown server was refused at its address */
@@ -167,6 +170,7 @@ struct registry_record {
     uint64_t down_since_ms;
     bool forgotten;
     bool behind;
+    int64_t credential_until_s;
 };
 /* At start: restores a known server, which is down until it registers. It may exist already, with
  * its slot and what it reported while this master followed. TOO_LARGE as above. */

@@ -4,12 +4,23 @@
 #include <string.h>
 
 /* Why a server takes no replicas. The first that applies counts. */
-enum obstacle { DOWN, FAILING, DRAINING, MAINTENANCE, UNENCRYPTED, FULL, UNRESPONSIVE, USABLE };
+enum obstacle {
+    CREDENTIAL,
+    DOWN,
+    FAILING,
+    DRAINING,
+    MAINTENANCE,
+    UNENCRYPTED,
+    FULL,
+    UNRESPONSIVE,
+    USABLE
+};
 
 static const struct {
     const char *state;
     const char *remedy;
 } OBSTACLES[USABLE] = {
+    [CREDENTIAL] = {"with an invalid credential", "see gfsctl servers"},
     [DOWN] = {"down", "restart or replace those that are down"},
     [FAILING] = {"failing", "replace the failing disks"},
     [DRAINING] = {"draining", "add a chunkserver"},
@@ -21,14 +32,14 @@ static const struct {
 
 struct census {
     uint32_t servers[USABLE + 1];
-    char states[64];    /* " (1 down, 2 full)", or empty */
+    char states[80];    /* " (1 down, 2 full)", or empty */
     const char *remedy; /* for the most common obstacle */
 };
 
 static enum obstacle obstacle_of(const struct registry_server *server, uint64_t label)
 {
     if (!server->up) {
-        return DOWN;
+        return server->credential_fault[0] != '\0' ? CREDENTIAL : DOWN;
     }
     if (registry_is_failing(server)) {
         return FAILING;

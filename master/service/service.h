@@ -117,5 +117,6 @@ bool service_is_idle(const struct service *service);
 /* rpc_events; arg is the service. */
 void service_on_request(void *arg, struct rpc_request *take_request);
 void service_on_close(void *arg, struct rpc_conn *conn);
+void service_on_denied(void *arg, const struct rpc_denied *denied);
 
 #endif

@@ -114,6 +114,11 @@ void service_on_close(void *arg, struct rpc_conn *conn)
     loop_post(service->parts.loop, &peer->task);
 }
 
+void service_on_denied(void *arg, const struct rpc_denied *denied)
+{
+    service_post_denial(arg, denied);
+}
+
 /* ---- life ---------------------------------------------------------------------------------- */
 
 /* Logs the rebuild once: a rebuilt database without events is on its first start. */

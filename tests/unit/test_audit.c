@@ -111,7 +111,7 @@ static void record(int number)
     char why[32];
 
     snprintf(why, sizeof(why), "%d", number);
-    deny(&(struct rpc_denied){"10.0.0.7:1", "user ann", "READ", why});
+    deny(&(struct rpc_denied){"10.0.0.7:1", "user ann", "READ", why, NULL});
 }
 
 /* ---- requests -------------------------------------------------------------------------------- */
@@ -235,8 +235,8 @@ static void a_denied_request_is_told_whatever_it_is(void **state)
 
 static void strangers_cannot_fill_the_disk(void **state)
 {
-    struct rpc_denied stranger = {"10.0.0.7:1", "", "HELLO", "expired"};
-    struct rpc_denied server = {"10.0.0.7:1", "chunkserver n1", "LOOKUP", "not his"};
+    struct rpc_denied stranger = {"10.0.0.7:1", "", "HELLO", "expired", NULL};
+    struct rpc_denied server = {"10.0.0.7:1", "chunkserver n1", "LOOKUP", "not his", NULL};
     int count;
 
     open_audit(AUDIT_DENIED, 1 << 20, 1);

@@ -287,7 +287,9 @@ static void drain_reasons(struct why *why, const struct drain *drain)
 static void server_reasons(struct why *why, const struct registry_server *server)
 {
     uint64_t now_ms = loop_now_ms();
-    if (!server->up) {
+    if (server->credential_fault[0] != '\0') {
+        why_blocked(why, "%s", server->credential_fault);
+    } else if (!server->up) {
         why_blocked(why,
                     "it is down: start it again, or gfsctl forget it if it will not come back");
     }

@@ -11,8 +11,8 @@
 #include "store.pb-c.h"
 
 #define RECORDS_KEY_BYTES (1u + GFS_UUID_BYTES)
-#define RECORDS_MAX_BYTES                                                                \
-    (88u + REGISTRY_HOST_MAX_BYTES + REGISTRY_ADDR_MAX_BYTES + REGISTRY_RACK_MAX_BYTES + \
+#define RECORDS_MAX_BYTES                                                                 \
+    (100u + REGISTRY_HOST_MAX_BYTES + REGISTRY_ADDR_MAX_BYTES + REGISTRY_RACK_MAX_BYTES + \
      LABEL_LIST_BYTES + MACHINE_NAME_BYTES)
 
 static void fill_key(const struct registry_server *server, uint8_t ret_key[RECORDS_KEY_BYTES])
@@ -38,6 +38,7 @@ void service_records_put(struct service *service, struct registry_server *server
     record.labels = server->label_text;
     record.duty = server->duty;
     record.behind = server->behind;
+    record.credential_until_s = server->credential_until_s;
     if (server->duty == REGISTRY_MAINTENANCE) {
         int64_t left_ms = (int64_t)(server->maintenance_until_ms - loop_now_ms());
         record.maintenance_until_ms = service_wall_ms() + left_ms;
@@ -115,6 +116,7 @@ static enum gfs_err restore(struct service *service, const uint8_t *key, size_t 
             .machine = stored->machine,
             .labels = stored->labels,
             .behind = stored->behind,
+            .credential_until_s = stored->credential_until_s,
             .duty = (enum registry_duty)stored->duty,
             .forgotten = stored->forgotten,
         };

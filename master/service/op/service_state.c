@@ -54,7 +54,9 @@ static void fill_why(const struct service *service, const struct registry_server
 {
     uint64_t now_ms = loop_now_ms();
     ret_why[0] = '\0';
-    if (server->up && registry_is_failing(server)) {
+    if (server->credential_fault[0] != '\0') {
+        snprintf(ret_why, SERVICE_WHY_BYTES, "%s", server->credential_fault);
+    } else if (server->up && registry_is_failing(server)) {
         snprintf(ret_why, SERVICE_WHY_BYTES, "failing: disk: %s",
                  server->load.failing[0] != '\0' ? server->load.failing : "it does not answer");
     } else if (service->parts.options->require_encryption &&

@@ -31,6 +31,12 @@ void service_forget_link(struct service *service, struct rpc_conn *conn);
 /* Marks long-silent servers as down; servers with late heartbeats get no new chunks. */
 void service_drop_silent(struct service *service);
 
+/* ---- service_credentials.c ---- */
+/* Notes a server that is down, and whose credential has expired. */
+void service_check_credential(struct service *service, struct registry_server *server);
+/* Any thread. Notes a server whose certificate was refused. */
+void service_post_denial(struct service *service, const struct rpc_denied *denied);
+
 /* ---- service_last.c ---- */
 /* True if a replica on this server counts as surviving the removal of the other server. */
 typedef bool service_last_keeps_fn(const struct registry_server *server);

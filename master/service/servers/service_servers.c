@@ -297,6 +297,7 @@ void service_drop_silent(struct service *service)
     uint64_t late_ms = 3 * service->parts.options->heartbeat_ms;
     for (size_t i = 0; i < service->registry.count; i++) {
         server = service->registry.servers[i];
+        service_check_credential(service, server);
         if (server->up && now_ms > server->heard_ms && now_ms - server->heard_ms > late_ms) {
             service_suspect(service, server);
         }
@@ -423,6 +424,8 @@ static void serve_heartbeat(struct service *service, struct rpc_request *take_re
         service_refuse(take_request, err, "register first");
         return;
     }
+    server->unsaved |= server->credential_until_s != load.credential_until_s;
+    server->credential_until_s = load.credential_until_s;
     tell_disk(service, server, &before);
     tell_clock(service, server, &before);
     service_history_heard(service, &before, &server->load);
