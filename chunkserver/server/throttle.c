@@ -4,11 +4,12 @@
 #include <assert.h>
 #include <string.h>
 
-#define WINDOW_MS       200u
-#define IDLE_AFTER_MS   2000u
-#define FORGET_AFTER_MS 30000u /* clients that come after this time may do other work */
-#define PAUSE_MS        2200u
-#define SETTLE_MS       800u /* of a pause: the master learns of it, and running slices end */
+#define WINDOW_MS           200u
+#define IDLE_AFTER_MS       2000u
+#define FORGET_AFTER_MS     30000u /* clients that come after this time may do other work */
+#define PAUSE_MS            2200u
+#define OWN_PAUSES_APART_MS 10000u /* or short bursts of requests could starve repair */
+#define SETTLE_MS           800u   /* of a pause: the master learns of it, and running slices end */
 
 #define LARGE_BYTES        (256u << 10)
 #define BASELINE_MIN       20u /* requests */
@@ -173,7 +174,8 @@ static double end_window(struct throttle *throttle, struct throttle_class *cls, 
     } else if (is_judged || (cls->slow_us == 0 && throttle->paused_since_ms == 0)) {
         factor = judge(cls);
     }
-    if (cls->unjudged >= UNJUDGED_MAX) {
+    if (cls->unjudged >= UNJUDGED_MAX &&
+        now_ms >= throttle->own_pause_until_ms + OWN_PAUSES_APART_MS) {
         cls->unjudged = 0;
         throttle->own_pause_until_ms = now_ms + PAUSE_MS;
     }
@@ -251,11 +253,12 @@ uint64_t throttle_rate(const struct throttle *throttle)
     if (!has_clients(throttle)) {
         return THROTTLE_UNLIMITED;
     }
-    return throttle->paused_since_ms != 0 ? THROTTLE_MIN_RATE : rate_with_clients(throttle);
+    return throttle->paused_since_ms != 0 ? THROTTLE_PAUSE_RATE : rate_with_clients(throttle);
 }
 
 bool throttle_is_urgent(const struct throttle *throttle, uint64_t reported)
 {
     uint64_t rate = throttle_rate(throttle);
-    return is_copying(throttle) && (rate <= reported / 5 * 3 || rate / 2 >= reported);
+    bool matters = is_copying(throttle) || reported == THROTTLE_PAUSE_RATE;
+    return matters && (rate <= reported / 5 * 3 || rate / 2 >= reported);
 }

@@ -8,7 +8,7 @@
  *
  * Baselines are measured
  * - all the time while the cluster copies nothing;
- * - during a repair, in a pause at THROTTLE_MIN_RATE that all servers with clients make together,
+ * - during a repair, in a pause that all servers with clients make together,
  *   by the master's clock. Servers that share a link or a disk would otherwise take each other's
  *   copies for the baseline, and raise it each time;
  * - in a pause of this server alone, for a class that has none.
@@ -20,6 +20,7 @@
 #include <stdint.h>
 
 #define THROTTLE_MIN_RATE   (4ull << 20)
+#define THROTTLE_PAUSE_RATE (64ull << 10)
 #define THROTTLE_START_RATE (16ull << 20)
 #define THROTTLE_UNLIMITED  UINT64_MAX
 #define THROTTLE_PERIOD_MS  32768u /* between common pauses; divides the range of a 32-bit clock */

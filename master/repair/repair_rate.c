@@ -8,8 +8,11 @@
 #define ASSUMED_SERVER_RATE (64ull << 20)
 
 #define SLICE_MIN_BYTES (256u << 10)
-#define SLICE_MAX_BYTES (8u << 20)
-#define SLICES_A_SECOND 8u
+/* Chunkservers store so much with a bulk commit. Smaller slices are written twice, the second time
+ * in flushes of a whole write buffer, which stall clients for far longer. */
+#define SLICE_BULK_BYTES (2u << 20)
+#define SLICE_MAX_BYTES  (8u << 20)
+#define SLICES_A_SECOND  8u
 
 static uint64_t least(uint64_t one, uint64_t other)
 {
@@ -131,11 +134,13 @@ uint32_t repair_slice_bytes(const struct repair_view *view, const struct repair_
     uint64_t bytes = SLICE_MAX_BYTES;
     rates_of(view, copy, rates);
     for (size_t i = 0; i < BUCKETS; i++) {
+        uint64_t min_bytes =
+            rates[i].cause == REPAIR_LIMIT_CLIENTS ? SLICE_BULK_BYTES : SLICE_MIN_BYTES;
         if (rates[i].bytes != 0) {
-            bytes = least(bytes, rates[i].bytes / SLICES_A_SECOND);
+            bytes = least(bytes, most(rates[i].bytes / SLICES_A_SECOND, min_bytes));
         }
     }
-    return (uint32_t)most(bytes, SLICE_MIN_BYTES);
+    return (uint32_t)bytes;
 }
 
 uint64_t repair_expected_rate(const struct repair_view *view)

@@ -99,6 +99,22 @@ static void a_running_copy_follows_the_reports(void **state)
     rig_end(&rig);
 }
 
+static void a_copy_resumes_after_a_pause_with_slices_for_bulk_commits(void **state)
+{
+    struct rig rig;
+    struct repair_effect effect;
+    begin_automatic(&rig, 3);
+    report(&rig, 2, MIB / 16);
+    add_chunk(&rig, 1, 0, 2);
+    look_at_all(&rig);
+    assert_int_equal(measure(&rig), 2 * MIB * 1000 / RUN_MS);
+    report(&rig, 2, 4 * MIB);
+    rig.now_ms += 500;
+    assert_true(next(&rig, &effect));
+    assert_int_equal(effect.max_bytes, 2 * MIB);
+    rig_end(&rig);
+}
+
 static void balancing_stays_slow_and_yields_to_clients(void **state)
 {
     struct rig rig;
@@ -142,6 +158,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(set_rates_bind_and_the_others_follow_the_servers),
         cmocka_unit_test(a_running_copy_follows_the_reports),
+        cmocka_unit_test(a_copy_resumes_after_a_pause_with_slices_for_bulk_commits),
         cmocka_unit_test(balancing_stays_slow_and_yields_to_clients),
         cmocka_unit_test(the_estimate_adds_up_the_servers),
     };

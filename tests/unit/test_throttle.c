@@ -177,7 +177,7 @@ static void repair_yields_within_a_second_to_clients_that_arrive(void **state)
     run(world, 10000);
     world->reads = 20;
     run(world, 500);
-    assert_int_equal(world->reported[0], THROTTLE_MIN_RATE);
+    assert_int_equal(world->reported[0], THROTTLE_PAUSE_RATE);
     assert_fair(world, 300000);
 }
 
@@ -210,12 +210,28 @@ static void repair_never_stops(void **state)
     struct world *world = *state;
     run(world, 10000);
     world->repairs = true;
-    for (int i = 0; i < 100; i++) {
-        world->service_us *= 1.1;
-        run(world, 1000);
-        assert_true(world->reported[0] >= THROTTLE_MIN_RATE);
+    for (int i = 0; i < 8; i++) {
+        world->service_us *= 3;
+        run(world, THROTTLE_PERIOD_MS);
+        assert_true(world->copied >= THROTTLE_MIN_RATE * 28);
     }
-    assert_int_equal(world->reported[0], THROTTLE_MIN_RATE);
+}
+
+static void bursts_that_never_give_a_baseline_do_not_starve_repair(void **state)
+{
+    struct world *world = *state;
+    uint64_t copied = 0;
+    world->repairs = true;
+    world->capacity = THROTTLE_MIN_RATE;
+    for (int i = 0; i < 100; i++) {
+        world->kind = (enum throttle_kind)(i % THROTTLE_KINDS);
+        world->reads = 6;
+        run(world, TICK_MS);
+        world->reads = 0;
+        run(world, 1500);
+        copied += world->copied;
+    }
+    assert_true(copied > THROTTLE_MIN_RATE * 150 * 7 / 10);
 }
 
 static void an_occasional_request_costs_little(void **state)
@@ -257,6 +273,7 @@ int main(void)
         TEST(servers_that_share_a_device_do_not_raise_each_others_baseline),
         TEST(the_baseline_follows_the_clients_work),
         TEST(repair_never_stops),
+        TEST(bursts_that_never_give_a_baseline_do_not_starve_repair),
         TEST(an_occasional_request_costs_little),
         TEST(absurd_times_are_harmless),
     };
