@@ -22,6 +22,7 @@
 #include "nearest.h"
 #include "need.h"
 #include "per_second.h"
+#include "ram.h"
 #include "secret_file.h"
 #include "thread_background.h"
 #include "thread_signals.h"

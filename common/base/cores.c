@@ -1,65 +1,21 @@
 #include "cores.h"
 
-#include <limits.h>
 #include <sched.h>
-#include <stdbool.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
+
+#include "cgroup.h"
 
 #define CORES_MASK_MAX 8192 /* the kernel's highest NR_CPUS */
 
-/* A line of mountinfo. The fields point into it. */
-struct cores_mount {
-    char *root; /* the cgroup that is mounted */
-    char *point;
-    char *type;
-    char *options;
-};
-
-static unsigned lower(unsigned a, unsigned b)
-{
-    return a == 0 || (b != 0 && b < a) ? b : a;
-}
-
-static bool has_cpu(const char *list)
-{
-    for (const char *at = list; *at != '\0'; at += strspn(at, ",")) {
-        size_t len = strcspn(at, ",");
-        if (len == 3 && strncmp(at, "cpu", len) == 0) {
-            return true;
-        }
-        at += len;
-    }
-    return false;
-}
-
-/* The first two numbers of a file; 0 for one that is missing, as after "max". */
-static void numbers_read(const char *dir, const char *name, long long ret_numbers[2])
-{
-    char path[PATH_MAX + 32];
-    char text[64] = "";
-    snprintf(path, sizeof(path), "%s/%s", dir, name);
-    FILE *file = fopen(path, "re");
-    if (file != NULL) {
-        text[fread(text, 1, sizeof(text) - 1, file)] = '\0';
-        fclose(file);
-    }
-    char *rest;
-    ret_numbers[0] = strtoll(text, &rest, 10);
-    ret_numbers[1] = strtoll(rest, NULL, 10);
-}
-
-static unsigned dir_quota(const char *dir, bool v2)
+static uint64_t dir_quota(const char *dir, bool v2)
 {
     long long quota[2];
     long long period[2];
-    numbers_read(dir, v2 ? "cpu.max" : "cpu.cfs_quota_us", quota);
+    cgroup_read_numbers(dir, v2 ? "cpu.max" : "cpu.cfs_quota_us", quota);
     if (v2) {
         period[0] = quota[1];
     } else {
-        numbers_read(dir, "cpu.cfs_period_us", period);
+        cgroup_read_numbers(dir, "cpu.cfs_period_us", period);
     }
     if (quota[0] <= 0 || period[0] <= 0) {
         return 0;
@@ -68,111 +24,10 @@ static unsigned dir_quota(const char *dir, bool v2)
     return cores < CORES_MASK_MAX ? (unsigned)cores : CORES_MASK_MAX;
 }
 
-/* The kernel writes blanks and backslashes in paths as \ooo. */
-static void unescape(char *text)
-{
-    char *to = text;
-    for (const char *at = text; *at != '\0'; at++) {
-        if (*at == '\\' && strspn(at + 1, "01234567") >= 3) {
-            *to++ = (char)((at[1] - '0') << 6 | (at[2] - '0') << 3 | (at[3] - '0'));
-            at += 3;
-        } else {
-            *to++ = *at;
-        }
-    }
-    *to = '\0';
-}
-
-/* ID PARENT DEVICE ROOT POINT OPTIONS [TAG ...] - TYPE SOURCE OPTIONS */
-static bool mount_parse(char *line, struct cores_mount *ret_mount)
-{
-    char *tail = strstr(line, " - ");
-    if (tail == NULL) {
-        return false;
-    }
-    *tail = '\0';
-    tail += 3;
-    for (int i = 0; i < 4; i++) {
-        ret_mount->root = strsep(&line, " ");
-    }
-    ret_mount->point = strsep(&line, " ");
-    ret_mount->type = strsep(&tail, " ");
-    for (int i = 0; i < 2; i++) {
-        ret_mount->options = strsep(&tail, " \n");
-    }
-    if (ret_mount->point == NULL || ret_mount->options == NULL) {
-        return false;
-    }
-    unescape(ret_mount->root);
-    unescape(ret_mount->point);
-    return true;
-}
-
-/* From the cgroup up to the mount point. A container often has only its own subtree mounted. */
-static unsigned mount_quota(const struct cores_mount *mount, const char *cgroup, bool v2)
-{
-    char dir[PATH_MAX];
-    size_t root_len = strcmp(mount->root, "/") == 0 ? 0 : strlen(mount->root);
-    if (strncmp(cgroup, mount->root, root_len) != 0) {
-        return 0;
-    }
-    const char *below = cgroup + root_len;
-    bool is_outside = strncmp(below, "/..", 3) == 0 && (below[3] == '/' || below[3] == '\0');
-    if ((*below != '/' && *below != '\0') || is_outside ||
-        snprintf(dir, sizeof(dir), "%s%s", mount->point, below) >= (int)sizeof(dir)) {
-        return 0;
-    }
-    unsigned cores = dir_quota(dir, v2);
-    for (char *slash; (slash = strrchr(dir + strlen(mount->point), '/')) != NULL;) {
-        *slash = '\0';
-        cores = lower(cores, dir_quota(dir, v2));
-    }
-    return cores;
-}
-
-static unsigned cgroup_quota(const char *mountinfo_path, const char *cgroup, bool v2)
-{
-    FILE *file = fopen(mountinfo_path, "re");
-    if (file == NULL) {
-        return 0;
-    }
-    unsigned cores = 0;
-    char *line = NULL;
-    size_t cap = 0;
-    while (getline(&line, &cap, file) > 0) {
-        struct cores_mount mount;
-        if (mount_parse(line, &mount) && strcmp(mount.type, v2 ? "cgroup2" : "cgroup") == 0 &&
-            (v2 || has_cpu(mount.options))) {
-            cores = lower(cores, mount_quota(&mount, cgroup, v2));
-        }
-    }
-    free(line);
-    fclose(file);
-    return cores;
-}
-
 unsigned cores_quota(const char *cgroup_path, const char *mountinfo_path)
 {
-    FILE *file = fopen(cgroup_path, "re");
-    if (file == NULL) {
-        return 0;
-    }
-    unsigned cores = 0;
-    char *line = NULL;
-    size_t cap = 0;
-    /* ID:CONTROLLERS:PATH, without controllers for v2 */
-    while (getline(&line, &cap, file) > 0) {
-        char *rest = line;
-        strsep(&rest, ":");
-        const char *controllers = strsep(&rest, ":");
-        const char *cgroup = strsep(&rest, "\n");
-        if (cgroup != NULL && (*controllers == '\0' || has_cpu(controllers))) {
-            cores = lower(cores, cgroup_quota(mountinfo_path, cgroup, *controllers == '\0'));
-        }
-    }
-    free(line);
-    fclose(file);
-    return cores;
+    static const struct cgroup_controller cpu = {"cpu", dir_quota};
+    return (unsigned)cgroup_limit(&cpu, cgroup_path, mountinfo_path);
 }
 
 unsigned cores_usable(void)
@@ -180,6 +35,6 @@ unsigned cores_usable(void)
     cpu_set_t mask[CORES_MASK_MAX / CPU_SETSIZE];
     long cores = sched_getaffinity(0, sizeof(mask), mask) == 0 ? CPU_COUNT_S(sizeof(mask), mask)
                                                                : sysconf(_SC_NPROCESSORS_ONLN);
-    return lower(cores > 0 ? (unsigned)cores : 1,
-                 cores_quota("/proc/self/cgroup", "/proc/self/mountinfo"));
+    return (unsigned)cgroup_lower(cores > 0 ? (unsigned)cores : 1,
+                                  cores_quota("/proc/self/cgroup", "/proc/self/mountinfo"));
 }
