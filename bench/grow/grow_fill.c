@@ -45,9 +45,26 @@ static bool fill_stamp(const char *path, const char *role)
     return err == GFS_OK || bench_fail("%s: %s", path, gfs_err_text(err));
 }
 
-static enum gfs_err fill_file(struct namespace *ns, uint64_t file, uint64_t files,
-                              struct changes *changes)
+static enum gfs_err fill_xattr(struct namespace *ns, struct inode *inode, uint64_t bytes,
+                               struct changes *changes)
 {
+    static const uint8_t value[4096];
+    const struct ns_xattr_edit edit = {.name = {(const uint8_t *)"user.a", 6},
+                                       .value = {value, bytes}};
+    struct ns_draft draft;
+    ns_draft_init(&draft, ns, inode, &(struct ns_setattr_args){0});
+    enum gfs_err err = ns_draft_xattr(&draft, &edit);
+    if (err == GFS_OK) {
+        err = ns_setattr(ns, inode, &draft.args, FILL_TIME_MS, changes);
+    }
+    ns_draft_release(&draft);
+    return err;
+}
+
+static enum gfs_err fill_file(struct namespace *ns, uint64_t file,
+                              const struct grow_options *options, struct changes *changes)
+{
+    uint64_t files = options->files;
     char path[GROW_PATH_BYTES];
     struct inode *inode;
     struct chunk *chunk;
@@ -69,13 +86,16 @@ static enum gfs_err fill_file(struct namespace *ns, uint64_t file, uint64_t file
         err = ns_chunk_create(ns, inode, 0, changes, &chunk);
     if (err == GFS_OK)
         err = ns_commit(ns, inode, GROW_FILE_BYTES, &commit, 1, FILL_TIME_MS, changes);
+    if (err == GFS_OK && options->xattr_bytes > 0) {
+        err = fill_xattr(ns, inode, options->xattr_bytes, changes);
+    }
     return err;
 }
 
 bool grow_names(const struct grow_options *options, cJSON *report)
 {
     const struct kv_options kv_options = {.create = true, .write_buffer_bytes = 32u << 20};
-    const struct ns_options ns_options = {.seed = 1};
+    const struct ns_options ns_options = {.seed = 1, .xattr_max_bytes = UINT64_MAX};
     char path[FILL_PATH_BYTES];
     struct kv *kv = NULL;
     struct namespace *ns = NULL;
@@ -90,7 +110,7 @@ bool grow_names(const struct grow_options *options, cJSON *report)
     if (err == GFS_OK)
         err = ns_format(ns, FILL_CLUSTER, FILL_TIME_MS, &changes);
     for (uint64_t count = 1; err == GFS_OK && count <= options->files; count++) {
-        err = fill_file(ns, count - 1, options->files, &changes);
+        err = fill_file(ns, count - 1, options, &changes);
         if (err == GFS_OK && (count % FILL_COMMIT_FILES == 0 || count == options->files)) {
             struct journal_backend backend = journal_backend_kv(kv);
             const struct changes *list[] = {&changes};
