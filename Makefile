@@ -297,7 +297,7 @@ SIM_WRAP  := pthread_create pthread_join pthread_setname_np pthread_mutex_init \
              clock_gettime time getrandom RAND_bytes log_event getifaddrs freeifaddrs addr_resolve \
              daemon_dir_stamp setpriority getpid open close read write fsync unlink access rename mkdir \
              opendir readdir closedir dirfd fstatat statvfs store_open kv_drop_provisional \
-             kv_keep_intact_prefix \
+             kv_keep_intact_prefix ram_usable_bytes ns_yield_is_due ns_yield_run \
              repair_plan repair_plan_move repair_victim collect_unknown
 $(BUILD)/tests/sim: $(SIM_O) $(SIM_UNDER) $(PROTO_O)
 	@mkdir -p $(@D)

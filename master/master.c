@@ -117,7 +117,6 @@ static void prepare_memory(struct master *master)
         .seed = random_u64(),
         .goal_default = (uint32_t)master->options->goal,
         .chunk_size_bytes = (uint32_t)master->options->chunk_size,
-        .xattr_max_bytes = master->options->xattr_memory,
         .cut_at_once = master->cut_at_once,
     };
 }

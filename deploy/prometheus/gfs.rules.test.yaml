@@ -143,7 +143,7 @@ tests:
           - exp_labels: {severity: warning, instance: m1}
             exp_annotations:
               summary: "90% of the memory for extended attributes is used; S3 uploads need it"
-              action: "raise `xattr_memory` and restart the masters, or `gfsctl trash purge`"
+              action: "`gfsctl set xattr_memory SIZE`; from 90 % on, the trash is deleted early"
       - {eval_time: 20m, alertname: GfsS3RequestsFail}
       - eval_time: 40m
         alertname: GfsS3RequestsFail
@@ -159,3 +159,36 @@ tests:
             exp_annotations:
               summary: "the credential of g1 ends in 1h 0m 0s"
               action: "`gfsctl security renew`, and copy the new file there"
+  - interval: 1m
+    input_series:
+      - {series: 'gfs_master_limit_used{instance="m1", limit="owners"}', values: "79x20 80x20 96x20"}
+      - {series: 'gfs_master_limit_max{instance="m1", limit="owners"}', values: "100x62"}
+      - {series: 'gfs_master_limit_used{instance="m1", limit="quota_bytes"}', values: "0x62"}
+      - {series: 'gfs_master_limit_max{instance="m1", limit="quota_bytes"}', values: "0x62"}
+      - {series: 'gfs_s3_connections{instance="g1"}', values: "79x20 80x41"}
+      - {series: 'gfs_s3_connections_max{instance="g1"}', values: "100x62"}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: GfsLimitNear}
+      - eval_time: 40m
+        alertname: GfsLimitNear
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: m1, limit: owners}
+            exp_annotations:
+              summary: "80% of the limit owners is used"
+              action: "`limit_near` in `gfsctl events` says what to do"
+      - {eval_time: 40m, alertname: GfsLimitAlmostReached}
+      - eval_time: 50m
+        alertname: GfsLimitAlmostReached
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: m1, limit: owners}
+            exp_annotations:
+              summary: "96% of the limit owners is used: writes will fail"
+              action: "`limit_near` in `gfsctl events` says what to do"
+      - {eval_time: 20m, alertname: GfsS3ConnectionsNearLimit}
+      - eval_time: 40m
+        alertname: GfsS3ConnectionsNearLimit
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: g1}
+            exp_annotations:
+              summary: "g1 uses 80% of its connections"
+              action: "raise its `--conn-max`, or add gateways"

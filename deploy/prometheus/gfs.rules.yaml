@@ -93,19 +93,40 @@ groups:
           summary: "the disk of {{ $labels.instance }} is failing"
           action: "replace it; its chunks are being copied elsewhere"
       - alert: GfsSpaceLow
-        expr: gfs_master_used_bytes / gfs_master_capacity_bytes > 0.85
+        expr: gfs_master_used_bytes / gfs_master_capacity_bytes > 0.8
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value | humanizePercentage }} of all disk space is used"
           action: "add chunkservers, or `gfsctl trash purge`"
       - alert: GfsXattrMemoryLow
-        expr: gfs_master_xattr_bytes / gfs_master_xattr_limit_bytes > 0.85
+        expr: gfs_master_xattr_bytes / gfs_master_xattr_limit_bytes > 0.8
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the memory for extended attributes is used; S3 uploads need it"
-          action: "raise `xattr_memory` and restart the masters, or `gfsctl trash purge`"
+          action: "`gfsctl set xattr_memory SIZE`; from 90 % on, the trash is deleted early"
+      - alert: GfsLimitNear
+        expr: gfs_master_limit_used{limit!~"xattr_memory|cluster_space"} / gfs_master_limit_max >= 0.8
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the limit {{ $labels.limit }} is used"
+          action: "`limit_near` in `gfsctl events` says what to do"
+      - alert: GfsLimitAlmostReached
+        expr: gfs_master_limit_used{limit!~"quota_.*"} / gfs_master_limit_max >= 0.95
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the limit {{ $labels.limit }} is used: writes will fail"
+          action: "`limit_near` in `gfsctl events` says what to do"
+      - alert: GfsS3ConnectionsNearLimit
+        expr: gfs_s3_connections / gfs_s3_connections_max >= 0.8
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its connections"
+          action: "raise its `--conn-max`, or add gateways"
       - alert: GfsS3RequestsFail
         expr: sum without(operation, status) (rate(gfs_s3_requests_total{status="5xx"}[5m])) / sum without(operation, status) (rate(gfs_s3_requests_total[5m])) > 0.05
         for: 15m

@@ -556,6 +556,11 @@ void lock_table_free(struct lock_table *table)
     free(table);
 }
 
+uint32_t lock_table_total(const struct lock_table *table)
+{
+    return table->range_count;
+}
+
 uint32_t lock_table_count(const struct lock_table *table, uint64_t session)
 {
     const struct session *found = find_session(table, session);

@@ -68,6 +68,8 @@ void lock_table_tick(struct lock_table *table, uint64_t now_ms);
 bool lock_table_watch(struct lock_table *table, uint64_t session, uint64_t ticket, void *watcher);
 
 uint32_t lock_table_count(const struct lock_table *table, uint64_t session);
+/* Of all sessions. */
+uint32_t lock_table_total(const struct lock_table *table);
 
 /* Zeroed, it is the start. Files that stay locked are listed once, whatever happens to others. */
 struct lock_position {

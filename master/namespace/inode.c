@@ -115,8 +115,12 @@ enum gfs_err ns_intern_owner(struct namespace *ns, uint32_t uid, uint32_t gid,
     if (!is_owner(&ns->owners[i], uid, gid, acl)) {
         i = ns->owner_free != 0 ? ns->owner_free : ns->owner_count;
         struct ns_owner owner = {.uid = uid, .gid = gid};
-        if (i == NS_OWNERS_MAX || (acl != NULL && ns->acl_count == NS_ACLS_MAX)) {
-            return GFS_ERR_CANNOT_MEET;
+        enum gfs_err err = ns_limit_check(ns, LIMIT_OWNERS, 1);
+        if (err == GFS_OK && acl != NULL) {
+            err = ns_limit_check(ns, LIMIT_ACLS, 1);
+        }
+        if (err != GFS_OK) {
+            return err;
         }
         if (acl != NULL && (owner.acl = malloc(sizeof(*acl))) == NULL) {
             return GFS_ERR_NO_MEMORY;
@@ -127,6 +131,7 @@ enum gfs_err ns_intern_owner(struct namespace *ns, uint32_t uid, uint32_t gid,
         }
         if (ns->owner_free != 0) {
             ns->owner_free = ns->owner_next[i];
+            ns->owner_free_count--;
         } else {
             ns->owner_count++;
         }
@@ -152,6 +157,7 @@ static void free_owner(struct namespace *ns, uint16_t i)
     *owner = (struct ns_owner){0};
     ns->owner_next[i] = ns->owner_free;
     ns->owner_free = i;
+    ns->owner_free_count++;
 }
 
 void ns_hold_owner(struct namespace *ns, uint16_t owner)

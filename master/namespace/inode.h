@@ -25,6 +25,7 @@
 #define MASTER_INODE_H
 
 #include "namespace.h"
+#include "ns_limits.h"
 #include "past.h"
 #include "policy.h"
 #include "record_kind.h"
@@ -101,6 +102,10 @@ struct dentry {
 
 _Static_assert(sizeof(struct dentry) == 32, "slab_ref needs a power of two");
 
+/* Memory with the index entries, without a name. */
+#define NS_INODE_BYTES (sizeof(struct inode) + sizeof(struct dentry) + 2 * sizeof(uint32_t))
+#define NS_CHUNK_BYTES (sizeof(struct chunk) + sizeof(uint32_t))
+
 /* The id of the directory whose quota counts an orphan; 0: none. It takes the place of since_ms. */
 static inline uint64_t orphan_quota_id(const struct dentry *dentry)
 {
@@ -160,6 +165,9 @@ struct ns_owner {
     struct acl *acl;      /* NULL: nobody else */
     uint32_t inode_count; /* that have it; root's entry is not counted, and stays */
 };
+
+/* What an entry costs beside its packed bytes: the item, the unpacked struct, malloc's headers. */
+#define RARE_OVERHEAD_BYTES 160U
 
 /* See rare.h. */
 struct ns_rare_table {
@@ -227,6 +235,7 @@ struct namespace
     uint64_t labels[NS_LABELS_MAX]; /* that anonymous files were made with, since the start */
     uint32_t labels_known;
     struct ns_refusal refusal;
+    struct ns_excess excess;
     struct ns_rare_table rare;
     int64_t stamp_ms;     /* of the last ns_stamp */
     uint32_t stamp_count; /* earlier ones within that millisecond */
@@ -243,6 +252,7 @@ struct namespace
     struct ns_owner *owners;
     uint32_t owner_count; /* entries that were ever used */
     uint16_t owner_free;  /* the first unused one of them, chained by owner_next; 0: none */
+    uint32_t owner_free_count;
     /* These two arrays are a hash index of the owners. 0 ends a chain, so root is in none. */
     uint16_t owner_buckets[NS_OWNERS_MAX], owner_next[NS_OWNERS_MAX];
     uint32_t acl_count; /* owners that have an ACL */
@@ -341,7 +351,7 @@ struct inode *orphan_quota_dir(const struct namespace *ns, const struct inode *f
 void orphan_charge(struct namespace *ns, const struct inode *file, uint64_t more_bytes);
 /* Room for `count` inodes. BUSY, NO_MEMORY. */
 enum gfs_err ns_reserve_slots(struct namespace *ns, uint32_t count) GFS_MUST_CHECK;
-/* Room for `count` inodes with their ids. STARTING, BUSY, NO_MEMORY. */
+/* Room for `count` inodes with their ids. STARTING, BUSY, NO_SPACE, NO_MEMORY. */
 enum gfs_err ns_reserve_inodes(struct namespace *ns, uint32_t count) GFS_MUST_CHECK;
 /* Finds or adds an entry, for ns_set_owner. acl may be NULL. CANNOT_MEET: too many different ones
  * are in use. */
@@ -441,6 +451,11 @@ void ns_take_name(struct namespace *ns, struct dentry *dentry, struct ns_memo *t
 void ns_restore_past(struct namespace *ns, const struct past *past, struct dentry *held);
 /* For follow.c. Detaches the entry that the record holds, if any; the record stays. */
 void ns_unhold_past(struct namespace *ns, struct past *past);
+
+/* ---- namespace_past.c ---------------------------------------------------------------------- */
+/* Drops the record early, and discards what it holds. NO_MEMORY. */
+enum gfs_err ns_evict_past(struct namespace *ns, struct past *past, int64_t now_ms,
+                           struct changes *changes) GFS_MUST_CHECK;
 
 /* ---- namespace_links.c --------------------------------------------------------------------- */
 /* Makes sure that ns_add_link and ns_give_name succeed; they must follow. TOO_MANY_LINKS, BUSY. */

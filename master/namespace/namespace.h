@@ -79,6 +79,7 @@ struct ns_options {
     uint64_t inodes_max;       /* 0: 2^31. More: BUSY */
     uint64_t chunks_max;       /* 0: 2^31 */
     uint64_t xattr_max_bytes;  /* memory for extended attributes; 0: 1 GiB */
+    uint64_t memory_max_bytes; /* memory for all metadata; 0: no limit */
     uint32_t cut_at_once;      /* chunks that a truncation gives back in one step; 0: default */
 };
 
@@ -335,6 +336,7 @@ struct ns_walk {
     size_t path_bytes;
     size_t path_cap;
     const struct dentry *at; /* during a visit: the entry that leads to the inode */
+    bool in_trash;           /* the top may have been removed */
     bool begun;
     bool ended;
     bool over; /* the last name's entries were visited, or are not to be */

@@ -40,6 +40,9 @@ enum gfs_err ns_new(const struct ns_options *options, struct namespace **ret_ns)
     if (ns->options.xattr_max_bytes == 0) {
         ns->options.xattr_max_bytes = NS_XATTR_DEFAULT_BYTES;
     }
+    if (ns->options.memory_max_bytes == 0) {
+        ns->options.memory_max_bytes = UINT64_MAX;
+    }
     ns->owners = owners;
     ns->owner_count = 1; /* 0: root's */
     slab_init(&ns->inodes, sizeof(struct inode));
@@ -252,11 +255,11 @@ enum gfs_err ns_reserve_inodes(struct namespace *ns, uint32_t count)
     if (ns->inode_ids.limit == 0) {
         return GFS_ERR_STARTING;
     }
-    if (ns->inodes.used_count + (uint64_t)count > ns->options.inodes_max ||
-        ns->inode_ids.limit > NS_ID_MAX - NS_ID_RANGE) {
+    if (ns->inode_ids.limit > NS_ID_MAX - NS_ID_RANGE) {
         return GFS_ERR_BUSY;
     }
-    return ns_reserve_slots(ns, count);
+    enum gfs_err err = ns_limit_check_names(ns, count);
+    return err == GFS_OK ? ns_reserve_slots(ns, count) : err;
 }
 
 uint64_t ns_take_id(struct namespace *ns, struct ns_ids *ids, struct changes *changes)

@@ -78,8 +78,7 @@ enum gfs_err ns_chunk_create(struct namespace *ns, struct inode *inode, uint32_t
     if (ns->handle_ids.limit == 0) {
         return GFS_ERR_STARTING;
     }
-    if (ns->chunkmap.chunks.used_count >= ns->options.chunks_max ||
-        ns->handle_ids.limit > NS_HANDLE_MAX) {
+    if (ns_limit_check(ns, LIMIT_CHUNKS, 1) != GFS_OK || ns->handle_ids.limit > NS_HANDLE_MAX) {
         return GFS_ERR_BUSY;
     }
     enum gfs_err err =

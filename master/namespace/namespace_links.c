@@ -12,7 +12,7 @@
 enum gfs_err ns_reserve_link(struct namespace *ns, const struct inode *file, uint32_t name_bytes,
                              struct changes *changes, struct link **ret_room)
 {
-    enum gfs_err err = ns->dentries.used_count < ns->options.inodes_max ? GFS_OK : GFS_ERR_BUSY;
+    enum gfs_err err = ns_limit_check_names(ns, 1);
     if (err == GFS_OK) {
         err = entries_reserve(ns, name_bytes, 1);
     }

@@ -17,7 +17,10 @@ enum gfs_err ns_memo_init(struct namespace *ns, const struct ns_bin *bin, const 
         *ret_memo = (struct ns_memo){.forgets = bin != NULL};
         return GFS_OK;
     }
-    enum gfs_err err = past_reserve(&ns->past, count);
+    enum gfs_err err = ns_limit_check(ns, LIMIT_TRASH_RECORDS, count);
+    if (err == GFS_OK) {
+        err = past_reserve(&ns->past, count);
+    }
     if (err != GFS_OK) {
         return err;
     }

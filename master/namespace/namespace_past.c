@@ -56,6 +56,16 @@ static void evict(struct namespace *ns, struct past *past, int64_t now_ms, struc
     forget(ns, past, now_ms, changes);
 }
 
+enum gfs_err ns_evict_past(struct namespace *ns, struct past *past, int64_t now_ms,
+                           struct changes *changes)
+{
+    enum gfs_err err = reserve_forget(changes);
+    if (err == GFS_OK) {
+        evict(ns, past, now_ms, changes);
+    }
+    return err;
+}
+
 bool ns_trash_is_over_limit(const struct namespace *ns)
 {
     return ns->past.slab.used_count > ns->past.limit;

@@ -76,7 +76,7 @@ enum gfs_err policy_make(struct namespace *ns, struct inode *dir, struct policy 
 {
     struct policy *policy = policy_at(ns, dir);
     if (policy == NULL) {
-        if (HASH_COUNT(ns->policies) >= POLICY_DIRECTORIES_MAX) {
+        if (ns_limit_check(ns, LIMIT_POLICIES, 1) != GFS_OK) {
             return GFS_ERR_BUSY;
         }
         policy = calloc(1, sizeof(*policy));

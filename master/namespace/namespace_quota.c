@@ -175,6 +175,33 @@ bool ns_room(const struct namespace *ns, const struct inode *inode, enum policy_
     return is_limited;
 }
 
+void ns_quotas_visit(struct namespace *ns, uint64_t *inout_dir, uint32_t look, ns_quota_fn *visit,
+                     void *arg)
+{
+    const struct inode *first = inode_find(ns, *inout_dir);
+    struct policy *policy =
+        first != NULL && first->has_policy ? policy_at(ns, first) : ns->policies;
+    for (; ns->quota_count > 0 && policy != NULL; policy = policy->hh.next) {
+        if (look-- == 0) {
+            *inout_dir = policy->inode;
+            return;
+        }
+        const struct inode *dir = inode_find(ns, policy->inode);
+        if (ns_is_removed(ns, dir)) {
+            continue;
+        }
+        struct limit_use use = {.used = dir_use_at(ns, dir)->bytes};
+        if (quota_limit(policy, POLICY_QUOTA_BYTES, &use.max)) {
+            visit(arg, dir, LIMIT_QUOTA_BYTES, use, &policy->is_near_bytes);
+        }
+        use.used = dir_use_at(ns, dir)->inodes;
+        if (quota_limit(policy, POLICY_QUOTA_FILES, &use.max)) {
+            visit(arg, dir, LIMIT_QUOTA_FILES, use, &policy->is_near_files);
+        }
+    }
+    *inout_dir = 0;
+}
+
 void ns_refusal_text(const struct namespace *ns, char *ret_text, size_t text_bytes)
 {
     const struct ns_refusal *refusal = &ns->refusal;

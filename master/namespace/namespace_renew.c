@@ -11,7 +11,7 @@ enum gfs_err ns_chunk_renew(struct namespace *ns, struct inode *inode, uint32_t 
     if (old == NULL || old->length_bytes != 0) {
         return GFS_ERR_INVAL;
     }
-    if (ns->chunkmap.chunks.used_count >= ns->options.chunks_max ||
+    if (ns_limit_check(ns, LIMIT_CHUNKS, 1) != GFS_OK ||
         ns->handle_ids.limit > UINT64_MAX - NS_ID_RANGE) {
         return GFS_ERR_BUSY;
     }

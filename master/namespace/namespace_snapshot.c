@@ -553,7 +553,7 @@ enum gfs_err ns_chunk_replace(struct namespace *ns, struct inode *inode, uint32_
         chunkmap_find(&ns->chunkmap, handle) != NULL) {
         return GFS_ERR_INVAL;
     }
-    if (ns->chunkmap.chunks.used_count >= ns->options.chunks_max) {
+    if (ns_limit_check(ns, LIMIT_CHUNKS, 1) != GFS_OK) {
         return GFS_ERR_BUSY;
     }
     enum gfs_err err =

@@ -161,7 +161,7 @@ enum gfs_err ns_walk_run(const struct namespace *ns, struct ns_walk *walk, uint3
                          ns_visit_fn *visit, void *arg, bool *ret_more)
 {
     struct inode *top = inode_find(ns, walk->top);
-    if (top == NULL || ns_is_removed(ns, top)) {
+    if (top == NULL || (!walk->in_trash && ns_is_removed(ns, top))) {
         return GFS_ERR_STALE_HANDLE;
     }
     if (!walk->begun) {

@@ -12,7 +12,8 @@ struct policy {
     uint64_t inode;
     uint32_t set; /* mask of 1 << enum policy_key */
     uint64_t values[POLICY_KEYS];
-    char label[LABEL_TEXT_BYTES]; /* the word of that value */
+    char label[LABEL_TEXT_BYTES];      /* the word of that value */
+    bool is_near_bytes, is_near_files; /* see ns_quota_fn */
     UT_hash_handle hh;
 };
 

@@ -3,9 +3,6 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* What an entry costs beside its packed bytes: the item, the unpacked struct, malloc's headers. */
-#define ENTRY_OVERHEAD_BYTES 160U
-
 struct rare_item {
     uint32_t inode; /* slab reference */
     uint32_t next;  /* the index's */
@@ -45,10 +42,14 @@ static size_t stored_bytes(const struct namespace *ns, const struct inode *inode
     return inode->has_rare ? item_at(ns, find(ns, inode))->stored_bytes : 0;
 }
 
-/* What counts towards the limit. Links and devices can be made even when that is reached. */
-static uint64_t xattr_bytes(const Gfs__RareRecord *record)
+uint64_t rare_inode_bytes(const struct namespace *ns, const struct inode *inode)
 {
-    return record->xattrs.len > 0 ? record->xattrs.len + ENTRY_OVERHEAD_BYTES : 0;
+    return inode->has_rare ? stored_bytes(ns, inode) + RARE_OVERHEAD_BYTES : 0;
+}
+
+uint64_t rare_xattr_bytes(const Gfs__RareRecord *record)
+{
+    return record->xattrs.len > 0 ? record->xattrs.len + RARE_OVERHEAD_BYTES : 0;
 }
 
 void rare_init(struct namespace *ns)
@@ -70,7 +71,7 @@ void rare_release(struct namespace *ns)
 
 uint64_t rare_memory_bytes(const struct namespace *ns)
 {
-    return ns->rare.stored_bytes + (uint64_t)ns->rare.items.used_count * ENTRY_OVERHEAD_BYTES;
+    return ns->rare.stored_bytes + (uint64_t)ns->rare.items.used_count * RARE_OVERHEAD_BYTES;
 }
 
 const Gfs__RareRecord *rare_of(const struct namespace *ns, const struct inode *inode)
@@ -87,9 +88,9 @@ void rare_drop(struct namespace *ns, struct inode *inode)
     uint32_t ref = find(ns, inode);
     struct rare_item *item = item_at(ns, ref);
     assert(ns->rare.stored_bytes >= item->stored_bytes);
-    assert(ns->rare.xattr_bytes >= xattr_bytes(item->record));
+    assert(ns->rare.xattr_bytes >= rare_xattr_bytes(item->record));
     ns->rare.stored_bytes -= item->stored_bytes;
-    ns->rare.xattr_bytes -= xattr_bytes(item->record);
+    ns->rare.xattr_bytes -= rare_xattr_bytes(item->record);
     gfs__rare_record__free_unpacked(item->record, NULL);
     index_remove(&ns->rare.by_inode, hash_item(ns, item), ref);
     slab_free(&ns->rare.items, ref);
@@ -116,7 +117,7 @@ static void add(struct namespace *ns, struct inode *inode, Gfs__RareRecord *take
     };
     index_insert(&ns->rare.by_inode, hash_item(ns, item), ref);
     ns->rare.stored_bytes += packed_bytes;
-    ns->rare.xattr_bytes += xattr_bytes(take_record);
+    ns->rare.xattr_bytes += rare_xattr_bytes(take_record);
     inode->has_rare = 1;
 }
 
@@ -154,19 +155,37 @@ static enum gfs_err copy(const Gfs__RareRecord *record, struct ns_rare_change *c
     return change->record != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
 }
 
+/* A record that does not grow is never refused. */
+static enum gfs_err check_limits(struct namespace *ns, const struct inode *inode,
+                                 const Gfs__RareRecord *record, size_t packed_bytes)
+{
+    if (packed_bytes > RARE_MAX_BYTES) {
+        return GFS_ERR_ATTRS_FULL;
+    }
+    enum gfs_err err = GFS_OK;
+    uint64_t former = inode != NULL ? rare_xattr_bytes(rare_of(ns, inode)) : 0;
+    if (rare_xattr_bytes(record) > former) {
+        err = ns_limit_check(ns, LIMIT_XATTR_MEMORY, rare_xattr_bytes(record) - former);
+    }
+    former = inode != NULL ? rare_inode_bytes(ns, inode) : 0;
+    if (err == GFS_OK && packed_bytes > 0 && packed_bytes + RARE_OVERHEAD_BYTES > former) {
+        err =
+            ns_limit_check(ns, LIMIT_METADATA_MEMORY, packed_bytes + RARE_OVERHEAD_BYTES - former);
+    }
+    return err;
+}
+
 enum gfs_err rare_prepare(struct namespace *ns, const struct inode *inode,
                           const Gfs__RareRecord *record, struct changes *changes,
                           struct ns_rare_change *ret_change)
 {
-    uint64_t former = inode != NULL ? xattr_bytes(rare_of(ns, inode)) : 0;
     struct ns_rare_change change = {.packed_bytes = gfs__rare_record__get_packed_size(record)};
-    if (change.packed_bytes > RARE_MAX_BYTES ||
-        (xattr_bytes(record) > former &&
-         ns->rare.xattr_bytes - former + xattr_bytes(record) > ns->options.xattr_max_bytes)) {
-        return GFS_ERR_ATTRS_FULL;
+    enum gfs_err err = check_limits(ns, inode, record, change.packed_bytes);
+    if (err != GFS_OK) {
+        return err;
     }
     size_t room_bytes = rare_parts_room_bytes(change.packed_bytes);
-    enum gfs_err err = changes_hold(changes, room_bytes);
+    err = changes_hold(changes, room_bytes);
     change.held_bytes = err == GFS_OK ? room_bytes : 0;
     if (err == GFS_OK && change.packed_bytes > 0) {
         err = reserve(ns);

@@ -10,12 +10,15 @@
 void rare_init(struct namespace *ns);
 void rare_release(struct namespace *ns);
 uint64_t rare_memory_bytes(const struct namespace *ns);
+uint64_t rare_inode_bytes(const struct namespace *ns, const struct inode *inode);
+/* What counts towards xattr_memory. Links and devices can be made even when that is used up. */
+uint64_t rare_xattr_bytes(const Gfs__RareRecord *record);
 
 /* An empty record if the inode has none. */
 const Gfs__RareRecord *rare_of(const struct namespace *ns, const struct inode *inode);
 
 /* Copies the record for `inode`, or for a new one if that is NULL. On success one of the next two
- * must follow before the next rare_prepare. ATTRS_FULL: the table's memory is used up. */
+ * must follow before the next rare_prepare. ATTRS_FULL, NO_SPACE: a limit is reached. */
 enum gfs_err rare_prepare(struct namespace *ns, const struct inode *inode,
                           const Gfs__RareRecord *record, struct changes *changes,
                           struct ns_rare_change *ret_change) GFS_MUST_CHECK;

@@ -14,6 +14,7 @@
 #include "keys.h"
 #include "links.h"
 #include "namespace.h"
+#include "ns_limits.h"
 #include "opwindow.h"
 #include "orphans.h"
 #include "pending.h"
@@ -25,6 +26,7 @@
 #include "setattr.h"
 #include "share.h"
 #include "trash.h"
+#include "trash_yield.h"
 #include "uptime.h"
 #include "xattr.h"
 

@@ -36,12 +36,15 @@ struct master_options {
 #undef OPT
     struct auth *auth; /* what --credential names; NULL: none */
     bool net_threads_derived;
+    uint64_t ram_bytes; /* that `auto` was derived from; 0: none was */
 };
 
 /* The table above as config_parse takes it. */
 extern const struct config_program master_options_program;
 /* What `auto` stands for with so many usable cores. */
 uint64_t master_options_net_threads(unsigned cores);
+/* Replaces `auto` in metadata_memory and xattr_memory, for a master with so much memory. */
+void master_options_fit_memory(struct master_options *options, uint64_t ram_bytes);
 
 struct kv;
 struct tell_inbox;

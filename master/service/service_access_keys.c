@@ -44,6 +44,11 @@ struct service_access_keys {
 
 /* ---- the table ---- */
 
+struct limit_use service_access_keys_use(const struct service *service)
+{
+    return (struct limit_use){service->access_keys->count, KEYS_MAX};
+}
+
 /* The index of the first key whose id is not below this one. */
 static size_t position(const struct service_access_keys *keys, const char *id)
 {
@@ -308,7 +313,8 @@ static enum gfs_err check_add(struct op *op, struct request *request)
         return GFS_ERR_INVAL;
     }
     if (keys->count >= KEYS_MAX) {
-        snprintf(op->detail, sizeof(op->detail), "a cluster has at most %u access keys", KEYS_MAX);
+        snprintf(op->detail, sizeof(op->detail), "a cluster has at most %u access keys; %s",
+                 KEYS_MAX, limit_remedy(LIMIT_ACCESS_KEYS));
         return GFS_ERR_TOO_LARGE;
     }
     return find(keys, id) != NULL ? GFS_ERR_EXISTS : GFS_OK;

@@ -21,7 +21,11 @@ static void admit(struct service *service, struct rpc_request *take_request,
         uint32_t type = take_request->type; /* the handler may free the request */
         uint64_t began_us = service->request_us = clock_now_us();
         service_clock_advance(service);
+        bool may_change = (request.type->flags & REQUEST_READ_ONLY) == 0;
         pipeline_execute(service, &request);
+        if (may_change) {
+            service_yield_check(service);
+        }
         service_top_end(service, type, began_us);
     }
 }
@@ -209,6 +213,7 @@ static enum gfs_err (*const INITS[])(struct service *service) = {
     service_history_init, service_clients_init, service_options_init,  service_tell_init,
     service_lazy_init,    service_spares_init,  service_maintain_init, service_clock_init,
     service_locks_init,   service_fence_init,   service_sessions_init, service_access_keys_init,
+    service_yield_init,   service_limits_init,
 };
 
 enum gfs_err service_new(const struct service_parts *parts, struct service **ret_service)
@@ -277,6 +282,7 @@ void service_free(struct service *service)
         return;
     }
     service_epoch_free(service);
+    service_yield_free(service);
     service_tell_free(service);
     service_wait_free(service);
     service_locks_free(service);

@@ -230,6 +230,7 @@ static void on_tick(struct loop_timer *timer)
             reap(service);
             service_cut(service);
             service_trash_tick(service);
+            service_yield_tick(service);
             service_format_tick(service);
             drop_anonymous(service);
             begin_collect(service);
@@ -239,11 +240,13 @@ static void on_tick(struct loop_timer *timer)
         op_reads_tick(service);
         service_locks_tick(service);
         service_count_slice(service);
+        service_limits_check_quotas(service);
         if (++service->tick_count % TICKS_PER_S == 0) {
             registry_decay(&service->registry);
             service_recount_tick(service);
             service_heat_tick(service);
             service_history_tick(service);
+            service_limits_warn(service);
             collect_tick(service->collect, now_ms);
         }
         if (lease_epoch_wanted(service->leases)) {

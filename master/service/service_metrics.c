@@ -6,7 +6,29 @@
 struct figures {
     const struct service *service;
     const struct repair_status *repair;
+    const struct limit_use *limits;
 };
+
+static void limit_value(FILE *out, const char *name, enum limit limit, uint64_t value)
+{
+    char labels[48];
+    snprintf(labels, sizeof(labels), "limit=\"%s\"", limit_name(limit));
+    metrics_value(out, name, labels, (double)value);
+}
+
+static void each_limit_used(FILE *out, const char *name, const struct figures *from)
+{
+    for (enum limit limit = 0; limit < LIMITS; limit++) {
+        limit_value(out, name, limit, from->limits[limit].used);
+    }
+}
+
+static void each_limit_max(FILE *out, const char *name, const struct figures *from)
+{
+    for (enum limit limit = 0; limit < LIMITS; limit++) {
+        limit_value(out, name, limit, from->limits[limit].max);
+    }
+}
 
 static void each_state(FILE *out, const char *name, const struct figures *from)
 {
@@ -77,7 +99,9 @@ void service_metrics(struct service *service, FILE *out)
     struct journal_stat journal;
     struct repair_view view;
     struct repair_status repair;
-    const struct figures figures = {service, &repair}, *from = &figures;
+    struct limit_use limits[LIMITS];
+    const struct figures figures = {service, &repair, limits}, *from = &figures;
+    service_limits_measure(service, limits);
     registry_space(&service->registry, &capacity_bytes, &used_bytes);
     ns_counters(service->parts.ns, &counters);
     const struct sessions_counters *sessions = sessions_counters(service->sessions);

@@ -17,10 +17,11 @@
 #include "service_impl.h"
 #include "store.pb-c.h"
 
-#define OPTIONS_NAME_MAX_BYTES 64u
-#define OPTIONS_NET_CORES_MIN  8u
-#define OPTIONS_NET_AUTO_MAX   4u
-#define OPTIONS_TEXT_BYTES     CONFIG_VALUE_TEXT_BYTES
+#define OPTIONS_NAME_MAX_BYTES  64u
+#define OPTIONS_NET_CORES_MIN   8u
+#define OPTIONS_NET_AUTO_MAX    4u
+#define OPTIONS_XATTR_MIN_BYTES (1ULL << 30)
+#define OPTIONS_TEXT_BYTES      CONFIG_VALUE_TEXT_BYTES
 
 static const struct config_option OPTIONS[] = {
 #define OPT(name, type, default_text, min, max, unit, help)                                     \
@@ -40,6 +41,25 @@ uint64_t master_options_net_threads(unsigned cores)
     return cores < OPTIONS_NET_CORES_MIN ? 0 : MIN(cores / 4, OPTIONS_NET_AUTO_MAX);
 }
 
+void master_options_fit_memory(struct master_options *options, uint64_t ram_bytes)
+{
+    uint64_t eighth_bytes = MAX(ram_bytes >> 23, 1) << 20; /* in whole MiB */
+    if (options->metadata_memory == CONFIG_AUTO) {
+        options->metadata_memory = 7 * eighth_bytes;
+    }
+    if (options->xattr_memory == CONFIG_AUTO) {
+        options->xattr_memory = MAX(5 * eighth_bytes, OPTIONS_XATTR_MIN_BYTES);
+    }
+}
+
+static void derive_memory(struct master_options *options)
+{
+    if (options->metadata_memory == CONFIG_AUTO || options->xattr_memory == CONFIG_AUTO) {
+        options->ram_bytes = options->ram_bytes != 0 ? options->ram_bytes : ram_usable_bytes();
+        master_options_fit_memory(options, options->ram_bytes);
+    }
+}
+
 static void options_derive(void *values)
 {
     struct master_options *options = values;
@@ -47,6 +67,7 @@ static void options_derive(void *values)
     if (options->net_threads_derived) {
         options->net_threads = master_options_net_threads(cores_usable());
     }
+    derive_memory(options);
 }
 
 const struct config_program master_options_program = {
@@ -77,6 +98,7 @@ static void apply(struct service *service)
     audit_set_mode(service->parts.audit, (enum audit_mode)options->audit);
     service->registry.dead_after_ms = options->heartbeat_ms * options->dead_missed;
     lease_set_min_replicas(service->leases, (uint32_t)options->min_replicas);
+    ns_set_memory_limits(service->parts.ns, options->metadata_memory, options->xattr_memory);
     collect_set_quarantine(service->collect, options->collect_quarantine_s * 1000);
 }
 
@@ -265,6 +287,7 @@ static void serve_set_option(struct service *service, struct rpc_request *take_r
         refuse_value(take_request, err, reason);
         return;
     }
+    derive_memory(service->parts.options);
     config_format(option, service->parts.options, value);
     service->set_options->set[option - OPTIONS] = !msg->unset;
     put_option(service, option, msg->unset);
@@ -301,6 +324,14 @@ static void fill_option(struct op *op, const struct config_option *option, Gfs__
     bool is_default = option->default_text != NULL && strcmp(start, option->default_text) == 0;
     if (option->offset == offsetof(struct master_options, net_threads)) {
         is_default = set->started.net_threads_derived;
+    }
+    if (option->type == CONFIG_SIZE && strcmp(option->default_text, CONFIG_AUTO_TEXT) == 0) {
+        char derived[OPTIONS_TEXT_BYTES];
+        struct master_options fitted = {.metadata_memory = CONFIG_AUTO,
+                                        .xattr_memory = CONFIG_AUTO};
+        master_options_fit_memory(&fitted, set->started.ram_bytes);
+        config_format(option, &fitted, derived);
+        is_default = set->started.ram_bytes != 0 && strcmp(start, derived) == 0;
     }
     gfs__option__init(ret_option);
     ret_option->name = copy_text(op, option->name);

@@ -21,6 +21,7 @@
 
 #include "common/auth/auth.h"
 #include "gfs_err.h"
+#include "master/limits/limit.h"
 #include "master/tables/tables.h"
 
 #define SESSION_TEXT_BYTES         128U /* of its user, address and name, with the NUL */
@@ -144,6 +145,8 @@ void sessions_free(struct sessions *table);
 /* Lower limits refuse new entries, and take none away. */
 void sessions_set_limits(struct sessions *table, const struct sessions_limits *limits);
 const struct sessions_counters *sessions_counters(const struct sessions *table);
+/* Fills in the limits on sessions and open files, with the fullest credential and session. */
+void sessions_measure(const struct sessions *table, struct limit_use inout_uses[LIMITS]);
 /* Advances the table's clock, by SESSIONS_PAUSE_MAX_MS at most. now_ms is monotonic. */
 void sessions_advance(struct sessions *table, uint64_t now_ms);
 /* Lets the time until now_ms pass without counting it. */

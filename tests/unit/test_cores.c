@@ -13,6 +13,7 @@
 
 #include "chunkserver/server/cs_options.h"
 #include "common/base/cores.h"
+#include "common/base/ram.h"
 #include "master/service/service.h"
 
 #define V2 "30 20 0:26 / v2 rw,nosuid shared:4 - cgroup2 cgroup2 rw,nsdelegate\n"
@@ -124,6 +125,39 @@ static void thread_counts_follow_the_cores(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
+static uint64_t ram_limit(const char *cgroup, const char *mountinfo)
+{
+    put("cgroup", cgroup);
+    put("mountinfo", mountinfo);
+    return ram_limit_bytes("cgroup", "mountinfo");
+}
+
+static void the_lowest_limit_on_memory_counts(void **state)
+{
+    put("v2/m/n/memory.max", "max\n");
+    assert_int_equal(ram_limit("0::/m/n\n", V2), 0);
+    put("v2/m/memory.max", "68719476736\n");
+    assert_int_equal(ram_limit("0::/m/n\n", V2), 64ULL << 30);
+    put("v2/m/n/memory.high", "1048576\n");
+    assert_int_equal(ram_limit("0::/m/n\n", V2), 1 << 20);
+    put("v1/m/memory.limit_in_bytes", "4096\n");
+    assert_int_equal(ram_limit("4:memory:/m\n", "31 20 0:27 / v1 rw - cgroup cgroup rw,memory\n"),
+                     4096);
+    assert_true(ram_usable_bytes() > 0);
+}
+
+static void the_masters_limits_follow_its_memory(void **state)
+{
+    struct master_options options = {.metadata_memory = CONFIG_AUTO, .xattr_memory = CONFIG_AUTO};
+    master_options_fit_memory(&options, 64ULL << 30);
+    assert_int_equal(options.metadata_memory, 56ULL << 30);
+    assert_int_equal(options.xattr_memory, 40ULL << 30);
+    options.xattr_memory = CONFIG_AUTO;
+    master_options_fit_memory(&options, 512 << 20);
+    assert_int_equal(options.metadata_memory, 56ULL << 30);
+    assert_int_equal(options.xattr_memory, 1 << 30);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -132,6 +166,8 @@ int main(void)
         TEST(a_container_sees_only_its_subtree),
         TEST(what_cannot_be_read_is_no_quota),
         cmocka_unit_test(thread_counts_follow_the_cores),
+        TEST(the_lowest_limit_on_memory_counts),
+        cmocka_unit_test(the_masters_limits_follow_its_memory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

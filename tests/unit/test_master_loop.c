@@ -405,6 +405,24 @@ static void test_nothing_about_the_trash_holds_the_loop(void **state)
     watch_end("trash purge of a tree");
 }
 
+/* The trash then holds more than the limit, in single files and in one large tree. */
+static void lower_the_memory_limit(void)
+{
+    ns_set_memory_limits(rig.fx.ns, ns_limit_use(rig.fx.ns, LIMIT_METADATA_MEMORY).used / 2, 0);
+}
+
+static void test_the_trash_yields_without_holding_the_loop(void **state)
+{
+    rig_on_loop(keep_the_past);
+    fill_on_loop(file_count() / 8, remove_one_of_flat);
+    assert_int_equal(delete ("/d"), GFS_OK);
+    watch_begin();
+    rig_on_loop(lower_the_memory_limit);
+    WATCH_UNTIL(count_files, files_left < file_count() / 8 * 5, "%llu files left\n",
+                (unsigned long long)files_left);
+    watch_end("the trash yields to metadata_memory");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -414,6 +432,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_no_look_at_all_files_holds_the_loop, setup_saved,
                                         watch_teardown),
         cmocka_unit_test_setup_teardown(test_nothing_about_the_trash_holds_the_loop, setup,
+                                        watch_teardown),
+        cmocka_unit_test_setup_teardown(test_the_trash_yields_without_holding_the_loop, setup,
                                         watch_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -224,3 +224,14 @@ uint32_t service_locks_count(const struct service *service, uint64_t session)
 {
     return lock_table_count(service->locks->table, session);
 }
+
+void service_locks_measure(const struct service *service, struct limit_use inout_uses[LIMITS])
+{
+    uint32_t total = lock_table_total(service->locks->table), most = 0;
+    for (uint32_t i = 0; total > 0 && i < sessions_counters(service->sessions)->sessions; i++) {
+        uint32_t count = service_locks_count(service, sessions_at(service->sessions, i)->record.id);
+        most = count > most ? count : most;
+    }
+    inout_uses[LIMIT_LOCKS] = (struct limit_use){total, LOCK_TABLE_MAX};
+    inout_uses[LIMIT_SESSION_LOCKS] = (struct limit_use){most, LOCK_SESSION_MAX};
+}

@@ -66,9 +66,8 @@ enum gfs_err publish_attrs_prepare(struct op *op, struct request *request,
         err = request_need_format(op, request);
     }
     if (err == GFS_OK) {
-        err = service_attrs_explain(op,
-                                    ns_setattr_prepare(request->ns, inode, &draft->args,
-                                                       &op->service->changes, &ret_attrs->change));
+        err = ns_setattr_prepare(request->ns, inode, &draft->args, &op->service->changes,
+                                 &ret_attrs->change);
     }
     if (err != GFS_OK) {
         ns_draft_release(draft);

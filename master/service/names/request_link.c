@@ -51,6 +51,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     if (err == GFS_ERR_PERM) {
         snprintf(op->detail, sizeof(op->detail), "a directory cannot have a second name");
     } else if (err == GFS_ERR_TOO_MANY_LINKS) {
+        err = service_yield_link(op->service, file);
         snprintf(op->detail, sizeof(op->detail),
                  "a file has at most %u names, those in the trash included", NS_LINKS_MAX);
     }

@@ -117,15 +117,6 @@ enum gfs_err service_setattr_authorize(const struct request *request, const stru
 
 /* ---- drafts -------------------------------------------------------------------------------- */
 
-enum gfs_err service_attrs_explain(struct op *op, enum gfs_err err)
-{
-    if (err == GFS_ERR_ATTRS_FULL) {
-        snprintf(op->detail, sizeof(op->detail),
-                 "the master's memory for extended attributes is used up; see --xattr-memory");
-    }
-    return err;
-}
-
 enum gfs_err service_attrs_set(struct op *op, struct request *request, struct inode *inode,
                                const struct ns_draft *draft)
 {
@@ -142,7 +133,7 @@ enum gfs_err service_attrs_set(struct op *op, struct request *request, struct in
         service_tree_changed(service, inode);
         service_rights_changed(service, inode);
     }
-    return service_attrs_explain(op, err);
+    return err;
 }
 
 enum gfs_err service_draft_xattr(struct op *op, struct ns_draft *draft,

@@ -36,7 +36,5 @@ enum gfs_err service_draft_xattr(struct op *op, struct ns_draft *draft,
                                  const struct ns_xattr_edit *edit) GFS_MUST_CHECK;
 /* An AttrReply about request->result.inode. STALE_HANDLE: a retry finds it gone. */
 enum gfs_err service_reply_attr(struct op *op, struct request *request) GFS_MUST_CHECK;
-/* Explains an error of ns_setattr or ns_setattr_prepare in op->detail, and returns it. */
-enum gfs_err service_attrs_explain(struct op *op, enum gfs_err err);
 
 #endif

@@ -6,20 +6,16 @@
 #include "master/service/chunks/chunks.h"
 #include "names.h"
 
-#define EXPIRE_LOOK     1000u /* at one tick */
-#define PRESSURE_LOOK   1000u /* records given back at once for lack of space */
-#define PRESSURE_TICKS  10u
-#define SETTLE_MS       60000u /* time for a store to free the space of deleted chunks */
-#define EVICTED_TELL_MS 10000u /* least time between two events of one cause */
+#define EXPIRE_LOOK    1000u /* at one tick */
+#define PRESSURE_LOOK  1000u /* records given back at once for lack of space */
+#define PRESSURE_TICKS 10u
+#define SETTLE_MS      60000u /* time for a store to free the space of deleted chunks */
 
 struct service_trash {
     struct service_work trimming; /* while ticks cannot keep up with the removals */
     struct service *service;      /* NULL: not trimming */
     struct pressure pressure;
-    struct service_evicted {
-        uint64_t records, entries, files, bytes; /* not yet in an event */
-        uint64_t tell_ms;                        /* earliest time for the next event */
-    } for_limit, for_space;
+    struct service_evicted for_limit, for_space;
 };
 
 enum gfs_err service_trash_init(struct service *service)
@@ -30,24 +26,26 @@ enum gfs_err service_trash_init(struct service *service)
 
 /* ---- the clock ----------------------------------------------------------------------------- */
 
-static void count_evicted(struct service_evicted *sum, const struct namespace *ns,
-                          const struct ns_counters *before)
-{
-    struct ns_counters after;
-    ns_counters(ns, &after);
-    sum->entries += before->kept_entries - after.kept_entries;
-    sum->files += before->kept_files - after.kept_files;
-    sum->bytes += before->kept_bytes - after.kept_bytes;
-}
-
 static void report_evicted(struct service *service, struct service_evicted *sum, const char *cause,
                            uint64_t value)
 {
-    if ((sum->records > 0 || sum->entries > 0) && loop_now_ms() >= sum->tell_ms) {
-        service_event(service, EVENT_TRASH_GIVEN_BACK, "%s=%llu entries=%llu files=%llu bytes=%llu",
-                      cause, (unsigned long long)value, (unsigned long long)sum->entries,
-                      (unsigned long long)sum->files, (unsigned long long)sum->bytes);
-        *sum = (struct service_evicted){.tell_ms = loop_now_ms() + EVICTED_TELL_MS};
+    char text[24];
+    snprintf(text, sizeof(text), "%llu", (unsigned long long)value);
+    service_evicted_report(service, sum, cause, text);
+}
+
+void service_trash_space(const struct service *service, uint64_t *ret_capacity_bytes,
+                         uint64_t *ret_used_bytes)
+{
+    *ret_capacity_bytes = *ret_used_bytes = 0;
+    for (size_t i = 0; i < service->registry.count; i++) {
+        const struct registry_server *server = service->registry.servers[i];
+        const struct registry_load *load = &server->load;
+        bool is_full = load->read_only && !registry_is_failing(server);
+        if (server->up) {
+            *ret_capacity_bytes += load->capacity_bytes;
+            *ret_used_bytes += is_full ? load->capacity_bytes : load->used_bytes;
+        }
     }
 }
 
@@ -58,11 +56,7 @@ static bool make_space(struct service *service)
     struct service_trash *trash = service->trash;
     uint64_t capacity = 0, used = 0, given = 0, now_ms = loop_now_ms();
     struct ns_counters before;
-    for (size_t i = 0; i < service->registry.count; i++) {
-        const struct registry_server *server = service->registry.servers[i];
-        capacity += server->up ? server->load.capacity_bytes : 0;
-        used += server->up ? server->load.used_bytes : 0;
-    }
+    service_trash_space(service, &capacity, &used);
     uint64_t wanted =
         pressure_wants(&trash->pressure, capacity, used, options->trash_free_min, now_ms);
     ns_counters(service->parts.ns, &before);
@@ -70,7 +64,7 @@ static bool make_space(struct service *service)
     if (evicts) {
         given = ns_trash_give_back(service->parts.ns, wanted, PRESSURE_LOOK, service_wall_ms(),
                                    &service->changes);
-        count_evicted(&trash->for_space, service->parts.ns, &before);
+        service_evicted_count(&trash->for_space, service->parts.ns, &before);
         pressure_gave(&trash->pressure, given, options->collect_delay_s * 1000 + SETTLE_MS, now_ms);
     }
     report_evicted(service, &trash->for_space, "free_min_percent", options->trash_free_min);
@@ -86,7 +80,7 @@ static uint32_t trim(struct service *service)
     uint32_t done =
         ns_trash_trim(service->parts.ns, EXPIRE_LOOK, service_wall_ms(), &service->changes);
     sum->records += done;
-    count_evicted(sum, service->parts.ns, &before);
+    service_evicted_count(sum, service->parts.ns, &before);
     report_evicted(service, sum, "excess_records", sum->records);
     return done;
 }

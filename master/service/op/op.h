@@ -13,6 +13,7 @@
 #include "service_op.h"
 #include "service_reads.h"
 #include "service_session.h"
+#include "service_yield.h"
 #include "token_fill.h"
 
 #endif

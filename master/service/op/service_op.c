@@ -355,13 +355,16 @@ void op_set_failure(struct op *op, enum gfs_err err, uint32_t retry_ms, const ch
 {
     op->err = err;
     op->retry_ms = retry_ms;
-    if (retry_ms == 0 && gfs_err_class(err) == GFS_ERR_CLASS_RETRY) {
-        op->retry_ms = SERVICE_RETRY_MS;
-    }
     if (err == GFS_ERR_QUOTA && detail == NULL) {
         ns_refusal_text(op->service->parts.ns, op->detail, sizeof(op->detail));
     } else if (detail != op->detail) {
         snprintf(op->detail, sizeof(op->detail), "%s", detail != NULL ? detail : "");
+    }
+    if (op->service != NULL && op->service->explain_limit != NULL) {
+        op->service->explain_limit(op);
+    }
+    if (retry_ms == 0 && gfs_err_class(op->err) == GFS_ERR_CLASS_RETRY) {
+        op->retry_ms = SERVICE_RETRY_MS;
     }
 }
 

@@ -45,6 +45,8 @@ struct service {
     struct sessions *sessions;
     struct journal_observer observer; /* is told after the reads; zeroed: none */
     struct changes changes;           /* of the current request; empty between requests */
+    /* Rewrites a failure that a limit of the namespace caused: see service_yield.c. */
+    void (*explain_limit)(struct op *op);
     uint64_t random_state;
     uint64_t request_us; /* when the current handler began */
     uint64_t started_ms;
@@ -83,6 +85,7 @@ struct service {
     struct service_last *last; /* the one walk of service_last.c */
     struct service_lazy *lazy;
     struct service_length *lengths; /* chunks whose replicas are longer, after a restore */
+    struct service_limits *limits;
     struct service_locks *locks;
     struct service_maintain *maintain;
     struct service_recount *recount; /* NULL: never asked for */
@@ -100,6 +103,7 @@ struct service {
     struct service_tree *trees; /* permission checks under way */
     struct service_waits *waits;
     struct service_works *works;
+    struct service_yield *yield;
 };
 
 /* Zeroed memory for a module's state, freed by service_free_blocks. NULL: out of memory. */
