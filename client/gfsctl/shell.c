@@ -14,9 +14,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/base/base.h"
 #include "shell_input.h"
 #include "shell_words.h"
 
+#define SHELL_LINE_BYTES  (1u << 20)
 #define SHELL_GLOBALS_MAX 11 /* words before each command */
 
 extern char **environ;
@@ -123,7 +125,7 @@ static enum ctl_exit run_cd(struct shell *shell, const struct shell_words *words
 static bool run_line(struct shell *shell, const char *line, enum ctl_exit *result)
 {
     struct shell_words words;
-    if (line[strspn(line, " \t")] == '#') {
+    if (text_is_empty_or_comment(line)) {
         return true;
     }
     if (!shell_words_split(line, &words)) {
@@ -148,11 +150,19 @@ static bool run_line(struct shell *shell, const char *line, enum ctl_exit *resul
 static enum ctl_exit run_script(struct shell *shell)
 {
     enum ctl_exit result = CTL_OK;
-    char *line = NULL;
-    size_t size = 0;
-    while (getline(&line, &size, stdin) >= 0 && run_line(shell, line, &result))
-        ;
-    free(line);
+    struct text_file script = {.stream = stdin,
+                               .buffer = ctl_alloc(SHELL_LINE_BYTES),
+                               .buffer_bytes = SHELL_LINE_BYTES};
+    for (const char *line; (line = text_file_next(&script)) && run_line(shell, line, &result);) {
+        if (result == CTL_USAGE) {
+            ctl_fail(shell->ctl, "standard input, line %u: invalid command", script.line_number);
+        }
+    }
+    if (script.problem) {
+        result =
+            ctl_fail(shell->ctl, "standard input, line %u: %s", script.line_number, script.problem);
+    }
+    free(script.buffer);
     return result;
 }
 

@@ -32,7 +32,9 @@ static bool split(const char *line, struct shell_words *ret_words, char *ret_quo
     char *to = words.text, quote = 0;
     do {
         line += strspn(line, SHELL_BLANKS);
-        if (!*line && !ret_quote) {
+        /* Only a # by itself begins a comment: names in /lost+found begin with one. */
+        bool is_comment = *line == '#' && strchr(SHELL_BLANKS, line[1]);
+        if ((!*line || is_comment) && !ret_quote) {
             break;
         }
         if (words.count == SHELL_WORDS_MAX) {

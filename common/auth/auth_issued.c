@@ -12,9 +12,9 @@
 #include <string.h>
 
 #include "auth_int.h"
+#include "common/base/base.h"
 
 #define DELEGATE_ROLE "gateway+callers"
-#define LINE_BYTES    2048
 #define GIDS_BYTES    (AUTH_GIDS_MAX * 11 + 1)
 
 static void path_of(const char *dir, char ret_path[AUTH_PATH_BYTES])
@@ -55,12 +55,12 @@ static bool parse(const char *line, struct auth_issued *ret_issued)
     return true;
 }
 
-static enum gfs_err read_lines(FILE *file, struct auth_issued **ret_list, size_t *ret_count)
+static enum gfs_err read_lines(struct text_file *file, struct auth_issued **ret_list,
+                               size_t *ret_count)
 {
-    char line[LINE_BYTES];
     size_t room = 0;
 
-    while (fgets(line, sizeof(line), file)) {
+    for (const char *line; (line = text_file_next(file));) {
         if (*ret_count == room) {
             struct auth_issued *more;
 
@@ -74,14 +74,14 @@ static enum gfs_err read_lines(FILE *file, struct auth_issued **ret_list, size_t
             return GFS_ERR_BAD_FORMAT;
         ++*ret_count;
     }
-    return ferror(file) ? GFS_ERR_LOCAL : GFS_OK;
+    return file->problem ? GFS_ERR_LOCAL : GFS_OK;
 }
 
 enum gfs_err auth_issued_read(const char *dir, struct auth_issued **ret_list, size_t *ret_count,
                               char ret_detail[AUTH_DETAIL_BYTES])
 {
     struct auth_issued *list = NULL;
-    char path[AUTH_PATH_BYTES];
+    char path[AUTH_PATH_BYTES], buffer[TEXT_LINE_BYTES];
     size_t count = 0;
     enum gfs_err err;
     FILE *file;
@@ -92,12 +92,14 @@ enum gfs_err auth_issued_read(const char *dir, struct auth_issued **ret_list, si
         snprintf(ret_detail, AUTH_DETAIL_BYTES, "%.200s: %s", path, strerror(errno));
         return GFS_ERR_LOCAL;
     }
-    err = file ? read_lines(file, &list, &count) : GFS_OK;
+    struct text_file text = {.stream = file, .buffer = buffer, .buffer_bytes = sizeof(buffer)};
+    err = file ? read_lines(&text, &list, &count) : GFS_OK;
     if (file)
         fclose(file);
     if (err) {
-        snprintf(ret_detail, AUTH_DETAIL_BYTES, "%.200s, line %zu: %s", path, count + 1,
-                 err == GFS_ERR_BAD_FORMAT ? "the line is damaged" : gfs_err_text(err));
+        const char *why = err == GFS_ERR_BAD_FORMAT ? "the line is damaged" : gfs_err_text(err);
+        snprintf(ret_detail, AUTH_DETAIL_BYTES, "%.200s, line %u: %s", path, text.line_number,
+                 text.problem ? text.problem : why);
         free(list);
         return err;
     }

@@ -108,6 +108,52 @@ static bool read_pem(FILE *file, struct auth_pem *pem)
     return done;
 }
 
+/* OpenSSL takes neither indented lines nor CR alone, so it gets a copy without them. */
+static bool copy_lines(FILE *file, char *ret_text, size_t text_bytes)
+{
+    struct text_file lines = {.stream = file, .buffer = ret_text, .buffer_bytes = text_bytes - 2};
+
+    for (const char *line; lines.buffer_bytes > 2 && (line = text_file_next(&lines));) {
+        size_t len = text_len_before_comment(line);
+
+        memmove(lines.buffer, line, len);
+        lines.buffer[len] = '\n';
+        lines.buffer += len + 1;
+        lines.buffer_bytes -= len + 1;
+    }
+    strcpy(lines.buffer, "\n");
+    return !lines.problem;
+}
+
+static enum gfs_err read_credential(FILE *file, const char *path, struct auth_pem *pem,
+                                    char *ret_detail)
+{
+    struct stat st;
+    size_t bytes = fstat(fileno(file), &st) == 0 ? (size_t)st.st_size + 8 : 0; /* with line ends */
+    char *text = bytes ? malloc(bytes) : NULL;
+    enum gfs_err err = GFS_OK;
+
+    if (!text) {
+        return fail_local(ret_detail, path);
+    }
+    bool is_text = copy_lines(file, text, bytes);
+    FILE *copy = is_text ? fmemopen(text, strlen(text), "r") : NULL;
+    char buffer[PEM_BUFFER_BYTES];
+
+    if (!copy || setvbuf(copy, buffer, _IOFBF, sizeof(buffer)) != 0 || !read_pem(copy, pem)) {
+        err = fail(ret_detail, path, "not a credential: it is not a PEM file");
+    } else if (!read_masters_key(copy, pem)) {
+        err = fail(ret_detail, path, "its " PEM_MASTERS_KEY " is not 32 bytes long");
+    }
+    if (copy) {
+        fclose(copy);
+    }
+    OPENSSL_cleanse(buffer, sizeof(buffer));
+    OPENSSL_cleanse(text, bytes);
+    free(text);
+    return err;
+}
+
 enum gfs_err auth_pem_read(const char *path, struct auth_pem *ret_pem,
                            char ret_detail[AUTH_DETAIL_BYTES])
 {
@@ -120,10 +166,9 @@ enum gfs_err auth_pem_read(const char *path, struct auth_pem *ret_pem,
         return fail_local(ret_detail, path);
     setvbuf(file, buffer, _IOFBF, sizeof(buffer));
     err = check_file(fileno(file), path, ret_detail);
-    if (!err && !read_pem(file, &pem))
-        err = fail(ret_detail, path, "not a credential: it is not a PEM file");
-    if (!err && !read_masters_key(file, &pem))
-        err = fail(ret_detail, path, "its " PEM_MASTERS_KEY " is not 32 bytes long");
+    if (!err) {
+        err = read_credential(file, path, &pem, ret_detail);
+    }
     fclose(file);
     OPENSSL_cleanse(buffer, sizeof(buffer));
     if (!err && (!pem.key || !pem.cert))

@@ -24,6 +24,7 @@
 #include "per_second.h"
 #include "ram.h"
 #include "secret_file.h"
+#include "text_file.h"
 #include "thread_background.h"
 #include "thread_signals.h"
 #include "utf8.h"

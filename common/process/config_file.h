@@ -6,7 +6,7 @@
  *   name = value        # after a blank, # and ; begin a comment
  *   name = "a # b"      ; quotes keep everything between them, backslashes included
  *
- * Lines end in LF, CRLF or CR. The text is UTF-8, with or without a byte order mark.
+ * Line endings and the encoding are those of text_file.h.
  */
 #ifndef COMMON_CONFIG_FILE_H
 #define COMMON_CONFIG_FILE_H
@@ -17,7 +17,7 @@
 #define CONFIG_LINE_BYTES 4096
 
 enum config_line {
-    CONFIG_LINE_END,        /* of the file, or a read error: see ferror */
+    CONFIG_LINE_END,        /* of the file */
     CONFIG_LINE_SECTION,    /* sets name */
     CONFIG_LINE_SETTING,    /* sets name and value */
     CONFIG_LINE_OTHER,      /* neither of the two */

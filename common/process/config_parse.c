@@ -187,10 +187,6 @@ static bool config_parse_lines(struct config_parse *parse, const char *path, FIL
             return false;
         }
     }
-    if (ferror(stream)) {
-        config_complain(parse, "cannot read %s: %s", path, strerror(errno));
-        return false;
-    }
     if (section && section[0] && !has_section) {
         config_complain(parse, "%s: there is no [%s]", path, section);
         return false;

@@ -16,7 +16,6 @@
 #include "daemon.h"
 
 #define KEYS_MAX       16u /* wrapping keys of a file */
-#define LINE_BYTES     256u
 #define WRAPPED_BYTES  (SEAL_KEY_BYTES + SEAL_EXTRA_BYTES)
 #define KEY_FILE_BYTES (2 * WRAPPED_BYTES + 32)
 #define KEY_FORMAT     "format=2\nkey="
@@ -62,21 +61,22 @@ static bool take_hex(const char *text, uint8_t *ret_bytes, size_t count)
 static enum gfs_err read_lines(FILE *from, const char *name, struct wrapping *ret_keys,
                                char *ret_detail)
 {
-    char line[LINE_BYTES];
-    bool is_good = true;
+    char buffer[TEXT_LINE_BYTES], *line, *key;
+    struct text_file file = {.stream = from, .buffer = buffer, .buffer_bytes = sizeof(buffer)};
 
     setvbuf(from, NULL, _IONBF, 0); /* its buffer would be freed with the keys in it */
-    while (is_good && ret_keys->count < KEYS_MAX && fgets(line, sizeof(line), from)) {
-        line[strcspn(line, " \t\r\n")] = '\0';
-        if (line[0] == '\0' || line[0] == '#')
-            continue;
-        is_good = take_hex(line, ret_keys->keys[ret_keys->count++], SEAL_KEY_BYTES);
+    while (!file.problem && ret_keys->count < KEYS_MAX && (line = text_file_next(&file))) {
+        text_split_words(line, 1, &key);
+        if (!take_hex(key, ret_keys->keys[ret_keys->count++], SEAL_KEY_BYTES)) {
+            file.problem = "not a key of 64 hexadecimal digits (openssl rand -hex 32)";
+        }
     }
-    explicit_bzero(line, sizeof(line));
-    if (!is_good)
-        return fail(GFS_ERR_CREDENTIAL, name,
-                    "a line is not a key of 64 hexadecimal digits (openssl rand -hex 32)",
-                    ret_detail);
+    explicit_bzero(buffer, sizeof(buffer));
+    if (file.problem) {
+        snprintf(ret_detail, DATA_KEY_DETAIL_BYTES, "%.160s, line %u: %s", name, file.line_number,
+                 file.problem);
+        return GFS_ERR_CREDENTIAL;
+    }
     return ret_keys->count > 0 ? GFS_OK
                                : fail(GFS_ERR_CREDENTIAL, name, "no key found", ret_detail);
 }

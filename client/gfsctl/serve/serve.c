@@ -82,14 +82,16 @@ static enum ctl_exit parse_listen(struct serve *serve)
 static enum ctl_exit load_group_addrs(struct serve *serve)
 {
     struct layout *layout = &serve->layout;
-    char list[PORTS_LIST_BYTES + 1] = "", *rest = NULL;
-    FILE *file = fopen(serve->addr_file, "re");
-    if (file != NULL) {
-        list[fread(list, 1, sizeof list - 1, file)] = '\0';
-        fclose(file);
+    char list[TEXT_LINE_BYTES], *rest = NULL;
+    struct text_file file = {.stream = fopen(serve->addr_file, "re"),
+                             .buffer = list,
+                             .buffer_bytes = sizeof list};
+    char *line = file.stream != NULL ? text_file_next(&file) : NULL;
+    if (file.stream != NULL) {
+        fclose(file.stream);
     }
     for (int i = 0; i < layout->master_count; i++) {
-        const char *addr = strtok_r(i == 0 ? list : NULL, ", \n", &rest);
+        const char *addr = line != NULL ? strtok_r(i == 0 ? line : NULL, ", \t", &rest) : NULL;
         if (addr == NULL || addr_resolve(addr, 0, layout->children[i].addr) != GFS_OK) {
             return ctl_fail(serve->ctl, "%s must list the addresses of the %d masters",
                             serve->addr_file, layout->master_count);

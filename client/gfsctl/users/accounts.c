@@ -101,16 +101,30 @@ enum ctl_exit accounts_find_group(const struct ctl *ctl, const char *name, uint3
     return CTL_OK;
 }
 
+/* A listing is still useful without the roster, so its error is only a warning. */
+static const struct roster_entry *find_id(enum roster_kind kind, uint32_t id)
+{
+    static bool has_warned;
+    const struct accounts_known *known = get_known();
+    if (known->wrong[0] && !has_warned) {
+        char safe[OUT_SAFE_BYTES];
+        has_warned = true;
+        fprintf(stderr, "gfsctl: warning: ignoring the names file: %s\n",
+                out_safe(safe, known->wrong));
+    }
+    return roster_by_id(&known->roster, kind, id);
+}
+
 const char *accounts_user_name(uint32_t uid)
 {
-    const struct roster_entry *entry = roster_by_id(&get_known()->roster, ROSTER_USER, uid);
+    const struct roster_entry *entry = find_id(ROSTER_USER, uid);
     const struct passwd *local = entry ? NULL : getpwuid(uid);
     return entry ? entry->name : local ? local->pw_name : NULL;
 }
 
 const char *accounts_group_name(uint32_t gid)
 {
-    const struct roster_entry *entry = roster_by_id(&get_known()->roster, ROSTER_GROUP, gid);
+    const struct roster_entry *entry = find_id(ROSTER_GROUP, gid);
     const struct group *local = entry ? NULL : getgrgid(gid);
     return entry ? entry->name : local ? local->gr_name : NULL;
 }

@@ -8,8 +8,6 @@
 #include "client/gfsctl/core/core.h"
 #include "common/base/base.h"
 
-#define ROSTER_LINE_BYTES 1024
-
 static struct roster_entry *append(struct roster *roster)
 {
     if (roster->count == roster->room) {
@@ -60,11 +58,8 @@ void roster_set(struct roster *roster, enum roster_kind kind, const char *name,
 
 static bool parse(char *line, struct roster_entry *ret_entry)
 {
-    char *words[5] = {0}, *rest;
-    size_t count = 0;
-    for (char *word = strtok_r(line, " \t\n", &rest); word && count < 5;
-         word = strtok_r(NULL, " \t\n", &rest))
-        words[count++] = word;
+    char *words[4] = {0};
+    size_t count = text_split_words(line, 4, words);
     bool is_user = count == 4 && strcmp(words[0], "user") == 0;
     bool is_group = count == 3 && strcmp(words[0], "group") == 0;
     struct roster_entry entry = {.kind = is_user ? ROSTER_USER : ROSTER_GROUP};
@@ -81,25 +76,30 @@ bool roster_read(const char *path, bool is_needed, struct roster *ret_roster,
                  char ret_detail[AUTH_DETAIL_BYTES])
 {
     struct roster roster = {0};
-    char line[ROSTER_LINE_BYTES];
-    FILE *file = fopen(path, "re");
-    bool is_good = file || (errno == ENOENT && !is_needed), is_parsed = true;
-    while (file && is_parsed && fgets(line, sizeof line, file))
-        is_parsed = parse(line, append(&roster));
-    is_good = is_good && is_parsed && !(file && ferror(file));
-    if (!is_parsed)
-        snprintf(ret_detail, AUTH_DETAIL_BYTES,
-                 "%.200s, line %zu: neither \"user NAME UID GID,GID\" nor \"group NAME GID\"", path,
-                 roster.count);
-    else if (!is_good)
+    char buffer[TEXT_LINE_BYTES];
+    struct text_file file = {.stream = fopen(path, "re"),
+                             .buffer = buffer,
+                             .buffer_bytes = sizeof buffer};
+    if (!file.stream && (errno != ENOENT || is_needed)) {
         snprintf(ret_detail, AUTH_DETAIL_BYTES, "%.200s: %s", path, strerror(errno));
-    if (file)
-        fclose(file);
-    if (is_good)
-        *ret_roster = roster;
-    else
+        return false;
+    }
+    for (char *line; file.stream && !file.problem && (line = text_file_next(&file));) {
+        if (!parse(line, append(&roster))) {
+            file.problem = "neither \"user NAME UID GID,GID\" nor \"group NAME GID\"";
+        }
+    }
+    if (file.stream) {
+        fclose(file.stream);
+    }
+    if (file.problem) {
+        snprintf(ret_detail, AUTH_DETAIL_BYTES, "%.200s, line %u: %s", path, file.line_number,
+                 file.problem);
         roster_release(&roster);
-    return is_good;
+        return false;
+    }
+    *ret_roster = roster;
+    return true;
 }
 
 void roster_gids_text(const struct auth_ids *ids, char ret_text[ROSTER_GIDS_TEXT_BYTES])
