@@ -343,6 +343,15 @@ GFS_API enum gfs_err gfs_opendir(struct gfs *fs, const char *path,
                                  struct gfs_dir **ret_dir) GFS_MUST_CHECK;
 GFS_API enum gfs_err gfs_readdir(struct gfs_dir *dir, struct gfs_dirent *ret_entry) GFS_MUST_CHECK;
 GFS_API void gfs_closedir(struct gfs_dir *dir);
+/*
+ * gfs_opendir, and the master also counts replicas. gfs_dir_replicas then returns, for the entry
+ * last read, the lowest number of good replicas among its chunks. It is -1 if they were not
+ * counted: the entry has no chunks or very many, or the master is a follower or of an older
+ * release. A master that has just started counts too few, so confirm a 0 with gfs_check_replicas.
+ */
+GFS_API enum gfs_err gfs_opendir_replicas(struct gfs *fs, const char *path,
+                                          struct gfs_dir **ret_dir) GFS_MUST_CHECK;
+GFS_API int gfs_dir_replicas(const struct gfs_dir *dir);
 /* mode 0: 0755. parents: make missing parents, an existing directory is no error. */
 GFS_API enum gfs_err gfs_mkdir(struct gfs *fs, const char *path, uint32_t mode,
                                bool parents) GFS_MUST_CHECK;
@@ -459,9 +468,26 @@ GFS_API enum gfs_err gfs_read_record(struct gfs_file *file, uint64_t *offset,
 GFS_API enum gfs_err gfs_wait(struct gfs_file *file, uint64_t offset, uint32_t timeout_ms,
                               uint64_t *ret_size_bytes) GFS_MUST_CHECK;
 
-/* CRC-32C of a whole file from the block CRCs that its replicas keep: no data is moved. */
+/* CRC-32C of a whole file from the block CRCs that its replicas keep: no data is moved. It can show
+ * that files differ, but not that they are equal: use gfs_fingerprint for that. */
 GFS_API enum gfs_err gfs_checksum(struct gfs *fs, const char *path, uint32_t *ret_crc,
                                   uint64_t *ret_size_bytes) GFS_MUST_CHECK;
+/*
+ * A cryptographic digest that is equal exactly for files with equal bytes. Chunkservers hash the
+ * complete blocks; the rest is read, and so is everything on chunkservers of older releases.
+ *
+ * To compute it from local data, start with H = 32 zero bytes. For each complete block of 64 KiB
+ * that is not all zeros, and finally for the remaining 0 to 65,535 bytes, set H = SHA-256(H, the
+ * offset of the block's end as 8 little-endian bytes, SHA-256(block)).
+ */
+#define GFS_FINGERPRINT_BYTES 32
+GFS_API enum gfs_err gfs_fingerprint(struct gfs *fs, const char *path,
+                                     uint8_t ret_digest[GFS_FINGERPRINT_BYTES],
+                                     uint64_t *ret_size_bytes) GFS_MUST_CHECK;
+/* Asks the master whether all data of a file has a good replica on a server that is up, without
+ * waiting for servers to return. NO_REPLICA: some chunk has none. CORRUPT: some chunk has only
+ * damaged ones, which may still be readable together. */
+GFS_API enum gfs_err gfs_check_replicas(struct gfs *fs, const char *path) GFS_MUST_CHECK;
 struct gfs_scrub {
     bool running;
     uint64_t chunks; /* to check in this pass */

@@ -199,6 +199,45 @@ enum gfs_err gfs_chunks(struct gfs *fs, const char *path, struct gfs_chunk_info 
     return file_chunks_at(fs, path, ret_chunks, NULL, ret_count);
 }
 
+static enum gfs_err chunk_availability(const struct gfs_chunk_info *chunk)
+{
+    enum gfs_err err = chunk->length_bytes > 0 ? GFS_ERR_NO_REPLICA : GFS_OK;
+    for (uint32_t i = 0; i < chunk->replica_count && err != GFS_OK; i++) {
+        if (chunk->replicas[i].state == GFS_REPLICA_OK) {
+            err = GFS_OK;
+        } else if (chunk->replicas[i].state == GFS_REPLICA_CORRUPT) {
+            err = GFS_ERR_CORRUPT;
+        }
+    }
+    return err;
+}
+
+enum gfs_err gfs_check_replicas(struct gfs *fs, const char *path)
+{
+    struct gfs_attr attr;
+    struct gfs_chunk_info *chunks = NULL;
+    size_t count = 0;
+    enum gfs_err err = gfs_stat(fs, path, &attr);
+    if (err != GFS_OK) {
+        return err;
+    }
+    if (attr.type != GFS_TYPE_FILE) {
+        return call_failed(fs, "read", path, GFS_ERR_IS_DIR, "");
+    }
+    err = chunks_get(fs, path, attr.inode, (struct chunks_list){.skips_holes = true}, &chunks, NULL,
+                     &count);
+    for (size_t i = 0; i < count && err != GFS_ERR_NO_REPLICA; i++) {
+        enum gfs_err found = chunk_availability(&chunks[i]);
+        if (found != GFS_OK) {
+            err =
+                failure_set(found, "read %s: chunk %u (handle %016llx): %s", path, chunks[i].index,
+                            (unsigned long long)chunks[i].handle, gfs_err_text(found));
+        }
+    }
+    gfs_free(chunks);
+    return err;
+}
+
 enum gfs_err gfs_extents(struct gfs_file *file, struct gfs_extent **ret_extents, size_t extent_size,
                          size_t *ret_count)
 {

@@ -10,6 +10,7 @@
 struct dir_entry {
     struct gfs_dirent plain;
     struct gfs_inode_attr inode;
+    int replicas; /* -1: not counted */
 };
 
 struct dir_page {
@@ -32,6 +33,7 @@ struct dir_past {
 struct gfs_dir {
     struct gfs *fs;
     char *path;
+    bool counts_replicas;
     struct dir_page page;
     size_t next;
     char after[GFS_NAME_MAX_BYTES + 1]; /* the last name seen */
@@ -67,6 +69,7 @@ static enum gfs_err page_take(void *arg, const ProtobufCMessage *msg)
             free(entries);
             return err;
         }
+        entries[i].replicas = entry->replicas_counted ? (int)entry->replicas : -1;
         entries[i].plain.name = names;
         memcpy(names, entry->name.data, entry->name.len);
         names[entry->name.len] = '\0';
@@ -91,6 +94,7 @@ static enum gfs_err page_fetch(struct gfs_dir *dir)
     msg.path = call_bytes(dir->path);
     msg.after = call_bytes(dir->after);
     msg.limit = DIR_PAGE_ENTRIES;
+    msg.count_replicas = dir->counts_replicas;
     msg.shadow_ms = fs_shadow_ms(dir->fs);
     struct dir_page page = {0};
     struct call call = {.type = GFS_MSG_READDIR,
@@ -186,7 +190,8 @@ static enum gfs_err list_fetch(struct gfs_dir *dir)
     return err == GFS_OK ? past_join(dir) : err;
 }
 
-enum gfs_err gfs_opendir(struct gfs *fs, const char *path, struct gfs_dir **ret_dir)
+static enum gfs_err dir_open(struct gfs *fs, const char *path, bool counts_replicas,
+                             struct gfs_dir **ret_dir)
 {
     enum gfs_err err = call_check_path("list", path);
     if (err != GFS_OK)
@@ -199,12 +204,28 @@ enum gfs_err gfs_opendir(struct gfs *fs, const char *path, struct gfs_dir **ret_
         return failure_set(GFS_ERR_NO_MEMORY, "list %s: out of memory", path);
     }
     dir->fs = fs;
+    dir->counts_replicas = counts_replicas;
     err = list_fetch(dir);
     if (err != GFS_OK)
         gfs_closedir(dir);
     else
         *ret_dir = dir;
     return err;
+}
+
+enum gfs_err gfs_opendir(struct gfs *fs, const char *path, struct gfs_dir **ret_dir)
+{
+    return dir_open(fs, path, false, ret_dir);
+}
+
+enum gfs_err gfs_opendir_replicas(struct gfs *fs, const char *path, struct gfs_dir **ret_dir)
+{
+    return dir_open(fs, path, true, ret_dir);
+}
+
+int gfs_dir_replicas(const struct gfs_dir *dir)
+{
+    return dir->next > 0 ? dir->page.entries[dir->next - 1].replicas : -1;
 }
 
 enum gfs_err gfs_readdir(struct gfs_dir *dir, struct gfs_dirent *ret_entry)

@@ -2,9 +2,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "chunk.pb-c.h"
 #include "client/session/session.h"
+#include "common/auth/auth.h"
 #include "common/base/base.h"
 #include "common/process/process.h"
 #include "file.h"
@@ -13,6 +15,8 @@
 #define INTEGRITY_TIMEOUT_MS 60000u /* a whole chunk is read */
 #define INTEGRITY_PORT       7401
 #define INTEGRITY_TRIES      5u
+
+_Static_assert(GFS_FINGERPRINT_BYTES == AUTH_DIGEST_BYTES, "a fingerprint is a SHA-256");
 
 /* ---- one call to a chunkserver ----------------------------------------------------------------
  */
@@ -84,9 +88,11 @@ static const struct token_pass *passes_of(const struct gfs_chunk_info *chunks, s
  */
 
 struct digest {
+    bool wants_sha256;
     uint32_t length_bytes;
     uint32_t count;
     uint32_t *crcs;
+    const uint8_t *sha256s; /* in the allocation of crcs; NULL: the server sent none */
 };
 
 static enum gfs_err digest_take(void *arg, const ProtobufCMessage *msg)
@@ -94,13 +100,17 @@ static enum gfs_err digest_take(void *arg, const ProtobufCMessage *msg)
     const Gfs__DigestReply *reply = (const Gfs__DigestReply *)msg;
     struct digest *out = arg;
     uint64_t blocks = ((uint64_t)reply->chunk_length + GFS_BLOCK_SIZE_BYTES - 1) >> GFS_BLOCK_SHIFT;
-    if (reply->n_crcs != blocks)
+    if (reply->n_crcs != blocks ||
+        (reply->sha256s.len != 0 && reply->sha256s.len != blocks * AUTH_DIGEST_BYTES))
         return GFS_ERR_PROTO;
-    out->crcs = malloc((blocks + 1) * sizeof(*out->crcs));
+    out->crcs = malloc((blocks + 1) * sizeof(*out->crcs) + reply->sha256s.len);
     if (out->crcs == NULL)
         return GFS_ERR_NO_MEMORY;
     if (blocks > 0)
         memcpy(out->crcs, reply->crcs, blocks * sizeof(*out->crcs));
+    if (reply->sha256s.len > 0) {
+        out->sha256s = memcpy(out->crcs + blocks, reply->sha256s.data, reply->sha256s.len);
+    }
     out->count = (uint32_t)blocks;
     out->length_bytes = reply->chunk_length;
     return GFS_OK;
@@ -122,6 +132,7 @@ static enum gfs_err chunk_digest(struct gfs *fs, const char *path,
         msg.handle = chunk->handle;
         msg.version = chunk->version;
         msg.verify = true;
+        msg.sha256 = ret_digest->wants_sha256;
         msg.token = attr_give_token(&passes[i].token);
         err = call_server(fs, chunk->replicas[i].addr, passes[i].host, GFS_MSG_DIGEST, &msg.base,
                           &wait);
@@ -158,6 +169,7 @@ struct sum {
     struct gfs *fs;
     struct gfs_file *file; /* to read blocks that are only partly committed */
     const char *path;
+    struct auth_fingerprint *fingerprint; /* NULL: only the CRC is wanted */
     uint32_t crc;
     uint64_t len_bytes;
     bool awaits_replica; /* of the last chunk that was looked at */
@@ -171,23 +183,53 @@ static void sum_add(struct sum *sum, uint32_t crc, uint64_t len_bytes)
 
 static void sum_zeros_to(struct sum *sum, uint64_t offset)
 {
+    if (sum->fingerprint != NULL) {
+        auth_fingerprint_add(sum->fingerprint, NULL, offset - sum->len_bytes);
+    }
     sum->crc = crc32c_zeros(sum->crc, offset - sum->len_bytes);
     sum->len_bytes = offset;
 }
 
-static enum gfs_err sum_block_bytes(struct sum *sum, uint32_t len_bytes)
+static enum gfs_err sum_read(struct sum *sum, uint32_t len_bytes)
 {
-    uint8_t *bytes = malloc(len_bytes);
-    size_t got = 0;
-    if (bytes == NULL)
-        return failure_set(GFS_ERR_NO_MEMORY, "checksum %s: out of memory", sum->path);
-    enum gfs_err err = gfs_pread(sum->file, sum->len_bytes, bytes, len_bytes, &got);
-    if (err == GFS_OK && got != len_bytes)
-        err = failure_set(GFS_ERR_BUSY, "checksum %s: the file changed meanwhile", sum->path);
-    if (err == GFS_OK)
-        sum_add(sum, crc32c(0, bytes, len_bytes), len_bytes);
-    free(bytes);
-    return err;
+    uint64_t end = sum->len_bytes + len_bytes;
+    gfs_seek(sum->file, sum->len_bytes);
+    while (sum->len_bytes < end) {
+        const void *bytes = NULL;
+        size_t got = 0;
+        enum gfs_err err = gfs_read_borrow(sum->file, end - sum->len_bytes, &bytes, &got);
+        if (err != GFS_OK) {
+            return err;
+        }
+        if (got == 0) {
+            return failure_set(GFS_ERR_BUSY, "checksum %s: the file changed meanwhile", sum->path);
+        }
+        if (sum->fingerprint != NULL) {
+            auth_fingerprint_add(sum->fingerprint, bytes, got);
+        }
+        sum_add(sum, crc32c(0, bytes, got), got);
+    }
+    return GFS_OK;
+}
+
+/* Adds the blocks that the server's digest stands for, and reads the rest. */
+static enum gfs_err sum_blocks(struct sum *sum, const struct digest *digest, uint32_t committed)
+{
+    for (uint32_t at = 0; at < committed; at += GFS_BLOCK_SIZE_BYTES) {
+        size_t block = at >> GFS_BLOCK_SHIFT;
+        uint32_t wanted = MIN(committed - at, GFS_BLOCK_SIZE_BYTES);
+        uint32_t stored = MIN(digest->length_bytes - at, GFS_BLOCK_SIZE_BYTES);
+        bool lacks_sha256 = digest->sha256s == NULL || wanted < GFS_BLOCK_SIZE_BYTES;
+        if (wanted != stored || (sum->fingerprint != NULL && lacks_sha256)) {
+            return sum_read(sum, committed - at);
+        }
+        if (sum->fingerprint != NULL) {
+            auth_fingerprint_add_block(sum->fingerprint,
+                                       digest->sha256s + block * AUTH_DIGEST_BYTES);
+        }
+        sum_add(sum, digest->crcs[block], wanted);
+    }
+    return GFS_OK;
 }
 
 /* A new leader, or one that suspects busy servers, may list no replica for a moment. */
@@ -206,8 +248,11 @@ static bool has_only_absent_replicas(const struct gfs_chunk_info *chunk)
 static enum gfs_err sum_chunk(struct sum *sum, const struct gfs_chunk_info *chunk,
                               const struct token_pass *passes, uint32_t committed)
 {
-    struct digest digest = {0};
+    struct digest digest = {.wants_sha256 = sum->fingerprint != NULL};
     enum gfs_err err = GFS_OK;
+    if (digest.wants_sha256 && committed < GFS_BLOCK_SIZE_BYTES) {
+        return sum_read(sum, committed);
+    }
     if (committed > 0) {
         sum->awaits_replica = has_only_absent_replicas(chunk);
         struct retry retry;
@@ -218,14 +263,8 @@ static enum gfs_err sum_chunk(struct sum *sum, const struct gfs_chunk_info *chun
     }
     if (err == GFS_OK && digest.length_bytes < committed)
         err = failure_set(GFS_ERR_SHORT, "checksum %s: chunk %u is short", sum->path, chunk->index);
-    for (uint32_t at = 0; at < committed && err == GFS_OK; at += GFS_BLOCK_SIZE_BYTES) {
-        uint32_t wanted = committed - at, stored = digest.length_bytes - at;
-        wanted = wanted < GFS_BLOCK_SIZE_BYTES ? wanted : GFS_BLOCK_SIZE_BYTES;
-        stored = stored < GFS_BLOCK_SIZE_BYTES ? stored : GFS_BLOCK_SIZE_BYTES;
-        if (wanted == stored)
-            sum_add(sum, digest.crcs[at >> GFS_BLOCK_SHIFT], wanted);
-        else
-            err = sum_block_bytes(sum, wanted);
+    if (err == GFS_OK) {
+        err = sum_blocks(sum, &digest, committed);
     }
     free(digest.crcs);
     return err;
@@ -253,7 +292,8 @@ static enum gfs_err sum_file(struct sum *sum, const struct gfs_attr *attr,
 
 static enum gfs_err sum_once(struct gfs *fs, const char *path, void *out)
 {
-    struct sum sum = {.fs = fs, .path = path}, *ret_sum = out;
+    struct sum *ret_sum = out;
+    struct sum sum = {.fs = fs, .path = path, .fingerprint = ret_sum->fingerprint};
     struct gfs_chunk_info *chunks = NULL;
     struct token_pass *passes = NULL;
     struct gfs_attr attr;
@@ -261,6 +301,9 @@ static enum gfs_err sum_once(struct gfs *fs, const char *path, void *out)
     enum gfs_err err = gfs_open(fs, path, GFS_OPEN_READ, NULL, &sum.file);
     if (err != GFS_OK)
         return err;
+    if (sum.fingerprint != NULL) {
+        auth_fingerprint_reset(sum.fingerprint);
+    }
     err = gfs_fstat(sum.file, &attr);
     if (err == GFS_OK)
         err = file_chunks(sum.file, &chunks, &passes, &count);
@@ -269,9 +312,21 @@ static enum gfs_err sum_once(struct gfs *fs, const char *path, void *out)
     gfs_free(chunks);
     free(passes);
     gfs_abandon(sum.file);
-    if (err == GFS_OK)
-        *ret_sum = (struct sum){.crc = sum.crc, .len_bytes = attr.size_bytes};
+    ret_sum->crc = sum.crc;
+    ret_sum->len_bytes = sum.len_bytes;
     ret_sum->awaits_replica = err == GFS_ERR_NO_REPLICA && sum.awaits_replica;
+    return err;
+}
+
+static enum gfs_err sum_path(struct gfs *fs, const char *path, struct sum *sum)
+{
+    struct retry retry;
+    enum gfs_err err;
+    retry_init(&retry, loop_now_ms(), fs->opts.timeout_ms);
+    do {
+        err = with_new_tokens(fs, path, sum_once, sum);
+    } while (err == GFS_ERR_NO_REPLICA && sum->awaits_replica &&
+             back_off(fs, &retry, GFS_ERR_BUSY));
     return err;
 }
 
@@ -279,14 +334,25 @@ enum gfs_err gfs_checksum(struct gfs *fs, const char *path, uint32_t *ret_crc,
                           uint64_t *ret_size_bytes)
 {
     struct sum sum = {0};
-    struct retry retry;
-    enum gfs_err err;
-    retry_init(&retry, loop_now_ms(), fs->opts.timeout_ms);
-    do {
-        err = with_new_tokens(fs, path, sum_once, &sum);
-    } while (err == GFS_ERR_NO_REPLICA && sum.awaits_replica && back_off(fs, &retry, GFS_ERR_BUSY));
+    enum gfs_err err = sum_path(fs, path, &sum);
     if (err == GFS_OK) {
         *ret_crc = sum.crc;
+        *ret_size_bytes = sum.len_bytes;
+    }
+    return err;
+}
+
+enum gfs_err gfs_fingerprint(struct gfs *fs, const char *path,
+                             uint8_t ret_digest[GFS_FINGERPRINT_BYTES], uint64_t *ret_size_bytes)
+{
+    struct sum sum = {.fingerprint = auth_fingerprint_new(false)};
+    enum gfs_err err = sum.fingerprint != NULL ? sum_path(fs, path, &sum) : GFS_OK;
+    if (err == GFS_OK &&
+        (sum.fingerprint == NULL || !auth_fingerprint_get(sum.fingerprint, ret_digest))) {
+        err = failure_set(GFS_ERR_NO_MEMORY, "checksum %s: out of memory", path);
+    }
+    auth_fingerprint_free(sum.fingerprint);
+    if (err == GFS_OK) {
         *ret_size_bytes = sum.len_bytes;
     }
     return err;

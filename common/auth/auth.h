@@ -29,6 +29,7 @@
 #include <sys/types.h>
 #include <sys/uio.h>
 
+#include "auth_digest.h"
 #include "gfs_err.h"
 
 #define AUTH_NAME_BYTES        65 /* including the NUL */

@@ -63,6 +63,7 @@ CALLS = {
     "gfs_read_record": (P, P, P, P),
     "gfs_wait": (P, U64, U32, P),
     "gfs_checksum": (P, T, P, P),
+    "gfs_fingerprint": (P, T, P, P),
     "gfs_scrub_server": (P, T, BOOL, P),
     "gfs_scrub_file": (P, T, P, P),
     "gfs_statfs": (P, P),

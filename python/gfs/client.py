@@ -6,7 +6,7 @@ import contextlib
 import dataclasses
 import io
 import os
-from ctypes import (POINTER, byref, c_bool, c_char_p, c_int, c_int64, c_size_t, c_uint32,
+from ctypes import (POINTER, byref, c_bool, c_char_p, c_int, c_int64, c_size_t, c_uint8, c_uint32,
                     c_uint64, c_void_p, cast)
 from typing import Any, Iterable, Iterator
 
@@ -359,10 +359,19 @@ class Client(Admin, Inodes):
 
     # ---- where it is, and whether it is well --------------------------------------------------------
     def checksum(self, path: Path) -> tuple[int, int]:
-        """(CRC-32C, size) of a file, from what its replicas keep: no data is moved."""
+        """(CRC-32C, size) of a file, from what its replicas keep: no data is moved.
+
+        It can show that files differ, but not that they are equal: use `fingerprint` for that.
+        """
         crc, size = c_uint32(), c_uint64()
         self._path_call(lib.gfs_checksum, path, byref(crc), byref(size))
         return crc.value, size.value
+
+    def fingerprint(self, path: Path) -> bytes:
+        """32 bytes that are equal exactly for files with equal contents. Chunkservers do the hashing."""
+        digest = (c_uint8 * 32)()
+        self._path_call(lib.gfs_fingerprint, path, digest, byref(c_uint64()))
+        return bytes(digest)
 
     def _array(self, function: Any, cls: Any, *args: Any) -> list:
         """Calls that give one allocation and a count."""

@@ -247,14 +247,13 @@ class GFSFileSystem(AbstractFileSystem):
 
     @_on_own_cluster
     def checksum(self, path: Any) -> int:
-        """CRC-32C of the file, from what its replicas keep."""
-        return self.client.checksum(self._strip_protocol(path))[0]
+        """ukey as a number. fsspec promises that equal values mean equal contents, so it is no CRC."""
+        return int(self.ukey(path), 16)
 
     @_on_own_cluster
     def ukey(self, path: Any) -> str:
         """Differs when the bytes do."""
-        crc, size = self.client.checksum(self._strip_protocol(path))
-        return f"{crc:08x}-{size}"
+        return self.client.fingerprint(self._strip_protocol(path)).hex()
 
     # ---- changes ------------------------------------------------------------------------------------
     def mkdir(self, path: Any, create_parents: bool = True, **kwargs: Any) -> None:

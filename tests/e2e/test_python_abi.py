@@ -85,7 +85,7 @@ def c_type(parameter):
     """A parameter of the header as ctypes has it."""
     if re.match(r"const char \*\w+$", parameter):
         return ctypes.c_char_p
-    if "*" in parameter:
+    if "*" in parameter or "[" in parameter:
         return ctypes.c_void_p
     kinds = {"uint32_t": ctypes.c_uint32, "uint64_t": ctypes.c_uint64, "int64_t": ctypes.c_int64,
              "size_t": ctypes.c_size_t, "int": ctypes.c_int, "enum": ctypes.c_int,
