@@ -36,7 +36,7 @@ const struct ctl_command ctl_commands[] = {
      "nothing there. If the goal exceeds the number of servers, the file gets one replica on "
      "each.\n\n"
      "With --resume the data is written to .NAME.gfspart first. That file remains if the put is "
-     "interrupted, and the next put --resume continues it after comparing checksums.\n\n"
+     "interrupted, and the next put --resume continues it after comparing digests.\n\n"
      "-r copies files, empty directories, symbolic and hard links, special files, permissions, "
      "ACLs, extended attributes and times. Unchanged files are skipped, so repeating the command "
      "resumes it.",
@@ -58,7 +58,7 @@ const struct ctl_command ctl_commands[] = {
      "--at fetches the file that had this name at that time. It fails if the file was modified "
      "in place since then, because old data is kept only for replaced or removed files.\n\n"
      "With --resume the data is written to .NAME.gfspart. That file remains if the get is "
-     "interrupted, and the next get --resume continues it and compares checksums at the end.\n\n"
+     "interrupted, and the next get --resume continues it and compares digests at the end.\n\n"
      "-r copies the directory PATH, into LOCAL if that exists. Files with the same size and time "
      "are skipped. It keeps everything that put -r keeps.",
      "gfsctl get /films/movie.mkv\n"
@@ -72,7 +72,8 @@ const struct ctl_command ctl_commands[] = {
      "synchronize a directory tree to or from the cluster",
      "One operand is local, and the other is in the cluster, written gfs:/PATH. The contents of "
      "SOURCE are copied into TARGET; a TARGET that ends in / is created with its parents. Files "
-     "with the same size and time are skipped. If only the time differs, checksums are compared "
+     "with the same size and time are skipped, unless a chunk has no good replica. If only the "
+     "time differs, SHA-256 digests are compared "
      "before any data is sent. --delete removes files from TARGET that are not in SOURCE; in the "
      "cluster they go to the trash. --delete refuses an empty SOURCE. Repeating an interrupted "
      "command resumes it. It keeps everything that put -r keeps.",
@@ -196,12 +197,15 @@ const struct ctl_command ctl_commands[] = {
      "gfsctl mv /films /movies\n"
      "gfsctl mv /logs/a /logs/b /archive",
      COMMANDS_HAS(REPLACES) | CTL_INTO, 2, -1, NULL, names_mv},
-    {"cp", "FROM... TO", "copy files within the cluster",
+    {"cp", "[-r] FROM... TO", "copy files, or with -r directory trees, within the cluster",
      "The copy has the goal and chunk size of FROM and appears when it is complete. If TO is a "
      "directory, the copy is made in it. An existing file at TO is replaced. A symbolic link is "
-     "followed. To copy a directory tree, use gfsctl snapshot.",
-     "gfsctl cp /etc/app.conf /backup/", COMMANDS_HAS(REPLACES) | CTL_INTO | CTL_GLOB, 2, -1, NULL,
-     copy_run},
+     "followed.\n\n"
+     "-r keeps everything that put -r keeps, and copies links as links. FROM/. names the entries "
+     "of FROM. gfsctl snapshot makes a new tree at once, without copying data.",
+     "gfsctl cp /etc/app.conf /backup/\n"
+     "gfsctl cp -r /projects/a /archive/",
+     COMMANDS_HAS(BELOW) | COMMANDS_HAS(REPLACES) | CTL_INTO | CTL_GLOB, 2, -1, NULL, copy_run},
     {"ln", "[-s] [-f] [-n] TARGET... PATH", "create hard or symbolic links",
      "PATH becomes another name of the file TARGET, or with -s a symbolic link that holds the "
      "text TARGET. If PATH is a directory, the links are made in it. All names of a file must be "
@@ -376,10 +380,14 @@ const struct ctl_command ctl_commands[] = {
      "gfsctl rebuild\n"
      "gfsctl rebuild go",
      0, 0, 1, rebuild_check_run, rebuild_run},
-    {"checksum", "PATH...", "print the CRC-32C and size of files",
+    {"checksum", "[--sha256] PATH...", "print the CRC-32C and size of files, or their SHA-256",
      "Combines the block checksums that the chunkservers keep, after they have verified them. "
-     "The file's data is not transferred.",
-     "gfsctl checksum /films/movie.mkv", CTL_EACH | CTL_GLOB, 1, -1, NULL, integrity_checksum},
+     "The file's data is not transferred. Equal CRCs do not prove that files are equal: a record "
+     "that ends with its own CRC-32C, as in disk images and databases, can change without "
+     "changing the CRC of its file. Use --sha256 to compare files.",
+     "gfsctl checksum /films/movie.mkv\n"
+     "gfsctl checksum --sha256 /films/movie.mkv",
+     COMMANDS_HAS(SHA256) | CTL_EACH | CTL_GLOB, 1, -1, NULL, integrity_checksum},
     {"scrub", "SERVER|PATH", "verify the checksums of a chunkserver or file now",
      "Checks all chunks of a chunkserver, or all replicas of a file. Bad replicas are repaired "
      "from a good one. SERVER is an id, the unique beginning of an id, or an address. Exit "

@@ -2,17 +2,14 @@
 
 #include <string.h>
 
-#define HABITS_TREE "gfsctl snapshot FROM TO copies a whole tree at once"
 #define HABITS_ASK  "an existing file is replaced; check first with gfsctl test -e"
 #define HABITS_PIPE "give the paths to another command: gfsctl find -0 ... | xargs -0 gfsctl rm"
 
 static const struct {
     const char *command, *option, *hint;
 } habits[] = {
-    {"cp", "r", HABITS_TREE},
-    {"cp", "R", HABITS_TREE},
-    {"cp", "a", HABITS_TREE},
-    {"cp", "recursive", HABITS_TREE},
+    {"cp", "a", "-r keeps permissions, times, links and attributes, but not owners"},
+    {"cp", "p", "-r keeps permissions and times, also of a single file"},
     {"cp", "n", HABITS_ASK},
     {"cp", "i", HABITS_ASK},
     {"mv", "n", HABITS_ASK},
@@ -46,35 +43,21 @@ const char *habits_hint(const char *command, const char *option, size_t len)
 }
 
 static const char *const names[][2] = {
-    {"sync", "mirror"},
-    {"rsync", "mirror"},
-    {"rmdir", "rm"},
-    {"del", "rm"},
-    {"dir", "ls"},
-    {"list", "ls"},
-    {"upload", "put"},
-    {"download", "get"},
-    {"info", "stat"},
-    {"status", "df"},
-    {"ping", "df"},
-    {"health", "df"},
-    {"md5sum", "checksum"},
-    {"restore", "undelete"},
-    {"chgrp", "chown"},
-    {"delete", "rm"},
-    {"remove", "rm"},
-    {"unlink", "rm"},
-    {"erase", "rm"},
-    {"copy", "cp"},
-    {"move", "mv"},
-    {"rename", "mv"},
-    {"search", "find"},
-    {"quota", "policy"},
-    {"cd", "shell"},
-    {"pwd", "shell"},
-    {"link", "ln"},
-    {"symlink", "ln"},
-    {"realpath", "readlink"},
+    {"sync", "mirror"},      {"rsync", "mirror"},
+    {"rmdir", "rm"},         {"del", "rm"},
+    {"dir", "ls"},           {"list", "ls"},
+    {"upload", "put"},       {"download", "get"},
+    {"info", "stat"},        {"status", "df"},
+    {"ping", "df"},          {"health", "df"},
+    {"md5sum", "checksum"},  {"sha256sum", "checksum"},
+    {"restore", "undelete"}, {"chgrp", "chown"},
+    {"delete", "rm"},        {"remove", "rm"},
+    {"unlink", "rm"},        {"erase", "rm"},
+    {"copy", "cp"},          {"move", "mv"},
+    {"rename", "mv"},        {"search", "find"},
+    {"quota", "policy"},     {"cd", "shell"},
+    {"pwd", "shell"},        {"link", "ln"},
+    {"symlink", "ln"},       {"realpath", "readlink"},
     {"xattr", "getfattr"},
 };
 

@@ -112,6 +112,11 @@ static enum ctl_exit resolve(struct ctl *ctl, struct path_operands *paths, const
     const char *scheme = which_of(ctl->command) == WITH_SCHEME ? PATHS_SCHEME : "";
     /* A target that ends in dots can only be a directory. */
     const char *slash = is_target && ends_in_dots && *ctl_basename(path) ? "/" : "";
+    /* cp -r DIR/. copies the entries of DIR. */
+    if (!is_target && ends_in_dots && *ctl_basename(path) && is_command(ctl, "cp") &&
+        ctl_has(ctl, CTL_OPTION_BELOW)) {
+        slash = "/.";
+    }
     size_t size = strlen(scheme) + strlen(path) + strlen(slash) + 1;
     char *whole = ctl_alloc(size);
     snprintf(whole, size, "%s%s%s", scheme, path, slash);

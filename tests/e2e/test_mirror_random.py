@@ -5,17 +5,18 @@ ordinary user of the cluster, and locally without root's right to ignore permiss
 MIRROR_SEEDS=2000 runs more seeds; MIRROR_SEED=N is the first.
 """
 
+import hashlib
 import os
 import random
 import shutil
 import stat
 import subprocess
-import zlib
 
 import pytest
 
 from authority import credentials
 from cluster import MIB
+from self_checksummed import record
 from waiting import SLOW
 
 FIRST = int(os.environ.get("MIRROR_SEED", "1"))
@@ -51,7 +52,7 @@ def snapshot(root):
             content = os.readlink(path)
         elif stat.S_ISREG(status.st_mode):
             with open(path, "rb") as file:
-                content = (status.st_size, zlib.crc32(file.read()))
+                content = (status.st_size, hashlib.sha256(file.read()).hexdigest())
         found[path[len(root):]] = (status.st_mode, status.st_mtime_ns // 1_000_000, content)
     return found
 
@@ -83,6 +84,18 @@ class Editor:
         elif os.path.lexists(path):
             os.remove(path)
 
+    def content(self, size):
+        return record(self.random.randbytes(size - 4)) if size > 4 else self.random.randbytes(size)
+
+    def rewrite(self, path):
+        """Keeps the size, and the CRC of a file that is one record."""
+        status = os.lstat(path)
+        if stat.S_ISREG(status.st_mode) and status.st_size <= 20_000:
+            os.remove(path)
+            with open(path, "wb") as file:
+                file.write(self.content(status.st_size))
+            self.touch(path)
+
     def create(self, path):
         kind = self.random.choice(KINDS)
         self.remove(path)
@@ -98,7 +111,7 @@ class Editor:
             os.mknod(path, self.random.choice(SPECIAL) | 0o600, 0)  # 0:0 is no real device
         else:
             with open(path, "wb") as file:
-                file.write(self.random.randbytes(self.random.choice([0, 0, 1, 5, 5, 5, 20_000])))
+                file.write(self.content(self.random.choice([0, 0, 1, 5, 5, 5, 20_000])))
                 for _ in range(self.random.randrange(1, 3) if kind == "sparse" else 0):
                     file.seek(self.random.choice([5000, 70_000, MIB - 3, MIB]), os.SEEK_CUR)
                     file.write(self.random.randbytes(self.random.choice([0, 7])))
@@ -113,7 +126,7 @@ class Editor:
             fresh = os.path.join(self.random.choice(folders), self.random.choice(NAMES))
             old = self.random.choice(list(entries) or [None])
             action = self.random.choice([self.create, self.create, self.chmod, self.touch,
-                                         self.remove, None, None, None])
+                                         self.remove, self.rewrite, self.rewrite, None, None, None])
             if old and action:
                 action(old)
             else:

@@ -201,7 +201,7 @@ def test_options_as_people_know_them_from_other_tools(cluster):
     cluster.ok("put", "-f", "/etc/hostname", "/d/.a")
     cluster.ok("cp", "-f", "/d/.a", "/d/b")
     cluster.ok("mv", "-f", "/d/b", "/d/c")
-    for wrong, hint in ((["cp", "-r", "/d", "/e"], "gfsctl snapshot"), (["cp", "-R", "/d", "/e"], "gfsctl snapshot"),
+    for wrong, hint in ((["cp", "-a", "/d", "/e"], "-r keeps"),
                         (["find", "/d", "-delete"], "xargs -0"), (["ls", "-x"], "ls has no option -x; see")):
         refused = cluster.ctl(*wrong)
         assert refused.code == 2 and hint in refused.err and refused.err.count("\n") == 1

@@ -59,7 +59,8 @@ def test_the_list_of_issued_credentials(authority):
         saved(path, style(text))
         assert authority.run("list", authority.path) == listed, name
     saved(path, "# ours\n\nbob\n")
-    done = subprocess.run([GFSCTL, "security", "list", authority.path], capture_output=True, text=True)
+    done = subprocess.run([GFSCTL, "security", "list", authority.path],
+                          capture_output=True, text=True)
     assert done.returncode == 1 and "issued, line 3" in done.stderr
 
 
@@ -71,7 +72,8 @@ def test_data_keys(make_cluster, tmp_path):
     server.terminate()
 
     def check():
-        return subprocess.run(server.command("127.0.0.1:0") + ["--check-config"], capture_output=True, text=True)
+        return subprocess.run(server.command("127.0.0.1:0") + ["--check-config"],
+                              capture_output=True, text=True)
     for name, style in STYLES.items():
         saved(key, style(text))
         assert check().returncode == 0, name

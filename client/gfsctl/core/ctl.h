@@ -28,7 +28,7 @@ enum ctl_option {
     CTL_OPTION_LONG,
     CTL_OPTION_RECURSIVE,
     CTL_OPTION_TREE,  /* rm -r */
-    CTL_OPTION_BELOW, /* put -r, get -r */
+    CTL_OPTION_BELOW, /* put -r, get -r, cp -r */
     CTL_OPTION_PARENTS,
     CTL_OPTION_LINES,
     CTL_OPTION_RECORDS,
@@ -62,6 +62,7 @@ enum ctl_option {
     CTL_OPTION_BY_CRC,
     CTL_OPTION_RESUME,
     CTL_OPTION_PRINT_CRC,
+    CTL_OPTION_SHA256,
     CTL_OPTION_COLOR,
     CTL_OPTION_ONE_A_LINE,
     CTL_OPTION_FIRST, /* head -n */

@@ -8,6 +8,7 @@
 
 #include "client/gfsctl/core/core.h"
 #include "files.h"
+#include "sha256.h"
 
 #define SCRUB_POLL_US    100000
 #define SCRUB_UUID_CHARS 36
@@ -53,6 +54,9 @@ enum ctl_exit integrity_checksum(struct ctl *ctl)
     const char *path = ctl->args[0];
     uint32_t crc;
     uint64_t size;
+    if (ctl_has(ctl, CTL_OPTION_SHA256)) {
+        return sha256_run(ctl);
+    }
     char *real = links_follow(ctl, path);
     if (!real)
         return CTL_FAILED;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "client/gfsctl/core/core.h"
+#include "compare.h"
 #include "local_xattr.h"
 #include "metadata.h"
 
@@ -75,37 +76,14 @@ static struct metadata metadata_of(struct copies *copies, const struct copy_job 
                              .removes_acls = deletes_xattrs(copies) && !copies->keeps_acls};
 }
 
-static bool looks_the_same(const struct copy_job *job)
-{
-    return job->there.kind == job->file.kind && job->there.size_bytes == job->file.size_bytes &&
-           file_time_matches(job->there.mtime, job->file.mtime);
-}
-
 /* As in rsync, a link's target is always compared. */
 bool copies_is_up_to_date(const struct copies *copies, const struct copy_job *job)
 {
     const struct side_entry *file = &job->file, *there = &job->there;
-    return !copies->by_crc && file->kind == SIDE_FILE && looks_the_same(job) &&
+    return !copies->ignores_time && file->kind == SIDE_FILE && !file->may_be_lost &&
+           !there->may_be_lost && compare_size_and_time(job) &&
            file_time_rounds_to(there->mtime, file->mtime) && there->mode == file->mode &&
            file->nlink <= 1 && !file->has_xattrs && !(there->has_xattrs && deletes_xattrs(copies));
-}
-
-/* If only the mtime differs (touched, or an interrupted copy did not set it), compare checksums
- * instead of sending the file again. */
-static bool is_the_same(const struct copies *copies, const struct copy_job *copy)
-{
-    uint32_t here, there;
-    bool is_link = copy->file.kind == SIDE_LINK;
-    if (copy->there.kind != copy->file.kind || copy->there.size_bytes != copy->file.size_bytes)
-        return false;
-    if (copy->file.kind == SIDE_OTHER) {
-        return copy->there.format == copy->file.format && copy->there.rdev == copy->file.rdev;
-    }
-    if (!copies->by_crc && !is_link && looks_the_same(copy))
-        return true;
-    return copy->file.size_bytes == 0 ||
-           (copies->to->crc(&copies->context, copy->to, is_link, &there) &&
-            copies->from->crc(&copies->context, copy->from, is_link, &here) && here == there);
 }
 
 static struct modes_old old_of(const struct copies *copies, const struct side_entry *entry,
@@ -234,7 +212,15 @@ static enum ctl_exit copies_store(struct copies *copies, unsigned worker,
     enum ctl_exit result = CTL_OK;
     if (job->there.kind != SIDE_NOTHING && !copies->replaces) {
         return ctl_fail(copies->context.ctl,
-                        "%s: already exists, and differs; use --force to replace it", job->to);
+                        "%s: already exists, and %s; use --force to replace it", job->to,
+                        job->there.may_be_lost ? "cannot be read" : "differs");
+    }
+    /* A restored backup of the metadata has the right owner and goal, which the source lacks. */
+    if (job->there.may_be_lost && job->there.kind == job->file.kind &&
+        !(file.wanted.mode & SIDE_SET_ID_BITS)) {
+        file.wanted.uid = job->there.uid;
+        file.wanted.gid = job->there.gid;
+        file.wanted.goal = job->there.goal;
     }
     if (copies->is_dry) {
         copies_say(copies, "copy", job->to);
@@ -270,11 +256,43 @@ static bool has_other_names(const struct copy_job *names, const struct side_entr
     return there->nlink > count;
 }
 
+/* Settles may_be_lost on both sides. A source without replicas is still read, because its servers
+ * may be about to return. Once that has failed, the others fail without waiting. */
+static enum ctl_exit check_replicas(struct copies *copies, struct copy_job *job)
+{
+    const struct ctl *ctl = copies->context.ctl;
+    job->there.may_be_lost = compare_check_replicas(ctl, job->to, &job->there) != GFS_OK;
+    enum gfs_err err =
+        job->file.kind == SIDE_FILE ? compare_check_replicas(ctl, job->from, &job->file) : GFS_OK;
+    job->file.may_be_lost = err != GFS_OK;
+    bool is_hopeless = err == GFS_ERR_NO_REPLICA && atomic_load(&copies->has_lost_source);
+    return is_hopeless || (err != GFS_OK && copies->is_dry) ? ctl_fail_gfs(ctl, err, NULL) : CTL_OK;
+}
+
+static bool is_the_same(const struct copies *copies, const struct copy_job *job)
+{
+    const struct compare compare = {&copies->context, copies->from, copies->to,
+                                    copies->ignores_time};
+    return !job->file.may_be_lost && !job->there.may_be_lost && compare_contents(&compare, job);
+}
+
+static void note_failure(struct copies *copies, const struct copy_job *job)
+{
+    if (job->file.may_be_lost) {
+        atomic_store(&copies->has_lost_source, true);
+    }
+    copies_failed(copies);
+}
+
 /* Brings one name up to date; `names` are all of its source. A target with other names is replaced
  * rather than changed, so that they stay as they are. False: it failed. */
 static bool copies_copy(struct copies *copies, unsigned worker, const struct copy_job *names,
                         struct copy_job *job)
 {
+    if (check_replicas(copies, job) != CTL_OK) {
+        note_failure(copies, job);
+        return false;
+    }
     struct metadata metadata = metadata_of(copies, job);
     bool is_same = is_the_same(copies, job);
     bool is_shared =
@@ -293,7 +311,7 @@ static bool copies_copy(struct copies *copies, unsigned worker, const struct cop
         }
     }
     if (result != CTL_OK) {
-        copies_failed(copies);
+        note_failure(copies, job);
     }
     return result == CTL_OK;
 }
@@ -323,8 +341,9 @@ static enum side_result copies_link(struct copies *copies, unsigned worker,
         }
     }
     if (result == SIDE_DONE) {
-        copies_count(copies, looks_the_same(job) ? &copies->unchanged : &copies->stored,
-                     job->file.size_bytes, 0);
+        bool had_data = compare_size_and_time(job) && !job->there.may_be_lost;
+        copies_count(copies, had_data ? &copies->unchanged : &copies->stored, job->file.size_bytes,
+                     0);
     } else if (result == SIDE_FAILED) {
         copies_failed(copies);
     }
@@ -336,7 +355,7 @@ static enum side_result copies_link(struct copies *copies, unsigned worker,
 static void copies_copy_names(struct copies *copies, unsigned worker, struct copy_job *names)
 {
     struct copy_job *first = names;
-    while (first && !looks_the_same(first)) {
+    while (first && !compare_size_and_time(first)) {
         first = first->next;
     }
     first = first ? first : names;
@@ -394,7 +413,7 @@ enum ctl_exit copies_begin(struct copies *copies, const char *source, const char
     if (copies->from == &side_local && !local_xattr_is_available()) {
         warn(copies, WARNING_XATTRS, "/proc is not mounted");
     }
-    if (copies->context.ctl->shows_progress)
+    if (source && copies->context.ctl->shows_progress)
         survey_begin(&copies->survey, &copies->context, copies->from, source);
     return CTL_OK;
 }
@@ -420,7 +439,38 @@ void copies_remove(struct copies *copies, char *take_path)
 {
     struct copy_job *copy = ctl_alloc(sizeof *copy);
     *copy = (struct copy_job){.to = take_path};
-    jobs_add(copies->jobs, copy);
+    if (copies->from == &side_cluster) {
+        copy->next = copies->removals;
+        copies->removals = copy;
+    } else {
+        jobs_add(copies->jobs, copy);
+    }
+}
+
+/* In the order of the walk. */
+static void run_removals(struct copies *copies)
+{
+    struct copy_job *list = NULL;
+    for (struct copy_job *job; (job = copies->removals);) {
+        copies->removals = job->next;
+        job->next = list;
+        list = job;
+    }
+    bool is_unsafe = atomic_load(&copies->has_lost_source);
+    if (list && is_unsafe && !ctl_is_over(copies->context.ctl)) {
+        ctl_fail(copies->context.ctl,
+                 "--delete was skipped, because the source has unreadable files");
+    }
+    for (struct copy_job *job; (job = list);) {
+        list = job->next;
+        job->next = NULL;
+        if (is_unsafe) {
+            free(job->to);
+            free(job);
+        } else {
+            copies_run(copies, 0, job);
+        }
+    }
 }
 
 /* A directory with attributes is private until it has its access ACL. It gets its default ACL at
@@ -488,6 +538,9 @@ static void copies_tell(const struct copies *copies, const char *path)
         out_json(object);
         return;
     }
+    if (copies->is_quiet) {
+        return;
+    }
     out_size(copies->bytes, size);
     printf("%" PRIu64 " %s in %zu %s %s, %s", copies->stored,
            copies->stored == 1 ? "file" : "files", copies->dir_count,
@@ -528,6 +581,7 @@ enum ctl_exit copies_end(struct copies *copies, const char *path)
         jobs_add(copies->jobs, hard_links_take_oldest(&copies->hard_links));
     }
     jobs_end(copies->jobs);
+    run_removals(copies);
     survey_end(&copies->survey);
     bool is_over = ctl_is_over(copies->context.ctl);
     progress_end(&copies->progress, copies->bytes, is_over || copies->failed > 0);

@@ -1,5 +1,5 @@
 /*
- * copies: what put -r, get -r and mirror do with what merge.c finds: files are copied, and
+ * copies: what the tree copies do with what merge.c finds: files are copied, and
  * superfluous ones removed, many at once; what became of them is counted. Times and modes of
  * directories are set when nothing is put into them any more.
  *
@@ -29,13 +29,15 @@ struct copies {
     bool replaces;      /* overwrite targets that differ */
     bool keeps_private; /* an existing target never becomes readable to more users */
     bool deletes;       /* remove targets that are not in the source */
-    bool by_crc;        /* the same size and time are not enough */
+    bool ignores_time;  /* the same size and time are not enough */
+    bool is_quiet;      /* prints a summary only as JSON */
     bool is_dry;        /* only says what it would do */
     bool keeps_acls;    /* the target has a default ACL of its own, so `deletes` spares ACLs */
     bool master_is_old; /* it has no hard links, special files, attributes or nanoseconds */
     struct jobs *jobs;
 
     struct warnings warnings;
+    atomic_bool has_lost_source; /* a file without good replicas could not be copied */
 
     /* used only by the tree walk */
     bool is_identified;
@@ -43,6 +45,7 @@ struct copies {
     struct copies_dir *dirs;
     size_t dir_count, dir_max;
     struct hard_links hard_links;
+    struct copy_job *removals; /* postponed until the source has proved readable */
 
     pthread_mutex_t lock; /* of the rest */
     struct progress progress;
@@ -52,12 +55,12 @@ struct copies {
     uint64_t bytes;
 };
 
-/* source: the tree; name: for the line of progress. Both are borrowed. */
+/* source: the tree, or NULL for one file; name: for the line of progress. Both are borrowed. */
 enum ctl_exit copies_begin(struct copies *copies, const char *source, const char *name);
 /* Copies the file, if it differs from what is there (SIDE_NOTHING: nothing). Takes the job's paths.
  * Waits while enough are under way. */
 void copies_add(struct copies *copies, const struct copy_job *job);
-/* Removes it with all below it. */
+/* Removes it with all below it, unless the source has lost data: it may be the only copy. */
 void copies_remove(struct copies *copies, char *take_path);
 /* job->there: the directory as it is now. Returns its number in copies->dirs. */
 size_t copies_note_dir(struct copies *copies, const struct copy_job *job);

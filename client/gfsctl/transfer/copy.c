@@ -1,8 +1,11 @@
 /* copy: cp within the cluster. The bytes pass through this process; the copy gets its name when it
  * is complete. It has the goal, the chunk size and the permissions of its source. */
 #include <stdlib.h>
+#include <string.h>
 
+#include "merge.h"
 #include "put_file.h"
+#include "put_tree.h"
 #include "transfer.h"
 
 static enum ctl_exit copy_to(struct source *source, const char *path, const struct gfs_attr *old)
@@ -23,8 +26,71 @@ static enum ctl_exit copy_to(struct source *source, const char *path, const stru
     return put_store(source, &target);
 }
 
+/* Whether `path` is `dir` or below it. Both are squeezed, and the cluster follows no link in them.
+ */
+static bool is_within(const char *path, const char *dir)
+{
+    size_t len = strcmp(dir, "/") == 0 ? 0 : strlen(dir);
+    return strncmp(path, dir, len) == 0 && (path[len] == '/' || path[len] == '\0');
+}
+
+/* Creates nothing unless the source exists and is not above the target. */
+static enum ctl_exit find_target(const struct ctl *ctl, const char *from, char **ret_target)
+{
+    struct gfs_attr attr, there;
+    enum gfs_err err = gfs_stat(ctl->fs, from, &attr);
+    if (err != GFS_OK) {
+        return ctl_fail_gfs(ctl, err, NULL);
+    }
+    char *named = ctl_escape(ctl->args[1], false), *to = NULL;
+    paths_squeeze(named);
+    bool is_inside = attr.type == GFS_TYPE_DIR && is_within(named, from);
+    free(named);
+    if (is_inside) {
+        return ctl_fail(ctl, "%s: cannot copy a directory into itself, %s", from, ctl->args[1]);
+    }
+    if (put_tree_target(ctl, ctl->args[1], ctl_basename(ctl->args[0]), &to) != CTL_OK) {
+        return CTL_FAILED;
+    }
+    if (gfs_stat(ctl->fs, to, &there) == GFS_OK && there.inode == attr.inode) {
+        ctl_fail(ctl, "%s and %s are the same file", from, to);
+        free(to);
+        return CTL_FAILED;
+    }
+    *ret_target = to;
+    return CTL_OK;
+}
+
+/* As with cp(1), times never decide that a file is skipped. */
+static enum ctl_exit copy_tree(struct ctl *ctl)
+{
+    char *from = paths_resolve(NULL, ctl->args[0]), *to = NULL;
+    paths_squeeze(from);
+    enum ctl_exit result = find_target(ctl, from, &to);
+    if (result == CTL_OK) {
+        struct copies copies = {.context = {ctl, NULL},
+                                .from = &side_cluster,
+                                .to = &side_cluster,
+                                .replaces = true,
+                                .keeps_private = true,
+                                .ignores_time = true,
+                                .is_quiet = true};
+        const struct merge merge = {
+            .from = from, .to = to, .told = to, .takes_file = true, .copies = &copies};
+        ctl->go_on = ctl->number ? CTL_GO_ON_TREE : "resume with gfsctl cp -r FROM/. COPY";
+        interrupt_install();
+        result = merge_run(&merge);
+    }
+    free(from);
+    free(to);
+    return result;
+}
+
 enum ctl_exit copy_run(struct ctl *ctl)
 {
+    if (ctl_has(ctl, CTL_OPTION_BELOW)) {
+        return copy_tree(ctl);
+    }
     struct source source;
     struct gfs_attr old;
     char *target = NULL;

@@ -62,6 +62,8 @@ enum ctl_exit get_copy_sparse(struct source *source, const struct sink *sink, bo
 
 enum ctl_exit get_to_stdout(struct source *source, bool shows_progress)
 {
+    auth_fingerprint_free(source->fingerprint); /* what was printed cannot be taken back */
+    source->fingerprint = NULL;
     return get_copy(source, &sink_stdout, false, shows_progress);
 }
 
@@ -77,6 +79,13 @@ static int restrict_in_place(int fd, const struct stat *st, const struct source 
 enum ctl_exit get_into(struct source *source, const char *local)
 {
     struct stat st = {0};
+    /* The old contents are discarded first, and may be the only copy. */
+    if (stat(local, &st) == 0 && S_ISREG(st.st_mode) && st.st_size > 0) {
+        enum gfs_err err = gfs_check_replicas(source->ctl->fs, source->name);
+        if (err == GFS_ERR_NO_REPLICA || err == GFS_ERR_CORRUPT) {
+            return ctl_fail_gfs(source->ctl, err, NULL);
+        }
+    }
     /* O_CREAT only for dangling links: Linux refuses it for other users' pipes in /tmp. */
     int create = access(local, F_OK) ? O_CREAT : 0;
     struct sink sink = {open(local, O_WRONLY | O_CLOEXEC | create, source->mode), local};

@@ -1,7 +1,8 @@
 /*
  * The bytes go to the part (part.h), which stays when we are stopped. The next run continues at its
- * end, and finally compares the whole part's checksum with that of the file in the cluster. If they
- * differ, the part was of another file, or was damaged by a crash, and everything is fetched anew.
+ * end, and finally compares the whole part's fingerprint with that of the file in the cluster. If
+ * they differ, the part was of another file, or was damaged by a crash, and everything is fetched
+ * anew.
  */
 #include "get_resume.h"
 
@@ -43,7 +44,7 @@ static enum ctl_exit open_part(const struct ctl *ctl, const char *part, int *ret
 
 static enum ctl_exit start_over(struct source *source, const struct sink *part)
 {
-    return ftruncate(part->fd, 0) == 0 ? source_seek(source, 0, 0)
+    return ftruncate(part->fd, 0) == 0 ? source_rewind(source)
                                        : sink_fail(source->ctl, part, errno);
 }
 
@@ -59,9 +60,9 @@ static enum ctl_exit find_begin(struct source *source, const struct sink *part)
     if (held.size_bytes > source->size_bytes || held.mtime_ms < source->mtime_ms) {
         result = start_over(source, part);
     } else {
-        result = source_sum(&held, held.size_bytes) == CTL_OK
-                     ? source_seek(source, held.offset, held.crc)
-                     : CTL_FAILED;
+        source_use_sha256(&held);
+        result = source_sum(&held, held.size_bytes) == CTL_OK ? source_continue(source, &held)
+                                                              : CTL_FAILED;
     }
     source_close(&held);
     return result;
@@ -70,7 +71,8 @@ static enum ctl_exit find_begin(struct source *source, const struct sink *part)
 static enum ctl_exit fetch(struct source *source, const struct sink *part)
 {
     uint64_t size;
-    uint32_t crc;
+    uint8_t digest[GFS_FINGERPRINT_BYTES];
+    source_use_sha256(source);
     enum ctl_exit result = find_begin(source, part);
     bool is_resumed = source->offset > 0;
     if (result == CTL_OK) {
@@ -79,11 +81,11 @@ static enum ctl_exit fetch(struct source *source, const struct sink *part)
     if (result != CTL_OK || !is_resumed) {
         return result;
     }
-    enum gfs_err err = gfs_checksum(source->ctl->fs, source->name, &crc, &size);
+    enum gfs_err err = gfs_fingerprint(source->ctl->fs, source->name, digest, &size);
     if (err != GFS_OK) {
         return ctl_fail_gfs(source->ctl, err, NULL);
     }
-    if (crc == source->crc && size == source->offset) {
+    if (source_matches(source, digest)) {
         return CTL_OK;
     }
     return start_over(source, part) == CTL_OK ? get_copy_sparse(source, part, true) : CTL_FAILED;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "compare.h"
 #include "metadata.h"
 
 /* A directory of both trees, while its entries are merged. */
@@ -114,6 +115,12 @@ static bool merge_prepare(struct merge_level *level, const char *from, const cha
         return true;
     }
     if (!merge_may_remove(copies, to, there)) {
+        return false;
+    }
+    enum gfs_err err = compare_check_replicas(copies->context.ctl, from, entry);
+    if (err != GFS_OK) {
+        ctl_fail_gfs(copies->context.ctl, err, NULL);
+        atomic_store(&level->copies->has_lost_source, true);
         return false;
     }
     merge_will_change(level);
@@ -239,6 +246,23 @@ char *merge_go_on(const struct merge *merge)
     return text;
 }
 
+static enum ctl_exit merge_file(const struct merge *merge, const struct side_entry *self,
+                                const struct side_entry *there)
+{
+    struct copies *copies = merge->copies;
+    if (there->kind == SIDE_DIR) {
+        return ctl_fail(copies->context.ctl, "%s: is a directory; choose another name", merge->to);
+    }
+    if (copies_begin(copies, NULL, ctl_basename(merge->told)) != CTL_OK) {
+        return CTL_FAILED;
+    }
+    copies_add(copies, &(struct copy_job){.from = ctl_escape(merge->from, false),
+                                          .to = ctl_escape(merge->to, false),
+                                          .file = copies_wanted(copies, self, there),
+                                          .there = *there});
+    return copies_end(copies, merge->told);
+}
+
 static enum ctl_exit merge_trees(const struct merge *merge)
 {
     struct copies *copies = merge->copies;
@@ -247,6 +271,9 @@ static enum ctl_exit merge_trees(const struct merge *merge)
     if (copies->from->look(&copies->context, merge->from, &self) != CTL_OK ||
         copies->to->look(&copies->context, merge->to, &there) != CTL_OK)
         return CTL_FAILED;
+    if (merge->takes_file && self.kind != SIDE_DIR && self.kind != SIDE_NOTHING) {
+        return merge_file(merge, &self, &there);
+    }
     if (self.kind != SIDE_DIR)
         return ctl_fail(ctl, "%s: %s", merge->from,
                         self.kind == SIDE_NOTHING ? "no such directory" : "not a directory");
@@ -278,6 +305,9 @@ static enum ctl_exit merge_trees(const struct merge *merge)
 
 enum ctl_exit merge_run(const struct merge *merge)
 {
+    if (!merge->copies->context.root) {
+        return merge_trees(merge);
+    }
     local_root_open(merge->copies->context.root);
     enum ctl_exit result = merge_trees(merge);
     local_root_close(merge->copies->context.root);

@@ -6,8 +6,9 @@
 #include "copies.h"
 
 struct merge {
-    const char *from, *to; /* directories; `to` may be missing, but not its parent */
+    const char *from, *to; /* `to` may be missing, but not its parent */
     const char *told;      /* the name in the summary */
+    bool takes_file;       /* else `from` must be a directory */
     struct copies *copies; /* its first part filled in */
 };
 

@@ -80,7 +80,7 @@ enum ctl_exit mirror_run(struct ctl *ctl)
                             .to = to ? &side_cluster : &side_local,
                             .replaces = true,
                             .deletes = ctl_has(ctl, CTL_OPTION_DELETE),
-                            .by_crc = ctl_has(ctl, CTL_OPTION_BY_CRC),
+                            .ignores_time = ctl_has(ctl, CTL_OPTION_BY_CRC),
                             .is_dry = ctl_has(ctl, CTL_OPTION_DRY_RUN)};
     const struct merge merge = {.from = source_dir,
                                 .to = target_dir,

@@ -1,6 +1,6 @@
 /*
  * part: what put --resume and get --resume keep of a file until all of it is there: .NAME.gfspart
- * beside the name. A resumed transfer verifies the whole part by CRC-32C at the end.
+ * beside the name. A resumed transfer verifies the whole part by its fingerprint at the end.
  */
 #ifndef GFSCTL_PART_H
 #define GFSCTL_PART_H

@@ -1,7 +1,7 @@
 /*
  * The file is written to its part (part.h), which is visible and stays when we are stopped. The
- * next run compares checksums of what is in it with the beginning of the source, and continues from
- * there. Before the part gets the name, its checksum is compared with that of all that was read:
+ * next run compares its fingerprint with that of the beginning of the source, and continues from
+ * there. Before the part gets the name, its fingerprint is compared with that of all that was read:
  * whatever else wrote to it meanwhile, the name never holds anything but the source.
  */
 #include "put_resume.h"
@@ -19,24 +19,24 @@ static enum ctl_exit put_find(struct source *source, const char *part)
     const struct ctl *ctl = source->ctl;
     struct gfs_attr attr;
     uint64_t size = 0;
-    uint32_t crc = 0;
+    uint8_t digest[GFS_FINGERPRINT_BYTES];
     enum gfs_err err = gfs_stat(ctl->fs, part, &attr);
     if (err == GFS_ERR_NOT_FOUND) {
         return CTL_OK;
     }
     bool is_usable = err == GFS_OK && !GFS_IS_LINK(attr.mode) &&
-                     gfs_checksum(ctl->fs, part, &crc, &size) == GFS_OK &&
+                     gfs_fingerprint(ctl->fs, part, digest, &size) == GFS_OK &&
                      size <= source->size_bytes;
     if (is_usable && source_sum(source, size) != CTL_OK) {
         return CTL_FAILED;
     }
     /* The source may have become more private since the part was created. */
-    if (is_usable && source->offset == size && source->crc == crc &&
+    if (is_usable && source_matches(source, digest) &&
         gfs_change_mode(ctl->fs, part, 0, source->mode, false, NULL) == GFS_OK) {
         return CTL_OK;
     }
     err = gfs_unlink_now(ctl->fs, part);
-    return err == GFS_OK ? source_seek(source, 0, 0) : ctl_fail_gfs(ctl, err, NULL);
+    return err == GFS_OK ? source_rewind(source) : ctl_fail_gfs(ctl, err, NULL);
 }
 
 /* The rest of the source. What was synced is kept, however this ends. */
@@ -61,9 +61,9 @@ static enum ctl_exit put_name(const struct source *source, const char *part,
 {
     const struct ctl *ctl = source->ctl;
     uint64_t size;
-    uint32_t crc;
-    enum gfs_err err = gfs_checksum(ctl->fs, part, &crc, &size);
-    if (err == GFS_OK && (crc != source->crc || size != source->offset))
+    uint8_t digest[GFS_FINGERPRINT_BYTES];
+    enum gfs_err err = gfs_fingerprint(ctl->fs, part, digest, &size);
+    if (err == GFS_OK && !source_matches(source, digest))
         return ctl_fail(ctl, "%s: another process has written to it; try again", part);
     if (err == GFS_OK)
         err = target->replaces ? gfs_rename(ctl->fs, part, target->path)
@@ -77,6 +77,7 @@ enum ctl_exit put_resume(struct source *source, const struct put_target *target)
 {
     char *part = part_path(target->path);
     struct gfs_file *file = NULL;
+    source_use_sha256(source);
     enum ctl_exit result = put_find(source, part);
     if (result == CTL_OK) {
         result = put_open(source->ctl, target, part, 0, &file);

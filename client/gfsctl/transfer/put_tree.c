@@ -8,9 +8,8 @@
 #include "client/gfsctl/core/core.h"
 #include "merge.h"
 
-/* The tree `.`, `..` or `/` has no name, so what is in it goes into path itself. */
-static enum ctl_exit find_target(const struct ctl *ctl, const char *path, const char *name,
-                                 char **ret_target)
+enum ctl_exit put_tree_target(const struct ctl *ctl, const char *path, const char *name,
+                              char **ret_target)
 {
     struct gfs_attr attr;
     if (*name && strcmp(name, ".") != 0 && strcmp(name, "..") != 0)
@@ -35,7 +34,7 @@ enum ctl_exit put_tree(struct ctl *ctl)
     else if (!S_ISDIR(st.st_mode))
         result = ctl_fail(ctl, "%s: not a directory; leave out -r", local);
     if (result == CTL_OK)
-        result = find_target(ctl, ctl->args[1], ctl_basename(local), &target);
+        result = put_tree_target(ctl, ctl->args[1], ctl_basename(local), &target);
     if (result == CTL_OK) {
         struct local_root root = {local, -1};
         struct copies copies = {.context = {ctl, &root},

@@ -5,5 +5,8 @@
 #include "client/gfsctl/core/core.h"
 
 enum ctl_exit put_tree(struct ctl *ctl);
+/* As ctl_target. The tree `.`, `..` or `/` has no name, so its entries go into `path` itself. */
+enum ctl_exit put_tree_target(const struct ctl *ctl, const char *path, const char *name,
+                              char **ret_target);
 
 #endif

@@ -1,5 +1,5 @@
 /*
- * side: one of the two trees that put -r, get -r and mirror compare and copy between: local
+ * side: one of the two trees that put -r, get -r, cp -r and mirror copy between: local
  * directories, or those of the cluster. Neither follows a symbolic link below the directory that
  * the user named. All functions print their failures.
  */
@@ -35,7 +35,9 @@ struct side_entry {
     struct side_id id;
     uint32_t nlink;
     bool has_xattrs;
-    uint32_t format; /* the S_IFMT bits */
+    bool may_be_lost; /* the listing did not show a good replica of each chunk */
+    uint32_t goal;    /* 0: the side has no replicas */
+    uint32_t format;  /* the S_IFMT bits */
     uint64_t rdev;
     uint32_t mode; /* 07777 at most */
     /* In a `wanted` entry: the owner or group without which the setuid or setgid bit is dropped,
@@ -46,7 +48,7 @@ struct side_entry {
 /* What both sides work with. */
 struct side_context {
     const struct ctl *ctl;
-    struct local_root *root; /* every local path begins with it */
+    struct local_root *root; /* every local path begins with it; NULL: there are none */
 };
 
 /* A file or link that is to be written. */
@@ -92,10 +94,10 @@ struct side {
                               const struct side_entry *wanted, const struct side_entry *now);
     /* A directory with all below it. */
     enum ctl_exit (*remove)(const struct side_context *context, const char *path);
-    /* CRC-32C of a file's bytes, or of a symbolic link's target. Prints nothing: on failure the
-     * caller copies the file, and the copy reports the error. */
-    bool (*crc)(const struct side_context *context, const char *path, bool is_link,
-                uint32_t *ret_crc);
+    /* As gfs_fingerprint. Prints nothing: on failure the caller copies the file, and the copy
+     * reports the error. */
+    bool (*fingerprint)(const struct side_context *context, const char *path,
+                        uint8_t ret_digest[GFS_FINGERPRINT_BYTES]);
     enum ctl_exit (*open_file)(const struct side_context *context, const char *path,
                                struct source *ret_source);
     /* The link's target, on the heap; NULL on failure. */

@@ -20,6 +20,8 @@ static void describe(const struct gfs_inode_attr *attr, struct side_entry *ret_e
     ret_entry->mode = ret_entry->kind == SIDE_LINK ? ACCESSPERMS : attr->mode & ALLPERMS;
     ret_entry->uid = attr->uid;
     ret_entry->gid = attr->gid;
+    ret_entry->goal = attr->goal;
+    ret_entry->may_be_lost = ret_entry->kind == SIDE_FILE && attr->size_bytes > 0;
 }
 
 static void identify(const struct side_context *context, uint32_t *ret_uid, uint32_t *ret_gid)
@@ -48,7 +50,7 @@ static enum ctl_exit look(const struct side_context *context, const char *path,
 static void *open_dir(const struct side_context *context, const char *path)
 {
     struct gfs_dir *dir;
-    enum gfs_err err = gfs_opendir(context->ctl->fs, path, &dir);
+    enum gfs_err err = gfs_opendir_replicas(context->ctl->fs, path, &dir);
     if (err == GFS_OK)
         return dir;
     ctl_fail_gfs(context->ctl, err, NULL);
@@ -68,6 +70,9 @@ static enum ctl_exit next(const struct side_context *context, void *dir,
         return ctl_fail_gfs(context->ctl, err, NULL);
     ret_entry->name = entry.name;
     describe(&attr, ret_entry);
+    if (gfs_dir_replicas(dir) >= 0) {
+        ret_entry->may_be_lost = gfs_dir_replicas(dir) == 0;
+    }
     return CTL_OK;
 }
 
@@ -153,21 +158,11 @@ static enum ctl_exit remove_all(const struct side_context *context, const char *
                                                      : ctl_fail_gfs(context->ctl, err, NULL);
 }
 
-static bool crc(const struct side_context *context, const char *path, bool is_link,
-                uint32_t *ret_crc)
+static bool fingerprint(const struct side_context *context, const char *path,
+                        uint8_t ret_digest[GFS_FINGERPRINT_BYTES])
 {
     uint64_t size;
-    char *target = NULL;
-    enum gfs_err err =
-        is_link ? gfs_readlink_at(context->ctl->fs, 0, path, &target, &links_not_followed)
-                : GFS_ERR_UNSUPPORTED;
-    if (err == GFS_OK) {
-        *ret_crc = crc32c(0, target, strlen(target));
-        gfs_free(target);
-    } else if (err == GFS_ERR_UNSUPPORTED) {
-        err = gfs_checksum(context->ctl->fs, path, ret_crc, &size);
-    }
-    return err == GFS_OK;
+    return gfs_fingerprint(context->ctl->fs, path, ret_digest, &size) == GFS_OK;
 }
 
 static enum ctl_exit open_file(const struct side_context *context, const char *path,
@@ -189,6 +184,10 @@ static enum ctl_exit write_file(const struct side_context *context, const struct
                                    .mode = file->wanted.mode & ~SIDE_SET_ID_BITS};
     struct put_target target = put_target_for(source, file->path, NULL);
     target.options.mode = now.mode ? now.mode : GFS_MODE_NONE;
+    target.options.goal = file->wanted.goal ? file->wanted.goal : target.options.goal;
+    if (source->file) {
+        target.options.chunk_size_bytes = source->attr.chunk_size_bytes;
+    }
     target.old = file->old;
     target.replaces = file->replaces;
     return put_store(source, &target) == CTL_OK ? set_attr(context, file->path, &file->wanted, &now)
@@ -378,7 +377,7 @@ const struct side side_cluster = {
     .finish = finish,
     .set_attr = set_attr,
     .remove = remove_all,
-    .crc = crc,
+    .fingerprint = fingerprint,
     .open_file = open_file,
     .read_link = read_link,
     .write_file = write_file,

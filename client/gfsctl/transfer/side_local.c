@@ -274,25 +274,19 @@ static char *read_link(const struct side_context *context, const char *path)
     return ctl_escape(target, false);
 }
 
-static bool crc(const struct side_context *context, const char *path, bool is_link,
-                uint32_t *ret_crc)
+static bool fingerprint(const struct side_context *context, const char *path,
+                        uint8_t ret_digest[GFS_FINGERPRINT_BYTES])
 {
     struct ctl silent = *context->ctl;
     silent.is_silent = true;
     const struct side_context quiet = {&silent, context->root};
     struct source source;
-    if (is_link) {
-        char *target = read_link(&quiet, path);
-        bool is_read = target != NULL;
-        *ret_crc = is_read ? crc32c(0, target, strlen(target)) : 0;
-        free(target);
-        return is_read;
-    }
     if (open_file(&quiet, path, &source) != CTL_OK) {
         return false;
     }
-    bool is_read = source_sum(&source, UINT64_MAX) == CTL_OK;
-    *ret_crc = source.crc;
+    source_use_sha256(&source);
+    bool is_read = source_sum(&source, UINT64_MAX) == CTL_OK &&
+                   auth_fingerprint_get(source.fingerprint, ret_digest);
     source_close(&source);
     return is_read;
 }
@@ -479,7 +473,7 @@ const struct side side_local = {
     .finish = finish,
     .set_attr = set_attr,
     .remove = remove_all,
-    .crc = crc,
+    .fingerprint = fingerprint,
     .open_file = open_file,
     .read_link = read_link,
     .write_file = write_file,

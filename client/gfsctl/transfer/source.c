@@ -27,6 +27,16 @@ static bool is_fresh(const struct stat *st)
     return llabs(age_ms) <= SOURCE_TICK_MS;
 }
 
+static struct auth_fingerprint *new_fingerprint(bool is_keyed)
+{
+    struct auth_fingerprint *fingerprint = auth_fingerprint_new(is_keyed);
+    if (!fingerprint) {
+        (void)fputs("gfsctl: out of memory\n", stderr);
+        exit(CTL_FAILED);
+    }
+    return fingerprint;
+}
+
 static void allocate_buffer(struct source *source, size_t max_bytes)
 {
     uint64_t wanted = source->is_stream ? max_bytes : MAX(source->size_bytes, GFS_BLOCK_SIZE_BYTES);
@@ -54,6 +64,7 @@ static enum ctl_exit open_fd(const struct ctl *ctl, int take_fd, const char *nam
     source.mtime_ms = ctl_mtime_ms(&source.st);
     source.mode = source.st.st_mode & ACCESSPERMS;
     source.is_fresh = is_fresh(&source.st);
+    source.fingerprint = source.is_stream ? NULL : new_fingerprint(true);
     allocate_buffer(&source, SOURCE_LOCAL_BUFFER_BYTES);
     *ret_source = source;
     return CTL_OK;
@@ -84,8 +95,9 @@ enum ctl_exit source_open_cluster(const struct ctl *ctl, const char *path,
     }
     if (err != GFS_OK) {
         ctl_fail_gfs(ctl, err,
-                     err == GFS_ERR_IS_DIR ? "copy a tree with gfsctl get -r or gfsctl snapshot"
-                                           : NULL);
+                     err == GFS_ERR_IS_DIR
+                         ? "copy a tree with gfsctl get -r, gfsctl cp -r or gfsctl snapshot"
+                         : NULL);
         source_close(&source);
         return CTL_FAILED;
     }
@@ -94,6 +106,9 @@ enum ctl_exit source_open_cluster(const struct ctl *ctl, const char *path,
     source.mode = source.attr.mode & ACCESSPERMS;
     /* Listing the extents costs a request, which a small file is not worth. */
     source.finds_holes = source.size_bytes > GFS_CHUNK_SIZE_MIN_BYTES;
+    if (source.size_bytes > GFS_BLOCK_SIZE_BYTES) { /* see cluster_verify */
+        source.fingerprint = new_fingerprint(true);
+    }
     *ret_source = source;
     return CTL_OK;
 }
@@ -106,6 +121,7 @@ void source_close(struct source *source)
     gfs_abandon(source->file);
     gfs_free(source->extents);
     free(source->buffer);
+    auth_fingerprint_free(source->fingerprint);
 }
 
 static void wipe_progress(const struct source *source)
@@ -268,6 +284,9 @@ enum ctl_exit source_next(struct source *source, uint64_t end, struct source_pie
     }
     source->crc = piece.data ? crc32c(source->crc, piece.data, piece.len_bytes)
                              : crc32c_zeros(source->crc, piece.len_bytes);
+    if (source->fingerprint) {
+        auth_fingerprint_add(source->fingerprint, piece.data, piece.len_bytes);
+    }
     source->offset += piece.len_bytes;
     *ret_piece = piece;
     return CTL_OK;
@@ -309,7 +328,7 @@ enum ctl_exit source_sum(struct source *source, uint64_t end)
     return CTL_OK;
 }
 
-enum ctl_exit source_seek(struct source *source, uint64_t offset, uint32_t crc)
+static enum ctl_exit seek(struct source *source, uint64_t offset, uint32_t crc)
 {
     assert(!source->is_stream);
     source->offset = offset;
@@ -320,15 +339,45 @@ enum ctl_exit source_seek(struct source *source, uint64_t offset, uint32_t crc)
                                                                            : fail_errno(source);
 }
 
+enum ctl_exit source_rewind(struct source *source)
+{
+    auth_fingerprint_reset(source->fingerprint);
+    return seek(source, 0, 0);
+}
+
+enum ctl_exit source_continue(struct source *source, struct source *head)
+{
+    auth_fingerprint_free(source->fingerprint);
+    source->fingerprint = head->fingerprint;
+    head->fingerprint = NULL;
+    return seek(source, head->offset, head->crc);
+}
+
+void source_use_sha256(struct source *source)
+{
+    assert(source->offset == 0);
+    auth_fingerprint_free(source->fingerprint);
+    source->fingerprint = new_fingerprint(false);
+}
+
+bool source_matches(const struct source *source, const uint8_t digest[GFS_FINGERPRINT_BYTES])
+{
+    uint8_t own[GFS_FINGERPRINT_BYTES];
+    return auth_fingerprint_get(source->fingerprint, own) && memcmp(own, digest, sizeof own) == 0;
+}
+
 /* For a file whose attributes leave open whether the bytes changed. */
 static enum ctl_exit verify_by_reading(struct source *source)
 {
     uint64_t end = source->offset;
-    uint32_t crc = source->crc;
-    if (source_seek(source, 0, 0) != CTL_OK || source_sum(source, end) != CTL_OK) {
+    uint8_t copied[GFS_FINGERPRINT_BYTES];
+    if (!auth_fingerprint_get(source->fingerprint, copied)) {
+        return ctl_fail(source->ctl, "%s: out of memory", source->name);
+    }
+    if (source_rewind(source) != CTL_OK || source_sum(source, end) != CTL_OK) {
         return CTL_FAILED;
     }
-    return source->offset == end && source->crc == crc ? CTL_OK : fail_changed(source);
+    return source_matches(source, copied) ? CTL_OK : fail_changed(source);
 }
 
 /* A new ctime may come from chmod or rename, or from a writer that restored the mtime. */

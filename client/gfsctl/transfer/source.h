@@ -1,12 +1,13 @@
 /*
  * source: the file that a copy reads, local or in the cluster, as a sequence of data and holes.
- * It keeps the CRC-32C of what it has returned, and source_verify detects a file that changed
+ * It keeps a fingerprint of what it has returned, and source_verify detects a file that changed
  * during the copy. All functions print their failures.
  */
 #ifndef GFSCTL_SOURCE_H
 #define GFSCTL_SOURCE_H
 
 #include "client/gfsctl/core/core.h"
+#include "common/auth/auth.h"
 
 struct source {
     const struct ctl *ctl;
@@ -26,8 +27,9 @@ struct source {
     bool is_fresh;        /* local: changed so recently that another change may not show in `st` */
     struct gfs_attr attr; /* in the cluster */
 
-    uint64_t offset; /* of the next piece */
-    uint32_t crc;    /* of the bytes before `offset` */
+    uint64_t offset;                      /* of the next piece */
+    uint32_t crc;                         /* of the bytes before `offset`; only for printing */
+    struct auth_fingerprint *fingerprint; /* of the same bytes; NULL: they are never verified */
 
     char *buffer;
     size_t buffer_bytes;
@@ -57,10 +59,17 @@ enum ctl_exit source_next(struct source *source, uint64_t end, struct source_pie
  * aligned in the file. */
 bool source_take_nonzero(struct source_piece *rest, size_t block_bytes,
                          struct source_piece *ret_run);
-/* Reads on to `end`, or to the end of the file, only for source->crc. */
+/* Reads on to `end`, or to the end of the file, only for the fingerprint. */
 enum ctl_exit source_sum(struct source *source, uint64_t end);
-/* crc: of the bytes before `offset`. REQUIRES: not a stream. */
-enum ctl_exit source_seek(struct source *source, uint64_t offset, uint32_t crc);
+/* REQUIRES, for the rest: not a stream. */
+enum ctl_exit source_rewind(struct source *source);
+/* Continues after the bytes that `head` has returned, and takes over its fingerprint. */
+enum ctl_exit source_continue(struct source *source, struct source *head);
+/* Before the first piece: keeps the fingerprint of gfs_fingerprint instead of a faster, keyed one.
+ */
+void source_use_sha256(struct source *source);
+/* Whether the bytes returned so far have this fingerprint. */
+bool source_matches(const struct source *source, const uint8_t digest[GFS_FINGERPRINT_BYTES]);
 /* After the last piece: fails if the pieces may be a mix of two versions of the file. */
 enum ctl_exit source_verify(struct source *source);
 

@@ -1,0 +1,56 @@
+#include "compare.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+bool compare_size_and_time(const struct copy_job *job)
+{
+    return job->there.kind == job->file.kind && job->there.size_bytes == job->file.size_bytes &&
+           file_time_matches(job->there.mtime, job->file.mtime);
+}
+
+static bool are_same_links(const struct compare *compare, const struct copy_job *job)
+{
+    struct ctl silent = *compare->context->ctl;
+    silent.is_silent = true;
+    const struct side_context quiet = {&silent, compare->context->root};
+    char *there = compare->to->read_link(&quiet, job->to);
+    char *here = there ? compare->from->read_link(&quiet, job->from) : NULL;
+    bool are_same = here && strcmp(here, there) == 0;
+    free(here);
+    free(there);
+    return are_same;
+}
+
+static bool are_same_files(const struct compare *compare, const struct copy_job *job)
+{
+    uint8_t here[GFS_FINGERPRINT_BYTES], there[GFS_FINGERPRINT_BYTES];
+    return compare->to->fingerprint(compare->context, job->to, there) &&
+           compare->from->fingerprint(compare->context, job->from, here) &&
+           memcmp(here, there, sizeof here) == 0;
+}
+
+/* If only the mtime differs (touched, or an interrupted copy did not set it), fingerprints are
+ * cheaper than sending the file again. */
+bool compare_contents(const struct compare *compare, const struct copy_job *job)
+{
+    if (job->there.kind != job->file.kind || job->there.size_bytes != job->file.size_bytes) {
+        return false;
+    }
+    if (job->file.kind == SIDE_OTHER) {
+        return job->there.format == job->file.format && job->there.rdev == job->file.rdev;
+    }
+    if (job->file.kind == SIDE_LINK) {
+        return are_same_links(compare, job);
+    }
+    return job->file.size_bytes == 0 || (!compare->ignores_time && compare_size_and_time(job)) ||
+           are_same_files(compare, job);
+}
+
+/* A user may be allowed to replace a file, and not to read it or to see its chunks. */
+enum gfs_err compare_check_replicas(const struct ctl *ctl, const char *path,
+                                    const struct side_entry *entry)
+{
+    enum gfs_err err = entry->may_be_lost ? gfs_check_replicas(ctl->fs, path) : GFS_OK;
+    return err == GFS_ERR_ACCESS ? GFS_OK : err;
+}
