@@ -1,4 +1,4 @@
-"""A private /etc/hosts, which is the only source of names for programs run under `prefix`. Root only."""
+"""A private /etc/hosts: the only source of names for programs run under `prefix`. Root only."""
 
 import os
 
@@ -22,7 +22,7 @@ class Hosts:
         self.prefix = ["unshare", "--mount", "sh", "-c", script, "sh", self.path, switch]
 
     def set(self, ips):
-        """Rewrites the file in place, which its mounts need. An address of None removes the name."""
+        """Rewrites the file in place, which its mounts need. None removes a name."""
         self.ips.update(ips)
         with open(self.path, "w") as file:
             file.write("".join(f"{ip} {name}\n" for name, ip in self.ips.items() if ip))

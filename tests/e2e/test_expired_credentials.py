@@ -68,7 +68,8 @@ def test_a_chunkserver_of_a_group_is_revoked_and_a_member_expires(authority, fol
     path = f"{folder}/master.cred"
     cluster = GroupCluster(f"{folder}/group", servers=1, **credentials(authority))
     member = cluster.masters[2]
-    member.args[member.args.index("--credential") + 1] = install(authority.issue("master", "m"), path)
+    install(authority.issue("master", "m"), path)
+    member.args[member.args.index("--credential") + 1] = path
     own = install(authority.issue("chunkserver", "gone"), f"{folder}/server.cred")
     cluster.server_options[-1] = own
     for group in in_use(cluster):
@@ -77,7 +78,8 @@ def test_a_chunkserver_of_a_group_is_revoked_and_a_member_expires(authority, fol
             install(authority.issue("master", "m", *BRIEF), path)
             member.restart()  # its connections would keep the former certificate
         wait_until(lambda: EXPIRED.search(member.log(1000)), "the date in its log", 30)
-        wait_until(lambda: any("expired at" in m["state"] for m in group.master_list(group.masters[0])),
+        wait_until(lambda: any("expired at" in m["state"]
+                               for m in group.master_list(group.masters[0])),
                    "the reason in gfsctl masters")
         assert_explained(group, "was revoked")
         wait_until(lambda: "event=credential_refused" in group.servers[0].log(1000), "its own log")

@@ -134,4 +134,5 @@ def test_a_chunkserver_follows_its_own_name(make_cluster, hosts):
     cluster.wait_servers_up(1)
     hosts.move("server.test")
     expected = [(f"{hosts.ips['server.test']}:{server.port}", "up")]
-    wait_until(lambda: [(s["addr"], s["state"]) for s in cluster.server_list()] == expected, "the move")
+    wait_until(lambda: [(s["addr"], s["state"]) for s in cluster.server_list()] == expected,
+               "the move")

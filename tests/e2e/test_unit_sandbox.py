@@ -1,7 +1,7 @@
 """Each daemon does real work under the restrictions of its systemd unit.
 
-strace makes the system calls that the unit forbids fail, and records them, together with the calls whose
-arguments the unit restricts. So a call is found even if the daemon ignores its failure.
+strace makes the system calls that the unit forbids fail, and records them, together with the calls
+whose arguments the unit restricts. So a call is found even if the daemon ignores its failure.
 """
 
 import functools
@@ -32,8 +32,8 @@ OPTIONAL_FILES = {"/proc/sys/vm/overcommit_memory", "/proc/sys/crypto/fips_enabl
 def expand(word):
     if not word.startswith("@"):
         return {word}
-    listing = subprocess.run(["systemd-analyze", "syscall-filter", word], capture_output=True, text=True,
-                             check=True).stdout
+    listing = subprocess.run(["systemd-analyze", "syscall-filter", word], capture_output=True,
+                             text=True, check=True).stdout
     return set().union(*map(expand, re.findall(r"^ +(@?[\w-]+)$", listing, re.M)))
 
 
@@ -51,9 +51,10 @@ class Unit:
     def prefix(self, trace):
         def all_but(calls):
             return "!" + ",".join("?" + call for call in sorted(calls))
+        error = self.settings["SystemCallErrorNumber"]
         return ["setpriv", "--no-new-privs", "--bounding-set=-all", "strace", "-D", "-f", "-qq",
                 "--seccomp-bpf", "-o", trace, "-e", "trace=" + all_but(self.calls - INSPECTED),
-                "-e", f"inject={all_but(self.calls)}:error={self.settings['SystemCallErrorNumber']}"]
+                "-e", f"inject={all_but(self.calls)}:error={error}"]
 
     def forbids(self, call, arguments):
         if call == "socket":
@@ -106,9 +107,10 @@ def test_no_daemon_needs_what_its_unit_forbids(is_secure, request, folder, no_cr
         with open(os.open(f"{folder}/key", os.O_CREAT | os.O_WRONLY, 0o600), "w") as file:
             file.write(secrets.token_hex(32))
         for role in ("master", "chunkserver"):
-            options[role] += ["--credential", authority.issue(role), "--data-key-command", f"cat {folder}/key"]
-        options["gateway"] += ["--credential", authority.issue("gateway", "s3", "--caller-uids", "1000",
-                                                               "--caller-gids", "1000", "--directory", "/")]
+            options[role] += ["--credential", authority.issue(role),
+                              "--data-key-command", f"cat {folder}/key"]
+        callers = ["--caller-uids", "1000", "--caller-gids", "1000", "--directory", "/"]
+        options["gateway"] += ["--credential", authority.issue("gateway", "s3", *callers)]
     cluster = GroupCluster(f"{folder}/group", servers=0, master_options=options["master"],
                            server_options=options["chunkserver"])
     hosts = Hosts(folder)
@@ -117,7 +119,7 @@ def test_no_daemon_needs_what_its_unit_forbids(is_secure, request, folder, no_cr
     for group in in_use(cluster):
         # libc sorts the addresses of a name that has several.
         with open(hosts.path, "w") as file:
-            file.writelines(f"{master.addr.split(':')[0]} masters.test\n" for master in group.masters)
+            file.writelines(f"{one.addr.split(':')[0]} masters.test\n" for one in group.masters)
         by_name = ["--master", f"masters.test:{group.masters[0].port}"]
         for backend in ("leveldb", "segment"):
             confine(group.add_server(*by_name, "--data-log", backend, start=False), hosts).start()
