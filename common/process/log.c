@@ -25,6 +25,7 @@ static atomic_bool log_is_json;
 static _Atomic(log_sink_fn *) log_sink; /* NULL: stderr */
 /* NULL: lines are written by the thread that logs them. */
 static _Atomic(struct log_queue *) log_stderr_queue, log_stdout_queue;
+static struct sigaction log_former_actions[NSIG];
 
 static const char *const log_names[] = {"debug", "info", "warn", "error"}; /* by level */
 
@@ -223,28 +224,25 @@ static ssize_t on_stdio_write(void *cookie, const char *text, size_t len)
     return (ssize_t)len;
 }
 
-/* The action is the default one again. A fault recurs on return; other signals are raised. */
+/* Restores the former action, which may be a sanitizer's. A fault recurs on return; other signals
+ * are raised again. */
 static void on_crash(int signo, siginfo_t *info, void *context)
 {
     int saved_errno = errno;
     log_flush();
+    sigaction(signo, &log_former_actions[signo], NULL);
     if (info->si_code <= 0) {
         raise(signo);
     }
     errno = saved_errno;
 }
 
-/* A sanitizer's handlers stay. */
 static void flush_at_crash(void)
 {
     static const int signals[] = {SIGABRT, SIGSEGV, SIGFPE, SIGILL};
-    const struct sigaction action = {.sa_sigaction = on_crash,
-                                     .sa_flags = SA_SIGINFO | SA_RESETHAND};
+    const struct sigaction action = {.sa_sigaction = on_crash, .sa_flags = SA_SIGINFO | SA_ONSTACK};
     for (size_t i = 0; i < sizeof(signals) / sizeof(signals[0]); i++) {
-        struct sigaction old;
-        if (sigaction(signals[i], NULL, &old) == 0 && old.sa_handler == SIG_DFL) {
-            sigaction(signals[i], &action, NULL);
-        }
+        sigaction(signals[i], &action, &log_former_actions[signals[i]]);
     }
 }
 
@@ -252,7 +250,8 @@ void log_start_writer(void)
 {
     static const struct log_output errors = {"gfs-log", write_stderr, report_dropped};
     static const struct log_output output = {"gfs-log-stdout", write_stdout, NULL};
-    if (atomic_load(&log_stderr_queue) != NULL || atexit(log_flush) != 0) {
+    static atomic_flag has_started = ATOMIC_FLAG_INIT;
+    if (atomic_flag_test_and_set(&has_started) || atexit(log_flush) != 0) {
         return;
     }
     flush_at_crash();

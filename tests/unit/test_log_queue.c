@@ -26,6 +26,11 @@ struct child {
     FILE *log; /* its stderr, a pipe */
 };
 
+static void exit_with_1(int signo)
+{
+    _exit(1);
+}
+
 /* The child logs `lines` numbered lines and calls `then`. */
 static struct child spawn(unsigned lines, log_sink_fn *sink, void (*then)(void))
 {
@@ -36,7 +41,7 @@ static struct child spawn(unsigned lines, log_sink_fn *sink, void (*then)(void))
     assert_true(pid >= 0);
     if (pid == 0) {
         prctl(PR_SET_DUMPABLE, 0);
-        signal(SIGFPE, SIG_DFL); /* cmocka's handler */
+        signal(SIGFPE, exit_with_1); /* as a sanitizer would */
         alarm(60);
         dup2(ends[1], STDERR_FILENO);
         log_set_sink(sink);
@@ -86,7 +91,7 @@ static void last_words_arrive_in_order(void **state)
     static const struct {
         void (*end)(void);
         int status;
-    } cases[] = {{say_goodbye, 0}, {fail_assertion, SIGABRT}, {crash, SIGFPE}};
+    } cases[] = {{say_goodbye, 0}, {fail_assertion, SIGABRT}, {crash, W_EXITCODE(1, 0)}};
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct child child = spawn(FEW_LINES, NULL, cases[i].end);
         for (unsigned number = 0; number < FEW_LINES; number++) {
