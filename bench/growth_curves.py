@@ -204,10 +204,4 @@ def chunks(args, counts):
             uncache(server.data)
             yield (f"chunks start {args.data_log}", {"chunks": count, "databases": databases,
                    "serves_after_crash_s": crashed["serves_s"], **serve(cluster, server)})
-            row = fetches(args, cluster, count)
-            yield f"chunks fetch {args.data_log}", row
-            if row["open_databases"] < databases:
-                server.terminate()
-                server.args += ["--data-dbs-open", str(databases + 1)]
-                serve(cluster, server)
-                yield f"chunks fetch {args.data_log}", fetches(args, cluster, count)
+            yield f"chunks fetch {args.data_log}", fetches(args, cluster, count)

@@ -18,7 +18,7 @@ import floors
 ROOTS = ("common/", "master/", "chunkserver/", "client/")
 # Programs: nobody includes from them.
 NO_ROOMS = ("client/gfsctl", "client/mount", "client/s3", "client/examples")
-FREE = ("tests/",)
+FREE = ("tests/", "bench/grow/grow_disk.c")  # it measures the parts of a store, as a test would
 
 
 def opening_comment(lines):

@@ -20,6 +20,10 @@ void grow_path(uint64_t file, uint64_t files, char ret_path[GROW_PATH_BYTES]);
 bool grow_names(const struct grow_options *options, cJSON *report);
 bool grow_chunks(const struct grow_options *options, cJSON *report);
 
+/* grow_disk.c */
+bool grow_disk_fill(const struct grow_options *options, cJSON *report);
+bool grow_disk_read(const struct grow_options *options, cJSON *report);
+
 /* grow_load.c */
 bool grow_load(const char *name, const struct grow_options *options, cJSON *report);
 

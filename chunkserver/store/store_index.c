@@ -68,7 +68,8 @@ static enum gfs_err kv_start(struct store_index *index)
         .paranoid = true,
         .verify = true,
         .write_buffer_bytes = 8u << 20,
-        .cache_bytes = 8u << 20,
+        /* The index of 20 TB then fits into the 1,000 tables that LevelDB keeps open. */
+        .max_file_bytes = 10u << 20,
         .bloom_bits = 10,
     };
     return index_judge(index, kv_open(index->path, &opts, &index->kv, NULL));

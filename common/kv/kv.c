@@ -20,6 +20,7 @@
 #define KV_TELL_S      10 /* for kv_totals_get */
 /* Attempts of kv_flush that let other threads write meanwhile. */
 #define KV_FLUSH_SHARED_TRIES 3
+#define KV_SHARED_CACHE_BYTES (16u << 20)
 
 struct kv {
     leveldb_t *db;
@@ -59,8 +60,16 @@ static enum gfs_err kv_error_keep(struct kv *kv, char *take_words)
     return err;
 }
 
+static leveldb_cache_t *shared_cache; /* until the process ends */
+
+static void kv_shared_cache_make(void)
+{
+    shared_cache = leveldb_cache_create_lru(KV_SHARED_CACHE_BYTES);
+}
+
 static void kv_options_apply(struct kv *kv, const struct kv_options *opts)
 {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
     leveldb_options_set_compression(kv->options, leveldb_no_compression);
     leveldb_options_set_error_if_exists(kv->options, opts->must_be_new);
     leveldb_options_set_paranoid_checks(kv->options, opts->paranoid);
@@ -74,8 +83,9 @@ static void kv_options_apply(struct kv *kv, const struct kv_options *opts)
         leveldb_options_set_max_open_files(kv->options, opts->max_open_files);
     if (opts->cache_bytes != 0) {
         kv->cache = leveldb_cache_create_lru(opts->cache_bytes);
-        leveldb_options_set_cache(kv->options, kv->cache);
     }
+    pthread_once(&once, kv_shared_cache_make);
+    leveldb_options_set_cache(kv->options, kv->cache != NULL ? kv->cache : shared_cache);
     if (opts->bloom_bits != 0) {
         kv->filter = leveldb_filterpolicy_create_bloom(opts->bloom_bits);
         leveldb_options_set_filter_policy(kv->options, kv->filter);
@@ -101,6 +111,7 @@ static void kv_tell(struct kv *kv)
     char *stats = leveldb_property_value(kv->db, "leveldb.stats");
     char *memory = leveldb_property_value(kv->db, "leveldb.approximate-memory-usage");
     kv_totals_parse(stats, &told);
+    /* Each database counts the shared cache, which is empty while all tables are mapped. */
     told.memory_bytes = memory ? strtod(memory, NULL) : 0;
     leveldb_free(stats);
     leveldb_free(memory);

@@ -26,6 +26,7 @@
 
 #include "gfs_err.h"
 #include "kv_fault.h"
+#include "kv_reader.h"
 #include "kv_tail.h"
 #include "kv_totals.h"
 
@@ -45,7 +46,7 @@ struct kv_options {
     size_t write_buffer_bytes; /* 4 MiB; up to two of them are in memory */
     size_t max_file_bytes;     /* 2 MiB; of tables made by merging */
     size_t block_bytes;        /* 4 KiB */
-    size_t cache_bytes;        /* 8 MiB; of blocks that are not memory-mapped */
+    size_t cache_bytes;        /* of blocks that are not mapped; 0: the process's shared cache */
     int max_open_files;        /* 1000 */
     int bloom_bits;            /* 0: no filter; must not change in a database's life */
     bool create;               /* make it when missing; otherwise INVAL */
@@ -141,12 +142,6 @@ static inline enum gfs_err kv_iter_judge(const struct kv_iter *iter, enum gfs_er
  * made; its functions are for one thread at a time.
  */
 struct kv_scan;
-struct kv_scan_record {
-    const uint8_t *key;
-    const uint8_t *value;
-    size_t key_bytes;
-    size_t value_bytes;
-};
 /* NO_MEMORY. If no thread can be started, it reads on the caller's thread. */
 enum gfs_err kv_scan_new(struct kv *kv, struct kv_scan **ret_scan) GFS_MUST_CHECK;
 /* May be called before the end. NULL is fine. */

@@ -19,6 +19,11 @@ struct fragment {
     size_t payload_bytes;
 };
 
+uint32_t kv_log_mask(uint32_t crc)
+{
+    return (crc >> 15 | crc << 17) + CRC_MASK_DELTA;
+}
+
 static size_t left_in_block(size_t at)
 {
     return BLOCK_BYTES - at % BLOCK_BYTES;
@@ -49,7 +54,7 @@ static bool read_fragment(const uint8_t *data, size_t len_bytes, size_t at, stru
     uint32_t crc = crc32c(0, header + 6, 1 + payload_bytes);
     *ret = (struct fragment){type == FRAGMENT_FULL || type == FRAGMENT_FIRST,
                              type == FRAGMENT_FULL || type == FRAGMENT_LAST, payload_bytes};
-    return stored == (crc >> 15 | crc << 17) + CRC_MASK_DELTA;
+    return stored == kv_log_mask(crc);
 }
 
 /* Where a marker that is appended at this offset ends. */
@@ -105,6 +110,20 @@ void kv_log_scan(const uint8_t *data, size_t len_bytes, struct kv_log *ret_log)
         at += HEADER_BYTES + fragment.payload_bytes;
     }
     *ret_log = log;
+}
+
+size_t kv_log_join(uint8_t *data, size_t len_bytes)
+{
+    size_t joined_bytes = 0;
+    size_t whole_bytes = 0;
+    struct fragment fragment;
+    for (size_t at = 0; read_fragment(data, len_bytes, at, &fragment); at = skip_padding(at)) {
+        memmove(data + joined_bytes, data + at + HEADER_BYTES, fragment.payload_bytes);
+        joined_bytes += fragment.payload_bytes;
+        whole_bytes = fragment.ends ? joined_bytes : whole_bytes;
+        at += HEADER_BYTES + fragment.payload_bytes;
+    }
+    return whole_bytes;
 }
 
 size_t kv_log_first_provisional(const uint8_t *data, size_t len_bytes)

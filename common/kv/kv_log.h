@@ -25,6 +25,10 @@ struct kv_log {
     uint8_t last_head[KV_LOG_HEAD_BYTES]; /* the first bytes of the last valid record, then zeros */
 };
 
+/* A CRC as LevelDB stores it. */
+uint32_t kv_log_mask(uint32_t crc);
+/* Moves the payloads of the valid records to the front, without gaps. Returns their length. */
+size_t kv_log_join(uint8_t *data, size_t len_bytes);
 void kv_log_scan(const uint8_t *data, size_t len_bytes, struct kv_log *ret_log);
 /* For a write-ahead log: the offset of the first record whose batch begins with a deletion, or
  * len_bytes. It sees every record that LevelDB would, also behind damage. */

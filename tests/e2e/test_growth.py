@@ -47,6 +47,13 @@ def test_a_filled_cluster_starts_and_serves_its_files(tmp_path):
     assert tables["chunks fetch leveldb"][0]["calls_per_s"] > 0
 
 
+def test_a_store_with_more_databases_needs_no_more_descriptors_and_little_memory(tmp_path):
+    small, large = growth(tmp_path, "disk", "--counts", "1,8", "--db-mib", "16")["disk leveldb"]
+    assert (small["databases"], large["databases"]) == (60, 477)
+    assert large["descriptors"] == small["descriptors"]
+    assert large["memory_mib"] - small["memory_mib"] < 8
+
+
 def test_a_curve_is_measured_and_drawn(tmp_path):
     tables = growth(tmp_path, "files", "--counts", "1000,2000", "--out", tmp_path)
     assert [row["files"] for row in tables["files stat"]] == [1000, 2000]

@@ -146,6 +146,29 @@ static void the_index_is_made_of_more_than_may_be_open(void **state)
     expect_from(rig, 1);
 }
 
+/* LevelDB cannot open a database whose lock file is a directory. */
+static void a_read_opens_no_leveldb(void **state)
+{
+    struct rig *rig = *state;
+    if (strcmp(rig_medium, "leveldb") == 0) {
+        rig_run("cd %s/%s && rm LOCK && mkdir LOCK", rig->path, FIRST_DB);
+    }
+    expect_from(rig, 1);
+    rig_run("rm -rf %s/%s/LOCK", rig->path, FIRST_DB);
+}
+
+static void no_flag_keeps_more_than_eight_leveldbs_open(void **state)
+{
+    struct rig *rig = *state;
+    store_close(rig->store);
+    rig_run("rm -r %s/index", rig->path, NULL); /* the rebuild opens them all */
+    rig->opts.data_dbs_open = 1000;
+    rig_open(rig);
+    expect_from(rig, 1);
+    assert_int_equal(stat_of(rig).open_databases,
+                     strcmp(rig_medium, "leveldb") == 0 ? 8 : CHUNKS / 2);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown)
@@ -156,6 +179,8 @@ int main(void)
         TEST(damage_that_a_reader_finds_marks_all_its_chunks),
         TEST(damage_is_found_without_a_reader),
         TEST(a_closed_one_is_compacted),
+        TEST(a_read_opens_no_leveldb),
+        TEST(no_flag_keeps_more_than_eight_leveldbs_open),
         TEST(the_index_is_made_of_more_than_may_be_open),
     };
     return rig_run_tests(tests);

@@ -23,6 +23,10 @@
 /* LevelDB maps 1,000 tables of a process and reads the others with pread. Bulk commits make smaller
  * tables than a full write buffer, so one database could take all mappings. */
 #define LEVELDB_OPEN_FILES (256 + 10)
+/* LevelDB's minimum. Reads of a sealed database do not go through LevelDB (leveldb_direct.h). */
+#define LEVELDB_SEALED_OPEN_FILES (64 + 10)
+/* The indexes of 256 tables that are not mapped. It lets eight databases stay open. */
+#define LEVELDB_MEMORY_BYTES (32u << 20)
 
 /* A page of the database was unreadable, so missing or wrong records do not prove damage. */
 static bool is_lost(const struct store_db *db)
@@ -34,13 +38,12 @@ static bool is_lost(const struct store_db *db)
  */
 
 /* The active one is opened with the options of the store; sealed ones never fill a buffer. */
-static struct kv_options options_of(const struct store_log_options *opts)
+static struct kv_options options_of(const struct store_db *db, const struct store_log_options *opts)
 {
     return (struct kv_options){
         .write_buffer_bytes = opts->write_buffer_bytes,
         .max_file_bytes = opts->write_buffer_bytes,
-        .cache_bytes = 1 << 20,
-        .max_open_files = LEVELDB_OPEN_FILES,
+        .max_open_files = store_db_is_sealed(db) ? LEVELDB_SEALED_OPEN_FILES : LEVELDB_OPEN_FILES,
         .clear = store_record_clear,
         .paranoid = true,
     };
@@ -56,7 +59,7 @@ static enum gfs_err leveldb_make(struct store_db *db, const struct store_log_opt
                                  const struct store_record *head)
 {
     struct kv *kv;
-    struct kv_options kv_opts = options_of(opts);
+    struct kv_options kv_opts = options_of(db, opts);
     kv_opts.create = true;
     enum gfs_err err = kv_open(db->path, &kv_opts, &kv, NULL);
     if (err != GFS_OK)
@@ -71,6 +74,7 @@ static enum gfs_err leveldb_make(struct store_db *db, const struct store_log_opt
         return err;
     }
     db->body = kv;
+    db->has_log = true;
     return GFS_OK;
 }
 
@@ -116,7 +120,7 @@ static bool leveldb_is_absent(const char *path)
 static enum gfs_err open_strictly(struct store_db *db, const struct store_log_options *opts,
                                   struct kv **ret_kv)
 {
-    struct kv_options kv_opts = options_of(opts);
+    struct kv_options kv_opts = options_of(db, opts);
     enum gfs_err err = kv_open(db->path, &kv_opts, ret_kv, NULL);
     if (err == GFS_ERR_CORRUPT && is_lost(db))
         return GFS_ERR_IO;
@@ -141,6 +145,7 @@ static enum gfs_err leveldb_open(struct store_db *db, const struct store_log_opt
     }
     if (err == GFS_OK) {
         db->body = kv;
+        db->has_log = !store_db_is_sealed(db);
         return GFS_OK;
     }
     if (err == GFS_ERR_CORRUPT || (err == GFS_ERR_INVAL && dir_lacks_current(db->path)))
@@ -162,7 +167,13 @@ static enum gfs_err leveldb_destroy(const char *path)
 /* Frees the write buffer, which is no longer needed. A failure loses nothing: the log is synced. */
 static void leveldb_seal(struct store_db *db)
 {
-    (void)(kv_flush(db->body) != GFS_OK);
+    db->has_log = kv_flush(db->body) != GFS_OK;
+}
+
+static size_t leveldb_memory_bytes(const struct store_db *db)
+{
+    (void)db;
+    return LEVELDB_MEMORY_BYTES;
 }
 
 static bool leveldb_is_full(const struct store_db *db, uint64_t max_bytes)
@@ -360,6 +371,7 @@ const struct store_medium store_medium_leveldb = {
     .close = leveldb_close,
     .destroy = leveldb_destroy,
     .seal = leveldb_seal,
+    .memory_bytes = leveldb_memory_bytes,
     .is_full = leveldb_is_full,
     .tail_find = leveldb_tail_find,
     .truncate = leveldb_tail_truncate,

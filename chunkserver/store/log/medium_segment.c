@@ -70,6 +70,11 @@ static void segment_medium_seal(struct store_db *db)
     segment_seal(db->body);
 }
 
+static size_t segment_medium_memory_bytes(const struct store_db *db)
+{
+    return segment_memory_bytes(db->body);
+}
+
 static bool segment_medium_is_full(const struct store_db *db, uint64_t max_bytes)
 {
     return segment_is_full(db->body, max_bytes);
@@ -225,6 +230,7 @@ const struct store_medium store_medium_segment = {
     .close = segment_medium_close,
     .destroy = segment_file_remove,
     .seal = segment_medium_seal,
+    .memory_bytes = segment_medium_memory_bytes,
     .is_full = segment_medium_is_full,
     .tail_find = segment_medium_tail_find,
     .truncate = segment_medium_truncate,

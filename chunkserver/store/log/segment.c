@@ -445,6 +445,11 @@ bool segment_saw_all(const struct segment *segment)
     return segment->unread == 0;
 }
 
+size_t segment_memory_bytes(const struct segment *segment)
+{
+    return sizeof(*segment) + (segment->count + SEGMENT_BLOCK) * sizeof(uint32_t);
+}
+
 bool segment_is_full(const struct segment *segment, uint64_t max_bytes)
 {
     const struct segment *self = segment;

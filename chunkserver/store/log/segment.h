@@ -52,6 +52,7 @@ enum gfs_err segment_tail_find(const struct segment *segment, uint64_t upto_seq,
 enum gfs_err segment_truncate(struct segment *segment, uint64_t from_seq) GFS_MUST_CHECK;
 /* False: some heads were unreadable, so missing records may exist. Needs segment_learn. */
 bool segment_saw_all(const struct segment *segment);
+size_t segment_memory_bytes(const struct segment *segment);
 bool segment_is_full(const struct segment *segment, uint64_t max_bytes);
 /* The sequence number after the last record. Needs segment_learn. */
 uint64_t segment_next_seq(const struct segment *segment);

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "common/base/base.h"
+#include "common/kv/kv.h"
 #include "store_medium.h"
 #include "store_shelf.h"
 
@@ -56,6 +57,7 @@ void store_db_unref(struct store_db *db)
     if (__atomic_sub_fetch(&db->refs, 1, __ATOMIC_ACQ_REL) > 0)
         return;
     store_shelf_remove(db);
+    kv_reader_free(db->reader);
     free(db);
 }
 
@@ -88,8 +90,13 @@ void store_db_seal(struct store_db *db)
 {
     if (store_shelf_enter(db) != GFS_OK)
         return;
+    bool had_log = db->has_log;
     db->medium->seal(db);
     store_shelf_leave(db);
+    /* Reads no longer need the LevelDB, which has many tables open. */
+    if (had_log && !db->has_log) {
+        store_shelf_close_idle(db);
+    }
 }
 
 static void marker_path(const struct store_db *db, uint64_t end_seq, char ret_path[STORE_PATH_MAX])

@@ -14,6 +14,10 @@ static inline bool store_db_is_usable(const struct store_db *db)
 {
     return !db->aside;
 }
+static inline bool store_db_is_sealed(const struct store_db *db)
+{
+    return __atomic_load_n(&db->upto_seq, __ATOMIC_ACQUIRE) != UINT64_MAX;
+}
 /* Renames an unusable database so that it is never opened again. Call only after the loss of its
  * data is durably recorded. */
 void store_db_set_aside(struct store_db *db);

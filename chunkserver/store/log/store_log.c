@@ -10,6 +10,7 @@
 
 #include "common/base/base.h"
 #include "common/kv/kv.h"
+#include "leveldb_direct.h"
 #include "segment_batch.h"
 #include "store_log_dir.h"
 #include "store_medium.h"
@@ -146,6 +147,7 @@ void store_log_tend(struct store_log *log, const struct store_set *set)
         log->tried_seq = db->first_seq;
         if (store_shelf_enter(db) == GFS_OK)
             store_shelf_leave(db);
+        leveldb_direct_prepare(db);
         return;
     }
 }
@@ -314,6 +316,9 @@ static enum gfs_err db_enter(struct store_db *db)
 enum gfs_err store_log_read(const struct store_set *set, uint64_t seq, struct store_pin *ret_pin)
 {
     struct store_db *db = store_set_find(set, seq);
+    if (db != NULL && leveldb_direct_read(db, seq, 1, ret_pin) == 1) {
+        return GFS_OK;
+    }
     enum gfs_err err = db != NULL ? db_enter(db) : GFS_ERR_CORRUPT;
     if (err != GFS_OK)
         return err;
@@ -327,8 +332,13 @@ size_t store_log_read_run(const struct store_set *set, uint64_t first_seq, size_
                           struct store_pin *ret_pins)
 {
     struct store_db *db = store_set_find(set, first_seq);
-    if (db == NULL || !db->was_open || db->medium->read_run == NULL ||
-        db != store_set_find(set, first_seq + count - 1) || store_shelf_enter(db) != GFS_OK) {
+    if (db == NULL || db != store_set_find(set, first_seq + count - 1)) {
+        return 0;
+    }
+    if (!db->was_open || db->medium->read_run == NULL) {
+        return leveldb_direct_read(db, first_seq, count, ret_pins);
+    }
+    if (store_shelf_enter(db) != GFS_OK) {
         return 0;
     }
     size_t pinned = db->medium->read_run(db, first_seq, count, ret_pins);
@@ -346,6 +356,12 @@ enum gfs_err store_log_read_head(const struct store_set *set, uint64_t seq,
     struct store_db *db = store_set_find(set, seq);
     if (db == NULL || !store_db_is_usable(db))
         return GFS_ERR_CORRUPT;
+    struct store_pin pin;
+    if (leveldb_direct_read(db, seq, 1, &pin) == 1) {
+        *ret_record = pin.record;
+        store_pin_release(&pin);
+        return GFS_OK;
+    }
     struct store_scan scan;
     struct store_record record = {0};
     enum gfs_err err = store_scan_start(&scan, db, seq);
@@ -361,16 +377,26 @@ enum gfs_err store_log_read_head(const struct store_set *set, uint64_t seq,
 
 void store_pin_read_ahead(const struct store_pin *pin, size_t bytes)
 {
-    if (pin->db != NULL && bytes > 0)
+    if (pin->db == NULL || bytes == 0) {
+        return;
+    }
+    if (pin->run != NULL) {
+        kv_run_read_ahead(pin->run, bytes);
+    } else {
         pin->db->medium->read_ahead(pin, bytes);
+    }
 }
 
 void store_pin_release(struct store_pin *pin)
 {
     if (pin->db == NULL)
         return;
-    pin->db->medium->unpin(pin->hold);
-    store_shelf_leave(pin->db);
+    if (pin->run != NULL) {
+        kv_run_unref(pin->run);
+    } else {
+        pin->db->medium->unpin(pin->hold);
+        store_shelf_leave(pin->db);
+    }
     pin->db = NULL;
 }
 

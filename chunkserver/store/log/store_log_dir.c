@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "common/base/base.h"
+#include "common/kv/kv.h"
 #include "store_medium.h"
 #include "store_shelf.h"
 
@@ -15,16 +16,22 @@
 
 static struct store_db *db_new(const struct store_log *log, uint64_t first_seq, const char *suffix)
 {
-    struct store_db *db = calloc(1, sizeof(*db));
+    char path[STORE_PATH_MAX];
+    int len = snprintf(path, sizeof(path), "%s/" STORE_DATA_PREFIX "%016llx%s", log->path,
+                       (unsigned long long)first_seq, suffix);
+    if (len < 0 || (size_t)len >= sizeof(path)) {
+        return NULL;
+    }
+    struct store_db *db = calloc(1, sizeof(*db) + (size_t)len + 1);
     if (db == NULL)
         return NULL;
+    memcpy(db->path, path, (size_t)len + 1);
     db->first_seq = first_seq;
     db->upto_seq = UINT64_MAX;
     db->refs = 1;
     db->medium = log->opts.medium;
-    int len = snprintf(db->path, sizeof(db->path), "%s/" STORE_DATA_PREFIX "%016llx%s", log->path,
-                       (unsigned long long)first_seq, suffix);
-    if (len < 0 || (size_t)len >= sizeof(db->path)) {
+    db->reader = kv_reader_new(db->path, store_record_clear);
+    if (db->reader == NULL) {
         free(db);
         return NULL;
     }

@@ -18,6 +18,8 @@
 #define STORE_HAS_PREFIX  "has-"
 #define STORE_END_PREFIX  "end-"
 
+struct kv_reader;
+struct kv_run;
 struct store_medium;
 struct store_shelf;
 
@@ -32,11 +34,14 @@ struct store_db {
     struct store_shelf *shelf;
     struct store_db *prev, *next;
     unsigned users;
-    bool moving; /* it is being opened or closed */
+    size_t memory_bytes; /* its part of the shelf's */
+    bool moving;         /* it is being opened or closed */
     _Atomic bool was_open;
     _Atomic bool aside;                /* it is damaged beyond opening, or gone */
     const struct store_medium *medium; /* known once it was open */
     void *body;                        /* the medium's; NULL: closed */
+    _Atomic bool has_log;              /* once closed, it needs free disk space to be read again */
+    struct kv_reader *reader;          /* see leveldb_direct.h */
 
     int refs;                        /* atomic */
     uint64_t live_bytes;             /* atomic; referenced by the index: a hint */
@@ -51,7 +56,7 @@ struct store_db {
     bool is_needed;                  /* a good chunk has bytes in it; only known when one is gone */
     bool suspect;                    /* damage was found when it was opened */
     uint64_t rests_until_us;         /* keeper; no compaction before this time */
-    char path[STORE_PATH_MAX];
+    char path[];                     /* shorter than STORE_PATH_MAX */
 };
 
 /* The databases at one moment, ordered. Immutable but for what is atomic in them. */
@@ -113,6 +118,7 @@ struct store_pin {
     const uint8_t *data;
     struct store_db *db; /* NULL: nothing is pinned */
     void *hold;          /* the medium's */
+    struct kv_run *run;  /* instead of hold: it was read without opening the database */
 };
 
 /* Steps over the headers of a database from a sequence number on. */

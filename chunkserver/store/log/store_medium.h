@@ -29,6 +29,8 @@ struct store_medium {
     void (*close)(struct store_db *db);
     enum gfs_err (*destroy)(const char *path); /* nobody has it open; OK when there is nothing */
     void (*seal)(struct store_db *db);
+    /* An estimate for an open database. No I/O. */
+    size_t (*memory_bytes)(const struct store_db *db);
     bool (*is_full)(const struct store_db *db, uint64_t max_bytes);
 
     /* As store_db_tail_find. */

@@ -7,6 +7,8 @@
 
 #include "store_medium.h"
 
+#define STORE_SHELF_MEMORY_BYTES (256u << 20)
+
 struct store_shelf {
     struct store_log_options opts;
     _Atomic size_t refs;
@@ -14,6 +16,7 @@ struct store_shelf {
     pthread_cond_t moved;  /* one has been opened or closed */
     struct store_db *open; /* the one used last is last */
     _Atomic size_t open_count;
+    size_t memory_bytes; /* of the open ones */
 };
 
 struct store_shelf *store_shelf_new(const struct store_log_options *opts)
@@ -63,8 +66,16 @@ static void move_wait(const struct store_db *db)
         pthread_cond_wait(&db->shelf->moved, &db->shelf->lock);
 }
 
+static void memory_set(struct store_db *db, size_t bytes)
+{
+    assert(db->shelf->memory_bytes >= db->memory_bytes);
+    db->shelf->memory_bytes += bytes - db->memory_bytes;
+    db->memory_bytes = bytes;
+}
+
 static void db_opened(struct store_db *db)
 {
+    memory_set(db, db->medium->memory_bytes(db));
     DL_APPEND(db->shelf->open, db);
     db->shelf->open_count++;
     db->was_open = true;
@@ -92,18 +103,27 @@ static void db_close(struct store_db *db)
     assert(db->users == 0);
     DL_DELETE(db->shelf->open, db);
     db->shelf->open_count--;
+    memory_set(db, 0);
     move_begin(db);
     db->medium->close(db);
     move_end(db);
 }
 
-static struct store_db *idlest(const struct store_shelf *shelf)
+/* NULL: the limits are kept, or none can be closed. */
+static struct store_db *next_to_close(const struct store_shelf *shelf)
 {
-    struct store_db *db = shelf->open;
-    while (db != NULL &&
-           (db->users > 0 || __atomic_load_n(&db->upto_seq, __ATOMIC_ACQUIRE) == UINT64_MAX))
-        db = db->next;
-    return db;
+    bool too_many = shelf->open_count > shelf->opts.open_max;
+    if (!too_many && shelf->memory_bytes <= STORE_SHELF_MEMORY_BYTES) {
+        return NULL;
+    }
+    for (struct store_db *db = shelf->open; db != NULL; db = db->next) {
+        bool is_last = __atomic_load_n(&db->upto_seq, __ATOMIC_ACQUIRE) == UINT64_MAX;
+        /* A log that could not be flushed stays open: a full disk must remain readable. */
+        if (db->users == 0 && !is_last && (too_many || !db->has_log)) {
+            return db;
+        }
+    }
+    return NULL;
 }
 
 /* ---------------------------------------------------------------------------------------------- */
@@ -112,7 +132,7 @@ void store_shelf_trim(struct store_shelf *shelf)
 {
     struct store_db *db;
     pthread_mutex_lock(&shelf->lock);
-    while (shelf->open_count > shelf->opts.open_max && (db = idlest(shelf)) != NULL)
+    while ((db = next_to_close(shelf)) != NULL)
         db_close(db);
     pthread_mutex_unlock(&shelf->lock);
 }
@@ -174,5 +194,6 @@ void store_shelf_leave(struct store_db *db)
 {
     pthread_mutex_lock(&db->shelf->lock);
     db->users--;
+    memory_set(db, db->medium->memory_bytes(db));
     pthread_mutex_unlock(&db->shelf->lock);
 }

@@ -2,7 +2,8 @@
  * store_shelf: which databases of a log are open. store_log's own. Floor 6.
  *
  * A disk has thousands, and each that is open takes descriptors and memory. So they are opened on
- * first use, and above a limit the least recently used one is closed.
+ * first use, and the least recently used one is closed above a limit on their number or on
+ * their memory.
  *
  *     closed --enter--> open, in use <--enter, leave--> open, idle --trim--> closed
  *        `--its bytes are wrong--> aside, for good
