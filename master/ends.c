@@ -20,6 +20,21 @@ bool ends_backup(const struct master_options *options)
     return true;
 }
 
+static void list_choices(const char *dir, const struct backup_choices *choices)
+{
+    for (size_t i = 0; i < choices->count; i++) {
+        const struct backup_choice *choice = &choices->of[i];
+        char cluster[37];
+        uuid_format(choice->head.cluster_id, cluster);
+        log_plain("  cluster %s: %u backup%s, the newest has %llu bytes: %s/%s", cluster,
+                  choice->backups, choice->backups == 1 ? "" : "s",
+                  (unsigned long long)choice->size_bytes, dir, choice->entry);
+    }
+    log_plain("%sPass one file to --restore. Your cluster is the one in the file STAMP in a "
+              "chunkserver's data directory.",
+              choices->has_more ? "  and more clusters\n" : "");
+}
+
 bool ends_restore(const struct master_options *options)
 {
     struct backup_restored restored = {0};
@@ -27,6 +42,9 @@ bool ends_restore(const struct master_options *options)
     enum gfs_err err = backup_restore(options->data, options->restore, &restored, detail);
     if (err != GFS_OK) {
         log_plain("gfs-master: restore: %s", detail[0] != '\0' ? detail : gfs_err_text(err));
+        if (restored.choices.count > 1) {
+            list_choices(options->restore, &restored.choices);
+        }
         return false;
     }
     uuid_format(restored.head.cluster_id, cluster);

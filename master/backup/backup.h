@@ -103,15 +103,30 @@ struct backup_from {
 enum gfs_err backup_make(const struct backup_from *from, const char *to, char *ret_name,
                          char *ret_detail) GFS_MUST_CHECK;
 
+#define BACKUP_CHOICES_MAX 16u
+/* The newest backup of each cluster in a directory. */
+struct backup_choices {
+    size_t count;
+    bool has_more; /* there are more clusters than fit */
+    struct backup_choice {
+        struct backup_head head;
+        uint64_t size_bytes;
+        uint32_t backups; /* of this cluster */
+        char entry[256];  /* its name in the directory */
+    } of[BACKUP_CHOICES_MAX];
+};
+
 struct backup_restored {
+    struct backup_choices choices; /* also after a failure */
     struct backup_head head;
     uint64_t keys;
     char name[4096]; /* what it was read from */
 };
 /*
  * Makes a new master's data directory of a backup: a file, the newest backup of a directory, or
- * standard input ("-"). A directory that has metadata is left alone: EXISTS. Until the whole backup
- * is there and fits together, no master starts in the directory. ret_detail as in backup_make.
+ * standard input ("-"). A directory that has metadata is left alone: EXISTS. A directory with
+ * backups of several clusters is refused: OTHER_CLUSTER. Until the whole backup is there and fits
+ * together, no master starts in the directory. ret_detail as in backup_make.
  */
 enum gfs_err backup_restore(const char *data_dir, const char *from,
                             struct backup_restored *ret_restored, char *ret_detail) GFS_MUST_CHECK;

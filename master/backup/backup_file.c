@@ -88,60 +88,89 @@ static bool is_backup(const char *name)
            strcmp(name + len - strlen(BACKUP_SUFFIX), BACKUP_SUFFIX) == 0;
 }
 
-/* Only the wall clock can compare backups of different clusters. */
-static bool is_preferred(const struct backup_head *head, const struct backup_head *best)
+static bool read_choice(DIR *entries, const char *entry, struct backup_choice *ret_choice)
 {
-    bool is_same_cluster = memcmp(head->cluster_id, best->cluster_id, GFS_UUID_BYTES) == 0;
-    return is_same_cluster ? backup_is_newer(head, best) : head->made_ms > best->made_ms;
+    uint8_t bytes[BACKUP_HEAD_BYTES];
+    struct stat info;
+    int fd = openat(dirfd(entries), entry, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return false;
+    }
+    bool whole = fstat(fd, &info) == 0 &&
+                 read(fd, bytes, sizeof(bytes)) == (ssize_t)sizeof(bytes) &&
+                 backup_get_head(bytes, &ret_choice->head) == GFS_OK;
+    close(fd);
+    if (whole) {
+        ret_choice->size_bytes = (uint64_t)info.st_size;
+        ret_choice->backups = 1;
+        snprintf(ret_choice->entry, sizeof(ret_choice->entry), "%s", entry);
+    }
+    return whole;
 }
 
 /* Compares the backups' heads, not names or file times, which copying changes. */
-static bool newest(const char *folder, char *ret_name, size_t name_bytes)
+static void add_choice(struct backup_choices *choices, const struct backup_choice *choice)
+{
+    for (size_t i = 0; i < choices->count; i++) {
+        struct backup_choice *best = &choices->of[i];
+        if (memcmp(choice->head.cluster_id, best->head.cluster_id, GFS_UUID_BYTES) == 0) {
+            uint32_t backups = best->backups + 1;
+            if (backup_is_newer(&choice->head, &best->head)) {
+                *best = *choice;
+            }
+            best->backups = backups;
+            return;
+        }
+    }
+    if (choices->count == BACKUP_CHOICES_MAX) {
+        choices->has_more = true;
+        return;
+    }
+    choices->of[choices->count++] = *choice;
+}
+
+/* False: errno. */
+static bool find_choices(const char *folder, struct backup_choices *ret_choices)
 {
     DIR *entries = opendir(folder);
     const char *entry;
     enum gfs_err err;
-    struct backup_head best = {0};
-    bool found = false;
     if (entries == NULL) {
         return false;
     }
     while ((err = dir_next(entries, &entry)) == GFS_OK && entry != NULL) {
-        uint8_t bytes[BACKUP_HEAD_BYTES];
-        struct backup_head head;
-        char path[WHOLE_FILE_PATH_BYTES];
-        if (!is_backup(entry)) {
-            continue;
-        }
-        snprintf(path, sizeof(path), "%.4000s/%s", folder, entry);
-        int fd = open(path, O_RDONLY | O_CLOEXEC);
-        bool whole = fd >= 0 && read(fd, bytes, sizeof(bytes)) == (ssize_t)sizeof(bytes) &&
-                     backup_get_head(bytes, &head) == GFS_OK;
-        if (fd >= 0) {
-            close(fd);
-        }
-        if (whole && (!found || is_preferred(&head, &best))) {
-            best = head;
-            found = true;
-            snprintf(ret_name, name_bytes, "%s", path);
+        struct backup_choice choice;
+        if (is_backup(entry) && read_choice(entries, entry, &choice)) {
+            add_choice(ret_choices, &choice);
         }
     }
-    int why = err != GFS_OK ? errno : ENODATA;
+    int why = errno;
     closedir(entries);
     errno = why;
-    return err == GFS_OK && found;
+    return err == GFS_OK;
 }
 
-int backup_file_open(const char *from, char *ret_name, size_t name_bytes)
+int backup_file_open(const char *from, struct backup_choices *ret_choices, char *ret_name,
+                     size_t name_bytes)
 {
     struct stat stat_of;
+    *ret_choices = (struct backup_choices){0};
     snprintf(ret_name, name_bytes, "%s", strcmp(from, "-") == 0 ? "standard input" : from);
     if (strcmp(from, "-") == 0) {
         return dup(STDIN_FILENO);
     }
-    if (stat(from, &stat_of) != 0 ||
-        (S_ISDIR(stat_of.st_mode) && !newest(from, ret_name, name_bytes))) {
+    if (stat(from, &stat_of) != 0) {
         return -1;
+    }
+    if (S_ISDIR(stat_of.st_mode)) {
+        if (!find_choices(from, ret_choices)) {
+            return -1;
+        }
+        if (ret_choices->count != 1) {
+            errno = ret_choices->count == 0 ? ENODATA : ENOTUNIQ;
+            return -1;
+        }
+        snprintf(ret_name, name_bytes, "%s/%s", from, ret_choices->of[0].entry);
     }
     return open(ret_name, O_RDONLY | O_CLOEXEC);
 }

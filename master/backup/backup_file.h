@@ -29,8 +29,9 @@ bool backup_out_end(struct backup_out *out);
 void backup_out_abandon(struct backup_out *out);
 
 /* Opens what a backup is read from. -1: errno. ret_name: as in struct backup_restored. ENODATA: the
- * directory has no backup. */
-int backup_file_open(const char *from, char *ret_name, size_t name_bytes);
+ * directory has no backup. ENOTUNIQ: it has backups of several clusters, listed in ret_choices. */
+int backup_file_open(const char *from, struct backup_choices *ret_choices, char *ret_name,
+                     size_t name_bytes);
 
 /* How long a master keeps a backup whose next part is not requested. */
 #define BACKUP_KEPT_MS 60000u

@@ -147,7 +147,11 @@ static enum gfs_err run(struct restore *restore, const char *data_dir, const cha
     if (fresh_meta_exists(data_dir)) { /* before the backup is looked for */
         return of_fresh(restore, fresh_meta_open(&restore->fresh, data_dir));
     }
-    restore->fd = backup_file_open(from, restore->out->name, sizeof(restore->out->name));
+    restore->fd = backup_file_open(from, &restore->out->choices, restore->out->name,
+                                   sizeof(restore->out->name));
+    if (restore->fd < 0 && errno == ENOTUNIQ) {
+        return wrong(restore, GFS_ERR_OTHER_CLUSTER, "it has backups of several clusters");
+    }
     if (restore->fd < 0) {
         return wrong(restore, GFS_ERR_LOCAL,
                      errno == ENODATA ? "no backup is in this directory" : strerror(errno));

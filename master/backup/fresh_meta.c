@@ -41,7 +41,7 @@ enum gfs_err fresh_meta_open(struct fresh_meta *fresh, const char *data_dir)
     snprintf(fresh->part, sizeof(fresh->part), "%.4000s/" PART_NAME, data_dir);
     if (fresh_meta_exists(data_dir)) {
         snprintf(fresh->detail, sizeof(fresh->detail),
-                 "%.200s has metadata already: give an empty directory", data_dir);
+                 "%.200s has metadata already: keep it, and name a new directory", data_dir);
         return GFS_ERR_EXISTS;
     }
     return daemon_dir_open(&fresh->dir, data_dir, ROLE, fresh->detail);
