@@ -1,6 +1,7 @@
 /*
  * mounts: finds the mount of a cluster that contains a local path. It reads only the kernel's table
- * of mounts, so a mount that hangs cannot block it. Door of common/mounts. Floor 2.
+ * of mounts, so a mount that hangs cannot block it. It also finds disks that should be mounted and
+ * are not. Door of common/mounts. Floor 2.
  *
  * The source of a mount is the URL of its directory, gfs://MASTERS/PATH.
  */
@@ -12,6 +13,7 @@
 
 #define MOUNTS_SUBTYPE   "gfs"
 #define MOUNTS_URL_BYTES (2 * PATH_MAX)
+#define MOUNTS_WHY_BYTES 256
 
 struct mounts_entry {
     char point[PATH_MAX];
@@ -27,5 +29,8 @@ bool mounts_exist(void);
 bool mounts_find_at(const char *point, struct mounts_entry *ret_entry);
 /* Whether `path` is `dir` or lies below it. */
 bool mounts_is_within(const char *path, const char *dir);
+/* Whether the path lies on a mount point that /etc/fstab or a systemd mount unit names, and that is
+ * not mounted. The path need not exist. Unlike the other functions, this one accesses it. */
+bool mounts_is_missing(const char *path, char ret_why[MOUNTS_WHY_BYTES]);
 
 #endif

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "common/base/base.h"
+#include "common/mounts/mounts.h"
 #include "common/seal/seal.h"
 #include "log.h"
 #include "log_journal.h"
@@ -39,11 +40,23 @@ static void daemon_path(const struct daemon_dir *dir, const char *name, char *re
     snprintf(ret_path, DAEMON_PATH_BYTES, "%s/%s", dir->path, name);
 }
 
+/* A directory that is in use already stays usable, whatever the machine's configuration says. */
+static bool daemon_lacks_disk(const char *path, char *ret_detail)
+{
+    char stamp[DAEMON_PATH_BYTES];
+
+    snprintf(stamp, sizeof(stamp), "%s/" DAEMON_STAMP_NAME, path);
+    return access(stamp, F_OK) != 0 && mounts_is_missing(path, ret_detail);
+}
+
 /* Makes the directory; its entry in the parent is durable when this returns. */
 enum gfs_err daemon_dir_make(const char *path, char *ret_detail)
 {
     struct stat st;
 
+    if (daemon_lacks_disk(path, ret_detail)) {
+        return GFS_ERR_LOCAL;
+    }
     if (mkdir(path, 0750) < 0) {
         if (errno != EEXIST || stat(path, &st) < 0)
             return daemon_fail(GFS_ERR_LOCAL, "cannot create directory", path, ret_detail);
@@ -63,6 +76,9 @@ enum gfs_err daemon_dir_look(const char *path, char *ret_detail)
     char copy[DAEMON_PATH_BYTES];
     struct stat st;
 
+    if (daemon_lacks_disk(path, ret_detail)) {
+        return GFS_ERR_LOCAL;
+    }
     snprintf(copy, sizeof(copy), "%s", path);
     const char *above = dirname(copy);
     if (stat(path, &st) < 0 &&
@@ -241,7 +257,9 @@ static enum gfs_err daemon_check_fresh(const struct daemon_dir *dir, char *ret_d
     if (daemon_has(dir, DAEMON_STAMP_NAME) || !daemon_is_foreign(dir->path))
         return GFS_OK;
     snprintf(ret_detail, DAEMON_DETAIL_BYTES,
-             "directory %.150s holds other files and no STAMP file: give an empty one", dir->path);
+             "directory %.140s holds other files and no STAMP file: check that the right disk is "
+             "mounted, or name a new directory",
+             dir->path);
     return GFS_ERR_BAD_FORMAT;
 }
 
@@ -301,8 +319,8 @@ enum gfs_err daemon_dir_check(const struct daemon_dir *dir, const char *path, ch
     if (errno != ENOENT)
         return daemon_fail(GFS_ERR_LOCAL, "cannot find", full, ret_detail);
     snprintf(ret_detail, DAEMON_DETAIL_BYTES,
-             "%.120s is missing, but the directory's STAMP says that data was kept here: mount its "
-             "disk, or empty the directory to start over",
+             "%.115s is missing, but the directory's STAMP says that data was kept here: mount its "
+             "disk; if that is lost, keep this directory and use a new one",
              full);
     return GFS_ERR_LOCAL;
 }

@@ -28,7 +28,8 @@ struct daemon_dir {
     uint32_t format; /* 0: DAEMON_FORMAT_VERSION */
 };
 
-/* Creates the directory, durably, if it is missing. LOCAL. detail: at least 256 bytes. */
+/* Creates the directory, durably, if it is missing. LOCAL, also if it has no stamp and its disk is
+ * not mounted (mounts_is_missing). detail: at least 256 bytes. */
 enum gfs_err daemon_dir_make(const char *path, char *ret_detail) GFS_MUST_CHECK;
 /* Whether it is there, or could be made; makes nothing. LOCAL. detail: likewise. */
 enum gfs_err daemon_dir_look(const char *path, char *ret_detail) GFS_MUST_CHECK;

@@ -195,7 +195,7 @@ static enum gfs_err make_key(const struct data_key_wanted *wanted, const char *p
     snprintf(content, sizeof(content), "%.4000s/%s", wanted->dir, wanted->content);
     if (access(content, F_OK) == 0 || errno != ENOENT)
         return fail(GFS_ERR_LOCAL, wanted->dir,
-                    "it holds unencrypted data, and encryption needs an empty directory; see "
+                    "it holds unencrypted data, and encryption needs a new directory; see "
                     "docs/security/encryption.md",
                     ret_detail);
     if (dry_run) {
