@@ -245,7 +245,8 @@ struct gfs_master {
                     * the group's log, or "" */
     uint64_t term;
     uint64_t index;  /* of the last change applied to its database */
-    uint64_t lag;    /* changes behind the most advanced master */
+    uint64_t lag;    /* changes behind the most advanced master. If it did not answer, term and
+                      * index are 0, and this is not */
     uint64_t age_ms; /* since it was last heard from */
     char state[96];  /* "up", or why it did not answer */
 };
@@ -465,6 +466,24 @@ struct gfs_host_counts {
 GFS_API enum gfs_err gfs_statfs_hosts(struct gfs *fs, struct gfs_statfs *ret_statfs,
                                       struct gfs_host_counts *ret_hosts,
                                       size_t hosts_size) GFS_MUST_CHECK;
+
+/* ---- whether the cluster takes data ---- */
+struct gfs_cluster_status {
+    /* What new replicas may take: the free space above free_min on chunkservers that are up, in
+     * service and healthy. A file system that several of them share counts once. */
+    uint64_t writable_bytes;
+    uint32_t servers_full; /* both: of those that are up */
+    uint32_t servers_failing;
+    uint32_t foreign_servers; /* refused, because they belong to another cluster */
+    bool looks_empty; /* the master seems to run on the wrong directory, and serves no files */
+    bool is_estimate; /* from an older master: writable_bytes is all free space, the rest is zero */
+    char write_blocker[256];   /* why no file with the default goal can be written; "": it can */
+    char foreign_warning[512]; /* "": there are no foreign servers */
+};
+/* gfs_statfs, and the status. status_size: the caller's sizeof. */
+GFS_API enum gfs_err gfs_statfs_status(struct gfs *fs, struct gfs_statfs *ret_statfs,
+                                       struct gfs_cluster_status *ret_status,
+                                       size_t status_size) GFS_MUST_CHECK;
 
 struct gfs_op_load {
     char name[32];

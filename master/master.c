@@ -13,12 +13,12 @@
 #include "gfs_facts.h"
 #include "master/tell/telling.h"
 
-#define DAMAGE_ALONE                                                             \
-    "; check the disk, keep this directory, and start with an empty --data and " \
+#define DAMAGE_ALONE                                                          \
+    "; check the disk, keep this directory, and start with a new --data and " \
     "--rebuild-from-chunkservers, or --restore a backup"
-#define DAMAGE_IN_GROUP                                                                       \
-    "; check the disk and replace this master: run gfsctl masters remove, empty --data, run " \
-    "masters add"
+#define DAMAGE_IN_GROUP                                                                          \
+    "; check the disk, keep this directory, and replace the master: run gfsctl masters remove, " \
+    "start it with a new --data, run masters add"
 
 bool master_complain(const char *what, enum gfs_err err, const char *detail)
 {
@@ -250,6 +250,7 @@ static bool start_service(struct master *master)
         .lineage = master->lineage,
         .slow = &master->slow,
         .audit = master->audit,
+        .foreign = &master->foreign,
     };
     if (master->group != NULL) {
         parts.group = (struct service_group){master->group, group_leads, group_confirm,
@@ -480,6 +481,7 @@ static bool open_group(struct master *master)
         .options = master->options,
         .mint = master->mint,
         .cluster_id = master->dir.cluster_id,
+        .foreign = &master->foreign,
         .as_of_ms = as_of_ms,
         .arg = master,
     };
@@ -539,6 +541,7 @@ static bool start_net(struct master *master)
         .on_close = master->group != NULL ? group_on_close : alone_on_close,
         .on_refused = daemon_on_refused,
         .on_denied = on_denied,
+        .on_foreign = master_on_foreign,
         .arg = master,
     };
     prepare_grow(master);

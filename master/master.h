@@ -78,6 +78,8 @@ struct master {
     _Atomic(struct service *) serves; /* of a group's master: once it leads */
     atomic_bool lost;                 /* set when it loses the lead */
     struct stamp stamp;
+    struct foreign foreign;
+    atomic_uint foreign_queued; /* refusals on their way to the loop */
     struct loop_task anew;
     struct rpc_server *server;
     bool stopping;
@@ -96,6 +98,10 @@ enum gfs_err master_leave(struct master *master) GFS_MUST_CHECK;
 void master_release(struct master *master);
 /* NULL: another master leads, or none. */
 struct service *master_service(struct master *master);
+/* See foreign_master_looks_empty. */
+bool master_looks_empty(struct master *master);
+/* rpc_events.on_foreign; arg is the master. Any thread. */
+void master_on_foreign(void *arg, const struct rpc_foreign *peer);
 /* Logs why the master cannot start, and returns false. detail may be NULL. */
 bool master_complain(const char *what, enum gfs_err err, const char *detail);
 

@@ -35,8 +35,10 @@ static void write_warning(struct master *master, FILE *out)
 
 static int write_health(void *arg, FILE *out)
 {
-    fputs("ok\n", out);
-    write_warning(((struct pages *)arg)->master, out);
+    struct master *master = ((struct pages *)arg)->master;
+    /* This is the liveness probe, and a restart on the same directory would not help. */
+    fputs(master_looks_empty(master) ? "warning: " FOREIGN_EMPTY_TEXT "\n" : "ok\n", out);
+    write_warning(master, out);
     return HTTP_OK_STATUS;
 }
 
@@ -44,6 +46,7 @@ static int write_ready(void *arg, FILE *out)
 {
     struct master *master = ((struct pages *)arg)->master;
     const char *why = master->leave.begun              ? "it is stopping"
+                      : master_looks_empty(master)     ? FOREIGN_EMPTY_TEXT
                       : master_service(master) != NULL ? NULL
                       : master->metadata.ns == NULL    ? "it has no metadata yet"
                                                        : NULL;

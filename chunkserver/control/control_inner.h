@@ -23,6 +23,8 @@ bool cs_masters_go(struct chunkserver *cs);
 void cs_masters_release(struct chunkserver *cs);
 /* Pings the masters that we are not registered with, now and periodically. */
 void cs_masters_look(struct chunkserver *cs);
+/* Logs, once until the next registration, that no master belongs to this directory's cluster. */
+void cs_masters_all_foreign(struct chunkserver *cs);
 /* A call to the master at addr ended in err. */
 void cs_masters_failed(struct chunkserver *cs, const char *addr, const struct rpc_answer *answer,
                        enum gfs_err err);
@@ -37,6 +39,8 @@ void cs_names_look_up(struct chunkserver *cs,
 /* cs_words.c: fills messages for any master. They must be initialized (gfs__..._init), and are
  * valid only as long as the data they point to. */
 void cs_register_fill(struct chunkserver *cs, Gfs__RegisterRequest *msg);
+/* Identifies the data directory's file system on this machine; 0: not known. Blocks. */
+uint64_t cs_data_device(const struct chunkserver *cs);
 struct cs_changes {
     uint64_t marked[CS_HEARTBEAT_CHANGES_MAX];
     uint64_t gone[CS_HEARTBEAT_CHANGES_MAX];

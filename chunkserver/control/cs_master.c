@@ -206,6 +206,7 @@ static void registered(struct chunkserver *cs)
     master->generation++;
     master->failures = 0;
     master->refusals = 0;
+    cs->masters.all_foreign = false;
     master->used_since_ms = loop_now_ms();
     log_event(LOG_INFO, "registered", "master=%s addr=%s", cs->master_addr, cs->masters.own_addr);
     report_begin(cs);
@@ -253,19 +254,6 @@ static void term_raise(struct chunkserver *cs, uint32_t term)
     loop_timer_arm(&cs->master.timer, CS_MASTER_RETRY_MAX_MS);
 }
 
-/* No given master is of this directory's cluster: stop the server. */
-static void other_cluster(struct chunkserver *cs)
-{
-    char ours[37];
-
-    uuid_format(cs->dir->cluster_id, ours);
-    log_event(LOG_ERROR, "other_cluster",
-              "master=%s dir=\"%s\" cluster=%s hint=\"this data directory belongs to another "
-              "cluster than the master: give the right --master, or an empty --data\"",
-              cs->master_addr, cs->dir->path, ours);
-    cs_give_up(cs);
-}
-
 static void address_held(struct chunkserver *cs, const char *detail)
 {
     log_event(LOG_ERROR, "address_held", "master=%s dir=\"%s\" detail=\"%s\"", cs->master_addr,
@@ -277,7 +265,7 @@ static void forgotten(struct chunkserver *cs)
 {
     log_event(LOG_ERROR, "forgotten",
               "master=%s dir=\"%s\" hint=\"removed by gfsctl forget: start with --rejoin to offer "
-              "its replicas again, or with an empty directory\"",
+              "its replicas again\"",
               cs->master_addr, cs->dir->path);
     cs_give_up(cs);
 }
@@ -294,8 +282,7 @@ static void register_failed(struct chunkserver *cs, const char *addr,
     struct cs_master *master = &cs->master;
 
     if (err == GFS_ERR_OTHER_CLUSTER && cs->masters.list.count == 1) {
-        other_cluster(cs);
-        return;
+        cs_masters_all_foreign(cs);
     }
     if (err == GFS_ERR_FORGOTTEN) {
         forgotten(cs);
@@ -543,10 +530,11 @@ static void master_timer(struct loop_timer *timer)
 
 enum gfs_err cs_master_init(struct chunkserver *cs)
 {
-    static const struct cs_masters_events events = {turn_to, other_cluster};
+    static const struct cs_masters_events events = {turn_to};
     enum gfs_err err = loop_timer_init(&cs->master.timer, cs->control.loop, master_timer);
 
     cs->master.heartbeat_ms = 1000;
+    cs->master.device = cs_data_device(cs);
     if (err == GFS_OK)
         err = cs_mark_load(cs);
     if (err == GFS_OK)

@@ -11,14 +11,16 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/process/process.h"
 #include "control_inner.h"
 #include "rpc.pb-c.h"
 
-#define CS_MASTERS_PING_MS  1000u
-#define CS_MASTERS_SEEK_MS  100u
-#define CS_MASTERS_TURNS    4u /* between two heartbeats: its master may stand still */
-#define CS_MASTERS_LEARN_MS 5000u
-#define CS_MASTERS_OLD_MS   2000u
+#define CS_MASTERS_PING_MS    1000u
+#define CS_MASTERS_SEEK_MS    100u
+#define CS_MASTERS_TURNS      4u /* between two heartbeats: its master may stand still */
+#define CS_MASTERS_LEARN_MS   5000u
+#define CS_MASTERS_OLD_MS     2000u
+#define CS_MASTERS_FOREIGN_MS 2000u
 
 struct master_ping {
     struct chunkserver *cs;
@@ -26,7 +28,23 @@ struct master_ping {
     char addr[ADDR_TEXT_MAX_BYTES];
 };
 
-/* Logs each master of another cluster once, and stops the server if all are. */
+void cs_masters_all_foreign(struct chunkserver *cs)
+{
+    char ours[37];
+
+    if (cs->masters.all_foreign) {
+        return;
+    }
+    cs->masters.all_foreign = true;
+    uuid_format(cs->dir->cluster_id, ours);
+    log_event(LOG_ERROR, "other_cluster",
+              "master=%s dir=\"%s\" cluster=%s hint=\"the master belongs to another cluster than "
+              "this directory: check that the master's disk is mounted, and --master. Keep this "
+              "directory: the server waits, and joins when its master is back\"",
+              cs->master_addr, cs->dir->path, ours);
+}
+
+/* Logs each master of another cluster once. */
 static void tell_foreign(struct chunkserver *cs)
 {
     const struct masters *list = &cs->masters.list;
@@ -37,11 +55,13 @@ static void tell_foreign(struct chunkserver *cs)
         if (!list->list[i].foreign || cs->masters.told[i])
             continue;
         cs->masters.told[i] = true;
-        log_event(LOG_WARN, "master_of_other_cluster", "master=%s hint=\"take it out of --master\"",
-                  list->list[i].addr);
+        log_event(
+            LOG_WARN, "master_of_other_cluster",
+            "master=%s hint=\"check that its disk is mounted, and that it belongs in --master\"",
+            list->list[i].addr);
     }
     if (foreign == list->count)
-        cs->masters.events->all_foreign(cs);
+        cs_masters_all_foreign(cs);
 }
 
 /* Warns once until a leader is known: the only master left may be one restored from a backup. */
@@ -88,9 +108,9 @@ static void follow(struct chunkserver *cs)
     struct masters *list = &cs->masters.list;
     bool is_news;
 
-    tell_foreign(cs);
     if (cs->closed)
         return;
+    tell_foreign(cs);
     if (!list->settled && masters_is_enough(list))
         masters_settle(list);
     is_news = !cs->masters.was_known || strcmp(masters_now(list), cs->master_addr) != 0;
@@ -176,10 +196,15 @@ void cs_masters_look(struct chunkserver *cs)
         loop_timer_arm(&cs->masters.timer, CS_MASTERS_LEARN_MS);
         return;
     }
+    bool asks_foreign = loop_now_ms() >= cs->masters.foreign_ms;
+
+    if (asks_foreign) {
+        cs->masters.foreign_ms = loop_now_ms() + CS_MASTERS_FOREIGN_MS;
+    }
     for (uint32_t i = 0; i < list->count; i++) {
         bool is_ours = cs->master.registered && strcmp(list->list[i].addr, cs->master_addr) == 0;
 
-        if (!cs->masters.pinged[i] && !list->list[i].foreign && !is_ours)
+        if (!cs->masters.pinged[i] && (asks_foreign || !list->list[i].foreign) && !is_ours)
             ping(cs, i);
     }
     loop_timer_arm(&cs->masters.timer, pause_ms);

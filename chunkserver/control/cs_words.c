@@ -1,5 +1,6 @@
 /* cs_words: builds the messages for any master, leader or shadow. Control thread. */
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <time.h>
 
 #include "common/process/process.h"
@@ -21,6 +22,13 @@ static void state_fill(const struct chunkserver *cs, Gfs__ChunkState *ret_state,
 static uint64_t capacity_bytes(const struct store_stat *stat)
 {
     return stat->used_bytes + stat->free_bytes;
+}
+
+uint64_t cs_data_device(const struct chunkserver *cs)
+{
+    struct stat info;
+
+    return stat(cs->dir->path, &info) == 0 ? info.st_dev : 0;
 }
 
 void cs_register_fill(struct chunkserver *cs, Gfs__RegisterRequest *msg)
@@ -48,6 +56,9 @@ void cs_register_fill(struct chunkserver *cs, Gfs__RegisterRequest *msg)
     msg->capacity_bytes = capacity_bytes(&stat);
     msg->used_bytes = stat.used_bytes;
     msg->chunk_count = stat.chunk_count;
+    msg->read_only = stat.read_only;
+    msg->free_min_bytes = cs->options->free_min;
+    msg->device = cs->master.device;
 }
 
 void cs_heartbeat_fill(struct chunkserver *cs, struct delta *delta, struct cs_changes *changes,
@@ -77,6 +88,8 @@ void cs_heartbeat_fill(struct chunkserver *cs, struct delta *delta, struct cs_ch
     msg->capacity_bytes = capacity_bytes(&stat);
     msg->used_bytes = stat.used_bytes;
     msg->chunk_count = stat.chunk_count;
+    msg->free_min_bytes = cs->options->free_min;
+    msg->device = cs->master.device;
     msg->written_bytes = stat.bytes_user;
     msg->load = atomic_load(&cs->in_service);
     msg->read_only = atomic_load(&cs->read_only);

@@ -73,6 +73,7 @@ struct cs_master {
     uint64_t refused_until_ms; /* no REGISTER in that term before this time */
     uint32_t heartbeat_ms;
     uint32_t lease_ms;
+    uint64_t device; /* of the data directory; 0: not known */
     uint64_t beat_sent_ms;
     uint64_t used_since_ms;
     uint64_t report_next_ms;
@@ -92,7 +93,6 @@ struct Gfs__HistoryMark;
 /* Callbacks for the masters' replies: cs_master.c. */
 struct cs_masters_events {
     void (*leads)(struct chunkserver *cs, const char *addr);
-    void (*all_foreign)(struct chunkserver *cs); /* this directory is of another cluster */
 };
 
 /* The masters given, and which of them leads. Control thread only. cs_masters.c. */
@@ -101,6 +101,8 @@ struct cs_masters {
     struct masters list;
     bool pinged[MASTERS_MAX];
     bool told[MASTERS_MAX]; /* logged as belonging to another cluster */
+    bool all_foreign;       /* all were, and none has registered us since */
+    uint64_t foreign_ms;    /* when to ping those again */
     bool was_known;         /* the leader was known */
     bool told_old;          /* logged that a master has an old term */
     uint64_t old_since_ms;  /* since then only such a master leads; 0: no */

@@ -24,6 +24,10 @@ static enum gfs_err masters_take(void *arg, const ProtobufCMessage *msg)
     struct gfs_master *masters = calloc(reply->n_masters + 1, sizeof(*masters));
     if (masters == NULL)
         return GFS_ERR_NO_MEMORY;
+    uint64_t newest = 0;
+    for (size_t i = 0; i < reply->n_masters; i++) {
+        newest = MAX(newest, reply->masters[i]->index);
+    }
     for (size_t i = 0; i < reply->n_masters; i++) {
         const Gfs__MasterInfo *from = reply->masters[i];
         struct gfs_master *to = &masters[i];
@@ -35,6 +39,9 @@ static enum gfs_err masters_take(void *arg, const ProtobufCMessage *msg)
         to->index = from->index;
         to->lag = from->lag;
         to->age_ms = from->age_ms;
+        if (to->lag == 0 && strcmp(to->state, "up") != 0 && to->term == 0) {
+            to->lag = MAX(newest, 1); /* older masters report 0 for one that did not answer */
+        }
     }
     list->masters = masters;
     list->count = reply->n_masters;

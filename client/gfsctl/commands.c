@@ -299,8 +299,11 @@ const struct ctl_command ctl_commands[] = {
      "gfsctl du --max-depth 1 / | sort -n",
      COMMANDS_HAS(SUM) | COMMANDS_HAS(HUMAN) | COMMANDS_HAS(DEPTH) | CTL_EACH | CTL_GLOB, 0, -1,
      du_check, du_run},
-    {"df", "[-h]", "show the cluster's space and health", NULL, "gfsctl df", COMMANDS_HAS(HUMAN), 0,
-     0, NULL, cluster_df},
+    {"df", "[-h]", "show the cluster's space and health",
+     "Free space is what new replicas can take: it leaves out free_min, and chunkservers that are "
+     "down, full, failing, draining or in maintenance. Warnings name masters that are down, and "
+     "say why writes fail.",
+     "gfsctl df", COMMANDS_HAS(HUMAN), 0, 0, NULL, cluster_df},
     {"repair", "", "show the progress of re-replication",
      "Repair is automatic: lost replicas are copied again and superfluous ones are deleted. "
      "CLASS is the reason, most urgent first: last_copy (one good replica left), two_copies, "
@@ -437,9 +440,9 @@ const struct ctl_command ctl_commands[] = {
      "Prints one line per master; any of them can answer. INDEX is the last change in that "
      "master's database, LAG the number of changes it is behind, and AGE_MS the time since its "
      "last message. ROLE is leader, follower, candidate (in an election), learner (being added, "
-     "without a vote) or new (in no group yet). STATE is up, or the reason why it does not "
-     "answer.\n\n"
-     "add adds a master that was started with an empty --data, and returns when it has all "
+     "without a vote), new (in no group yet) or down (it does not answer). STATE is up, or what "
+     "is wrong with it.\n\n"
+     "add adds a master that was started with a new --data, and returns when it has all "
      "metadata. remove removes a master from the group. transfer makes another master the leader. "
      "format prints the format of the metadata; above 1, older releases cannot read it.",
      "gfsctl masters\n"

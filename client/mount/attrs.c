@@ -181,7 +181,9 @@ static void apply_quota(uint64_t limit, uint64_t used, uint64_t *inout_total, ui
     }
 }
 
-static struct statvfs to_statvfs(const struct gfs_statfs *cluster, const struct gfs_policy *policy)
+static struct statvfs to_statvfs(const struct gfs_statfs *cluster,
+                                 const struct gfs_cluster_status *status,
+                                 const struct gfs_policy *policy)
 {
     uint64_t goal = 1;
     for (size_t i = 0; i < policy->value_count; i++) {
@@ -191,6 +193,9 @@ static struct statvfs to_statvfs(const struct gfs_statfs *cluster, const struct 
     }
     uint64_t bytes = cluster->capacity_bytes / goal, free_bytes = bytes;
     apply_quota(bytes, cluster->used_bytes / goal, &bytes, &free_bytes);
+    /* As on ext4, space that is free but reserved counts in f_bfree and not in f_bavail. */
+    uint64_t writable_bytes =
+        status->write_blocker[0] != '\0' && goal > 1 ? 0 : status->writable_bytes / goal;
     uint64_t free_files = STATFS_FILES_FREE;
     uint64_t files = cluster->files + cluster->directories + free_files;
     for (size_t i = 0; i < policy->quota_count; i++) {
@@ -204,7 +209,8 @@ static struct statvfs to_statvfs(const struct gfs_statfs *cluster, const struct 
         .f_frsize = STATFS_BLOCK_BYTES,
         .f_blocks = bytes / STATFS_BLOCK_BYTES,
         .f_bfree = free_bytes / STATFS_BLOCK_BYTES,
-        .f_bavail = free_bytes / STATFS_BLOCK_BYTES,
+        .f_bavail =
+            (writable_bytes < free_bytes ? writable_bytes : free_bytes) / STATFS_BLOCK_BYTES,
         .f_files = files,
         .f_ffree = free_files,
         .f_namemax = GFS_NAME_MAX_BYTES,
@@ -215,9 +221,10 @@ static void on_statfs(fuse_req_t req, fuse_ino_t ino)
 {
     const struct mount *mount = fuse_req_userdata(req);
     struct gfs_statfs cluster;
+    struct gfs_cluster_status status;
     struct gfs_policy *policy = NULL;
     drain_wait_closed(mount->drain); /* for umount(8); see umount.h */
-    enum gfs_err err = gfs_statfs(mount->fs, &cluster);
+    enum gfs_err err = gfs_statfs_status(mount->fs, &cluster, &status, sizeof(status));
     if (err == GFS_OK) {
         err = gfs_policy_get(mount->fs, mount->options.subdir, &policy);
         /* Without the policy, the space of the whole cluster is shown. */
@@ -227,7 +234,8 @@ static void on_statfs(fuse_req_t req, fuse_ino_t ino)
         request_reply(req, err);
         return;
     }
-    struct statvfs st = to_statvfs(&cluster, policy != NULL ? policy : &(struct gfs_policy){0});
+    struct statvfs st =
+        to_statvfs(&cluster, &status, policy != NULL ? policy : &(struct gfs_policy){0});
     gfs_free(policy);
     fuse_reply_statfs(req, &st);
 }

@@ -111,8 +111,8 @@ static void ping_all(struct leader *leader)
         const struct masters_one *one = &leader->masters.list[i];
         struct leader_ping *ping;
 
-        if (leader->pinged[i] || one->foreign || strcmp(one->addr, leader->silent) == 0 ||
-            !(ping = malloc(sizeof(*ping))))
+        if (leader->pinged[i] || (one->foreign && leader->masters.known) ||
+            strcmp(one->addr, leader->silent) == 0 || !(ping = malloc(sizeof(*ping))))
             continue;
         leader->pinged[i] = true;
         ping->leader = leader;

@@ -130,13 +130,19 @@ const char *masters_now(const struct masters *masters)
     return masters->list[masters->now].addr;
 }
 
+static bool is_ours(const struct masters *masters, const uint8_t cluster_id[GFS_UUID_BYTES])
+{
+    return masters->settled && memcmp(cluster_id, masters->cluster_id, GFS_UUID_BYTES) == 0;
+}
+
 void masters_heard(struct masters *masters, const struct masters_word *word)
 {
     uint32_t i = find(masters, word->addr), names;
     struct masters_one *one;
 
-    if (i == MASTERS_NOBODY || masters->list[i].foreign)
+    if (i == MASTERS_NOBODY || (masters->list[i].foreign && !is_ours(masters, word->cluster_id)))
         return;
+    masters->list[i].foreign = false;
     names = word->follows ? named(masters, i, word->leader) : MASTERS_NOBODY;
     one = &masters->list[i];
     one->answered = true;

@@ -13,8 +13,8 @@
  * it names a leader that failed in that term: it just has not noticed yet.
  *
  * A list may hold unused addresses, or masters of another cluster. Our cluster is the one that most
- * answering masters belong to, in a tie the one listed first; the other masters are not asked
- * again.
+ * answering masters belong to, in a tie the one listed first; the other masters get no calls
+ * until a pong shows that they belong to our cluster, as after their disk has been mounted.
  *
  * One address alone is always KNOWN: nobody else could be asked.
  */

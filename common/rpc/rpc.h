@@ -191,6 +191,14 @@ struct rpc_denied {
     const uint8_t *server_id; /* the id claimed by a peer whose certificate is refused, or NULL */
 };
 
+/* A peer that was refused in the handshake because it belongs to another cluster. */
+struct rpc_foreign {
+    const char *addr;
+    enum gfs_role role;
+    const uint8_t *peer_id;
+    const uint8_t *cluster_id;
+};
+
 /* Events that both servers and clients deliver, on the connection's loop. */
 struct rpc_events {
     void (*on_request)(void *arg, struct rpc_request *take_request);
@@ -205,6 +213,7 @@ struct rpc_events {
     void (*on_silent)(void *arg, const char *addr);
     /* Servers only; on the connection's loop. NULL: not wanted. */
     void (*on_denied)(void *arg, const struct rpc_denied *denied);
+    void (*on_foreign)(void *arg, const struct rpc_foreign *peer); /* likewise */
     void *arg;
 };
 

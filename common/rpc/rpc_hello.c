@@ -160,8 +160,16 @@ static enum gfs_err rpc_hello_answer(struct rpc_conn *conn, const Gfs__Hello *he
         rpc_secure_denied(conn, "HELLO", detail, false);
         return rpc_hello_refuse(conn, err, detail);
     }
-    if (rpc_hello_is_other_cluster(&identity, conn->peer_cluster, detail, sizeof(detail)))
+    if (rpc_hello_is_other_cluster(&identity, conn->peer_cluster, detail, sizeof(detail))) {
+        const struct rpc_events *events = &conn->owner->events;
+        const struct rpc_foreign peer = {conn->peer_addr, (enum gfs_role)hello->role, conn->peer_id,
+                                         conn->peer_cluster};
+
+        if (events->on_foreign) {
+            events->on_foreign(events->arg, &peer);
+        }
         return rpc_hello_refuse(conn, GFS_ERR_OTHER_CLUSTER, detail);
+    }
     err = rpc_hello_keep_subject(conn);
     if (err)
         return err;

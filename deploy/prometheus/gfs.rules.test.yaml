@@ -4,6 +4,26 @@ evaluation_interval: 1m
 tests:
   - interval: 1m
     input_series:
+      - {series: 'gfs_master_looks_empty{instance="m1"}', values: "0 1x20"}
+      - {series: 'gfs_master_foreign_chunkservers{instance="m1"}', values: "0 3x20"}
+    alert_rule_test:
+      - {eval_time: 0m, alertname: GfsMasterLooksEmpty}
+      - eval_time: 2m
+        alertname: GfsMasterLooksEmpty
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: m1}
+            exp_annotations:
+              summary: "m1 is empty, and its chunkservers belong to another cluster"
+              action: "stop it, mount its disk and start it again; keep the chunkservers' data"
+      - eval_time: 18m
+        alertname: GfsForeignChunkservers
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: m1}
+            exp_annotations:
+              summary: "3 chunkservers of another cluster are refused"
+              action: "`gfsctl servers` names them; correct their `--master`"
+  - interval: 1m
+    input_series:
       - {series: 'gfs_master_metadata_outdated{instance="m1"}', values: "0x10 1x60"}
       - {series: 'gfs_master_deletion_held{instance="m1"}', values: "1x5 0x4 1x60"}
     alert_rule_test:

@@ -16,6 +16,19 @@ groups:
         annotations:
           summary: "the master runs on an old copy of its directory: the cluster is read-only"
           action: "start it on the right directory, or `gfsctl rollback accept`"
+      - alert: GfsMasterLooksEmpty
+        expr: gfs_master_looks_empty > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is empty, and its chunkservers belong to another cluster"
+          action: "stop it, mount its disk and start it again; keep the chunkservers' data"
+      - alert: GfsForeignChunkservers
+        expr: gfs_master_foreign_chunkservers > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} chunkservers of another cluster are refused"
+          action: "`gfsctl servers` names them; correct their `--master`"
       - alert: GfsDeletionHeld
         expr: gfs_master_deletion_held > 0 or gfs_master_orphans_held > 0
         for: 30m

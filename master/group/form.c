@@ -48,10 +48,11 @@ static bool form_of_group(const struct form *form, uint64_t now_ms, struct form_
             return true;
         }
         form_plan(ret_plan, FORM_REFUSE, i);
-        snprintf(ret_plan->words, sizeof(ret_plan->words),
-                 "the group of %s does not know this data directory: it was emptied, or is another "
-                 "master's",
-                 form->members.addr[i]);
+        snprintf(
+            ret_plan->words, sizeof(ret_plan->words),
+            "the group of %s does not know this data directory: is its disk mounted? Otherwise "
+            "it was emptied, or is another master's",
+            form->members.addr[i]);
         refused = true;
     }
     return refused;

@@ -167,13 +167,14 @@ static void change_met(void *arg, const struct rpc_answer *answer)
     }
     if (answer->err == GFS_ERR_OTHER_CLUSTER) {
         change_end(op, GFS_ERR_INVAL,
-                   "the master there belongs to another cluster: start it with an empty --data");
+                   "the master there belongs to another cluster: check the address, or start it "
+                   "with a new --data and --join");
         return;
     }
     if (answer->err != GFS_OK) {
         char words[256];
         snprintf(words, sizeof(words),
-                 "no master answers there: start it, with an empty --data and --join (%.120s)",
+                 "no master answers there: start it, with a new --data and --join (%.120s)",
                  answer->detail[0] != '\0' ? answer->detail : gfs_err_text(answer->err));
         change_end(op, GFS_ERR_INVAL, words);
         return;
@@ -185,7 +186,8 @@ static void change_met(void *arg, const struct rpc_answer *answer)
     group_format_heard(op->group, hello);
     if (hello->group != 0 && hello->group != stat.group_id) {
         change_end(op, GFS_ERR_INVAL,
-                   "the master there belongs to another group: start it with an empty --data");
+                   "the master there belongs to another group: check the address, or start it with "
+                   "a new --data and --join");
     } else if (strcmp(hello->addr, op->addr) != 0) {
         change_end(op, GFS_ERR_INVAL,
                    "the master there has another --listen: both have to be the same address");

@@ -261,7 +261,7 @@ static bool is_elsewhere(const struct group *group, const struct raft_node_stat 
         if (member->id == stat->self_id && strcmp(member->address, group->options.listen) != 0) {
             snprintf(ret_detail, GROUP_DETAIL_BYTES,
                      "this directory belongs to the group's master at %.80s: a master cannot "
-                     "change its --listen or be copied; start a new one with an empty --data",
+                     "change its --listen or be copied; a new master needs another, empty --data",
                      member->address);
             return true;
         }
@@ -331,7 +331,8 @@ enum gfs_err group_new(const struct group_options *options, const struct group_e
     if (err == GFS_ERR_CORRUPT) {
         size_t used = strlen(ret_detail);
         snprintf(ret_detail + used, GROUP_DETAIL_BYTES - used,
-                 "; it cannot vote: run gfsctl masters remove, empty --data, run masters add");
+                 "; it cannot vote: run gfsctl masters remove, start it with a new --data, run "
+                 "masters add");
     }
     if (err != GFS_OK) {
         group_free(group);

@@ -80,7 +80,12 @@ static void status_end(struct status *status)
         if (list[i]->newest_format != 0 && list[i]->newest_format < status->format) {
             list[i]->state = (char *)"its release cannot read the metadata: upgrade it";
         }
-        list[i]->lag = strcmp(list[i]->state, "up") == 0 ? most - list[i]->index : 0;
+        if (most > 0 && strcmp(list[i]->role, group_role_name(RAFT_NODE_NEW)) == 0) {
+            list[i]->state = (char *)"it has no metadata: it is new, or its disk is not mounted";
+        }
+        /* Nothing is known to be applied on a master that did not answer. */
+        bool has_answered = list[i]->newest_format != 0;
+        list[i]->lag = has_answered || most > 0 ? most - list[i]->index : 1;
     }
     reply.n_masters = status->count;
     reply.masters = list;

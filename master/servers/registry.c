@@ -327,19 +327,6 @@ void registry_count_machines(const struct registry *registry, uint32_t *ret_up, 
     }
 }
 
-void registry_space(const struct registry *registry, uint64_t *ret_capacity_bytes,
-                    uint64_t *ret_used_bytes)
-{
-    uint64_t capacity_bytes = 0, used_bytes = 0;
-    for (size_t i = 0; i < registry->count; i++) {
-        const struct registry_server *server = registry->servers[i];
-        capacity_bytes += server->up ? server->load.capacity_bytes : 0;
-        used_bytes += server->up ? server->load.used_bytes : 0;
-    }
-    *ret_capacity_bytes = capacity_bytes;
-    *ret_used_bytes = used_bytes;
-}
-
 enum gfs_err registry_heartbeat(struct registry *registry, const uint8_t *uuid, const void *link,
                                 const struct registry_load *load, uint64_t now_ms,
                                 struct registry_server **ret_server)
@@ -424,6 +411,7 @@ struct registry_server *registry_disconnect(struct registry *registry, const voi
             server->unsaved = true;
             server->link = NULL;
             server->reported = false;
+            server->load.requests = server->load.read_us = server->load.commit_us = 0;
             registry->up_count--;
             return server;
         }

@@ -35,6 +35,8 @@
 struct registry_load {
     uint64_t capacity_bytes;
     uint64_t used_bytes;
+    uint64_t free_min_bytes; /* of its free space, so much takes no data */
+    uint64_t device;         /* names its file system within its machine; 0: not told */
     uint64_t chunk_count;
     uint32_t requests; /* in flight */
     bool read_only;
@@ -188,9 +190,6 @@ void registry_forget(struct registry *registry, struct registry_server *server);
 size_t registry_known_count(const struct registry *registry);
 /* Counts the machines with a server that is up, and those whose servers are all down. */
 void registry_count_machines(const struct registry *registry, uint32_t *ret_up, uint32_t *ret_down);
-/* Totals over the servers that are up. */
-void registry_space(const struct registry *registry, uint64_t *ret_capacity_bytes,
-                    uint64_t *ret_used_bytes);
 /* UNKNOWN_SERVER when this link is not the server's own. */
 enum gfs_err registry_heartbeat(struct registry *registry, const uint8_t *uuid, const void *link,
                                 const struct registry_load *load, uint64_t now_ms,

@@ -8,6 +8,7 @@
 #include "collect.h"
 #include "drain.h"
 #include "duty.h"
+#include "foreign.h"
 #include "placement.h"
 #include "pressure.h"
 #include "registry.h"
@@ -15,6 +16,7 @@
 #include "report.h"
 #include "shortage.h"
 #include "slow.h"
+#include "space.h"
 #include "spread.h"
 
 #endif

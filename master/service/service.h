@@ -82,6 +82,7 @@ struct service_parts {
     struct token_mint *mint;  /* makes tokens for chunkserver access; NULL: no credentials */
     struct rpc_slow *slow;    /* set by the option slow_request_ms; may be NULL */
     struct audit *audit;      /* set by the option audit; may be NULL */
+    struct foreign *foreign;  /* chunkservers of another cluster; may be NULL */
     struct service_group group;
     /* Chunkservers known from this master's time as a follower, taken over; may be NULL. */
     struct registry *registry;
@@ -106,6 +107,10 @@ void service_metrics(struct service *service, FILE *out);
 /* True while the journal is stalled; ret_text then says why and what to do, and is empty otherwise.
  * The loop's thread. */
 bool service_journal_warning(const struct service *service, char ret_text[SERVICE_WARNING_BYTES]);
+/* See foreign_master_looks_empty. Clients then get only the status. The loop's thread. */
+bool service_looks_empty(const struct service *service);
+/* Records the event for a server that is new in parts.foreign. The loop's thread. */
+void service_foreign_added(struct service *service, const struct foreign_server *server);
 /* Changes the startup value of a live option. False: it did not take effect, and ret_why says why.
  * Call on the loop's thread. */
 bool service_option_reload(struct service *service, const char *name, const char *text,

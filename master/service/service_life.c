@@ -15,7 +15,8 @@ static void admit(struct service *service, struct rpc_request *take_request,
 {
     struct request request;
     request_init(&request, service->parts.ns, take_request);
-    if (pipeline_authorize(service, &request) && service_rollback_admits(service, &request) &&
+    if (service_foreign_admits(service, &request) && pipeline_authorize(service, &request) &&
+        service_rollback_admits(service, &request) &&
         (resume == NULL || service_locks_admit(service, &request, resume)) &&
         pipeline_authorize_tree(service, &request, 0)) {
         uint32_t type = take_request->type; /* the handler may free the request */

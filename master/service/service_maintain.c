@@ -243,6 +243,9 @@ static void on_tick(struct loop_timer *timer)
         service_limits_check_quotas(service);
         if (++service->tick_count % TICKS_PER_S == 0) {
             registry_decay(&service->registry);
+            if (service->parts.foreign != NULL) {
+                foreign_expire(service->parts.foreign, &service->registry, now_ms);
+            }
             service_recount_tick(service);
             service_heat_tick(service);
             service_history_tick(service);

@@ -94,7 +94,7 @@ static void each_commit(FILE *out, const char *name, const struct figures *from)
 
 void service_metrics(struct service *service, FILE *out)
 {
-    uint64_t capacity_bytes, used_bytes;
+    char blocker[SERVICE_BLOCKER_BYTES];
     struct ns_counters counters;
     struct journal_stat journal;
     struct repair_view view;
@@ -102,7 +102,7 @@ void service_metrics(struct service *service, FILE *out)
     struct limit_use limits[LIMITS];
     const struct figures figures = {service, &repair, limits}, *from = &figures;
     service_limits_measure(service, limits);
-    registry_space(&service->registry, &capacity_bytes, &used_bytes);
+    const struct space space = service_space(service, blocker);
     ns_counters(service->parts.ns, &counters);
     const struct sessions_counters *sessions = sessions_counters(service->sessions);
     uint64_t spares = service_spare_count(service);

@@ -68,6 +68,7 @@ CALLS = {
     "gfs_scrub_file": (P, T, P, P),
     "gfs_statfs": (P, P),
     "gfs_statfs_hosts": (P, P, P, SIZE),
+    "gfs_statfs_status": (P, P, P, SIZE),
     "gfs_server_hosts": (P, P, P),
     "gfs_whoami": (P, P),
     "gfs_access": (P, T, P, P, P),

@@ -100,6 +100,12 @@ class Admin:
         call(lib.gfs_statfs_hosts, self._handle, byref(Statfs.C()), byref(counts), sizeof(counts))
         return take(counts, values.HostCounts)
 
+    def cluster_status(self) -> values.ClusterStatus:
+        """How much can be written, and what prevents writes."""
+        status = values.ClusterStatus.C()
+        call(lib.gfs_statfs_status, self._handle, byref(Statfs.C()), byref(status), sizeof(status))
+        return take(status, values.ClusterStatus)
+
     # ---- policies -----------------------------------------------------------------------------------
     def policy(self, path: str) -> values.Policy:
         """What holds for new files in a directory, or in that of a file, and what is used there."""

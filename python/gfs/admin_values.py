@@ -334,6 +334,18 @@ class HostCounts:
     chunks_on_one_host: U64
 
 
+@structure("gfs_cluster_status")
+class ClusterStatus:
+    writable_bytes: U64
+    servers_full: U32
+    servers_failing: U32
+    foreign_servers: U32
+    looks_empty: Bool
+    is_estimate: Bool
+    write_blocker: Annotated[str, c_char * 256]
+    foreign_warning: Annotated[str, c_char * 512]
+
+
 @structure("gfs_whatif_chunk")
 class WhatifChunk:
     chunk: CheckedChunk

@@ -149,10 +149,11 @@ def test_a_master_of_another_cluster_in_a_servers_list_is_told_and_left_out(clus
         cluster.wait_servers_up(3)
         wait_until(lambda: "event=master_of_other_cluster" in log_of(server), "it is told")
         assert log_of(server).count("event=master_of_other_cluster") == 1
-        # Of nothing but strangers there is no way on.
+        # With nothing but strangers it waits.
         server.kill()
         server.args[server.args.index("--master") + 1] = f"{stranger.addr},{stranger.addr}"
-        server.spawn()
-        assert server.wait() == 1
+        server.start()
+        wait_until(lambda: "event=other_cluster" in log_of(server), "it waits")
+        assert server.terminate() == 0
     finally:
         stranger.kill()

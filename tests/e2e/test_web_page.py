@@ -94,7 +94,9 @@ def test_the_page_does_not_call_well_what_is_not(make_cluster, folder):
     for group in in_use(GroupCluster(os.path.join(folder, "group"), servers=1, master_options=HTTP)):
         group.wait_whole()
         group.follower().kill()
-        wait_until(lambda: "1 master of 3 down" in page(group, master=group.wait_leader()), "it is shown", 30)
+        shown = wait_until(lambda: "1 master of 3 down" in (text := page(group, master=group.wait_leader())) and text,
+                           "it is shown", 30)
+        assert shown.count("<td>follower</td>") == shown.count("<td>down</td>") == 1
 
 
 def test_the_largest_of_a_directory_are_found_whatever_their_names(make_cluster):

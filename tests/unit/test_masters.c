@@ -254,6 +254,22 @@ static void most_say_which_cluster_it_is(void **state)
     assert_int_equal(masters.term, 1);
 }
 
+static void a_master_is_used_again_when_it_is_back_in_our_cluster(void **state)
+{
+    struct masters masters = parsed(A "," B);
+
+    leads(&masters, A, 1);
+    follows(&masters, B, 1, A);
+    masters_settle(&masters);
+    masters_failed(&masters, A, GFS_ERR_OTHER_CLUSTER, "", NULL);
+    other(&masters, B, 9);
+    assert_false(masters.known);
+    leads(&masters, B, 2);
+    assert_true(masters.known);
+    assert_string_equal(masters_now(&masters), B);
+    assert_true(masters.list[0].foreign);
+}
+
 static void of_two_clusters_the_first_named_is_it(void **state)
 {
     struct masters masters = parsed(A "," B);
@@ -337,6 +353,7 @@ int main(void)
         cmocka_unit_test(who_is_named_is_asked_at_once),
         cmocka_unit_test(a_leader_beyond_the_list_is_taken_in),
         cmocka_unit_test(most_say_which_cluster_it_is),
+        cmocka_unit_test(a_master_is_used_again_when_it_is_back_in_our_cluster),
         cmocka_unit_test(of_two_clusters_the_first_named_is_it),
         cmocka_unit_test(the_dead_are_named_with_the_reason),
     };

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "client/gfsctl/core/core.h"
 #include "cluster.h"
@@ -22,54 +23,137 @@ static void df_hosts_human(const struct gfs_host_counts *hosts)
     }
 }
 
-enum ctl_exit cluster_df(struct ctl *ctl)
-{
+struct df {
     struct gfs_statfs fs;
     struct gfs_host_counts hosts;
-    enum gfs_err err = gfs_statfs_hosts(ctl->fs, &fs, &hosts, sizeof(hosts));
-    if (err != GFS_OK)
-        return ctl_fail_gfs(ctl, err, NULL);
-    journal_warning_print(ctl);
-    uint64_t free_bytes = fs.capacity_bytes > fs.used_bytes ? fs.capacity_bytes - fs.used_bytes : 0;
-    if (ctl->json) {
-        cJSON *object = out_object();
-        out_add_u64(object, "capacity", fs.capacity_bytes);
-        out_add_u64(object, "used", fs.used_bytes);
-        out_add_u64(object, "free", free_bytes);
-        out_add_u64(object, "files", fs.files);
-        out_add_u64(object, "directories", fs.directories);
-        out_add_u64(object, "chunks", fs.chunks);
-        out_add_u64(object, "under_replicated_chunks", fs.under_replicated_chunks);
-        out_add_u64(object, "lost_chunks", fs.lost_chunks);
-        out_add_u64(object, "servers_up", fs.servers_up);
-        out_add_u64(object, "servers_down", fs.servers_down);
-        out_add_u64(object, "hosts_up", hosts.up);
-        out_add_u64(object, "hosts_down", hosts.down);
-        out_add_u64(object, "chunks_on_one_host", hosts.chunks_on_one_host);
-        out_add_u64(object, "master_memory", fs.master_memory_bytes);
-        cJSON *trash = out_object();
-        out_add_u64(trash, "entries", fs.trash_entries);
-        out_add_u64(trash, "files", fs.trash_files);
-        out_add_u64(trash, "directories", fs.trash_directories);
-        out_add_u64(trash, "size", fs.trash_bytes);
-        out_add(object, "trash", trash);
-        rollback_show(ctl, object);
-        out_json(object);
-        return CTL_OK;
+    struct gfs_cluster_status status;
+    struct gfs_master *masters; /* NULL: the master cannot tell */
+    size_t master_count;
+    size_t masters_up;
+};
+
+static enum gfs_err df_load(const struct ctl *ctl, struct df *ret_df)
+{
+    *ret_df = (struct df){0};
+    enum gfs_err err =
+        gfs_statfs_hosts(ctl->fs, &ret_df->fs, &ret_df->hosts, sizeof(ret_df->hosts));
+    if (err != GFS_OK) {
+        return err;
     }
+    err = gfs_statfs_status(ctl->fs, &ret_df->fs, &ret_df->status, sizeof(ret_df->status));
+    /* The first release, which reports no hosts, closes the connection when asked for masters. */
+    bool is_early = ret_df->status.is_estimate && ret_df->hosts.up + ret_df->hosts.down == 0;
+    if (err != GFS_OK || is_early) {
+        return err;
+    }
+    err = gfs_masters(ctl->fs, &ret_df->masters, &ret_df->master_count);
+    for (size_t i = 0; i < ret_df->master_count; i++) {
+        ret_df->masters_up += strcmp(ret_df->masters[i].state, "up") == 0;
+    }
+    return err;
+}
+
+static void df_json(const struct ctl *ctl, const struct df *df)
+{
+    const struct gfs_statfs *fs = &df->fs;
+    cJSON *object = out_object();
+    out_add_u64(object, "capacity", fs->capacity_bytes);
+    out_add_u64(object, "used", fs->used_bytes);
+    out_add_u64(object, "free", df->status.writable_bytes);
+    out_add_u64(object, "files", fs->files);
+    out_add_u64(object, "directories", fs->directories);
+    out_add_u64(object, "chunks", fs->chunks);
+    out_add_u64(object, "under_replicated_chunks", fs->under_replicated_chunks);
+    out_add_u64(object, "lost_chunks", fs->lost_chunks);
+    out_add_u64(object, "servers_up", fs->servers_up);
+    out_add_u64(object, "servers_down", fs->servers_down);
+    out_add_u64(object, "servers_full", df->status.servers_full);
+    out_add_u64(object, "servers_failing", df->status.servers_failing);
+    out_add_u64(object, "servers_of_other_cluster", df->status.foreign_servers);
+    out_add_u64(object, "hosts_up", df->hosts.up);
+    out_add_u64(object, "hosts_down", df->hosts.down);
+    out_add_u64(object, "chunks_on_one_host", df->hosts.chunks_on_one_host);
+    if (df->masters != NULL) {
+        out_add_u64(object, "masters_up", df->masters_up);
+        out_add_u64(object, "masters_down", df->master_count - df->masters_up);
+    }
+    out_add_u64(object, "master_memory", fs->master_memory_bytes);
+    out_add(object, "master_looks_empty", cJSON_CreateBool(df->status.looks_empty));
+    out_add_text(object, "other_cluster_warning", df->status.foreign_warning);
+    out_add_text(object, "write_blocker", df->status.write_blocker);
+    cJSON *trash = out_object();
+    out_add_u64(trash, "entries", fs->trash_entries);
+    out_add_u64(trash, "files", fs->trash_files);
+    out_add_u64(trash, "directories", fs->trash_directories);
+    out_add_u64(trash, "size", fs->trash_bytes);
+    out_add(object, "trash", trash);
+    rollback_show(ctl, object);
+    out_json(object);
+}
+
+static void df_servers_human(const struct df *df)
+{
+    printf("servers  %u up, %u down", df->fs.servers_up, df->fs.servers_down);
+    if (df->status.servers_full + df->status.servers_failing > 0) {
+        printf("; of those up, %u full and %u failing", df->status.servers_full,
+               df->status.servers_failing);
+    }
+    putchar('\n');
+}
+
+static void df_masters_human(const struct df *df)
+{
+    if (df->master_count < 2) {
+        return;
+    }
+    printf("masters  %zu up, %zu down\n", df->masters_up, df->master_count - df->masters_up);
+    for (size_t i = 0; i < df->master_count; i++) {
+        const struct gfs_master *master = &df->masters[i];
+        if (strcmp(master->state, "up") != 0) {
+            printf("warning  master %s: %s\n", OUT_SAFE(master->addr), OUT_SAFE(master->state));
+        }
+    }
+}
+
+static void df_human(const struct ctl *ctl, const struct df *df)
+{
+    const struct gfs_statfs *fs = &df->fs;
     char capacity[OUT_SIZE_TEXT_BYTES], used[OUT_SIZE_TEXT_BYTES], rest[OUT_SIZE_TEXT_BYTES];
-    out_size(fs.capacity_bytes, capacity);
-    out_size(fs.used_bytes, used);
-    out_size(free_bytes, rest);
+    out_size(fs->capacity_bytes, capacity);
+    out_size(fs->used_bytes, used);
+    out_size(df->status.writable_bytes, rest);
     printf("space    %s used of %s, %s free, all replicas counted\n", used, capacity, rest);
-    printf("files    %" PRIu64 " in %s\n", fs.files, OUT_COUNT(fs.directories, "directory"));
-    printf("chunks   %" PRIu64 ", %" PRIu64 " under-replicated, %" PRIu64 " lost\n", fs.chunks,
-           fs.under_replicated_chunks, fs.lost_chunks);
-    out_size(fs.trash_bytes, rest);
-    printf("trash    %s in %s and %s\n", rest, OUT_COUNT(fs.trash_files, "file"),
-           OUT_COUNT(fs.trash_directories, "directory"));
-    printf("servers  %u up, %u down\n", fs.servers_up, fs.servers_down);
-    df_hosts_human(&hosts);
+    printf("files    %" PRIu64 " in %s\n", fs->files, OUT_COUNT(fs->directories, "directory"));
+    printf("chunks   %" PRIu64 ", %" PRIu64 " under-replicated, %" PRIu64 " lost\n", fs->chunks,
+           fs->under_replicated_chunks, fs->lost_chunks);
+    out_size(fs->trash_bytes, rest);
+    printf("trash    %s in %s and %s\n", rest, OUT_COUNT(fs->trash_files, "file"),
+           OUT_COUNT(fs->trash_directories, "directory"));
+    df_servers_human(df);
+    df_hosts_human(&df->hosts);
+    df_masters_human(df);
+    if (df->status.write_blocker[0] != '\0') {
+        printf("warning  writes fail: %s\n", OUT_SAFE(df->status.write_blocker));
+    }
+    if (df->status.foreign_warning[0] != '\0') {
+        printf("warning  %s\n", OUT_SAFE(df->status.foreign_warning));
+    }
     rollback_show(ctl, NULL);
+}
+
+enum ctl_exit cluster_df(struct ctl *ctl)
+{
+    struct df df;
+    enum gfs_err err = df_load(ctl, &df);
+    if (err != GFS_OK) {
+        return ctl_fail_gfs(ctl, err, NULL);
+    }
+    journal_warning_print(ctl);
+    if (ctl->json) {
+        df_json(ctl, &df);
+    } else {
+        df_human(ctl, &df);
+    }
+    gfs_free(df.masters);
     return CTL_OK;
 }

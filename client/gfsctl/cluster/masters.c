@@ -12,6 +12,29 @@
 #define ID_TEXT_BYTES  17
 #define REMOVE_RETRIES 5
 
+/* Every master that answers has a term, unless it is the only one or has no metadata. */
+static bool is_down(const struct gfs_master *master)
+{
+    return master->term == 0 && strcmp(master->state, "up") != 0 &&
+           strcmp(master->role, "new") != 0;
+}
+
+static void master_human(const struct gfs_master *master, const char *id)
+{
+    printf("%-16s %-22s ", id[0] != '\0' ? id : "-", OUT_SAFE(master->addr));
+    if (is_down(master)) {
+        printf("%-9s %6s %12s %8s", "down", "-", "-", "-");
+    } else {
+        printf("%-9s %6" PRIu64 " %12" PRIu64 " %8" PRIu64, OUT_SAFE(master->role), master->term,
+               master->index, master->lag);
+    }
+    if (is_down(master) && master->age_ms == 0) { /* only a leader keeps track */
+        printf(" %7s %s\n", "-", OUT_SAFE(master->state));
+    } else {
+        printf(" %7" PRIu64 " %s\n", master->age_ms, OUT_SAFE(master->state));
+    }
+}
+
 static void master_json(struct out_list *list, const struct gfs_master *master, const char *id)
 {
     cJSON *object = out_object();
@@ -45,10 +68,7 @@ static enum ctl_exit masters_list(struct ctl *ctl)
         if (ctl->json)
             master_json(&list, master, id);
         else
-            printf("%-16s %-22s %-9s %6" PRIu64 " %12" PRIu64 " %8" PRIu64 " %7" PRIu64 " %s\n",
-                   id[0] != '\0' ? id : "-", OUT_SAFE(master->addr),
-                   master->role[0] != '\0' ? OUT_SAFE(master->role) : "-", master->term,
-                   master->index, master->lag, master->age_ms, master->state);
+            master_human(master, id);
     }
     if (ctl->json)
         out_list_end(&list);

@@ -85,11 +85,14 @@ static const char *servers_state(const struct gfs_server_info *server)
 static void servers_human(const struct ctl *ctl, const struct gfs_server_info *server,
                           const char *host, int host_width)
 {
-    char capacity[OUT_SIZE_TEXT_BYTES], used[OUT_SIZE_TEXT_BYTES];
-    out_size(server->capacity_bytes, capacity);
-    out_size(server->used_bytes, used);
-    printf("%s %-21s %-14s %11s %11s %8" PRIu64 " %-7s ", server->id, OUT_SAFE(server->addr),
-           servers_state(server), used, capacity, server->chunks,
+    char capacity[OUT_SIZE_TEXT_BYTES] = "-", used[OUT_SIZE_TEXT_BYTES] = "-", chunks[24] = "-";
+    if (server->up) {
+        out_size(server->capacity_bytes, capacity);
+        out_size(server->used_bytes, used);
+        snprintf(chunks, sizeof(chunks), "%" PRIu64, server->chunks);
+    }
+    printf("%s %-21s %-14s %11s %11s %8s %-7s ", server->id, OUT_SAFE(server->addr),
+           servers_state(server), used, capacity, chunks,
            *server->data_log ? OUT_SAFE(server->data_log) : "-");
     host = *host ? host : "-";
     out_name(ctl, host);

@@ -165,6 +165,11 @@ static void top_servers_human(const struct gfs_top *now)
            "CAPACITY", "CHUNKS", "RACK");
     for (size_t i = 0; i < now->server_count; i++) {
         const struct gfs_server_load *server = &now->servers[i];
+        if (!server->up) {
+            printf("%-22s %-12s %10s %11s %11s %8s  %s\n", OUT_SAFE(server->addr),
+                   OUT_SAFE(server->state), "-", "-", "-", "-", OUT_SAFE(server->rack));
+            continue;
+        }
         out_size(server->used_bytes, used);
         out_size(server->capacity_bytes, capacity);
         printf("%-22s %-12s %10u %11s %11s %8" PRIu64 "  %s\n", OUT_SAFE(server->addr),

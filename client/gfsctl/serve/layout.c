@@ -1,5 +1,6 @@
 #include "layout.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -10,7 +11,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/mounts/mounts.h"
+
 #define LAYOUT_SERVERS_DEFAULT 3
+#define LAYOUT_RECORD_NAME     "chunkservers.list"
 
 static bool has_entry(const struct layout_dir *dir, const char *name)
 {
@@ -32,6 +36,22 @@ static bool make_dirs(char *path)
     return mkdir(path, 0777) == 0 ? whole_file_sync_name(path) : errno == EEXIST;
 }
 
+/* A directory that is in use already stays usable, whatever the machine's configuration says. */
+static bool lacks_disk(const char *path, char ret_why[MOUNTS_WHY_BYTES])
+{
+    DIR *entries = opendir(path);
+    const char *name = NULL;
+    bool is_used = false;
+    while (entries != NULL && !is_used && dir_next(entries, &name) == GFS_OK && name != NULL) {
+        is_used = strncmp(name, "master", strlen("master")) == 0 ||
+                  strncmp(name, "chunkserver", strlen("chunkserver")) == 0;
+    }
+    if (entries != NULL) {
+        closedir(entries);
+    }
+    return !is_used && mounts_is_missing(path, ret_why);
+}
+
 static enum ctl_exit open_dir(struct layout *layout, const struct ctl *ctl, const char *given)
 {
     char path[PATH_MAX], absolute[PATH_MAX];
@@ -43,6 +63,10 @@ static enum ctl_exit open_dir(struct layout *layout, const struct ctl *ctl, cons
     }
     for (size_t len = strlen(path); len > 1 && path[len - 1] == '/'; len--) {
         path[len - 1] = '\0';
+    }
+    char why[MOUNTS_WHY_BYTES];
+    if (lacks_disk(path, why)) {
+        return ctl_fail(ctl, "%s", why);
     }
     if (!make_dirs(path) || realpath(path, absolute) == NULL) {
         return ctl_fail(ctl, "cannot create %s: %s", given, strerror(errno));
@@ -147,10 +171,11 @@ static enum ctl_exit add_existing_servers(struct layout *layout, const struct ct
                 continue;
             }
             if (layout->is_new) {
-                return ctl_fail(ctl,
-                                "%s contains a chunkserver, but no DIR contains its master; "
-                                "name all directories of the cluster",
-                                dir->path);
+                return ctl_fail(
+                    ctl,
+                    "%s contains a chunkserver, but no DIR contains its master; "
+                    "name all directories of the cluster, and check that their disks are mounted",
+                    dir->path);
             }
             result = add_server(layout, ctl, dir, name);
         }
@@ -183,8 +208,8 @@ static enum ctl_exit add_new_servers(struct layout *layout, const struct ctl *ct
 {
     if (wanted > 0 && wanted < count_servers(layout)) {
         return ctl_fail(ctl,
-                        "the cluster has %d chunkservers; to remove one, drain it and delete its "
-                        "directory",
+                        "the cluster has %d chunkservers; to remove one, drain it, stop the "
+                        "cluster and move its directory away",
                         count_servers(layout));
     }
     bool fills_every_dir = wanted == 0;
@@ -206,6 +231,53 @@ static enum ctl_exit add_new_servers(struct layout *layout, const struct ctl *ct
     return result;
 }
 
+/* A DIR that had a chunkserver at the last start and has none now is probably a mount point without
+ * its disk. It must not get a new one. */
+static enum ctl_exit check_recorded_servers(const struct layout *layout, const struct ctl *ctl)
+{
+    char record[PATH_MAX];
+    snprintf(record, sizeof record, "%s/" LAYOUT_RECORD_NAME, layout->home);
+    FILE *file = layout->is_new ? NULL : fopen(record, "re");
+    if (file == NULL) {
+        return CTL_OK;
+    }
+    char line[CHILD_PATH_BYTES + 1];
+    enum ctl_exit result = CTL_OK;
+    while (result == CTL_OK && fgets(line, sizeof line, file) != NULL) {
+        line[strcspn(line, "\n")] = '\0';
+        const char *name = strrchr(line, '/');
+        for (int i = 0; name != NULL && i < layout->dir_count; i++) {
+            const struct layout_dir *dir = &layout->dirs[i];
+            if (dir->server_count == 0 && dir->path != layout->home &&
+                strlen(dir->path) == (size_t)(name - line) && mounts_is_within(line, dir->path)) {
+                result = ctl_fail(ctl,
+                                  "%s is missing: is its disk mounted? If the disk was replaced, "
+                                  "create that directory",
+                                  line);
+            }
+        }
+    }
+    fclose(file);
+    return result;
+}
+
+bool layout_record_servers(const struct layout *layout)
+{
+    char record[PATH_MAX];
+    char *text = malloc((size_t)LAYOUT_SERVERS_MAX * (CHILD_PATH_BYTES + 1));
+    if (text == NULL) {
+        return false;
+    }
+    size_t used = 0;
+    for (int i = layout->master_count; i < layout->child_count; i++) {
+        used += (size_t)sprintf(text + used, "%s\n", layout->children[i].data);
+    }
+    snprintf(record, sizeof record, "%s/" LAYOUT_RECORD_NAME, layout->home);
+    bool is_saved = layout->dir_count == 1 || whole_file_replace(record, 0644, text, used);
+    free(text);
+    return is_saved;
+}
+
 enum ctl_exit layout_open(struct layout *layout, const struct ctl *ctl, int masters, int servers)
 {
     if (ctl->arg_count > LAYOUT_SERVERS_MAX) {
@@ -220,6 +292,9 @@ enum ctl_exit layout_open(struct layout *layout, const struct ctl *ctl, int mast
     }
     result = result == CTL_OK ? add_masters(layout, ctl, masters) : result;
     result = result == CTL_OK ? add_existing_servers(layout, ctl) : result;
+    if (result == CTL_OK) {
+        result = check_recorded_servers(layout, ctl);
+    }
     return result == CTL_OK ? add_new_servers(layout, ctl, servers) : result;
 }
 

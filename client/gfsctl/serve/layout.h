@@ -35,6 +35,9 @@ struct layout {
  * and options. masters, servers: 0 if not given. Prints the error; release it in any case.
  * REQUIRES: *layout is zeroed. */
 enum ctl_exit layout_open(struct layout *layout, const struct ctl *ctl, int masters, int servers);
+/* Call once the chunkservers run: the next start then notices a DIR that has lost its chunkservers.
+ * False: errno. */
+bool layout_record_servers(const struct layout *layout);
 void layout_release(struct layout *layout);
 
 #endif

@@ -27,6 +27,7 @@
 #define SERVE_POLL_US       20000
 #define SERVE_PORT_WAIT_US  500000
 #define SERVE_SLOW_START_US 15000000
+#define SERVE_FOREIGN_US    3000000
 #define SERVE_HEARTBEAT_US  2500000
 #define SERVE_CALL_MS       2000
 
@@ -220,7 +221,14 @@ static enum ctl_exit start_daemons(struct serve *serve)
         ports_list(layout->children, 1, serve->masters);
         save_addrs(serve);
     }
-    return supervisor_start(serve->ctl, layout->children + masters, layout->child_count - masters);
+    if (supervisor_start(serve->ctl, layout->children + masters, layout->child_count - masters) !=
+        CTL_OK) {
+        return CTL_FAILED;
+    }
+    if (!layout_record_servers(layout)) {
+        ctl_fail(serve->ctl, "warning: cannot write to %s: %s", layout->home, strerror(errno));
+    }
+    return CTL_OK;
 }
 
 /* Whether the master has registered all our chunkservers. */
@@ -255,16 +263,40 @@ static struct gfs *try_connect(const struct serve *serve)
     return may_need_one && gfs_connect(serve->masters, &options, &fs) == GFS_OK ? fs : NULL;
 }
 
+/* Chunkservers of another cluster wait forever. They may also be somebody else's, so ours get a
+ * moment to register. inout_until_us: 0 at first. Prints the error. */
+static bool are_refused(const struct serve *serve, struct gfs *fs, uint64_t *inout_until_us)
+{
+    struct gfs_statfs totals;
+    struct gfs_cluster_status status;
+    if (gfs_statfs_status(fs, &totals, &status, sizeof status) != GFS_OK ||
+        status.foreign_servers == 0) {
+        return false;
+    }
+    if (*inout_until_us == 0) {
+        *inout_until_us = clock_now_us() + SERVE_FOREIGN_US;
+    }
+    if (clock_now_us() < *inout_until_us) {
+        return false;
+    }
+    ctl_fail(serve->ctl, "%s", OUT_SAFE(status.foreign_warning));
+    return true;
+}
+
 static enum ctl_exit wait_until_ready(struct serve *serve)
 {
     struct layout *layout = &serve->layout;
-    uint64_t warn_us = clock_now_us() + SERVE_SLOW_START_US;
+    uint64_t warn_us = clock_now_us() + SERVE_SLOW_START_US, refused_us = 0;
     struct gfs *fs = NULL;
     enum ctl_exit result;
     while ((result = supervisor_check(serve->ctl, layout->children, layout->child_count)) ==
            CTL_OK) {
         fs = fs != NULL ? fs : try_connect(serve);
         if (fs != NULL && are_registered(serve, fs)) {
+            break;
+        }
+        if (fs != NULL && are_refused(serve, fs, &refused_us)) {
+            result = CTL_FAILED;
             break;
         }
         if (clock_now_us() > warn_us) {

@@ -101,11 +101,10 @@ static void fill_servers(struct whatif *whatif)
                 server->up ? GFS__REPLICA_STATE__REPLICA_OK : GFS__REPLICA_STATE__REPLICA_MISSING;
             pointers[whatif->reply->n_servers++] = meant;
         } else if (registry_takes_chunks(server)) {
-            uint64_t used = server->load.used_bytes, all = server->load.capacity_bytes;
             whatif->reply->servers_left++;
-            whatif->reply->free_bytes += all > used ? all - used : 0;
         }
     }
+    whatif->reply->free_bytes = space_count(registry, whatif->down).writable_bytes;
 }
 
 /* ---- one chunk ------------------------------------------------------------------------------ */

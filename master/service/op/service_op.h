@@ -298,11 +298,24 @@ Gfs__BlockedCopies *service_blocked_copies(struct op *op, const struct shortage_
                                            const bool *assumed_down);
 /* Warning lines about insecure daemons, expiring credentials and wrong clocks, in op memory. */
 char *service_warnings(struct op *op);
+#define SERVICE_BLOCKER_BYTES (SHORTAGE_TEXT_BYTES + 32U)
+/* ret_blocker: why no file with the default goal can be written; "": it can. */
+struct space service_space(const struct service *service, char ret_blocker[SERVICE_BLOCKER_BYTES]);
+/* Adds the space and the status to the reply. */
+void service_fill_status(struct op *op, Gfs__StatfsReply *reply);
 /* Names of server states, the most severe first. */
 #define SERVICE_STATES 7u
 extern const char *const service_states[SERVICE_STATES];
 /* The server's index in service_states; the most severe state if several apply. */
 unsigned service_state_of(const struct registry_server *server);
+
+/* ---- service_foreign.c ---- */
+#define SERVICE_FOREIGN_TEXT_BYTES 512U
+size_t service_foreign_count(const struct service *service);
+/* What those servers mean, and what to do; "": there are none. */
+void service_foreign_text(const struct service *service, char ret_text[SERVICE_FOREIGN_TEXT_BYTES]);
+/* False: the master looks empty, and the request has been refused. */
+bool service_foreign_admits(const struct service *service, const struct request *request);
 
 /* ---- service_epoch.c ---- */
 /* Writes the next epoch, above `least`, on another thread, then switches to it. */

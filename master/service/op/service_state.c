@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/process/process.h"
 #include "service_lineage.h"
@@ -115,7 +116,8 @@ Gfs__BlockedCopies *service_blocked_copies(struct op *op, const struct shortage_
 }
 
 struct warnings {
-    char text[SERVICE_LINEAGE_TEXT_BYTES + (WARNINGS_MAX + 1) * WARNING_BYTES];
+    char text[SERVICE_LINEAGE_TEXT_BYTES + SERVICE_FOREIGN_TEXT_BYTES +
+              (WARNINGS_MAX + 1) * WARNING_BYTES];
     size_t count;
 };
 
@@ -149,6 +151,27 @@ static void warn_of_clock(struct warnings *warnings, const struct registry_serve
     }
 }
 
+static void warn_of_foreign(struct warnings *warnings, const struct service *service)
+{
+    size_t count = service_foreign_count(service);
+    if (count == 0) {
+        return;
+    }
+    service_foreign_text(service, strchr(warnings->text, '\0'));
+    *strchr(warnings->text, '\0') = '\n';
+    for (size_t i = 0; i < count; i++) {
+        const struct foreign_server *server = &service->parts.foreign->servers[i];
+        char id[37], cluster[37];
+        uuid_format(server->id, id);
+        uuid_format(server->cluster_id, cluster);
+        if (warnings->count++ < WARNINGS_MAX) {
+            snprintf(strchr(warnings->text, '\0'), WARNING_BYTES,
+                     "chunkserver %s on %s belongs to another cluster, %s\n", id, server->host,
+                     cluster);
+        }
+    }
+}
+
 char *service_warnings(struct op *op)
 {
     const struct master_options *options = op->service->parts.options;
@@ -162,6 +185,7 @@ char *service_warnings(struct op *op)
     if (line[0] != '\0') {
         *strchr(line, '\0') = '\n';
     }
+    warn_of_foreign(&warnings, op->service);
     warn_of(&warnings, "the master", credential_state(options->auth, options->insecure));
     for (size_t i = 0; i < op->service->registry.count; i++) {
         const struct registry_server *server = op->service->registry.servers[i];
@@ -177,6 +201,47 @@ char *service_warnings(struct op *op)
                  warnings.count - WARNINGS_MAX);
     }
     return copy_text(op, warnings.text);
+}
+
+struct space service_space(const struct service *service, char ret_blocker[SERVICE_BLOCKER_BYTES])
+{
+    const struct master_options *options = service->parts.options;
+    const struct placement_want want = {.least =
+                                            (uint32_t)MIN(options->min_replicas, options->goal)};
+    struct space space = space_count(&service->registry, NULL);
+    ret_blocker[0] = '\0';
+    if (service->saw_impossible || service_looks_empty(service)) {
+        space.writable_bytes = 0;
+        snprintf(ret_blocker, SERVICE_BLOCKER_BYTES, "the master's metadata is %s",
+                 service->saw_impossible ? "outdated" : "missing");
+    } else if (space.writable_servers < want.least) {
+        char shortage[SHORTAGE_TEXT_BYTES];
+        shortage_describe_placement(&service->registry, &want, shortage);
+        snprintf(ret_blocker, SERVICE_BLOCKER_BYTES, "too few chunkservers: %s", shortage);
+    }
+    return space;
+}
+
+void service_fill_status(struct op *op, Gfs__StatfsReply *reply)
+{
+    char blocker[SERVICE_BLOCKER_BYTES], warning[SERVICE_FOREIGN_TEXT_BYTES];
+    const struct space space = service_space(op->service, blocker);
+    Gfs__ClusterStatus *status = op_alloc(op, 1, sizeof(*status));
+    if (status == NULL) {
+        return;
+    }
+    service_foreign_text(op->service, warning);
+    gfs__cluster_status__init(status);
+    status->writable_bytes = space.writable_bytes;
+    status->servers_full = space.full_servers;
+    status->servers_failing = space.failing_servers;
+    status->write_blocker = copy_text(op, blocker);
+    status->foreign_servers = (uint32_t)service_foreign_count(op->service);
+    status->looks_empty = service_looks_empty(op->service);
+    status->foreign_warning = copy_text(op, warning);
+    reply->capacity_bytes = space.capacity_bytes;
+    reply->used_bytes = space.used_bytes;
+    reply->status = status;
 }
 
 static void fill_drain(const struct registry_server *server, Gfs__ServerInfo *info)

@@ -22,7 +22,7 @@ static inline struct service_duty *service_duty_of(const struct op *op)
 
 /* ---- service_servers.c ---- */
 /* What is wrong with the request; NULL: nothing. */
-const char *service_register_fault(const struct master_options *options,
+const char *service_register_fault(const struct master_options *options, const struct namespace *ns,
                                    const struct rpc_request *request,
                                    const Gfs__RegisterRequest *msg);
 /* The claim of a REGISTER that passed service_register_fault; it points into the request. */

@@ -21,7 +21,7 @@ static bool text_fits(const char *text, size_t max_bytes)
     return text != NULL && strnlen(text, max_bytes) < max_bytes;
 }
 
-const char *service_register_fault(const struct master_options *options,
+const char *service_register_fault(const struct master_options *options, const struct namespace *ns,
                                    const struct rpc_request *request,
                                    const Gfs__RegisterRequest *msg)
 {
@@ -30,6 +30,13 @@ const char *service_register_fault(const struct master_options *options,
     }
     if (memcmp(msg->server_id.data, request->peer_id, GFS_UUID_BYTES) != 0) {
         return "the server id differs from the handshake's";
+    }
+    /* The handshake cannot tell if it ended before this master knew its cluster. */
+    uint8_t cluster_id[GFS_UUID_BYTES];
+    ns_cluster_id(ns, cluster_id);
+    if (msg->cluster_id.len == GFS_UUID_BYTES &&
+        memcmp(msg->cluster_id.data, cluster_id, GFS_UUID_BYTES) != 0) {
+        return "the server belongs to another cluster";
     }
     if (!text_fits(msg->addr, REGISTRY_ADDR_MAX_BYTES) || msg->addr[0] == '\0') {
         return "the address is missing or too long";
@@ -47,7 +54,7 @@ const char *service_register_fault(const struct master_options *options,
         return "the labels are not a list of at most 8 words of 1 to 31 of a-z, 0-9, - and _";
     }
     if (options->require_encryption && !label_list_has(msg->labels, LABEL_ENCRYPTED)) {
-        return "this cluster requires encryption: start with an empty directory and --data-key";
+        return "this cluster requires encryption: start with --data-key and a new directory";
     }
     if (!text_fits(msg->version, REGISTRY_VERSION_MAX_BYTES)) {
         return "the version is too long";
@@ -70,7 +77,10 @@ struct registry_claim service_register_claim(const struct rpc_request *request)
         .binds_producers = msg->binds_producers,
         .load = {.capacity_bytes = msg->capacity_bytes,
                  .used_bytes = msg->used_bytes,
-                 .chunk_count = msg->chunk_count},
+                 .free_min_bytes = msg->free_min_bytes,
+                 .device = msg->device,
+                 .chunk_count = msg->chunk_count,
+                 .read_only = msg->read_only},
         .rejoin = msg->rejoin,
         .link = request->conn,
     };
@@ -194,13 +204,32 @@ static bool fits_history(struct service *service, struct rpc_request *take_reque
     return !is_of_other_term(take_request, msg->term);
 }
 
+static void tell_disk(struct service *service, const struct registry_server *server,
+                      const struct registry_load *before)
+{
+    if (server->load.hangs != before->hangs) {
+        service_event(service, before->hangs ? EVENT_DISK_MOVES : EVENT_DISK_HANGS, "addr=%s",
+                      server->addr);
+    }
+    if (before->failing[0] == '\0' && server->load.failing[0] != '\0') {
+        service_event(service, EVENT_DISK_FAILING, "addr=%s why=\"%s\"", server->addr,
+                      server->load.failing);
+    }
+    if (server->load.read_only != before->read_only) {
+        service_event(service, before->read_only ? EVENT_DISK_HAS_SPACE : EVENT_DISK_FULL,
+                      "addr=%s used=%llu capacity=%llu", server->addr,
+                      (unsigned long long)server->load.used_bytes,
+                      (unsigned long long)server->load.capacity_bytes);
+    }
+}
+
 static void serve_register(struct service *service, struct rpc_request *take_request)
 {
     const Gfs__RegisterRequest *msg = (const void *)take_request->msg;
     enum lineage_verdict verdict = LINEAGE_KNOWN;
-    const char *fault = msg->shadow
-                            ? "this master leads"
-                            : service_register_fault(service->parts.options, take_request, msg);
+    const char *fault = msg->shadow ? "this master leads"
+                                    : service_register_fault(service->parts.options,
+                                                             service->parts.ns, take_request, msg);
     if (fault != NULL) {
         service_refuse(take_request, GFS_ERR_INVAL, fault);
         return;
@@ -248,6 +277,7 @@ static void serve_register(struct service *service, struct rpc_request *take_req
     }
     service_event(service, EVENT_CHUNKSERVER_UP, "server=%s addr=%s rack=\"%s\" chunks=%llu", text,
                   server->addr, server->rack, (unsigned long long)msg->chunk_count);
+    tell_disk(service, server, &(struct registry_load){0});
     service->lineage.diverged[server->slot] |= verdict != LINEAGE_KNOWN;
     service_tell_server_up(service, server->slot);
     service_records_save(service); /* before it gets chunks: the next leader must know it */
@@ -338,25 +368,6 @@ static void reply_heartbeat(struct service *service, struct rpc_request *take_re
     free(extended);
 }
 
-static void tell_disk(struct service *service, const struct registry_server *server,
-                      const struct registry_load *before)
-{
-    if (server->load.hangs != before->hangs) {
-        service_event(service, before->hangs ? EVENT_DISK_MOVES : EVENT_DISK_HANGS, "addr=%s",
-                      server->addr);
-    }
-    if (before->failing[0] == '\0' && server->load.failing[0] != '\0') {
-        service_event(service, EVENT_DISK_FAILING, "addr=%s why=\"%s\"", server->addr,
-                      server->load.failing);
-    }
-    if (server->load.read_only != before->read_only) {
-        service_event(service, before->read_only ? EVENT_DISK_HAS_SPACE : EVENT_DISK_FULL,
-                      "addr=%s used=%llu capacity=%llu", server->addr,
-                      (unsigned long long)server->load.used_bytes,
-                      (unsigned long long)server->load.capacity_bytes);
-    }
-}
-
 static int32_t clock_ahead_h(uint32_t clock_s)
 {
     int64_t ahead_s = (int64_t)clock_s - service_wall_ms() / 1000;
@@ -401,6 +412,8 @@ static void serve_heartbeat(struct service *service, struct rpc_request *take_re
     struct registry_load load = {
         .capacity_bytes = msg->capacity_bytes,
         .used_bytes = msg->used_bytes,
+        .free_min_bytes = msg->free_min_bytes,
+        .device = msg->device,
         .chunk_count = msg->chunk_count,
         .requests = msg->load,
         .read_only = msg->read_only,
@@ -464,7 +477,7 @@ static enum gfs_err apply_statfs(struct op *op, struct request *request)
         service_count_replicas(service);
         ns_counters(service->parts.ns, &counters);
         gfs__statfs_reply__init(reply);
-        registry_space(&service->registry, &reply->capacity_bytes, &reply->used_bytes);
+        service_fill_status(op, reply);
         uint64_t spares = service_spare_count(service);
         reply->files = counters.files - counters.kept_files - spares;
         reply->directories = counters.directories - counters.kept_directories;

@@ -27,13 +27,15 @@ static void on_tick(struct loop_timer *timer)
     while ((server = registry_next_silent(&shadow->registry, loop_now_ms(), &cursor)) != NULL) {
         drop_link(shadow, server->link);
     }
+    foreign_expire(shadow->parts.foreign, &shadow->registry, loop_now_ms());
     loop_timer_arm(&shadow->tick, SHADOW_TICK_MS);
 }
 
 static void serve_register(struct shadow *shadow, struct rpc_request *take_request)
 {
     const Gfs__RegisterRequest *msg = (const void *)take_request->msg;
-    const char *fault = service_register_fault(shadow->parts.options, take_request, msg);
+    const char *fault =
+        service_register_fault(shadow->parts.options, shadow->ns, take_request, msg);
     if (fault != NULL) {
         service_refuse(take_request, GFS_ERR_INVAL, fault);
         return;

@@ -23,6 +23,16 @@ static bool is_too_old(const struct shadow *shadow, struct request *request)
     return true;
 }
 
+bool shadow_looks_empty(const struct shadow *shadow)
+{
+    if (shadow->over || shadow->ns == NULL || shadow->parts.foreign->count == 0) {
+        return false;
+    }
+    struct ns_counters counters;
+    ns_counters(shadow->ns, &counters);
+    return foreign_master_looks_empty(shadow->parts.foreign, &shadow->registry, counters.chunks);
+}
+
 void shadow_read(struct shadow *shadow, struct rpc_request *take_request)
 {
     const struct replica_view view = {&shadow->registry, shadow->parts.mint, &shadow->random_state};
@@ -33,6 +43,10 @@ void shadow_read(struct shadow *shadow, struct rpc_request *take_request)
     request_init(&request, shadow->ns, take_request);
     request.follower = &view;
     assert((request.type->flags & REQUEST_READ_ONLY) != 0 && request.type->apply != NULL);
+    if (shadow_looks_empty(shadow)) {
+        service_refuse(take_request, GFS_ERR_BEHIND, FOREIGN_EMPTY_TEXT);
+        return;
+    }
     if (is_too_old(shadow, &request)) {
         return;
     }

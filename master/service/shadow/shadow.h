@@ -22,6 +22,7 @@
 #include "gfs_err.h"
 #include "gfs_limits.h"
 
+struct foreign;
 struct loop;
 struct master_options;
 struct namespace;
@@ -36,6 +37,7 @@ struct shadow_parts {
     const struct master_options *options;
     struct token_mint *mint;   /* as in service_parts */
     const uint8_t *cluster_id; /* read at each use */
+    struct foreign *foreign;   /* chunkservers of another cluster */
     /* Memory holds every change acknowledged before this time (by loop_now_ms); 0: unknown. */
     uint64_t (*as_of_ms)(const void *arg);
     const void *arg;
@@ -51,6 +53,8 @@ void shadow_on_request(struct shadow *shadow, struct rpc_request *take_request);
 void shadow_on_close(struct shadow *shadow, struct rpc_conn *conn);
 /* Switches to another namespace (NULL: none). Chunkservers must report their chunks again. */
 void shadow_set(struct shadow *shadow, struct namespace *ns);
+/* See foreign_master_looks_empty. */
+bool shadow_looks_empty(const struct shadow *shadow);
 /* The timer ends; nothing is served. */
 void shadow_stop(struct shadow *shadow);
 /* This master now leads: stops serving and hands over the registry. Its chunkservers count as down

@@ -1,0 +1,63 @@
+#include "space.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+static uint64_t above(uint64_t bytes, uint64_t limit)
+{
+    return bytes > limit ? bytes - limit : 0;
+}
+
+static uint64_t larger(uint64_t one, uint64_t other)
+{
+    return one > other ? one : other;
+}
+
+static int by_file_system(const void *a, const void *b)
+{
+    const struct registry_server *one = *(const struct registry_server *const *)a;
+    const struct registry_server *other = *(const struct registry_server *const *)b;
+    if (one->machine_id != other->machine_id) {
+        return one->machine_id < other->machine_id ? -1 : 1;
+    }
+    return (one->load.device > other->load.device) - (one->load.device < other->load.device);
+}
+
+struct space space_count(const struct registry *registry, const bool *assumed_down)
+{
+    const struct registry_server *servers[REGISTRY_SERVERS_MAX];
+    size_t count = 0;
+    for (size_t i = 0; i < registry->count; i++) {
+        if (registry->servers[i]->up && (assumed_down == NULL || !assumed_down[i])) {
+            servers[count++] = registry->servers[i];
+        }
+    }
+    qsort((void *)servers, count, sizeof(struct registry_server *), by_file_system);
+
+    struct space space = {0};
+    uint64_t free_bytes = 0; /* both: the most that a server of this file system reports */
+    uint64_t writable_bytes = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct registry_load *load = &servers[i]->load;
+        uint64_t own_bytes = above(load->capacity_bytes, load->used_bytes);
+        space.used_bytes += load->used_bytes;
+        free_bytes = larger(free_bytes, own_bytes);
+        if (registry_is_failing(servers[i])) {
+            space.failing_servers++;
+        } else if (load->read_only) {
+            space.full_servers++;
+        } else if (registry_takes_chunks(servers[i])) {
+            space.writable_servers++;
+            writable_bytes = larger(writable_bytes, above(own_bytes, load->free_min_bytes));
+        }
+        if (i + 1 == count || load->device == 0 ||
+            by_file_system((const void *)&servers[i], (const void *)&servers[i + 1]) != 0) {
+            assert(writable_bytes <= free_bytes);
+            space.capacity_bytes += free_bytes;
+            space.writable_bytes += writable_bytes;
+            free_bytes = writable_bytes = 0;
+        }
+    }
+    space.capacity_bytes += space.used_bytes;
+    return space;
+}

@@ -1,0 +1,79 @@
+/* What a leader says and refuses when chunkservers of another cluster connect: see foreign.h. */
+#include <stdio.h>
+
+#include "common/process/process.h"
+#include "service_op.h"
+
+#define HINT_EMPTY                                                                              \
+    "Stop the master, mount its disk and start it again; the chunkservers then rejoin, and no " \
+    "data is lost. If the disk is gone, use gfs-master --rebuild-from-chunkservers or "         \
+    "--restore. If a new cluster is intended, stop those chunkservers and start its own"
+#define HINT_STRAY "Correct --master there; the data is untouched"
+
+size_t service_foreign_count(const struct service *service)
+{
+    return service->parts.foreign != NULL ? service->parts.foreign->count : 0;
+}
+
+bool service_looks_empty(const struct service *service)
+{
+    if (service_foreign_count(service) == 0) {
+        return false;
+    }
+    struct ns_counters counters;
+    ns_counters(service->parts.ns, &counters);
+    return foreign_master_looks_empty(service->parts.foreign, &service->registry, counters.chunks);
+}
+
+void service_foreign_text(const struct service *service, char ret_text[SERVICE_FOREIGN_TEXT_BYTES])
+{
+    size_t count = service_foreign_count(service);
+    ret_text[0] = '\0';
+    if (count == 0) {
+        return;
+    }
+    const struct foreign_server *first = &service->parts.foreign->servers[0];
+    char id[37], cluster[37], more[32] = "";
+    uuid_format(first->id, id);
+    uuid_format(first->cluster_id, cluster);
+    if (count > 1) {
+        (void)snprintf(more, sizeof(more), ", and %zu more", count - 1);
+    }
+    bool is_empty = service_looks_empty(service);
+    (void)snprintf(ret_text, SERVICE_FOREIGN_TEXT_BYTES,
+                   "%s Refused: %.8s on %s, of cluster %.8s%s. %s",
+                   is_empty ? FOREIGN_EMPTY_TEXT : "chunkservers of another cluster connect here.",
+                   id, first->host, cluster, more, is_empty ? HINT_EMPTY : HINT_STRAY);
+}
+
+void service_foreign_added(struct service *service, const struct foreign_server *server)
+{
+    char id[37], cluster[37];
+    uuid_format(server->id, id);
+    uuid_format(server->cluster_id, cluster);
+    service_event(service, EVENT_CHUNKSERVER_OF_OTHER_CLUSTER,
+                  "server=%s host=%s cluster=%s hint=\"check that the master's disk is mounted, "
+                  "and the chunkserver's --master\"",
+                  id, server->host, cluster);
+}
+
+/* An empty namespace would be a wrong answer: a mirror would delete its copy. */
+static bool depends_on_namespace(const struct request *request)
+{
+    unsigned flags = request->type->flags;
+    bool is_status = (flags & REQUEST_STATUS) == REQUEST_STATUS && request->path_count == 0;
+    return request->rpc->peer_role == GFS_ROLE_CLIENT && !is_status &&
+           (flags & REQUEST_WHILE_OUTDATED) == 0 && request->rpc->type != GFS_MSG_WHOAMI;
+}
+
+bool service_foreign_admits(const struct service *service, const struct request *request)
+{
+    if (!service_looks_empty(service) || !depends_on_namespace(request)) {
+        return true;
+    }
+    /* Clients wait, as for a master that is down. A backup job should fail at once. */
+    service_refuse(request->rpc,
+                   request->rpc->type == GFS_MSG_BACKUP ? GFS_ERR_OUTDATED : GFS_ERR_STARTING,
+                   FOREIGN_EMPTY_TEXT " See gfsctl df");
+    return false;
+}

@@ -1,0 +1,62 @@
+"""df, servers, masters and statfs say what is true now."""
+
+import os
+import signal
+
+import pytest
+
+from cluster import MIB
+from masters import GroupCluster, in_use
+from test_http import HTTP, metrics
+from waiting import wait_until
+
+pytestmark = pytest.mark.timing
+
+
+def test_a_master_that_does_not_answer_has_no_lag_of_zero(folder):
+    for group in in_use(GroupCluster(folder, servers=0)):
+        group.wait_whole()
+        assert "masters  3 up, 0 down" in group.ok("df").text
+        gone = group.follower()
+        for stop in (lambda: gone.signal(signal.SIGSTOP), gone.kill):
+            stop()
+            listed, = (master for master in group.wait_list() if master["addr"] == gone.addr)
+            assert listed["lag"] > 0 and listed["state"] != "up"
+        row, = (line.split() for line in group.ok("masters").lines if line.split()[1] == gone.addr)
+        assert row[2:6] == ["down", "-", "-", "-"]
+        df = group.ok("df").text
+        assert "masters  2 up, 1 down" in df and f"warning  master {gone.addr}" in df
+        assert group.json("df")["masters_down"] == 1
+
+
+def test_df_counts_only_space_that_takes_data(make_cluster, folder):
+    cluster = make_cluster(servers=0, master_options=HTTP)
+    cluster.add_server("--free-min", "1000T")
+    cluster.wait_servers_up(1)
+    df = cluster.json("df")
+    assert (df["free"], df["servers_full"]) == (0, 1) and "1 full" in df["write_blocker"]
+    assert "writes fail" in cluster.ok("df").text
+    assert metrics(cluster.master)["gfs_master_writable_bytes"][""] == 0
+
+    second = cluster.add_server()
+    cluster.wait_servers_up(2)
+    assert "min_replicas requires 2" in cluster.json("df")["write_blocker"]
+    cluster.add_server()
+    cluster.wait_servers_up(3)
+    df, disk = cluster.json("df"), os.statvfs(folder)
+    assert df["write_blocker"] == "" and 0 < df["free"] <= df["capacity"] - 16 * MIB
+    assert df["capacity"] <= disk.f_blocks * disk.f_frsize  # all three share it
+
+    second.kill()
+    cluster.wait_servers_up(2)
+    row, = (line.split() for line in cluster.ok("servers").lines if second.addr in line)
+    assert row[2:6] == ["down", "-", "-", "-"]
+
+
+@pytest.mark.fuse
+def test_a_mount_has_no_space_while_all_servers_are_full(make_cluster, make_mount):
+    cluster = make_cluster(servers=1, master_options=["--goal", "1"], server_options=["--free-min", "1000T"])
+    mount = make_mount(cluster)
+    assert os.statvfs(mount.path).f_bavail == 0
+    cluster.add_server("--free-min", "16M")
+    wait_until(lambda: os.statvfs(mount.path).f_bavail > 0, "there is space")
