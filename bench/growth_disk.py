@@ -13,6 +13,13 @@ SEGMENT_BYTES = 256 * MIB  # a segment is sealed there at the latest
 OPENED_AT_START = 8
 
 
+def link_data(source: str, to: str) -> None:
+    if source.endswith((".ldb", "segment")):
+        os.link(source, to)
+    else:
+        shutil.copy(source, to)
+
+
 def link_copies(original: str, folder: str, count: int) -> None:
     """The databases that LevelDB opens need a directory of their own."""
     shutil.rmtree(folder, ignore_errors=True)
@@ -22,8 +29,7 @@ def link_copies(original: str, folder: str, count: int) -> None:
         if number <= count - OPENED_AT_START:
             os.symlink(original, copy)
             continue
-        shutil.copytree(original, copy, copy_function=lambda source, to: (
-            os.link if source.endswith((".ldb", "segment")) else shutil.copy)(source, to))
+        shutil.copytree(original, copy, copy_function=link_data)
 
 
 def disk(args: argparse.Namespace, counts: list[int]) -> Iterator[tuple[str, dict[str, float]]]:

@@ -336,7 +336,7 @@ struct kv_run *kv_reader_read(struct kv_reader *reader, uint64_t first, uint64_t
     }
     close(fd);
     if (run != NULL && run->data == NULL) {
-        kv_run_unref(run);
+        free(run);
         return NULL;
     }
     return run;
