@@ -407,6 +407,7 @@ static enum gfs_err make_server(struct chunkserver *cs, char *ret_detail)
                                 .congestion = cs->congestion};
     struct rpc_events events = {.on_request = on_request,
                                 .on_refused = daemon_on_refused,
+                                .on_connections = conn_limit_note,
                                 .on_denied = metrics_log_denied,
                                 .arg = cs};
     struct loop *loops[64] = {cs->control.loop}; /* without net threads */

@@ -540,6 +540,7 @@ static bool start_net(struct master *master)
         .on_request = master->group != NULL ? group_on_request : alone_on_request,
         .on_close = master->group != NULL ? group_on_close : alone_on_close,
         .on_refused = daemon_on_refused,
+        .on_connections = conn_limit_note,
         .on_denied = on_denied,
         .on_foreign = master_on_foreign,
         .arg = master,

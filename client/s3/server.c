@@ -32,7 +32,6 @@ struct server {
     char addr[ADDR_TEXT_MAX_BYTES];
     gnutls_datum_t certificate, key;
     struct connections connections;
-    atomic_bool is_near_conn_max;
     atomic_bool is_draining;
 };
 
@@ -272,19 +271,6 @@ static void on_completed(void *arg, struct MHD_Connection *conn, void **state,
     }
 }
 
-/* Warns at 80 % of conn_max, and again only after the count was below 70 %. */
-static void watch_connections(struct server *server, uint64_t count)
-{
-    uint64_t max = server->gateway->options.conn_max;
-    if (count * 10 < max * 7) {
-        server->is_near_conn_max = false;
-    } else if (count * 10 >= max * 8 && !atomic_exchange(&server->is_near_conn_max, true)) {
-        log_event(LOG_WARN, "limit_near",
-                  "limit=conn_max used=%llu max=%llu hint=\"raise --conn-max, or add gateways\"",
-                  (unsigned long long)count, (unsigned long long)max);
-    }
-}
-
 static void on_connection(void *arg, struct MHD_Connection *conn, void **state,
                           enum MHD_ConnectionNotificationCode code)
 {
@@ -293,12 +279,14 @@ static void on_connection(void *arg, struct MHD_Connection *conn, void **state,
         int fd = MHD_get_connection_info(conn, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
         *state = connections_add(&server->connections, fd);
         connection_set_timeout(*state, IDLE_S);
-        watch_connections(server, ++server->gateway->counters.connections);
+        conn_limit_note(NULL, ++server->gateway->counters.connections,
+                        server->gateway->options.conn_max);
     } else {
         connections_remove(&server->connections, *state);
         listener_give_back(server->listener,
                            MHD_get_connection_info(conn, MHD_CONNECTION_INFO_DAEMON)->daemon);
-        watch_connections(server, --server->gateway->counters.connections);
+        conn_limit_note(NULL, --server->gateway->counters.connections,
+                        server->gateway->options.conn_max);
     }
 }
 

@@ -7,6 +7,7 @@
 
 #include "config.h"
 #include "config_file.h"
+#include "conn_limit.h"
 #include "credential.h"
 #include "daemon.h"
 #include "data_key.h"

@@ -208,6 +208,9 @@ struct rpc_events {
      * conn_below; total counts since its start. At most every 10 s, on the accepting thread. NULL:
      * not wanted. */
     void (*on_refused)(void *arg, uint64_t total);
+    /* The number of connections has changed, and the most that there may be. On any thread, under
+     * a lock: it must not call this module. NULL: not wanted. */
+    void (*on_connections)(void *arg, uint64_t count, uint64_t max);
     /* For a client with limits.silence_ms: the peer at addr has owed a reply or hello for a third
      * of that time, and does not answer a ping. Repeats while that lasts. NULL: not wanted. */
     void (*on_silent)(void *arg, const char *addr);

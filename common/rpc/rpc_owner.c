@@ -102,6 +102,13 @@ void rpc_owner_set_standing(struct rpc_owner *owner, const struct rpc_standing *
     pthread_mutex_unlock(&owner->lock);
 }
 
+static void report_count(const struct rpc_owner *owner)
+{
+    if (owner->events.on_connections != NULL) {
+        owner->events.on_connections(owner->events.arg, owner->conn_count, owner->limits.conn_max);
+    }
+}
+
 void rpc_owner_add(struct rpc_owner *owner, struct rpc_conn *conn)
 {
     atomic_store(&conn->term, owner->standing.term);
@@ -111,6 +118,7 @@ void rpc_owner_add(struct rpc_owner *owner, struct rpc_conn *conn)
         owner->conns->owner_prev = conn;
     owner->conns = conn;
     owner->conn_count++;
+    report_count(owner);
 }
 
 void rpc_owner_add_stranger(struct rpc_owner *owner, struct rpc_conn *conn)
@@ -138,6 +146,7 @@ void rpc_owner_remove(struct rpc_owner *owner, struct rpc_conn *conn)
     if (conn->owner_next)
         conn->owner_next->owner_prev = conn->owner_prev;
     owner->conn_count--;
+    report_count(owner);
     rpc_owner_know(owner, conn);
     pthread_cond_broadcast(&owner->changed);
 }

@@ -185,6 +185,8 @@ tests:
       - {series: 'gfs_master_limit_max{instance="m1", limit="owners"}', values: "100x62"}
       - {series: 'gfs_master_limit_used{instance="m1", limit="quota_bytes"}', values: "0x62"}
       - {series: 'gfs_master_limit_max{instance="m1", limit="quota_bytes"}', values: "0x62"}
+      - {series: 'gfs_connections{instance="m1"}', values: "9x20 90x41"}
+      - {series: 'gfs_connections_max{instance="m1"}', values: "100x62"}
       - {series: 'gfs_s3_connections{instance="g1"}', values: "79x20 80x41"}
       - {series: 'gfs_s3_connections_max{instance="g1"}', values: "100x62"}
     alert_rule_test:
@@ -204,11 +206,15 @@ tests:
             exp_annotations:
               summary: "96% of the limit owners is used: writes will fail"
               action: "`limit_near` in `gfsctl events` says what to do"
-      - {eval_time: 20m, alertname: GfsS3ConnectionsNearLimit}
+      - {eval_time: 20m, alertname: GfsConnectionsNearLimit}
       - eval_time: 40m
-        alertname: GfsS3ConnectionsNearLimit
+        alertname: GfsConnectionsNearLimit
         exp_alerts:
           - exp_labels: {severity: warning, instance: g1}
             exp_annotations:
               summary: "g1 uses 80% of its connections"
-              action: "raise its `--conn-max`, or add gateways"
+              action: "raise its `--conn-max` and its limit on open files"
+          - exp_labels: {severity: warning, instance: m1}
+            exp_annotations:
+              summary: "m1 uses 90% of its connections"
+              action: "raise its `--conn-max` and its limit on open files"

@@ -133,13 +133,13 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the limit {{ $labels.limit }} is used: writes will fail"
           action: "`limit_near` in `gfsctl events` says what to do"
-      - alert: GfsS3ConnectionsNearLimit
-        expr: gfs_s3_connections / gfs_s3_connections_max >= 0.8
+      - alert: GfsConnectionsNearLimit
+        expr: (gfs_connections / gfs_connections_max or gfs_s3_connections / gfs_s3_connections_max) >= 0.8
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its connections"
-          action: "raise its `--conn-max`, or add gateways"
+          action: "raise its `--conn-max` and its limit on open files"
       - alert: GfsS3RequestsFail
         expr: sum without(operation, status) (rate(gfs_s3_requests_total{status="5xx"}[5m])) / sum without(operation, status) (rate(gfs_s3_requests_total[5m])) > 0.05
         for: 15m

@@ -1,10 +1,12 @@
 """Limits that can stop writes: the trash yields, the master warns, and gfsctl set changes them."""
 
+import contextlib
 import os
 import re
 
 import pytest
 
+import wire
 from cluster import MIB, random_bytes
 from daemon import ROOT
 from masters import GroupCluster, in_use
@@ -128,3 +130,17 @@ def test_the_trash_yields_to_a_server_that_is_full_with_a_tenth_free(make_cluste
         other.write(bytes(38 * MIB))
     wait_until(lambda: events(cluster, "trash_given_back", "free_min_percent"), "the trash yields")
     wait_until(lambda: events(cluster, "limit_near", "cluster_space"), "the master warns")
+
+
+def test_daemons_warn_once_when_their_connections_run_out(make_cluster):
+    options = [*HTTP, "--conn-max", "20"]
+    cluster = make_cluster(servers=1, master_options=options, server_options=options)
+    for daemon in cluster.daemons():
+        assert "limit=conn_max" not in daemon.log(1000)
+        with contextlib.ExitStack() as stack:
+            for _ in range(17):
+                stack.callback(wire.Peer(daemon.port, wire.ROLE_CLIENT).close)
+            seen = metrics(daemon)
+            assert 17 <= seen["gfs_connections"][""] <= seen["gfs_connections_max"][""] == 20
+        wait_until(lambda: metrics(daemon)["gfs_connections"][""] <= 2, "they are closed")
+        assert daemon.log(1000).count("event=limit_near limit=conn_max used=16 max=20") == 1

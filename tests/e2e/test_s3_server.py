@@ -263,6 +263,7 @@ def test_threads_are_reused_up_to_the_limit_and_spare_ones_end(site, bucket):
             assert stack.enter_context(connect()).recv(1) == b""
         wait_for(0)
         wait_until(lambda: threads() <= most - 30, "spare threads end", 60)
+    assert gateway.log(1000).count("event=limit_near limit=conn_max used=80 max=100") == 2
     assert gateway.send(site.key, "PUT", f"/{bucket}/k", b"x")[0] == 200
 
 
