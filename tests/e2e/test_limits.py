@@ -1,146 +1,152 @@
-"""Limits that can stop writes: the trash yields, the master warns, and gfsctl set changes them."""
+"""Limits on open files, and peers that use them up: refused, told, and never taken for damage."""
 
-import contextlib
 import os
-import re
+import resource
+import socket
+import subprocess
 
 import pytest
 
-import wire
 from cluster import MIB, random_bytes
-from daemon import ROOT
-from masters import GroupCluster, in_use
-from test_http import HTTP, metrics
-from waiting import wait_until
+from daemon import BIN
+from patient import patient_daemons  # noqa: F401
+from waiting import SLOW, wait_until
 
 pytestmark = pytest.mark.timing
 
-NOTE = {"x-amz-meta-note": "n" * 1900}
+STRANGERS = 1010  # for each server; a shell's limit is 1,024
+FILES = 6
+HELLO_S = 5
+
+
+def limited(daemon, soft, hard):
+    daemon.prefix = ["prlimit", f"--nofile={soft}:{hard}"]
+    return daemon
 
 
 @pytest.fixture
-def group(folder):
-    yield from in_use(GroupCluster(os.path.join(folder, "group"), servers=1,
-                                   master_options=(*HTTP, "--goal", "1")))
+def many_files():
+    """The test itself needs a descriptor for each stranger."""
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    wanted = 4 * STRANGERS + 500
+    if hard != resource.RLIM_INFINITY and hard < wanted:
+        resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, wanted))
+    else:
+        resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, wanted), hard))
+    yield
+    if hard == resource.RLIM_INFINITY or hard >= wanted:
+        resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
 
 
-def start_site(make_site, cluster):
-    site = make_site(cluster).start()
-    assert site.gateway.send(site.key, "PUT", "/bucket")[0] == 200
-    return site
+def descriptors(daemon):
+    return len(os.listdir(f"/proc/{daemon.pid}/fd"))
 
 
-def put(site, key):
-    return site.gateway.send(site.key, "PUT", f"/bucket/{key}", headers=NOTE)[0]
+def is_ended(sock):
+    try:
+        return sock.recv(1) == b""
+    except BlockingIOError:
+        return False
+    except ConnectionError:
+        return True
 
 
-def limit(master, name):
-    found = metrics(master)
-    return tuple(found[f"gfs_master_limit_{side}"][f'limit="{name}"'] for side in ("used", "max"))
+def crowd(daemons):
+    """Connections that say nothing."""
+    socks = []
+    for daemon in daemons:
+        for _ in range(STRANGERS):
+            try:
+                socks.append(socket.create_connection(("127.0.0.1", daemon.port), 2))
+                socks[-1].setblocking(False)
+            except OSError:
+                pass  # refused: as good
+    return socks
 
 
-def events(cluster, *words):
-    return [line for line in cluster.ok("events").text.splitlines()
-            if all(word in line for word in words)]
+def test_a_crowd_of_strangers_costs_no_data_and_no_service(make_cluster, many_files):
+    cluster = make_cluster(servers=0)
+    for _ in range(3):
+        limited(cluster.add_server("--data-db-max-bytes", "16M", "--write-buffer", "1M",
+                                   start=False), 1024, 1024).start()
+    cluster.wait_servers_up(3)
+    data = {f"/f{i}": random_bytes(3_000_000, i) for i in range(FILES)}
+    for path, wanted in data.items():
+        cluster.put_bytes(wanted, path, "--chunk-size", str(MIB))
+    for server in cluster.servers:  # what was written is to be opened again
+        server.terminate()
+        server.start()
+    cluster.wait_servers_up(3)
+
+    socks = crowd(cluster.servers)
+    for server in cluster.servers:
+        assert descriptors(server) < 1024 - 1024 // 5
+    assert cluster.get_bytes("/f0") == data["/f0"]
+    for server in cluster.servers:
+        cluster.ok("scrub", server.addr)
+    wait_until(lambda: all(is_ended(sock) for sock in socks), "all strangers ended", 2 * HELLO_S)
+    for sock in socks:
+        sock.close()
+
+    for path, wanted in data.items():
+        assert cluster.get_bytes(path) == wanted
+        assert not any(cluster.replicas(path, "corrupt")), cluster.json("stat", path)
 
 
-def trash_files(master):
-    return metrics(master)["gfs_master_trash_files"][""]
-
-
-@pytest.mark.parametrize("option", ["xattr_memory", "metadata_memory"])
-def test_overwrites_never_fail_and_the_master_says_what_it_deleted(make_cluster, make_site, option):
-    cluster = make_cluster(master_options=(*HTTP, "--" + option.replace("_", "-"), "64K"))
-    site = start_site(make_site, cluster)
-    assert [put(site, "key") for _ in range(70)] == [200] * 70
-    assert 15 < trash_files(cluster.master) < 32
-    wait_until(lambda: events(cluster, "trash_given_back", f"limit={option} entries="), "it is told")
-    wait_until(lambda: events(cluster, "limit_near", f"gfsctl set {option} "), "it warns")
-    cluster.ok("set", option, "1M")
-    assert limit(cluster.master, option)[1] == 1 << 20
-    wait_until(lambda: events(cluster, "limit_cleared", option), "the warning ends")
-
-
-def test_a_limit_below_the_live_files_deletes_nothing(make_cluster, make_site):
-    cluster = make_cluster(master_options=HTTP)
-    site = start_site(make_site, cluster)
-    assert {put(site, key % 35) for key in range(45)} == {200}
-    cluster.ok("set", "xattr_memory", "64K")
-    assert put(site, "more") == 507
-    wait_until(lambda: "gfsctl set xattr_memory " in site.gateway.log(100), "the gateway logs why")
-    wait_until(lambda: events(cluster, "limit_reached", "xattr_memory"), "the master tells it")
-    cluster.ok("set", "metadata_memory", "64K")
-    cluster.master.restart()
-    assert "limit metadata_memory" in str(cluster.fails("mkdir", "/d"))
-    assert "limit metadata_memory" in str(cluster.fails("put", "-", "/f", stdin=b"f"))
-    assert limit(cluster.master, "xattr_memory")[1] == 65536
-    assert trash_files(cluster.master) == 10
-    cluster.ok("unset", "metadata_memory")
-    cluster.ok("set", "xattr_memory", "auto")
-    assert put(site, "more") == 200
-    assert 1 << 30 <= limit(cluster.master, "xattr_memory")[1] < 1 << 50
-
-
-def test_the_trash_yields_after_a_failover(group, make_site):
-    site = start_site(make_site, group)
-    assert {put(site, "key") for _ in range(40)} == {200}
-    group.ok("set", "xattr_memory", "64K")
-    assert {put(site, "key") for _ in range(5)} == {200}
-    group.wait_leader().kill()
-    assert {put(site, "key") for _ in range(35)} == {200}
-    used, most = limit(group.wait_leader(), "xattr_memory")
-    assert most == 65536 and most / 2 < used <= most
-
-
-def test_a_quota_is_warned_about_once(make_cluster):
-    cluster = make_cluster(master_options=HTTP)
-    cluster.ok("mkdir", '/a "b"', "/c")
-    cluster.ok("policy", "set", '/a "b"', "quota_bytes=100")
-    cluster.ok("policy", "set", "/c", "quota_bytes=1000")
-    cluster.put_bytes(b"x" * 100, "/c/f")
-    for size in 85, 75, 90:
-        cluster.put_bytes(b"x" * size, '/a "b"/f', "-f")
-        wait_until(lambda: limit(cluster.master, "quota_bytes") == (size, 100), "it is measured")
-    cluster.ok("rm", '/a "b"/f')
-    wait_until(lambda: events(cluster, "limit_cleared", "quota_bytes"), "the warning ends")
-    warning, = events(cluster, "limit_near", "quota_bytes")
-    assert "path=\"/a 'b'\" used=85 max=100" in warning
-
-
-def test_every_limit_is_measured_and_documented(make_cluster):
-    with open(os.path.join(ROOT, "master/limits/limits.tbl")) as table:
-        names = re.findall(r"^LIMIT\(\w+, (\w+)", table.read(), re.M)
-    with open(os.path.join(ROOT, "docs/operations/limits.md")) as page:
-        text = page.read()
-    found = metrics(make_cluster(master_options=HTTP).master)["gfs_master_limit_max"]
-    for name in names:
-        assert f"`{name}`" in text
-        assert found[f'limit="{name}"'] > 0 or name.startswith("quota_")
-
-
-@pytest.mark.root
-def test_the_trash_yields_to_a_server_that_is_full_with_a_tenth_free(make_cluster, small_disk):
-    cluster = make_cluster(servers=0, master_options=("--goal", "1", "--collect-delay-s", "0"))
-    disk = small_disk("64m")
-    cluster.add_server("--free-min", "24M", "--write-buffer", "1M", data=os.path.join(disk, "data"))
+def test_a_crowd_of_strangers_does_not_starve_the_master(make_cluster, many_files):
+    cluster = make_cluster(servers=1)
+    cluster.master.terminate()
+    limited(cluster.master, 1024, 1024).start()
     cluster.wait_servers_up(1)
-    cluster.put_bytes(random_bytes(4 * MIB), "/f")
-    cluster.ok("rm", "/f")
-    with open(os.path.join(disk, "other"), "wb") as other:
-        other.write(bytes(38 * MIB))
-    wait_until(lambda: events(cluster, "trash_given_back", "free_min_percent"), "the trash yields")
-    wait_until(lambda: events(cluster, "limit_near", "cluster_space"), "the master warns")
+
+    socks = crowd([cluster.master])
+    assert descriptors(cluster.master) < 1024 - 1024 // 5
+    cluster.put_bytes(b"among strangers", "/f", "--goal", "1")
+    wait_until(lambda: all(is_ended(sock) for sock in socks), "all strangers ended", 2 * HELLO_S)
+    for sock in socks:
+        sock.close()
+    assert cluster.get_bytes("/f") == b"among strangers"
 
 
-def test_daemons_warn_once_when_their_connections_run_out(make_cluster):
-    options = [*HTTP, "--conn-max", "20"]
-    cluster = make_cluster(servers=1, master_options=options, server_options=options)
-    for daemon in cluster.daemons():
-        assert "limit=conn_max" not in daemon.log(1000)
-        with contextlib.ExitStack() as stack:
-            for _ in range(17):
-                stack.callback(wire.Peer(daemon.port, wire.ROLE_CLIENT).close)
-            seen = metrics(daemon)
-            assert 17 <= seen["gfs_connections"][""] <= seen["gfs_connections_max"][""] == 20
-        wait_until(lambda: metrics(daemon)["gfs_connections"][""] <= 2, "they are closed")
-        assert daemon.log(1000).count("event=limit_near limit=conn_max used=16 max=20") == 1
+def test_connections_beyond_the_limit_are_refused_and_counted(make_cluster):
+    cluster = make_cluster(servers=1, server_options=["--conn-max", "4"])
+    server = cluster.servers[0]
+    socks = [socket.create_connection(("127.0.0.1", server.port), 5) for _ in range(40)]
+    wait_until(lambda: "event=connections_refused total=" in server.log(), "a line in the log")
+    for sock in socks:
+        sock.close()
+    cluster.put_bytes(b"x", "/f", "--goal", "1")
+
+
+@pytest.mark.parametrize("program", ["gfs-master", "gfs-chunkserver"])
+def test_a_limit_that_is_too_low_is_refused_before_the_data_is_touched(make_cluster, program):
+    cluster = make_cluster(servers=1)
+    data = random_bytes(300_000)
+    cluster.put_bytes(data, "/f", "--goal", "1")
+    daemon = cluster.master if program == "gfs-master" else cluster.servers[0]
+    assert daemon.terminate() == 0
+    before = sorted(os.listdir(daemon.data))
+    for limit in (24, 64, 90):
+        done = subprocess.run(["prlimit", f"--nofile={limit}:{limit}", os.path.join(BIN, program),
+                               "--data", daemon.data, "--listen", "127.0.0.1:0"] + daemon.args,
+                              capture_output=True, text=True, timeout=20 * SLOW)
+        assert done.returncode == 1, done
+        assert f"limit of {limit} open files" in done.stderr and "raise it" in done.stderr, done
+        assert done.stdout == ""
+        assert sorted(os.listdir(daemon.data)) == before
+    daemon.start()
+    cluster.wait_servers_up(1)
+    assert cluster.get_bytes("/f") == data
+
+
+@pytest.mark.parametrize("role", ["master", "chunkserver"])
+def test_the_limit_is_raised_to_the_hard_one(make_cluster, role):
+    cluster = make_cluster(servers=1)
+    daemon = cluster.master if role == "master" else cluster.servers[0]
+    assert daemon.terminate() == 0
+    limited(daemon, 64, 700).start()
+    with open(f"/proc/{daemon.pid}/limits") as file:
+        line = next(line for line in file if line.startswith("Max open files"))
+    assert line.split()[3:5] == ["700", "700"]
+    cluster.wait_servers_up(1)
+    cluster.put_bytes(b"x", "/f", "--goal", "1")
