@@ -258,6 +258,9 @@ enum gfs_err leader_note(struct leader *leader, const char *addr, const struct r
     /* A sole master that was merely slow is still the leader. */
     if (masters_is_fault(err) && (masters->count > 1 || answer->leader))
         masters_failed(masters, addr, err, answer->detail, answer->leader);
+    if (err == GFS_ERR_OTHER_CLUSTER && masters->count > 1) {
+        err = GFS_ERR_CONN; /* our master is not there, and may return: the call is retried */
+    }
     pthread_mutex_unlock(&leader->lock);
     if (err == GFS_OK)
         learn(leader, addr);

@@ -3,15 +3,22 @@
 import os
 import shutil
 import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
-from daemon import BIN
+from daemon import BIN, BUILD, ROOT
 from masters import GroupCluster, in_use
 from test_http import HTTP, get, metrics
 from test_serve import ANY_PORT, refused, serve  # noqa: F401
 from waiting import SLOW, wait_until
+
+sys.path.insert(0, os.path.join(ROOT, "python"))
+os.environ.setdefault("GFS_LIBRARY", os.path.join(BUILD, "lib", "libgfs.so"))
+
+import gfs  # noqa: E402
 
 pytestmark = pytest.mark.timing
 
@@ -78,6 +85,7 @@ def test_a_group_without_one_disk_and_without_any(folder):
     for group in in_use(GroupCluster(folder, servers=1, master_options=HTTP)):
         group.put_bytes(b"precious", "/a", "--goal", "1")
         group.wait_whole()
+        client = gfs.connect(group.master.addr)
         follower = group.follower()
         unmount(follower)
         follower.start()
@@ -90,11 +98,14 @@ def test_a_group_without_one_disk_and_without_any(folder):
         group.master.start()
         wait_until(lambda: all(QUESTION in get(master, "/readyz")[1] for master in group.masters),
                    "no master is ready")
-        assert QUESTION in group.fails("backup", folder).err
 
-        for master in group.masters:
-            mount(master)
-        group.master.start()
+        with client, ThreadPoolExecutor() as pool:
+            waiting = pool.submit(client.stat, "/a")
+            assert QUESTION in group.fails("backup", folder).err
+            for master in group.masters:
+                mount(master)
+            group.master.start()
+            waiting.result()
         group.wait_servers_up(1)
         assert group.get_bytes("/a") == b"precious"
 
