@@ -55,7 +55,8 @@ def test_df_counts_only_space_that_takes_data(make_cluster, folder):
 
 @pytest.mark.fuse
 def test_a_mount_has_no_space_while_all_servers_are_full(make_cluster, make_mount):
-    cluster = make_cluster(servers=1, master_options=["--goal", "1"], server_options=["--free-min", "1000T"])
+    cluster = make_cluster(servers=1, master_options=["--goal", "1"],
+                           server_options=["--free-min", "1000T"])
     mount = make_mount(cluster)
     assert os.statvfs(mount.path).f_bavail == 0
     cluster.add_server("--free-min", "16M")

@@ -370,7 +370,7 @@ def test_the_oldest_trash_goes_when_space_is_short(make_cluster, small_disk):
     for name in ("oldest", "newer"):
         cluster.ok("rm", f"/{name}")
     df = cluster.json("df")
-    free = 100 * df["free"] // df["capacity"]
+    free = 100 * (df["capacity"] - df["used"]) // df["capacity"]
     cluster.master.kill()
     cluster.master.args += ["--trash-free-min", str(free + 1)]
     cluster.master.start()

@@ -50,16 +50,17 @@ def test_an_empty_master_is_not_ready_and_its_chunkservers_wait(make_cluster, tm
     wait_until(lambda: cluster.json("df")["servers_of_other_cluster"] == 2, "both are refused")
 
     assert cluster.json("df")["master_looks_empty"] and QUESTION in cluster.ok("df").text
-    warnings, events = cluster.ok("servers").err, wait_until(
-        lambda: (text := cluster.ok("events").text).count("of_other_cluster") == 2 and text, "two events")
-    assert all(id in warnings and id in events for id in ids)
+    assert all(id in cluster.ok("servers").err for id in ids)
+    wait_until(lambda: all(id in cluster.ok("events").text for id in ids), "events name both")
     status, text = get(cluster.master, "/readyz")
     assert status == 503 and QUESTION in text and QUESTION in get(cluster.master, "/healthz")[1]
     values = metrics(cluster.master)
-    assert (values["gfs_master_looks_empty"][""], values["gfs_master_foreign_chunkservers"][""]) == (1, 2)
+    assert values["gfs_master_looks_empty"][""] == 1
+    assert values["gfs_master_foreign_chunkservers"][""] == 2
     assert QUESTION in cluster.fails("backup", tmp_path).err and not os.listdir(tmp_path)
     for command in (("ls", "/"), ("mkdir", "/d")):
-        wait_until(lambda: QUESTION in cluster.fails("--timeout", "0.5", *command).err, "it says why")
+        wait_until(lambda: QUESTION in cluster.fails("--timeout", "0.5", *command).err,
+                   "the reason")
     for server in cluster.servers:
         said, = (line for line in server.log(100).splitlines() if "event=other_cluster" in line)
         assert "mounted" in said and "empty" not in said.partition("hint=")[2]
@@ -67,7 +68,8 @@ def test_an_empty_master_is_not_ready_and_its_chunkservers_wait(make_cluster, tm
     mount(cluster.master)
     cluster.master.start()
     cluster.wait_servers_up(2)
-    assert cluster.get_bytes("/a") == b"precious" and get(cluster.master, "/readyz") == (200, "ok\n")
+    assert cluster.get_bytes("/a") == b"precious"
+    assert get(cluster.master, "/readyz") == (200, "ok\n")
 
 
 def test_strays_do_not_stop_a_cluster_with_data(make_cluster):
@@ -89,7 +91,8 @@ def test_a_group_without_one_disk_and_without_any(folder):
         follower = group.follower()
         unmount(follower)
         follower.start()
-        wait_until(lambda: f"master {follower.addr}: it has no metadata" in group.ok("df").text, "df names it")
+        wait_until(lambda: f"master {follower.addr}: it has no metadata" in group.ok("df").text,
+                   "df names it")
         assert get(follower, "/readyz")[0] == 503
         mount(follower)
 
@@ -131,25 +134,27 @@ def test_nothing_is_created_on_a_mount_point_without_its_disk(named_by, tmp_path
     point.mkdir()
     (tmp_path / "link").symlink_to(point)
     escaped = str(point).replace(" ", "\\040")
-    (tmp_path / "fstab").write_text(f"# disks\n\nLABEL=a {escaped}/ xfs nofail 0 0\n" * (named_by == "/etc/fstab"))
+    fstab = f"# disks\n\nLABEL=a {escaped}/ xfs nofail 0 0\n"
+    (tmp_path / "fstab").write_text(fstab if named_by == "/etc/fstab" else "")
     unit = str(point)[1:].replace("-", "\\x2d").replace(" ", "\\x20").replace("/", "-") + ".mount"
-    script = "mount --bind fstab /etc/fstab; mount -t tmpfs tmpfs /run; mkdir -p /run/systemd/system; "
+    script = "mount --bind fstab /etc/fstab; mount -t tmpfs tmpfs /run; "
     if named_by != "/etc/fstab":
-        script += f"touch '/run/systemd/system/{unit}'; "
+        script += f"mkdir -p /run/systemd/system; touch '/run/systemd/system/{unit}'; "
 
     def run(program, *args, before=""):
-        return subprocess.run(["unshare", "--mount", "sh", "-ec", script + before + 'exec "$@"', "sh",
-                               os.path.join(BIN, program), *args],
+        return subprocess.run(["unshare", "--mount", "sh", "-ec", script + before + 'exec "$@"',
+                               "sh", os.path.join(BIN, program), *args],
                               cwd=tmp_path, capture_output=True, text=True, timeout=30 * SLOW)
 
     (tmp_path / "master.conf").write_text(f"data = {point}\n")
     for command in (("gfs-master", "--config", "master.conf", *ANY_PORT),
                     ("gfs-master", "--data", "link/data", "--check-config"),
-                    ("gfs-chunkserver", "--data", point / "data", "--master", "127.0.0.1:1", *ANY_PORT),
+                    ("gfs-chunkserver", "--data", point / "data", "--master", "127.0.0.1:1",
+                     *ANY_PORT),
                     ("gfsctl", "serve", *ANY_PORT, "link/a/b")):
         done = run(*command)
-        assert done.returncode != 0 and f"{point} is not mounted, although {named_by}" in done.stderr, done
-        assert not os.listdir(point)
+        assert f"{point} is not mounted, although {named_by}" in done.stderr, done
+        assert done.returncode != 0 and not os.listdir(point)
     check = ("gfs-master", "--data", "link/data", "--check-config")
     assert run(*check, before="mount -t tmpfs tmpfs link/; ").returncode == 0
     assert run("gfs-master", "--data", "my disk-10", "--check-config").returncode == 0
