@@ -10,6 +10,8 @@
 #define PAUSE_MS            2200u
 #define OWN_PAUSES_APART_MS 10000u /* or short bursts of requests could starve repair */
 #define SETTLE_MS           800u   /* of a pause: the master learns of it, and running slices end */
+/* More in a pause is from slices that are late. Chunks with one replica left get 16 MiB/s. */
+#define SETTLED_RATE (24u << 20)
 
 #define LARGE_BYTES        (256u << 10)
 #define BASELINE_MIN       20u /* requests */
@@ -99,7 +101,7 @@ static double judge(struct throttle_class *cls)
     double earned = SLOW_SHARE * cls->window.total;
     if (cls->slow_us == 0) {
         cls->unjudged += cls->window.total;
-        return RISE;
+        return cls->window.total > 0 ? 1 : RISE;
     }
     if (cls->window.total > 0) {
         cls->allowance = clamp(cls->allowance + earned - cls->slow, -1 - OWED_WINDOWS * earned,
@@ -142,7 +144,7 @@ static bool may_learn(const struct throttle *throttle, const struct throttle_cla
     if (!throttle->cluster_copies && !is_copying(throttle)) {
         return true;
     }
-    if (throttle->paused_since_ms == 0 ||
+    if (throttle->paused_since_ms == 0 || throttle->copy_rate > SETTLED_RATE ||
         throttle->window_ms < throttle->paused_since_ms + SETTLE_MS) {
         return false;
     }

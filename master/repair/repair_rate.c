@@ -11,8 +11,11 @@
 /* Chunkservers store so much with a bulk commit. Smaller slices are written twice, the second time
  * in flushes of a whole write buffer, which stall clients for far longer. */
 #define SLICE_BULK_BYTES (2u << 20)
-#define SLICE_MAX_BYTES  (8u << 20)
-#define SLICES_A_SECOND  8u
+#define SLICE_MAX_BYTES  (4u << 20)
+/* With more servers, slices may be twice as large. That spares the master, and each server has few
+ * copies whose slices its clients would have to wait for. */
+#define MANY_SERVERS    128u
+#define SLICES_A_SECOND 8u
 
 static uint64_t least(uint64_t one, uint64_t other)
 {
@@ -131,7 +134,8 @@ uint64_t repair_slice_due(struct repair *repair, const struct repair_view *view,
 uint32_t repair_slice_bytes(const struct repair_view *view, const struct repair_copy *copy)
 {
     struct repair_rate rates[BUCKETS];
-    uint64_t bytes = SLICE_MAX_BYTES;
+    uint64_t bytes =
+        view->registry->up_count > MANY_SERVERS ? 2 * SLICE_MAX_BYTES : SLICE_MAX_BYTES;
     rates_of(view, copy, rates);
     for (size_t i = 0; i < BUCKETS; i++) {
         uint64_t min_bytes =

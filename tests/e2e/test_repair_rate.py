@@ -12,13 +12,14 @@ pytestmark = pytest.mark.timing
 
 
 def test_a_set_rate_outlasts_a_restart_and_can_become_automatic_again(make_cluster):
-    cluster = make_cluster(servers=4, master_options=["--repair-grace-s", "1", "--http", "127.0.0.1:0"])
+    options = ["--repair-grace-s", "1", "--http", "127.0.0.1:0"]
+    cluster = make_cluster(servers=4, master_options=options)
     cluster.put_bytes(random_bytes(4 * MIB), "/f", "--chunk-size", "1M")
     cluster.ok("set", "repair_source_rate", "1K")
     cluster.master.restart()
     cluster.wait_servers_up(4)
     cluster.servers[1].kill()
-    wait_until(lambda: cluster.json("repair")["limited_by"] == "repair_source_rate", "copies that wait")
+    wait_until(lambda: cluster.json("repair")["limited_by"] == "repair_source_rate", "the limit")
     with urllib.request.urlopen(f"http://{cluster.master.http()}/metrics") as reply:
         assert b'gfs_master_repair_limited{by="repair_source_rate"} 1' in reply.read()
     assert "auto" in cluster.ok("set", "repair_source_rate", "auto").text

@@ -6,7 +6,7 @@
 #define AUTO    REPAIR_RATE_AUTO
 #define RUN_MS  10000u
 #define DISK_MS 10u /* for any slice */
-#define DISK    (800ull * MIB)
+#define DISK    (400ull * MIB)
 
 struct example {
     uint64_t source_option, target_option, cluster_option;

@@ -25,7 +25,8 @@ struct world {
     uint64_t now_ms;
     uint64_t capacity; /* bytes a second */
     bool repairs;
-    uint32_t reads; /* of each server in a tick */
+    uint64_t full_until_ms; /* slices that were begun earlier still fill the device */
+    uint32_t reads;         /* of each server in a tick */
     enum throttle_kind kind;
     double service_us; /* mean, on an idle device */
     unsigned seed;
@@ -73,7 +74,8 @@ static void tick(struct world *world)
 {
     uint64_t rates[SERVERS_MAX] = {0}, sum = 0;
     for (uint32_t i = 0; world->repairs && i < world->count; i++) {
-        rates[i] = MIN(world->reported[i], world->capacity / world->count);
+        uint64_t limit = world->now_ms < world->full_until_ms ? UINT64_MAX : world->reported[i];
+        rates[i] = MIN(limit, world->capacity / world->count);
         sum += rates[i];
     }
     world->now_ms += TICK_MS;
@@ -181,6 +183,18 @@ static void repair_yields_within_a_second_to_clients_that_arrive(void **state)
     assert_fair(world, 300000);
 }
 
+static void slices_that_reach_into_a_pause_are_no_part_of_the_baseline(void **state)
+{
+    struct world *world = *state;
+    world->reads = 0;
+    world->repairs = true;
+    run(world, 10000);
+    world->reads = 20;
+    world->full_until_ms = world->now_ms + 1400;
+    run(world, 2000);
+    assert_fair(world, 60000);
+}
+
 static void servers_that_share_a_device_do_not_raise_each_others_baseline(void **state)
 {
     struct world *world = *state;
@@ -270,6 +284,7 @@ int main(void)
         TEST(a_slow_device_gets_less_than_the_first_rate),
         TEST(few_and_many_requests_give_the_same_result),
         TEST(repair_yields_within_a_second_to_clients_that_arrive),
+        TEST(slices_that_reach_into_a_pause_are_no_part_of_the_baseline),
         TEST(servers_that_share_a_device_do_not_raise_each_others_baseline),
         TEST(the_baseline_follows_the_clients_work),
         TEST(repair_never_stops),
