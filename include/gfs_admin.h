@@ -524,6 +524,30 @@ struct gfs_top {
  * gfs_free. */
 GFS_API enum gfs_err gfs_top(struct gfs *fs, struct gfs_top **ret_top) GFS_MUST_CHECK;
 
+/* ---- comparing replicas ---- */
+enum gfs_compare_result {
+    GFS_COMPARE_EQUAL = 1,
+    GFS_COMPARE_REPAIRED = 2,   /* replicas differed, and now all have the majority's bytes */
+    GFS_COMPARE_DIFFERENT = 3,  /* they still differ: no majority, or one was unavailable */
+    GFS_COMPARE_INCOMPLETE = 4, /* no difference was found, but a replica was unavailable */
+    GFS_COMPARE_CHANGING = 5,   /* the chunk kept changing; try again later */
+};
+#define GFS_COMPARE_REPLICAS_MAX 16
+struct gfs_comparison {
+    enum gfs_compare_result result;
+    uint32_t replica_count; /* entries of each array */
+    char addrs[GFS_COMPARE_REPLICAS_MAX][64];
+    uint32_t contents[GFS_COMPARE_REPLICAS_MAX]; /* the same number: they had the same bytes */
+    /* enum gfs_err: why it was not compared. CONN: the server is down. UNSUPPORTED: too old. */
+    uint32_t errors[GFS_COMPARE_REPLICAS_MAX];
+};
+/* Compares the replicas of a chunk (see gfs_chunks) by SHA-256, and repairs those that a majority
+ * contradicts. Writers may go on. comparison_size is the caller's sizeof. STALE_HANDLE: the chunk
+ * is gone. UNSUPPORTED: the master is too old. */
+GFS_API enum gfs_err gfs_compare_chunk(struct gfs *fs, uint64_t handle,
+                                       struct gfs_comparison *ret_comparison,
+                                       size_t comparison_size) GFS_MUST_CHECK;
+
 /* ---- where time goes ---- */
 /* A request, and who served it. */
 struct gfs_span {

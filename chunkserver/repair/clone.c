@@ -15,10 +15,9 @@
  * after a restart we begin at the first block again, fetching nothing twice. A clone may be
  * abandoned at any time: the master deletes the replica, or forgets it.
  *
- * The round need not read and hash a copy of a chunk that nobody has changed. A replica's bytes
- * change only with its serial, or in a round, which first raises its version. So a place records
- * the source's version, serial and length, which must be the same before every range and after
- * every slice, and again when the round begins (clone_take_is_current).
+ * The round need not read and hash blocks that nobody has changed. A replica's bytes change only
+ * with its serial, or in a round, which first raises its version. So a place records the source's
+ * version and serials, before every range and after every slice (decision 95).
  */
 #include <stddef.h>
 #include <stdlib.h>
@@ -42,10 +41,7 @@ struct clone_place {
     uint32_t block;
     uint64_t used_ms;
     bool busy; /* a slice is under way */
-    /* The source's state in which all blocks before `block` were copied; version 0: it changed. */
-    uint32_t version;
-    uint32_t length_bytes;
-    uint64_t serial;
+    struct clone_origin origin;
 };
 
 struct cs_clone {
@@ -105,37 +101,38 @@ static void place_give(struct cs_clone *clones, struct clone_place *place)
     clones->running--;
 }
 
-static bool place_matches(const struct clone_place *place, uint32_t version,
-                          const Gfs__DigestReply *source)
-{
-    return version != 0 && place->version == version && place->serial == source->serial &&
-           place->length_bytes == source->chunk_length;
-}
-
 /* A version above the master's belongs to an unfinished round, which may be changing the source. */
-static void place_note_source(struct clone_place *place, uint32_t master_version,
-                              const Gfs__DigestReply *source)
+static void origin_note(struct clone_origin *origin, uint32_t master_version,
+                        const Gfs__DigestReply *source)
 {
-    if (source->version != master_version || !place_matches(place, source->version, source)) {
-        place->version = 0;
+    if (source->version != master_version || source->version != origin->version) {
+        origin->version = 0;
+    }
+    if (source->serial < origin->first_serial) {
+        origin->first_serial = source->serial;
+    }
+    if (source->serial > origin->last_serial) {
+        origin->last_serial = source->serial;
     }
 }
 
-bool clone_take_is_current(struct chunkserver *cs, uint64_t handle, uint32_t from_version,
-                           const Gfs__DigestReply *source)
+struct clone_origin clone_take_origin(struct chunkserver *cs, uint64_t handle)
 {
+    struct clone_origin origin = {0};
+
     for (size_t i = 0; i < CLONE_PLACES_MAX; i++) {
         struct clone_place *place = &cs->clone->places[i];
 
         if (place->handle != handle) {
             continue;
         }
-        bool is_current = !place->busy && place_matches(place, from_version, source) &&
-                          (uint64_t)place->block << GFS_BLOCK_SHIFT >= place->length_bytes;
-        place->version = 0;
-        return is_current;
+        if (!place->busy) {
+            origin = place->origin;
+            origin.blocks = place->block;
+        }
+        place->origin.version = 0;
     }
-    return false;
+    return origin;
 }
 
 /* ---- one slice ---- */
@@ -149,7 +146,7 @@ static void clone_free(struct clone *take_clone)
 
 static void clone_fail(struct clone *take_clone, enum gfs_err err, const char *detail)
 {
-    take_clone->place->version = 0;
+    take_clone->place->origin.version = 0;
     cs_reply_error(take_clone->cs, take_clone->request, err, detail);
     clone_free(take_clone);
 }
@@ -196,16 +193,17 @@ static void source_rechecked(void *arg, const struct rpc_answer *answer)
     struct clone *clone = arg;
 
     if (answer->err == GFS_OK) {
-        place_note_source(clone->place, clone->pull.version, (const Gfs__DigestReply *)answer->msg);
+        origin_note(&clone->place->origin, clone->pull.version,
+                    (const Gfs__DigestReply *)answer->msg);
     } else {
-        clone->place->version = 0;
+        clone->place->origin.version = 0;
     }
     clone_end(clone);
 }
 
 static void slice_end(struct clone *clone)
 {
-    if (clone->place->version == 0) {
+    if (clone->place->origin.version == 0) {
         clone_end(clone);
         return;
     }
@@ -307,11 +305,10 @@ static enum gfs_err range_take(struct clone *clone, const struct rpc_answer *ans
     if (reply->version < request_of(clone)->version || reply->corrupt || reply->incoming)
         return GFS_ERR_STALE_VERSION;
     if (clone->place->block == 0) {
-        clone->place->version = reply->version;
-        clone->place->length_bytes = reply->chunk_length;
-        clone->place->serial = reply->serial;
+        clone->place->origin =
+            (struct clone_origin){.version = reply->version, .first_serial = reply->serial};
     }
-    place_note_source(clone->place, clone->pull.version, reply);
+    origin_note(&clone->place->origin, clone->pull.version, reply);
     return pull_take(&clone->pull, clone->place->block, clone->range_blocks, reply);
 }
 

@@ -97,6 +97,10 @@ static void digest_answer(struct chunkserver *cs, struct rpc_request *request,
         reply.sha256s.data = digest->sha256s;
         reply.sha256s.len = (size_t)digest->count * AUTH_SHA256_BYTES;
     }
+    if (msg->unchanged_since != 0) {
+        reply.unchanged.data = digest->unchanged;
+        reply.unchanged.len = (digest->count + 7) / 8;
+    }
     if (msg->holes) {
         reply.holes.data = digest->holes;
         reply.holes.len = (digest->count + 7) / 8;
@@ -115,6 +119,7 @@ static void digest_run(struct storepool_job *base)
                                              .min_version = msg->version,
                                              .first_block = msg->first_block,
                                              .count = msg->count,
+                                             .unchanged_since = msg->unchanged_since,
                                              .verify = msg->verify,
                                              .sha256 = msg->sha256};
     struct store_digest digest = {0};

@@ -58,7 +58,7 @@ static enum block_match block_match(const struct pull *pull, uint32_t block)
         return BLOCK_DIFFERS;
     }
     /* A copy has such a hole if it was deleted and begun again. */
-    if (pull->is_current_copy && !ours_is_hole) {
+    if (bit_is_set(pull->current, i) && !ours_is_hole) {
         return BLOCK_EQUAL;
     }
     return hashes_match(&pull->hashes, block);

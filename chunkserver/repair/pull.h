@@ -37,7 +37,6 @@ struct pull {
     uint64_t budget_bytes; /* one block is fetched at least */
     bool background;       /* the source may serve others first */
     bool stands_still;     /* the source is not written: it must stay at `version` */
-    bool is_current_copy;  /* our blocks were copied from the source's present state */
     void (*done)(struct pull *pull, enum gfs_err err);
 
     /* the source's, from first_block on */
@@ -47,6 +46,9 @@ struct pull {
     uint32_t *crcs;
     uint8_t *holes;
     struct store_digest ours;
+    /* The caller's, and optional: bit i is set if our block i is a copy of the source's present
+     * one. */
+    const uint8_t *current;
 
     /* The latest SHA-256 comparison. */
     struct pull_hashes {

@@ -8,7 +8,7 @@
 
 #include "chunkserver/server/server.h"
 
-/* DIGEST, SYNC_CHUNK, CLONE_CHUNK, COPY_CHUNK, SCRUB. */
+/* DIGEST, HASH_BLOCKS, SYNC_CHUNK, CLONE_CHUNK, COPY_CHUNK, SCRUB. */
 extern const struct cs_part repair_part;
 
 /* Any thread: a block of the chunk is bad; the master is told once the store has marked it. */

@@ -6,6 +6,8 @@
 #define SCRUB_SECOND_US 1000000u
 /* Unused time is made up for, up to this much. */
 #define SCRUB_BURST_US 100000u
+/* Small comparisons cost the disk a seek and the master several messages. */
+#define SCRUB_COMPARE_MIN_BYTES (1u << 20)
 
 void scrub_init(struct scrub *scrub, const struct scrub_options *options)
 {
@@ -93,6 +95,25 @@ void scrub_checked(struct scrub *scrub, uint64_t handle, uint32_t blocks, uint64
         pass_next_chunk(pass, handle);
     else
         pass->block += blocks;
+}
+
+uint64_t scrub_charge(struct scrub *scrub, uint64_t bytes, uint64_t now_us)
+{
+    uint64_t rate_bytes_s = scrub->options.rate_bytes_s;
+    uint64_t cost_bytes = bytes > SCRUB_COMPARE_MIN_BYTES ? bytes : SCRUB_COMPARE_MIN_BYTES;
+
+    if (rate_bytes_s == 0) {
+        return 0;
+    }
+    if (scrub->slow.next_us < now_us) {
+        scrub->slow.next_us = now_us;
+    }
+    scrub->slow.next_us += bytes * SCRUB_SECOND_US / rate_bytes_s;
+    if (scrub->compare_next_us < now_us) {
+        scrub->compare_next_us = now_us;
+    }
+    scrub->compare_next_us += 2 * cost_bytes * SCRUB_SECOND_US / rate_bytes_s;
+    return scrub->compare_next_us - now_us;
 }
 
 void scrub_found_bad(struct scrub *scrub, uint64_t handle, uint64_t now_us)

@@ -10,6 +10,9 @@
  *      |                                      |  not to be checked: scrub_skip
  *      +------- scrub_checked <--- read ------+
  *
+ * Reads for comparisons of replicas get up to half of the operator's rate, and slow down the slow
+ * pass by what they use.
+ *
  * A pass keeps only its position, in memory: after a restart it starts over.
  */
 #ifndef CHUNKSERVER_SCRUB_H
@@ -43,6 +46,7 @@ struct scrub {
     struct scrub_options options;
     struct scrub_pass slow;
     struct scrub_pass asked;
+    uint64_t compare_next_us;
     bool is_asked;   /* the asked pass is under way */
     bool was_asked;  /* there has been one */
     bool asks_again; /* requested again meanwhile: checked chunks may have gone bad since */
@@ -61,6 +65,8 @@ void scrub_at(const struct scrub *scrub, uint64_t *ret_handle, uint32_t *ret_blo
 /* Records that blocks of the chunk were checked; ended: they include its last one. */
 void scrub_checked(struct scrub *scrub, uint64_t handle, uint32_t blocks, uint64_t bytes,
                    bool ended, uint64_t now_us);
+/* Records bytes read for a comparison. Returns how long that comparison must wait, in us. */
+uint64_t scrub_charge(struct scrub *scrub, uint64_t bytes, uint64_t now_us);
 /* The chunk was found bad, or was known to be: moves on to the next. */
 void scrub_found_bad(struct scrub *scrub, uint64_t handle, uint64_t now_us);
 /* It is in use, or gone. */

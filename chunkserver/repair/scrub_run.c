@@ -171,6 +171,13 @@ static void timer_fired(struct loop_timer *timer)
     scrub_arm(scrub, 1);
 }
 
+uint32_t scrub_run_charge(struct chunkserver *cs, uint64_t bytes)
+{
+    uint64_t pause_ms = (scrub_charge(&cs->scrub->core, bytes, now_us()) + 999) / 1000;
+
+    return pause_ms < UINT32_MAX ? (uint32_t)pause_ms : UINT32_MAX;
+}
+
 /* ---- SCRUB ---- */
 
 void scrub_run_serve(struct chunkserver *cs, struct rpc_request *take_request)

@@ -40,6 +40,8 @@ struct sync {
     struct store_append *window; /* to be taken over */
     size_t window_count;
     size_t window_next;
+    struct clone_origin origin;
+    uint8_t current[(GFS_CHUNK_SIZE_MAX_BYTES >> GFS_BLOCK_SHIFT) / 8]; /* see struct pull */
 };
 
 static void sync_step(struct sync *sync);
@@ -169,8 +171,8 @@ static void compared(struct loop_task *task)
     if (sync->err == GFS_OK)
         sync->err = mutation_mixed(cs->mutations, request_of(sync)->handle, &have, loop_now_ms());
     cs_unsettled_note(cs);
-    if (!sync->pull.ours.chunk.incoming) {
-        sync->pull.is_current_copy = false;
+    if (sync->pull.ours.chunk.incoming) {
+        sync->pull.current = sync->current;
     }
     if (sync->err != GFS_OK)
         sync_end(sync, sync->err);
@@ -252,6 +254,26 @@ static enum gfs_err window_take(struct sync *sync, const struct buf *payload)
     return GFS_OK;
 }
 
+/* A copied block is current if the source has every write that the copy may have seen, and no write
+ * since the copy began has touched the block. */
+static void note_current_blocks(struct sync *sync, const Gfs__DigestReply *source)
+{
+    const struct clone_origin *origin = &sync->origin;
+
+    if (origin->version == 0 || origin->version != request_of(sync)->from_version ||
+        source->serial < origin->last_serial) {
+        return;
+    }
+    for (uint32_t i = 0; i < origin->blocks && i < sync->pull.count; i++) {
+        uint8_t bit = (uint8_t)(1u << i % 8);
+
+        if (source->serial == origin->first_serial ||
+            (i / 8 < source->unchanged.len && (source->unchanged.data[i / 8] & bit))) {
+            sync->current[i / 8] |= bit;
+        }
+    }
+}
+
 static enum gfs_err source_take(struct sync *sync, const struct rpc_answer *answer)
 {
     const Gfs__DigestReply *reply = (const Gfs__DigestReply *)answer->msg;
@@ -265,8 +287,7 @@ static enum gfs_err source_take(struct sync *sync, const struct rpc_answer *answ
     if (err != GFS_OK)
         return err;
     sync->serial = reply->serial;
-    sync->pull.is_current_copy =
-        clone_take_is_current(sync->cs, sync->pull.handle, request_of(sync)->from_version, reply);
+    note_current_blocks(sync, reply);
     return window_take(sync, answer->payload);
 }
 
@@ -324,12 +345,14 @@ void sync_serve(struct chunkserver *cs, struct rpc_request *take_request)
                                .budget_bytes = UINT64_MAX,
                                .stands_still = true,
                                .done = pulled};
+    sync->origin = clone_take_origin(cs, in->handle);
     cs->sync_count++;
     msg.handle = in->handle;
     msg.version = in->version;
     msg.token = in->token;
     msg.window = true;
     msg.holes = true;
+    msg.unchanged_since = sync->origin.first_serial;
     rpc_client_call(cs->control.client, in->source,
                     &(struct rpc_call_args){.type = GFS_MSG_DIGEST,
                                             .host = in->source_host,

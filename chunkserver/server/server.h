@@ -32,6 +32,7 @@
 
 struct append_lease;
 struct cs_clone;
+struct cs_compare;
 struct cs_facts;
 struct cs_scrub;
 struct mutation_core;
@@ -218,6 +219,7 @@ struct chunkserver {
     struct cs_settle settle;
     struct cs_scrub *scrub;
     struct cs_clone *clone;
+    struct cs_compare *compare;
     struct cs_facts *facts; /* storage threads */
     uint32_t sync_count;    /* SYNC_CHUNKs under way */
     struct loop_timer tick;

@@ -277,7 +277,8 @@ struct store_digest {
     uint32_t bad_block; /* with CORRUPT: the first one */
     uint32_t *crcs; /* malloc'd: of each block's bytes below the chunk's length, holes as zeros */
     uint8_t *holes; /* in the same memory: bit i is set when nothing was ever written to block i */
-    uint8_t *sha256s; /* likewise, if asked for: 32 bytes a block, zeros if it is bad */
+    uint8_t *unchanged; /* likewise: bit i is set if block i is known to predate unchanged_since */
+    uint8_t *sha256s;   /* likewise, if asked for: 32 bytes a block, zeros if it is bad */
 };
 /*
  * CRC-32C of each block from first_block, at most count (0: all), of a chunk of at least
@@ -295,7 +296,8 @@ struct store_digest_query {
     uint32_t min_version;
     uint32_t first_block;
     uint32_t count;
-    uint32_t end_bytes; /* the chunk is taken to end here at the latest; 0: no limit */
+    uint32_t end_bytes;       /* the chunk is taken to end here at the latest; 0: no limit */
+    uint64_t unchanged_since; /* a serial; 0: none */
     bool verify;
     bool sha256; /* every block is read and hashed */
 };

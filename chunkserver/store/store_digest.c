@@ -26,9 +26,11 @@ static enum gfs_err piece_hash(const struct store_piece *piece, uint64_t faults_
 
 /* Entry i; its CRC is STORE_DIGEST_BAD when it cannot be read. SHORT: the chunk was cut meanwhile.
  */
-static enum gfs_err block_digest(struct store *store, struct store_digest *digest, uint32_t i,
-                                 bool reads)
+static enum gfs_err block_digest(struct store *store, const struct store_digest_query *query,
+                                 struct store_digest *digest, uint32_t i)
 {
+    bool reads = query->verify || query->sha256 || digest->chunk.corrupt;
+    struct store_record record;
     uint64_t handle = digest->chunk.handle;
     uint64_t faults = kv_fault_count();
     uint32_t block = digest->first_block + i;
@@ -38,8 +40,14 @@ static enum gfs_err block_digest(struct store *store, struct store_digest *diges
     enum gfs_err err;
     if (length > GFS_BLOCK_SIZE_BYTES)
         length = GFS_BLOCK_SIZE_BYTES;
-    if (!reads && store_block_stored_crc(store, handle, block, length, &digest->crcs[i]) == GFS_OK)
+    if (!reads && store_block_record(store, handle, block, length, &record) == GFS_OK) {
+        digest->crcs[i] = record.data_crc;
+        /* A moved record has a later serial than its write. A shared one has another chunk's. */
+        if (record.handle == handle && record.serial <= query->unchanged_since) {
+            digest->unchanged[i / 8] |= (uint8_t)(1u << i % 8);
+        }
         return GFS_OK;
+    }
     err = store_read_any(store, handle, 0, true, at, length, &read);
     if (err == GFS_ERR_CORRUPT)
         digest->crcs[i] = STORE_DIGEST_BAD;
@@ -59,15 +67,16 @@ static enum gfs_err block_digest(struct store *store, struct store_digest *diges
 
 static enum gfs_err digest_allocate(struct store_digest *digest, bool sha256)
 {
-    size_t holes_bytes = digest->count / 8 + 1;
+    size_t bits_bytes = digest->count / 8 + 1;
     size_t sha256s_bytes = sha256 ? (size_t)digest->count * AUTH_SHA256_BYTES : 0;
     digest->crcs =
-        calloc(1, (digest->count + 1u) * sizeof(*digest->crcs) + holes_bytes + sha256s_bytes);
+        calloc(1, (digest->count + 1u) * sizeof(*digest->crcs) + 2 * bits_bytes + sha256s_bytes);
     if (digest->crcs == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
     digest->holes = (uint8_t *)&digest->crcs[digest->count + 1];
-    digest->sha256s = sha256 ? digest->holes + holes_bytes : NULL;
+    digest->unchanged = digest->holes + bits_bytes;
+    digest->sha256s = sha256 ? digest->unchanged + bits_bytes : NULL;
     return GFS_OK;
 }
 
@@ -89,8 +98,7 @@ static enum gfs_err digest_once(struct store *store, const struct store_digest_q
     digest.count = query->count == 0 || query->count > left ? left : query->count;
     err = digest_allocate(&digest, query->sha256);
     for (uint32_t i = 0; i < digest.count && err == GFS_OK; i++) {
-        err =
-            block_digest(store, &digest, i, query->verify || query->sha256 || digest.chunk.corrupt);
+        err = block_digest(store, query, &digest, i);
         digest.bad_block = query->first_block + i;
         if (err == GFS_ERR_CORRUPT && !query->verify)
             err = GFS_OK;
@@ -101,6 +109,7 @@ static enum gfs_err digest_once(struct store *store, const struct store_digest_q
         free(digest.crcs);
         digest.crcs = NULL;
         digest.holes = NULL;
+        digest.unchanged = NULL;
         digest.sha256s = NULL;
     }
     if (err == GFS_OK || err == GFS_ERR_CORRUPT)

@@ -331,10 +331,11 @@ enum gfs_err store_read_any(struct store *store, uint64_t handle, uint32_t min_v
                             uint32_t offset_bytes, uint32_t length_bytes,
                             struct store_read **ret_read) GFS_MUST_CHECK;
 
-/* The CRC of a block's first length_bytes, from their record's header; no data is read. NOT_FOUND:
+/* The header of the record with a block's first length_bytes; no data is read. NOT_FOUND:
  * no record holds exactly these bytes, or it cannot be read. */
-enum gfs_err store_block_stored_crc(struct store *store, uint64_t handle, uint32_t block,
-                                    uint32_t length_bytes, uint32_t *ret_crc) GFS_MUST_CHECK;
+enum gfs_err store_block_record(struct store *store, uint64_t handle, uint32_t block,
+                                uint32_t length_bytes,
+                                struct store_record *ret_record) GFS_MUST_CHECK;
 
 /* True if piece i of the read is a hole: its range was never written. */
 bool store_read_is_hole(const struct store_read *read, size_t i);

@@ -424,8 +424,8 @@ enum gfs_err store_read(struct store *store, uint64_t handle, uint32_t min_versi
     return err;
 }
 
-enum gfs_err store_block_stored_crc(struct store *store, uint64_t handle, uint32_t block,
-                                    uint32_t length_bytes, uint32_t *ret_crc)
+enum gfs_err store_block_record(struct store *store, uint64_t handle, uint32_t block,
+                                uint32_t length_bytes, struct store_record *ret_record)
 {
     struct store_extent extents[STORE_EXTENTS_MAX];
     size_t count = 0;
@@ -453,6 +453,6 @@ out:
     store_set_unref(moment.set);
     if (!whole)
         return GFS_ERR_NOT_FOUND;
-    *ret_crc = record.data_crc;
+    *ret_record = record;
     return GFS_OK;
 }

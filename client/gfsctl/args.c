@@ -57,6 +57,7 @@ const struct args_option args_options[CTL_OPTION_COUNT] = {
     [CTL_OPTION_DOWN] = {0, "down", "SERVER|host:NAME|rack:NAME",
                          "servers to assume down; may be repeated"},
     [CTL_OPTION_ONCE] = {0, "once", NULL, "print once, after a second, and exit"},
+    [CTL_OPTION_COMPARE] = {0, "compare", NULL, "compare the replicas by SHA-256"},
     [CTL_OPTION_IGNORE] = {'f', "force", NULL, "ignore missing files"},
     [CTL_OPTION_NAME] = {0, "name", "PATTERN", "match names against '*.log', 'a?c', '[0-9]*'"},
     [CTL_OPTION_TYPE] = {0, "type", "f|d|l|p|s|b|c",

@@ -391,14 +391,18 @@ const struct ctl_command ctl_commands[] = {
      "gfsctl checksum /films/movie.mkv\n"
      "gfsctl checksum --sha256 /films/movie.mkv",
      COMMANDS_HAS(SHA256) | CTL_EACH | CTL_GLOB, 1, -1, NULL, integrity_checksum},
-    {"scrub", "SERVER|PATH", "verify the checksums of a chunkserver or file now",
+    {"scrub", "SERVER|PATH | --compare [PATH]", "verify checksums, or compare replicas, now",
      "Checks all chunks of a chunkserver, or all replicas of a file. Bad replicas are repaired "
      "from a good one. SERVER is an id, the unique beginning of an id, or an address. Exit "
      "status 1 if something bad was found. Chunkservers also do this slowly in the background "
-     "(option scrub-rate).",
+     "(option scrub-rate).\n"
+     "With --compare, compares the replicas of every file below PATH (default: /), and repairs "
+     "those that a majority contradicts. Without a majority it changes nothing. Exit status 1 if "
+     "a difference remains, or if a replica could not be compared.",
      "gfsctl scrub 10.0.0.2:7401\n"
-     "gfsctl scrub /films/movie.mkv",
-     0, 1, 1, integrity_check_scrub, integrity_scrub},
+     "gfsctl scrub /films/movie.mkv\n"
+     "gfsctl scrub --compare",
+     COMMANDS_HAS(COMPARE), 0, 1, integrity_check_scrub, integrity_scrub},
     {"serve", "[--listen ADDR:PORT] [--servers N] [--mount DIR] [--s3 ADDR:PORT] DIR...",
      "run a complete cluster on this machine",
      "Runs a master, three chunkservers and the status page in the foreground, with their data "

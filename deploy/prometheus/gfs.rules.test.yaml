@@ -24,6 +24,18 @@ tests:
               action: "`gfsctl servers` names them; correct their `--master`"
   - interval: 1m
     input_series:
+      - {series: 'gfs_master_replica_conflicts_total{instance="m1"}', values: "0x10 1x10"}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: GfsReplicasDiffer}
+      - eval_time: 13m
+        alertname: GfsReplicasDiffer
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: m1}
+            exp_annotations:
+              summary: "replicas of a chunk hold different data, and were not repaired"
+              action: "`gfsctl events` names the chunks; run `gfsctl scrub --compare`"
+  - interval: 1m
+    input_series:
       - {series: 'gfs_master_metadata_outdated{instance="m1"}', values: "0x10 1x60"}
       - {series: 'gfs_master_deletion_held{instance="m1"}', values: "1x5 0x4 1x60"}
     alert_rule_test:

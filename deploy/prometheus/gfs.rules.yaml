@@ -9,6 +9,12 @@ groups:
         annotations:
           summary: "{{ $value }} chunks have no good replica on a server that is up"
           action: "start the chunkservers that are down; `gfsctl fsck` names the files"
+      - alert: GfsReplicasDiffer
+        expr: increase(gfs_master_replica_conflicts_total[1d]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "replicas of a chunk hold different data, and were not repaired"
+          action: "`gfsctl events` names the chunks; run `gfsctl scrub --compare`"
       - alert: GfsMetadataOutdated
         expr: gfs_master_metadata_outdated > 0
         for: 1m

@@ -214,7 +214,7 @@ static enum gfs_err (*const INITS[])(struct service *service) = {
     service_history_init, service_clients_init, service_options_init,  service_tell_init,
     service_lazy_init,    service_spares_init,  service_maintain_init, service_clock_init,
     service_locks_init,   service_fence_init,   service_sessions_init, service_access_keys_init,
-    service_yield_init,   service_limits_init,
+    service_yield_init,   service_limits_init,  service_compare_init,
 };
 
 enum gfs_err service_new(const struct service_parts *parts, struct service **ret_service)
@@ -291,6 +291,7 @@ void service_free(struct service *service)
     service_sessions_free(service);
     service_cow_free(service);
     service_settle_free(service);
+    service_compare_free(service);
     service_lengths_free(service);
     service_removed_free(service);
     service_repair_free(service);

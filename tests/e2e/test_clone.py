@@ -22,9 +22,9 @@ def client_of(server):
     return wire.Peer(server.port, wire.ROLE_CLIENT, wire.credentials.get(wire.ROLE_MASTER))
 
 
-def checksummed(text):
+def checksummed(text, length=64):
     """A record that ends with its own CRC-32C: all such records of one length have the same CRC."""
-    body = text.ljust(60)
+    body = text.ljust(length - 4)
     return body + struct.pack("<I", wire.crc32c(body))
 
 
@@ -84,6 +84,15 @@ class Servers:
             wire.field(4, len(part)) + wire.field(5, bytes(16)) +
             wire.field(7, BLOCK - offset % BLOCK) +
             wire.field(8, struct.pack("<I", wire.crc32c(part))), part)
+
+    def write_first_block(self, version, block):
+        self.data[:BLOCK] = block
+        data_id = block[:16]
+        self.clients[0].call(
+            wire.PUSH, wire.field(1, data_id) + wire.field(3, BLOCK) + wire.field(4, BLOCK) +
+            wire.field(5, struct.pack("<I", wire.crc32c(block))), block)
+        self.clients[0].call(wire.WRITE, wire.field(1, HANDLE) + wire.field(2, version) +
+                             wire.field(4, BLOCK) + wire.field(5, data_id))
 
     def clone(self, version, max_bytes, handle=HANDLE, family=0):
         reply, _ = self.masters[1].call(
@@ -204,13 +213,13 @@ def test_a_write_that_keeps_the_crc_of_its_block_reaches_the_copy(servers, when)
         return version
 
     version = lease(2)
-    servers.write(version, 100, checksummed(b"old"))
+    servers.write_first_block(version, checksummed(b"old", BLOCK))
     servers.clone(version, 2 * BLOCK if when == "between slices" else 1 << 20)
     if when == "after a restart":
         servers.restart_target()
     if when == "under a later version":
         version = lease(3)
-    servers.write(version, 100, checksummed(b"new"))
+    servers.write_first_block(version, checksummed(b"new", BLOCK))
     assert servers.digest(0)[5][:4] == servers.digest(1)[5][:4]
     if when in ("between slices", "after a restart"):
         servers.clone_all(version, 1 << 20)

@@ -141,6 +141,10 @@ void work_masters_run(struct worker *worker);
 void work_theft_run(struct worker *worker);
 void work_fresh_run(struct worker *worker);
 
+/* work_compare.c */
+void work_compare(struct worker *worker, const char *path);
+void work_compare_play(struct gfs *fs, struct gfs_file *file, const char *path);
+
 /* work_rollback.c */
 void work_rollback_play(void);
 /* work_rogue.c */

@@ -302,6 +302,7 @@ static void do_scrub(struct own *own)
         sim_fail("a scrub of %s finds %llu bad replicas, and nothing was damaged", own->path,
                  (unsigned long long)bad);
     work_judge(own->worker, err, "scrub", own->path);
+    work_compare(own->worker, own->path);
 }
 
 static void copy_check(struct own *own)

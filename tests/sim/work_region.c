@@ -142,6 +142,9 @@ void work_region_run(struct worker *worker)
             region_write(worker, &files, file);
         else
             region_read(worker, &files, file);
+        if (work_draw(12) == 0) {
+            work_compare(worker, sim->work->files[file].path);
+        }
         if (work_draw(3) == 0)
             sim_sleep_us(work_draw(REGION_PAUSE_US));
     }

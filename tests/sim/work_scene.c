@@ -216,6 +216,11 @@ static void play_late_grant(void)
     work_late_grant_play(scene.fs);
 }
 
+static void play_forged_replica(void)
+{
+    work_compare_play(scene.fs, scene.file, SCENE_PATH);
+}
+
 /* ---- which one ---- */
 
 static bool has_sessions(void)
@@ -228,8 +233,9 @@ static bool has_sessions(void)
 
 static void scene_main(void *arg)
 {
-    static void (*const plays[])(void) = {play_late_grant,  play_moved_chunk, play_early_cut,
-                                          play_torn_commit, work_rogue_play,  play_early_read};
+    static void (*const plays[])(void) = {play_late_grant,    play_moved_chunk, play_early_cut,
+                                          play_torn_commit,   work_rogue_play,  play_early_read,
+                                          play_forged_replica};
     /* Without fresh_reads, unlike the workers: locations are remembered. */
     struct gfs_options options = {.timeout_ms = WORK_TIMEOUT_MS};
 

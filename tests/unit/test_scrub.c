@@ -84,6 +84,28 @@ static void the_rate_is_kept(void **state)
     assert_in_range(bytes, MIB, 3 * MIB);
 }
 
+static void comparisons_share_the_rate(void **state)
+{
+    struct scrub scrub;
+    uint64_t compare_us = 0;
+    uint64_t checked = 0;
+    uint64_t compared = 0;
+
+    scrub_init(&scrub, &options);
+    for (uint64_t now_us = 0; now_us < 100000000; now_us += 1000) {
+        if (now_us >= compare_us) {
+            compare_us = now_us + scrub_charge(&scrub, 4 * MIB, now_us);
+            compared += 4;
+        }
+        if (scrub_delay_us(&scrub, now_us) == 0) {
+            scrub_checked(&scrub, 1, 16, MIB, false, now_us);
+            checked++;
+        }
+    }
+    assert_in_range(compared, 396, 404);
+    assert_in_range(checked, 396, 404);
+}
+
 static void no_rate_no_scrub(void **state)
 {
     const struct scrub_options off = {.asked_rate_bytes_s = MIB};
@@ -246,6 +268,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(all_blocks_come_in_order),
         cmocka_unit_test(the_rate_is_kept),
+        cmocka_unit_test(comparisons_share_the_rate),
         cmocka_unit_test(no_rate_no_scrub),
         cmocka_unit_test(a_pass_that_is_asked_for_goes_first),
         cmocka_unit_test(asked_for_during_a_pass_it_looks_at_all_again),

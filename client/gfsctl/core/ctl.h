@@ -46,6 +46,7 @@ enum ctl_option {
     CTL_OPTION_SHADOW,
     CTL_OPTION_DOWN,
     CTL_OPTION_ONCE,
+    CTL_OPTION_COMPARE,
     CTL_OPTION_IGNORE, /* rm -f */
     CTL_OPTION_NAME,
     CTL_OPTION_TYPE,

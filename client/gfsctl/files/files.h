@@ -41,6 +41,7 @@ enum ctl_exit integrity_snapshot(struct ctl *ctl);
 enum ctl_exit integrity_checksum(struct ctl *ctl);
 enum ctl_exit integrity_check_scrub(struct ctl *ctl);
 enum ctl_exit integrity_scrub(struct ctl *ctl);
+enum ctl_exit compare_run(struct ctl *ctl); /* scrub --compare */
 enum ctl_exit policy_check(struct ctl *ctl);
 enum ctl_exit policy_run(struct ctl *ctl);
 enum ctl_exit trash_check(struct ctl *ctl);

@@ -87,6 +87,15 @@ static bool scrub_is_id(const char *text)
 
 enum ctl_exit integrity_check_scrub(struct ctl *ctl)
 {
+    if (ctl_has(ctl, CTL_OPTION_COMPARE)) {
+        if (ctl->arg_count > 0 && *ctl->args[0] != '/') {
+            return ctl_usage(ctl, "--compare takes a path, such as /data or ./data");
+        }
+        return CTL_OK;
+    }
+    if (ctl->arg_count == 0) {
+        return ctl_usage(ctl, "give a chunkserver, a path or --compare");
+    }
     const char *what = ctl->args[0];
     const char *colon = strrchr(what, ':');
     const char *port = colon ? colon + 1 : "";
@@ -193,6 +202,9 @@ static enum ctl_exit scrub_file(struct ctl *ctl, const char *path)
 
 enum ctl_exit integrity_scrub(struct ctl *ctl)
 {
+    if (ctl_has(ctl, CTL_OPTION_COMPARE)) {
+        return compare_run(ctl);
+    }
     const char *what = ctl->args[0];
     return *what == '/' ? scrub_file(ctl, what) : scrub_server(ctl, what);
 }

@@ -38,6 +38,15 @@ enum gfs_err service_list_chunks(struct op *op, const struct request *request,
 /* Makes a read wait for the chunks that it shows. `reply` may be NULL. */
 void service_require_chunks(struct read_deps *deps, const Gfs__ChunksReply *reply);
 
+/* ---- request_compare.c ---- */
+struct compare_totals {
+    uint64_t equal, conflicts; /* chunks */
+    uint64_t outvoted;         /* replicas */
+};
+const struct compare_totals *service_compare_totals(const struct service *service);
+enum gfs_err service_compare_init(struct service *service) GFS_MUST_CHECK;
+void service_compare_free(struct service *service);
+
 /* ---- service_start.c ---- */
 /* True during the startup wait, while chunkservers may still report their replicas. */
 bool service_is_starting(const struct service *service);
