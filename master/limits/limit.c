@@ -5,7 +5,7 @@
 
 static const struct {
     const char *name, *what, *remedy;
-} ROWS[LIMITS] = {
+} ROWS[LIMIT_COUNT] = {
 #define LIMIT(NAME, name, what, remedy) {#name, what, remedy},
 #include "limits.tbl"
 #undef LIMIT

@@ -13,7 +13,7 @@ enum limit {
 #define LIMIT(NAME, name, what, remedy) LIMIT_##NAME,
 #include "limits.tbl"
 #undef LIMIT
-    LIMITS,
+    LIMIT_COUNT,
     LIMITS_OF_TRASH = LIMIT_POLICIES + 1,
 };
 

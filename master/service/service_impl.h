@@ -26,7 +26,7 @@ struct limit_use service_access_keys_use(const struct service *service);
 /* ---- service_limits.c ---- */
 enum gfs_err service_limits_init(struct service *service) GFS_MUST_CHECK;
 /* Of a limit that applies to each directory, credential or session: the fullest one. */
-void service_limits_measure(const struct service *service, struct limit_use ret_uses[LIMITS]);
+void service_limits_measure(const struct service *service, struct limit_use ret_uses[LIMIT_COUNT]);
 /* Each second. */
 void service_limits_warn(struct service *service);
 /* Each tick: measures some quotas, and warns about them. */

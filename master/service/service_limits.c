@@ -13,10 +13,10 @@
 #define QUOTA_PATH_BYTES 200U /* in an event */
 
 struct service_limits {
-    bool is_near[LIMITS];
+    bool is_near[LIMIT_COUNT];
     uint64_t quota_dir; /* where the round over the quotas goes on */
     /* The fullest quotas so far in this round, and those of the last one. */
-    struct limit_use round[LIMITS], quotas[LIMITS];
+    struct limit_use round[LIMIT_COUNT], quotas[LIMIT_COUNT];
 };
 
 enum gfs_err service_limits_init(struct service *service)
@@ -38,7 +38,7 @@ static struct limit_use disk_use(const char *dir)
     return (struct limit_use){used_bytes, (uint64_t)fs.f_blocks * fs.f_frsize};
 }
 
-void service_limits_measure(const struct service *service, struct limit_use ret_uses[LIMITS])
+void service_limits_measure(const struct service *service, struct limit_use ret_uses[LIMIT_COUNT])
 {
     memcpy(ret_uses, service->limits->quotas, sizeof(service->limits->quotas));
     for (enum limit limit = 0; limit <= LIMIT_TRASH_RECORDS; limit++) {
@@ -72,9 +72,9 @@ static void report(struct service *service, enum limit limit, struct limit_use u
 
 void service_limits_warn(struct service *service)
 {
-    struct limit_use uses[LIMITS];
+    struct limit_use uses[LIMIT_COUNT];
     service_limits_measure(service, uses);
-    for (enum limit limit = 0; limit < LIMITS; limit++) {
+    for (enum limit limit = 0; limit < LIMIT_COUNT; limit++) {
         bool *is_near = &service->limits->is_near[limit];
         bool is_quota = limit == LIMIT_QUOTA_BYTES || limit == LIMIT_QUOTA_FILES;
         if (!is_quota && limit_is_near(uses[limit], *is_near) != *is_near) {

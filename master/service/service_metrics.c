@@ -18,14 +18,14 @@ static void limit_value(FILE *out, const char *name, enum limit limit, uint64_t 
 
 static void each_limit_used(FILE *out, const char *name, const struct figures *from)
 {
-    for (enum limit limit = 0; limit < LIMITS; limit++) {
+    for (enum limit limit = 0; limit < LIMIT_COUNT; limit++) {
         limit_value(out, name, limit, from->limits[limit].used);
     }
 }
 
 static void each_limit_max(FILE *out, const char *name, const struct figures *from)
 {
-    for (enum limit limit = 0; limit < LIMITS; limit++) {
+    for (enum limit limit = 0; limit < LIMIT_COUNT; limit++) {
         limit_value(out, name, limit, from->limits[limit].max);
     }
 }
@@ -99,7 +99,7 @@ void service_metrics(struct service *service, FILE *out)
     struct journal_stat journal;
     struct repair_view view;
     struct repair_status repair;
-    struct limit_use limits[LIMITS];
+    struct limit_use limits[LIMIT_COUNT];
     const struct figures figures = {service, &repair, limits}, *from = &figures;
     service_limits_measure(service, limits);
     const struct space space = service_space(service, blocker);

@@ -58,7 +58,7 @@ static uint32_t larger(uint32_t a, uint32_t b)
     return a > b ? a : b;
 }
 
-void sessions_measure(const struct sessions *table, struct limit_use inout_uses[LIMITS])
+void sessions_measure(const struct sessions *table, struct limit_use inout_uses[LIMIT_COUNT])
 {
     const struct sessions_limits *limits = &table->limits;
     uint32_t user_sessions = 0, user_files = 0, session_files = 0;

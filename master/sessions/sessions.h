@@ -146,7 +146,7 @@ void sessions_free(struct sessions *table);
 void sessions_set_limits(struct sessions *table, const struct sessions_limits *limits);
 const struct sessions_counters *sessions_counters(const struct sessions *table);
 /* Fills in the limits on sessions and open files, with the fullest credential and session. */
-void sessions_measure(const struct sessions *table, struct limit_use inout_uses[LIMITS]);
+void sessions_measure(const struct sessions *table, struct limit_use inout_uses[LIMIT_COUNT]);
 /* Advances the table's clock, by SESSIONS_PAUSE_MAX_MS at most. now_ms is monotonic. */
 void sessions_advance(struct sessions *table, uint64_t now_ms);
 /* Lets the time until now_ms pass without counting it. */

@@ -27,6 +27,6 @@ enum gfs_err service_locks_reclaim(struct service *service, uint64_t session,
 void service_locks_closed(struct service *service, uint64_t session, uint64_t inode);
 uint32_t service_locks_count(const struct service *service, uint64_t session);
 /* Fills in the limits on locks, with the fullest session. */
-void service_locks_measure(const struct service *service, struct limit_use inout_uses[LIMITS]);
+void service_locks_measure(const struct service *service, struct limit_use inout_uses[LIMIT_COUNT]);
 
 #endif

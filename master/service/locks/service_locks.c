@@ -225,7 +225,7 @@ uint32_t service_locks_count(const struct service *service, uint64_t session)
     return lock_table_count(service->locks->table, session);
 }
 
-void service_locks_measure(const struct service *service, struct limit_use inout_uses[LIMITS])
+void service_locks_measure(const struct service *service, struct limit_use inout_uses[LIMIT_COUNT])
 {
     uint32_t total = lock_table_total(service->locks->table), most = 0;
     for (uint32_t i = 0; total > 0 && i < sessions_counters(service->sessions)->sessions; i++) {
