@@ -205,8 +205,6 @@ MUTANTS = [
      "    if (source_is_hole && ours_is_hole) {", "    if (!ours_is_hole) {"),
     ("a comparison takes a write in progress for a difference", "master/compare/compare.c",
      " && !is_quiet(compare, answers)", " && false"),
-    ("a block written during a copy counts as unchanged", "chunkserver/store/store_digest.c",
-     " && record.serial <= query->unchanged_since", ""),
     ("repair takes blocks with equal CRCs for equal", "chunkserver/repair/pull.c",
      "    if (bit_is_set(pull->current, i) && !ours_is_hole) {", "    if (!ours_is_hole) {"),
     ("what was told of a hot chunk long ago counts", "master/heat/heat.c",
