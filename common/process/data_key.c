@@ -68,13 +68,14 @@ static enum gfs_err read_lines(FILE *from, const char *name, struct wrapping *re
     while (!file.problem && ret_keys->count < KEYS_MAX && (line = text_file_next(&file))) {
         text_split_words(line, 1, &key);
         if (!take_hex(key, ret_keys->keys[ret_keys->count++], SEAL_KEY_BYTES)) {
-            file.problem = "not a key of 64 hexadecimal digits (openssl rand -hex 32)";
+            file.problem = "not a key";
         }
     }
     explicit_bzero(buffer, sizeof(buffer));
     if (file.problem) {
-        snprintf(ret_detail, DATA_KEY_DETAIL_BYTES, "%.160s, line %u: %s", name, file.line_number,
-                 file.problem);
+        snprintf(ret_detail, DATA_KEY_DETAIL_BYTES,
+                 "%.160s, line %u: %s; expected 64 hexadecimal digits (openssl rand -hex 32)", name,
+                 file.line_number, file.problem);
         return GFS_ERR_CREDENTIAL;
     }
     return ret_keys->count > 0 ? GFS_OK
