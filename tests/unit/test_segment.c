@@ -322,6 +322,23 @@ static void test_the_places_of_a_sealed_segment_are_noted(void **state)
     assert_int_not_equal(access(fixture->dir, F_OK), 0);
 }
 
+static void test_a_reopen_reads_no_header_unless_the_places_are_in_doubt(void **state)
+{
+    struct fixture *fixture = *state;
+    uint64_t salt = segment_salt(fixture->segment);
+    assert_int_equal(append(fixture, 2, 'a'), GFS_OK);
+    assert_null(segment_reopen(fixture->dir, 1, salt));
+    segment_seal(fixture->segment);
+    segment_close(fixture->segment);
+    bad_pages[bad_count++] = 0;
+    fixture->segment = segment_reopen(fixture->dir, 1, salt);
+    assert_non_null(fixture->segment);
+    expect(fixture, 3, 'a');
+    assert_null(segment_reopen(fixture->dir, 1, salt + 1));
+    assert_int_equal(truncate(fixture->file, PAGE), 0);
+    assert_null(segment_reopen(fixture->dir, 1, salt));
+}
+
 /* Nobody knows then where it ends, nor when a disk is gone what it has. */
 static void test_bad_sectors_in_the_last_segment_or_many_are_an_error(void **state)
 {
@@ -383,6 +400,7 @@ int main(void)
         SEGMENT_TEST(test_a_head_far_beyond_the_others_is_none),
         SEGMENT_TEST(test_a_bad_sector_in_a_head_costs_its_commit),
         SEGMENT_TEST(test_the_places_of_a_sealed_segment_are_noted),
+        SEGMENT_TEST(test_a_reopen_reads_no_header_unless_the_places_are_in_doubt),
         SEGMENT_TEST(test_bad_sectors_in_the_last_segment_or_many_are_an_error),
         SEGMENT_TEST(test_a_segment_ends_at_its_size_and_takes_no_more),
         SEGMENT_TEST(test_a_file_that_cannot_be_looked_at_is_there),

@@ -52,6 +52,12 @@ static enum gfs_err segment_medium_make(struct store_db *db, const struct store_
 static enum gfs_err segment_medium_open(struct store_db *db, const struct store_log_options *opts)
 {
     (void)opts;
+    if (db->was_open && !is_last(db)) {
+        db->body = segment_reopen(db->path, db->first_seq, db->salt);
+    }
+    if (db->body != NULL) {
+        return GFS_OK;
+    }
     struct segment *segment;
     enum gfs_err err = segment_open(db->path, db->first_seq, &segment);
     if (err == GFS_OK)
@@ -61,6 +67,7 @@ static enum gfs_err segment_medium_open(struct store_db *db, const struct store_
 
 static void segment_medium_close(struct store_db *db)
 {
+    db->salt = segment_salt(db->body);
     segment_close(db->body);
     db->body = NULL;
 }

@@ -226,6 +226,27 @@ static bool places_recall(struct segment *segment)
     return fits;
 }
 
+struct segment *segment_reopen(const char *dir, uint64_t first_seq, uint64_t salt)
+{
+    struct segment *segment = segment_new(first_seq);
+    if (segment == NULL) {
+        return NULL;
+    }
+    segment->salt = salt;
+    if (segment_file_open(dir, false, &segment->file) != GFS_OK || !places_recall(segment)) {
+        segment_close(segment);
+        return NULL;
+    }
+    segment->end_bytes = segment_file_size(segment->file);
+    segment->known = true;
+    return segment;
+}
+
+uint64_t segment_salt(const struct segment *segment)
+{
+    return segment->salt;
+}
+
 void segment_seal(struct segment *segment)
 {
     segment_file_trim(segment->file);
@@ -308,18 +329,6 @@ static enum gfs_err step_take(struct segment *segment, uint32_t unread_max,
     return err;
 }
 
-/* `bytes`: the key and what follows. An APPEND has no data, and a length where others have its CRC.
- */
-static bool record_is_whole(const uint8_t *bytes, size_t len)
-{
-    struct store_record record;
-    return len >= STORE_RECORD_KEY_BYTES &&
-           store_record_decode(bytes, STORE_RECORD_KEY_BYTES, &record) == GFS_OK &&
-           len >= STORE_RECORD_KEY_BYTES + record.length_bytes &&
-           (record.length_bytes == 0 ||
-            crc32c(0, bytes + STORE_RECORD_KEY_BYTES, record.length_bytes) == record.data_crc);
-}
-
 /* Is every record of the commit as it was written? */
 static enum gfs_err step_check(const struct segment *segment, const struct segment_step *step,
                                bool *ret_whole)
@@ -335,7 +344,7 @@ static enum gfs_err step_check(const struct segment *segment, const struct segme
             err = GFS_OK;
             whole = false;
         } else if (err == GFS_OK) {
-            whole = record_is_whole(bytes, len);
+            whole = store_record_is_whole(bytes, len);
         }
     }
     free(bytes);
@@ -452,11 +461,9 @@ size_t segment_memory_bytes(const struct segment *segment)
 
 bool segment_is_full(const struct segment *segment, uint64_t max_bytes)
 {
-    const struct segment *self = segment;
-    uint64_t end = atomic_load(&((struct segment *)self)->end_bytes);
-    uint64_t count = atomic_load(&((struct segment *)self)->count);
+    uint64_t end = segment->end_bytes;
     return end >= max_bytes || end >= SEGMENT_FULL_BYTES ||
-           count + SEGMENT_COUNT_MAX >= SEGMENT_PLACES_MAX;
+           segment->count + SEGMENT_COUNT_MAX >= SEGMENT_PLACES_MAX;
 }
 
 uint64_t segment_next_seq(const struct segment *segment)

@@ -32,6 +32,11 @@ enum gfs_err segment_make(const char *dir, uint64_t first_seq, struct segment_ba
 /* NOT_FOUND: its creation was interrupted. CORRUPT: not a segment that begins at first_seq. */
 enum gfs_err segment_open(const char *dir, uint64_t first_seq,
                           struct segment **ret_segment) GFS_MUST_CHECK;
+/* Opens a sealed segment again, from its cached places alone. That saves the read of its first
+ * page. NULL: the places do not match the file or the salt, or any failure; use segment_open then.
+ */
+struct segment *segment_reopen(const char *dir, uint64_t first_seq, uint64_t salt);
+uint64_t segment_salt(const struct segment *segment);
 void segment_close(struct segment *segment);
 /* Nothing is appended any more. */
 void segment_seal(struct segment *segment);

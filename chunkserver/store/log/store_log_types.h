@@ -40,6 +40,7 @@ struct store_db {
     _Atomic bool aside;                /* it is damaged beyond opening, or gone */
     const struct store_medium *medium; /* known once it was open */
     void *body;                        /* the medium's; NULL: closed */
+    uint64_t salt;                     /* of a segment that was open */
     _Atomic bool has_log;              /* once closed, it needs free disk space to be read again */
     struct kv_reader *reader;          /* see leveldb_direct.h */
 

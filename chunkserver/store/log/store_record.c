@@ -86,3 +86,14 @@ enum gfs_err store_record_decode(const void *key, size_t key_bytes, struct store
     *ret_record = record;
     return GFS_OK;
 }
+
+/* An APPEND has no data, and a length where others have its CRC. */
+bool store_record_is_whole(const uint8_t *bytes, size_t len)
+{
+    struct store_record record;
+    return len >= STORE_RECORD_KEY_BYTES &&
+           store_record_decode(bytes, STORE_RECORD_KEY_BYTES, &record) == GFS_OK &&
+           len >= STORE_RECORD_KEY_BYTES + record.length_bytes &&
+           (record.length_bytes == 0 ||
+            crc32c(0, bytes + STORE_RECORD_KEY_BYTES, record.length_bytes) == record.data_crc);
+}

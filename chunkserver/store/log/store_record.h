@@ -65,6 +65,8 @@ void store_record_encode(const struct store_record *record,
 /* CORRUPT unless the key is whole and its CRC holds. */
 enum gfs_err store_record_decode(const void *key, size_t key_bytes,
                                  struct store_record *ret_record) GFS_MUST_CHECK;
+/* Do these bytes begin with an intact key and its intact data? */
+bool store_record_is_whole(const uint8_t *bytes, size_t len);
 
 /* kv_options.clear: where disks are encrypted only the sequence number can be read. */
 static inline size_t store_record_clear(const void *key, size_t key_bytes, size_t *ret_handle_at)
