@@ -7,12 +7,16 @@
 #include "chunkserver/store/log/store_record.h"
 #include "common/kv/kv.h"
 #include "common/kv/kv_format.h"
+#include "common/kv/kv_log.h"
 
-#define FIRST         0xfe00u /* the numbers carry into another byte */
-#define RECORDS       900u
-#define TABLE_RECORDS 150u
-#define VALUE_MAX     9000u
-#define FILE_MAX      (1u << 20)
+#define FIRST            0xfe00u /* the numbers carry into another byte */
+#define RECORDS          900u
+#define TABLE_RECORDS    150u
+#define VALUE_MAX        9000u
+#define ROUNDS           5000u
+#define LOG_HEADER_BYTES 7u
+#define FOOTER_BYTES     48u
+#define FILE_MAX         (1u << 20)
 
 static char dir[64];
 static struct kv *kv;
@@ -172,6 +176,77 @@ static void a_torn_manifest_gives_its_earlier_tables(void **state)
     assert_int_equal(count, RECORDS / TABLE_RECORDS - 1);
 }
 
+/* Overwrites a few bytes. A run of 0xff makes a huge varint. */
+static void scramble(uint8_t *bytes, size_t len, unsigned *seed)
+{
+    for (int left = 1 + rand_r(seed) % 3; left > 0; left--) {
+        size_t at = (size_t)rand_r(seed) % len;
+        size_t run = rand_r(seed) % 4 == 0 ? (size_t)rand_r(seed) % 11 : 0;
+        for (; run > 0 && at + 1 < len; run--) {
+            bytes[at++] = 0xff;
+        }
+        bytes[at] = (uint8_t)rand_r(seed);
+    }
+}
+
+/* Of the exact size, so that a sanitizer sees any access beyond it. */
+static uint8_t *copy_of(const uint8_t *bytes, size_t len)
+{
+    uint8_t *copy = malloc(len);
+    assert_non_null(copy);
+    return memcpy(copy, bytes, len);
+}
+
+static void a_garbled_manifest_with_a_valid_checksum_is_survived(void **state)
+{
+    static uint8_t file[FILE_MAX];
+    size_t payload =
+        kv_log_join(file + LOG_HEADER_BYTES, load("MANIFEST-*", file + LOG_HEADER_BYTES));
+    size_t accepted = 0;
+    for (unsigned round = 0, seed = 1; round < ROUNDS; round++) {
+        size_t len = round % 2 == 0 ? payload : 1 + (size_t)rand_r(&seed) % payload, count = 0;
+        uint8_t *log = copy_of(file, LOG_HEADER_BYTES + len);
+        scramble(log + LOG_HEADER_BYTES, len, &seed);
+        store_put_u32(log + 3, (uint32_t)len << 8 | 1u << 24); /* length; type: a full record */
+        store_put_u32(log, kv_log_mask(crc32c(0, log + LOG_HEADER_BYTES - 1, len + 1)));
+        struct kv_table_file *tables = kv_format_manifest(log, LOG_HEADER_BYTES + len, &count);
+        for (size_t i = 1; i < count; i++) {
+            assert_true(tables[i - 1].first_number <= tables[i].first_number);
+        }
+        accepted += count > 0;
+        free(tables);
+        free(log);
+    }
+    assert_in_range(accepted, 1, ROUNDS - 1);
+}
+
+/* The reader slices its buffer by these offsets. */
+static void a_garbled_index_with_a_valid_checksum_gives_ordered_blocks(void **state)
+{
+    static uint8_t file[FILE_MAX];
+    size_t file_bytes = load("*.ldb", file), count, accepted = 0;
+    struct kv_block *blocks = kv_format_index(file, file_bytes, file_bytes, FIRST, &count);
+    assert_non_null(blocks);
+    /* An empty meta index lies between the data and the index. */
+    size_t from = blocks[count - 1].end_bytes + 2 * sizeof(uint32_t) + KV_BLOCK_TRAILER_BYTES;
+    size_t len = file_bytes - from, crc_at = len - FOOTER_BYTES - sizeof(uint32_t);
+    free(blocks);
+    for (unsigned round = 0, seed = 1; round < ROUNDS; round++) {
+        uint8_t *tail = copy_of(file + from, len);
+        scramble(tail, len, &seed);
+        store_put_u32(tail + crc_at, kv_log_mask(crc32c(0, tail, crc_at)));
+        blocks = kv_format_index(tail, len, file_bytes, FIRST, &count);
+        for (size_t i = 0; blocks != NULL && i < count; i++) {
+            assert_in_range(blocks[i].end_bytes, i > 0 ? blocks[i - 1].end_bytes + 1 : 1,
+                            file_bytes);
+        }
+        accepted += blocks != NULL;
+        free(blocks);
+        free(tail);
+    }
+    assert_in_range(accepted, ROUNDS / 10, ROUNDS - 1);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -181,6 +256,8 @@ int main(void)
         TEST(a_damaged_index_is_refused_or_unchanged),
         TEST(entries_of_a_damaged_block_stay_within_it),
         TEST(a_torn_manifest_gives_its_earlier_tables),
+        TEST(a_garbled_manifest_with_a_valid_checksum_is_survived),
+        TEST(a_garbled_index_with_a_valid_checksum_gives_ordered_blocks),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
     rig_encrypt();
