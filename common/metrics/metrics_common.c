@@ -19,20 +19,22 @@ struct process {
     double cpu_s;
     double started_s;
     uint64_t resident_bytes;
+    uint64_t anonymous_bytes;
     uint64_t open_files;
     uint64_t files_max;
 };
 
-static uint64_t resident_bytes(void)
+static uint64_t resident_bytes(bool with_files)
 {
     FILE *file = fopen("/proc/self/statm", "re");
-    unsigned long all, resident = 0;
+    unsigned long all, resident = 0, of_files = 0;
 
     if (!file)
         return 0;
-    if (fscanf(file, "%lu %lu", &all, &resident) != 2)
+    if (fscanf(file, "%lu %lu %lu", &all, &resident, &of_files) != 3)
         resident = 0;
     fclose(file);
+    resident -= with_files ? 0 : of_files;
     return (uint64_t)resident * (uint64_t)sysconf(_SC_PAGESIZE);
 }
 
@@ -83,7 +85,8 @@ static void process_look(struct process *ret_process)
         .cpu_s = (double)(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) +
                  (double)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1e6,
         .started_s = started_s(),
-        .resident_bytes = resident_bytes(),
+        .resident_bytes = resident_bytes(true),
+        .anonymous_bytes = resident_bytes(false),
         .open_files = open_files(),
         .files_max = files.rlim_cur,
     };
