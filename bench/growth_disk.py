@@ -37,19 +37,21 @@ def disk(args: argparse.Namespace, counts: list[int]) -> Iterator[tuple[str, dic
     db_bytes = args.db_mib * MIB
     if args.data_log == "segment":
         db_bytes = min(db_bytes, SEGMENT_BYTES - MIB)
-    chunks = min(max(counts), args.index_gb) * 10**9 // CHUNK_BYTES
-    data = os.path.abspath(os.path.join(args.keep, f"disk-{args.data_log}-{db_bytes}-{chunks}"))
+    chunks = max(counts) * 10**9 // CHUNK_BYTES
+    indexed = min(chunks, args.index_gb * 10**9 // CHUNK_BYTES)
+    name = f"disk-{args.data_log}-{db_bytes}-{chunks}-{indexed}"
+    data = os.path.abspath(os.path.join(args.keep, name))
     if not os.path.exists(data):
         shutil.rmtree(data + ".part", ignore_errors=True)
         os.makedirs(data + ".part")
         grow("disk-fill", data=data + ".part", data_log=args.data_log, db_size=db_bytes,
-             files=chunks)
+             files=chunks, indexed=indexed)
         os.rename(data + ".part", data)
     for count in counts:
         databases = -(-count * 10**9 // db_bytes)
         link_copies(os.path.join(data, "original", f"data-{1:016x}"), os.path.join(data, "copies"),
                     databases)
-        index_mib = uncache(os.path.join(data, "index")) / MIB
+        index_mib = uncache(os.path.join(data, "original", "index")) / MIB
         yield f"disk {args.data_log}", {
             "gb": count, "databases": databases, "index_mib": index_mib,
-            **grow("disk-read", data=data, db_size=db_bytes)}
+            **grow("disk-read", data=data, db_size=db_bytes, indexed=indexed)}

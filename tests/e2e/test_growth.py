@@ -48,7 +48,8 @@ def test_a_filled_cluster_starts_and_serves_its_files(tmp_path):
 
 
 def test_a_store_with_more_databases_needs_no_more_descriptors_and_little_memory(tmp_path):
-    small, large = growth(tmp_path, "disk", "--counts", "1,8", "--db-mib", "16")["disk leveldb"]
+    tables = growth(tmp_path, "disk", "--counts", "1,8", "--db-mib", "16", "--index-gb", "1")
+    small, large = tables["disk leveldb"]
     assert (small["databases"], large["databases"]) == (60, 477)
     assert large["descriptors"] == small["descriptors"]
     assert large["memory_mib"] - small["memory_mib"] < 8
