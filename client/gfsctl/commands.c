@@ -204,7 +204,7 @@ const struct ctl_command ctl_commands[] = {
      "-r keeps everything that put -r keeps, and copies links as links. FROM/. names the entries "
      "of FROM. gfsctl snapshot makes a new tree at once, without copying data.",
      "gfsctl cp /etc/app.conf /backup/\n"
-     "gfsctl cp -r /projects/a /archive/",
+     "gfsctl cp -r /films /archive/",
      COMMANDS_HAS(BELOW) | COMMANDS_HAS(REPLACES) | CTL_INTO | CTL_GLOB, 2, -1, NULL, copy_run},
     {"ln", "[-s] [-f] [-n] TARGET... PATH", "create hard or symbolic links",
      "PATH becomes another name of the file TARGET, or with -s a symbolic link that holds the "
