@@ -36,7 +36,9 @@ def test_spares_are_not_counted_and_get_the_attributes_of_their_directory(make_c
         assert totals["files"] == 10 and totals["chunks"] == len(paths)  # five are in the trash
         with fs.atomic("/open") as file:
             restart_after_kill(cluster)
+            assert cluster.json("df")["files"] == 10  # neither this file nor the earlier spares
             file.write(b"written after the restart")
+    assert cluster.json("df")["files"] == 11
     assert cluster.get_bytes("/open") == b"written after the restart"
 
 

@@ -478,14 +478,13 @@ static enum gfs_err apply_statfs(struct op *op, struct request *request)
         ns_counters(service->parts.ns, &counters);
         gfs__statfs_reply__init(reply);
         service_fill_status(op, reply);
-        uint64_t spares = service_spare_count(service);
-        reply->files = counters.files - counters.kept_files - spares;
+        reply->files = counters.files - counters.kept_files - counters.anonymous;
         reply->directories = counters.directories - counters.kept_directories;
         reply->trash_entries = counters.kept_entries;
         reply->trash_files = counters.kept_files;
         reply->trash_directories = counters.kept_directories;
         reply->trash_bytes = counters.kept_bytes;
-        reply->chunks = counters.chunks - spares;
+        reply->chunks = counters.chunks - service_spare_count(service);
         reply->servers_up = (uint32_t)service->registry.up_count;
         reply->servers_down =
             (uint32_t)(registry_known_count(&service->registry) - service->registry.up_count);
