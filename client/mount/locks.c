@@ -5,6 +5,7 @@
 #include <sys/file.h>
 
 #include "handlers.h"
+#include "watchdog.h"
 
 struct wait {
     fuse_req_t req;
@@ -139,6 +140,7 @@ static void set_lock(fuse_req_t req, struct handle *handle, const struct gfs_loc
         return;
     }
     *wait = (struct wait){req, mount, handle_hold(handle), wait->cancel, *lock, blocks, 0};
+    watchdog_cancel_with(wait->cancel);
     if (lock->type == GFS_LOCK_EXCLUSIVE) {
         handle_note_locked(handle);
     } else if (handle_was_locked(handle)) {

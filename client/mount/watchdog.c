@@ -37,8 +37,9 @@ struct pending {
     uint64_t since_ms;
     enum state state;
     bool is_abandoned;
-    bool is_written; /* a WRITE whose data libgfs has */
-    void *message;   /* while it is parked */
+    bool is_written;                 /* a WRITE whose data libgfs has */
+    struct gfs_cancel_token *cancel; /* may be NULL */
+    void *message;                   /* while it is parked */
     struct pending *prev, *next;
 };
 
@@ -191,6 +192,19 @@ void watchdog_note_written(void)
     pthread_mutex_unlock(&dog.lock);
 }
 
+void watchdog_cancel_with(struct gfs_cancel_token *cancel)
+{
+    struct pending *request;
+    pthread_mutex_lock(&dog.lock);
+    DL_SEARCH_SCALAR(dog.requests, request, in.unique, serving);
+    assert(request != NULL);
+    request->cancel = cancel;
+    if (request->is_abandoned) {
+        gfs_cancel(cancel);
+    }
+    pthread_mutex_unlock(&dog.lock);
+}
+
 /* Only the invalidation of attributes waits neither for a page nor for a directory's lock. */
 static bool may_block(const struct iovec *notification)
 {
@@ -294,6 +308,9 @@ static void abandon(struct pending *request)
     }
     request->is_abandoned = true;
     dog.abandoned_count++;
+    if (request->cancel != NULL) {
+        gfs_cancel(request->cancel);
+    }
     /* A FLUSH must still run: it releases the process's locks. */
     if (request->state == PARKED && request->in.opcode != FUSE_FLUSH) {
         take_out(request);

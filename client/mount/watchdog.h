@@ -22,5 +22,8 @@ bool watchdog_start(struct mount *mount);
 void watchdog_stop(void);
 /* The WRITE that this thread serves has given its data to libgfs, and waits for pages_drop. */
 void watchdog_note_written(void);
+/* Cancels the token if the request that this thread serves is abandoned before its reply. The
+ * kernel withdraws its INTERRUPT then, which no thread may have been free to read. */
+void watchdog_cancel_with(struct gfs_cancel_token *cancel);
 
 #endif

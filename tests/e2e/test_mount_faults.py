@@ -107,6 +107,34 @@ def test_files_and_locks_survive_a_long_outage(make_cluster, make_mount, make_pr
     assert cluster.get_bytes("/f") == b"before and after"
 
 
+def test_a_killed_lock_waiter_leaves_while_all_threads_are_busy(make_cluster, make_mount,
+                                                                make_program):
+    """No thread is left to read the kernel's INTERRUPT."""
+    cluster = small(make_cluster, "--dead-missed", "600")
+    mount = make_mount(cluster)
+    holder, waiter, crowd = (make_program(mount) for _ in range(3))
+    lock = "fd = os.open('f', os.O_CREAT | os.O_RDWR); fcntl.flock(fd, fcntl.LOCK_EX)"
+    crowd.do("import threading")
+    holder.do(lock)
+    waiter.begin(lock)
+    wait_until(lambda: len(cluster.json("locks")) == 2, "it waits at the master")
+    os.kill(cluster.master.pid, signal.SIGSTOP)
+    try:
+        crowd.do("[threading.Thread(target=os.statvfs, args='.').start() for _ in range(100)]")
+        wait_until(lambda: len(os.listdir(f"/proc/{mount.proc.pid}/task")) > 80, "64 more threads")
+        waiter.proc.kill()
+        wait_until(lambda: read(f"/proc/{waiter.proc.pid}/cmdline") == b"", "it is exiting")
+    finally:
+        os.kill(cluster.master.pid, signal.SIGCONT)
+    try:
+        wait_until(lambda: len(cluster.json("locks")) == 1, "only the holder is left")
+        holder.do("os.write(fd, b'data'); os.close(fd)")
+    except BaseException:
+        cluster.ok("sessions", "evict", cluster.json("sessions")[0]["id"])  # frees the holder
+        raise
+    assert cluster.get_bytes("/f") == b"data"
+
+
 def test_signals_end_calls_that_wait(make_cluster, make_mount, make_program):
     cluster = small(make_cluster)
     mount = make_mount(cluster)
