@@ -223,6 +223,9 @@ enum gfs_err registry_register(struct registry *registry, const struct registry_
     server->impossible_handle = 0;
     server->displaced = false;
     server->credential_fault[0] = '\0';
+    /* It may have a new credential, whose date comes with the first heartbeat. */
+    server->unsaved |= server->credential_until_s != 0;
+    server->credential_until_s = 0;
     server->link = claim->link;
     server->load = claim->load;
     server->heard_ms = now_ms;
