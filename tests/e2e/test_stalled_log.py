@@ -4,6 +4,7 @@ import contextlib
 import os
 import re
 import subprocess
+from pathlib import Path
 
 import pytest
 
@@ -94,6 +95,26 @@ def test_serve_restarts_a_daemon(pipe, folder, no_credentials):
             first = master_pid()
             os.kill(first, 9)
             wait_until(lambda: master_pid() not in (None, first), "a new master")
+            serve.terminate()
+            assert serve.wait(20 * SLOW) == 0
+        finally:
+            serve.kill()
+
+
+def test_serve_is_not_blocked_by_its_banner(pipe, folder, no_credentials):
+    home = Path(folder, "home")
+    argv = [*logging_to(pipe[0], '>"$0" 2>&1'), os.path.join(BIN, "gfsctl"), "serve", home,
+            "--servers", "1", "--listen", "127.0.0.1:0"]
+
+    def takes_a_file():
+        addr = home / "master.addr"
+        return addr.exists() and subprocess.run(
+            [os.path.join(BIN, "gfsctl"), "--master", addr.read_text().strip(), "put", "--force",
+             __file__, "/f"], capture_output=True).returncode == 0
+    with subprocess.Popen(argv) as serve:
+        try:
+            for _ in range(5):  # the banner follows the first success by a moment
+                wait_until(takes_a_file, "a stored file", 40)
             serve.terminate()
             assert serve.wait(20 * SLOW) == 0
         finally:

@@ -395,7 +395,7 @@ static void supervise(struct serve *serve)
     supervisor_watch(serve->ctl, layout->children, count, restarts, UINT64_MAX);
 }
 
-static void announce(const struct serve *serve)
+static void print_banner(const struct serve *serve, FILE *to)
 {
     const struct layout *layout = &serve->layout;
     const struct child *first = &layout->children[0];
@@ -413,7 +413,7 @@ static void announce(const struct serve *serve)
         if (serve->gateway != NULL) {
             out_add_text(object, "s3", serve->gateway->addr);
         }
-        out_json(object);
+        out_json_to(to, object);
     } else {
         const char *usual = getenv("GFS_MASTER");
         usual = usual != NULL && usual[0] != '\0' ? usual : SERVE_DEFAULT_ADDR;
@@ -422,21 +422,37 @@ static void announce(const struct serve *serve)
             const char *quote = strchr(serve->masters, '[') != NULL ? "'" : "";
             snprintf(option, sizeof option, " --master %s%s%s", quote, serve->masters, quote);
         }
-        printf("listening on %s\nstatus page: http://%s/\n", first->addr, first->http);
+        fprintf(to, "listening on %s\nstatus page: http://%s/\n", first->addr, first->http);
         if (serve->ctl->mount != NULL) {
-            printf("mounted on %s\n", OUT_SAFE(serve->mount.point));
+            fprintf(to, "mounted on %s\n", OUT_SAFE(serve->mount.point));
         }
         if (serve->gateway != NULL) {
             /* Only its configuration file can turn on HTTPS. */
-            printf("S3 endpoint: %s%s (get a key with: gfsctl%s s3 key add NAME)\n",
-                   serve->s3.config[0] == '\0' ? "http://" : "", serve->gateway->addr, option);
+            fprintf(to, "S3 endpoint: %s%s (get a key with: gfsctl%s s3 key add NAME)\n",
+                    serve->s3.config[0] == '\0' ? "http://" : "", serve->gateway->addr, option);
         }
-        printf("%s and %s; Ctrl-C stops them. Try in another terminal:\n",
-               OUT_COUNT(layout->master_count, "master"), OUT_COUNT(servers, "chunkserver"));
-        printf("  echo hello | gfsctl%s put --force - /hello.txt\n", option);
-        printf("  gfsctl%s cat /hello.txt\n", option);
+        fprintf(to, "%s and %s; Ctrl-C stops them. Try in another terminal:\n",
+                OUT_COUNT(layout->master_count, "master"), OUT_COUNT(servers, "chunkserver"));
+        fprintf(to, "  echo hello | gfsctl%s put --force - /hello.txt\n", option);
+        fprintf(to, "  gfsctl%s cat /hello.txt\n", option);
     }
-    fflush(stdout);
+}
+
+/* One write, so that a script never reads half of the banner. */
+static enum ctl_exit announce(const struct serve *serve)
+{
+    char *text = NULL;
+    size_t len = 0;
+    FILE *stream = open_memstream(&text, &len);
+    if (stream != NULL) {
+        print_banner(serve, stream);
+        fclose(stream);
+    }
+    if (len > 0) {
+        log_stdout("%.*s", (int)len - 1, text);
+    }
+    free(text);
+    return len > 0 ? CTL_OK : ctl_fail(serve->ctl, "out of memory");
 }
 
 static enum ctl_exit run_cluster(struct serve *serve)
@@ -453,11 +469,11 @@ static enum ctl_exit run_cluster(struct serve *serve)
     if (ctl->s3 != NULL && prepare_gateway(serve) != CTL_OK) {
         return CTL_FAILED;
     }
+    log_start_writer(); /* a stalled terminal must not delay a start, restart or stop */
     supervisor_catch_signals();
     if (start_daemons(serve) == CTL_OK && wait_until_ready(serve) == CTL_OK &&
-        start_mount(serve) == CTL_OK && start_gateway(serve) == CTL_OK) {
-        announce(serve);
-        log_start_writer(); /* a stalled terminal must not delay the restart of a daemon */
+        start_mount(serve) == CTL_OK && start_gateway(serve) == CTL_OK &&
+        announce(serve) == CTL_OK) {
         supervise(serve);
     }
     enum ctl_exit result = supervisor_is_stopping() ? CTL_OK : CTL_FAILED;
