@@ -556,7 +556,9 @@ const struct ctl_command ctl_commands[] = {
      COMMANDS_HAS(UID) | COMMANDS_HAS(GIDS) | COMMANDS_HAS(DIRECTORY), 2, 3, s3_keys_check,
      s3_keys_run},
     {"shell", "", "run commands interactively, with history and completion",
-     "Type gfsctl commands without the word gfsctl; quoting works as in sh. cd [PATH|-] changes "
+     "Type gfsctl commands without the word gfsctl; quoting works as in sh, but each command "
+     "takes one line. A line that ends with a backslash is refused, and ends a script. "
+     "cd [PATH|-] changes "
      "the working directory in the cluster, pwd prints it, and relative paths start from it. Tab "
      "completes commands, options and paths, and the arrow keys recall earlier lines. Ctrl-C "
      "interrupts the running command; exit or Ctrl-D leaves the shell. If standard input is not "

@@ -134,7 +134,10 @@ static bool run_line(struct shell *shell, const char *line, enum ctl_exit *resul
     }
     const char *command = words.count > 0 ? words.words[0] : "";
     bool is_over = strcmp(command, "exit") == 0 || strcmp(command, "quit") == 0;
-    if (strcmp(command, "cd") == 0) {
+    if (words.is_continued) {
+        *result = ctl_usage(shell->ctl, "a backslash cannot continue a command; join the lines");
+        is_over = !isatty(STDIN_FILENO); /* the next line of a script is no command */
+    } else if (strcmp(command, "cd") == 0) {
         *result = run_cd(shell, &words);
     } else if (strcmp(command, "pwd") == 0) {
         out_name(shell->ctl, shell->cwd);
@@ -153,8 +156,11 @@ static enum ctl_exit run_script(struct shell *shell)
     struct text_file script = {.stream = stdin,
                                .buffer = ctl_alloc(SHELL_LINE_BYTES),
                                .buffer_bytes = SHELL_LINE_BYTES};
-    for (const char *line; (line = text_file_next(&script)) && run_line(shell, line, &result);) {
-        if (result == CTL_USAGE) {
+    bool goes_on = true;
+    for (const char *line; goes_on && (line = text_file_next(&script));) {
+        enum ctl_exit before = result;
+        goes_on = run_line(shell, line, &result);
+        if (result == CTL_USAGE && (goes_on || before != CTL_USAGE)) {
             ctl_fail(shell->ctl, "standard input, line %u: invalid command", script.line_number);
         }
     }

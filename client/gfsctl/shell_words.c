@@ -9,11 +9,12 @@
 
 /* Copies the word at *at to *to, and moves both behind it. Returns the quote that it leaves open.
  */
-static char take_word(const char **at, char **to)
+static char take_word(const char **at, char **to, bool *is_continued)
 {
     char quote = 0;
     for (; **at && (quote || !strchr(SHELL_BLANKS, **at)); ++*at) {
         char c = **at;
+        *is_continued |= c == '\\' && quote != '\'' && strchr("\n", (*at)[1]);
         if (quote ? c == quote : c == '\'' || c == '"')
             quote = quote ? 0 : c;
         else if (c == '\\' && quote != '\'' && (*at)[1])
@@ -42,7 +43,7 @@ static bool split(const char *line, struct shell_words *ret_words, char *ret_quo
             return false;
         }
         words.words[words.count++] = to;
-        quote = take_word(&line, &to);
+        quote = take_word(&line, &to, &words.is_continued);
     } while (*line);
     if (ret_quote) {
         *ret_quote = quote;

@@ -11,6 +11,7 @@ struct shell_words {
     int count;
     char *words[SHELL_WORDS_MAX + 1]; /* NULL behind the last; they point into `text` */
     char *text;
+    bool is_continued; /* the line ends with a backslash that sh would join to the next line */
 };
 
 /* False: a quote is not closed, or there are too many words. Nothing is to be released then. */

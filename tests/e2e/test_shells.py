@@ -117,6 +117,13 @@ def test_the_shell_reads_a_script(cluster):
     assert "quote" in cluster.ctl("shell", stdin=b"ls '/x\n").err
 
 
+def test_the_shell_refuses_a_continued_line(cluster):
+    cluster.ok("shell", stdin=b"touch /one\\\\\ntouch /two # a comment \\\n")
+    result = cluster.ctl("shell", stdin=b"pwd\ntouch x \\\n mkdir y\n")
+    assert result.code == 2 and "backslash" in result.err and "line 2" in result.err
+    assert [entry["name"] for entry in cluster.json("ls", "/")] == ["one\\", "two"]
+
+
 ODD_NAMES = ["a`touch ran`", "b$(touch ran)", "c$HOME", "d; touch ran", "e it's \"so\"", "f!!*[x]",
              "g\\n&{a,b}", "h:x=y@z", "iGröße 日本", "j'", "k|#~^%<>"]
 START = {
