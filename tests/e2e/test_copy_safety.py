@@ -210,6 +210,23 @@ def test_a_foreign_setuid_file_never_comes_to_run_as_us(make_cluster, authority,
     assert cluster_mode(cluster, "/bob/program") == cluster_mode(cluster, "/copy") == 0o755
 
 
+@pytest.mark.root
+def test_our_setgid_file_does_not_get_the_group_of_a_directory(cluster):
+    write("tree/program")
+    os.chmod("tree/program", 0o2755)
+    cluster.ok("mkdir", "/shared")
+    cluster.ok("chown", "0:55", "/shared")
+    cluster.ok("chmod", "2775", "/shared")
+    os.mkdir("shared")
+    os.chown("shared", 0, 55)
+    os.chmod("shared", 0o2775)
+    cluster.ok("mirror", "tree", "gfs:/shared")
+    assert cluster.ok("stat", "-c", "%a %g", "/shared/program").lines == ["2755 0"]
+    cluster.ok("mirror", "gfs:/shared", "shared")
+    back = os.stat("shared/program")
+    assert (stat.S_IMODE(back.st_mode), back.st_gid) == (0o2755, 0)
+
+
 # ---- sources that change ----------------------------------------------------------------------
 @pytest.mark.parametrize("options", [[], ["--resume"]], ids=["plain", "resume"])
 def test_put_notices_a_rewritten_source(cluster, options):

@@ -8,6 +8,7 @@ import pytest
 from test_backup import backup_file, ended_well, lose_master
 from test_copy_safety import read, write
 from test_trees import contents
+from waiting import wait_until
 
 FILES = 40
 
@@ -25,6 +26,10 @@ def restored(make_cluster, tmp_path, monkeypatch):
     cluster.ok("mirror", "copy", "gfs:/t")
     cluster.ok("chown", "5001:5002", "/t/d/1")
     cluster.ok("setgoal", "1", "/t/d/1")
+    return lose_site(cluster)
+
+
+def lose_site(cluster):
     backup = backup_file(cluster)
     lose_master(cluster)
     old = cluster.servers.pop()
@@ -51,6 +56,50 @@ def test_lost_targets_are_copied_again(restored):
     stat = restored.json("stat", "/t/d/1")
     assert (stat["uid"], stat["gid"], stat["goal"]) == (5001, 5002, 1)
     assert restored.json("mirror", "copy", "gfs:/t")["files"] == 0
+
+
+def test_the_manual_restores_a_healthy_site(restored):
+    os.remove("copy/d/9")
+    restored.add_server()
+    restored.add_server()
+    restored.wait_servers_up(3)
+    for server in restored.json("servers"):
+        if server["state"] == "down":
+            restored.ok("forget", "--force", server["id"])
+    restored.ok("mirror", "copy", "gfs:/t")
+    assert "/t/d/9" in restored.ctl("fsck").text
+    restored.ok("rm", "/t/d/9")
+    restored.ok("trash", "purge")
+    wait_until(lambda: " 0 lost" in restored.ok("df").text, "no chunk is lost")
+    assert "servers  3 up, 0 down" in restored.ok("df").text and restored.json("trash", "ls") == []
+    restored.ok("fsck")
+
+
+@pytest.mark.root
+def test_lost_set_id_files_keep_their_owners(make_cluster, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    cluster = make_cluster(servers=1, master_options=["--min-replicas", "1"])
+    write("data", b"a program")
+    cluster.ok("mkdir", "/t")
+    kept = {mode: f"{mode} 1234:2345" for mode in ("4750", "2755", "6755", "644")}
+    for name in (*kept, "ours", "foreign", "gained"):
+        cluster.ok("put", "--chunk-size", "1M", "data", f"/t/{name}")
+        cluster.ok("chown", "1234:2345", f"/t/{name}")
+        cluster.ok("chmod", {"ours": "6755", "foreign": "6755", "gained": "755"}.get(name, name),
+                   f"/t/{name}")
+    cluster.ok("setfattr", "-n", "user.a", "-v", "b", "/t/4750")
+    cluster.ok("mirror", "gfs:/t", "copy")
+    for name, owner in (("ours", 0), ("foreign", 77), ("gained", 0)):
+        os.chown(f"copy/{name}", owner, owner)
+        os.chmod(f"copy/{name}", 0o6755)
+    wanted = {**kept, "ours": "6755 1234:2345", "foreign": "6755 77:77", "gained": "6755 0:0"}
+
+    lose_site(cluster)
+    for _ in range(2):
+        cluster.ok("mirror", "copy", "gfs:/t")
+        for name, text in wanted.items():
+            stat = cluster.ok("stat", "-c", "%a %u:%g %B", f"/t/{name}")
+            assert stat.lines == [f"{text} {1 << 20}"], name
 
 
 def test_lost_sources_are_errors_and_destroy_nothing(restored):

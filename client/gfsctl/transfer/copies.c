@@ -108,6 +108,7 @@ struct side_entry copies_wanted(struct copies *copies, const struct side_entry *
     /* Asked only when needed: it takes the leader, which get --shadow does without. */
     if (entry->kind == SIDE_FILE && (entry->mode & SIDE_SET_ID_BITS) && !copies->is_identified) {
         copies->from->identify(&copies->context, &copies->uid, &copies->gid);
+        copies->to->identify(&copies->context, &(uint32_t){0}, &copies->target_gid);
         copies->is_identified = true;
     }
     /* A copy belongs to us. Another user's setuid program must not come to run as us. */
@@ -215,12 +216,12 @@ static enum ctl_exit copies_store(struct copies *copies, unsigned worker,
                         "%s: already exists, and %s; use --force to replace it", job->to,
                         job->there.may_be_lost ? "cannot be read" : "differs");
     }
-    /* A restored backup of the metadata has the right owner and goal, which the source lacks. */
-    if (job->there.may_be_lost && job->there.kind == job->file.kind &&
-        !(file.wanted.mode & SIDE_SET_ID_BITS)) {
-        file.wanted.uid = job->there.uid;
-        file.wanted.gid = job->there.gid;
-        file.wanted.goal = job->there.goal;
+    if (job->there.may_be_lost && job->there.kind == job->file.kind) {
+        side_inherit_from_lost(&file.wanted, &job->there);
+    }
+    if (file.wanted.kind == SIDE_FILE && (file.wanted.mode & S_ISGID) &&
+        file.wanted.gid == GFS_OWNER_KEEP) {
+        file.wanted.gid = copies->target_gid; /* not the group of a setgid directory */
     }
     if (copies->is_dry) {
         copies_say(copies, "copy", job->to);

@@ -39,6 +39,8 @@ struct copies {
     struct warnings warnings;
     atomic_bool has_lost_source; /* a file without good replicas could not be copied */
 
+    uint32_t target_gid; /* ours, on the target's side; set before the first set-id job */
+
     /* used only by the tree walk */
     bool is_identified;
     uint32_t uid, gid; /* ours, on the source's side */

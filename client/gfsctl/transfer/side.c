@@ -33,3 +33,22 @@ enum side_kind side_kind_of(uint32_t mode)
         return SIDE_OTHER;
     }
 }
+
+/* A set-id bit passes to the lost file's user or group only if that file had the bit too, and the
+ * source is our own. Otherwise the source's owner would gain the rights of another. */
+static bool inherits_id(uint32_t bit, uint32_t mode, uint32_t wanted_id, uint32_t lost_mode)
+{
+    return !(mode & bit) || (wanted_id == GFS_OWNER_KEEP && (lost_mode & bit));
+}
+
+void side_inherit_from_lost(struct side_entry *wanted, const struct side_entry *lost)
+{
+    if (inherits_id(S_ISUID, wanted->mode, wanted->uid, lost->mode)) {
+        wanted->uid = lost->uid;
+    }
+    if (inherits_id(S_ISGID, wanted->mode, wanted->gid, lost->mode)) {
+        wanted->gid = lost->gid;
+    }
+    wanted->goal = lost->goal;
+    wanted->chunk_size_bytes = lost->chunk_size_bytes;
+}

@@ -35,9 +35,10 @@ struct side_entry {
     struct side_id id;
     uint32_t nlink;
     bool has_xattrs;
-    bool may_be_lost; /* the listing did not show a good replica of each chunk */
-    uint32_t goal;    /* 0: the side has no replicas */
-    uint32_t format;  /* the S_IFMT bits */
+    bool may_be_lost;          /* the listing did not show a good replica of each chunk */
+    uint32_t goal;             /* 0: the side has no replicas */
+    uint32_t chunk_size_bytes; /* 0: the side has no chunks */
+    uint32_t format;           /* the S_IFMT bits */
     uint64_t rdev;
     uint32_t mode; /* 07777 at most */
     /* In a `wanted` entry: the owner or group without which the setuid or setgid bit is dropped,
@@ -126,6 +127,9 @@ struct side {
 };
 
 enum side_kind side_kind_of(uint32_t mode);
+/* For a copy that replaces a file with lost chunks. Restored metadata has the right owner, goal and
+ * chunk size, which the source lacks. */
+void side_inherit_from_lost(struct side_entry *wanted, const struct side_entry *lost);
 /* Not the labels of a security module or the attributes of one kind of file system: they belong to
  * the machine, not to the file. */
 bool side_copies_xattr(const char *name);

@@ -21,6 +21,7 @@ static void describe(const struct gfs_inode_attr *attr, struct side_entry *ret_e
     ret_entry->uid = attr->uid;
     ret_entry->gid = attr->gid;
     ret_entry->goal = attr->goal;
+    ret_entry->chunk_size_bytes = attr->chunk_size_bytes;
     ret_entry->may_be_lost = ret_entry->kind == SIDE_FILE && attr->size_bytes > 0;
 }
 
@@ -185,8 +186,8 @@ static enum ctl_exit write_file(const struct side_context *context, const struct
     struct put_target target = put_target_for(source, file->path, NULL);
     target.options.mode = now.mode ? now.mode : GFS_MODE_NONE;
     target.options.goal = file->wanted.goal ? file->wanted.goal : target.options.goal;
-    if (source->file) {
-        target.options.chunk_size_bytes = source->attr.chunk_size_bytes;
+    if (file->wanted.chunk_size_bytes) {
+        target.options.chunk_size_bytes = file->wanted.chunk_size_bytes;
     }
     target.old = file->old;
     target.replaces = file->replaces;
