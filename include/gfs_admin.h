@@ -333,6 +333,7 @@ enum gfs_found {
     GFS_FOUND_LOST = 4, /* no replica is good */
     GFS_FOUND_CORRUPT = 8,
     GFS_FOUND_MISPLACED = 16, /* could be on more racks, machines, or servers with its label */
+    GFS_FOUND_DIFFERENT = 32, /* the last comparison found replicas with different bytes */
 };
 struct gfs_checked_chunk {
     const char *path; /* of a file that has it; "": no file does */

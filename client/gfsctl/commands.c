@@ -479,8 +479,9 @@ const struct ctl_command ctl_commands[] = {
      COMMANDS_HAS(FOLLOW) | COMMANDS_HAS(LAST), 0, 0, NULL, admin_events},
     {"fsck", "[PATH...]", "find damaged or misplaced chunks, and their files",
      "Checks a file, or all files below a directory (default /). It reports chunks that are "
-     "under-replicated, over-replicated, lost or corrupt, and chunks that could be spread over "
-     "more racks, machines or servers with their label. It also lists orphans: chunks that "
+     "under-replicated, over-replicated, lost or corrupt, chunks that could be spread over "
+     "more racks, machines or servers with their label, and chunks whose replicas differed at "
+     "their last comparison. It also lists orphans: chunks that "
      "belong to no file and are deleted after a delay. It changes nothing and reads no file "
      "data; gfsctl scrub does that. The exit status is 0 if all files are healthy, else 1.",
      "gfsctl fsck\n"

@@ -128,10 +128,14 @@ void compare_take(struct compare *compare, const struct compare_answer *answers)
 bool compare_is_outvoted(const struct compare *compare, uint8_t i)
 {
     uint32_t votes = 0;
+    uint32_t voters = 0;
     for (uint8_t j = 0; j < compare->count; j++) {
-        votes += compare->replicas[j].content == compare->replicas[i].content;
+        if (!compare->replicas[j].is_copy) {
+            voters++;
+            votes += compare->replicas[j].content == compare->replicas[i].content;
+        }
     }
-    return 2 * votes <= compare->count;
+    return votes < 2 || 2 * votes <= voters || 2 * votes <= compare->voter_count;
 }
 
 enum compare_verdict compare_verdict(const struct compare *compare)

@@ -103,8 +103,9 @@ struct repair_view {
     const struct registry *registry;
     struct repair_limits limits;
     uint64_t now_ms;
-    const bool *assumed_down; /* by slot; NULL: none */
-    const struct heat *heat;  /* NULL: nothing is hot */
+    const bool *assumed_down;    /* by slot; NULL: none */
+    const struct heat *heat;     /* NULL: nothing is hot */
+    const struct voters *voters; /* NULL: no replicas are known to differ */
     /* The label that the chunk's servers are to have, 0: none. NULL: nobody asks for any. */
     uint64_t (*label_of)(const void *arg, const struct chunk *chunk);
     const void *label_arg;
@@ -169,6 +170,10 @@ struct repair_verdict {
     bool leftovers;
     struct repair_health health;
 };
+/* True if the replicas differ and a server that could decide between them is down. A copy would
+ * raise the version, and so outdate that server's replica. */
+bool repair_awaits_voter(const struct repair_view *view, const struct chunk *chunk,
+                         const struct repair_health *health);
 void repair_judge(const struct repair_view *view, const struct chunk *chunk,
                   struct repair_verdict *ret_verdict);
 

@@ -1,3 +1,4 @@
+#include "master/compare/compare.h"
 #include "repair_impl.h"
 
 const char *repair_class_name(enum repair_class cls)
@@ -21,6 +22,13 @@ const char *repair_state_name(enum repair_state state)
     return NAMES[state];
 }
 
+bool repair_awaits_voter(const struct repair_view *view, const struct chunk *chunk,
+                         const struct repair_health *health)
+{
+    return voters_differ(view->voters, chunk->handle) &&
+           chunk_count_locations(view->map, chunk, CHUNK_LOCATION_OK) > health->good.count;
+}
+
 static enum repair_class class_of(const struct repair_view *view, const struct chunk *chunk,
                                   const struct repair_verdict *verdict)
 {
@@ -37,7 +45,8 @@ static enum repair_class class_of(const struct repair_view *view, const struct c
             return REPAIR_LAST;
         }
         if (view->now_ms < view->limits.others_from_ms ||
-            copies + health->awaited >= verdict->wanted) {
+            copies + health->awaited >= verdict->wanted ||
+            repair_awaits_voter(view, chunk, health)) {
             return REPAIR_AWAITED;
         }
         return copies == 2 ? REPAIR_FEW : REPAIR_LOW;

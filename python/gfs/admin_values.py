@@ -38,6 +38,7 @@ class Found(enum.IntFlag):
     LOST = 4
     CORRUPT = 8
     MISPLACED = 16
+    DIFFERENT = 32
 
 
 class MiscountKind(enum.IntEnum):

@@ -82,12 +82,16 @@ def test_a_majority_repairs_and_without_one_nothing_changes(cluster, monkeypatch
     result = cluster.ctl("scrub", "--compare")
     assert result.code == 1 and "backup" in result.err, result
     assert "/three: chunk 0" in result.text and all(addr in result.text for addr in addrs)
+    assert "undelete" in result.text
     assert "4 chunks, 3 equal, 0 repaired, 1 different" in result.text
     assert records_at(cluster, "/three", EARLY) == [WRONG, RIGHT, RIGHT]
     assert records_at(cluster, "/three", LATE) == [RIGHT, OTHER, RIGHT]
     assert "replicas_differ" in cluster.ok("--json", "why", "/three").text
     handle = cluster.ok("--json", "stat", "/three").json()["chunks"][0]["handle"]
     assert "/three" in cluster.ok("why", handle).text
+    assert cluster.ok("--json", "why", "/three").json()["state"].startswith("replicas differ")
+    result = cluster.ctl("--json", "fsck")
+    assert result.code == 1 and [one["path"] for one in result.json()["different"]] == ["/three"]
     monkeypatch.setenv("GFS_NEAR", addrs[1])
     assert cluster.ok("cat", "/three").out[LATE:LATE + len(OTHER)] == OTHER
 
@@ -105,6 +109,49 @@ def test_nothing_is_repaired_while_a_server_is_down(cluster):
     assert records_at(cluster, "/f", EARLY) == [WRONG, RIGHT, RIGHT]
     wait_until(lambda: cluster.ctl("scrub", "--compare").code == 0, "it is repaired")
     assert records_at(cluster, "/f", EARLY) == [RIGHT] * 3
+
+
+def test_a_conflict_waits_for_the_server_that_can_decide_it(cluster):
+    put_differing(cluster, {"/f": {EARLY: [WRONG, RIGHT, RIGHT]}, "/g": {}})
+    down = cluster.servers[2]
+    down.kill()
+    assert "1 different" in cluster.ctl("scrub", "--compare").text
+    spare = cluster.add_server()
+    cluster.ok("set", "repair_grace_s", "0")
+    wait_until(lambda: any(one["addr"] == spare.addr and one["state"] == "ok" for one in
+                           cluster.json("stat", "/g")["chunks"][0]["replicas"]), "/g is copied")
+    assert "not copied while its replicas differ" in cluster.ok("why", "/f").text
+    down.start()
+    wait_until(lambda: cluster.ctl("scrub", "--compare", "/f").code == 0, "it is repaired")
+    assert cluster.get_bytes("/f")[EARLY:EARLY + len(RIGHT)] == RIGHT
+    assert cluster.ctl("--json", "fsck").json()["different"] == []
+
+
+@pytest.mark.parametrize("compared_before", [True, False])
+def test_a_copy_creates_no_majority(cluster, compared_before):
+    put_differing(cluster, {"/f": {EARLY: [WRONG, RIGHT, RIGHT]}})
+    lost = cluster.servers[2]
+    lost.kill()
+    if compared_before:
+        assert "1 different" in cluster.ctl("scrub", "--compare").text
+    cluster.wait_servers_up(2)
+    cluster.ok("forget", lost.addr)
+    cluster.ok("set", "repair_grace_s", "0")
+    cluster.add_server()
+    cluster.servers.remove(lost)
+    cluster.wait_replicas_ok("/f", 3)
+    wait_until(lambda: "0 repaired, 1 different" in cluster.ctl("scrub", "--compare").text,
+               "all three are compared")
+    assert records_at(cluster, "/f", EARLY)[:2] == [WRONG, RIGHT]
+
+
+def test_a_server_that_has_not_reported_is_named_as_the_cause(cluster):
+    cluster.put_bytes(b"data", "/f")
+    cluster.servers[2].kill()
+    cluster.master.kill()
+    cluster.master.start()
+    cluster.wait_servers_up(2)
+    assert "has not reported since the master started" in cluster.ctl("scrub", "--compare").text
 
 
 def test_the_background_scrubber_compares(make_cluster):

@@ -115,6 +115,59 @@ static void a_busy_server_is_asked_again(void **state)
     assert_int_equal(compare_verdict(&compare), COMPARE_EQUAL);
 }
 
+static const uint16_t HOLDERS[] = {0, 1, 2, 3, 4};
+
+static enum compare_verdict vote_on(const struct voters *voters, uint64_t handle,
+                                    const char *letters)
+{
+    vote(letters);
+    voters_apply(voters, handle, &compare);
+    return compare_verdict(&compare);
+}
+
+static void a_copy_has_no_vote(void **state)
+{
+    struct voters voters = {0};
+    voters_note_copy(&voters, 1, HOLDERS, 2, 2);
+    voters_inherit(&voters, 1, 2);
+    assert_int_equal(vote_on(&voters, 1, "abb"), COMPARE_DIFFERENT);
+    assert_int_equal(vote_on(&voters, 2, "abb"), COMPARE_DIFFERENT);
+    assert_int_equal(vote_on(&voters, 1, "aab"), COMPARE_MAJORITY);
+    voters_forget(&voters, 1);
+    assert_int_equal(vote_on(&voters, 1, "abb"), COMPARE_MAJORITY);
+    for (uint16_t slot = 3; slot < 3 * GFS_GOAL_MAX; slot++) {
+        voters_note_copy(&voters, 2, HOLDERS, 2, slot);
+    }
+    assert_int_equal(vote_on(&voters, 2, "aab"), COMPARE_DIFFERENT);
+    voters_release(&voters);
+}
+
+static void losing_voters_creates_no_majority(void **state)
+{
+    struct voters voters = {0};
+    vote("abbaa");
+    voters_note_conflict(&voters, 1, &compare);
+    assert_int_equal(vote_on(&voters, 1, "abb"), COMPARE_DIFFERENT);
+    assert_int_equal(vote_on(&voters, 1, "abbaa"), COMPARE_MAJORITY);
+    voters_release(&voters);
+}
+
+static void the_tables_are_bounded_and_copies_displace_no_conflict(void **state)
+{
+    struct voters voters = {0};
+    vote("ab");
+    voters_note_conflict(&voters, 1, &compare);
+    for (uint64_t handle = 1; handle <= VOTERS_CHUNKS_MAX + 2; handle++) {
+        voters_note_copy(&voters, handle, HOLDERS, 2, 2);
+    }
+    assert_true(voters_differ(&voters, 1));
+    assert_false(voters_differ(&voters, 3));
+    assert_int_equal(vote_on(&voters, 1, "abb"), COMPARE_DIFFERENT);
+    assert_int_equal(vote_on(&voters, 2, "abb"), COMPARE_MAJORITY);
+    assert_int_equal(vote_on(&voters, 3, "abb"), COMPARE_DIFFERENT);
+    voters_release(&voters);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -123,6 +176,9 @@ int main(void)
         cmocka_unit_test(a_write_in_progress_is_no_difference),
         cmocka_unit_test(a_block_that_never_rests_ends_the_comparison_without_a_repair),
         cmocka_unit_test(every_replica_must_take_part),
+        cmocka_unit_test(a_copy_has_no_vote),
+        cmocka_unit_test(losing_voters_creates_no_majority),
+        cmocka_unit_test(the_tables_are_bounded_and_copies_displace_no_conflict),
         cmocka_unit_test(a_busy_server_is_asked_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -118,14 +118,22 @@ static void print_finding(const struct run *run, const struct chunk_job *job,
     };
     out_name(run->ctl, job->path);
     printf(": chunk %u (%016" PRIx64 "): %s\n", job->index, job->handle, TEXTS[comparison->result]);
+    bool has_error = false;
     for (uint32_t i = 0; i < comparison->replica_count; i++) {
         if (comparison->errors[i] != GFS_OK) {
+            has_error = true;
             printf("  %s  not compared: %s\n", OUT_SAFE(comparison->addrs[i]),
                    reason_text(comparison->errors[i]));
         } else if (comparison->result != GFS_COMPARE_CHANGING) {
             printf("  %s  content %c\n", OUT_SAFE(comparison->addrs[i]),
                    (char)('A' + comparison->contents[i]));
         }
+    }
+    if (comparison->result == GFS_COMPARE_INCOMPLETE && !has_error) {
+        puts(comparison->replica_count == 0
+                 ? "  no chunkserver has reported a current replica"
+                 : "  a chunkserver that may hold another replica has not reported since the "
+                   "master started; see gfsctl servers");
     }
     (void)fflush(stdout);
 }
@@ -270,7 +278,8 @@ static enum ctl_exit advise(const struct run *run, const char *path)
     if (run->counts[GFS_COMPARE_DIFFERENT] > 0) {
         return ctl_fail(run->ctl,
                         "%s: replicas differ in %s; if a chunkserver was unavailable, repeat the "
-                        "command when it is back; without a majority, replace the file from a "
+                        "command when it is back; without a majority (copies made by repair do not "
+                        "count), replace the file from a "
                         "backup, or read each version with GFS_NEAR=ADDR:PORT gfsctl get",
                         path, OUT_COUNT(run->counts[GFS_COMPARE_DIFFERENT], "chunk"));
     }
@@ -309,6 +318,9 @@ enum ctl_exit compare_run(struct ctl *ctl)
     if (is_over(&run)) {
         cJSON_Delete(run.findings);
         return CTL_FAILED;
+    }
+    if (!ctl->json && attr.type == GFS_TYPE_DIR) {
+        puts("the trash is skipped: compare a file after gfsctl undelete");
     }
     print_summary(&run, path);
     (void)fflush(stdout);

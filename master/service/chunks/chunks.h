@@ -47,6 +47,10 @@ const struct compare_totals *service_compare_totals(const struct service *servic
 enum gfs_err service_compare_init(struct service *service) GFS_MUST_CHECK;
 void service_compare_free(struct service *service);
 
+/* ---- service_voters.c ---- */
+/* The replica on `target` is about to take the bytes of another one, and loses its vote. */
+void service_note_copy(struct service *service, const struct chunk *chunk, uint16_t target);
+
 /* ---- service_start.c ---- */
 /* True during the startup wait, while chunkservers may still report their replicas. */
 bool service_is_starting(const struct service *service);

@@ -35,6 +35,7 @@ struct job {
 struct service_compares {
     struct job *jobs; /* the least recently used first */
     struct compare_totals totals;
+    struct voters voters;
 };
 
 struct hash_call {
@@ -202,6 +203,7 @@ static void end_with_conflict(const struct step *step)
     struct service *service = step->op->service;
     const struct compare *compare = &step->job->compare;
     service->compares->totals.conflicts++;
+    voters_note_conflict(service->voters, step->op->handle, compare);
     for (uint8_t i = 0; i < compare->count; i++) {
         if (compare->replicas[i].err == GFS_OK) {
             service_event(
@@ -235,6 +237,7 @@ static void repair_ended(struct op *op, enum gfs_err err, const struct lease_gra
                           addr_of(op->service, &compare->replicas[i]), grant->version);
         }
     }
+    voters_forget(op->service->voters, op->handle);
     step_end(step, GFS__COMPARE_REPLY__RESULT__REPAIRED);
 }
 
@@ -267,9 +270,12 @@ static void repair_begin(struct step *step, const struct chunk *chunk)
 
 static void conclude(struct step *step, const struct chunk *chunk)
 {
+    struct voters *voters = step->op->service->voters;
+    voters_apply(voters, chunk->handle, &step->job->compare);
     switch (compare_verdict(&step->job->compare)) {
     case COMPARE_EQUAL:
         step->op->service->compares->totals.equal++;
+        voters_forget(voters, chunk->handle);
         step_end(step, GFS__COMPARE_REPLY__RESULT__EQUAL);
         break;
     case COMPARE_MAJORITY:
@@ -473,7 +479,11 @@ const struct compare_totals *service_compare_totals(const struct service *servic
 enum gfs_err service_compare_init(struct service *service)
 {
     service->compares = service_alloc(service, sizeof(*service->compares));
-    return service->compares != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
+    if (service->compares == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    service->voters = &service->compares->voters;
+    return GFS_OK;
 }
 
 void service_compare_free(struct service *service)
@@ -481,6 +491,7 @@ void service_compare_free(struct service *service)
     if (service->compares == NULL) {
         return;
     }
+    voters_release(service->voters);
     struct job *job = service->compares->jobs;
     HASH_CLEAR(hh, service->compares->jobs);
     while (job != NULL) {

@@ -23,6 +23,7 @@
 
 #include "chunks.h"
 #include "common/process/process.h"
+#include "master/compare/compare.h"
 
 #define COWS_MAX      4096u
 #define COW_OPS_MAX   256u /* ops waiting for one copy */
@@ -142,6 +143,7 @@ static void replace(struct service_cow *cow, struct inode *inode)
         }
     }
     service_keepers_begin(service, chunk);
+    voters_inherit(service->voters, cow->handle, cow->to_handle);
     log_event(LOG_DEBUG, "chunk_copied", "handle=%016llx to=%016llx replicas=%u",
               (unsigned long long)cow->handle, (unsigned long long)cow->to_handle, cow->count);
     cow->wait.done = replaced;

@@ -125,6 +125,9 @@ static void do_sync(struct service *service, const struct lease_effect *effect)
     if (chunk != NULL && !chunk_released(chunk) && !chunk->truncating) {
         msg.from_version = chunk->version;
     }
+    if (chunk != NULL) {
+        service_note_copy(service, chunk, effect->slot);
+    }
     const struct registry_server *target = registry_get(&service->registry, effect->slot);
     const struct token_wanted wanted = {target->link, source,      TOKEN_READ,
                                         msg.handle,   msg.version, 0};

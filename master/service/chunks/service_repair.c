@@ -101,6 +101,7 @@ void service_repair_view(const struct service *service, struct repair_view *ret_
     }
     repair_view_init(ret_view, ns_chunkmap(service->parts.ns), &service->registry, &limits, now_ms);
     ret_view->heat = service->heat;
+    ret_view->voters = service->voters;
     if (ns_says_label(service->parts.ns)) {
         ret_view->label_of = label_of;
         ret_view->label_arg = service->parts.ns;

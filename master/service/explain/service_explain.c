@@ -1,4 +1,5 @@
 #include "service_explain.h"
+#include "master/compare/compare.h"
 #include "master/service/chunks/chunks.h"
 
 #include <stdlib.h>
@@ -33,6 +34,9 @@ void explain_health(const struct repair_view *view, const struct chunk *chunk,
                         (uint32_t)health.lost << GFS__CHECK_FOUND__FOUND_LOST |
                         (uint32_t)corrupt << GFS__CHECK_FOUND__FOUND_CORRUPT |
                         (uint32_t)misplaced << GFS__CHECK_FOUND__FOUND_MISPLACED;
+    if (voters_differ(view->voters, chunk->handle)) {
+        ret_health->found |= 1U << GFS__CHECK_FOUND__FOUND_DIFFERENT;
+    }
 }
 
 bool explain_is_early(const struct service *service)

@@ -107,6 +107,8 @@ static void chunk_verdict(struct why *why, const struct chunk *chunk,
         why_verdict(why, "empty: no data was committed to it");
     } else if (found & 1u << GFS__CHECK_FOUND__FOUND_LOST) {
         why_verdict(why, "lost until its servers return: no server that is up has a good replica");
+    } else if (found & 1U << GFS__CHECK_FOUND__FOUND_DIFFERENT) {
+        why_verdict(why, "replicas differed at the last comparison: see gfsctl scrub --compare");
     } else if (found & 1u << GFS__CHECK_FOUND__FOUND_UNDER) {
         why_verdict(why, "under-replicated: %u of %u replicas are good", health->good, chunk->goal);
     } else if (found & 1u << GFS__CHECK_FOUND__FOUND_CORRUPT) {

@@ -87,6 +87,13 @@ static void say_class(const struct service *service, const struct repair_view *v
                     "there is nothing to copy from until a server with a good replica is back");
         break;
     case REPAIR_AWAITED:
+        if (repair_awaits_voter(view, chunk, &verdict->health)) {
+            why_blocked(
+                why,
+                "it is not copied while its replicas differ and a chunkserver with another one is "
+                "down: start that server, or gfsctl forget it if it will not come back");
+            break;
+        }
         why_planned(why, "another replica, if they do not come back");
         say_awaited(service, view, chunk, why);
         break;

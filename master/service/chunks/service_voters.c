@@ -1,0 +1,16 @@
+/* Tells master/compare about the replicas that rounds synchronize. */
+#include "chunks.h"
+#include "master/compare/compare.h"
+
+void service_note_copy(struct service *service, const struct chunk *chunk, uint16_t target)
+{
+    uint16_t holders[CHUNK_LOCATIONS_MAX];
+    size_t count = 0;
+    for (uint32_t i = 0; i < chunk->location_count; i++) {
+        struct chunk_location location = chunk_location(ns_chunkmap(service->parts.ns), chunk, i);
+        if (location.state == CHUNK_LOCATION_OK) {
+            holders[count++] = location.server;
+        }
+    }
+    voters_note_copy(service->voters, chunk->handle, holders, count, target);
+}
