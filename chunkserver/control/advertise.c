@@ -149,16 +149,32 @@ bool advertise_may_move(const char *given, const char *listen)
     return given[0] != '\0' ? masters_has_names(given) : addr_is_wildcard(listen);
 }
 
-void advertise_renew(const char *given, const char *listen, const struct masters *masters,
-                     char inout_addr[ADDR_TEXT_MAX_BYTES])
+/* An address of another machine may be forwarded to us, if the current one is. */
+static bool may_reach_us(const char *addr, const char *listen, const char *current)
+{
+    if (addr_covers(listen, addr) || is_same_host(addr, listen) || is_same_host(addr, current)) {
+        return true;
+    }
+    return !addr_is_local(addr) && !is_same_host(current, listen);
+}
+
+enum advertise_verdict advertise_renew(const char *given, const char *listen,
+                                       const struct masters *masters,
+                                       char inout_addr[ADDR_TEXT_MAX_BYTES])
 {
     char addr[ADDR_TEXT_MAX_BYTES], detail[ADVERTISE_DETAIL_BYTES];
     if (!advertise_may_move(given, listen) || (given[0] == '\0' && addr_is_local(inout_addr))) {
-        return;
+        return ADVERTISE_USE;
     }
     enum gfs_err err = given[0] != '\0' ? from_option(given, listen, inout_addr, addr, detail)
                                         : from_route(listen, masters, addr, detail);
-    if (err == GFS_OK) {
-        strcpy(inout_addr, addr);
+    if (err != GFS_OK) {
+        return ADVERTISE_USE;
     }
+    bool is_usable = may_reach_us(addr, listen, inout_addr);
+    strcpy(inout_addr, addr);
+    if (is_usable) {
+        return ADVERTISE_USE;
+    }
+    return addr_is_local(listen) ? ADVERTISE_KEEP_OLD : ADVERTISE_RESTART;
 }

@@ -19,9 +19,16 @@ enum gfs_err advertise_addr(const char *given, const char *listen, const struct 
                             char ret_detail[ADVERTISE_DETAIL_BYTES]) GFS_MUST_CHECK;
 /* Whether the address comes from a host name or from a route, and so can change. */
 bool advertise_may_move(const char *given, const char *listen);
+
+enum advertise_verdict {
+    ADVERTISE_USE,
+    ADVERTISE_KEEP_OLD, /* we do not listen on the new address */
+    ADVERTISE_RESTART,  /* likewise, and this machine has lost the address that we listen on */
+};
 /* Replaces an address that the name, or else this machine, no longer has. It stays if no other is
  * found. Blocks on DNS. */
-void advertise_renew(const char *given, const char *listen, const struct masters *masters,
-                     char inout_addr[ADDR_TEXT_MAX_BYTES]);
+enum advertise_verdict advertise_renew(const char *given, const char *listen,
+                                       const struct masters *masters,
+                                       char inout_addr[ADDR_TEXT_MAX_BYTES]);
 
 #endif

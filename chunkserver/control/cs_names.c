@@ -19,6 +19,7 @@ struct naming {
     bool has_masters; /* they were resolved */
     char listen[ADDR_TEXT_MAX_BYTES];
     char own_addr[ADDR_TEXT_MAX_BYTES];
+    enum advertise_verdict verdict; /* about own_addr */
 };
 
 /* Masters learn the address from a registration, which follows every new connection. */
@@ -29,6 +30,24 @@ static void advertise(struct chunkserver *cs, const char *addr)
     for (uint32_t i = 0; i < cs->masters.list.count; i++) {
         rpc_client_drop(cs->control.client, cs->masters.list.list[i].addr);
     }
+}
+
+static void own_named(struct chunkserver *cs, const struct naming *naming)
+{
+    bool keeps = naming->verdict == ADVERTISE_KEEP_OLD;
+    if (naming->verdict == ADVERTISE_RESTART) {
+        log_event(LOG_ERROR, "address_lost", "listen=%s addr=%s action=\"exits, to be restarted\"",
+                  naming->listen, naming->own_addr);
+        cs_give_up(cs);
+    } else if (keeps && !cs->masters.told_kept) {
+        log_event(LOG_ERROR, "address_kept",
+                  "addr=%s new=%s hint=\"--advertise has moved to an address on which this server "
+                  "does not listen: check --listen and restart it\"",
+                  cs->masters.own_addr, naming->own_addr);
+    } else if (!keeps && strcmp(naming->own_addr, cs->masters.own_addr) != 0) {
+        advertise(cs, naming->own_addr);
+    }
+    cs->masters.told_kept = keeps;
 }
 
 static void named(struct loop_task *task)
@@ -43,8 +62,8 @@ static void named(struct loop_task *task)
     if (naming->changed != NULL) {
         cs->masters.named_ms = loop_now_ms();
     }
-    if (!cs->closed && strcmp(naming->own_addr, cs->masters.own_addr) != 0) {
-        advertise(cs, naming->own_addr);
+    if (!cs->closed) {
+        own_named(cs, naming);
     }
     if (!cs->closed && naming->has_masters && masters_renew(list, &naming->masters)) {
         masters_text(list, text);
@@ -63,7 +82,8 @@ static void look_up(struct loop_task *task)
     if (naming->changed != NULL && masters_has_names(options->master)) {
         naming->has_masters = masters_parse(options->master, &naming->masters, bad) == GFS_OK;
     }
-    advertise_renew(options->advertise, naming->listen, &naming->masters, naming->own_addr);
+    naming->verdict =
+        advertise_renew(options->advertise, naming->listen, &naming->masters, naming->own_addr);
     naming->task.fn = named;
     loop_post(naming->cs->control.loop, &naming->task);
 }

@@ -112,6 +112,7 @@ struct cs_masters {
     bool naming;
     uint64_t named_ms;
     char own_addr[ADDR_TEXT_MAX_BYTES]; /* the advertised address, which may change */
+    bool told_kept;                     /* logged that it does not follow its name */
     struct loop_timer own_timer;
 };
 

@@ -89,16 +89,21 @@ def test_running_masters_swap_addresses(group, hosts):
 
 
 def test_a_failed_lookup_keeps_the_address(group, hosts):
-    ip = hosts.ips[NAMES[2]]
-    group.masters[2].kill()
-    group.masters[1].kill()
-    hosts.set({NAMES[2]: None, NAMES[1]: new_ip()})
-    wait_until(lambda: "event=master_moved" in group.masters[0].log(100), "a round of lookups")
-    own = Hosts(group.folder)  # only the third master itself knows its name
-    own.set({**hosts.ips, NAMES[2]: ip})
-    group.masters[2].prefix = own.prefix
-    group.masters[2].spawn()
-    group.wait_leader(group.masters[:1])
+    unknown, moved, survivor = group.masters  # the last has known all addresses since its start
+    if group.wait_leader() is survivor:  # a leader would restart itself, and forget them
+        group.ok("masters", "transfer")
+        group.wait_leader([unknown, moved])
+        group.wait_whole()
+    ip = hosts.ips[NAMES[0]]
+    unknown.kill()
+    moved.kill()
+    hosts.set({NAMES[0]: None, NAMES[1]: new_ip()})
+    wait_until(lambda: "event=master_moved" in survivor.log(100), "a round of lookups")
+    own = Hosts(group.folder)  # only the first master itself knows its name
+    own.set({**hosts.ips, NAMES[0]: ip})
+    unknown.prefix = own.prefix
+    unknown.spawn()
+    group.wait_leader([survivor])
 
 
 def test_a_client_leaves_an_address_that_is_silent(hosts, folder):
@@ -125,14 +130,18 @@ def test_a_client_leaves_an_address_that_is_silent(hosts, folder):
         master.kill()
 
 
-def test_a_chunkserver_follows_its_own_name(make_cluster, hosts):
+def test_a_chunkserver_follows_its_own_name_only_to_where_it_listens(make_cluster, hosts):
     cluster = make_cluster(servers=0, master_options=["--goal", "1"])
-    hosts.set({"server.test": "127.0.0.1"})
+    hosts.move("server.test")
     server = cluster.add_server("--advertise", "server.test", start=False)
     server.prefix = hosts.prefix
     server.start()
     cluster.wait_servers_up(1)
+    hosts.set({"server.test": server.addr.rpartition(":")[0]})
+    wait_until(lambda: [(s["addr"], s["state"]) for s in cluster.server_list()] ==
+               [(server.addr, "up")], "the move")
+    cluster.put_bytes(b"data", "/f")
     hosts.move("server.test")
-    expected = [(f"{hosts.ips['server.test']}:{server.port}", "up")]
-    wait_until(lambda: [(s["addr"], s["state"]) for s in cluster.server_list()] == expected,
-               "the move")
+    wait_until(lambda: "event=address_kept" in server.log(100), "the next lookup")
+    assert [s["addr"] for s in cluster.server_list()] == [server.addr]
+    assert cluster.get_bytes("/f") == b"data"
