@@ -78,6 +78,8 @@ struct repair_rate repair_source_rate(const struct repair_view *view,
                                       const struct registry_server *server, enum repair_class cls);
 struct repair_rate repair_target_rate(const struct repair_view *view,
                                       const struct registry_server *server, enum repair_class cls);
+/* At most what the rates that the operator has set allow now. */
+uint64_t repair_cap_rate(const struct repair_view *view, uint64_t rate);
 /* When the copy's three buckets allow its next slice. Notes in the copy what it waits for. */
 uint64_t repair_slice_due(struct repair *repair, const struct repair_view *view,
                           struct repair_copy *copy);

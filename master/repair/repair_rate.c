@@ -147,6 +147,21 @@ uint32_t repair_slice_bytes(const struct repair_view *view, const struct repair_
     return (uint32_t)bytes;
 }
 
+static uint64_t set_rate(uint64_t option, uint64_t count)
+{
+    return option == REPAIR_RATE_AUTO || option > UINT64_MAX / count ? 0 : option * count;
+}
+
+uint64_t repair_cap_rate(const struct repair_view *view, uint64_t rate)
+{
+    const struct repair_limits *limits = &view->limits;
+    uint64_t servers = most(least(view->registry->up_count, limits->copies_max), 1);
+    uint64_t cap =
+        lower_rate(set_rate(limits->source_rate, servers), set_rate(limits->target_rate, servers));
+    cap = lower_rate(cap, set_rate(limits->cluster_rate, 1));
+    return cap != 0 ? least(rate, cap) : rate;
+}
+
 uint64_t repair_expected_rate(const struct repair_view *view)
 {
     const struct repair_limits *limits = &view->limits;

@@ -63,7 +63,7 @@ void repair_status(struct repair *repair, const struct repair_view *view,
         .copy_count = repair->copy_count,
         .copies = repair->copies,
         .totals = repair->totals,
-        .rate = repair_meter_rate(&repair->bytes, view->now_ms),
+        .rate = repair_cap_rate(view, repair_meter_rate(&repair->bytes, view->now_ms)),
         .limited_by = limited_by(repair, view),
         .memory_bytes = slab_memory_bytes(&repair->queue.entries) +
                         index_memory_bytes(&repair->queue.by_handle),

@@ -153,6 +153,26 @@ static void the_estimate_adds_up_the_servers(void **state)
     rig_end(&rig);
 }
 
+static void the_status_follows_a_lowered_rate_at_once(void **state)
+{
+    struct rig rig;
+    struct repair_status status;
+    uint64_t *options[] = {&rig.limits.source_rate, &rig.limits.target_rate,
+                           &rig.limits.cluster_rate};
+    begin_automatic(&rig, 3);
+    add_chunk(&rig, 1, 0, 2);
+    look_at_all(&rig);
+    assert_rate(&rig, DISK, "hardware");
+    for (size_t i = 0; i < 3; i++) {
+        *options[i] = MIB / 16;
+        status_of(&rig, &status);
+        assert_in_range(status.rate, MIB / 16, 3 * MIB / 16);
+        assert_true(status.eta_s > status.left_bytes / (3 * MIB / 16));
+        *options[i] = AUTO;
+    }
+    rig_end(&rig);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -161,6 +181,7 @@ int main(void)
         cmocka_unit_test(a_copy_resumes_after_a_pause_with_slices_for_bulk_commits),
         cmocka_unit_test(balancing_stays_slow_and_yields_to_clients),
         cmocka_unit_test(the_estimate_adds_up_the_servers),
+        cmocka_unit_test(the_status_follows_a_lowered_rate_at_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
