@@ -45,14 +45,21 @@ static int write_health(void *arg, FILE *out)
 static int write_ready(void *arg, FILE *out)
 {
     struct master *master = ((struct pages *)arg)->master;
-    const char *why = master->leave.begun              ? "it is stopping"
-                      : master_looks_empty(master)     ? FOREIGN_EMPTY_TEXT
-                      : master_service(master) != NULL ? NULL
-                      : master->metadata.ns == NULL    ? "it has no metadata yet"
-                                                       : NULL;
-    fprintf(out, "%s\n", why != NULL ? why : "ok");
+    int status = HTTP_UNAVAILABLE_STATUS;
+    if (master->leave.begun) {
+        fputs("it is stopping\n", out);
+    } else if (master_looks_empty(master)) {
+        fputs(FOREIGN_EMPTY_TEXT "\n", out);
+    } else if (master_service(master) != NULL || master->metadata.ns != NULL) {
+        fputs("ok\n", out);
+        status = HTTP_OK_STATUS;
+    } else if (master->group != NULL) {
+        group_write_unloaded(master->group, out);
+    } else {
+        fputs("it is loading its metadata\n", out);
+    }
     write_warning(master, out);
-    return why != NULL ? HTTP_UNAVAILABLE_STATUS : HTTP_OK_STATUS;
+    return status;
 }
 
 static int write_page(void *arg, FILE *out)

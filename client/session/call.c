@@ -28,8 +28,10 @@ enum gfs_err call_failed(struct gfs *fs, const char *what, const char *path, enu
     path = path != NULL ? path : "";
     if (masters_is_fault(err) && err != GFS_ERR_CREDENTIAL && leader_is_list(&fs->leader)) {
         leader_text(&fs->leader, masters);
+        /* A question about one master is a better hint than the general one. */
+        bool needs_hint = err == GFS_ERR_NOT_LEADER && strchr(masters, '?') == NULL;
         return failure_set(err, "%s%s%s: no master leads: %s%s", what, space, path, masters,
-                           err == GFS_ERR_NOT_LEADER ? "; are most of them running?" : "");
+                           needs_hint ? "; are most of them running?" : "");
     }
     switch (err) {
     case GFS_ERR_CONN:

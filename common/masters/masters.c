@@ -151,7 +151,9 @@ void masters_heard(struct masters *masters, const struct masters_word *word)
     one->term = word->term;
     one->names = names;
     memcpy(one->cluster_id, word->cluster_id, GFS_UUID_BYTES);
-    why_set(one, one->leads ? "" : "follows");
+    bool is_empty = memcmp(one->cluster_id, no_cluster, GFS_UUID_BYTES) == 0;
+    const char *why = is_empty ? "has no metadata: is its disk mounted?" : "follows";
+    why_set(one, one->leads ? "" : why);
     if (masters->settled && memcmp(masters->cluster_id, no_cluster, GFS_UUID_BYTES) != 0 &&
         memcmp(one->cluster_id, no_cluster, GFS_UUID_BYTES) != 0 &&
         memcmp(one->cluster_id, masters->cluster_id, GFS_UUID_BYTES) != 0)

@@ -25,6 +25,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <stdio.h>
 
 #include "common/rpc/rpc.h"
 #include "gfs_err.h"
@@ -105,6 +106,8 @@ void group_free(struct group *group);
 bool group_takes(struct group *group, struct rpc_request *request);
 /* Answers NOT_LEADER, naming the leader or why there is none. Any thread. */
 void group_redirect(struct group *group, struct rpc_request *take_request);
+/* Why the metadata is not in memory, for people. Any thread. */
+void group_write_unloaded(struct group *group, FILE *out);
 /* Replaces an unreadable database with the leader's; on_anew follows. Any thread. */
 void group_mend(struct group *group);
 /* The cluster is known now. Any thread. */

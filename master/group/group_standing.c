@@ -20,6 +20,21 @@ void group_redirect(struct group *group, struct rpc_request *take_request)
     }
 }
 
+void group_write_unloaded(struct group *group, FILE *out)
+{
+    char why[GROUP_WHY_BYTES];
+    pthread_mutex_lock(&group->lock);
+    strcpy(why, group->why);
+    pthread_mutex_unlock(&group->lock);
+    if (uuid_is_zero(group->options.cluster_id)) {
+        fputs("it has no metadata yet: it is new, or its disk is not mounted\n", out);
+    } else if (why[0] != '\0') {
+        fprintf(out, "it has metadata, and waits for a majority to elect a leader (%s)\n", why);
+    } else {
+        fputs("it has metadata, and is catching up with its group\n", out);
+    }
+}
+
 void group_set_cluster(struct group *group, const uint8_t cluster_id[GFS_UUID_BYTES])
 {
     pthread_mutex_lock(&group->lock);

@@ -32,8 +32,10 @@ struct status {
     uint32_t awaited;
     uint32_t count;
     uint32_t format; /* the highest of any master's database */
+    bool has_leader;
     struct {
         Gfs__MasterInfo info;
+        uint64_t last_index; /* of its log */
         char state[96];
         char addr[ADDR_TEXT_MAX_BYTES]; /* the list may change meanwhile */
     } of[MEMBERS_MAX];
@@ -56,8 +58,11 @@ static const char *status_state(const Gfs__MasterHello *hello)
     return hello->damaged ? "its database is damaged: it copies the leader's" : "up";
 }
 
-static void status_put(struct status *status, Gfs__MasterInfo *info, const Gfs__MasterHello *hello)
+static void status_put(struct status *status, uint32_t at, const Gfs__MasterHello *hello)
 {
+    Gfs__MasterInfo *info = &status->of[at].info;
+    status->of[at].last_index = hello->last_index;
+    status->has_leader |= hello->role == RAFT_NODE_LEADER;
     status->format = hello->format > status->format ? hello->format : status->format;
     info->newest_format = hello->newest_format != 0 ? hello->newest_format : RECORD_FORMAT_BASE;
     info->id = hello->id;
@@ -74,6 +79,10 @@ static void status_end(struct status *status)
     uint64_t most = 0;
     for (uint32_t i = 0; i < status->count; i++) {
         list[i] = &status->of[i].info;
+        /* A restarted master applies its log only under a leader, and would look nearly empty. */
+        if (!status->has_leader) {
+            list[i]->index = status->of[i].last_index;
+        }
         most = list[i]->index > most ? list[i]->index : most;
     }
     for (uint32_t i = 0; i < status->count; i++) {
@@ -100,8 +109,10 @@ static void status_told(void *arg, const struct rpc_answer *answer)
     struct status *status = call->status;
     Gfs__MasterInfo *info = &status->of[call->at].info;
     if (answer->err == GFS_OK) {
-        status_put(status, info, (const Gfs__MasterHello *)answer->msg);
+        status_put(status, call->at, (const Gfs__MasterHello *)answer->msg);
         info->age_ms = 0;
+    } else if (answer->err == GFS_ERR_OTHER_CLUSTER) { /* the detail, with two ids, does not fit */
+        info->state = (char *)"it belongs to another cluster: is every master's disk mounted?";
     } else {
         snprintf(status->of[call->at].state, sizeof(status->of[call->at].state), "%.90s",
                  answer->detail[0] != '\0' ? answer->detail : gfs_err_text(answer->err));
@@ -174,7 +185,7 @@ void group_masters(struct group *group, struct rpc_request *take_request)
         info->addr = status->of[i].addr;
         info->state = status->of[i].state;
         if (i == members->self) {
-            status_put(status, info, &hello);
+            status_put(status, i, &hello);
         } else {
             status_of_log(info, &text.stat);
             status_ask(status, i, &hello);
@@ -209,12 +220,13 @@ void group_why(struct group *group, const struct raft_node_stat *stat, uint64_t 
         if (i == members->self) {
             continue;
         }
-        if (said->at_ms != 0 && now_ms - said->at_ms < GROUP_HELLO_MS + quiet_ms) {
+        bool answers = said->at_ms != 0 && now_ms - said->at_ms < GROUP_HELLO_MS + quiet_ms;
+        if (answers && said->group != 0) {
             up++;
             continue;
         }
-        used += (size_t)snprintf(missing + used, sizeof(missing) - used, "%s%s",
-                                 used > 0 ? ", " : "", members->addr[i]);
+        used += (size_t)snprintf(missing + used, sizeof(missing) - used, "%s%s%s",
+                                 used > 0 ? ", " : "", members->addr[i], answers ? " (empty)" : "");
         used = used < sizeof(missing) ? used : sizeof(missing) - 1;
     }
     if (used > 0 && up * 2 <= members->count) {

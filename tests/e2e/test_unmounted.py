@@ -57,7 +57,8 @@ def test_an_empty_master_is_not_ready_and_its_chunkservers_wait(make_cluster, tm
     values = metrics(cluster.master)
     assert values["gfs_master_looks_empty"][""] == 1
     assert values["gfs_master_foreign_chunkservers"][""] == 2
-    assert QUESTION in cluster.fails("backup", tmp_path).err and not os.listdir(tmp_path)
+    refusal = cluster.fails("backup", tmp_path).err
+    assert QUESTION in refusal and "outdated" not in refusal and not os.listdir(tmp_path)
     for command in (("ls", "/"), ("mkdir", "/d")):
         wait_until(lambda: QUESTION in cluster.fails("--timeout", "0.5", *command).err,
                    "the reason")
@@ -111,6 +112,38 @@ def test_a_group_without_one_disk_and_without_any(folder):
             waiting.result()
         group.wait_servers_up(1)
         assert group.get_bytes("/a") == b"precious"
+
+
+def test_the_last_member_with_metadata_says_so(folder):
+    for group in in_use(GroupCluster(folder, servers=0, master_options=HTTP)):
+        group.ok("mkdir", "/a")
+        group.wait_whole()
+        last, *others = group.masters
+        index = next(m["index"] for m in group.master_list(last) if m["addr"] == last.addr)
+        for master in others:
+            unmount(master)
+        last.kill()
+        last.start()
+        wait_until(lambda: "it has metadata, and waits for a majority" in get(last, "/readyz")[1],
+                   "the reason")
+        assert max(m["index"] for m in group.master_list(last)) >= index > 1
+
+        for master in others:
+            master.start()
+        wait_until(lambda: get(last, "/readyz")[1].count("(empty)") == 2, "it names both")
+        text = group.fails("--timeout", "1", "df").err
+        assert "running?" not in text and f"{last.addr} (has no" not in text
+        for master in others:
+            assert f"{master.addr} (has no metadata: {QUESTION})" in text
+            assert "it has no metadata" in get(master, "/readyz")[1]
+
+        unmount(last)
+        last.start()
+        group.wait_whole()
+        mount(last)
+        last.start()
+        wait_until(lambda: any("another cluster: is every master's disk mounted?" in m["state"]
+                               for m in group.master_list(others[0])), "the whole reason")
 
 
 def test_restore_does_not_choose_between_clusters(make_cluster, tmp_path):

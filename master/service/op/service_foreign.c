@@ -73,7 +73,7 @@ bool service_foreign_admits(const struct service *service, const struct request 
     }
     /* Clients wait, as for a master that is down. A backup job should fail at once. */
     service_refuse(request->rpc,
-                   request->rpc->type == GFS_MSG_BACKUP ? GFS_ERR_OUTDATED : GFS_ERR_STARTING,
+                   request->rpc->type == GFS_MSG_BACKUP ? GFS_ERR_CANCELLED : GFS_ERR_STARTING,
                    FOREIGN_EMPTY_TEXT " See gfsctl df");
     return false;
 }
