@@ -1,4 +1,4 @@
-/* Chunkservers of another cluster, which a master refuses in the handshake. Floor 7. */
+/* Chunkservers of another cluster, which a master refuses in the handshake. Layer 7. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

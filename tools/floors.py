@@ -3,7 +3,7 @@
     0 include/ · 1 base · 2 machine · 3 format, generated protobuf · 4 runtime
     5 role cores (sans-I/O) · 6 role shells · 7 mains · 8 tests and benchmarks
 
-A file says its floor in its opening comment ("Floor 4."); a .c file has its header's. Where none is
+A file says its floor in its opening comment ("Layer 4." or "Floor 4."); a .c file has its header's. Where none is
 said: include/ is 0, role files are 6, main.c and client/gfsctl/ are 7, tests/ and bench/ are 8. A
 file of common/ must say it. cores.py checks that cores do no I/O.
 """
@@ -38,7 +38,7 @@ def read(root, path):
 
 
 def said_floor(lines):
-    match = re.search(r"\bFloor (\d)\b", "\n".join(lines[:HEAD_LINES]))
+    match = re.search(r"\b(?:Layer|Floor) (\d)\b", "\n".join(lines[:HEAD_LINES]))
     return int(match[1]) if match else None
 
 

@@ -41,9 +41,9 @@ def doors_of(text):
     findings = []
     for room, headers in sorted(rooms_of(text).items()):
         said = [path for path in headers
-                if re.search(rf"\bDoor of {room}[.:,]", opening_comment(text[path]))]
+                if re.search(rf"\b(Public header|Door) of {room}[.:,]", opening_comment(text[path]))]
         if len(said) != 1:
-            findings.append(f"{room}: {len(said)} headers say \"Door of {room}\" in their opening "
+            findings.append(f"{room}: {len(said)} headers say \"Public header of {room}\" in their opening "
                             "comment, one must")
         doors[room] = said[0] if said else None
     return doors, findings

@@ -1,5 +1,5 @@
 /*
- * throttle: the rate of repair that this server's clients tolerate. Floor 5, pure: time is an
+ * throttle: the rate of repair that this server's clients tolerate. Layer 5, pure: time is an
  * argument. A zeroed struct is ready for use.
  *
  * Each class of request has a baseline, its p99 latency without repair. A request is slow if it

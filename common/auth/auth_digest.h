@@ -1,4 +1,4 @@
-/* auth_digest: cryptographic digests of data that arrives in pieces. Floor 3. */
+/* auth_digest: cryptographic digests of data that arrives in pieces. Layer 3. */
 #ifndef COMMON_AUTH_DIGEST_H
 #define COMMON_AUTH_DIGEST_H
 

@@ -1,4 +1,4 @@
-/* auth_sha256: SHA-256 of bytes in memory. Floor 3. */
+/* auth_sha256: SHA-256 of bytes in memory. Layer 3. */
 #include <openssl/evp.h>
 
 #include "auth.h"

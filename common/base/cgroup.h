@@ -1,4 +1,4 @@
-/* cgroup: finds the limits of a process's control groups, v1 or v2. Floor 2. Reads /sys. */
+/* cgroup: finds the limits of a process's control groups, v1 or v2. Layer 2. Reads /sys. */
 #ifndef COMMON_CGROUP_H
 #define COMMON_CGROUP_H
 

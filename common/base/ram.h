@@ -1,4 +1,4 @@
-/* ram: how much memory this process may use. Floor 2. Reads /proc and /sys. */
+/* ram: how much memory this process may use. Layer 2. Reads /proc and /sys. */
 #ifndef COMMON_RAM_H
 #define COMMON_RAM_H
 

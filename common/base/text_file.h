@@ -1,7 +1,7 @@
 /*
  * text_file: reads the lines of files that people edit. The text is UTF-8, with or without a byte
  * order mark. Lines end in LF, CRLF or CR, and the last one may have no ending. Blanks are spaces,
- * tabs and no-break spaces. A line that begins with # or ; is a comment. Floor 2.
+ * tabs and no-break spaces. A line that begins with # or ; is a comment. Layer 2.
  */
 #ifndef COMMON_TEXT_FILE_H
 #define COMMON_TEXT_FILE_H

@@ -1,4 +1,4 @@
-/* kv_format: see kv_format.h. Floor 4. */
+/* kv_format: see kv_format.h. Layer 4. */
 #include "kv_format.h"
 
 #include <endian.h>

@@ -1,5 +1,5 @@
 /*
- * kv_format: parses LevelDB's manifest and tables, for kv_reader. Private to kv. Floor 4. No I/O;
+ * kv_format: parses LevelDB's manifest and tables, for kv_reader. Private to kv. Layer 4. No I/O;
  * all input may be damaged.
  *
  *   table: data blocks, other blocks, index block, footer (48 bytes)

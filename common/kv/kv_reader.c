@@ -1,5 +1,5 @@
 /*
- * kv_reader: see kv_reader.h; the file formats are in kv_format.h. Floor 4.
+ * kv_reader: see kv_reader.h; the file formats are in kv_format.h. Layer 4.
  *
  * A table is opened for each read. A cached descriptor would keep the space of a table that LevelDB
  * has removed. The lock is never held while the disk works.

@@ -1,5 +1,5 @@
 /*
- * kv_reader: reads a database's tables without opening the database. Part of kv.h. Floor 4.
+ * kv_reader: reads a database's tables without opening the database. Part of kv.h. Layer 4.
  *
  * Opening a LevelDB writes and syncs a manifest, and each open table keeps its index in memory. A
  * reader writes nothing, holds no descriptor and no mapping, and keeps 16 bytes for each table. The

@@ -1,4 +1,4 @@
-/* Mount points that /etc/fstab and the mount units of systemd name. Floor 2. */
+/* Mount points that /etc/fstab and the mount units of systemd name. Layer 2. */
 #include <ctype.h>
 #include <errno.h>
 #include <mntent.h>

@@ -1,4 +1,4 @@
-/* conn_limit: how many connections the process serves, for a warning and metrics. Floor 4. */
+/* conn_limit: how many connections the process serves, for a warning and metrics. Layer 4. */
 #ifndef COMMON_CONN_LIMIT_H
 #define COMMON_CONN_LIMIT_H
 

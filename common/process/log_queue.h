@@ -1,6 +1,6 @@
 /*
  * log_queue: a bounded queue of lines, and a thread that writes them in order, so that no other
- * thread waits for a full pipe or a hung disk. A queue lasts as long as the process. Floor 2.
+ * thread waits for a full pipe or a hung disk. A queue lasts as long as the process. Layer 2.
  */
 #ifndef COMMON_LOG_QUEUE_H
 #define COMMON_LOG_QUEUE_H

@@ -1,4 +1,4 @@
-/* See the header. Floor 5. */
+/* See the header. Layer 5. */
 #include "compare.h"
 
 #include <assert.h>

@@ -1,6 +1,6 @@
 /*
  * compare: finds out which replicas of one chunk hold the same bytes, from the SHA-256 of their
- * blocks. Door of master/compare. Floor 5, pure.
+ * blocks. Public header of master/compare. Layer 5, pure.
  *
  *   compare_begin -> compare_range -> the shell asks the replicas -> compare_take ->
  * compare_verdict

@@ -1,6 +1,6 @@
 /*
- * limit: the table of limits that can stop writes, and when to warn about one. Door of
- * master/limits. Floor 5, pure.
+ * limit: the table of limits that can stop writes, and when to warn about one. Public header of
+ * master/limits. Layer 5, pure.
  */
 #ifndef MASTER_LIMIT_H
 #define MASTER_LIMIT_H

@@ -1,5 +1,5 @@
 /*
- * foreign: chunkservers that were refused because they belong to another cluster. Floor 5, pure.
+ * foreign: chunkservers that were refused because they belong to another cluster. Layer 5, pure.
  *
  * A master that starts on an empty directory founds a new cluster, and cannot know that it should
  * have found an old one. The old cluster's chunkservers are the evidence: they keep connecting.

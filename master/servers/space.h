@@ -1,4 +1,4 @@
-/* space: the disk space of the chunkservers that are up, and how much of it takes data. Floor 5,
+/* space: the disk space of the chunkservers that are up, and how much of it takes data. Layer 5,
  * pure. */
 #ifndef MASTER_SPACE_H
 #define MASTER_SPACE_H

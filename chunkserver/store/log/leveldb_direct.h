@@ -1,6 +1,6 @@
 /*
  * leveldb_direct: reads a sealed LevelDB of the data log straight from its tables (kv_reader.h),
- * whether it is open or not. Private to store_log. Floor 6.
+ * whether it is open or not. Private to store_log. Layer 6.
  *
  * A sequence number names one record for ever, and a record has its own checksums. So a record that
  * is found here is the right one. Whatever is not found is left to LevelDB, which alone decides

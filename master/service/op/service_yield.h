@@ -1,4 +1,4 @@
-/* service_yield: makes the trash yield to the namespace's limits, and explains refusals. Floor 6.
+/* service_yield: makes the trash yield to the namespace's limits, and explains refusals. Layer 6.
  */
 #ifndef MASTER_SERVICE_YIELD_H
 #define MASTER_SERVICE_YIELD_H
