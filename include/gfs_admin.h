@@ -244,7 +244,7 @@ struct gfs_master {
     char role[16]; /* leader, follower, learner, candidate, new; if it did not answer: its role in
                     * the group's log, or "" */
     uint64_t term;
-    uint64_t index;  /* of the last change applied to its database */
+    uint64_t index;  /* of the last change applied; while no master leads, of the last one stored */
     uint64_t lag;    /* changes behind the most advanced master. If it did not answer, term and
                       * index are 0, and this is not */
     uint64_t age_ms; /* since it was last heard from */
