@@ -54,7 +54,7 @@ def test_overwrites_never_fail_and_the_master_says_what_it_deleted(make_cluster,
     site = start_site(make_site, cluster)
     assert [put(site, "key") for _ in range(70)] == [200] * 70
     assert 15 < trash_files(cluster.master) < 32
-    wait_until(lambda: events(cluster, "trash_given_back", f"limit={option} entries="), "it is told")
+    wait_until(lambda: events(cluster, "trash_given_back", f"limit={option} entries="), "its event")
     wait_until(lambda: events(cluster, "limit_near", f"gfsctl set {option} "), "it warns")
     cluster.ok("set", option, "1M")
     assert limit(cluster.master, option)[1] == 1 << 20

@@ -107,8 +107,9 @@ struct side_entry copies_wanted(struct copies *copies, const struct side_entry *
     }
     /* Asked only when needed: it takes the leader, which get --shadow does without. */
     if (entry->kind == SIDE_FILE && (entry->mode & SIDE_SET_ID_BITS) && !copies->is_identified) {
+        uint32_t target_uid;
         copies->from->identify(&copies->context, &copies->uid, &copies->gid);
-        copies->to->identify(&copies->context, &(uint32_t){0}, &copies->target_gid);
+        copies->to->identify(&copies->context, &target_uid, &copies->target_gid);
         copies->is_identified = true;
     }
     /* A copy belongs to us. Another user's setuid program must not come to run as us. */
