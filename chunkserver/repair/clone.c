@@ -17,7 +17,7 @@
  *
  * The round need not read and hash blocks that nobody has changed. A replica's bytes change only
  * with its serial, or in a round, which first raises its version. So a place records the source's
- * version and serials, before every range and after every slice (decision 95).
+ * version and serials, before every range and after every slice (decision 89).
  */
 #include <stddef.h>
 #include <stdlib.h>
