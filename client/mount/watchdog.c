@@ -240,6 +240,14 @@ static ssize_t write_reply(int fd, struct iovec *parts, int count, void *arg)
 
 /* ---- jobs: they may block, so each has a thread ---- */
 
+static void end_job(void)
+{
+    pthread_mutex_lock(&dog.lock);
+    dog.job_count--;
+    pthread_cond_signal(&dog.job_ended);
+    pthread_mutex_unlock(&dog.lock);
+}
+
 static void *run_job(void *arg)
 {
     struct pending *job = arg;
@@ -255,10 +263,7 @@ static void *run_job(void *arg)
         invalidate_changed(dog.mount, &what);
     }
     pending_free(job);
-    pthread_mutex_lock(&dog.lock);
-    dog.job_count--;
-    pthread_cond_signal(&dog.job_ended);
-    pthread_mutex_unlock(&dog.lock);
+    end_job();
     return NULL;
 }
 
@@ -338,6 +343,19 @@ static uint64_t tick(void)
     return longest_ms;
 }
 
+/* It counts as a job, because the connection is freed after watchdog_stop. */
+static void check_credential(void)
+{
+    pthread_mutex_lock(&dog.lock);
+    bool is_connected = !dog.is_stopping;
+    dog.job_count += is_connected;
+    pthread_mutex_unlock(&dog.lock);
+    if (is_connected) {
+        credential_log_expiry(gfs_credential_end_ms(dog.mount->fs) / 1000);
+        end_job();
+    }
+}
+
 static __attribute__((noreturn)) void *watch(void *arg)
 {
     uint64_t signalled_ms = 0;
@@ -345,7 +363,7 @@ static __attribute__((noreturn)) void *watch(void *arg)
         clock_sleep_us((uint64_t)TICK_MS * 1000);
         bool is_stuck = tick() >= EXIT_STUCK_MS;
         invalidate_missed(dog.mount);
-        credential_log_expiry(gfs_credential_end_ms(dog.mount->fs) / 1000);
+        check_credential();
         signalled_ms += atomic_load(&dog.is_signalled) ? TICK_MS : 0;
         if (signalled_ms >= (is_stuck ? EXIT_STUCK_MS : EXIT_MS)) {
             break;
