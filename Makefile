@@ -364,7 +364,7 @@ ASAN_ONLY ?=
 # End-to-end tests in which threads of a daemon meet in every way there is; ThreadSanitizer finds in the
 # others what it finds in these.
 TSAN_ONLY = server_faults integrity records repair rebuild reclaim slow_server disk_hangs \
-            masters masters_failover masters_grow net_threads s3_server s3_objects s3_versions \
+            masters masters_failover masters_grow net_threads mount_crowd compare s3_server s3_objects s3_versions \
             s3_multipart s3_lifecycle s3_replaced
 # Of one thread, or about how long things take: nothing to be found there, slowly.
 TSAN_SKIPS = image master_loop master_loop_chunks master_loop_walks master_scale namespace_random \
