@@ -62,7 +62,7 @@ SAN_FLAGS := $(if $(SANITIZE),-fsanitize=$(SANITIZE) \
              $(if $(findstring undefined,$(SANITIZE)),-fno-sanitize-recover=undefined))
 WARN    := -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wpointer-arith \
            -Wwrite-strings -Wvla -Wno-unused-parameter $(WERROR)
-CPPFLAGS += -D_GNU_SOURCE -DGFS_VERSION_TEXT='"$(VERSION)"' -I. -Iinclude -I$(BUILD)/proto
+CPPFLAGS += -D_GNU_SOURCE -I. -Iinclude -I$(BUILD)/proto
 CFLAGS  += -std=gnu11 $(OPT) -fPIC -fvisibility=hidden -fno-omit-frame-pointer $(WARN) $(SAN_FLAGS)
 # Binding a symbol at its first call saves the vector registers on the stack, and so leaves there a
 # key that was just copied.
@@ -79,6 +79,10 @@ PROTO_O   := $(PROTO_C:.c=.o)
 MSG_H     := $(BUILD)/proto/msg_descriptors.h $(BUILD)/proto/msg_requests.h
 
 obj = $(patsubst %.c,$(BUILD)/obj/%.o,$(1))
+$(call obj,bench/grow/grow_model.c chunkserver/control/cs_words.c client/session/connect.c \
+    common/metrics/metrics_common.c common/process/config_parse.c master/main.c \
+    master/service/explain/service_top.c master/service/service_life.c tests/unit/test_config.c): \
+    private CPPFLAGS += -DGFS_VERSION_TEXT='"$(VERSION)"'
 # Every source in the rooms of a folder, two deep at most.
 rooms = $(wildcard $(1)/*/*.c $(1)/*/*/*.c)
 DAEMON_O  := $(call obj,$(wildcard common/http/*.c common/confine/*.c))
