@@ -1,4 +1,4 @@
-# An S3 store for development, at http://127.0.0.1:7490. See docs/serve.md.
+# An S3 store for development, at http://127.0.0.1:7490. See docs/reference/serve.md.
 #
 #   make image && docker load -i build/gfs-image.tar
 #   docker-compose -f deploy/compose-s3.yaml up -d

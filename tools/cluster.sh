@@ -3,7 +3,7 @@
 #
 #   tools/cluster.sh start [OPTION...] | stop | status
 #
-# MASTERS, SERVERS: how many. OPTION: for gfsctl serve. docs/serve.md lists the files in
+# MASTERS, SERVERS: how many. OPTION: for gfsctl serve. docs/reference/serve.md lists the files in
 # CLUSTER_DIR; serve.pid, serve.out and serve.log are those of gfsctl itself.
 set -eu
 BUILD=${BUILD:-build}

@@ -24,12 +24,12 @@ METRICS = {"master/master_metrics.tbl": "Any master",
            "common/metrics/process_metrics.tbl": "Masters, chunkservers, mounts and gateways"}
 # file -> the line after which everything is printed by these programs, or of these tables
 PARTS = {
-    "docs/options.md": ("<!-- by make docs -->",
-                        ["gfs-master", "gfs-chunkserver", "gfs-s3", "gfs-bench"]),
-    "docs/gfsctl.md": ("This part is printed by `gfsctl --help-markdown`, from the same table as "
-                       "`--help`.", ["gfsctl"]),
-    "docs/events.md": ("<!-- by make docs, from master/events/events.tbl -->", [EVENTS]),
-    "docs/metrics.md": ("<!-- by make docs, from the *_metrics.tbl -->", METRICS),
+    "docs/reference/options.md": ("<!-- by make docs -->",
+                                  ["gfs-master", "gfs-chunkserver", "gfs-s3", "gfs-bench"]),
+    "docs/reference/gfsctl.md": ("This part is printed by `gfsctl --help-markdown`, from the same "
+                                 "table as `--help`.", ["gfsctl"]),
+    "docs/reference/events.md": ("<!-- by make docs, from master/events/events.tbl -->", [EVENTS]),
+    "docs/reference/metrics.md": ("<!-- by make docs, from the *_metrics.tbl -->", METRICS),
 }
 
 

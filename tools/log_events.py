@@ -1,10 +1,10 @@
-"""Checks that docs/events.md describes every event that a program can log."""
+"""Checks that docs/reference/events.md describes every event that a program can log."""
 
 import os
 import re
 from collections.abc import Iterable
 
-PAGE = "docs/events.md"
+PAGE = "docs/reference/events.md"
 # The second argument of log_event: a name, or a choice between names.
 CALL = re.compile(r"\blog_event\([^,;]+,([^,;]+),")
 

@@ -1,5 +1,5 @@
 """Writes manual pages, by scdoc, out of what programs print of themselves with --help-markdown, or
---help, out of the library's header, and out of docs/overview.md, mount.md and s3.md.
+--help, out of the library's header, and out of docs/reference/overview.md, mount.md and s3.md.
 
     BUILD=build tools/man.py DIR      DIR/man1/gfsctl.1, DIR/man8/gfs-master.8, ...
 """
@@ -124,7 +124,8 @@ def library_page():
 
 def overview_page():
     """gfs(7)"""
-    text = re.sub(r"\s*This page is also [^.]*\.", "", read("docs/overview.md").partition("\n\n")[2])
+    text = read("docs/reference/overview.md").partition("\n\n")[2]
+    text = re.sub(r"\s*This page is also [^.]*\.", "", text)
     return [*heading(1, "NAME"), "gfs - chunk storage service: parts, terms, files", "",
             *heading(1, "DESCRIPTION"), *command_sections(text)]
 
@@ -151,7 +152,7 @@ def page_sections(path: str) -> list[str]:
 
 
 def mount_page() -> list[str]:
-    """The options as --help has them, and then the sections of docs/mount.md."""
+    """The options as --help has them, and then the sections of docs/reference/mount.md."""
     usage, _, options = told("gfs-mount", "--help").partition("\n\n")
     *synopsis, summary = usage.splitlines()
     rows = re.findall(r"^  (-\S*(?: \S+)*)\s+(.*(?:\n {20}.*)*)", options, re.M)
@@ -161,11 +162,11 @@ def mount_page() -> list[str]:
             *heading(1, "SYNOPSIS"), *literal([line[len("usage: "):] for line in synopsis]),
             *heading(1, "DESCRIPTION"), escaped(summary), "", *heading(1, "OPTIONS"),
             *(line for name, about in rows for line in term(name, " ".join(about.split()))),
-            *page_sections("docs/mount.md")]
+            *page_sections("docs/reference/mount.md")]
 
 
 def s3_page() -> list[str]:
-    return program_page("gfs-s3") + page_sections("docs/s3.md")
+    return program_page("gfs-s3") + page_sections("docs/reference/s3.md")
 
 
 def rendered(lines, itself):

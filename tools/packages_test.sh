@@ -181,10 +181,10 @@ gfsctl get /copy - | cmp - /before/gfsctl
 END
 }
 
-# The commands of docs/operations/first-cluster.md, block by block, and whether what it says is so.
+# The commands of docs/reference/first-cluster.md, block by block, and whether what it says is so.
 manual_block() { # NUMBER
     awk -v wanted="$1" '/^```$/ { on = 0 } on { print } /^```sh$/ { on = ++count == wanted }' \
-        "$ROOT/docs/operations/first-cluster.md"
+        "$ROOT/docs/reference/first-cluster.md"
 }
 manual_does() { # NUMBER WHAT-THE-PAGE-SAYS, then steps on standard input
     echo "==== $(manual_block "$1" | head -n 1) ..."
@@ -295,7 +295,7 @@ run_checks() {
     check "a chunkserver starts once it has a directory" chunkserver_starts_with_its_directory || true
     check "both read their files again" reloaded || true
     check "upgrade: both go on, settings stay" upgraded || true
-    check "docs/operations/first-cluster.md" manual_is_true || true
+    check "docs/reference/first-cluster.md" manual_is_true || true
     check "libgfs-dev, python3-gfs" libraries_work || true
     check "the S3 gateway starts when it is enabled" gateway_works || true
     check "remove leaves settings and data" removed || true

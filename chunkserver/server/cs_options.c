@@ -9,7 +9,7 @@
 #include "common/base/base.h"
 #include "debug_delay.h"
 
-/* The reasons are in docs/decisions/0009-threads-follow-the-usable-cores.md. */
+/* The reasons are in docs/internals/decisions/0009-threads-follow-the-usable-cores.md. */
 #define CS_NET_CORES_MIN  4u
 #define CS_NET_AUTO_MAX   8u
 #define CS_STORE_AUTO_MIN 4u

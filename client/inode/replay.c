@@ -1,4 +1,4 @@
-/* Layer 6. docs/architecture/replay.md. */
+/* Layer 6. docs/internals/replay.md. */
 #include "replay.h"
 
 #include <stdlib.h>

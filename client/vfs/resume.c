@@ -1,6 +1,6 @@
 /*
  * Saves the handles and what the kernel may cache, and takes them over from a predecessor. Layer 6.
- * docs/architecture/mount-restart.md.
+ * docs/internals/mount-restart.md.
  */
 #include <assert.h>
 #include <stdlib.h>

@@ -197,7 +197,7 @@ static enum gfs_err make_key(const struct data_key_wanted *wanted, const char *p
     if (access(content, F_OK) == 0 || errno != ENOENT)
         return fail(GFS_ERR_LOCAL, wanted->dir,
                     "it holds unencrypted data, and encryption needs a new directory; see "
-                    "docs/security/encryption.md",
+                    "docs/reference/encryption.md",
                     ret_detail);
     if (dry_run) {
         return GFS_OK;

@@ -1,6 +1,6 @@
 # Two S3 gateways for the cluster of gfs.yaml, at http://gfs-s3:7490: kubectl apply -f gfs-s3.yaml
 # For a key: kubectl exec gfs-master-0 -- gfsctl s3 key add NAME
-# In a cluster with credentials, replace --insecure with --credential and a mounted Secret (see docs/s3.md).
+# In a cluster with credentials, replace --insecure with --credential and a mounted Secret (see docs/reference/s3.md).
 apiVersion: v1
 kind: Service
 metadata: {name: gfs-s3, labels: {app: gfs-s3}}

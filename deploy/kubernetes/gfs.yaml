@@ -1,7 +1,7 @@
 # A master and three chunkservers, on nodes of their own where there are enough: kubectl apply -f gfs.yaml
 # Clients run in the cluster, with GFS_MASTER=gfs-master:7400. The page about it is at gfs-master:7480.
 # As it is here, whoever reaches them can read and change everything (--insecure): let a NetworkPolicy say who may,
-# or mount a Secret with a credential (defaultMode: 0440) and give it to each (--credential, see docs/security.md).
+# or mount a Secret with a credential (defaultMode: 0440) and give it to each (--credential, see docs/guide/security.md).
 apiVersion: v1
 kind: Service
 metadata: {name: gfs-master, labels: {app: gfs-master}}

@@ -1,5 +1,5 @@
 /*
- * Layer 5. The records are in docs/disk-format-master.md.
+ * Layer 5. The records are in docs/internals/disk-format-master.md.
  *
  * A mark may be removed at any time: the entry that removes it follows all changes that relied on
  * it, and the journal loses only a suffix.

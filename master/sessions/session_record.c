@@ -1,4 +1,4 @@
-/* A session's record in the master's database: docs/disk-format-master.md. */
+/* A session's record in the master's database: docs/internals/disk-format-master.md. */
 #include <string.h>
 
 #include "sessions.h"

@@ -7,7 +7,7 @@
     with fs.open("/data/numbers") as file:
         print(file.read())
 
-docs/python.md tells the rest. For pandas and everybody else who knows fsspec there is `gfs://`.
+docs/reference/python.md has the details. pandas and other users of fsspec can open `gfs://` URLs.
 """
 
 from ._version import VERSION as __version__

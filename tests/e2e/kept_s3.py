@@ -36,7 +36,7 @@ def complete(s3, upload):
 
 
 def fill(cluster, s3):
-    """Every record and kind of name of docs/disk-format-s3.md."""
+    """Every record and kind of name of docs/internals/disk-format-s3.md."""
     s3.create_bucket(Bucket="plain")
     s3.put_object(Bucket="plain", Key="a/b", Body=b"described", ContentType="text/plain",
                   Metadata={"colour": "red"}, Tagging="kind=test", ChecksumAlgorithm="SHA256")

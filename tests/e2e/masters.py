@@ -11,11 +11,11 @@ from waiting import TimedOut, wait_until
 
 NUMBERS = itertools.count(1)
 PORT = 7400
-DOCS = os.path.join(os.path.dirname(__file__), "..", "..", "docs", "operations", "masters.md")
+DOCS = os.path.join(os.path.dirname(__file__), "..", "..", "docs", "reference", "masters.md")
 
 
 def manual(title):
-    """The commands that docs/operations/masters.md gives under that heading, as lists of words."""
+    """The commands that docs/reference/masters.md gives under that heading, as lists of words."""
     with open(DOCS) as file:
         text = file.read()
     block = text[text.index(f"\n## {title.rstrip('.')}\n"):]

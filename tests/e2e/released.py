@@ -108,8 +108,11 @@ def check_python(cluster, package_dir, library_dir):
 def monitored_names(source):
     """The events and metrics in a tree's manual, which `make lint` compares with the code."""
     found = set()
+    folder = os.path.join(source, "docs", "reference")
+    if not os.path.isdir(folder):  # an older release
+        folder = os.path.join(source, "docs")
     for page in ("events", "metrics"):
-        with open(os.path.join(source, "docs", f"{page}.md")) as file:
+        with open(os.path.join(folder, f"{page}.md")) as file:
             for first_cell in re.findall(r"^\| (`[^|]*)\|", file.read(), re.M):
                 found.update(f"{page}: {name}" for name in re.findall(r"`(.*?)`", first_cell))
     return found

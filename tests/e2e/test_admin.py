@@ -175,6 +175,6 @@ def test_old_events_go(make_cluster):
 def test_each_kind_of_event_is_documented():
     with open(os.path.join(ROOT, "master/events/events.tbl")) as table:
         kinds = re.findall(r"^EVENT\(\w+, (\w+),", table.read(), re.M)
-    with open(os.path.join(ROOT, "docs/events.md")) as file:
+    with open(os.path.join(ROOT, "docs/reference/events.md")) as file:
         described = re.findall(r"^\| `(\w+)` \|", file.read(), re.M)
     assert kinds and [kind for kind in kinds if kind not in described] == []

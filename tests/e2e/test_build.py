@@ -38,7 +38,7 @@ def divided_by(divisor):
 
 
 def part_of(data, k, index):
-    """As docs/disk-format.md describes it."""
+    """As docs/internals/disk-format.md describes it."""
     blocks = [data[at:at + BLOCK] for at in range(0, len(data), BLOCK)]
     if index < k:
         return b"".join(blocks[index::k])

@@ -1,4 +1,4 @@
-"""Runs the examples of the README, docs/features.md and --help, as written, on a new cluster.
+"""Runs the examples of the README, the table of features and --help, as written, on a new cluster.
 
 Only addresses, ids, local absolute paths and a time before the cluster's start are replaced. The
 examples of the README and of `gfsctl --help` run in order on an empty cluster. Each command's own
@@ -215,7 +215,7 @@ def test_the_first_examples_of_the_readme_and_of_help(make_reader):
 
 def test_the_table_of_features(make_reader):
     reader = make_reader(4)
-    with open(os.path.join(ROOT, "docs", "features.md")) as file:
+    with open(os.path.join(ROOT, "docs", "reference", "features.md")) as file:
         table = file.read()
     cells = re.findall(r"^\| .*? \| (.*) \|$", table.replace("\\|", "¦"), re.M)
     examples = [code.replace("¦", "|") for cell in cells for code in re.findall("`(.*?)`", cell)]

@@ -289,7 +289,7 @@ def test_top_goes_on_until_nobody_reads(one):
 
 
 def test_commands_are_documented():
-    with open(os.path.join(ROOT, "docs/gfsctl.md")) as file:
+    with open(os.path.join(ROOT, "docs/reference/gfsctl.md")) as file:
         text = file.read()
     for command in ("fsck", "why", "whatif", "top"):
         assert f"| `{command}` |" in text, command

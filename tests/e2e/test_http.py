@@ -80,7 +80,7 @@ def test_every_figure_that_is_documented_is_told(make_cluster):
     assert set(metrics(cluster.servers[0])) == declared(
         "chunkserver/chunkserver_metrics.tbl", *common)
     tables = glob.glob(os.path.join(ROOT, "**", "*_metrics.tbl"), recursive=True)
-    with open(os.path.join(ROOT, "docs", "metrics.md")) as docs:
+    with open(os.path.join(ROOT, "docs", "reference", "metrics.md")) as docs:
         documented = set(re.findall(r"^\| `(\w+)`", docs.read(), re.M))
     assert documented == declared(*[t for t in tables if not t.startswith(os.path.join(ROOT, "build"))])
 

@@ -115,7 +115,7 @@ def test_an_evicted_session_loses_its_lock_and_its_writes(patient, folder):
 
 def test_the_example_of_the_manual(patient, folder):
     source = Path(folder) / "counter.c"
-    page = (Path(ROOT) / "docs" / "library.md").read_text()
+    page = (Path(ROOT) / "docs" / "reference" / "library.md").read_text()
     source.write_text(re.search(r"```c\n(.*?)```", page, re.S)[1])
     program = build(source, folder)
     env = dict(os.environ, LD_LIBRARY_PATH=LIB, GFS_MASTER=patient.master.addr)

@@ -24,8 +24,9 @@ import log_events  # noqa: E402
 DOCS = Path(ROOT) / "docs"
 DAEMONS = ("gfs-master", "gfs-chunkserver", "gfs-s3")
 # Pages whose blocks of gfsctl commands need only a healthy cluster with a directory /films.
-RUNNABLE = ["trash.md", "policies.md", "erasure-coding.md", "operations/backup.md",
-            "operations/daemons.md", "operations/monitoring.md", "operations/repair.md"]
+RUNNABLE = ["reference/trash.md", "reference/policies.md", "reference/erasure-coding.md",
+            "reference/backup.md",
+            "reference/daemons.md", "reference/monitoring.md", "reference/repair.md"]
 
 
 @functools.cache
@@ -119,7 +120,7 @@ def test_the_examples_run_against_gfsctl_serve(folder, no_credentials):
 
 
 def test_every_option_has_four_cells():
-    rows = re.findall(r"^\| `--.*", (DOCS / "options.md").read_text(), re.M)
+    rows = re.findall(r"^\| `--.*", (DOCS / "reference/options.md").read_text(), re.M)
     assert any("[true\\|false]" in row for row in rows)
     assert [row for row in rows if row.replace("\\|", "").count("|") != 5] == []
 
@@ -143,10 +144,10 @@ def test_dead_links_are_found(tmp_path, capsys, link, why):
 
 
 def test_missing_pages_and_undescribed_events_are_found(tmp_path):
-    (tmp_path / "docs").mkdir()
-    (tmp_path / "docs/events.md").write_text("| `up`, `on` | unlike `down` |\n")
-    (tmp_path / "a.c").write_text('/* docs/events.md, docs/gone.md. */\n'
+    (tmp_path / "docs/reference").mkdir(parents=True)
+    (tmp_path / "docs/reference/events.md").write_text("| `up`, `on` | unlike `down` |\n")
+    (tmp_path / "a.c").write_text('/* docs/reference/events.md, docs/gone.md. */\n'
                                   'log_event(\n  LOG_INFO, ok ? "up" : "down", "a=%s", "b");\n')
     assert links.check_citations(tmp_path, ["a.c"]) == ["a.c:1: cites docs/gone.md: no such file"]
     assert log_events.check(tmp_path, ["a.c"]) == [
-        "a.c:2: event down needs a row in docs/events.md"]
+        "a.c:2: event down needs a row in docs/reference/events.md"]

@@ -58,7 +58,7 @@ def output(fs, path):
 
 def texts(fs, size=3 * MIB):
     """Real text over several chunks and files; returns all of it."""
-    with open(os.path.join(ROOT, "docs", "ARCHITECTURE.md"), "rb") as file:
+    with open(os.path.join(ROOT, "docs", "internals", "README.md"), "rb") as file:
         text = file.read()
     end = b"no \xff\xfe UTF-8, and no end of the line"
     large = text * ((size - len(end)) // len(text)) + end

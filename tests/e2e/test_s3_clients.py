@@ -159,7 +159,8 @@ def nginx(site, folder):
     chain, key = make_certificate(folder, "nginx")
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
-    text = re.search("```nginx\n(.*?)```", Path(ROOT, "docs/s3/proxy.md").read_text(), re.S)[1]
+    page = Path(ROOT, "docs/reference/s3-proxy.md").read_text()
+    text = re.search("```nginx\n(.*?)```", page, re.S)[1]
     for old, new in {"127.0.0.1:7490": site.gateway.addr, "listen 443": f"listen 127.0.0.1:{port}",
                      "/etc/nginx/s3.pem": chain, "/etc/nginx/s3.key": key}.items():
         assert old in text

@@ -69,4 +69,4 @@ def test_mistakes_start_nothing(data, monkeypatch):  # noqa: F811
 
 
 def test_the_manual_shows_the_sample():
-    assert SAMPLE[SAMPLE.index("services:"):] in Path(ROOT, "docs", "serve.md").read_text()
+    assert SAMPLE[SAMPLE.index("services:"):] in Path(ROOT, "docs/reference/serve.md").read_text()

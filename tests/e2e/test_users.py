@@ -53,7 +53,7 @@ def test_users_that_are_added_at_once(authority):
 
 
 def test_the_manual_on_names(secure, authority, folder, monkeypatch):
-    with open(os.path.join(ROOT, "docs", "security", "permissions.md")) as file:
+    with open(os.path.join(ROOT, "docs", "reference", "permissions.md")) as file:
         text = file.read().split("## Adding users and groups")[1].split("\n##")[0]
     monkeypatch.setenv("HOME", folder)
     monkeypatch.setenv("PATH", BIN + ":" + os.environ["PATH"])

@@ -1,4 +1,4 @@
-/* Hard links, exchange and open files without a name: the rules of docs/links.md, one by one. */
+/* Hard links, exchange and open files without a name: the rules of docs/reference/links.md. */
 #include "trash_fixture.h"
 
 #include "master/namespace/attrs.h"

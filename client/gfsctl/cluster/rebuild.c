@@ -11,7 +11,7 @@
 
 /* ---- backup -------------------------------------------------------------------------------- */
 
-/* The head of a backup, docs/disk-format-master.md: read here only to name the file. */
+/* The head of a backup, docs/internals/disk-format-master.md: read here only to name the file. */
 #define HEAD_BYTES      64u
 #define HEAD_CLUSTER_AT 16u
 #define HEAD_MADE_MS_AT 32u

@@ -1,6 +1,6 @@
 /*
  * REPLAY applies the changes that an earlier leader acknowledged early. SYNC waits until a
- * session's changes are durable. Layer 6. docs/architecture/replay.md.
+ * session's changes are durable. Layer 6. docs/internals/replay.md.
  */
 #include <stdio.h>
 

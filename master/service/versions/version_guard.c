@@ -202,8 +202,8 @@ static enum gfs_err alter_file(struct guard *guard, enum alteration how)
     return exists ? guard_alter(guard, file, how) : GFS_OK;
 }
 
-/* A key has a plain and an escaped path (docs/object-keys.md). Objects at one of them would lose
- * their keys to a new file or directory at the other. */
+/* A key has a plain and an escaped path (docs/reference/object-keys.md). Objects at one of them
+ * would lose their keys to a new file or directory at the other. */
 static bool hides_objects(const struct request *request)
 {
     const struct namespace *ns = request->ns;
@@ -238,7 +238,7 @@ static enum gfs_err inspect(struct guard *guard)
 {
     if (hides_objects(guard->request)) {
         guard->why = "the name would hide versioned objects that are stored beside it under the "
-                     "same key; see docs/object-keys.md";
+                     "same key; see docs/reference/object-keys.md";
         return GFS_ERR_PERM;
     }
     const struct request *request = guard->request;

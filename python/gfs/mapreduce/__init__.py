@@ -11,7 +11,7 @@
 
     Job(words, total, combine=total, reducers=4).run("/texts", "/counts")
 
-docs/mapreduce.md tells the rest.
+docs/reference/mapreduce.md tells the rest.
 """
 
 from .driver import JobError, Report

@@ -25,7 +25,7 @@ EXAMPLES = """examples:
   gfs-mapreduce worker tcp://10.0.0.1:8786                 beside a chunkserver; then, anywhere:
   gfs-mapreduce run wordcount:job /texts /counts --scheduler tcp://10.0.0.1:8786
 
-A job is a gfs.mapreduce.Job in a Python module: see docs/mapreduce.md."""
+A job is a gfs.mapreduce.Job in a Python module: see docs/reference/mapreduce.md."""
 
 
 def _parser() -> argparse.ArgumentParser:
