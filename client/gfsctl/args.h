@@ -7,16 +7,6 @@
 
 #include "client/gfsctl/core/core.h"
 
-struct args_option {
-    char letter;       /* 0: none */
-    const char *name;  /* without dashes */
-    const char *value; /* NULL: a flag */
-    const char *help;
-};
-
-/* By enum ctl_option. */
-extern const struct args_option args_options[CTL_OPTION_COUNT];
-
 /* Options of every command. */
 enum args_global {
     ARGS_MASTER,

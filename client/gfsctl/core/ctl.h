@@ -20,103 +20,11 @@ enum ctl_exit {
     CTL_USAGE = 2,
 };
 
-/* Every option a command may have; the texts are in args.c. A command lists its own as a mask. */
+/* A command lists its own options as a mask. */
 enum ctl_option {
-    CTL_OPTION_GOAL,
-    CTL_OPTION_CHUNK_SIZE,
-    CTL_OPTION_FORCE,
-    CTL_OPTION_LONG,
-    CTL_OPTION_RECURSIVE,
-    CTL_OPTION_TREE,  /* rm -r */
-    CTL_OPTION_BELOW, /* put -r, get -r, cp -r */
-    CTL_OPTION_PARENTS,
-    CTL_OPTION_LINES,
-    CTL_OPTION_RECORDS,
-    CTL_OPTION_FOLLOW,
-    CTL_OPTION_LAST,
-    CTL_OPTION_ANYWAY, /* policy set --force */
-    CTL_OPTION_BIN,
-    CTL_OPTION_WAIT,
-    CTL_OPTION_FOR,
-    CTL_OPTION_END,
-    CTL_OPTION_MISSED, /* --force of commands that remove servers */
-    CTL_OPTION_NOW,
-    CTL_OPTION_TO,
-    CTL_OPTION_BYPASS,
-    CTL_OPTION_AT,
-    CTL_OPTION_SHADOW,
-    CTL_OPTION_DOWN,
-    CTL_OPTION_ONCE,
-    CTL_OPTION_COMPARE,
-    CTL_OPTION_IGNORE, /* rm -f */
-    CTL_OPTION_NAME,
-    CTL_OPTION_TYPE,
-    CTL_OPTION_SIZE,
-    CTL_OPTION_NEWER,
-    CTL_OPTION_PRINT0,
-    CTL_OPTION_HUMAN,
-    CTL_OPTION_ITSELF,
-    CTL_OPTION_BY_TIME,
-    CTL_OPTION_BY_SIZE,
-    CTL_OPTION_REVERSE,
-    CTL_OPTION_DELETE,
-    CTL_OPTION_DRY_RUN,
-    CTL_OPTION_BY_CRC,
-    CTL_OPTION_RESUME,
-    CTL_OPTION_PRINT_CRC,
-    CTL_OPTION_SHA256,
-    CTL_OPTION_COLOR,
-    CTL_OPTION_ONE_A_LINE,
-    CTL_OPTION_FIRST, /* head -n */
-    CTL_OPTION_BYTES, /* head -c, tail -c */
-    CTL_OPTION_EXISTS,
-    CTL_OPTION_IS_DIR,
-    CTL_OPTION_IS_FILE,
-    CTL_OPTION_IS_EMPTY,
-    CTL_OPTION_IS_LINK,
-    CTL_OPTION_SYMBOLIC,
-    CTL_OPTION_REPLACE_LINK, /* ln -n */
-    CTL_OPTION_CANONICAL,
-    CTL_OPTION_XATTR, /* getfattr -n, setfattr -n */
-    CTL_OPTION_VALUE,
-    CTL_OPTION_REMOVE_XATTR,
-    CTL_OPTION_DUMP,
-    CTL_OPTION_MATCH,
-    CTL_OPTION_ENCODING,
-    CTL_OPTION_ONLY_VALUES,
-    CTL_OPTION_LINK_ITSELF, /* getfattr -h, setfattr -h */
-    CTL_OPTION_ASK,
-    CTL_OPTION_SUM,
-    CTL_OPTION_DEPTH,
-    CTL_OPTION_FORMAT,
-    CTL_OPTION_ROLE,
-    CTL_OPTION_GROUPS,
-    CTL_OPTION_UID,
-    CTL_OPTION_GIDS,
-    CTL_OPTION_CALLER_UIDS,
-    CTL_OPTION_CALLER_GIDS,
-    CTL_OPTION_DIRECTORY,
-    CTL_OPTION_KEEP_ROOT,
-    CTL_OPTION_ALL,      /* ls -a */
-    CTL_OPTION_REPLACES, /* mv -f, cp -f */
-    CTL_OPTION_PRINT,
-    CTL_OPTION_LISTEN,
-    CTL_OPTION_SERVERS,
-    CTL_OPTION_MASTERS,
-    CTL_OPTION_INSECURE,
-    CTL_OPTION_NO_RESTART,
-    CTL_OPTION_MOUNT,
-    CTL_OPTION_S3,
-    CTL_OPTION_BUCKET,
-    CTL_OPTION_PREFIX,
-    CTL_OPTION_READ_ONLY,
-    CTL_OPTION_WRITE_ONLY,
-    CTL_OPTION_POLICY,
-    CTL_OPTION_ADMIN,
-    CTL_OPTION_ACCESS_KEY,
-    CTL_OPTION_SECRET_FILE,
-    CTL_OPTION_NEW_BUCKET, /* serve --bucket */
-    CTL_OPTION_SINCE,
+#define CTL_OPTION(id, ...) CTL_OPTION_##id,
+#include "command_options.tbl"
+#undef CTL_OPTION
     CTL_OPTION_COUNT
 };
 #define CTL_BIT(number) ((unsigned __int128)1 << (number))
@@ -208,6 +116,7 @@ struct ctl {
     int bucket_count;
     const char *prefix, *policy;          /* of s3 key; NULL: not given */
     const char *access_key, *secret_file; /* likewise */
+    const char *values[CTL_OPTION_COUNT]; /* as typed; NULL: not given */
     enum ctl_when color, progress;
     bool out_is_terminal;
     bool shows_progress;
