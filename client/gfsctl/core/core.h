@@ -5,7 +5,6 @@
 #ifndef GFSCTL_CORE_ROOM_H
 #define GFSCTL_CORE_ROOM_H
 
-#include "command_options.h"
 #include "connect.h"
 #include "content.h"
 #include "ctl.h"
@@ -15,6 +14,7 @@
 #include "jobs.h"
 #include "links.h"
 #include "number.h"
+#include "option_texts.h"
 #include "out.h"
 #include "paths.h"
 #include "profile.h"

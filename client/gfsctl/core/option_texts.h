@@ -1,6 +1,6 @@
-/* command_options: the names and help texts of the options. */
-#ifndef GFSCTL_COMMAND_OPTIONS_H
-#define GFSCTL_COMMAND_OPTIONS_H
+/* option_texts: the names and help texts of the options. */
+#ifndef GFSCTL_OPTION_TEXTS_H
+#define GFSCTL_OPTION_TEXTS_H
 
 #include "ctl.h"
 
