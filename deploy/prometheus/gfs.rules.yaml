@@ -1,4 +1,4 @@
-# Alerts for Prometheus: rule_files in prometheus.yml. See docs/reference/monitoring.md.
+# Alerts for Prometheus: rule_files in prometheus.yml. See docs/guide/running.md.
 groups:
   - name: gfs
     rules:

@@ -1,6 +1,7 @@
 """The manual: its commands exist, its examples run, and the checks of its links and events work.
 
-test_examples.py, test_security.py, test_users.py and test_masters_*.py run the other examples.
+test_examples.py, test_security.py, test_users.py, test_masters_*.py and test_s3_clients.py run
+the other examples.
 """
 
 import functools
@@ -13,6 +14,7 @@ from pathlib import Path
 
 import pytest
 
+import guide
 from daemon import BIN, ROOT
 from test_serve import ANY_PORT, Serve
 from waiting import SLOW
@@ -24,9 +26,8 @@ import log_events  # noqa: E402
 DOCS = Path(ROOT) / "docs"
 DAEMONS = ("gfs-master", "gfs-chunkserver", "gfs-s3")
 # Pages whose blocks of gfsctl commands need only a healthy cluster with a directory /films.
-RUNNABLE = ["reference/trash.md", "reference/policies.md", "reference/erasure-coding.md",
-            "reference/backup.md",
-            "reference/daemons.md", "reference/monitoring.md", "reference/repair.md"]
+RUNNABLE = ["reference/policies.md", "reference/erasure-coding.md", "reference/repair.md",
+            "reference/backup.md"]
 
 
 @functools.cache
@@ -106,7 +107,8 @@ def test_the_examples_run_against_gfsctl_serve(folder, no_credentials):
         served.ctl("put", "-", "/films/movie.mkv", stdin="a film")
         env = dict(os.environ, PATH=BIN + ":" + os.environ["PATH"], GFS_MASTER=served.addr)
         for page in RUNNABLE:
-            blocks = re.findall(r"^```sh\n((?:gfsctl .*\n)+)```", (DOCS / page).read_text(), re.M)
+            text = (DOCS / page).read_text()
+            blocks = re.findall(r"^```sh\n((?:(?:date \| )?gfsctl .*\n)+)```", text, re.M)
             assert blocks, page
             script = "".join(blocks).replace("/var/backups", "backups")
             done = subprocess.run(["sh", "-exc", script], cwd=home, env=env, text=True,
@@ -117,6 +119,24 @@ def test_the_examples_run_against_gfsctl_serve(folder, no_credentials):
     finally:
         if served.proc.poll() is None:
             served.stop()
+
+
+@pytest.mark.timing
+@pytest.mark.fuse
+def test_the_first_page_of_the_guide(folder, no_credentials):
+    output, = guide.follow(folder, "try-it.md")
+    assert "watch on Friday\n" in output and "AWS_SECRET_ACCESS_KEY=" in output
+
+
+@pytest.mark.timing
+@pytest.mark.fuse
+def test_the_later_pages_of_the_guide(folder, no_credentials):
+    files, running, troubleshooting, guarantees = guide.follow(
+        folder, "files.md", "running.md", "troubleshooting.md", "guarantees.md")
+    assert Path(folder, "copy.mkv").read_text() == "a film" and files.endswith("1\n2\n3\n")
+    assert "trash_s" in running
+    assert "/films/movie.mkv" in troubleshooting
+    assert "kill-server" in guarantees
 
 
 def test_every_option_has_four_cells():

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+import guide
 from daemon import ROOT
 from gateways import error_of, make_certificate
 from patient import patient_daemons  # noqa: F401
@@ -54,6 +55,12 @@ def run(site, folder):
         return done.stdout
 
     return run
+
+
+@pytest.mark.fuse
+def test_the_s3_page_of_the_guide(folder, no_credentials):
+    output, = guide.follow(folder, "s3.md")
+    assert "/photos/2026/cat.jpg?X-Amz-" in output and "governance" in output
 
 
 def test_awscli(site, run, tree):

@@ -1,4 +1,4 @@
-/* Hard links, exchange and open files without a name: the rules of docs/reference/links.md. */
+/* Hard links, exchange and open files without a name: the rules of docs/reference/attributes.md. */
 #include "trash_fixture.h"
 
 #include "master/namespace/attrs.h"
