@@ -55,6 +55,8 @@ DAEMON_LIBS := -lmicrohttpd -lseccomp
 EDIT_LIBS := -ledit
 # Of gfs-mount.
 FUSE_LIBS := -lfuse3 -lmicrohttpd
+# Of gfs-csi.
+CSI_LIBS := -lnghttp2
 # Of gfs-s3.
 S3_LIBS := -lexpat -lmicrohttpd -lgnutls -lseccomp
 
@@ -90,9 +92,10 @@ READDIR_O := $(call obj,common/kv/kv_readdir.c)
 COMMON_O  := $(filter-out $(DAEMON_O) $(READDIR_O),$(call obj,$(call rooms,common)))
 MASTER_O  := $(call obj,master/master.c master/master_end.c master/master_foreign.c master/grow.c master/stamp.c $(call rooms,master))
 CS_O      := $(call obj,chunkserver/chunkserver.c $(call rooms,chunkserver))
-CLIENT_O  := $(call obj,$(filter-out client/gfsctl/% client/mount/% client/s3/% client/examples/%,$(call rooms,client)))
+CLIENT_O  := $(call obj,$(filter-out client/gfsctl/% client/mount/% client/s3/% client/csi/% client/examples/%,$(call rooms,client)))
 GFSCTL_O  := $(call obj,$(wildcard client/gfsctl/*.c client/gfsctl/*/*.c))
 MOUNT_O   := $(call obj,$(wildcard client/mount/*.c))
+CSI_O     := $(call obj,$(wildcard client/csi/*.c))
 S3_O      := $(call obj,$(filter-out %/main.c,$(wildcard client/s3/*.c client/s3/*/*.c)))
 BENCH_O   := $(call obj,$(wildcard bench/*.c))
 LOAD_O    := $(call obj,$(wildcard bench/load/*.c))
@@ -115,7 +118,8 @@ LIBGFS_COMMON_A := $(BUILD)/lib/libgfs-common.a
 $(CLIENT_O) $(LIBGFS_COMMON_O): CFLAGS += $(LIBGFS_OPT)
 
 BIN   := $(BUILD)/bin
-PROGS := $(BIN)/gfs-master $(BIN)/gfs-chunkserver $(BIN)/gfsctl $(BIN)/gfs-mount $(BIN)/gfs-s3 $(BIN)/gfs-bench
+PROGS := $(BIN)/gfs-master $(BIN)/gfs-chunkserver $(BIN)/gfsctl $(BIN)/gfs-mount $(BIN)/gfs-s3 $(BIN)/gfs-csi \
+         $(BIN)/gfs-bench
 # The daemons again, always with the shared LevelDB: only its calls can be made to fail from outside.
 SHARED := $(BUILD)/shared
 SHARED_PROGS := $(SHARED)/gfs-master $(SHARED)/gfs-chunkserver
@@ -145,10 +149,11 @@ deps:
 	@tools/deps.sh build test lint
 
 # ---- programs and libraries --------------------------------------------------------------------
-$(BUILD)/proto/%.pb-c.c $(BUILD)/proto/%.pb-c.h &: include/proto/%.proto | $(BUILD)/.deps-build
+vpath %.proto include/proto client/csi
+$(BUILD)/proto/%.pb-c.c $(BUILD)/proto/%.pb-c.h &: %.proto | $(BUILD)/.deps-build
 	@mkdir -p $(@D)
 	$(call say,PROTO)
-	$(Q)$(PROTOCC) --proto_path=include/proto --c_out=$(BUILD)/proto $<
+	$(Q)$(PROTOCC) --proto_path=$(<D) --c_out=$(BUILD)/proto $<
 
 $(BUILD)/proto/%.pb-c.o: $(BUILD)/proto/%.pb-c.c
 	$(call say,CC)
@@ -216,6 +221,8 @@ $(BIN)/gfs-master $(BIN)/gfs-chunkserver $(SHARED_PROGS) $(MIXED)/gfs-master: $(
 $(BIN)/gfsctl: $(GFSCTL_O) $(LIBGFS_A)
 $(BIN)/gfs-mount: $(MOUNT_O) $(call obj,common/http/http.c) $(LIBGFS_A)
 $(BIN)/gfs-s3: $(call obj,client/s3/main.c) $(DAEMON_O) $(S3_A) $(LIBGFS_A)
+$(BIN)/gfs-csi: $(CSI_O) $(BUILD)/proto/csi.pb-c.o $(LIBGFS_A)
+$(CSI_O): | $(BUILD)/proto/csi.pb-c.h
 $(BIN)/gfs-bench: $(BENCH_O) $(CS_A) $(LIBGFS_A)
 $(BIN)/gfs-load: $(LOAD_O) $(LIBGFS_A)
 $(BIN)/gfs-connect: $(CONNECT_O) $(COMMON_A)
@@ -228,7 +235,8 @@ $(PROGS) $(SHARED_PROGS) $(MIXED)/gfs-master $(BIN)/gfs-load $(BIN)/gfs-connect 
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(or $(PROG_LIBS),$(PKG_LIBS)) \
 	    $(if $(filter %/gfs-master %/gfs-chunkserver,$@),$(DAEMON_LIBS)) \
 	    $(if $(filter %/gfs-master,$@),$(RAFT_LIBS)) $(if $(filter %/gfsctl,$@),$(EDIT_LIBS)) \
-	    $(if $(filter %/gfs-mount,$@),$(FUSE_LIBS)) $(if $(filter %/gfs-s3,$@),$(S3_LIBS))
+	    $(if $(filter %/gfs-mount,$@),$(FUSE_LIBS)) $(if $(filter %/gfs-s3,$@),$(S3_LIBS)) \
+	    $(if $(filter %/gfs-csi,$@),$(CSI_LIBS))
 
 # For use from the build directory; `make install` writes one of its own.
 pc = sed -e 's|@VERSION@|$(VERSION)|' -e 's|@LIBDIR@|$(1)|' -e 's|@INCLUDEDIR@|$(2)|' client/gfs.pc.in
@@ -354,8 +362,8 @@ tests: all unit replayers
 
 submake = $(MAKE) --no-print-directory -j$(JOBS)
 ASAN_FLAGS = BUILD=$(BUILD)/asan SANITIZE=address,undefined OPT="-Og -g1" WERROR=-Werror
-# Tests whose packages (pandas, dask, a browser, Prometheus, S3 clients) take a minute to install: make test-python.
-DATA_TESTS = python_data mapreduce_dask web_page s3_console machines prometheus s3_clients
+# Tests whose packages (pandas, dask, a browser, Prometheus, S3 clients, gRPC) take a minute to install: make test-python.
+DATA_TESTS = python_data mapreduce_dask web_page s3_console machines prometheus s3_clients csi
 APART = $(DATA_TESTS) rolling_upgrade format_upgrade coding_upgrade encryption_upgrade
 # Saturated links and floods of handshakes, a minute each: make test-load, a part of make test-long.
 LOAD_TESTS = full_links strangers

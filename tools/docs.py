@@ -25,7 +25,7 @@ METRICS = {"master/master_metrics.tbl": "Any master",
 # file -> the line after which everything is printed by these programs, or of these tables
 PARTS = {
     "docs/reference/options.md": ("<!-- by make docs -->",
-                                  ["gfs-master", "gfs-chunkserver", "gfs-s3", "gfs-bench"]),
+                                  ["gfs-master", "gfs-chunkserver", "gfs-s3", "gfs-csi", "gfs-bench"]),
     "docs/reference/gfsctl.md": ("This part is printed by `gfsctl --help-markdown`, from the same "
                                  "table as `--help`.", ["gfsctl"]),
     "docs/reference/events.md": ("<!-- by make docs, from master/events/events.tbl -->", [EVENTS]),

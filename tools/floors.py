@@ -13,7 +13,7 @@ import re
 
 FLOOR_DEFAULT = [
     ("include/", 0), ("client/gfsctl/", 7), ("client/examples/", 7), ("master/main.c", 7),
-    ("client/mount/", 7), ("client/s3/", 7),
+    ("client/mount/", 7), ("client/s3/", 7), ("client/csi/", 7),
     ("chunkserver/main.c", 7), ("master/", 6), ("chunkserver/", 6), ("client/", 6),
     ("tests/", 8), ("bench/", 8),
 ]
@@ -24,6 +24,7 @@ LIBRARIES = [
     (r"<seccomp\.h>", r"common/confine/[^/]*\.c$"),
     (r"<microhttpd\.h>", r"common/http/[^/]*\.c$|client/s3/(server|listener)\.c$"),
     (r"<gnutls/", r"client/s3/(certificate\.c|connections\.h)$"),
+    (r"<nghttp2/", r"client/csi/server\.c$"),
     (r"<expat\.h>", r"client/s3/base/xml_parser\.c$"),
     (r"<leveldb/", r"common/kv/[^/]*\.[ch]$|bench/[^/]*engine[^/]*\.c$"),
     (r"<openssl/", r"(common/(auth|seal|token)|client/s3/(auth|base|crypt))/[^/]*\.[ch]$"),

@@ -1,7 +1,6 @@
 #!/bin/bash
-# Makes $BUILD/gfs-image.tar of the packages in $BUILD/packages: a minimal Debian with the master, the
-# chunkserver, the S3 gateway and gfsctl, for `docker load` and `podman load`. Its user is gfs,
-# 7400, never root.
+# Makes $BUILD/gfs-image.tar of the packages in $BUILD/packages: a minimal Debian with all programs,
+# for `docker load` and `podman load`. Its user is gfs, 7400.
 #
 #   tools/image.sh      (root; `make image` builds the packages first)
 set -eu
@@ -25,7 +24,7 @@ MADE_S=$(dpkg-parsechangelog --file "$ROOT/debian/changelog" --show-field Timest
 fill_machine() {
     machine_make ca-certificates || return 1
     mkdir "$MACHINE/new"
-    cp "$BUILD"/packages/gfs-{master,chunkserver,s3,tools}_*.deb "$MACHINE/new"
+    cp "$BUILD"/packages/gfs-{master,chunkserver,s3,mount,csi,tools}_*.deb "$MACHINE/new"
     chroot "$MACHINE" sh -euc '
         groupadd --system --gid 7400 gfs
         useradd --system --uid 7400 --gid gfs --home-dir /var/lib/gfs --no-create-home gfs
@@ -60,7 +59,8 @@ write_image() {
 # As the image's user, with nothing but the image.
 image_runs() {
     said=$(builder run --isolation chroot "$made" sh -c \
-        'id -u; gfs-master --version; mkdir /var/lib/gfs/data && echo writes') &&
+        'id -u; gfs-master --version; gfs-mount --version >&2 && gfs-csi --version >&2 &&
+         mkdir /var/lib/gfs/data && echo writes') &&
         echo "$said" && [ "$said" = "7400
 gfs-master $VERSION
 writes" ]

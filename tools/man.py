@@ -12,7 +12,7 @@ import sys
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 BIN = os.path.join(ROOT, os.environ.get("BUILD", "build"), "bin")
 PAGES = {"gfsctl": 1, "gfs-bench": 1, "gfs-mapreduce": 1, "gfs-master": 8, "gfs-chunkserver": 8,
-         "gfs-mount": 8, "gfs-s3": 8}
+         "gfs-mount": 8, "gfs-s3": 8, "gfs-csi": 8}
 GFS_3, GFS_7 = "gfs(3)", "gfs(7)"
 MARKS = re.compile(r"[\\*_]")  # of scdoc, anywhere
 

@@ -17,7 +17,7 @@ import floors
 
 ROOTS = ("common/", "master/", "chunkserver/", "client/")
 # Programs: nobody includes from them.
-NO_ROOMS = ("client/gfsctl", "client/mount", "client/s3", "client/examples")
+NO_ROOMS = ("client/gfsctl", "client/mount", "client/s3", "client/csi", "client/examples")
 FREE = ("tests/", "bench/grow/grow_disk.c")  # it measures the parts of a store, as a test would
 
 
