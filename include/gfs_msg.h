@@ -39,8 +39,9 @@ static inline enum gfs_msg_right gfs_msg_right(enum gfs_msg type)
 /* Retention, legal holds and object lock; also a bit of Hello.features. */
 #define GFS_FEATURE_RETENTION 256U
 
-/* The detail of an error that an APPEND got before it could have any effect. */
+/* The detail of an error that an APPEND or a WRITE got before it could have any effect. */
 #define GFS_APPEND_NOT_STARTED "the append was not started"
+#define GFS_WRITE_NOT_STARTED  "the write was not started"
 
 #define GFS_PUNCH_CHUNKS_MAX 256U /* in one PUNCH */
 

@@ -386,7 +386,7 @@ static void write_go(struct chunkserver *cs, struct write_op *write)
         err = mutation_write(cs->mutations, &write->op, msg->secondaries, msg->n_secondaries,
                              loop_now_ms());
     if (err != GFS_OK) {
-        write_refuse(write, err, NULL);
+        write_refuse(write, err, GFS_WRITE_NOT_STARTED);
         return;
     }
     cs_mutations_drain(cs);
@@ -401,11 +401,11 @@ static void retry_known(struct loop_task *task)
     const Gfs__WriteRequest *msg = (const Gfs__WriteRequest *)write->request->msg;
 
     if (write->local_err != GFS_OK) {
-        write_refuse(write, write->local_err, NULL);
+        write_refuse(write, write->local_err, GFS_WRITE_NOT_STARTED);
     } else if (!write->known) {
         write_go(cs, write);
     } else if (!mutation_leads(cs->mutations, msg->handle, msg->version, loop_now_ms())) {
-        write_refuse(write, GFS_ERR_NO_LEASE, NULL);
+        write_refuse(write, GFS_ERR_NO_LEASE, GFS_WRITE_NOT_STARTED);
     } else {
         Gfs__WriteReply reply = GFS__WRITE_REPLY__INIT;
 
@@ -465,7 +465,7 @@ void write_serve(struct chunkserver *cs, struct rpc_request *take_request)
     if (err == GFS_OK)
         err = storepool_submit(cs->pool, &write->job);
     if (err != GFS_OK)
-        write_refuse(write, err, NULL);
+        write_refuse(write, err, GFS_WRITE_NOT_STARTED);
 }
 
 /* A seal brings no data; an append's is cut here, as the primary did. */

@@ -39,7 +39,8 @@ struct writer_mutation {
     uint8_t id[FS_ID_BYTES]; /* of the bytes pushed by the current attempt */
     uint64_t sequence;       /* the same in all attempts */
     bool sent;               /* a WRITE of it was sent: another is a retry */
-    uint32_t codings;        /* of that WRITE's lease */
+    uint32_t uncertain;      /* WRITEs of it that may have been applied */
+    uint32_t codings;        /* of the last WRITE's lease */
     uint32_t refusals;       /* pushes of it that ended in BUSY */
 };
 

@@ -289,6 +289,9 @@ static void write_done(void *arg, const struct rpc_answer *answer)
     struct writer_mutation *mutation = op->mutation;
     pthread_mutex_lock(&writer->lock);
     op_note(op, "write to", answer);
+    if (answer->err != GFS_OK && strcmp(answer->detail, GFS_WRITE_NOT_STARTED) == 0) {
+        mutation->uncertain--;
+    }
     __atomic_sub_fetch(&writer->fs->writing_bytes, mutation->core.length_bytes, __ATOMIC_RELAXED);
     write_stream_written(&writer->window.stream, loop_now_ms() - op->began_ms, loop_now_ms());
     const Gfs__WriteReply *reply =
@@ -337,7 +340,7 @@ static void fail_too_late(struct writer *writer, const struct write_chunk *chunk
 void writer_send_write(struct writer *writer, struct writer_mutation *mutation)
 {
     const struct write_chunk *chunk = mutation->core.chunk;
-    if (mutation->sent && mutation->codings != chunk->lease.codings &&
+    if (mutation->uncertain > 0 && mutation->codings != chunk->lease.codings &&
         writer->fs->opts.fresh_reads) {
         fail_too_late(writer, chunk);
         return;
@@ -370,6 +373,7 @@ void writer_send_write(struct writer *writer, struct writer_mutation *mutation)
     if (mutation->sent)
         fs_count(&writer->fs->retries);
     mutation->sent = true;
+    mutation->uncertain++;
     mutation->codings = chunk->lease.codings;
     struct rpc_piece piece = {.data = mutation->data->data, .len_bytes = msg.length};
     struct rpc_payload payload = {.pieces = &piece, .piece_count = 1, .release = push_release};

@@ -74,10 +74,11 @@ static void invent(struct model *model, const char *name)
     scribble(model, 0, 1 + (uint32_t)work_draw(FILE_MAX_BYTES));
 }
 
+/* TOO_LATE: a write failed with an unknown outcome, and its chunk was coded before the retry. */
 static bool changed(enum gfs_err err, const char *what)
 {
     sim_trace("races: %s %s: %s", what, race.file.path, gfs_err_name(err));
-    race.is_uncertain |= !work_sessions_ok(err, what);
+    race.is_uncertain |= err == GFS_ERR_TOO_LATE || !work_sessions_ok(err, what);
     return err == GFS_OK;
 }
 

@@ -29,6 +29,7 @@ struct fake_chunk {
     uint64_t handle;
     uint32_t version;
     uint32_t committed;
+    uint32_t codings;
     bool member[SERVERS];
     uint32_t length[SERVERS];
     uint8_t *data[SERVERS];
@@ -158,6 +159,7 @@ static void on_lease(struct rpc_request *request)
     Gfs__Replica *list[SERVERS];
     lease.handle = chunk->handle;
     lease.version = chunk->version;
+    lease.codings = chunk->codings;
     lease.index = msg->index;
     lease.chunk_size = CHUNK_BYTES;
     lease.remaining_ms = 15000;

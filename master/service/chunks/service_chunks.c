@@ -361,7 +361,7 @@ static void serve_lease(struct service *service, struct rpc_request *take_reques
     struct inode_attr attr;
     /* A failed write, like an append, may be retried: the replicas must still know it then. */
     if (err == GFS_OK && (msg->append_bytes > 0 || msg->failed_version != 0)) {
-        service_convert_note_append(service, msg->inode);
+        service_convert_expect_retry(service, msg->inode);
     }
     if (err == GFS_OK) {
         ns_attr(service->parts.ns, inode, &attr);

@@ -16,7 +16,7 @@
 #include "chunks.h"
 #include "master/repair/repair.h"
 
-#define CONVERT_APPENDS 4096U
+#define CONVERT_RETRYABLE 4096U
 
 struct service_job;
 struct job_task {
@@ -59,7 +59,7 @@ struct service_converts {
     bool is_stalled;
     struct {
         uint64_t inode, at_ms;
-    } appends[CONVERT_APPENDS]; /* the last one of some files, by inode number */
+    } retryable[CONVERT_RETRYABLE]; /* the last append or failed write, by inode number */
 };
 
 /* ---- service_convert_jobs.c ---- */
@@ -85,7 +85,7 @@ struct planner {
         const struct inode *inode;
         uint64_t label;
         struct code code;
-        bool is_hot, is_appended_to;
+        bool is_hot, expects_retry;
     } file;
     struct {
         bool is_known;

@@ -100,10 +100,10 @@ bool service_convert_uses(const struct service *service, uint64_t handle)
     return false;
 }
 
-void service_convert_note_append(struct service *service, uint64_t inode)
+void service_convert_expect_retry(struct service *service, uint64_t inode)
 {
-    service->converts->appends[inode % CONVERT_APPENDS].inode = inode;
-    service->converts->appends[inode % CONVERT_APPENDS].at_ms = loop_now_ms();
+    service->converts->retryable[inode % CONVERT_RETRYABLE].inode = inode;
+    service->converts->retryable[inode % CONVERT_RETRYABLE].at_ms = loop_now_ms();
 }
 
 const struct convert_status *service_convert_status(const struct service *service)
