@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "access_key.pb-c.h"
+#include "common/base/base.h"
 #include "common/process/process.h"
 #include "gfs_object.h"
 #include "newer_call.h"
@@ -20,16 +21,6 @@ void gfs_s3_key_release(struct gfs_s3_key *key)
         key->struct_size = struct_size;
     }
 }
-
-/* False: it was cut short. */
-static bool copy_text(char *to, size_t to_bytes, const char *from)
-{
-    size_t len_bytes = strnlen(from, to_bytes - 1);
-    memcpy(to, from, len_bytes);
-    to[len_bytes] = '\0';
-    return from[len_bytes] == '\0';
-}
-#define COPY_TEXT(to, from) copy_text(to, sizeof(to), from)
 
 /* Release the key also after a failure. */
 static enum gfs_err take_key(void *arg, const ProtobufCMessage *msg)

@@ -1,6 +1,7 @@
 /* A session's record in the master's database: docs/internals/disk-format-master.md. */
 #include <string.h>
 
+#include "common/base/base.h"
 #include "sessions.h"
 #include "store.pb-c.h"
 
@@ -40,15 +41,6 @@ void session_record_delete(uint64_t id, struct changes *changes)
     changes_delete(changes, key, KEY_BYTES);
 }
 
-static bool copy_text(const char *text, char ret_text[SESSION_TEXT_BYTES])
-{
-    size_t bytes = strlen(text) + 1;
-    if (bytes <= SESSION_TEXT_BYTES) {
-        memcpy(ret_text, text, bytes);
-    }
-    return bytes <= SESSION_TEXT_BYTES;
-}
-
 static bool fill(const Gfs__SessionRecord *stored, struct session_record *record)
 {
     if (stored->secret.len != SESSION_SECRET_BYTES || stored->timeout_ms == 0) {
@@ -61,8 +53,8 @@ static bool fill(const Gfs__SessionRecord *stored, struct session_record *record
     record->opened_ms = stored->opened_ms;
     record->ended = stored->ended;
     memcpy(record->secret, stored->secret.data, SESSION_SECRET_BYTES);
-    return copy_text(stored->user, record->user) && copy_text(stored->addr, record->addr) &&
-           copy_text(stored->name, record->name);
+    return COPY_TEXT(record->user, stored->user) && COPY_TEXT(record->addr, stored->addr) &&
+           COPY_TEXT(record->name, stored->name);
 }
 
 enum gfs_err session_record_parse(const uint8_t *key, size_t key_bytes, const uint8_t *value,
