@@ -8,11 +8,18 @@
 
 struct version_op {
     struct operation op;
-    Gfs__VersionRemoveRequest msg;
-    Gfs__VersionLookupRequest lookup; /* names the same version as `msg` */
+    union {
+        Gfs__VersionLookupRequest lookup;
+        Gfs__VersionRemoveRequest remove;
+    };
     Gfs__Version wanted;
     struct gfs_version found;
     struct gfs_version *ret_version;
+};
+
+struct version_name {
+    ProtobufCBinaryData key;
+    Gfs__Version *version; /* NULL: none was given */
 };
 
 static enum gfs_err give(struct operation *op, enum gfs_err err)
@@ -29,33 +36,32 @@ static struct version_op *version_op_new(struct gfs *fs, const char *what, uint3
 {
     struct version_op *self = operation_new(fs, sizeof(*self), what, flags, call);
     if (self != NULL) {
-        gfs__version_remove_request__init(&self->msg);
         self->op.context.features |= GFS_FEATURE_OBJECTS | GFS_FEATURE_VERSIONS;
         self->op.after = give;
-        self->msg.context = &self->op.context.msg;
     }
     return self;
 }
 
-static void name_version(struct version_op *self, uint64_t bucket, const char *key,
-                         const struct gfs_version *wanted, struct gfs_version *ret_version)
+static struct version_name name_version(struct version_op *self, uint64_t bucket, const char *key,
+                                        const struct gfs_version *wanted,
+                                        struct gfs_version *ret_version)
 {
     struct operation *op = &self->op;
     struct gfs_version own;
     operation_check_output(op, ret_version, sizeof(*ret_version));
     self->ret_version = ret_version;
     op->options.flags |= GFS_CALL_OBJECT_KEY;
-    self->msg.bucket_inode = bucket;
-    self->msg.key = operation_path(op, bucket, key);
-    if (bucket == 0 || self->msg.key.len == 0 || op->fs->opts.at_ms != 0) {
+    struct version_name name = {.key = operation_path(op, bucket, key)};
+    if (bucket == 0 || name.key.len == 0 || op->fs->opts.at_ms != 0) {
         operation_refuse(op, GFS_ERR_INVAL, "it needs a bucket and a key, and has no history");
     }
     if (wanted != NULL && operation_struct(op, wanted, &own, sizeof(own))) {
         gfs__version__init(&self->wanted);
         self->wanted.stamp = own.stamp;
         self->wanted.serial = own.serial;
-        self->msg.version = &self->wanted;
+        name.version = &self->wanted;
     }
+    return name;
 }
 
 static enum gfs_err take_lookup(void *arg, const ProtobufCMessage *msg)
@@ -75,12 +81,12 @@ enum gfs_err gfs_version_stat(struct gfs *fs, uint64_t bucket, const char *key,
     }
     struct operation *op = &self->op;
     struct gfs_xattr_fetch fetch;
-    name_version(self, bucket, key, wanted, ret_version);
+    const struct version_name name = name_version(self, bucket, key, wanted, ret_version);
     gfs__version_lookup_request__init(&self->lookup);
     self->lookup.bucket_inode = bucket;
-    self->lookup.key = self->msg.key;
-    self->lookup.version = self->msg.version;
-    self->lookup.context = self->msg.context;
+    self->lookup.key = name.key;
+    self->lookup.version = name.version;
+    self->lookup.context = &op->context.msg;
     if (op->options.fetch != NULL &&
         operation_struct(op, op->options.fetch, &fetch, sizeof(fetch))) {
         self->lookup.xattr = xattrs_make_name(op, fetch.name);
@@ -106,12 +112,17 @@ enum gfs_err gfs_version_remove(struct gfs *fs, uint64_t bucket, const char *key
         return operation_no_memory();
     }
     struct operation *op = &self->op;
-    name_version(self, bucket, key, wanted, ret_version);
+    const struct version_name name = name_version(self, bucket, key, wanted, ret_version);
     if (op->options.if_base_xattr != NULL) {
         operation_refuse(op, GFS_ERR_INVAL, "it takes no if_base_xattr");
     }
-    self->msg.condition = operation_condition(op);
-    self->msg.op_id = operation_id(op);
-    operation_request(op, GFS_MSG_VERSION_REMOVE, &self->msg.base, take_removed);
+    gfs__version_remove_request__init(&self->remove);
+    self->remove.bucket_inode = bucket;
+    self->remove.key = name.key;
+    self->remove.version = name.version;
+    self->remove.context = &op->context.msg;
+    self->remove.condition = operation_condition(op);
+    self->remove.op_id = operation_id(op);
+    operation_request(op, GFS_MSG_VERSION_REMOVE, &self->remove.base, take_removed);
     return operation_run(op);
 }
