@@ -55,11 +55,12 @@ static bool is_worth_keeping(const struct namespace *ns, const struct ns_object 
                              const struct ns_version *current, const struct ns_version *newest,
                              struct ns_keep keep)
 {
-    bool is_recorded = ns_identify(ns, current->file).is_recorded;
+    bool is_wanted = keep.rule == NS_KEEP_ALL || keep.rule == NS_KEEP_IDS ||
+                     ns_identify(ns, current->file).is_recorded;
     if (object->is_suspended) {
-        return !version_id_is_null(current->id) && (is_recorded || keep.rule == NS_KEEP_ALL);
+        return !version_id_is_null(current->id) && is_wanted;
     }
-    if (is_recorded || keep.rule == NS_KEEP_ALL) {
+    if (is_wanted) {
         return true;
     }
     return current->file->length_bytes > 0 && (keep.rule == NS_KEEP_DATA || newest->file != NULL);
@@ -99,7 +100,7 @@ enum gfs_err ns_version_unkept(const struct namespace *ns, struct inode *file, s
             return err;
         }
     }
-    return find_unkept(ns, file, keep, false, ret_object, ret_version);
+    return find_unkept(ns, file, keep, keep.rule == NS_KEEP_IDS, ret_object, ret_version);
 }
 
 /* A file that is being written keeps an id that changes with it. */
@@ -114,28 +115,50 @@ static enum gfs_err renumber(struct namespace *ns, struct inode *file, uint64_t 
     return ns_identity_fix(ns, file, &identity, now_ms, changes);
 }
 
+/* Whether a file and its copy in the archive count as one version. A protected file would replace
+ * the copy, so it must have the same bytes, and the copy must not be protected too. */
+static bool is_one_version(const struct inode *file, const struct inode *copy, bool is_written)
+{
+    return !file->retained || (!copy->retained && !is_written);
+}
+
+enum gfs_err ns_version_next_stamp(const struct namespace *ns, const struct ns_object *object,
+                                   bool is_new, int64_t now_ms, uint64_t *ret_stamp)
+{
+    const struct ns_version current = ns_version_current(ns, object);
+    if (current.file == NULL) {
+        *ret_stamp = 0;
+        return GFS_OK;
+    }
+    struct ns_version newest = {0};
+    struct ns_version null = {0};
+    enum gfs_err err = ns_version_archived(ns, object, NULL, &newest);
+    int order = newest.file != NULL ? version_id_compare(current.id, newest.id) : 1;
+    /* A key has one null version. While versioning is suspended, each upload sees to that. */
+    if (err == GFS_OK && order > 0 && version_id_is_null(current.id) &&
+        (is_new || !object->is_suspended)) {
+        err = ns_version_find_archived(ns, object, current.id, &null);
+    }
+    if (err != GFS_OK) {
+        return err;
+    }
+    /* The id of such a file names the bytes of its copy, so it is void without that copy. */
+    bool is_written = ns_identify(ns, current.file).is_being_replaced;
+    bool is_newest = order > 0 && null.file == NULL && !is_written;
+    bool is_kept = order == 0 && !is_new && is_one_version(current.file, newest.file, is_written);
+    *ret_stamp = is_newest || is_kept ? 0 : ns_version_stamp(&newest, now_ms);
+    return GFS_OK;
+}
+
 enum gfs_err ns_version_order(struct namespace *ns, const struct ns_object *object, bool is_new,
                               int64_t now_ms, struct changes *changes)
 {
-    const struct ns_version current = ns_version_current(ns, object);
-    struct ns_version newest = {0};
-    struct ns_version null = {0};
-    enum gfs_err err =
-        current.file != NULL ? ns_version_archived(ns, object, NULL, &newest) : GFS_OK;
-    if (err != GFS_OK || newest.file == NULL) {
+    uint64_t stamp = 0;
+    enum gfs_err err = ns_version_next_stamp(ns, object, is_new, now_ms, &stamp);
+    if (err != GFS_OK || stamp == 0) {
         return err;
     }
-    int order = version_id_compare(current.id, newest.id);
-    /* A key has one null version. While versioning is suspended, each upload sees to that. */
-    if (order > 0 && version_id_is_null(current.id) && (is_new || !object->is_suspended)) {
-        err = ns_version_find_archived(ns, object, current.id, &null);
-    }
-    /* If both a file and its copy are protected, neither can give way to the other. */
-    bool is_same = order == 0 && !is_new && !(current.file->retained && newest.file->retained);
-    if (err != GFS_OK || (order > 0 && null.file == NULL) || is_same) {
-        return err;
-    }
-    return renumber(ns, current.file, ns_version_stamp(&newest, now_ms), now_ms, changes);
+    return renumber(ns, ns_version_current(ns, object).file, stamp, now_ms, changes);
 }
 
 enum gfs_err ns_version_begin(struct namespace *ns, struct inode *file, struct ns_begin how,
@@ -191,6 +214,7 @@ enum gfs_err ns_version_add_copy(const struct ns_version_change *change,
     assert(copy->walk.top == version->file->id &&
            file->length_bytes == version->file->length_bytes);
     struct object_identity identity = ns_identify(ns, version->file);
+    assert(!version->is_current || !identity.is_being_replaced);
     identity.id = version->id;
     enum gfs_err err = ns_identity_fix(ns, file, &identity, change->now_ms, change->changes);
     if (err == GFS_OK && version->is_current) {
@@ -212,5 +236,19 @@ enum gfs_err ns_version_add_copy(const struct ns_version_change *change,
     if (err == GFS_OK) {
         change->entered(change->arg, &name.at);
     }
+    return err;
+}
+
+enum gfs_err ns_version_copy_lock(const struct ns_version_change *change, const struct inode *file,
+                                  struct inode *copy)
+{
+    if (!file->retained) {
+        return GFS_OK;
+    }
+    struct ns_draft draft;
+    ns_draft_init(&draft, change->ns, copy, &(struct ns_setattr_args){0});
+    ns_draft_rare(&draft)->retention = ns_rare(change->ns, file)->retention;
+    enum gfs_err err = ns_setattr(change->ns, copy, &draft.args, change->now_ms, change->changes);
+    ns_draft_release(&draft);
     return err;
 }

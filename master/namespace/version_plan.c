@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "inode.h"
+#include "retention.h"
 
 /* ---- planning ---- */
 
@@ -20,6 +21,11 @@ static bool is_same(const struct ns_version *a, const struct ns_version *b)
 static bool holds_data(const struct ns_version *version)
 {
     return version->file != NULL && !version_id_is_marker(version->id);
+}
+
+static bool is_locked(const struct namespace *ns, const struct ns_version *version, int64_t now_ms)
+{
+    return version->file != NULL && ns_retention_check(ns, version->file, now_ms, false) != GFS_OK;
 }
 
 enum gfs_err ns_plan_missing_marker(const struct namespace *ns, const struct ns_object *object,
@@ -54,6 +60,12 @@ enum gfs_err ns_plan_add(const struct namespace *ns, const struct ns_object *obj
     if (err == GFS_OK && object->is_suspended && (!is_replaced || is_archived)) {
         err = ns_version_find_archived(ns, object, (struct version_id){0}, &null);
     }
+    /* A locked null version cannot be replaced, so a version with an id hides it. */
+    bool is_null = object->is_suspended;
+    if (is_locked(ns, &null, now_ms) || (is_replaced && is_locked(ns, &current, now_ms))) {
+        is_null = is_replaced = false;
+        null.file = NULL;
+    }
     /* Otherwise undoing this upload would bring back a file that was removed with its tree. */
     if (err == GFS_OK && !is_marker && current.file == NULL && !is_same(&null, &newest)) {
         err = ns_plan_missing_marker(ns, object, now_ms, ret_plan);
@@ -64,8 +76,7 @@ enum gfs_err ns_plan_add(const struct namespace *ns, const struct ns_object *obj
     }
     const struct version_id id = {
         .stamp = ns_version_stamp(current.file != NULL ? &current : &newest, now_ms),
-        .serial =
-            (object->is_suspended ? 0 : object_serial(seed)) | (is_marker ? VERSION_ID_MARKER : 0),
+        .serial = (is_null ? 0 : object_serial(seed)) | (is_marker ? VERSION_ID_MARKER : 0),
     };
     ret_plan->id = id;
     if (is_marker) {

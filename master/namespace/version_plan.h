@@ -84,6 +84,7 @@ enum gfs_err ns_archive_make(struct namespace *ns, const struct ns_resolved *at,
 struct ns_keep {
     enum {
         NS_KEEP_ALL,
+        NS_KEEP_IDS,   /* the file stays and gets a new id: where its present one is the newest */
         NS_KEEP_DATA,  /* not an empty file that was made by other means */
         NS_KEEP_KNOWN, /* not a key's only version if it was made by other means */
     } rule;
@@ -97,11 +98,17 @@ enum gfs_err ns_version_unkept(const struct namespace *ns, struct inode *file, s
  * its id, so it is not the archived version of the same id. */
 enum gfs_err ns_version_order(struct namespace *ns, const struct ns_object *object, bool is_new,
                               int64_t now_ms, struct changes *changes) GFS_MUST_CHECK;
+/* The stamp of the id that ns_version_order would give it; 0: it keeps its id. */
+enum gfs_err ns_version_next_stamp(const struct namespace *ns, const struct ns_object *object,
+                                   bool is_new, int64_t now_ms, uint64_t *ret_stamp) GFS_MUST_CHECK;
 /* Puts a finished snapshot of the version's file into the archive. The changes must be journaled
  * even on an error. REQUIRES: ns_version_order. */
 enum gfs_err ns_version_add_copy(const struct ns_version_change *change,
                                  const struct ns_version *version,
                                  struct ns_snapshot *copy) GFS_MUST_CHECK;
+/* Gives the copy the retention and the legal hold of the file. */
+enum gfs_err ns_version_copy_lock(const struct ns_version_change *change, const struct inode *file,
+                                  struct inode *copy) GFS_MUST_CHECK;
 struct ns_begin {
     bool drops_etag; /* even if the present version is not archived */
     bool is_lease;   /* the change shows only with a later commit */

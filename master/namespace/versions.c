@@ -318,7 +318,8 @@ enum gfs_err ns_version_find(const struct namespace *ns, const struct ns_object 
         return err;
     }
     const struct ns_version current = ns_version_current(ns, object);
-    if (current.file != NULL && version_id_matches(wanted, current.id)) {
+    if (current.file != NULL && version_id_matches(wanted, current.id) &&
+        !ns_identify(ns, current.file).is_being_replaced) {
         *ret_version = current;
     }
     return GFS_OK;

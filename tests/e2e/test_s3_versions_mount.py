@@ -13,6 +13,7 @@ import tempfile
 
 import pytest
 
+import wire
 from gateways import error_of
 from mounts import Mount, own_root_directory, read, write
 from patient import patient_daemons  # noqa: F401
@@ -250,6 +251,95 @@ def test_an_overwrite_shows_only_when_it_is_committed(box):
         got = box.s3.get_object(Bucket=box.name, Key="k")
         assert (got["VersionId"] == version) == (got["Body"].read() == old)
     assert box.bodies("k") == [b"x" * len(old), old]
+
+
+def take_lease(box, key):
+    """As a writer that dies before its commit: the bytes may differ, the size and mtime do not."""
+    inode = box.cluster.json("stat", f"{box.top}/{key}")["inode"]
+    writer = wire.Peer(box.cluster.master.port, wire.ROLE_CLIENT)
+    writer.call(wire.LEASE, wire.field(1, inode))
+    writer.close()
+
+
+def set_hold(box, path, state):
+    box.cluster.ok("retention", "set", "-R", f"{box.top}/{path}", f"legal_hold={state}")
+
+
+@pytest.mark.parametrize("script", ["undelete", "mv d/k d/new", "ln d/k d/new", "mv d e",
+                                    "rm -r .s3/versions/*"])
+def test_an_unfinished_write_is_not_the_version_that_it_overwrites(box, script):
+    version = box.put("d/k", b"precious")
+    etag = box.head("d/k")["ETag"]
+    take_lease(box, "d/k")
+    if script == "undelete":
+        box.undo("d/k")
+        box.cluster.ok("undelete", f"{box.top}/d/k")
+    else:
+        box.shell(script)
+    key = "d/new" if "new" in script else "e/k" if script == "mv d e" else "d/k"
+    now = box.head(key)
+    assert now["VersionId"] != version and now["ETag"] != etag
+    assert error_of(box.head, key=key, VersionId=version)[0] == 404
+    box.put(key, b"next")
+    assert version not in dict(box.history(key)) and len(box.history(key)) == 2
+
+
+def test_a_locked_unfinished_write_does_not_replace_its_copy(box):
+    version = box.put("k", b"precious")
+    take_lease(box, "k")
+    set_hold(box, "k", "on")
+    box.put("k", b"next")
+    set_hold(box, "", "off")
+    assert box.history("k")[2:] == [(version, b"precious")]
+
+
+def test_a_write_in_the_trash_ends_the_version(box):
+    version = box.put("k", b"precious")
+    with open(f"{box.dir}/k", "r+b", buffering=0) as file:
+        before = os.fstat(file.fileno())
+        box.undo("k")
+        file.write(b"P")
+        os.fsync(file.fileno())
+        os.utime(file.fileno(), ns=(before.st_atime_ns, before.st_mtime_ns))
+    box.cluster.ok("undelete", f"{box.top}/k")
+    assert box.bodies("k") == [b"Precious"] and box.head("k")["VersionId"] != version
+
+
+def test_a_locked_file_keeps_its_ids_under_all_its_keys(box):
+    version = box.put("a", b"precious")
+    box.shell("ln a b")
+    set_hold(box, "", "on")  # the file, and its copy in the archive of a
+    box.put("a", b"next")
+    assert box.history("b")[-1] == box.history("a")[-1] == (version, b"precious")
+    assert error_of(box.s3.delete_object, Bucket=box.name, Key="b", VersionId=version)[0] == 403
+    set_hold(box, "", "off")
+
+
+def test_an_undone_upload_leaves_other_keys_their_ids(box):
+    box.put("a", b"precious")
+    box.shell("ln a b && ln a c")
+    set_hold(box, "", "on")
+    box.put("c", b"next")  # archives the file under its first id
+    box.put("a", b"next")  # gives it a second one
+    before = box.history("b")
+    box.undo("c")
+    set_hold(box, "", "off")
+    assert set(before) <= set(box.history("b"))
+
+
+@pytest.mark.parametrize("is_archived", [False, True])
+def test_an_upload_hides_a_locked_null_version(box, is_archived):
+    set_versioning(box.s3, box.name, "Suspended")
+    box.put("k", b"precious")
+    set_hold(box, "k", "on")
+    if is_archived:
+        set_versioning(box.s3, box.name, "Enabled")
+        box.put("k", b"between")
+        set_versioning(box.s3, box.name, "Suspended")
+    version = box.put("k", b"next")
+    set_hold(box, "", "off")
+    versions = box.history("k")
+    assert (versions[0], versions[-1]) == ((version, b"next"), ("null", b"precious"))
 
 
 def test_readers_get_one_body_for_each_id_while_others_write(box):

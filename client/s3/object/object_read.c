@@ -137,7 +137,8 @@ static enum s3_err look_up(void *arg, struct access_object *ret_object)
     char id[VERSION_ID_TEXT_BYTES];
     version_id_format(identity.id, id);
     err = load_version(self->request, id, self->opens, object, self->marker);
-    return err == S3_ERR_NO_SUCH_VERSION ? request_lose_object(self->request) : err;
+    /* Without that copy, the file is served as it is, with a derived ETag and id. */
+    return err == S3_ERR_NO_SUCH_VERSION ? S3_OK : err;
 }
 
 static enum s3_err find(struct request *request, const struct access_query *query, bool opens,

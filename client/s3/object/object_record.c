@@ -270,8 +270,10 @@ void object_record_unpack(struct arena *arena, const struct gfs_inode_attr *attr
                           const void *record, size_t len_bytes, struct object_meta *ret_meta,
                           struct version_id *ret_id)
 {
-    const Gfs__S3ObjectRecord *msg =
-        unpack(arena, &gfs__s3_object_record__descriptor, record, len_bytes);
+    Gfs__S3ObjectRecord *msg = unpack(arena, &gfs__s3_object_record__descriptor, record, len_bytes);
+    if (msg != NULL && msg->is_being_replaced) { /* its ETag and id belong to the archived copy */
+        object_record_outdate(msg, msg->changed_ns);
+    }
     struct version_id id;
     *ret_meta = (struct object_meta){0};
     if (msg != NULL) {

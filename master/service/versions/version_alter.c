@@ -210,7 +210,10 @@ enum gfs_err guard_alter(struct guard *guard, struct inode *file, enum alteratio
     if (is_version(ns, file)) {
         return alter_version(guard, file, how);
     }
-    bool is_outdated = ns_parent(ns, file) != NULL && outdates_etag(ns, file, how);
+    /* Also if the file is in the trash, from where it may return to its key. */
+    struct inode_attr attr;
+    ns_attr(ns, file, &attr);
+    bool is_outdated = !attr.anonymous && outdates_etag(ns, file, how);
     return is_outdated ? begin_version(guard->service, file, (struct ns_begin){.drops_etag = true})
                        : GFS_OK;
 }

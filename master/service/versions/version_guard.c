@@ -141,6 +141,14 @@ static enum gfs_err guard_rename(struct guard *guard)
     return err == GFS_OK && msg->exchange ? arrive(guard, to->inode, from->dir) : err;
 }
 
+/* Before a file with hard links gets another id under one of its keys. */
+static enum gfs_err keep_ids(struct guard *guard, struct inode *file)
+{
+    guard->keep.keep = (struct ns_keep){.rule = NS_KEEP_IDS};
+    guard->keep.frees_space = true;
+    return guard_find_unkept(guard, file);
+}
+
 /* A version that a gateway has written, or that is protected, has no writer. The request itself
  * moves it into the archive. */
 static enum gfs_err guard_next_version(struct guard *guard)
@@ -152,19 +160,55 @@ static enum gfs_err guard_next_version(struct guard *guard)
     if (!ns_version_at(request->ns, at, &object, &current) || !current.is_current) {
         return GFS_OK;
     }
+    enum gfs_err err = GFS_OK;
+    uint64_t stamp = 0;
+    bool has_links = ns_has_links(request->ns, current.file);
     if (!service_is_retained(request->ns, current.file) &&
-        (!ns_identify(request->ns, current.file).is_recorded ||
-         ns_has_links(request->ns, current.file))) {
+        (has_links || !ns_identify(request->ns, current.file).is_recorded)) {
         guard->keep.keep = (struct ns_keep){.rule = NS_KEEP_ALL};
         guard->keep.frees_space = true;
-        enum gfs_err err = guard_find_unkept(guard, current.file);
-        if (err != GFS_OK || guard->unkept != NULL) {
-            return err;
-        }
+        err = guard_find_unkept(guard, current.file);
+    } else if (has_links) {
+        err = ns_version_next_stamp(request->ns, &object, false, service_wall_ms(), &stamp);
+    }
+    if (stamp != 0) {
+        err = keep_ids(guard, current.file);
+    }
+    if (err != GFS_OK || guard->unkept != NULL) {
+        return err;
     }
     return journal_full(guard->service->parts.journal)
                ? GFS_ERR_BUSY
                : version_order(guard->service, &object, false);
+}
+
+/* The version that becomes current takes the id of its name in the archive. */
+static enum gfs_err guard_version_remove(struct guard *guard)
+{
+    const struct namespace *ns = guard->request->ns;
+    const Gfs__VersionRemoveRequest *msg = guard->request->msg;
+    if (msg->version == NULL) {
+        return guard_next_version(guard);
+    }
+    struct inode *bucket = guard->request->paths[0].at.base;
+    const struct ns_bytes key = {msg->key.data, msg->key.len};
+    const struct version_id wanted = {msg->version->stamp, msg->version->serial};
+    struct ns_object object;
+    struct ns_version_plan plan;
+    if (bucket == NULL || ns_object_init(ns, bucket, key, &object) != GFS_OK) {
+        return GFS_OK; /* the request fails */
+    }
+    enum gfs_err err = ns_plan_remove(ns, &object, wanted, &plan);
+    if (err != GFS_OK || plan.count == 0 || plan.steps[0].kind != NS_STEP_PROMOTE) {
+        return err;
+    }
+    struct ns_version_name next;
+    ns_version_resolve(ns, &object, &plan.steps[0].id, &next);
+    if (next.at.inode == NULL ||
+        version_id_compare(ns_identify(ns, next.at.inode).id, plan.steps[0].id) == 0) {
+        return GFS_OK;
+    }
+    return keep_ids(guard, next.at.inode);
 }
 
 static enum gfs_err guard_publish(struct guard *guard)
@@ -261,9 +305,7 @@ static enum gfs_err inspect(struct guard *guard)
     case GFS_MSG_PUBLISH:
         return guard_publish(guard);
     case GFS_MSG_VERSION_REMOVE:
-        return ((const Gfs__VersionRemoveRequest *)request->msg)->version == NULL
-                   ? guard_next_version(guard)
-                   : GFS_OK;
+        return guard_version_remove(guard);
     case GFS_MSG_REMOVE:
         return has_key ? GFS_OK : guard_remove(guard);
     case GFS_MSG_RENAME:

@@ -50,8 +50,12 @@ static enum gfs_err add_copy(struct op *op, struct inode *file, struct ns_snapsh
         struct inode *added = NULL;
         copy->ignores_quota = keep->frees_space;
         err = ns_version_add_copy(&change, &version, copy);
+        if (err == GFS_OK && ns_inode(op->ns, id, &added) == GFS_OK &&
+            keep->keep.rule == NS_KEEP_IDS) {
+            err = ns_version_copy_lock(&change, file, added);
+        }
         journal_append(service->parts.journal, &service->changes, NULL);
-        if (err == GFS_OK && ns_inode(op->ns, id, &added) == GFS_OK) {
+        if (added != NULL) {
             service_retain_closed(service, added);
         }
     }
