@@ -1,18 +1,17 @@
 #include "download.h"
 
 #include <assert.h>
-#include <isa-l/crc64.h>
 #include <stdatomic.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+
+#include "overwrite.h"
 
 #define MIB                (1U << 20)
 #define BLOCK_BYTES        (256U << 10) /* a download of one block does not read ahead */
 #define LONG_BYTES         MIB          /* a shorter one does not hold its file */
-#define TAIL_BYTES         4096U
-#define AHEAD_TOTAL_BYTES  (64 * MIB) /* of all downloads */
-#define AHEAD_WIDE_BYTES   (8 * MIB)  /* of one, until half of the total is taken */
+#define AHEAD_TOTAL_BYTES  (64 * MIB)   /* of all downloads */
+#define AHEAD_WIDE_BYTES   (8 * MIB)    /* of one, until half of the total is taken */
 #define AHEAD_NARROW_BYTES (2 * MIB)
 
 struct download {
@@ -27,10 +26,7 @@ struct download {
     const uint8_t *rest;
     size_t rest_bytes;
     struct decryptor *decryptor; /* for SSE-C; the other fields are then about the ciphertext */
-    /* To tell an append from other writes. CRC-32C would miss data that holds its own. */
-    uint64_t sent_crc;
-    uint64_t tail_crc; /* of the last TAIL_BYTES of the range, when the download began */
-    bool has_tail;
+    struct overwrite_watch watch;
 };
 
 static void release(void *arg)
@@ -84,117 +80,6 @@ static enum s3_err read_result(struct request *request, enum gfs_err err)
     return err == GFS_OK ? S3_OK : request_gfs(request, GFS_ERR_NO_REPLICA, S3_OK);
 }
 
-static enum gfs_err read_now(struct gfs_file *file, uint64_t offset, uint8_t *buf, size_t len_bytes)
-{
-    size_t got_bytes = 0;
-    enum gfs_err err = gfs_pread(file, offset, buf, len_bytes, &got_bytes);
-    return err == GFS_OK && got_bytes != len_bytes ? GFS_ERR_SHORT : err;
-}
-
-/* ---- writes in place ---- */
-
-static enum gfs_err read_crc(const struct download *download, uint64_t offset, uint64_t *ret_crc)
-{
-    struct gfs_file *file = download->held != NULL ? download->held : download->object->file;
-    uint64_t end = download->range.offset + download->range.len_bytes;
-    uint8_t *block = malloc(MIN(MIB, end - offset));
-    uint64_t crc = 0;
-    enum gfs_err err = block != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
-    for (; err == GFS_OK && offset < end; offset += MIB) {
-        size_t len_bytes = MIN(MIB, end - offset);
-        err = read_now(file, offset, block, len_bytes);
-        crc = err == GFS_OK ? crc64_ecma_refl(crc, block, len_bytes) : 0;
-    }
-    free(block);
-    *ret_crc = crc;
-    return err;
-}
-
-static enum gfs_err read_tail_crc(const struct download *download, uint64_t *ret_crc)
-{
-    return read_crc(download, download->range.offset + download->range.len_bytes - TAIL_BYTES,
-                    ret_crc);
-}
-
-/* The master does not know where a file was written. What was sent must still be there, and the
- * tail shows a longer file that only begins like this one. */
-static bool is_intact(const struct download *download)
-{
-    uint64_t crc = 0;
-    if (download->has_tail &&
-        (read_tail_crc(download, &crc) != GFS_OK || crc != download->tail_crc)) {
-        return false;
-    }
-    return read_crc(download, download->range.offset, &crc) == GFS_OK && crc == download->sent_crc;
-}
-
-/* The master outdates the record when a write begins, which may be long before its commit. */
-static bool has_other_record(struct gfs *fs, const struct object *object, struct gfs_call call)
-{
-    char *record = NULL;
-    size_t len_bytes = 0;
-    enum gfs_err err = gfs_getxattr_at(fs, object->attr.inode, "", OBJECT_RECORD_XATTR, &record,
-                                       &len_bytes, &call);
-    if (err != GFS_OK) {
-        return err != GFS_ERR_NO_ATTR && err != GFS_ERR_ACCESS;
-    }
-    const struct object_identity before =
-        object_record_identity(&object->attr, object->record, object->record_bytes);
-    const struct object_identity now = object_record_identity(&object->attr, record, len_bytes);
-    gfs_free(record);
-    /* An upload that is renamed may get a new id, and keeps its bytes. */
-    return strcmp(before.etag, now.etag) != 0 ||
-           now.is_being_replaced != before.is_being_replaced ||
-           (!now.is_recorded && version_id_compare(before.id, now.id) != 0);
-}
-
-static enum s3_err fail_written(struct request *request, const struct object *object)
-{
-    request->has_lost_object = true;
-    request->lost_object = object;
-    return request_fail(request, S3_ERR_SERVICE_UNAVAILABLE,
-                        "The object was written while it was read. Try again.");
-}
-
-/* With a download, an append is no change. */
-static enum s3_err check_unwritten(struct request *request, const struct object *object,
-                                   const struct download *download)
-{
-    const struct gfs_inode_attr *before = &object->attr;
-    struct gfs *fs = request->gateway->fs;
-    struct gfs_inode_attr now = {.struct_size = sizeof(now)};
-    struct gfs_call call = {.struct_size = sizeof(call), .file = object->file};
-    enum gfs_err err = gfs_stat_at(fs, before->inode, "", &now, &call);
-    if (err == GFS_ERR_STALE_HANDLE && download != NULL && download->held != NULL) {
-        call.file = download->held;
-        err = gfs_stat_at(fs, before->inode, "", &now, &call);
-    }
-    /* It may have been written first. An upload would have moved it into the archive instead. */
-    if (err == GFS_ERR_STALE_HANDLE && object->bucket->versioning != BUCKET_UNVERSIONED) {
-        return fail_written(request, object);
-    }
-    if (err != GFS_OK) {
-        /* A file that was replaced or deleted can no longer be written. */
-        return err == GFS_ERR_STALE_HANDLE ? S3_OK : request_gfs(request, err, S3_ERR_NO_SUCH_KEY);
-    }
-    if (now.size_bytes == before->size_bytes && now.mtime_s == before->mtime_s &&
-        now.mtime_ns == before->mtime_ns && now.mtime_sets == before->mtime_sets &&
-        (now.change == before->change || !has_other_record(fs, object, call))) {
-        return S3_OK;
-    }
-    if (download != NULL && now.size_bytes > before->size_bytes && is_intact(download)) {
-        return S3_OK;
-    }
-    return fail_written(request, object);
-}
-
-enum s3_err download_check_unwritten(struct request *request, const struct object *object)
-{
-    return check_unwritten(request, object, NULL);
-}
-
-/* ---- reading ---- */
-
 static enum s3_err begin(struct download *download)
 {
     struct request *request = download->request;
@@ -206,10 +91,11 @@ static enum s3_err begin(struct download *download)
         return request_lose_object(request);
     }
     request_defer(request, release, download);
+    download->watch =
+        (struct overwrite_watch){.object = object, .range = range, .held = download->held};
     enum gfs_err err = GFS_OK;
     if (range.len_bytes > AHEAD_WIDE_BYTES) { /* a shorter one is mostly read at once */
-        err = read_tail_crc(download, &download->tail_crc);
-        download->has_tail = err == GFS_OK;
+        err = overwrite_note_tail(&download->watch);
     }
     reserve(download, range.offset);
     if (!is_outage(err)) {
@@ -244,32 +130,22 @@ static enum s3_err read_file(void *arg, uint64_t offset, uint8_t *buf, size_t le
     enum gfs_err err = GFS_OK;
     if (!download->reads_held) {
         reserve(download, at);
-        err = download->ahead_bytes > 0 ? read_ahead(download, at, buf, len_bytes)
-                                        : read_now(download->object->file, at, buf, len_bytes);
+        err = download->ahead_bytes > 0
+                  ? read_ahead(download, at, buf, len_bytes)
+                  : object_read_exactly(download->object->file, at, buf, len_bytes);
         download->reads_held = err != GFS_OK && !is_outage(err) && download->held != NULL;
     }
     if (download->reads_held) {
-        err = read_now(download->held, at, buf, len_bytes);
+        err = object_read_exactly(download->held, at, buf, len_bytes);
     }
     if (err == GFS_ERR_SHORT) { /* it was truncated, or its replicas are damaged */
-        enum s3_err written = check_unwritten(download->request, download->object, NULL);
+        enum s3_err written = overwrite_check(download->request, download->object);
         return written != S3_OK ? written : read_result(download->request, err);
     }
-    /* A single read is spared the check, unless a version id promises fixed bytes. */
-    bool is_versioned = download->object->bucket->versioning != BUCKET_UNVERSIONED;
-    if (err != GFS_OK || (len_bytes == download->range.len_bytes && !is_versioned)) {
+    if (err != GFS_OK) {
         return read_result(download->request, err);
     }
-    /* It can begin again with the archived copy, which is surer than telling an append. */
-    const struct object *object = download->object;
-    if (len_bytes == download->range.len_bytes &&
-        object_record_identity(&object->attr, object->record, object->record_bytes).is_recorded) {
-        return check_unwritten(download->request, object, NULL);
-    }
-    download->sent_crc = crc64_ecma_refl(download->sent_crc, buf, len_bytes);
-    return offset + len_bytes == download->range.len_bytes
-               ? check_unwritten(download->request, download->object, download)
-               : S3_OK;
+    return overwrite_note_read(download->request, &download->watch, offset, buf, len_bytes);
 }
 
 enum s3_err download_new(struct request *request, const struct object *object, struct range range,

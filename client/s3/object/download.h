@@ -25,8 +25,5 @@ enum s3_err download_digested(struct request *request, const struct object *obje
                               struct range range, request_sink_fn *sink, void *arg,
                               struct checksum *ret_md5,
                               struct checksum *inout_checksum) GFS_MUST_CHECK;
-/* Fails if the open object has been written in place, by other means, or if that is not known. */
-enum s3_err download_check_unwritten(struct request *request,
-                                     const struct object *object) GFS_MUST_CHECK;
 
 #endif

@@ -66,6 +66,9 @@ enum s3_err object_open_copy_source(struct request *request,
 enum s3_err object_load_parts(struct request *request, struct object *object) GFS_MUST_CHECK;
 /* Adds the version to the response under this name, if its bucket has ever been versioned. */
 void object_send_version(struct request *request, const struct object *object, const char *header);
+/* SHORT: the file ends earlier. */
+enum gfs_err object_read_exactly(struct gfs_file *file, uint64_t offset, uint8_t *buf,
+                                 size_t len_bytes) GFS_MUST_CHECK;
 
 /* ---- object_delete.c ---- */
 

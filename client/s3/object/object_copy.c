@@ -8,6 +8,7 @@
 #include "client/s3/request/s3_request.h"
 #include "download.h"
 #include "object_crypt.h"
+#include "overwrite.h"
 
 static enum s3_err read_directive(struct request *request, const char *name, bool *ret_replaces)
 {
@@ -132,7 +133,7 @@ static enum s3_err fill(struct request *request, const struct object *source, st
         hasher_free(hasher);
         inout_meta->is_composite = false;
     }
-    return err == S3_OK ? download_check_unwritten(request, source) : err;
+    return err == S3_OK ? overwrite_check(request, source) : err;
 }
 
 static enum s3_err share_object(struct request *request, const struct object *source,

@@ -293,3 +293,11 @@ enum s3_err object_open_copy_source(struct request *request, struct object **ret
     *ret_object = object;
     return S3_OK;
 }
+
+enum gfs_err object_read_exactly(struct gfs_file *file, uint64_t offset, uint8_t *buf,
+                                 size_t len_bytes)
+{
+    size_t got_bytes = 0;
+    enum gfs_err err = gfs_pread(file, offset, buf, len_bytes, &got_bytes);
+    return err == GFS_OK && got_bytes != len_bytes ? GFS_ERR_SHORT : err;
+}
