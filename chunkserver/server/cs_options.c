@@ -107,6 +107,17 @@ static bool cs_options_check(const void *values, char *ret_why)
     return true;
 }
 
+static const struct config_group GROUPS[] = {
+    {"common options", "data|master|listen|credential|http"},
+    {"placement", "advertise|labels|host|rack|free_min|rejoin"},
+    {"security", "tls|root_squash|switching|insecure|data_key*|seccomp"},
+    {"logs and auditing", "log_*|slow_request_ms|audit*"},
+    {"scrubbing and failure detection", "scrub_*|report_*|disk_hang_ms|peer_*|*_timeout_ms"},
+    {"storage backend", "data_*|convert|replay_max|merge_*|write_buffer|bulk_commit"},
+    {"network and resources", "*_threads|store_queue|conn_max|push_*|tcp_*|drain_ms"},
+    {"testing", "debug_*"},
+};
+
 const struct config_program cs_options_program = {
     .name = "gfs-chunkserver",
     .summary = "Keeps replicated chunks on one disk and serves them.",
@@ -114,6 +125,8 @@ const struct config_program cs_options_program = {
                 "10.0.0.2:7401 --rack a --credential /etc/gfs/chunkserver.cred\n"
                 "gfs-chunkserver --data DIR --master ADDR:PORT --listen 127.0.0.1:0\n"
                 "gfs-chunkserver --data DIR --convert segment",
+    .groups = GROUPS,
+    .group_count = sizeof(GROUPS) / sizeof(GROUPS[0]),
     .options = cs_option_list,
     .option_count = sizeof cs_option_list / sizeof cs_option_list[0],
     .derive = cs_options_derive,

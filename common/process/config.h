@@ -67,6 +67,12 @@ struct config_option {
 
 #define CONFIG_WHY_BYTES 512u
 
+/* A section of --help. An option is in the first one that names it, or else in a last section. */
+struct config_group {
+    const char *title;
+    const char *names; /* shell patterns: "listen|audit*" */
+};
+
 struct config_program {
     const char *name;     /* "gfs-master" */
     const char *summary;  /* one line */
@@ -84,6 +90,8 @@ struct config_program {
     /* For files with `[NAME]` sections: the section to read, besides the lines before the first
      * one; "": none. NULL: the program's files have no sections. */
     const char *section;
+    const struct config_group *groups;
+    size_t group_count;
 };
 
 enum config_result {

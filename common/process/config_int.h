@@ -16,6 +16,8 @@ enum gfs_err config_copy(const struct config_program *program, const void *value
 bool config_is_same(const struct config_option *option, const void *a, const void *b);
 /* The option's name as on the command line. */
 void config_dashed(const char *name, char *buf, size_t buf_bytes);
+/* "--lease-ms MS" */
+void config_usage(const struct config_option *option, char *buf, size_t buf_bytes);
 void config_print_help(const struct config_program *program);
 /* The result of --check-config: one line, then the effective value of every option. */
 void config_print_checked(const struct config_program *program, const void *values);

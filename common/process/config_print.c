@@ -1,4 +1,4 @@
-/* config: what a program prints of its options: --help, the part of the manual, values. Floor 4. */
+/* config: what a program prints of its options: the part of the manual, and values. Floor 4. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -105,17 +105,7 @@ void config_dashed(const char *name, char *buf, size_t buf_bytes)
     buf[i] = '\0';
 }
 
-static void config_print_range(const struct config_option *option, const char *before)
-{
-    char range[CONFIG_VALUE_TEXT_BYTES];
-
-    config_range(option, range);
-    if (range[0])
-        printf("%s%s", before, range);
-}
-
-/* "--lease-ms MS" */
-static void config_usage(const struct config_option *option, char *buf, size_t buf_bytes)
+void config_usage(const struct config_option *option, char *buf, size_t buf_bytes)
 {
     char name[64];
 
@@ -129,7 +119,7 @@ static void config_usage(const struct config_option *option, char *buf, size_t b
 /* The part of the documentation that the table knows. */
 void config_print_markdown(const struct config_program *program)
 {
-    char usage[96];
+    char usage[96], range[CONFIG_VALUE_TEXT_BYTES];
 
     printf("## %s\n| option | default | range | meaning |\n|---|---|---|---|\n", program->name);
     for (size_t i = 0; i < program->option_count; i++) {
@@ -138,52 +128,9 @@ void config_print_markdown(const struct config_program *program)
 
         config_usage(option, usage, sizeof(usage));
         printf("| `%s` | %s | ", usage, !value ? "required" : value[0] ? value : "none");
-        config_print_range(option, "");
-        printf(" | %s%s |\n", option->help, option->live ? " (live)" : "");
+        config_range(option, range);
+        printf("%s | %s%s |\n", range, option->help, option->live ? " (live)" : "");
     }
-    fflush(stdout);
-}
-
-static bool config_has_live(const struct config_program *program)
-{
-    for (size_t i = 0; i < program->option_count; i++)
-        if (program->options[i].live)
-            return true;
-    return false;
-}
-
-void config_print_help(const struct config_program *program)
-{
-    char usage[96];
-
-    printf("%s: %s\n\nusage: %s [--OPTION VALUE ...] [--config FILE]\n\noptions:\n", program->name,
-           program->summary, program->name);
-    for (size_t i = 0; i < program->option_count; i++) {
-        const struct config_option *option = &program->options[i];
-
-        config_usage(option, usage, sizeof(usage));
-        printf("  %-32s %s", usage, option->help);
-        if (!option->default_text)
-            printf(" (required");
-        else if (option->default_text[0])
-            printf(" (default %s", option->default_text);
-        else
-            printf(" (default: none");
-        config_print_range(option, ", ");
-        printf("%s)\n", option->live ? ", live" : "");
-    }
-    printf("  %-32s %s\n", "--config FILE", "read options from FILE, lines `name = value`");
-    printf("  %-32s %s\n", "--check-config",
-           "check the configuration, print the effective values, and exit");
-    printf("  %-32s %s\n", "--help", "print this help and exit");
-    printf("  %-32s %s\n", "--version", "print the version and exit");
-    printf("\nThe command line wins over the file. Write sizes as " VALUE_SIZE_FORMS
-           ",\nand durations (S, MS) as " VALUE_DURATION_FORMS " or as a number in that unit.\n");
-    if (config_has_live(program))
-        printf("To change a live option at run time, edit the file and send SIGHUP.\n");
-    if (program->examples && program->examples[0])
-        printf("\nexamples:\n%s%s", program->examples,
-               program->examples[strlen(program->examples) - 1] == '\n' ? "" : "\n");
     fflush(stdout);
 }
 

@@ -70,12 +70,27 @@ static void options_derive(void *values)
     derive_memory(options);
 }
 
+static const struct config_group GROUPS[] = {
+    {"common options", "data|listen|credential|http|peers|join|goal"},
+    {"security", "switching|insecure|root_squash|token_*|data_key*|require_encryption|seccomp"},
+    {"logs and auditing", "log_level|log_format|slow_request_ms|audit*|events_max"},
+    {"backup and recovery", "backup|restore|rebuild_*|term|rollback_*"},
+    {"groups of masters", "leader_lease|election_ms|log_entries"},
+    {"trash and deletion", "trash_*|collect_*|anonymous_ttl_s|retention_*"},
+    {"repair and placement", "repair_*|balance_*|heat_*|code_*"},
+    {"failure detection", "heartbeat_ms|dead_missed|slow_*|*_timeout_ms|startup_wait_ms"},
+    {"writes", "chunk_size|lease_*|min_replicas|spares_after|lazy_lengths_after"},
+    {"limits and resources", "*_max|*_memory|*_threads"},
+};
+
 const struct config_program master_options_program = {
     .name = "gfs-master",
     .summary = "Holds the namespace of a cluster, places its chunks and grants leases on them.",
     .examples = "gfs-master --data /var/lib/gfs/master\n"
                 "gfs-master --data /var/lib/gfs/master --listen 0.0.0.0:7400 "
                 "--credential /etc/gfs/master.cred\n",
+    .groups = GROUPS,
+    .group_count = sizeof(GROUPS) / sizeof(GROUPS[0]),
     .options = OPTIONS,
     .option_count = OPTIONS_COUNT,
     .derive = options_derive,

@@ -48,14 +48,24 @@ def options_of(program):
     done = run([os.path.join(BIN, program), "--help"])
     assert done.returncode == 0, done
     found = {}
-    for line in done.stdout.splitlines():
+    for line in re.sub(r"\n {30}", " ", done.stdout).splitlines():
         match = HELP_LINE.fullmatch(line)
         if match:
             found[match["name"]] = match.groupdict()
     with open(os.path.join(ROOT, TABLES[program])) as table:
         names = re.findall(r"^OPT(?:_LIVE)?\((\w+),", table.read(), re.M)
-    assert names and list(found) == [name.replace("_", "-") for name in names]
+    assert names and sorted(found) == sorted(name.replace("_", "-") for name in names)
     return found
+
+
+@pytest.mark.parametrize("program", [*DAEMONS, "gfs-s3", "gfs-mount"])
+def test_help_is_grouped_and_wrapped(program):
+    text = run([os.path.join(BIN, program), "--help"]).stdout.partition("\nexamples:")[0]
+    groups = re.findall(r"^(\w.*):\n((?:  .*\n)*)", text, re.M)
+    assert groups[0][0] == "common options" and "--credential" in groups[0][1]
+    for title, body in groups:
+        assert 0 < len(re.findall(r"^  -", body, re.M)) <= 16, title
+        assert max(map(len, body.splitlines())) <= 80, title
 
 
 def number(text):

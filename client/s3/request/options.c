@@ -49,12 +49,22 @@ bool options_root_is_inside(const struct options *options, const char *directory
            (options->root[len] == '/' || options->root[len] == '\0');
 }
 
+static const struct config_group GROUPS[] = {
+    {"common options", "master|listen|credential|http"},
+    {"buckets", "root|region|domain|console|lifecycle_*"},
+    {"HTTPS and security", "tls_*|trusted_proxies|insecure|seccomp"},
+    {"logs and auditing", "log_*|audit*"},
+    {"limits and timeouts", "*_max|*_s|*_ms"},
+};
+
 const struct config_program options_program = {
     .name = "gfs-s3",
     .summary = "Serves the files of a cluster through the S3 API.",
     .examples =
         "gfs-s3 --master 127.0.0.1:7400 --listen 127.0.0.1:7490\n"
         "gfs-s3 --master 10.0.0.1:7400 --listen 0.0.0.0:7490 --credential /etc/gfs/s3.cred\n",
+    .groups = GROUPS,
+    .group_count = sizeof(GROUPS) / sizeof(GROUPS[0]),
     .options = OPTIONS,
     .option_count = sizeof(OPTIONS) / sizeof(OPTIONS[0]),
     .check = check,
