@@ -434,8 +434,8 @@ enum gfs_err rpc_call_expire(struct rpc_conn *conn, uint64_t now_ms)
             conn->in_call = NULL;
         if (call->is_queued)
             call->out.is_cancelled = true;
-        snprintf(detail, sizeof(detail), "no answer to %s from %s within %u ms", call->type->name,
-                 conn->peer_addr, call->timeout_ms);
+        snprintf(detail, sizeof(detail), "no answer from %s within %u ms", conn->peer_addr,
+                 call->timeout_ms);
         rpc_call_finish_error(call, GFS_ERR_TIMEOUT, 0, detail);
         if (into_dest) { /* not one byte more may go there */
             rpc_conn_fail(conn, GFS_ERR_CONN, "%s was too slow to send a reply", conn->peer_addr);

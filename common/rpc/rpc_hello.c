@@ -224,8 +224,8 @@ static enum gfs_err rpc_hello_on_refusal(struct rpc_conn *conn, const Gfs__Error
 
     if (err == GFS_OK)
         err = GFS_ERR_PROTO;
-    rpc_conn_fail(conn, err, "%s refused us: %s: %.350s", conn->peer_addr, gfs_err_text(err),
-                  reply->detail);
+    rpc_conn_fail(conn, err, "%s rejected the connection: %.350s", conn->peer_addr,
+                  reply->detail[0] != '\0' ? reply->detail : gfs_err_text(err));
     return err;
 }
 

@@ -113,6 +113,10 @@ static void status_told(void *arg, const struct rpc_answer *answer)
         info->age_ms = 0;
     } else if (answer->err == GFS_ERR_OTHER_CLUSTER) { /* the detail, with two ids, does not fit */
         info->state = (char *)"it belongs to another cluster: is every master's disk mounted?";
+    } else if (answer->err == GFS_ERR_TIMEOUT || answer->err == GFS_ERR_CONN) {
+        const char *cause = strrchr(answer->detail, ':'); /* of a connection that failed */
+        snprintf(status->of[call->at].state, sizeof(status->of[call->at].state), "down%.80s",
+                 cause != NULL && cause[1] == ' ' ? cause : "");
     } else {
         snprintf(status->of[call->at].state, sizeof(status->of[call->at].state), "%.90s",
                  answer->detail[0] != '\0' ? answer->detail : gfs_err_text(answer->err));
