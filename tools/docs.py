@@ -12,9 +12,10 @@ import re
 import subprocess
 import sys
 
+import log_events
+
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 BUILD = os.path.join(ROOT, os.environ.get("BUILD", "build"))
-EVENTS = "master/events/events.tbl"
 METRICS = {"master/master_metrics.tbl": "Any master",
            "master/service/service_metrics.tbl": "The master that leads",
            "chunkserver/chunkserver_metrics.tbl": "Chunkservers",
@@ -28,21 +29,13 @@ PARTS = {
                                   ["gfs-master", "gfs-chunkserver", "gfs-s3", "gfs-csi", "gfs-bench"]),
     "docs/reference/gfsctl.md": ("This part is printed by `gfsctl --help-markdown`, from the same "
                                  "table as `--help`.", ["gfsctl"]),
-    "docs/reference/events.md": ("<!-- by make docs, from master/events/events.tbl -->", [EVENTS]),
+    "docs/reference/events.md": ("<!-- by make docs, from the *_events.tbl -->", [log_events.LOGGED]),
     "docs/reference/metrics.md": ("<!-- by make docs, from the *_metrics.tbl -->", METRICS),
 }
 
 
 def unquoted(text):
     return "".join(re.findall(r'"([^"]*)"', text))
-
-
-def events():
-    with open(os.path.join(ROOT, EVENTS)) as table:
-        rows = re.findall(r'^EVENT\(\w+, (\w+), (\w+),\s*((?:"[^"]*"\s*)+)\)', table.read(), re.M)
-    lines = [f"| `{name}` | {level.lower()} | {unquoted(text)} |\n"
-             for name, level, text in rows]
-    return "| event | level | what |\n|---|---|---|\n" + "".join(lines)
 
 
 def metrics(path):
@@ -58,8 +51,8 @@ def escape_bars(row: re.Match[str]) -> str:
 
 
 def printed(program):
-    if program == EVENTS:
-        return events()
+    if program == log_events.LOGGED:
+        return log_events.markdown(ROOT)
     if program in METRICS:
         return metrics(program)
     done = subprocess.run([os.path.join(BUILD, "bin", program), "--help-markdown"], check=True,

@@ -241,9 +241,7 @@ size_t request_read_groups(void *arg, const struct vfs_op *op,
         return count > 0 ? MIN((size_t)count, GFS_CALLER_GROUPS_MAX) : 0;
     }
     if (!atomic_exchange(&has_warned, true)) {
-        log_event(LOG_WARN, "groups_unknown",
-                  "msg=\"a caller is not visible in /proc, so only its primary group counts; run "
-                  "gfs-mount in the PID namespace of its callers\"");
+        log_event(LOG_WARN, "groups_unknown", NULL);
     }
     return 0;
 }

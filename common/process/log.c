@@ -18,6 +18,7 @@
 
 #define LOG_VERBATIM    (-1) /* a line's kind, unless it is an event's level */
 #define LOG_LINE_BYTES  2048
+#define LOG_MSG_BYTES   256  /* in addition, so that the sentence displaces no field */
 #define LOG_PLAIN_BYTES 9216 /* two paths and a sentence */
 
 static atomic_int log_least = LOG_INFO;
@@ -28,6 +29,27 @@ static _Atomic(struct log_queue *) log_stderr_queue, log_stdout_queue;
 static struct sigaction log_former_actions[NSIG];
 
 static const char *const log_names[] = {"debug", "info", "warn", "error"}; /* by level */
+
+static const struct {
+    const char *event;
+    const char *sentence;
+} log_sentences[] = {
+#define LOG_SECTION(title)
+#define LOG_EVENT(name, sentence, ...)         {#name, sentence},
+#define EVENT(constant, name, level, sentence) {#name, sentence},
+#include "gfs_events.tbl"
+#include "log_events.tbl"
+};
+
+const char *log_sentence(const char *event)
+{
+    for (size_t i = 0; i < sizeof(log_sentences) / sizeof(log_sentences[0]); i++) {
+        if (strcmp(log_sentences[i].event, event) == 0) {
+            return log_sentences[i].sentence;
+        }
+    }
+    return NULL;
+}
 
 void log_set_level(enum log_level level)
 {
@@ -100,7 +122,7 @@ static bool send_to_sink(int level, const char *line)
     if (sink == NULL) {
         return false;
     }
-    char text[LOG_LINE_BYTES], event[LOG_LINE_BYTES];
+    char text[LOG_LINE_BYTES + LOG_MSG_BYTES], event[LOG_LINE_BYTES];
     const char *from = strstr(line, "event=");
     const char *name = from + strlen("event=");
     snprintf(text, sizeof(text), "%.*s", (int)strcspn(from, "\n"), from);
@@ -128,14 +150,18 @@ static bool submit(int kind, const char *line, size_t len)
 static bool emit(enum log_level level, const char *event, const char *fields,
                  bool (*output)(int kind, const char *line, size_t len))
 {
-    char line[LOG_LINE_BYTES + 1];
+    char line[LOG_LINE_BYTES + LOG_MSG_BYTES];
     size_t len = log_head(line, LOG_LINE_BYTES - 2, level, event);
     if (fields != NULL) {
         line[len++] = ' ';
         len += escape_text(line + len, LOG_LINE_BYTES - 1 - len, fields);
     }
+    const char *sentence = log_sentence(event);
+    if (sentence != NULL) {
+        len += (size_t)snprintf(line + len, LOG_MSG_BYTES, " msg=\"%.240s\"", sentence);
+    }
     if (atomic_load(&log_is_json)) {
-        char json[LOG_JSON_BYTES(LOG_LINE_BYTES)];
+        char json[LOG_JSON_BYTES(sizeof(line))];
         line[len] = '\0';
         len = log_json(line, json);
         json[len++] = '\n';
@@ -213,8 +239,7 @@ uint64_t log_dropped(void)
 static bool report_dropped(uint64_t count)
 {
     char fields[128];
-    snprintf(fields, sizeof(fields), "lines=%llu msg=\"the log was stalled or not writable\"",
-             (unsigned long long)count);
+    snprintf(fields, sizeof(fields), "lines=%llu", (unsigned long long)count);
     return emit(LOG_WARN, "log_dropped", fields, write_stderr);
 }
 

@@ -1,9 +1,9 @@
 /*
  * log: key=value lines to stderr, one per event, by shells only; libraries do not log. Floor 2.
- *   2026-01-31T12:00:00.123Z level=info event=chunkserver_up server=... addr=...
+ *   2026-01-31T12:00:00.123Z level=info event=chunkserver_up server=... addr=... msg="..."
  * or, for programs that collect logs,
  *   {"time":"2026-01-31T12:00:00.123Z","level":"info","event":"chunkserver_up","server":...}
- * Thread-safe, one write(2) a line, lines cut at 2 KiB, values quoted where needed.
+ * Thread-safe, one write(2) a line, fields cut at 2 KiB, values quoted where needed.
  */
 #ifndef COMMON_LOG_H
 #define COMMON_LOG_H
@@ -30,6 +30,8 @@ void log_set_sink(log_sink_fn *sink);
 /* debug, info, warn or error. False: no such level. */
 bool log_level_parse(const char *name, enum log_level *ret_level);
 const char *log_level_name(enum log_level level);
+/* From log_events.tbl or gfs_events.tbl. NULL: the event has no row, and is logged without msg. */
+const char *log_sentence(const char *event);
 /* fmt gives space-separated key=value pairs; a value that may hold spaces is written with %s inside
  * quotes by the caller: log_event(LOG_INFO, "put", "path=\"%s\" bytes=%llu", ...). Control bytes
  * are replaced. */

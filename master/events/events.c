@@ -45,7 +45,7 @@ static const struct {
     const char *summary;
 } KINDS[EVENT_KINDS] = {
 #define EVENT(name, text, level, help) {#text, EVENT_LEVEL_##level, help},
-#include "events.tbl"
+#include "gfs_events.tbl"
 #undef EVENT
 };
 

@@ -30,7 +30,7 @@ enum event_level { EVENT_LEVEL_INFO, EVENT_LEVEL_WARN, EVENT_LEVEL_ERROR };
 
 enum event_kind {
 #define EVENT(name, text, level, help) EVENT_##name,
-#include "events.tbl"
+#include "gfs_events.tbl"
 #undef EVENT
     EVENT_KINDS
 };

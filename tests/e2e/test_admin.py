@@ -136,7 +136,9 @@ def test_the_last_events_and_text(make_cluster):
     assert last[0]["fields"] == {"name": "collect_delay_s", "value": "9", "before": "30"}
     lines = cluster.ok("events", "-n2").lines
     assert len(lines) == 2
-    assert lines[1].endswith(" info  option_set name=collect_delay_s value=9 before=30")
+    assert lines[1].endswith(" info  option_set name=collect_delay_s value=9 before=30"
+                             f' msg="{last[0]["msg"]}"')
+    assert last[0]["msg"] == "an option was changed by gfsctl set or unset"
     assert cluster.ok("events", "-n", "0").text == ""
     assert events(cluster, "-n", "0") == []
 
@@ -173,7 +175,7 @@ def test_old_events_go(make_cluster):
 
 
 def test_each_kind_of_event_is_documented():
-    with open(os.path.join(ROOT, "master/events/events.tbl")) as table:
+    with open(os.path.join(ROOT, "include/gfs_events.tbl")) as table:
         kinds = re.findall(r"^EVENT\(\w+, (\w+),", table.read(), re.M)
     with open(os.path.join(ROOT, "docs/reference/events.md")) as file:
         described = re.findall(r"^\| `(\w+)` \|", file.read(), re.M)

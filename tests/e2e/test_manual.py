@@ -165,9 +165,15 @@ def test_dead_links_are_found(tmp_path, capsys, link, why):
 
 def test_missing_pages_and_undescribed_events_are_found(tmp_path):
     (tmp_path / "docs/reference").mkdir(parents=True)
-    (tmp_path / "docs/reference/events.md").write_text("| `up`, `on` | unlike `down` |\n")
+    (tmp_path / "docs/reference/events.md").touch()
+    for table, text in ((log_events.LOGGED, 'LOG_EVENT(up, "not "\n "down")\nLOG_EVENT(on, "a")\n'),
+                        (log_events.STORED, 'EVENT(ON, on, INFO, "b")\n')):
+        (tmp_path / table).parent.mkdir(parents=True)
+        (tmp_path / table).write_text(text)
+    assert "| `up` | not down |" in log_events.markdown(tmp_path)
     (tmp_path / "a.c").write_text('/* docs/reference/events.md, docs/gone.md. */\n'
                                   'log_event(\n  LOG_INFO, ok ? "up" : "down", "a=%s", "b");\n')
     assert links.check_citations(tmp_path, ["a.c"]) == ["a.c:1: cites docs/gone.md: no such file"]
     assert log_events.check(tmp_path, ["a.c"]) == [
-        "a.c:2: event down needs a row in docs/reference/events.md"]
+        f"{log_events.LOGGED}: event on is declared twice",
+        f"a.c:2: event down needs a row in {log_events.LOGGED}"]

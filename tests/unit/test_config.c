@@ -408,7 +408,7 @@ static void a_reload_says_what_changes_and_what_cannot(void **state)
     assert_int_equal(reload_init(&reload, &values), GFS_OK);
     run_reload(&reload);
     assert_int_equal(applied.count, 0);
-    assert_non_null(strstr(said, "event=reloaded options_that_differ=0\n"));
+    assert_non_null(strstr(said, "event=reloaded options_that_differ=0 msg="));
 
     rewrite(path, "cache_size = 2M\nlease_ms = 3000\nlisten = h:1\n");
     run_reload(&reload);
@@ -421,7 +421,7 @@ static void a_reload_says_what_changes_and_what_cannot(void **state)
     assert_non_null(strstr(said, "event=option_needs_restart name=listen value=\"h:1\""));
     run_reload(&reload); /* the first is done, the others still are not */
     assert_int_equal(applied.count, 1);
-    assert_non_null(strstr(said, "event=reloaded options_that_differ=2\n"));
+    assert_non_null(strstr(said, "event=reloaded options_that_differ=2 msg="));
 
     rewrite(path, "cache_size = 3M\nlease_ms = x\n");
     run_reload(&reload);

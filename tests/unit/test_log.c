@@ -45,12 +45,12 @@ static void a_line_has_time_level_event_and_pairs(void **state)
     int year, month, day, hour, minute, second, ms, at = 0;
 
     capture();
-    log_event(LOG_WARN, "disk_full", "path=\"%s\" free=%d", "/a b", 12);
+    log_event(LOG_WARN, "no_row", "path=\"%s\" free=%d", "/a b", 12);
     captured(text, sizeof(text));
     sscanf(text, "%4d-%2d-%2dT%2d:%2d:%2d.%3dZ %n", &year, &month, &day, &hour, &minute, &second,
            &ms, &at);
     assert_true(at > 0 && year >= 2024);
-    assert_string_equal(text + at, "level=warn event=disk_full path=\"/a b\" free=12\n");
+    assert_string_equal(text + at, "level=warn event=no_row path=\"/a b\" free=12\n");
 }
 
 static void lines_below_the_level_are_left_out(void **state)
@@ -104,13 +104,27 @@ static void long_lines_are_cut(void **state)
     assert_int_equal(text[strlen(text) - 1], '\n');
 }
 
+static void an_event_ends_with_its_sentence(void **state)
+{
+    char text[8192];
+
+    capture();
+    log_event(LOG_INFO, "leads", "term=%04000d", 1);
+    log_set_json(true);
+    log_event(LOG_INFO, "snapshot", NULL);
+    log_set_json(false);
+    captured(text, sizeof(text));
+    assert_non_null(strstr(text, "00 msg=\"this master is the leader\"\n"));
+    assert_non_null(strstr(text, "\"snapshot\",\"msg\":\"a snapshot was made\"}\n"));
+}
+
 static void a_line_can_be_json(void **state)
 {
     char text[4096], *rest;
 
     capture();
     log_set_json(true);
-    log_event(LOG_WARN, "disk_full", "path=\"%s\" which='%s' free=%d", "/a \"b\" \\c\xff\xc3\xa9",
+    log_event(LOG_WARN, "no_row", "path=\"%s\" which='%s' free=%d", "/a \"b\" \\c\xff\xc3\xa9",
               "m:1, n:2", 12);
     log_event(LOG_INFO, "cut", "why=\"%s", "no end");
     log_event(LOG_INFO, "bare", NULL);
@@ -120,7 +134,7 @@ static void a_line_can_be_json(void **state)
     rest = strstr(text, ",\"level\"");
     assert_non_null(rest);
     assert_memory_equal(rest,
-                        ",\"level\":\"warn\",\"event\":\"disk_full\",\"path\":\"/a \\\"b\\\" "
+                        ",\"level\":\"warn\",\"event\":\"no_row\",\"path\":\"/a \\\"b\\\" "
                         "\\\\c\\\\xff\xc3\xa9\",\"which\":\"m:1, n:2\",\"free\":\"12\"}\n",
                         strcspn(rest, "\n") + 1);
     assert_non_null(strstr(text, "\"event\":\"cut\",\"why\":\"no end\"}\n"));
@@ -156,11 +170,11 @@ static void a_journal_gets_it_instead(void **state)
 
     log_set_sink(sink);
     capture();
-    log_event(LOG_WARN, "disk_full", "free=%d", 12);
+    log_event(LOG_WARN, "no_row", "free=%d", 12);
     log_event(LOG_WARN, "refused", NULL);
     captured(text, sizeof(text));
     assert_string_equal(sunk, "2 refused event=refused");
-    assert_null(strstr(text, "disk_full"));
+    assert_null(strstr(text, "no_row"));
     assert_non_null(strstr(text, "level=warn event=refused\n"));
     log_set_json(true);
     capture();
@@ -179,6 +193,7 @@ int main(void)
         cmocka_unit_test(a_level_has_a_name),
         cmocka_unit_test(a_value_cannot_forge_a_second_line),
         cmocka_unit_test(long_lines_are_cut),
+        cmocka_unit_test(an_event_ends_with_its_sentence),
         cmocka_unit_test(a_line_can_be_json),
         cmocka_unit_test(json_of_the_longest_line_fits),
         cmocka_unit_test(a_journal_gets_it_instead),

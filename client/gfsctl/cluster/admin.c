@@ -8,6 +8,7 @@
 #include "admin.h"
 #include "client/gfsctl/core/core.h"
 #include "cluster.h"
+#include "common/process/process.h"
 #include "journal_warning.h"
 
 #define EVENTS_POLL_MS     300
@@ -129,6 +130,12 @@ static cJSON *admin_fields(const char *text)
     return fields;
 }
 
+static const char *admin_sentence(const struct gfs_event *event)
+{
+    const char *sentence = log_sentence(event->name);
+    return sentence != NULL ? sentence : "this gfsctl is too old to describe the event";
+}
+
 cJSON *admin_event_json(const struct gfs_event *event)
 {
     cJSON *object = out_object();
@@ -138,6 +145,7 @@ cJSON *admin_event_json(const struct gfs_event *event)
     out_add_text(object, "event", event->name);
     out_add_text(object, "text", event->text);
     out_add(object, "fields", admin_fields(event->text));
+    out_add_text(object, "msg", admin_sentence(event));
     return object;
 }
 
@@ -146,8 +154,15 @@ void admin_event_human(const struct ctl *ctl, const struct gfs_event *event, con
     char time[OUT_TIME_TEXT_BYTES];
     out_time(event->time_ms, time);
     printf("%s%s %-5s %s ", indent, time, admin_level(event->level), OUT_SAFE(event->name));
-    out_name(ctl, event->text);
-    putchar('\n');
+    size_t bytes = strlen(event->text) + 1;
+    char *fields = memcpy(ctl_alloc(bytes), event->text, bytes);
+    char *last = strrchr(fields, ' ');
+    if (last != NULL && strcmp(last, " err=OK") == 0) {
+        *last = '\0';
+    }
+    out_name(ctl, fields);
+    printf(" msg=\"%s\"\n", admin_sentence(event));
+    free(fields);
 }
 
 /* Prints a page; *ret_count of them. */

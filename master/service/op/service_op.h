@@ -224,7 +224,7 @@ void service_clock_advance(struct service *service);
 void service_clock_tick(struct service *service);
 
 /* ---- service_events.c ---- */
-/* Logs one line and stores it as an event: see master/events/events.tbl. */
+/* Logs one line and stores it as an event: see include/gfs_events.tbl. */
 void service_event(struct service *service, enum event_kind kind, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 enum gfs_err service_events_init(struct service *service) GFS_MUST_CHECK;
