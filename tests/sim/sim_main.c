@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -17,7 +18,8 @@
 #include "sim_overload.h"
 
 #define MAIN_JOBS_MAX    64u
-#define MAIN_SEED_S      120u /* a seed that takes longer hangs */
+#define MAIN_SEED_S      120u  /* a seed that takes more processor time hangs */
+#define MAIN_SEED_WALL_S 1800u /* and so does one that is blocked, however busy the machine is */
 #define MAIN_TRACES_MAX  5u
 #define MAIN_BOOT_US     (2500 * SIM_MS)
 #define MAIN_WORK_MAX_US (240 * SIM_S)
@@ -145,7 +147,8 @@ static pid_t fork_seed(const struct main_options *options, struct sim_result *re
     pid = fork();
     if (pid != 0)
         return pid;
-    alarm(MAIN_SEED_S);
+    setitimer(ITIMER_PROF, &(struct itimerval){.it_value.tv_sec = MAIN_SEED_S}, NULL);
+    alarm(MAIN_SEED_WALL_S);
     sim_world_begin(&sim_options, result, keep_trace);
     sim_overload_init();
     sim_coding_init(&result->counts);
@@ -174,7 +177,9 @@ static void tell_failure(const struct main_options *options, struct main_job *jo
     tally->failed++;
     if (!result->text[0] && WIFSIGNALED(status))
         snprintf(result->text, sizeof(result->text), "%s",
-                 WTERMSIG(status) == SIGALRM ? "it hangs" : strsignal(WTERMSIG(status)));
+                 WTERMSIG(status) == SIGPROF || WTERMSIG(status) == SIGALRM
+                     ? "it hangs"
+                     : strsignal(WTERMSIG(status)));
     printf("seed %llu: FAILED after %llu events, at %.3f s: %s\n", (unsigned long long)job->seed,
            (unsigned long long)result->events, (double)result->virtual_us / 1e6, result->text);
     if (!options->sim.verbose && !options->first && tally->traced++ < MAIN_TRACES_MAX) {
