@@ -81,10 +81,6 @@ PROTO_O   := $(PROTO_C:.c=.o)
 MSG_H     := $(BUILD)/proto/msg_descriptors.h $(BUILD)/proto/msg_requests.h
 
 obj = $(patsubst %.c,$(BUILD)/obj/%.o,$(1))
-$(call obj,bench/grow/grow_model.c chunkserver/control/cs_words.c client/session/connect.c \
-    common/metrics/metrics_common.c common/process/config_parse.c master/main.c \
-    master/service/explain/service_top.c master/service/service_life.c tests/unit/test_config.c): \
-    private CPPFLAGS += -DGFS_VERSION_TEXT='"$(VERSION)"'
 # Every source in the rooms of a folder, two deep at most.
 rooms = $(wildcard $(1)/*/*.c $(1)/*/*/*.c)
 DAEMON_O  := $(call obj,$(wildcard common/http/*.c common/confine/*.c))
@@ -166,6 +162,17 @@ $(MSG_H): $(BUILD)/proto/msg_%.h: tools/msg_tables.awk include/gfs_msg.tbl
 	$(Q)LC_ALL=C awk -v table=$* -v protos="$(basename $(notdir $(filter %.proto,$^)))" \
 	    -f $< include/gfs_msg.tbl >$@
 
+# Only version.c includes it, and it is rewritten only when its text changes.
+VERSION_H := $(BUILD)/proto/build_version.h
+VERSION_WORDS := BUILD_VERSION "$(VERSION)" BUILD_COMMIT "$(shell tools/commit.sh)"
+ifneq ($(filter-out %define,$(strip $(file <$(VERSION_H)))),$(VERSION_WORDS))
+.PHONY: $(VERSION_H)
+endif
+$(VERSION_H):
+	@mkdir -p $(@D)
+	$(Q)printf '#define %s "%s"\n' $(VERSION_WORDS) >$@
+$(call obj,common/base/version.c): $(VERSION_H)
+
 $(BUILD)/obj/%.o: %.c | $(PROTO_H) $(MSG_H)
 	@mkdir -p $(@D)
 	$(call say,CC)
@@ -240,7 +247,7 @@ $(PROGS) $(SHARED_PROGS) $(MIXED)/gfs-master $(BIN)/gfs-load $(BIN)/gfs-connect 
 
 # For use from the build directory; `make install` writes one of its own.
 pc = sed -e 's|@VERSION@|$(VERSION)|' -e 's|@LIBDIR@|$(1)|' -e 's|@INCLUDEDIR@|$(2)|' client/gfs.pc.in
-$(BUILD)/lib/pkgconfig/gfs.pc: client/gfs.pc.in Makefile
+$(BUILD)/lib/pkgconfig/gfs.pc: client/gfs.pc.in Makefile python/gfs/_version.py
 	@mkdir -p $(@D)
 	$(Q)$(call pc,$(abspath $(BUILD)/lib),$(abspath include)) >$@
 

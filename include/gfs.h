@@ -581,7 +581,7 @@ GFS_API enum gfs_err gfs_stats(struct gfs *fs, struct gfs_stats **ret_stats) GFS
 
 /* One line about the calling thread's last failure, never NULL; valid until its next gfs call. */
 GFS_API const char *gfs_last_error(void);
-/* "0.1.0" */
+/* "0.4.0" */
 GFS_API const char *gfs_version(void);
 
 #ifdef __cplusplus

@@ -16,6 +16,7 @@
 #include "master/ends.h"
 #include "master/master.h"
 #include "master/pages.h"
+#include "common/base/base.h"
 
 #define DATA_MARKER     "meta/CURRENT"
 #define ANEW_TURNS      4u
@@ -366,8 +367,8 @@ static bool run(struct program *program)
     program->pages.web.addr = rpc_server_addr(master->server);
     char text[1024];
     config_describe(&master_options_program, &program->options, text, sizeof(text));
-    log_event(LOG_INFO, "serving", "addr=%s version=" GFS_VERSION_TEXT " %s",
-              rpc_server_addr(master->server), text);
+    log_event(LOG_INFO, "serving", "addr=%s version=%s %s", rpc_server_addr(master->server),
+              version_number(), text);
     daemon_ready(rpc_server_addr(master->server));
     if (program->http != NULL) {
         daemon_http(http_addr(program->http));

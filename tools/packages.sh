@@ -11,6 +11,7 @@ tree=$packages/gfs-$version
 rm -rf "$packages"
 mkdir -p "$tree"
 git ls-files -z | tar --create --null --files-from=- --ignore-failed-read | tar --extract --directory="$tree"
+tools/commit.sh >"$tree/tools/commit"
 # The flags are Debian's: what a user sets for builds of his own would take their place.
 if ! (cd "$tree" && env -u MAKEFLAGS -u MAKELEVEL -u MFLAGS -u BUILD -u CFLAGS -u CPPFLAGS -u LDFLAGS \
     dpkg-buildpackage -us -uc) >"$log" 2>&1; then

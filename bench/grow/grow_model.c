@@ -286,7 +286,7 @@ static enum gfs_err model_add_server(struct model *model, uint16_t slot)
     const struct registry_claim claim = {.uuid = uuid,
                                          .addr = addr,
                                          .rack = rack,
-                                         .version = GFS_VERSION_TEXT,
+                                         .version = version_number(),
                                          .load.capacity_bytes = 1ull << 50,
                                          .load.repair_rate = model->options->tolerated_rate,
                                          .link = &model->servers[slot]};

@@ -5,6 +5,7 @@
 
 #include "common/process/process.h"
 #include "control_inner.h"
+#include "common/base/base.h"
 
 static void state_fill(const struct chunkserver *cs, Gfs__ChunkState *ret_state,
                        const struct store_chunk *chunk)
@@ -50,7 +51,7 @@ void cs_register_fill(struct chunkserver *cs, Gfs__RegisterRequest *msg)
     msg->rejoin = cs->options->rejoin;
     msg->labels = cs->labels;
     msg->key_box = cs_keys_box(cs);
-    msg->version = (char *)GFS_VERSION_TEXT;
+    msg->version = (char *)version_number();
     msg->binds_producers = true;
     msg->data_log = (char *)store_data_log(cs->store);
     store_stat(cs->store, &stat);

@@ -6,6 +6,7 @@
 #include "args.h"
 #include "groups.h"
 #include "topics.h"
+#include "common/base/base.h"
 
 #define HELP_WIDTH         78
 #define HELP_OPTION_COLUMN 27
@@ -76,7 +77,7 @@ static void help_list_command(const char *title, const struct ctl_command *comma
 
 enum ctl_exit help_version(struct ctl *ctl)
 {
-    printf("gfsctl %s\n", gfs_version());
+    printf("gfsctl %s\n", version_with_commit());
     return CTL_OK;
 }
 

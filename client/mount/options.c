@@ -325,7 +325,7 @@ void options_parse(int argc, char **argv, struct options *ret_options)
             fputs(USAGE, stdout);
             exit(0);
         case 'V':
-            printf("gfs-mount %s\n", gfs_version());
+            printf("gfs-mount %s\n", version_with_commit());
             exit(0);
         default:
             refuse(letter == ':' ? "missing value of" : "unknown option", argv[optind - 1]);

@@ -13,6 +13,7 @@
 #include "common/process/process.h"
 #include "failure.h"
 #include "rpc.pb-c.h"
+#include "common/base/base.h"
 
 #define FS_SILENCE_MS         800 /* of a chunkserver that does not even answer a ping */
 #define FS_CONNECT_REFUSED_MS 5000
@@ -318,7 +319,7 @@ int64_t gfs_credential_end_ms(const struct gfs *fs)
 
 const char *gfs_version(void)
 {
-    return GFS_VERSION_TEXT;
+    return version_number();
 }
 
 void gfs_free(void *memory)

@@ -34,6 +34,7 @@
 #include "thread_signals.h"
 #include "utf8.h"
 #include "value.h"
+#include "version.h"
 #include "whole_file.h"
 
 #endif

@@ -10,6 +10,7 @@
 #include "common/kv/kv.h"
 #include "common/process/process.h"
 #include "metrics.h"
+#include "common/base/base.h"
 
 #define LABELS_BYTES 96u
 
@@ -94,7 +95,9 @@ static void process_look(struct process *ret_process)
 
 static void each_version(FILE *out, const char *name, const struct rpc_stats *from)
 {
-    metrics_value(out, name, "version=\"" GFS_VERSION_TEXT "\"", 1);
+    char label[sizeof("version=\"\"") + VERSION_NUMBER_BYTES];
+    snprintf(label, sizeof(label), "version=\"%s\"", version_number());
+    metrics_value(out, name, label, 1);
 }
 
 /* ---- requests -------------------------------------------------------------------------------- */

@@ -17,10 +17,6 @@
 #include "config_file.h"
 #include "config_value.h"
 
-#ifndef GFS_VERSION_TEXT
-#define GFS_VERSION_TEXT "unknown"
-#endif
-
 #define CONFIG_OPTIONS_MAX 128
 #define CONFIG_CHECK       "--check-config"
 
@@ -396,7 +392,7 @@ enum config_result config_parse(const struct config_program *program, int argc, 
             return CONFIG_EXIT_OK;
         }
         if (strcmp(argv[i], "--version") == 0) {
-            printf("%s %s\n", program->name, GFS_VERSION_TEXT);
+            printf("%s %s\n", program->name, version_with_commit());
             fflush(stdout);
             return CONFIG_EXIT_OK;
         }

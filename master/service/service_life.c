@@ -6,6 +6,7 @@
 #include "common/process/process.h"
 #include "master/journal/journal.h"
 #include "service_impl.h"
+#include "common/base/base.h"
 
 /* ---- dispatch ------------------------------------------------------------------------------ */
 
@@ -277,7 +278,7 @@ enum gfs_err service_new(const struct service_parts *parts, struct service **ret
     service_rollback_init(service);
     tell_rebuilt(service);
     service_event(service, EVENT_MASTER_STARTED, "epoch=%u version=%s", parts->epoch,
-                  GFS_VERSION_TEXT);
+                  version_number());
     *ret_service = service;
     return GFS_OK;
 }

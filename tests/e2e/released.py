@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import runpy
 import shlex
 import subprocess
 import sys
@@ -11,6 +12,7 @@ import tarfile
 from daemon import BIN, ROOT
 from waiting import SLOW
 
+VERSION = runpy.run_path(os.path.join(ROOT, "python", "gfs", "_version.py"))["VERSION"]
 UPGRADE = os.path.join(ROOT, "tests", "upgrade")
 with open(os.path.join(UPGRADE, "releases")) as listing:
     RELEASES = listing.read().split()

@@ -11,6 +11,7 @@ import pytest
 import wire
 from daemon import BIN
 from masters import GroupCluster, in_use, manual, new_addr, wait_refusal
+from released import VERSION
 from waiting import TimedOut, wait_until
 
 pytestmark = pytest.mark.timing
@@ -279,13 +280,14 @@ def test_a_leader_that_is_told_to_stop_hands_over_first(patient_group):
 def next_release(folder):
     """The same program, but for what it says of itself."""
     path = os.path.join(folder, "gfs-master-next")
+    later = "9" + VERSION[1:]
     with open(os.path.join(BIN, "gfs-master"), "rb") as file:
         program = file.read()
     with open(path, "wb") as file:
-        file.write(program.replace(b"0.1.0", b"0.2.0"))
+        file.write(program.replace(VERSION.encode(), later.encode()))
     os.chmod(path, 0o755)
     said = subprocess.run([path, "--version"], capture_output=True, text=True, check=True).stdout
-    assert "0.2.0" in said, said
+    assert later in said, said
     return path
 
 

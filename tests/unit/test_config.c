@@ -12,6 +12,7 @@
 #include <cmocka.h>
 
 #include "common/process/process.h"
+#include "common/base/base.h"
 
 struct values {
     const char *data, *listen, *advertise;
@@ -256,7 +257,9 @@ static void help_and_version_print_and_end(void **state)
     assert_non_null(strstr(said, "| `--lease-ms MS` | 15000 | 1000 to 600000 | how long "));
     assert_non_null(strstr(said, "| `--data DIR` | required |  | where to keep it |"));
     assert_int_equal(PARSE(&values, "--version"), CONFIG_EXIT_OK);
-    assert_string_equal(said, "gfs-test " GFS_VERSION_TEXT "\n");
+    char version[128];
+    snprintf(version, sizeof(version), "gfs-test %s\n", version_with_commit());
+    assert_string_equal(said, version);
 }
 
 static void description_lists_every_value(void **state)

@@ -6,6 +6,7 @@
 #include "explain.pb-c.h"
 #include "master/service/chunks/chunks.h"
 #include "service_explain.h"
+#include "common/base/base.h"
 
 #define TOP_TYPES     512u
 #define TOP_CLIENT_MS 60000u /* clients silent for longer are not shown */
@@ -158,7 +159,7 @@ static enum gfs_err apply_top(struct op *op, struct request *request)
         char cluster_id[37];
         uuid_format(service->parts.cluster_id, cluster_id);
         reply->cluster_id = (char *)op_copy(op, cluster_id, sizeof(cluster_id)).data;
-        reply->version = (char *)GFS_VERSION_TEXT;
+        reply->version = (char *)version_number();
         reply->busy_us = service->top->busy_us;
         if (((const Gfs__TopRequest *)op->request->msg)->history) {
             service_history_fill(op, reply);
