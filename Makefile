@@ -371,7 +371,7 @@ submake = $(MAKE) --no-print-directory -j$(JOBS)
 ASAN_FLAGS = BUILD=$(BUILD)/asan SANITIZE=address,undefined OPT="-Og -g1" WERROR=-Werror
 # Tests whose packages (pandas, dask, a browser, Prometheus, S3 clients, gRPC) take a minute to install: make test-python.
 DATA_TESTS = python_data mapreduce_dask web_page s3_console machines prometheus s3_clients csi
-APART = $(DATA_TESTS) rolling_upgrade format_upgrade coding_upgrade encryption_upgrade
+APART = $(DATA_TESTS) rolling_upgrade format_upgrade coding_upgrade encryption_upgrade downgrade
 # Saturated links and floods of handshakes, a minute each: make test-load, a part of make test-long.
 LOAD_TESTS = full_links strangers
 # Long series of kills, freezes, partitions and damage, and other slow files: make test-faults,
@@ -458,7 +458,7 @@ test-upgrade: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all
 	@BUILD=$(BUILD) tools/before.sh
 	@BUILD=$(BUILD) $(RUN_TESTS) --name test-upgrade e2e --only rolling_upgrade --only format_upgrade --only coding_upgrade \
-	    --only encryption_upgrade
+	    --only encryption_upgrade --only downgrade
 .PHONY: test-mixed
 test-mixed: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all $(MIXED)/gfs-master
@@ -606,7 +606,7 @@ install: all
 	$(call pc,$(LIBDIR),$(PREFIX)/include/gfs) >$(DESTDIR)$(LIBDIR)/pkgconfig/gfs.pc
 	chmod 644 $(DESTDIR)$(LIBDIR)/pkgconfig/gfs.pc
 	install -m 644 include/gfs.h include/gfs_admin.h include/gfs_inode.h include/gfs_object.h \
-	    include/gfs_coding.h include/gfs_err.h include/gfs_err.tbl $(DESTDIR)$(PREFIX)/include/gfs
+	    include/gfs_coding.h include/gfs_upgrade.h include/gfs_err.h include/gfs_err.tbl $(DESTDIR)$(PREFIX)/include/gfs
 	install -D -m 644 deploy/gfsctl.bash \
 	    $(DESTDIR)$(PREFIX)/share/bash-completion/completions/gfsctl
 	install -D -m 644 deploy/gfsctl.zsh $(DESTDIR)$(PREFIX)/share/zsh/$(ZSH_DIR)/_gfsctl

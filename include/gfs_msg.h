@@ -43,6 +43,9 @@ static inline enum gfs_msg_right gfs_msg_right(enum gfs_msg type)
 #define GFS_APPEND_NOT_STARTED "the append was not started"
 #define GFS_WRITE_NOT_STARTED  "the write was not started"
 
+/* In the detail of an error that lasts until the upgrade is finished. */
+#define GFS_UPGRADE_ADVICE "run gfsctl upgrade finish"
+
 #define GFS_PUNCH_CHUNKS_MAX 256U /* in one PUNCH */
 
 #define GFS_EARLY_CHANGES_MAX   512U /* of one session, acknowledged and not durable */

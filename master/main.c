@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/statvfs.h>
 
+#include "common/base/base.h"
 #include "common/confine/confine.h"
 #include "common/kv/kv.h"
 #include "common/metrics/metrics.h"
@@ -16,7 +17,6 @@
 #include "master/ends.h"
 #include "master/master.h"
 #include "master/pages.h"
-#include "common/base/base.h"
 
 #define DATA_MARKER     "meta/CURRENT"
 #define ANEW_TURNS      4u

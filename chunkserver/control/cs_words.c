@@ -3,9 +3,9 @@
 #include <sys/stat.h>
 #include <time.h>
 
+#include "common/base/base.h"
 #include "common/process/process.h"
 #include "control_inner.h"
-#include "common/base/base.h"
 
 static void state_fill(const struct chunkserver *cs, Gfs__ChunkState *ret_state,
                        const struct store_chunk *chunk)

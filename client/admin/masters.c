@@ -7,23 +7,41 @@
 #include "client/session/session.h"
 #include "common/loop/loop.h"
 #include "gfs_inode.h"
+#include "gfs_upgrade.h"
 #include "group.pb-c.h"
 
 #define MASTERS_AGAIN_MS 100u
 #define MASTERS_ALONE_MS 2000u /* a group of one may list a new member a moment late */
+#define EARLY_FORMAT_MAX 2U    /* of the releases that report VERSION_NUMBER_EARLY */
 
 struct masters_list {
     struct gfs_master *masters;
+    gfs_version_text *versions; /* in the same block */
     size_t count;
 };
+
+/* Early masters neither state a version nor pass on those of their peers. */
+static const char *version_of_master(const Gfs__MasterInfo *info)
+{
+    if (info->version[0] != '\0') {
+        return info->version;
+    }
+    if (info->newest_format > EARLY_FORMAT_MAX) {
+        return "0.4.0+";
+    }
+    bool is_single = info->id == 0 && strcmp(info->role, "leader") == 0;
+    return info->newest_format != 0 || is_single ? VERSION_NUMBER_EARLY : "";
+}
 
 static enum gfs_err masters_take(void *arg, const ProtobufCMessage *msg)
 {
     const Gfs__MastersReply *reply = (const Gfs__MastersReply *)msg;
     struct masters_list *list = arg;
-    struct gfs_master *masters = calloc(reply->n_masters + 1, sizeof(*masters));
+    struct gfs_master *masters =
+        calloc(reply->n_masters + 1, sizeof(*masters) + sizeof(gfs_version_text));
     if (masters == NULL)
         return GFS_ERR_NO_MEMORY;
+    gfs_version_text *versions = (void *)(masters + reply->n_masters + 1);
     uint64_t newest = 0;
     for (size_t i = 0; i < reply->n_masters; i++) {
         newest = MAX(newest, reply->masters[i]->index);
@@ -32,6 +50,7 @@ static enum gfs_err masters_take(void *arg, const ProtobufCMessage *msg)
         const Gfs__MasterInfo *from = reply->masters[i];
         struct gfs_master *to = &masters[i];
         to->id = from->id;
+        snprintf(versions[i], sizeof(versions[i]), "%s", version_of_master(from));
         snprintf(to->addr, sizeof(to->addr), "%s", from->addr);
         snprintf(to->role, sizeof(to->role), "%s", from->role);
         snprintf(to->state, sizeof(to->state), "%s", from->state);
@@ -44,6 +63,7 @@ static enum gfs_err masters_take(void *arg, const ProtobufCMessage *msg)
         }
     }
     list->masters = masters;
+    list->versions = versions;
     list->count = reply->n_masters;
     return GFS_OK;
 }
@@ -68,6 +88,13 @@ enum gfs_err gfs_metadata_format(struct gfs *fs, uint32_t *ret_format)
 
 enum gfs_err gfs_masters(struct gfs *fs, struct gfs_master **ret_masters, size_t *ret_count)
 {
+    gfs_version_text *versions;
+    return gfs_masters_with_versions(fs, ret_masters, &versions, ret_count);
+}
+
+enum gfs_err gfs_masters_with_versions(struct gfs *fs, struct gfs_master **ret_masters,
+                                       gfs_version_text **ret_versions, size_t *ret_count)
+{
     Gfs__MastersRequest msg = GFS__MASTERS_REQUEST__INIT;
     struct masters_list list = {0};
     struct call call = {.type = GFS_MSG_MASTERS,
@@ -80,6 +107,7 @@ enum gfs_err gfs_masters(struct gfs *fs, struct gfs_master **ret_masters, size_t
     if (err != GFS_OK)
         return err;
     *ret_masters = list.masters;
+    *ret_versions = list.versions;
     *ret_count = list.count;
     return GFS_OK;
 }

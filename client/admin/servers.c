@@ -7,6 +7,7 @@
 
 #include "client/session/session.h"
 #include "common/process/process.h"
+#include "gfs_upgrade.h"
 #include "master.pb-c.h"
 #include "servers.pb-c.h"
 
@@ -21,6 +22,7 @@ void servers_id_text(const ProtobufCBinaryData *id, char ret_text[37])
 
 struct servers_list {
     struct gfs_server_info *servers;
+    gfs_version_text *versions; /* in the same block */
     size_t count;
 };
 
@@ -28,13 +30,16 @@ static enum gfs_err servers_take(void *arg, const ProtobufCMessage *msg)
 {
     const Gfs__ServersReply *reply = (const Gfs__ServersReply *)msg;
     struct servers_list *list = arg;
-    struct gfs_server_info *servers = calloc(reply->n_servers + 1, sizeof(*servers));
+    struct gfs_server_info *servers =
+        calloc(reply->n_servers + 1, sizeof(*servers) + sizeof(gfs_version_text));
     if (servers == NULL)
         return GFS_ERR_NO_MEMORY;
+    gfs_version_text *versions = (void *)(servers + reply->n_servers + 1);
     for (size_t i = 0; i < reply->n_servers; i++) {
         const Gfs__ServerInfo *from = reply->servers[i];
         struct gfs_server_info *to = &servers[i];
         servers_id_text(&from->id, to->id);
+        snprintf(versions[i], sizeof(versions[i]), "%s", from->version);
         snprintf(to->addr, sizeof(to->addr), "%s", from->addr);
         snprintf(to->rack, sizeof(to->rack), "%s", from->rack);
         snprintf(to->labels, sizeof(to->labels), "%s", from->labels);
@@ -64,11 +69,19 @@ static enum gfs_err servers_take(void *arg, const ProtobufCMessage *msg)
         to->heartbeat_age_ms = from->heartbeat_age_ms;
     }
     list->servers = servers;
+    list->versions = versions;
     list->count = reply->n_servers;
     return GFS_OK;
 }
 
 enum gfs_err gfs_servers(struct gfs *fs, struct gfs_server_info **ret_servers, size_t *ret_count)
+{
+    gfs_version_text *versions;
+    return gfs_servers_with_versions(fs, ret_servers, &versions, ret_count);
+}
+
+enum gfs_err gfs_servers_with_versions(struct gfs *fs, struct gfs_server_info **ret_servers,
+                                       gfs_version_text **ret_versions, size_t *ret_count)
 {
     Gfs__ServersRequest msg = GFS__SERVERS_REQUEST__INIT;
     struct servers_list list = {0};
@@ -81,6 +94,7 @@ enum gfs_err gfs_servers(struct gfs *fs, struct gfs_server_info **ret_servers, s
     if (err != GFS_OK)
         return err;
     *ret_servers = list.servers;
+    *ret_versions = list.versions;
     *ret_count = list.count;
     return GFS_OK;
 }

@@ -21,8 +21,8 @@ static const struct {
      {"df", "servers", "top", "events", "repair", "fsck", "scrub", "why", "whatif", "locks",
       "drill"}},
     {"Administer the cluster",
-     {"serve", "drain", "undrain", "maintenance", "forget", "masters", "sessions", "options", "set",
-      "unset"}},
+     {"serve", "drain", "undrain", "maintenance", "forget", "masters", "upgrade", "sessions",
+      "options", "set", "unset"}},
     {"Back up and recover metadata", {"backup", "rebuild", "rollback", "orphans"}},
 };
 

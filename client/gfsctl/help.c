@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "args.h"
+#include "common/base/base.h"
 #include "groups.h"
 #include "topics.h"
-#include "common/base/base.h"
 
 #define HELP_WIDTH         78
 #define HELP_OPTION_COLUMN 27

@@ -10,10 +10,10 @@
 
 #include "call.h"
 #include "common/auth/auth.h"
+#include "common/base/base.h"
 #include "common/process/process.h"
 #include "failure.h"
 #include "rpc.pb-c.h"
-#include "common/base/base.h"
 
 #define FS_SILENCE_MS         800 /* of a chunkserver that does not even answer a ping */
 #define FS_CONNECT_REFUSED_MS 5000

@@ -7,10 +7,10 @@
 #include <unistd.h>
 
 #include "common/auth/auth.h"
+#include "common/base/base.h"
 #include "common/kv/kv.h"
 #include "common/process/process.h"
 #include "metrics.h"
-#include "common/base/base.h"
 
 #define LABELS_BYTES 96u
 

@@ -32,6 +32,7 @@ void group_hello_fill(struct group *group, struct group_hello_text *text, Gfs__M
     hello->applied_index = text->stat.applied_index;
     hello->log_error = raft_node_lacks(group->node);
     hello->newest_format = RECORD_FORMAT;
+    hello->version = (char *)version_number();
     hello->many_links = true;
     hello->replays = true;
     hello->format = replica_format(group->replica);

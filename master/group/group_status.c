@@ -37,6 +37,7 @@ struct status {
         Gfs__MasterInfo info;
         uint64_t last_index; /* of its log */
         char state[96];
+        char version[VERSION_NUMBER_BYTES];
         char addr[ADDR_TEXT_MAX_BYTES]; /* the list may change meanwhile */
     } of[MEMBERS_MAX];
 };
@@ -65,6 +66,8 @@ static void status_put(struct status *status, uint32_t at, const Gfs__MasterHell
     status->has_leader |= hello->role == RAFT_NODE_LEADER;
     status->format = hello->format > status->format ? hello->format : status->format;
     info->newest_format = hello->newest_format != 0 ? hello->newest_format : RECORD_FORMAT_BASE;
+    snprintf(status->of[at].version, sizeof(status->of[at].version), "%s", hello->version);
+    info->version = status->of[at].version;
     info->id = hello->id;
     info->role = (char *)group_role_name((enum raft_node_role)hello->role);
     info->term = hello->term;

@@ -9,6 +9,11 @@ uint32_t ns_format_number(const struct namespace *ns)
     return ns->format;
 }
 
+bool ns_upgrade_is_finished(const struct namespace *ns)
+{
+    return ns->format == RECORD_FORMAT || ns->allowed_format >= RECORD_FORMAT;
+}
+
 enum gfs_err ns_format_reserve(struct changes *changes)
 {
     return changes_hold(changes, RECORD_SUPER_MAX_BYTES);

@@ -3,11 +3,13 @@
  *
  * A cluster starts at RECORD_FORMAT_BASE, which every release reads. The first change that an older
  * release would misread raises it in the same journal entry, and only as far as that change needs.
- * It is never lowered.
+ * It is never lowered. On a cluster that an earlier release made, only finishing the upgrade raises
+ * it beyond RECORD_FORMAT_LINKS.
  */
 #ifndef MASTER_NAMESPACE_FORMAT_H
 #define MASTER_NAMESPACE_FORMAT_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -18,6 +20,8 @@ struct changes;
 struct namespace;
 
 uint32_t ns_format_number(const struct namespace *ns);
+/* Whether the newest format may be used. Also true of a cluster that this release made. */
+bool ns_upgrade_is_finished(const struct namespace *ns);
 /* Holds room in `changes`, so that ns_format_raise cannot fail after the change that needs it. */
 enum gfs_err ns_format_reserve(struct changes *changes) GFS_MUST_CHECK;
 /* REQUIRES: ns_format_reserve, and ns_format_number(ns) < format. */

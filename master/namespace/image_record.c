@@ -93,6 +93,7 @@ enum gfs_err image_super(struct image *image, const struct image_record *record)
     }
     memcpy(ns->cluster_id, super->cluster_id.data, GFS_UUID_BYTES);
     ns->format = super->format;
+    ns->allowed_format = super->allowed_format;
     take_readers(&ns->readers, super->readers, super->n_readers);
     take_readers(&ns->coding_readers, super->coding_readers, super->n_coding_readers);
     ns->inode_ids.next = super->next_inode;

@@ -281,6 +281,7 @@ struct namespace
     uint64_t length_bytes;
     uint8_t cluster_id[GFS_UUID_BYTES];
     uint32_t format;
+    uint32_t allowed_format;                   /* as in SuperRecord */
     struct ns_readers readers, coding_readers; /* of formats 2 and 3 */
     struct ns_origin origin;
     struct ns_owner *owners;

@@ -27,6 +27,7 @@ void record_put_super(const struct namespace *ns, struct changes *changes)
     record.cluster_id.data = (uint8_t *)(uintptr_t)ns->cluster_id;
     record.cluster_id.len = GFS_UUID_BYTES;
     record.format = ns->format;
+    record.allowed_format = ns->allowed_format;
     record.n_readers = ns->readers.count;
     record.readers = (uint64_t *)(uintptr_t)ns->readers.ids;
     record.n_coding_readers = ns->coding_readers.count;

@@ -45,6 +45,7 @@ static enum gfs_err scan_super(struct rebuild_writer *writer, const struct rebui
     see_inode(writer, super->next_inode);
     rebuild_see_handle(writer, super->next_handle);
     writer->format = super->format;
+    writer->allowed_format = super->allowed_format;
     gfs__super_record__free_unpacked(super, NULL);
     return writer->format > RECORD_FORMAT ? GFS_ERR_BAD_FORMAT : GFS_OK;
 }

@@ -230,6 +230,7 @@ static enum gfs_err write_super(struct rebuild_writer *writer)
     record.cluster_id.data = (uint8_t *)(uintptr_t)writer->input->cluster_id;
     record.cluster_id.len = GFS_UUID_BYTES;
     record.format = writer->format != 0 ? writer->format : RECORD_FORMAT_LINKS;
+    record.allowed_format = writer->allowed_format;
     record.next_inode = writer->next_inode;
     record.next_handle = writer->next_handle;
     return rebuild_put_message(writer, &key, 1, &record.base);

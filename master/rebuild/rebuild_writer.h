@@ -20,7 +20,8 @@ struct rebuild_writer {
     uint64_t next_inode;
     uint64_t next_handle;
     uint32_t epoch;
-    uint32_t format;     /* 0: the super record was not found */
+    uint32_t format; /* 0: the super record was not found */
+    uint32_t allowed_format;
     bool *behind;        /* by the numbers of tellers */
     uint64_t lost_found; /* the directory's inode, 0: none */
     struct rare_join rare;

@@ -3,10 +3,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/base.h"
 #include "common/process/process.h"
 #include "master/journal/journal.h"
 #include "service_impl.h"
-#include "common/base/base.h"
 
 /* ---- dispatch ------------------------------------------------------------------------------ */
 

@@ -16,6 +16,7 @@ static enum gfs_err apply_masters(struct op *op, struct request *request)
         info->index = journal_durable(service->parts.journal);
         info->state = (char *)"up";
         info->newest_format = RECORD_FORMAT;
+        info->version = (char *)version_number();
         list[0] = info;
         reply->format = ns_format_number(request->ns);
         reply->masters = list;

@@ -129,7 +129,8 @@ struct session {
     uint64_t heard_ms;
     struct open_file *open_files;
     uint32_t open_count;
-    /* The caller sets these four. */
+    /* The caller sets these five. */
+    enum { SESSION_CLIENT_UNKNOWN, SESSION_CLIENT_OLDER, SESSION_CLIENT_CURRENT } client_release;
     bool delays_own; /* see session_has_urgent */
     bool wants_early_replies;
     void *shell;

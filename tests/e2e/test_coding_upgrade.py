@@ -53,6 +53,7 @@ def test_released_data_is_coded_and_decoded(folder, release, name):
         kept.start(cluster, name)
         separate_machines(cluster)
         assert format_of(cluster) < 3
+        cluster.ok("upgrade", "finish")
         paths = [path for path, known in before["files"].items() if known[0] == "file"]
         for code in ("2+1", "none"):
             set_code(cluster, code, "/")
@@ -76,7 +77,9 @@ def test_coding_waits_for_the_last_old_daemon(folder):
         group.put_bytes(DATA, "/file")
         old, _ = upgrade_all_but_the_first(group)
         separate_machines(group)
-        wanted = ("policy", "set", "/", "code=2+1")
+        wanted = ("upgrade", "finish")
+        assert {master["addr"]: master["version"] for master in group.json("masters")}[
+            old.addr] == "0.1.0"
         wait_refusal(group, f"master {old.addr} runs an older release", *wanted)
         restart(old, BIN)
         for server in group.servers[1:]:
@@ -86,7 +89,10 @@ def test_coding_waits_for_the_last_old_daemon(folder):
         assert format_of(group) < 3
         restart(group.servers[0], BIN)
         group.wait_servers_up(3)
+        assert "gfsctl upgrade finish" in group.fails("policy", "set", "/", "code=2+1").err
         group.ok(*wanted)
+        group.ok("masters", "transfer")
+        group.ok("policy", "set", "/", "code=2+1")
         wait_coded(group, "/file", "2+1")
         assert format_of(group) == 3
 

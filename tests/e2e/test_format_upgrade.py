@@ -323,6 +323,7 @@ def test_no_older_daemon_takes_a_limited_key_for_a_full_one(folder, make_site):
         assert error_of(sts.get_session_token) == (501, "NotImplemented")
 
         restart(cluster.master, BIN)
+        cluster.ok("upgrade", "finish")  # the master cannot know of an idle gateway
         limited = site.add_key("ann", "--read-only")
         assert [old.send(key, "GET", "/")[0] for key in (site.key, limited)] == [200, 403]
         assert site.gateway.send(limited, "GET", "/")[0] == 200

@@ -77,7 +77,8 @@ def test_the_shared_library_exports_gfs_names_only():
     names = {line.split()[-1].split("@")[0] for line in lines}
     names = {name for name in names if not re.fullmatch(r"GFS_\d+", name)}  # the version nodes
     assert names and all(re.match("gfs_[a-z]", name) for name in names), sorted(names)
-    for part in ("gfs.h", "gfs_admin.h", "gfs_inode.h", "gfs_object.h", "gfs_coding.h"):
+    for part in ("gfs.h", "gfs_admin.h", "gfs_inode.h", "gfs_object.h", "gfs_coding.h",
+                 "gfs_upgrade.h"):
         with open(os.path.join(ROOT, "include", part)) as header:
             declared = set(re.findall(r"^GFS_API [^;(]*?\b(gfs_\w+)\(", header.read(), re.M))
         assert declared and declared <= names, declared - names
@@ -115,6 +116,7 @@ def test_an_installed_copy_is_complete(cluster, folder):
     for path in ("bin/gfs-master", "bin/gfs-chunkserver", "bin/gfsctl", "bin/gfs-bench",
                  "include/gfs/gfs.h", "include/gfs/gfs_admin.h", "lib/libgfs.a", "lib/libgfs.so", "lib/libgfs.so.0",
                  "include/gfs/gfs_inode.h", "include/gfs/gfs_object.h", "include/gfs/gfs_coding.h",
+                 "include/gfs/gfs_upgrade.h",
                  "lib/pkgconfig/gfs.pc", "lib/systemd/system/gfs-master.service"):
         assert os.path.exists(os.path.join(installed, path)), path
     with open(os.path.join(installed, "lib/systemd/system/gfs-master.service")) as unit:

@@ -10,6 +10,7 @@ import pytest
 
 from daemon import BIN
 from masters import GroupCluster, in_use, wait_refusal
+from released import VERSION
 from waiting import SLOW, wait_until
 
 pytestmark = pytest.mark.timing
@@ -20,7 +21,7 @@ def test_the_only_master_is_its_leader(cluster):
     assert master["index"] >= 1
     del master["index"]
     assert master == {"id": "", "addr": cluster.master.addr, "role": "leader", "term": 0, "lag": 0,
-                      "age_ms": 0, "state": "up"}
+                      "age_ms": 0, "state": "up", "version": VERSION}
     head, line = cluster.ok("masters").lines
     assert head.split() == ["ID", "ADDR", "ROLE", "TERM", "INDEX", "LAG", "AGE_MS", "STATE"]
     assert line.split()[:3] == ["-", cluster.master.addr, "leader"]

@@ -11,8 +11,8 @@
 
 #include <cmocka.h>
 
-#include "common/process/process.h"
 #include "common/base/base.h"
+#include "common/process/process.h"
 
 struct values {
     const char *data, *listen, *advertise;

@@ -12,6 +12,10 @@ enum ctl_exit rebuild_check_orphans(struct ctl *ctl);
 enum ctl_exit rebuild_check_run(struct ctl *ctl);
 enum ctl_exit rebuild_run(struct ctl *ctl);
 enum ctl_exit rebuild_orphans(struct ctl *ctl);
+/* upgrade.c */
+enum ctl_exit upgrade_check(struct ctl *ctl);
+enum ctl_exit upgrade_run(struct ctl *ctl);
+
 /* rollback.c */
 enum ctl_exit rollback_check(struct ctl *ctl);
 enum ctl_exit rollback_run(struct ctl *ctl);

@@ -7,6 +7,7 @@
 #include "client/gfsctl/core/core.h"
 #include "cluster.h"
 #include "gfs_inode.h"
+#include "gfs_upgrade.h"
 #include "journal_warning.h"
 
 #define ID_TEXT_BYTES  17
@@ -35,7 +36,8 @@ static void master_human(const struct gfs_master *master, const char *id)
     }
 }
 
-static void master_json(struct out_list *list, const struct gfs_master *master, const char *id)
+static void master_json(struct out_list *list, const struct gfs_master *master, const char *id,
+                        const char *version)
 {
     cJSON *object = out_object();
     out_add_text(object, "id", id);
@@ -46,6 +48,7 @@ static void master_json(struct out_list *list, const struct gfs_master *master, 
     out_add_u64(object, "lag", master->lag);
     out_add_u64(object, "age_ms", master->age_ms);
     out_add_text(object, "state", master->state);
+    out_add_text(object, "version", version);
     out_list_add(list, object);
 }
 
@@ -54,7 +57,8 @@ static enum ctl_exit masters_list(struct ctl *ctl)
     struct gfs_master *masters;
     size_t count;
     struct out_list list = {0};
-    enum gfs_err err = gfs_masters(ctl->fs, &masters, &count);
+    gfs_version_text *versions;
+    enum gfs_err err = gfs_masters_with_versions(ctl->fs, &masters, &versions, &count);
     if (err != GFS_OK)
         return ctl_fail_gfs(ctl, err, NULL);
     if (!ctl->json)
@@ -66,7 +70,7 @@ static enum ctl_exit masters_list(struct ctl *ctl)
         if (master->id != 0)
             snprintf(id, sizeof(id), "%016" PRIx64, master->id);
         if (ctl->json)
-            master_json(&list, master, id);
+            master_json(&list, master, id, versions[i]);
         else
             master_human(master, id);
     }

@@ -8,6 +8,7 @@
 #include "client/gfsctl/core/core.h"
 #include "cluster.h"
 #include "common/base/base.h"
+#include "gfs_upgrade.h"
 #include "hosts.h"
 
 #define SERVERS_POLL_US 200000
@@ -40,12 +41,13 @@ static cJSON *servers_drain_json(const struct gfs_drain_info *drain)
 }
 
 static void servers_json(struct out_list *list, const struct gfs_server_info *server,
-                         const char *host)
+                         const char *host, const char *version)
 {
     cJSON *object = out_object();
     out_add(object, "id", cJSON_CreateString(server->id));
     out_add_text(object, "addr", server->addr);
     out_add_text(object, "host", host);
+    out_add_text(object, "version", version);
     out_add_text(object, "rack", server->rack);
     out_add_text(object, "labels", server->labels);
     out_add_text(object, "data_log", server->data_log);
@@ -125,6 +127,7 @@ static enum ctl_exit servers_warn(struct ctl *ctl)
 /* All servers, and their machines. */
 struct listing {
     struct gfs_server_info *servers;
+    gfs_version_text *versions;
     size_t count;
     struct hosts hosts;
 };
@@ -138,7 +141,8 @@ static void listing_release(struct listing *listing)
 static enum gfs_err listing_load(const struct ctl *ctl, struct listing *ret_listing)
 {
     *ret_listing = (struct listing){0};
-    enum gfs_err err = gfs_servers(ctl->fs, &ret_listing->servers, &ret_listing->count);
+    enum gfs_err err = gfs_servers_with_versions(ctl->fs, &ret_listing->servers,
+                                                 &ret_listing->versions, &ret_listing->count);
     err = err == GFS_OK ? hosts_load(ctl->fs, &ret_listing->hosts) : err;
     if (err != GFS_OK) {
         listing_release(ret_listing);
@@ -168,7 +172,7 @@ enum ctl_exit servers_list(struct ctl *ctl)
                "CAPACITY", "CHUNKS", "MEDIUM", host_width, "HOST", "RACK [LABELS]");
     for (size_t i = 0; i < all.count; i++) {
         if (ctl->json)
-            servers_json(&list, &all.servers[i], listing_host(&all, i));
+            servers_json(&list, &all.servers[i], listing_host(&all, i), all.versions[i]);
         else
             servers_human(ctl, &all.servers[i], listing_host(&all, i), host_width);
     }

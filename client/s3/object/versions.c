@@ -114,7 +114,7 @@ enum s3_err versions_result(const struct versions *versions, enum gfs_err err)
         return request_fail(versions->request, S3_ERR_SLOW_DOWN,
                             "The object changes too often. Try again later.");
     }
-    if (err == GFS_ERR_UNSUPPORTED && versions->archive != 0) {
+    if (err == GFS_ERR_UNSUPPORTED && versions->archive != 0 && !request_awaits_upgrade(err)) {
         return request_fail(versions->request, S3_ERR_SERVICE_UNAVAILABLE,
                             "The master is too old for versioned buckets of this gateway. Upgrade "
                             "the masters first.");

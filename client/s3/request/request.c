@@ -10,6 +10,7 @@
 
 #include "client/s3/base/s3_base.h"
 #include "common/auth/auth.h"
+#include "gfs_msg.h"
 
 struct cleanup {
     void (*release)(void *arg);
@@ -238,6 +239,11 @@ enum s3_err request_fail(struct request *request, enum s3_err err, const char *f
     return err;
 }
 
+bool request_awaits_upgrade(enum gfs_err err)
+{
+    return err == GFS_ERR_UNSUPPORTED && strstr(gfs_last_error(), GFS_UPGRADE_ADVICE) != NULL;
+}
+
 enum s3_err request_gfs(struct request *request, enum gfs_err err, enum s3_err missing)
 {
     if (err != GFS_OK) {
@@ -245,6 +251,9 @@ enum s3_err request_gfs(struct request *request, enum gfs_err err, enum s3_err m
     }
     if (err == GFS_ERR_RANGE) { /* a retain-until date that the master does not accept */
         return request_fail(request, S3_ERR_INVALID_ARGUMENT, "%s", request->cause);
+    }
+    if (request_awaits_upgrade(err)) {
+        return request_fail(request, S3_ERR_NOT_IMPLEMENTED, "%s", request->cause);
     }
     return s3_err_from_gfs(err, missing);
 }

@@ -179,6 +179,8 @@ enum s3_err request_fail(struct request *request, enum s3_err err, const char *f
  * GFS_OK gives S3_OK. */
 enum s3_err request_gfs(struct request *request, enum gfs_err err,
                         enum s3_err missing) GFS_MUST_CHECK;
+/* Whether the last call of libgfs failed only because the cluster's upgrade is not finished. */
+bool request_awaits_upgrade(enum gfs_err err);
 /* The object that the operation reads was replaced or deleted after its lookup. If `finish` then
  * fails, it is run again, so it must not have committed anything. */
 enum s3_err request_lose_object(struct request *request) GFS_MUST_CHECK;

@@ -3,10 +3,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/base.h"
 #include "explain.pb-c.h"
 #include "master/service/chunks/chunks.h"
 #include "service_explain.h"
-#include "common/base/base.h"
 
 #define TOP_TYPES     512u
 #define TOP_CLIENT_MS 60000u /* clients silent for longer are not shown */

@@ -454,6 +454,12 @@ static enum gfs_err apply_get(struct op *op, struct request *request)
     if (err != GFS_OK) {
         return err;
     }
+    if ((rpc_conn_peer_features(op->request->conn) & GFS_FEATURE_CODING) == 0) {
+        struct service_access_keys *keys = op->service->access_keys;
+        snprintf(keys->older_gateway, sizeof(keys->older_gateway), "%s",
+                 rpc_conn_peer_addr(op->request->conn));
+        keys->older_gateway_ms = loop_now_ms();
+    }
     if (!msg->knows_scopes && is_newer_kind(key)) {
         return refuse(op, GFS_ERR_NOT_FOUND,
                       "the access key is imported or has a scope, so it needs a newer gateway");

@@ -16,6 +16,9 @@ struct service_access_keys {
     struct access_key *list;
     size_t count;
     size_t capacity;
+    /* The last gateway of an older release that fetched a key, and when; "": none. */
+    char older_gateway[ADDR_TEXT_MAX_BYTES];
+    uint64_t older_gateway_ms;
 };
 
 enum gfs_err service_access_keys_init(struct service *service) GFS_MUST_CHECK;

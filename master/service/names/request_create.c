@@ -203,6 +203,9 @@ static enum gfs_err check_tmpfile(struct op *op, const struct request *request)
 static enum gfs_err check_encryption(struct op *op, const struct request *request)
 {
     const struct service *service = op->service;
+    if (service_upgrade_check(service, "encrypting single files", op->detail) != GFS_OK) {
+        return GFS_ERR_UNSUPPORTED;
+    }
     struct inode_attr attr = {.goal = ((const Gfs__CreateRequest *)request->msg)->goal};
     if (attr.goal == 0 && request->paths[0].at.dir != NULL) {
         ns_attr(request->ns, request->paths[0].at.dir, &attr);

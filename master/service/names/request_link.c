@@ -29,9 +29,14 @@ static enum gfs_err check(struct op *op, struct request *request)
                  "must be regular and neither setuid nor setgid");
         return GFS_ERR_PERM;
     }
+    if (ns_name_count(request->ns, from->inode) != NS_LINKS_OLD_MAX) {
+        return GFS_OK;
+    }
+    if (service_upgrade_check(op->service, "more names for this file", op->detail) != GFS_OK) {
+        return GFS_ERR_TOO_MANY_LINKS;
+    }
     const struct service_group *group = &op->service->parts.group;
-    if (ns_name_count(request->ns, from->inode) == NS_LINKS_OLD_MAX &&
-        group->allows_many_links != NULL && !group->allows_many_links(group->arg)) {
+    if (group->allows_many_links != NULL && !group->allows_many_links(group->arg)) {
         snprintf(op->detail, sizeof(op->detail),
                  "more than %u names need all masters to be up and upgraded; see gfsctl masters",
                  NS_LINKS_OLD_MAX);

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "common/objects/objects.h"
 #include "master/service/chunks/chunks.h"
 
 /* ---- SetattrRequest ------------------------------------------------------------------------ */
@@ -139,6 +140,12 @@ enum gfs_err service_attrs_set(struct op *op, struct request *request, struct in
 enum gfs_err service_draft_xattr(struct op *op, struct ns_draft *draft,
                                  const struct ns_xattr_edit *edit)
 {
+    const ProtobufCBinaryData name = {edit->name.len_bytes, (uint8_t *)edit->name.data};
+    const ProtobufCBinaryData value = {edit->value.len_bytes, (uint8_t *)edit->value.data};
+    /* The previous release would serve the ciphertext as the object. */
+    if (!ns_upgrade_is_finished(op->service->parts.ns) && object_record_is_encrypted(name, value)) {
+        return service_upgrade_check(op->service, "an encrypted object", op->detail);
+    }
     enum gfs_err err = ns_draft_xattr(draft, edit);
     const size_t cap = sizeof(op->detail);
     if (err == GFS_ERR_RANGE) {

@@ -40,8 +40,8 @@ static enum gfs_err check_chunkservers(const struct service *service,
     return GFS_OK;
 }
 
-static enum gfs_err check(const struct service *service, uint32_t format,
-                          char ret_detail[RPC_DETAIL_MAX_BYTES])
+static enum gfs_err check_daemons(const struct service *service, uint32_t format,
+                                  char ret_detail[RPC_DETAIL_MAX_BYTES])
 {
     struct ns_readers readers;
     if (is_raised(service, format)) {
@@ -55,6 +55,43 @@ static enum gfs_err check(const struct service *service, uint32_t format,
         return check_chunkservers(service, ret_detail);
     }
     return err;
+}
+
+enum gfs_err service_upgrade_check(const struct service *service, const char *feature,
+                                   char ret_detail[RPC_DETAIL_MAX_BYTES])
+{
+    if (ns_upgrade_is_finished(service->parts.ns)) {
+        return GFS_OK;
+    }
+    snprintf(ret_detail, RPC_DETAIL_MAX_BYTES,
+             "%s would prevent a downgrade; when all daemons are upgraded, " GFS_UPGRADE_ADVICE,
+             feature);
+    return GFS_ERR_UNSUPPORTED;
+}
+
+enum gfs_err service_coding_check_daemons(const struct service *service,
+                                          char ret_detail[RPC_DETAIL_MAX_BYTES])
+{
+    return check_daemons(service, RECORD_FORMAT_CODING, ret_detail);
+}
+
+enum gfs_err service_upgrade_reserve(struct service *service, char ret_detail[RPC_DETAIL_MAX_BYTES])
+{
+    enum gfs_err err = service_coding_check_daemons(service, ret_detail);
+    if (err != GFS_OK || is_raised(service, RECORD_FORMAT_CODING)) {
+        return err;
+    }
+    return ns_format_reserve(&service->changes);
+}
+
+static enum gfs_err check(const struct service *service, uint32_t format,
+                          char ret_detail[RPC_DETAIL_MAX_BYTES])
+{
+    if (format > RECORD_FORMAT_LINKS &&
+        service_upgrade_check(service, "this feature", ret_detail) != GFS_OK) {
+        return GFS_ERR_UNSUPPORTED;
+    }
+    return check_daemons(service, format, ret_detail);
 }
 
 static enum gfs_err reserve(struct service *service, uint32_t format,

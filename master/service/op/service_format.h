@@ -23,7 +23,8 @@ void service_format_raise(struct service *service);
 enum gfs_err request_need_format(struct op *op, struct request *request) GFS_MUST_CHECK;
 
 /* Whether chunks may be coded. It fails like service_format_reserve, and also while a chunkserver
- * of an older release is up. Once the format is raised it always succeeds. */
+ * of an older release is up, or an upgrade is not finished. Once the format is raised it always
+ * succeeds. */
 enum gfs_err service_coding_check(const struct service *service,
                                   char ret_detail[RPC_DETAIL_MAX_BYTES]) GFS_MUST_CHECK;
 enum gfs_err service_coding_reserve(struct service *service,
@@ -31,6 +32,16 @@ enum gfs_err service_coding_reserve(struct service *service,
 void service_coding_raise(struct service *service);
 /* Call in `check`, or in `apply` before it changes anything. */
 enum gfs_err request_need_coding(struct op *op, struct request *request) GFS_MUST_CHECK;
+
+/* For a feature that needs no new record, but whose data the previous release would mishandle.
+ * UNSUPPORTED: the upgrade is not finished. */
+enum gfs_err service_upgrade_check(const struct service *service, const char *feature,
+                                   char ret_detail[RPC_DETAIL_MAX_BYTES]) GFS_MUST_CHECK;
+/* As service_coding_check and service_coding_reserve, for a change that finishes the upgrade. */
+enum gfs_err service_coding_check_daemons(const struct service *service,
+                                          char ret_detail[RPC_DETAIL_MAX_BYTES]) GFS_MUST_CHECK;
+enum gfs_err service_upgrade_reserve(struct service *service,
+                                     char ret_detail[RPC_DETAIL_MAX_BYTES]) GFS_MUST_CHECK;
 
 /* For the pipeline, after a request has changed something. */
 void request_raise_format(struct service *service, const struct request *request);

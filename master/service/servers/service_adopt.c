@@ -362,8 +362,9 @@ static bool adopt_one(struct service_adopt *adopt, const struct finding *finding
         !is_wanted(service, chunk, finding)) {
         return true;
     }
+    /* The parts prove that the upgrade was finished, even if this metadata is from before that. */
     if (lease_is_moving(service->leases, chunk->handle) ||
-        service_coding_reserve(service, detail) != GFS_OK) {
+        service_upgrade_reserve(service, detail) != GFS_OK) {
         return false;
     }
     drop_leases(service, chunk);

@@ -1,0 +1,124 @@
+/* upgrade: how far an upgrade has come, and the command that finishes it. */
+#include <stdio.h>
+#include <string.h>
+
+#include "client/gfsctl/core/core.h"
+#include "cluster.h"
+#include "common/base/base.h"
+#include "gfs_inode.h"
+#include "gfs_upgrade.h"
+
+#define ROW "%-12s %-22s %s\n"
+
+struct report {
+    struct gfs_upgrade_status status;
+    struct gfs_master *masters;
+    struct gfs_server_info *servers;
+    gfs_version_text *master_versions, *server_versions;
+    size_t master_count, server_count;
+};
+
+static enum gfs_err report_load(struct gfs *fs, struct report *report)
+{
+    struct gfs_upgrade_status *status = &report->status;
+    enum gfs_err err = gfs_upgrade_status(fs, status, sizeof(*status));
+    if (err == GFS_ERR_UNSUPPORTED) { /* the leader is upgraded last */
+        snprintf(status->obstacle, sizeof(status->obstacle), "%s", gfs_last_error());
+        err = gfs_metadata_format(fs, &status->format);
+    }
+    if (err == GFS_OK) {
+        err = gfs_masters_with_versions(fs, &report->masters, &report->master_versions,
+                                        &report->master_count);
+    }
+    if (err == GFS_OK) {
+        err = gfs_servers_with_versions(fs, &report->servers, &report->server_versions,
+                                        &report->server_count);
+    }
+    return err;
+}
+
+/* Into the array, or as a row if that is NULL. */
+static void show_daemon(cJSON *array, const char *role, const char *addr, const char *version)
+{
+    if (array != NULL) {
+        cJSON *object = out_object();
+        out_add_text(object, "role", role);
+        out_add_text(object, "addr", addr);
+        out_add_text(object, "version", version);
+        out_append(array, object);
+    } else if (strcmp(version, VERSION_NUMBER_EARLY) == 0) {
+        printf(ROW, role, OUT_SAFE(addr), "0.3.0 or older");
+    } else {
+        printf(ROW, role, OUT_SAFE(addr), version[0] != '\0' ? OUT_SAFE(version) : "unknown");
+    }
+}
+
+static void show_daemons(cJSON *array, const struct report *report)
+{
+    for (size_t i = 0; i < report->master_count; i++) {
+        show_daemon(array, "master", report->masters[i].addr, report->master_versions[i]);
+    }
+    for (size_t i = 0; i < report->server_count; i++) {
+        show_daemon(array, "chunkserver", report->servers[i].addr, report->server_versions[i]);
+    }
+}
+
+static void report_json(const struct report *report)
+{
+    cJSON *object = out_object();
+    cJSON *daemons = out_array();
+    show_daemons(daemons, report);
+    out_add(object, "finished", cJSON_CreateBool(report->status.is_finished));
+    out_add_u64(object, "format", report->status.format);
+    out_add_text(object, "obstacle", report->status.obstacle);
+    out_add(object, "daemons", daemons);
+    out_json(object);
+}
+
+static void report_print(const struct report *report)
+{
+    printf(ROW, "ROLE", "ADDRESS", "VERSION");
+    show_daemons(NULL, report);
+    if (report->status.is_finished) {
+        puts("\nNo upgrade is pending: all features are available.");
+        return;
+    }
+    puts("\nThe upgrade is not finished: a downgrade is possible, and some new features are off.");
+    if (report->status.obstacle[0] != '\0') {
+        printf("It cannot be finished yet: %s.\n", OUT_SAFE(report->status.obstacle));
+    } else {
+        puts("To switch them on for good, run: gfsctl upgrade finish");
+    }
+}
+
+enum ctl_exit upgrade_check(struct ctl *ctl)
+{
+    if (ctl->arg_count == 0 || strcmp(ctl->args[0], "finish") == 0) {
+        return CTL_OK;
+    }
+    return ctl_usage(ctl, "unknown action '%s'; use finish", ctl->args[0]);
+}
+
+enum ctl_exit upgrade_run(struct ctl *ctl)
+{
+    if (ctl->arg_count > 0) {
+        enum gfs_err err = gfs_upgrade_finish(ctl->fs);
+        if (err != GFS_OK) {
+            return ctl_fail_gfs(ctl, err, NULL);
+        }
+        if (!ctl->json) {
+            puts("The upgrade is finished: all features are available.");
+            return CTL_OK;
+        }
+    }
+    struct report report = {0};
+    enum gfs_err err = report_load(ctl->fs, &report);
+    if (err == GFS_OK && ctl->json) {
+        report_json(&report);
+    } else if (err == GFS_OK) {
+        report_print(&report);
+    }
+    gfs_free(report.masters);
+    gfs_free(report.servers);
+    return err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
+}

@@ -1,0 +1,89 @@
+"""The previous release runs again until `gfsctl upgrade finish`, and not afterwards.
+
+`make test-upgrade` builds the releases into BUILD/releases.
+"""
+
+import os
+
+import pytest
+
+import mounts
+from cluster import MIB, random_bytes
+from daemon import BIN
+from masters import wait_refusal
+from test_finish_upgrade import ADVICE, NEW_COMMANDS, OLD
+from test_format_upgrade import refusal, restart
+from test_rolling_upgrade import built, running
+from waiting import wait_until
+
+pytestmark = pytest.mark.timing
+
+DATA = random_bytes(5 * MIB)
+
+
+def restart_all(cluster, programs, *gateways):
+    for daemon in (*cluster.daemons(), *gateways):
+        restart(daemon, programs)
+    cluster.wait_servers_up(len(cluster.servers))
+
+
+@pytest.mark.parametrize("group", [False, True], ids=["single", "group"])
+def test_the_release_serves_what_this_one_wrote(folder, make_site, group):
+    with running(folder, OLD, servers=3, group=group) as cluster:
+        shown = cluster.ok("upgrade").text
+        assert shown.count("0.3.0 or older") == len(cluster.daemons()), shown
+        assert "leading master runs an older release" in cluster.fails("upgrade", "finish").err
+
+        restart_all(cluster, BIN)
+        cluster.ok("mkdir", "-p", "/docs/empty")
+        cluster.put_bytes(DATA, "/docs/file")
+        cluster.ok("ln", "/docs/file", "/link")
+        cluster.ok("snapshot", "/docs", "/copy")
+        for command in NEW_COMMANDS:
+            assert ADVICE in cluster.fails(*command).err
+        site = make_site(cluster).start()
+        s3, name = site.gateway.client(site.key), {"Bucket": "bucket", "Key": "key"}
+        s3.create_bucket(Bucket="bucket", ACL="public-read")
+        s3.put_bucket_versioning(Bucket="bucket", VersioningConfiguration={"Status": "Enabled"})
+        versions = {s3.put_object(**name, Body=body, ACL="private")["VersionId"]: body
+                    for body in (b"first", DATA)}
+        s3.delete_object(**name)
+
+        for programs in (built(OLD, "bin"), BIN):
+            restart_all(cluster, programs, site.gateway)
+            s3 = site.gateway.client(site.key)
+            versions[s3.put_object(**name, Body=b"later")["VersionId"]] = b"later"
+            for version, body in versions.items():
+                assert s3.get_object(**name, VersionId=version)["Body"].read() == body
+            assert cluster.get_bytes("/link") == cluster.get_bytes("/copy/file") == DATA
+            wait_until(lambda: cluster.ctl("fsck", "/").code == 0, "all is well", 60)
+            assert not cluster.json("upgrade")["finished"]
+
+        cluster.ok("upgrade", "finish")
+        master = cluster.wait_leader() if group else cluster.master
+        master.terminate()
+        assert "format" in refusal(OLD, "--data", master.data, "--listen", master.addr)
+        master.start()
+        for command in NEW_COMMANDS:
+            cluster.ok(*command)
+
+
+@pytest.mark.fuse
+def test_older_mounts_and_gateways_hold_up_the_finish(folder, make_mount, make_site, monkeypatch):
+    with running(folder, OLD, servers=3, group=False) as cluster:
+        restart_all(cluster, BIN)
+        current = make_mount(cluster)
+        monkeypatch.setattr(mounts, "MOUNT_BIN", built(OLD, "bin"))
+        older = make_mount(cluster)
+        mounts.write(older / "file", b"data")
+        wait_refusal(cluster, "runs an older release; upgrade it or stop it", "upgrade", "finish")
+        older.finish()
+
+        site = make_site(cluster).start()
+        restart(site.gateway, built(OLD, "bin"))
+        assert site.gateway.send(site.key, "GET", "/")[0] == 200
+        wait_refusal(cluster, "S3 gateway connected from", "upgrade", "finish")
+        restart(site.gateway, BIN)
+        wait_until(lambda: cluster.ctl("upgrade", "finish").code == 0, "it is finished", 30)
+        assert os.path.getsize(current / "file") == 4
+        current.finish()
