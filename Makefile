@@ -217,7 +217,8 @@ $(MIXED)/gfs-master: RAFT_LIBS = $(MIXED)/libraft.a
 $(MIXED)/gfs-master: $(patsubst master/raft/%.c,$(BUILD)/obj/mixed/%.o,$(wildcard master/raft/*.c))
 
 $(BIN)/gfs-master $(SHARED)/gfs-master $(MIXED)/gfs-master: \
-    $(call obj,$(addprefix master/,main.c check_config.c ends.c pages.c masters_seen.c web.c web_json.c web_rights.c)) \
+    $(call obj,$(addprefix master/,main.c check_config.c ends.c pages.c masters_seen.c \
+    health_metrics.c web.c web_json.c web_rights.c web_status.c)) \
     $(DAEMON_O) $(MASTER_A) $(COMMON_A)
 $(BUILD)/obj/master/web.o: master/web.html
 $(BUILD)/obj/client/s3/console/console.o: $(wildcard client/s3/console/static/*)
@@ -376,7 +377,7 @@ APART = $(DATA_TESTS) rolling_upgrade format_upgrade coding_upgrade encryption_u
 LOAD_TESTS = full_links strangers
 # Long series of kills, freezes, partitions and damage, and other slow files: make test-faults,
 # which CI runs too.
-FAULT_TESTS = coding_direct_faults s3_versions_faults s3_downloads s3_stalls \
+FAULT_TESTS = health coding_direct_faults s3_versions_faults s3_downloads s3_stalls \
               server_faults masters_once masters_change masters_cut masters_state masters_anew \
               credentials_change stolen_server rollback drill partitions corruption integrity disk_hangs \
               mount_faults mount_full mount_restart mount_stuck coded_recovery coding_read coding_recode \

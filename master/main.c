@@ -439,6 +439,7 @@ int main(int argc, char **argv)
               : rebuild && !ends_rebuild(options) ? false
                                                   : run(&program);
     web_release(&program.pages.web);
+    masters_seen_release(&program.pages.masters);
     http_free(program.http);
     credential_watch_end(&program.watch);
     master_release(&program.master);

@@ -2,9 +2,14 @@
 
 #include <string.h>
 
-#include "group.pb-c.h"
+#include "common/pack/pack.h"
 
 #define MASTERS_SEEN_MS 5000u
+
+void masters_seen_release(struct masters_seen *seen)
+{
+    gfs__masters_reply__free_unpacked(seen->reply, NULL);
+}
 
 static void told(void *arg, const struct rpc_answer *answer)
 {
@@ -14,6 +19,8 @@ static void told(void *arg, const struct rpc_answer *answer)
     if (answer->err != GFS_OK) {
         return;
     }
+    masters_seen_release(seen);
+    seen->reply = (Gfs__MastersReply *)pack_copy(answer->msg);
     seen->up = 0;
     for (size_t i = 0; i < reply->n_masters; i++) {
         seen->up += strcmp(reply->masters[i]->state, "up") == 0;

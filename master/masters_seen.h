@@ -7,13 +7,16 @@
 #define MASTER_MASTERS_SEEN_H
 
 #include "common/rpc/rpc.h"
+#include "group.pb-c.h"
 
 struct masters_seen {
     bool asked;
     uint32_t up, down;
+    Gfs__MastersReply *reply; /* the last one; may be NULL */
 };
 
 /* Asks the master at addr, which is our own. On the loop of the client. */
 void masters_seen_ask(struct masters_seen *seen, struct rpc_client *client, const char *addr);
+void masters_seen_release(struct masters_seen *seen);
 
 #endif

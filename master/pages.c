@@ -1,6 +1,8 @@
 #include "pages.h"
 
 #include "common/metrics/metrics.h"
+#include "health_metrics.h"
+#include "web_status.h"
 
 static void each_master(FILE *out, const char *name, const struct masters_seen *from)
 {
@@ -18,6 +20,7 @@ static int write_metrics(void *arg, FILE *out)
 #include "master_metrics.tbl"
     if (service != NULL) {
         service_metrics(service, out);
+        health_metrics_write(service, from->reply, out);
     }
     metrics_common(out, master->stats, master->options->auth);
     return HTTP_OK_STATUS;
@@ -72,11 +75,17 @@ static void ask(void *arg, struct http_request *take_request)
     web_ask(&((struct pages *)arg)->web, take_request);
 }
 
+static void ask_status(void *arg, struct http_request *take_request)
+{
+    web_status_ask(&((struct pages *)arg)->web, take_request);
+}
+
 const struct http_page master_pages[] = {
     {"/", "text/html; charset=utf-8", write_page, NULL},
 #define WEB_CALL(path, type, request) {"/api/" path, "application/json", NULL, ask},
 #include "web.tbl"
 #undef WEB_CALL
+    {"/api/status", "application/json", NULL, ask_status},
     {"/metrics", METRICS_TYPE, write_metrics, NULL},
     {"/healthz", "text/plain", write_health, NULL},
     {"/readyz", "text/plain", write_ready, NULL},

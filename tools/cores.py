@@ -14,6 +14,7 @@ CORE_FOLDERS = {
     "chunkserver/mutation", "client/nodes", "client/replay", "client/retry", "master/chunks",
     "common/coding", "common/objects", "master/convert", "master/events", "master/replay",
     "master/heat", "master/lease", "master/limits", "master/locks", "master/namespace",
+    "common/health", "master/frontends",
     "master/raft", "master/repair", "master/servers", "master/sessions", "master/tables",
 }
 SHELLS = ["master/namespace/image.c", "master/raft/raft_node*", "master/raft/raft_store.*"]

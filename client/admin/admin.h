@@ -6,6 +6,8 @@
 #define CLIENT_ADMIN_H
 
 #include "blocked.h"
+#include "heartbeat.h"
 #include "servers.h"
+#include "status.h"
 
 #endif

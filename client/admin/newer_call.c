@@ -1,6 +1,6 @@
 #include "newer_call.h"
 
-#include <stdlib.h>
+#include "common/pack/pack.h"
 
 enum gfs_err newer_call(struct gfs *fs, const struct call *call, const char *feature)
 {
@@ -12,13 +12,7 @@ enum gfs_err newer_call(struct gfs *fs, const struct call *call, const char *fea
 
 static enum gfs_err take_copy(void *arg, const ProtobufCMessage *msg)
 {
-    uint8_t *packed = malloc(protobuf_c_message_get_packed_size(msg) + 1);
-    if (packed == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    size_t len_bytes = protobuf_c_message_pack(msg, packed);
-    ProtobufCMessage *copy = protobuf_c_message_unpack(msg->descriptor, NULL, len_bytes, packed);
-    free(packed);
+    ProtobufCMessage *copy = pack_copy(msg);
     if (copy == NULL) {
         return GFS_ERR_NO_MEMORY;
     }

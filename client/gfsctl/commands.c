@@ -5,6 +5,7 @@
 #include "client/gfsctl/drill/drills.h"
 #include "client/gfsctl/files/files.h"
 #include "client/gfsctl/serve/serve.h"
+#include "client/gfsctl/status/status_command.h"
 #include "client/gfsctl/transfer/transfer.h"
 #include "client/gfsctl/users/users.h"
 #include "complete.h"
@@ -53,6 +54,18 @@ const struct ctl_command ctl_commands[] = {
      "gfsctl complete -- ls --re\n"
      "gfsctl complete -- ls /films/",
      CTL_LOCAL, 1, -1, NULL, complete_run},
+    {"status", "[--details] | clear [ID]", "show whether the cluster is healthy, and what to do",
+     "Shows masters, chunkservers, gateways, mounts, writable space, degraded data, repair, "
+     "limits, "
+     "credentials and the last backup. Each problem comes with the next command. The exit status "
+     "is 0 if the cluster is healthy, else 1; hints do not count. It waits 3 s for a leader, "
+     "unless --timeout is given.\n\n"
+     "A gateway or mount that ends without a clean stop is a problem until it starts again. clear "
+     "removes all of those from the list, or the one with this ID.",
+     "gfsctl status\n"
+     "gfsctl status --details\n"
+     "gfsctl status clear",
+     COMMANDS_HAS(DETAILS) | CTL_LOCAL, 0, 2, NULL, status_run},
     {"version", "", "print the version of gfsctl", NULL, "gfsctl version", CTL_LOCAL, 0, 0, NULL,
      help_version},
 };

@@ -176,10 +176,17 @@ void help_markdown(void)
 
 void help_topic(const struct topic *topic)
 {
+    const struct ctl_command *command = ctl_command_find(topic->name);
+    if (command != NULL && topic->examples[0] == '\0') { /* a short topic follows its namesake */
+        help_command(command);
+        puts("\nFor all commands:");
+        help_wrapped(topic->text);
+        return;
+    }
     help_wrapped(topic->text);
     puts("");
     help_lines(topic->examples, "  ");
-    if (ctl_command_find(topic->name)) {
+    if (command != NULL) {
         printf("\nFor the command of this name, see gfsctl %s --help.\n", topic->name);
     }
 }

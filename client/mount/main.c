@@ -11,6 +11,7 @@
 
 #include "background.h"
 #include "bdi.h"
+#include "client/admin/admin.h"
 #include "common/base/base.h"
 #include "common/loop/loop.h"
 #include "common/mounts/mounts.h"
@@ -301,6 +302,8 @@ static bool serve(struct mount *mount)
         served = false;
     }
     if (served) {
+        mount->heartbeat = heartbeat_start(mount->fs, GFS__FRONTEND_KIND__FRONTEND_MOUNT,
+                                           mount->options.mountpoint);
         spin_set_limit_us(mount->options.never_polls ? 0 : BUSY_POLL_US);
         supervised_ready(retire, mount);
         fuse_loop_cfg_set_max_threads(config, READERS_MAX);
@@ -360,6 +363,7 @@ static int run_daemon(struct mount *mount)
         cache_disk_flush(mount->disk);
     }
     monitor_stop();
+    heartbeat_stop(mount->heartbeat);
     gfs_disconnect(mount->fs);
     saved_close(mount->saved);
     if (mount->session != NULL) {

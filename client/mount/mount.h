@@ -23,6 +23,7 @@ struct mount {
     struct supervised daemon;
     struct saved *saved;
     struct gfs *fs;
+    struct heartbeat *heartbeat;
     struct fuse_session *session;
     struct vfs *vfs;
     struct cache_disk *disk; /* of the cache; NULL: none */

@@ -7,6 +7,7 @@
 #include <sys/param.h>
 #include <sys/random.h>
 
+#include "client/admin/admin.h"
 #include "client/s3/auth/s3_auth.h"
 #include "client/s3/console/s3_console.h"
 #include "common/audit/audit.h"
@@ -207,6 +208,9 @@ static void serve(struct program *program)
     config_describe(&options_program, &program->gateway.options, options, sizeof(options));
     log_event(LOG_INFO, "started", "addr=%s %s", server_addr(program->server), options);
     loop_timer_arm(&program->tick, 0);
+    struct heartbeat *heartbeat =
+        heartbeat_start(program->gateway.fs, GFS__FRONTEND_KIND__FRONTEND_GATEWAY,
+                        server_addr(program->server));
     daemon_ready(server_addr(program->server));
     if (program->http != NULL) {
         daemon_http(http_addr(program->http));
@@ -219,6 +223,7 @@ static void serve(struct program *program)
     daemon_let_signals();
     loop_run(program->loop);
     daemon_hold_signals();
+    heartbeat_stop(heartbeat);
 }
 
 static void release(struct program *program)

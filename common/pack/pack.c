@@ -2,6 +2,7 @@
 
 #include <endian.h>
 #include <stdbool.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define FIELD_MAX_BYTES 15 /* a tag and a number or length */
@@ -142,4 +143,16 @@ void pack_write(const struct pack *pack, uint8_t *ret_bytes)
     } else {
         memcpy(ret_bytes, pack->small, pack->len_bytes);
     }
+}
+
+ProtobufCMessage *pack_copy(const ProtobufCMessage *msg)
+{
+    uint8_t *packed = malloc(protobuf_c_message_get_packed_size(msg) + 1);
+    if (packed == NULL) {
+        return NULL;
+    }
+    size_t len_bytes = protobuf_c_message_pack(msg, packed);
+    ProtobufCMessage *copy = protobuf_c_message_unpack(msg->descriptor, NULL, len_bytes, packed);
+    free(packed);
+    return copy;
 }

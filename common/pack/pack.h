@@ -25,5 +25,7 @@ struct pack {
 size_t pack_init(struct pack *ret_pack, const ProtobufCMessage *message);
 /* Writes the same bytes as protobuf_c_message_pack. */
 void pack_write(const struct pack *pack, uint8_t *ret_bytes);
+/* A deep copy, for protobuf_c_message_free_unpacked. NULL: out of memory. */
+ProtobufCMessage *pack_copy(const ProtobufCMessage *msg);
 
 #endif

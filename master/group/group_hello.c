@@ -31,6 +31,8 @@ void group_hello_fill(struct group *group, struct group_hello_text *text, Gfs__M
     hello->last_index = text->stat.last_index;
     hello->applied_index = text->stat.applied_index;
     hello->log_error = raft_node_lacks(group->node);
+    const struct credential_state credential = credential_state(group->options.auth, false);
+    hello->credential_until_s = credential.until_s;
     hello->newest_format = RECORD_FORMAT;
     hello->version = (char *)version_number();
     hello->many_links = true;

@@ -71,6 +71,8 @@ static void status_put(struct status *status, uint32_t at, const Gfs__MasterHell
     info->id = hello->id;
     info->role = (char *)group_role_name((enum raft_node_role)hello->role);
     info->term = hello->term;
+    info->credential_until_s = hello->credential_until_s;
+    info->credential_renews = hello->credential_renews;
     info->index = hello->applied_index;
     info->state = (char *)status_state(hello);
 }

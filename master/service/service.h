@@ -103,6 +103,10 @@ void service_stop(struct service *service);
 /* Call after service_stop, once the loop has ended but before it is freed: joins threads that may
  * still use the disk and post to the loop. NULL is fine. */
 void service_join(struct service *service);
+struct health_input;
+/* Calls `use` with all of the input but the masters. Out of memory, it does not. */
+void service_with_health(struct service *service,
+                         void (*use)(void *arg, const struct health_input *input), void *arg);
 /* What service_metrics.tbl lists, as text for monitoring. The loop's thread. */
 void service_metrics(struct service *service, FILE *out);
 #define SERVICE_WARNING_BYTES 160u

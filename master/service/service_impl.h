@@ -13,6 +13,7 @@
 #include "master/service/pipeline/pipeline.h"
 #include "master/service/servers/servers.h"
 #include "master/service/sessions/sessions.h"
+#include "master/service/status/status.h"
 #include "master/service/versions/versions.h"
 
 /* ---- service_options.c ---- */
@@ -24,6 +25,7 @@ void service_options_free(struct service *service);
 enum gfs_err service_limits_init(struct service *service) GFS_MUST_CHECK;
 /* Of a limit that applies to each directory, credential or session: the fullest one. */
 void service_limits_measure(const struct service *service, struct limit_use ret_uses[LIMIT_COUNT]);
+bool service_limit_is_near(const struct service *service, enum limit limit, struct limit_use use);
 /* Each second. */
 void service_limits_warn(struct service *service);
 /* Each tick: measures some quotas, and warns about them. */

@@ -253,6 +253,7 @@ static enum gfs_err (*const INITS[])(struct service *service) = {
     service_yield_init,
     service_limits_init,
     service_compare_init,
+    service_status_init,
     early_init,
     service_convert_init,
     service_adopt_init,
@@ -338,6 +339,7 @@ void service_free(struct service *service)
     service_convert_free(service);
     service_settle_free(service);
     service_compare_free(service);
+    service_status_free(service);
     service_lengths_free(service);
     service_direct_free(service);
     service_lineage_free_own_versions(service);

@@ -70,6 +70,11 @@ static void report(struct service *service, enum limit limit, struct limit_use u
                   limit_name(limit), where, use.used, use.max, limit_percent(use), hint);
 }
 
+bool service_limit_is_near(const struct service *service, enum limit limit, struct limit_use use)
+{
+    return limit_is_near(use, service->limits->is_near[limit]);
+}
+
 void service_limits_warn(struct service *service)
 {
     struct limit_use uses[LIMIT_COUNT];

@@ -1,4 +1,5 @@
 /* service_masters: MASTERS requests to a single master, which answers as a group of one. */
+#include "common/process/process.h"
 #include "group.pb-c.h"
 #include "service_impl.h"
 
@@ -13,6 +14,9 @@ static enum gfs_err apply_masters(struct op *op, struct request *request)
         gfs__master_info__init(info);
         info->addr = (char *)rpc_conn_local_addr(op->request->conn);
         info->role = (char *)"leader";
+        const struct credential_state credential =
+            credential_state(service->parts.options->auth, false);
+        info->credential_until_s = credential.until_s;
         info->index = journal_durable(service->parts.journal);
         info->state = (char *)"up";
         info->newest_format = RECORD_FORMAT;

@@ -281,6 +281,17 @@ def test_mounts_of_both_releases_share_files_while_the_master_changes(make_clust
 
 
 @pytest.mark.parametrize("release", RELEASES)
+def test_status_of_released_daemons(folder, release):
+    with running(folder, release) as cluster:
+        wait_until(lambda: cluster.ctl("status").code == 0, "it is healthy")
+        report = cluster.json("status")
+        assert report["gateways"] is None and report["hints"][-1]["check"] == "older_master"
+        cluster.fails("status", "clear")
+        cluster.servers[0].kill()
+        wait_until(lambda: "1 chunkserver down" in cluster.ctl("status").text, "it is reported")
+
+
+@pytest.mark.parametrize("release", RELEASES)
 def test_released_gfsctl_with_these_daemons(cluster, monkeypatch, release):
     monkeypatch.setattr("cluster.BIN", built(release, "bin"))
     released.check_commands(cluster, release)

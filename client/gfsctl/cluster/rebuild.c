@@ -5,6 +5,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "client/admin/admin.h"
 #include "client/gfsctl/core/core.h"
 #include "cluster.h"
 #include "common/base/base.h"
@@ -118,6 +119,12 @@ enum ctl_exit rebuild_backup(struct ctl *ctl)
                                ? backup_to_stdout(ctl, backup)
                                : backup_to_dir(ctl, backup, ctl->args[0]);
     gfs_backup_close(backup);
+    if (result == CTL_OK && fflush(stdout) == 0 &&
+        status_record_backup(ctl->fs, GFS__BACKUP_KIND__BACKUP_METADATA, "") != GFS_OK) {
+        fprintf(stderr,
+                "gfsctl: warning: the backup is complete, but gfsctl status will not show it: %s\n",
+                OUT_SAFE(gfs_last_error()));
+    }
     return result;
 }
 

@@ -83,7 +83,7 @@ static struct gfs_options connect_options(const struct ctl *ctl, const struct pr
     };
 }
 
-static enum ctl_exit connect_by(struct ctl *ctl, const struct profile *profile)
+static enum ctl_exit connect_by(struct ctl *ctl, const struct profile *profile, bool may_be_down)
 {
     const struct gfs_options opts = connect_options(ctl, profile);
     const char *master = choose_master(ctl, profile);
@@ -98,6 +98,9 @@ static enum ctl_exit connect_by(struct ctl *ctl, const struct profile *profile)
     enum gfs_err err = gfs_connect(master, &opts, &ctl->fs);
     if (err == GFS_ERR_INVAL)
         return ctl_usage(ctl, "%s", gfs_last_error());
+    if (may_be_down && connect_is_silence(err)) {
+        return CTL_OK;
+    }
     if (err != GFS_OK)
         return ctl_fail_line(ctl, err, gfs_last_error(), NULL);
     if (gfs_connect_note(ctl->fs)[0])
@@ -106,15 +109,25 @@ static enum ctl_exit connect_by(struct ctl *ctl, const struct profile *profile)
     return CTL_OK;
 }
 
-enum ctl_exit connect_open(struct ctl *ctl)
+static enum ctl_exit connect_configured(struct ctl *ctl, bool may_be_down)
 {
     struct profile profile;
     enum ctl_exit result = profile_load(ctl->cluster, &profile);
     if (result != CTL_OK)
         return result;
-    result = connect_by(ctl, &profile);
+    result = connect_by(ctl, &profile, may_be_down);
     profile_release(&profile);
     return result;
+}
+
+enum ctl_exit connect_open(struct ctl *ctl)
+{
+    return connect_configured(ctl, false);
+}
+
+enum ctl_exit connect_try(struct ctl *ctl)
+{
+    return connect_configured(ctl, true);
 }
 
 void connect_warn_of_end(const struct ctl *ctl)

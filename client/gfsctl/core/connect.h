@@ -7,6 +7,8 @@
 
 /* Sets ctl->fs, for gfs_disconnect. On failure the line was printed. */
 enum ctl_exit connect_open(struct ctl *ctl);
+/* As connect_open, but if no master answers it succeeds without ctl->fs: see gfs_last_error. */
+enum ctl_exit connect_try(struct ctl *ctl);
 /* Whether two lists of masters have an address in common. May look up names. */
 bool connect_is_same_cluster(const char *masters, const char *others);
 /* Whether err may mean that no master answers. */

@@ -108,6 +108,7 @@ struct service {
     struct service_settles *settles;
     struct service_snapshot *snapshots; /* under way */
     struct service_spares *spares;
+    struct service_status *status;
     struct service_sweeps *sweeps;
     struct service_tell *tell;
     struct service_top *top;

@@ -281,6 +281,9 @@ void service_fill_server(struct op *op, const struct registry_server *server, Gf
     info->read_us = server->load.read_us;
     info->commit_us = server->load.commit_us;
     info->slow = server->slow;
+    info->credential_until_s = server->credential_until_s;
+    info->is_insecure = server->load.is_open;
+    info->clock_ahead_h = server->load.clock_ahead_h;
     info->duty = (Gfs__ServerDuty)server->duty;
     if (server->maintenance_until_ms > now_ms) {
         info->maintenance_left_ms = server->maintenance_until_ms - now_ms;

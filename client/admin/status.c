@@ -1,0 +1,155 @@
+#include "status.h"
+
+#include <semaphore.h>
+#include <sys/param.h>
+
+#include "common/pack/pack.h"
+#include "newer_call.h"
+
+#define FEATURE   "list of gateways and mounts"
+#define RECORD_MS 5000U
+#define SURVEY_MS 1500U /* a master waits 700 ms for the others */
+
+static const Gfs__MastersRequest MASTERS = GFS__MASTERS_REQUEST__INIT;
+
+/* With a context, a call fails with UNSUPPORTED instead of reaching a master of the first release,
+ * which would close the connection. */
+static const struct context NOT_TO_FIRST_RELEASE;
+
+/* NULL: it failed with *ret_err. */
+static const void *fetch(struct gfs *fs, enum gfs_msg type, const ProtobufCMessage *msg,
+                         enum gfs_err *ret_err)
+{
+    ProtobufCMessage *reply = NULL;
+    const struct call call = {.type = type, .msg = msg, .what = "status"};
+    *ret_err = newer_call_copy(fs, &call, FEATURE, &reply);
+    return reply;
+}
+
+/* It knows only STATFS and SERVERS, and names no states. */
+static bool may_be_first_release(struct gfs *fs, const struct health_input *input)
+{
+    const Gfs__ServersReply *servers = input->servers;
+    return !leader_is_list(&fs->leader) && input->statfs->status == NULL &&
+           (servers->n_servers == 0 || servers->servers[0]->state[0] == '\0');
+}
+
+struct survey {
+    sem_t answered;
+    ProtobufCMessage *reply; /* the first; set on the loop's thread */
+};
+
+static void survey_answered(void *arg, const struct rpc_answer *answer)
+{
+    struct survey *survey = arg;
+    if (answer->err == GFS_OK && survey->reply == NULL) {
+        survey->reply = pack_copy(answer->msg);
+    }
+    sem_post(&survey->answered);
+}
+
+/* Asks all masters at once, so that a silent one does not use up the time. NULL: none answers. */
+static const Gfs__MastersReply *survey_masters(struct gfs *fs)
+{
+    struct survey survey = {.reply = NULL};
+    const struct rpc_call_args args = {.type = GFS_MSG_MASTERS,
+                                       .msg = &MASTERS.base,
+                                       .timeout_ms = SURVEY_MS,
+                                       .done = survey_answered,
+                                       .arg = &survey};
+    pthread_mutex_lock(&fs->leader.lock);
+    const struct masters masters = fs->leader.masters;
+    pthread_mutex_unlock(&fs->leader.lock);
+    sem_init(&survey.answered, 0, 0);
+    for (uint32_t i = 0; i < masters.count; i++) {
+        rpc_client_call(fs->rpc, masters.list[i].addr, &args);
+    }
+    for (uint32_t left = masters.count; left > 0;) {
+        left -= sem_wait(&survey.answered) == 0;
+    }
+    sem_destroy(&survey.answered);
+    return (const Gfs__MastersReply *)survey.reply;
+}
+
+static enum gfs_err fetch_from_leader(struct gfs *fs, struct status *status)
+{
+    const Gfs__StatfsRequest statfs = GFS__STATFS_REQUEST__INIT;
+    const Gfs__ServersRequest servers = GFS__SERVERS_REQUEST__INIT;
+    const Gfs__StatusRequest rest = GFS__STATUS_REQUEST__INIT;
+    const Gfs__RepairRequest repair = GFS__REPAIR_REQUEST__INIT;
+    struct health_input *input = &status->input;
+    enum gfs_err err = GFS_OK;
+    input->statfs = fetch(fs, GFS_MSG_STATFS, &statfs.base, &err);
+    if (err != GFS_OK) {
+        return err;
+    }
+    input->servers = fetch(fs, GFS_MSG_SERVERS, &servers.base, &err);
+    if (err != GFS_OK || may_be_first_release(fs, input)) {
+        return err;
+    }
+    input->status = fetch(fs, GFS_MSG_STATUS, &rest.base, &err);
+    if (err != GFS_OK && err != GFS_ERR_UNSUPPORTED) {
+        return err;
+    }
+    /* A user's attempt would be logged as a denial. */
+    struct gfs_identity identity;
+    if (gfs_whoami(fs, &identity) == GFS_OK && identity.may_all) {
+        status->repair = fetch(fs, GFS_MSG_REPAIR, &repair.base, &err);
+    }
+    input->masters = fetch(fs, GFS_MSG_MASTERS, &MASTERS.base, &err);
+    return err;
+}
+
+enum gfs_err status_fetch(struct gfs *fs, struct status *status)
+{
+    enum gfs_err err = fetch_from_leader(fs, status);
+    if (err == GFS_OK) {
+        return GFS_OK;
+    }
+    COPY_TEXT(status->failure, gfs_last_error());
+    status->input.failure = status->failure;
+    status->input.masters = survey_masters(fs);
+    return err;
+}
+
+void status_release(struct status *status)
+{
+    const void *replies[] = {status->input.masters, status->input.statfs, status->input.servers,
+                             status->input.status, status->repair};
+    for (size_t i = 0; i < sizeof(replies) / sizeof(replies[0]); i++) {
+        protobuf_c_message_free_unpacked((ProtobufCMessage *)replies[i], NULL);
+    }
+}
+
+static enum gfs_err take_cleared(void *arg, const ProtobufCMessage *msg)
+{
+    *(uint32_t *)arg = ((const Gfs__FrontendClearReply *)msg)->cleared;
+    return GFS_OK;
+}
+
+enum gfs_err status_clear(struct gfs *fs, uint64_t id, uint32_t *ret_cleared)
+{
+    Gfs__FrontendClearRequest msg = GFS__FRONTEND_CLEAR_REQUEST__INIT;
+    msg.id = id;
+    const struct call call = {.type = GFS_MSG_FRONTEND_CLEAR,
+                              .msg = &msg.base,
+                              .take = take_cleared,
+                              .arg = ret_cleared,
+                              .what = "clear",
+                              .context = &NOT_TO_FIRST_RELEASE};
+    return newer_call(fs, &call, FEATURE);
+}
+
+enum gfs_err status_record_backup(struct gfs *fs, Gfs__BackupKind kind, const char *path)
+{
+    Gfs__BackupInfo msg = GFS__BACKUP_INFO__INIT;
+    msg.kind = kind;
+    msg.path = (char *)path;
+    const struct call call = {.type = GFS_MSG_BACKUP_DONE,
+                              .msg = &msg.base,
+                              .what = "record the backup",
+                              .budget_ms = MIN(RECORD_MS, fs->opts.timeout_ms),
+                              .context = &NOT_TO_FIRST_RELEASE};
+    enum gfs_err err = newer_call(fs, &call, "record of backups");
+    return err == GFS_ERR_UNSUPPORTED ? GFS_OK : err;
+}

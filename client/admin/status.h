@@ -1,0 +1,24 @@
+/* status: the requests behind `gfsctl status`. */
+#ifndef CLIENT_STATUS_H
+#define CLIENT_STATUS_H
+
+#include "common/health/health.h"
+#include "gfs.h"
+#include "repair.pb-c.h"
+
+struct status {
+    struct health_input input;
+    const Gfs__RepairReply *repair; /* NULL: not available, as to users */
+    char failure[1024];
+};
+
+/* Asks for all that the masters can say. After a failure `status` still holds what was received,
+ * and input.failure. REQUIRES: it is zeroed. */
+enum gfs_err status_fetch(struct gfs *fs, struct status *status) GFS_MUST_CHECK;
+void status_release(struct status *status);
+/* Removes a gateway or mount that is down; id 0: all of them. */
+enum gfs_err status_clear(struct gfs *fs, uint64_t id, uint32_t *ret_cleared) GFS_MUST_CHECK;
+/* Call when a backup is complete. For administrators. An older master ignores it. */
+enum gfs_err status_record_backup(struct gfs *fs, Gfs__BackupKind kind, const char *path);
+
+#endif

@@ -1,0 +1,11 @@
+/* status_print: the output of gfsctl status. */
+#ifndef GFSCTL_STATUS_PRINT_H
+#define GFSCTL_STATUS_PRINT_H
+
+#include "client/admin/admin.h"
+
+void status_print_text(const struct status *status, const struct health *health);
+void status_print_frontends(const Gfs__StatusReply *reply);
+void status_print_json(const struct status *status, const struct health *health);
+
+#endif

@@ -1,0 +1,395 @@
+#include "health.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#define NAMED_MAX        3U /* in the detail of one finding */
+#define MINUTE_S         INT64_C(60)
+#define HOUR_S           (60 * MINUTE_S)
+#define DAY_S            (24 * HOUR_S)
+#define EXPIRING_S       (30 * DAY_S)
+#define DISK_AMPLE_BYTES (UINT64_C(10) << 30)
+
+static const struct check {
+    const char *name;
+    enum health_level level;
+    const char *text, *noun, *rest, *command;
+} CHECKS[HEALTH_CHECKS] = {
+#define CHECK(NAME, name, level, ...) {#name, HEALTH_##level, __VA_ARGS__},
+#include "checks.tbl"
+#undef CHECK
+};
+
+const char *health_level_name(enum health_level level)
+{
+    static const char *const NAMES[] = {"hint", "warning", "critical"};
+    return NAMES[level];
+}
+
+const char *health_verdict(const struct health *health)
+{
+    return health->level == HEALTH_HINT ? "healthy" : health_level_name(health->level);
+}
+
+const char *health_backup_name(const Gfs__BackupInfo *backup)
+{
+    return backup->kind == GFS__BACKUP_KIND__BACKUP_ARCHIVE ? "archive" : "metadata";
+}
+
+const char *health_span(char buffer[HEALTH_SPAN_BYTES], int64_t span_s)
+{
+    static const struct {
+        int64_t s;
+        const char *name;
+    } UNITS[] = {{DAY_S, "days"}, {HOUR_S, "h"}, {MINUTE_S, "min"}, {1, "s"}};
+    size_t i = 0;
+    while (UNITS[i].s > 1 && span_s < 2 * UNITS[i].s) {
+        i++;
+    }
+    snprintf(buffer, HEALTH_SPAN_BYTES, "%" PRId64 " %s", span_s > 0 ? span_s / UNITS[i].s : 0,
+             UNITS[i].name);
+    return buffer;
+}
+
+bool health_is_expiring(int64_t until_s, bool renews, int64_t now_s)
+{
+    return until_s > 0 && !renews && until_s - EXPIRING_S < now_s;
+}
+
+const char *health_server_state(const Gfs__ServerInfo *server)
+{
+    if (server->state[0] != '\0') {
+        return server->state;
+    }
+    if (!server->up) {
+        return "down";
+    }
+    return server->read_only ? "full" : "up";
+}
+
+uint64_t health_writable_bytes(const struct health_input *input)
+{
+    const Gfs__StatfsReply *fs = input->statfs;
+    if (fs->status == NULL) {
+        return fs->capacity_bytes > fs->used_bytes ? fs->capacity_bytes - fs->used_bytes : 0;
+    }
+    if (fs->status->write_blocker[0] != '\0') {
+        return 0;
+    }
+    bool knows_replicas = input->status != NULL && input->status->replicas > 0;
+    return fs->status->writable_bytes / (knows_replicas ? input->status->replicas : 1);
+}
+
+/* ---- findings ------------------------------------------------------------------------------ */
+
+static void set(struct health *health, enum health_check check, uint64_t count, const char *detail)
+{
+    struct health_finding *finding = &health->findings[check];
+    finding->count = count;
+    snprintf(finding->detail, sizeof(finding->detail), "%s", count > 0 ? detail : "");
+}
+
+/* Counts one more, and names it if it is among the first. */
+__attribute__((format(printf, 3, 4))) static void add(struct health *health,
+                                                      enum health_check check, const char *fmt, ...)
+{
+    struct health_finding *finding = &health->findings[check];
+    char text[sizeof(finding->detail) / NAMED_MAX - 8] = "...";
+    if (++finding->count > NAMED_MAX + 1) {
+        return;
+    }
+    if (finding->count <= NAMED_MAX) {
+        va_list args;
+        va_start(args, fmt);
+        vsnprintf(text, sizeof(text), fmt, args);
+        va_end(args);
+    }
+    size_t used = strlen(finding->detail);
+    snprintf(finding->detail + used, sizeof(finding->detail) - used, "%s%s", used > 0 ? "; " : "",
+             text);
+}
+
+/* The first advice stays. */
+static void advise(struct health *health, enum health_check check, const char *command,
+                   const char *argument)
+{
+    struct health_finding *finding = &health->findings[check];
+    if (finding->command[0] == '\0') {
+        snprintf(finding->command, sizeof(finding->command), "%s%s", command, argument);
+    }
+}
+
+static void complete(const struct health_input *input, enum health_check id, struct health *health)
+{
+    const struct check *check = &CHECKS[id];
+    struct health_finding *finding = &health->findings[id];
+    finding->check = check->name;
+    finding->level = check->level;
+    if (finding->count == 0) {
+        return;
+    }
+    char counted[48] = "";
+    char total[32] = "";
+    if (check->noun[0] != '\0') {
+        snprintf(counted, sizeof(counted), "%" PRIu64 " %s%s", finding->count, check->noun,
+                 finding->count == 1 ? "" : "s");
+    }
+    if (id == HEALTH_MASTER_DOWN && input->masters != NULL) {
+        snprintf(total, sizeof(total), " of %zu", input->masters->n_masters);
+    }
+    snprintf(finding->summary, sizeof(finding->summary), "%s%s%s%s", check->text, counted, total,
+             check->rest);
+    advise(health, id, check->command, "");
+    if (check->level > health->level) {
+        health->level = check->level;
+    }
+}
+
+/* ---- checks -------------------------------------------------------------------------------- */
+
+static void check_credential(const struct health_input *input, const char *role, const char *where,
+                             int64_t until_s, bool renews, struct health *health)
+{
+    health->renewing += renews;
+    if (until_s > 0 && !renews &&
+        (health->first_expiry_s == 0 || until_s < health->first_expiry_s)) {
+        health->first_expiry_s = until_s;
+    }
+    if (input->status == NULL || !health_is_expiring(until_s, renews, input->status->now_s)) {
+        return;
+    }
+    int64_t left_s = until_s - input->status->now_s;
+    add(health, HEALTH_CREDENTIAL_EXPIRING, "%s %s %s%s", role, where,
+        left_s > 0 ? "in " : "has expired", left_s > 0 ? HEALTH_SPAN(left_s) : "");
+}
+
+static void check_masters(const struct health_input *input, struct health *health)
+{
+    for (size_t i = 0; input->masters != NULL && i < input->masters->n_masters; i++) {
+        const Gfs__MasterInfo *master = input->masters->masters[i];
+        if (strcmp(master->state, "up") != 0) {
+            add(health, HEALTH_MASTER_DOWN, "%s (%s)", master->addr, master->state);
+        }
+        check_credential(input, "master", master->addr, master->credential_until_s,
+                         master->credential_renews, health);
+    }
+}
+
+/* HEALTH_CHECKS: it is in order. */
+static enum health_check server_problem(const Gfs__ServerInfo *server)
+{
+    const char *state = health_server_state(server);
+    if (server->drained || server->duty == GFS__SERVER_DUTY__DUTY_MAINTENANCE) {
+        return HEALTH_OUT_OF_SERVICE;
+    }
+    if (!server->up) {
+        return HEALTH_SERVER_DOWN;
+    }
+    if (strcmp(state, "failing") == 0) {
+        return HEALTH_SERVER_FAILING;
+    }
+    if (server->duty == GFS__SERVER_DUTY__DUTY_DRAINING) {
+        return server->drain_blocked > 0 ? HEALTH_DRAIN_BLOCKED : HEALTH_OUT_OF_SERVICE;
+    }
+    if (server->read_only) {
+        return HEALTH_SERVER_FULL;
+    }
+    return server->slow ? HEALTH_SERVER_SLOW : HEALTH_CHECKS;
+}
+
+static void check_servers(const struct health_input *input, struct health *health)
+{
+    bool takes_data = false;
+    for (size_t i = 0; i < input->servers->n_servers; i++) {
+        const Gfs__ServerInfo *server = input->servers->servers[i];
+        enum health_check problem = server_problem(server);
+        takes_data |= problem == HEALTH_CHECKS || problem == HEALTH_SERVER_SLOW;
+        if (problem != HEALTH_CHECKS) {
+            add(health, problem, "%s%s%s", server->addr, server->why[0] != '\0' ? ": " : "",
+                server->why);
+            advise(health, problem, "gfsctl why ", server->addr);
+        }
+        if (!server->up) {
+            continue;
+        }
+        check_credential(input, "chunkserver", server->addr, server->credential_until_s,
+                         server->credential_renews, health);
+        if (server->is_insecure) {
+            add(health, HEALTH_INSECURE, "%s", server->addr);
+        }
+        if (server->clock_ahead_h != 0) {
+            add(health, HEALTH_CLOCK_SKEW, "%s by %+d h", server->addr, server->clock_ahead_h);
+        }
+    }
+    const Gfs__ClusterStatus *status = input->statfs->status;
+    const char *blocker = status != NULL ? status->write_blocker : "";
+    set(health, HEALTH_NO_STORAGE, !takes_data, blocker);
+    set(health, HEALTH_WRITES_FAIL, takes_data && blocker[0] != '\0', blocker);
+}
+
+static void check_metadata(const struct health_input *input, struct health *health)
+{
+    const Gfs__StatfsReply *fs = input->statfs;
+    const char *journal = input->servers->journal_warning;
+    set(health, HEALTH_JOURNAL_STALLED, journal[0] != '\0', journal);
+    if (fs->metadata_state == GFS__METADATA_STATE__METADATA_OUTDATED) {
+        set(health, HEALTH_METADATA_OUTDATED, 1, fs->metadata_warning);
+    } else {
+        set(health, HEALTH_DELETION_HELD, fs->metadata_warning[0] != '\0', fs->metadata_warning);
+    }
+    if (fs->status != NULL) {
+        set(health, HEALTH_MASTER_EMPTY, fs->status->looks_empty, fs->status->foreign_warning);
+        set(health, HEALTH_SERVER_FOREIGN, fs->status->foreign_servers,
+            fs->status->looks_empty ? "" : fs->status->foreign_warning);
+    }
+}
+
+static void check_data(const struct health_input *input, struct health *health)
+{
+    const Gfs__StatfsReply *fs = input->statfs;
+    if (input->status != NULL && input->status->is_starting && fs->lost > 0) {
+        set(health, HEALTH_STARTING, 1, "");
+        return;
+    }
+    set(health, HEALTH_CHUNKS_LOST, fs->lost, "");
+    set(health, HEALTH_CHUNKS_DEGRADED, fs->under_replicated, "");
+    if (fs->coding != NULL) {
+        set(health, HEALTH_CONVERSION_STALLED, fs->coding->stalled_chunks, fs->coding->advice);
+    }
+    if (fs->hosts_up + fs->hosts_down == 1) {
+        set(health, HEALTH_ONE_MACHINE, 1, "all chunkservers are on one machine");
+    } else if (fs->on_one_host > 0) {
+        add(health, HEALTH_ONE_MACHINE, "chunks on one machine only: %" PRIu64, fs->on_one_host);
+    }
+}
+
+static void check_frontends(const struct health_input *input, struct health *health)
+{
+    const Gfs__StatusReply *status = input->status;
+    for (size_t i = 0; i < status->n_frontends; i++) {
+        const Gfs__Frontend *frontend = status->frontends[i];
+        bool is_gateway = frontend->kind == GFS__FRONTEND_KIND__FRONTEND_GATEWAY;
+        char where[280];
+        snprintf(where, sizeof(where), "%s%son %s", frontend->name,
+                 frontend->name[0] != '\0' ? " " : "", frontend->host);
+        if (frontend->down_since_s != 0) {
+            add(health, is_gateway ? HEALTH_GATEWAY_DOWN : HEALTH_MOUNT_DOWN, "%s, for %s", where,
+                HEALTH_SPAN(status->now_s - frontend->down_since_s));
+        } else {
+            check_credential(input, is_gateway ? "gateway" : "mount", where,
+                             frontend->credential_until_s, frontend->credential_renews, health);
+        }
+    }
+    if (status->gateways != NULL && status->mounts != NULL) { /* the list may be cut short */
+        health->findings[HEALTH_GATEWAY_DOWN].count = status->gateways->down;
+        health->findings[HEALTH_MOUNT_DOWN].count = status->mounts->down;
+    }
+}
+
+static void check_limits(const Gfs__StatusReply *status, struct health *health)
+{
+    for (size_t i = 0; i < status->n_limits; i++) {
+        const Gfs__NearLimit *limit = status->limits[i];
+        /* A large disk that the master shares with other data. */
+        if (strcmp(limit->name, "master_disk") == 0 &&
+            limit->used + DISK_AMPLE_BYTES <= limit->max) {
+            continue;
+        }
+        bool is_quota = strncmp(limit->name, "quota_", strlen("quota_")) == 0;
+        enum health_check check = is_quota ? HEALTH_QUOTA_NEAR : HEALTH_LIMIT_NEAR;
+        add(health, check, "%s at %" PRIu64 " %%", limit->name, limit->percent);
+        if (!is_quota) {
+            advise(health, check, limit->remedy,
+                   strstr(limit->remedy, "gfsctl") == NULL ? "; see gfsctl df" : "");
+        }
+    }
+}
+
+static bool is_old(const Gfs__StatusReply *status, const Gfs__BackupInfo *backup)
+{
+    return status->backup_max_age_s > 0 &&
+           status->now_s - backup->time_s > (int64_t)status->backup_max_age_s;
+}
+
+static void check_backups(const Gfs__StatusReply *status, struct health *health)
+{
+    const Gfs__BackupInfo *newest = NULL;
+    const Gfs__BackupInfo *archive = NULL;
+    for (size_t i = 0; i < status->n_backups; i++) {
+        const Gfs__BackupInfo *backup = status->backups[i];
+        if (newest == NULL || backup->time_s > newest->time_s) {
+            newest = backup;
+        }
+        if (backup->kind == GFS__BACKUP_KIND__BACKUP_ARCHIVE) {
+            archive = backup;
+        }
+    }
+    if (newest == NULL) {
+        set(health, HEALTH_NO_BACKUP, 1, "");
+    } else if (is_old(status, newest)) {
+        add(health, HEALTH_BACKUP_OLD, "made %s ago, and backup_max_age_s is %s",
+            HEALTH_SPAN(status->now_s - newest->time_s),
+            HEALTH_SPAN((int64_t)status->backup_max_age_s));
+        if (archive != NULL) {
+            advise(health, HEALTH_BACKUP_OLD, CHECKS[HEALTH_ARCHIVE_OLD].command, "");
+        }
+    } else if (archive != NULL && is_old(status, archive)) {
+        add(health, HEALTH_ARCHIVE_OLD, "the last archive was made %s ago",
+            HEALTH_SPAN(status->now_s - archive->time_s));
+    }
+}
+
+/* Older masters report these only as lines of text. */
+static void check_older_warnings(const char *lines, struct health *health)
+{
+    static const char CREDENTIAL[] = "the credential of ";
+    static const char CLOCK[] = "the clock of ";
+    while (*lines != '\0') {
+        size_t len = strcspn(lines, "\n");
+        if (strncmp(lines, CREDENTIAL, sizeof(CREDENTIAL) - 1) == 0) {
+            add(health, HEALTH_CREDENTIAL_EXPIRING, "%.*s", (int)len, lines);
+        } else if (strncmp(lines, CLOCK, sizeof(CLOCK) - 1) == 0) {
+            add(health, HEALTH_CLOCK_SKEW, "%.*s", (int)len, lines);
+        }
+        lines += len + (lines[len] == '\n');
+    }
+}
+
+static void check_all(const struct health_input *input, struct health *health)
+{
+    check_masters(input, health);
+    if (input->failure != NULL) {
+        bool is_explained = health->findings[HEALTH_MASTER_DOWN].count > 0;
+        set(health, input->masters != NULL ? HEALTH_NO_LEADER : HEALTH_UNREACHABLE, 1,
+            is_explained ? "" : input->failure);
+        return;
+    }
+    assert(input->statfs != NULL && input->servers != NULL);
+    check_servers(input, health);
+    check_metadata(input, health);
+    check_data(input, health);
+    if (input->status == NULL) {
+        set(health, HEALTH_OLDER_MASTER, 1, "");
+        check_older_warnings(input->servers->warnings, health);
+        return;
+    }
+    check_frontends(input, health);
+    check_limits(input->status, health);
+    check_backups(input->status, health);
+    set(health, HEALTH_UPGRADE_UNFINISHED, input->status->upgrade_unfinished, "");
+    if (input->status->is_insecure) {
+        add(health, HEALTH_INSECURE, "the master");
+    }
+}
+
+void health_judge(const struct health_input *input, struct health *ret_health)
+{
+    memset(ret_health, 0, sizeof(*ret_health));
+    check_all(input, ret_health);
+    for (enum health_check check = 0; check < HEALTH_CHECKS; check++) {
+        complete(input, check, ret_health);
+    }
+}

@@ -1,0 +1,91 @@
+/*
+ * health: decides whether a cluster is healthy, for gfsctl status, the status page and the metrics.
+ * Public header of common/health. Layer 5, pure.
+ *
+ * It runs where the question is asked, so it also judges a cluster without a leader, and one of an
+ * older release. Details hold the text of peers: escape them for display.
+ */
+#ifndef COMMON_HEALTH_H
+#define COMMON_HEALTH_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "group.pb-c.h"
+#include "master.pb-c.h"
+#include "status.pb-c.h"
+
+#define HEALTH_SPAN_BYTES    32U
+#define HEALTH_VERSION_BYTES 48U
+#define HEALTH_VERSIONS      5U
+
+enum health_level { HEALTH_HINT, HEALTH_WARNING, HEALTH_CRITICAL };
+
+enum health_check {
+#define CHECK(NAME, ...) HEALTH_##NAME,
+#include "checks.tbl"
+#undef CHECK
+    HEALTH_CHECKS
+};
+
+/* Each reply is NULL if it could not be had. */
+struct health_input {
+    const Gfs__MastersReply *masters;
+    const Gfs__StatfsReply *statfs;
+    const Gfs__ServersReply *servers;
+    const Gfs__StatusReply *status;
+    const char *failure; /* why the leader did not answer; NULL: statfs and servers are set */
+};
+
+struct health_finding {
+    const char *check;
+    enum health_level level;
+    uint64_t count; /* of what is affected; 0: the check passed, and the texts are empty */
+    char summary[128];
+    char detail[1024]; /* names the first few; may be empty */
+    char command[160]; /* what to do next */
+};
+
+struct health {
+    enum health_level level; /* the worst; hints leave a cluster healthy */
+    uint32_t renewing;       /* credentials of running daemons that renew on schedule */
+    int64_t first_expiry_s;  /* of their other credentials; 0: there are none */
+    struct health_finding findings[HEALTH_CHECKS];
+};
+
+void health_judge(const struct health_input *input, struct health *ret_health);
+/* "healthy", "warning" or "critical". */
+const char *health_verdict(const struct health *health);
+const char *health_level_name(enum health_level level);
+const char *health_backup_name(const Gfs__BackupInfo *backup);
+/* until_s 0: there is no credential. */
+bool health_is_expiring(int64_t until_s, bool renews, int64_t now_s);
+/* Also for a master that is too old to name it. */
+const char *health_server_state(const Gfs__ServerInfo *server);
+/* The bytes of files that still fit. Without input->status: of replicas. REQUIRES: statfs. */
+uint64_t health_writable_bytes(const struct health_input *input);
+
+enum health_role {
+    HEALTH_MASTERS,
+    HEALTH_CHUNKSERVERS,
+    HEALTH_GATEWAYS,
+    HEALTH_MOUNTS,
+    HEALTH_ROLES
+};
+
+struct health_daemons {
+    const char *role;
+    uint32_t up, down;
+    struct {
+        const char *name; /* needs no escaping; may point into the input */
+        uint32_t count;   /* of those that are up; 0 ends the list */
+    } versions[HEALTH_VERSIONS];
+};
+
+struct health_daemons health_count(const struct health_input *input, enum health_role role);
+
+/* "40 s", "5 min", "3 h", "12 days". Lives until the end of the block. */
+#define HEALTH_SPAN(span_s) health_span((char[HEALTH_SPAN_BYTES]){""}, span_s)
+const char *health_span(char buffer[HEALTH_SPAN_BYTES], int64_t span_s);
+
+#endif

@@ -1,0 +1,21 @@
+/*
+ * status: what the master stores for `gfsctl status`: gateways, mounts and the last backups. Public
+ * header of master/service/status. Layer 6.
+ *
+ * The keys begin with RECORD_KIND_HEAT, so older releases skip them. Nothing but the status depends
+ * on these records, and one that cannot be parsed is ignored.
+ */
+#ifndef MASTER_SERVICE_STATUS_H
+#define MASTER_SERVICE_STATUS_H
+
+#include "master/service/op/op.h"
+#include "status.pb-c.h"
+
+enum gfs_err service_status_init(struct service *service) GFS_MUST_CHECK;
+void service_status_free(struct service *service);
+/* Each second. */
+void service_status_tick(struct service *service);
+/* Adds the frontends and the backups. REQUIRES: reply->now_s is set. */
+void service_status_fill(struct op *op, bool hides_paths, Gfs__StatusReply *reply);
+
+#endif

@@ -1,0 +1,132 @@
+/* The table of gateways and mounts, and what common/health makes of it. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "common/health/health.h"
+#include "master/frontends/frontends.h"
+
+#define NOW_S     INT64_C(1800000000)
+#define TIMEOUT_S 3U
+
+static struct frontends table;
+static struct changes changes;
+
+static int release(void **state)
+{
+    frontends_release(&table);
+    changes_release(&changes);
+    changes_init(&changes);
+    return 0;
+}
+
+static enum gfs_err beat(uint64_t id, const char *user, bool is_first)
+{
+    Gfs__Frontend info = GFS__FRONTEND__INIT;
+    info.id = id;
+    info.user = (char *)user;
+    info.timeout_s = TIMEOUT_S;
+    changes_clear(&changes);
+    return frontends_heartbeat(&table, &info, is_first, &changes);
+}
+
+static void count_down(void *arg, const Gfs__Frontend *info)
+{
+    ++*(unsigned *)arg;
+}
+
+/* Returns how many went down. */
+static unsigned tick(unsigned times, int64_t now_s)
+{
+    unsigned count = 0;
+    for (unsigned i = 0; i < times; i++) {
+        frontends_tick(&table, now_s, &changes, count_down, &count);
+    }
+    return count;
+}
+
+static void test_silence_is_counted_in_ticks(void **state)
+{
+    assert_int_equal(beat(1, "ann", true), GFS_OK);
+    assert_int_equal(changes.count, 1);
+    assert_int_equal(tick(TIMEOUT_S, NOW_S + FRONTENDS_KEEP_S), 0);
+    assert_int_equal(beat(1, "ann", true), GFS_OK);
+    assert_int_equal(changes.count, 0);
+    assert_int_equal(tick(2 * TIMEOUT_S, NOW_S), 1);
+    assert_int_equal(beat(1, "ann", false), GFS_OK);
+    assert_int_equal(frontends_clear(&table, 0, &changes), 0);
+    assert_int_equal(tick(2 * TIMEOUT_S, NOW_S), 1);
+    assert_int_equal(tick(1, NOW_S + FRONTENDS_KEEP_S), 0);
+    assert_null(table.by_id);
+}
+
+static void test_twins_and_other_users_stay(void **state)
+{
+    assert_int_equal(beat(1, "ann", true), GFS_OK);
+    assert_int_equal(beat(2, "ann", true), GFS_OK);
+    assert_int_equal(HASH_COUNT(table.by_id), 1);
+    assert_int_equal(beat(1, "ann", false), GFS_OK);
+    assert_int_equal(beat(3, "bob", true), GFS_OK);
+    assert_int_equal(beat(1, "bob", false), GFS_ERR_ACCESS);
+    assert_int_equal(frontends_leave(&table, 1, "bob", &changes), GFS_ERR_ACCESS);
+    assert_int_equal(HASH_COUNT(table.by_id), 3);
+    for (int attempt = 0; attempt < 2; attempt++) {
+        assert_int_equal(frontends_leave(&table, 1, "ann", &changes), GFS_OK);
+        assert_int_equal(HASH_COUNT(table.by_id), 2);
+    }
+}
+
+static void test_one_user_cannot_fill_the_table(void **state)
+{
+    Gfs__Frontend info = GFS__FRONTEND__INIT;
+    info.user = (char *)"ann";
+    for (info.id = 1; info.id <= FRONTENDS_USER_MAX; info.id++) {
+        assert_int_equal(frontends_restore(&table, &info), GFS_OK);
+    }
+    assert_int_equal(beat(info.id, "ann", false), GFS_ERR_BUSY);
+    assert_int_equal(beat(info.id, "bob", false), GFS_OK);
+}
+
+static void test_health_of_credentials_and_versions(void **state)
+{
+    Gfs__Frontend mount = GFS__FRONTEND__INIT;
+    Gfs__StatusReply status = GFS__STATUS_REPLY__INIT;
+    Gfs__ServersReply servers = GFS__SERVERS_REPLY__INIT;
+    const Gfs__StatfsReply statfs = GFS__STATFS_REPLY__INIT;
+    struct health_input input = {.statfs = &statfs, .servers = &servers, .status = &status};
+    struct health health;
+    const struct health_finding *expiring = &health.findings[HEALTH_CREDENTIAL_EXPIRING];
+    status.now_s = NOW_S;
+    status.frontends = (Gfs__Frontend *[]){&mount};
+    status.n_frontends = 1;
+    mount.version = (char *)"1\"} 2\n";
+    assert_string_equal(health_count(&input, HEALTH_MOUNTS).versions[0].name, "unknown");
+
+    mount.credential_until_s = NOW_S - 1; /* it was renewed after the last heartbeat */
+    mount.credential_renews = true;
+    health_judge(&input, &health);
+    assert_int_equal(expiring->count, 0);
+    mount.credential_renews = false;
+    health_judge(&input, &health);
+    assert_string_equal(expiring->summary, "1 credential expiring");
+
+    input.status = NULL;
+    servers.warnings = (char *)"other\nthe credential of the master expires in 3 days\n";
+    health_judge(&input, &health);
+    assert_string_equal(expiring->detail, "the credential of the master expires in 3 days");
+    assert_int_equal(health.findings[HEALTH_OLDER_MASTER].count, 1);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(test_silence_is_counted_in_ticks, release),
+        cmocka_unit_test_teardown(test_twins_and_other_users_stay, release),
+        cmocka_unit_test_teardown(test_one_user_cannot_fill_the_table, release),
+        cmocka_unit_test(test_health_of_credentials_and_versions),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
