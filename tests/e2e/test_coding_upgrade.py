@@ -92,6 +92,7 @@ def test_coding_waits_for_the_last_old_daemon(folder):
         assert "gfsctl upgrade finish" in group.fails("policy", "set", "/", "code=2+1").err
         group.ok(*wanted)
         group.ok("masters", "transfer")
+        group.wait_servers_up(3)
         group.ok("policy", "set", "/", "code=2+1")
         wait_coded(group, "/file", "2+1")
         assert format_of(group) == 3

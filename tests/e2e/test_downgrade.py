@@ -66,6 +66,7 @@ def test_the_release_serves_what_this_one_wrote(folder, make_site, group):
         master.start()
         for command in NEW_COMMANDS:
             cluster.ok(*command)
+        site.finish()
 
 
 @pytest.mark.fuse
@@ -87,3 +88,4 @@ def test_older_mounts_and_gateways_hold_up_the_finish(folder, make_mount, make_s
         wait_until(lambda: cluster.ctl("upgrade", "finish").code == 0, "it is finished", 30)
         assert os.path.getsize(current / "file") == 4
         current.finish()
+        site.finish()

@@ -331,3 +331,4 @@ def test_no_older_daemon_takes_a_limited_key_for_a_full_one(folder, make_site):
         assert "format" in refusal("fe6a8277", "--data", cluster.master.data,
                                    "--listen", "127.0.0.1:0")
         cluster.master.start()
+        site.finish()  # without a master, a gateway waits for its health check to time out

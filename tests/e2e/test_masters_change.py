@@ -16,6 +16,8 @@ from waiting import TimedOut, wait_until
 
 pytestmark = pytest.mark.timing
 
+NEXT_VERSION = "9" + VERSION[1:]
+
 
 @pytest.fixture
 def group(folder):
@@ -280,14 +282,13 @@ def test_a_leader_that_is_told_to_stop_hands_over_first(patient_group):
 def next_release(folder):
     """The same program, but for what it says of itself."""
     path = os.path.join(folder, "gfs-master-next")
-    later = "9" + VERSION[1:]
     with open(os.path.join(BIN, "gfs-master"), "rb") as file:
         program = file.read()
     with open(path, "wb") as file:
-        file.write(program.replace(VERSION.encode(), later.encode()))
+        file.write(program.replace(VERSION.encode(), NEXT_VERSION.encode()))
     os.chmod(path, 0o755)
     said = subprocess.run([path, "--version"], capture_output=True, text=True, check=True).stdout
-    assert later in said, said
+    assert NEXT_VERSION in said, said
     return path
 
 
@@ -304,4 +305,4 @@ def test_masters_get_the_next_release_one_after_the_other(group, folder):
         group.ok("mkdir", f"/mixed{number}")
     group.wait_whole()
     assert len(group.ok("ls", "/").lines) == 6
-    assert all("version=0.2.0" in master.log(200) for master in group.masters)
+    assert all(f"version={NEXT_VERSION}" in master.log(200) for master in group.masters)
