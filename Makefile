@@ -108,7 +108,7 @@ LIBGFS_SO := $(BUILD)/lib/libgfs.so
 # this (python/gfs_compile.py).
 LIBGFS_PKGS     := libevent_core libssl libcrypto libprotobuf-c libisal
 LIBGFS_COMMON_O := $(filter $(addprefix $(BUILD)/obj/common/,auth/% base/% coding/% locks/% loop/% masters/% rpc/% \
-                   pack/% process/uuid.o),$(COMMON_O))
+                   pack/% rate/% process/uuid.o),$(COMMON_O))
 LIBGFS_COMMON_A := $(BUILD)/lib/libgfs-common.a
 # More flags for the library alone. CI builds with -g1, which is quicker, and abi-check needs types.
 $(CLIENT_O) $(LIBGFS_COMMON_O): CFLAGS += $(LIBGFS_OPT)
@@ -607,7 +607,8 @@ install: all
 	$(call pc,$(LIBDIR),$(PREFIX)/include/gfs) >$(DESTDIR)$(LIBDIR)/pkgconfig/gfs.pc
 	chmod 644 $(DESTDIR)$(LIBDIR)/pkgconfig/gfs.pc
 	install -m 644 include/gfs.h include/gfs_admin.h include/gfs_inode.h include/gfs_object.h \
-	    include/gfs_coding.h include/gfs_upgrade.h include/gfs_err.h include/gfs_err.tbl $(DESTDIR)$(PREFIX)/include/gfs
+	    include/gfs_coding.h include/gfs_upgrade.h include/gfs_tenant.h \
+	    include/gfs_err.h include/gfs_err.tbl $(DESTDIR)$(PREFIX)/include/gfs
 	install -D -m 644 deploy/gfsctl.bash \
 	    $(DESTDIR)$(PREFIX)/share/bash-completion/completions/gfsctl
 	install -D -m 644 deploy/gfsctl.zsh $(DESTDIR)$(PREFIX)/share/zsh/$(ZSH_DIR)/_gfsctl

@@ -38,6 +38,7 @@ static inline enum gfs_msg_right gfs_msg_right(enum gfs_msg type)
 #define GFS_FEATURE_VERSIONS   128U /* the master keeps the versions of objects */
 /* Retention, legal holds and object lock; also a bit of Hello.features. */
 #define GFS_FEATURE_RETENTION 256U
+#define GFS_FEATURE_TENANTS   4096U /* tenant.proto */
 
 /* The detail of an error that an APPEND or a WRITE got before it could have any effect. */
 #define GFS_APPEND_NOT_STARTED "the append was not started"

@@ -16,6 +16,7 @@ CORE_FOLDERS = {
     "master/heat", "master/lease", "master/limits", "master/locks", "master/namespace",
     "common/health", "master/frontends",
     "master/raft", "master/repair", "master/servers", "master/sessions", "master/tables",
+    "common/rate",
 }
 SHELLS = ["master/namespace/image.c", "master/raft/raft_node*", "master/raft/raft_store.*"]
 IO_HEADER = re.compile(r"<(unistd|time|fcntl|dirent|poll|netdb|pthread|semaphore|signal|"

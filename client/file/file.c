@@ -95,10 +95,15 @@ static enum gfs_err file_begin_read(struct gfs_file *file, uint64_t *ret_commits
     return unsynced_check(&file->cache->reader, file->cache->writer, ret_commits, ret_unsynced);
 }
 
-/* If the session expired during a read, the file's locks may not have protected it. */
-static enum gfs_err file_end_read(const struct gfs_file *file, enum gfs_err err)
+/* A read waits for a rate limit afterwards, when its length is known. If the session expired during
+ * the read, the file's locks may not have protected it. */
+static enum gfs_err file_end_read(const struct gfs_file *file, enum gfs_err err, size_t got_bytes)
 {
-    return err == GFS_OK ? context_await(file->context, "read", file->path) : err;
+    if (err != GFS_OK) {
+        return err;
+    }
+    meter_call(file->fs->meter, file->context, TENANT_READ_BYTES, got_bytes);
+    return context_await(file->context, "read", file->path);
 }
 
 static enum gfs_err check_range(const struct gfs_file *file, uint64_t offset, size_t len_bytes)
@@ -123,7 +128,7 @@ static enum gfs_err pread_stored(struct gfs_file *file, uint64_t offset, void *b
         if (err == GFS_OK && left_bytes > 0) {
             const struct read_cache *disk = file->fs->read_cache;
             err = (disk != NULL ? disk->read : reader_read)(reader, offset, buf, left_bytes);
-            err = file_end_read(file, err);
+            err = file_end_read(file, err, left_bytes);
         }
         if (err != GFS_OK) {
             return err;
@@ -147,7 +152,7 @@ enum gfs_err gfs_pread(struct gfs_file *file, uint64_t offset, void *buf, size_t
         const struct gfs_range range = {.offset = offset, .buf = buf, .len_bytes = len_bytes};
         size_t got_bytes = 0;
         err = unsynced_read(&file->cache->reader, file->cache->writer, &range, &got_bytes);
-        err = file_end_read(file, err);
+        err = file_end_read(file, err, got_bytes);
         if (err == GFS_OK) {
             *ret_len_bytes = got_bytes;
         }
@@ -166,10 +171,12 @@ static enum gfs_err pread_each(struct gfs_file *file, const struct gfs_range *ra
         return failure_set(GFS_ERR_NO_MEMORY, "read %s: out of memory", file->path);
     }
     enum gfs_err err = GFS_OK;
+    size_t got_bytes = 0;
     for (size_t i = 0; i < count && err == GFS_OK; i++) {
         err = unsynced_read(&file->cache->reader, file->cache->writer, &ranges[i], &lens_bytes[i]);
+        got_bytes += lens_bytes[i];
     }
-    err = file_end_read(file, err);
+    err = file_end_read(file, err, got_bytes);
     if (err == GFS_OK) {
         memcpy(ret_lens_bytes, lens_bytes, count * sizeof(*lens_bytes));
     }
@@ -198,7 +205,12 @@ enum gfs_err gfs_pread_many(struct gfs_file *file, const struct gfs_range *range
     if (err == GFS_OK)
         err = reader_size_for(&file->cache->reader, end, &size_bytes);
     if (err == GFS_OK)
-        err = file_end_read(file, read_many(&file->cache->reader, ranges, count, size_bytes));
+        err = read_many(&file->cache->reader, ranges, count, size_bytes);
+    size_t got_bytes = 0;
+    for (size_t i = 0; i < count && err == GFS_OK; i++) {
+        got_bytes += read_many_bytes(&ranges[i], size_bytes);
+    }
+    err = file_end_read(file, err, got_bytes);
     for (size_t i = 0; i < count && err == GFS_OK; i++)
         ret_lens_bytes[i] = read_many_bytes(&ranges[i], size_bytes);
     return err;
@@ -235,11 +247,13 @@ enum gfs_err gfs_read(struct gfs_file *file, void *buf, size_t len_bytes, size_t
         err = file_check_ahead(file, &may_read_ahead);
     if (err == GFS_OK && may_read_ahead) {
         err = readahead_read(&file->cache->ahead, file->position, buf, len_bytes, &got_bytes);
-        err = file_end_read(file, err);
     }
     pthread_mutex_unlock(&file->cache->ahead_lock);
-    if (err == GFS_OK && !may_read_ahead)
+    if (may_read_ahead) {
+        err = file_end_read(file, err, got_bytes);
+    } else if (err == GFS_OK) {
         err = gfs_pread(file, file->position, buf, len_bytes, &got_bytes);
+    }
     if (err == GFS_OK) {
         file->position += got_bytes;
         *ret_len_bytes = got_bytes;
@@ -279,6 +293,8 @@ enum gfs_err gfs_read_borrow(struct gfs_file *file, uint64_t max_bytes, const vo
     } else if (err == GFS_OK) {
         err = readahead_borrow(&file->cache->ahead, file->position, max_bytes, ret_data,
                                ret_len_bytes);
+        meter_call(file->fs->meter, file->context, TENANT_READ_BYTES,
+                   err == GFS_OK ? *ret_len_bytes : 0);
     }
     if (err == GFS_OK) {
         file->position += *ret_len_bytes;
@@ -362,8 +378,10 @@ enum gfs_err file_write_within(struct gfs_file *file, uint64_t offset, const voi
     enum gfs_err err = file_check_writable(file);
     if (err == GFS_OK)
         err = check_range(file, offset, len_bytes);
-    if (err == GFS_OK)
+    if (err == GFS_OK) {
+        meter_call(file->fs->meter, file->context, TENANT_WRITTEN_BYTES, len_bytes);
         err = writer_write_within(file->writer, offset, buf, len_bytes, wait_ms, ret_taken_bytes);
+    }
     if (err == GFS_ERR_QUOTA && offset + len_bytes > file->writer->room_bytes)
         return file_over_quota(file, offset + len_bytes);
     return err;

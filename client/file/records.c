@@ -167,6 +167,11 @@ enum gfs_err gfs_append_many(struct gfs_file *file, const struct gfs_record *rec
     size_t done = 0;
     if (err != GFS_OK)
         return err;
+    uint64_t total_bytes = 0;
+    for (size_t i = 0; i < count; i++) {
+        total_bytes += records[i].len_bytes;
+    }
+    meter_call(file->fs->meter, file->context, TENANT_WRITTEN_BYTES, total_bytes);
     err = append_records(&file->append, records, count, ret_offsets, &done);
     if (ret_done != NULL)
         *ret_done = done;

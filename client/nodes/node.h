@@ -24,6 +24,7 @@ enum node_queue {
 enum node_wait {
     NODE_NO_WAIT,
     NODE_FOR_PLACE,
+    NODE_FOR_RATE,
     NODE_FOR_TIME, /* it keeps its place */
     NODE_FOR_SYNC,
     NODE_FOR_DROP,

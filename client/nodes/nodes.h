@@ -64,6 +64,7 @@ void node_task_leave(struct node_table *table, struct node_task *task);
 void node_interrupt(struct node_table *table, struct node *node, bool begins);
 
 void node_wait_place(struct node_table *table, struct node_task *task, enum node_queue queue);
+void node_wait_rate(struct node_table *table, struct node_task *task, uint32_t pause_ms);
 void node_pause(struct node_table *table, struct node_task *task, uint32_t pause_ms);
 /* A pause because the cluster has not answered. */
 void node_stall(struct node_table *table, struct node_task *task, uint32_t pause_ms);

@@ -55,6 +55,7 @@ static struct node_task *end_wait(struct node_table *table, struct node_task *ta
     struct node_task **list = list_of(table, task);
     assert(task->wait != NODE_NO_WAIT && *list != NULL);
     DL_DELETE(*list, task);
+    task->node->stalled_tasks -= task->wait == NODE_FOR_RATE;
     task->wait = NODE_NO_WAIT;
     return task;
 }
@@ -129,6 +130,13 @@ void node_stall(struct node_table *table, struct node_task *task, uint32_t pause
     node_pause(table, task, pause_ms);
 }
 
+void node_wait_rate(struct node_table *table, struct node_task *task, uint32_t pause_ms)
+{
+    task->node->stalled_tasks++;
+    node_count_stuck(table, task->node);
+    begin_wait(table, task, NODE_FOR_RATE, table->now_ms + pause_ms);
+}
+
 void node_wait_sync(struct node_table *table, struct node_task *task)
 {
     struct node_sync *sync = &task->node->sync;
@@ -163,6 +171,7 @@ static bool is_over(struct node_table *table, const struct node_task *task)
     struct node *node = task->node;
     switch (task->wait) {
     case NODE_FOR_TIME:
+    case NODE_FOR_RATE:
         return node_is_due(table, node, task->until);
     case NODE_FOR_SYNC:
         return node->sync.ended >= task->until;

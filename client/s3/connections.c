@@ -62,7 +62,7 @@ struct connection *connections_add(struct connections *connections, int fd,
     DL_APPEND(connections->list, connection);
     connections->refused_count++;
     try_to_admit(connections, connection);
-    if (connections->is_stopping ||
+    if (connections->gateway->is_stopping ||
         (!connection->is_admitted && connections->refused_count > CONNECTIONS_REFUSED_MAX)) {
         shutdown(fd, SHUT_RDWR);
     }
@@ -150,7 +150,7 @@ void connections_tick(struct connections *connections)
 void connections_stop(struct connections *connections)
 {
     pthread_mutex_lock(&connections->lock);
-    connections->is_stopping = true;
+    connections->gateway->is_stopping = true;
     for (struct connection *each = connections->list; each != NULL; each = each->next) {
         each->is_lost = true;
         shutdown(each->fd, SHUT_RDWR);

@@ -42,7 +42,6 @@ struct connections {
     pthread_mutex_t lock;
     struct connection *list;
     size_t refused_count;
-    atomic_bool is_stopping;
 };
 
 /* Admits it if there is room, or shuts it down if too many are being refused. */

@@ -27,6 +27,7 @@ void dispatch_init(struct dispatch *dispatch, struct gateway *gateway)
 
 void dispatch_release(struct dispatch *dispatch)
 {
+    throttle_end(&dispatch->request);
     request_release(&dispatch->request);
     xml_parser_free(dispatch->parser);
     dispatch->request.gateway->xml_bytes -= dispatch->xml_bytes;
@@ -60,11 +61,18 @@ static enum s3_err authorize(struct request *request)
 
 static enum s3_err admit(struct request *request)
 {
+    /* These two learn their principal from the body. */
+    bool is_signed_later = request->operation == &operation_post_action ||
+                           request->operation == &operation_post_object;
+    enum s3_err err = is_signed_later ? S3_OK : throttle_admit(request);
+    if (err != S3_OK) {
+        return err;
+    }
     users_remember(&request->principal);
     if (request->bucket_name == NULL || (request->operation->flags & OPERATION_NO_BUCKET) != 0) {
         return authorize(request);
     }
-    enum s3_err err = bucket_find(request, request->bucket_name, &request->bucket);
+    err = bucket_find(request, request->bucket_name, &request->bucket);
     return err == S3_OK ? authorize(request) : err;
 }
 
@@ -126,6 +134,9 @@ void dispatch_begin(struct dispatch *dispatch, const char *uri)
 
 void dispatch_feed(struct dispatch *dispatch, const uint8_t *data, size_t len_bytes)
 {
+    if (dispatch->err == S3_OK) {
+        dispatch->err = throttle_bytes(&dispatch->request, TENANT_WRITTEN_BYTES, len_bytes);
+    }
     if (dispatch->err == S3_OK) {
         dispatch->err = payload_feed(&dispatch->request, data, len_bytes);
     }

@@ -92,6 +92,7 @@ static bool connect_cluster(struct gateway *gateway)
     }
     gateway->has_credential = identity.is_proven;
     gfs_set_session_name(gateway->fs, "gfs-s3");
+    throttle_init(gateway);
     gfs_set_write_memory(gateway->fs, WRITE_MEMORY_BYTES);
 
     const struct credential_wanted none = {.file = "",

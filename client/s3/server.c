@@ -217,7 +217,7 @@ static ssize_t read_block(void *arg, uint64_t offset, char *buf, size_t max_byte
     struct exchange *exchange = arg;
     struct request *request = &exchange->dispatch.request;
     const struct response *response = &request->response;
-    size_t len_bytes = MIN(max_bytes, response->len_bytes - offset);
+    size_t len_bytes = throttle_block_bytes(request, MIN(max_bytes, response->len_bytes - offset));
     connection_set_timeout(exchange->connection, 0);
     enum s3_err err = response->source(response->source_arg, offset, (uint8_t *)buf, len_bytes);
     connection_set_timeout(exchange->connection, IDLE_S);
@@ -236,7 +236,7 @@ static bool must_close(const struct request *request)
     /* libmicrohttpd 1.0 sends no "100 Continue" for an empty body. botocore then misreads the next
      * response on that connection, and hangs. */
     bool skips_continue = request_header(request, "expect") != NULL && request->content_bytes == 0;
-    return has_two_lengths || skips_continue;
+    return has_two_lengths || skips_continue || request->ends_connection;
 }
 
 static bool add_headers(struct MHD_Response *reply, const struct fields *headers)
@@ -345,9 +345,9 @@ static void on_completed(void *arg, struct MHD_Connection *conn, void **state,
     bool lingers = exchange->is_body_pending;
     if (exchange->has_begun && !exchange->is_answered) {
         if (dispatch->err == S3_OK) {
-            dispatch->err = server->connections.is_stopping ? S3_ERR_SLOW_DOWN
-                            : connection->has_timed_out     ? S3_ERR_REQUEST_TIMEOUT
-                                                            : S3_ERR_INCOMPLETE_BODY;
+            dispatch->err = server->gateway->is_stopping ? S3_ERR_SLOW_DOWN
+                            : connection->has_timed_out  ? S3_ERR_REQUEST_TIMEOUT
+                                                         : S3_ERR_INCOMPLETE_BODY;
         }
         send_error_directly(exchange);
     }

@@ -76,6 +76,23 @@ void call_sleep_ms(uint32_t ms)
     clock_sleep_us((uint64_t)ms * 1000);
 }
 
+/* 1 if it counts against a rate limit. Requests that only accompany file data do not. */
+static uint64_t request_cost(enum gfs_msg type)
+{
+    switch (type) {
+    case GFS_MSG_CHUNKS:
+    case GFS_MSG_LEASE:
+    case GFS_MSG_COMMIT:
+    case GFS_MSG_RESERVE:
+    case GFS_MSG_STRIPES_RESERVE:
+    case GFS_MSG_STRIPES_COMMIT:
+    case GFS_MSG_ABANDON:
+        return 0;
+    default:
+        return gfs_msg_right(type) == GFS_RIGHT_FILE;
+    }
+}
+
 /* ---- one call ------------------------------------------------------------------------------ */
 
 static uint32_t age_of(enum gfs_msg type, const ProtobufCMessage *msg)
@@ -241,6 +258,7 @@ static enum gfs_err call_first(struct gfs *fs, struct call_wait *wait, const str
 
 enum gfs_err call_master(struct gfs *fs, const struct call *call)
 {
+    meter_call(fs->meter, call->context, TENANT_REQUESTS, request_cost(call->type));
     struct call_wait wait = {.call = call, .fs = fs};
     sem_init(&wait.answered, 0, 0);
     struct retry retry;
@@ -291,9 +309,42 @@ static void async_send(struct call_async *async)
     leader_call(&fs->leader, &args);
 }
 
+static void async_begin(struct call_async *async)
+{
+    uint32_t budget_ms = async->call->budget_ms;
+    async->ticket.position = 0;
+    retry_init(&async->retry, loop_now_ms(),
+               budget_ms != 0 ? budget_ms : async->fs->opts.timeout_ms);
+    async_send(async);
+}
+
+static void async_await_ticket(struct call_async *async)
+{
+    uint32_t pause_ms = meter_call_pause_ms(async->fs->meter, async->call->context, async->ticket);
+    if (pause_ms > 0 && async->has_timer) {
+        loop_timer_arm(&async->timer, pause_ms);
+    } else {
+        async_begin(async);
+    }
+}
+
 static void async_timer_fired(struct loop_timer *timer)
 {
-    async_send((struct call_async *)((char *)timer - offsetof(struct call_async, timer)));
+    struct call_async *async =
+        (struct call_async *)((char *)timer - offsetof(struct call_async, timer));
+    if (async->ticket.position != 0) {
+        async_await_ticket(async);
+    } else {
+        async_send(async);
+    }
+}
+
+static void async_delay(struct loop_task *task)
+{
+    struct call_async *async =
+        (struct call_async *)((char *)task - offsetof(struct call_async, task));
+    async->has_timer = loop_timer_init(&async->timer, async->fs->loop, async_timer_fired) == GFS_OK;
+    async_await_ticket(async);
 }
 
 /* False: the call has failed. */
@@ -345,12 +396,18 @@ static void async_answered(void *arg, const struct rpc_answer *answer)
 
 void call_master_async(struct gfs *fs, struct call_async *async)
 {
-    uint32_t budget_ms = async->call->budget_ms;
+    const struct call *call = async->call;
     async->fs = fs;
     async->err = GFS_OK;
     async->has_timer = false;
-    retry_init(&async->retry, loop_now_ms(), budget_ms != 0 ? budget_ms : fs->opts.timeout_ms);
-    async_send(async);
+    async->ticket =
+        meter_add_call(fs->meter, call->context, TENANT_REQUESTS, request_cost(call->type));
+    if (async->ticket.position == 0) {
+        async_begin(async);
+        return;
+    }
+    async->task = (struct loop_task){.fn = async_delay};
+    loop_post(fs->loop, &async->task);
 }
 
 /* ---- many calls ---------------------------------------------------------------------------- */
@@ -419,6 +476,7 @@ static void many_round(struct gfs *fs, struct many_wait *wait, uint32_t timeout_
     for (size_t i = 0; i < many->count; i++) {
         if (gfs_err_class(many->ret_errs[i]) != GFS_ERR_CLASS_RETRY)
             continue;
+        meter_call(fs->meter, NULL, TENANT_REQUESTS, request_cost(many->type));
         pthread_mutex_lock(&wait->lock);
         if (wait->free == NULL)
             many_wait_for(wait, CALL_MANY_WINDOW / 2);

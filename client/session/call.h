@@ -45,6 +45,8 @@ struct call_async {
 
     struct gfs *fs;
     struct retry retry;
+    struct meter_ticket ticket;
+    struct loop_task task;
     struct loop_timer timer;
     bool has_timer;
     char addr[ADDR_TEXT_MAX_BYTES];

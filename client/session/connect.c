@@ -149,6 +149,9 @@ static enum gfs_err runtime_start(struct gfs *fs, const char *masters)
     if (err == GFS_OK) {
         err = keep_alive_init(&fs->keep_alive, fs->loop, &fs->leader);
     }
+    if (err == GFS_OK) {
+        err = meter_new(fs->loop, &fs->leader, &fs->meter);
+    }
     if (err != GFS_OK)
         return failure_set(err, "connect: cannot create an event loop: %s", gfs_err_text(err));
     struct rpc_identity identity = {.role = GFS_ROLE_CLIENT, .auth = fs->auth};
@@ -264,6 +267,9 @@ enum gfs_err gfs_connect(const char *master, const struct gfs_options *opts, str
         err = runtime_start(fs, master);
     if (err == GFS_OK)
         err = leader_is_list(&fs->leader) ? masters_meet(fs, master) : master_ping(fs);
+    if (err == GFS_OK) {
+        meter_start(fs->meter);
+    }
 out:
     if (err != GFS_OK)
         gfs_disconnect(fs);
@@ -280,6 +286,7 @@ void gfs_disconnect(struct gfs *fs)
     if (inodes != NULL) {
         inodes->stop(inodes);
     }
+    meter_stop(fs->meter);
     receivers_release(&fs->receivers);
     if (fs->rpc != NULL)
         rpc_client_free(fs->rpc);
@@ -288,6 +295,7 @@ void gfs_disconnect(struct gfs *fs)
         inodes->free(inodes);
     }
     keep_alive_release(&fs->keep_alive);
+    meter_free(fs->meter);
     loop_free(fs->loop);
     auth_free(fs->auth);
     rpc_stats_free(fs->stats);

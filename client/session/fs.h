@@ -16,6 +16,7 @@
 #include "keep_alive.h"
 #include "leader.h"
 #include "master_clock.h"
+#include "meter.h"
 #include "receivers.h"
 
 #define FS_ID_BYTES 16 /* of an op_id and a data_id */
@@ -47,6 +48,7 @@ struct gfs {
 
     struct leader leader;         /* has its own lock */
     struct keep_alive keep_alive; /* likewise */
+    struct meter *meter;          /* likewise */
     struct receivers receivers;
 
     /* any thread, atomic */

@@ -6,6 +6,7 @@
 #include <utlist.h>
 
 #include "op.h"
+#include "rate_limit.h"
 
 #define SLEEP_MAX_MS 60000U
 #define STALLED_PART 8U /* of the threads of the other pools */
@@ -68,6 +69,19 @@ static bool is_held(const struct op *op)
     return op->vfs->is_retiring && (op->flags & OP_CHANGE) == OP_CHANGE && !writes_back;
 }
 
+static void admit(struct op *op)
+{
+    uint32_t pause_ms = rate_limit_pause_ms(op);
+    if (pause_ms > 0) {
+        op_wait_rate(op, pause_ms, admit);
+    } else if (is_held(op)) {
+        op->next = enter;
+        DL_APPEND2(op->vfs->held, op, prev_held, next_held);
+    } else {
+        enter(op);
+    }
+}
+
 /* Its locks can still be released. */
 static bool fails_on(const struct vfs_op *req, const struct vfs_handle *handle)
 {
@@ -99,11 +113,9 @@ static struct op *begin(struct vfs *vfs, struct vfs_op *req)
         op_end(op, GFS_ERR_BAD_HANDLE);
     } else if (fails_on(req, op->handle) || fails_on(req, op->handle2)) {
         op_end(op, GFS_ERR_IO);
-    } else if (is_held(op)) {
-        op->next = enter;
-        DL_APPEND2(vfs->held, op, prev_held, next_held);
     } else {
-        enter(op);
+        rate_limit_count(op);
+        admit(op);
     }
     return op;
 }
@@ -278,6 +290,7 @@ enum gfs_err vfs_new(struct gfs *fs, const struct vfs_options *options, const st
     pthread_mutex_init(&vfs->lock, NULL);
     clock_cond_init(&vfs->changed);
     fs->limits_read_waits = true;
+    meter_exempt_calls(fs->meter);
     if (!start_threads(vfs)) {
         destroy(vfs);
         return failure_set(GFS_ERR_NO_MEMORY, "cannot start a thread");

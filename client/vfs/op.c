@@ -306,6 +306,14 @@ void op_queue(struct op *op, enum node_queue queue, op_step_fn *next)
     }
 }
 
+void op_wait_rate(struct op *op, uint32_t pause_ms, op_step_fn *next)
+{
+    if (op_then(op, next)) {
+        node_wait_rate(op->vfs->nodes, &op->task, pause_ms);
+        size_invalidation_pool(op->vfs);
+    }
+}
+
 void op_run(struct op *op, enum node_queue queue, op_work_fn *work, op_step_fn *next)
 {
     op->queued_work = work;

@@ -94,6 +94,7 @@ struct op {
     op_step_fn *queued_next;
     op_step_fn *afterwards; /* of op_revalidate or op_write_back */
     struct job job;
+    struct meter_ticket rate_ticket;
     bool may_stall;   /* the work is repeated if it fails with WOULD_BLOCK */
     bool is_borrowed; /* req->data is still the host's, so no work may begin */
     bool is_ordering; /* it counts in its nodes' `interrupted` */
@@ -176,6 +177,8 @@ void vfs_unlock_quietly(struct vfs *vfs);
 struct op *op_begin(struct vfs *vfs, struct vfs_op *req, uint64_t inode);
 /* True: the step goes on with one of the core's node_wait functions. Otherwise it has ended. */
 bool op_then(struct op *op, op_step_fn *next);
+/* Pauses for a rate limit, without a thread or a place that other users need. */
+void op_wait_rate(struct op *op, uint32_t pause_ms, op_step_fn *next);
 void op_queue(struct op *op, enum node_queue queue, op_step_fn *next);
 /* For a step that has its place. `next` runs in any case, and finds the result in op->err. */
 void op_work(struct op *op, op_work_fn *work, op_step_fn *next);

@@ -151,6 +151,7 @@ static enum gfs_err image_record_load(struct image *image, const struct image_re
     case RECORD_KIND_HEAT:
     case RECORD_KIND_ACCESS_KEY:
     case RECORD_KIND_SESSION:
+    case RECORD_KIND_RATE_LIMIT:
     case RECORD_KIND_OPTION:
         return GFS_OK; /* other rooms read them for themselves */
     case RECORD_KIND_PAST:

@@ -14,6 +14,7 @@
 #include "master/service/servers/servers.h"
 #include "master/service/sessions/sessions.h"
 #include "master/service/status/status.h"
+#include "master/service/tenants/tenants.h"
 #include "master/service/versions/versions.h"
 
 /* ---- service_options.c ---- */

@@ -237,6 +237,7 @@ static enum gfs_err (*const INITS[])(struct service *service) = {
     service_heat_init,
     service_events_init,
     service_top_init,
+    service_tenants_init,
     service_history_init,
     service_clients_init,
     service_options_init,
@@ -347,6 +348,7 @@ void service_free(struct service *service)
     service_retain_free(service);
     service_repair_free(service);
     service_heat_free(service);
+    service_tenants_free(service);
     service_options_free(service);
     service_access_keys_free(service);
     service_recount_free(service);

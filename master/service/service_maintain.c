@@ -253,6 +253,7 @@ static void on_tick(struct loop_timer *timer)
             service_recount_tick(service);
             service_heat_tick(service);
             service_status_tick(service);
+            service_tenants_tick(service);
             service_history_tick(service);
             service_limits_warn(service);
             collect_tick(service->collect, now_ms);

@@ -132,4 +132,5 @@ void service_metrics(struct service *service, FILE *out)
     service_repair_view(service, &view);
     repair_status(service_repair_core(service), &view, &repair);
 #include "service_metrics.tbl"
+    service_tenants_metrics(service, out);
 }

@@ -18,6 +18,7 @@ enum record_kind {
     RECORD_KIND_NAME = 'N',
     RECORD_KIND_OP = 'O',
     RECORD_KIND_POLICY = 'P',
+    RECORD_KIND_RATE_LIMIT = 'Q',
     RECORD_KIND_SEGMENT = 'S',
     RECORD_KIND_PAST = 'T',
     RECORD_KIND_SESSION = 'U',

@@ -178,7 +178,8 @@ bool tell_wants(const uint8_t *key, size_t key_bytes)
 {
     return key_bytes > 0 && key_bytes <= TELL_KEY_MAX_BYTES && key[0] != RECORD_KIND_OP &&
            key[0] != RECORD_KIND_EVENT && key[0] != RECORD_KIND_HEAT &&
-           key[0] != RECORD_KIND_SESSION && key[0] != RECORD_KIND_ACCESS_KEY;
+           key[0] != RECORD_KIND_SESSION && key[0] != RECORD_KIND_ACCESS_KEY &&
+           key[0] != RECORD_KIND_RATE_LIMIT;
 }
 
 /* The servers with the highest weights so far, the highest first. */

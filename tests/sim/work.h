@@ -159,6 +159,10 @@ void work_rogue_play(void);
 void work_crash_play_spares(struct gfs *fs);
 void work_crash_play_appends(struct gfs *fs);
 
+/* work_rates.c */
+void work_rates_play(struct gfs *fs);
+/* In runs with credentials it is the limit of their user, whatever the uid. */
+bool work_rates_set(struct gfs *fs, uint32_t uid, uint64_t requests_per_s, uint64_t bytes_per_s);
 /* work_sessions.c */
 void work_sessions_play(struct gfs *fs);
 

@@ -15,6 +15,7 @@
 #define CROWD           30U   /* processes on one mount, in some seeds */
 #define BACKGROUND_MAX  4096U /* as in gfs-mount; each read-ahead of an unavailable file counts */
 #define TIMEOUT_MS      3600000U
+#define LIMITED_ONE_IN  11U
 #define ASYNC_ONE_IN    5U /* seeds whose mounts have early replies */
 #define FAULTS_MAX      4U
 #define FAULT_MAX_US    (2 * SIM_S)
@@ -306,6 +307,10 @@ void work_mounts_play(struct gfs *fs)
         work_mounts_run(i, work_mounts_miss_prepare);
     }
     work_mounts_run(0, work_mounts_names_prepare);
+    bool is_limited = sim->options.seed % LIMITED_ONE_IN == 0;
+    if (is_limited) {
+        work_rates_set(fs, 0, 100 + work_draw(400), 1U << 20);
+    }
     uint32_t running = 0;
     for (uint32_t i = 0; i < MOUNTS_COUNT; i++) {
         for (uint64_t n = work_draw(12) == 0 ? CROWD : 1 + work_draw(4); n > 0; n--) {
@@ -316,6 +321,9 @@ void work_mounts_play(struct gfs *fs)
     work_mounts_wait(&running, PLAY_MAX_US, "a process on a mount hangs");
     for (uint32_t i = 0; i < MOUNTS_COUNT; i++) {
         work_mounts_run(i, check_end);
+    }
+    if (is_limited) {
+        work_rates_set(fs, 0, 0, 0);
     }
     if (work_draw(4) == 0) {
         work_mounts_stuck_play(fs);

@@ -22,6 +22,7 @@
 #define SCENE_ROLLBACK_ONE_IN 3u            /* seeds that end with a rollback */
 #define SCENE_SESSIONS_ONE_IN 9U
 #define SCENE_MOUNTS_ONE_IN   3U
+#define SCENE_RATES_ONE_IN    13U
 #define SCENE_VERSIONS_ONE_IN 18U
 
 static struct {
@@ -248,6 +249,12 @@ static bool has_versions(void)
            (sim->options.seed % SCENE_VERSIONS_ONE_IN == 4 && !has_sessions() && !has_mounts());
 }
 
+static bool has_rates(void)
+{
+    return sim->options.seed % SCENE_ROLLBACK_ONE_IN != 0 &&
+           (is_asked_for("rates") || sim->options.seed % SCENE_RATES_ONE_IN == 3);
+}
+
 static void scene_main(void *arg)
 {
     static void (*const plays[])(void) = {play_late_grant,    play_moved_chunk, play_early_cut,
@@ -274,6 +281,8 @@ static void scene_main(void *arg)
         work_mounts_play(scene.fs);
     } else if (scene.fs && has_sessions()) {
         work_sessions_play(scene.fs);
+    } else if (scene.fs && has_rates()) {
+        work_rates_play(scene.fs);
     }
     gfs_disconnect(scene.fs);
     if (sim->options.seed % SCENE_ROLLBACK_ONE_IN == 0 && !has_mounts() && !has_versions()) {

@@ -10,11 +10,13 @@
 #include <unistd.h>
 
 #include "client/gfsctl/core/core.h"
+#include "client/gfsctl/users/users.h"
 #include "cluster.h"
 
-#define TOP_PERIOD_MS 1000
-#define TOP_ROWS_MAX  15u
-#define TOP_CLEAR     "\x1b[H\x1b[2J"
+#define TOP_PERIOD_MS   1000
+#define TOP_ROWS_MAX    15u
+#define TOP_TENANTS_MAX 8U /* of each kind */
+#define TOP_CLEAR       "\x1b[H\x1b[2J"
 
 struct top_rate {
     const char *name; /* of an operation; the address of a client */
@@ -135,7 +137,7 @@ static cJSON *top_servers_json(const struct gfs_top *now)
     return array;
 }
 
-static void top_json(const struct gfs_top *before, const struct gfs_top *now)
+static cJSON *top_json(const struct gfs_top *before, const struct gfs_top *now)
 {
     struct top_rate *ops = top_rates(before, now, now->op_count, top_op_rate);
     struct top_rate *clients = top_rates(before, now, now->client_count, top_client_rate);
@@ -151,9 +153,9 @@ static void top_json(const struct gfs_top *before, const struct gfs_top *now)
     out_add(object, "operations", top_rates_json(ops, now->op_count, "name", true));
     out_add(object, "servers", top_servers_json(now));
     out_add(object, "clients", top_rates_json(clients, now->client_count, "addr", false));
-    out_json(object);
     free(ops);
     free(clients);
+    return object;
 }
 
 /* ---- for people ---- */
@@ -212,14 +214,18 @@ static void top_pause(void)
 static enum ctl_exit top_show(struct ctl *ctl, const struct gfs_top *before,
                               const struct gfs_top *now)
 {
+    enum gfs_err err;
     if (ctl->json) {
-        top_json(before, now);
+        cJSON *object = top_json(before, now);
+        err = tenants_add_busiest(ctl, object);
+        out_json(object);
     } else {
         if (ctl->out_is_terminal && !ctl_has(ctl, CTL_OPTION_ONCE))
             fputs(TOP_CLEAR, stdout);
         top_human(before, now);
+        err = tenants_print_busiest(ctl, TOP_TENANTS_MAX);
     }
-    return out_finish(ctl);
+    return err == GFS_OK ? out_finish(ctl) : ctl_fail_gfs(ctl, err, NULL);
 }
 
 enum ctl_exit top_run(struct ctl *ctl)

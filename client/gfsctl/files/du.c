@@ -3,8 +3,10 @@
 #include <search.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <uthash.h>
 
 #include "client/gfsctl/core/core.h"
+#include "client/gfsctl/users/users.h"
 #include "files.h"
 #include "gfs_coding.h"
 
@@ -16,23 +18,115 @@ struct du_sum {
     uint64_t directories;
 };
 
+struct du_user {
+    uint32_t uid;
+    struct du_sum sum;
+    UT_hash_handle hh;
+};
+
+struct du_walk {
+    void *seen; /* for du_is_repeated */
+    struct du_user *users;
+};
+
+static void du_add(struct du_sum *sum, const struct du_sum *more)
+{
+    sum->size_bytes += more->size_bytes;
+    sum->replicated_bytes += more->replicated_bytes;
+    sum->saved_bytes += more->saved_bytes;
+    sum->files += more->files;
+    sum->directories += more->directories;
+}
+
+static void du_add_to_user(struct du_walk *walk, uint32_t uid, const struct du_sum *more)
+{
+    struct du_user *user = NULL;
+    HASH_FIND(hh, walk->users, &uid, sizeof uid, user);
+    if (user == NULL) {
+        user = ctl_alloc(sizeof *user);
+        *user = (struct du_user){.uid = uid};
+        HASH_ADD(hh, walk->users, uid, sizeof uid, user);
+    }
+    du_add(&user->sum, more);
+}
+
+static uint64_t du_stored_bytes(const struct du_sum *sum)
+{
+    return sum->replicated_bytes - (uint64_t)sum->saved_bytes;
+}
+
+static void du_add_json(cJSON *object, const struct du_sum *sum)
+{
+    out_add_u64(object, "size", sum->size_bytes);
+    out_add_u64(object, "stored", du_stored_bytes(sum));
+    out_add_i64(object, "saved", sum->saved_bytes);
+    out_add_u64(object, "files", sum->files);
+    out_add_u64(object, "directories", sum->directories);
+}
+
+static int du_compare_users(const struct du_user *one, const struct du_user *other)
+{
+    if (one->sum.size_bytes != other->sum.size_bytes) {
+        return one->sum.size_bytes < other->sum.size_bytes ? 1 : -1;
+    }
+    return one->uid < other->uid ? -1 : 1;
+}
+
+static void du_print_users_json(const char *path, const struct du_sum *sum,
+                                const struct du_user *users)
+{
+    cJSON *object = out_object(), *array = out_array();
+    for (const struct du_user *user = users; user != NULL; user = user->hh.next) {
+        char name[OWNER_NAME_BYTES];
+        cJSON *row = out_object();
+        owner_user(user->uid, name);
+        out_add_text(row, "user", name);
+        out_add_u64(row, "uid", user->uid);
+        du_add_json(row, &user->sum);
+        out_append(array, row);
+    }
+    out_add_text(object, "path", path);
+    du_add_json(object, sum);
+    out_add(object, "users", array);
+    out_json(object);
+}
+
+static void du_print_users(const struct ctl *ctl, const char *path, const struct du_sum *sum,
+                           struct du_walk *walk)
+{
+    HASH_SORT(walk->users, du_compare_users);
+    if (ctl->json) {
+        du_print_users_json(path, sum, walk->users);
+        return;
+    }
+    if (ctl->number <= 1) {
+        printf("%-16s %11s %11s %11s %11s  %s\n", "USER", "SIZE", "STORED", "FILES", "DIRECTORIES",
+               "PATH");
+    }
+    for (const struct du_user *user = walk->users; user != NULL; user = user->hh.next) {
+        char name[OWNER_NAME_BYTES], size[OUT_SIZE_TEXT_BYTES], stored[OUT_SIZE_TEXT_BYTES];
+        owner_user(user->uid, name);
+        out_size(user->sum.size_bytes, size);
+        out_size(du_stored_bytes(&user->sum), stored);
+        printf("%-16s %11s %11s %11" PRIu64 " %11" PRIu64 "  ", OUT_SAFE(name), size, stored,
+               user->sum.files, user->sum.directories);
+        out_name(ctl, path);
+        putchar('\n');
+    }
+}
+
 static void du_tell(const struct ctl *ctl, const char *path, const struct du_sum *sum)
 {
     char size[OUT_SIZE_TEXT_BYTES], stored[OUT_SIZE_TEXT_BYTES], saved[OUT_SIZE_TEXT_BYTES];
-    uint64_t stored_bytes = sum->replicated_bytes - (uint64_t)sum->saved_bytes;
     if (ctl->json) {
         cJSON *object = out_object();
         out_add_text(object, "path", path);
-        out_add_u64(object, "size", sum->size_bytes);
-        out_add_u64(object, "stored", stored_bytes);
-        out_add_i64(object, "saved", sum->saved_bytes);
-        out_add_u64(object, "files", sum->files);
-        out_add_u64(object, "directories", sum->directories);
+        du_add_json(object, sum);
         out_json(object);
         return;
     }
     out_size(sum->size_bytes, size);
-    out_size(stored_bytes, stored);
+    out_size(du_stored_bytes(sum), stored);
     out_size((uint64_t)llabs(sum->saved_bytes), saved);
     if (ctl_has(ctl, CTL_OPTION_HUMAN))
         printf("%s\t", size);
@@ -73,7 +167,7 @@ bool du_is_repeated(void **seen, uint64_t number, uint64_t link_count)
 /* Adds up what is at `path`. Directories that are at most `levels` further down get a line of their
  * own, after those in them. The recursion is as deep as the longest path. */
 static enum ctl_exit du_visit(const struct ctl *ctl, const char *path, const struct gfs_attr *attr,
-                              int64_t levels, void **seen, struct du_sum *ret_sum)
+                              int64_t levels, struct du_walk *walk, struct du_sum *ret_sum)
 {
     struct gfs_dir *dir;
     struct gfs_dirent entry;
@@ -88,19 +182,20 @@ static enum ctl_exit du_visit(const struct ctl *ctl, const char *path, const str
     if (err != GFS_OK)
         return ctl_fail_gfs(ctl, err, NULL);
     sum.directories = 1;
+    du_add_to_user(walk, attr->uid, &sum);
     while (result == CTL_OK && (err = gfs_readdir_inode(dir, &entry, &inode)) == GFS_OK) {
-        if (!S_ISDIR(inode.mode) && du_is_repeated(seen, inode.inode, inode.nlink)) {
+        if (!S_ISDIR(inode.mode) && du_is_repeated(&walk->seen, inode.inode, inode.nlink)) {
             continue;
         }
         struct du_sum below = {0};
         char *name = entry.attr.type == GFS_TYPE_DIR ? ctl_join(path, entry.name) : NULL;
-        result = du_visit(ctl, name, &entry.attr, levels - 1, seen, &below);
+        result = du_visit(ctl, name, &entry.attr, levels - 1, walk, &below);
         free(name);
-        sum.size_bytes += below.size_bytes;
-        sum.replicated_bytes += below.replicated_bytes;
-        sum.saved_bytes += below.saved_bytes + gfs_dir_saved_bytes(dir);
-        sum.files += below.files;
-        sum.directories += below.directories;
+        below.saved_bytes += gfs_dir_saved_bytes(dir);
+        du_add(&sum, &below);
+        if (entry.attr.type != GFS_TYPE_DIR) {
+            du_add_to_user(walk, entry.attr.uid, &below);
+        }
     }
     if (result == CTL_OK && err != GFS_ERR_NOT_FOUND)
         result = ctl_fail_gfs(ctl, err, NULL);
@@ -134,6 +229,10 @@ enum ctl_exit du_check(struct ctl *ctl)
 {
     if (ctl->depth > INT32_MAX)
         return ctl_usage(ctl, "--max-depth is larger than the depth of any path");
+    if (ctl_has(ctl, CTL_OPTION_BY_USER) && ctl->depth > 0) {
+        return ctl_usage(ctl,
+                         "--by-user has no --max-depth; name the directories, as in '/home/*'");
+    }
     return ctl_has(ctl, CTL_OPTION_SUM) && ctl->depth > 0
                ? ctl_usage(ctl, "-s is the same as --max-depth 0; give one of them")
                : CTL_OK;
@@ -147,12 +246,24 @@ enum ctl_exit du_run(struct ctl *ctl)
     enum gfs_err err = gfs_stat(ctl->fs, path, &attr);
     if (err != GFS_OK)
         return ctl_fail_gfs(ctl, err, NULL);
-    void *seen = NULL;
-    enum ctl_exit result = du_visit(ctl, path, &attr, (int64_t)ctl->depth, &seen, &sum);
-    tdestroy(seen, free);
-    if (result == CTL_OK && attr.type != GFS_TYPE_DIR)
+    struct du_walk walk = {0};
+    bool by_user = ctl_has(ctl, CTL_OPTION_BY_USER);
+    enum ctl_exit result =
+        du_visit(ctl, path, &attr, by_user ? -1 : (int64_t)ctl->depth, &walk, &sum);
+    if (result == CTL_OK && attr.type != GFS_TYPE_DIR) {
         result = du_add_saved(ctl, path, &attr, &sum);
-    if (result == CTL_OK && attr.type != GFS_TYPE_DIR)
+        du_add_to_user(&walk, attr.uid, &sum);
+    }
+    if (result == CTL_OK && by_user) {
+        du_print_users(ctl, path, &sum, &walk);
+    } else if (result == CTL_OK && attr.type != GFS_TYPE_DIR) {
         du_tell(ctl, path, &sum);
+    }
+    tdestroy(walk.seen, free);
+    struct du_user *user, *next;
+    HASH_ITER (hh, walk.users, user, next) {
+        HASH_DEL(walk.users, user);
+        free(user);
+    }
     return result;
 }

@@ -31,6 +31,7 @@ enum ctl_exit names_check_size(struct ctl *ctl);
 enum ctl_exit names_truncate(struct ctl *ctl);
 enum ctl_exit names_check_goal(struct ctl *ctl);
 enum ctl_exit names_setgoal(struct ctl *ctl);
+enum ctl_exit quotas_run(struct ctl *ctl);
 enum ctl_exit du_check(struct ctl *ctl);
 enum ctl_exit du_run(struct ctl *ctl);
 /* Whether another name of the file was counted. *seen: a tsearch tree of inode numbers. */

@@ -7,6 +7,7 @@
 
 #include "client/gfsctl/core/core.h"
 #include "owner.h"
+#include "tenants.h"
 
 /* The options that only s3 key add has. */
 #define S3_KEYS_ADD_OPTIONS                                                                    \
@@ -20,6 +21,8 @@ enum ctl_exit whoami_access(struct ctl *ctl);
 enum ctl_exit facl_get(struct ctl *ctl);
 enum ctl_exit facl_check(struct ctl *ctl);
 enum ctl_exit facl_set(struct ctl *ctl);
+enum ctl_exit ratelimit_check(struct ctl *ctl);
+enum ctl_exit ratelimit_run(struct ctl *ctl);
 extern const char s3_keys_help[];
 enum ctl_exit s3_keys_check(struct ctl *ctl);
 enum ctl_exit s3_keys_run(struct ctl *ctl);

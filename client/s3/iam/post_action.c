@@ -134,6 +134,9 @@ static enum s3_err finish(struct request *request)
     request->action_name = action->name;
     err = auth_action(request, payload_checksum(request->payload, CHECKSUM_SHA256));
     if (err == S3_OK) {
+        err = throttle_admit(request);
+    }
+    if (err == S3_OK) {
         err = check_caller(request, action);
     }
     if (err == S3_OK) {

@@ -39,7 +39,9 @@ static void release(void *arg)
 static void reserve(struct download *download, uint64_t offset)
 {
     uint64_t left_bytes = download->range.offset + download->range.len_bytes - offset;
-    if (download->ahead_bytes > 0 || left_bytes <= BLOCK_BYTES) {
+    /* Under a low rate limit it would only keep the memory from others. */
+    if (download->ahead_bytes > 0 || left_bytes <= BLOCK_BYTES ||
+        throttle_block_bytes(download->request, MIB) < MIB) {
         return;
     }
     _Atomic uint64_t *total_bytes = &download->request->gateway->counters.read_ahead_bytes;
@@ -173,6 +175,10 @@ enum s3_err download_new(struct request *request, const struct object *object, s
 enum s3_err download_read(void *arg, uint64_t offset, uint8_t *buf, size_t len_bytes)
 {
     struct download *download = arg;
+    enum s3_err err = throttle_bytes(download->request, TENANT_READ_BYTES, len_bytes);
+    if (err != S3_OK) {
+        return err;
+    }
     return download->decryptor != NULL ? decryptor_read(download->decryptor, buf, len_bytes)
                                        : read_file(download, offset, buf, len_bytes);
 }

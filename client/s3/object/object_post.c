@@ -96,6 +96,9 @@ static enum s3_err begin_file(void *arg, const struct fields *fields, const char
     post->limits.max_bytes = OBJECT_PUT_MAX_BYTES;
     enum s3_err err = take_key(post, filename);
     err = err == S3_OK ? auth_form(request, form) : err;
+    if (err == S3_OK) {
+        err = throttle_admit(request);
+    }
     if (err == S3_OK && policy != NULL) {
         err = form_policy_check(request, policy, form, time(NULL), &post->limits);
     }

@@ -11,6 +11,8 @@
 #ifndef S3_GATEWAY_H
 #define S3_GATEWAY_H
 
+#include <pthread.h>
+
 #include "client/s3/base/s3_base.h"
 #include "gfs_inode.h"
 #include "options.h"
@@ -39,6 +41,9 @@ struct gateway {
     _Atomic uint64_t next_request_id;
     _Atomic uint64_t xml_bytes; /* of the bodies of all running requests */
     struct counters counters;
+    _Atomic bool is_stopping;
+    pthread_mutex_t limited_lock;
+    struct throttle *limited; /* the running requests of tenants with a rate limit */
 };
 
 #endif

@@ -97,6 +97,8 @@ struct request {
     struct signer *signer;       /* for signed chunks; NULL: the request has no SigV4 header */
     const struct bucket *bucket; /* NULL with OPERATION_NO_BUCKET, or for the service */
     struct payload *payload;
+    struct throttle *throttle; /* NULL: it is not counted */
+    bool ends_connection;
 
     /* The operation's. With no sink, the body is XML or is dropped; see struct operation. */
     void *state;

@@ -10,5 +10,6 @@
 #include "origin.h"
 #include "request.h"
 #include "route.h"
+#include "throttle.h"
 
 #endif

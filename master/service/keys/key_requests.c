@@ -57,8 +57,8 @@ static bool is_unproven(const struct op *op)
     return op->service->parts.options->auth != NULL && sender(op) == NULL;
 }
 
-/* Why a gateway's credential may not have the key; NULL: it may. */
-static const char *check_reach(const struct auth_subject *who, const Gfs__AccessKeyRecord *record)
+const char *key_requests_check_reach(const struct auth_subject *who,
+                                     const Gfs__AccessKeyRecord *record)
 {
     struct auth_ids ids;
     if (who == NULL) {
@@ -92,7 +92,7 @@ static enum gfs_err fetch_for_gateway(struct op *op, const char *id,
     if (key == NULL) {
         return refuse(op, GFS_ERR_NOT_FOUND, "there is no such access key");
     }
-    const char *why = check_reach(who, key->record);
+    const char *why = key_requests_check_reach(who, key->record);
     if (why != NULL) {
         return refuse_credential(op, why);
     }
@@ -132,7 +132,7 @@ static bool manages(const struct op *op, const struct access_key *admin,
                     const struct access_key *key)
 {
     return admin == NULL || sender(op) == NULL ||
-           (check_reach(sender(op), key->record) == NULL &&
+           (key_requests_check_reach(sender(op), key->record) == NULL &&
             is_inside(key->record->directory, admin->record->directory));
 }
 
@@ -274,7 +274,7 @@ static enum gfs_err find_ids(struct op *op, const struct access_key *admin, cons
 static enum gfs_err check_delegated(struct op *op, const Gfs__AccessKeyRecord *record)
 {
     const struct auth_subject *who = sender(op);
-    const char *why = check_reach(who, record);
+    const char *why = key_requests_check_reach(who, record);
     for (size_t i = 0; why == NULL && who != NULL && i < record->n_gids; i++) {
         if (!auth_allows_gid(&who->delegation, record->gids[i])) {
             why = "may not act for a group of this access key";

@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/kv/kv.h"
 #include "gfs_object.h"
 #include "key_secret.h"
 
@@ -101,33 +100,11 @@ static enum gfs_err insert_packed(struct service *service, const uint8_t *name, 
 
 enum gfs_err service_access_keys_init(struct service *service)
 {
-    const uint8_t kind = RECORD_KIND_ACCESS_KEY;
     service->access_keys = service_alloc(service, sizeof(*service->access_keys));
     if (service->access_keys == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
-    if (service->parts.kv == NULL) {
-        return GFS_OK;
-    }
-    struct kv_iter *iter = kv_iter_new(service->parts.kv);
-    if (iter == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    enum gfs_err err = GFS_OK;
-    for (kv_iter_seek(iter, &kind, 1); err == GFS_OK && kv_iter_valid(iter); kv_iter_next(iter)) {
-        size_t name_bytes = 0, value_bytes = 0;
-        const uint8_t *name = kv_iter_key(iter, &name_bytes);
-        if (name_bytes == 0 || name[0] != kind) {
-            break;
-        }
-        const uint8_t *value = kv_iter_value(iter, &value_bytes);
-        err = kv_iter_judge(iter, insert_packed(service, name, name_bytes, value, value_bytes));
-    }
-    if (err == GFS_OK) {
-        err = kv_iter_err(iter);
-    }
-    kv_iter_free(iter);
-    return err;
+    return service_load_kind(service, RECORD_KIND_ACCESS_KEY, insert_packed);
 }
 
 void service_access_keys_free(struct service *service)

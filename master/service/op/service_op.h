@@ -111,6 +111,7 @@ struct service {
     struct service_status *status;
     struct service_sweeps *sweeps;
     struct service_tell *tell;
+    struct service_tenants *tenants;
     struct service_top *top;
     struct service_trash *trash;
     struct service_tree *trees; /* permission checks under way */
@@ -303,6 +304,11 @@ void service_wait_free(struct service *service);
 /* ---- service_records.c: what is kept of chunkservers ---- */
 /* Loads the servers known from earlier runs. May return CORRUPT. */
 enum gfs_err service_records_load(struct service *service) GFS_MUST_CHECK;
+typedef enum gfs_err service_load_fn(struct service *service, const uint8_t *key, size_t key_bytes,
+                                     const uint8_t *value, size_t value_bytes);
+/* At the start: passes each stored record of one kind to `load`. */
+enum gfs_err service_load_kind(struct service *service, uint8_t kind,
+                               service_load_fn *load) GFS_MUST_CHECK;
 /* Reserves room in service->changes for one put or delete below. */
 enum gfs_err service_records_reserve(struct service *service) GFS_MUST_CHECK;
 void service_records_put(struct service *service, struct registry_server *server);

@@ -142,9 +142,8 @@ static enum gfs_err restore(struct service *service, const uint8_t *key, size_t 
     return err;
 }
 
-enum gfs_err service_records_load(struct service *service)
+enum gfs_err service_load_kind(struct service *service, uint8_t kind, service_load_fn *load)
 {
-    const uint8_t kind = RECORD_KIND_SERVER;
     if (service->parts.kv == NULL) {
         return GFS_OK;
     }
@@ -160,11 +159,16 @@ enum gfs_err service_records_load(struct service *service)
         if (key_bytes == 0 || key[0] != kind) {
             break;
         }
-        err = kv_iter_judge(iter, restore(service, key, key_bytes, value, value_bytes));
+        err = kv_iter_judge(iter, load(service, key, key_bytes, value, value_bytes));
     }
     if (err == GFS_OK) {
         err = kv_iter_err(iter);
     }
     kv_iter_free(iter);
     return err;
+}
+
+enum gfs_err service_records_load(struct service *service)
+{
+    return service_load_kind(service, RECORD_KIND_SERVER, restore);
 }

@@ -1,0 +1,97 @@
+/* The calls of gfs_tenant.h. */
+#include <stdio.h>
+
+#include "gfs_tenant.h"
+#include "newer_call.h"
+#include "tenant.pb-c.h"
+
+enum gfs_err gfs_rate_limit_set(struct gfs *fs, enum gfs_tenant_kind kind, const char *name,
+                                uint64_t requests_per_s, uint64_t bytes_per_s)
+{
+    uint8_t id[FS_ID_BYTES];
+    Gfs__RateLimitSetRequest msg = GFS__RATE_LIMIT_SET_REQUEST__INIT;
+    const struct call call = {.type = GFS_MSG_RATE_LIMIT_SET,
+                              .msg = &msg.base,
+                              .what = "rate limit",
+                              .path = name};
+    fs_make_id(fs, id);
+    msg.kind = kind;
+    msg.name = (char *)name;
+    msg.requests_per_s = requests_per_s;
+    msg.bytes_per_s = bytes_per_s;
+    msg.op_id = (ProtobufCBinaryData){.len = sizeof(id), .data = id};
+    return newer_call(fs, &call, "rate limits");
+}
+
+static struct gfs_tenant_load load_of(const Gfs__TenantLoad *from)
+{
+    return (struct gfs_tenant_load){
+        .struct_size = sizeof(struct gfs_tenant_load),
+        .kind = (enum gfs_tenant_kind)from->kind,
+        .name = from->name,
+        .requests = from->requests,
+        .read_bytes = from->read_bytes,
+        .written_bytes = from->written_bytes,
+        .delays = from->delays,
+        .requests_per_s = from->requests_per_s,
+        .read_bytes_per_s = from->read_bytes_per_s,
+        .written_bytes_per_s = from->written_bytes_per_s,
+        .limit_requests_per_s = from->limit_requests_per_s,
+        .limit_bytes_per_s = from->limit_bytes_per_s,
+        .size_bytes = from->size_bytes,
+    };
+}
+
+enum gfs_err gfs_tenants(struct gfs *fs, bool limited,
+                         void (*each)(void *arg, const struct gfs_tenant_load *load), void *arg)
+{
+    Gfs__TenantsRequest msg = GFS__TENANTS_REQUEST__INIT;
+    const struct call call = {.type = GFS_MSG_TENANTS, .msg = &msg.base, .what = "tenants"};
+    ProtobufCMessage *copy = NULL;
+    if (each == NULL) {
+        return failure_set(GFS_ERR_INVAL, "tenants: the callback is missing");
+    }
+    msg.limited = limited;
+    enum gfs_err err = newer_call_copy(fs, &call, "rate limits or load by tenant", &copy);
+    if (err != GFS_OK) {
+        return err;
+    }
+    const Gfs__TenantsReply *reply = (const Gfs__TenantsReply *)copy;
+    for (size_t i = 0; i < reply->n_tenants; i++) {
+        if (reply->tenants[i]->kind < TENANT_KINDS) {
+            const struct gfs_tenant_load load = load_of(reply->tenants[i]);
+            each(arg, &load);
+        }
+    }
+    protobuf_c_message_free_unpacked(copy, NULL);
+    return GFS_OK;
+}
+
+enum gfs_err gfs_quotas(struct gfs *fs,
+                        void (*each)(void *arg, const struct gfs_policy_quota *quota), void *arg)
+{
+    Gfs__QuotasRequest msg = GFS__QUOTAS_REQUEST__INIT;
+    const struct call call = {.type = GFS_MSG_QUOTAS, .msg = &msg.base, .what = "quotas"};
+    if (each == NULL) {
+        return failure_set(GFS_ERR_INVAL, "quotas: the callback is missing");
+    }
+    do {
+        ProtobufCMessage *copy = NULL;
+        enum gfs_err err = newer_call_copy(fs, &call, "list of quotas", &copy);
+        if (err != GFS_OK) {
+            return err;
+        }
+        const Gfs__QuotasReply *reply = (const Gfs__QuotasReply *)copy;
+        for (size_t i = 0; i < reply->n_quotas; i++) {
+            const Gfs__QuotaUse *use = reply->quotas[i];
+            char path[GFS_PATH_MAX_BYTES + 1];
+            snprintf(path, sizeof(path), "%.*s", (int)use->path.len,
+                     use->path.len > 0 ? (const char *)use->path.data : "");
+            each(arg, &(struct gfs_policy_quota){
+                          .key = use->key, .limit = use->limit, .used = use->used, .from = path});
+        }
+        msg.from = reply->next;
+        protobuf_c_message_free_unpacked(copy, NULL);
+    } while (msg.from != 0);
+    return GFS_OK;
+}
