@@ -76,7 +76,7 @@ struct gfs_options {
      */
     bool shadow_reads;
     uint32_t shadow_age_ms;
-    /* The credential file, for a cluster that requires authentication (docs/security.md). NULL:
+    /* The credential file, if the cluster requires one (docs/guide/security.md). NULL:
      * $GFS_CREDENTIAL, else ~/.gfs/credential or /etc/gfs/credential if it is there; "": none. */
     const char *credential;
 };

@@ -1,6 +1,6 @@
 /*
  * libgfs: how chunks are stored, and the state of erasure coding. Reading and writing coded files
- * needs none of this. See docs/erasure-coding.md. Layer 0.
+ * needs none of this. See docs/reference/erasure-coding.md. Layer 0.
  */
 #ifndef GFS_CODING_H
 #define GFS_CODING_H

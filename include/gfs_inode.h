@@ -1,5 +1,5 @@
 /*
- * libgfs: inodes, links, extended attributes, sessions and locks. See docs/library.md.
+ * libgfs: inodes, links, extended attributes, sessions and locks. See docs/reference/library.md.
  *
  * These calls need a master that has them. An older one gives UNSUPPORTED, and nothing is sent.
  *
@@ -103,7 +103,7 @@ struct gfs_call {
 
 /* ---- attributes ---- */
 
-/* See docs/s3/object-lock.md. */
+/* See docs/reference/object-lock.md. */
 enum gfs_retention_mode {
     GFS_RETENTION_NONE = 0,
     GFS_RETENTION_GOVERNANCE = 1, /* GFS_CALL_BYPASS_GOVERNANCE overrides it */

@@ -1,10 +1,11 @@
 /*
- * libgfs: files as objects with keys, for gateways. See docs/library.md.
+ * libgfs: files as objects with keys, for gateways. See docs/reference/library.md.
  *
  * With GFS_CALL_OBJECT_KEY, the path in a call of gfs_inode.h is a key below the directory `base`.
  * A key is any non-empty string: the master maps it to names that a directory can hold. "" still
  * names the inode `base` itself. A call that adds a key makes its directories, and one that removes
- * a key prunes them. A master without object keys gives UNSUPPORTED. See docs/object-keys.md.
+ * a key prunes them. A master without object keys gives UNSUPPORTED. See
+ * docs/reference/object-keys.md.
  */
 #ifndef GFS_OBJECT_H
 #define GFS_OBJECT_H
@@ -55,7 +56,7 @@ GFS_API enum gfs_err gfs_list_objects(struct gfs *fs, uint64_t base,
                                       void *arg, bool *ret_more,
                                       const struct gfs_call *call) GFS_MUST_CHECK;
 
-/* ---- versions: docs/architecture/versions.md ---- */
+/* ---- versions: docs/internals/versions.md ---- */
 
 /* `bucket` is a directory with the attribute system.s3.versioning and the directory .s3/versions;
  * otherwise these calls give INVAL. A master that does not keep versions gives UNSUPPORTED. */
@@ -86,7 +87,7 @@ GFS_API enum gfs_err gfs_version_remove(struct gfs *fs, uint64_t bucket, const c
                                         struct gfs_version *ret_version,
                                         const struct gfs_call *call) GFS_MUST_CHECK;
 
-/* ---- access keys: docs/security/s3-keys.md ---- */
+/* ---- access keys: docs/reference/s3-keys.md ---- */
 
 #define GFS_ACCESS_KEY_CHARS    20U
 #define GFS_ACCESS_KEY_ALPHABET "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"

@@ -1,7 +1,7 @@
 /*
  * store_index: the index LevelDB: where the bytes of each block are, the chunks, the databases'
  * counters and the watermark. Only guaranteed durable up to the watermark; store_recover restores
- * what a crash loses. docs/disk-format.md. Floor 6.
+ * what a crash loses. docs/internals/disk-format.md. Floor 6.
  *
  * After a failed write nothing more is written until store_index_reopen: LevelDB would append
  * behind a torn record. Reads go on meanwhile. Thread-safe.

@@ -1,6 +1,6 @@
 /*
  * cache: keeps file data that was read on a local disk. Public header of client/cache. Layer 6.
- * docs/architecture/mount.md.
+ * docs/internals/mount.md.
  *
  *   cache.c         which bytes may be cached, and under which name
  *   cache_disk.c    threads that wait for the disk in the readers' place, and when it is bypassed

@@ -1,6 +1,6 @@
 /*
  * direct: writes new chunks that nobody can see yet as coded parts. Public header of client/direct.
- * Layer 6. docs/architecture/coding.md has the protocol.
+ * Layer 6. docs/internals/coding.md has the protocol.
  *
  * It takes a chunk that is written in order from its start. Any other write first ends the chunks
  * that are under way. What cannot be coded goes back to the caller, who writes replicas.

@@ -30,7 +30,7 @@ const struct args_option args_globals[ARGS_GLOBAL_COUNT] = {
     [ARGS_TIMEOUT] = {0, "timeout", "SECONDS",
                       "timeout of each request: 10, 500ms, 2m (default 30)"},
     [ARGS_PROGRESS] = {0, "progress", "WHEN", "show progress on stderr: auto, always or never"},
-    [ARGS_JSON] = {0, "json", NULL, "print JSON for programs; see docs/gfsctl.md"},
+    [ARGS_JSON] = {0, "json", NULL, "print JSON for programs; see docs/reference/gfsctl.md"},
     [ARGS_TRACE] = {0, "trace", NULL, "print the time spent in each request and server"},
     [ARGS_HELP] = {0, "help", NULL, "print this help, or that of COMMAND"},
     [ARGS_VERSION] = {0, "version", NULL, "print the version"},

@@ -1,4 +1,4 @@
-/* commands: the one table; dispatch, --help and docs/gfsctl.md come from it. */
+/* commands: the one table; dispatch, --help and docs/reference/gfsctl.md come from it. */
 #include <string.h>
 
 #include "client/gfsctl/cluster/cluster.h"

@@ -1,5 +1,5 @@
 /* help: --help for the program and each command, gfsctl help TOPIC, and the same texts for
- * docs/gfsctl.md. */
+ * docs/reference/gfsctl.md. */
 #ifndef GFSCTL_HELP_H
 #define GFSCTL_HELP_H
 

@@ -51,7 +51,7 @@ const struct topic topics[] = {
      "$GFS_CREDENTIAL means none.\n\n"
      "Only the group admin may change servers, masters or options. gfsctl looks up user and "
      "group names in a copy of the CA's names file: $GFS_NAMES, ~/.gfs/names or /etc/gfs/names. "
-     "See docs/security.md.",
+     "See docs/guide/security.md.",
      "gfsctl security init authority\n"
      "gfsctl security issue authority --role master nas\n"
      "gfsctl security issue authority --role chunkserver nas\n"

@@ -236,7 +236,7 @@ static inline struct descriptor *descriptor_of(struct gfs_file *file)
     return file->shares_cache ? CONTAINER_OF(file, struct descriptor, file) : NULL;
 }
 
-/* ---- early replies (docs/architecture/replay.md) ---- */
+/* ---- early replies (docs/internals/replay.md) ---- */
 
 /* Changes of names and attributes may return before they are durable. Call it before the first
  * session. `lost` may be NULL, runs under the client's lock, and is told of changes that may be
@@ -249,7 +249,7 @@ enum gfs_err inode_sync_changes(struct gfs *fs) GFS_MUST_CHECK;
 /* IO, once, after a loss. */
 enum gfs_err inode_take_lost_changes(struct gfs *fs) GFS_MUST_CHECK;
 
-/* ---- surviving the process (docs/architecture/mount-restart.md) ---- */
+/* ---- surviving the process (docs/internals/mount-restart.md) ---- */
 
 struct inode_resume_args {
     struct saved *saved;     /* it must outlive the connection */

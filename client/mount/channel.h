@@ -1,6 +1,6 @@
 /*
  * channel: messages between the supervisor, its daemons and `gfs-mount --upgrade`. Layer 7.
- * docs/architecture/mount-restart.md has their order.
+ * docs/internals/mount-restart.md has their order.
  *
  * The two ends may be of different releases. So the numbers and layouts here never change, and an
  * unknown message is ignored.

@@ -1,10 +1,10 @@
 /*
- * gfs-mount: the cluster as a FUSE file system (docs/mount.md). Layer 7.
+ * gfs-mount: the cluster as a FUSE file system (docs/reference/mount.md). Layer 7.
  *
  *   kernel --> libfuse's threads --> handlers.c --> client/vfs --> replies.c, invalidate.c -->
  * kernel
  *
- * It only translates, and the threads that read requests never wait (docs/architecture/mount.md).
+ * It only translates, and the threads that read requests never wait (docs/internals/mount.md).
  */
 #ifndef MOUNT_MOUNT_H
 #define MOUNT_MOUNT_H

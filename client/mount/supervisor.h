@@ -1,6 +1,6 @@
 /*
  * supervisor: the process that holds the mount, and replaces its daemon after a crash or for an
- * upgrade. Layer 7. docs/architecture/mount-restart.md.
+ * upgrade. Layer 7. docs/internals/mount-restart.md.
  */
 #ifndef MOUNT_SUPERVISOR_H
 #define MOUNT_SUPERVISOR_H

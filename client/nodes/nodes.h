@@ -1,6 +1,6 @@
 /*
  * nodes: what a mount knows of each inode, and what its kernel may have cached. Public header of
- * client/nodes. Layer 5. docs/architecture/mount.md.
+ * client/nodes. Layer 5. docs/internals/mount.md.
  *
  * The shell sets now_ms, reports events, and then performs the effects of nodes_next until there
  * are none. It calls nodes_next again at due_ms.

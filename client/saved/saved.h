@@ -1,6 +1,6 @@
 /*
  * saved: records in shared memory, from which a process resumes the work of one that has died.
- * Public header of client/saved. Layer 4. docs/architecture/mount-restart.md.
+ * Public header of client/saved. Layer 4. docs/internals/mount-restart.md.
  *
  * A record appears and disappears with one store, so a crash at any point leaves whole records. Its
  * owner changes its _Atomic fields in place. One process uses the memory at a time.

@@ -1,6 +1,6 @@
 /*
  * vfs: the file system behind a kernel's caches. Public header of client/vfs. Layer 6.
- * docs/architecture/mount.md.
+ * docs/internals/mount.md.
  *
  * It knows nothing of FUSE's encoding. Its host, gfs-mount or the simulator, starts an operation
  * for each request of the kernel and replies when that is done. No function here waits for the

@@ -1,6 +1,6 @@
 /*
  * iam: policy documents in the language of AWS IAM, for buckets and for access keys
- * (docs/s3/access.md). Public header of common/iam. Layer 2, pure.
+ * (docs/reference/s3-access.md). Public header of common/iam. Layer 2, pure.
  *
  * A parsed policy never changes, so threads can share it. The parser refuses every element, action,
  * operator and condition key that it does not know, because a misspelled Deny would deny nothing.

@@ -5,7 +5,7 @@
  *   METRIC(gfs_master_files, GAUGE, "files in the namespace", counters.files)
  *   METRIC_EACH(gfs_master_chunkservers, GAUGE, "chunkservers, by state", each_state)
  * The value is C, evaluated where the file is included; there `out` is the text, and `from` what
- * the functions of METRIC_EACH get. docs/metrics.md is made from the same lines.
+ * the functions of METRIC_EACH get. docs/reference/metrics.md is made from the same lines.
  *
  * Names: https://prometheus.io/docs/practices/naming. Units are seconds and bytes.
  */

@@ -1,6 +1,6 @@
 /*
  * objects: what the master and the S3 gateway both know about stored objects: version ids, the
- * names of old versions, and the ETag and version of a file. docs/disk-format-s3.md.
+ * names of old versions, and the ETag and version of a file. docs/internals/disk-format-s3.md.
  * Public header of common/objects. Layer 4, pure.
  */
 #ifndef COMMON_OBJECTS_H

@@ -1,5 +1,5 @@
 /*
- * backup_format: the bytes of a backup (docs/disk-format-master.md). Floor 5, pure.
+ * backup_format: the bytes of a backup (docs/internals/disk-format-master.md). Floor 5, pure.
  *
  *   head, 64 bytes:   "GFSBACKU" · format u32 · epoch u32 · cluster id 16 · made ms i64
  *                     · id u64 · operations u48 · boot ms u48 · CRC-32C of the 60 bytes before

@@ -1,6 +1,6 @@
 /*
  * convert: changes how chunks are stored, between replicas and parts. Public header of
- * master/convert. Layer 5, pure. docs/architecture/coding.md has the design.
+ * master/convert. Layer 5, pure. docs/internals/coding.md has the design.
  *
  * A job is a state machine for one chunk. Effects come out of convert_next, and the shell brings
  * their outcomes back as events.

@@ -1,6 +1,7 @@
 /*
  * lock_table: the locks of all sessions, and the requests that wait for them. Door of master/locks.
- * Floor 5, pure. include/proto/lock.proto describes the protocol, and docs/locks.md the semantics.
+ * Floor 5, pure. include/proto/lock.proto describes the protocol, and docs/reference/locks.md the
+ * semantics.
  *
  *   acquire --conflict--> queued --range is free--> reserved --acquire--> held
  *                                                      '--LOCK_RESERVE_MS--> dropped

@@ -2,8 +2,8 @@
  * image: fills memory from the master's database at start-up. Floor 6.
  *
  * One forward pass: the key letters are chosen so that what is referred to comes before what
- * refers to it (docs/disk-format.md). What does not fit together is CORRUPT, with a detail that
- * names the key; nothing on disk can make the load crash.
+ * refers to it (docs/internals/disk-format-master.md). What does not fit together is CORRUPT, with
+ * a detail that names the key; nothing on disk can make the load crash.
  */
 #ifndef MASTER_IMAGE_H
 #define MASTER_IMAGE_H

@@ -6,7 +6,7 @@
  *
  *   .s3f-TEXT     .s3d-TEXT     .s3p-PIECE/.s3p-PIECE/.s3f-REST
  *
- * These names are part of the disk format: see docs/object-keys.md.
+ * These names are part of the disk format: see docs/reference/object-keys.md.
  */
 #ifndef MASTER_NAMESPACE_KEY_NAMES_H
 #define MASTER_NAMESPACE_KEY_NAMES_H

@@ -1,6 +1,6 @@
 /*
- * keys: regular files as objects with keys. Part of tree.h. Floor 5, pure. docs/object-keys.md has
- * the rules.
+ * keys: regular files as objects with keys. Part of tree.h. Floor 5, pure.
+ * docs/reference/object-keys.md has the rules.
  *
  * A key resolves to the stored path of its object, or to the free path where the object would be
  * made. The functions of namespace.h then work on that path like on any other.

@@ -1,6 +1,6 @@
 /*
  * link_table: the directory entries of a file that has several. Floor 5, pure; for the namespace's
- * own files. links.h has the operations, docs/links.md the rules.
+ * own files. links.h has the operations, docs/reference/attributes.md the rules.
  *
  *   inode --dentry--> link table --> [order 1: /a/f] [order 2: /b/g] [kept]
  *                          '-primary------^

@@ -5,8 +5,8 @@
  *   path --(parent, name) index--> inode --chunks by index--> chunk (chunkmap.h)
  *
  * Every mutating function takes `changes`: on success it has appended the key puts and deletes that
- * mirror what it did to memory (docs/disk-format.md); on failure neither memory nor changes have
- * changed. The caller hands the changes to journal_append, and replies when they are durable.
+ * mirror what it did to memory (record.h); on failure neither memory nor changes have changed.
+ * The caller hands the changes to journal_append, and replies when they are durable.
  * Call journal_full first: an operation that is done in memory must be journalled.
  *
  * struct inode pointers stay valid until the inode is removed; hold ids across events.

@@ -1,6 +1,6 @@
 /*
  * record: keys and values of the master's database, into changes and out of bytes. Floor 5, pure.
- * The layout is in docs/disk-format.md, the values in include/proto/store.proto.
+ * The layout is in docs/internals/disk-format-master.md, the values in include/proto/store.proto.
  */
 #ifndef MASTER_RECORD_H
 #define MASTER_RECORD_H

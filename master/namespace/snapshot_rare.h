@@ -2,8 +2,8 @@
  * snapshot_rare: the rare attributes that an inode's copy in a snapshot gets. Layer 5, pure.
  *
  * They are the inode's own, except that a bucket's lifecycle rules are paused: they would delete
- * the objects that the snapshot is to keep. See docs/disk-format-s3.md. A copy also has no
- * retention, legal hold or object lock.
+ * the objects that the snapshot is to keep. See docs/internals/disk-format-s3.md. A copy also has
+ * no retention, legal hold or object lock.
  */
 #ifndef MASTER_SNAPSHOT_RARE_H
 #define MASTER_SNAPSHOT_RARE_H

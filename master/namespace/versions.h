@@ -1,6 +1,6 @@
 /*
  * versions: the versions of objects in buckets that keep them. Part of tree.h. Layer 5, pure.
- * docs/architecture/versions.md has the rules.
+ * docs/internals/versions.md has the rules.
  *
  *   bucket/KEY                        the current version, a plain file
  *   bucket/.s3/versions/KEY+ID        the archive: older versions, and delete markers

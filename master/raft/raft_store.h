@@ -4,7 +4,7 @@
  * Keys: "i" who this is and of which group; "t" term and vote; "p" the snapshot that stands for
  * what is gone; "e" + index, big-endian: an entry. Each value begins with a CRC-32C over key and
  * rest, since a lost or changed vote or entry makes a member a liar: it must be noticed at the
- * start. docs/disk-format.md.
+ * start. docs/internals/disk-format.md.
  */
 #ifndef MASTER_RAFT_STORE_H
 #define MASTER_RAFT_STORE_H

@@ -1,6 +1,6 @@
 /*
  * replay: which changes of a session were acknowledged before they are durable, and the directories
- * that they may be in. Public header of master/replay. Layer 5. docs/architecture/replay.md.
+ * that they may be in. Public header of master/replay. Layer 5. docs/internals/replay.md.
  *
  * Callers read the fields; only these functions change them. `durable` and `sequence` count journal
  * entries, and `number` counts a session's early changes.

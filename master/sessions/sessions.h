@@ -1,6 +1,6 @@
 /*
  * sessions: the sessions of clients, their open files, and what they have cached. Door of
- * master/sessions. Floor 5, pure. docs/architecture/sessions.md has the drawing and the invariants.
+ * master/sessions. Floor 5, pure. docs/internals/sessions.md has the drawing and the invariants.
  *
  *   session --open_files--> open_file --> watch <--watches-- session
  *                                           |

@@ -1,6 +1,6 @@
 /*
  * kinds: the first byte of each key in the master's database, of all rooms that keep something
- * there. Floor 5. The layout is in docs/disk-format-master.md.
+ * there. Floor 5. The layout is in docs/internals/disk-format-master.md.
  */
 #ifndef MASTER_KINDS_H
 #define MASTER_KINDS_H

@@ -1,7 +1,7 @@
 /*
- * check: the promises of docs/guarantees.md that can be looked at from outside of the history:
- * while a cluster runs (check.c, check_lease.c, check_heal.c) and when all is quiet at the end
- * (check_end.c, check_tree.c). What clients saw is judged in work_final.c. All calls sim_fail.
+ * check: the promises of docs/guide/guarantees.md that can be looked at from outside of the
+ * history: while a cluster runs (check.c, check_lease.c, check_heal.c) and when all is quiet at the
+ * end (check_end.c, check_tree.c). What clients saw is judged in work_final.c. All calls sim_fail.
  */
 #ifndef TESTS_SIM_CHECK_H
 #define TESTS_SIM_CHECK_H

@@ -1,5 +1,5 @@
 /*
- * sim: a whole cluster in one process, one thread and virtual time. docs/testing.md.
+ * sim: a whole cluster in one process, one thread and virtual time. docs/internals/testing.md.
  *
  *   client/  master/  chunkserver/       the real code, blocking API, store and all, as it is
  *   ---------------------------------    loop.h rpc.h kv.h, threads, clocks, files: replaced below

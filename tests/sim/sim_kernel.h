@@ -1,5 +1,6 @@
 /*
- * sim_kernel: a model of Linux's VFS and fs/fuse, as a host of client/vfs. docs/testing.md.
+ * sim_kernel: a model of Linux's VFS and fs/fuse, as a host of client/vfs.
+ * docs/internals/testing.md.
  *
  *   sim_kernel_paths.c     open, and changes of names under the directory's lock
  *   sim_kernel_names.c     dentries, path walks, the repetition after ESTALE

@@ -21,8 +21,8 @@ extern const char *const work_versions_keys[VERSIONS_KEYS];
 
 struct versions_scene {
     uint64_t bucket;
-    /* The seed has none of the changes after which docs/s3/versions.md lets a version go that was
-     * made by other means, or lets it have an older id. */
+    /* The seed has none of the changes after which docs/reference/s3-versions.md lets a version go
+     * that was made by other means, or lets it have an older id. */
     bool is_strict;
     bool suspends;
     uint64_t end_us;

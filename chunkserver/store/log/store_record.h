@@ -1,5 +1,6 @@
 /*
- * store_record: what one record of the data log looks like. Pure. docs/disk-format.md. Floor 5.
+ * store_record: what one record of the data log looks like. Pure. docs/internals/disk-format.md.
+ * Floor 5.
  *
  * On LevelDB a record is one entry (for segments see segment_batch.h). Its header is the key
  * (sequence number first, so that keys only grow) and its data is the value, bare: building a batch

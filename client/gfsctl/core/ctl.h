@@ -78,7 +78,7 @@ struct ctl {
     bool help;
     bool version;
     bool trace;    /* see trace.h */
-    bool markdown; /* print docs/gfsctl.md's part about commands */
+    bool markdown; /* print docs/reference/gfsctl.md's part about commands */
     uint32_t timeout_ms;
     const struct ctl_command *command;
     const struct topic *topic; /* of help; NULL: none */

@@ -20,7 +20,7 @@ const char retention_help[] =
     "A retention can always be extended. --bypass-governance lets an administrator or the bucket's "
     "owner shorten or remove a governance retention, or change its mode. Nobody can do that to a "
     "compliance retention. To protect all new files of a directory, set its policy retain_s. See "
-    "docs/s3/object-lock.md.";
+    "docs/reference/object-lock.md.";
 
 struct change {
     struct gfs_inode_attr attr;

@@ -1,5 +1,5 @@
 /*
- * key_escape: keys for files whose paths are not UTF-8 (docs/object-keys.md). Pure.
+ * key_escape: keys for files whose paths are not UTF-8 (docs/reference/object-keys.md). Pure.
  *
  * Clients see an invalid byte as U+FFFD, a tilde and two hexadecimal digits. Text that already has
  * this form gets one more tilde, so no two paths have the same key, and every key has a path.

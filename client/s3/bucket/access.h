@@ -1,5 +1,5 @@
 /*
- * access: who may do what (docs/s3/access.md). Layer 7.
+ * access: who may do what (docs/reference/s3-access.md). Layer 7.
  *
  * access_decide combines the identity policies, the bucket's policy, ACLs and file permissions. It
  * asks the master nothing. Its answer says as whom the request may call the cluster: as the caller,

@@ -65,7 +65,7 @@ const char *acl_permission_name(enum acl_permission permission); /* "READ_ACP" *
 uint32_t acl_permission_named(const char *name);                 /* 0: there is none */
 const char *acl_grantee_name(enum acl_grantee grantee);          /* "AllUsers" */
 
-/* The text for a file or directory that belongs to file_uid (docs/disk-format-s3.md). */
+/* The text for a file or directory that belongs to file_uid (docs/internals/disk-format-s3.md). */
 void acl_format(const struct s3_acl *acl, uint32_t file_uid, char ret_text[ACL_TEXT_BYTES]);
 /* The text that release fe6a8277 stores for just this legacy ACL; NULL: there is none. A gateway of
  * that release needs it to close the directory's mode again. */

@@ -1,5 +1,6 @@
 /*
- * console: the web console (docs/s3/console.md). Layer 7. Public header of client/s3/console.
+ * console: the web console (docs/reference/s3-console.md). Layer 7.
+ * Public header of client/s3/console.
  *
  * The console is the static files in static/. They send ordinary signed requests, so the gateway
  * keeps no session for it. Objects are served from the same origin, so this module also keeps a

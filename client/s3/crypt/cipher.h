@@ -1,5 +1,5 @@
 /*
- * cipher: the keys and segments of SSE-C (docs/disk-format-s3.md). Pure. Layer 7.
+ * cipher: the keys and segments of SSE-C (docs/internals/disk-format-s3.md). Pure. Layer 7.
  *
  * A part, or an object without parts, is a row of segments. Each holds the part's salt, up to 64
  * KiB of AES-256-GCM ciphertext, and a tag, so a range needs no other read. The key of a part is

@@ -1,5 +1,5 @@
 /*
- * part: a part of a multipart upload, as the cluster stores it (docs/disk-format-s3.md).
+ * part: a part of a multipart upload, as the cluster stores it (docs/internals/disk-format-s3.md).
  *
  * Only the attempt that creates a part's record file may write to the part's range of the staging
  * file. Every other attempt writes a file of its own. The record is set once the data is durable,

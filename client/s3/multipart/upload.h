@@ -1,5 +1,6 @@
 /*
- * upload: a multipart upload in request->bucket, as the cluster stores it (docs/disk-format-s3.md).
+ * upload: a multipart upload in request->bucket, as the cluster stores it
+ * (docs/internals/disk-format-s3.md).
  *
  * An upload is an empty file, which is listed under the upload's key and id, and a directory with
  * the staging file and a record for each part. The listed file is made first and removed last, so

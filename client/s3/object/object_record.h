@@ -1,5 +1,6 @@
 /*
- * object_record: an object's metadata as extended attributes (docs/disk-format-s3.md). Pure.
+ * object_record: an object's metadata as extended attributes (docs/internals/disk-format-s3.md).
+ * Pure.
  *
  * Whoever may write a file can set these attributes, so their contents are checked like any input.
  * A record that cannot be parsed counts as none. `record` is NULL if the file has none.

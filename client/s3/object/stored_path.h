@@ -1,4 +1,5 @@
-/* stored_path: the key of a file, from its path in the bucket (docs/object-keys.md). Layer 7. */
+/* stored_path: the key of a file, from its path in the bucket (docs/reference/object-keys.md).
+ * Layer 7. */
 #ifndef S3_STORED_PATH_H
 #define S3_STORED_PATH_H
 

@@ -1,6 +1,6 @@
 /*
- * versions: the versions of one key (docs/disk-format-s3.md). The master keeps them, so each change
- * is one request. A bucket that has never been versioned needs none of those requests.
+ * versions: the versions of one key (docs/internals/disk-format-s3.md). The master keeps them, so
+ * each change is one request. A bucket that has never been versioned needs none of those requests.
  */
 #ifndef S3_VERSIONS_H
 #define S3_VERSIONS_H

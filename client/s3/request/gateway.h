@@ -1,5 +1,5 @@
 /*
- * gfs-s3: the S3 API over the cluster's files (docs/s3.md). Floor 7.
+ * gfs-s3: the S3 API over the cluster's files (docs/reference/s3.md). Floor 7.
  *
  *   server.c --> dispatch.c --headers--> route.c --> auth.c --> bucket.c --> operation.begin
  *                    |

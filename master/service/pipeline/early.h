@@ -1,4 +1,4 @@
-/* early: the stages of early replies and their replay. Layer 6. docs/architecture/replay.md. */
+/* early: the stages of early replies and their replay. Layer 6. docs/internals/replay.md. */
 #ifndef MASTER_SERVICE_EARLY_H
 #define MASTER_SERVICE_EARLY_H
 

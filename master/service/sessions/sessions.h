@@ -1,7 +1,7 @@
 /*
  * sessions: the requests about sessions and open files, their expiry, and the delivery of
  * invalidations. Door of master/service/sessions. Floor 6. The tables are in master/sessions, and
- * docs/architecture/sessions.md has the drawing.
+ * docs/internals/sessions.md has the drawing.
  */
 #ifndef MASTER_SERVICE_SESSIONS_ROOM_H
 #define MASTER_SERVICE_SESSIONS_ROOM_H

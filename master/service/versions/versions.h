@@ -1,7 +1,7 @@
 /*
  * versions: keeps the versions of objects, whichever interface changes them.
  * Public header of master/service/versions. Layer 6. The rules are in master/namespace/versions.h,
- * and docs/architecture/versions.md has the drawing.
+ * and docs/internals/versions.md has the drawing.
  */
 #ifndef MASTER_SERVICE_VERSIONS_H
 #define MASTER_SERVICE_VERSIONS_H
