@@ -52,12 +52,14 @@ static enum gfs_err check_gateways(const struct service *service,
                                    char ret_detail[RPC_DETAIL_MAX_BYTES])
 {
     const struct service_access_keys *keys = service->access_keys;
-    if (keys->older_gateway[0] == '\0' || loop_now_ms() - keys->older_gateway_ms > GATEWAY_SILENCE_MS) {
+    if (keys->older_gateway[0] == '\0' ||
+        loop_now_ms() - keys->older_gateway_ms > GATEWAY_SILENCE_MS) {
         return GFS_OK;
     }
-    snprintf(ret_detail, RPC_DETAIL_MAX_BYTES,
-             "the S3 gateway connected from %s runs an older release; upgrade it, and wait %u seconds",
-             keys->older_gateway, GATEWAY_SILENCE_MS / 1000);
+    snprintf(
+        ret_detail, RPC_DETAIL_MAX_BYTES,
+        "the S3 gateway connected from %s runs an older release; upgrade it, and wait %u seconds",
+        keys->older_gateway, GATEWAY_SILENCE_MS / 1000);
     return GFS_ERR_UNSUPPORTED;
 }
 

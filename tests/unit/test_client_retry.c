@@ -23,8 +23,9 @@ static bool fail_write(int server, struct rpc_request *request)
 
 static void check_write(bool fresh_reads, const char *const *failures, enum gfs_err expected)
 {
-    const struct gfs_options opts = {
-        .timeout_ms = 60000, .server_timeout_ms = 60000, .fresh_reads = fresh_reads};
+    const struct gfs_options opts = {.timeout_ms = 60000,
+                                     .server_timeout_ms = 60000,
+                                     .fresh_reads = fresh_reads};
     struct gfs *fs;
     struct gfs_file *file;
     pthread_mutex_lock(&fake.lock);
