@@ -108,7 +108,7 @@ LIBGFS_SO := $(BUILD)/lib/libgfs.so
 # this (python/gfs_compile.py).
 LIBGFS_PKGS     := libevent_core libssl libcrypto libprotobuf-c libisal
 LIBGFS_COMMON_O := $(filter $(addprefix $(BUILD)/obj/common/,auth/% base/% coding/% locks/% loop/% masters/% rpc/% \
-                   pack/% rate/% process/uuid.o),$(COMMON_O))
+                   enrolment/% pack/% rate/% process/uuid.o),$(COMMON_O))
 LIBGFS_COMMON_A := $(BUILD)/lib/libgfs-common.a
 # More flags for the library alone. CI builds with -g1, which is quicker, and abi-check needs types.
 $(CLIENT_O) $(LIBGFS_COMMON_O): CFLAGS += $(LIBGFS_OPT)
@@ -379,7 +379,7 @@ LOAD_TESTS = full_links strangers
 # which CI runs too.
 FAULT_TESTS = health coding_direct_faults s3_versions_faults s3_downloads s3_stalls \
               server_faults masters_once masters_change masters_cut masters_state masters_anew \
-              credentials_change stolen_server rollback drill partitions corruption integrity disk_hangs \
+              credentials_change ca_renewal stolen_server rollback drill partitions corruption integrity disk_hangs \
               mount_faults mount_full mount_restart mount_stuck coded_recovery coding_read coding_recode \
               retention_faults coding_direct coding_write coding_status s3_versions_mount \
               s3_encryption s3_access libgfs rights

@@ -12,6 +12,7 @@
 #include "chunkserver/store/store.h"
 #include "common/audit/audit.h"
 #include "common/confine/confine.h"
+#include "common/enrolment/enrolment.h"
 #include "common/kv/kv.h"
 #include "common/process/process.h"
 #include "common/seal/seal.h"
@@ -35,6 +36,7 @@ struct main_state {
     struct daemon_dir dir;
     struct loop *signals;
     struct credential_watch watch;
+    struct renewer *renewer;
     struct http *http; /* NULL: not wanted */
     struct chunkserver *cs;
     struct seal *seal; /* of the data directory; NULL: it is in clear */
@@ -255,6 +257,10 @@ static enum gfs_err start(struct main_state *state, char *ret_detail)
         err = loop_on_signal(state->signals, SIGHUP, on_reload_signal, state);
     if (err == GFS_OK)
         err = credential_watch_begin(&state->watch, state->signals, state->options.auth);
+    if (err == GFS_OK) {
+        err = renewer_new(state->options.auth, state->options.master, credential_log_renewal,
+                          &state->renewer);
+    }
     if (err == GFS_OK)
         err = open_http(state, ret_detail);
     if (err == GFS_OK)
@@ -389,6 +395,7 @@ int main(int argc, char **argv)
     http_free(state.http);
     chunkserver_free(state.cs);
     audit_free(state.audit);
+    renewer_free(state.renewer);
     credential_watch_end(&state.watch);
     loop_free(state.signals);
     daemon_dir_release(&state.dir);

@@ -237,6 +237,11 @@ struct gfs_option_change {
 GFS_API enum gfs_err gfs_set_option(struct gfs *fs, const char *name, const char *value,
                                     struct gfs_option_change *ret_change) GFS_MUST_CHECK;
 
+/* The masters that gfs_connect uses if it is given none: $GFS_MASTER, else those that a
+ * self-renewing credential lists, else 127.0.0.1:7400. credential: as in gfs_options. 768 bytes
+ * hold any list that a credential has. */
+GFS_API void gfs_default_masters(const char *credential, char *ret_masters, size_t masters_size);
+
 /* A process that keeps the metadata: the only one, or one of a group. */
 struct gfs_master {
     uint64_t id; /* in its group; 0: the only one, or not known */

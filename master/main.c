@@ -10,6 +10,7 @@
 
 #include "common/base/base.h"
 #include "common/confine/confine.h"
+#include "common/enrolment/enrolment.h"
 #include "common/kv/kv.h"
 #include "common/metrics/metrics.h"
 #include "common/seal/seal.h"
@@ -36,6 +37,7 @@ struct program {
     struct http *http; /* NULL: not wanted */
     struct pages pages;
     struct credential_watch watch;
+    struct renewer *renewer;
     struct seal *seal; /* of the data directory; NULL: it is in clear */
     struct loop_task anew;
     uint32_t anew_turns;
@@ -262,6 +264,9 @@ static bool open_credential(struct master_options *options)
     const struct credential_wanted wanted = wanted_credential(options);
     char detail[CREDENTIAL_DETAIL_BYTES];
     enum gfs_err err = credential_open(&wanted, &options->auth, detail);
+    if (renewal_extend_master(options->auth)) {
+        credential_log_renewal(GFS_OK, "this master");
+    }
     return err == GFS_OK ? true : master_complain("credential", err, detail);
 }
 
@@ -351,6 +356,13 @@ static bool start_loop(struct program *program)
     return err == GFS_OK ? true : master_complain("loop", err, NULL);
 }
 
+static bool start_renewer(struct program *program)
+{
+    enum gfs_err err = renewer_new(program->options.auth, rpc_server_addr(program->master.server),
+                                   credential_log_renewal, &program->renewer);
+    return err == GFS_OK ? true : master_complain("credential", err, NULL);
+}
+
 static bool run(struct program *program)
 {
     struct master *master = &program->master;
@@ -360,7 +372,7 @@ static bool run(struct program *program)
     take_options(program);
     if (!plan_descriptors(program, &at_start) || !start_loop(program) || !open_dir(program) ||
         !open_audit(program) || !master_open(master) || !limit_descriptors(program) ||
-        !open_http(program) || !master_serve(master)) {
+        !open_http(program) || !master_serve(master) || !start_renewer(program)) {
         return false;
     }
     malloc_trim(0); /* what LevelDB needed to replay its log */
@@ -441,6 +453,7 @@ int main(int argc, char **argv)
     web_release(&program.pages.web);
     masters_seen_release(&program.pages.masters);
     http_free(program.http);
+    renewer_free(program.renewer);
     credential_watch_end(&program.watch);
     master_release(&program.master);
     rpc_stats_free(program.master.stats);

@@ -417,6 +417,7 @@ static void on_standing(void *arg, const struct rpc_standing *standing)
 {
     struct master *master = arg;
     rpc_server_set_standing(master->server, standing);
+    auth_set_group(master->options->auth, standing->masters);
 }
 
 static void on_cluster(void *arg, const uint8_t cluster_id[GFS_UUID_BYTES])

@@ -17,6 +17,7 @@ CORE_FOLDERS = {
     "common/health", "master/frontends",
     "master/raft", "master/repair", "master/servers", "master/sessions", "master/tables",
     "common/rate",
+    "master/ca",
 }
 SHELLS = ["master/namespace/image.c", "master/raft/raft_node*", "master/raft/raft_store.*"]
 IO_HEADER = re.compile(r"<(unistd|time|fcntl|dirent|poll|netdb|pthread|semaphore|signal|"

@@ -2,12 +2,15 @@
 #include "cs_options.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
 #include "chunkserver/store/store.h"
 #include "common/base/base.h"
+#include "common/enrolment/enrolment.h"
 #include "debug_delay.h"
+#include "gfs_limits.h"
 
 /* The reasons are in docs/internals/decisions/0009-threads-follow-the-usable-cores.md. */
 #define CS_NET_CORES_MIN  4u
@@ -40,6 +43,14 @@ static void cs_options_derive(void *values)
 
     if (options->net_threads == CONFIG_AUTO || options->store_threads == CONFIG_AUTO) {
         cs_options_fit(options, cores_usable());
+    }
+    if (options->master[0] == '\0') {
+        char *masters = need_memory(AUTH_MASTERS_BYTES);
+        if (!enrolment_masters(options->credential, masters)) {
+            snprintf(masters, AUTH_MASTERS_BYTES, "127.0.0.1:%u", GFS_PORT_MASTER_DEFAULT);
+        }
+        free((char *)options->master);
+        options->master = masters;
     }
 }
 

@@ -7,6 +7,7 @@
 
 #include "blocked.h"
 #include "heartbeat.h"
+#include "newer_call.h"
 #include "servers.h"
 #include "status.h"
 

@@ -6,6 +6,7 @@
 
 #include "args.h"
 #include "client/gfsctl/core/core.h"
+#include "client/gfsctl/users/users.h"
 #include "help.h"
 #include "operands.h"
 #include "path_operands.h"
@@ -57,6 +58,7 @@ int main(int argc, char **argv)
         .out_is_terminal = isatty(STDOUT_FILENO),
         .given_up = &given_up,
     };
+    accounts_use_cluster(&ctl);
     sink_install();
     signal(SIGPIPE, SIG_IGN); /* a closed connection must not kill us */
     enum ctl_exit result = args_parse(&ctl, argc, argv);

@@ -11,12 +11,12 @@
 #include "common/base/base.h"
 #include "common/process/process.h"
 #include "common/when/when.h"
-#include "gfs.h"
+#include "gfs_admin.h"
 
 #define TIMEOUT_MAX_MS     (7U * 24 * 3600 * 1000)
 #define CONNECT_TIMEOUT_MS 10000U
-#define DEFAULT_MASTER     "127.0.0.1:7400"
-#define EXIT_USAGE         2
+
+#define EXIT_USAGE 2
 /* As in mount(8). */
 #define HELPER_EXIT_USAGE   1
 #define HELPER_EXIT_FAILURE 32
@@ -259,11 +259,10 @@ static void parse_operands(int count, char **operands, struct options *options)
     if (count == 2) {
         parse_source(operands[0], options);
     }
-    if (options->master == NULL) {
-        options->master = getenv("GFS_MASTER");
-    }
     if (options->master == NULL || options->master[0] == '\0') {
-        options->master = DEFAULT_MASTER;
+        static char usual[GFS_PATH_MAX_BYTES];
+        gfs_default_masters(options->credential, usual, sizeof(usual));
+        options->master = usual;
     }
 }
 

@@ -11,8 +11,10 @@
 #include "call.h"
 #include "common/auth/auth.h"
 #include "common/base/base.h"
+#include "common/enrolment/enrolment.h"
 #include "common/process/process.h"
 #include "failure.h"
+#include "gfs_admin.h"
 #include "rpc.pb-c.h"
 
 #define FS_SILENCE_MS         800 /* of a chunkserver that does not even answer a ping */
@@ -112,33 +114,48 @@ static void user_fill(char ret_user[RPC_USER_TEXT_BYTES])
         snprintf(ret_user, RPC_USER_TEXT_BYTES, "uid%u@%s", (unsigned)geteuid(), host);
 }
 
-/* The one to use: opts.credential, or the first of those that are looked for. "": none. */
-static void credential_find(const struct gfs *fs, char ret_path[AUTH_PATH_BYTES])
-{
-    const char *given =
-        fs->opts.credential != NULL ? fs->opts.credential : getenv("GFS_CREDENTIAL");
-    const char *home = getenv("HOME");
-    if (given != NULL) {
-        snprintf(ret_path, AUTH_PATH_BYTES, "%s", given);
-        return;
-    }
-    snprintf(ret_path, AUTH_PATH_BYTES, "%s/.gfs/credential", home != NULL ? home : "");
-    if (home != NULL && access(ret_path, F_OK) == 0)
-        return;
-    /* The machine's credential is used only if we may read it. */
-    snprintf(ret_path, AUTH_PATH_BYTES, "/etc/gfs/credential");
-    if (access(ret_path, R_OK) != 0)
-        ret_path[0] = '\0';
-}
-
 static enum gfs_err credential_take(struct gfs *fs)
 {
     char path[AUTH_PATH_BYTES], detail[AUTH_DETAIL_BYTES];
-    credential_find(fs, path);
+    enrolment_find_credential(fs->opts.credential, path);
     enum gfs_err err = path[0] != '\0' ? auth_new(path, &fs->auth, detail) : GFS_OK;
     if (err == GFS_OK && fs->auth != NULL)
         auth_follow_file(fs->auth);
     return err == GFS_OK ? err : failure_set(err, "connect: credential %s", detail);
+}
+
+static enum gfs_err credential_catch_up(struct gfs *fs)
+{
+    char detail[AUTH_DETAIL_BYTES];
+    enum gfs_err err = renewer_catch_up(fs->renewer, fs->opts.timeout_ms, detail);
+    if (err != GFS_OK) {
+        return failure_set(err, "connect: the credential has expired and was not renewed: %s",
+                           detail);
+    }
+    return GFS_OK;
+}
+
+static enum gfs_err credential_keep_current(struct gfs *fs, const char *masters)
+{
+    if (fs->auth == NULL || auth_schedule(fs->auth).version == 0) {
+        return GFS_OK;
+    }
+    enum gfs_err err = renewer_new(fs->auth, masters, NULL, &fs->renewer);
+    if (err != GFS_OK) {
+        return failure_set(err, "connect: cannot start a thread: %s", gfs_err_text(err));
+    }
+    return credential_catch_up(fs);
+}
+
+void gfs_default_masters(const char *credential, char *ret_masters, size_t masters_size)
+{
+    char path[AUTH_PATH_BYTES], listed[AUTH_MASTERS_BYTES];
+    const char *masters = getenv("GFS_MASTER");
+    if (masters == NULL || masters[0] == '\0') {
+        enrolment_find_credential(credential, path);
+        masters = enrolment_masters(path, listed) ? listed : "127.0.0.1:7400";
+    }
+    snprintf(ret_masters, masters_size, "%s", masters);
 }
 
 static enum gfs_err runtime_start(struct gfs *fs, const char *masters)
@@ -233,9 +250,12 @@ static enum gfs_err master_ping(struct gfs *fs)
 
 enum gfs_err gfs_connect(const char *master, const struct gfs_options *opts, struct gfs **ret_fs)
 {
-    if (master == NULL)
-        master = getenv("GFS_MASTER");
-    if (master == NULL || master[0] == '\0')
+    char usual[AUTH_PATH_BYTES];
+    if (master == NULL || (master[0] == '\0' && getenv("GFS_MASTER") == NULL)) {
+        gfs_default_masters(opts != NULL ? opts->credential : NULL, usual, sizeof(usual));
+        master = usual;
+    }
+    if (master[0] == '\0')
         master = "127.0.0.1";
     struct gfs *fs = calloc(1, sizeof(*fs));
     if (fs == NULL)
@@ -263,12 +283,16 @@ enum gfs_err gfs_connect(const char *master, const struct gfs_options *opts, str
     hosts_fill(fs);
     rack_fill(fs);
     err = credential_take(fs);
+    if (err == GFS_OK) {
+        err = credential_keep_current(fs, master);
+    }
     if (err == GFS_OK)
         err = runtime_start(fs, master);
     if (err == GFS_OK)
         err = leader_is_list(&fs->leader) ? masters_meet(fs, master) : master_ping(fs);
     if (err == GFS_OK) {
         meter_start(fs->meter);
+        err = credential_catch_up(fs); /* the master may have told of a change */
     }
 out:
     if (err != GFS_OK)
@@ -297,6 +321,7 @@ void gfs_disconnect(struct gfs *fs)
     keep_alive_release(&fs->keep_alive);
     meter_free(fs->meter);
     loop_free(fs->loop);
+    renewer_free(fs->renewer);
     auth_free(fs->auth);
     rpc_stats_free(fs->stats);
     rpc_trace_unref(fs->trace);

@@ -31,7 +31,8 @@ struct gfs {
     /* set by gfs_connect, then only read */
     struct loop *loop;
     struct rpc_client *rpc;
-    struct auth *auth; /* our credential; NULL: none */
+    struct renewer *renewer; /* NULL: the credential does not renew itself */
+    struct auth *auth;       /* our credential; NULL: none */
     struct rpc_stats *stats;
     struct gfs_options opts; /* defaults filled in */
     bool widens_streams;     /* write_window was left to us */

@@ -30,6 +30,7 @@
 #include <sys/uio.h>
 
 #include "auth_digest.h"
+#include "auth_renewal.h"
 #include "common/base/base.h"
 #include "gfs_err.h"
 

@@ -17,13 +17,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#include <openssl/ec.h>
 #include <openssl/hmac.h>
 
 #include "auth_int.h"
 
 #define DAY_S        86400
-#define CURVE        "P-256" /* several times quicker than Ed25519 in libssl */
 #define PATH_DIR_MAX (AUTH_PATH_BYTES - 128)
 
 struct authority {
@@ -96,24 +94,6 @@ static enum gfs_err authority_open(const char *dir, struct authority *ret_author
     return err;
 }
 
-/* A key and the certificate for it. */
-static enum gfs_err make_pair(const struct auth_issued *issued, const struct auth_pem *by,
-                              struct auth_pem *ret_pem, char *ret_detail)
-{
-    struct auth_pem pem = {.key = EVP_EC_gen(CURVE),
-                           .authority = sk_X509_new_null(),
-                           .revoked = sk_X509_CRL_new_null()};
-
-    if (pem.key && pem.authority && pem.revoked)
-        pem.cert = auth_make_cert(issued, pem.key, by);
-    if (!pem.cert) {
-        auth_pem_release(&pem);
-        return no_memory(ret_detail);
-    }
-    *ret_pem = pem;
-    return GFS_OK;
-}
-
 enum gfs_err auth_authority_make(const char *dir, const char *cluster,
                                  char ret_detail[AUTH_DETAIL_BYTES])
 {
@@ -139,7 +119,7 @@ enum gfs_err auth_authority_make(const char *dir, const char *cluster,
     strcpy(self.subject.cluster, cluster);
     self.until_s = self.from_s + (int64_t)AUTH_AUTHORITY_DAYS * DAY_S;
     auth_make_serial(self.serial);
-    err = make_pair(&self, NULL, &pem, ret_detail);
+    err = auth_make_pair(&self, NULL, &pem, ret_detail);
     if (err)
         return err;
     err = auth_pem_write(path, &pem, ret_detail);
@@ -172,7 +152,7 @@ static bool is_like_a_daemon(const struct auth_subject *subject)
     return auth_role_parse(first, &role);
 }
 
-static enum gfs_err check_subject(const struct auth_subject *subject, char *ret_detail)
+enum gfs_err auth_subject_check(const struct auth_subject *subject, char *ret_detail)
 {
     if (!auth_name_is_valid(subject->name))
         return fail(ret_detail, subject->name,
@@ -246,7 +226,7 @@ static enum gfs_err issue(struct authority *authority, struct auth_issued *issue
 
     strcpy(issued->subject.cluster, authority->cluster);
     auth_make_serial(issued->serial);
-    err = make_pair(issued, &authority->pem, &pem, ret_detail);
+    err = auth_make_pair(issued, &authority->pem, &pem, ret_detail);
     if (err)
         return err;
     err = remember(authority, issued, ret_detail);
@@ -266,7 +246,7 @@ enum gfs_err auth_issue(const char *dir, const struct auth_subject *subject, int
 {
     struct auth_issued issued = {.subject = *subject, .from_s = from_s, .until_s = until_s};
     struct authority authority;
-    enum gfs_err err = check_subject(subject, ret_detail);
+    enum gfs_err err = auth_subject_check(subject, ret_detail);
 
     if (err)
         return err;
@@ -361,6 +341,20 @@ enum gfs_err auth_list(const char *dir, struct auth_issued **ret_list, size_t *r
     *ret_list = authority.list;
     *ret_count = authority.count;
     authority.list = NULL;
+    authority_release(&authority);
+    return GFS_OK;
+}
+
+enum gfs_err auth_ca_read(const char *dir, ProtobufCBinaryData *ret_certificate,
+                          ProtobufCBinaryData *ret_key, char *ret_detail)
+{
+    struct authority authority;
+    enum gfs_err err = authority_open(dir, &authority, ret_detail);
+    if (err != GFS_OK) {
+        return err;
+    }
+    *ret_certificate = auth_cert_encode(authority.pem.cert);
+    *ret_key = auth_key_encode(authority.pem.key);
     authority_release(&authority);
     return GFS_OK;
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "auth_int.h"
 
@@ -17,7 +18,10 @@ struct auth {
     bool is_clear;                 /* constant once there are connections */
     bool follows_file;             /* likewise */
     enum auth_switching switching; /* likewise */
+    bool is_guest;
+    struct auth_hints hints;
     pthread_mutex_t lock;
+    char group[AUTH_MASTERS_BYTES]; /* lock */
     struct stat seen;           /* lock: the file before it was last read; zeros: there was none */
     struct auth_loaded *loaded; /* lock; the pointer may be compared atomically without it */
 };
@@ -30,6 +34,7 @@ void auth_loaded_unref(struct auth_loaded *loaded)
     SSL_CTX_free(loaded->context);
     pthread_mutex_destroy(&loaded->verdicts.lock);
     OPENSSL_secure_clear_free(loaded->masters_key, AUTH_MASTERS_KEY_BYTES);
+    free(loaded->certificate.data);
     free(loaded);
 }
 
@@ -128,8 +133,38 @@ static enum gfs_err check_own(const char *path, const struct auth_pem *pem,
     snprintf(whose, sizeof(whose), "%.120s: the certificate of %s %.40s", path,
              auth_role_name(loaded->subject.role), loaded->subject.name);
     find_end(pem, loaded);
+    if (pem->renewal != NULL && loaded->schedule.until_s <= (int64_t)time(NULL) + 1) {
+        return GFS_OK; /* peers refuse it until it has renewed itself */
+    }
     return auth_check(SSL_CTX_get_cert_store(loaded->context), pem->cert, X509_PURPOSE_SSL_CLIENT,
                       whose, ret_detail);
+}
+
+static struct auth_loaded *make_loaded(struct auth_pem *pem)
+{
+    struct auth_loaded *loaded = calloc(1, sizeof(*loaded));
+    if (loaded == NULL) {
+        return NULL;
+    }
+    loaded->refs = 1;
+    pthread_mutex_init(&loaded->verdicts.lock, NULL);
+    loaded->masters_key = pem->masters_key;
+    pem->masters_key = NULL;
+    if (pem->renewal != NULL) {
+        loaded->certificate = auth_cert_encode(pem->cert);
+        loaded->schedule = (struct auth_schedule){
+            .version = pem->renewal->version,
+            .lifetime_s = (int64_t)pem->renewal->lifetime_s,
+            .until_s = auth_time_s(X509_get0_notAfter(pem->cert)),
+            .is_rotating = pem->renewal->rotating,
+        };
+    }
+    loaded->context = make_context(pem, &loaded->tickets);
+    if (loaded->context == NULL) {
+        auth_loaded_unref(loaded);
+        return NULL;
+    }
+    return loaded;
 }
 
 static enum gfs_err load_file(const char *path, struct auth_loaded **ret_loaded, char *ret_detail)
@@ -140,15 +175,8 @@ static enum gfs_err load_file(const char *path, struct auth_loaded **ret_loaded,
 
     if (err)
         return err;
-    loaded = calloc(1, sizeof(*loaded));
+    loaded = make_loaded(&pem);
     if (loaded) {
-        loaded->refs = 1;
-        pthread_mutex_init(&loaded->verdicts.lock, NULL);
-        loaded->masters_key = pem.masters_key;
-        pem.masters_key = NULL;
-        loaded->context = make_context(&pem, &loaded->tickets);
-    }
-    if (loaded && loaded->context) {
         err = check_own(path, &pem, loaded, ret_detail);
     } else {
         snprintf(ret_detail, AUTH_DETAIL_BYTES, "%.200s: rejected by libssl", path);
@@ -190,6 +218,40 @@ bool auth_file_has_changed(struct auth *auth)
            now.st_ctim.tv_sec != seen.st_ctim.tv_sec || now.st_ctim.tv_nsec != seen.st_ctim.tv_nsec;
 }
 
+/* The program may change its directory before the file is renewed. */
+static void make_absolute(char inout_path[AUTH_PATH_BYTES])
+{
+    char whole[AUTH_PATH_BYTES];
+    if (inout_path[0] == '/' || getcwd(whole, sizeof(whole)) == NULL) {
+        return;
+    }
+    size_t used = strlen(whole), left = sizeof(whole) - used;
+    if ((size_t)snprintf(whole + used, left, "/%s", inout_path) < left) {
+        memcpy(inout_path, whole, sizeof(whole));
+    }
+}
+
+struct auth *auth_new_guest(struct auth_pem *pem, const struct auth_subject *subject)
+{
+    struct auth_loaded *loaded = make_loaded(pem);
+    struct auth *auth = loaded != NULL ? calloc(1, sizeof(*auth)) : NULL;
+    if (auth == NULL) {
+        auth_loaded_unref(loaded);
+        return NULL;
+    }
+    loaded->subject = *subject;
+    loaded->trusts_any = sk_X509_num(pem->authority) == 0;
+    auth->loaded = loaded;
+    auth->is_guest = true;
+    pthread_mutex_init(&auth->lock, NULL);
+    return auth;
+}
+
+bool auth_is_guest(const struct auth *auth)
+{
+    return auth != NULL && auth->is_guest;
+}
+
 enum gfs_err auth_new(const char *path, struct auth **ret_auth, char ret_detail[AUTH_DETAIL_BYTES])
 {
     struct auth *auth = calloc(1, sizeof(*auth));
@@ -206,6 +268,9 @@ enum gfs_err auth_new(const char *path, struct auth **ret_auth, char ret_detail[
     if (err) {
         free(auth);
         return err;
+    }
+    if (auth->loaded->schedule.version != 0) {
+        make_absolute(auth->path);
     }
     pthread_mutex_init(&auth->lock, NULL);
     *ret_auth = auth;
@@ -229,10 +294,10 @@ enum gfs_err auth_reload(struct auth *auth, char ret_detail[AUTH_DETAIL_BYTES])
 
     pthread_mutex_lock(&auth->lock);
     auth->seen = seen;
-    pthread_mutex_unlock(&auth->lock);
-    if (err)
+    if (err) {
+        pthread_mutex_unlock(&auth->lock);
         return err;
-    pthread_mutex_lock(&auth->lock);
+    }
     before = auth->loaded;
     if (before->subject.role != loaded->subject.role ||
         strcmp(before->subject.cluster, loaded->subject.cluster) != 0) {
@@ -321,4 +386,57 @@ enum auth_part auth_ends_first(struct auth *auth)
     part = auth->loaded->ends_first;
     pthread_mutex_unlock(&auth->lock);
     return part;
+}
+
+struct auth_schedule auth_schedule(struct auth *auth)
+{
+    pthread_mutex_lock(&auth->lock);
+    struct auth_schedule schedule = auth->loaded->schedule;
+    pthread_mutex_unlock(&auth->lock);
+    return schedule;
+}
+
+const char *auth_path(const struct auth *auth)
+{
+    return auth->path;
+}
+
+int64_t auth_warning_s(struct auth *auth)
+{
+    int64_t third_s = auth != NULL ? auth_schedule(auth).lifetime_s / 3 : 0;
+    return third_s > 0 && third_s < AUTH_WARNING_S ? third_s : AUTH_WARNING_S;
+}
+
+struct auth_hints *auth_hints(struct auth *auth)
+{
+    return &auth->hints;
+}
+
+bool auth_note_refusal(struct auth *auth)
+{
+    int64_t from_s = auth->hints.retries_from_s;
+    if (from_s == 0 || (int64_t)time(NULL) < from_s || auth_schedule(auth).version == 0) {
+        return false;
+    }
+    auth->hints.was_refused = true;
+    return true;
+}
+
+void auth_set_group(struct auth *auth, const char *masters)
+{
+    if (auth != NULL) {
+        pthread_mutex_lock(&auth->lock);
+        snprintf(auth->group, sizeof(auth->group), "%s", masters);
+        pthread_mutex_unlock(&auth->lock);
+    }
+}
+
+void auth_get_group(struct auth *auth, char ret_masters[AUTH_MASTERS_BYTES])
+{
+    ret_masters[0] = '\0';
+    if (auth != NULL) {
+        pthread_mutex_lock(&auth->lock);
+        memcpy(ret_masters, auth->group, sizeof(auth->group));
+        pthread_mutex_unlock(&auth->lock);
+    }
 }

@@ -8,6 +8,9 @@
 #include <openssl/x509v3.h>
 
 #include "auth.h"
+#include "ca.pb-c.h"
+
+#define AUTH_CURVE "P-256" /* several times quicker than Ed25519 in libssl */
 
 /* What a PEM file has, in its order. Zero it first. */
 struct auth_pem {
@@ -15,7 +18,8 @@ struct auth_pem {
     X509 *cert;                 /* the first */
     STACK_OF(X509) * authority; /* the others */
     STACK_OF(X509_CRL) * revoked;
-    uint8_t *masters_key; /* in the secure heap; NULL: none */
+    uint8_t *masters_key;    /* in the secure heap; NULL: none */
+    Gfs__CaRenewal *renewal; /* NULL: none */
 };
 
 /* ---- auth_pem.c ---- */
@@ -44,7 +48,7 @@ enum gfs_err auth_subject_of(const X509 *cert, struct auth_subject *ret_subject,
                              char ret_detail[AUTH_DETAIL_BYTES]) GFS_MUST_CHECK;
 /* NULL: out of memory. */
 X509_NAME *auth_subject_name(const struct auth_subject *subject);
-X509_NAME *auth_authority_name(const char *cluster);
+X509_NAME *auth_authority_name(const struct auth_subject *subject);
 
 /* ---- auth_check.c ---- */
 /* Checks that an authority in store signed cert, that it is valid now and for purpose, and that it
@@ -74,7 +78,33 @@ X509 *auth_make_cert(const struct auth_issued *issued, EVP_PKEY *key, const stru
 /* The revocation list for the revoked entries of list; NULL: out of memory. */
 X509_CRL *auth_make_revoked(const struct auth_issued *list, size_t count,
                             const struct auth_pem *by);
-void auth_make_serial(char ret_serial[41]);
+bool auth_add_revoked(X509_CRL *crl, const char *serial, int64_t revoked_s);
+/* A key and the certificate for it. */
+enum gfs_err auth_make_pair(const struct auth_issued *issued, const struct auth_pem *by,
+                            struct auth_pem *ret_pem, char *ret_detail) GFS_MUST_CHECK;
+
+/* ---- auth_sign.c ---- */
+#define AUTH_FOR_PROOF       "gfs proof of possession"
+#define AUTH_FOR_ENDORSEMENT "gfs next authority"
+X509 *auth_cert_decode(ProtobufCBinaryData der);
+/* Moves the result of an i2d function to memory for free(). */
+ProtobufCBinaryData auth_take_der(uint8_t *take_der, int bytes);
+bool auth_key_hash(const X509 *cert, uint8_t ret_hash[AUTH_SHA256_BYTES]);
+ProtobufCBinaryData auth_cert_encode(const X509 *cert); /* NULL is fine */
+ProtobufCBinaryData auth_key_encode(const EVP_PKEY *key);
+bool auth_issued_of(const X509 *cert, struct auth_issued *ret_issued);
+bool auth_key_fingerprint(const X509 *cert, char ret_text[AUTH_NAME_BYTES]);
+ProtobufCBinaryData auth_sign(EVP_PKEY *key, const char *purpose, const void *data, size_t bytes);
+bool auth_verify(const X509 *cert, const char *purpose, const void *data, size_t bytes,
+                 ProtobufCBinaryData signature);
+ProtobufCBinaryData auth_wrap_key(const uint8_t *masters_key, const EVP_PKEY *key);
+/* Release *ret_pem also after a failure. */
+bool auth_unwrap_key(const uint8_t *masters_key, const Gfs__CaAuthority *authority,
+                     struct auth_pem *ret_pem);
+
+/* ---- auth_guest.c ---- */
+/* A new key with a self-signed certificate. */
+enum gfs_err auth_make_guest(struct auth_pem *ret_pem, char *ret_detail) GFS_MUST_CHECK;
 
 /* ---- auth_issued.c: DIR/issued, a line each ---- */
 enum gfs_err auth_issued_read(const char *dir, struct auth_issued **ret_list, size_t *ret_count,
@@ -104,7 +134,11 @@ struct auth_loaded {
     int64_t until_s;
     enum auth_part ends_first;
     uint8_t *masters_key; /* as in auth_pem */
+    struct auth_schedule schedule;
+    ProtobufCBinaryData certificate;
+    bool trusts_any; /* a guest without authorities */
 };
+struct auth *auth_new_guest(struct auth_pem *pem, const struct auth_subject *subject);
 struct auth_loaded *auth_get_loaded(struct auth *auth); /* a reference */
 bool auth_is_current(const struct auth *auth, const struct auth_loaded *loaded);
 void auth_loaded_unref(struct auth_loaded *loaded);

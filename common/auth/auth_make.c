@@ -3,6 +3,7 @@
 #include <string.h>
 #include <time.h>
 
+#include <openssl/ec.h>
 #include <openssl/rand.h>
 
 #include "auth_int.h"
@@ -69,7 +70,7 @@ static bool fill(X509 *cert, const struct auth_issued *issued, EVP_PKEY *key,
                  const struct auth_pem *by)
 {
     X509_NAME *name =
-        by ? auth_subject_name(&issued->subject) : auth_authority_name(issued->subject.cluster);
+        by ? auth_subject_name(&issued->subject) : auth_authority_name(&issued->subject);
     X509 *issuer = by ? by->cert : cert;
     bool done = name && X509_set_version(cert, X509_V3) == 1 &&
                 set_serial(X509_get_serialNumber(cert), issued->serial) &&
@@ -93,19 +94,37 @@ X509 *auth_make_cert(const struct auth_issued *issued, EVP_PKEY *key, const stru
     return NULL;
 }
 
-static bool add_revoked(X509_CRL *crl, const struct auth_issued *issued)
+enum gfs_err auth_make_pair(const struct auth_issued *issued, const struct auth_pem *by,
+                            struct auth_pem *ret_pem, char *ret_detail)
+{
+    struct auth_pem pem = {.key = EVP_EC_gen(AUTH_CURVE),
+                           .authority = sk_X509_new_null(),
+                           .revoked = sk_X509_CRL_new_null()};
+
+    if (pem.key && pem.authority && pem.revoked)
+        pem.cert = auth_make_cert(issued, pem.key, by);
+    if (!pem.cert) {
+        auth_pem_release(&pem);
+        snprintf(ret_detail, AUTH_DETAIL_BYTES, "out of memory");
+        return GFS_ERR_NO_MEMORY;
+    }
+    *ret_pem = pem;
+    return GFS_OK;
+}
+
+bool auth_add_revoked(X509_CRL *crl, const char *serial, int64_t revoked_s)
 {
     X509_REVOKED *revoked = X509_REVOKED_new();
-    ASN1_INTEGER *serial = ASN1_INTEGER_new();
-    ASN1_TIME *at = ASN1_TIME_set(NULL, (time_t)issued->revoked_s);
-    bool done = revoked && serial && at && set_serial(serial, issued->serial) &&
-                X509_REVOKED_set_serialNumber(revoked, serial) == 1 &&
+    ASN1_INTEGER *number = ASN1_INTEGER_new();
+    ASN1_TIME *at = ASN1_TIME_set(NULL, (time_t)revoked_s);
+    bool done = revoked && number && at && set_serial(number, serial) &&
+                X509_REVOKED_set_serialNumber(revoked, number) == 1 &&
                 X509_REVOKED_set_revocationDate(revoked, at) == 1 &&
                 X509_CRL_add0_revoked(crl, revoked) == 1;
 
     if (!done)
         X509_REVOKED_free(revoked);
-    ASN1_INTEGER_free(serial);
+    ASN1_INTEGER_free(number);
     ASN1_TIME_free(at);
     return done;
 }
@@ -119,7 +138,7 @@ X509_CRL *auth_make_revoked(const struct auth_issued *list, size_t count, const 
                 X509_CRL_set1_lastUpdate(crl, X509_get0_notBefore(by->cert)) == 1;
 
     for (size_t i = 0; done && i < count; i++)
-        done = !list[i].revoked_s || add_revoked(crl, &list[i]);
+        done = !list[i].revoked_s || auth_add_revoked(crl, list[i].serial, list[i].revoked_s);
     if (done && X509_CRL_sort(crl) == 1 && X509_CRL_sign(crl, by->key, EVP_sha256()) > 0)
         return crl;
     X509_CRL_free(crl);

@@ -15,6 +15,7 @@
 
 #define PEM_MAX_BYTES    (4 << 20) /* mostly the revocation list */
 #define PEM_MASTERS_KEY  "GFS MASTERS KEY"
+#define PEM_RENEWAL      "GFS RENEWAL"
 #define PEM_BUFFER_BYTES 4096
 
 static enum gfs_err fail(char *ret_detail, const char *path, const char *what)
@@ -91,6 +92,34 @@ static bool read_masters_key(FILE *file, struct auth_pem *pem)
     return true;
 }
 
+/* False: the file has the block, but it is damaged. */
+static bool read_renewal(FILE *file, struct auth_pem *pem)
+{
+    BIO *bio = BIO_new_fp(file, BIO_NOCLOSE);
+    uint8_t *data = NULL;
+    long bytes = 0;
+    bool is_fine = bio != NULL;
+
+    rewind(file);
+    if (bio && PEM_bytes_read_bio(&data, &bytes, NULL, PEM_RENEWAL, bio, no_password, NULL) == 1) {
+        pem->renewal = gfs__ca_renewal__unpack(NULL, (size_t)bytes, data);
+        is_fine = pem->renewal != NULL && pem->renewal->lifetime_s <= INT32_MAX;
+    }
+    ERR_clear_error();
+    OPENSSL_free(data);
+    BIO_free(bio);
+    return is_fine;
+}
+
+static bool write_renewal(BIO *bio, const Gfs__CaRenewal *renewal)
+{
+    uint8_t *data = malloc(gfs__ca_renewal__get_packed_size(renewal));
+    bool is_done = data != NULL && PEM_write_bio(bio, PEM_RENEWAL, "", data,
+                                                 (long)gfs__ca_renewal__pack(renewal, data)) > 0;
+    free(data);
+    return is_done;
+}
+
 static bool read_pem(FILE *file, struct auth_pem *pem)
 {
     STACK_OF(X509_INFO) * infos;
@@ -144,6 +173,8 @@ static enum gfs_err read_credential(FILE *file, const char *path, struct auth_pe
         err = fail(ret_detail, path, "not a credential: it is not a PEM file");
     } else if (!read_masters_key(copy, pem)) {
         err = fail(ret_detail, path, "its " PEM_MASTERS_KEY " is not 32 bytes long");
+    } else if (!read_renewal(copy, pem)) {
+        err = fail(ret_detail, path, "its " PEM_RENEWAL " block is damaged");
     }
     if (copy) {
         fclose(copy);
@@ -189,6 +220,7 @@ void auth_pem_release(struct auth_pem *pem)
     sk_X509_pop_free(pem->authority, X509_free);
     sk_X509_CRL_pop_free(pem->revoked, X509_CRL_free);
     OPENSSL_secure_clear_free(pem->masters_key, AUTH_MASTERS_KEY_BYTES);
+    gfs__ca_renewal__free_unpacked(pem->renewal, NULL);
     memset(pem, 0, sizeof(*pem));
 }
 
@@ -215,6 +247,9 @@ enum gfs_err auth_pem_write(const char *path, const struct auth_pem *pem,
     if (done && pem->masters_key)
         done =
             PEM_write_bio(bio, PEM_MASTERS_KEY, "", pem->masters_key, AUTH_MASTERS_KEY_BYTES) > 0;
+    if (done && pem->renewal) {
+        done = write_renewal(bio, pem->renewal);
+    }
     if (done) {
         bytes = BIO_get_mem_data(bio, &data);
         err = auth_file_write(path, data, (size_t)bytes, ret_detail);

@@ -321,11 +321,12 @@ X509_NAME *auth_subject_name(const struct auth_subject *subject)
     return NULL;
 }
 
-X509_NAME *auth_authority_name(const char *cluster)
+X509_NAME *auth_authority_name(const struct auth_subject *subject)
 {
     X509_NAME *name = X509_NAME_new();
 
-    if (name && add_entry(name, "O", cluster) && add_entry(name, "CN", "authority"))
+    if (name && add_entry(name, "O", subject->cluster) &&
+        add_entry(name, "CN", subject->name[0] ? subject->name : "authority"))
         return name;
     X509_NAME_free(name);
     return NULL;

@@ -44,6 +44,9 @@ struct auth_tls {
     struct auth_loaded *begun;  /* the credential that ssl was made from */
     int64_t peer_until_s;       /* 0: the peer is not verified */
     struct auth_loaded *loaded; /* the credential that the peer was checked against */
+    struct auth_loaded *told;   /* the credential that the peer knows of; may be NULL */
+    X509 *renewed;              /* the peer's, in place of that of the handshake; may be NULL */
+    X509 *offered; /* its next one, which has not passed verification yet; may be NULL */
     bool is_outgoing;
     struct auth_key_use key_use;
     struct auth_out out;
@@ -196,6 +199,9 @@ void auth_tls_free(struct auth_tls *tls)
     auth_loaded_unref(tls->begun);
     auth_clear_free(tls->clear);
     auth_loaded_unref(tls->loaded);
+    auth_loaded_unref(tls->told);
+    X509_free(tls->renewed);
+    X509_free(tls->offered);
     free(tls->out.data);
     free(tls);
 }
@@ -260,10 +266,9 @@ enum gfs_err auth_tls_shake(struct auth_tls *tls, bool *ret_done,
     return GFS_OK;
 }
 
-enum gfs_err auth_tls_check(struct auth_tls *tls, struct auth_subject *ret_subject,
-                            char ret_detail[AUTH_DETAIL_BYTES])
+static enum gfs_err check_peer(struct auth_tls *tls, X509 *cert, struct auth_subject *ret_subject,
+                               char *ret_detail)
 {
-    X509 *cert = SSL_get0_peer_certificate(tls->ssl);
     char whose[AUTH_DETAIL_BYTES / 2];
     struct auth_subject subject;
     enum gfs_err err;
@@ -276,6 +281,10 @@ enum gfs_err auth_tls_check(struct auth_tls *tls, struct auth_subject *ret_subje
     err = auth_subject_of(cert, &subject, ret_detail);
     if (err)
         return err;
+    if (tls->loaded->trusts_any) {
+        *ret_subject = subject;
+        return GFS_OK;
+    }
     snprintf(whose, sizeof(whose), "the certificate of %s %s", auth_role_name(subject.role),
              subject.name);
     err =
@@ -294,6 +303,26 @@ enum gfs_err auth_tls_check(struct auth_tls *tls, struct auth_subject *ret_subje
     return GFS_OK;
 }
 
+enum gfs_err auth_tls_check(struct auth_tls *tls, struct auth_subject *ret_subject,
+                            char ret_detail[AUTH_DETAIL_BYTES])
+{
+    if (tls->offered != NULL && check_peer(tls, tls->offered, ret_subject, ret_detail) == GFS_OK) {
+        X509_free(tls->renewed);
+        tls->renewed = tls->offered;
+        tls->offered = NULL;
+        return GFS_OK;
+    }
+    X509 *cert = tls->renewed != NULL ? tls->renewed : SSL_get0_peer_certificate(tls->ssl);
+    return check_peer(tls, cert, ret_subject, ret_detail);
+}
+
+bool auth_tls_guest(const struct auth_tls *tls, struct auth_subject *ret_subject)
+{
+    const X509 *cert = SSL_get0_peer_certificate(tls->ssl);
+    *ret_subject = (struct auth_subject){.role = AUTH_ROLE_USER};
+    return cert != NULL && auth_key_fingerprint(cert, ret_subject->name);
+}
+
 bool auth_tls_is_resumed(const struct auth_tls *tls)
 {
     return SSL_session_reused(tls->ssl) == 1;
@@ -308,6 +337,43 @@ bool auth_tls_still_counts(struct auth_tls *tls, char ret_detail[AUTH_DETAIL_BYT
     auth_loaded_unref(tls->loaded);
     tls->loaded = auth_get_loaded(tls->auth);
     return auth_tls_check(tls, &subject, ret_detail) == GFS_OK;
+}
+
+/* ---- renewal --------------------------------------------------------------------------------- */
+
+bool auth_tls_renews(const struct auth_tls *tls)
+{
+    return tls->told != NULL && tls->told->schedule.version != 0;
+}
+
+bool auth_tls_next_update(struct auth_tls *tls, uint64_t *ret_version,
+                          ProtobufCBinaryData *ret_certificate)
+{
+    if (auth_is_current(tls->auth, tls->told)) {
+        return false;
+    }
+    auth_loaded_unref(tls->told);
+    tls->told = auth_get_loaded(tls->auth);
+    *ret_version = tls->told->schedule.version;
+    *ret_certificate = tls->told != tls->begun ? tls->told->certificate : (ProtobufCBinaryData){0};
+    return auth_tls_renews(tls);
+}
+
+void auth_tls_take_update(struct auth_tls *tls, uint64_t version, ProtobufCBinaryData certificate)
+{
+    const X509 *proven = SSL_get0_peer_certificate(tls->ssl);
+    X509 *cert = auth_cert_decode(certificate);
+    if (version > auth_schedule(tls->auth).version) {
+        auth_hints(tls->auth)->version = version;
+    }
+    if (cert == NULL || X509_subject_name_cmp(cert, proven) != 0 ||
+        EVP_PKEY_eq(X509_get0_pubkey(cert), X509_get0_pubkey(proven)) != 1) {
+        X509_free(cert);
+        return;
+    }
+    X509_free(tls->offered);
+    tls->offered = cert;
+    tls->peer_until_s = 0; /* verify it at the next message */
 }
 
 /* ---- data ------------------------------------------------------------------------------------ */

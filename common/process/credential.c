@@ -41,6 +41,15 @@ void credential_log_refusal(const char *addr, const char *why)
     }
 }
 
+void credential_log_renewal(enum gfs_err err, const char *why)
+{
+    if (err == GFS_OK) {
+        log_event(LOG_INFO, "credential_renewed", "by=\"%s\"", why);
+    } else {
+        log_event(LOG_WARN, "credential_renewal_failed", "why=\"%s\"", why);
+    }
+}
+
 static const char *const PARTS[] = {[AUTH_PART_CERTIFICATE] = "certificate",
                                     [AUTH_PART_AUTHORITY] = "authority",
                                     [AUTH_PART_LIST] = "revocation list"};
@@ -60,7 +69,7 @@ static void warn_of_end(struct auth *auth)
     enum auth_part part = auth_ends_first(auth);
     int64_t left_s = auth_until_s(auth) - (int64_t)time(NULL);
 
-    if (left_s > 0 && left_s / 86400 < CREDENTIAL_WARN_DAYS)
+    if (left_s > 0 && left_s < auth_warning_s(auth))
         log_event(LOG_WARN, "credential_ends", "days=%lld what=\"%s\" hint=\"%s\"",
                   (long long)(left_s / 86400), PARTS[part], remedy(part));
 }

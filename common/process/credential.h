@@ -10,7 +10,6 @@
 #include "common/auth/auth.h"
 #include "common/loop/loop.h"
 
-#define CREDENTIAL_WARN_DAYS    30
 #define CREDENTIAL_DETAIL_BYTES AUTH_DETAIL_BYTES
 
 struct credential_wanted {
@@ -41,6 +40,9 @@ struct credential_state credential_state(struct auth *auth, bool insecure);
 void credential_log_expiry(int64_t until_s);
 /* A connection to a master failed because of its credential or ours. */
 void credential_log_refusal(const char *addr, const char *why);
+
+/* For renewer_new. */
+void credential_log_renewal(enum gfs_err err, const char *why);
 
 /* Reads the file again when it has changed, and logs when expiry is near or past. On the loop's
  * thread, or before it runs. auth may be NULL. */

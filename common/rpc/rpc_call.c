@@ -360,8 +360,10 @@ static void rpc_call_on_told(struct rpc_conn *conn)
     Gfs__Pong *pong =
         gfs__pong__unpack(NULL, conn->in.head.message_bytes, rpc_in_message(&conn->in));
 
-    if (pong)
+    if (pong) {
         rpc_progress_told(conn, pong, loop_now_ms());
+        rpc_secure_take_update(conn, pong);
+    }
     gfs__pong__free_unpacked(pong, NULL);
 }
 
@@ -369,13 +371,14 @@ enum gfs_err rpc_call_on_head(struct rpc_conn *conn)
 {
     const struct frame_header *head = &conn->in.head;
     struct rpc_call *call = conn->calls ? rpc_calls_find(conn->calls, head->id) : NULL;
-    enum gfs_err err = rpc_secure_check_again(conn);
 
+    if (!call && head->id == RPC_NO_CALL_ID && head->type == GFS_MSG_PING) {
+        rpc_call_on_told(conn); /* first: it may renew a certificate that has expired */
+    }
+    enum gfs_err err = rpc_secure_check_again(conn);
     if (err)
         return err;
     if (!call) { /* timed out meanwhile, or a pong that nobody asked for */
-        if (head->id == RPC_NO_CALL_ID && head->type == GFS_MSG_PING)
-            rpc_call_on_told(conn);
         rpc_in_accept(&conn->in, NULL);
         return GFS_OK;
     }

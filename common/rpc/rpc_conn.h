@@ -84,6 +84,8 @@ struct rpc_secure {
     bool is_tls;                     /* the peer's first byte says so */
     struct auth_subject subject;     /* its verified identity, unless it is refused */
     char refusal[AUTH_DETAIL_BYTES]; /* "": not refused */
+    bool is_guest;                   /* the peer has no credential, and may only ask for one */
+    uint32_t guest_requests;
 };
 
 /* A request being served, around the public part. */
@@ -253,6 +255,19 @@ static inline size_t rpc_secure_unsent(const struct rpc_conn *conn)
 {
     return conn->secure && conn->secure->tls ? auth_tls_unsent(conn->secure->tls) : 0;
 }
+static inline bool rpc_secure_is_guest(const struct rpc_conn *conn)
+{
+    return conn->secure && conn->secure->is_guest;
+}
+/* At hello, for a peer that asks to be a guest. */
+void rpc_secure_admit_guest(struct rpc_conn *conn);
+/* Whether a guest may send the frame that has begun. */
+bool rpc_secure_guest_may(struct rpc_conn *conn);
+/* The error for the calls of an outgoing connection that failed in the handshake or hello. */
+enum gfs_err rpc_secure_refusal(const struct rpc_conn *conn, enum gfs_err err);
+/* Tells the peer of our renewed certificate, and takes its own. */
+enum gfs_err rpc_secure_send_update(struct rpc_conn *conn) GFS_MUST_CHECK;
+void rpc_secure_take_update(struct rpc_conn *conn, const Gfs__Pong *pong);
 /* At hello. CREDENTIAL: the peer has not proven to be what it says that it is. */
 enum gfs_err rpc_secure_check(const struct rpc_conn *conn, enum gfs_role said,
                               char ret_detail[AUTH_DETAIL_BYTES]) GFS_MUST_CHECK;

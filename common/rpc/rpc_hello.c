@@ -50,6 +50,7 @@ enum gfs_err rpc_hello_send(struct rpc_conn *conn)
     hello.features = GFS_FEATURE_CODING | GFS_FEATURE_ENCRYPTION | GFS_FEATURE_RETENTION;
     hello.peer_id = rpc_hello_uuid(identity.peer_id);
     hello.user = identity.user;
+    hello.guest = auth_is_guest(identity.auth);
     return rpc_conn_send_control(conn, GFS_MSG_HELLO, 0, &hello.base);
 }
 
@@ -105,7 +106,9 @@ static void rpc_hello_open(struct rpc_conn *conn)
     if (!conn->was_open)
         conn->moves_to = conn->home;
     pthread_mutex_lock(&conn->owner->lock);
-    rpc_owner_know(conn->owner, conn);
+    if (!rpc_secure_is_guest(conn)) {
+        rpc_owner_know(conn->owner, conn);
+    }
     pthread_mutex_unlock(&conn->owner->lock);
     if (conn->owner->on_open)
         conn->owner->on_open(conn->owner, conn);
@@ -156,6 +159,9 @@ static enum gfs_err rpc_hello_answer(struct rpc_conn *conn, const Gfs__Hello *he
         !rpc_hello_get_uuid(&hello->cluster_id, conn->peer_cluster) ||
         !rpc_hello_get_uuid(&hello->peer_id, conn->peer_id))
         return GFS_ERR_PROTO;
+    if (hello->guest && identity.role == GFS_ROLE_MASTER) {
+        rpc_secure_admit_guest(conn);
+    }
     err = rpc_secure_check(conn, (enum gfs_role)hello->role, detail);
     if (err) {
         rpc_secure_denied(conn, "HELLO", detail, false);
@@ -224,8 +230,8 @@ static enum gfs_err rpc_hello_on_refusal(struct rpc_conn *conn, const Gfs__Error
 
     if (err == GFS_OK)
         err = GFS_ERR_PROTO;
-    rpc_conn_fail(conn, err, "%s rejected the connection: %.350s", conn->peer_addr,
-                  reply->detail[0] != '\0' ? reply->detail : gfs_err_text(err));
+    rpc_conn_fail(conn, rpc_secure_refusal(conn, err), "%s rejected the connection: %.350s",
+                  conn->peer_addr, reply->detail[0] != '\0' ? reply->detail : gfs_err_text(err));
     return err;
 }
 

@@ -15,6 +15,8 @@
 
 #define RPC_IO_IOV_MAX         256
 #define RPC_IO_BUDGET_BYTES    (1u << 20) /* per direction and turn, to be fair to others */
+#define RPC_IO_UPDATE_MS       1000U      /* an idle connection looks for a renewed certificate */
+#define RPC_IO_GUEST_MAX_BYTES (16U << 10)
 #define RPC_IO_HELLO_MAX_BYTES 4096u
 #define RPC_IO_CONNECT_MIN_MS  1500 /* a lost SYN is sent again after a second */
 
@@ -77,11 +79,17 @@ static enum gfs_err rpc_io_on_frame_head(struct rpc_conn *conn)
 
     if (conn->state == RPC_CONN_HELLO) {
         err = rpc_hello_on_head(conn);
-        if (!err && conn->state == RPC_CONN_OPEN) {
+        if (rpc_secure_is_guest(conn)) {
+            conn->in.message_max_bytes = RPC_IO_GUEST_MAX_BYTES;
+        } else if (!err && conn->state == RPC_CONN_OPEN) {
             conn->in.message_max_bytes = GFS_MESSAGE_MAX_BYTES;
             conn->in.payload_max_bytes = GFS_PAYLOAD_MAX_BYTES;
         }
         return err;
+    }
+    if (rpc_secure_is_guest(conn) && !rpc_secure_guest_may(conn)) {
+        rpc_secure_denied(conn, "HELLO", "a peer without a credential may only ask for one", false);
+        return GFS_ERR_PERM;
     }
     return conn->in.head.flags & FRAME_FLAG_REPLY ? rpc_call_on_head(conn)
                                                   : rpc_serve_on_head(conn);
@@ -236,7 +244,7 @@ static uint64_t rpc_io_next_ms(const struct rpc_conn *conn, uint64_t now_ms)
 
     if (conn->has_unread && !conn->is_paused)
         return now_ms;
-    if (conn->state != RPC_CONN_OPEN)
+    if (conn->state != RPC_CONN_OPEN || rpc_secure_is_guest(conn))
         next_ms = conn->state == RPC_CONN_WAITING ? conn->start_at_ms : conn->state_until_ms;
     else if (conn->is_outgoing)
         next_ms = rpc_io_idle_at_ms(conn);
@@ -246,6 +254,9 @@ static uint64_t rpc_io_next_ms(const struct rpc_conn *conn, uint64_t now_ms)
         next_ms = rpc_io_sooner(next_ms, conn->stalled_since_ms + frame_ms);
     if ((conn->calls && conn->calls->count) || conn->is_paused)
         next_ms = rpc_io_sooner(next_ms, now_ms + RPC_CALLS_TICK_MS);
+    if (conn->state == RPC_CONN_OPEN && conn->secure && auth_tls_renews(conn->secure->tls)) {
+        next_ms = rpc_io_sooner(next_ms, now_ms + RPC_IO_UPDATE_MS);
+    }
     return next_ms;
 }
 
@@ -269,8 +280,11 @@ static void rpc_io_set_timer(struct rpc_conn *conn, uint64_t now_ms)
 static enum gfs_err rpc_io_work(struct rpc_conn *conn)
 {
     uint64_t now_ms = loop_now_ms();
-    enum gfs_err err;
+    enum gfs_err err = rpc_secure_send_update(conn);
 
+    if (err) {
+        return err;
+    }
     for (bool is_first = true;; is_first = false) {
         bool drained = rpc_io_drain_inbox(conn);
 
@@ -499,7 +513,8 @@ static enum gfs_err rpc_io_expire(struct rpc_conn *conn, uint64_t now_ms)
     rpc_silence_tell(conn, now_ms);
     if (conn->state == RPC_CONN_WAITING)
         return now_ms >= conn->start_at_ms ? rpc_io_connect(conn) : GFS_OK;
-    if (conn->state != RPC_CONN_OPEN && now_ms >= conn->state_until_ms) {
+    if ((conn->state != RPC_CONN_OPEN || rpc_secure_is_guest(conn)) &&
+        now_ms >= conn->state_until_ms) {
         rpc_conn_fail(conn, GFS_ERR_CONN, "%s did not %s in time", conn->peer_addr,
                       conn->state == RPC_CONN_CONNECTING ? "answer"
                       : conn->state == RPC_CONN_SHAKING  ? "finish the TLS handshake"

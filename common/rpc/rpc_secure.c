@@ -4,6 +4,9 @@
  * A peer with a bad certificate passes the handshake and is refused at hello, so that it can read
  * why. A peer without TLS is recognized by its first byte and refused in the clear, but is served
  * while the cluster is switching to credentials.
+ *
+ * A guest comes to a master to get a credential. It stays among the connections without a hello,
+ * with their limits on number and time.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -12,6 +15,8 @@
 #include <sys/uio.h>
 
 #include "rpc_conn.h"
+
+#define GUEST_REQUESTS_MAX 32U
 
 bool rpc_secure_is_wanted(const struct rpc_conn *conn)
 {
@@ -100,8 +105,63 @@ enum gfs_err rpc_secure_shake(struct rpc_conn *conn, bool *ret_done)
     }
     if (!conn->is_outgoing)
         return GFS_OK; /* the peer is refused at hello */
-    rpc_conn_fail(conn, err, "%s: %s", conn->peer_addr, secure->refusal);
+    rpc_conn_fail(conn, rpc_secure_refusal(conn, err), "%s: %s", conn->peer_addr, secure->refusal);
     return err;
+}
+
+/* ---- guests and renewal ---------------------------------------------------------------------- */
+
+void rpc_secure_admit_guest(struct rpc_conn *conn)
+{
+    struct rpc_secure *secure = conn->secure;
+    struct auth_subject subject;
+
+    if (secure && secure->tls && auth_tls_guest(secure->tls, &subject)) {
+        secure->subject = subject;
+        secure->is_guest = true;
+        secure->refusal[0] = '\0';
+    }
+}
+
+bool rpc_secure_guest_may(struct rpc_conn *conn)
+{
+    const struct frame_header *head = &conn->in.head;
+
+    if (++conn->secure->guest_requests > GUEST_REQUESTS_MAX || (head->flags & FRAME_FLAG_REPLY)) {
+        return false;
+    }
+    return head->type == GFS_MSG_PING || head->type == GFS_MSG_CA_CHAIN ||
+           head->type == GFS_MSG_CA_ENROL || head->type == GFS_MSG_CA_RENEW;
+}
+
+enum gfs_err rpc_secure_refusal(const struct rpc_conn *conn, enum gfs_err err)
+{
+    if (err == GFS_ERR_CREDENTIAL && conn->secure &&
+        auth_note_refusal(conn->owner->identity.auth)) {
+        return GFS_ERR_CONN;
+    }
+    return err;
+}
+
+enum gfs_err rpc_secure_send_update(struct rpc_conn *conn)
+{
+    if (!conn->secure || conn->state != RPC_CONN_OPEN || conn->secure->is_guest) {
+        return GFS_OK;
+    }
+    Gfs__Pong pong = GFS__PONG__INIT;
+    if (!auth_tls_next_update(conn->secure->tls, &pong.ca_version, &pong.certificate)) {
+        return GFS_OK;
+    }
+    return rpc_conn_send_control(conn, GFS_MSG_PING, FRAME_FLAG_REPLY, &pong.base);
+}
+
+void rpc_secure_take_update(struct rpc_conn *conn, const Gfs__Pong *pong)
+{
+    if (conn->secure && pong->ca_version != 0) {
+        /* A client must not be able to make servers renew. */
+        uint64_t version = conn->peer_role == GFS_ROLE_CLIENT ? 0 : pong->ca_version;
+        auth_tls_take_update(conn->secure->tls, version, pong->certificate);
+    }
 }
 
 /* ---- what it proves -------------------------------------------------------------------------- */
@@ -167,7 +227,7 @@ enum gfs_err rpc_secure_check_again(struct rpc_conn *conn)
 {
     char detail[AUTH_DETAIL_BYTES];
 
-    if (!conn->secure || auth_tls_still_counts(conn->secure->tls, detail))
+    if (!conn->secure || conn->secure->is_guest || auth_tls_still_counts(conn->secure->tls, detail))
         return GFS_OK;
     if (!conn->fail_detail[0]) /* once, however many calls wait */
         rpc_secure_denied(conn, "HELLO", detail, false);

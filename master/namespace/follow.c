@@ -375,6 +375,7 @@ static enum gfs_err put_key(struct follow *follow, const struct follow_key *key)
     case RECORD_KIND_EVENT:
     case RECORD_KIND_HEAT:
     case RECORD_KIND_ACCESS_KEY:
+    case RECORD_KIND_CA:
     case RECORD_KIND_SESSION:
     case RECORD_KIND_RATE_LIMIT:
     case RECORD_KIND_OPTION:

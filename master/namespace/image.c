@@ -150,6 +150,7 @@ static enum gfs_err image_record_load(struct image *image, const struct image_re
     case RECORD_KIND_EVENT:
     case RECORD_KIND_HEAT:
     case RECORD_KIND_ACCESS_KEY:
+    case RECORD_KIND_CA:
     case RECORD_KIND_SESSION:
     case RECORD_KIND_RATE_LIMIT:
     case RECORD_KIND_OPTION:

@@ -4,6 +4,7 @@
 #ifndef MASTER_SERVICE_SERVICE_IMPL_H
 #define MASTER_SERVICE_SERVICE_IMPL_H
 
+#include "master/service/ca/service_ca.h"
 #include "master/service/chunks/chunks.h"
 #include "master/service/explain/explain.h"
 #include "master/service/keys/keys.h"

@@ -251,6 +251,7 @@ static enum gfs_err (*const INITS[])(struct service *service) = {
     service_fence_init,
     service_sessions_init,
     service_access_keys_init,
+    service_ca_init,
     service_yield_init,
     service_limits_init,
     service_compare_init,
@@ -351,6 +352,7 @@ void service_free(struct service *service)
     service_tenants_free(service);
     service_options_free(service);
     service_access_keys_free(service);
+    service_ca_free(service);
     service_recount_free(service);
     events_free(service->events);
     collect_free(service->collect);

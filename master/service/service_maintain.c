@@ -235,6 +235,7 @@ static void on_tick(struct loop_timer *timer)
             service_trash_tick(service);
             service_yield_tick(service);
             service_format_tick(service);
+            service_ca_tick(service);
             early_tick(service);
             drop_anonymous(service);
             begin_collect(service);

@@ -15,6 +15,7 @@ enum record_kind {
     RECORD_KIND_HEAT = 'H', /* longer keys: master/lineage, master/replay, service/chunks */
     RECORD_KIND_INODE = 'I',
     RECORD_KIND_ACCESS_KEY = 'K',
+    RECORD_KIND_CA = 'L',
     RECORD_KIND_NAME = 'N',
     RECORD_KIND_OP = 'O',
     RECORD_KIND_POLICY = 'P',

@@ -7,7 +7,7 @@ import dataclasses
 import io
 import os
 from ctypes import (POINTER, byref, c_bool, c_char_p, c_int, c_int64, c_size_t, c_uint8, c_uint32,
-                    c_uint64, c_void_p, cast)
+                    c_uint64, c_void_p, cast, create_string_buffer)
 from typing import Any, Iterable, Iterator
 
 from ._calls import NOT_FOUND, Handle, call, check, failure, interruptible, path_bytes
@@ -36,8 +36,10 @@ class _COptions(Structure):
                 ("shadow_reads", c_bool), ("shadow_age_ms", c_uint32), ("credential", c_char_p)]
 
 
-def default_master() -> str:
-    return os.environ.get("GFS_MASTER") or "127.0.0.1:7400"
+def default_master(credential: str | bytes | None = None) -> str:
+    masters = create_string_buffer(4096)
+    lib.gfs_default_masters(None if credential is None else os.fsencode(credential), masters, len(masters))
+    return masters.value.decode()
 
 
 def check_options(options: dict[str, Any]) -> None:
@@ -73,7 +75,7 @@ class Client(Admin, Inodes):
     def __init__(self, master: str | None = None, **options: Any):
         """`master` and `options`: see gfs.connect."""
         check_options(options)
-        self.master = master or default_master()
+        self.master = master or default_master(options.get("credential"))
         self.options = options
         given = _COptions(**{name: without_nul(value.encode() if isinstance(value, str) else value, name)
                              for name, value in options.items()})

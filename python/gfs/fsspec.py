@@ -144,7 +144,7 @@ class GFSFileSystem(AbstractFileSystem):
     @property
     def client(self) -> Client:
         """The connection: made when first needed, and again after a fork or a change of $GFS_MASTER."""
-        wanted = (os.getpid(), self._master or default_master())
+        wanted = (os.getpid(), self._master or os.environ.get("GFS_MASTER", ""))
         if self._connected != wanted:
             with self._lock:
                 if self._connected != wanted:
@@ -156,7 +156,7 @@ class GFSFileSystem(AbstractFileSystem):
     def _file_system_of(self, path: str) -> GFSFileSystem:
         """This one, unless the path came from a URL of another cluster. A cluster has many addresses."""
         master = getattr(path, "master", "")
-        if master in ("", self._master or default_master()):
+        if not master or master == (self._master or default_master(self._options.get("credential"))):
             return self
         client = self.client
         if master not in self._others:

@@ -5,8 +5,10 @@
 #include <string.h>
 #include <time.h>
 
+#include "client/ca/ca.h"
 #include "common/masters/masters.h"
 #include "common/process/process.h"
+#include "gfs_admin.h"
 #include "out.h"
 #include "profile.h"
 
@@ -60,15 +62,6 @@ bool connect_is_same_cluster(const char *masters, const char *others)
     return false;
 }
 
-/* A URL must not redirect the plain paths of the same command to another cluster. */
-static bool mixes_clusters(const struct ctl *ctl, const struct profile *profile)
-{
-    const char *usual = default_master(ctl, profile);
-    usual = usual ? usual : getenv("GFS_MASTER");
-    return ctl->url_master && ctl->names_default_cluster &&
-           !connect_is_same_cluster(ctl->url_master, usual ? usual : "");
-}
-
 static struct gfs_options connect_options(const struct ctl *ctl, const struct profile *profile)
 {
     return (struct gfs_options){
@@ -81,6 +74,18 @@ static struct gfs_options connect_options(const struct ctl *ctl, const struct pr
         .shadow_reads = ctl_has(ctl, CTL_OPTION_SHADOW) || ctl->shadow_ms != 0,
         .shadow_age_ms = ctl->shadow_ms,
     };
+}
+
+/* A URL must not redirect the plain paths of the same command to another cluster. */
+static bool mixes_clusters(const struct ctl *ctl, const struct profile *profile)
+{
+    const char *usual = default_master(ctl, profile);
+    char listed[AUTH_PATH_BYTES];
+    if (!ctl->url_master || !ctl->names_default_cluster) {
+        return false;
+    }
+    gfs_default_masters(connect_options(ctl, profile).credential, listed, sizeof listed);
+    return !connect_is_same_cluster(ctl->url_master, usual ? usual : listed);
 }
 
 static enum ctl_exit connect_by(struct ctl *ctl, const struct profile *profile, bool may_be_down)
@@ -130,11 +135,34 @@ enum ctl_exit connect_try(struct ctl *ctl)
     return connect_configured(ctl, true);
 }
 
+enum gfs_err connect_quietly(const struct ctl *ctl, struct gfs **ret_fs)
+{
+    struct profile profile;
+    if (profile_load(ctl->cluster, &profile) != CTL_OK) {
+        return GFS_ERR_INVAL;
+    }
+    const struct gfs_options opts = connect_options(ctl, &profile);
+    enum gfs_err err = gfs_connect(choose_master(ctl, &profile), &opts, ret_fs);
+    profile_release(&profile);
+    return err;
+}
+
+bool connect_is_enrolled(const struct ctl *ctl)
+{
+    struct profile profile;
+    if (profile_load(ctl->cluster, &profile) != CTL_OK) {
+        return false;
+    }
+    bool is_enrolled = ca_issued_credential(connect_options(ctl, &profile).credential);
+    profile_release(&profile);
+    return is_enrolled;
+}
+
 void connect_warn_of_end(const struct ctl *ctl)
 {
     int64_t end_s = gfs_credential_end_ms(ctl->fs) / 1000;
     int64_t left_days = (end_s - (int64_t)time(NULL)) / CONNECT_DAY_S;
-    if (end_s == 0 || left_days >= CREDENTIAL_WARN_DAYS)
+    if (end_s == 0 || end_s - (int64_t)time(NULL) >= ca_warning_s(ctl->fs))
         return;
     fflush(stdout);
     fprintf(stderr, "gfsctl: warning: your credential expires in %s; run gfsctl security renew\n",
@@ -188,7 +216,8 @@ enum connect_presence connect_find(const struct ctl *ctl, const char *path, bool
     }
     const char *master = default_master(ctl, &profile);
     const struct gfs_options opts = connect_options(ctl, &profile);
-    bool is_configured = master != NULL || is_in_environment("GFS_MASTER");
+    bool is_configured =
+        master != NULL || is_in_environment("GFS_MASTER") || ca_issued_credential(opts.credential);
     enum gfs_err err = GFS_ERR_TIMEOUT;
     if (!is_configured) { /* without the seconds for which libgfs retries a refused connection */
         struct gfs_options brief = opts;

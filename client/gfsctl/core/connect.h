@@ -24,5 +24,9 @@ enum connect_presence {
 enum connect_presence connect_find(const struct ctl *ctl, const char *path, bool or_trash);
 /* A line on stderr if the credential of ctl->fs expires soon. */
 void connect_warn_of_end(const struct ctl *ctl);
+/* Another connection to the same cluster; see gfs_last_error. */
+enum gfs_err connect_quietly(const struct ctl *ctl, struct gfs **ret_fs) GFS_MUST_CHECK;
+/* Whether the credential came from the masters. */
+bool connect_is_enrolled(const struct ctl *ctl);
 
 #endif

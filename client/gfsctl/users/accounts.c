@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "cluster_names.h"
 #include "roster.h"
 
 bool accounts_find_local(const char *name, struct auth_ids *ret_ids)
@@ -26,6 +27,7 @@ bool accounts_find_local(const char *name, struct auth_ids *ret_ids)
 
 struct accounts_known {
     bool is_read;
+    bool is_from_cluster;
     char path[AUTH_PATH_BYTES];    /* "": there is no roster */
     char wrong[AUTH_DETAIL_BYTES]; /* "": no error */
     struct roster roster;
@@ -46,11 +48,40 @@ static void find_roster(char ret_path[AUTH_PATH_BYTES])
         ret_path[0] = '\0';
 }
 
+static const struct ctl *cluster_ctl;
+
+void accounts_use_cluster(const struct ctl *ctl)
+{
+    cluster_ctl = ctl;
+}
+
+/* Operands are checked before the command connects. */
+static void read_from_cluster(struct accounts_known *known)
+{
+    struct gfs *own = NULL;
+    uint64_t version;
+    enum gfs_err err = cluster_ctl->fs ? GFS_OK : connect_quietly(cluster_ctl, &own);
+    if (err == GFS_OK) {
+        err = cluster_names_read(own ? own : cluster_ctl->fs, &known->roster, &version);
+    }
+    if (err != GFS_OK) {
+        snprintf(known->wrong, sizeof known->wrong, "%s", gfs_last_error());
+    }
+    gfs_disconnect(own);
+}
+
 static const struct accounts_known *get_known(void)
 {
     static struct accounts_known known;
     if (!known.is_read) {
+        const char *given = getenv("GFS_NAMES");
         known.is_read = true;
+        known.is_from_cluster =
+            cluster_ctl && !(given && given[0]) && connect_is_enrolled(cluster_ctl);
+        if (known.is_from_cluster) {
+            read_from_cluster(&known);
+            return &known;
+        }
         find_roster(known.path);
         if (known.path[0])
             (void)roster_read(known.path, true, &known.roster, known.wrong);
@@ -61,6 +92,9 @@ static const struct accounts_known *get_known(void)
 static enum ctl_exit fail_unknown(const struct ctl *ctl, const char *kind, const char *name)
 {
     const char *path = get_known()->path;
+    if (get_known()->is_from_cluster) {
+        return ctl_usage(ctl, "neither the cluster nor this machine has a %s '%s'", kind, name);
+    }
     if (path[0])
         return ctl_usage(ctl,
                          "neither %s nor this machine has a %s '%s'; give a numeric id, or update "

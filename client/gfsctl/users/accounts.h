@@ -8,6 +8,9 @@
 #include "client/gfsctl/core/core.h"
 #include "common/auth/auth.h"
 
+/* With a self-renewing credential and no $GFS_NAMES, the roster comes from this run's cluster. */
+void accounts_use_cluster(const struct ctl *ctl);
+
 /* Of this machine alone. False: it knows no such user. Groups beyond AUTH_GIDS_MAX are left out. */
 bool accounts_find_local(const char *name, struct auth_ids *ret_ids);
 

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "accounts.h"
+#include "cluster_names.h"
 #include "roster.h"
 
 #define FREE_ID_FIRST 100000u /* accounts of machines mostly have lower ones */
@@ -197,4 +198,45 @@ enum ctl_exit enrol_user(const struct ctl *ctl, const char *dir, struct auth_sub
     free(enrol.issued);
     free(path);
     return result;
+}
+
+/* The masters keep a user's ids. The named groups are those behind the primary one. */
+static struct auth_subject subject_of(const struct roster *roster, const struct roster_entry *user)
+{
+    struct auth_subject subject = {.role = AUTH_ROLE_USER, .ids = user->ids};
+    memcpy(subject.name, user->name, sizeof subject.name);
+    for (uint32_t i = 1; i < user->ids.gid_count; i++) {
+        const struct roster_entry *group = roster_by_id(roster, ROSTER_GROUP, user->ids.gids[i]);
+        size_t used = strlen(subject.groups);
+        if (group && used + 1 + strlen(group->name) < sizeof subject.groups) {
+            stpcpy(stpcpy(subject.groups + used, used ? "," : ""), group->name);
+        }
+    }
+    return subject;
+}
+
+static enum ctl_exit add_to_cluster(void *arg, struct roster *roster)
+{
+    struct enrol enrol = *(struct enrol *)arg;
+    enrol.roster = *roster;
+    enrol.subject->ids = (struct auth_ids){0};
+    enrol.issued = ctl_alloc((roster->count + 1) * sizeof *enrol.issued);
+    for (size_t i = 0; i < roster->count; i++) {
+        if (roster->entries[i].kind == ROSTER_USER) {
+            enrol.issued[enrol.issued_count++].subject = subject_of(roster, &roster->entries[i]);
+        }
+    }
+    enum ctl_exit result = find_own_ids(&enrol);
+    if (result == CTL_OK) {
+        result = add_named_groups(&enrol);
+    }
+    roster_set(&enrol.roster, ROSTER_USER, enrol.subject->name, &enrol.subject->ids);
+    *roster = enrol.roster;
+    free(enrol.issued);
+    return result;
+}
+
+enum ctl_exit enrol_in_cluster(const struct ctl *ctl, struct auth_subject *subject)
+{
+    return cluster_names_edit(ctl, add_to_cluster, &(struct enrol){.ctl = ctl, .subject = subject});
 }

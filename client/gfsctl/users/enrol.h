@@ -10,5 +10,7 @@
 enum ctl_exit enrol_user(const struct ctl *ctl, const char *dir, struct auth_subject *subject,
                          enum ctl_exit (*issue)(const struct ctl *ctl, const char *dir,
                                                 const struct auth_subject *subject));
+/* The same for the CA in the masters, without making a credential. */
+enum ctl_exit enrol_in_cluster(const struct ctl *ctl, struct auth_subject *subject);
 
 #endif

@@ -49,7 +49,7 @@ void roster_set(struct roster *roster, enum roster_kind kind, const char *name,
                 const struct auth_ids *ids)
 {
     const struct roster_entry *old = roster_by_name(roster, kind, name);
-    struct roster_entry entry = {.kind = kind, .ids = *ids};
+    struct roster_entry entry = {.kind = kind, .ids = *ids, .is_changed = true};
     snprintf(entry.name, sizeof entry.name, "%s", name);
     *(old ? &roster->entries[old - roster->entries] : append(roster)) = entry;
 }

@@ -1,7 +1,7 @@
 /*
  * roster: the names of a cluster's users and groups, with their numbers. The authority keeps it as
- * DIR/names; it holds no secrets, and is copied to clients that want to use names. Masters never
- * see it. Lines:
+ * DIR/names; it holds no secrets, and is copied to clients that want to use names. Masters that
+ * hold the CA keep it instead (cluster_names.h). Lines:
  *
  *   user NAME UID GID,GID|-
  *   group NAME GID
@@ -22,6 +22,7 @@ struct roster_entry {
     enum roster_kind kind;
     char name[AUTH_NAME_BYTES];
     struct auth_ids ids; /* a group's number is in uid */
+    bool is_changed;     /* by roster_set */
 };
 
 /* Zeroed: empty. */

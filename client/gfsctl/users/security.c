@@ -1,4 +1,6 @@
 /* security: the authority of a cluster and the credentials it gives out. Local files only. */
+#include "security.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,7 +15,6 @@
 #define DAY_S         86400
 #define VALID_S       (365 * DAY_S)
 #define SOON_S        (30 * DAY_S)
-#define EARLIER_S     3600 /* other clocks may be behind */
 #define CLUSTER_NAMED "gfs"
 
 struct security_verb {
@@ -33,7 +34,8 @@ static enum ctl_exit issue(const struct ctl *ctl, const char *dir,
 {
     char path[AUTH_PATH_BYTES], detail[AUTH_DETAIL_BYTES];
     int64_t for_s = ctl->for_ms ? (int64_t)(ctl->for_ms / 1000) : VALID_S;
-    if (auth_issue(dir, subject, now_s() - EARLIER_S, now_s() + for_s, path, detail) != GFS_OK)
+    if (auth_issue(dir, subject, now_s() - AUTH_BACKDATE_S, now_s() + for_s, path, detail) !=
+        GFS_OK)
         return ctl_fail(ctl, "%s", detail);
     puts(path);
     return CTL_OK;
@@ -61,7 +63,7 @@ static enum ctl_exit take_ranges(const struct ctl *ctl, const char *option, cons
                            option, text, AUTH_RANGES_MAX);
 }
 
-static enum ctl_exit take_delegation(const struct ctl *ctl, struct auth_subject *subject)
+enum ctl_exit security_take_delegation(const struct ctl *ctl, struct auth_subject *subject)
 {
     struct auth_delegation *delegation = &subject->delegation;
     if ((ctl->options & DELEGATION_OPTIONS) == 0) {
@@ -82,6 +84,19 @@ static enum ctl_exit take_delegation(const struct ctl *ctl, struct auth_subject 
     enum ctl_exit result = take_ranges(ctl, "--caller-uids", ctl->caller_uids, &delegation->uids);
     const char *gids = ctl->caller_gids ? ctl->caller_gids : ctl->caller_uids;
     return result == CTL_OK ? take_ranges(ctl, "--caller-gids", gids, &delegation->gids) : result;
+}
+
+enum ctl_exit security_take_user(const struct ctl *ctl, const char *name,
+                                 struct auth_subject *subject)
+{
+    enum ctl_exit result = check_names(ctl, &name, 1);
+    if (result != CTL_OK)
+        return result;
+    if (ctl->groups && strlen(ctl->groups) >= sizeof subject->groups)
+        return ctl_usage(ctl, "--groups: at most %zu bytes", sizeof subject->groups - 1);
+    snprintf(subject->name, sizeof subject->name, "%s", name);
+    snprintf(subject->groups, sizeof subject->groups, "%s", ctl->groups ? ctl->groups : "");
+    return CTL_OK;
 }
 
 /* object NULL: as a line of text. */
@@ -121,7 +136,7 @@ static enum ctl_exit run_issue(struct ctl *ctl, const char **args, int count)
         return ctl_usage(ctl, "--role: '%s' is not master, chunkserver or gateway", ctl->role);
     enum ctl_exit result = check_names(ctl, args + 1, count - 1);
     if (result == CTL_OK) {
-        result = take_delegation(ctl, &subject);
+        result = security_take_delegation(ctl, &subject);
     }
     for (int i = 1; i < count && result == CTL_OK; i++) {
         snprintf(subject.name, sizeof subject.name, "%s", args[i]);
@@ -133,14 +148,8 @@ static enum ctl_exit run_issue(struct ctl *ctl, const char **args, int count)
 static enum ctl_exit run_user_add(struct ctl *ctl, const char **args, int count)
 {
     struct auth_subject subject = {.role = AUTH_ROLE_USER};
-    enum ctl_exit result = check_names(ctl, args + 1, 1);
-    if (result != CTL_OK)
-        return result;
-    if (ctl->groups && strlen(ctl->groups) >= sizeof subject.groups)
-        return ctl_usage(ctl, "--groups: at most %zu bytes", sizeof subject.groups - 1);
-    snprintf(subject.name, sizeof subject.name, "%s", args[1]);
-    snprintf(subject.groups, sizeof subject.groups, "%s", ctl->groups ? ctl->groups : "");
-    return enrol_user(ctl, args[0], &subject, issue);
+    enum ctl_exit result = security_take_user(ctl, args[1], &subject);
+    return result == CTL_OK ? enrol_user(ctl, args[0], &subject, issue) : result;
 }
 
 static const char *state_of(const struct auth_issued *issued)

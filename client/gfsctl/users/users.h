@@ -5,9 +5,11 @@
 #ifndef GFSCTL_USERS_ROOM_H
 #define GFSCTL_USERS_ROOM_H
 
+#include "accounts.h"
 #include "client/gfsctl/core/core.h"
 #include "owner.h"
 #include "tenants.h"
+#include "tokens.h"
 
 /* The options that only s3 key add has. */
 #define S3_KEYS_ADD_OPTIONS                                                                    \
@@ -27,5 +29,9 @@ extern const char s3_keys_help[];
 enum ctl_exit s3_keys_check(struct ctl *ctl);
 enum ctl_exit s3_keys_run(struct ctl *ctl);
 enum ctl_exit security_run(struct ctl *ctl);
+enum ctl_exit login_run(struct ctl *ctl);
+enum ctl_exit ca_command_run(struct ctl *ctl);
+/* Hands the CA in a directory of gfsctl security init to the masters. It may be repeated. */
+enum ctl_exit ca_import_directory(const struct ctl *ctl, const char *dir);
 
 #endif

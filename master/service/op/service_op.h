@@ -77,6 +77,7 @@ struct service {
     struct service_access_keys *access_keys;
     struct service_adopt *adopt;
     struct backup_giver backups;
+    struct service_ca *ca;
     struct service_clients *clients;
     struct service_clock *clock;
     struct service_compares *compares;

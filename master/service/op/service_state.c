@@ -116,6 +116,7 @@ Gfs__BlockedCopies *service_blocked_copies(struct op *op, const struct shortage_
 }
 
 struct warnings {
+    int64_t expiry_s; /* credentials with less time left get one */
     char text[SERVICE_LINEAGE_TEXT_BYTES + SERVICE_FOREIGN_TEXT_BYTES +
               (WARNINGS_MAX + 1) * WARNING_BYTES];
     size_t count;
@@ -124,8 +125,7 @@ struct warnings {
 static void warn_of(struct warnings *warnings, const char *who, struct credential_state state)
 {
     int64_t left_s = state.until_s > 0 ? state.until_s - service_wall_ms() / 1000 : INT64_MAX;
-    if ((!state.is_open && left_s / DAY_S >= CREDENTIAL_WARN_DAYS) ||
-        warnings->count++ >= WARNINGS_MAX) {
+    if ((!state.is_open && left_s >= warnings->expiry_s) || warnings->count++ >= WARNINGS_MAX) {
         return;
     }
     char *line = strchr(warnings->text, '\0');
@@ -186,6 +186,7 @@ char *service_warnings(struct op *op)
         *strchr(line, '\0') = '\n';
     }
     warn_of_foreign(&warnings, op->service);
+    warnings.expiry_s = auth_warning_s(options->auth);
     warn_of(&warnings, "the master", credential_state(options->auth, options->insecure));
     for (size_t i = 0; i < op->service->registry.count; i++) {
         const struct registry_server *server = op->service->registry.servers[i];

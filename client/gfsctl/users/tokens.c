@@ -1,0 +1,263 @@
+#include "tokens.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/ca/ca.h"
+#include "cluster_names.h"
+#include "common/masters/masters.h"
+#include "common/process/process.h"
+#include "enrol.h"
+#include "gfs_admin.h"
+#include "security.h"
+
+#define VALID_S 86400U
+#define ROW     "%-12s  %-11s  %-16s  %-9s  %-19s  %s\n"
+
+enum ctl_exit tokens_read(const struct ctl *ctl, const char *operand, struct join_token *ret_token)
+{
+    char input[2 * JOIN_TOKEN_TEXT_BYTES] = "";
+    const char *text = operand;
+    if (strcmp(text, "-") == 0) {
+        text = fgets(input, sizeof(input), stdin) != NULL ? input : "";
+    }
+    const char *why = join_token_parse(text, ret_token);
+    if (why != NULL) {
+        return ctl_usage(ctl, "%s", why);
+    }
+    if (ctl->master == NULL) {
+        return CTL_OK;
+    }
+    if (!masters_is_valid(ctl->master) || strlen(ctl->master) >= sizeof(ret_token->masters)) {
+        return ctl_usage(ctl, "--master: invalid list; write it as HOST:PORT,HOST:PORT");
+    }
+    snprintf(ret_token->masters, sizeof(ret_token->masters), "%s", ctl->master);
+    return CTL_OK;
+}
+
+/* ---- create ---- */
+
+static enum ctl_exit find_masters(const struct ctl *ctl, char ret_masters[AUTH_MASTERS_BYTES])
+{
+    struct gfs_master *masters = NULL;
+    size_t count = 0;
+    enum gfs_err err = gfs_masters(ctl->fs, &masters, &count);
+    if (err != GFS_OK) {
+        return ctl_fail_gfs(ctl, err, NULL);
+    }
+    for (size_t i = 0; i < count && i < MASTERS_MAX; i++) {
+        ret_masters = stpcpy(stpcpy(ret_masters, i > 0 ? "," : ""), masters[i].addr);
+    }
+    gfs_free(masters);
+    return CTL_OK;
+}
+
+static enum ctl_exit send_token(const struct ctl *ctl, const struct tokens_wanted *wanted,
+                                const struct auth_subject *subject, struct join_token *token)
+{
+    Gfs__CaTokenRequest request = GFS__CA_TOKEN_REQUEST__INIT;
+    Gfs__CaStatus *status = NULL;
+    uint8_t hash[AUTH_SHA256_BYTES];
+    uuid_make(token->secret);
+    if (!auth_sha256(token->secret, sizeof(token->secret), hash)) {
+        return ctl_fail(ctl, "out of memory");
+    }
+    request.secret_hash = (ProtobufCBinaryData){sizeof(hash), hash};
+    request.subject = auth_subject_to_wire(subject);
+    request.valid_s = wanted->valid_s;
+    request.uses_max = wanted->uses;
+    request.masters_max = wanted->masters_max;
+    enum gfs_err err = ca_call(ctl->fs, GFS_MSG_CA_TOKEN_CREATE, &request.base, &status);
+    if (err == GFS_OK && status->fingerprint.len == sizeof(token->pin)) {
+        memcpy(token->pin, status->fingerprint.data, sizeof(token->pin));
+    }
+    gfs__ca_status__free_unpacked(status, NULL);
+    free(request.subject);
+    return ca_report(ctl, err);
+}
+
+enum ctl_exit tokens_create(const struct ctl *ctl, const struct tokens_wanted *wanted,
+                            char ret_text[JOIN_TOKEN_TEXT_BYTES])
+{
+    char detail[AUTH_DETAIL_BYTES];
+    struct auth_subject subject = wanted->subject;
+    struct join_token token = {.role = subject.role};
+    enum ctl_exit result = CTL_OK;
+    if (subject.role != AUTH_ROLE_USER) {
+        snprintf(subject.name, sizeof(subject.name), "any");
+    }
+    if (auth_subject_check(&subject, detail) != GFS_OK) {
+        return ctl_usage(ctl, "%s", detail);
+    }
+    if (wanted->masters == NULL) {
+        result = find_masters(ctl, token.masters);
+    } else if (!masters_is_valid(wanted->masters) ||
+               (size_t)snprintf(token.masters, sizeof(token.masters), "%s", wanted->masters) >=
+                   sizeof(token.masters)) {
+        return ctl_usage(ctl, "--masters: invalid list '%s'; write it as HOST:PORT,HOST:PORT",
+                         wanted->masters);
+    }
+    if (result == CTL_OK && subject.role == AUTH_ROLE_USER) {
+        result = enrol_in_cluster(ctl, &subject);
+    }
+    if (result == CTL_OK) {
+        result = send_token(ctl, wanted, &subject, &token);
+    }
+    join_token_format(&token, ret_text);
+    return result;
+}
+
+static enum ctl_exit take_wanted(const struct ctl *ctl, struct tokens_wanted *ret_wanted)
+{
+    const char *role = ctl->values[CTL_OPTION_TOKEN_ROLE], *uses = ctl->values[CTL_OPTION_USES];
+    struct auth_subject *subject = &ret_wanted->subject;
+    uint64_t count = uses == NULL;
+    *ret_wanted = (struct tokens_wanted){
+        .valid_s = ctl->for_ms != 0 ? (ctl->for_ms + 999) / 1000 : VALID_S,
+        .masters = ctl->values[CTL_OPTION_TOKEN_MASTERS],
+    };
+    if (role != NULL ? !auth_role_parse(role, &subject->role) : ctl->arg_count == 1) {
+        return ctl_usage(ctl, "give --role master, chunkserver or gateway, or a user's name");
+    }
+    if (uses != NULL && strcmp(uses, "unlimited") != 0 &&
+        (!value_parse_count(uses, &count) || count == 0 || count > UINT32_MAX)) {
+        return ctl_usage(ctl, "--uses: '%s' is neither a positive number nor unlimited", uses);
+    }
+    ret_wanted->uses = (uint32_t)count;
+    enum ctl_exit result = security_take_delegation(ctl, subject);
+    if (result != CTL_OK) {
+        return result;
+    }
+    if (subject->role == AUTH_ROLE_USER) {
+        return ctl->arg_count == 2 ? security_take_user(ctl, ctl->args[1], subject)
+                                   : ctl_usage(ctl, "the user's name is missing");
+    }
+    if (ctl->arg_count == 2 || ctl->groups != NULL || ctl->uid != NULL || ctl->gids != NULL) {
+        return ctl_usage(ctl, "only a user's token has a name, --groups, --uid or --gids");
+    }
+    return CTL_OK;
+}
+
+static enum ctl_exit run_create(const struct ctl *ctl)
+{
+    char text[JOIN_TOKEN_TEXT_BYTES], id[AUTH_TOKEN_ID_CHARS + 1];
+    struct tokens_wanted wanted;
+    struct join_token token;
+    enum ctl_exit result = take_wanted(ctl, &wanted);
+    if (result == CTL_OK) {
+        result = tokens_create(ctl, &wanted, text);
+    }
+    if (result != CTL_OK) {
+        return result;
+    }
+    if (!ctl->json || join_token_parse(text, &token) != NULL) {
+        puts(text);
+        return CTL_OK;
+    }
+    cJSON *object = out_object();
+    join_token_id(&token, id);
+    out_add_text(object, "id", id);
+    out_add_text(object, "token", text);
+    out_json(object);
+    return CTL_OK;
+}
+
+/* ---- ls, revoke ---- */
+
+static const char *state_of(const Gfs__CaToken *token, int64_t now_s)
+{
+    if (token->revoked) {
+        return "revoked";
+    }
+    if (token->uses_max != 0 && token->uses >= token->uses_max) {
+        return "used";
+    }
+    return token->until_s <= now_s ? "expired" : "valid";
+}
+
+static void print_token(const Gfs__CaToken *token, int64_t now_s, struct out_list *list)
+{
+    char until[OUT_TIME_TEXT_BYTES], uses[32], detail[AUTH_DETAIL_BYTES];
+    struct auth_subject subject;
+    if (auth_subject_from_wire(token->subject, &subject, detail) != GFS_OK) {
+        return;
+    }
+    bool is_user = subject.role == AUTH_ROLE_USER;
+    if (list == NULL) {
+        out_time(token->until_s * 1000, until);
+        snprintf(uses, sizeof(uses), token->uses_max != 0 ? "%u of %u" : "%u", token->uses,
+                 token->uses_max);
+        printf(ROW, OUT_SAFE(token->id), auth_role_name(subject.role), is_user ? subject.name : "-",
+               uses, until, state_of(token, now_s));
+        return;
+    }
+    cJSON *object = out_object();
+    out_add_text(object, "id", token->id);
+    out_add_text(object, "role", auth_role_name(subject.role));
+    out_add_text(object, "user", is_user ? subject.name : "");
+    out_add_u64(object, "uses", token->uses);
+    out_add_u64(object, "uses_max", token->uses_max);
+    out_add_seconds(object, "until", token->until_s * 1000);
+    out_add_text(object, "state", state_of(token, now_s));
+    out_list_add(list, object);
+}
+
+static enum ctl_exit run_list(const struct ctl *ctl)
+{
+    Gfs__CaStatus *status = NULL;
+    struct out_list list = {0};
+    enum gfs_err err = ca_list(ctl->fs, GFS_MSG_CA_TOKENS, &status);
+    if (err != GFS_OK) {
+        return ca_report(ctl, err);
+    }
+    if (!ctl->json) {
+        printf(ROW, "ID", "ROLE", "USER", "USES", "UNTIL", "STATE");
+    }
+    for (size_t i = 0; i < status->n_tokens; i++) {
+        print_token(status->tokens[i], status->now_s, ctl->json ? &list : NULL);
+    }
+    if (ctl->json) {
+        out_list_end(&list);
+    }
+    gfs__ca_status__free_unpacked(status, NULL);
+    return CTL_OK;
+}
+
+static enum ctl_exit run_revoke(const struct ctl *ctl)
+{
+    char id[AUTH_TOKEN_ID_CHARS + 1];
+    const char *given = ctl->args[1];
+    if (strlen(given) > AUTH_TOKEN_ID_CHARS) { /* a secret must not reach the audit log */
+        struct join_token token;
+        const char *why = join_token_parse(given, &token);
+        if (why != NULL) {
+            return ctl_usage(ctl, "%s", why);
+        }
+        join_token_id(&token, id);
+        given = id;
+    }
+    return ca_report(ctl, ca_call_revoke(ctl->fs, GFS_MSG_CA_TOKEN_REVOKE, given));
+}
+
+enum ctl_exit tokens_check(struct ctl *ctl)
+{
+    const char *verb = ctl->args[0];
+    struct tokens_wanted wanted;
+    if (strcmp(verb, "create") == 0) {
+        return take_wanted(ctl, &wanted);
+    }
+    bool is_known = ctl->arg_count == 2 ? strcmp(verb, "revoke") == 0
+                                        : strcmp(verb, "ls") == 0 || strcmp(verb, "list") == 0;
+    if (!is_known) {
+        return ctl_usage(ctl, "use token create, token ls or token revoke ID");
+    }
+    return ctl->options == 0 ? CTL_OK : ctl_usage(ctl, "only token create takes options");
+}
+
+enum ctl_exit tokens_run(struct ctl *ctl)
+{
+    if (strcmp(ctl->args[0], "create") == 0) {
+        return run_create(ctl);
+    }
+    return ctl->arg_count == 2 ? run_revoke(ctl) : run_list(ctl);
+}

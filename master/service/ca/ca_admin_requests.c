@@ -1,0 +1,219 @@
+/* The requests with which administrators manage the authority. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "service_ca_impl.h"
+
+#define PAGE_RECORDS 256U
+
+/* ---- CA_IMPORT, CA_ROTATE ---- */
+
+static enum gfs_err check_issued(struct op *op, const Gfs__CaCredential *credential)
+{
+    struct auth_issued issued;
+    size_t digits = strspn(credential->serial, "0123456789abcdef");
+    if (digits == 0 || digits >= sizeof(issued.serial) || credential->serial[digits] != '\0' ||
+        credential->revoked_s < 0 || credential->revoked_s > UINT32_MAX) {
+        return service_ca_refuse(op, GFS_ERR_INVAL, "the list of issued credentials is damaged");
+    }
+    return auth_subject_from_wire(credential->subject, &issued.subject, op->detail);
+}
+
+static enum gfs_err apply_import(struct op *op, struct request *request)
+{
+    const Gfs__CaImportRequest *msg = request->msg;
+    Gfs__CaAuthority authority = GFS__CA_AUTHORITY__INIT;
+    struct ca_step step;
+    authority.certificate = msg->certificate;
+    enum gfs_err err = service_ca_begin(op, &step);
+    for (size_t i = 0; err == GFS_OK && i < msg->n_credentials; i++) {
+        err = check_issued(op, msg->credentials[i]);
+    }
+    if (err == GFS_OK) {
+        err = auth_ca_import(op->service->parts.options->auth, msg->certificate, msg->key,
+                             &authority.encrypted_key, op->detail);
+    }
+    if (err == GFS_OK) {
+        err = request_need_coding(op, request);
+    }
+    if (err == GFS_OK) {
+        err = ca_import(&step, &authority, msg->credentials, msg->n_credentials);
+    }
+    free(authority.encrypted_key.data);
+    if (err != GFS_OK) {
+        return err;
+    }
+    service_event(op->service, EVENT_CA_IMPORTED, "credentials=%zu", msg->n_credentials);
+    return service_ca_configure(op->service, &step);
+}
+
+const struct request_type request_ca_import = {.apply = apply_import};
+
+static void parse_rotate(struct request *request)
+{
+    request->op_id = ((const Gfs__CaRotateRequest *)request->msg)->op_id;
+}
+
+static enum gfs_err apply_rotate(struct op *op, struct request *request)
+{
+    const Gfs__CaRotateRequest *msg = request->msg;
+    Gfs__CaAuthority next = GFS__CA_AUTHORITY__INIT;
+    struct ca_step step;
+    enum gfs_err err = service_ca_begin(op, &step);
+    if (err != GFS_OK) {
+        return err;
+    }
+    bool begins = ca_state(step.ca)->phase == GFS__CA_PHASE__CA_STEADY;
+    if (begins &&
+        !auth_ca_make_successor(op->service->parts.options->auth, ca_signer(step.ca), &next)) {
+        err = service_ca_refuse(op, GFS_ERR_INVAL, "the leader cannot decrypt the CA's key");
+    } else {
+        err = ca_rotate(&step, &next, msg->force);
+    }
+    if (err == GFS_OK && begins) {
+        service_event(op->service, EVENT_CA_ROTATION, "phase=trust");
+    }
+    free(next.certificate.data);
+    free(next.endorsement.data);
+    free(next.encrypted_key.data);
+    return err;
+}
+
+const struct request_type request_ca_rotate = {.parse = parse_rotate, .apply = apply_rotate};
+
+/* ---- listings ---- */
+
+static enum gfs_err reply_with_status(struct op *op, const struct ca_step *step,
+                                      Gfs__CaStatus status)
+{
+    const Gfs__CaState *state = ca_state(step->ca);
+    const ProtobufCBinaryData oldest = state->authorities[ca_first_trusted(step->ca)]->certificate;
+    uint8_t fingerprint[AUTH_SHA256_BYTES];
+    if (!auth_sha256(oldest.data, oldest.len, fingerprint)) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    status.fingerprint = (ProtobufCBinaryData){sizeof(fingerprint), fingerprint};
+    status.phase = state->phase;
+    status.lifetime_s = state->lifetime_s;
+    status.names_version = state->names_version;
+    status.now_s = step->now_s;
+    return service_ca_reply(op, &status.base);
+}
+
+static void **page_of(const struct ca *ca, enum ca_kind kind, const char *after, size_t *ret_count,
+                      char **ret_next)
+{
+    const struct ca_table *table = &ca->tables[kind];
+    size_t at = ca_after(ca, kind, after);
+    *ret_count = table->count - at;
+    if (*ret_count > PAGE_RECORDS) {
+        *ret_count = PAGE_RECORDS;
+        *ret_next = (char *)ca_id(table->list[at + PAGE_RECORDS - 1]);
+    }
+    return *ret_count > 0 ? &table->list[at] : NULL;
+}
+
+static enum gfs_err apply_list(struct op *op, struct request *request)
+{
+    const char *after = ((const Gfs__CaListRequest *)request->msg)->after;
+    Gfs__CaStatus status = GFS__CA_STATUS__INIT;
+    struct ca_step step;
+    enum gfs_err err = service_ca_begin(op, &step);
+    if (err != GFS_OK) {
+        return err;
+    }
+    if (op->request->type == GFS_MSG_CA_TOKENS) {
+        status.tokens =
+            (Gfs__CaToken **)page_of(step.ca, CA_TOKENS, after, &status.n_tokens, &status.next);
+    } else if (op->request->type == GFS_MSG_CA_NAMES) {
+        status.names =
+            (Gfs__CaName **)page_of(step.ca, CA_NAMES, after, &status.n_names, &status.next);
+    } else {
+        status.credentials = (Gfs__CaCredential **)page_of(step.ca, CA_CREDENTIALS, after,
+                                                           &status.n_credentials, &status.next);
+    }
+    err = reply_with_status(op, &step, status);
+    for (size_t i = 0; err == GFS_OK && i < status.n_credentials; i++) {
+        Gfs__CaCredential *copy = ((const Gfs__CaStatus *)op->reply)->credentials[i];
+        copy->awaited = ca_awaits(&step, copy);
+    }
+    return err;
+}
+
+const struct request_type request_ca_credentials = {.flags = REQUEST_STATUS, .apply = apply_list};
+const struct request_type request_ca_tokens = {.flags = REQUEST_STATUS, .apply = apply_list};
+const struct request_type request_ca_names = {.flags = REQUEST_STATUS, .apply = apply_list};
+
+/* ---- CA_TOKEN_CREATE, CA_SET_NAMES ---- */
+
+static enum gfs_err apply_token_create(struct op *op, struct request *request)
+{
+    const Gfs__CaTokenRequest *msg = request->msg;
+    char id[AUTH_TOKEN_ID_CHARS + 1];
+    struct auth_subject subject = {0};
+    struct ca_step step;
+    enum gfs_err err = service_ca_begin(op, &step);
+    if (err == GFS_OK) {
+        err = auth_subject_from_wire(msg->subject, &subject, op->detail);
+    }
+    if (err == GFS_OK) {
+        err = ca_token_create(&step, msg);
+    }
+    if (err != GFS_OK) {
+        return err;
+    }
+    ca_token_id(msg->secret_hash.data, id);
+    service_event(op->service, EVENT_TOKEN_CREATED, "token=%s role=%s name=%s by=%s", id,
+                  auth_role_name(subject.role), subject.name,
+                  rpc_conn_subject(op->request->conn)->name);
+    return reply_with_status(op, &step, (Gfs__CaStatus)GFS__CA_STATUS__INIT);
+}
+
+const struct request_type request_ca_token_create = {.apply = apply_token_create};
+
+static void parse_set_names(struct request *request)
+{
+    request->op_id = ((const Gfs__CaSetNamesRequest *)request->msg)->op_id;
+}
+
+static enum gfs_err apply_set_names(struct op *op, struct request *request)
+{
+    struct ca_step step;
+    enum gfs_err err = service_ca_begin(op, &step);
+    return err == GFS_OK ? ca_set_names(&step, request->msg) : err;
+}
+
+const struct request_type request_ca_set_names = {.parse = parse_set_names,
+                                                  .apply = apply_set_names};
+
+/* ---- CA_REVOKE, CA_TOKEN_REVOKE ---- */
+
+static void parse_revoke(struct request *request)
+{
+    request->op_id = ((const Gfs__CaRevokeRequest *)request->msg)->op_id;
+}
+
+static enum gfs_err apply_revoke(struct op *op, struct request *request)
+{
+    const Gfs__CaRevokeRequest *msg = request->msg;
+    bool is_token = op->request->type == GFS_MSG_CA_TOKEN_REVOKE;
+    struct auth_subject leader = {0};
+    struct ca_step step;
+    enum gfs_err err = service_ca_begin(op, &step);
+    if (err != GFS_OK) {
+        return err;
+    }
+    if (op->service->parts.options->auth != NULL) {
+        auth_get_subject(op->service->parts.options->auth, &leader);
+    }
+    err = is_token ? ca_token_revoke(&step, msg->name) : ca_revoke(&step, msg->name, leader.name);
+    if (err == GFS_OK) {
+        service_event(op->service, is_token ? EVENT_TOKEN_REVOKED : EVENT_CREDENTIAL_REVOKED,
+                      "%s=%s by=%s", is_token ? "token" : "name", msg->name,
+                      rpc_conn_subject(op->request->conn)->name);
+    }
+    return err;
+}
+
+const struct request_type request_ca_revoke = {.parse = parse_revoke, .apply = apply_revoke};
+const struct request_type request_ca_token_revoke = {.parse = parse_revoke, .apply = apply_revoke};

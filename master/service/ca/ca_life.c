@@ -1,0 +1,125 @@
+/* The authority's state in the leader. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/kv/kv.h"
+#include "service_ca_impl.h"
+
+enum gfs_err service_ca_init(struct service *service)
+{
+    const uint8_t kind = RECORD_KIND_CA;
+    service->ca = service_alloc(service, sizeof(*service->ca));
+    if (service->ca == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    service->ca->ca.quiet_since_ms = loop_now_ms();
+    if (service->parts.kv == NULL) {
+        return GFS_OK;
+    }
+    struct kv_iter *iter = kv_iter_new(service->parts.kv);
+    if (iter == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    enum gfs_err err = GFS_OK;
+    for (kv_iter_seek(iter, &kind, 1); err == GFS_OK && kv_iter_valid(iter); kv_iter_next(iter)) {
+        struct change record = {.put = true};
+        record.key = kv_iter_key(iter, &record.key_bytes);
+        if (record.key_bytes == 0 || record.key[0] != kind) {
+            break;
+        }
+        record.value = kv_iter_value(iter, &record.value_bytes);
+        err = kv_iter_judge(iter, ca_load(&service->ca->ca, &record));
+    }
+    if (err == GFS_OK) {
+        err = kv_iter_err(iter);
+    }
+    kv_iter_free(iter);
+    return err;
+}
+
+void service_ca_free(struct service *service)
+{
+    if (service->ca != NULL) {
+        ca_release(&service->ca->ca);
+        free(service->ca->revocations[0].data);
+        free(service->ca->revocations[1].data);
+    }
+}
+
+static struct ca_step step_of(struct service *service, char *ret_detail)
+{
+    return (struct ca_step){
+        .ca = &service->ca->ca,
+        .now_s = service_wall_ms() / 1000,
+        .uptime_ms = loop_now_ms(),
+        .grace_s = (int64_t)service->parts.options->credential_grace_s,
+        .changes = &service->changes,
+        .detail = ret_detail,
+    };
+}
+
+enum gfs_err service_ca_refuse(struct op *op, enum gfs_err err, const char *why)
+{
+    snprintf(op->detail, sizeof(op->detail), "%s", why);
+    return err;
+}
+
+enum gfs_err service_ca_begin(struct op *op, struct ca_step *ret_step)
+{
+    *ret_step = step_of(op->service, op->detail);
+    if (rpc_conn_subject(op->request->conn) == NULL) {
+        return service_ca_refuse(op, GFS_ERR_UNSUPPORTED,
+                                 "this needs credentials; see gfsctl help security");
+    }
+    if (ca_state(ret_step->ca) == NULL && op->request->type != GFS_MSG_CA_IMPORT) {
+        return service_ca_refuse(op, GFS_ERR_UNSUPPORTED,
+                                 "the masters do not hold the CA; run gfsctl ca import DIR");
+    }
+    return GFS_OK;
+}
+
+enum gfs_err service_ca_configure(struct service *service, const struct ca_step *step)
+{
+    char masters[AUTH_MASTERS_BYTES];
+    auth_get_group(service->parts.options->auth, masters);
+    return ca_configure(step, service->parts.options->credential_lifetime_s, masters);
+}
+
+enum gfs_err service_ca_reply(struct op *op, const ProtobufCMessage *reply)
+{
+    uint8_t *packed = malloc(protobuf_c_message_get_packed_size(reply) + 1);
+    if (packed == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    size_t bytes = protobuf_c_message_pack(reply, packed);
+    op->reply = protobuf_c_message_unpack(reply->descriptor, &op->arena.allocator, bytes, packed);
+    explicit_bzero(packed, bytes);
+    free(packed);
+    return op->reply != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
+}
+
+void service_ca_tick(struct service *service)
+{
+    char detail[AUTH_DETAIL_BYTES];
+    struct auth *auth = service->parts.options->auth;
+    if (ca_state(&service->ca->ca) == NULL || journal_full(service->parts.journal)) {
+        return;
+    }
+    const struct ca_step step = step_of(service, detail);
+    Gfs__CaPhase phase = ca_state(step.ca)->phase;
+    bool has_advanced = service_ca_configure(service, &step) == GFS_OK &&
+                        ca_advance(&step) == GFS_OK && ca_state(step.ca)->phase != phase;
+    if (!changes_empty(&service->changes)) {
+        journal_append(service->parts.journal, &service->changes, NULL);
+    }
+    if (has_advanced) {
+        service_event(service, EVENT_CA_ROTATION, "phase=%s",
+                      phase == GFS__CA_PHASE__CA_TRUST ? "reissue" : "done");
+    }
+    /* The leader renews its own credential, and its connections then spread the version. */
+    if (auth != NULL && service->ca->noted_version != ca_state(step.ca)->version) {
+        service->ca->noted_version = ca_state(step.ca)->version;
+        auth_hints(auth)->version = service->ca->noted_version;
+    }
+}

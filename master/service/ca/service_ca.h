@@ -1,0 +1,15 @@
+/*
+ * service_ca: the requests to the cluster's certificate authority. Public header of
+ * master/service/ca. Layer 6. master/ca decides; this module verifies, signs and journals.
+ */
+#ifndef MASTER_SERVICE_CA_H
+#define MASTER_SERVICE_CA_H
+
+#include "master/service/op/op.h"
+
+enum gfs_err service_ca_init(struct service *service) GFS_MUST_CHECK;
+void service_ca_free(struct service *service);
+/* Advances a rotation, and follows the lifetime option and the members of the group. */
+void service_ca_tick(struct service *service);
+
+#endif

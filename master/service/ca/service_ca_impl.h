@@ -1,0 +1,26 @@
+/* service_ca_impl: what the files of this module share. Layer 6. */
+#ifndef MASTER_SERVICE_CA_IMPL_H
+#define MASTER_SERVICE_CA_IMPL_H
+
+#include "master/ca/ca.h"
+#include "service_ca.h"
+
+struct service_ca {
+    struct ca ca;
+    struct per_second proofs;
+    uint64_t noted_version; /* that this master's renewer was told of */
+    /* Of the trusted authorities. */
+    ProtobufCBinaryData revocations[2];
+    uint64_t revocations_version;
+};
+
+/* Fails for a peer without a credential, and unless the cluster has a CA or gets one now. */
+enum gfs_err service_ca_begin(struct op *op, struct ca_step *ret_step) GFS_MUST_CHECK;
+enum gfs_err service_ca_refuse(struct op *op, enum gfs_err err, const char *why);
+/* Brings the lifetime and the masters' addresses up to date. */
+enum gfs_err service_ca_configure(struct service *service,
+                                  const struct ca_step *step) GFS_MUST_CHECK;
+/* Replies with a copy: the records may change while the reply waits for the journal. */
+enum gfs_err service_ca_reply(struct op *op, const ProtobufCMessage *reply) GFS_MUST_CHECK;
+
+#endif

@@ -1,0 +1,214 @@
+"""Tokens, login and revocation, with the CA in the masters."""
+
+import concurrent.futures
+import contextlib
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+
+import pytest
+
+import wire
+from authority import Authority
+from daemon import ROOT
+from enrolled import EnrolledCluster, certificate, gfsctl
+from masters import in_use, new_addr
+from waiting import wait_until
+
+sys.path.insert(0, os.path.join(ROOT, "python"))
+
+import gfs  # noqa: E402
+
+CA_CHAIN, CA_ENROL, CA_RENEW, CA_TOKEN_CREATE, CA_NAMES = 400, 401, 402, 407, 410
+
+
+@pytest.fixture(scope="module")
+def site(tmp_path_factory):
+    yield from in_use(EnrolledCluster(str(tmp_path_factory.mktemp("site"))))
+
+
+def assert_refused(result, words, code=1):
+    assert result.code == code and words in result.err and result.err.count("\n") == 1, result
+
+
+def row_of(site, made):
+    return next(row for row in site.json("token", "ls") if row["id"] == made["id"])
+
+
+def test_a_login_is_all_that_a_user_needs(site, tmp_path, monkeypatch):
+    token = site.token("ann", "--groups", "editors")
+    assert re.fullmatch(r"[\w-]+", token)
+    assert "user ann" in gfsctl(tmp_path, "login", "-", stdin=f"\ufeff {token}\r\n".encode()).text
+    assert os.listdir(tmp_path / ".gfs") == ["credential"]
+    assert "MASTERS KEY" not in (tmp_path / ".gfs/credential").read_text()
+    site.ok("mkdir", "/ann")
+    site.ok("chown", "ann:editors", "/ann")
+    assert gfsctl(tmp_path, "put", "-", "/ann/f", stdin=b"data").code == 0
+    assert re.search(r"ann +editors", gfsctl(tmp_path, "ls", "-ld", "/ann").text)
+    assert_refused(gfsctl(tmp_path, "token", "create", "eve"), "group admin")
+    monkeypatch.delenv("GFS_MASTER", raising=False)
+    with gfs.connect(credential=str(tmp_path / ".gfs/credential")) as fs:
+        assert fs.stat("/ann/f").size_bytes == 4
+
+    before = gfsctl(tmp_path, "--json", "whoami").json()
+    assert gfsctl(tmp_path, "login", site.token("ann")).code == 0
+    after = gfsctl(tmp_path, "--json", "whoami").json()
+    assert (after["uid"], after["gids"]) == (before["uid"], before["gids"][:1])
+    assert "credential.ann" in gfsctl(tmp_path, "login", site.token("bob")).err
+    assert "ann" in site.ok("--credential", tmp_path / ".gfs/credential.ann", "whoami").text
+
+
+def test_users_created_at_once_get_different_ids(site):
+    def uid_of(name):
+        return site.json("--credential", site.login(site.token(name), name), "whoami")["uid"]
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+        assert len(set(pool.map(uid_of, ["u1", "u2", "u3", "u4"]))) == 4
+
+
+def test_a_bad_token_gets_one_line_and_leaves_nothing(site, tmp_path):
+    expired = site.json("token", "create", "cat", "--for", "1s")
+    used, revoked = site.token("cat"), site.token("cat")
+    site.login(used, "cat.cred")
+    site.ok("token", "revoke", revoked)
+    wait_until(lambda: row_of(site, expired)["state"] == "expired", "it expires")
+    for token, words, code in [(used, "used up", 1), (revoked, "was revoked", 1),
+                               (expired["token"], "expired at", 1), (used[:-3], "incomplete", 2),
+                               ("secret", "not a token", 2),
+                               (site.token("--role", "gateway"), "gfsctl join", 2)]:
+        assert_refused(gfsctl(tmp_path, "login", token), words, code)
+    assert os.listdir(tmp_path / ".gfs") == []
+
+
+def test_a_repeated_login_uses_nothing_up(site, tmp_path):
+    made = site.json("token", "create", "--role", "chunkserver")
+    login = ["login", made["token"], "--to", tmp_path / "c", "--name", "again"]
+    assert_refused(gfsctl(tmp_path, "--master", new_addr(), "--timeout", "1", *login), "cannot connect")
+    shutil.copy(tmp_path / "c.pending", tmp_path / "saved")
+    site.ok(*login)
+    serial = certificate(tmp_path / "c")["serialNumber"]
+    os.unlink(tmp_path / "c")  # as if it had died before the reply
+    os.rename(tmp_path / "saved", tmp_path / "c.pending")
+    site.ok(*login)
+    site.ok(*login)
+    assert certificate(tmp_path / "c")["serialNumber"] == serial
+    assert row_of(site, made)["uses"] == 1 and os.listdir(tmp_path) == ["c"]
+
+
+def test_a_token_is_limited_to_its_role_and_to_free_names(site, tmp_path):
+    login = ["login", site.token("--role", "chunkserver", "--uses", "2"), "--to"]
+    for role in "master", "gateway", "user":
+        assert_refused(site.ctl(*login, tmp_path / "a", "--role", role), "is for a chunkserver")
+    assert_refused(site.ctl(*login, tmp_path / "a", "--name", "a b"), "invalid name")
+    site.ok(*login, tmp_path / "a", "--name", "node7")
+    assert_refused(site.ctl(*login, tmp_path / "b", "--name", "node7"), "gfsctl ca revoke node7")
+    site.ok("ca", "revoke", "node7")
+    site.ok(*login, tmp_path / "b", "--name", "node7")
+    assert_refused(site.ctl(*login, tmp_path / "a"), "was revoked")
+
+    token = site.token("--role", "gateway", "--caller-uids", "1000-2000", "--directory", "/home")
+    path = site.login(token, "gateway.cred", "--caller-uids", "1-9999", "--directory", "/", "--no-root-squash")
+    subject = str(certificate(path)["subject"])
+    assert "caller-uids:1000-2000" in subject and "/home" in subject and "caller-root" not in subject
+
+
+def test_clusters_are_not_confused(site, tmp_path):
+    with contextlib.contextmanager(in_use)(EnrolledCluster(str(tmp_path / "other"), servers=0)) as other:
+        token, before = site.token("dan"), pathlib.Path(other.admin).read_bytes()
+        assert_refused(other.ctl("login", token, "--to", tmp_path / "c"), "token is for another cluster")
+        assert_refused(site.ctl("login", token, "--to", other.admin), "credential of another cluster")
+        assert pathlib.Path(other.admin).read_bytes() == before
+        assert_refused(site.ctl("ca", "import", other.authority.path), "not the CA of this cluster")
+        # A master that relays the right chain, but has a certificate of another CA.
+        site.master.daemons[0].kill()
+        own, site.masters[0].credential = site.masters[0].credential, other.authority.issue("master")
+        try:
+            site.masters[0].start()
+            assert_refused(gfsctl(tmp_path, "login", token), "not issued by this cluster's CA")
+        finally:
+            site.masters[0].credential = own
+            site.masters[0].restart()
+    assert gfsctl(tmp_path, "login", token).code == 0
+    site.wait_servers_up(1)
+
+
+def test_a_guest_can_only_ask_for_a_credential(site, tmp_path):
+    stranger = Authority(str(tmp_path / "ca")).user("eve", "--groups", "admin")
+
+    def ask(daemon, kind, message=b"", role=wire.ROLE_CLIENT):
+        hello = wire.field(1, 1) + wire.field(2, 1) + wire.field(5, role) + wire.field(120, 1)
+        with wire.connect(daemon.port, role, stranger, daemon.addr.split(":")[0]) as sock:
+            sock.sendall(wire.frame(wire.HELLO, hello))
+            if wire.read_frame(sock)[1] & wire.FLAG_ERROR:
+                return "no hello"
+            sock.sendall(wire.frame(kind, message))
+            reply = wire.read_frame(sock)
+            return reply and ("error" if reply[1] & wire.FLAG_ERROR else wire.fields(reply[2]))
+
+    master = site.masters[0]
+    assert list(wire.fields(ask(master, CA_CHAIN)[1])) == [1]  # the certificate alone
+    for kind in wire.LOOKUP, CA_NAMES, CA_TOKEN_CREATE, 499:
+        assert ask(master, kind) is None
+    assert ask(master, wire.REGISTER, role=wire.ROLE_CHUNKSERVER) == "no hello"
+    assert ask(site.servers[0], wire.PING) == "no hello"
+    public = subprocess.check_output(["openssl", "x509", "-outform", "der", "-in", master.credential])
+    for proof in b"", wire.field(1, public), wire.field(1, public) + wire.field(2, bytes(70)):
+        assert ask(master, CA_RENEW, wire.field(1, proof)) == "error"
+        assert ask(master, CA_ENROL, wire.field(2, proof)) == "error"
+    assert ask(master, CA_RENEW) == ask(master, CA_ENROL) == "error"
+
+
+def test_a_revocation_reaches_all_servers(site):
+    path, spare = site.login(site.token("fay"), "fay.cred"), site.token("fay")
+
+    def is_refused(daemon):
+        with wire.connect(daemon.port, credential=path, host=daemon.addr.split(":")[0]) as sock:
+            sock.sendall(wire.hello())
+            return b"was revoked" in wire.read_frame(sock)[2]
+
+    assert not any(map(is_refused, site.daemons()))
+    assert site.ok("ca", "revoke", "fay").err == ""
+    wait_until(lambda: all(map(is_refused, site.daemons())), "all refuse her")
+    assert_refused(site.ctl("--credential", path, "ls", "/"), "was revoked")
+    assert_refused(site.ctl("ca", "renew", path), "was revoked")
+    assert_refused(site.ctl("login", spare, "--to", site.path("fay2")), "token was revoked")
+    assert_refused(site.ctl("ca", "revoke", "master0"), "leading master")
+    assert_refused(site.ctl("ca", "revoke", "nobody"), "no valid credential")
+
+
+def test_manual_and_read_only_files_are_left_alone(site, tmp_path):
+    manual = site.authority.user("gil", "--uid", "4321")
+    with open(os.path.join(site.authority.path, "names"), "a") as names:
+        names.writelines(f"group g{number} {5000 + number}\n" for number in range(600))
+    fixed = site.login(site.token("hal"), "hal.cred")
+    os.chmod(fixed, 0o400)
+    site.ok("ca", "import", site.authority.path)
+    for path, words in (manual, "issued by hand"), (fixed, "read-only"):
+        before = pathlib.Path(path).read_bytes()
+        site.ok("--credential", path, "ls", "/")
+        assert_refused(site.ctl("ca", "renew", path), words)
+        assert pathlib.Path(path).read_bytes() == before
+    site.ok("mkdir", "/gil")
+    site.ok("chown", "gil:g599", "/gil")
+    assert [site.json("stat", "/gil")[key] for key in ("uid", "gid")] == [4321, 5599]
+
+
+def test_renewal_keeps_links_and_owners(site, tmp_path):
+    path = site.login(site.token("ida"), "ida.cred")
+    os.chown(path, os.geteuid() or 4000, -1)
+    os.symlink(path, tmp_path / "link")
+    before = os.stat(path)
+    site.ok("ca", "renew", tmp_path / "link")
+    after = os.stat(path)
+    assert after.st_ino != before.st_ino and os.path.islink(tmp_path / "link")
+    assert (after.st_uid, after.st_mode) == (before.st_uid, before.st_mode)
+
+
+def test_the_metadata_has_no_key_in_clear(site):
+    key = subprocess.check_output(["openssl", "ec", "-outform", "der", "-in",
+                                   os.path.join(site.authority.path, "authority.pem")])[7:39]
+    stored = b"".join(path.read_bytes() for path in pathlib.Path(site.masters[0].data).rglob("*")
+                      if path.is_file())
+    assert b"boss" in stored and key not in stored

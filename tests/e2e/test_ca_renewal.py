@@ -1,0 +1,127 @@
+"""Credentials renew themselves: under load, after an outage, and through a rotation of the CA."""
+
+import concurrent.futures
+import contextlib
+import os
+import pathlib
+import shutil
+import sys
+import threading
+import time
+
+import pytest
+
+from cluster import random_bytes
+from daemon import ROOT
+from enrolled import EnrolledCluster, certificate, expiry, gfsctl
+from masters import in_use, new_addr
+from mounts import make_mount  # noqa: F401
+from test_rebuild import wait_told
+from waiting import SLOW, wait_until
+
+sys.path.insert(0, os.path.join(ROOT, "python"))
+
+import gfs  # noqa: E402
+
+pytestmark = pytest.mark.timing
+
+LIFETIME_S = 9 * SLOW
+DATA = random_bytes(200000)
+
+
+@pytest.fixture
+def group(folder):
+    yield from in_use(EnrolledCluster(folder, count=3, servers=2))
+
+
+@pytest.fixture
+def single(folder):
+    yield from in_use(EnrolledCluster(folder))
+
+
+@contextlib.contextmanager
+def repeating(work):
+    over = threading.Event()
+
+    def run():
+        while not over.wait(0.1):
+            work()
+        work()
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        done = pool.submit(run)
+        try:
+            yield
+        finally:
+            over.set()
+        done.result()
+
+
+def shorten(cluster, lifetime_s, *others):
+    """Returns the files of the daemons and the others, once all have that lifetime."""
+    paths = [master.credential for master in cluster.masters] + [cluster.disks, *others]
+    cluster.ok("set", "credential_lifetime_s", lifetime_s)
+    wait_until(lambda: max(map(expiry, paths)) <= time.time() + lifetime_s, "all are reissued")
+    return paths
+
+
+def test_a_cluster_returns_after_its_credentials_expired_and_without_its_first_master(group):
+    group.put_bytes(DATA, "/f")
+    paths = shorten(group, 6 * SLOW)
+    lapsed = group.login(group.token("ann"), "ann.cred")
+    group.ok("ca", "renew", group.admin)
+    group.kill_all()
+    shutil.rmtree(group.authority.path)
+    last_expiry = max(map(expiry, paths + [group.admin]))
+    wait_until(lambda: time.time() > last_expiry + 1, "all expire")
+    for daemon in group.servers + group.masters[1:]:
+        daemon.start()
+    group.ok("set", "credential_lifetime_s", "3600")
+    assert group.get_bytes("/f") == DATA
+
+    token = group.token("--credential", group.masters[1].credential, "heir", "--groups", "admin")
+    assert gfsctl(group.folder, "login", token).code == 0
+    assert gfsctl(group.folder, "set", "credential_grace_s", "0").code == 0
+    assert "too long ago" in group.fails("--credential", lapsed, "ls", "/").err
+
+
+def test_a_rotation_waits_for_a_machine_unless_it_is_forced(single):
+    single.put_bytes(DATA, "/f")
+    single.servers[0].kill()
+    with single.popen("ca", "rotate") as rotate:
+        try:
+            wait_until(lambda: "waiting for chunkserver disks;" in single.ok("ca", "status").text, "it waits")
+        finally:
+            rotate.kill()
+    single.masters[0].restart()
+    assert single.json("ca", "status")["rotation"] == "trust"
+    assert single.json("ca", "rotate", "--force")["rotation"] == "none"
+    single.servers[0].start()
+    assert single.get_bytes("/f") == DATA
+
+
+def test_credentials_learn_of_new_masters(single):
+    first, token = single.masters[0], single.token("--role", "master", "--uses", "2")
+    for name in "second", "third":
+        master = single.new_master(new_addr(), ["--join", first.addr])
+        master.credential = single.login(token, name + ".cred", "--name", name)
+        master.start()
+        single.ok("--timeout", "60", "masters", "add", master.addr)
+    wait_until(lambda: gfs.client.default_master(single.disks).count(",") == 2, "the file lists all")
+    single.put_bytes(DATA, "/f")
+    first.kill()
+    single.servers[0].restart()
+    assert gfsctl(single.folder, "--credential", single.admin, "cat", "/f").out == DATA
+
+
+def test_the_ca_is_rebuilt_from_the_chunkservers(single):
+    token, master = single.token("ann"), single.masters[0]
+    single.put_bytes(DATA, "/f")
+    wait_told(single)
+    master.kill()
+    shutil.rmtree(master.data)
+    master.args += ["--rebuild-from-chunkservers", "--rebuild-wait-s", "1"]
+    master.start()
+    assert single.get_bytes("/f") == DATA
+    single.ok("ca", "renew", single.disks)
+    single.ok("--credential", single.login(token, "ann.cred"), "ls", "/")
