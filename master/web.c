@@ -9,6 +9,7 @@
 #include "group.pb-c.h"
 #include "master.pb-c.h"
 #include "repair.pb-c.h"
+#include "tenant.pb-c.h"
 #include "web_json.h"
 #include "web_rights.h"
 

@@ -4,6 +4,45 @@ evaluation_interval: 1m
 tests:
   - interval: 1m
     input_series:
+      - {series: 'gfs_master_daemons{role="gateway",state="down"}', values: "0x150 2x150"}
+      - {series: 'gfs_master_daemons{role="mount",state="down"}', values: "0x150 2x150"}
+      - {series: 'gfs_master_health_findings{check="backup_old"}', values: "0x150 2x150"}
+      - {series: 'gfs_master_health', values: "0x150 2x150"}
+    alert_rule_test:
+      - {eval_time: 152m, alertname: GfsGatewayDown}
+      - eval_time: 290m
+        alertname: GfsGatewayDown
+        exp_alerts:
+          - exp_labels: {severity: warning, role: gateway, state: down}
+            exp_annotations:
+              summary: "2 S3 gateways are down"
+              action: "`gfsctl status` names them; start them, or `gfsctl status clear`"
+      - {eval_time: 152m, alertname: GfsMountDown}
+      - eval_time: 290m
+        alertname: GfsMountDown
+        exp_alerts:
+          - exp_labels: {severity: warning, role: mount, state: down}
+            exp_annotations:
+              summary: "2 mounts are down"
+              action: "`gfsctl status` names them; mount again, or `gfsctl status clear`"
+      - {eval_time: 152m, alertname: GfsBackupOld}
+      - eval_time: 290m
+        alertname: GfsBackupOld
+        exp_alerts:
+          - exp_labels: {severity: warning, check: backup_old}
+            exp_annotations:
+              summary: "the last backup is older than backup_max_age_s"
+              action: "check the job that runs `gfsctl backup` or `gfsctl mirror --archive`"
+      - {eval_time: 152m, alertname: GfsUnhealthy}
+      - eval_time: 290m
+        alertname: GfsUnhealthy
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: "the cluster has not been healthy for two hours"
+              action: "`gfsctl status` names each problem and the next command"
+  - interval: 1m
+    input_series:
       - {series: 'gfs_master_looks_empty{instance="m1"}', values: "0 1x20"}
       - {series: 'gfs_master_foreign_chunkservers{instance="m1"}', values: "0 3x20"}
     alert_rule_test:

@@ -111,6 +111,34 @@ groups:
         annotations:
           summary: "{{ $value }} chunkservers are down"
           action: "start them, or `gfsctl forget SERVER` when they are gone for good"
+      - alert: GfsGatewayDown
+        expr: max without(instance) (gfs_master_daemons{role="gateway",state="down"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} S3 gateways are down"
+          action: "`gfsctl status` names them; start them, or `gfsctl status clear`"
+      - alert: GfsMountDown
+        expr: max without(instance) (gfs_master_daemons{role="mount",state="down"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} mounts are down"
+          action: "`gfsctl status` names them; mount again, or `gfsctl status clear`"
+      - alert: GfsBackupOld
+        expr: max without(instance) (gfs_master_health_findings{check="backup_old"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "the last backup is older than backup_max_age_s"
+          action: "check the job that runs `gfsctl backup` or `gfsctl mirror --archive`"
+      - alert: GfsUnhealthy
+        expr: max without(instance) (gfs_master_health) > 0
+        for: 2h
+        labels: {severity: warning}
+        annotations:
+          summary: "the cluster has not been healthy for two hours"
+          action: "`gfsctl status` names each problem and the next command"
       - alert: GfsDiskFailing
         expr: gfs_chunkserver_disk_failed == 1 or gfs_chunkserver_disk_hangs == 1
         for: 1m

@@ -52,6 +52,8 @@ def test_the_page_shows_the_cluster(make_cluster):
     cluster.servers[0].kill()
     wait_until(lambda: cluster.count_up() == 2, "one is down")
     shown = page(cluster)
+    assert f"<code>gfsctl why {cluster.servers[0].addr}</code>" in shown
+    assert "<td>user</td>" in re.search('id="usage".*?</section>', shown)[0]
     assert "1 chunkserver down" in shown and f"Chunkserver {cluster.servers[0].addr} closed its" in shown
     assert re.search(r"Down since \d{4}-\d\d-\d\d \d\d:\d\d:\d\d \(\d+ s\)", shown)
     degraded, listing = (re.search(f'id="{part}".*?</section>', shown)[0] for part in ("degraded", "files"))
