@@ -97,6 +97,7 @@ void cs_heartbeat_fill(struct chunkserver *cs, struct delta *delta, struct cs_ch
     msg->read_only = atomic_load(&cs->read_only);
     msg->is_open = credential.is_open;
     msg->credential_until_s = credential.until_s;
+    msg->credential_renews = credential.renews;
     msg->clock_s = (uint32_t)time(NULL);
     msg->hangs = atomic_load(&cs->hangs);
 }

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "client/session/session.h"
+#include "common/auth/auth.h"
 
 #define CALL_MS         1000U
 #define FAILOVER_MS     4000U
@@ -41,6 +42,7 @@ static uint32_t send_heartbeat(struct heartbeat *heartbeat)
     uint32_t interval_ms = RETRY_MS;
     Gfs__FrontendHeartbeatRequest msg = GFS__FRONTEND_HEARTBEAT_REQUEST__INIT;
     heartbeat->info.credential_until_s = gfs_credential_end_ms(fs) / 1000;
+    heartbeat->info.credential_renews = auth_renews_on_schedule(fs->auth);
     msg.frontend = &heartbeat->info;
     msg.is_first = !heartbeat->is_registered;
     const struct call call = {.type = GFS_MSG_FRONTEND_HEARTBEAT,

@@ -102,6 +102,11 @@ bool ca_issued_credential(const char *option)
     return enrolment_masters(path, masters);
 }
 
+bool ca_renews_on_schedule(const struct gfs *fs)
+{
+    return auth_renews_on_schedule(fs->auth);
+}
+
 int64_t ca_warning_s(const struct gfs *fs)
 {
     return auth_warning_s(fs->auth);

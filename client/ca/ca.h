@@ -23,5 +23,6 @@ bool ca_is_ours(const struct gfs *fs, ProtobufCBinaryData certificate);
 bool ca_issued_credential(const char *option);
 /* auth_warning_s of the client's credential. */
 int64_t ca_warning_s(const struct gfs *fs);
+bool ca_renews_on_schedule(const struct gfs *fs);
 
 #endif

@@ -407,6 +407,12 @@ int64_t auth_warning_s(struct auth *auth)
     return third_s > 0 && third_s < AUTH_WARNING_S ? third_s : AUTH_WARNING_S;
 }
 
+bool auth_renews_on_schedule(struct auth *auth)
+{
+    return auth != NULL && auth_schedule(auth).version != 0 &&
+           auth_until_s(auth) - (int64_t)time(NULL) >= auth_warning_s(auth);
+}
+
 struct auth_hints *auth_hints(struct auth *auth)
 {
     return &auth->hints;

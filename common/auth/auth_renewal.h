@@ -55,6 +55,8 @@ struct auth_schedule auth_schedule(struct auth *auth);
 const char *auth_path(const struct auth *auth);
 /* With less time left than this, it needs an operator. NULL is fine. */
 int64_t auth_warning_s(struct auth *auth);
+/* Whether it renews itself, and has at least that much time left. NULL is fine. */
+bool auth_renews_on_schedule(struct auth *auth);
 
 /* What the program's connections and its renewer tell each other. */
 struct auth_hints {

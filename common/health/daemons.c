@@ -1,4 +1,4 @@
-/* Counts the daemons of each role by state and version. */
+/* Counts the daemons of each role by state and version. Layer 5. */
 #include <string.h>
 
 #include "health.h"

@@ -176,7 +176,8 @@ struct credential_state credential_state(struct auth *auth, bool insecure)
 {
     if (!auth)
         return (struct credential_state){.is_open = insecure};
-    return (struct credential_state){auth_switching(auth) != AUTH_SWITCHING_NO, auth_until_s(auth)};
+    return (struct credential_state){auth_switching(auth) != AUTH_SWITCHING_NO, auth_until_s(auth),
+                                     auth_renews_on_schedule(auth)};
 }
 
 static void on_watch(struct loop_timer *timer)

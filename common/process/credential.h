@@ -32,6 +32,7 @@ enum gfs_err credential_check(const struct credential_wanted *wanted,
 struct credential_state {
     bool is_open;    /* to peers without a credential: --insecure, --switching */
     int64_t until_s; /* since the epoch; 0: there is no credential */
+    bool renews;     /* automatically, and on schedule */
 };
 struct credential_state credential_state(struct auth *auth, bool insecure);
 

@@ -4,6 +4,12 @@ evaluation_interval: 1m
 tests:
   - interval: 1m
     input_series:
+      - {series: 'gfs_credential_end_time_seconds{instance="m1"}', values: "3600x30"}
+      - {series: 'gfs_credential_renews{instance="m1"}', values: "1x30"}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: GfsCredentialEnds}
+  - interval: 1m
+    input_series:
       - {series: 'gfs_master_daemons{role="gateway",state="down"}', values: "0x150 2x150"}
       - {series: 'gfs_master_daemons{role="mount",state="down"}', values: "0x150 2x150"}
       - {series: 'gfs_master_health_findings{check="backup_old"}', values: "0x150 2x150"}

@@ -189,7 +189,7 @@ groups:
           summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.instance }} fail"
           action: "the `s3_request` lines in the gateway's log name the cause"
       - alert: GfsCredentialEnds
-        expr: (gfs_credential_end_time_seconds > 0 or gfs_s3_credential_end_time_seconds > 0 or gfs_mount_credential_end_time_seconds > 0) - time() < 30 * 86400
+        expr: (gfs_credential_end_time_seconds > 0 or gfs_s3_credential_end_time_seconds > 0 or gfs_mount_credential_end_time_seconds > 0) - time() < 30 * 86400 unless (gfs_credential_renews or gfs_s3_credential_renews or gfs_mount_credential_renews) == 1
         for: 15m
         labels: {severity: warning}
         annotations:

@@ -33,6 +33,7 @@ void group_hello_fill(struct group *group, struct group_hello_text *text, Gfs__M
     hello->log_error = raft_node_lacks(group->node);
     const struct credential_state credential = credential_state(group->options.auth, false);
     hello->credential_until_s = credential.until_s;
+    hello->credential_renews = credential.renews;
     hello->newest_format = RECORD_FORMAT;
     hello->version = (char *)version_number();
     hello->many_links = true;

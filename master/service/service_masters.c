@@ -17,6 +17,7 @@ static enum gfs_err apply_masters(struct op *op, struct request *request)
         const struct credential_state credential =
             credential_state(service->parts.options->auth, false);
         info->credential_until_s = credential.until_s;
+        info->credential_renews = credential.renews;
         info->index = journal_durable(service->parts.journal);
         info->state = (char *)"up";
         info->newest_format = RECORD_FORMAT;

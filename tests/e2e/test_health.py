@@ -11,6 +11,7 @@ import pytest
 
 from authority import credentials
 from daemon import ROOT
+from enrolled import EnrolledCluster
 from gateways import Gateway
 from masters import GroupCluster, in_use
 from mounts import make_mount, write  # noqa: F401
@@ -85,6 +86,7 @@ def test_from_healthy_to_unreachable(make_cluster):
     wait_same_everywhere(cluster.master, report)
     version = cluster.ok("version").text.split()[1]
     text = cluster.ok("status").text
+    assert f"masters      1 up; version {version}" in text
     assert f"chunkservers 3 up; version {version}" in text and "last backup  never" in text
 
     cluster.ok("mkdir", "-p", "/team/one")
@@ -202,6 +204,21 @@ def test_credentials_and_privacy(authority, make_cluster, make_mount, start_gate
 
     text = cluster.ok("help", "status").text
     assert "Usage: gfsctl [OPTION...] status" in text and "130" in text
+
+
+def test_short_credentials_that_renew_themselves_are_healthy(folder, start_gateway):
+    options = ["--credential-lifetime-s", "600", *HTTP]
+    for cluster in in_use(EnrolledCluster(folder, master_options=options)):
+        cluster.ok("mkdir", "/buckets")
+        token = cluster.token("--role", "gateway", "--caller-uids", "1000-199999",
+                              "--directory", "/buckets")
+        gateway = start_gateway(cluster, "--credential", cluster.login(token, "s3.cred"))
+        wait_until(lambda: "all renew automatically" in cluster.ctl("status").text, "they do")
+        report = wait_status(cluster, gateways=1)
+        for daemon in report["masters"] + report["chunkservers"] + report["gateways"]:
+            assert daemon["credential_renews"] and daemon["credential_expires"] < time.time() + 601
+        assert gateway.metric("gfs_s3_credential_renews") == 1
+        assert cluster.ok("status").err == ""
 
 
 def test_every_check_is_documented():

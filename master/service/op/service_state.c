@@ -116,7 +116,6 @@ Gfs__BlockedCopies *service_blocked_copies(struct op *op, const struct shortage_
 }
 
 struct warnings {
-    int64_t expiry_s; /* credentials with less time left get one */
     char text[SERVICE_LINEAGE_TEXT_BYTES + SERVICE_FOREIGN_TEXT_BYTES +
               (WARNINGS_MAX + 1) * WARNING_BYTES];
     size_t count;
@@ -125,7 +124,8 @@ struct warnings {
 static void warn_of(struct warnings *warnings, const char *who, struct credential_state state)
 {
     int64_t left_s = state.until_s > 0 ? state.until_s - service_wall_ms() / 1000 : INT64_MAX;
-    if ((!state.is_open && left_s >= warnings->expiry_s) || warnings->count++ >= WARNINGS_MAX) {
+    if ((!state.is_open && (state.renews || left_s >= AUTH_WARNING_S)) ||
+        warnings->count++ >= WARNINGS_MAX) {
         return;
     }
     char *line = strchr(warnings->text, '\0');
@@ -186,12 +186,12 @@ char *service_warnings(struct op *op)
         *strchr(line, '\0') = '\n';
     }
     warn_of_foreign(&warnings, op->service);
-    warnings.expiry_s = auth_warning_s(options->auth);
     warn_of(&warnings, "the master", credential_state(options->auth, options->insecure));
     for (size_t i = 0; i < op->service->registry.count; i++) {
         const struct registry_server *server = op->service->registry.servers[i];
         const struct credential_state state = {server->load.is_open,
-                                               server->load.credential_until_s};
+                                               server->load.credential_until_s,
+                                               server->load.credential_renews};
         if (server->up) {
             warn_of(&warnings, server->addr, state);
             warn_of_clock(&warnings, server);
@@ -283,6 +283,7 @@ void service_fill_server(struct op *op, const struct registry_server *server, Gf
     info->commit_us = server->load.commit_us;
     info->slow = server->slow;
     info->credential_until_s = server->credential_until_s;
+    info->credential_renews = server->load.credential_renews;
     info->is_insecure = server->load.is_open;
     info->clock_ahead_h = server->load.clock_ahead_h;
     info->duty = (Gfs__ServerDuty)server->duty;

@@ -425,6 +425,7 @@ static void serve_heartbeat(struct service *service, struct rpc_request *take_re
         .repair_rate = msg->repair_rate,
         .is_open = msg->is_open,
         .credential_until_s = msg->credential_until_s,
+        .credential_renews = msg->credential_renews,
         .clock_ahead_h = clock_ahead_h(msg->clock_s),
         .counts = true,
         .read_bytes = msg->read_bytes,
