@@ -141,7 +141,7 @@ units_are_valid() {
     steps <<'END'
 cd /lib/systemd/system
 systemd-analyze verify --man=no gfs-master.service gfs-chunkserver.target gfs-chunkserver@disk1.service
-systemd-analyze verify --man=no gfs-s3.service
+systemd-analyze verify --man=no gfs-s3.service gfs-mount.service
 systemd-analyze security --threshold=20 gfs-master.service gfs-chunkserver@disk1.service gfs-s3.service
 END
 }
@@ -179,6 +179,12 @@ no grep 'as it was' /etc/gfs/master.conf
 grep '^free_min = 16M' /etc/gfs/chunkserver-disk1.conf
 gfsctl get /copy - | cmp - /before/gfsctl
 END
+}
+
+# Three machines boot from copies of this one, before anything is installed on it.
+guide_is_true() {
+    MACHINE_ROOT=$MACHINE BUILD=$BUILD /usr/bin/python3 -B -m pytest -q -p no:cacheprovider \
+        "$ROOT/tests/e2e/test_walk_through.py"
 }
 
 # The commands of docs/reference/first-cluster.md, block by block, and whether what it says is so.
@@ -289,6 +295,7 @@ run_checks() {
     check "lintian" lintian_is_content || true
     check "a second build gives the same bytes" second_build_is_equal || true
     check "a minimal Debian 12" build_machine || return 0
+    check "docs/guide/cluster.md, on three machines" guide_is_true || true
     check "systemd starts there" boot || return 0
     check "the version before is installed" installed || return 0
     check "its units are valid" units_are_valid || true

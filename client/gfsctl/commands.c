@@ -4,6 +4,7 @@
 #include "client/gfsctl/cluster/cluster.h"
 #include "client/gfsctl/drill/drills.h"
 #include "client/gfsctl/files/files.h"
+#include "client/gfsctl/machine/machine.h"
 #include "client/gfsctl/serve/serve.h"
 #include "client/gfsctl/status/status_command.h"
 #include "client/gfsctl/transfer/transfer.h"
@@ -20,6 +21,7 @@ const struct ctl_command ctl_commands[] = {
 #include "commands_files.tbl"
 #include "commands_cluster.tbl"
 #include "commands_users.tbl"
+#include "commands_machine.tbl"
 #include "commands_serve.tbl"
 #include "commands_drill.tbl"
     // clang-format on

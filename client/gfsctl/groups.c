@@ -22,9 +22,10 @@ static const struct {
     {"Monitor and diagnose",
      {"status", "df", "servers", "top", "events", "repair", "fsck", "scrub", "why", "whatif",
       "locks", "drill"}},
+    {"Set up a cluster", {"serve", "init", "join"}},
     {"Administer the cluster",
-     {"serve", "drain", "undrain", "maintenance", "forget", "masters", "upgrade", "sessions",
-      "options", "set", "unset"}},
+     {"drain", "undrain", "maintenance", "forget", "masters", "upgrade", "sessions", "options",
+      "set", "unset"}},
     {"Back up and recover metadata", {"backup", "rebuild", "rollback", "orphans"}},
 };
 

@@ -12,6 +12,8 @@
 /* ---- tokens ---- */
 #define JOIN_TOKEN_SECRET_BYTES 16U
 #define JOIN_TOKEN_TEXT_BYTES   1200U
+/* As masters_max: the token gives a machine every credential but a master's. */
+#define JOIN_TOKEN_NO_MASTERS UINT32_MAX
 
 struct join_token {
     enum auth_role role;

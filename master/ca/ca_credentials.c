@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "ca_impl.h"
+#include "common/enrolment/enrolment.h"
 
 #define VALID_MAX_S (AUTH_AUTHORITY_DAYS * 86400ULL)
 #define NEW_TOKEN   "; get a new one with gfsctl token create"
@@ -156,7 +157,7 @@ static bool has_enough_masters(const struct ca *ca, const Gfs__CaToken *token)
         masters += credential->subject->role == AUTH_ROLE_MASTER && credential->revoked_s == 0 &&
                    strcmp(credential->token, token->id) == 0;
     }
-    return masters >= token->masters_max;
+    return token->masters_max == JOIN_TOKEN_NO_MASTERS || masters >= token->masters_max;
 }
 
 /* What was asked for, as far as the token allows it. A daemon has no ids or groups. */

@@ -15,9 +15,8 @@
 #define CHILD_LOG_TAIL_BYTES 8192
 #define CHILD_EXEC_FAILED    127
 
-enum ctl_exit child_find_programs(const struct ctl *ctl, char ret_bin[CHILD_PATH_BYTES])
+enum ctl_exit child_find_bin(const struct ctl *ctl, char ret_bin[CHILD_PATH_BYTES])
 {
-    static const char *const programs[] = {"gfs-master", "gfs-chunkserver"};
     char self[CHILD_PATH_BYTES] = "";
     const char *bin = ctl->bin;
     if (bin == NULL) {
@@ -32,16 +31,28 @@ enum ctl_exit child_find_programs(const struct ctl *ctl, char ret_bin[CHILD_PATH
     if (strlen(bin) >= CHILD_PATH_BYTES) {
         return ctl_fail(ctl, "%.40s...: the path is too long", bin);
     }
-    for (size_t i = 0; i < sizeof programs / sizeof *programs; i++) {
-        char path[CHILD_FILE_BYTES];
-        snprintf(path, sizeof path, "%s/%s", bin, programs[i]);
-        if (access(path, X_OK) != 0) {
-            return ctl_fail(ctl, "%s: %s; install %s, or name its directory with --bin DIR", path,
-                            strerror(errno), programs[i]);
-        }
-    }
     snprintf(ret_bin, CHILD_PATH_BYTES, "%s", bin);
     return CTL_OK;
+}
+
+enum ctl_exit child_check_program(const struct ctl *ctl, const char *bin, const char *program)
+{
+    char path[CHILD_FILE_BYTES];
+    snprintf(path, sizeof path, "%s/%s", bin, program);
+    if (access(path, X_OK) != 0) {
+        return ctl_fail(ctl, "%s: %s; install %s, or name its directory with --bin DIR", path,
+                        strerror(errno), program);
+    }
+    return CTL_OK;
+}
+
+enum ctl_exit child_find_programs(const struct ctl *ctl, char ret_bin[CHILD_PATH_BYTES])
+{
+    if (child_find_bin(ctl, ret_bin) != CTL_OK ||
+        child_check_program(ctl, ret_bin, "gfs-master") != CTL_OK) {
+        return CTL_FAILED;
+    }
+    return child_check_program(ctl, ret_bin, "gfs-chunkserver");
 }
 
 void child_init(struct child *child, const char *bin, const char *program, const char *dir,
@@ -72,6 +83,32 @@ static void exec_program(char *const *argv, int output_fd, int log_fd, pid_t par
     _exit(CHILD_EXEC_FAILED);
 }
 
+void child_arguments(const struct child *child, const char *const *extra,
+                     const char *ret_argv[CHILD_ARGUMENTS_MAX])
+{
+    const char *const *const lists[] = {child->usual, child->options, extra};
+    int count = 0;
+    if (child->addr[0] != '\0' && !child->is_gateway) {
+        ret_argv[count++] = "--data";
+        ret_argv[count++] = child->data;
+    }
+    if (child->addr[0] != '\0') {
+        ret_argv[count++] = "--listen";
+        ret_argv[count++] = child->addr;
+    }
+    if (child->http[0] != '\0') {
+        ret_argv[count++] = "--http";
+        ret_argv[count++] = child->http;
+    }
+    for (size_t list = 0; list < sizeof lists / sizeof *lists; list++) {
+        for (int i = 0; lists[list] != NULL && lists[list][i] != NULL; i++) {
+            assert(i < CHILD_OPTIONS_MAX);
+            ret_argv[count++] = lists[list][i];
+        }
+    }
+    ret_argv[count] = NULL;
+}
+
 enum ctl_exit child_spawn(const struct ctl *ctl, struct child *child, const char *const *extra)
 {
     assert(child->pid == 0);
@@ -79,28 +116,8 @@ enum ctl_exit child_spawn(const struct ctl *ctl, struct child *child, const char
     snprintf(program, sizeof program, "%s/%s", child->bin, child->program);
     snprintf(log, sizeof log, "%s.log", child->data);
 
-    const char *argv[3 * CHILD_OPTIONS_MAX + 8] = {program};
-    const char *const *const lists[] = {child->usual, child->options, extra};
-    int count = 1;
-    if (child->addr[0] != '\0' && !child->is_gateway) {
-        argv[count++] = "--data";
-        argv[count++] = child->data;
-    }
-    if (child->addr[0] != '\0') {
-        argv[count++] = "--listen";
-        argv[count++] = child->addr;
-    }
-    if (child->http[0] != '\0') {
-        argv[count++] = "--http";
-        argv[count++] = child->http;
-    }
-    for (size_t list = 0; list < sizeof lists / sizeof *lists; list++) {
-        for (int i = 0; lists[list] != NULL && lists[list][i] != NULL; i++) {
-            assert(i < CHILD_OPTIONS_MAX);
-            argv[count++] = lists[list][i];
-        }
-    }
-    argv[count] = NULL;
+    const char *argv[1 + CHILD_ARGUMENTS_MAX] = {program};
+    child_arguments(child, extra, argv + 1);
 
     int log_fd = open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);
     if (log_fd < 0) {

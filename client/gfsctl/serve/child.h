@@ -13,10 +13,11 @@
 #include "client/gfsctl/core/core.h"
 #include "common/base/base.h"
 
-#define CHILD_OPTIONS_MAX 24 /* words in each list of options */
-#define CHILD_PATH_BYTES  1024
-#define CHILD_NAME_BYTES  32
-#define CHILD_LINE_BYTES  1024
+#define CHILD_OPTIONS_MAX   24 /* words in each list of options */
+#define CHILD_ARGUMENTS_MAX (3 * CHILD_OPTIONS_MAX + 7)
+#define CHILD_PATH_BYTES    1024
+#define CHILD_NAME_BYTES    32
+#define CHILD_LINE_BYTES    1024
 
 /* A zeroed struct is a child that does not run. */
 struct child {
@@ -37,12 +38,18 @@ struct child {
 };
 
 /* The directory of the daemons' executables: --bin, or that of gfsctl. Prints the error. */
+enum ctl_exit child_find_bin(const struct ctl *ctl, char ret_bin[CHILD_PATH_BYTES]);
+enum ctl_exit child_check_program(const struct ctl *ctl, const char *bin, const char *program);
+/* Both, for the master and the chunkserver. */
 enum ctl_exit child_find_programs(const struct ctl *ctl, char ret_bin[CHILD_PATH_BYTES]);
 
 /* It will listen on any port of 127.0.0.1. bin and program are borrowed.
  * REQUIRES: DIR/NAME fits into CHILD_PATH_BYTES. */
 void child_init(struct child *child, const char *bin, const char *program, const char *dir,
                 const char *name);
+/* The words after the program's name, NULL-terminated. */
+void child_arguments(const struct child *child, const char *const *extra,
+                     const char *ret_argv[CHILD_ARGUMENTS_MAX]);
 /* extra: options for this run only, or NULL. Prints the error. REQUIRES: it does not run. */
 enum ctl_exit child_spawn(const struct ctl *ctl, struct child *child, const char *const *extra);
 /* Whether it has announced its addresses; they are then in addr and http. */

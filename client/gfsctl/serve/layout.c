@@ -52,7 +52,7 @@ static bool lacks_disk(const char *path, char ret_why[MOUNTS_WHY_BYTES])
     return !is_used && mounts_is_missing(path, ret_why);
 }
 
-static enum ctl_exit open_dir(struct layout *layout, const struct ctl *ctl, const char *given)
+enum ctl_exit layout_open_dir(struct layout *layout, const struct ctl *ctl, const char *given)
 {
     char path[PATH_MAX], absolute[PATH_MAX];
     if (given[0] == '\0') {
@@ -86,8 +86,9 @@ static enum ctl_exit open_dir(struct layout *layout, const struct ctl *ctl, cons
     }
     layout->dir_count++;
     if (flock(dir->lock_fd, LOCK_EX | LOCK_NB) != 0) {
-        return errno == EWOULDBLOCK ? ctl_fail(ctl, "%s is in use by another gfsctl serve", given)
-                                    : ctl_fail(ctl, "cannot lock %s: %s", given, strerror(errno));
+        return errno == EWOULDBLOCK
+                   ? ctl_fail(ctl, "%s is in use by another gfsctl serve, init or join", given)
+                   : ctl_fail(ctl, "cannot lock %s: %s", given, strerror(errno));
     }
     if (has_entry(dir, "STAMP")) {
         return ctl_fail(ctl, "%s is the data directory of one daemon; name a directory above it",
@@ -288,7 +289,7 @@ enum ctl_exit layout_open(struct layout *layout, const struct ctl *ctl, int mast
     }
     enum ctl_exit result = child_find_programs(ctl, layout->bin);
     for (int i = 0; i < ctl->arg_count && result == CTL_OK; i++) {
-        result = open_dir(layout, ctl, ctl->args[i]);
+        result = layout_open_dir(layout, ctl, ctl->args[i]);
     }
     result = result == CTL_OK ? add_masters(layout, ctl, masters) : result;
     result = result == CTL_OK ? add_existing_servers(layout, ctl) : result;
@@ -296,6 +297,23 @@ enum ctl_exit layout_open(struct layout *layout, const struct ctl *ctl, int mast
         result = check_recorded_servers(layout, ctl);
     }
     return result == CTL_OK ? add_new_servers(layout, ctl, servers) : result;
+}
+
+bool layout_is_registered(const struct layout *layout, struct gfs *fs)
+{
+    struct gfs_server_info *servers = NULL;
+    size_t count = 0;
+    if (gfs_servers(fs, &servers, &count) != GFS_OK) {
+        return false;
+    }
+    int missing = layout->child_count - layout->master_count;
+    for (int i = layout->master_count; i < layout->child_count; i++) {
+        for (size_t s = 0; s < count; s++) {
+            missing -= servers[s].up && strcmp(servers[s].addr, layout->children[i].addr) == 0;
+        }
+    }
+    gfs_free(servers);
+    return missing <= 0;
 }
 
 void layout_release(struct layout *layout)

@@ -35,9 +35,13 @@ struct layout {
  * and options. masters, servers: 0 if not given. Prints the error; release it in any case.
  * REQUIRES: *layout is zeroed. */
 enum ctl_exit layout_open(struct layout *layout, const struct ctl *ctl, int masters, int servers);
+/* Only creates and locks one DIR, and appends it to `dirs`. REQUIRES: it fits. */
+enum ctl_exit layout_open_dir(struct layout *layout, const struct ctl *ctl, const char *given);
 /* Call once the chunkservers run: the next start then notices a DIR that has lost its chunkservers.
  * False: errno. */
 bool layout_record_servers(const struct layout *layout);
+/* Whether the master has registered all the chunkservers. */
+bool layout_is_registered(const struct layout *layout, struct gfs *fs);
 void layout_release(struct layout *layout);
 
 #endif

@@ -6,6 +6,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/loop/loop.h"
+
+#define PORTS_WAIT_US 500000
+#define PORTS_POLL_US 20000
 /* A group keeps its ports, so they lie below the range that the kernel gives to connections. */
 #define PORTS_GROUP_FIRST 10000
 #define PORTS_GROUP_RANGE 10000
@@ -20,6 +24,12 @@ void ports_replace(const char *addr, int port, char ret_addr[ADDR_TEXT_MAX_BYTES
     memcpy(ret_addr, replaced, sizeof replaced);
 }
 
+void ports_strip(const char *addr, char ret_ip[ADDR_TEXT_MAX_BYTES])
+{
+    const char *ip = addr[0] == '[' ? addr + 1 : addr;
+    snprintf(ret_ip, ADDR_TEXT_MAX_BYTES, "%.*s", (int)strcspn(ip, ip != addr ? "]" : ":"), ip);
+}
+
 bool ports_is_free(const char *addr)
 {
     char bound[ADDR_TEXT_MAX_BYTES];
@@ -29,6 +39,18 @@ bool ports_is_free(const char *addr)
     }
     close(fd);
     return true;
+}
+
+enum ctl_exit ports_check(const struct ctl *ctl, const char *addr, const char *advice)
+{
+    uint64_t deadline_us = clock_now_us() + PORTS_WAIT_US;
+    while (!ports_is_free(addr)) {
+        if (errno != EADDRINUSE || clock_now_us() > deadline_us) {
+            return ctl_fail(ctl, "cannot listen on %s: %s; %s", addr, strerror(errno), advice);
+        }
+        clock_sleep_us(PORTS_POLL_US);
+    }
+    return CTL_OK;
 }
 
 enum ctl_exit ports_assign(const struct ctl *ctl, const char *first, struct child *masters,

@@ -22,11 +22,8 @@
 #include "supervisor.h"
 
 #define SERVE_DEFAULT_ADDR  "127.0.0.1:7400"
-#define SERVE_PAGE_OFFSET   80 /* from the master's port: 7480 */
-#define SERVE_S3_PORT       7490
 #define SERVE_GOAL_DEFAULT  3
 #define SERVE_POLL_US       20000
-#define SERVE_PORT_WAIT_US  500000
 #define SERVE_SLOW_START_US 15000000
 #define SERVE_FOREIGN_US    3000000
 #define SERVE_HEARTBEAT_US  2500000
@@ -75,9 +72,9 @@ static enum ctl_exit parse_listen(struct serve *serve)
                          "sent to the chunkservers at that address",
                          text);
     }
-    if (ctl->s3 != NULL && addr_resolve(ctl->s3, SERVE_S3_PORT, serve->s3_listen) != GFS_OK) {
+    if (ctl->s3 != NULL && addr_resolve(ctl->s3, PORTS_S3, serve->s3_listen) != GFS_OK) {
         return ctl_usage(ctl, "--s3: invalid address '%s'; write it as 127.0.0.1:%d", ctl->s3,
-                         SERVE_S3_PORT);
+                         PORTS_S3);
     }
     return CTL_OK;
 }
@@ -112,20 +109,6 @@ static enum ctl_exit load_group_addrs(struct serve *serve)
     return CTL_OK;
 }
 
-/* Waits a moment, for the children of a supervisor that was just killed. */
-static enum ctl_exit check_port(const struct serve *serve, const char *addr)
-{
-    uint64_t deadline_us = clock_now_us() + SERVE_PORT_WAIT_US;
-    while (!ports_is_free(addr)) {
-        if (errno != EADDRINUSE || clock_now_us() > deadline_us) {
-            return ctl_fail(serve->ctl, "cannot listen on %s: %s; choose another with --listen",
-                            addr, strerror(errno));
-        }
-        clock_sleep_us(SERVE_POLL_US);
-    }
-    return CTL_OK;
-}
-
 static enum ctl_exit choose_addrs(struct serve *serve)
 {
     struct layout *layout = &serve->layout;
@@ -140,9 +123,9 @@ static enum ctl_exit choose_addrs(struct serve *serve)
     }
     for (int i = 0; i < layout->master_count && result == CTL_OK; i++) {
         int port = addr_port(children[i].addr);
-        bool has_page_port = port != 0 && port + SERVE_PAGE_OFFSET <= PORTS_MAX;
-        result = check_port(serve, children[i].addr);
-        ports_replace(children[i].addr, has_page_port ? port + SERVE_PAGE_OFFSET : 0,
+        bool has_page_port = port != 0 && port + PORTS_PAGE_OFFSET <= PORTS_MAX;
+        result = ports_check(serve->ctl, children[i].addr, "choose another with --listen");
+        ports_replace(children[i].addr, has_page_port ? port + PORTS_PAGE_OFFSET : 0,
                       children[i].http);
         if (!ports_is_free(children[i].http)) {
             ports_replace(children[i].addr, 0, children[i].http);
@@ -233,25 +216,6 @@ static enum ctl_exit start_daemons(struct serve *serve)
     return CTL_OK;
 }
 
-/* Whether the master has registered all our chunkservers. */
-static bool are_registered(const struct serve *serve, struct gfs *fs)
-{
-    const struct layout *layout = &serve->layout;
-    struct gfs_server_info *servers = NULL;
-    size_t count = 0;
-    if (gfs_servers(fs, &servers, &count) != GFS_OK) {
-        return false;
-    }
-    int missing = layout->child_count - layout->master_count;
-    for (int i = layout->master_count; i < layout->child_count; i++) {
-        for (size_t s = 0; s < count; s++) {
-            missing -= servers[s].up && strcmp(servers[s].addr, layout->children[i].addr) == 0;
-        }
-    }
-    gfs_free(servers);
-    return missing <= 0;
-}
-
 /* The user's own credential may be for another cluster, so it is tried second. */
 static struct gfs *connect_within(const struct serve *serve, uint32_t timeout_ms)
 {
@@ -299,7 +263,7 @@ static enum ctl_exit wait_until_ready(struct serve *serve)
     while ((result = supervisor_check(serve->ctl, layout->children, layout->child_count)) ==
            CTL_OK) {
         fs = fs != NULL ? fs : try_connect(serve);
-        if (fs != NULL && are_registered(serve, fs)) {
+        if (fs != NULL && layout_is_registered(layout, fs)) {
             break;
         }
         if (fs != NULL && are_refused(serve, fs, &refused_us)) {

@@ -34,7 +34,7 @@ enum ctl_exit served_mount_prepare(struct served_mount *mount, const struct ctl 
         realpath(ctl->mount, mount->point) == NULL) {
         return ctl_fail(ctl, "--mount %s: %s", ctl->mount, strerror(errno));
     }
-    if (is_mounted(mount)) {
+    if (is_mounted(mount) && !mount->may_exist) {
         return ctl_fail(ctl, "--mount %s: a cluster is mounted there; unmount it first",
                         ctl->mount);
     }
@@ -87,13 +87,16 @@ static bool start_guard(struct served_mount *mount)
 enum ctl_exit served_mount_start(struct served_mount *mount, const struct ctl *ctl,
                                  const char *masters, const char *credential)
 {
-    const char *const options[] = {"--foreground",
-                                   "--master",
-                                   masters,
-                                   mount->point,
-                                   credential != NULL ? "--credential" : NULL,
-                                   credential,
-                                   NULL};
+    const char *options[7] = {"--foreground", mount->point};
+    int count = 2;
+    if (masters != NULL) {
+        options[count++] = "--master";
+        options[count++] = masters;
+    }
+    if (credential != NULL) {
+        options[count++] = "--credential";
+        options[count] = credential;
+    }
     if (!start_guard(mount)) {
         return ctl_fail(ctl, "cannot start a process: %s", strerror(errno));
     }

@@ -14,6 +14,7 @@
 /* A zeroed struct is not mounted. */
 struct served_mount {
     char point[PATH_MAX]; /* absolute */
+    bool may_exist;       /* set by the caller: a mount that is there already is its own */
     struct child daemon;
     pid_t guard;  /* 0: there is none */
     int guard_fd; /* the guard acts when this is closed */
@@ -22,8 +23,8 @@ struct served_mount {
 /* Creates and checks the mount point of --mount. Prints the error. */
 enum ctl_exit served_mount_prepare(struct served_mount *mount, const struct ctl *ctl,
                                    const struct layout *layout);
-/* Returns once it is mounted. credential: as for libgfs. Prints the error; stop it in any case.
- * REQUIRES: the process has one thread. */
+/* Returns once it is mounted. masters, credential: as for libgfs. Prints the error; stop it in any
+ * case. REQUIRES: the process has one thread. */
 enum ctl_exit served_mount_start(struct served_mount *mount, const struct ctl *ctl,
                                  const char *masters, const char *credential);
 void served_mount_stop(struct served_mount *mount, const struct ctl *ctl);

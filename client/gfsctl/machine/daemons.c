@@ -1,0 +1,183 @@
+#include "daemons.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "gfs_limits.h"
+#include "local_files.h"
+#include "units.h"
+
+#define SYSTEM_CONFIG_DIR "/etc/gfs"
+#define S3_METRICS_OFFSET (PORTS_S3 + 1 - GFS_PORT_MASTER_DEFAULT)
+
+static void choose_options(struct daemons *daemons, enum plan_role role)
+{
+    const struct plan *plan = daemons->plan;
+    const char **option = daemons->options[role];
+    char *config = daemons->configs[role];
+    snprintf(config, CHILD_PATH_BYTES, "%s/%s.conf", plan->layout.home, plan_role_names[role]);
+    if (plan->installs && access(config, F_OK) != 0) {
+        snprintf(config, CHILD_PATH_BYTES, SYSTEM_CONFIG_DIR "/%s.conf", plan_role_names[role]);
+    }
+    if (access(config, F_OK) == 0) {
+        *option++ = "--config";
+        *option++ = config;
+    } else {
+        config[0] = '\0';
+    }
+    *option++ = "--credential";
+    *option++ = plan->credentials[role];
+    if (role == PLAN_S3) {
+        *option++ = "--master="; /* overrides the sample file */
+    }
+    if (role == PLAN_MASTER && plan_get(plan, SETTING_JOIN) != NULL) {
+        *option++ = "--join";
+        *option++ = plan_get(plan, SETTING_JOIN);
+    }
+    *option = NULL;
+}
+
+static struct child *add_child(struct daemons *daemons, enum plan_role role, const char *dir,
+                               int http_offset)
+{
+    static const char *const programs[] = {"gfs-master", "gfs-chunkserver", "gfs-s3"};
+    struct layout *layout = &daemons->plan->layout;
+    struct child *child = &layout->children[layout->child_count++];
+    child_init(child, layout->bin, programs[role], dir, plan_role_names[role]);
+    choose_options(daemons, role);
+    child->usual = daemons->options[role];
+    if (plan_get(daemons->plan, SETTING_HTTP) != NULL) {
+        const char *page = plan_get(daemons->plan, SETTING_HTTP);
+        ports_replace(page, addr_port(page) - PORTS_PAGE_OFFSET + http_offset, child->http);
+    }
+    return child;
+}
+
+static enum ctl_exit start(const struct plan *plan, enum plan_role role, const char *unit,
+                           struct child *child)
+{
+    return plan->installs ? units_start(plan->ctl, unit, child, plan->credential_dirs[role])
+                          : supervisor_start(plan->ctl, child, 1);
+}
+
+static enum ctl_exit leave_out(const struct plan *plan, const char *unit)
+{
+    return plan->installs ? units_remove(plan->ctl, unit) : CTL_OK;
+}
+
+enum ctl_exit daemons_start_master(struct daemons *daemons)
+{
+    struct plan *plan = daemons->plan;
+    if (!plan_has_credential(plan, PLAN_MASTER)) {
+        /* The package starts a master of its own, which gfsctl would take for the cluster. */
+        if (plan->installs && units_disable(plan->ctl, "gfs-master") != CTL_OK) {
+            return CTL_FAILED;
+        }
+        return leave_out(plan, "gfs-master");
+    }
+    struct child *child = add_child(daemons, PLAN_MASTER, plan->layout.home, PORTS_PAGE_OFFSET);
+    plan->layout.master_count = 1;
+    plan_address(plan, 0, child->addr);
+    if (child->http[0] == '\0') { /* the page has no authentication */
+        ports_replace(addr_is_loopback(child->addr) ? child->addr : "127.0.0.1:0",
+                      addr_port(child->addr) + PORTS_PAGE_OFFSET, child->http);
+    }
+    if (!plan->installs && !ports_is_free(child->http)) {
+        ports_replace(child->http, 0, child->http);
+    }
+    daemons->page = child->http;
+    if (local_files_mkdir(plan->ctl, child->data, 0700) != CTL_OK) {
+        return CTL_FAILED;
+    }
+    return start(plan, PLAN_MASTER, "gfs-master", child);
+}
+
+static enum ctl_exit start_server(struct daemons *daemons, int number)
+{
+    const struct plan *plan = daemons->plan;
+    const char *dir = plan_get(plan, SETTING_DISK + number - 1);
+    char unit[2 * CHILD_NAME_BYTES];
+    snprintf(unit, sizeof unit, "gfs-chunkserver@disk%d", number);
+    if (dir == NULL) {
+        return leave_out(plan, unit);
+    }
+    if (!local_files_exist(dir, "chunkserver")) {
+        ctl_fail(plan->ctl,
+                 "warning: %s/chunkserver is missing: is its disk mounted? If the disk was "
+                 "replaced, run gfsctl forget for the old server, and create that directory",
+                 dir);
+        return CTL_OK;
+    }
+    struct child *child = add_child(daemons, PLAN_CHUNKSERVER, dir, PLAN_METRICS_OFFSET + number);
+    snprintf(child->name, sizeof child->name, "chunkserver %d", number);
+    plan_address(plan, number, child->addr);
+    daemons->server_count++;
+    return start(plan, PLAN_CHUNKSERVER, unit, child);
+}
+
+enum ctl_exit daemons_start_servers(struct daemons *daemons)
+{
+    for (int number = 1; number <= SETTINGS_DISKS_MAX; number++) {
+        if (start_server(daemons, number) != CTL_OK) {
+            return CTL_FAILED;
+        }
+    }
+    return CTL_OK;
+}
+
+enum ctl_exit daemons_start_gateway(struct daemons *daemons, struct gfs *admin)
+{
+    const struct plan *plan = daemons->plan;
+    const char *listen = plan_get(plan, SETTING_S3);
+    if (listen == NULL) {
+        return leave_out(plan, "gfs-s3");
+    }
+    struct child *child = add_child(daemons, PLAN_S3, plan->layout.home, S3_METRICS_OFFSET);
+    snprintf(child->addr, sizeof child->addr, "%s", listen);
+    child->is_gateway = true;
+    struct served_s3 without_key = {0};
+    if (admin != NULL && served_s3_apply(&without_key, plan->ctl, admin, plan->layout.home,
+                                         daemons->configs[PLAN_S3]) != CTL_OK) {
+        return CTL_FAILED;
+    }
+    return start(plan, PLAN_S3, "gfs-s3", child);
+}
+
+enum ctl_exit daemons_start_mount(struct daemons *daemons)
+{
+    static const char *const shared[] = {"-o", "allow_other", NULL};
+    struct plan *plan = daemons->plan;
+    if (plan_get(plan, SETTING_MOUNT) == NULL) {
+        return leave_out(plan, "gfs-mount");
+    }
+    if (!plan_shares_mount(plan)) {
+        return served_mount_start(&plan->mount, plan->ctl, NULL,
+                                  plan_has_credential(plan, PLAN_MASTER)
+                                      ? plan->credentials[PLAN_ADMIN]
+                                      : NULL);
+    }
+    const char *credential = plan->credentials[PLAN_MOUNT];
+    plan->mount.daemon.usual = shared;
+    return plan->installs ? units_start_mount(plan->ctl, &plan->mount, credential)
+                          : served_mount_start(&plan->mount, plan->ctl, NULL, credential);
+}
+
+enum ctl_exit daemons_check(struct daemons *daemons)
+{
+    struct plan *plan = daemons->plan;
+    return supervisor_check(plan->ctl, plan->layout.children,
+                            plan->installs ? 0 : plan->layout.child_count);
+}
+
+/* Clients first, and the master last, because each needs the next to finish its work. */
+void daemons_stop(struct daemons *daemons)
+{
+    struct plan *plan = daemons->plan;
+    struct layout *layout = &plan->layout;
+    int gateway = layout->master_count + daemons->server_count;
+    served_mount_stop(&plan->mount, plan->ctl);
+    supervisor_stop(plan->ctl, layout->children + gateway, layout->child_count - gateway);
+    supervisor_stop(plan->ctl, layout->children + layout->master_count, daemons->server_count);
+    supervisor_stop(plan->ctl, layout->children, layout->master_count);
+}

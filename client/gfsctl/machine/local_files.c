@@ -1,0 +1,61 @@
+#include "local_files.h"
+
+#include <errno.h>
+#include <spawn.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "common/base/base.h"
+
+bool local_files_exist(const char *dir, const char *name)
+{
+    char *path = ctl_join(dir, name);
+    bool exists = access(path, F_OK) == 0;
+    free(path);
+    return exists;
+}
+
+bool local_files_equal(const char *path, const char *text)
+{
+    FILE *file = fopen(path, "re");
+    if (file == NULL) {
+        return false;
+    }
+    while (*text != '\0' && getc(file) == (unsigned char)*text) {
+        text++;
+    }
+    bool is_equal = *text == '\0' && getc(file) == EOF;
+    fclose(file);
+    return is_equal;
+}
+
+enum ctl_exit local_files_write(const struct ctl *ctl, const char *path, mode_t mode,
+                                const char *text)
+{
+    if (local_files_equal(path, text) || whole_file_replace(path, mode, text, strlen(text))) {
+        return CTL_OK;
+    }
+    return ctl_fail(ctl, "cannot write %s: %s", path, strerror(errno));
+}
+
+enum ctl_exit local_files_mkdir(const struct ctl *ctl, const char *path, mode_t mode)
+{
+    if (mkdir(path, mode) == 0 ? whole_file_sync_name(path) : errno == EEXIST) {
+        return CTL_OK;
+    }
+    return ctl_fail(ctl, "cannot create %s: %s", path, strerror(errno));
+}
+
+bool local_files_run(const struct ctl *ctl, const char *const *argv)
+{
+    pid_t pid = 0;
+    int status = 0;
+    int error = posix_spawnp(&pid, argv[0], NULL, NULL, (char *const *)argv, environ);
+    if (error != 0) {
+        ctl_fail(ctl, "cannot run %s: %s", argv[0], strerror(error));
+        return false;
+    }
+    return waitpid(pid, &status, 0) == pid && status == 0;
+}

@@ -1,0 +1,354 @@
+#include "plan.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/mounts/mounts.h"
+#include "gfs_limits.h"
+#include "local_files.h"
+#include "own_address.h"
+#include "units.h"
+
+#define SYSTEM_DIR   "/var/lib/gfs"
+#define SYSTEM_STATE SYSTEM_DIR "/machine"
+#define PORT_MAX     (PORTS_MAX - PLAN_METRICS_OFFSET - SETTINGS_DISKS_MAX)
+
+const char *const plan_role_names[PLAN_ROLES] = {"master", "chunkserver", "s3", "mount", "admin"};
+
+bool plan_has_disks(const struct plan *plan)
+{
+    for (int i = SETTING_DISK; i < SETTING_COUNT; i++) {
+        if (plan_get(plan, i) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool plan_shares_mount(const struct plan *plan)
+{
+    return plan_get(plan, SETTING_MOUNT) != NULL && geteuid() == 0;
+}
+
+bool plan_has_credential(const struct plan *plan, enum plan_role role)
+{
+    return access(plan->credentials[role], F_OK) == 0;
+}
+
+void plan_address(const struct plan *plan, int offset, char ret_addr[ADDR_TEXT_MAX_BYTES])
+{
+    const char *listen = plan_get(plan, SETTING_LISTEN);
+    ports_replace(listen, addr_port(listen) + offset, ret_addr);
+}
+
+/* ---- directories ---- */
+static const char *choose_state(const struct ctl *ctl)
+{
+    if (ctl->values[CTL_OPTION_STATE] != NULL) {
+        return ctl->values[CTL_OPTION_STATE];
+    }
+    for (int i = 0; i < ctl->arg_count; i++) {
+        if (local_files_exist(ctl->args[i], SETTINGS_FILE)) {
+            return ctl->args[i];
+        }
+    }
+    if (ctl_has(ctl, CTL_OPTION_INSTALL)) {
+        return SYSTEM_STATE;
+    }
+    return ctl->arg_count > 0 ? ctl->args[0] : NULL;
+}
+
+bool plan_exists(const struct ctl *ctl)
+{
+    const char *state = choose_state(ctl);
+    return state != NULL && local_files_exist(state, SETTINGS_FILE);
+}
+
+static bool is_same_dir(const char *path, const char *absolute)
+{
+    char resolved[PATH_MAX];
+    return realpath(path, resolved) != NULL && strcmp(resolved, absolute) == 0;
+}
+
+/* Paths are written into configuration files and units. */
+static enum ctl_exit check_path(const struct ctl *ctl, const char *path)
+{
+    for (const char *at = path; *at != '\0'; at++) {
+        if ((unsigned char)*at < ' ' || *at == '"' || *at == '\\') {
+            return ctl_usage(
+                ctl,
+                "%s: the path must not contain double quotes, backslashes or control characters",
+                OUT_SAFE(path));
+        }
+    }
+    return strlen(path) < LAYOUT_DIR_BYTES ? CTL_OK
+                                           : ctl_usage(ctl, "%.40s...: the path is too long", path);
+}
+
+static enum ctl_exit open_dir(struct plan *plan, const char *given, const char **ret_path)
+{
+    struct layout *layout = &plan->layout;
+    if (layout->home != NULL && is_same_dir(given, layout->home)) {
+        *ret_path = layout->home;
+        return CTL_OK;
+    }
+    enum ctl_exit result = layout_open_dir(layout, plan->ctl, given);
+    if (result != CTL_OK) {
+        return result;
+    }
+    const char *path = *ret_path = layout->dirs[layout->dir_count - 1].path;
+    if (local_files_exist(path, "master.addr") || local_files_exist(path, "chunkserver1")) {
+        return ctl_fail(plan->ctl, "%s holds a cluster of gfsctl serve; choose another directory",
+                        given);
+    }
+    if (layout->dir_count > 1 && local_files_exist(path, SETTINGS_FILE)) {
+        return ctl_fail(plan->ctl, "%s and %s belong to two different machines", layout->home,
+                        path);
+    }
+    if (plan->installs && units_check_dir(plan->ctl, path) != CTL_OK) {
+        return CTL_FAILED;
+    }
+    return check_path(plan->ctl, path);
+}
+
+static enum ctl_exit open_state(struct plan *plan)
+{
+    const struct ctl *ctl = plan->ctl;
+    const char *state = choose_state(ctl);
+    if (state == NULL) {
+        return ctl_usage(
+            ctl, "name a DIR on each disk; a machine without disks needs --install or --state DIR");
+    }
+    enum ctl_exit result = open_dir(plan, state, &plan->layout.home);
+    if (result != CTL_OK) {
+        return result;
+    }
+    const char *home = plan->layout.home;
+    if (plan->installs && local_files_exist(SYSTEM_STATE, SETTINGS_FILE) &&
+        !is_same_dir(SYSTEM_STATE, home)) {
+        return ctl_fail(ctl,
+                        "this machine is installed already, with its state in " SYSTEM_STATE
+                        " and not in %s",
+                        home);
+    }
+    for (int role = 0; role < PLAN_ROLES; role++) {
+        snprintf(plan->credential_dirs[role], sizeof *plan->credential_dirs, "%s/credentials/%s",
+                 home, plan_role_names[role]);
+        snprintf(plan->credentials[role], sizeof *plan->credentials, "%s/credentials/%s/credential",
+                 home, plan_role_names[role]);
+    }
+    plan->is_new = !local_files_exist(home, SETTINGS_FILE);
+    return settings_load(&plan->settings, ctl, home);
+}
+
+static enum ctl_exit add_disk(struct plan *plan, const char *given)
+{
+    const char *path = NULL;
+    enum ctl_exit result = open_dir(plan, given, &path);
+    if (result != CTL_OK || path == NULL) {
+        return result;
+    }
+    int unused = -1;
+    for (int i = SETTINGS_DISKS_MAX - 1; i >= 0; i--) {
+        const char *disk = plan_get(plan, SETTING_DISK + i);
+        if (disk == NULL) {
+            unused = i;
+        } else if (is_same_dir(disk, path)) {
+            return CTL_OK;
+        }
+    }
+    if (unused < 0) {
+        return ctl_usage(plan->ctl, "more than %d directories", SETTINGS_DISKS_MAX);
+    }
+    settings_set(&plan->settings, SETTING_DISK + unused, path);
+    plan->is_new_disk[unused] = true;
+    return CTL_OK;
+}
+
+static enum ctl_exit choose_mount(struct plan *plan)
+{
+    struct ctl *ctl = plan->ctl;
+    const char *before = plan_get(plan, SETTING_MOUNT);
+    if (ctl->mount == NULL && before == NULL) {
+        return CTL_OK;
+    }
+    if (ctl->mount == NULL) {
+        ctl->mount = before;
+    }
+    plan->mount.may_exist = plan->installs && before != NULL && is_same_dir(ctl->mount, before);
+    if (served_mount_prepare(&plan->mount, ctl, &plan->layout) != CTL_OK) {
+        return CTL_FAILED;
+    }
+    ctl->mount = plan->mount.point;
+    for (int i = SETTING_DISK; i < SETTING_COUNT; i++) {
+        const char *disk = plan_get(plan, i);
+        if (disk != NULL &&
+            (mounts_is_within(disk, ctl->mount) || mounts_is_within(ctl->mount, disk))) {
+            return ctl_fail(ctl,
+                            "the mount on %s overlaps the data in %s; choose another directory",
+                            ctl->mount, disk);
+        }
+    }
+    settings_set(&plan->settings, SETTING_MOUNT, ctl->mount);
+    return check_path(ctl, ctl->mount);
+}
+
+/* ---- addresses ---- */
+/* Resolves the option, or else the remembered value. */
+static enum ctl_exit choose_address(struct plan *plan, enum setting setting, enum ctl_option option,
+                                    int default_port)
+{
+    const char *before = plan_get(plan, setting);
+    const char *text = plan->ctl->values[option] != NULL ? plan->ctl->values[option] : before;
+    char addr[ADDR_TEXT_MAX_BYTES];
+    if (text == NULL) {
+        return CTL_OK;
+    }
+    if (addr_resolve(text, default_port, addr) != GFS_OK || addr_port(addr) == 0 ||
+        !addr_is_local(addr)) {
+        return ctl_usage(
+            plan->ctl,
+            "--%s: '%s' is not an address of this machine with a fixed port, such as 10.0.0.1:%d",
+            args_options[option].name, OUT_SAFE(text), default_port);
+    }
+    if (setting == SETTING_LISTEN && !plan->is_new && before != NULL && strcmp(addr, before) != 0) {
+        return ctl_fail(plan->ctl, "this machine keeps its address, %s; leave out --listen",
+                        before);
+    }
+    settings_set(&plan->settings, setting, addr);
+    return CTL_OK;
+}
+
+static enum ctl_exit choose_addresses(struct plan *plan, const char *masters)
+{
+    const struct ctl *ctl = plan->ctl;
+    char found[ADDR_TEXT_MAX_BYTES];
+    if (plan->is_new && !ctl_has(ctl, CTL_OPTION_ADDRESS)) {
+        if (!own_address_find(masters, found)) {
+            return masters != NULL ? ctl_fail(ctl, "this machine has no route to the masters, %s",
+                                              OUT_SAFE(masters))
+                                   : ctl_usage(ctl, "cannot tell at which address other machines "
+                                                    "reach this one; pass --listen ADDR");
+        }
+        settings_set(&plan->settings, SETTING_LISTEN, found);
+    }
+    if (choose_address(plan, SETTING_LISTEN, CTL_OPTION_ADDRESS, GFS_PORT_MASTER_DEFAULT) !=
+        CTL_OK) {
+        return CTL_USAGE;
+    }
+    const char *listen = plan_get(plan, SETTING_LISTEN);
+    if (addr_is_wildcard(listen) || addr_port(listen) > PORT_MAX) {
+        return ctl_usage(ctl,
+                         "--listen %s: name the one address at which other machines reach this "
+                         "one, and a port up to %d",
+                         listen, PORT_MAX);
+    }
+    if (choose_address(plan, SETTING_S3, CTL_OPTION_S3, PORTS_S3) != CTL_OK) {
+        return CTL_USAGE;
+    }
+    return choose_address(plan, SETTING_HTTP, CTL_OPTION_METRICS,
+                          addr_port(listen) + PORTS_PAGE_OFFSET);
+}
+
+static enum ctl_exit check_ports(const struct plan *plan)
+{
+    const char *advice = local_files_exist(SYSTEM_STATE, SETTINGS_FILE)
+                             ? "this machine runs under systemd, so pass --install"
+                             : "stop the program that uses it, or choose other ports with --listen";
+    for (int i = 0; i <= SETTINGS_DISKS_MAX; i++) {
+        char addr[ADDR_TEXT_MAX_BYTES];
+        plan_address(plan, i, addr);
+        bool is_used = i == 0 || plan_get(plan, SETTING_DISK + i - 1) != NULL;
+        if (is_used && ports_check(plan->ctl, addr, advice) != CTL_OK) {
+            return CTL_FAILED;
+        }
+    }
+    const char *s3 = plan_get(plan, SETTING_S3);
+    return s3 != NULL ? ports_check(plan->ctl, s3, "choose another with --s3") : CTL_OK;
+}
+
+static enum ctl_exit check_machine(const struct plan *plan)
+{
+    const struct ctl *ctl = plan->ctl;
+    if (plan_has_disks(plan) &&
+        child_check_program(ctl, plan->layout.bin, "gfs-chunkserver") != CTL_OK) {
+        return CTL_FAILED;
+    }
+    if (plan_get(plan, SETTING_S3) != NULL &&
+        child_check_program(ctl, plan->layout.bin, "gfs-s3") != CTL_OK) {
+        return CTL_FAILED;
+    }
+    if (plan->installs && local_files_exist(SYSTEM_STATE, SETTINGS_FILE)) {
+        return CTL_OK; /* its own daemons have the ports */
+    }
+    if (plan->installs && units_check_unused(ctl) != CTL_OK) {
+        return CTL_FAILED;
+    }
+    return check_ports(plan);
+}
+
+enum ctl_exit plan_open(struct plan *plan, struct ctl *ctl, const char *masters)
+{
+    plan->ctl = ctl;
+    plan->installs = ctl_has(ctl, CTL_OPTION_INSTALL);
+    if (ctl->arg_count > SETTINGS_DISKS_MAX) {
+        return ctl_usage(ctl, "more than %d directories", SETTINGS_DISKS_MAX);
+    }
+    if ((plan->installs && units_check_system(ctl) != CTL_OK) ||
+        child_find_bin(ctl, plan->layout.bin) != CTL_OK) {
+        return CTL_FAILED;
+    }
+    umask(022); /* the daemons' accounts pass through these directories */
+    enum ctl_exit result = open_state(plan);
+    for (int i = 0; i < ctl->arg_count && result == CTL_OK; i++) {
+        result = add_disk(plan, ctl->args[i]);
+    }
+    if (result == CTL_OK) {
+        result = choose_addresses(plan, masters);
+    }
+    if (result == CTL_OK) {
+        result = check_machine(plan);
+    }
+    return result == CTL_OK ? choose_mount(plan) : result;
+}
+
+/* Lets a later --install find a state directory that is elsewhere. */
+static enum ctl_exit link_state(const struct plan *plan)
+{
+    if (!plan->installs || is_same_dir(SYSTEM_STATE, plan->layout.home)) {
+        return CTL_OK;
+    }
+    mkdir(SYSTEM_DIR, 0755);
+    remove(SYSTEM_STATE); /* at most an empty directory, or a link without a machine */
+    if (symlink(plan->layout.home, SYSTEM_STATE) != 0) {
+        return ctl_fail(plan->ctl, "cannot create " SYSTEM_STATE ": %s", strerror(errno));
+    }
+    return CTL_OK;
+}
+
+/* The data directories come first: a remembered disk without one counts as not mounted. */
+enum ctl_exit plan_save(struct plan *plan)
+{
+    for (int i = 0; i < SETTINGS_DISKS_MAX; i++) {
+        char data[PATH_MAX];
+        if (!plan->is_new_disk[i]) {
+            continue;
+        }
+        snprintf(data, sizeof data, "%s/chunkserver", plan_get(plan, SETTING_DISK + i));
+        if (local_files_mkdir(plan->ctl, data, 0700) != CTL_OK) {
+            return CTL_FAILED;
+        }
+    }
+    if (link_state(plan) != CTL_OK) {
+        return CTL_FAILED;
+    }
+    return settings_save(&plan->settings, plan->ctl, plan->layout.home);
+}
+
+void plan_release(struct plan *plan)
+{
+    settings_release(&plan->settings);
+    layout_release(&plan->layout);
+}

@@ -1,0 +1,142 @@
+"""gfsctl init and join: repetition, crashes, races and mistakes. See also test_walk_through.py."""
+
+import json
+import shutil
+from pathlib import Path
+
+import pytest
+
+from hosts import Switch
+from machine_rig import ForegroundMachine, machines_on
+from waiting import wait_until
+
+pytestmark = [pytest.mark.root, pytest.mark.timing]
+
+
+@pytest.fixture
+def add(folder):
+    with machines_on(Switch(), folder, ForegroundMachine) as add:
+        yield add
+
+
+def start(machine, arguments):
+    return json.loads(machine.begin("gfsctl --json " + arguments).banner())
+
+
+def listed(machine, what):
+    return sorted(row["addr"] for row in json.loads(machine.run("gfsctl --json " + what)))
+
+
+def refused(machine, arguments):
+    done = machine.attempt("timeout 40 gfsctl " + arguments)
+    assert done.returncode in (1, 2) and done.stderr.count("\n") == 1 and not done.stdout, done
+    return done.stderr
+
+
+def test_machines_that_join_at_once_give_three_masters(add):
+    first, others = add(), [add() for _ in range(4)]
+    token = start(first, "init d")["token"]
+    for machine in others:
+        machine.begin(f"gfsctl --json join {token} d")
+    for machine in others:
+        has_master = "credential" in json.loads(machine.banner())
+        secrets = [path.read_text() for path in machine.folder.glob("d/credentials/*/*")]
+        assert any("MASTERS KEY" in text for text in secrets) == has_master
+        assert token not in Path(f"/proc/{machine.proc.pid}/cmdline").read_text()
+    assert len(listed(first, "masters")) == 3
+    wait_until(lambda: len(listed(first, "servers")) == 5, "all chunkservers are there")
+    assert not (first.folder / "d/credentials/authority").exists()
+
+    first.run("echo kept | gfsctl put - /file")
+    for machine in (first, *others):
+        machine.kill()
+    for machine in (*others, first):
+        machine.switch_on()
+    assert json.loads(first.banner())["token"] == token
+    assert all(machine.banner() for machine in others)
+    assert first.run("gfsctl cat /file") == "kept\n" and len(listed(first, "masters")) == 3
+
+
+def test_a_machine_remembers_its_disks_and_skips_a_missing_one(add):
+    machine = add()
+    start(machine, "init \"it's 100% #1\" b")
+    machine.run("echo kept | gfsctl put - /file")
+    assert "in use" in refused(machine, "init it*")
+    machine.stop()
+    assert "holds data of a cluster" in refused(machine, "init b")
+    assert "keeps its address" in refused(machine, "init --listen 127.0.0.1 it*")
+    (machine.folder / "b").rename(machine.folder / "unmounted")
+    [settings] = machine.folder.glob("*/machine.conf")
+    settings.write_bytes(b"\xef\xbb\xbf" + settings.read_bytes().replace(b"\n", b"\r\n"))
+    assert start(machine, "init --s3 127.0.0.1 c b it*/")["servers"] == 2
+    assert "is its disk mounted" in machine.errors() and not any((machine.folder / "b").iterdir())
+    assert machine.run("gfsctl cat /file") == "kept\n"
+    machine.stop()
+    (machine.folder / "unmounted").rename(machine.folder / "b")
+    again = start(machine, "init it*")
+    assert again["servers"] == 3 and again["s3"] == "127.0.0.1:7490"
+    machine.stop()
+    shutil.rmtree(settings.parent / "master")
+    assert "has no metadata" in refused(machine, "init it*")
+
+
+def test_both_commands_continue_after_a_kill_at_any_step(add):
+    def interrupt(machine, arguments):
+        for step in ("credentials/master", "machine.conf", "master/STAMP",
+                     "credentials/chunkserver/credential", "credentials/admin/credential",
+                     "chunkserver/STAMP"):
+            machine.begin("gfsctl " + arguments)
+            wait_until((machine.folder / "d" / step).exists, step, 40)
+            machine.kill()
+        return start(machine, arguments)
+
+    first, second = add(), add()
+    interrupt(first, "init d")
+    token = first.run("gfsctl token create --role master --uses 1").strip()
+    interrupt(second, f"join {token} d")
+    assert len(listed(second, "masters")) == len(listed(second, "servers")) == 2
+
+
+def test_a_refused_token_leaves_the_machine_free_to_join(add):
+    first, second, foreign = add(), add(), add()
+    token = start(first, "init --masters 1 d")["token"]
+    single = first.run("gfsctl token create --role chunkserver --uses 1").strip()
+    assert "token" in refused(second, f"join {token[:-9]} d")
+    assert "comes before" in refused(second, f"join d {token}")
+    assert "replace DIR..." in refused(second, f"join {token} DIR...")
+    assert "gfsctl join" in refused(second, f"init {token} d")
+    assert "token" in refused(second, f"join --s3 127.0.0.1 {single} d mistyped")
+    assert start(second, f"join - d <<<{single}")["servers"] == 1
+    assert "used" in refused(foreign, f"join {single} d")
+    other = start(foreign, "init d")["token"]
+    second.stop()
+    assert "has joined a cluster" in refused(second, "init d")
+    assert "another cluster" in refused(second, f"join {other} d")
+    assert "needs a token" in refused(second, "join --s3 127.0.0.1 d")
+    assert "credential" not in start(second, f"join --s3 127.0.0.1 {token} d")
+    second.stop()
+    promotion = first.run("gfsctl token create --role master").strip()
+    assert "credential" not in start(second, f"join --no-master {promotion} d")
+    second.stop()
+    promotion = first.run("gfsctl token create --role master").strip()
+    assert "credential" in start(second, f"join {promotion} d")
+    assert len(listed(second, "masters")) == 2
+
+
+def test_mistakes_get_one_line(add):
+    machine = add()
+    for arguments, words in [
+        ("init", "name a DIR"),
+        ("init --masters 2 d", "1, 3, 5, 7 or 9"),
+        ("init --listen 0.0.0.0 d", "the one address"),
+        ("init --listen 10.92.0.99 d", "not an address of this machine"),
+        ("init --s3 127.0.0.1:0 d", "fixed port"),
+        ("init --mount d d", "would hide"),
+        ("init d e e", "twice"),
+        ("init 'a\"b'", "double quotes"),
+        ("init $(seq 64)", "more than 63"),
+        ("init --bin /nowhere d", "install gfs-"),
+        ("join ./d", "needs a TOKEN"),
+    ]:
+        assert words in refused(machine, arguments), arguments
+    assert not list(machine.folder.glob("*/machine.conf"))
