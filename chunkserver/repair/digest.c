@@ -11,6 +11,8 @@
 #include "common/auth/auth.h"
 #include "repair_inner.h"
 
+#define DIGEST_LANES_MAX 8U
+
 struct digest_job {
     struct storepool_job job;
     struct chunkserver *cs;
@@ -93,7 +95,12 @@ static void digest_answer(struct chunkserver *cs, struct rpc_request *request,
     reply.crcs = digest->crcs;
     reply.n_crcs = digest->count;
     reply.incoming = digest->chunk.incoming;
-    if (msg->sha256) {
+    uint8_t lanes[DIGEST_LANES_MAX * AUTH_SHA256_BYTES];
+    if (msg->sha256 && msg->lanes > 0 && msg->lanes <= DIGEST_LANES_MAX &&
+        auth_sha256_lanes(digest->sha256s, digest->count, msg->lanes, lanes)) {
+        reply.lanes = (ProtobufCBinaryData){(size_t)msg->lanes * AUTH_SHA256_BYTES, lanes};
+        reply.n_crcs = 0;
+    } else if (msg->sha256) {
         reply.sha256s.data = digest->sha256s;
         reply.sha256s.len = (size_t)digest->count * AUTH_SHA256_BYTES;
     }

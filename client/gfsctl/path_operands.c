@@ -80,19 +80,24 @@ static const char *keep(struct path_operands *paths, char *take_text)
     return take_text;
 }
 
-static enum ctl_exit note_master(struct ctl *ctl, struct path_operands *paths, const char *text)
+static enum ctl_exit note_master(struct ctl *ctl, struct path_operands *paths, const char *text,
+                                 bool is_second_cluster)
 {
     struct paths_url url = paths_split(text);
     if (url.master_len == 0) {
-        ctl->names_default_cluster = true;
+        ctl->names_default_cluster |= !is_second_cluster;
         return CTL_OK;
     }
     char *master = ctl_escape(url.master, false);
     master[url.master_len] = '\0';
     keep(paths, master);
+    if (is_second_cluster) {
+        ctl->target_master = master;
+        return CTL_OK;
+    }
     if (ctl->url_master && !connect_is_same_cluster(ctl->url_master, master)) {
         return ctl_usage(ctl,
-                         "the paths name two clusters, %s and %s; use get and put to copy "
+                         "the paths name two clusters, %s and %s; use gfsctl mirror to copy "
                          "between clusters",
                          ctl->url_master, master);
     }
@@ -122,7 +127,9 @@ static enum ctl_exit resolve(struct ctl *ctl, struct path_operands *paths, const
     snprintf(whole, size, "%s%s%s", scheme, path, slash);
     free(path);
     *operand = keep(paths, whole);
-    return note_master(ctl, paths, text);
+    bool is_second_cluster = is_command(ctl, "mirror") && operand == &ctl->args[1] &&
+                             paths_split(ctl->args[0]).has_scheme;
+    return note_master(ctl, paths, text, is_second_cluster);
 }
 
 /* A URL where a local name belongs is a mistake, unless there is a local directory "gfs:". */

@@ -257,6 +257,23 @@ void gfs_set_session_name(struct gfs *fs, const char *name)
     }
 }
 
+enum gfs_err inode_begin_session(struct gfs *fs, uint64_t *ret_id)
+{
+    struct client_session *session = NULL;
+    struct inode_client *client = inode_client_of(fs);
+    if (client == NULL) {
+        return failure_set(GFS_ERR_NO_MEMORY, "session: out of memory");
+    }
+    enum gfs_err err = inode_client_open_session(client, &session);
+    if (err == GFS_OK) {
+        pthread_mutex_lock(&client->lock);
+        *ret_id = session->id;
+        keepalive_unref(session);
+        pthread_mutex_unlock(&client->lock);
+    }
+    return err;
+}
+
 uint64_t gfs_session_id(struct gfs *fs)
 {
     struct inode_client *client = inode_client_of(fs);

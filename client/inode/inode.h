@@ -207,6 +207,11 @@ enum gfs_err inode_watch_at_once(struct gfs *fs,
 /* The watcher could use a name lease now, and for a while. */
 void inode_want_name_lease(struct gfs *fs);
 
+/* Begins a session unless there is one, and returns its id. */
+enum gfs_err inode_begin_session(struct gfs *fs, uint64_t *ret_id) GFS_MUST_CHECK;
+
+/* A flag of a call: Context.restores. */
+#define INODE_CALL_RESTORES (1U << 25)
 /* A flag of a call, on a connection with a watcher: call->arg is a zeroed struct inode_extras. */
 #define INODE_CALL_EXTRAS (1U << 24)
 /* What spares further requests. An older master gives none of it. */

@@ -226,7 +226,7 @@ static void check_options(struct operation *op)
     operation_check_flags(op, options->flags,
                           follow_flags | GFS_CALL_OPEN_FILES | GFS_CALL_OBJECT_KEY |
                               GFS_CALL_NO_SESSION | GFS_CALL_AFTER_INVALIDATIONS |
-                              GFS_CALL_BYPASS_GOVERNANCE |
+                              GFS_CALL_BYPASS_GOVERNANCE | INODE_CALL_RESTORES |
                               (inode_has_watcher(op->client) ? INODE_CALL_EXTRAS : 0));
     if (operation_has_keys(op) && (options->flags & GFS_CALL_FOLLOW) != 0) {
         operation_refuse(op, GFS_ERR_INVAL, "an object key follows no links");
@@ -279,6 +279,7 @@ static void init_context(struct operation *op)
     }
     op->context.msg.after_invalidations = (op->options.flags & GFS_CALL_AFTER_INVALIDATIONS) != 0;
     op->context.msg.bypass_governance = (op->options.flags & GFS_CALL_BYPASS_GOVERNANCE) != 0;
+    op->context.msg.restores = (op->options.flags & INODE_CALL_RESTORES) != 0;
     op->context.msg.wants_name_change = operation_extras(op) != NULL;
     if (of_file != NULL) {
         op->context.msg.session = of_file->msg.session;

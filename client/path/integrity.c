@@ -66,6 +66,15 @@ static enum gfs_err call_server(struct gfs *fs, const char *addr, const char *ho
     return wait->err;
 }
 
+enum gfs_err integrity_call(struct gfs *fs, const Gfs__Replica *replica,
+                            const ProtobufCMessage *msg, call_take_fn *take, void *arg)
+{
+    struct server_wait wait = {.take = take, .arg = arg};
+    struct token_pass pass;
+    attr_take_pass(replica, &pass);
+    return call_server(fs, replica->addr, pass.host, GFS_MSG_DIGEST, msg, &wait);
+}
+
 /* After a failure that overload can cause, waits for the next try. False: give up. */
 static bool back_off(struct gfs *fs, struct retry *retry, enum gfs_err err)
 {

@@ -18,4 +18,9 @@ enum gfs_err chunks_visit(struct gfs *fs, const char *what, const char *path, bo
                           chunks_visit_fn *visit, void *arg) GFS_MUST_CHECK;
 void chunks_take_replica(const Gfs__Replica *from, struct gfs_replica *ret_replica);
 
+/* integrity.c: sends one DigestRequest. It sets no error text. */
+enum gfs_err integrity_call(struct gfs *fs, const Gfs__Replica *replica,
+                            const ProtobufCMessage *msg, call_take_fn *take,
+                            void *arg) GFS_MUST_CHECK;
+
 #endif

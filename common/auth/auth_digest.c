@@ -166,3 +166,26 @@ bool auth_fingerprint_get(const struct auth_fingerprint *print,
            digest_block(print, print->partial, print->len_bytes % BLOCK_BYTES, last) &&
            link_block(print, last, ret_digest);
 }
+
+bool auth_sha256_lanes(const uint8_t *digests, size_t count, size_t lanes, uint8_t *ret_lanes)
+{
+    bool is_done = true;
+    for (size_t lane = 0; is_done && lane < lanes; lane++) {
+        struct auth_hash *hash = auth_hash_new();
+        is_done = hash != NULL;
+        for (size_t i = lane; is_done && i < count; i += lanes) {
+            is_done = auth_hash_add(hash, digests + i * AUTH_DIGEST_BYTES, AUTH_DIGEST_BYTES);
+        }
+        is_done = is_done && auth_hash_finish(hash, ret_lanes + lane * AUTH_DIGEST_BYTES);
+        auth_hash_free(hash);
+    }
+    return is_done;
+}
+
+bool auth_passphrase_key(const char *passphrase, const uint8_t *salt, size_t salt_bytes,
+                         uint8_t ret_key[AUTH_DIGEST_BYTES])
+{
+    const uint64_t cost = 1U << 16, block_size = 8, memory_max_bytes = 128U << 20;
+    return EVP_PBE_scrypt(passphrase, strlen(passphrase), salt, salt_bytes, cost, block_size, 1,
+                          memory_max_bytes, ret_key, AUTH_DIGEST_BYTES) == 1;
+}

@@ -14,6 +14,12 @@ struct auth_hash *auth_hash_new(void);
 void auth_hash_free(struct auth_hash *hash);
 bool auth_hash_add(struct auth_hash *hash, const void *data, size_t len_bytes);
 bool auth_hash_finish(struct auth_hash *hash, uint8_t ret_digest[AUTH_DIGEST_BYTES]);
+/* Condenses `count` digests into `lanes`. Number i is the SHA-256 of the digests i, i + lanes and
+ * so on. */
+bool auth_sha256_lanes(const uint8_t *digests, size_t count, size_t lanes, uint8_t *ret_lanes);
+/* A key from a passphrase, by scrypt. It takes 64 MiB and a fraction of a second. */
+bool auth_passphrase_key(const char *passphrase, const uint8_t *salt, size_t salt_bytes,
+                         uint8_t ret_key[AUTH_DIGEST_BYTES]);
 
 /*
  * The fingerprint that gfs.h defines. It is built from the digests of blocks, so that chunkservers

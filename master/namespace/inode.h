@@ -268,6 +268,7 @@ struct namespace
     uint64_t labels[NS_LABELS_MAX]; /* that anonymous files were made with, since the start */
     uint32_t labels_known;
     struct ns_refusal refusal;
+    bool is_restoring; /* see ns_set_restoring */
     struct ns_excess excess;
     struct ns_rare_table rare;
     struct ns_retentions retention;

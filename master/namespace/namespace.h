@@ -524,11 +524,13 @@ struct ns_snapshot {
     uint64_t inodes;        /* copied so far */
     struct ns_latecomer *later;
     struct snapshot_links *links;
-    bool ignores_quota; /* the caller removes the source next */
+    struct origins *origins; /* if it is unnamed */
+    bool is_unnamed;         /* it is never finished, and is read through origins.h */
+    bool ignores_quota;      /* the caller removes the source next */
     bool built;
     bool broken;
 };
-/* EXISTS, LOOP (`to` inside `from`), and as ns_lookup. Changes nothing. */
+/* EXISTS, LOOP (`to` inside `from`), and as ns_lookup. Changes nothing. `to` NULL: unnamed. */
 enum gfs_err ns_snapshot_begin(struct namespace *ns, const struct ns_resolved *from,
                                const struct ns_resolved *to,
                                struct ns_snapshot *ret_snapshot) GFS_MUST_CHECK;

@@ -81,6 +81,9 @@ static uint64_t reserved_below(const struct namespace *ns, const struct inode *d
 enum gfs_err quota_check(struct namespace *ns, const struct inode *dir, const struct inode *from,
                          const struct quota_growth *growth)
 {
+    if (ns->is_restoring) {
+        return GFS_OK;
+    }
     /* Reserved growth yields to no other reservation, should the quota have been lowered. */
     bool yields = growth->bytes > 0 && (growth->file == NULL ||
                                         (uint64_t)growth->bytes > reservation_of(ns, growth->file));

@@ -29,6 +29,7 @@
 #include "entries.h"
 #include "inode.h"
 #include "link_table.h"
+#include "origins.h"
 #include "policy_inner.h"
 #include "rare.h"
 #include "record.h"
@@ -77,14 +78,14 @@ enum gfs_err ns_snapshot_begin(struct namespace *ns, const struct ns_resolved *f
     if (err == GFS_OK && !ns_is_below(ns, top, NS_ROOT_INODE)) {
         err = GFS_ERR_NOT_FOUND; /* a base without a name */
     }
-    if (err == GFS_OK) {
+    if (err == GFS_OK && to != NULL) {
         err = snapshot_check_target(ns, top->id, to);
     }
-    if (err == GFS_OK) {
+    if (err == GFS_OK && to != NULL) {
         err = quota_check_move(ns, top, NULL, to->dir, NULL);
     }
     if (err == GFS_OK) {
-        *ret_snapshot = (struct ns_snapshot){0};
+        *ret_snapshot = (struct ns_snapshot){.is_unnamed = to == NULL};
         ns_walk_init(&ret_snapshot->walk, top->id);
     }
     return err;
@@ -177,7 +178,7 @@ static enum gfs_err snapshot_add(struct namespace *ns, struct ns_snapshot *snaps
                                            RECORD_NAME_MAX_BYTES + RECORD_POLICY_MAX_BYTES);
     }
     if (err == GFS_OK && from->has_rare) {
-        err = snapshot_rare_prepare(ns, from, changes, &rare);
+        err = snapshot_rare_prepare(ns, from, !snapshot->is_unnamed, changes, &rare);
     }
     if (err != GFS_OK) {
         return err;
@@ -202,6 +203,9 @@ static enum gfs_err snapshot_add(struct namespace *ns, struct ns_snapshot *snaps
     }
     if (has_links) {
         snapshot_links_add(snapshot->links, from->id, copy->id);
+    }
+    if (err == GFS_OK && snapshot->is_unnamed) {
+        err = origins_add(ns, snapshot, from, copy);
     }
     snapshot->inodes++;
     *ret_copy = copy;
@@ -530,6 +534,8 @@ void ns_snapshot_release(struct namespace *ns, struct ns_snapshot *snapshot)
     }
     snapshot_links_free(snapshot->links);
     snapshot->links = NULL;
+    origins_free(snapshot->origins);
+    snapshot->origins = NULL;
     ns_walk_release(&snapshot->walk);
 }
 

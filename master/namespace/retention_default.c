@@ -125,7 +125,7 @@ void retention_note_name(struct namespace *ns, struct inode *inode, const struct
                          const struct inode *dir)
 {
     const struct retention_rules rules = retention_rules_of(ns, dir);
-    if (!retention_applies(&rules)) {
+    if (!retention_applies(&rules) || ns->is_restoring) {
         return;
     }
     const struct retention_rules former = retention_rules_of(ns, from);

@@ -24,13 +24,15 @@ static enum gfs_err add(ProtobufCBinaryData *inout_list, const char *name, struc
 }
 
 enum gfs_err snapshot_rare_prepare(struct namespace *ns, const struct inode *from,
-                                   struct changes *changes, struct ns_rare_change *ret_change)
+                                   bool pauses_rules, struct changes *changes,
+                                   struct ns_rare_change *ret_change)
 {
     const Gfs__RareRecord *own = rare_of(ns, from);
     Gfs__RareRecord record = *own;
     record.retention = NULL;
     struct ns_bytes rules;
-    if (!from->is_dir || !xattr_list_find(own->xattrs, bytes_of(BUCKET_LIFECYCLE_XATTR), &rules)) {
+    if (!pauses_rules || !from->is_dir ||
+        !xattr_list_find(own->xattrs, bytes_of(BUCKET_LIFECYCLE_XATTR), &rules)) {
         return rare_prepare(ns, NULL, &record, changes, ret_change);
     }
     enum gfs_err err =

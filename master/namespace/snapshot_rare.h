@@ -12,7 +12,7 @@
 
 /* rare_prepare for a new copy of `from`. */
 enum gfs_err snapshot_rare_prepare(struct namespace *ns, const struct inode *from,
-                                   struct changes *changes,
+                                   bool pauses_rules, struct changes *changes,
                                    struct ns_rare_change *ret_change) GFS_MUST_CHECK;
 
 #endif

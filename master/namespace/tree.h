@@ -19,6 +19,7 @@
 #include "namespace.h"
 #include "ns_limits.h"
 #include "opwindow.h"
+#include "origins.h"
 #include "orphans.h"
 #include "pending.h"
 #include "policy.h"

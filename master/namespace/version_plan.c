@@ -139,7 +139,7 @@ static void prune(const struct ns_version_change *change, const struct version_i
     struct ns_version_name name;
     ns_version_resolve(change->ns, change->object, id, &name);
     const struct ns_resolved *at = &name.at;
-    if (at->dir != NULL) {
+    if (at->dir != NULL && !change->ns->is_restoring) {
         enum gfs_err ignored =
             ns_key_prune(change->ns, &(struct ns_user){0}, at->dir, at->base,
                          change->bin(change->arg, at, true), change->now_ms, change->changes);

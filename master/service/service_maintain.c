@@ -230,6 +230,7 @@ static void on_tick(struct loop_timer *timer)
             service_retain_tick(service);
             service_removed_tick(service);
             service_fence_tick(service);
+            service_snapshot_drop_unnamed(service);
             reap(service);
             service_cut(service);
             service_trash_tick(service);

@@ -15,7 +15,7 @@ GATEWAY = "127.0.0.1:7490"
 # Blocks that build or install the software, or need another machine.
 ELSEWHERE = re.compile(r"^(make|apt|systemctl|gfsctl (join|token))\b|\b10\.0\.0\.\d", re.M)
 LOCAL_FILES = {"movie.mkv": "a film", "cat.jpg": "a cat", "monday.tar": "a backup",
-               "photos/a": "a photo", "data/chunkserver.conf": "free_min = 16M\n"}
+               "photos/a": "a photo", "backups/note": "", "data/chunkserver.conf": "free_min = 16M\n"}
 
 
 def shell_blocks(page):
@@ -44,6 +44,7 @@ def follow(folder, *pages):
 def run_page(served, home, page):
     gateway = re.search(r"127\.0\.0\.1:\d+", json.loads(served.text)["s3"])[0]
     script = "".join(block for block in shell_blocks(page) if not ELSEWHERE.search(block))
+    script = script.replace("/var/backups", "backups")
     env = {"HOME": home, "PATH": f"{BIN}:/usr/bin:/bin", "GFS_MASTER": served.addr,
            "GFS_CREDENTIAL": "", "AWS_EC2_METADATA_DISABLED": "true"}
     done = subprocess.run(["bash", "-o", "pipefail", "-exc", script.replace(GATEWAY, gateway)],

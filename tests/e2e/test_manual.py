@@ -131,10 +131,11 @@ def test_the_first_page_of_the_guide(folder, no_credentials):
 @pytest.mark.timing
 @pytest.mark.fuse
 def test_the_later_pages_of_the_guide(folder, no_credentials):
-    files, running, troubleshooting, guarantees = guide.follow(
-        folder, "files.md", "running.md", "troubleshooting.md", "guarantees.md")
+    files, running, backup, troubleshooting, guarantees = guide.follow(
+        folder, "files.md", "running.md", "backup.md", "troubleshooting.md", "guarantees.md")
     assert Path(folder, "copy.mkv").read_text() == "a film" and files.endswith("1\n2\n3\n")
     assert "trash_s" in running
+    assert "1 S3 key" in backup and "backup of" in backup
     assert "/films/movie.mkv" in troubleshooting
     assert "kill-server" in guarantees
 

@@ -73,6 +73,7 @@ struct ctl {
     const char *credential;     /* likewise */
     const char *cwd;            /* base of relative paths; NULL: they are refused */
     const char *url_master;     /* that a gfs:// operand names; NULL: none */
+    const char *target_master;  /* likewise, of the target of a mirror between clusters */
     bool names_default_cluster; /* some operand is a path without a master */
     bool json;
     bool help;

@@ -83,3 +83,12 @@ void paths_squeeze(char *path)
     }
     *to = '\0';
 }
+
+const char *paths_inside(const char *path, const char *dir)
+{
+    size_t len = strcmp(dir, "/") == 0 ? 0 : strlen(dir);
+    if (strncmp(path, dir, len) != 0 || (path[len] != '/' && path[len] != '\0')) {
+        return NULL;
+    }
+    return strcmp(path, "/") == 0 ? "" : path + len;
+}

@@ -24,6 +24,8 @@ struct paths_url {
 struct paths_url paths_split(const char *text);
 /* The path that `text` names, on the heap. cwd may be NULL. A trailing slash is kept. */
 char *paths_resolve(const char *cwd, const char *text);
+/* The rest of `path` after `dir`: "" or "/a/b". NULL: it is not inside. */
+const char *paths_inside(const char *path, const char *dir);
 /* Removes doubled and trailing slashes, in place. */
 void paths_squeeze(char *path);
 /* Whether the last component is "." or "..". */

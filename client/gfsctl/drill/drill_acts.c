@@ -10,6 +10,7 @@
 
 #include "drill.h"
 #include "drill_flip.h"
+#include "drill_site.h"
 
 #define ACT_OPS       40 /* of each kind, to see that they go on */
 #define ACT_WAIT_S    30
@@ -504,6 +505,8 @@ const struct drill_act drill_acts[] = {
      act_lose_master},
     {"rebuild-master", "the master's directory is lost, without a backup", 1, act_rebuild_master},
     {"lose-leader", "the leader of a group of masters is lost for good", 3, act_lose_leader},
+    {"lose-site", "all machines and the CA are lost, and restored from an archive", 0,
+     drill_lose_site},
 };
 
 const size_t drill_act_count = sizeof drill_acts / sizeof *drill_acts;

@@ -81,7 +81,11 @@ struct child *drill_daemon(struct drill_cluster *cluster, int i)
 
 enum ctl_exit drill_start(struct drill_cluster *cluster, int i)
 {
-    struct child *daemon = drill_daemon(cluster, i);
+    return drill_start_child(cluster, drill_daemon(cluster, i));
+}
+
+enum ctl_exit drill_start_child(struct drill_cluster *cluster, struct child *daemon)
+{
     enum ctl_exit result = child_spawn(cluster->ctl, daemon, NULL);
     if (result != CTL_OK)
         return result;
@@ -142,7 +146,7 @@ enum ctl_exit drill_wipe(struct drill_cluster *cluster, int i)
 /* ---- the cluster ------------------------------------------------------------------------------
  */
 
-static enum ctl_exit start_masters(struct drill_cluster *cluster)
+static enum ctl_exit start_masters(struct drill_cluster *cluster, const char *const *options)
 {
     static const char *const usual[] = {"--heartbeat-ms",
                                         "200",
@@ -163,6 +167,7 @@ static enum ctl_exit start_masters(struct drill_cluster *cluster)
         snprintf(name, sizeof name, i == 0 ? "master" : "master%d", i + 1);
         child_init(&cluster->masters[i], cluster->bin, "gfs-master", cluster->dir, name);
         cluster->masters[i].usual = cluster->master_usual;
+        cluster->masters[i].options = options;
     }
     enum ctl_exit result = CTL_OK;
     if (is_group) {
@@ -179,9 +184,9 @@ static enum ctl_exit start_masters(struct drill_cluster *cluster)
 }
 
 /* A group takes a moment to have a leader. */
-static enum ctl_exit connect_to_it(struct drill_cluster *cluster)
+static enum ctl_exit connect_to_it(struct drill_cluster *cluster, const char *credential)
 {
-    struct gfs_options opts = {.timeout_ms = DRILL_TIMEOUT_MS, .credential = ""};
+    struct gfs_options opts = {.timeout_ms = DRILL_TIMEOUT_MS, .credential = credential};
     uint64_t until_ms = drill_now_ms() + DRILL_START_MS;
     enum gfs_err err;
     while ((err = gfs_connect(cluster->master_list, &opts, &cluster->fs)) != GFS_OK &&
@@ -194,7 +199,7 @@ enum ctl_exit drill_cluster_init(struct drill_cluster *cluster, struct ctl *ctl,
                                  int masters)
 {
     const char *tmp = getenv("TMPDIR");
-    *cluster = (struct drill_cluster){.ctl = ctl, .keeper_fd = -1, .master_count = masters};
+    *cluster = (struct drill_cluster){.ctl = ctl, .keeper_fd = -1};
     snprintf(cluster->bin, sizeof cluster->bin, "%s", bin);
     if (snprintf(cluster->dir, sizeof cluster->dir, "%s/gfs-drill-XXXXXX",
                  tmp != NULL && *tmp ? tmp : "/tmp") >= DRILL_DIR_BYTES)
@@ -206,14 +211,21 @@ enum ctl_exit drill_cluster_init(struct drill_cluster *cluster, struct ctl *ctl,
         return failed;
     }
     enum ctl_exit result = keeper_start(cluster);
-    if (result == CTL_OK)
-        result = start_masters(cluster);
+    return result == CTL_OK && masters > 0 ? drill_cluster_start(cluster, masters, NULL, "")
+                                           : result;
+}
+
+enum ctl_exit drill_cluster_start(struct drill_cluster *cluster, int masters,
+                                  const char *const *options, const char *credential)
+{
+    cluster->master_count = masters;
+    enum ctl_exit result = start_masters(cluster, options);
     if (result != CTL_OK)
         return result;
     const char *const usual[] = {"--free-min",         "16M", "--write-buffer", "1M", "--master",
                                  cluster->master_list, NULL};
     memcpy(cluster->server_usual, usual, sizeof usual);
-    return connect_to_it(cluster);
+    return connect_to_it(cluster, credential);
 }
 
 enum ctl_exit drill_add_server(struct drill_cluster *cluster, const char *const *options)

@@ -46,6 +46,9 @@ struct drill_cluster {
  * release the cluster anyway. */
 enum ctl_exit drill_cluster_init(struct drill_cluster *cluster, struct ctl *ctl, const char *bin,
                                  int masters);
+/* Starts the masters of a cluster that was made with none, and connects with this credential. */
+enum ctl_exit drill_cluster_start(struct drill_cluster *cluster, int masters,
+                                  const char *const *options, const char *credential);
 /* Adds a chunkserver with these options (NULL at the end, or NULL: none) beside the usual ones and
  * starts it. The strings must live as long as the cluster. */
 enum ctl_exit drill_add_server(struct drill_cluster *cluster, const char *const *options);
@@ -58,6 +61,7 @@ void drill_set_options(struct drill_cluster *cluster, int i, const char *const *
 struct child *drill_daemon(struct drill_cluster *cluster, int i);
 /* Waits until it serves. */
 enum ctl_exit drill_start(struct drill_cluster *cluster, int i);
+enum ctl_exit drill_start_child(struct drill_cluster *cluster, struct child *daemon);
 /* Runs its program once, to its end, with these extra options: gfs-master --restore. */
 enum ctl_exit drill_run_once(struct drill_cluster *cluster, int i, const char *const *options);
 void drill_kill(struct drill_cluster *cluster, int i); /* SIGKILL */

@@ -15,6 +15,7 @@ static bool are_same_links(const struct compare *compare, const struct copy_job 
     silent.is_silent = true;
     const struct side_context quiet = {&silent, compare->context->root};
     char *there = compare->to->read_link(&quiet, job->to);
+    silent.fs = compare->from_context->ctl->fs;
     char *here = there ? compare->from->read_link(&quiet, job->from) : NULL;
     bool are_same = here && strcmp(here, there) == 0;
     free(here);
@@ -26,7 +27,7 @@ static bool are_same_files(const struct compare *compare, const struct copy_job 
 {
     uint8_t here[GFS_FINGERPRINT_BYTES], there[GFS_FINGERPRINT_BYTES];
     return compare->to->fingerprint(compare->context, job->to, there) &&
-           compare->from->fingerprint(compare->context, job->from, here) &&
+           compare->from->fingerprint(compare->from_context, job->from, here) &&
            memcmp(here, there, sizeof here) == 0;
 }
 

@@ -6,7 +6,7 @@
 #include "copy_job.h"
 
 struct compare {
-    const struct side_context *context;
+    const struct side_context *context, *from_context;
     const struct side *from, *to;
     bool ignores_time; /* the same size and time are not enough */
 };

@@ -65,6 +65,7 @@ static bool deletes_xattrs(const struct copies *copies)
 static struct metadata metadata_of(struct copies *copies, const struct copy_job *job)
 {
     return (struct metadata){.context = &copies->context,
+                             .from_context = copies->from_context,
                              .warnings = &copies->warnings,
                              .from_side = copies->from,
                              .to_side = copies->to,
@@ -108,7 +109,7 @@ struct side_entry copies_wanted(struct copies *copies, const struct side_entry *
     /* Asked only when needed: it takes the leader, which get --shadow does without. */
     if (entry->kind == SIDE_FILE && (entry->mode & SIDE_SET_ID_BITS) && !copies->is_identified) {
         uint32_t target_uid;
-        copies->from->identify(&copies->context, &copies->uid, &copies->gid);
+        copies->from->identify(copies->from_context, &copies->uid, &copies->gid);
         copies->to->identify(&copies->context, &target_uid, &copies->target_gid);
         copies->is_identified = true;
     }
@@ -125,7 +126,7 @@ struct side_entry copies_wanted(struct copies *copies, const struct side_entry *
 static enum ctl_exit copy_link(const struct copies *copies, const char *from,
                                const struct side_file *file)
 {
-    char *target = copies->from->read_link(&copies->context, from);
+    char *target = copies->from->read_link(copies->from_context, from);
     enum ctl_exit result =
         target ? copies->to->write_link(&copies->context, file, target) : CTL_FAILED;
     free(target);
@@ -144,7 +145,7 @@ static enum ctl_exit copy_file(const struct copies *copies, const char *from,
                                struct side_file *file, bool stays_private)
 {
     struct source source;
-    if (copies->from->open_file(&copies->context, from, &source) != CTL_OK) {
+    if (copies->from->open_file(copies->from_context, from, &source) != CTL_OK) {
         return CTL_FAILED;
     }
     if (source.mtime_ms != file_time_ms(file->wanted.mtime)) {
@@ -262,8 +263,9 @@ static bool has_other_names(const struct copy_job *names, const struct side_entr
  * may be about to return. Once that has failed, the others fail without waiting. */
 static enum ctl_exit check_replicas(struct copies *copies, struct copy_job *job)
 {
-    const struct ctl *ctl = copies->context.ctl;
-    job->there.may_be_lost = compare_check_replicas(ctl, job->to, &job->there) != GFS_OK;
+    const struct ctl *ctl = copies->from_context->ctl;
+    job->there.may_be_lost =
+        compare_check_replicas(copies->context.ctl, job->to, &job->there) != GFS_OK;
     enum gfs_err err =
         job->file.kind == SIDE_FILE ? compare_check_replicas(ctl, job->from, &job->file) : GFS_OK;
     job->file.may_be_lost = err != GFS_OK;
@@ -273,8 +275,8 @@ static enum ctl_exit check_replicas(struct copies *copies, struct copy_job *job)
 
 static bool is_the_same(const struct copies *copies, const struct copy_job *job)
 {
-    const struct compare compare = {&copies->context, copies->from, copies->to,
-                                    copies->ignores_time};
+    const struct compare compare = {&copies->context, copies->from_context, copies->from,
+                                    copies->to, copies->ignores_time};
     return !job->file.may_be_lost && !job->there.may_be_lost && compare_contents(&compare, job);
 }
 
@@ -403,9 +405,6 @@ static void copies_run(void *arg, unsigned worker, void *take_job)
 
 enum ctl_exit copies_begin(struct copies *copies, const char *source, const char *name)
 {
-    struct gfs_inode_attr root = {.struct_size = sizeof root};
-    copies->master_is_old =
-        gfs_stat_inode(copies->context.ctl->fs, "/", NULL, &root) == GFS_OK && root.change == 0;
     pthread_mutex_init(&copies->lock, NULL);
     progress_begin(&copies->progress, copies->context.ctl->shows_progress, name, UINT64_MAX);
     copies->progress.tree = &copies->tree;
@@ -416,7 +415,7 @@ enum ctl_exit copies_begin(struct copies *copies, const char *source, const char
         warn(copies, WARNING_XATTRS, "/proc is not mounted");
     }
     if (source && copies->context.ctl->shows_progress)
-        survey_begin(&copies->survey, &copies->context, copies->from, source);
+        survey_begin(&copies->survey, copies->from_context, copies->from, source);
     return CTL_OK;
 }
 

@@ -25,6 +25,7 @@ struct copies_dir {
 struct copies {
     /* set when made, then only read */
     struct side_context context;
+    const struct side_context *from_context; /* NULL: merge_run makes it the same */
     const struct side *from, *to;
     bool replaces;      /* overwrite targets that differ */
     bool keeps_private; /* an existing target never becomes readable to more users */
@@ -42,6 +43,8 @@ struct copies {
     uint32_t target_gid; /* ours, on the target's side; set before the first set-id job */
 
     /* used only by the tree walk */
+    void (*inspect)(struct copies *copies, const char *path, const struct side_entry *source);
+    struct side_entry usual; /* these two: see losses.h */
     bool is_identified;
     uint32_t uid, gid; /* ours, on the source's side */
     struct copies_dir *dirs;

@@ -23,22 +23,24 @@ static enum ctl_exit merge_dir(struct copies *copies, struct copy_job job, bool 
 /* One side of a directory. */
 struct merge_list {
     const struct side *side;
+    const struct side_context *context;
     void *dir; /* NULL: nothing is there */
     struct side_entry entry;
 };
 
-static enum ctl_exit merge_next(const struct copies *copies, struct merge_list *list)
+static enum ctl_exit merge_next(struct merge_list *list)
 {
-    return list->dir ? list->side->next(&copies->context, list->dir, &list->entry) : CTL_OK;
+    return list->dir ? list->side->next(list->context, list->dir, &list->entry) : CTL_OK;
 }
 
-bool merge_has_entries(const struct copies *copies, const struct side *side, const char *path)
+bool merge_has_entries(const struct side_context *context, const struct side *side,
+                       const char *path)
 {
-    struct merge_list list = {side, side->open_dir(&copies->context, path), {0}};
+    struct merge_list list = {side, context, side->open_dir(context, path), {0}};
     if (!list.dir) {
         return true; /* unknown */
     }
-    bool has_some = merge_next(copies, &list) != CTL_OK || list.entry.name;
+    bool has_some = merge_next(&list) != CTL_OK || list.entry.name;
     side->close_dir(list.dir);
     return has_some;
 }
@@ -76,8 +78,9 @@ static bool merge_may_remove(const struct copies *copies, const char *to,
                              const struct side_entry *there)
 {
     bool is_dir = there->kind == SIDE_DIR;
-    if (copies->deletes || (copies->replaces && (is_dir ? !merge_has_entries(copies, copies->to, to)
-                                                        : there->kind != SIDE_FILE))) {
+    if (copies->deletes ||
+        (copies->replaces && (is_dir ? !merge_has_entries(&copies->context, copies->to, to)
+                                     : there->kind != SIDE_FILE))) {
         return true;
     }
     ctl_fail(copies->context.ctl,
@@ -119,9 +122,9 @@ static bool merge_prepare(struct merge_level *level, const char *from, const cha
     if (!merge_may_remove(copies, to, there)) {
         return false;
     }
-    enum gfs_err err = compare_check_replicas(copies->context.ctl, from, entry);
+    enum gfs_err err = compare_check_replicas(copies->from_context->ctl, from, entry);
     if (err != GFS_OK) {
-        ctl_fail_gfs(copies->context.ctl, err, NULL);
+        ctl_fail_gfs(copies->from_context->ctl, err, NULL);
         atomic_store(&level->copies->has_lost_source, true);
         return false;
     }
@@ -134,6 +137,9 @@ static void merge_entry(struct merge_level *level, const struct side_entry *entr
 {
     struct copies *copies = level->copies;
     char *from = ctl_join(level->from, entry->name), *to = ctl_join(level->to, entry->name);
+    if (copies->inspect) {
+        copies->inspect(copies, from, entry);
+    }
     bool can_copy = merge_prepare(level, from, to, entry, &there);
     const struct copy_job job = {.from = from,
                                  .to = to,
@@ -190,9 +196,9 @@ static enum ctl_exit merge_lists(struct merge_level *level, struct merge_list *s
 {
     struct copies *copies = level->copies;
     const struct side_entry nothing = {.kind = SIDE_NOTHING};
-    enum ctl_exit result = merge_next(copies, source);
+    enum ctl_exit result = merge_next(source);
     if (result == CTL_OK)
-        result = merge_next(copies, target);
+        result = merge_next(target);
     while (result == CTL_OK && !ctl_is_over(copies->context.ctl) &&
            (source->entry.name || target->entry.name)) {
         int order = !source->entry.name   ? 1
@@ -205,25 +211,28 @@ static enum ctl_exit merge_lists(struct merge_level *level, struct merge_list *s
             copies_remove(copies, ctl_join(level->to, target->entry.name));
         }
         if (order <= 0)
-            result = merge_next(copies, source);
+            result = merge_next(source);
         if (result == CTL_OK && order >= 0)
-            result = merge_next(copies, target);
+            result = merge_next(target);
     }
     return result;
 }
 
-static bool has_default_acl(const struct copies *copies, const struct side *side, const char *path,
-                            const struct side_entry *entry)
+static bool has_default_acl(const struct side_context *context, const struct side *side,
+                            const char *path, const struct side_entry *entry)
 {
-    return entry->has_xattrs && metadata_has_default_acl(&copies->context, side, path);
+    return entry->has_xattrs && metadata_has_default_acl(context, side, path);
 }
 
 /* job.file: from copies_wanted. inherits_setgid: a new target may get that bit from its parent. */
 static enum ctl_exit merge_dir(struct copies *copies, struct copy_job job, bool inherits_setgid)
 {
     const char *from = job.from, *to = job.to;
-    struct merge_list source = {copies->from, copies->from->open_dir(&copies->context, from), {0}};
-    struct merge_list target = {copies->to, NULL, {0}};
+    struct merge_list source = {copies->from,
+                                copies->from_context,
+                                copies->from->open_dir(copies->from_context, from),
+                                {0}};
+    struct merge_list target = {copies->to, &copies->context, NULL, {0}};
     bool is_new = job.there.kind == SIDE_NOTHING;
     enum ctl_exit result = source.dir ? CTL_OK : CTL_FAILED;
     if (source.dir && is_new) {
@@ -235,7 +244,7 @@ static enum ctl_exit merge_dir(struct copies *copies, struct copy_job job, bool 
                                     .to = to,
                                     .number = copies_note_dir(copies, &job)};
         level.passes_acl = (is_new ? job.inherits_acl : job.there.has_xattrs) &&
-                           has_default_acl(copies, copies->from, from, &job.file);
+                           has_default_acl(copies->from_context, copies->from, from, &job.file);
         merge_unlock(&level, S_IRUSR | S_IXUSR);
         target.dir = is_new ? NULL : copies->to->open_dir(&copies->context, to);
         result = is_new || target.dir ? merge_lists(&level, &source, &target) : CTL_FAILED;
@@ -290,14 +299,25 @@ static enum ctl_exit merge_file(const struct merge *merge, const struct side_ent
     return copies_end(copies, merge->told);
 }
 
+static bool has_old_master(const struct ctl *ctl)
+{
+    struct gfs_inode_attr root = {.struct_size = sizeof root};
+    return gfs_stat_inode(ctl->fs, "/", NULL, &root) == GFS_OK && root.change == 0;
+}
+
 static enum ctl_exit merge_trees(const struct merge *merge)
 {
     struct copies *copies = merge->copies;
     const struct ctl *ctl = copies->context.ctl;
     struct side_entry self, there;
-    if (copies->from->look(&copies->context, merge->from, &self) != CTL_OK ||
+    if (!copies->from_context) {
+        copies->from_context = &copies->context;
+    }
+    if (copies->from->look(copies->from_context, merge->from, &self) != CTL_OK ||
         copies->to->look(&copies->context, merge->to, &there) != CTL_OK)
         return CTL_FAILED;
+    const struct ctl *from = copies->from_context->ctl;
+    copies->master_is_old = has_old_master(ctl) || (from != ctl && has_old_master(from));
     if (merge->takes_file && self.kind != SIDE_DIR && self.kind != SIDE_NOTHING) {
         return merge_file(merge, &self, &there);
     }
@@ -314,9 +334,12 @@ static enum ctl_exit merge_trees(const struct merge *merge)
     enum ctl_exit result = copies_begin(copies, merge->from, ctl_basename(merge->told));
     if (result != CTL_OK)
         return result;
+    if (copies->inspect) {
+        copies->inspect(copies, merge->from, &self);
+    }
     copies->keeps_acls = copies->deletes &&
-                         has_default_acl(copies, copies->to, merge->to, &there) &&
-                         !has_default_acl(copies, copies->from, merge->from, &self);
+                         has_default_acl(&copies->context, copies->to, merge->to, &there) &&
+                         !has_default_acl(copies->from_context, copies->from, merge->from, &self);
     const struct copy_job job = {.from = ctl_escape(merge->from, false),
                                  .to = ctl_escape(merge->to, false),
                                  .file = copies_wanted(copies, &self, &there),

@@ -117,7 +117,7 @@ static enum side_result compare_one(const struct metadata *metadata, const char 
     struct side_bytes value = {0};
     struct side_bytes old = {0};
     enum side_result result =
-        metadata->from_side->get_xattr(metadata->context, metadata->from, name, &value);
+        metadata->from_side->get_xattr(metadata->from_context, metadata->from, name, &value);
     if (result == SIDE_REFUSED) {
         warn(metadata, metadata->from_side, metadata->from, name);
     }
@@ -146,8 +146,9 @@ static enum ctl_exit compare(const struct metadata *metadata, struct change **ch
 {
     struct side_bytes source = {0};
     struct side_bytes target = {0};
-    bool is_good = !metadata->wanted.has_xattrs ||
-                   metadata->from_side->list_xattrs(metadata->context, metadata->from, &source);
+    bool is_good =
+        !metadata->wanted.has_xattrs ||
+        metadata->from_side->list_xattrs(metadata->from_context, metadata->from, &source);
     if (is_good && metadata->now.has_xattrs &&
         (source.len_bytes > 0 || metadata->removes_xattrs || metadata->removes_acls)) {
         is_good = metadata->to_side->list_xattrs(metadata->context, metadata->to, &target);

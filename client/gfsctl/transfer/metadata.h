@@ -12,7 +12,7 @@
 #include "warnings.h"
 
 struct metadata {
-    const struct side_context *context;
+    const struct side_context *context, *from_context;
     struct warnings *warnings;
     const struct side *from_side, *to_side;
     const char *from, *to;

@@ -1,13 +1,17 @@
-/* mirror: makes a tree of the cluster like a local one, or the other way round. */
+/* mirror: makes one tree like another. At least one of them is in a cluster. */
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "client/gfsctl/archive/archive.h"
 #include "client/gfsctl/core/core.h"
 #include "local_target.h"
+#include "losses.h"
 #include "merge.h"
 #include "transfer.h"
 
-#define MIRROR_CLUSTER "gfs:"
+#define MIRROR_CLUSTER     "gfs:"
+#define MIRROR_ONE_CLUSTER "both are in the cluster; use gfsctl snapshot"
 
 /* The path in the cluster, or NULL: a local one. */
 static const char *in_cluster(const char *operand)
@@ -23,11 +27,12 @@ static enum ctl_exit check_source(const struct copies *copies, const char *from,
     struct side_entry source, target;
     if (!copies->deletes)
         return CTL_OK;
-    if (copies->from->look(&copies->context, from, &source) != CTL_OK ||
+    if (copies->from->look(copies->from_context, from, &source) != CTL_OK ||
         copies->to->look(&copies->context, to, &target) != CTL_OK)
         return CTL_FAILED;
     if (source.kind != SIDE_DIR || target.kind != SIDE_DIR ||
-        merge_has_entries(copies, copies->from, from) || !merge_has_entries(copies, copies->to, to))
+        merge_has_entries(copies->from_context, copies->from, from) ||
+        !merge_has_entries(&copies->context, copies->to, to))
         return CTL_OK;
     return ctl_fail(ctl,
                     "%s: is empty, so --delete would remove everything in %s; if you mean that, "
@@ -43,7 +48,7 @@ static enum ctl_exit make_parents(const struct copies *copies, const char *from,
     if (copies->is_dry) {
         return CTL_OK;
     }
-    enum ctl_exit result = copies->from->look(&copies->context, from, &source);
+    enum ctl_exit result = copies->from->look(copies->from_context, from, &source);
     if (result != CTL_OK || source.kind != SIDE_DIR) {
         return result;
     }
@@ -59,23 +64,87 @@ static enum ctl_exit make_parents(const struct copies *copies, const char *from,
     return result;
 }
 
+static bool is_archive(const struct side *side, const struct side_context *context, const char *dir)
+{
+    struct ctl silent = *context->ctl;
+    struct side_entry entry;
+    silent.is_silent = true;
+    char *path = ctl_join(dir, ARCHIVE_DIR);
+    bool is_there = side == &side_local ? access(path, F_OK) == 0
+                                        : side->look(&(struct side_context){&silent, NULL}, path,
+                                                     &entry) == CTL_OK &&
+                                              entry.kind == SIDE_DIR;
+    free(path);
+    return is_there;
+}
+
+/* Two lists of addresses may lead to one cluster. */
+static bool is_one_cluster(struct gfs *fs, struct gfs *other)
+{
+    struct gfs_server_info *ours = NULL, *theirs = NULL;
+    size_t our_count = 0, their_count = 0;
+    bool is_same = false;
+    if (gfs_servers(fs, &ours, &our_count) == GFS_OK && our_count > 0 &&
+        gfs_servers(other, &theirs, &their_count) == GFS_OK) {
+        for (size_t i = 0; i < their_count; i++) {
+            is_same |= strcmp(ours[0].id, theirs[i].id) == 0;
+        }
+    }
+    gfs_free(ours);
+    gfs_free(theirs);
+    return is_same;
+}
+
+static enum ctl_exit check_plain(const struct copies *copies, const char *from, const char *to)
+{
+    const struct ctl *ctl = copies->context.ctl;
+    if (copies->from == copies->to && is_one_cluster(ctl->fs, copies->from_context->ctl->fs)) {
+        return ctl_usage(ctl, MIRROR_ONE_CLUSTER);
+    }
+    if (copies->to == &side_local && is_archive(copies->to, &copies->context, to) &&
+        !is_archive(copies->from, copies->from_context, from)) {
+        return ctl_fail(ctl, "%s: is an archive; update it with --archive", to);
+    }
+    if (copies->from == &side_local && is_archive(copies->from, copies->from_context, from)) {
+        (void)ctl_fail(ctl, "warning: %s is an archive, and only --archive restores it", from);
+    }
+    return check_source(copies, from, to);
+}
+
 enum ctl_exit mirror_check(struct ctl *ctl)
 {
     bool is_from = in_cluster(ctl->args[0]) != NULL, is_to = in_cluster(ctl->args[1]) != NULL;
-    if (is_from && is_to)
-        return ctl_usage(ctl, "both are in the cluster; use gfsctl snapshot");
+    bool archives = ctl_has(ctl, CTL_OPTION_ARCHIVE);
+    if (is_from && is_to && !ctl->url_master && !ctl->target_master && !archives)
+        return ctl_usage(ctl, MIRROR_ONE_CLUSTER);
     if (!is_from && !is_to)
         return ctl_usage(ctl, "write " MIRROR_CLUSTER "/PATH for the one that is in the cluster");
-    return CTL_OK;
+    if (archives && (!*ctl->args[0] || !*ctl->args[1])) {
+        return ctl_usage(ctl, "an operand is empty");
+    }
+    if (!archives &&
+        (ctl_has(ctl, CTL_OPTION_OVERWRITE) || ctl_has(ctl, CTL_OPTION_PASSPHRASE_FILE))) {
+        return ctl_usage(ctl, "--force and --passphrase-file need --archive");
+    }
+    if (ctl_has(ctl, CTL_OPTION_TARGET_CREDENTIAL) && !(is_from && is_to)) {
+        return ctl_usage(ctl, "--target-credential needs two clusters; use --credential");
+    }
+    const char *limit = ctl->values[CTL_OPTION_BWLIMIT];
+    uint64_t rate = 0;
+    enum ctl_exit result = limit ? number_size(ctl, "--bwlimit", limit, INT64_MAX, &rate) : CTL_OK;
+    bwlimit_set(rate);
+    return result;
 }
 
-enum ctl_exit mirror_run(struct ctl *ctl)
+static enum ctl_exit mirror_between(const struct ctl *ctl, const struct ctl *target_ctl)
 {
     const char *from = in_cluster(ctl->args[0]), *to = in_cluster(ctl->args[1]);
     const char *target = to ? to : ctl->args[1];
     char *source_dir = ctl_strip(from ? from : ctl->args[0]), *target_dir = ctl_strip(target);
-    struct local_root root = {from ? target_dir : source_dir, -1};
-    struct copies copies = {.context = {ctl, &root},
+    struct local_root local = {from ? target_dir : source_dir, -1};
+    struct local_root *root = from && to ? NULL : &local;
+    struct copies copies = {.context = {target_ctl, root},
+                            .from_context = &(struct side_context){ctl, root},
                             .from = from ? &side_cluster : &side_local,
                             .to = to ? &side_cluster : &side_local,
                             .replaces = true,
@@ -86,16 +155,44 @@ enum ctl_exit mirror_run(struct ctl *ctl)
                                 .to = target_dir,
                                 .told = from ? from : to,
                                 .copies = &copies};
-    ctl->go_on = CTL_GO_ON_TREE;
+    bool archives = ctl_has(ctl, CTL_OPTION_ARCHIVE);
     interrupt_install();
-    enum ctl_exit result = check_source(&copies, merge.from, merge.to);
+    enum ctl_exit result = archives ? CTL_OK : check_plain(&copies, merge.from, merge.to);
     if (result == CTL_OK && ctl_ends_in_slash(target)) {
         result = make_parents(&copies, merge.from, merge.to);
     }
-    if (result == CTL_OK) {
+    if (result == CTL_OK && archives) {
+        paths_squeeze(source_dir);
+        paths_squeeze(target_dir);
+        result = archive_run((struct archive_operand){ctl, source_dir, !from},
+                             (struct archive_operand){target_ctl, target_dir, !to});
+    } else if (result == CTL_OK) {
+        if (from) {
+            losses_watch(&copies, source_dir);
+        }
         result = merge_run(&merge);
     }
     free(source_dir);
     free(target_dir);
+    return result;
+}
+
+enum ctl_exit mirror_run(struct ctl *ctl)
+{
+    ctl->go_on = CTL_GO_ON_TREE;
+    if (!in_cluster(ctl->args[0]) || !in_cluster(ctl->args[1])) {
+        return mirror_between(ctl, ctl);
+    }
+    struct ctl target = *ctl;
+    target.url_master = ctl->target_master;
+    target.names_default_cluster = false;
+    if (ctl_has(ctl, CTL_OPTION_TARGET_CREDENTIAL)) {
+        target.credential = ctl->values[CTL_OPTION_TARGET_CREDENTIAL];
+    }
+    enum ctl_exit result = connect_open(&target);
+    if (result == CTL_OK) {
+        result = mirror_between(ctl, &target);
+        gfs_disconnect(target.fs);
+    }
     return result;
 }

@@ -7,6 +7,7 @@ struct put_target put_target_for(const struct source *source, const char *path,
 {
     const struct ctl *ctl = source->ctl;
     struct put_target target = {
+        .ctl = ctl,
         .path = path,
         .options = {.goal = ctl->goal,
                     .chunk_size_bytes = ctl->chunk_size_bytes,
@@ -109,7 +110,7 @@ enum ctl_exit put_copy(struct source *source, struct gfs_file *file, uint64_t ma
 
 enum ctl_exit put_store(struct source *source, const struct put_target *target)
 {
-    const struct ctl *ctl = source->ctl;
+    const struct ctl *ctl = target->ctl;
     struct gfs_file *file = NULL;
     struct progress progress;
     int flags = GFS_OPEN_ATOMIC | (target->replaces ? 0 : GFS_OPEN_EXCLUSIVE);

@@ -10,6 +10,7 @@
 #include "source.h"
 
 struct put_target {
+    const struct ctl *ctl; /* of its cluster */
     const char *path;
     /* mode: permissions, 0 for the cluster's default, or GFS_MODE_NONE */
     struct gfs_create_options options;

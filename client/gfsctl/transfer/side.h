@@ -34,7 +34,7 @@ struct side_entry {
     struct timespec mtime;
     struct side_id id;
     uint32_t nlink;
-    bool has_xattrs;
+    bool has_xattrs, has_retention, is_encrypted;
     bool may_be_lost;          /* the listing did not show a good replica of each chunk */
     uint32_t goal;             /* 0: the side has no replicas */
     uint32_t chunk_size_bytes; /* 0: the side has no chunks */

@@ -15,6 +15,8 @@ static void describe(const struct gfs_inode_attr *attr, struct side_entry *ret_e
     ret_entry->id = (struct side_id){.inode = attr->inode};
     ret_entry->nlink = attr->nlink;
     ret_entry->has_xattrs = attr->has_xattrs;
+    ret_entry->has_retention = attr->is_retained || attr->object_lock;
+    ret_entry->is_encrypted = attr->is_encrypted;
     ret_entry->format = attr->mode & S_IFMT;
     ret_entry->rdev = attr->rdev;
     ret_entry->mode = ret_entry->kind == SIDE_LINK ? ACCESSPERMS : attr->mode & ALLPERMS;
@@ -189,6 +191,7 @@ static enum ctl_exit write_file(const struct side_context *context, const struct
     if (file->wanted.chunk_size_bytes) {
         target.options.chunk_size_bytes = file->wanted.chunk_size_bytes;
     }
+    target.ctl = context->ctl;
     target.old = file->old;
     target.replaces = file->replaces;
     return put_store(source, &target) == CTL_OK ? set_attr(context, file->path, &file->wanted, &now)

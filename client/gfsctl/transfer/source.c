@@ -282,6 +282,7 @@ enum ctl_exit source_next(struct source *source, uint64_t end, struct source_pie
         (source->file ? cluster_next : local_next)(source, end, &piece) != CTL_OK) {
         return CTL_FAILED;
     }
+    bwlimit_take(piece.data ? piece.len_bytes : 0);
     source->crc = piece.data ? crc32c(source->crc, piece.data, piece.len_bytes)
                              : crc32c_zeros(source->crc, piece.len_bytes);
     if (source->fingerprint) {

@@ -156,6 +156,10 @@ void service_snapshot_server_down(struct service *service, const struct registry
 /* True if some server may have replicas, or writes to them, that this master does not know of. */
 bool service_is_somebody_unheard(const struct service *service);
 void service_snapshot_stop(struct service *service);
+/* The unnamed snapshot of this session; NULL: it has none. */
+const struct ns_snapshot *service_snapshot_of(const struct service *service, uint64_t session);
+/* Frees those whose sessions have ended, and all if the service stops. */
+void service_snapshot_drop_unnamed(struct service *service);
 
 /* ---- service_removed.c ---- */
 /* Ends the leases of files that were moved to the trash or whose permissions changed. */

@@ -49,12 +49,32 @@ static void answer_done(struct op *op)
     op_finish(op);
 }
 
+/* NULL: the snapshot gets no name. */
+static const struct ns_resolved *target_of(const struct request *request)
+{
+    return request->path_count > 1 ? &request->paths[1].at : NULL;
+}
+
+static void finish_unnamed(struct service_snapshot *snapshot, uint64_t session)
+{
+    enum gfs_err err = snapshot_keep_unnamed(snapshot->service, session, &snapshot->copy);
+    if (err != GFS_OK) {
+        snapshot_fail(snapshot, err, "too many backups are running");
+    } else {
+        answer_done(snapshot_let_go(snapshot));
+    }
+}
+
 /* Publishes the finished copy. False: try again later. */
 static bool finish(struct service_snapshot *snapshot)
 {
     struct service *service = snapshot->service;
     const Gfs__SnapshotRequest *msg = (const void *)snapshot->op->request->msg;
     struct opwindow_result result = {.kind = GFS_MSG_SNAPSHOT};
+    if (snapshot->copy.is_unnamed) {
+        finish_unnamed(snapshot, msg->context->session);
+        return true;
+    }
     if (was_done(snapshot->op)) {
         answer_done(snapshot_let_go(snapshot));
         return true;
@@ -140,7 +160,7 @@ static bool begin_copying(struct service_snapshot *snapshot)
     struct request request; /* names may have changed during the wait */
     request_init(&request, snapshot->service->parts.ns, snapshot->op->request);
     enum gfs_err err =
-        ns_snapshot_begin(request.ns, &request.paths[0].at, &request.paths[1].at, &snapshot->copy);
+        ns_snapshot_begin(request.ns, &request.paths[0].at, target_of(&request), &snapshot->copy);
     if (err == GFS_OK && snapshot->copy.walk.top != snapshot->root) {
         err = GFS_ERR_BUSY; /* the path names another inode by now */
     }
@@ -297,6 +317,7 @@ static struct service_snapshot *find_first_try(const struct service *service,
     DL_FOREACH (service->snapshots, snapshot) {
         const Gfs__SnapshotRequest *msg = (const void *)snapshot->op->request->msg;
         if (snapshot->hold == NULL && id.len > 0 && msg->op_id.len == id.len &&
+            snapshot->op->request->type == retry->type &&
             msg->range_length == again->range_length &&
             memcmp(msg->op_id.data, id.data, id.len) == 0 &&
             service_retrier(snapshot->op->request) == service_retrier(retry)) {
@@ -356,10 +377,10 @@ static void start(struct op *op, struct request *request)
     }
     struct ns_snapshot checked;
     const char *why = NULL;
-    enum gfs_err err = msg->range_length != 0
-                           ? snapshot_range_check(service, request, &why)
-                           : ns_snapshot_begin(request->ns, &request->paths[0].at,
-                                               &request->paths[1].at, &checked);
+    enum gfs_err err =
+        msg->range_length != 0
+            ? snapshot_range_check(service, request, &why)
+            : ns_snapshot_begin(request->ns, &request->paths[0].at, target_of(request), &checked);
     if (err != GFS_OK) {
         op_fail(op, err, 0, why != NULL ? why : snapshot_detail(err));
         return;
@@ -398,8 +419,34 @@ const struct request_type request_snapshot = {
     .start = start,
 };
 
+static void parse_unnamed(struct request *request)
+{
+    const Gfs__SnapshotRequest *msg = request->msg;
+    request_add_path(request, msg->from, NS_ACCESS_READ, REQUEST_READS);
+}
+
+static void start_unnamed(struct op *op, struct request *request)
+{
+    const Gfs__SnapshotRequest *msg = request->msg;
+    if (!request_is_privileged(request)) {
+        op_fail(op, GFS_ERR_ACCESS, 0, NULL);
+    } else if (request->session == NULL || msg->range_length != 0) {
+        op_fail(op, GFS_ERR_INVAL, 0, "it needs a session, and takes no range");
+    } else if (service_snapshot_of(op->service, msg->context->session) != NULL) {
+        answer_done(op);
+    } else {
+        start(op, request);
+    }
+}
+
+const struct request_type request_archive_snapshot = {
+    .parse = parse_unnamed,
+    .start = start_unnamed,
+};
+
 void service_snapshot_stop(struct service *service)
 {
+    service_snapshot_drop_unnamed(service);
     struct service_snapshot *snapshot, *tmp;
     DL_FOREACH_SAFE (service->snapshots, snapshot, tmp) {
         snapshot_fail(snapshot, GFS_ERR_STOPPING, NULL);

@@ -66,6 +66,11 @@ void snapshot_fail(struct service_snapshot *snapshot, enum gfs_err err, const ch
 const char *snapshot_detail(enum gfs_err err);
 void snapshot_release(struct service_snapshot *take_snapshot);
 
+/* ---- service_snapshot_unnamed.c ---- */
+/* Takes the copy only on success. */
+enum gfs_err snapshot_keep_unnamed(struct service *service, uint64_t session,
+                                   struct ns_snapshot *take_copy) GFS_MUST_CHECK;
+
 /* ---- service_snapshot_range.c ---- */
 /* *ret_why: the detail of an error; it may stay NULL. */
 enum gfs_err snapshot_range_check(struct service *service, struct request *request,

@@ -510,3 +510,27 @@ static enum gfs_err apply_list(struct op *op, struct request *request)
 
 const struct request_type request_access_keys = {.flags = REQUEST_STATUS, .apply = apply_list};
 const struct request_type request_access_key_list = {.flags = REQUEST_STATUS, .apply = apply_list};
+
+/* ---- ARCHIVE_KEYS ---- */
+
+static enum gfs_err apply_archive(struct op *op, struct request *request)
+{
+    if (is_unproven(op)) {
+        return refuse(op, GFS_ERR_ACCESS, "backing up access keys needs a credential");
+    }
+    enum gfs_err err = request_is_privileged(request) ? apply_list(op, request) : GFS_ERR_ACCESS;
+    const Gfs__AccessKeysReply *reply = (const Gfs__AccessKeysReply *)op->reply;
+    for (size_t i = 0; err == GFS_OK && op->err == GFS_OK && i < reply->n_keys; i++) {
+        Gfs__AccessKey *info = reply->keys[i];
+        struct key_secrets secrets = {0};
+        if (info->usable) {
+            const struct access_key *key = key_table_find(op->service, info->access_key);
+            err = key_secret_open(op, key->record, &secrets);
+            info->secret_key = copy_text(op, secrets.secret_key);
+        }
+        explicit_bzero(&secrets, sizeof(secrets));
+    }
+    return err;
+}
+
+const struct request_type request_archive_keys = {.flags = REQUEST_STATUS, .apply = apply_archive};

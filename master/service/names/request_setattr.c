@@ -121,21 +121,6 @@ static enum gfs_err check_retention(struct op *op, const struct request *request
     return GFS_OK;
 }
 
-static enum gfs_err do_nothing(struct op *op, struct ns_walk *walk, struct ns_snapshot *copy,
-                               bool *ret_more)
-{
-    *ret_more = false;
-    return GFS_OK;
-}
-
-static void end_leases(struct op *take_op, const struct request *request)
-{
-    static const struct service_hold hold = {do_nothing, pipeline_resume};
-    take_op->inode = inode_id(request->paths[0].at.inode);
-    service_hold_begin(take_op, request->paths[0].at.inode, 0, &hold);
-}
-
-/* A writer with a lease does not ask the master, so a file's leases end before it is protected. */
 static enum gfs_err draft_retention(struct op *op, struct request *request, struct ns_draft *draft)
 {
     const Gfs__SetattrRequest *msg = request->msg;
@@ -145,15 +130,7 @@ static enum gfs_err draft_retention(struct op *op, struct request *request, stru
     if (err != GFS_OK || ns_file_format(inode) == NS_FORMAT_DIR || draft->rare.retention == NULL) {
         return err;
     }
-    ns_draft_due(draft, request->now_ms);
-    if (op->inode != 0) { /* they have ended just now */
-        return op->inode == inode_id(inode) ? GFS_OK : GFS_ERR_BUSY;
-    }
-    if (!service_is_retained(request->ns, inode)) {
-        request->then = end_leases;
-        request->postponed = true;
-    }
-    return GFS_OK;
+    return retention_attrs_end_leases(op, request, draft);
 }
 
 /* ---- the request --------------------------------------------------------------------------- */

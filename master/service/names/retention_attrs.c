@@ -4,6 +4,9 @@
 #include <stdio.h>
 #include <sys/param.h>
 
+#include "master/service/chunks/chunks.h"
+#include "master/service/pipeline/pipeline.h"
+
 #define CLOCK_SKEW_MAX_MS (15 * 60 * 1000LL) /* as between an S3 client and its server */
 #define DAY_S             86400ULL
 #define YEAR_S            (365 * DAY_S)
@@ -126,4 +129,33 @@ enum gfs_err retention_attrs_draft(struct op *op, struct request *request,
     enum gfs_err err = change->set_object_lock ? draft_object_lock(op, request, change, draft)
                                                : draft_file(op, request, change, dir, draft);
     return err == GFS_OK ? request_need_coding(op, request) : err; /* the same format */
+}
+
+static enum gfs_err do_nothing(struct op *op, struct ns_walk *walk, struct ns_snapshot *copy,
+                               bool *ret_more)
+{
+    *ret_more = false;
+    return GFS_OK;
+}
+
+static void end_leases(struct op *take_op, const struct request *request)
+{
+    static const struct service_hold hold = {do_nothing, pipeline_resume};
+    take_op->inode = inode_id(request->paths[0].at.inode);
+    service_hold_begin(take_op, request->paths[0].at.inode, 0, &hold);
+}
+
+enum gfs_err retention_attrs_end_leases(struct op *op, struct request *request,
+                                        struct ns_draft *draft)
+{
+    const struct inode *inode = draft->inode;
+    ns_draft_due(draft, request->now_ms);
+    if (op->inode != 0) { /* they have ended just now */
+        return op->inode == inode_id(inode) ? GFS_OK : GFS_ERR_BUSY;
+    }
+    if (!service_is_retained(request->ns, inode)) {
+        request->then = end_leases;
+        request->postponed = true;
+    }
+    return GFS_OK;
 }

@@ -9,5 +9,9 @@
 enum gfs_err retention_attrs_draft(struct op *op, struct request *request,
                                    const Gfs__RetentionChange *change, const struct inode *dir,
                                    struct ns_draft *draft) GFS_MUST_CHECK;
+/* A writer with a lease does not ask the master, so a file's leases end before it is protected.
+ * For the file at the first path. It may postpone the request. */
+enum gfs_err retention_attrs_end_leases(struct op *op, struct request *request,
+                                        struct ns_draft *draft) GFS_MUST_CHECK;
 
 #endif

@@ -175,6 +175,10 @@ enum gfs_err request_authorize_targets(struct request *request) GFS_MUST_CHECK;
 /* Checks all permissions but those inside a tree. *ret_detail may be NULL or point to `buffer`. */
 enum gfs_err request_authorize(struct request *request, char buffer[REQUEST_DENIAL_BYTES],
                                const char **ret_detail) GFS_MUST_CHECK;
+/* Whether the request is an administrator's own. */
+bool request_is_privileged(const struct request *request);
+/* Whether it is such a request, with Context.restores. */
+bool request_restores(const struct request *request);
 /* Formats a denial, such as "may not read /a", and notes if root_squash applies to the sender. */
 void service_denial_text(const struct rpc_request *request, const struct ns_denial *denial,
                          const struct ns_address *address, char ret_text[SERVICE_ACCESS_BYTES]);

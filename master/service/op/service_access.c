@@ -141,3 +141,13 @@ enum gfs_err request_authorize(struct request *request, char buffer[REQUEST_DENI
     }
     return err;
 }
+
+bool request_is_privileged(const struct request *request)
+{
+    return request->user.ids == NULL && (request->context == NULL || !request->context->caller);
+}
+
+bool request_restores(const struct request *request)
+{
+    return request->context != NULL && request->context->restores && request_is_privileged(request);
+}

@@ -108,6 +108,7 @@ struct service {
     struct service_set_options *set_options;
     struct service_settles *settles;
     struct service_snapshot *snapshots; /* under way */
+    struct unnamed_snapshot *unnamed_snapshots;
     struct service_spares *spares;
     struct service_status *status;
     struct service_sweeps *sweeps;

@@ -149,6 +149,9 @@ static enum gfs_err check_inode(struct op *op, const struct request *request,
     if (type == GFS_MSG_LOOKUP && ((const Gfs__LookupRequest *)request->msg)->to_write) {
         return service_retention_check_write(op, inode);
     }
+    if (type == GFS_MSG_LINK && request_restores(request)) {
+        return GFS_OK;
+    }
     const struct inode *dir = type == GFS_MSG_LINK ? ns_parent(request->ns, inode) : NULL;
     if (dir != NULL && !ns_retention_has_default(request->ns, dir) &&
         ns_retention_has_default(request->ns, request->paths[1].at.dir)) {

@@ -225,7 +225,9 @@ static void change(struct op *take_op, struct request *request)
     size_t count_before = service->changes.count;
     if (err == GFS_OK) {
         early_plan(service, request, &plan);
+        ns_set_restoring(request->ns, request_restores(request));
         err = has_keys ? key_stages_apply(take_op, request) : type->apply(take_op, request);
+        ns_set_restoring(request->ns, false);
     }
     if (service->changes.count != count_before) {
         request_raise_format(service, request);

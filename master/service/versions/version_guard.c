@@ -280,6 +280,9 @@ static bool hides_objects(const struct request *request)
 
 static enum gfs_err inspect(struct guard *guard)
 {
+    if (request_restores(guard->request)) { /* it brings the versions along */
+        return GFS_OK;
+    }
     if (hides_objects(guard->request)) {
         guard->why = "the name would hide versioned objects that are stored beside it under the "
                      "same key; see docs/reference/object-keys.md";

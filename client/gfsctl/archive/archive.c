@@ -1,0 +1,107 @@
+#include "archive.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "keys.h"
+#include "to_cluster.h"
+#include "to_local.h"
+
+/* Whether the directory or one above it has the attribute. */
+static bool is_marked(const struct tree *tree, const char *name)
+{
+    char *path = ctl_join(tree->path, "");
+    char *value = NULL;
+    bool is_found = false;
+    for (char *slash; !is_found && (slash = strrchr(path, '/')) != NULL;) {
+        *slash = '\0';
+        is_found = gfs_getxattr_at(tree->ctl->fs, 0, *path ? path : "/", name, &value, &(size_t){0},
+                                   NULL) == GFS_OK;
+    }
+    gfs_free(value);
+    free(path);
+    return is_found;
+}
+
+static bool open_source(struct run *run, bool is_local)
+{
+    struct tree *source = &run->source;
+    if (!(is_local ? tree_open_local(source) : tree_open_snapshot(source))) {
+        return false;
+    }
+    run->origin = is_local ? ctl_format("archive:%s:%s", source->head->origin, source->inside)
+                           : ctl_format("%s:%s", source->cluster, source->path);
+    run->is_restore = is_local || is_marked(source, RUN_ORIGIN_XATTR);
+    if (entry_xattr(source->top, RUN_INCOMPLETE_XATTR).len > 0 ||
+        (!is_local && is_marked(source, RUN_INCOMPLETE_XATTR))) {
+        (void)ctl_fail(run->ctl,
+                       "warning: the last mirror into %s did not finish, so some files may be "
+                       "older or missing",
+                       source->path);
+    }
+    return true;
+}
+
+static void print_json(const struct run *run)
+{
+    cJSON *object = out_object();
+    out_add_text(object, "path", run->source.store ? run->target.path : run->source.path);
+    out_add_u64(object, "files", run->counts[RUN_COPIED]);
+    out_add_u64(object, "size", run->bytes);
+    out_add_u64(object, "unchanged", run->counts[RUN_UNCHANGED]);
+    out_add_u64(object, "removed", run->counts[RUN_REMOVED]);
+    out_add_u64(object, "failed", run->counts[RUN_FAILED]);
+    out_add_u64(object, "directories", run->directories);
+    out_add_u64(object, "s3_keys", run->keys);
+    out_json(object);
+}
+
+static void print_count(uint64_t count, const char *text)
+{
+    if (count > 0) {
+        printf("; %" PRIu64 " %s", count, text);
+    }
+}
+
+static void print_text(const struct run *run)
+{
+    char size[OUT_SIZE_TEXT_BYTES], time[OUT_TIME_TEXT_BYTES];
+    out_size(run->bytes, size);
+    printf("%s in %s %s%s", OUT_COUNT(run->counts[RUN_COPIED], "file"),
+           OUT_COUNT(run->directories, "directory"), run->is_dry ? "to be copied" : "copied, ",
+           run->is_dry ? "" : size);
+    print_count(run->counts[RUN_UNCHANGED], "already up to date");
+    print_count(run->counts[RUN_REMOVED], run->is_dry ? "to be removed" : "removed");
+    print_count(run->counts[RUN_FAILED], "not copied");
+    print_count(run->keys, run->keys == 1 ? "S3 key" : "S3 keys");
+    if (run->source.head != NULL) {
+        out_time(run->source.head->time_ms, time);
+        printf("; backup of %s", time);
+    }
+    putchar('\n');
+}
+
+enum ctl_exit archive_run(struct archive_operand source, struct archive_operand target)
+{
+    const struct ctl *ctl = source.ctl;
+    struct run run = {.ctl = ctl,
+                      .source = {.ctl = source.ctl, .path = source.path},
+                      .target = {.ctl = target.ctl, .path = target.path},
+                      .deletes = ctl_has(ctl, CTL_OPTION_DELETE),
+                      .is_dry = ctl_has(ctl, CTL_OPTION_DRY_RUN),
+                      .compares_all = ctl_has(ctl, CTL_OPTION_BY_CRC),
+                      .lock = PTHREAD_MUTEX_INITIALIZER};
+    gfs_set_session_name(source.ctl->fs, "gfsctl mirror --archive");
+    gfs_set_session_name(target.ctl->fs, "gfsctl mirror --archive");
+    bool is_done = keys_read_passphrase(&run) && open_source(&run, source.is_local) &&
+                   (target.is_local ? to_local_run(&run) : to_cluster_run(&run));
+    if (is_done) {
+        (ctl->json ? print_json : print_text)(&run);
+    }
+    tree_close(&run.source);
+    tree_close(&run.target);
+    free(run.origin);
+    free(run.passphrase);
+    return is_done && run.counts[RUN_FAILED] == 0 ? CTL_OK : CTL_FAILED;
+}

@@ -1,0 +1,25 @@
+/*
+ * archive: gfsctl mirror --archive, a backup or restore of a tree with all its attributes.
+ * docs/internals/archive.md. Public header of client/gfsctl/archive.
+ *
+ *   tree (a snapshot, or a manifest) --> to_cluster --> staging --+
+ *                                    \-> to_local ---> contents --+--> delta --> data
+ */
+#ifndef GFSCTL_ARCHIVE_H
+#define GFSCTL_ARCHIVE_H
+
+#include "client/gfsctl/core/core.h"
+
+#define ARCHIVE_S3_XATTRS "system.s3."   /* begins the settings of buckets */
+#define ARCHIVE_DIR       ".gfs-archive" /* in a local archive */
+
+struct archive_operand {
+    const struct ctl *ctl; /* with the connection to its cluster */
+    const char *path;      /* without a trailing slash */
+    bool is_local;
+};
+
+/* Prints its failures and a summary. REQUIRES: at most one operand is local. */
+enum ctl_exit archive_run(struct archive_operand source, struct archive_operand target);
+
+#endif

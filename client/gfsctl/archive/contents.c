@@ -1,0 +1,165 @@
+#include "contents.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "delta.h"
+
+#define PARTIAL_DIR TREE_DATA_DIR "/partial"
+
+static bool make_parent(const struct ctl *ctl, const char *path)
+{
+    char *parent = ctl_format("%.*s", (int)(ctl_basename(path) - path), path);
+    bool is_done = mkdir(parent, S_IRWXU) == 0 || errno == EEXIST || data_give_up(ctl, parent);
+    free(parent);
+    return is_done;
+}
+
+static void set_extents(Gfs__ArchiveEntry *file, const uint64_t *extents, size_t count)
+{
+    file->extents = (uint64_t *)entry_bytes(extents, count * sizeof *extents).data;
+    file->n_extents = count;
+}
+
+/* Shares the blocks where the file system can. What is not copied is fetched from the source. */
+static void clone_file(const char *base, const char *partial)
+{
+    int from = open(base, O_RDONLY | O_CLOEXEC);
+    int to = from >= 0 ? open(partial, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600) : -1;
+    for (off_t at = 0; to >= 0 && !interrupt_pending();) {
+        at = lseek(from, at, SEEK_DATA);
+        off_t end = at >= 0 ? lseek(from, at, SEEK_HOLE) : -1;
+        if (end < 0 || copy_file_range(from, &at, to, &(off_t){at}, (size_t)(end - at), 0) <= 0) {
+            break;
+        }
+    }
+    if (to >= 0) {
+        close(to);
+    }
+    if (from >= 0) {
+        close(from);
+    }
+}
+
+/* The partial file is named by the path, so that it is of use even if the source changes again. */
+static bool fetch(struct run *run, const struct run_pair *pair, const struct data *from,
+                  const char *content, struct data *ret_data)
+{
+    uint8_t id[ENTRY_ID_BYTES];
+    char name[ENTRY_ID_TEXT_BYTES];
+    struct stat st;
+    entry_make_id(pair->from, id);
+    entry_id_text(id, name);
+    char *partial = ctl_format("%s/" PARTIAL_DIR "/%s", run->target.store, name);
+    bool is_done = make_parent(run->ctl, partial) && make_parent(run->ctl, content);
+    if (lstat(partial, &st) == 0 && st.st_nlink > 1) { /* a copy of the archive shares it */
+        (void)unlink(partial);
+    }
+    if (is_done && entry_is_file(pair->target)) {
+        char *base = tree_content_path(&run->target, pair->target);
+        clone_file(base, partial);
+        free(base);
+    }
+    is_done = is_done && data_open_local(ret_data, run->ctl, partial, O_RDWR | O_CREAT) &&
+              delta_copy(run, from, ret_data, pair->source->chunk_size) &&
+              (rename(partial, content) == 0 || data_give_up(run->ctl, content));
+    if (is_done) { /* only for people who look */
+        const struct timespec mtime = {.tv_sec = pair->source->attrs->mtime_ms / 1000};
+        (void)futimens(ret_data->fd, (struct timespec[]){mtime, mtime});
+        (void)fchmod(ret_data->fd, S_IRUSR);
+    }
+    free(partial);
+    return is_done;
+}
+
+/* `st` is that of the content; NULL: there is none. */
+static enum run_outcome store(struct run *run, const struct run_pair *pair, const char *content,
+                              const struct stat *st)
+{
+    Gfs__ArchiveEntry *file = pair->source;
+    struct data from = DATA_CLOSED, to = DATA_CLOSED;
+    bool is_done = tree_open_file(&run->source, pair->from, file, &from);
+    bool has_it = is_done && st != NULL && data_open_local(&to, run->ctl, content, O_RDONLY);
+    /* With one link it is from this or an interrupted run. Older data may have decayed. */
+    if (has_it && (run->compares_all || st->st_nlink > 1)) {
+        data_set_extents(&to, from.extents, from.bound_count);
+        has_it = delta_is_equal(&from, &to, file->chunk_size);
+    }
+    if (is_done && !has_it && !run->is_dry) {
+        data_close(&to);
+        is_done = fetch(run, pair, &from, content, &to);
+    }
+    if (is_done && !run->is_dry) {
+        set_extents(file, from.extents, from.bound_count);
+        data_set_extents(&to, from.extents, from.bound_count);
+        is_done = data_fingerprint(&to, &file->fingerprint);
+    }
+    data_close(&from);
+    data_close(&to);
+    if (!is_done) {
+        return RUN_FAILED;
+    }
+    return has_it ? RUN_UNCHANGED : RUN_COPIED;
+}
+
+enum run_outcome contents_store(struct run *run, const struct run_pair *pair)
+{
+    const Gfs__ArchiveEntry *old = pair->target;
+    Gfs__ArchiveEntry *file = pair->source;
+    char *content = tree_content_path(&run->target, file);
+    struct stat st;
+    bool exists = stat(content, &st) == 0 && (uint64_t)st.st_size == file->size;
+    enum run_outcome outcome = RUN_UNCHANGED;
+    if (exists && !run->compares_all && entry_is_file(old) &&
+        entry_compare_bytes(old->content_id, file->content_id) == 0) {
+        file->fingerprint = entry_bytes(old->fingerprint.data, old->fingerprint.len);
+        set_extents(file, old->extents, old->n_extents);
+    } else {
+        outcome = store(run, pair, content, exists ? &st : NULL);
+    }
+    free(content);
+    return outcome;
+}
+
+static int compare_ids(const void *a, const void *b)
+{
+    return memcmp(a, b, ENTRY_ID_BYTES);
+}
+
+static int compare_name(const void *name, const void *id)
+{
+    char text[ENTRY_ID_TEXT_BYTES];
+    entry_id_text(id, text);
+    return strcmp(name, text);
+}
+
+static void sweep_dir(char *take_path, const struct contents_id *used, size_t count)
+{
+    DIR *dir = opendir(take_path);
+    free(take_path);
+    if (dir == NULL) {
+        return;
+    }
+    for (const struct dirent *entry; (entry = readdir(dir)) != NULL;) {
+        if (strlen(entry->d_name) == ENTRY_ID_TEXT_BYTES - 1 &&
+            (count == 0 || !bsearch(entry->d_name, used, count, sizeof *used, compare_name))) {
+            (void)unlinkat(dirfd(dir), entry->d_name, 0);
+        }
+    }
+    closedir(dir);
+}
+
+void contents_sweep(const struct tree *archive, struct contents_id *used, size_t count)
+{
+    if (count > 0) {
+        qsort(used, count, sizeof *used, compare_ids);
+    }
+    for (unsigned i = 0; i <= UINT8_MAX; i++) {
+        sweep_dir(ctl_format("%s/" TREE_DATA_DIR "/%02x", archive->store, i), used, count);
+    }
+    sweep_dir(ctl_join(archive->store, PARTIAL_DIR), NULL, 0);
+}

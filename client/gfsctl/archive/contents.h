@@ -1,0 +1,19 @@
+/*
+ * contents: the file data of a local archive, named by content id. A file gets that name when it is
+ * complete and durable, and is never written again. Failures are printed.
+ */
+#ifndef GFSCTL_ARCHIVE_CONTENTS_H
+#define GFSCTL_ARCHIVE_CONTENTS_H
+
+#include "run.h"
+
+struct contents_id {
+    uint8_t bytes[ENTRY_ID_BYTES];
+};
+
+/* Any thread. Stores the source file, and gives its entry the extents and the fingerprint. */
+enum run_outcome contents_store(struct run *run, const struct run_pair *pair);
+/* Deletes all others, and the partial files. Sorts `used`. */
+void contents_sweep(const struct tree *archive, struct contents_id *used, size_t count);
+
+#endif

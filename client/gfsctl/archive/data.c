@@ -1,0 +1,199 @@
+#include "data.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+#include <unistd.h>
+
+bool data_check(const struct ctl *ctl, enum gfs_err err)
+{
+    if (err == GFS_ERR_STALE_HANDLE || err == GFS_ERR_SESSION_EXPIRED) { /* the snapshot is gone */
+        (void)ctl_fail_rest(ctl, gfs_last_error(), "when the master is stable");
+    } else if (err != GFS_OK) {
+        (void)ctl_fail_gfs(ctl, err, NULL);
+    }
+    return err == GFS_OK;
+}
+
+bool data_give_up(const struct ctl *ctl, const char *path)
+{
+    char *text = ctl_format("%s: %s", path, strerror(errno));
+    (void)ctl_fail_rest(ctl, text, "when that is put right");
+    free(text);
+    return false;
+}
+
+void data_set_extents(struct data *data, const uint64_t *extents, size_t bound_count)
+{
+    free(data->extents);
+    data->extents = (uint64_t *)entry_bytes(extents, bound_count * sizeof *extents).data;
+    data->bound_count = bound_count;
+}
+
+bool data_open_local(struct data *data, const struct ctl *ctl, const char *path, int flags)
+{
+    struct stat st;
+    *data = (struct data){.ctl = ctl, .path = ctl_escape(path, false), .is_clean = true};
+    data->fd = open(path, flags | O_CLOEXEC | O_NOFOLLOW, S_IRUSR | S_IWUSR);
+    if (data->fd < 0 || fstat(data->fd, &st) != 0) {
+        if (flags != O_RDONLY) {
+            return data_give_up(ctl, path);
+        }
+        return ctl_fail(ctl, "%s: %s", path, strerror(errno)) == CTL_OK;
+    }
+    data->size_bytes = (uint64_t)st.st_size;
+    data_set_extents(data, (uint64_t[]){0, data->size_bytes}, 2);
+    return true;
+}
+
+static void clip_extents(struct data *data)
+{
+    for (size_t i = 0; i < data->bound_count; i++) {
+        data->extents[i] = MIN(data->extents[i], data->size_bytes);
+    }
+}
+
+bool data_take_file(struct data *data, const struct ctl *ctl, const char *path,
+                    struct gfs_file *take_file, uint64_t size_bytes)
+{
+    struct gfs_extent *extents = NULL;
+    size_t count = 0;
+    *data = (struct data){.ctl = ctl,
+                          .path = ctl_escape(path, false),
+                          .file = take_file,
+                          .fd = -1,
+                          .size_bytes = size_bytes};
+    if (size_bytes > 0 &&
+        !data_check(ctl, gfs_extents(take_file, &extents, sizeof *extents, &count))) {
+        return false;
+    }
+    data->extents = ctl_alloc((2 * count + 1) * sizeof *data->extents);
+    for (size_t i = 0; i < count; i++) {
+        data->extents[data->bound_count++] = extents[i].offset;
+        data->extents[data->bound_count++] = extents[i].offset + extents[i].len_bytes;
+    }
+    gfs_free(extents);
+    clip_extents(data);
+    return true;
+}
+
+void data_close(struct data *data)
+{
+    gfs_abandon(data->file);
+    if (data->fd >= 0) {
+        close(data->fd);
+    }
+    free(data->path);
+    free(data->extents);
+    *data = DATA_CLOSED;
+}
+
+struct gfs_extent data_next_extent(const struct data *data, uint64_t offset)
+{
+    size_t low = 0;
+    for (size_t high = data->bound_count / 2; low < high;) {
+        size_t middle = (low + high) / 2;
+        if (data->extents[2 * middle + 1] > offset) {
+            high = middle;
+        } else {
+            low = middle + 1;
+        }
+    }
+    if (2 * low >= data->bound_count) {
+        return (struct gfs_extent){MAX(offset, data->size_bytes), 0};
+    }
+    offset = MAX(offset, data->extents[2 * low]);
+    return (struct gfs_extent){offset, data->extents[2 * low + 1] - offset};
+}
+
+bool data_read(const struct data *data, uint64_t offset, void *ret_bytes, size_t len_bytes)
+{
+    if (ctl_is_over(data->ctl)) {
+        return false;
+    }
+    size_t got = 0;
+    if (data->file == NULL) {
+        ssize_t result = pread(data->fd, ret_bytes, len_bytes, (off_t)offset);
+        if (result < 0) {
+            return ctl_fail(data->ctl, "%s: %s", data->path, strerror(errno)) == CTL_OK;
+        }
+        got = (size_t)result;
+    } else if (!data_check(data->ctl, gfs_pread(data->file, offset, ret_bytes, len_bytes, &got))) {
+        return false;
+    }
+    return got == len_bytes || ctl_fail(data->ctl, "%s: is too short", data->path) == CTL_OK;
+}
+
+bool data_fingerprint(const struct data *data, ProtobufCBinaryData *ret_fingerprint)
+{
+    struct auth_fingerprint *print = auth_fingerprint_new(false);
+    if (print == NULL) {
+        return data_give_up(data->ctl, data->path);
+    }
+    char *buffer = ctl_alloc(MIN(data->size_bytes + 1, DATA_PIECE_BYTES));
+    bool is_done = true;
+    for (uint64_t at = 0; is_done && at < data->size_bytes;) {
+        const struct gfs_extent next = data_next_extent(data, at);
+        size_t len_bytes = MIN(next.len_bytes, DATA_PIECE_BYTES);
+        is_done = data_read(data, next.offset, buffer, len_bytes);
+        auth_fingerprint_add(print, NULL, next.offset - at);
+        auth_fingerprint_add(print, buffer, is_done ? len_bytes : 0);
+        at = next.offset + len_bytes;
+    }
+    uint8_t digest[GFS_FINGERPRINT_BYTES];
+    if (is_done && !auth_fingerprint_get(print, digest)) {
+        is_done = data_give_up(data->ctl, data->path);
+    }
+    if (is_done) {
+        *ret_fingerprint = entry_bytes(digest, sizeof digest);
+    }
+    free(buffer);
+    auth_fingerprint_free(print);
+    return is_done;
+}
+
+bool data_write(const struct data *data, uint64_t offset, const void *bytes, size_t len_bytes)
+{
+    if (data->file != NULL) {
+        return data_check(data->ctl, gfs_pwrite(data->file, offset, bytes, len_bytes));
+    }
+    for (size_t at = 0; at < len_bytes;) {
+        ssize_t done =
+            pwrite(data->fd, (const char *)bytes + at, len_bytes - at, (off_t)(offset + at));
+        if (done < 0) {
+            return data_give_up(data->ctl, data->path);
+        }
+        at += (size_t)done;
+    }
+    return true;
+}
+
+bool data_resize(struct data *data, uint64_t size_bytes)
+{
+    data->size_bytes = size_bytes;
+    clip_extents(data);
+    if (data->file != NULL) {
+        return data_check(data->ctl, gfs_ftruncate(data->file, size_bytes));
+    }
+    return ftruncate(data->fd, (off_t)size_bytes) == 0 || data_give_up(data->ctl, data->path);
+}
+
+bool data_clear(struct data *data, uint64_t offset, uint64_t end)
+{
+    if (data->file != NULL) {
+        return data_check(data->ctl, gfs_punch_hole(data->file, offset, end - offset));
+    }
+    return fallocate(data->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)offset,
+                     (off_t)(end - offset)) == 0 ||
+           data_resize(data, offset);
+}
+
+bool data_sync(const struct data *data)
+{
+    if (data->file != NULL) {
+        return data_check(data->ctl, gfs_sync(data->file));
+    }
+    return fdatasync(data->fd) == 0 || data_give_up(data->ctl, data->path);
+}

@@ -1,0 +1,194 @@
+#include "delta.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "gfs_limits.h"
+
+#define BLOCK_BYTES   ((size_t)GFS_BLOCK_SIZE_BYTES)
+#define DIGEST_BYTES  ((size_t)AUTH_SHA256_BYTES)
+#define SUMMARY_BYTES (ARCHIVE_LANES * DIGEST_BYTES)
+
+struct delta {
+    struct run *run; /* NULL: it only compares, and stops at the first difference */
+    const struct data *from;
+    struct data *to;
+    uint32_t chunk_bytes;
+    char *buffer;
+    /* Of the current chunk: where it starts, and where each file's data in it ends. */
+    uint64_t start, from_end, to_end;
+};
+
+/* ---- digests ---- */
+
+struct digests {
+    const struct data *data;
+    uint8_t summary[SUMMARY_BYTES];
+    uint8_t *blocks; /* NULL: not known yet */
+};
+
+static bool ask_servers(const struct delta *delta, const struct data *data, uint32_t count,
+                        bool is_summary, uint8_t *ret_digests)
+{
+    const struct archive_blocks blocks = {(uint32_t)(delta->start / delta->chunk_bytes), count,
+                                          is_summary};
+    return data->file != NULL && archive_call_digests(data->file, blocks, ret_digests);
+}
+
+static bool digest_blocks(const struct delta *delta, struct digests *digests, uint32_t count)
+{
+    const struct data *data = digests->data;
+    if (digests->blocks != NULL) {
+        return true;
+    }
+    digests->blocks = ctl_alloc(count * DIGEST_BYTES);
+    if (ask_servers(delta, data, count, false, digests->blocks)) {
+        return true;
+    }
+    for (size_t i = 0; i < count; i++) {
+        size_t at = i * BLOCK_BYTES % DATA_PIECE_BYTES;
+        size_t len_bytes = MIN((count - i) * BLOCK_BYTES, DATA_PIECE_BYTES);
+        bwlimit_take(data->file != NULL ? BLOCK_BYTES : 0);
+        if (at == 0 && !data_read(data, delta->start + i * BLOCK_BYTES, delta->buffer, len_bytes)) {
+            return false;
+        }
+        if (!auth_sha256(delta->buffer + at, BLOCK_BYTES, digests->blocks + i * DIGEST_BYTES)) {
+            return data_give_up(data->ctl, data->path);
+        }
+    }
+    return true;
+}
+
+static bool summarize(const struct delta *delta, struct digests *digests, uint32_t count)
+{
+    return ask_servers(delta, digests->data, count, true, digests->summary) ||
+           (digest_blocks(delta, digests, count) &&
+            auth_sha256_lanes(digests->blocks, count, ARCHIVE_LANES, digests->summary));
+}
+
+/* ---- ranges that may differ ---- */
+
+/* In a cluster a chunk's last block is always written: the next record is appended after it. */
+static bool stays_hole(const struct delta *delta, uint64_t offset, const char *block, size_t len)
+{
+    bool is_last = delta->to->file != NULL && offset + len == delta->from_end;
+    return delta->to->is_clean && offset >= delta->to_end && !is_last && block[0] == 0 &&
+           memcmp(block, block + 1, len - 1) == 0;
+}
+
+static bool write_piece(const struct delta *delta, uint64_t offset, size_t len_bytes)
+{
+    for (size_t at = 0; at < len_bytes; at += BLOCK_BYTES) {
+        size_t len = MIN(len_bytes - at, BLOCK_BYTES);
+        bwlimit_take(len);
+        if (!stays_hole(delta, offset + at, delta->buffer + at, len) &&
+            !data_write(delta->to, offset + at, delta->buffer + at, len)) {
+            return false;
+        }
+    }
+    run_add_bytes(delta->run, len_bytes);
+    return true;
+}
+
+static bool has_piece(const struct delta *delta, uint64_t offset, size_t len_bytes)
+{
+    char *other = ctl_alloc(len_bytes);
+    bwlimit_take(len_bytes);
+    bool is_equal = data_read(delta->to, offset, other, len_bytes) &&
+                    memcmp(other, delta->buffer, len_bytes) == 0;
+    free(other);
+    return is_equal;
+}
+
+static bool visit_range(const struct delta *delta, uint64_t offset, uint64_t end)
+{
+    for (; offset < end; offset += DATA_PIECE_BYTES) {
+        size_t len_bytes = MIN(end - offset, DATA_PIECE_BYTES);
+        if (!data_read(delta->from, offset, delta->buffer, len_bytes) ||
+            !(delta->run != NULL ? write_piece : has_piece)(delta, offset, len_bytes)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool visit_changed_blocks(const struct delta *delta, uint32_t count)
+{
+    struct digests from = {.data = delta->from}, to = {.data = delta->to};
+    bool is_done = summarize(delta, &from, count) && summarize(delta, &to, count);
+    if (is_done && memcmp(from.summary, to.summary, SUMMARY_BYTES) != 0) {
+        is_done = digest_blocks(delta, &from, count) && digest_blocks(delta, &to, count);
+        for (size_t i = 0; is_done && i < count; i++) {
+            size_t first = i;
+            while (i < count && memcmp(from.blocks + i * DIGEST_BYTES, to.blocks + i * DIGEST_BYTES,
+                                       DIGEST_BYTES) != 0) {
+                i++;
+            }
+            is_done = visit_range(delta, delta->start + first * BLOCK_BYTES,
+                                  delta->start + i * BLOCK_BYTES);
+        }
+    }
+    free(from.blocks);
+    free(to.blocks);
+    return is_done;
+}
+
+/* An extent in a cluster begins with a chunk. */
+static bool visit_chunk(struct delta *delta, struct gfs_extent extent)
+{
+    const struct gfs_extent had = data_next_extent(delta->to, extent.offset);
+    delta->start = extent.offset;
+    delta->from_end = extent.offset + MIN(extent.len_bytes, delta->chunk_bytes);
+    delta->to_end = extent.offset + (had.offset == extent.offset ? had.len_bytes : 0);
+    uint32_t count = (uint32_t)((MIN(delta->from_end, delta->to_end) - delta->start) / BLOCK_BYTES);
+    if (count < ARCHIVE_LANES) {
+        count = 0;
+    } else if (!visit_changed_blocks(delta, count)) {
+        return false;
+    }
+    if (!visit_range(delta, delta->start + count * BLOCK_BYTES, delta->from_end)) {
+        return false;
+    }
+    return delta->run == NULL || delta->to->file == NULL || data_sync(delta->to);
+}
+
+static bool visit_hole(const struct delta *delta, uint64_t offset, uint64_t end)
+{
+    const struct gfs_extent had = data_next_extent(delta->to, offset);
+    if (had.len_bytes == 0 || had.offset >= end) {
+        return true;
+    }
+    return delta->run != NULL && data_clear(delta->to, offset, end);
+}
+
+static bool visit_file(struct delta *delta)
+{
+    bool is_done = true;
+    delta->buffer = ctl_alloc(MIN(delta->from->size_bytes + 1, DATA_PIECE_BYTES));
+    for (uint64_t at = 0; is_done && at < delta->from->size_bytes;) {
+        const struct gfs_extent next = data_next_extent(delta->from, at);
+        is_done = !ctl_is_over(delta->from->ctl) && visit_hole(delta, at, next.offset) &&
+                  (next.len_bytes == 0 || visit_chunk(delta, next));
+        at = next.offset + MIN(next.len_bytes, delta->chunk_bytes);
+    }
+    free(delta->buffer);
+    return is_done;
+}
+
+bool delta_copy(struct run *run, const struct data *from, struct data *to, uint32_t chunk_bytes)
+{
+    struct delta delta = {.run = run, .from = from, .to = to, .chunk_bytes = chunk_bytes};
+    if ((to->size_bytes > from->size_bytes && !data_resize(to, from->size_bytes)) ||
+        !visit_file(&delta) || !tree_confirm(&run->source)) {
+        return false;
+    }
+    bool may_be_short = to->file == NULL || delta.from_end < from->size_bytes;
+    return (!may_be_short || data_resize(to, from->size_bytes)) && data_sync(to);
+}
+
+bool delta_is_equal(const struct data *from, struct data *to, uint32_t chunk_bytes)
+{
+    return from->size_bytes == to->size_bytes &&
+           visit_file(&(struct delta){.from = from, .to = to, .chunk_bytes = chunk_bytes});
+}

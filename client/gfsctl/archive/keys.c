@@ -1,0 +1,235 @@
+#include "keys.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "common/base/base.h"
+#include "common/process/process.h"
+#include "gfs_object.h"
+
+#define PASSPHRASE_MAX_BYTES 1024U
+#define BYTE_ORDER_MARK      "\xef\xbb\xbf"
+
+/* Errors do not quote the path, which may be the passphrase. */
+bool keys_read_passphrase(struct run *run)
+{
+    const char *path = run->ctl->values[CTL_OPTION_PASSPHRASE_FILE];
+    if (path == NULL) {
+        return true;
+    }
+    FILE *file = fopen(strcmp(path, "-") == 0 ? "/dev/stdin" : path, "re");
+    if (file == NULL) {
+        return ctl_fail(run->ctl, "--passphrase-file: %s", strerror(errno)) == CTL_OK;
+    }
+    char text[PASSPHRASE_MAX_BYTES + 1] = "";
+    size_t len = fread(text, 1, PASSPHRASE_MAX_BYTES, file);
+    (void)fclose(file);
+    bool is_text = len == strlen(text) && len < PASSPHRASE_MAX_BYTES;
+    while (len > 0 && strchr(" \t\r\n", text[len - 1]) != NULL) {
+        text[--len] = '\0';
+    }
+    size_t mark = strlen(BYTE_ORDER_MARK);
+    run->passphrase = ctl_escape(text + (memcmp(text, BYTE_ORDER_MARK, mark) ? 0 : mark), false);
+    explicit_bzero(text, sizeof text);
+    return (is_text && *run->passphrase != '\0' && strpbrk(run->passphrase, "\r\n") == NULL) ||
+           ctl_fail(run->ctl, "--passphrase-file: it must hold one line of UTF-8 text") == CTL_OK;
+}
+
+/* ---- lists ---- */
+
+static Gfs__AccessKeysReply *new_list(void)
+{
+    return entry_clone(&(Gfs__AccessKeysReply)GFS__ACCESS_KEYS_REPLY__INIT);
+}
+
+static void add_inside(Gfs__AccessKeysReply *list, const Gfs__AccessKeysReply *from,
+                       const char *dir)
+{
+    for (size_t i = 0; i < from->n_keys; i++) {
+        Gfs__AccessKey key = *from->keys[i];
+        key.directory = (char *)paths_inside(key.directory, dir);
+        key.created_ms = 0; /* these two differ in a copy */
+        key.imported = false;
+        if (key.usable && key.directory != NULL) {
+            list->keys = entry_grow(list->keys, list->n_keys, sizeof(Gfs__AccessKey *));
+            list->keys[list->n_keys++] = entry_clone(&key);
+        }
+    }
+}
+
+/* NULL: it failed. */
+static Gfs__AccessKeysReply *fetch(const struct tree *tree)
+{
+    Gfs__AccessKeysReply *list = new_list();
+    char after[GFS_S3_ACCESS_KEY_MAX_BYTES + 1] = "";
+    for (bool more = true; more;) {
+        Gfs__AccessKeysReply *page = NULL;
+        if (!data_check(tree->ctl, archive_call_keys(tree->ctl->fs, after, &page))) {
+            entry_free(list);
+            return NULL;
+        }
+        add_inside(list, page, tree->path);
+        more = page->more && page->n_keys > 0;
+        if (more) {
+            (void)snprintf(after, sizeof after, "%s", page->keys[page->n_keys - 1]->access_key);
+        }
+        entry_free(page);
+    }
+    return list;
+}
+
+static int compare_id(const void *id, const void *element)
+{
+    return strcmp(id, (*(Gfs__AccessKey *const *)element)->access_key);
+}
+
+static const Gfs__AccessKey *find(const Gfs__AccessKeysReply *list, const char *id)
+{
+    if (list->n_keys == 0) {
+        return NULL;
+    }
+    Gfs__AccessKey **found =
+        bsearch(id, list->keys, list->n_keys, sizeof(Gfs__AccessKey *), compare_id);
+    return found != NULL ? *found : NULL;
+}
+
+/* ---- a local archive ---- */
+
+bool keys_encrypt(struct run *run, const Gfs__AccessKeysReply *keys, Gfs__ArchiveHead *head)
+{
+    uint8_t salt[GFS_UUID_BYTES], key[AUTH_HMAC_BYTES];
+    const ProtobufCBinaryData plain = entry_pack(keys);
+    uuid_make(salt);
+    head->keys_salt = entry_bytes(salt, sizeof salt);
+    head->keys.len = plain.len + AUTH_TAG_BYTES;
+    head->keys.data = ctl_alloc(head->keys.len);
+    bool is_done = auth_passphrase_key(run->passphrase, salt, sizeof salt, key) &&
+                   auth_encrypt(key, plain.data, plain.len, head->keys.data);
+    free(plain.data);
+    run->keys = keys->n_keys;
+    return is_done || ctl_fail(run->ctl, "cannot encrypt the S3 keys: out of memory") == CTL_OK;
+}
+
+static bool decrypt(const struct run *run, Gfs__AccessKeysReply **ret_keys)
+{
+    const Gfs__ArchiveHead *head = run->source.head;
+    size_t len_bytes = head->keys.len - AUTH_TAG_BYTES;
+    uint8_t key[AUTH_HMAC_BYTES], *plain = ctl_alloc(head->keys.len);
+    Gfs__AccessKeysReply *all = NULL;
+    if (auth_passphrase_key(run->passphrase, head->keys_salt.data, head->keys_salt.len, key) &&
+        auth_decrypt(key, head->keys.data, len_bytes, plain)) {
+        all = gfs__access_keys_reply__unpack(NULL, len_bytes, plain);
+    }
+    free(plain);
+    if (all == NULL) {
+        return ctl_fail(run->ctl, "%s: wrong passphrase", run->source.path) == CTL_OK;
+    }
+    *ret_keys = new_list();
+    add_inside(*ret_keys, all, run->source.inside);
+    entry_free(all);
+    return true;
+}
+
+static bool load_local(const struct run *run, Gfs__AccessKeysReply **ret_keys)
+{
+    bool has_keys = run->source.head->keys.len > AUTH_TAG_BYTES;
+    if (has_keys && run->passphrase != NULL) {
+        return decrypt(run, ret_keys);
+    }
+    if (has_keys || run->passphrase != NULL) {
+        (void)ctl_fail(run->ctl, "warning: S3 keys are not restored: %s",
+                       has_keys ? "they need --passphrase-file" : "the archive has none");
+    }
+    return true;
+}
+
+/* ---- a cluster ---- */
+
+static bool has_credentials(const struct tree *tree, bool if_unknown)
+{
+    struct gfs_identity identity;
+    return gfs_whoami(tree->ctl->fs, &identity) == GFS_OK ? identity.is_proven : if_unknown;
+}
+
+static const char *why_unsafe(const struct run *run)
+{
+    if (run->target.store != NULL) {
+        return run->passphrase == NULL ? "give --passphrase-file to store them encrypted" : NULL;
+    }
+    return has_credentials(&run->source, true) && !has_credentials(&run->target, false)
+               ? "the target's cluster needs no credentials, so anybody could read their secrets"
+               : NULL;
+}
+
+bool keys_load(struct run *run, Gfs__AccessKeysReply **ret_keys)
+{
+    if (run->source.store != NULL) {
+        return load_local(run, ret_keys);
+    }
+    Gfs__AccessKeysReply *keys = fetch(&run->source);
+    const char *why = keys != NULL && keys->n_keys > 0 ? why_unsafe(run) : NULL;
+    if (why != NULL) {
+        (void)ctl_fail(run->ctl, "warning: S3 keys are not copied: %s", why);
+        entry_free(keys);
+        return true;
+    }
+    *ret_keys = keys;
+    return keys != NULL;
+}
+
+static bool store(struct run *run, const Gfs__AccessKey *from, bool replaces)
+{
+    const struct tree *target = &run->target;
+    struct gfs_s3_key added = {.struct_size = sizeof added};
+    struct gfs_s3_key key = {.struct_size = sizeof key,
+                             .uid = from->uid,
+                             .is_admin = from->admin,
+                             .access = from->access,
+                             .policy = from->policy};
+    for (size_t i = 0; i < MIN(from->n_gids, GFS_ACCESS_KEY_GIDS_MAX); i++) {
+        key.gids[key.gid_count++] = from->gids[i];
+    }
+    const char *top = strcmp(target->path, "/") == 0 && *from->directory ? "" : target->path;
+    if ((size_t)snprintf(key.directory, sizeof key.directory, "%s%s", top, from->directory) >=
+            sizeof key.directory ||
+        !COPY_TEXT(key.access_key, from->access_key) ||
+        !COPY_TEXT(key.secret_key, from->secret_key) || !COPY_TEXT(key.user, from->name) ||
+        !COPY_TEXT(key.bucket, from->bucket) || !COPY_TEXT(key.prefix, from->prefix)) {
+        return ctl_fail(run->ctl, "%s: the path is too long for an S3 key", top) == CTL_OK;
+    }
+    enum gfs_err err =
+        gfs_s3_key_add(target->ctl->fs, NULL, &key, replaces ? GFS_S3_KEY_REPLACE : 0, &added);
+    gfs_s3_key_release(&added);
+    run->keys += err == GFS_OK;
+    return err == GFS_ERR_EXISTS || data_check(target->ctl, err);
+}
+
+bool keys_store(struct run *run, const Gfs__AccessKeysReply *keys, bool removes)
+{
+    const struct ctl *ctl = run->target.ctl;
+    Gfs__AccessKeysReply *had = fetch(&run->target);
+    bool is_done = had != NULL;
+    for (size_t i = 0; is_done && i < keys->n_keys; i++) {
+        const Gfs__AccessKey *old = find(had, keys->keys[i]->access_key);
+        if (old != NULL && entry_equal(old, keys->keys[i])) {
+            run->keys++;
+        } else {
+            is_done = store(run, keys->keys[i], old != NULL);
+        }
+    }
+    if (is_done && run->keys < keys->n_keys) {
+        (void)ctl_fail(ctl, "warning: some S3 keys are not copied: their ids are in use outside %s",
+                       run->target.path);
+    }
+    for (size_t i = 0; is_done && removes && i < had->n_keys; i++) {
+        const char *id = had->keys[i]->access_key;
+        if (find(keys, id) == NULL) {
+            (void)ctl_fail(ctl, "removing the S3 key %s, which the source does not have", id);
+            is_done = data_check(ctl, gfs_s3_key_remove(ctl->fs, NULL, id));
+        }
+    }
+    entry_free(had);
+    return is_done;
+}

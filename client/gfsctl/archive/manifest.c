@@ -1,0 +1,155 @@
+#include "manifest.h"
+
+#include <endian.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/base/base.h"
+#include "gfs_limits.h"
+
+#define MAGIC       "gfs archive 1\n"
+#define MAGIC_BYTES (sizeof(MAGIC) - 1)
+#define NEW_SUFFIX  ".new"
+
+static bool fail(const struct manifest *manifest)
+{
+    (void)ctl_fail(manifest->ctl, "%s: %s", manifest->path, strerror(errno));
+    return false;
+}
+
+static void *refuse(const struct manifest *manifest, void *take_msg)
+{
+    (void)ctl_fail(manifest->ctl, "%s: is damaged, or from a newer release", manifest->path);
+    entry_free(take_msg);
+    return NULL;
+}
+
+static bool read_at(const struct manifest *manifest, uint64_t offset, void *data, size_t len_bytes)
+{
+    return fseeko(manifest->file, (off_t)offset, SEEK_SET) == 0 &&
+           fread(data, 1, len_bytes, manifest->file) == len_bytes;
+}
+
+static void *read_message(const struct manifest *manifest, uint64_t offset,
+                          const ProtobufCMessageDescriptor *descriptor)
+{
+    uint64_t header[2];
+    if (!read_at(manifest, offset, header, sizeof header) ||
+        le64toh(header[0]) > manifest->size_bytes) {
+        return NULL;
+    }
+    size_t len_bytes = le64toh(header[0]);
+    uint8_t *packed = ctl_alloc(len_bytes + 1);
+    void *msg = NULL;
+    if (read_at(manifest, offset + sizeof header, packed, len_bytes) &&
+        crc32c(0, packed, len_bytes) == ~le64toh(header[1])) {
+        msg = protobuf_c_message_unpack(descriptor, NULL, len_bytes, packed);
+    }
+    free(packed);
+    return msg;
+}
+
+Gfs__ArchiveHead *manifest_open(struct manifest *manifest, const struct ctl *ctl, const char *dir)
+{
+    struct stat st;
+    *manifest = (struct manifest){.ctl = ctl, .path = ctl_join(dir, MANIFEST_NAME)};
+    manifest->file = fopen(manifest->path, "re");
+    if (manifest->file == NULL || fstat(fileno(manifest->file), &st) != 0) {
+        (void)fail(manifest);
+        return NULL;
+    }
+    manifest->size_bytes = (uint64_t)st.st_size;
+    char magic[MAGIC_BYTES];
+    uint64_t offset = 0;
+    Gfs__ArchiveHead *head = NULL;
+    if (read_at(manifest, 0, magic, sizeof magic) && memcmp(magic, MAGIC, sizeof magic) == 0 &&
+        read_at(manifest, manifest->size_bytes - sizeof offset, &offset, sizeof offset)) {
+        head = read_message(manifest, le64toh(offset), &gfs__archive_head__descriptor);
+    }
+    bool is_valid = head && head->top && head->top->attrs && entry_is_dir(head->top);
+    return is_valid ? head : refuse(manifest, head);
+}
+
+static bool is_valid_name(ProtobufCBinaryData name)
+{
+    return name.len > 0 && name.len <= GFS_NAME_MAX_BYTES && !memchr(name.data, '/', name.len) &&
+           !memchr(name.data, '\0', name.len) &&
+           (name.len > 2 || memcmp(name.data, "..", name.len) != 0);
+}
+
+static bool is_valid_file(const Gfs__ArchiveEntry *file)
+{
+    for (size_t i = 0; i < file->n_extents; i++) {
+        if (file->extents[i] > (i + 1 < file->n_extents ? file->extents[i + 1] : file->size)) {
+            return false;
+        }
+    }
+    return file->n_extents % 2 == 0 && file->chunk_size >= GFS_CHUNK_SIZE_MIN_BYTES &&
+           file->chunk_size <= GFS_CHUNK_SIZE_MAX_BYTES;
+}
+
+Gfs__ArchiveListing *manifest_list(const struct manifest *manifest, const Gfs__ArchiveEntry *dir)
+{
+    Gfs__ArchiveListing *listing =
+        read_message(manifest, dir->inode, &gfs__archive_listing__descriptor);
+    bool is_valid = listing != NULL;
+    for (size_t i = 0; is_valid && i < listing->n_entries; i++) {
+        const Gfs__ArchiveEntry *entry = listing->entries[i];
+        is_valid = entry->attrs != NULL && is_valid_name(entry->name) &&
+                   entry->content_id.len == ENTRY_ID_BYTES &&
+                   (!entry_is_dir(entry) || entry->inode < dir->inode) &&
+                   (!entry_is_file(entry) || is_valid_file(entry));
+    }
+    return is_valid ? listing : refuse(manifest, listing);
+}
+
+static bool append(struct manifest *manifest, const void *data, size_t len_bytes)
+{
+    manifest->size_bytes += len_bytes;
+    return fwrite(data, 1, len_bytes, manifest->file) == len_bytes || fail(manifest);
+}
+
+bool manifest_create(struct manifest *manifest, const struct ctl *ctl, const char *dir)
+{
+    *manifest = (struct manifest){.ctl = ctl, .path = ctl_join(dir, MANIFEST_NAME NEW_SUFFIX)};
+    (void)unlink(manifest->path); /* a copy of the archive may share it */
+    manifest->file = fopen(manifest->path, "w+xe");
+    return manifest->file != NULL ? append(manifest, MAGIC, MAGIC_BYTES) : fail(manifest);
+}
+
+bool manifest_add(struct manifest *manifest, const void *msg, uint64_t *ret_offset)
+{
+    const ProtobufCBinaryData packed = entry_pack(msg);
+    const uint64_t header[] = {htole64(packed.len), ~htole64(crc32c(0, packed.data, packed.len))};
+    *ret_offset = manifest->size_bytes;
+    bool is_done =
+        append(manifest, header, sizeof header) && append(manifest, packed.data, packed.len);
+    free(packed.data);
+    return is_done;
+}
+
+bool manifest_commit(struct manifest *manifest, const Gfs__ArchiveHead *head)
+{
+    uint64_t offset = 0;
+    if (!manifest_add(manifest, head, &offset) ||
+        !append(manifest, &(uint64_t){htole64(offset)}, sizeof offset)) {
+        return false;
+    }
+    int fd = fileno(manifest->file);
+    char *path = ctl_escape(manifest->path, false);
+    path[strlen(path) - strlen(NEW_SUFFIX)] = '\0';
+    bool is_done = fflush(manifest->file) == 0 && syncfs(fd) == 0 && fsync(fd) == 0 &&
+                   rename(manifest->path, path) == 0 && whole_file_sync_name(path);
+    free(path);
+    return is_done || fail(manifest);
+}
+
+void manifest_close(struct manifest *manifest)
+{
+    if (manifest->file != NULL) {
+        (void)fclose(manifest->file);
+    }
+    free(manifest->path);
+}

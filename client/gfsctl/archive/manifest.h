@@ -1,0 +1,36 @@
+/*
+ * manifest: the file with the names and attributes of a local archive.
+ *
+ *   "gfs archive 1\n" | an ArchiveListing for each directory | ArchiveHead | the head's offset
+ *
+ * Each message follows its length and its CRC-32C, inverted so that zeros are no message. Numbers
+ * have 8 bytes, little-endian. A listing comes after those of its subdirectories. All functions
+ * print their failures.
+ */
+#ifndef GFSCTL_ARCHIVE_MANIFEST_H
+#define GFSCTL_ARCHIVE_MANIFEST_H
+
+#include "entry.h"
+
+#define MANIFEST_NAME "manifest"
+
+struct manifest {
+    const struct ctl *ctl;
+    char *path;
+    FILE *file;
+    uint64_t size_bytes;
+};
+
+/* `dir` holds the manifest. Call manifest_close after a failure too. NULL: it failed. */
+Gfs__ArchiveHead *manifest_open(struct manifest *manifest, const struct ctl *ctl, const char *dir);
+Gfs__ArchiveListing *manifest_list(const struct manifest *manifest, const Gfs__ArchiveEntry *dir);
+
+/* Begins the next manifest, under a temporary name. */
+bool manifest_create(struct manifest *manifest, const struct ctl *ctl, const char *dir);
+bool manifest_add(struct manifest *manifest, const void *msg, uint64_t *ret_offset);
+/* Syncs the whole file system, and then replaces the previous manifest. It can then be listed. */
+bool manifest_commit(struct manifest *manifest, const Gfs__ArchiveHead *head);
+
+void manifest_close(struct manifest *manifest);
+
+#endif

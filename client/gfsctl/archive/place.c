@@ -1,0 +1,138 @@
+#include "place.h"
+
+#include <stdlib.h>
+
+#include "common/objects/objects.h"
+#include "delta.h"
+#include "gfs_object.h"
+
+static bool has_same_bytes(const struct run *run, const struct run_pair *pair)
+{
+    struct data from = DATA_CLOSED, to = DATA_CLOSED;
+    bool is_same = tree_open_file(&run->source, pair->from, pair->source, &from) &&
+                   tree_open_file(&run->target, pair->to, pair->target, &to) &&
+                   delta_is_equal(&from, &to, pair->source->chunk_size);
+    data_close(&from);
+    data_close(&to);
+    return is_same;
+}
+
+/* Whether only its attributes may differ. */
+static bool is_same_file(const struct run *run, const struct run_pair *pair)
+{
+    const Gfs__ArchiveEntry *source = pair->source, *target = pair->target;
+    if (target == NULL || ((source->attrs->mode ^ target->attrs->mode) & S_IFMT) != 0) {
+        return false;
+    }
+    if (!entry_is_file(source)) {
+        return source->rdev == target->rdev &&
+               entry_compare_bytes(source->target, target->target) == 0;
+    }
+    if (!staging_can_reuse(pair) || source->size != target->size ||
+        source->attrs->mtime_ms != target->attrs->mtime_ms ||
+        source->attrs->mtime_extra_ns != target->attrs->mtime_extra_ns ||
+        source->attrs->mtime_sets != target->attrs->mtime_sets) {
+        return false;
+    }
+    bool is_same_object = entry_compare_bytes(entry_xattr(source, OBJECT_RECORD_XATTR),
+                                              entry_xattr(target, OBJECT_RECORD_XATTR)) == 0;
+    return (is_same_object && !run->compares_all) || has_same_bytes(run, pair);
+}
+
+static bool update_attrs(const struct ctl *ctl, const struct run_pair *pair)
+{
+    const Gfs__ArchiveEntry *source = pair->source, *target = pair->target;
+    enum gfs_err err = GFS_OK;
+    if (entry_is_file(source) && source->goal != target->goal) {
+        err = gfs_set_goal(ctl->fs, pair->to, source->goal, false, NULL);
+    }
+    if (err == GFS_OK && !entry_equal(source->attrs, target->attrs)) {
+        err = archive_call_set(ctl->fs, pair->to, target->inode, source->attrs);
+    }
+    return data_check(ctl, err);
+}
+
+/* A protected object can lose its key only by becoming an earlier version, as in the source. */
+static enum gfs_err retire_version(struct gfs *fs, const Gfs__ArchiveEntry *target)
+{
+    struct gfs_version version = {.struct_size = sizeof version};
+    struct gfs_call call = ARCHIVE_RESTORE;
+    call.if_inode = target->inode;
+    return gfs_version_remove(fs, target->bucket, target->key, NULL, &version, &call);
+}
+
+static enum gfs_err move_in(const struct place *place, uint64_t base, const char *path)
+{
+    struct gfs *fs = place->run->target.ctl->fs;
+    const struct run_pair *pair = place->pair;
+    if (pair->target != NULL && pair->target->bucket != 0) {
+        enum gfs_err err = retire_version(fs, pair->target);
+        if (err != GFS_OK) {
+            return err;
+        }
+    }
+    return gfs_rename_at(fs, base, path, place->dir, ctl_basename(pair->to), 0, &ARCHIVE_RESTORE);
+}
+
+static bool replace(const struct place *place, uint64_t *ret_inode)
+{
+    const struct ctl *ctl = place->run->target.ctl;
+    const Gfs__ArchiveAttrs *attrs = place->pair->source->attrs;
+    char *path = staging_make(place->staging, place->pair, ret_inode);
+    if (path == NULL) {
+        return false;
+    }
+    enum gfs_err err = move_in(place, 0, path);
+    free(path);
+    if (err == GFS_OK && (attrs->retention != NULL || attrs->retention_due)) {
+        err = archive_call_set(ctl->fs, place->pair->to, *ret_inode, attrs);
+    }
+    return data_check(ctl, err);
+}
+
+enum run_outcome place_file(const struct place *place, uint64_t *ret_inode)
+{
+    const struct run *run = place->run;
+    if (!place->is_shared && is_same_file(run, place->pair)) {
+        *ret_inode = place->pair->target->inode;
+        return run->is_dry || update_attrs(run->target.ctl, place->pair) ? RUN_UNCHANGED
+                                                                         : RUN_FAILED;
+    }
+    return run->is_dry || replace(place, ret_inode) ? RUN_COPIED : RUN_FAILED;
+}
+
+enum run_outcome place_link(const struct place *place, uint64_t inode)
+{
+    const struct ctl *ctl = place->run->target.ctl;
+    const struct run_pair *pair = place->pair;
+    if (pair->target != NULL && pair->target->inode == inode) {
+        return RUN_UNCHANGED;
+    }
+    if (place->run->is_dry) {
+        return RUN_COPIED;
+    }
+    char *path = pair->target ? links_temporary_name(pair->to) : ctl_escape(pair->to, false);
+    const char *name = ctl_basename(path);
+    bool is_done =
+        data_check(ctl, gfs_link_at(ctl->fs, inode, "", place->dir, name, NULL, &ARCHIVE_RESTORE));
+    if (is_done && pair->target != NULL && !data_check(ctl, move_in(place, place->dir, name))) {
+        is_done = false;
+        (void)data_check(ctl, gfs_remove_at(ctl->fs, place->dir, name, GFS_REMOVE_NOW,
+                                            &ARCHIVE_RESTORE));
+    }
+    free(path);
+    return is_done ? RUN_COPIED : RUN_FAILED;
+}
+
+enum gfs_err place_remove(const struct place *place)
+{
+    struct gfs *fs = place->run->target.ctl->fs;
+    const struct run_pair *pair = place->pair;
+    if (place->run->is_dry) {
+        return GFS_OK;
+    }
+    if (pair->target->bucket != 0) {
+        return retire_version(fs, pair->target);
+    }
+    return gfs_remove_at(fs, place->dir, ctl_basename(pair->to), GFS_REMOVE_TREE, &ARCHIVE_RESTORE);
+}

@@ -1,0 +1,22 @@
+/* place: brings one name in a cluster up to date, other than a directory. Any thread. Failures are
+ * printed. */
+#ifndef GFSCTL_ARCHIVE_PLACE_H
+#define GFSCTL_ARCHIVE_PLACE_H
+
+#include "staging.h"
+
+struct place {
+    struct run *run;
+    const struct staging *staging;
+    const struct run_pair *pair;
+    uint64_t dir;   /* the inode of the target's directory */
+    bool is_shared; /* the target's inode stands for another file of the source */
+};
+
+enum run_outcome place_file(const struct place *place, uint64_t *ret_inode);
+/* Makes it another name of this inode. */
+enum run_outcome place_link(const struct place *place, uint64_t inode);
+/* Into the trash, with all below it. Prints nothing. */
+enum gfs_err place_remove(const struct place *place) GFS_MUST_CHECK;
+
+#endif

@@ -1,0 +1,56 @@
+#include "policies.h"
+
+enum policy_number {
+#define POLICY(NAME, name, number, type, min, max, unit, help) NUMBER_##NAME = (number),
+#include "gfs_policy.tbl"
+#undef POLICY
+};
+
+static const struct {
+    const char *name;
+    enum policy_number number;
+} keys[] = {
+#define POLICY(NAME, name, number, type, min, max, unit, help) {#name, NUMBER_##NAME},
+#include "gfs_policy.tbl"
+#undef POLICY
+};
+
+static const Gfs__PolicyChange *find(const Gfs__ArchiveEntry *dir, enum policy_number number)
+{
+    for (size_t i = 0; dir != NULL && i < dir->n_policy; i++) {
+        if (dir->policy[i]->key == number) {
+            return dir->policy[i];
+        }
+    }
+    return NULL;
+}
+
+bool policies_retain(const Gfs__ArchiveEntry *dir)
+{
+    return find(dir, NUMBER_RETAIN_S) != NULL;
+}
+
+bool policies_copy(const struct ctl *ctl, const struct run_pair *dir, bool with_quotas)
+{
+    struct gfs_policy_change changes[sizeof keys / sizeof *keys];
+    size_t count = 0;
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
+        enum policy_number number = keys[i].number;
+        bool is_quota = number == NUMBER_QUOTA_BYTES || number == NUMBER_QUOTA_FILES;
+        const Gfs__PolicyChange *wanted = find(dir->source, number);
+        const Gfs__PolicyChange *now = find(dir->target, number);
+        if (is_quota && !with_quotas) {
+            wanted = NULL;
+        }
+        if (wanted == NULL && now != NULL) {
+            changes[count++] = (struct gfs_policy_change){.key = keys[i].name, .unset = true};
+        } else if (wanted != NULL && (now == NULL || now->value != wanted->value)) {
+            changes[count++] = (struct gfs_policy_change){
+                .key = keys[i].name,
+                .value = wanted->value,
+                .word = number == NUMBER_LABEL ? wanted->word : NULL,
+            };
+        }
+    }
+    return count == 0 || data_check(ctl, gfs_policy_set(ctl->fs, dir->to, changes, count, true));
+}

@@ -1,0 +1,11 @@
+/* policies: what a directory itself sets. */
+#ifndef GFSCTL_ARCHIVE_POLICIES_H
+#define GFSCTL_ARCHIVE_POLICIES_H
+
+#include "run.h"
+
+bool policies_retain(const Gfs__ArchiveEntry *dir);
+/* Gives the target the source's, even if its cluster cannot meet them now. Prints the failure. */
+bool policies_copy(const struct ctl *ctl, const struct run_pair *dir, bool with_quotas);
+
+#endif

@@ -1,0 +1,126 @@
+#include "run.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+static Gfs__ArchiveEntry *entry_at(const Gfs__ArchiveListing *listing, size_t index)
+{
+    return index < listing->n_entries ? listing->entries[index] : NULL;
+}
+
+void run_level_init(struct run_level *level, struct run *run, const struct run_pair *dir)
+{
+    *level = (struct run_level){.source = tree_list(&run->source, dir->from, dir->source)};
+    level->target = level->source != NULL ? tree_list(&run->target, dir->to, dir->target) : NULL;
+    if (level->target == NULL) {
+        ctl_give_up(run->ctl);
+        return;
+    }
+    run->directories += dir->source != NULL;
+    for (size_t i = 0, j = 0;;) {
+        Gfs__ArchiveEntry *source = entry_at(level->source, i);
+        Gfs__ArchiveEntry *target = entry_at(level->target, j);
+        int order = source && target ? entry_compare_bytes(source->name, target->name) : 0;
+        source = order <= 0 ? source : NULL;
+        target = order >= 0 ? target : NULL;
+        const Gfs__ArchiveEntry *either = source != NULL ? source : target;
+        if (either == NULL) {
+            return;
+        }
+        level->pairs = entry_grow(level->pairs, level->count, sizeof *level->pairs);
+        level->pairs[level->count++] =
+            (struct run_pair){entry_path(dir->from, either), entry_path(dir->to, either), source,
+                              target};
+        i += source != NULL;
+        j += target != NULL;
+    }
+}
+
+void run_level_release(struct run_level *level)
+{
+    for (size_t i = 0; i < level->count; i++) {
+        free(level->pairs[i].from);
+        free(level->pairs[i].to);
+    }
+    free(level->pairs);
+    entry_free(level->source);
+    entry_free(level->target);
+}
+
+struct run_pair run_top(const struct run *run)
+{
+    return (struct run_pair){(char *)run->source.path, (char *)run->target.path, run->source.top,
+                             run->target.top};
+}
+
+bool run_check_target(struct run *run, const char *had_origin)
+{
+    const char *from = run->source.path, *to = run->target.path;
+    if (!tree_has_files(&run->target)) {
+        return true;
+    }
+    if (run->deletes && !tree_has_files(&run->source)) {
+        (void)ctl_fail(run->ctl,
+                       "%s: has no files, so --delete would remove everything in %s; if you mean "
+                       "that, remove the target itself",
+                       from, to);
+        return false;
+    }
+    if (strcmp(had_origin, run->origin) == 0 || ctl_has(run->ctl, CTL_OPTION_OVERWRITE)) {
+        return true;
+    }
+    (void)ctl_fail(
+        run->ctl, "the target %s %s; check the order of the operands, or overwrite it with --force",
+        to,
+        *had_origin ? "is a backup of another cluster or directory"
+                    : "has files, and is not a backup");
+    return false;
+}
+
+bool run_check_type(struct run *run, const struct run_pair *pair)
+{
+    if (run->deletes || !pair->target || entry_is_dir(pair->source) == entry_is_dir(pair->target)) {
+        return true;
+    }
+    (void)ctl_fail(run->ctl, "%s: already exists, and is %sa directory; use --delete", pair->to,
+                   entry_is_dir(pair->target) ? "" : "not ");
+    run_count(run, RUN_FAILED, pair->to);
+    return false;
+}
+
+bool run_start_jobs(struct run *run, jobs_fn *fn, void *arg)
+{
+    run->jobs = jobs_new(fn, arg);
+    if (run->jobs == NULL) {
+        return ctl_fail(run->ctl, "cannot start threads: %s", strerror(errno)) == CTL_OK;
+    }
+    progress_begin(&run->progress, run->ctl->shows_progress, run->source.path, UINT64_MAX);
+    return true;
+}
+
+void run_end_jobs(struct run *run)
+{
+    jobs_end(run->jobs);
+    progress_end(&run->progress, run->bytes, ctl_is_over(run->ctl));
+}
+
+void run_count(struct run *run, enum run_outcome outcome, const char *path)
+{
+    run->counts[outcome]++;
+    if (run->is_dry && !run->ctl->json && (outcome == RUN_COPIED || outcome == RUN_REMOVED)) {
+        flockfile(stdout);
+        printf("%s ", outcome == RUN_COPIED ? "copy" : "remove");
+        out_name(run->ctl, path);
+        putchar('\n');
+        funlockfile(stdout);
+    }
+}
+
+void run_add_bytes(struct run *run, uint64_t bytes)
+{
+    pthread_mutex_lock(&run->lock);
+    run->bytes += bytes;
+    progress_update(&run->progress, run->bytes);
+    pthread_mutex_unlock(&run->lock);
+}

@@ -1,0 +1,62 @@
+/* run: what one backup or restore works with, and its counts. */
+#ifndef GFSCTL_ARCHIVE_RUN_H
+#define GFSCTL_ARCHIVE_RUN_H
+
+#include <pthread.h>
+
+#include "tree.h"
+
+/* On the top directory of a backup in a cluster: its origin, and that a run has not ended. */
+#define RUN_ORIGIN_XATTR     "trusted.gfs.backup"
+#define RUN_INCOMPLETE_XATTR "trusted.gfs.backup-incomplete"
+
+enum run_outcome { RUN_COPIED, RUN_UNCHANGED, RUN_REMOVED, RUN_FAILED, RUN_OUTCOMES };
+
+struct run {
+    /* Set before the first job. */
+    const struct ctl *ctl;
+    struct tree source, target;
+    char *origin;     /* identifies the source */
+    char *passphrase; /* NULL: none was given */
+    bool is_restore;  /* the source is itself a backup */
+    bool deletes, is_dry, compares_all;
+    struct jobs *jobs;
+
+    uint64_t directories, new_directories, keys; /* the main thread's */
+
+    atomic_uint_least64_t counts[RUN_OUTCOMES];
+    pthread_mutex_t lock; /* of the rest */
+    uint64_t bytes;
+    struct progress progress;
+};
+
+/* One name in both trees. */
+struct run_pair {
+    char *from, *to;
+    Gfs__ArchiveEntry *source, *target; /* borrowed; NULL: that tree lacks it */
+};
+
+/* The names of a directory in both trees, in byte order. */
+struct run_level {
+    Gfs__ArchiveListing *source, *target;
+    struct run_pair *pairs;
+    size_t count;
+};
+
+/* After a failure the run is given up, and the level is empty. */
+void run_level_init(struct run_level *level, struct run *run, const struct run_pair *dir);
+void run_level_release(struct run_level *level);
+struct run_pair run_top(const struct run *run);
+
+/* Refuses a target with files that is not a copy of the source. had_origin: what it is one of. */
+bool run_check_target(struct run *run, const char *had_origin);
+/* Refuses to replace a directory by a file, or the reverse, without --delete. */
+bool run_check_type(struct run *run, const struct run_pair *pair);
+bool run_start_jobs(struct run *run, jobs_fn *fn, void *arg);
+void run_end_jobs(struct run *run);
+
+/* Any thread. A dry run prints the path. */
+void run_count(struct run *run, enum run_outcome outcome, const char *path);
+void run_add_bytes(struct run *run, uint64_t bytes);
+
+#endif

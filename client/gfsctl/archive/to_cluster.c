@@ -1,0 +1,303 @@
+#include "to_cluster.h"
+
+#include <search.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/objects/objects.h"
+#include "gfs_object.h"
+#include "keys.h"
+#include "place.h"
+#include "policies.h"
+
+/* A file with several names. */
+struct linked {
+    uint8_t id[ENTRY_ID_BYTES];
+    atomic_uint_least64_t inode; /* of its copy; 0: there is none yet */
+    bool is_object;              /* the copy has an object's record */
+};
+
+struct walk {
+    struct run *run;
+    struct staging staging;
+    void *sources, *targets; /* trees of struct linked: those that the walk has met */
+    bool has_warned_of_retention;
+};
+
+struct job {
+    struct place place;
+    struct linked *linked; /* NULL: it has one name */
+};
+
+/* ---- files ---- */
+
+static void run_job(void *arg, unsigned worker, void *take_job)
+{
+    struct run *run = arg;
+    struct job *job = take_job;
+    uint64_t inode = 0;
+    if (!ctl_is_over(run->ctl)) {
+        enum run_outcome outcome = place_file(&job->place, &inode);
+        run_count(run, outcome, job->place.pair->to);
+        if (outcome != RUN_FAILED && job->linked != NULL) {
+            job->linked->inode = inode;
+        }
+    }
+    free(job);
+}
+
+static int compare_linked(const void *a, const void *b)
+{
+    return memcmp(a, b, ENTRY_ID_BYTES);
+}
+
+static struct linked *meet(void **tree, const void *id, size_t id_bytes, bool *ret_is_known)
+{
+    struct linked *linked = ctl_alloc(sizeof *linked);
+    *linked = (struct linked){0};
+    memcpy(linked->id, id, id_bytes);
+    struct linked **found = tsearch(linked, tree, compare_linked);
+    entry_need_memory(found != NULL);
+    *ret_is_known = *found != linked;
+    if (*ret_is_known) {
+        free(linked);
+    }
+    return *found;
+}
+
+/* Only a name in a bucket comes with the record that keeps the ETag. */
+static enum run_outcome add_name(const struct place *place, struct linked *linked)
+{
+    const struct ctl *ctl = place->run->target.ctl;
+    const struct run_pair *pair = place->pair;
+    if (!linked->is_object && !place->run->is_dry &&
+        entry_xattr(pair->source, OBJECT_RECORD_XATTR).len > 0 &&
+        !data_check(ctl, archive_call_set(ctl->fs, pair->to, linked->inode, pair->source->attrs))) {
+        return RUN_FAILED;
+    }
+    return place_link(place, linked->inode);
+}
+
+static void visit_file(struct walk *walk, const struct place *place)
+{
+    struct run *run = walk->run;
+    const Gfs__ArchiveEntry *source = place->pair->source, *target = place->pair->target;
+    struct job job = {.place = *place};
+    if (source->has_links) {
+        bool is_known = false;
+        job.linked = meet(&walk->sources, source->content_id.data, ENTRY_ID_BYTES, &is_known);
+        if (is_known && job.linked->inode == 0) {
+            jobs_wait(run->jobs);
+        }
+        if (job.linked->inode != 0) {
+            run_count(run, add_name(place, job.linked), place->pair->to);
+            return;
+        }
+        job.linked->is_object = entry_xattr(source, OBJECT_RECORD_XATTR).len > 0;
+    }
+    if (target != NULL && target->has_links) {
+        (void)meet(&walk->targets, &target->inode, sizeof target->inode, &job.place.is_shared);
+    }
+    jobs_add(run->jobs, memcpy(ctl_alloc(sizeof job), &job, sizeof job));
+}
+
+/* ---- directories ---- */
+
+static void visit_entries(struct walk *walk, const struct run_pair *dir, uint64_t inode);
+
+/* After a failure nothing is removed: the target may have the only good copy. */
+static bool remove_target(struct walk *walk, const struct place *place)
+{
+    struct run *run = walk->run;
+    const struct run_pair *pair = place->pair;
+    if (run->counts[RUN_FAILED] > 0) {
+        return false;
+    }
+    enum gfs_err err = place_remove(place);
+    if (err == GFS_ERR_RETAINED && entry_is_dir(pair->target)) {
+        const struct run_pair alone = {pair->from, pair->to, NULL, pair->target};
+        visit_entries(walk, &alone, pair->target->inode);
+        err = place_remove(place);
+    }
+    if (err == GFS_ERR_RETAINED && pair->source == NULL) {
+        if (!walk->has_warned_of_retention) {
+            (void)ctl_fail(run->ctl, "warning: protected files are not removed: %s", pair->to);
+        }
+        walk->has_warned_of_retention = true;
+        return false;
+    }
+    run_count(run, data_check(run->target.ctl, err) ? RUN_REMOVED : RUN_FAILED, pair->to);
+    return err == GFS_OK;
+}
+
+static bool set_dir_attrs(const struct run *run, const struct run_pair *dir, uint64_t inode)
+{
+    const struct ctl *ctl = run->target.ctl;
+    return data_check(ctl, archive_call_set(ctl->fs, dir->to, inode, dir->source->attrs));
+}
+
+static uint64_t changes_so_far(const struct run *run)
+{
+    return run->counts[RUN_COPIED] + run->counts[RUN_REMOVED] + run->new_directories;
+}
+
+/* The attributes are set first, in case the run is interrupted, and again for the time. */
+static bool visit_dir(struct walk *walk, const struct run_pair *dir, uint64_t parent)
+{
+    struct run *run = walk->run;
+    const struct ctl *ctl = run->target.ctl;
+    struct gfs_inode_attr attr = {.struct_size = sizeof attr,
+                                  .inode = dir->target != NULL ? dir->target->inode : 0};
+    if (run->is_dry) {
+        visit_entries(walk, dir, attr.inode);
+        return true;
+    }
+    if (dir->target == NULL) {
+        run->new_directories++;
+        if (!data_check(ctl, gfs_mkdir_at(ctl->fs, parent, ctl_basename(dir->to), S_IRWXU, 0, &attr,
+                                          &ARCHIVE_RESTORE))) {
+            return false;
+        }
+    }
+    bool is_same = dir->target != NULL && entry_equal(dir->source->attrs, dir->target->attrs);
+    bool is_done =
+        policies_copy(ctl, dir, true) && (is_same || set_dir_attrs(run, dir, attr.inode));
+    uint64_t changes = changes_so_far(run);
+    visit_entries(walk, dir, attr.inode);
+    return is_done && (changes == changes_so_far(run) || ctl_is_over(ctl) ||
+                       set_dir_attrs(run, dir, attr.inode));
+}
+
+static void visit(struct walk *walk, struct run_pair *pair, uint64_t dir)
+{
+    struct run *run = walk->run;
+    const struct place place = {.run = run, .staging = &walk->staging, .pair = pair, .dir = dir};
+    if (pair->source == NULL) {
+        (void)(run->deletes && remove_target(walk, &place));
+        return;
+    }
+    if (pair->target != NULL && entry_is_dir(pair->source) != entry_is_dir(pair->target)) {
+        if (!run_check_type(run, pair) || !remove_target(walk, &place)) {
+            return;
+        }
+        pair->target = NULL;
+    }
+    if (!entry_is_dir(pair->source)) {
+        visit_file(walk, &place);
+    } else if (!visit_dir(walk, pair, dir)) {
+        run_count(run, RUN_FAILED, pair->to);
+    }
+}
+
+/* Earlier versions come last, because protected objects move there. */
+enum pass { PASS_COPY, PASS_REMOVE, PASS_VERSIONS, PASSES };
+
+static enum pass pass_of(const struct run_pair *pair)
+{
+    if (strcmp(ctl_basename(pair->to), GFS_OBJECT_PRIVATE_DIR) == 0) {
+        return PASS_VERSIONS;
+    }
+    return pair->source != NULL ? PASS_COPY : PASS_REMOVE;
+}
+
+static void visit_entries(struct walk *walk, const struct run_pair *dir, uint64_t inode)
+{
+    struct run_level level;
+    run_level_init(&level, walk->run, dir);
+    for (enum pass pass = PASS_COPY; pass < PASSES; pass++) {
+        for (size_t i = 0; i < level.count && !ctl_is_over(walk->run->ctl); i++) {
+            if (pass_of(&level.pairs[i]) == pass) {
+                visit(walk, &level.pairs[i], inode);
+            }
+        }
+        jobs_wait(walk->run->jobs);
+    }
+    run_level_release(&level);
+}
+
+/* ---- the beginning and the end ---- */
+
+static bool check_target(struct run *run, bool *ret_is_backup)
+{
+    struct tree *source = &run->source, *target = &run->target;
+    if (!tree_open_live(target)) {
+        return false;
+    }
+    if (strcmp(source->cluster, target->cluster) == 0 &&
+        (paths_inside(source->path, target->path) || paths_inside(target->path, source->path))) {
+        return ctl_fail(run->ctl, "%s and %s overlap in the same cluster", source->path,
+                        target->path) == CTL_OK;
+    }
+    if (target->top == NULL) {
+        return true;
+    }
+    char *had_origin = entry_text(entry_xattr(target->top, RUN_ORIGIN_XATTR));
+    bool may_change = run_check_target(run, had_origin);
+    *ret_is_backup = !run->is_restore && strcmp(had_origin, run->origin) == 0;
+    free(had_origin);
+    return may_change;
+}
+
+/* A finished restore loses its mark, so that repeating it by mistake overwrites nothing. A quota of
+ * the root would also count the partial files, so it is off meanwhile. */
+static bool set_top(struct run *run, bool is_end)
+{
+    bool is_complete = is_end && run->counts[RUN_FAILED] == 0;
+    Gfs__ArchiveEntry *wanted = run->source.top;
+    entry_set_xattr(wanted, RUN_ORIGIN_XATTR, is_complete && run->is_restore ? NULL : run->origin,
+                    strlen(run->origin));
+    entry_set_xattr(wanted, RUN_INCOMPLETE_XATTR, is_complete ? NULL : "1", 1);
+    if (!tree_open_live(&run->target)) {
+        return false;
+    }
+    const struct run_pair top = run_top(run);
+    if (top.target == NULL) {
+        return ctl_fail(run->ctl, "%s: was removed meanwhile", top.to) == CTL_OK;
+    }
+    return policies_copy(run->target.ctl, &top, is_end || top.target->inode != TREE_ROOT_INODE) &&
+           set_dir_attrs(run, &top, top.target->inode);
+}
+
+static bool begin(struct walk *walk)
+{
+    struct run *run = walk->run;
+    const struct tree *target = &run->target;
+    enum gfs_err err =
+        target->top == NULL ? gfs_mkdir(target->ctl->fs, target->path, S_IRWXU, false) : GFS_OK;
+    if (err != GFS_OK) {
+        const char *hint = err == GFS_ERR_NOT_FOUND ? CTL_HINT_NO_DIR : NULL;
+        return ctl_fail_gfs(target->ctl, err, hint) == CTL_OK;
+    }
+    return staging_open(&walk->staging, run) && set_top(run, false);
+}
+
+static bool finish(struct walk *walk, const Gfs__AccessKeysReply *keys, bool is_backup)
+{
+    struct run *run = walk->run;
+    bool has_failed = run->counts[RUN_FAILED] > 0;
+    if (has_failed && run->deletes) {
+        (void)ctl_fail(run->ctl, "--delete was skipped from the first failure on");
+    }
+    return (keys == NULL || keys_store(run, keys, is_backup && run->deletes)) &&
+           (has_failed || staging_remove(&walk->staging)) && set_top(run, true);
+}
+
+bool to_cluster_run(struct run *run)
+{
+    struct walk walk = {.run = run};
+    Gfs__AccessKeysReply *keys = NULL;
+    bool is_backup = false;
+    bool is_done = check_target(run, &is_backup) && keys_load(run, &keys) &&
+                   (run->is_dry || begin(&walk)) && run_start_jobs(run, run_job, run);
+    if (is_done) {
+        const struct run_pair top = run_top(run);
+        visit_entries(&walk, &top, top.target != NULL ? top.target->inode : 0);
+        run_end_jobs(run);
+        is_done = !ctl_is_over(run->ctl) && (run->is_dry || finish(&walk, keys, is_backup));
+    }
+    staging_close(&walk.staging);
+    tdestroy(walk.sources, free);
+    tdestroy(walk.targets, free);
+    entry_free(keys);
+    return is_done;
+}

@@ -1,0 +1,350 @@
+#include "tree.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "archive.h"
+#include "common/process/process.h"
+#include "gfs_object.h"
+
+static bool begins_with(ProtobufCBinaryData name, const char *prefix)
+{
+    return name.len >= strlen(prefix) && memcmp(name.data, prefix, strlen(prefix)) == 0;
+}
+
+/* ---- where objects are ---- */
+
+static bool is_served(const struct tree *tree, const char *path)
+{
+    for (size_t i = 0; i < tree->served_count; i++) {
+        if (paths_inside(path, tree->served[i]) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void add_served(struct tree *tree, const char *path)
+{
+    if (!is_served(tree, path)) {
+        tree->served = entry_grow(tree->served, tree->served_count, sizeof(char *));
+        tree->served[tree->served_count++] = ctl_escape(path, false);
+    }
+}
+
+static bool add_key_directory(void *tree, const struct gfs_s3_key *key)
+{
+    add_served(tree, key->directory);
+    return true;
+}
+
+static bool holds_objects(struct tree *tree, const char *path, const Gfs__ArchiveEntry *dir)
+{
+    for (size_t i = 0; i < dir->attrs->n_xattrs; i++) {
+        if (begins_with(dir->attrs->xattrs[i]->name, ARCHIVE_S3_XATTRS)) {
+            add_served(tree, path);
+        }
+    }
+    return is_served(tree, path) && strstr(path, "/" GFS_OBJECT_PRIVATE_DIR "/") == NULL;
+}
+
+/* ---- a cluster ---- */
+
+/* Older releases stored the target as the link's contents. */
+static bool read_target(const struct tree *tree, const char *dir, Gfs__ArchiveEntry *link)
+{
+    struct data data = DATA_CLOSED;
+    char *path = entry_path(dir, link);
+    link->target = (ProtobufCBinaryData){link->size, ctl_alloc(link->size + 1)};
+    bool is_done = tree_open_file(tree, path, link, &data) &&
+                   data_read(&data, 0, link->target.data, link->size);
+    data_close(&data);
+    free(path);
+    return is_done;
+}
+
+static bool complete_entry(const struct tree *tree, const char *dir, Gfs__ArchiveEntry *entry)
+{
+    const Gfs__ArchiveAttrs *attrs = entry->attrs;
+    uint8_t id[ENTRY_ID_BYTES];
+    char *text =
+        ctl_format("%s %" PRIu64 " %" PRIu64 " %" PRId64 " %u %u", tree->cluster, entry->origin,
+                   entry->size, attrs->mtime_ms, attrs->mtime_extra_ns, attrs->mtime_sets);
+    entry_make_id(text, id);
+    free(text);
+    entry->content_id = entry_bytes(id, sizeof id);
+    entry_sort_xattrs(entry);
+    bool lacks_target =
+        S_ISLNK(attrs->mode) && entry->target.len == 0 && entry->size <= GFS_PATH_MAX_BYTES;
+    return tree->snapshot == 0 || !lacks_target || read_target(tree, dir, entry);
+}
+
+static Gfs__ArchiveListing *fetch_page(struct tree *tree, const char *path,
+                                       Gfs__ArchiveListRequest *msg)
+{
+    Gfs__ArchiveListing *page = NULL;
+    msg->snapshot = tree->snapshot;
+    if (!data_check(tree->ctl, archive_call_list(tree->ctl->fs, path, msg, &page))) {
+        return NULL;
+    }
+    bool is_done = page->cluster_id.len == GFS_UUID_BYTES &&
+                   (page->n_entries > 0 || !(page->more || msg->itself));
+    if (is_done) {
+        uuid_format(page->cluster_id.data, tree->cluster);
+    }
+    for (size_t i = 0; is_done && i < page->n_entries; i++) {
+        is_done = page->entries[i]->attrs != NULL && complete_entry(tree, path, page->entries[i]);
+    }
+    if (!is_done) {
+        (void)ctl_fail(tree->ctl, "%s: cannot be listed", path);
+        entry_free(page);
+    }
+    return is_done ? page : NULL;
+}
+
+Gfs__ArchiveEntry *tree_describe(struct tree *tree, const char *path, uint64_t inode)
+{
+    Gfs__ArchiveListRequest msg = GFS__ARCHIVE_LIST_REQUEST__INIT;
+    msg.inode = inode;
+    msg.itself = true;
+    Gfs__ArchiveListing *page = fetch_page(tree, path, &msg);
+    Gfs__ArchiveEntry *entry = page != NULL ? page->entries[--page->n_entries] : NULL;
+    entry_free(page);
+    return entry;
+}
+
+static Gfs__ArchiveListing *list_cluster(struct tree *tree, const char *path,
+                                         const Gfs__ArchiveEntry *dir)
+{
+    Gfs__ArchiveListing *all = entry_clone(&(Gfs__ArchiveListing)GFS__ARCHIVE_LISTING__INIT);
+    Gfs__ArchiveListRequest msg = GFS__ARCHIVE_LIST_REQUEST__INIT;
+    bool has_objects = tree->snapshot != 0 && holds_objects(tree, path, dir);
+    msg.inode = dir->inode;
+    for (bool more = true; more;) {
+        Gfs__ArchiveListing *page = fetch_page(tree, path, &msg);
+        free(msg.after.data);
+        if (page == NULL) {
+            entry_free(all);
+            return NULL;
+        }
+        more = page->more;
+        if (more) {
+            const ProtobufCBinaryData last = page->entries[page->n_entries - 1]->name;
+            msg.after = entry_bytes(last.data, last.len);
+        }
+        for (size_t i = 0; i < page->n_entries; i++) {
+            Gfs__ArchiveEntry *entry = page->entries[i];
+            if (dir->origin == TREE_ROOT_INODE && begins_with(entry->name, TREE_STAGING_PREFIX)) {
+                continue;
+            }
+            if (has_objects && entry_is_file(entry)) {
+                entry_fix_identity(entry);
+            }
+            all->entries = entry_grow(all->entries, all->n_entries, sizeof(Gfs__ArchiveEntry *));
+            all->entries[all->n_entries++] = entry;
+            page->entries[i] = NULL;
+        }
+        entry_free(page);
+    }
+    return all;
+}
+
+static bool is_directory(const struct tree *tree)
+{
+    return entry_is_dir(tree->top) ||
+           ctl_fail(tree->ctl, "%s: not a directory", tree->path) == CTL_OK;
+}
+
+bool tree_open_snapshot(struct tree *tree)
+{
+    struct gfs *fs = tree->ctl->fs;
+    if (!data_check(tree->ctl, archive_call_snapshot(fs, tree->path, &tree->snapshot)) ||
+        !data_check(tree->ctl, gfs_s3_keys(fs, NULL, NULL, add_key_directory, tree))) {
+        return false;
+    }
+    add_served(tree, "/buckets");
+    tree->top = tree_describe(tree, tree->path, 0);
+    return tree->top != NULL && is_directory(tree);
+}
+
+bool tree_confirm(const struct tree *tree)
+{
+    Gfs__ArchiveListRequest msg = GFS__ARCHIVE_LIST_REQUEST__INIT;
+    Gfs__ArchiveListing *page = NULL;
+    msg.snapshot = tree->snapshot;
+    msg.itself = true;
+    bool exists = tree->snapshot == 0 ||
+                  data_check(tree->ctl, archive_call_list(tree->ctl->fs, tree->path, &msg, &page));
+    entry_free(page);
+    return exists;
+}
+
+bool tree_open_live(struct tree *tree)
+{
+    struct gfs_attr attr = {.inode = TREE_ROOT_INODE}; /* which at least names the cluster */
+    enum gfs_err err = gfs_stat(tree->ctl->fs, tree->path, &attr);
+    if (err != GFS_ERR_NOT_FOUND && !data_check(tree->ctl, err)) {
+        return false;
+    }
+    entry_free(tree->top);
+    tree->top = tree_describe(tree, tree->path, attr.inode);
+    if (tree->top == NULL || !is_directory(tree)) {
+        return false;
+    }
+    if (err == GFS_ERR_NOT_FOUND) {
+        entry_free(tree->top);
+        tree->top = NULL;
+    }
+    return true;
+}
+
+/* ---- a local archive ---- */
+
+static bool find_store(struct tree *tree)
+{
+    char *path = realpath(tree->path, NULL);
+    if (path == NULL) {
+        return ctl_fail(tree->ctl, "%s: %s", tree->path, strerror(errno)) == CTL_OK;
+    }
+    for (const char *end = strchr(path, '\0'); end != NULL && tree->store == NULL;
+         end = memrchr(path, '/', (size_t)(end - path))) {
+        char *manifest = ctl_format("%.*s/" ARCHIVE_DIR "/" MANIFEST_NAME, (int)(end - path), path);
+        if (access(manifest, F_OK) == 0 || errno == EACCES) {
+            tree->store = ctl_format("%.*s/" ARCHIVE_DIR, (int)(end - path), path);
+            tree->inside = ctl_escape(end, false);
+        }
+        free(manifest);
+    }
+    free(path);
+    return tree->store != NULL ||
+           ctl_fail(tree->ctl,
+                    "%s: holds no complete archive; check the order of the operands, or omit "
+                    "--archive to copy plain files",
+                    tree->path) == CTL_OK;
+}
+
+bool tree_lock(struct tree *tree, int operation)
+{
+    char *path = ctl_join(tree->store, "lock");
+    tree->lock = fopen(path, operation == LOCK_EX ? "ae" : "re");
+    free(path);
+    if (tree->lock == NULL) {
+        return operation != LOCK_EX || data_give_up(tree->ctl, tree->store);
+    }
+    return flock(fileno(tree->lock), operation | LOCK_NB) == 0 || errno != EWOULDBLOCK ||
+           ctl_fail(tree->ctl, "%s: another gfsctl mirror is using it", tree->path) == CTL_OK;
+}
+
+bool tree_read_head(struct tree *tree)
+{
+    tree->head = manifest_open(&tree->manifest, tree->ctl, tree->store);
+    tree->top = tree->head != NULL ? entry_clone(tree->head->top) : NULL;
+    return tree->top != NULL;
+}
+
+bool tree_open_local(struct tree *tree)
+{
+    if (!find_store(tree) || !tree_lock(tree, LOCK_SH) || !tree_read_head(tree)) {
+        return false;
+    }
+    char *names = ctl_escape(tree->inside, false), *rest = NULL;
+    for (const char *name = strtok_r(names, "/", &rest); name != NULL && tree->top != NULL;
+         name = strtok_r(NULL, "/", &rest)) {
+        Gfs__ArchiveListing *listing = manifest_list(&tree->manifest, tree->top);
+        const Gfs__ArchiveEntry *found = entry_find(listing, name);
+        entry_free(tree->top);
+        tree->top = entry_is_dir(found) ? entry_clone(found) : NULL;
+        entry_free(listing);
+    }
+    free(names);
+    return tree->top != NULL ||
+           ctl_fail(tree->ctl, "%s: not a directory of the archive", tree->path) == CTL_OK;
+}
+
+char *tree_content_path(const struct tree *tree, const Gfs__ArchiveEntry *file)
+{
+    char id[ENTRY_ID_TEXT_BYTES];
+    entry_id_text(file->content_id.data, id);
+    return ctl_format("%s/" TREE_DATA_DIR "/%.2s/%s", tree->store, id, id);
+}
+
+static bool open_content(const struct tree *tree, const char *path, const Gfs__ArchiveEntry *file,
+                         struct data *ret_data)
+{
+    char *content = tree_content_path(tree, file);
+    ProtobufCBinaryData fingerprint = {0};
+    bool is_good = data_open_local(ret_data, tree->ctl, content, O_RDONLY) &&
+                   ret_data->size_bytes == file->size;
+    data_set_extents(ret_data, file->extents, file->n_extents);
+    is_good = is_good && data_fingerprint(ret_data, &fingerprint) &&
+              entry_compare_bytes(fingerprint, file->fingerprint) == 0;
+    if (!is_good && !ctl_is_over(tree->ctl)) {
+        (void)ctl_fail(tree->ctl, "%s: not restored: it was damaged or changed in the archive",
+                       path);
+    }
+    free(fingerprint.data);
+    free(content);
+    return is_good;
+}
+
+/* ---- both ---- */
+
+Gfs__ArchiveListing *tree_list(struct tree *tree, const char *path, const Gfs__ArchiveEntry *dir)
+{
+    if (!entry_is_dir(dir)) {
+        return entry_clone(&(Gfs__ArchiveListing)GFS__ARCHIVE_LISTING__INIT);
+    }
+    return tree->store != NULL ? manifest_list(&tree->manifest, dir)
+                               : list_cluster(tree, path, dir);
+}
+
+static bool has_files(struct tree *tree, const char *path, const Gfs__ArchiveEntry *dir)
+{
+    Gfs__ArchiveListing *listing = tree_list(tree, path, dir);
+    bool has_some = listing == NULL;
+    for (size_t i = 0; !has_some && i < listing->n_entries; i++) {
+        const Gfs__ArchiveEntry *entry = listing->entries[i];
+        char *below = entry_path(path, entry);
+        has_some = !entry_is_dir(entry) || has_files(tree, below, entry);
+        free(below);
+    }
+    entry_free(listing);
+    return has_some;
+}
+
+bool tree_has_files(struct tree *tree)
+{
+    return has_files(tree, tree->path, tree->top);
+}
+
+bool tree_open_file(const struct tree *tree, const char *path, const Gfs__ArchiveEntry *file,
+                    struct data *ret_data)
+{
+    struct gfs_file *opened = NULL;
+    if (tree->store != NULL) {
+        return open_content(tree, path, file, ret_data);
+    }
+    return data_check(tree->ctl, archive_call_open(tree->ctl->fs, path, file, &opened)) &&
+           data_take_file(ret_data, tree->ctl, path, opened, file->size);
+}
+
+void tree_close(struct tree *tree)
+{
+    for (size_t i = 0; i < tree->served_count; i++) {
+        free(tree->served[i]);
+    }
+    if (tree->lock != NULL) {
+        (void)fclose(tree->lock);
+    }
+    manifest_close(&tree->manifest);
+    entry_free(tree->head);
+    entry_free(tree->top);
+    free(tree->served);
+    free(tree->store);
+    free(tree->inside);
+}

@@ -1,0 +1,56 @@
+/* tree: reads a snapshot, a cluster's live directory or a local archive. Failures are printed. */
+#ifndef GFSCTL_ARCHIVE_TREE_H
+#define GFSCTL_ARCHIVE_TREE_H
+
+#include "data.h"
+#include "manifest.h"
+
+#define TREE_ROOT_INODE     1U
+#define TREE_STAGING_PREFIX ".gfs-partial-" /* in a cluster's root; such names are not listed */
+#define TREE_DATA_DIR       "data"          /* in ARCHIVE_DIR */
+
+/* Set the first two fields and zero the rest. */
+struct tree {
+    const struct ctl *ctl;
+    const char *path;
+    Gfs__ArchiveEntry *top; /* NULL: there is none yet */
+
+    /* In a cluster. */
+    char cluster[37];
+    uint64_t snapshot;
+    char **served; /* directories whose files a gateway may serve */
+    size_t served_count;
+
+    /* Local. */
+    char *store;  /* its ARCHIVE_DIR */
+    char *inside; /* the path of `top` in the archive; "": all of it */
+    FILE *lock;
+    struct manifest manifest;
+    Gfs__ArchiveHead *head;
+};
+
+bool tree_open_snapshot(struct tree *tree);
+/* A missing directory is no failure. May be repeated. */
+bool tree_open_live(struct tree *tree);
+/* The path is an archive, or a directory in one. */
+bool tree_open_local(struct tree *tree);
+/* Two of its steps, for a tree whose `store` is set. operation: LOCK_SH or LOCK_EX. */
+bool tree_lock(struct tree *tree, int operation);
+bool tree_read_head(struct tree *tree);
+void tree_close(struct tree *tree);
+
+/* `path` is that of `dir`. Empty unless that is a directory; NULL: it failed. For one thread. */
+Gfs__ArchiveListing *tree_list(struct tree *tree, const char *path, const Gfs__ArchiveEntry *dir);
+/* REQUIRES: a cluster. */
+Gfs__ArchiveEntry *tree_describe(struct tree *tree, const char *path, uint64_t inode);
+/* Whether it has anything but directories; true also after a failure. */
+bool tree_has_files(struct tree *tree);
+/* A local file is first checked against its fingerprint. Call data_close after a failure too. */
+bool tree_open_file(const struct tree *tree, const char *path, const Gfs__ArchiveEntry *file,
+                    struct data *ret_data);
+/* Call it after reading a file: one of a snapshot that is being freed reads as holes. */
+bool tree_confirm(const struct tree *tree);
+/* Where a local archive keeps the file's bytes; on the heap. */
+char *tree_content_path(const struct tree *tree, const Gfs__ArchiveEntry *file);
+
+#endif

@@ -1,0 +1,14 @@
+/*
+ * view: shows a local archive as a plain tree, whose files are hard links to its contents. A
+ * restore does not use it, so a failure is a warning. No symbolic link is followed.
+ */
+#ifndef GFSCTL_ARCHIVE_VIEW_H
+#define GFSCTL_ARCHIVE_VIEW_H
+
+#include "tree.h"
+
+/* Call it before unused contents are deleted: a file with one link is taken for somebody's own. */
+void view_update(const struct tree *archive, const struct manifest *manifest,
+                 const Gfs__ArchiveEntry *top);
+
+#endif

@@ -1,0 +1,461 @@
+"""gfsctl mirror --archive, and mirror between clusters: two sites with different CAs."""
+
+import hashlib
+import itertools
+import os
+import re
+import shutil
+import stat
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+import pytest
+
+from authority import Authority, credentials
+from cluster import BLOCK, MIB, Cluster, random_bytes
+from coding import wait_coded
+from daemon import ROOT
+from gateways import Gateway, error_of
+from link import Link
+from patient import patient_daemons  # noqa: F401
+from test_encryption import new_key
+from test_s3_encryption import SSE_C, SSE_S3
+from waiting import SLOW, wait_until
+
+sys.path.insert(0, os.path.join(ROOT, "python"))
+
+import gfs  # noqa: E402
+
+pytestmark = pytest.mark.timing
+
+NUMBERS = itertools.count()
+DATA = random_bytes(6 * MIB)
+OTHER = random_bytes(6 * MIB, 2)
+
+
+class Site(Cluster):
+    """`traffic` gets the length of all that passes `url` or reaches or leaves a chunkserver."""
+
+    def __init__(self, folder):
+        os.mkdir(folder)
+        self.authority = Authority(os.path.join(folder, "ca"))
+        self.admin = self.authority.user("ann", "--groups", "admin")
+        self.traffic = []
+        self.links = [Link(on_bytes=lambda data: self.traffic.append(len(data))) for _ in range(4)]
+        self.url = f"gfs://{self.links[0].addr}"
+        self.gateways = []
+        super().__init__(folder, servers=0, **credentials(self.authority))
+
+    def start(self):
+        self.links[0].target = self.master.start().addr
+        key = new_key(os.path.join(self.folder, "data.key"))
+        for host, link in zip("abc", self.links[1:]):
+            link.target = self.add_server("--data-key", key, "--host", host,
+                                          "--advertise", link.addr).addr
+        self.wait_servers_up(3)
+        self.ok("policy", "set", "/", "goal=1", "chunk_size=1M")
+        self.fs = gfs.connect(self.master.addr, credential=self.admin)
+
+    def daemons(self):
+        return super().daemons() + self.gateways
+
+    def ctl_argv(self, *args):
+        return super().ctl_argv("--credential", self.admin, *args)
+
+    def gateway(self, root):
+        name = f"s3-{len(self.gateways)}"
+        credential = self.authority.issue("gateway", name, "--caller-uids", "1000-1999",
+                                          "--directory", root)
+        self.gateways.append(Gateway(self, name, ["--credential", credential, "--root", root]))
+        return self.gateways[-1].start()
+
+    def patch(self, path, offset, data):
+        with self.fs.open(path, "r+b") as file:
+            file.seek(offset)
+            file.write(data)
+
+    def describe(self, path):
+        st = self.fs.lstat(path)
+        facts = [st.st_mode, st.st_uid, st.st_gid, st.st_mtime_ns, st.st_atime_ns, st.st_rdev,
+                 {name: self.fs.getxattr(path, name, follow_symlinks=False)
+                  for name in self.fs.listxattr(path, follow_symlinks=False)
+                  if name != "trusted.gfs.backup"}]
+        if stat.S_ISREG(st.st_mode):
+            attr = self.fs.stat(path)
+            facts += [st.st_blocks, attr.goal, attr.chunk_size_bytes,
+                      hashlib.sha256(self.fs.read(path)).hexdigest()]
+        elif stat.S_ISLNK(st.st_mode):
+            facts.append(self.fs.readlink(path))
+        elif stat.S_ISDIR(st.st_mode):
+            facts.append([(value.key, value.value) for value in self.fs.policy(path).values])
+        return st, facts
+
+    def inventory(self, top):
+        found, first_names, names = {}, {}, [""]
+        for name in names:
+            st, facts = self.describe(top + name)
+            found[name] = [first_names.setdefault(st.st_ino, name), *facts]
+            if stat.S_ISDIR(st.st_mode):
+                names += [f"{name}/{below}" for below in self.fs.listdir(top + name)]
+        return found
+
+
+@pytest.fixture(scope="module")
+def sites():
+    folder = tempfile.mkdtemp(prefix="gfs-e2e-")
+    both = [Site(os.path.join(folder, name)) for name in "ab"]
+    try:
+        for site in both:
+            site.start()
+        yield both
+        for site in both:
+            site.fs.close()
+            assert not site.finish()
+    finally:
+        for site in both:
+            site.kill_all()
+            for link in site.links:
+                link.close()
+        shutil.rmtree(folder)
+
+
+class Route:
+    """From the directory `top` of site a to that of site b, directly or through `local`."""
+
+    def __init__(self, sites, folder, is_direct):
+        self.a, self.b = sites
+        self.is_direct = is_direct
+        self.top = f"/t{next(NUMBERS)}"
+        self.local = Path(folder, "back up")
+        self.passphrase = Path(folder, "passphrase")
+        self.passphrase.write_text("correct horse\n")
+        self.a.fs.mkdir(self.top)
+        self.operands = [self.a.url + self.top, self.local]
+        if is_direct:
+            self.operands[1:] = [self.b.url + self.top, "--target-credential", self.b.admin]
+        self.command = ["mirror", "--archive", *self.operands]
+
+    def restore(self, *options):
+        if not self.is_direct:
+            self.b.ok("mirror", "--archive", "--force", *options, self.local, self.b.url + self.top)
+
+    def copy(self, *options):
+        summary = self.a.json(*self.command, *options)
+        self.restore(*options)
+        return summary
+
+    def check(self):
+        assert self.b.inventory(self.top) == self.a.inventory(self.top)
+
+    def begin_slowly(self, rate="1M"):
+        """Returns when the target has 2 MiB."""
+        def has_some():
+            assert run.poll() is None
+            if self.is_direct:
+                return sum(self.b.traffic) > 2.2 * MIB
+            return sum(self.a.traffic) > 3 * MIB
+        self.a.traffic.clear()
+        self.b.traffic.clear()
+        run = self.a.popen(*self.command, "--bwlimit", rate, stdout=subprocess.DEVNULL)
+        wait_until(has_some, "a part is copied")
+        return run
+
+
+@pytest.fixture(params=["direct", "local"])
+def route(sites, folder, request):
+    return Route(sites, folder, request.param == "direct")
+
+
+@pytest.fixture
+def local(sites, folder):
+    return Route(sites, folder, False)
+
+
+def test_everything_is_kept_and_updated(route):
+    a, fs, top = route.a, route.a.fs, route.top
+    for name in ("d/deep", "kept", "to-file", "many"):
+        fs.mkdir(f"{top}/{name}", parents=True)
+    for name in ("d/f", "d/linked", "to-dir", "caf\udce9\n", "kept/held", "gone"):
+        fs.write(f"{top}/{name}", os.fsencode(name))
+    fs.write(f"{top}/empty", b"")
+    fs.write(f"{top}/sparse", DATA[:3 * MIB // 2], goal=2)
+    a.patch(f"{top}/sparse", 4 * MIB + 3 * BLOCK, b"island" + bytes(2 * BLOCK))
+    fs.truncate(f"{top}/sparse", 7 * MIB)
+    records = [bytes([n]) + bytes(200000) for n in range(7)]
+    fs.append(f"{top}/records", records)
+    fs.link(f"{top}/d/linked", f"{top}/d/deep/twin")
+    fs.symlink("/no/where", f"{top}/link")
+    fs.mknod(f"{top}/device", stat.S_IFCHR | 0o640, os.makedev(1, 3))
+    for number in range(10):  # more than one reply holds
+        fs.mkdir(f"{top}/many/{number}")
+        fs.setxattr(f"{top}/many/{number}", "user.large", DATA[:60000])
+    fs.chown(f"{top}/d", 1234, 77, recursive=True)
+    fs.chmod(f"{top}/d/f", 0o6750)
+    fs.setxattr(f"{top}/d/f", "trusted.empty", b"")
+    fs.utime(f"{top}/empty", ns=(-1_000_000_123, 0))
+    a.ok("setfacl", "u:1235:r,d:g:78:rw", f"{top}/d")
+    a.ok("retention", "set", f"{top}/kept/held", "for=1d", "mode=compliance", "legal_hold=on")
+    a.ok("policy", "set", "--force", f"{top}/d", "quota_bytes=1", "quota_files=1", "trash_s=5")
+    a.ok("policy", "set", "--force", f"{top}/kept", "retain_s=9999999", "label=ssd", "goal=2")
+    route.copy()
+    route.check()
+    retentions = ("--json", "retention", "get", "-R", top)
+    assert route.b.ok(*retentions).lines == a.ok(*retentions).lines
+    assert route.copy()["files"] == 0
+
+    fs.set_policy(f"{top}/d", quota_bytes=None, quota_files=None)
+    fs.removexattr(f"{top}/d", "system.posix_acl_default")
+    fs.removexattr(f"{top}/d/f", "trusted.empty")
+    for name in ("to-dir", "to-file", "gone", "d/deep/twin", "link"):
+        fs.remove_tree(f"{top}/{name}")
+    fs.snapshot(f"{top}/d/linked", f"{top}/d/deep/twin")
+    fs.mkdir(f"{top}/to-dir")
+    fs.write(f"{top}/to-file", b"file")
+    fs.link(f"{top}/to-file", f"{top}/link")
+    fs.truncate(f"{top}/sparse", MIB)
+    a.patch(f"{top}/sparse", 5 * MIB, b"moved")
+    before = fs.lstat(f"{top}/d/f")
+    a.patch(f"{top}/d/f", 0, b"X")
+    fs.utime(f"{top}/d/f", ns=(before.st_atime_ns, before.st_mtime_ns))
+    assert re.search("^remove .*/gone$", a.ok(*route.command, "--delete", "--dry-run").text, re.M)
+    assert route.copy("--delete")["removed"] == 3
+    route.check()
+    assert not [name for name in route.b.fs.listdir("/") if name.startswith(".")]
+    route.b.fs.append(f"{top}/records", [b"next"])
+    assert sorted(r.data for r in route.b.fs.records(f"{top}/records")) == [*records, b"next"]
+
+
+def versions_of(s3, bucket):
+    listing = s3.list_object_versions(Bucket=bucket)
+    bodies = [s3.get_object(Bucket=bucket, Key=v["Key"], VersionId=v["VersionId"],
+                            **(SSE_C if v["Key"] == "customer" else {}))
+              for v in listing["Versions"]]
+    return [listing["Versions"], listing.get("DeleteMarkers"),
+            [(got["Body"].read(), got.get("ServerSideEncryption"), got["Metadata"],
+              got.get("ObjectLockRetainUntilDate")) for got in bodies]]
+
+
+def test_buckets_versions_and_keys(route):
+    a, top = route.a, route.top
+    options = ("--delete", "--passphrase-file", route.passphrase)
+    a.fs.chmod(top, 0o1777)
+    ids = ("--uid", "1234", "--gids", "1234", "--directory", top)
+    key = a.json("s3", "key", "add", "bob", *ids)
+    reader = a.json("s3", "key", "add", "bob", *ids, "--bucket", "plain", "--read-only")
+    old = a.gateway(top).client(key)
+    old.create_bucket(Bucket="plain")
+    old.put_object(Bucket="plain", Key="a/b", Body=b"null version")
+    old.put_bucket_versioning(Bucket="plain", VersioningConfiguration={"Status": "Enabled"})
+    rules = [{"ID": "r", "Status": "Enabled", "Filter": {"Prefix": "x"}, "Expiration": {"Days": 9}}]
+    old.put_bucket_lifecycle_configuration(Bucket="plain", LifecycleConfiguration={"Rules": rules})
+    old.put_object(Bucket="plain", Key="customer", Body=b"secret", **SSE_C)
+    old.put_object(Bucket="plain", Key="disks", Body=b"secret", Metadata={"a": "b"}, **SSE_S3)
+    a.fs.write(f"{top}/plain/by-gfsctl", b"its ETag derives from its inode")
+    old.create_bucket(Bucket="locked", ObjectLockEnabledForBucket=True)
+    lock = {"ObjectLockEnabled": "Enabled",
+            "Rule": {"DefaultRetention": {"Mode": "COMPLIANCE", "Days": 1}}}
+    old.put_object_lock_configuration(Bucket="locked", ObjectLockConfiguration=lock)
+    gateway = None
+    for turn in range(2):
+        for bucket in ("plain", "locked"):
+            old.put_object(Bucket=bucket, Key="a/b", Body=b"turn %d" % turn)
+            old.put_object(Bucket=bucket, Key=f"dir{turn}/c", Body=b"soon deleted")
+            old.delete_object(Bucket=bucket, Key=f"dir{turn - 1}/c")
+        assert route.copy(*options)["s3_keys"] == 2
+        gateway = gateway or route.b.gateway(top)
+        new = gateway.client(key)
+        for bucket in ("plain", "locked"):
+            assert versions_of(new, bucket) == versions_of(old, bucket)
+    assert route.b.inventory(f"{top}/locked") == a.inventory(f"{top}/locked")
+    assert new.get_bucket_lifecycle_configuration(Bucket="plain")["Rules"] == rules
+    assert new.get_object_lock_configuration(Bucket="locked")["ObjectLockConfiguration"] == lock
+    limited = gateway.client(reader)
+    assert limited.head_object(Bucket="plain", Key="a/b")
+    assert error_of(limited.put_object, Bucket="plain", Key="x") == (403, "AccessDenied")
+    new.delete_object(Bucket="plain", Key="dir1/c")
+    assert not route.b.fs.exists(f"{top}/plain/dir1")
+    if route.is_direct:
+        a.ok("s3", "key", "rm", reader["access_key"])
+        assert reader["access_key"] in a.ok(*route.command, "--delete").err
+        assert reader["access_key"] not in route.b.ok("s3", "key", "ls").text
+
+
+def test_secrets_need_the_passphrase(local):
+    a, b, secret = local.a, local.b, ("--passphrase-file", local.passphrase)
+    key = a.json("s3", "key", "add", "eve", "--uid", "1300", "--directory", local.top)
+    assert "S3 keys are not copied" in a.ok(*local.command).err
+    assert a.ok(*local.command, *secret).err == ""
+    a.ok(*local.command, "--delete")  # which keeps the earlier keys
+    assert stat.S_IMODE(local.local.stat().st_mode) == 0o700
+    for file in filter(Path.is_file, local.local.rglob("*")):
+        assert key["secret_key"].encode() not in file.read_bytes()
+    restore = ("mirror", "--archive", local.local, f"gfs:{local.top}")
+    local.passphrase.write_text("wrong horse")
+    assert "wrong passphrase" in b.fails(*restore, *secret).err and not b.fs.exists(local.top)
+    assert "S3 keys are not restored" in b.ok(*restore).err
+    local.passphrase.write_bytes(b"\xef\xbb\xbfcorrect horse\r\n")
+    assert b.json(*restore, *secret)["s3_keys"] == 1
+    user = a.authority.user("eve", "--uid", "1300")
+    assert "admin" in a.fails(*local.command, "--credential", user).err
+
+
+@pytest.mark.parametrize("code", ["none", "2+1"])
+def test_only_changed_blocks_are_sent(route, code):
+    a, path = route.a, f"{route.top}/image"
+    a.ok("policy", "set", route.top, f"code={code}", "chunk_size=2M")
+    a.fs.write(path, DATA)
+    route.copy()
+    if code == "none":
+        a.patch(path, 3 * MIB, OTHER[:4096])
+    else:
+        a.fs.write(path, DATA[:3 * MIB] + OTHER[:4096] + DATA[3 * MIB + 4096:])
+        wait_coded(a, path, code)
+    a.traffic.clear()
+    route.b.traffic.clear()
+    assert route.copy()["size"] == BLOCK
+    assert BLOCK < sum(a.traffic) < 2 * BLOCK
+    assert code != "none" or BLOCK < sum(route.b.traffic) < 2 * BLOCK  # coding has its own traffic
+    route.check()
+    wait_coded(route.b, path, code)
+
+
+def test_a_killed_run_ruins_nothing_and_resumes(route):
+    a, path = route.a, f"{route.top}/f"
+    a.fs.write(path, DATA)
+    route.copy()
+    previous = a.inventory(route.top)["/f"]
+    a.patch(path, 0, OTHER)
+    for site in (a, route.b):
+        site.ok("set", "session_timeout_ms", 2000 * SLOW)
+    run = route.begin_slowly("2M")
+    run.kill()
+    assert run.wait() < 0
+    for site in (a, route.b):
+        site.ok("unset", "session_timeout_ms")
+    route.restore("--checksum")
+    assert route.b.inventory(route.top)["/f"] == previous
+    assert 0 < route.copy()["size"] <= len(DATA) - 2 * MIB
+    route.check()
+
+
+def test_the_snapshot_of_the_root_is_one_moment_and_ends_with_its_run(make_cluster, folder):
+    cluster = make_cluster(servers=1)
+    backup = Path(folder, "backup")
+    cluster.ok("policy", "set", "/", "goal=1", "trash_s=0", "quota_bytes=2M")
+    cluster.put_bytes(DATA[:MIB], "/first")
+    cluster.ok("mkdir", "/later")
+    cluster.ok("mv", "/first", "/early/")
+    cluster.put_bytes(b"before", "/later/f")
+
+    def begin(rate):
+        shutil.rmtree(backup, ignore_errors=True)
+        run = cluster.popen("mirror", "-a", "--bwlimit", rate, "gfs:/", backup,
+                            stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
+        wait_until(lambda: list(backup.glob(".gfs-archive/data/*/*")), "the copy has begun")
+        return run
+    began = time.monotonic()
+    run = begin("1M")
+    cluster.ok("truncate", "1", "/later/f")
+    cluster.ok("mv", "/later", "/moved")
+    assert run.communicate()[1] == "" and run.returncode == 0
+    assert time.monotonic() - began > 0.8  # the rate limit
+    assert (backup / "later/f").read_bytes() == b"before" and not (backup / "moved").exists()
+
+    cluster.ok("set", "session_timeout_ms", 2000 * SLOW)
+    for ends in (lambda: None, cluster.master.restart):
+        run = begin("1K")
+        assert cluster.json("df")["files"] == 4 and len(cluster.json("ls", "/")) == 2
+        assert "another gfsctl mirror" in cluster.fails("mirror", "-a", "gfs:/", backup).err
+        run.kill()
+        run.communicate()
+        ends()
+        wait_until(lambda: cluster.json("df")["files"] == 2, "the snapshot is gone")
+
+
+def test_wrong_operands_destroy_nothing(route):
+    a, top = route.a, route.top
+    a.fs.write(f"{top}/f", b"old")
+    route.copy()
+    a.fs.write(f"{top}/f", b"newer")
+    back = ["mirror", "--archive", "--delete", route.operands[1], a.url + top]
+    if route.is_direct:
+        back += ["--credential", route.b.admin, "--target-credential", a.admin]
+    for _ in range(2):  # also after a restore
+        assert "is not a backup" in a.fails(*back).err and a.fs.read(f"{top}/f") == b"newer"
+        a.ok(*back, "--force")
+        assert a.fs.read(f"{top}/f") == b"old"
+        a.fs.write(f"{top}/f", b"newer")
+    assert "of another" in a.fails("mirror", "-a", "gfs:/", *route.operands[1:]).err
+    assert "overlap" in a.fails("mirror", "-a", "--force", f"gfs:{top}", a.url + "/").err
+    a.fs.unlink(f"{top}/f")
+    a.fs.mkdir(f"{top}/only-a-directory")
+    assert "has no files" in a.fails(*route.command, "--delete", "--force").err
+    route.copy()
+    route.restore("--delete")
+    assert route.b.fs.read(f"{top}/f") == b"old"
+
+
+def test_a_local_archive_is_checked(local, folder):
+    a, top, backup = local.a, local.top, local.local
+    a.fs.mkdir(f"{top}/d")
+    a.fs.write(f"{top}/d/f", DATA[:MIB])
+    assert "is not an archive" in a.fails("mirror", "-a", "--force", f"gfs:{top}", folder).err
+    assert "no complete archive" in a.fails("mirror", "-a", "--delete", folder, f"gfs:{top}").err
+    assert a.ctl("mirror", "-a", f"gfs:{top}", "").code == 2
+    a.ok(*local.command)
+    assert "is an archive" in a.fails("mirror", "--delete", *local.operands).err
+    (backup / "notes").write_text("mine")
+    a.fs.rename(f"{top}/d", f"{top}/e")
+    assert a.json(*local.command, "--delete")["size"] == 0
+    assert sorted(os.listdir(backup)) == [".gfs-archive", "e", "notes"]
+
+    (backup / "e/f").chmod(0o600)
+    (backup / "e/f").write_bytes(b"rot" + DATA[3:MIB])
+    restore = ("mirror", "-a", backup / "e", f"gfs:{top}-restored")
+    assert "e/f: not restored" in a.fails(*restore).err
+    assert a.json(*local.command, "--checksum")["size"] == BLOCK
+    a.ok(*restore)
+    assert a.inventory(f"{top}-restored") == a.inventory(f"{top}/e")
+    a.fs.write(f"{top}/e/f", b"new")
+    a.ok(*local.command)
+    assert [file.read_bytes() for file in backup.glob(".gfs-archive/data/*/*")] == [b"new"]
+    manifest = backup / ".gfs-archive/manifest"
+    manifest.write_bytes(manifest.read_bytes()[:-1])
+    assert "is damaged" in a.fails(*restore).err and "is damaged" in a.fails(*local.command).err
+
+
+@pytest.mark.root
+def test_a_full_disk_keeps_the_previous_backup(sites, small_disk):
+    route = Route(sites, small_disk("2m"), False)
+    route.a.fs.write(f"{route.top}/f", b"small")
+    route.a.ok(*route.command)
+    route.a.fs.write(f"{route.top}/f", DATA)
+    assert "No space left" in route.a.fails(*route.command).err
+    route.restore()
+    assert route.b.fs.read(f"{route.top}/f") == b"small"
+
+
+def test_without_archive_each_loss_gets_one_warning(route):
+    a, top = route.a, route.top
+    a.fs.write(f"{top}/plain", DATA[:MIB])
+    a.fs.symlink("plain", f"{top}/link")
+    a.fs.setxattr(f"{top}/plain", "user.a", b"b")
+    assert a.ok("mirror", *route.operands).err == ""
+    assert a.json("mirror", "--checksum", *route.operands)["unchanged"] == 2
+    if route.is_direct:
+        assert route.b.fs.read(f"{top}/plain") == DATA[:MIB]
+        assert route.b.fs.getxattr(f"{top}/link", "user.a") == b"b"
+        assert a.ctl("mirror", f"gfs:{top}", f"{a.url}{top}/inside").code == 2
+    for path in (f"{top}/one", f"{top}/two"):
+        a.fs.mkdir(path)
+        a.fs.set_policy(path, quota_files=9, label="encrypted", goal=2, retain_s=60)
+        a.put_bytes(b"data", f"{path}/f")
+        a.fs.chown(path, 1234, 1234)
+        a.fs.setxattr(path, "system.s3.versioning", b"Enabled")
+        a.ok("s3", "key", "add", "bob", "--uid", "1234", "--directory", path)
+    kinds = ["owners", "policies", "quotas", "retentions", "bucket", "S3", "the"]
+    warned = re.findall(r"warning: (\w+).*use --archive", a.ok("mirror", *route.operands).err)
+    assert sorted(warned) == sorted(kinds + ["goals"] * (not route.is_direct))
