@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "accounts.h"
+#include "client/admin/admin.h"
 #include "keys.h"
 #include "to_cluster.h"
 #include "to_local.h"
@@ -95,13 +97,19 @@ enum ctl_exit archive_run(struct archive_operand source, struct archive_operand 
     gfs_set_session_name(source.ctl->fs, "gfsctl mirror --archive");
     gfs_set_session_name(target.ctl->fs, "gfsctl mirror --archive");
     bool is_done = keys_read_passphrase(&run) && open_source(&run, source.is_local) &&
+                   accounts_load(&run) &&
                    (target.is_local ? to_local_run(&run) : to_cluster_run(&run));
     if (is_done) {
         (ctl->json ? print_json : print_text)(&run);
     }
+    is_done = is_done && run.counts[RUN_FAILED] == 0;
+    if (is_done && !run.is_dry && !source.is_local) {
+        (void)status_record_backup(ctl->fs, GFS__BACKUP_KIND__BACKUP_ARCHIVE, source.path);
+    }
     tree_close(&run.source);
     tree_close(&run.target);
+    entry_free(run.accounts);
     free(run.origin);
     free(run.passphrase);
-    return is_done && run.counts[RUN_FAILED] == 0 ? CTL_OK : CTL_FAILED;
+    return is_done ? CTL_OK : CTL_FAILED;
 }

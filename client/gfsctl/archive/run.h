@@ -16,9 +16,10 @@ struct run {
     /* Set before the first job. */
     const struct ctl *ctl;
     struct tree source, target;
-    char *origin;     /* identifies the source */
-    char *passphrase; /* NULL: none was given */
-    bool is_restore;  /* the source is itself a backup */
+    char *origin;                   /* identifies the source */
+    char *passphrase;               /* NULL: none was given */
+    bool is_restore;                /* the source is itself a backup */
+    Gfs__ArchiveAccounts *accounts; /* NULL: the source has none */
     bool deletes, is_dry, compares_all;
     struct jobs *jobs;
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "accounts.h"
 #include "common/objects/objects.h"
 #include "gfs_object.h"
 #include "keys.h"
@@ -279,6 +280,7 @@ static bool finish(struct walk *walk, const Gfs__AccessKeysReply *keys, bool is_
         (void)ctl_fail(run->ctl, "--delete was skipped from the first failure on");
     }
     return (keys == NULL || keys_store(run, keys, is_backup && run->deletes)) &&
+           accounts_store(run, is_backup && run->deletes) &&
            (has_failed || staging_remove(&walk->staging)) && set_top(run, true);
 }
 

@@ -204,6 +204,7 @@ bool to_local_run(struct run *run)
     Gfs__ArchiveHead head = GFS__ARCHIVE_HEAD__INIT;
     head.origin = run->origin;
     head.time_ms = (int64_t)time(NULL) * 1000;
+    head.accounts = run->accounts;
     head.top = run->source.top;
     bool is_done =
         open_target(run) && add_keys(run, &head) &&

@@ -1,0 +1,153 @@
+#include "accounts.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/ca/ca.h"
+#include "common/process/process.h"
+#include "gfs_tenant.h"
+
+#define NAMES_AT_ONCE 1000U
+
+static void add_limit(void *arg, const struct gfs_tenant_load *load)
+{
+    Gfs__ArchiveAccounts *accounts = arg;
+    Gfs__ArchiveRateLimit limit = GFS__ARCHIVE_RATE_LIMIT__INIT;
+    limit.kind = load->kind;
+    limit.name = (char *)load->name;
+    limit.requests_per_s = load->limit_requests_per_s;
+    limit.bytes_per_s = load->limit_bytes_per_s;
+    accounts->limits =
+        entry_grow(accounts->limits, accounts->n_limits, sizeof(Gfs__ArchiveRateLimit *));
+    accounts->limits[accounts->n_limits++] = entry_clone(&limit);
+}
+
+/* NULL: it failed. */
+static Gfs__ArchiveAccounts *fetch(const struct ctl *ctl)
+{
+    Gfs__ArchiveAccounts *accounts =
+        entry_clone(&(Gfs__ArchiveAccounts)GFS__ARCHIVE_ACCOUNTS__INIT);
+    enum gfs_err err = ca_list(ctl->fs, GFS_MSG_CA_NAMES, &accounts->roster);
+    if (err == GFS_OK || err == GFS_ERR_UNSUPPORTED) {
+        err = gfs_tenants(ctl->fs, true, add_limit, accounts);
+    }
+    if (!data_check(ctl, err)) {
+        entry_free(accounts);
+        return NULL;
+    }
+    return accounts;
+}
+
+bool accounts_load(struct run *run)
+{
+    const struct tree *source = &run->source;
+    if (source->head == NULL && strcmp(source->path, "/") == 0) {
+        run->accounts = fetch(source->ctl);
+        return run->accounts != NULL;
+    }
+    if (source->head != NULL && source->head->accounts != NULL && *source->inside == '\0') {
+        run->accounts = entry_clone(source->head->accounts);
+    }
+    return true;
+}
+
+/* ---- names ---- */
+
+/* Credentials of the target carry its ids, so those never change. */
+static bool is_new_name(const struct ctl *ctl, const Gfs__CaStatus *had, const Gfs__CaName *name)
+{
+    for (size_t i = 0; i < had->n_names; i++) {
+        const Gfs__CaName *other = had->names[i];
+        if (strcmp(other->name, name->name) == 0 && other->id == name->id) {
+            return false;
+        }
+    }
+    for (size_t i = 0; *name->name != '\0' && i < had->n_names; i++) {
+        const Gfs__CaName *other = had->names[i];
+        if (strcmp(other->name, name->name) == 0 ||
+            (*other->name == *name->name && other->id == name->id)) {
+            (void)ctl_fail(ctl, "warning: the %s %s (%u) is not copied: the target has %s (%u)",
+                           *name->name == 'u' ? "user" : "group", name->name + 1, name->id,
+                           other->name + 1, other->id);
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool store_names(const struct ctl *ctl, const Gfs__CaStatus *wanted,
+                        const Gfs__CaStatus *had)
+{
+    if (had == NULL) {
+        (void)ctl_fail(ctl, "warning: the names of users and groups are not copied: the target's "
+                            "masters hold no CA");
+        return true;
+    }
+    Gfs__CaName *names[NAMES_AT_ONCE];
+    uint8_t id[GFS_UUID_BYTES];
+    Gfs__CaSetNamesRequest msg = GFS__CA_SET_NAMES_REQUEST__INIT;
+    msg.names = names;
+    msg.names_version = had->names_version;
+    msg.op_id = (ProtobufCBinaryData){sizeof id, id};
+    for (size_t i = 0; i < wanted->n_names; msg.names_version++) {
+        for (msg.n_names = 0; i < wanted->n_names && msg.n_names < NAMES_AT_ONCE; i++) {
+            if (is_new_name(ctl, had, wanted->names[i])) {
+                names[msg.n_names++] = wanted->names[i];
+            }
+        }
+        uuid_make(id);
+        if (msg.n_names > 0 &&
+            !data_check(ctl, ca_call(ctl->fs, GFS_MSG_CA_SET_NAMES, &msg.base, NULL))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- rate limits ---- */
+
+static bool has_limit(const Gfs__ArchiveAccounts *accounts, const Gfs__ArchiveRateLimit *limit)
+{
+    for (size_t i = 0; i < accounts->n_limits; i++) {
+        const Gfs__ArchiveRateLimit *other = accounts->limits[i];
+        if (other->kind == limit->kind && strcmp(other->name, limit->name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A key that was not copied needs no limit. */
+static bool set_limit(const struct ctl *ctl, const Gfs__ArchiveRateLimit *limit, bool is_on)
+{
+    enum gfs_err err =
+        gfs_rate_limit_set(ctl->fs, (enum gfs_tenant_kind)limit->kind, limit->name,
+                           is_on ? limit->requests_per_s : 0, is_on ? limit->bytes_per_s : 0);
+    return err == GFS_ERR_NOT_FOUND || data_check(ctl, err);
+}
+
+bool accounts_store(const struct run *run, bool removes)
+{
+    const struct ctl *ctl = run->target.ctl;
+    const Gfs__ArchiveAccounts *wanted = run->accounts;
+    if (wanted == NULL) {
+        return true;
+    }
+    if (strcmp(run->target.path, "/") != 0) {
+        if (wanted->roster != NULL || wanted->n_limits > 0) {
+            (void)ctl_fail(ctl, "warning: user names and rate limits are copied only to /");
+        }
+        return true;
+    }
+    Gfs__ArchiveAccounts *had = fetch(ctl);
+    bool is_done =
+        had != NULL && (wanted->roster == NULL || store_names(ctl, wanted->roster, had->roster));
+    for (size_t i = 0; is_done && removes && i < had->n_limits; i++) {
+        is_done = has_limit(wanted, had->limits[i]) || set_limit(ctl, had->limits[i], false);
+    }
+    for (size_t i = 0; is_done && i < wanted->n_limits; i++) {
+        is_done = set_limit(ctl, wanted->limits[i], true);
+    }
+    entry_free(had);
+    return is_done;
+}
