@@ -250,7 +250,9 @@ enum gfs_err read_try_verify(struct read_try *try, char ret_detail[READ_TRY_DETA
     if (read_plan_is_bad_replica(err)) {
         fs_report_bad(try->fs, location->handle, location->version, replica->server, err);
     }
-    if (err != GFS_OK) {
+    if (err != GFS_OK && strstr(detail, replica->addr) != NULL) {
+        snprintf(ret_detail, READ_TRY_DETAIL_BYTES, "%s: %.120s", gfs_err_text(err), detail);
+    } else if (err != GFS_OK) {
         snprintf(ret_detail, READ_TRY_DETAIL_BYTES, "%.63s: %s%s%.80s", replica->addr,
                  gfs_err_text(err), detail[0] != '\0' ? ": " : "", detail);
     }

@@ -33,20 +33,22 @@ enum gfs_err call_failed(struct gfs *fs, const char *what, const char *path, enu
         return failure_set(err, "%s%s%s: no master leads: %s%s", what, space, path, masters,
                            needs_hint ? "; are most of them running?" : "");
     }
-    switch (err) {
-    case GFS_ERR_CONN:
-        if (detail[0] != '\0') /* it names the address and the reason */
-            return failure_set(err, "%s%s%s: master: %s; is gfs-master running there?", what, space,
-                               path, detail);
-        /* fall through */
-    case GFS_ERR_TIMEOUT:
-        leader_addr(&fs->leader, masters);
-        return failure_set(err, "%s%s%s: master %s: %s%s%s; is gfs-master running there?", what,
-                           space, path, masters, gfs_err_text(err), colon, detail);
-    default:
-        return failure_set(err, "%s%s%s: %s%s%s", what, space, path, gfs_err_text(err), colon,
-                           detail);
+    /* These details name the address and the cause. */
+    if (err == GFS_ERR_CONN && detail[0] != '\0') {
+        return failure_set(err, "%s%s%s: master: %s; is gfs-master running there?", what, space,
+                           path, detail);
     }
+    if (err == GFS_ERR_CREDENTIAL && strstr(detail, "authentication") != NULL) {
+        return failure_set(err, "%s%s%s: %s", what, space, path, detail);
+    }
+    if (err == GFS_ERR_CONN || err == GFS_ERR_TIMEOUT) {
+        leader_addr(&fs->leader, masters);
+        bool is_named = strstr(detail, masters) != NULL;
+        return failure_set(err, "%s%s%s: master%s%s: %s%s%s; is gfs-master running there?", what,
+                           space, path, is_named ? "" : " ", is_named ? "" : masters,
+                           gfs_err_text(err), colon, detail);
+    }
+    return failure_set(err, "%s%s%s: %s%s%s", what, space, path, gfs_err_text(err), colon, detail);
 }
 
 void call_two_paths(const char *from, const char *to, char ret_text[CALL_TWO_PATHS_BYTES])

@@ -121,7 +121,11 @@ static enum gfs_err credential_take(struct gfs *fs)
     enum gfs_err err = path[0] != '\0' ? auth_new(path, &fs->auth, detail) : GFS_OK;
     if (err == GFS_OK && fs->auth != NULL)
         auth_follow_file(fs->auth);
-    return err == GFS_OK ? err : failure_set(err, "connect: credential %s", detail);
+    if (err == GFS_OK) {
+        return GFS_OK;
+    }
+    return failure_set(err, "connect: credential %s%s", detail,
+                       err != GFS_ERR_CREDENTIAL ? "; check --credential or GFS_CREDENTIAL" : "");
 }
 
 static enum gfs_err credential_catch_up(struct gfs *fs)

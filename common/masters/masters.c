@@ -72,9 +72,10 @@ static void why_set(struct masters_one *one, const char *why)
 {
     const char *at = why;
 
-    /* Strip a leading address: it is printed before the reason anyway. */
-    if (strncmp(at, one->addr, strlen(one->addr)) == 0) {
-        at += strlen(one->addr);
+    /* The address is printed before the reason anyway. */
+    const char *addr = strstr(why, one->addr);
+    if (addr != NULL && (addr == why || addr[strlen(one->addr)] == ':')) {
+        at = addr + strlen(one->addr);
         at += strspn(at, ": ");
     }
     snprintf(one->why, sizeof(one->why), "%s", at);

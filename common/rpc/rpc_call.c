@@ -192,9 +192,10 @@ static void rpc_call_refuse_features(struct rpc_conn *conn, struct rpc_call *tak
 static bool rpc_call_may_ask(struct rpc_conn *conn, const struct rpc_type *type)
 {
     if (conn->secure && !rpc_table_serves(type, conn->peer_role)) {
-        rpc_conn_fail(conn, GFS_ERR_CREDENTIAL, "%s is %s %s, which does not serve %s",
+        rpc_conn_fail(conn, GFS_ERR_CREDENTIAL,
+                      "%s is %s %s, which does not serve this request; check the address and port",
                       conn->peer_addr, auth_role_name(conn->secure->subject.role),
-                      conn->secure->subject.name, type->name);
+                      conn->secure->subject.name);
         return false;
     }
     return rpc_secure_check_again(conn) == GFS_OK; /* send nothing to a revoked peer */
@@ -437,7 +438,7 @@ enum gfs_err rpc_call_expire(struct rpc_conn *conn, uint64_t now_ms)
             conn->in_call = NULL;
         if (call->is_queued)
             call->out.is_cancelled = true;
-        snprintf(detail, sizeof(detail), "no answer from %s within %u ms", conn->peer_addr,
+        snprintf(detail, sizeof(detail), "%s did not answer within %u ms", conn->peer_addr,
                  call->timeout_ms);
         rpc_call_finish_error(call, GFS_ERR_TIMEOUT, 0, detail);
         if (into_dest) { /* not one byte more may go there */

@@ -78,8 +78,7 @@ static enum gfs_err go_on_in_clear(struct rpc_conn *conn, bool *ret_done)
     auth_tls_free(conn->secure->tls);
     conn->secure->tls = NULL;
     snprintf(conn->secure->refusal, sizeof(conn->secure->refusal),
-             "authentication required; pass --credential FILE or set GFS_CREDENTIAL, and upgrade "
-             "programs that are too old to use one");
+             "authentication required; pass --credential FILE or set GFS_CREDENTIAL");
     return GFS_OK;
 }
 

@@ -222,6 +222,17 @@ def test_what_would_cost_the_majority_is_refused(group):
     group.wait_whole()
 
 
+def test_a_silent_master_is_listed_as_down(group):
+    silent = group.follower()
+    silent.signal(signal.SIGSTOP)
+    try:
+        wait_until(lambda: (silent.addr, "down") in
+                   [(m["addr"], m["state"]) for m in group.json("masters")], "it is down")
+    finally:
+        silent.signal(signal.SIGCONT)
+    group.wait_whole()
+
+
 def test_without_a_majority_the_masters_are_listed_still(group):
     leader = group.wait_leader()
     others = [master for master in group.masters if master is not leader]

@@ -337,7 +337,7 @@ static void no_master_request_to_who_says_to_be_a_chunkserver(void **state)
     client_auth = load(issue(AUTH_ROLE_USER, "ann", ""));
     serve_as(GFS_ROLE_CHUNKSERVER, server_auth, NULL, tell_user);
     call_as(GFS_ROLE_CLIENT, client_auth);
-    is_refused(GFS_ERR_CREDENTIAL, "does not serve LOOKUP");
+    is_refused(GFS_ERR_CREDENTIAL, "does not serve this request");
 }
 
 /* ---- rubbish --------------------------------------------------------------------------------- */
