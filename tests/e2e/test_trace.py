@@ -2,6 +2,7 @@
 
 import json
 import re
+import shlex
 import signal
 
 import pytest
@@ -76,7 +77,7 @@ def test_slow_requests_are_logged_with_where_the_time_went(make_cluster, tmp_pat
     trace = json.loads(done.err)["trace"]
 
     def slow_reads():
-        return [dict(word.split("=", 1) for word in line.split()[1:])
+        return [dict(word.split("=", 1) for word in shlex.split(line)[1:])
                 for line in server.log(1000).splitlines() if "event=slow_request type=READ" in line]
     words = wait_until(lambda: [read for read in slow_reads() if read.get("trace") == trace], "its line")[0]
     assert all(float(read["took_ms"]) >= 250 for read in slow_reads())  # the first only after a stall
