@@ -6,31 +6,8 @@
 #include <time.h>
 
 #include "common/masters/masters.h"
-#include "common/process/process.h"
-#include "common/rpc/rpc.h"
 
-#define CALLS_MAX ((size_t)(EXCHANGE_LISTS + 1) * MASTERS_MAX)
-#define CALL_MS   4000U
-#define POLL_MS   5U
-#define PAUSE_MS  250U
-
-struct guest_call {
-    char addr[ADDR_TEXT_MAX_BYTES];
-    bool is_seen;
-    atomic_bool is_done; /* until then the rest belongs to the loop */
-    enum gfs_err err;
-    char detail[AUTH_DETAIL_BYTES], leader[ADDR_TEXT_MAX_BYTES];
-    ProtobufCMessage *reply;
-};
-
-struct guest {
-    const struct exchange *exchange;
-    struct auth *auth;
-    struct loop *loop;
-    struct rpc_client *rpc;
-    size_t count;
-    struct guest_call calls[CALLS_MAX];
-};
+#define PAUSE_MS 250U
 
 static enum gfs_err fail(enum gfs_err err, const char *why, char *ret_detail)
 {
@@ -38,118 +15,12 @@ static enum gfs_err fail(enum gfs_err err, const char *why, char *ret_detail)
     return err;
 }
 
-static void sleep_ms(uint32_t ms)
-{
-    nanosleep(&(struct timespec){.tv_nsec = ms * 1000000L}, NULL);
-}
-
-/* ---- calls ---- */
-
-static enum gfs_err guest_init(struct guest *guest, struct auth *take_auth)
-{
-    struct rpc_identity identity = {.role = GFS_ROLE_CLIENT, .auth = take_auth};
-    guest->auth = take_auth;
-    uuid_make(identity.peer_id);
-    enum gfs_err err = take_auth != NULL ? loop_new("gfs-enrol", &guest->loop) : GFS_ERR_NO_MEMORY;
-    if (err == GFS_OK) {
-        err = rpc_client_new(guest->loop, &identity, &(struct rpc_limits){0},
-                             &(struct rpc_events){0}, &guest->rpc);
-    }
-    return err == GFS_OK ? loop_start(guest->loop) : err;
-}
-
-static void guest_release(struct guest *guest)
-{
-    if (guest->rpc != NULL) {
-        rpc_client_free(guest->rpc);
-    }
-    loop_free(guest->loop);
-    auth_free(guest->auth);
-    for (size_t i = 0; i < guest->count; i++) {
-        protobuf_c_message_free_unpacked(guest->calls[i].reply, NULL);
-    }
-}
-
-static ProtobufCMessage *copy_message(const ProtobufCMessage *msg)
-{
-    uint8_t *packed = malloc(protobuf_c_message_get_packed_size(msg) + 1);
-    if (packed == NULL) {
-        return NULL;
-    }
-    size_t bytes = protobuf_c_message_pack(msg, packed);
-    ProtobufCMessage *copy = protobuf_c_message_unpack(msg->descriptor, NULL, bytes, packed);
-    explicit_bzero(packed, bytes);
-    free(packed);
-    return copy;
-}
-
-static void on_answer(void *arg, const struct rpc_answer *answer)
-{
-    struct guest_call *call = arg;
-    call->err = answer->err;
-    if (call->err == GFS_OK) {
-        call->reply = copy_message(answer->msg);
-        call->err = call->reply != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
-    }
-    fail(call->err, answer->detail, call->detail);
-    for (char *at = call->detail; *at != '\0'; at++) { /* it goes to logs and terminals */
-        if (*at < ' ' || *at > '~' || *at == '"') {
-            *at = '?';
-        }
-    }
-    snprintf(call->leader, sizeof(call->leader), "%s", answer->leader ? answer->leader : "");
-    atomic_store(&call->is_done, true);
-}
-
-/* Asks each address once. */
-static void guest_send(struct guest *guest, const char *addr, enum gfs_msg type,
-                       const ProtobufCMessage *msg)
-{
-    for (size_t i = 0; i < guest->count; i++) {
-        if (strcmp(guest->calls[i].addr, addr) == 0) {
-            return;
-        }
-    }
-    if (addr[0] == '\0' || guest->count == CALLS_MAX) {
-        return;
-    }
-    struct guest_call *call = &guest->calls[guest->count++];
-    const struct rpc_call_args args = {
-        .type = type, .msg = msg, .timeout_ms = CALL_MS, .done = on_answer, .arg = call};
-    memmove(call->addr, addr, strnlen(addr, sizeof(call->addr) - 1));
-    rpc_client_call(guest->rpc, call->addr, &args);
-}
-
-/* The next call to end. NULL: none is left, or the program stops. */
-static struct guest_call *guest_next(struct guest *guest)
-{
-    const atomic_bool *stops = guest->exchange->stops;
-    while (stops == NULL || !atomic_load(stops)) {
-        bool waits = false;
-        for (size_t i = 0; i < guest->count; i++) {
-            struct guest_call *call = &guest->calls[i];
-            if (!call->is_seen && atomic_load(&call->is_done)) {
-                call->is_seen = true;
-                return call;
-            }
-            waits = waits || !call->is_seen;
-        }
-        if (!waits) {
-            break;
-        }
-        sleep_ms(POLL_MS);
-    }
-    return NULL;
-}
-
-/* ---- the two steps ---- */
-
 static bool is_passing(enum gfs_err err)
 {
     return gfs_err_class(err) == GFS_ERR_CLASS_RETRY;
 }
 
-static enum gfs_err check_chain(const struct exchange *exchange, struct guest_call *call,
+static enum gfs_err check_chain(const struct exchange *exchange, struct master_call *call,
                                 size_t *ret_first)
 {
     const Gfs__CaChain *chain = (const Gfs__CaChain *)call->reply;
@@ -172,95 +43,73 @@ static enum gfs_err check_chain(const struct exchange *exchange, struct guest_ca
     return GFS_OK;
 }
 
-/* Of several failures: an election is worth waiting for, and a refusal says more than silence. */
-static int rank_of(const struct guest_call *call)
+/* Masters that were restored from before a rotation would go back to an authority that nobody
+ * trusts. A guest notices that by the chain. */
+static bool follows_file(const struct auth_file *file, const Gfs__CaGrant *grant)
 {
-    if (call->err == GFS_ERR_CONN || call->err == GFS_ERR_TIMEOUT || call->leader[0] != '\0') {
-        return call->leader[0] != '\0' ? 0 : 1;
+    Gfs__CaAuthority oldest = GFS__CA_AUTHORITY__INIT, *list = &oldest;
+    size_t first = 0;
+    if (grant->n_authorities == 0) {
+        return true;
     }
-    return is_passing(call->err) ? 3 : 2;
+    oldest.certificate = grant->authorities[0];
+    return auth_file_find(file, &(Gfs__CaChain){.authorities = &list, .n_authorities = 1}, &first);
 }
 
-/* The leader's answer, or else the most telling failure. NULL: nobody could be asked. */
-static const struct guest_call *find_leader(struct guest *guest, size_t *ret_first)
+static enum gfs_err ask(const struct exchange *exchange, struct master_link *link,
+                        const char *const lists[MASTER_LINK_LISTS], Gfs__CaGrant **ret_grant,
+                        char *ret_detail)
 {
-    const Gfs__CaChainRequest request = GFS__CA_CHAIN_REQUEST__INIT;
-    const struct guest_call *failed = NULL;
-    for (size_t i = 0; i < EXCHANGE_LISTS; i++) {
-        const char *list = guest->exchange->masters[i];
-        char bad[MASTERS_TEXT_BYTES];
-        struct masters masters;
-        if (list == NULL || list[0] == '\0' || masters_parse(list, &masters, bad) != GFS_OK) {
-            continue;
-        }
-        for (uint32_t j = 0; j < masters.count; j++) {
-            guest_send(guest, masters.list[j].addr, GFS_MSG_CA_CHAIN, &request.base);
-        }
-    }
-    for (struct guest_call *call; (call = guest_next(guest)) != NULL;) {
-        if (call->err == GFS_OK) {
-            call->err = check_chain(guest->exchange, call, ret_first);
-        }
-        if (call->err == GFS_OK) {
-            return call;
-        }
-        guest_send(guest, call->leader, GFS_MSG_CA_CHAIN, &request.base);
-        if (failed == NULL || rank_of(call) > rank_of(failed)) {
-            failed = call;
-        }
-    }
-    return failed;
-}
-
-static enum gfs_err ask(struct guest *guest, const struct guest_call *leader, size_t first,
-                        Gfs__CaGrant **ret_grant, char *ret_detail)
-{
-    const struct exchange *exchange = guest->exchange;
-    enum gfs_err err = guest_init(guest, auth_guest_new((Gfs__CaChain *)leader->reply, first));
-    if (err != GFS_OK) {
-        return fail(err, "", ret_detail);
-    }
     for (size_t i = 0; i < exchange->count; i++) {
-        if (!auth_file_prove(exchange->files[i], guest->auth, exchange->proofs[i])) {
+        if (link->auth == NULL ||
+            !auth_file_prove(exchange->files[i], link->auth, exchange->proofs[i])) {
             return fail(GFS_ERR_CREDENTIAL, "cannot sign with the credential's key", ret_detail);
         }
     }
-    guest_send(guest, leader->addr, exchange->type, exchange->msg);
-    struct guest_call *call = guest_next(guest);
+    master_link_send(link, lists, exchange->type, exchange->msg);
+    struct master_call *call = master_link_next(link, exchange->stops);
     if (call == NULL) {
-        return fail(GFS_ERR_CANCELLED, "", ret_detail);
-    }
-    if (call->err != GFS_OK) {
-        return fail(call->err, call->detail, ret_detail);
+        return master_link_failure(link, ret_detail);
     }
     Gfs__CaGrant *grant = (Gfs__CaGrant *)call->reply;
     bool is_current = grant->n_certificates == 0 && exchange->type == GFS_MSG_CA_RENEW;
     if (!is_current && (grant->n_certificates != exchange->count || grant->renewal == NULL)) {
         return fail(GFS_ERR_PROTO, "", ret_detail);
     }
+    if (exchange->link != NULL && !follows_file(exchange->files[0], grant)) {
+        return fail(GFS_ERR_CREDENTIAL, "the masters hold a different CA", ret_detail);
+    }
     call->reply = NULL;
     *ret_grant = grant;
     return GFS_OK;
 }
 
-static enum gfs_err attempt(const struct exchange *exchange, Gfs__CaGrant **ret_grant,
-                            char *ret_detail)
+static enum gfs_err ask_as_guest(const struct exchange *exchange, Gfs__CaGrant **ret_grant,
+                                 char *ret_detail)
 {
-    struct guest untrusted = {.exchange = exchange}, trusted = {.exchange = exchange};
+    const Gfs__CaChainRequest request = GFS__CA_CHAIN_REQUEST__INIT;
+    struct master_link untrusted = {.auth = auth_guest_new(NULL, 0)}, trusted = {0};
+    struct master_call *leader = NULL;
+    enum gfs_err err = GFS_OK;
     size_t first = 0;
-    enum gfs_err err = guest_init(&untrusted, auth_guest_new(NULL, 0));
-    const struct guest_call *leader = err == GFS_OK ? find_leader(&untrusted, &first) : NULL;
-    if (err != GFS_OK) {
-        fail(err, "", ret_detail);
-    } else if (leader == NULL) {
-        err = fail(GFS_ERR_CONN, "the masters' names cannot be resolved", ret_detail);
-    } else if (leader->err != GFS_OK) {
-        err = fail(leader->err, leader->detail, ret_detail);
-    } else {
-        err = ask(&trusted, leader, first, ret_grant, ret_detail);
+    master_link_send(&untrusted, exchange->masters, GFS_MSG_CA_CHAIN, &request.base);
+    while ((leader = master_link_next(&untrusted, exchange->stops)) != NULL) {
+        leader->err = check_chain(exchange, leader, &first);
+        if (leader->err == GFS_OK) {
+            break;
+        }
     }
-    guest_release(&trusted);
-    guest_release(&untrusted);
+    if (leader == NULL) {
+        err = master_link_failure(&untrusted, ret_detail);
+    } else {
+        const char *const lists[MASTER_LINK_LISTS] = {leader->addr};
+        trusted.auth = auth_guest_new((Gfs__CaChain *)leader->reply, first);
+        err = ask(exchange, &trusted, lists, ret_grant, ret_detail);
+    }
+    master_link_close(&trusted);
+    master_link_close(&untrusted);
+    auth_free(trusted.auth);
+    auth_free(untrusted.auth);
     return err;
 }
 
@@ -269,11 +118,13 @@ enum gfs_err exchange_run(const struct exchange *exchange, Gfs__CaGrant **ret_gr
 {
     uint64_t until_ms = loop_now_ms() + exchange->timeout_ms;
     for (;;) {
-        enum gfs_err err = attempt(exchange, ret_grant, ret_detail);
+        enum gfs_err err = exchange->link != NULL ? ask(exchange, exchange->link, exchange->masters,
+                                                        ret_grant, ret_detail)
+                                                  : ask_as_guest(exchange, ret_grant, ret_detail);
         if (!is_passing(err) || loop_now_ms() >= until_ms) {
             return err;
         }
-        sleep_ms(PAUSE_MS);
+        nanosleep(&(struct timespec){.tv_nsec = PAUSE_MS * 1000000L}, NULL);
     }
 }
 

@@ -1,8 +1,8 @@
 /*
- * exchange: one request of a guest to the leader. Layer 4.
+ * exchange: one request to the leader. Layer 4.
  *
- * It first asks all masters for the chain of authorities, without trusting them, and checks the
- * chain against the pin. The request goes over a second connection, which requires a master's
+ * A guest first asks all masters for the chain of authorities, without trusting them, and checks
+ * the chain against the pin. The request goes over a second connection, which requires a master's
  * certificate from that chain.
  */
 #ifndef COMMON_ENROLMENT_EXCHANGE_H
@@ -12,13 +12,12 @@
 
 #include "ca.pb-c.h"
 #include "enrolment.h"
-#include "gfs_msg.h"
-
-#define EXCHANGE_LISTS 3U
+#include "master_link.h"
 
 struct exchange {
-    const char *masters[EXCHANGE_LISTS]; /* each may be NULL or "" */
-    const uint8_t *pin;                  /* NULL: the authorities of files[0] */
+    struct master_link *link;               /* with a valid credential; NULL: as a guest */
+    const char *masters[MASTER_LINK_LISTS]; /* each may be NULL or "" */
+    const uint8_t *pin;                     /* NULL: the authorities of files[0] */
     /* Each must be of the same cluster, since it will be replaced; may be NULL. */
     struct auth_file *existing[AUTH_ENROL_MAX];
     struct auth_file *files[AUTH_ENROL_MAX];

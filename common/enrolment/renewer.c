@@ -15,6 +15,8 @@
 #define IDLE_TICK_MS    1000U /* while the credential does not renew itself */
 #define PAUSE_MAX_MS    10000U
 #define REFUSAL_PAUSE_S 10
+/* With a lifetime this short, the connections stay: a busy master is slow to shake hands. */
+#define SHORT_LIFETIME_S 600
 
 struct renewer {
     struct auth *auth;
@@ -26,6 +28,7 @@ struct renewer {
 
     pthread_mutex_t lock; /* held for a whole turn */
     pthread_cond_t wake;
+    struct master_link link;
     uint64_t reported_version;
     uint64_t pause_ms, next_ms; /* after failures */
     uint64_t next_extension_ms; /* so that a clock that is far ahead causes no flood */
@@ -174,13 +177,20 @@ static enum gfs_err turn(struct renewer *renewer, uint32_t timeout_ms, char *ret
     }
     char group[AUTH_MASTERS_BYTES];
     auth_get_group(renewer->auth, group);
-    const struct exchange how = {.masters = {renewer->masters, group},
+    bool is_accepted = left_s(schedule) > 0 && !hints->was_refused &&
+                       renewer->last_err != GFS_ERR_CREDENTIAL &&
+                       auth_switching(renewer->auth) != AUTH_SWITCHING_ACCEPT;
+    const struct exchange how = {.link = is_accepted ? &renewer->link : NULL,
+                                 .masters = {renewer->masters, group},
                                  .timeout_ms = timeout_ms,
                                  .stops = &renewer->stops};
     enum gfs_err err = renew(auth_path(renewer->auth), &how, extends, ret_detail);
     if (err == GFS_OK) {
         atomic_compare_exchange_strong(&hints->version, &heard, 0);
         err = reload(renewer, ret_detail);
+    }
+    if (auth_schedule(renewer->auth).lifetime_s > SHORT_LIFETIME_S) {
+        master_link_close(&renewer->link);
     }
     note_result(renewer, schedule, err, ret_detail);
     return err;
@@ -223,6 +233,7 @@ static void *run(void *arg)
 
 static void destroy(struct renewer *renewer)
 {
+    master_link_close(&renewer->link);
     pthread_cond_destroy(&renewer->wake);
     pthread_mutex_destroy(&renewer->lock);
     free(renewer);
@@ -241,6 +252,7 @@ enum gfs_err renewer_new(struct auth *auth, const char *masters, renewer_report_
     sigset_t signals;
     auth_get_subject(auth, &subject);
     *renewer = (struct renewer){.auth = auth, .role = subject.role, .report = on_report};
+    renewer->link.auth = auth;
     snprintf(renewer->masters, sizeof(renewer->masters), "%s", masters);
     pthread_mutex_init(&renewer->lock, NULL);
     pthread_condattr_init(&monotonic);

@@ -118,6 +118,7 @@ void rpc_secure_admit_guest(struct rpc_conn *conn)
     if (secure && secure->tls && auth_tls_guest(secure->tls, &subject)) {
         secure->subject = subject;
         secure->is_guest = true;
+        conn->state_until_ms = loop_now_ms() + conn->hello_ms;
         secure->refusal[0] = '\0';
     }
 }

@@ -5,6 +5,7 @@ import contextlib
 import os
 import pathlib
 import shutil
+import subprocess
 import sys
 import threading
 import time
@@ -25,7 +26,7 @@ import gfs  # noqa: E402
 
 pytestmark = pytest.mark.timing
 
-LIFETIME_S = 9 * SLOW
+LIFETIME_S = 12 * SLOW
 DATA = random_bytes(200000)
 
 
@@ -65,6 +66,39 @@ def shorten(cluster, lifetime_s, *others):
     return paths
 
 
+def test_expiry_and_rotation_under_load(group, make_mount):  # noqa: F811
+    token = group.token("--role", "gateway", "--caller-uids", "1-65000", "--directory", "/", "--no-root-squash")
+    gateway = group.login(token, "mount.cred")
+    mount = make_mount(group, "--credential", gateway, "-o", "allow_other")
+    idle, early_token = group.login(group.token("ann"), "ann.cred"), group.token("bob")
+    paths = shorten(group, LIFETIME_S, gateway)
+    first_expiry, old_issuer = max(map(expiry, paths)), certificate(gateway)["issuer"]
+    term, sessions = group.term(), [row["id"] for row in group.json("sessions")]
+
+    with open(mount / "f", "wb", buffering=0) as file, gfs.connect(credential=group.admin) as fs:
+        def work():
+            data = os.urandom(50000)
+            os.pwrite(file.fileno(), data, 0)
+            os.fsync(file.fileno())
+            with fs.open_raw("/f") as reader:
+                assert reader.pread(len(data), 0) == data
+            assert group.get_bytes("/f") == data
+
+        with repeating(work):
+            assert group.json("ca", "status")["fingerprint"] != group.json("ca", "rotate")["fingerprint"]
+            wait_until(lambda: all(pathlib.Path(path).read_text().count("BEGIN CERT") == 2 for path in paths),
+                       "all drop the old CA")
+            wait_until(lambda: time.time() > first_expiry + 1, "the first certificates expire")
+
+    assert all(certificate(path)["issuer"] != old_issuer for path in paths)
+    assert group.term() == term and sessions[0] in [row["id"] for row in group.json("sessions")]
+    for daemon in group.daemons():
+        assert "event=denied" not in daemon.log(10000) and "chunkserver_down" not in daemon.log(10000)
+    assert "cluster's CA" in group.fails("--credential", group.authority.user("eve"), "ls", "/").err
+    group.ok("--credential", idle, "ls", "/")
+    group.ok("--credential", group.login(early_token, "bob.cred"), "ls", "/")
+
+
 def test_a_cluster_returns_after_its_credentials_expired_and_without_its_first_master(group):
     group.put_bytes(DATA, "/f")
     paths = shorten(group, 6 * SLOW)
@@ -87,17 +121,33 @@ def test_a_cluster_returns_after_its_credentials_expired_and_without_its_first_m
 
 def test_a_rotation_waits_for_a_machine_unless_it_is_forced(single):
     single.put_bytes(DATA, "/f")
+    master, backups = single.masters[0], single.path("backups")
+    os.mkdir(backups)
+    single.ok("backup", backups)
     single.servers[0].kill()
     with single.popen("ca", "rotate") as rotate:
         try:
             wait_until(lambda: "waiting for chunkserver disks;" in single.ok("ca", "status").text, "it waits")
         finally:
             rotate.kill()
-    single.masters[0].restart()
+    master.restart()
     assert single.json("ca", "status")["rotation"] == "trust"
     assert single.json("ca", "rotate", "--force")["rotation"] == "none"
     single.servers[0].start()
     assert single.get_bytes("/f") == DATA
+
+    # The backup has the retired CA, to which nobody may go back.
+    issuer = certificate(master.credential)["issuer"]
+    wait_until(lambda: pathlib.Path(master.credential).read_text().count("BEGIN CERT") == 2, "it is retired")
+    master.kill()
+    shutil.rmtree(master.data)
+    subprocess.run([*master.command(master.addr), "--restore", backups], check=True)
+    master.start()
+    single.ok("set", "credential_lifetime_s", "7200")
+    wait_until(lambda: "different CA" in master.log(), "the master keeps its credential")
+    single.ok("ca", "import", master.credential)
+    single.ok("ca", "renew", single.disks)
+    assert certificate(single.disks)["issuer"] == issuer and single.get_bytes("/f") == DATA
 
 
 def test_credentials_learn_of_new_masters(single):
