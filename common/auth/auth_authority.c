@@ -345,11 +345,31 @@ enum gfs_err auth_list(const char *dir, struct auth_issued **ret_list, size_t *r
     return GFS_OK;
 }
 
+static enum gfs_err read_issuer(const char *path, struct auth_pem *ret_issuer, char *ret_detail)
+{
+    struct auth_pem pem;
+    enum gfs_err err = auth_pem_read(path, &pem, ret_detail);
+    if (err != GFS_OK) {
+        return err;
+    }
+    if (pem.renewal == NULL || pem.renewal->issuer == NULL ||
+        !auth_unwrap_key(pem.masters_key, pem.renewal->issuer, ret_issuer)) {
+        auth_pem_release(ret_issuer);
+        err = fail(ret_detail, path,
+                   "neither a CA directory nor a master's self-renewing credential");
+    }
+    auth_pem_release(&pem);
+    return err;
+}
+
 enum gfs_err auth_ca_read(const char *dir, ProtobufCBinaryData *ret_certificate,
                           ProtobufCBinaryData *ret_key, char *ret_detail)
 {
-    struct authority authority;
-    enum gfs_err err = authority_open(dir, &authority, ret_detail);
+    struct authority authority = {.lock_fd = -1};
+    struct stat st;
+    bool is_file = stat(dir, &st) == 0 && S_ISREG(st.st_mode); /* a master's credential */
+    enum gfs_err err = is_file ? read_issuer(dir, &authority.pem, ret_detail)
+                               : authority_open(dir, &authority, ret_detail);
     if (err != GFS_OK) {
         return err;
     }

@@ -54,14 +54,17 @@ static const char *const PARTS[] = {[AUTH_PART_CERTIFICATE] = "certificate",
                                     [AUTH_PART_AUTHORITY] = "authority",
                                     [AUTH_PART_LIST] = "revocation list"};
 
-static const char *remedy(enum auth_part part)
+static const char *remedy(struct auth *auth, enum auth_part part)
 {
+    if (auth_schedule(auth).version != 0) {
+        return part == AUTH_PART_CERTIFICATE ? "gfsctl ca renew FILE" : "gfsctl ca rotate";
+    }
     return part == AUTH_PART_CERTIFICATE ? "gfsctl security renew" : "update it in all credentials";
 }
 
 void credential_log_expiry(int64_t until_s)
 {
-    log_expiry(until_s, "credential", remedy(AUTH_PART_CERTIFICATE));
+    log_expiry(until_s, "credential", "gfsctl security renew, or gfsctl ca renew FILE");
 }
 
 static void warn_of_end(struct auth *auth)
@@ -71,7 +74,7 @@ static void warn_of_end(struct auth *auth)
 
     if (left_s > 0 && left_s < auth_warning_s(auth))
         log_event(LOG_WARN, "credential_ends", "days=%lld what=\"%s\" hint=\"%s\"",
-                  (long long)(left_s / 86400), PARTS[part], remedy(part));
+                  (long long)(left_s / 86400), PARTS[part], remedy(auth, part));
 }
 
 static bool is_reachable(const char *listen)
@@ -192,7 +195,7 @@ static void on_watch(struct loop_timer *timer)
         warn_of_end(watch->auth);
     }
     enum auth_part part = auth_ends_first(watch->auth);
-    log_expiry(auth_until_s(watch->auth), PARTS[part], remedy(part));
+    log_expiry(auth_until_s(watch->auth), PARTS[part], remedy(watch->auth, part));
     loop_timer_arm(timer, CREDENTIAL_WATCH_MS);
 }
 

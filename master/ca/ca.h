@@ -57,7 +57,8 @@ const Gfs__CaState *ca_state(const struct ca *ca); /* NULL: there is no authorit
 /* ---- ca_authority.c ---- */
 const Gfs__CaAuthority *ca_signer(const struct ca *ca);
 size_t ca_first_trusted(const struct ca *ca);
-/* A repeated import adds the credentials and revocations that are new. */
+/* A repeated import adds the credentials and revocations that are new. An unknown authority
+ * replaces the recorded ones. REQUIRES: it issued the leader's credential. */
 enum gfs_err ca_import(const struct ca_step *step, const Gfs__CaAuthority *authority,
                        Gfs__CaCredential *const *issued, size_t count) GFS_MUST_CHECK;
 /* Has all files updated if one of these differs. */

@@ -36,20 +36,30 @@ static enum gfs_err import_credential(const struct ca_step *step, const Gfs__CaC
     return ca_put(step, CA_CREDENTIALS, &record);
 }
 
+static bool is_in_chain(const Gfs__CaState *state, ProtobufCBinaryData certificate)
+{
+    for (size_t i = 0; i < state->n_authorities; i++) {
+        const ProtobufCBinaryData known = state->authorities[i]->certificate;
+        if (known.len == certificate.len && memcmp(known.data, certificate.data, known.len) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 enum gfs_err ca_import(const struct ca_step *step, const Gfs__CaAuthority *authority,
                        Gfs__CaCredential *const *issued, size_t count)
 {
     Gfs__CaState state = GFS__CA_STATE__INIT;
     Gfs__CaAuthority *first = (Gfs__CaAuthority *)authority;
-    state.authorities = &first;
-    state.n_authorities = 1;
     if (ca_state(step->ca) != NULL) {
-        const ProtobufCBinaryData ours = ca_signer(step->ca)->certificate;
-        if (ours.len != authority->certificate.len ||
-            memcmp(ours.data, authority->certificate.data, ours.len) != 0) {
-            return ca_refuse(step, GFS_ERR_EXISTS, "the cluster has another CA");
-        }
         state = *ca_state(step->ca);
+    }
+    if (!is_in_chain(&state, authority->certificate)) {
+        state.authorities = &first;
+        state.n_authorities = 1;
+        state.phase = GFS__CA_PHASE__CA_STEADY;
+        state.forced = false;
     }
     size_t unknown = 0;
     for (size_t i = 0; i < count; i++) {

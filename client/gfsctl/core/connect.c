@@ -165,8 +165,9 @@ void connect_warn_of_end(const struct ctl *ctl)
     if (end_s == 0 || end_s - (int64_t)time(NULL) >= ca_warning_s(ctl->fs))
         return;
     fflush(stdout);
-    fprintf(stderr, "gfsctl: warning: your credential expires in %s; run gfsctl security renew\n",
-            OUT_COUNT(left_days > 0 ? (uint64_t)left_days : 0, "day"));
+    fprintf(stderr, "gfsctl: warning: your credential expires in %s; run gfsctl %s\n",
+            OUT_COUNT(left_days > 0 ? (uint64_t)left_days : 0, "day"),
+            connect_is_enrolled(ctl) ? "ca renew FILE" : "security renew");
 }
 
 bool connect_is_silence(enum gfs_err err)

@@ -58,10 +58,12 @@ enum ctl_exit ca_import_directory(const struct ctl *ctl, const char *dir)
     struct roster roster = {0};
     size_t count = 0;
     enum ctl_exit result = CTL_OK;
+    struct stat st;
+    bool has_lists = stat(dir, &st) == 0 && S_ISDIR(st.st_mode);
     if (gfs_credential_end_ms(ctl->fs) == 0) { /* the key must not travel without TLS */
         result = ctl_fail(ctl, "this needs credentials; see gfsctl help security");
-    } else if (auth_list(dir, &issued, &count, detail) != GFS_OK ||
-               !roster_read(names, false, &roster, detail) ||
+    } else if ((has_lists && (auth_list(dir, &issued, &count, detail) != GFS_OK ||
+                              !roster_read(names, false, &roster, detail))) ||
                auth_ca_read(dir, &request.certificate, &request.key, detail) != GFS_OK) {
         result = ctl_fail(ctl, "%s", detail);
     } else if (!ca_is_ours(ctl->fs, request.certificate)) {
