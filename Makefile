@@ -306,7 +306,7 @@ SIM_O     := $(call obj,$(SIM_SRC)) $(HISTORY_O)
 SIM_OUT   := $(filter-out common/rpc/rpc_table.c common/rpc/rpc_stats.c \
              common/rpc/rpc_trace.c,$(wildcard common/rpc/rpc_*.c)) common/kv/kv.c common/kv/kv_error.c \
              common/kv/kv_iter.c common/kv/kv_scan.c common/kv/kv_sealed.c common/loop/loop.c \
-             common/kv/kv_reader.c common/kv/kv_io.c master/journal/epoch.c \
+             common/kv/kv_reader.c common/kv/kv_io.c master/journal/epoch.c common/auth/auth_ca.c \
              chunkserver/store/log/segment_file.c
 SIM_UNDER := $(filter-out $(call obj,$(SIM_OUT)),$(COMMON_O) $(MASTER_O) $(CS_O) $(CLIENT_O))
 SIM_WRAP  := pthread_create pthread_join pthread_setname_np pthread_mutex_init \

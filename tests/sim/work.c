@@ -178,7 +178,7 @@ static void run_one(struct worker *worker)
         [WORK_COPY] = work_copy_run,     [WORK_QUOTA] = work_quota_run,
         [WORK_DUTY] = work_duty_run,     [WORK_MASTERS] = work_masters_run,
         [WORK_THEFT] = work_theft_run,   [WORK_FRESH] = work_fresh_run,
-        [WORK_CODING] = work_coding_run,
+        [WORK_CODING] = work_coding_run, [WORK_CA] = work_ca_run,
     };
 
     runs[worker->kind](worker);
@@ -313,6 +313,10 @@ void work_begin(void)
     }
     if (sim_has_users())
         begin_operator(WORK_THEFT);
+    if (sim_has_users() && sim->options.seed % 3 == 2 && !sim_overload_is_only_fault()) {
+        work_ca_begin();
+        begin_operator(WORK_CA);
+    }
     for (uint32_t i = 0;
          sim_overload_is_only_fault() && !sim->options.coding && i < WORK_FRESH_WRITERS; i++) {
         begin_operator(WORK_FRESH);

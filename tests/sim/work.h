@@ -13,6 +13,7 @@
  *     masters  replaces masters of a group, says who leads                 work_masters.c
  *     fresh    writes to new chunks and syncs late, under overload         work_fresh.c
  *     coding   changes the policy `code`                                   work_coding.c
+ *     ca       enrols machines, and rotates the CA                         work_ca.c
  *
  * Every operation is in the history (history.h) with its call and its return; one that was under
  * way when its client was killed, or that failed in a way that tells nothing, stays open. At the
@@ -31,7 +32,7 @@
 #define WORK_FILES_MAX   12u /* shared ones, copies included */
 #define WORK_LOGS_MAX    8u
 #define WORK_REGIONS     12u
-#define WORK_WORKERS_MAX 28u
+#define WORK_WORKERS_MAX 29u
 #define WORK_PENDING_MAX 4u
 #define WORK_PATH_BYTES  40u
 #define WORK_TIMEOUT_MS  15000u
@@ -51,6 +52,7 @@ enum work_kind {
     WORK_THEFT,   /* likewise */
     WORK_FRESH,
     WORK_CODING, /* one, in runs with coding */
+    WORK_CA,     /* one, in some runs with credentials */
     WORK_KINDS,
 };
 
@@ -143,6 +145,8 @@ void work_duty_run(struct worker *worker);
 void work_masters_run(struct worker *worker);
 void work_theft_run(struct worker *worker);
 void work_fresh_run(struct worker *worker);
+void work_ca_begin(void);
+void work_ca_run(struct worker *worker);
 
 /* work_compare.c */
 /* Replaces 4 KiB of a replica behind the cluster's back, and leaves its serial as it is. */
