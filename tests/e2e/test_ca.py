@@ -13,10 +13,10 @@ import pytest
 
 import wire
 from authority import Authority
-from daemon import ROOT
+from daemon import BIN, ROOT
 from enrolled import EnrolledCluster, certificate, gfsctl
 from masters import in_use, new_addr
-from waiting import wait_until
+from waiting import SLOW, wait_until
 
 sys.path.insert(0, os.path.join(ROOT, "python"))
 
@@ -212,3 +212,17 @@ def test_the_metadata_has_no_key_in_clear(site):
     stored = b"".join(path.read_bytes() for path in pathlib.Path(site.masters[0].data).rglob("*")
                       if path.is_file())
     assert b"boss" in stored and key not in stored
+
+
+def test_the_guide(site, tmp_path):
+    """All but the rotation, which test_ca_renewal.py runs."""
+    text = pathlib.Path(ROOT, "docs/guide/security.md").read_text().replace("gfsctl ca rotate\n", "")
+    env = {name: value for name, value in os.environ.items() if not name.startswith("GFS_")}
+    env.update(HOME=str(tmp_path), PATH=BIN + ":" + env["PATH"])
+    output = ""
+    for block in re.findall(r"```sh\n(.*?)```", text, re.S):
+        script = re.sub("TOKEN", lambda _: re.findall(r"^gfs1-\S+", output, re.M)[-1], block)
+        admin = {} if block.startswith("# on ") else {"GFS_CREDENTIAL": site.admin}
+        output += subprocess.check_output(["sh", "-exc", script], env={**env, **admin}, cwd=tmp_path,
+                                          text=True, timeout=60 * SLOW)
+    assert re.search(r"carol +carol .*os-release", output) and re.search(r"^carol .* revoked", output, re.M)

@@ -18,7 +18,7 @@ from waiting import SLOW, pause, wait_until
 
 pytestmark = pytest.mark.timing
 
-MANUAL = os.path.join(ROOT, "docs", "guide", "security.md")
+MANUAL = os.path.join(ROOT, "docs", "reference", "credentials.md")
 
 
 # ---- it works --------------------------------------------------------------------------------------
