@@ -18,6 +18,7 @@ from authority import Authority, credentials
 from cluster import BLOCK, MIB, Cluster, random_bytes
 from coding import wait_coded
 from daemon import ROOT
+from enrolled import EnrolledCluster
 from gateways import Gateway, error_of
 from link import Link
 from patient import patient_daemons  # noqa: F401
@@ -150,7 +151,7 @@ class Route:
     def check(self):
         assert self.b.inventory(self.top) == self.a.inventory(self.top)
 
-    def begin_slowly(self, rate="1M"):
+    def begin_slowly(self, rate):
         """Returns when the target has 2 MiB."""
         def has_some():
             assert run.poll() is None
@@ -425,6 +426,60 @@ def test_a_local_archive_is_checked(local, folder):
     manifest = backup / ".gfs-archive/manifest"
     manifest.write_bytes(manifest.read_bytes()[:-1])
     assert "is damaged" in a.fails(*restore).err and "is damaged" in a.fails(*local.command).err
+
+
+def test_a_restore_is_bound_by_retentions(local):
+    a, top = local.a, local.top
+    a.fs.write(f"{top}/same", b"same")
+    a.fs.write(f"{top}/changed", b"old")
+    a.ok(*local.command)
+    a.fs.write(f"{top}/changed", b"newer")
+    a.ok("retention", "set", "-R", top, "for=1d", "mode=compliance")
+    before = a.ok("--json", "retention", "get", "-R", top).text
+    assert "compliance" in a.fails("mirror", "-a", "--force", local.local, f"gfs:{top}").err
+    assert a.ok("--json", "retention", "get", "-R", top).text == before
+    assert a.fs.read(f"{top}/changed") == b"newer"
+
+
+def test_lost_snapshots_and_chunks_spare_the_backup(make_cluster, folder):
+    cluster = make_cluster(servers=1, master_options=["--goal", "1"])
+    backup = Path(folder, "backup")
+    command = ("mirror", "-a", "--delete", "gfs:/", backup)
+    for name in ("/changed", "/same"):
+        cluster.put_bytes(b"old", name)
+    cluster.ok(*command)
+    cluster.put_bytes(DATA[:MIB], "/changed", "--force")
+    run = cluster.popen(*command, "--bwlimit", "512K", stderr=subprocess.PIPE, text=True)
+    wait_until(lambda: list(backup.glob(".gfs-archive/data/partial/*")), "the copy has begun")
+    cluster.master.kill()
+    cluster.master.start()
+    assert "repeat the command" in run.communicate()[1] and run.returncode == 1
+    cluster.servers.pop().kill()
+    cluster.wait_servers_up(0)
+    cluster.add_server()
+    cluster.wait_servers_up(1)
+    assert cluster.ctl("--timeout", 2 * SLOW, *command).code == 1
+    assert cluster.json("mirror", "-a", "--force", backup, "gfs:/")["files"] == 2
+    assert cluster.get_bytes("/changed") == cluster.get_bytes("/same") == b"old"
+
+
+def test_user_names_and_rate_limits(folder, no_credentials):
+    old, new = (EnrolledCluster(os.path.join(folder, name)) for name in ("old", "new"))
+    backup = Path(folder, "backup")
+    try:
+        old.start().token("bob", "--uid", "4321")
+        old.token("eve", "--uid", "4400")
+        old.ok("ratelimit", "set", "user", "4321", "requests=777")
+        old.ok("mirror", "-a", "gfs:/", backup)
+        assert re.search("archive.* ago", old.ctl("status").text)
+        new.start().token("eve", "--uid", "4500")
+        assert "user eve (4400) is not copied" in new.ok("mirror", "-a", backup, "gfs:/").err
+        assert "777" in new.ok("ratelimit").text
+        bob = new.login(new.token("bob"), "bob.cred")
+        assert new.json("--credential", bob, "whoami")["uid"] == 4321
+    finally:
+        old.kill_all()
+        new.kill_all()
 
 
 @pytest.mark.root
