@@ -293,6 +293,14 @@ def test_a_locked_unfinished_write_does_not_replace_its_copy(box):
     assert box.history("k")[2:] == [(version, b"precious")]
 
 
+def test_the_creator_of_a_file_keeps_what_another_client_wrote_first(box):
+    with open(f"{box.dir}/k", "wb", buffering=0) as file:
+        box.cluster.ok("append", f"{box.top}/k", stdin=b"precious")
+        before = box.history("k")
+        file.write(b"over")
+    assert len(before) == 1 and box.history("k")[1:] == before
+
+
 def test_a_write_in_the_trash_ends_the_version(box):
     version = box.put("k", b"precious")
     with open(f"{box.dir}/k", "r+b", buffering=0) as file:

@@ -64,9 +64,14 @@ void service_versions_end(struct service *service, const struct request *request
     for (size_t i = 0; i < REQUEST_PATHS_MAX && after->moved[i].inode != 0; i++) {
         order_arrival(service, after->moved[i].inode, after->moved[i].change, after->renames);
     }
-    if (after->creates && request->result.inode != 0) {
-        const struct version_writer writer = {.writes = true, .restores = after->restores};
-        version_set_writer(service, request->result.inode, after->client, writer);
+    struct inode *file = NULL;
+    if (after->creates && request->result.inode != 0 &&
+        ns_inode(service->parts.ns, request->result.inode, &file) == GFS_OK) {
         order_arrival(service, request->result.inode, 0, false);
+        const struct version_writer writer = {.writes = true,
+                                              .only_created = true,
+                                              .restores = after->restores,
+                                              .id = ns_identify(service->parts.ns, file).id};
+        version_set_writer(service, request->result.inode, after->client, writer);
     }
 }

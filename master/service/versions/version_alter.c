@@ -152,6 +152,9 @@ static bool continues(const struct request *request, const struct inode *file,
                    ? is_recent || request->file.access == REQUEST_FILE_WRITE
                    : is_recent && writer->changed_ms != 0 && writer->id.stamp == id.stamp;
     }
+    if (writer->only_created && version_id_compare(writer->id, id) != 0) {
+        return false; /* another client has written it first */
+    }
     return writer->writes && how != TRUNCATES;
 }
 

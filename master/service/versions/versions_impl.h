@@ -72,6 +72,7 @@ enum gfs_err guard_refuse_archived(struct guard *guard) GFS_MUST_CHECK;
  * is limited. A client that it forgets causes one version more. */
 struct version_writer {
     bool writes;          /* it has begun a new version */
+    bool only_created;    /* by making the file, which had `id` then */
     bool restores;        /* it has created the file in an archive */
     bool is_refused;      /* it has tried to change the file in an archive */
     uint64_t request;     /* service_version_seed of its last change */
