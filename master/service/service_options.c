@@ -72,7 +72,8 @@ static void options_derive(void *values)
 
 static const struct config_group GROUPS[] = {
     {"common options", "data|listen|credential|http|peers|join|goal"},
-    {"security", "switching|insecure|root_squash|token_*|data_key*|require_encryption|seccomp"},
+    {"security",
+     "credential_*|switching|insecure|root_squash|token_*|data_key*|require_encryption|seccomp"},
     {"logs and auditing", "log_level|log_format|slow_request_ms|audit*|events_max"},
     {"backup and recovery", "backup*|restore|rebuild_*|term|rollback_*"},
     {"groups of masters", "leader_lease|election_ms|log_entries"},
