@@ -89,6 +89,9 @@ def test_from_healthy_to_unreachable(make_cluster):
     assert f"masters      1 up; version {version}" in text
     assert f"chunkservers 3 up; version {version}" in text and "last backup  never" in text
 
+    cluster.ok(*checks(report["hints"])["no_backup"]["next"].split()[1:], cwd=cluster.folder)
+    assert re.search(r"last backup  archive of / \d+ s ago", cluster.ok("status").text)
+
     cluster.ok("mkdir", "-p", "/team/one")
     cluster.ok("policy", "set", "/team", "quota_files=1")
     wait_until(lambda: "quota_near" in checks(wait_status(cluster)["hints"]), "a hint is given")
