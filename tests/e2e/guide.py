@@ -15,7 +15,8 @@ GATEWAY = "127.0.0.1:7490"
 # Blocks that build or install the software, or need another machine.
 ELSEWHERE = re.compile(r"^(make|apt|systemctl|gfsctl (join|token))\b|\b10\.0\.0\.\d", re.M)
 LOCAL_FILES = {"movie.mkv": "a film", "cat.jpg": "a cat", "monday.tar": "a backup",
-               "photos/a": "a photo", "backups/note": "", "data/chunkserver.conf": "free_min = 16M\n"}
+               "photos/a": "a photo", ".gfs/names": "user ann 5001 5001\n",
+               "backups/note": "", "data/chunkserver.conf": "free_min = 16M\n"}
 
 
 def shell_blocks(page):

@@ -232,7 +232,8 @@ def test_the_table_of_features(make_reader):
 
 def test_the_examples_with_credentials(make_reader):
     reader = make_reader(0)
-    block = re.search(r"```sh\n(gfsctl security init.*?)```", readme(), re.S)[1]
+    with open(os.path.join(ROOT, "docs/reference/daemons.md")) as file:
+        block = re.search(r"```sh\n(gfsctl security init.*?)```", file.read(), re.S)[1]
     reader.names["10.0.0.1:7400"] = new_addr()
     for line in block.splitlines():
         reader.types(" ".join(line.split()))

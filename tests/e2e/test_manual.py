@@ -140,6 +140,20 @@ def test_the_later_pages_of_the_guide(folder, no_credentials):
     assert "kill-server" in guarantees
 
 
+def test_the_guide_is_short_and_its_pages_begin_with_commands():
+    pages = {page.name: page.read_text() for page in guide.GUIDE.glob("*.md")}
+    assert [name for name, text in pages.items() if "```sh" not in text.splitlines()[:12]] == []
+    assert sum(len(text.split()) for text in pages.values()) <= 18000
+    assert len(Path(ROOT, "README.md").read_text().split()) <= 800
+
+
+@pytest.mark.parametrize("part", ["guide", "reference", "internals"])
+def test_every_page_is_in_its_index(part):
+    index = Path(ROOT, "README.md") if part == "guide" else DOCS / part / "README.md"
+    linked = {index.parent / path for path in re.findall(r"\]\(([^#)]+)", index.read_text())}
+    assert set((DOCS / part).glob("*.md")) - linked - {index} == set()
+
+
 def test_every_option_has_four_cells():
     rows = re.findall(r"^\| `--.*", (DOCS / "reference/options.md").read_text(), re.M)
     assert any("[true\\|false]" in row for row in rows)
