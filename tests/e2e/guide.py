@@ -33,7 +33,7 @@ def follow(folder, *pages):
     args = args.replace(GATEWAY, "127.0.0.1:0").split()
     served = Serve(home / "serve", ["--json", *ANY_PORT, *args], ["env", "-C", home])
     try:
-        served.wait()
+        served.wait().ctl("s3", "key", "add", "bob")  # for backup.md to archive
         return [run_page(served, home, page) for page in pages]
     finally:
         if is_mounted(str(home / "gfs")):
