@@ -118,16 +118,17 @@ class SystemdMachine(Machine):
         mount -t overlay overlay -o "lowerdir=$MACHINE_ROOT,upperdir=upper,workdir=work" root
         cd root
         mount -t proc proc proc
+        mount --bind -o ro proc/sys proc/sys
         mount -t sysfs -o ro sysfs sys
         mount -t cgroup2 cgroup2 sys/fs/cgroup
         mount -t tmpfs tmpfs run
         mount -t tmpfs -o mode=755 tmpfs dev
-        cp -a /dev/null /dev/zero /dev/full /dev/random /dev/urandom /dev/tty /dev/fuse dev
+        for node in null zero full random urandom tty ptmx fuse; do cp -a /dev/$node dev; done
         mount --bind "$MACHINE_ROOT/var/cache/apt/archives" var/cache/apt/archives
         pivot_root . mnt
         umount -l mnt
         mount --make-rshared /
-        exec env -i container=gfs chroot . /lib/systemd/systemd
+        exec env -i container=gfs /usr/sbin/chroot . /lib/systemd/systemd
     """
 
     def init_pid(self):

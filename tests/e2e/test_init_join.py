@@ -1,6 +1,7 @@
 """gfsctl init and join: repetition, crashes, races and mistakes. See also test_walk_through.py."""
 
 import json
+import re
 import shutil
 from pathlib import Path
 
@@ -121,6 +122,8 @@ def test_a_refused_token_leaves_the_machine_free_to_join(add):
     promotion = first.run("gfsctl token create --role master").strip()
     assert "credential" in start(second, f"join {promotion} d")
     assert len(listed(second, "masters")) == 2
+    log = (second.folder / "d/chunkserver.log").read_text()
+    assert f"{second.ip}:7400" in re.findall(r'event=started .* master="(.*?)"', log)[-1]
 
 
 def test_mistakes_get_one_line(add):

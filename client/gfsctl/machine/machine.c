@@ -75,6 +75,28 @@ static enum gfs_err add_master(struct machine *machine)
                       gfs_master_add(machine->ctl->fs, plan_get(&machine->plan, SETTING_LISTEN)));
 }
 
+/* The credentials were issued before this master was added. Daemons that start with them must know
+ * it, or they could not outlive the only master that they know. */
+static enum gfs_err learn_group(struct machine *machine)
+{
+    for (int role = 0; role < PLAN_ADMIN; role++) {
+        const char *credential = machine->plan.credentials[role];
+        if (!plan_has_credential(&machine->plan, role)) {
+            continue;
+        }
+        enum gfs_err err = renewal_run(credential, "", CALL_MS, machine->why);
+        if (err != GFS_OK) {
+            return err;
+        }
+        if (!enrolment_masters(credential, machine->masters) ||
+            !connect_is_same_cluster(machine->masters, plan_get(&machine->plan, SETTING_LISTEN))) {
+            COPY_TEXT(machine->why, "the leader does not list this master yet");
+            return GFS_ERR_BUSY;
+        }
+    }
+    return GFS_OK;
+}
+
 static enum gfs_err find_servers(struct machine *machine)
 {
     snprintf(machine->why, sizeof machine->why,
@@ -134,11 +156,11 @@ static enum ctl_exit enter_group(struct machine *machine)
     if (plan_get(plan, SETTING_JOIN) == NULL || plan_get(plan, SETTING_MEMBER) != NULL) {
         return CTL_OK;
     }
-    if (retry(machine, add_master) != CTL_OK) {
+    if (retry(machine, add_master) != CTL_OK || retry(machine, learn_group) != CTL_OK) {
         return CTL_FAILED;
     }
     settings_set(&plan->settings, SETTING_MEMBER, "yes");
-    return plan_save(plan) == CTL_OK ? retry(machine, reach_cluster) : CTL_FAILED;
+    return plan_save(plan);
 }
 
 static enum ctl_exit become_admin(struct machine *machine)
