@@ -53,9 +53,25 @@ def test_machines_that_join_at_once_give_three_masters(add):
         machine.kill()
     for machine in (*others, first):
         machine.switch_on()
-    assert json.loads(first.banner())["token"] == token
-    assert all(machine.banner() for machine in others)
+    assert all(machine.banner() for machine in (first, *others))
     assert first.run("gfsctl cat /file") == "kept\n" and len(listed(first, "masters")) == 3
+    token = json.loads(first.banner())["token"]
+    first.kill()
+    assert "credential" not in start(add(), f"join {token} d")
+
+
+def test_a_machine_starts_although_its_administrator_is_revoked(add):
+    machine = add()
+    admin = start(machine, "init --s3 127.0.0.1 d")["credential"]
+    machine.run(f"gfsctl ca revoke admin@{machine.ip}")
+    wait_until(lambda: machine.attempt("gfsctl df").returncode, "it is refused")
+    machine.stop()
+    start(machine, "init d")
+    assert f"delete {admin}" in machine.errors()
+    machine.stop()
+    Path(admin).unlink()
+    start(machine, "init d")
+    machine.run("gfsctl token ls")
 
 
 def test_a_machine_remembers_its_disks_and_skips_a_missing_one(add):

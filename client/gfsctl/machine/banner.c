@@ -61,6 +61,12 @@ static void print_text(const struct banner *banner)
     if (daemons->page != NULL && !banner->is_default_credential) {
         print_export(plan->credentials[PLAN_ADMIN]);
     }
+    if (daemons->page == NULL) {
+        puts("To use gfsctl on this machine, run gfsctl login with a user's token.");
+    }
+    if (plan->is_new && banner->token[0] != '\0' && daemons->server_count < 2) {
+        puts("Files can be written once the cluster has two chunkservers.");
+    }
     if (credentials_count_masters(banner->masters) == 2) {
         puts("Both masters must stay up until a third one has joined.");
     }

@@ -26,11 +26,17 @@ struct machine {
     struct ctl *ctl;
     struct plan plan;
     struct daemons daemons;
+    struct gfs *admin; /* may be NULL; ctl->fs has the master's credential */
     char masters[AUTH_MASTERS_BYTES];
     char why[AUTH_DETAIL_BYTES]; /* a step failed */
 };
 
 /* ---- steps that wait for other processes ---- */
+static bool is_transient(enum gfs_err err)
+{
+    return connect_is_silence(err) || err == GFS_ERR_BUSY;
+}
+
 static enum gfs_err note_error(struct machine *machine, enum gfs_err err)
 {
     snprintf(machine->why, sizeof machine->why, "%s", gfs_last_error());
@@ -46,27 +52,36 @@ static enum gfs_err reach_cluster(struct machine *machine)
         plan_address(&machine->plan, 0, machine->masters);
         return GFS_OK;
     }
+    if (is_transient(err)) {
+        snprintf(machine->why, sizeof machine->why,
+                 "no leader answers; start a majority of the masters, %.300s", machine->masters);
+    }
     return err == GFS_ERR_LOCAL ? GFS_OK : err; /* a full disk must not prevent a start */
 }
 
-static enum gfs_err connect_as(struct machine *machine, enum plan_role role)
+static enum gfs_err connect_as(struct machine *machine, enum plan_role role, struct gfs **ret_fs)
 {
-    struct ctl *ctl = machine->ctl;
-    const struct gfs_options options = {.timeout_ms = ctl->timeout_ms,
+    const struct gfs_options options = {.timeout_ms = machine->ctl->timeout_ms,
                                         .credential = machine->plan.credentials[role]};
-    gfs_disconnect(ctl->fs);
-    ctl->fs = NULL;
-    return note_error(machine, gfs_connect(machine->masters, &options, &ctl->fs));
+    return note_error(machine, gfs_connect(machine->masters, &options, ret_fs));
 }
 
 static enum gfs_err connect_as_master(struct machine *machine)
 {
-    return connect_as(machine, PLAN_MASTER);
+    return connect_as(machine, PLAN_MASTER, &machine->ctl->fs);
 }
 
+/* The daemons do not depend on the administrator, who may have been revoked. */
 static enum gfs_err connect_as_admin(struct machine *machine)
 {
-    return connect_as(machine, PLAN_ADMIN);
+    enum gfs_err err = connect_as(machine, PLAN_ADMIN, &machine->admin);
+    if (err == GFS_OK || connect_is_silence(err)) {
+        return err;
+    }
+    ctl_fail(machine->ctl,
+             "warning: %s; for a new administrator, delete %s and repeat this command",
+             OUT_SAFE(machine->why), machine->plan.credentials[PLAN_ADMIN]);
+    return GFS_OK;
 }
 
 static enum gfs_err add_master(struct machine *machine)
@@ -117,8 +132,7 @@ static enum ctl_exit retry(struct machine *machine, enum gfs_err (*step)(struct 
             return CTL_OK;
         }
         uint64_t waited_us = clock_now_us() - began_us;
-        bool is_transient = connect_is_silence(err) || err == GFS_ERR_BUSY;
-        if (!is_transient || (machine->plan.installs && waited_us / 1000 > limit_ms)) {
+        if (!is_transient(err) || (machine->plan.installs && waited_us / 1000 > limit_ms)) {
             return ctl_fail(ctl, "%s", OUT_SAFE(machine->why));
         }
         if (!has_warned && waited_us > NOTICE_US) {
@@ -185,7 +199,7 @@ static enum ctl_exit start(struct machine *machine)
         return CTL_FAILED;
     }
     if ((has_master && retry(machine, find_servers) != CTL_OK) ||
-        daemons_start_gateway(daemons, machine->ctl->fs) != CTL_OK) {
+        daemons_start_gateway(daemons, machine->admin) != CTL_OK) {
         return CTL_FAILED;
     }
     return daemons_start_mount(daemons);
@@ -202,6 +216,11 @@ static enum ctl_exit announce(const struct machine *machine)
         if (credentials_invite(plan, missing > 0 ? missing : 0, token) != CTL_OK) {
             return CTL_FAILED;
         }
+    }
+    struct join_token parsed;
+    if (join_token_parse(token, &parsed) == NULL) { /* the group may have grown since it was made */
+        COPY_TEXT(parsed.masters, machine->masters);
+        join_token_format(&parsed, token);
     }
     banner_print(&(struct banner){
         .daemons = &machine->daemons,
@@ -220,6 +239,7 @@ static enum ctl_exit run(struct machine *machine)
         supervisor_catch_signals();
     }
     enum ctl_exit result = start(machine) == CTL_OK ? announce(machine) : CTL_FAILED;
+    gfs_disconnect(machine->admin);
     gfs_disconnect(machine->ctl->fs);
     machine->ctl->fs = NULL;
     if (result == CTL_OK && !plan->installs) {
