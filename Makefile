@@ -460,6 +460,11 @@ test-upgrade: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@BUILD=$(BUILD) tools/before.sh
 	@BUILD=$(BUILD) $(RUN_TESTS) --name test-upgrade e2e --only rolling_upgrade --only format_upgrade --only coding_upgrade \
 	    --only encryption_upgrade --only downgrade
+.PHONY: test-kubernetes
+test-kubernetes: $(BUILD)/.deps-build $(BUILD)/.deps-test $(BUILD)/.deps-kubernetes
+	@$(submake) $(PROGS)
+	@BUILD=$(BUILD) PYTHONPATH=tests/e2e $(PYTHON) -B tests/kubernetes/isolate.py \
+	    $(PYTHON) -B -m pytest -vx -p no:cacheprovider tests/kubernetes
 .PHONY: test-mixed
 test-mixed: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all $(MIXED)/gfs-master
@@ -616,7 +621,9 @@ install: all
 	    $(DESTDIR)$(PREFIX)/share/fish/vendor_completions.d/gfsctl.fish
 	install -m 644 deploy/*.conf deploy/prometheus/gfs.rules.yaml \
 	    deploy/grafana/gfs.dashboard.json $(DOCDIR)
-	tools/install_docs.sh "$(DOCDIR)" README.md CHANGELOG.md docs deploy/compose*.yaml deploy/kubernetes
+	tools/install_docs.sh "$(DOCDIR)" README.md CHANGELOG.md docs deploy/compose*.yaml deploy/kubernetes \
+	    deploy/helm
+	install -m 644 deploy/prometheus/gfs.rules.yaml "$(DOCDIR)/deploy/helm/gfs/files"
 	install -D -m 644 deploy/plocate-updatedb.drop-in \
 	    $(DESTDIR)$(UNITDIR)/plocate-updatedb.service.d/10-gfs.conf
 	for unit in deploy/*.service deploy/*.target; do \
@@ -665,6 +672,7 @@ help:
 	@echo "make test-python   pandas, dask and zarr on the cluster, MapReduce on workers, S3 clients; installs them"
 	@echo "make test-python-current  the same with current releases of them: CURRENT_PYTHON=ENV/bin/python"
 	@echo "make test-upgrade  builds the earlier releases; rolling upgrades from each, under load, in every order"
+	@echo "make test-kubernetes  the Helm chart and the CSI driver with a real kubelet (root; Kubernetes and helm on PATH)"
 	@echo "make test-mixed    a group of masters built with libraft 0.15 and with 0.22; downloads the other one"
 	@echo "make test-stalls   nothing holds the master's loop for 20 ms, with FILES=2000000"
 	@echo "make fresh         the README's commands in a minimal Debian, DEBIAN=12 or 13 (root; tools/fresh.sh --full: all tests)"

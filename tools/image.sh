@@ -1,6 +1,6 @@
 #!/bin/bash
 # Makes $BUILD/gfs-image.tar of the packages in $BUILD/packages: a minimal Debian with all programs,
-# for `docker load` and `podman load`. Its user is gfs, 7400.
+# for `docker load` and `podman load`. Its user is gfs, 7400. The Helm chart needs curl and jq.
 #
 #   tools/image.sh      (root; `make image` builds the packages first)
 set -eu
@@ -29,7 +29,7 @@ fill_machine() {
         groupadd --system --gid 7400 gfs
         useradd --system --uid 7400 --gid gfs --home-dir /var/lib/gfs --no-create-home gfs
         apt-get update
-        DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends /new/*.deb
+        DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends /new/*.deb curl jq
         chown gfs:gfs /var/lib/gfs
         rmdir /var/lib/gfs/master
         rm -rf /new /var/lib/apt/lists/* /var/log/* /var/cache/debconf/* /var/cache/ldconfig/* \

@@ -34,7 +34,8 @@ spec:
   template:
     metadata: {labels: {app: gfs-master}}
     spec:
-      securityContext: {runAsNonRoot: true, runAsUser: 7400, runAsGroup: 7400, fsGroup: 7400}
+      securityContext: {runAsNonRoot: true, runAsUser: 7400, runAsGroup: 7400, fsGroup: 7400,
+                        fsGroupChangePolicy: OnRootMismatch}
       terminationGracePeriodSeconds: 30
       containers:
         - name: master
@@ -81,7 +82,8 @@ spec:
   template:
     metadata: {labels: {app: gfs-chunkserver}}
     spec:
-      securityContext: {runAsNonRoot: true, runAsUser: 7400, runAsGroup: 7400, fsGroup: 7400}
+      securityContext: {runAsNonRoot: true, runAsUser: 7400, runAsGroup: 7400, fsGroup: 7400,
+                        fsGroupChangePolicy: OnRootMismatch}
       terminationGracePeriodSeconds: 30
       affinity:
         podAntiAffinity:

@@ -34,7 +34,8 @@ CONTAINER = of(
     imagePullPolicy=TEXT,
     env=each(of({"name": TEXT, "valueFrom": of({"fieldRef": of({"fieldPath": TEXT})})})))
 POD = of({"containers": each(CONTAINER), "terminationGracePeriodSeconds": NUMBER,
-          "securityContext": of({"runAsNonRoot": TRUTH, "runAsUser": NUMBER, "runAsGroup": NUMBER, "fsGroup": NUMBER})},
+          "securityContext": of({"runAsNonRoot": TRUTH, "runAsUser": NUMBER, "runAsGroup": NUMBER, "fsGroup": NUMBER},
+                                fsGroupChangePolicy={"const": "OnRootMismatch"})},
          affinity={"type": "object"})
 CLAIM = of({"metadata": of({"name": TEXT}),
             "spec": of({"accessModes": each(TEXT), "resources": of({"requests": of({"storage": TEXT})})})})

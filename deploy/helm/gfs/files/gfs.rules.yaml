@@ -1,0 +1,1 @@
+../../../prometheus/gfs.rules.yaml

@@ -1,0 +1,55 @@
+{{- if .Values.csi.enabled }}
+{{- $csi := .Values.csi }}
+{{- $kubelet := clean $csi.kubeletDir }}
+{{- $sockets := dict "node" (printf "%s/plugins_registry/%s.sock" $kubelet $csi.name) "mounter" (printf "%s/plugins/%s/mounter.sock" $kubelet $csi.name) }}
+{{- range $component, $directory := dict "node" $kubelet "mounter" (print $kubelet "/plugins") }}
+{{- $this := list $ $component }}
+{{- $isMounter := eq $component "mounter" }}
+---
+apiVersion: apps/v1
+kind: DaemonSet
+metadata: {{ include "gfs.metadata" $this }}
+spec:
+  {{- if $isMounter }}
+  # The node's mounts end with this pod. The driver upgrades them in place instead.
+  updateStrategy: {type: OnDelete}
+  {{- end }}
+  selector: {matchLabels: {{ include "gfs.labels" $this }}}
+  template:
+    metadata: {labels: {{ include "gfs.labels" $this }}}
+    spec:
+      {{- include "gfs.pod" $this | nindent 6 }}
+      {{- if $isMounter }}
+      # A mount reads the groups of its callers from /proc.
+      hostPID: true
+      terminationGracePeriodSeconds: 60
+      {{- end }}
+      containers:
+        - name: {{ $component }}
+          {{- include "gfs.container" $this | nindent 10 }}
+          command:
+            - gfs-csi
+            - --role={{ $component }}
+            - --mounter={{ $sockets.mounter }}
+            {{- if not $isMounter }}
+            - --endpoint={{ $sockets.node }}
+            - --name={{ $csi.name }}
+            - --node=$(NODE)
+            - {{ print "--root=" (clean $csi.root) | quote }}
+            {{- end }}
+            {{- include "gfs.args" (get $.Values $component) | nindent 12 }}
+          readinessProbe: {exec: {command: [test, -S, {{ get $sockets $component }}]}, timeoutSeconds: 5}
+          volumeMounts:
+            - {name: kubelet, mountPath: {{ $directory }}, mountPropagation: Bidirectional}
+            - {name: secret, mountPath: /secret}
+            - {name: credential, mountPath: /credential}
+            {{- if and $isMounter $csi.cacheDir }}
+            - {name: cache, mountPath: {{ quote $csi.cacheDir }}}
+            {{- end }}
+      {{- include "gfs.driverCredential" (append $this "node") | nindent 6 }}
+        - {name: kubelet, hostPath: {path: {{ $directory }}, type: Directory}}
+        {{- if and $isMounter $csi.cacheDir }}
+        - {name: cache, hostPath: {path: {{ quote $csi.cacheDir }}, type: DirectoryOrCreate}}
+        {{- end }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,76 @@
+{{- if not .Values.external.masters }}
+{{- range $component, $port := dict "master" 7400 "chunkserver" 7401 }}
+{{- $this := list $ $component }}
+{{- $values := get $.Values $component }}
+{{- $http := add $port 80 }}
+---
+apiVersion: v1
+kind: Service
+metadata: {{ include "gfs.metadata" $this }}
+spec:
+  clusterIP: None
+  # Masters must find each other before they are ready.
+  publishNotReadyAddresses: true
+  selector: {{ include "gfs.labels" $this }}
+  ports: [{name: gfs, port: {{ $port }}}, {name: http, port: {{ $http }}}]
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {{ include "gfs.metadata" $this }}
+spec:
+  serviceName: {{ $.Release.Name }}-{{ $component }}
+  replicas: {{ $values.replicas }}
+  podManagementPolicy: Parallel
+  minReadySeconds: {{ $values.minReadySeconds }}
+  selector: {matchLabels: {{ include "gfs.labels" $this }}}
+  template:
+    metadata: {labels: {{ include "gfs.labels" $this }}}
+    spec:
+      {{- include "gfs.pod" $this | nindent 6 }}
+      {{- include "gfs.antiAffinity" (append $this $.Values.antiAffinity) | nindent 6 }}
+      {{- if eq $component "master" }}
+      # A master listens on its name, which DNS may still resolve to the previous pod.
+      initContainers:
+        - name: wait-for-dns
+          {{- include "gfs.container" $this | nindent 10 }}
+          command:
+            - sh
+            - -c
+            - until getent ahosts "$0" | grep -Fwq "$POD_IP"; do echo "waiting for $0"; sleep 1; done
+            - $(POD).{{ include "gfs.masterDomain" $ }}
+      {{- end }}
+      containers:
+        - name: {{ $component }}
+          {{- include "gfs.container" $this | nindent 10 }}
+          command:
+            - gfs-{{ $component }}
+            - --data=/var/lib/gfs/data
+            - --http=0.0.0.0:{{ $http }}
+            {{- if eq $component "master" }}
+            - --listen=$(POD).{{ include "gfs.masterDomain" $ }}:{{ $port }}
+            - --peers=$(GFS_MASTER)
+            {{- else }}
+            - --listen=0.0.0.0:{{ $port }}
+            - --master=$(GFS_MASTER)
+            - --host=$(NODE)
+            {{- end }}
+            {{- include "gfs.args" $values | nindent 12 }}
+          ports: [{name: gfs, containerPort: {{ $port }}}, {name: http, containerPort: {{ $http }}}]
+          {{- include "gfs.probes" . | nindent 10 }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/gfs}
+            - {name: credential, mountPath: /credential}
+      volumes:
+        - {name: credential, {{ include "gfs.secret" $this }}}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: {requests: {storage: {{ $values.size }}}}
+        {{- with $values.storageClass }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+---
+{{ include "gfs.disruptionBudget" $this }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,321 @@
+"""The chart and the driver with a real kubelet. The tests share one installation, and run in order.
+
+With CSI_PROVISIONER=PROGRAM, Kubernetes' external-provisioner runs as the chart's sidecar. The test
+itself makes the calls of the sidecars that do not run.
+"""
+
+import http.client
+import json
+import os
+import re
+import shutil
+import signal
+from pathlib import Path
+
+import pytest
+import yaml
+
+import images
+from csi import Client
+from daemon import BIN, ROOT
+from kube import STATE, Kubernetes, address, apply, is_ready, run, to_loopback, wait
+
+CHART = f"{ROOT}/deploy/helm/gfs"
+OLD, NEW = "localhost/gfs:1", "localhost/gfs:2"
+PROVISIONER = os.environ.get("CSI_PROVISIONER")
+MIB = 1 << 20
+TOOLS = "sh bash sleep test curl jq base64 tar gzip mktemp getent grep cat dd rm stat install ln"
+VALUES = {"antiAffinity": "preferred", "controller": {"replicas": 1},
+          "master": {"minReadySeconds": 0, "args": ["--election-ms", 2000, "--dead-missed", 30]},
+          "chunkserver": {"minReadySeconds": 0, "args": ["--free-min", 16 * MIB]},
+          "csi": {"provisionerImage": "localhost/provisioner:1"},
+          "storageClass": {"parameters": {"mode": "0750"}, "mountOptions": ["nobusy_poll"]}}
+# It never reopens its file. A crash of the mount loses unsynced writes by design, so the test can
+# hold it between two records.
+WRITER = """
+exec 3>/data/log 4</data/log
+for ((i = 1; ; i++)); do
+    echo "record $i" | dd conv=fsync status=none >&3
+    read -r line <&4
+    test "$line" = "record $i"
+    echo $i
+    while test -e /dev/shm/hold; do echo held; sleep 0.5; done
+    sleep 0.2
+done
+"""
+
+
+def render(*options, release="gfs"):
+    text = run("helm", "template", release, CHART, "-f-", *options, stdin=json.dumps(VALUES))
+    return [part for part in yaml.safe_load_all(text) if part]
+
+
+def install(image, *options, release="gfs"):
+    parts = render("--set", f"image={image}", *options, release=release)
+    sidecars = ("resizer", "snapshotter", "" if PROVISIONER else "provisioner")
+    for part in parts:
+        spec = part.get("spec", {}).get("jobTemplate", part).get("spec", {})
+        if pod := spec.get("template", {}).get("spec"):
+            pod["containers"] = [one for one in pod["containers"] if one["name"] not in sidecars]
+            to_loopback(pod)
+    apply(*parts)
+
+
+def make(kind, name, **spec):
+    return {"apiVersion": "v1", "kind": kind, "metadata": {"name": name}, "spec": spec}
+
+
+def disk(name):
+    (STATE / name).mkdir()
+    anywhere = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "Exists"}]}
+    return make("PersistentVolume", name, accessModes=["ReadWriteOnce"],
+                capacity={"storage": "100Gi"}, local={"path": str(STATE / name)},
+                nodeAffinity={"required": {"nodeSelectorTerms": [anywhere]}})
+
+
+def shell(pod, script):
+    return run("kubectl", "exec", pod, "--", "bash", "-ec", script).strip()
+
+
+def gfsctl(words):
+    return shell("deploy/gfs-admin", f"gfsctl --timeout 2m {words}")
+
+
+def has_rolled_out(kube, image):
+    counts = {"master": 3, "chunkserver": 3, "s3": 2, "controller": 1, "node": 1, "admin": 1}
+    return all([is_ready(pod) and pod["spec"]["containers"][0]["image"]
+                for pod in kube.pods(component)] == [image] * count
+               for component, count in counts.items())
+
+
+def controller(kube, release="gfs"):
+    """Through a link, because the socket's path is too long to connect to."""
+    uid, = (pod["metadata"]["uid"] for pod in kube.pods("controller")
+            if pod["metadata"]["name"].startswith(release))
+    link = STATE / "controller"
+    link.unlink(missing_ok=True)
+    link.symlink_to(f"/var/lib/kubelet/pods/{uid}/volumes/kubernetes.io~empty-dir/socket")
+    return Client(link / "csi.sock")
+
+
+def claim(name, handle=None, driver="gfs.csi", **spec):
+    """With a handle, its PersistentVolume is made too."""
+    common = {"accessModes": ["ReadWriteMany"], "storageClassName": "gfs"}
+    if handle:
+        apply(make("PersistentVolume", name, **common, capacity={"storage": "8Mi"},
+                   csi={"driver": driver, "volumeHandle": handle}))
+        spec["volumeName"] = name
+    apply(make("PersistentVolumeClaim", name, **common, **spec,
+               resources={"requests": {"storage": "8Mi"}}))
+
+
+def volume_of(kube, name):
+    return kube.request(f"persistentvolumeclaims/{name}")["spec"]["volumeName"]
+
+
+def start_pod(kube, name, claimed, script="sleep infinity", uid=1000, **source):
+    pod = make(
+        "Pod", name, restartPolicy="Never", terminationGracePeriodSeconds=1, securityContext={
+            "runAsUser": uid,
+            "fsGroup": 2000
+        }, containers=[{
+            "name": "main",
+            "image": OLD,
+            "command": ["bash", "-ec", script],
+            "volumeMounts": [{
+                "name": "data",
+                "mountPath": "/data"
+            }]
+        }], volumes=[{
+            "name": "data",
+            "persistentVolumeClaim": {
+                "claimName": claimed,
+                **source
+            }
+        }])
+    to_loopback(pod["spec"])
+    apply(pod)
+    wait(lambda: is_ready(kube.request(f"pods/{name}")), f"{name} runs")
+
+
+def writer_says():
+    log, = Path("/var/log/pods").glob("gfs_writer_*/main/0.log")
+    assert " stderr " not in log.read_text(), log.read_text()[-1000:]
+    return [line.split()[-1] for line in log.read_text().splitlines()]
+
+
+def assert_writer_goes_on():
+    before = len(writer_says())
+    wait(lambda: len(writer_says()) > before + 5, "the writer goes on")
+    records = shell("reader", "cat /data/log").splitlines()
+    assert len(records) > 3 and records == [f"record {i + 1}" for i in range(len(records))]
+
+
+def mount_daemon():
+    """The newest gfs-mount of this PID namespace."""
+    return int(run("pgrep", "--newest", "--full", "^gfs-mount -f"))
+
+
+@pytest.fixture(scope="module")
+def kube():
+    needed = "etcd containerd kube-apiserver kube-controller-manager kubelet kubectl helm".split()
+    assert not [name for name in needed if not shutil.which(name)], "these must be on PATH"
+    logs = Path(BIN).parent / "kubernetes"
+    shutil.rmtree(logs, ignore_errors=True)
+    logs.mkdir()
+    kube = Kubernetes(logs)
+    ours = "gfsctl gfs-master gfs-chunkserver gfs-s3 gfs-mount gfs-csi".split()
+    files = images.programs(*TOOLS.split(), *(f"{BIN}/{name}" for name in ours))
+    images.load(OLD, files)
+    images.load(NEW, files | {"/bin/gfs-mount": files["/bin/gfs-mount"] + b"newer"})
+    if PROVISIONER:
+        images.load(VALUES["csi"]["provisionerImage"], images.programs(PROVISIONER),
+                    [Path(PROVISIONER).name])
+    yield kube
+    (logs / "objects.log").write_text(run("kubectl", "get", "pods,pvc,events"))
+    shutil.copytree("/var/log/pods", logs / "pods")
+
+
+def test_the_api_server_accepts_the_chart_and_the_plain_manifests(kube):
+    run("helm", "lint", "--strict", CHART)
+    run("helm", "install", "gfs", CHART, "--dry-run=server")
+    run("kubectl", "apply", "--dry-run=server", "-f", f"{ROOT}/deploy/kubernetes")
+    for values in ("antiAffinity=required,s3.tlsSecret=tls,csi.cacheDir=/cache,master.replicas=5",
+                   "external.masters={127.0.0.1:7400},external.insecure=true",
+                   "csi.enabled=false,s3.replicas=0,master.storageClass=local"):
+        apply(*render("--set", values), options=["--dry-run=server"])
+    optional = render("--set", "prometheus.enabled=true", "-a", "snapshot.storage.k8s.io/v1")
+    kinds = {part["kind"]: part for part in optional}
+    assert {"PodMonitor", "VolumeSnapshotClass"} <= set(kinds)
+    assert kinds["PrometheusRule"]["spec"]["groups"][0]["rules"]
+    with pytest.raises(AssertionError, match="must be 3, 5, 7 or 9"):
+        render("--set", "master.replicas=2")
+
+
+def test_the_chart_installs_a_secure_cluster(kube):
+    apply(*(disk(f"disk{i}") for i in range(6)))
+    install(OLD)
+    wait(lambda: has_rolled_out(kube, OLD), "all pods are ready")
+    run("kubectl", "wait", "--for=condition=Complete", "--timeout=5m", "job", "--all")
+    assert [server["state"] for server in json.loads(gfsctl("servers --json"))] == ["up"] * 3
+    with pytest.raises(AssertionError, match="authentication"):
+        shell("deploy/gfs-admin", "GFS_CREDENTIAL= gfsctl ls /")
+
+
+def test_two_pods_share_a_volume(kube):
+    claim("shared", None if PROVISIONER else controller(kube).create("shared", 8 * MIB).id)
+    wait(lambda: kube.request("persistentvolumeclaims/shared")["status"]["phase"] == "Bound",
+         "the claim is bound")
+    start_pod(kube, "writer", "shared", WRITER)
+    start_pod(kube, "reader", "shared", uid=1001, readOnly=True)
+    assert_writer_goes_on()
+    assert shell("reader", "stat -c %u:%g /data/log") == "1000:2000"
+    with pytest.raises(AssertionError, match="Read-only file system"):
+        shell("reader", "rm -f /data/log")
+
+
+def test_the_driver_is_restarted(kube):
+    daemon = mount_daemon()
+    run("kubectl", "delete", "pod", "-l", "app.kubernetes.io/component=node")
+    wait(lambda: has_rolled_out(kube, OLD), "the driver is back")
+    assert_writer_goes_on()
+    assert mount_daemon() == daemon
+
+
+def test_the_leading_master_is_replaced_at_another_address(kube):
+    leader, = (line for line in gfsctl("masters").splitlines() if " leader " in line)
+    pod, = (pod for pod in kube.pods("master") if pod["metadata"]["name"] in leader)
+    run("kubectl", "delete", "pod", pod["metadata"]["name"])
+    wait(lambda: has_rolled_out(kube, OLD), "the master is back")
+    assert_writer_goes_on()
+
+
+def test_an_upgrade_replaces_all_but_the_mounter_and_refuses_no_s3_connection(kube):
+    credential = shell("daemonset/gfs-mounter", "cat /credential/credential")
+    endpoints = []
+
+    def probe_gateways():
+        """Like a proxy, it learns of changes late."""
+        current = [address(pod) for pod in kube.pods("s3") if is_ready(pod)]
+        assert current
+        for endpoint in endpoints:
+            connection = http.client.HTTPConnection(endpoint, 7490, timeout=60)
+            connection.request("GET", "/")
+            assert connection.getresponse().status == 403
+            connection.close()
+        endpoints[:] = current
+        return has_rolled_out(kube, NEW)
+
+    install(NEW)
+    wait(probe_gateways, "all pods are upgraded")
+    wait(lambda: "event=upgraded" in run("kubectl", "logs", "daemonset/gfs-mounter"),
+         "the mount is upgraded")
+    assert kube.pods("mounter")[0]["spec"]["containers"][0]["image"] == OLD
+    wait(lambda: shell("daemonset/gfs-mounter", "cat /credential/credential") != credential,
+         "the credentials are renewed")
+    assert_writer_goes_on()
+
+
+def test_the_mount_is_killed_after_the_container_of_its_program_has_gone(kube):
+    run("kubectl", "delete", "pod", "-l", "app.kubernetes.io/component=node")
+    shell("writer", ": >/dev/shm/hold")
+    wait(lambda: writer_says()[-1] == "held", "the writer has synced")
+    os.kill(mount_daemon(), signal.SIGKILL)
+    shell("writer", "rm /dev/shm/hold")
+    assert_writer_goes_on()
+    assert Path(f"/proc/{mount_daemon()}/exe").read_bytes().endswith(b"newer")
+
+
+def test_a_snapshot_restores_and_the_quota_holds(kube):
+    driver = controller(kube)
+    shell("writer", "echo before >/data/note")
+    driver("CreateSnapshot", name="snapshot", volume_id=volume_of(kube, "shared"))
+    shell("writer", "echo after >/data/note")
+    claim("restored",
+          driver.create("restored", 8 * MIB, source={
+              "snapshot": {
+                  "id": "snapshot"
+              }
+          }).id)
+    start_pod(kube, "restored", "restored")
+    assert shell("restored", "cat /data/note") == "before"
+    fill = "dd if=/dev/zero of=/data/big bs=1M count=9"
+    with pytest.raises(AssertionError, match="quota exceeded"):
+        shell("restored", fill)
+    driver("ControllerExpandVolume", id="restored", range={"required_bytes": 16 * MIB})
+    shell("restored", fill)
+
+
+def test_deleting_the_pods_unmounts_and_keeps_the_data(kube):
+    volume = volume_of(kube, "shared")
+    run("kubectl", "delete", "pod", "-l", "!app.kubernetes.io/name")
+    wait(lambda: "fuse.gfs" not in Path("/proc/self/mounts").read_text(), "nothing is mounted")
+    wait(lambda: "gfs-mount -f" not in run("ps", "-eo", "args"), "the mounts have exited")
+    assert gfsctl(f"cat /kubernetes/volumes/{volume}/note") == "after"
+    run("kubectl", "delete", "pvc", "shared")
+    if not PROVISIONER:
+        controller(kube)("DeleteVolume", id=volume)
+    wait(lambda: volume in gfsctl("trash ls /kubernetes"), "the volume is in the trash")
+
+
+def test_the_driver_alone_with_the_self_renewing_credentials_of_the_guide(kube):
+    authority = kube.request("secrets/gfs-authority")["data"]["authority.tar.gz"]
+    guide = Path(ROOT, "docs/guide/kubernetes.md").read_text()
+    shell("deploy/gfs-admin", f"""
+        cd /tmp
+        base64 -d <<<{authority} | tar -xz
+        gfsctl ca import authority
+        {re.search("gfsctl s3 key add .*", guide)[0]}
+        {re.search("(?s)gfsctl token create .*?--to node.cred", guide)[0]}""")
+    for name in ("admin", "node"):
+        run("kubectl", "create", "secret", "generic", f"alone-{name}", "--from-file",
+            "credential=/dev/stdin", stdin=shell("deploy/gfs-admin", f"cat /tmp/{name}.cred"))
+    masters = shell("deploy/gfs-admin", "echo $GFS_MASTER")
+    install(NEW, "--set", f"csi.name=alone.csi,external.masters={{{masters}}}", release="alone")
+    claim("static", "/kubernetes/volumes/restored", "alone.csi")
+    start_pod(kube, "static", "static")
+    assert shell("static", "cat /data/note") == "before"
+    wait(lambda: all(map(is_ready, kube.pods("controller"))), "its controller runs")
+    assert controller(kube, "alone").create("alone").id == "alone"
+    for pod in ("daemonset/alone-mounter", "deploy/alone-controller"):
+        assert shell(pod, "cat /credential/credential") != shell(pod, "cat /secret/credential")
