@@ -3,6 +3,7 @@
 #include <semaphore.h>
 #include <sys/param.h>
 
+#include "ca.pb-c.h"
 #include "common/pack/pack.h"
 #include "newer_call.h"
 
@@ -71,6 +72,18 @@ static const Gfs__MastersReply *survey_masters(struct gfs *fs)
     return (const Gfs__MastersReply *)survey.reply;
 }
 
+/* Every user may list the names, and even an empty page has the phase. */
+static bool is_rotating(struct gfs *fs)
+{
+    Gfs__CaListRequest request = GFS__CA_LIST_REQUEST__INIT;
+    enum gfs_err err = GFS_OK;
+    request.after = (char *)"~";
+    const Gfs__CaStatus *ca = fetch(fs, GFS_MSG_CA_NAMES, &request.base, &err);
+    bool rotates = ca != NULL && ca->phase != GFS__CA_PHASE__CA_STEADY;
+    gfs__ca_status__free_unpacked((Gfs__CaStatus *)ca, NULL);
+    return rotates;
+}
+
 static enum gfs_err fetch_from_leader(struct gfs *fs, struct status *status)
 {
     const Gfs__StatfsRequest statfs = GFS__STATFS_REQUEST__INIT;
@@ -90,6 +103,9 @@ static enum gfs_err fetch_from_leader(struct gfs *fs, struct status *status)
     input->status = fetch(fs, GFS_MSG_STATUS, &rest.base, &err);
     if (err != GFS_OK && err != GFS_ERR_UNSUPPORTED) {
         return err;
+    }
+    if (input->status != NULL && fs->auth != NULL) {
+        status->is_rotating = is_rotating(fs);
     }
     /* A user's attempt would be logged as a denial. */
     struct gfs_identity identity;

@@ -9,6 +9,7 @@
 struct status {
     struct health_input input;
     const Gfs__RepairReply *repair; /* NULL: not available, as to users */
+    bool is_rotating;               /* the CA */
     char failure[1024];
 };
 

@@ -77,7 +77,8 @@ static void explain(int error, const X509 *cert, const char *whose, char *ret_de
     case X509_V_ERR_CERT_HAS_EXPIRED:
         auth_format_time(auth_time_s(X509_get0_notAfter(cert)), at);
         snprintf(ret_detail, AUTH_DETAIL_BYTES,
-                 "%s expired at %s, and the time here is %s: renew it (gfsctl security renew), or "
+                 "%s expired at %s, and the time here is %s: renew it (gfsctl security renew or ca "
+                 "renew), or "
                  "set the clock",
                  whose, at, now);
         return;

@@ -91,6 +91,11 @@ enum gfs_err enrolment_run(const struct enrolment *enrolment, char ret_detail[AU
     if (err == GFS_OK) {
         err = exchange_run(&exchange, &grant, ret_detail);
     }
+    if (err == GFS_ERR_CONN || err == GFS_ERR_TIMEOUT) {
+        size_t used = strlen(ret_detail);
+        snprintf(ret_detail + used, AUTH_DETAIL_BYTES - used,
+                 "; if that master is down, name another with --master");
+    }
     bool is_refused = gfs_err_class(err) == GFS_ERR_CLASS_FINAL;
     if (err == GFS_OK) {
         err = store_all(&exchange, grant, ret_detail);

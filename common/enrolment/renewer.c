@@ -64,6 +64,11 @@ static enum gfs_err renew_opened(struct auth_file *file, struct exchange how, bo
     if (err == GFS_OK) {
         err = exchange_run(&how, &grant, ret_detail);
     }
+    if (err == GFS_ERR_ACCESS) {
+        size_t used = strlen(ret_detail);
+        snprintf(ret_detail + used, AUTH_DETAIL_BYTES - used, " (the file is %s)",
+                 auth_file_path(file));
+    }
     if (err == GFS_OK && grant->n_certificates > 0) {
         err = exchange_store(file, grant, 0, renewal->masters, ret_detail);
     }

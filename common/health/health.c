@@ -54,6 +54,20 @@ const char *health_span(char buffer[HEALTH_SPAN_BYTES], int64_t span_s)
     return buffer;
 }
 
+void health_place(const Gfs__Frontend *frontend, char ret_place[HEALTH_PLACE_BYTES])
+{
+    const char *name = frontend->name, *ip = frontend->ip;
+    if (strstr(name, "0.0.0.0:") == name || strstr(name, "[::]:") == name) {
+        snprintf(ret_place, HEALTH_PLACE_BYTES, "%s%s on %s", ip, strrchr(name, ':'),
+                 frontend->host);
+    } else if (strncmp(name, ip, strlen(ip)) == 0 && name[strlen(ip)] == ':') {
+        snprintf(ret_place, HEALTH_PLACE_BYTES, "%s on %s", name, frontend->host);
+    } else {
+        snprintf(ret_place, HEALTH_PLACE_BYTES, "%s%s%s (%s)", name, name[0] != '\0' ? " on " : "",
+                 frontend->host, ip);
+    }
+}
+
 bool health_is_expiring(int64_t until_s, bool renews, int64_t now_s)
 {
     return until_s > 0 && !renews && until_s - EXPIRING_S < now_s;
@@ -272,9 +286,8 @@ static void check_frontends(const struct health_input *input, struct health *hea
     for (size_t i = 0; i < status->n_frontends; i++) {
         const Gfs__Frontend *frontend = status->frontends[i];
         bool is_gateway = frontend->kind == GFS__FRONTEND_KIND__FRONTEND_GATEWAY;
-        char where[280];
-        snprintf(where, sizeof(where), "%s%son %s", frontend->name,
-                 frontend->name[0] != '\0' ? " " : "", frontend->host);
+        char where[HEALTH_PLACE_BYTES];
+        health_place(frontend, where);
         if (frontend->down_since_s != 0) {
             add(health, is_gateway ? HEALTH_GATEWAY_DOWN : HEALTH_MOUNT_DOWN, "%s, for %s", where,
                 HEALTH_SPAN(status->now_s - frontend->down_since_s));
@@ -358,6 +371,16 @@ static void check_older_warnings(const char *lines, struct health *health)
     }
 }
 
+static void advise_with_ca(const struct health_input *input, struct health *health)
+{
+    if (health->findings[HEALTH_CREDENTIAL_EXPIRING].count > 0) {
+        advise(health, HEALTH_CREDENTIAL_EXPIRING, "gfsctl ca renew FILE, on that machine", "");
+    }
+    if (health->findings[HEALTH_WRITES_FAIL].count > 0 && input->servers->n_servers == 1) {
+        advise(health, HEALTH_WRITES_FAIL, "gfsctl join, on another machine", "");
+    }
+}
+
 static void check_all(const struct health_input *input, struct health *health)
 {
     check_masters(input, health);
@@ -368,6 +391,7 @@ static void check_all(const struct health_input *input, struct health *health)
         return;
     }
     assert(input->statfs != NULL && input->servers != NULL);
+    set(health, HEALTH_TWO_MASTERS, input->masters != NULL && input->masters->n_masters == 2, "");
     check_servers(input, health);
     check_metadata(input, health);
     check_data(input, health);
@@ -377,6 +401,9 @@ static void check_all(const struct health_input *input, struct health *health)
         return;
     }
     check_frontends(input, health);
+    if (health->renewing > 0) {
+        advise_with_ca(input, health);
+    }
     check_limits(input->status, health);
     check_backups(input->status, health);
     set(health, HEALTH_UPGRADE_UNFINISHED, input->status->upgrade_unfinished, "");

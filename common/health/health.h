@@ -15,6 +15,7 @@
 #include "master.pb-c.h"
 #include "status.pb-c.h"
 
+#define HEALTH_PLACE_BYTES   280U
 #define HEALTH_SPAN_BYTES    32U
 #define HEALTH_VERSION_BYTES 48U
 #define HEALTH_VERSIONS      5U
@@ -58,6 +59,8 @@ void health_judge(const struct health_input *input, struct health *ret_health);
 const char *health_verdict(const struct health *health);
 const char *health_level_name(enum health_level level);
 const char *health_backup_name(const Gfs__BackupInfo *backup);
+/* "10.0.0.1:7490 on node1", "/mnt/gfs on node1 (10.0.0.1)". Host names need not be unique. */
+void health_place(const Gfs__Frontend *frontend, char ret_place[HEALTH_PLACE_BYTES]);
 /* until_s 0: there is no credential. */
 bool health_is_expiring(int64_t until_s, bool renews, int64_t now_s);
 /* Also for a master that is too old to name it. */

@@ -245,7 +245,7 @@ tests:
           - exp_labels: {severity: warning, instance: g1}
             exp_annotations:
               summary: "the credential of g1 ends in 1h 0m 0s"
-              action: "`gfsctl security renew`, and copy the new file there"
+              action: "`gfsctl ca renew FILE` there; if it was issued by hand, `gfsctl security renew`, and copy the new file there"
   - interval: 1m
     input_series:
       - {series: 'gfs_master_limit_used{instance="m1", limit="owners"}', values: "79x20 80x20 96x20"}

@@ -194,4 +194,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the credential of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"
-          action: "`gfsctl security renew`, and copy the new file there"
+          action: "`gfsctl ca renew FILE` there; if it was issued by hand, `gfsctl security renew`, and copy the new file there"

@@ -16,6 +16,7 @@ from authority import Authority
 from daemon import BIN, ROOT
 from enrolled import EnrolledCluster, certificate, gfsctl
 from masters import in_use, new_addr
+from test_serve import OWN_NETWORK
 from waiting import SLOW, wait_until
 
 sys.path.insert(0, os.path.join(ROOT, "python"))
@@ -54,11 +55,64 @@ def test_a_login_is_all_that_a_user_needs(site, tmp_path, monkeypatch):
         assert fs.stat("/ann/f").size_bytes == 4
 
     before = gfsctl(tmp_path, "--json", "whoami").json()
-    assert gfsctl(tmp_path, "login", site.token("ann")).code == 0
+    assert gfsctl(tmp_path, "login", site.token("ann", "--groups", "")).code == 0
     after = gfsctl(tmp_path, "--json", "whoami").json()
     assert (after["uid"], after["gids"]) == (before["uid"], before["gids"][:1])
     assert "credential.ann" in gfsctl(tmp_path, "login", site.token("bob")).err
     assert "ann" in site.ok("--credential", tmp_path / ".gfs/credential.ann", "whoami").text
+
+
+def test_a_further_token_keeps_the_groups_until_a_revocation(site):
+    def identity(*options):
+        path = site.login(site.token("joe", *options), "joe")
+        return site.ok("--credential", path, "whoami").text
+    unused = site.token("joe", "--groups", "films,sound")
+    first = identity()
+    site.ok("token", "revoke", unused)
+    assert "films,sound" in first and identity() == first
+    assert "films" not in identity("--groups", "admin")
+    assert_refused(site.ctl("token", "create", "joe"), "give --groups")
+    site.ok("ca", "revoke", "joe")
+    assert identity().endswith("groups=\n")
+
+
+def test_a_login_loses_no_other_credential(site, tmp_path):
+    admin = site.login(site.token("admin@node9", "--groups", "admin"), "node9.cred")
+    link = tmp_path / ".gfs/credential"
+    link.parent.mkdir()
+    link.symlink_to(admin)
+    assert_refused(gfsctl(tmp_path, "login", site.token("kim")), "this machine's administrator")
+    assert "admin@node9" in gfsctl(tmp_path, "whoami").text
+    link.unlink()
+    for name in "kim", "lee", "kim", "lee":
+        assert gfsctl(tmp_path, "login", site.token(name)).code == 0
+    assert len({certificate(path)["serialNumber"] for path in link.parent.iterdir()}) == 4
+
+
+def test_logins_at_once_share_a_home(site, tmp_path):
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        token = site.token("max")
+        results = list(pool.map(lambda _: gfsctl(tmp_path, "login", token), range(8)))
+    assert [(result.code, result.err) for result in results] == [(0, "")] * 8
+    assert os.listdir(tmp_path / ".gfs") == ["credential"]
+
+
+def test_failures_name_the_next_step(site, tmp_path):
+    token = site.token("ned", "--masters", new_addr())
+    assert_refused(gfsctl(tmp_path, "--timeout", "300ms", "login", token), "--master")
+    path = site.login(site.token("ned"), "ned.cred")
+    site.ok("s3", "key", "add", "ned")
+    assert "gfsctl s3 key rm ned" in site.ok("ca", "revoke", "ned").err
+    assert_refused(site.ctl("ca", "renew", path), path)
+
+
+@pytest.mark.root
+def test_a_new_machine_is_told_to_log_in(tmp_path):
+    for command in "ls", "status":
+        argv = [*OWN_NETWORK, os.path.join(BIN, "gfsctl"), "--timeout", "500ms", command]
+        done = subprocess.run(argv, env={"HOME": str(tmp_path), "PATH": os.environ["PATH"]},
+                              capture_output=True, text=True)
+        assert done.returncode == 1 and "gfsctl login" in done.stdout + done.stderr
 
 
 def test_users_created_at_once_get_different_ids(site):

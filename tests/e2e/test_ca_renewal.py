@@ -73,9 +73,11 @@ def test_expiry_and_rotation_under_load(group, make_mount):  # noqa: F811
     idle, early_token = group.login(group.token("ann"), "ann.cred"), group.token("bob")
     paths = shorten(group, LIFETIME_S, gateway)
     first_expiry, old_issuer = max(map(expiry, paths)), certificate(gateway)["issuer"]
-    term, sessions = group.term(), [row["id"] for row in group.json("sessions")]
+    term = group.term()
 
     with open(mount / "f", "wb", buffering=0) as file, gfs.connect(credential=group.admin) as fs:
+        sessions = wait_until(lambda: [row["id"] for row in group.json("sessions")], "a session")
+
         def work():
             data = os.urandom(50000)
             os.pwrite(file.fileno(), data, 0)
@@ -132,7 +134,10 @@ def test_a_rotation_waits_for_a_machine_unless_it_is_forced(single):
             rotate.kill()
     master.restart()
     assert single.json("ca", "status")["rotation"] == "trust"
+    assert "gfsctl ca status" in single.ctl("status").text
+    assert single.ctl("--json", "status").json()["ca_rotating"] is True
     assert single.json("ca", "rotate", "--force")["rotation"] == "none"
+    assert single.ctl("--json", "status").json()["ca_rotating"] is False
     single.servers[0].start()
     assert single.get_bytes("/f") == DATA
 
@@ -148,6 +153,16 @@ def test_a_rotation_waits_for_a_machine_unless_it_is_forced(single):
     single.ok("ca", "import", master.credential)
     single.ok("ca", "renew", single.disks)
     assert certificate(single.disks)["issuer"] == issuer and single.get_bytes("/f") == DATA
+
+
+def test_advice_suits_credentials_that_renew_themselves(single):
+    shorten(single, 6 * SLOW)
+    os.chmod(single.disks, 0o400)
+    wait_until(lambda: "next: gfsctl ca renew FILE" in single.ctl("status").text, "it is overdue")
+    assert "security renew" not in single.ok("servers").err
+    single.servers[0].kill()
+    wait_until(lambda: "expired at" in single.ok("servers").text, "it expires")
+    assert "ca renew" in single.ok("servers").text
 
 
 def test_credentials_learn_of_new_masters(single):

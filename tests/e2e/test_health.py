@@ -224,6 +224,15 @@ def test_short_credentials_that_renew_themselves_are_healthy(folder, start_gatew
         assert cluster.ok("status").err == ""
 
 
+def test_an_incomplete_cluster_is_told_to_grow(folder):
+    for cluster in in_use(EnrolledCluster(folder, count=3, master_options=["--goal", "3"])):
+        cluster.wait_whole()
+        cluster.ok("masters", "remove", cluster.follower().addr)
+        report = wait_status(cluster, "writes_fail")
+        assert "gfsctl join" in report["problems"][0]["next"]
+        assert "two_masters" in checks(report["hints"])
+
+
 def test_every_check_is_documented():
     with open(os.path.join(ROOT, "common/health/checks.tbl")) as table:
         declared = re.findall(r"^CHECK\(\w+, (\w+), (\w+)", table.read(), re.M)

@@ -120,6 +120,26 @@ static void test_health_of_credentials_and_versions(void **state)
     assert_int_equal(health.findings[HEALTH_OLDER_MASTER].count, 1);
 }
 
+static void test_a_place_has_the_address_of_the_machine(void **state)
+{
+    static const char *const CASES[][2] = {
+        {"0.0.0.0:7490", "10.0.0.1:7490 on vm"},
+        {"[::]:7490", "10.0.0.1:7490 on vm"},
+        {"10.0.0.1:7490", "10.0.0.1:7490 on vm"},
+        {"127.0.0.1:7490", "127.0.0.1:7490 on vm (10.0.0.1)"},
+        {"/mnt", "/mnt on vm (10.0.0.1)"},
+        {"", "vm (10.0.0.1)"},
+    };
+    for (size_t i = 0; i < sizeof(CASES) / sizeof(*CASES); i++) {
+        const Gfs__Frontend frontend = {.name = (char *)CASES[i][0],
+                                        .host = (char *)"vm",
+                                        .ip = (char *)"10.0.0.1"};
+        char place[HEALTH_PLACE_BYTES];
+        health_place(&frontend, place);
+        assert_string_equal(place, CASES[i][1]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -127,6 +147,7 @@ int main(void)
         cmocka_unit_test_teardown(test_twins_and_other_users_stay, release),
         cmocka_unit_test_teardown(test_one_user_cannot_fill_the_table, release),
         cmocka_unit_test(test_health_of_credentials_and_versions),
+        cmocka_unit_test(test_a_place_has_the_address_of_the_machine),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

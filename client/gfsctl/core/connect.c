@@ -88,6 +88,12 @@ static bool mixes_clusters(const struct ctl *ctl, const struct profile *profile)
     return !connect_is_same_cluster(ctl->url_master, usual ? usual : listed);
 }
 
+static bool names_cluster(const char *master, const struct gfs_options *opts)
+{
+    return master != NULL || is_in_environment("GFS_MASTER") ||
+           ca_issued_credential(opts->credential);
+}
+
 static enum ctl_exit connect_by(struct ctl *ctl, const struct profile *profile, bool may_be_down)
 {
     const struct gfs_options opts = connect_options(ctl, profile);
@@ -105,6 +111,13 @@ static enum ctl_exit connect_by(struct ctl *ctl, const struct profile *profile, 
         return ctl_usage(ctl, "%s", gfs_last_error());
     if (may_be_down && connect_is_silence(err)) {
         return CTL_OK;
+    }
+    if (err == GFS_ERR_CONN && !names_cluster(master, &opts)) {
+        char *text =
+            ctl_format("%s For another cluster, use gfsctl login or --master", gfs_last_error());
+        enum ctl_exit result = ctl_fail_line(ctl, err, text, NULL);
+        free(text);
+        return result;
     }
     if (err != GFS_OK)
         return ctl_fail_line(ctl, err, gfs_last_error(), NULL);
@@ -217,8 +230,7 @@ enum connect_presence connect_find(const struct ctl *ctl, const char *path, bool
     }
     const char *master = default_master(ctl, &profile);
     const struct gfs_options opts = connect_options(ctl, &profile);
-    bool is_configured =
-        master != NULL || is_in_environment("GFS_MASTER") || ca_issued_credential(opts.credential);
+    bool is_configured = names_cluster(master, &opts);
     enum gfs_err err = GFS_ERR_TIMEOUT;
     if (!is_configured) { /* without the seconds for which libgfs retries a refused connection */
         struct gfs_options brief = opts;

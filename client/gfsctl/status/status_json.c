@@ -176,5 +176,6 @@ void status_print_json(const struct status *status, const struct health *health)
     out_add(object, "repair", IF_KNOWN(status->repair, repair_json(status->repair)));
     out_add(object, "limits", IF_KNOWN(input->status, limits_json(input->status)));
     out_add(object, "backups", IF_KNOWN(input->status, backups_json(input->status)));
+    out_add(object, "ca_rotating", IF_KNOWN(input->status, cJSON_CreateBool(status->is_rotating)));
     out_json(object);
 }

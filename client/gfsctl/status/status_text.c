@@ -65,8 +65,9 @@ static void print_places(const Gfs__StatusReply *reply, Gfs__FrontendKind kind)
     for (size_t i = 0; i < reply->n_frontends; i++) {
         const Gfs__Frontend *frontend = reply->frontends[i];
         if (frontend->kind == kind && frontend->down_since_s == 0 && ++count <= NAMED_MAX) {
-            printf("%s %s%son %s", count == 1 ? ";" : ",", OUT_SAFE(frontend->name),
-                   frontend->name[0] != '\0' ? " " : "", OUT_SAFE(frontend->host));
+            char place[HEALTH_PLACE_BYTES];
+            health_place(frontend, place);
+            printf("%s %s", count == 1 ? ";" : ",", OUT_SAFE(place));
         }
     }
     puts(count > NAMED_MAX ? ", ..." : "");
@@ -184,6 +185,9 @@ void status_print_text(const struct status *status, const struct health *health)
     if (reply != NULL) {
         print_limits(reply);
         print_credentials(health, reply->now_s);
+        if (status->is_rotating) {
+            printf(LABEL "in progress; see gfsctl ca status\n", "CA rotation");
+        }
         print_backups(reply);
     }
     print_findings(health);

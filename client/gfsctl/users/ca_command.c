@@ -6,6 +6,7 @@
 #include "client/ca/ca.h"
 #include "cluster_names.h"
 #include "common/process/process.h"
+#include "gfs_object.h"
 #include "users.h"
 
 #define RENEW_MS       30000U
@@ -236,6 +237,16 @@ static enum ctl_exit run_rotate(const struct ctl *ctl)
     return ca_report(ctl, err);
 }
 
+static bool warn_of_key(void *user, const struct gfs_s3_key *key)
+{
+    if (strcmp(key->user, user) != 0) {
+        return true;
+    }
+    fprintf(stderr, "gfsctl: warning: the user's S3 keys still work; run gfsctl s3 key rm %s\n",
+            OUT_SAFE(key->user));
+    return false;
+}
+
 static enum ctl_exit run_revoke(const struct ctl *ctl)
 {
     Gfs__CaStatus *status = NULL;
@@ -256,6 +267,10 @@ static enum ctl_exit run_revoke(const struct ctl *ctl)
                 "gfsctl: warning: %s with manual renewal will not learn of this; see gfsctl ca ls, "
                 "and convert each with gfsctl login TOKEN --to FILE\n",
                 OUT_COUNT(manual, "server"));
+    }
+    if (err == GFS_OK &&
+        gfs_s3_keys(ctl->fs, NULL, NULL, warn_of_key, (void *)ctl->args[1]) != GFS_OK) {
+        fprintf(stderr, "gfsctl: warning: S3 keys were not checked; see gfsctl s3 key ls\n");
     }
     return ca_report(ctl, err);
 }

@@ -1,14 +1,17 @@
 /* gfsctl login: one credential for a token. */
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <unistd.h>
 
 #include "security.h"
 #include "users.h"
 
 #define TIMEOUT_MS 30000U
+#define POLL_MS    20U
 
 static bool read_subject(const char *path, struct auth_subject *ret_subject)
 {
@@ -83,22 +86,74 @@ static void print_result(const struct ctl *ctl, const struct enrolment_file *fil
     out_json(object);
 }
 
-/* Another user's credential, which may be the only administrator's, stays as PATH.NAME. */
+static uint32_t timeout_of(const struct ctl *ctl)
+{
+    return ctl->timeout_ms != 0 ? ctl->timeout_ms : TIMEOUT_MS;
+}
+
+/* Logins into one home directory take turns, where its file system allows. Returns an fd, or -1. */
+static int lock_directory(const struct ctl *ctl, const char *path)
+{
+    char *copy = ctl_format("%s", path);
+    int fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    free(copy);
+    for (uint32_t polls = timeout_of(ctl) / POLL_MS; fd >= 0 && polls > 0; polls--) {
+        if (flock(fd, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK) {
+            break;
+        }
+        usleep(POLL_MS * 1000);
+    }
+    return fd;
+}
+
+/* Links the file to PATH.NAME, or PATH.NAME.2 and so on. Heap. NULL: that failed. */
+static char *keep(const char *path, const char *name)
+{
+    char resolved[AUTH_PATH_BYTES];
+    if (realpath(path, resolved) == NULL) {
+        return NULL;
+    }
+    for (unsigned number = 1;; number++) {
+        char *kept = ctl_format(number == 1 ? "%s.%s" : "%s.%s.%u", resolved, name, number);
+        if (link(resolved, kept) == 0) {
+            return kept;
+        }
+        bool is_taken = errno == EEXIST;
+        free(kept);
+        if (!is_taken) {
+            return NULL;
+        }
+    }
+}
+
+/* gfsctl init and join make this link, and need its target at every start. */
+static bool links_to_machine(const char *path, const struct auth_subject *subject)
+{
+    struct stat st;
+    return strncmp(subject->name, "admin@", strlen("admin@")) == 0 && lstat(path, &st) == 0 &&
+           S_ISLNK(st.st_mode);
+}
+
+/* Another user's credential is kept: it may be the only administrator's. */
 static enum ctl_exit fetch(const struct ctl *ctl, const struct join_token *token,
                            struct enrolment_file *file)
 {
-    const struct enrolment enrolment = {token, file, 1,
-                                        ctl->timeout_ms != 0 ? ctl->timeout_ms : TIMEOUT_MS};
+    const struct enrolment enrolment = {token, file, 1, timeout_of(ctl)};
     char detail[AUTH_DETAIL_BYTES] = "the new credential cannot be read";
     struct auth_subject old = {0};
     bool has_old = token->role == AUTH_ROLE_USER && read_subject(file->path, &old);
-    char *kept = ctl_format("%s.%s", file->path, old.name);
-    bool is_kept = has_old && linkat(AT_FDCWD, file->path, AT_FDCWD, kept, AT_SYMLINK_FOLLOW) == 0;
+    if (has_old && links_to_machine(file->path, &old)) {
+        return ctl_fail(ctl,
+                        "%s links to the credential of this machine's administrator; give --to "
+                        "FILE, or remove the link",
+                        file->path);
+    }
+    char *kept = has_old ? keep(file->path, old.name) : NULL;
     bool is_done =
         enrolment_run(&enrolment, detail) == GFS_OK && read_subject(file->path, &file->subject);
-    if (is_kept && is_done && strcmp(old.name, file->subject.name) != 0) {
+    if (kept != NULL && is_done && strcmp(old.name, file->subject.name) != 0) {
         fprintf(stderr, "gfsctl: the previous credential is now %s\n", OUT_SAFE(kept));
-    } else if (is_kept) {
+    } else if (kept != NULL) {
         unlink(kept);
     }
     free(kept);
@@ -121,8 +176,15 @@ enum ctl_exit login_run(struct ctl *ctl)
         return result;
     }
     char *path = choose_path(ctl);
+    if (path == NULL) {
+        return CTL_FAILED;
+    }
+    int lock_fd = token.role == AUTH_ROLE_USER ? lock_directory(ctl, path) : -1;
     file.path = path;
-    result = path != NULL ? fetch(ctl, &token, &file) : CTL_FAILED;
+    result = fetch(ctl, &token, &file);
+    if (lock_fd >= 0) {
+        close(lock_fd);
+    }
     free(path);
     return result;
 }

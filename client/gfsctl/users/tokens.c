@@ -138,12 +138,77 @@ static enum ctl_exit take_wanted(const struct ctl *ctl, struct tokens_wanted *re
     return CTL_OK;
 }
 
+static const char *state_of(const Gfs__CaToken *token, int64_t now_s)
+{
+    if (token->revoked) {
+        return "revoked";
+    }
+    if (token->uses_max != 0 && token->uses >= token->uses_max) {
+        return "used";
+    }
+    return token->until_s <= now_s ? "expired" : "valid";
+}
+
+/* False: `other` is the same user, with other groups than those found so far. */
+static bool note_groups(const Gfs__CaSubject *other, const char *name, const char **groups)
+{
+    if (other == NULL || other->role != AUTH_ROLE_USER || strcmp(other->name, name) != 0) {
+        return true;
+    }
+    if (*groups == NULL) {
+        *groups = other->groups;
+    }
+    return strcmp(*groups, other->groups) == 0;
+}
+
+/* Takes the groups of the user's valid tokens and unrevoked credentials. */
+static enum ctl_exit inherit_groups(const struct ctl *ctl, struct auth_subject *subject)
+{
+    Gfs__CaStatus *tokens = NULL, *issued = NULL;
+    enum gfs_err err = ca_list(ctl->fs, GFS_MSG_CA_TOKENS, &tokens);
+    if (err == GFS_OK) {
+        err = ca_list(ctl->fs, GFS_MSG_CA_CREDENTIALS, &issued);
+    }
+    if (err != GFS_OK) {
+        gfs__ca_status__free_unpacked(tokens, NULL);
+        return ca_report(ctl, err);
+    }
+    const char *groups = NULL;
+    bool agree = true;
+    for (size_t i = 0; agree && i < tokens->n_tokens; i++) {
+        if (strcmp(state_of(tokens->tokens[i], tokens->now_s), "valid") == 0) {
+            agree = note_groups(tokens->tokens[i]->subject, subject->name, &groups);
+        }
+    }
+    for (size_t i = 0; agree && i < issued->n_credentials; i++) {
+        if (issued->credentials[i]->revoked_s == 0) {
+            agree = note_groups(issued->credentials[i]->subject, subject->name, &groups);
+        }
+    }
+    snprintf(subject->groups, sizeof(subject->groups), "%s", groups != NULL ? groups : "");
+    gfs__ca_status__free_unpacked(tokens, NULL);
+    gfs__ca_status__free_unpacked(issued, NULL);
+    if (!agree) {
+        return ctl_fail(ctl,
+                        "the credentials and tokens of %s have different groups; give --groups",
+                        subject->name);
+    }
+    if (subject->groups[0] != '\0') {
+        fprintf(stderr, "gfsctl: %s keeps the groups %s\n", subject->name,
+                OUT_SAFE(subject->groups));
+    }
+    return CTL_OK;
+}
+
 static enum ctl_exit run_create(const struct ctl *ctl)
 {
     char text[JOIN_TOKEN_TEXT_BYTES], id[AUTH_TOKEN_ID_CHARS + 1];
     struct tokens_wanted wanted;
     struct join_token token;
     enum ctl_exit result = take_wanted(ctl, &wanted);
+    if (result == CTL_OK && wanted.subject.role == AUTH_ROLE_USER && ctl->groups == NULL) {
+        result = inherit_groups(ctl, &wanted.subject);
+    }
     if (result == CTL_OK) {
         result = tokens_create(ctl, &wanted, text);
     }
@@ -163,17 +228,6 @@ static enum ctl_exit run_create(const struct ctl *ctl)
 }
 
 /* ---- ls, revoke ---- */
-
-static const char *state_of(const Gfs__CaToken *token, int64_t now_s)
-{
-    if (token->revoked) {
-        return "revoked";
-    }
-    if (token->uses_max != 0 && token->uses >= token->uses_max) {
-        return "used";
-    }
-    return token->until_s <= now_s ? "expired" : "valid";
-}
 
 static void print_token(const Gfs__CaToken *token, int64_t now_s, struct out_list *list)
 {

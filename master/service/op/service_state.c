@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "common/auth/auth.h"
 #include "common/process/process.h"
 #include "service_lineage.h"
 #include "service_op.h"
@@ -119,6 +120,7 @@ struct warnings {
     char text[SERVICE_LINEAGE_TEXT_BYTES + SERVICE_FOREIGN_TEXT_BYTES +
               (WARNINGS_MAX + 1) * WARNING_BYTES];
     size_t count;
+    bool has_ca;
 };
 
 static void warn_of(struct warnings *warnings, const char *who, struct credential_state state)
@@ -135,8 +137,8 @@ static void warn_of(struct warnings *warnings, const char *who, struct credentia
                  who, state.until_s != 0 ? "--switching" : "--insecure");
     } else {
         snprintf(line, WARNING_BYTES,
-                 "the credential of %.63s expires in %" PRId64 " days: gfsctl security renew\n",
-                 who, left_s / DAY_S);
+                 "the credential of %.63s expires in %" PRId64 " days: gfsctl %s\n", who,
+                 left_s / DAY_S, warnings->has_ca ? "ca renew FILE" : "security renew");
     }
 }
 
@@ -186,6 +188,7 @@ char *service_warnings(struct op *op)
         *strchr(line, '\0') = '\n';
     }
     warn_of_foreign(&warnings, op->service);
+    warnings.has_ca = options->auth != NULL && auth_schedule(options->auth).version != 0;
     warn_of(&warnings, "the master", credential_state(options->auth, options->insecure));
     for (size_t i = 0; i < op->service->registry.count; i++) {
         const struct registry_server *server = op->service->registry.servers[i];

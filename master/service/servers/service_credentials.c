@@ -1,8 +1,9 @@
-/* Chunkservers that are down because of their credential. Starting them again would not help. */
+/* Chunkservers that are down because of their credential. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/auth/auth.h"
 #include "common/process/process.h"
 #include "servers.h"
 
@@ -28,10 +29,12 @@ void service_check_credential(struct service *service, struct registry_server *s
     }
     char at[AUTH_TIME_BYTES], fault[REGISTRY_FAULT_MAX_BYTES];
     auth_format_time(server->credential_until_s, at);
-    snprintf(fault, sizeof(fault),
-             "its certificate or CA expired at %s: renew it (gfsctl security renew), and copy the "
-             "new credential to the server",
-             at);
+    struct auth *auth = service->parts.options->auth;
+    bool has_ca = auth != NULL && auth_schedule(auth).version != 0;
+    snprintf(fault, sizeof(fault), "its certificate or CA expired at %s: %s", at,
+             has_ca
+                 ? "start the server; if it stays down, run gfsctl ca renew FILE there"
+                 : "renew it (gfsctl security renew), and copy the new credential to the server");
     note_fault(service, server, fault);
 }
 
