@@ -11,6 +11,8 @@
 #include "rpc.pb-c.h"
 #include "rpc_conn.h"
 
+#define RPC_HELLO_GUEST_MAX_BYTES (16U << 10)
+
 static ProtobufCBinaryData rpc_hello_uuid(uint8_t uuid[GFS_UUID_BYTES])
 {
     return (ProtobufCBinaryData){.len = uuid_is_zero(uuid) ? 0 : GFS_UUID_BYTES, .data = uuid};
@@ -259,5 +261,11 @@ enum gfs_err rpc_hello_on_head(struct rpc_conn *conn)
     else
         err = rpc_hello_check_ok(conn, (const Gfs__HelloOk *)msg);
     protobuf_c_message_free_unpacked(msg, NULL);
+    if (rpc_secure_is_guest(conn)) {
+        conn->in.message_max_bytes = RPC_HELLO_GUEST_MAX_BYTES;
+    } else if (!err && conn->state == RPC_CONN_OPEN) {
+        conn->in.message_max_bytes = GFS_MESSAGE_MAX_BYTES;
+        conn->in.payload_max_bytes = GFS_PAYLOAD_MAX_BYTES;
+    }
     return err;
 }

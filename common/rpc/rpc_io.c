@@ -16,7 +16,6 @@
 #define RPC_IO_IOV_MAX         256
 #define RPC_IO_BUDGET_BYTES    (1u << 20) /* per direction and turn, to be fair to others */
 #define RPC_IO_UPDATE_MS       1000U      /* an idle connection looks for a renewed certificate */
-#define RPC_IO_GUEST_MAX_BYTES (16U << 10)
 #define RPC_IO_HELLO_MAX_BYTES 4096u
 #define RPC_IO_CONNECT_MIN_MS  1500 /* a lost SYN is sent again after a second */
 
@@ -75,17 +74,8 @@ static enum gfs_err rpc_io_flush(struct rpc_conn *conn, uint64_t now_ms)
 
 static enum gfs_err rpc_io_on_frame_head(struct rpc_conn *conn)
 {
-    enum gfs_err err;
-
     if (conn->state == RPC_CONN_HELLO) {
-        err = rpc_hello_on_head(conn);
-        if (rpc_secure_is_guest(conn)) {
-            conn->in.message_max_bytes = RPC_IO_GUEST_MAX_BYTES;
-        } else if (!err && conn->state == RPC_CONN_OPEN) {
-            conn->in.message_max_bytes = GFS_MESSAGE_MAX_BYTES;
-            conn->in.payload_max_bytes = GFS_PAYLOAD_MAX_BYTES;
-        }
-        return err;
+        return rpc_hello_on_head(conn);
     }
     if (rpc_secure_is_guest(conn) && !rpc_secure_guest_may(conn)) {
         rpc_secure_denied(conn, "HELLO", "a peer without a credential may only ask for one", false);
