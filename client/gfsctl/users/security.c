@@ -10,7 +10,6 @@
 #include "common/auth/auth.h"
 #include "enrol.h"
 #include "roster.h"
-#include "users.h"
 
 #define DAY_S         86400
 #define VALID_S       (365 * DAY_S)

@@ -8,6 +8,7 @@
 #include "accounts.h"
 #include "client/gfsctl/core/core.h"
 #include "owner.h"
+#include "security.h"
 #include "tenants.h"
 #include "tokens.h"
 
@@ -28,7 +29,6 @@ enum ctl_exit ratelimit_run(struct ctl *ctl);
 extern const char s3_keys_help[];
 enum ctl_exit s3_keys_check(struct ctl *ctl);
 enum ctl_exit s3_keys_run(struct ctl *ctl);
-enum ctl_exit security_run(struct ctl *ctl);
 enum ctl_exit login_run(struct ctl *ctl);
 enum ctl_exit ca_command_run(struct ctl *ctl);
 /* Hands the CA in a directory of gfsctl security init to the masters. It may be repeated. */
