@@ -1,4 +1,7 @@
-/* The first credentials of a machine or user. Each key is on disk before a master learns of it. */
+/*
+ * The first credentials of a machine or user. Each key is on disk before a master learns of it.
+ * Layer 4.
+ */
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,4 +1,7 @@
-/* A token is "gfs1-" and the base64url of: CRC-32C of the rest, role, pin, secret, masters. */
+/*
+ * A token is "gfs1-" and the base64url of: CRC-32C of the rest, role, pin, secret, masters.
+ * Layer 4.
+ */
 #include <ctype.h>
 #include <endian.h>
 #include <string.h>

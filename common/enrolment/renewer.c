@@ -1,7 +1,7 @@
 /*
  * Renewal. Nobody polls the masters: a credential is renewed after a third of its lifetime, when a
  * server tells of a newer version, or when a certificate is refused. During a rotation the renewer
- * also reports each version that it has loaded.
+ * also reports each version that it has loaded. Layer 4.
  */
 #include <pthread.h>
 #include <stdio.h>

@@ -48,8 +48,8 @@ struct registry_load {
     bool is_open;                       /* to peers without a credential */
     int64_t credential_until_s;         /* since the epoch; 0: it has none */
     bool credential_renews;
-    int32_t clock_ahead_h;              /* of ours, rounded; 0: within an hour, or not told */
-    bool clock_was_told;                /* in the log */
+    int32_t clock_ahead_h;                    /* of ours, rounded; 0: within an hour, or not told */
+    bool clock_was_told;                      /* in the log */
     char failing[REGISTRY_FAILING_MAX_BYTES]; /* why its disk is no good; empty: it is good */
 };
 
