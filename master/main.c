@@ -122,6 +122,7 @@ static bool open_http(struct program *program)
         return true;
     }
     program->pages.master = &program->master;
+    program->pages.web.shows_tenant_names = &program->options.http_tenant_names;
     enum gfs_err err = rpc_stats_new(&program->master.stats);
     if (err == GFS_OK) {
         err = web_init(&program->pages.web, program->master.loop, program->options.auth,

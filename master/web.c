@@ -123,7 +123,8 @@ static void op_end(struct web_op *take_op, const struct rpc_answer *answer)
     size_t bytes = 0;
     FILE *out = open_memstream(&text, &bytes);
     bool ok = answer->err == GFS_OK;
-    if (ok && take_op->web->rights != NULL) {
+    bool is_public = take_op->call->type == GFS_MSG_TENANTS && *take_op->web->shows_tenant_names;
+    if (ok && take_op->web->rights != NULL && !is_public) {
         web_rights_hide(take_op->web->rights->ns, take_op->call->type, answer->msg);
     }
     if (out != NULL && ok) {

@@ -17,8 +17,9 @@
 
 struct web {
     struct rpc_client *client;
-    const char *addr;              /* of our own server; before the first request comes */
-    const struct metadata *rights; /* NULL: without credentials everybody may see all */
+    const char *addr;               /* of our own server; before the first request comes */
+    const struct metadata *rights;  /* NULL: without credentials everybody may see all */
+    const bool *shows_tenant_names; /* the live option http_tenant_names */
 };
 
 /* On the loop of the pages, which is that of the metadata. */

@@ -4,9 +4,11 @@
 
 #include "admin.pb-c.h"
 #include "explain.pb-c.h"
+#include "gfs_tenant.h"
 #include "master.pb-c.h"
 #include "master/service/service.h"
 #include "repair.pb-c.h"
+#include "tenant.pb-c.h"
 
 static const struct auth_ids nobody = {.has_uid = true, .uid = AUTH_ID_NOBODY};
 static const struct ns_user everybody = {&nobody};
@@ -57,6 +59,19 @@ static void hide_figures(const struct namespace *ns, Gfs__Attr *attr)
     }
 }
 
+static void hide_tenant(Gfs__TenantLoad *tenant)
+{
+    if (tenant->kind != GFS_TENANT_USER && tenant->name[0] != '\0') {
+        tenant->name[0] = '\0';
+        tenant->size_bytes = 0;
+    }
+}
+
+static bool contains(ProtobufCBinaryData text, const char *part)
+{
+    return text.len > 0 && memmem(text.data, text.len, part, strlen(part)) != NULL;
+}
+
 void web_rights_hide(const struct namespace *ns, enum gfs_msg type, const ProtobufCMessage *reply)
 {
     if (type == GFS_MSG_LOOKUP) {
@@ -81,12 +96,17 @@ void web_rights_hide(const struct namespace *ns, enum gfs_msg type, const Protob
         for (size_t i = 0; i < fsck->n_found; i++) {
             hide_unlisted_path(ns, &fsck->found[i]->path);
         }
+    } else if (type == GFS_MSG_TENANTS) {
+        const Gfs__TenantsReply *tenants = (const Gfs__TenantsReply *)reply;
+        for (size_t i = 0; i < tenants->n_tenants; i++) {
+            hide_tenant(tenants->tenants[i]);
+        }
     } else if (type == GFS_MSG_EVENTS) {
         const Gfs__EventsReply *events = (const Gfs__EventsReply *)reply;
         for (size_t i = 0; i < events->n_events; i++) {
             ProtobufCBinaryData *text = &events->events[i]->text;
-            if (text->len > 0 && memmem(text->data, text->len, "=\"/", 3) != NULL) {
-                text->len = 0; /* names of a snapshot */
+            if (contains(*text, "=\"/") || contains(*text, "key=")) {
+                text->len = 0; /* a path, or the id of an access key */
             }
         }
     }

@@ -14,7 +14,7 @@
  */
 enum gfs_err web_rights_check(struct namespace *ns, enum gfs_msg type,
                               const ProtobufCMessage *msg) GFS_MUST_CHECK;
-/* Removes from a reply the paths and directory totals that not everybody may see. */
+/* Removes from a reply the paths, directory totals and key ids that not everybody may see. */
 void web_rights_hide(const struct namespace *ns, enum gfs_msg type, const ProtobufCMessage *reply);
 
 #endif

@@ -41,10 +41,14 @@ def group(folder):
     yield from in_use(GroupCluster(os.path.join(folder, "group"), servers=0))
 
 
+def page(cluster, path):
+    with urllib.request.urlopen(f"http://{cluster.master.http()}/{path}") as reply:
+        return reply.read().decode()
+
+
 def metric(cluster, what, kind, name):
     start = f'gfs_master_tenant_{what}{{kind="{kind}",name="{name}"}} '
-    with urllib.request.urlopen(f"http://{cluster.master.http()}/metrics") as page:
-        lines = page.read().decode().splitlines()
+    lines = page(cluster, "metrics").splitlines()
     return sum(int(line[len(start):]) for line in lines if line.startswith(start))
 
 
@@ -152,6 +156,26 @@ def test_a_shared_mount_slows_only_the_limited_user(shared, make_mount):
     assert metric(shared, "delays_total", "user", FAST_UID) == 0
 
 
+def test_the_http_port_names_keys_and_buckets_only_on_request(shared, make_site):
+    def shown(path):
+        return [name for name in ("private-key", "merger") if name in page(shared, path)]
+
+    site = make_site(shared, *shared.delegate)
+    key = site.import_key("sam", "private-key", "a dummy secret", "--uid", SLOW_UID)
+    shared.ok("ratelimit", "set", "key", "private-key", "requests=1000")
+    gateway = site.add_gateway()
+    for target in ("/merger", "/merger/plan"):
+        assert gateway.send(key, "PUT", target, b"")[0] == 200
+    wait_until(lambda: "merger" in shared.ok("top", "--once").text, "it is counted")
+    assert metric(shared, "requests_total", "user", SLOW_UID) > 0
+    events = "api/events?last=100&limit=100&summaries=true"
+    assert "access_key_added" in page(shared, events)
+    for path in ("metrics", "api/tenants", "api/tenants?limited=true", events):
+        assert shown(path) == [], path
+    shared.ok("set", "http_tenant_names", "true")
+    assert shown("metrics") == shown("api/tenants") == ["private-key", "merger"]
+
+
 def test_a_key_is_limited_across_gateways_and_leaves_them_threads(shared, make_site):
     site = make_site(shared, *shared.delegate, "--conn-max", "16")
     first, second = site.add_gateway(), site.add_gateway()
@@ -180,6 +204,7 @@ def test_a_key_is_limited_across_gateways_and_leaves_them_threads(shared, make_s
         shared.ok("ratelimit", "unset", "key", "slow%key")
         assert upload.result() and sum(job.result()[2] == LARGE for job in downloads) == 4
 
+    shared.ok("set", "http_tenant_names", "true")
     for kind, name, reads, writes in (("key", "slow%25key", 4, 1), ("user", SLOW_UID, 5, 2),
                                       ("bucket", "/buckets/photos", 5, 2)):
         wait_until(lambda: [metric(shared, f"{what}_bytes_total", kind, name) // len(LARGE)

@@ -92,6 +92,13 @@ static void each_byte_limit(FILE *out, const char *name, const struct source *fr
 
 void service_tenants_metrics(const struct service *service, FILE *out)
 {
-    const struct source source = {service, tenant_table_list(service, false)}, *from = &source;
+    const struct master_options *options = service->parts.options;
+    struct tenant_list list = tenant_table_list(service, false);
+    bool only_users = options->auth != NULL && !options->http_tenant_names;
+    while (only_users && list.count > 0 &&
+           list.entries[list.count - 1]->tenant.kind != GFS_TENANT_USER) { /* users come first */
+        list.count--;
+    }
+    const struct source source = {service, list}, *from = &source;
 #include "tenant_metrics.tbl"
 }
