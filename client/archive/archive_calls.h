@@ -10,7 +10,8 @@
 #include "common/auth/auth.h"
 #include "gfs_inode.h"
 
-/* For changes of names that keep no versions, pass every quota and get no default retention. */
+/* For changes of names that assign no version ids, pass every quota and get no default retention.
+ */
 extern const struct gfs_call ARCHIVE_RESTORE;
 
 /* A snapshot without a name, which ends with the connection's session. One for each connection. */

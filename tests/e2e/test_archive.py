@@ -1,107 +1,29 @@
 """gfsctl mirror --archive, and mirror between clusters: two sites with different CAs."""
 
-import hashlib
-import itertools
 import os
 import re
 import shutil
 import stat
 import subprocess
-import sys
 import tempfile
 import time
 from pathlib import Path
 
 import pytest
 
-from authority import Authority, credentials
-from cluster import BLOCK, MIB, Cluster, random_bytes
+from archives import Route, Site
+from cluster import BLOCK, MIB, random_bytes
 from coding import wait_coded
-from daemon import ROOT
 from enrolled import EnrolledCluster
-from gateways import Gateway, error_of
-from link import Link
+from gateways import error_of
 from patient import patient_daemons  # noqa: F401
-from test_encryption import new_key
 from test_s3_encryption import SSE_C, SSE_S3
 from waiting import SLOW, wait_until
 
-sys.path.insert(0, os.path.join(ROOT, "python"))
-
-import gfs  # noqa: E402
-
 pytestmark = pytest.mark.timing
 
-NUMBERS = itertools.count()
 DATA = random_bytes(6 * MIB)
 OTHER = random_bytes(6 * MIB, 2)
-
-
-class Site(Cluster):
-    """`traffic` gets the length of all that passes `url` or reaches or leaves a chunkserver."""
-
-    def __init__(self, folder):
-        os.mkdir(folder)
-        self.authority = Authority(os.path.join(folder, "ca"))
-        self.admin = self.authority.user("ann", "--groups", "admin")
-        self.traffic = []
-        self.links = [Link(on_bytes=lambda data: self.traffic.append(len(data))) for _ in range(4)]
-        self.url = f"gfs://{self.links[0].addr}"
-        self.gateways = []
-        super().__init__(folder, servers=0, **credentials(self.authority))
-
-    def start(self):
-        self.links[0].target = self.master.start().addr
-        key = new_key(os.path.join(self.folder, "data.key"))
-        for host, link in zip("abc", self.links[1:]):
-            link.target = self.add_server("--data-key", key, "--host", host,
-                                          "--advertise", link.addr).addr
-        self.wait_servers_up(3)
-        self.ok("policy", "set", "/", "goal=1", "chunk_size=1M")
-        self.fs = gfs.connect(self.master.addr, credential=self.admin)
-
-    def daemons(self):
-        return super().daemons() + self.gateways
-
-    def ctl_argv(self, *args):
-        return super().ctl_argv("--credential", self.admin, *args)
-
-    def gateway(self, root):
-        name = f"s3-{len(self.gateways)}"
-        credential = self.authority.issue("gateway", name, "--caller-uids", "1000-1999",
-                                          "--directory", root)
-        self.gateways.append(Gateway(self, name, ["--credential", credential, "--root", root]))
-        return self.gateways[-1].start()
-
-    def patch(self, path, offset, data):
-        with self.fs.open(path, "r+b") as file:
-            file.seek(offset)
-            file.write(data)
-
-    def describe(self, path):
-        st = self.fs.lstat(path)
-        facts = [st.st_mode, st.st_uid, st.st_gid, st.st_mtime_ns, st.st_atime_ns, st.st_rdev,
-                 {name: self.fs.getxattr(path, name, follow_symlinks=False)
-                  for name in self.fs.listxattr(path, follow_symlinks=False)
-                  if name != "trusted.gfs.backup"}]
-        if stat.S_ISREG(st.st_mode):
-            attr = self.fs.stat(path)
-            facts += [st.st_blocks, attr.goal, attr.chunk_size_bytes,
-                      hashlib.sha256(self.fs.read(path)).hexdigest()]
-        elif stat.S_ISLNK(st.st_mode):
-            facts.append(self.fs.readlink(path))
-        elif stat.S_ISDIR(st.st_mode):
-            facts.append([(value.key, value.value) for value in self.fs.policy(path).values])
-        return st, facts
-
-    def inventory(self, top):
-        found, first_names, names = {}, {}, [""]
-        for name in names:
-            st, facts = self.describe(top + name)
-            found[name] = [first_names.setdefault(st.st_ino, name), *facts]
-            if stat.S_ISDIR(st.st_mode):
-                names += [f"{name}/{below}" for below in self.fs.listdir(top + name)]
-        return found
 
 
 @pytest.fixture(scope="module")
@@ -121,48 +43,6 @@ def sites():
             for link in site.links:
                 link.close()
         shutil.rmtree(folder)
-
-
-class Route:
-    """From the directory `top` of site a to that of site b, directly or through `local`."""
-
-    def __init__(self, sites, folder, is_direct):
-        self.a, self.b = sites
-        self.is_direct = is_direct
-        self.top = f"/t{next(NUMBERS)}"
-        self.local = Path(folder, "back up")
-        self.passphrase = Path(folder, "passphrase")
-        self.passphrase.write_text("correct horse\n")
-        self.a.fs.mkdir(self.top)
-        self.operands = [self.a.url + self.top, self.local]
-        if is_direct:
-            self.operands[1:] = [self.b.url + self.top, "--target-credential", self.b.admin]
-        self.command = ["mirror", "--archive", *self.operands]
-
-    def restore(self, *options):
-        if not self.is_direct:
-            self.b.ok("mirror", "--archive", "--force", *options, self.local, self.b.url + self.top)
-
-    def copy(self, *options):
-        summary = self.a.json(*self.command, *options)
-        self.restore(*options)
-        return summary
-
-    def check(self):
-        assert self.b.inventory(self.top) == self.a.inventory(self.top)
-
-    def begin_slowly(self, rate):
-        """Returns when the target has 2 MiB."""
-        def has_some():
-            assert run.poll() is None
-            if self.is_direct:
-                return sum(self.b.traffic) > 2.2 * MIB
-            return sum(self.a.traffic) > 3 * MIB
-        self.a.traffic.clear()
-        self.b.traffic.clear()
-        run = self.a.popen(*self.command, "--bwlimit", rate, stdout=subprocess.DEVNULL)
-        wait_until(has_some, "a part is copied")
-        return run
 
 
 @pytest.fixture(params=["direct", "local"])
@@ -284,6 +164,40 @@ def test_buckets_versions_and_keys(route):
         assert reader["access_key"] not in route.b.ok("s3", "key", "ls").text
 
 
+def test_a_restore_in_place_keeps_newer_versions(local):
+    def bodies():
+        versions, _, got = versions_of(s3, "docs")
+        return {(v["Key"], v["VersionId"], body) for v, (body, *_) in zip(versions, got)}
+
+    a, top = local.a, local.top
+    a.fs.chmod(top, 0o1777)
+    s3 = a.gateway(top).client(
+        a.json("s3", "key", "add", "bob", "--uid", "1234", "--gids", "1234", "--directory", top))
+    s3.create_bucket(Bucket="docs")
+    s3.put_bucket_versioning(Bucket="docs", VersioningConfiguration={"Status": "Enabled"})
+    keys = ("d/uploaded", "edited", "emptied")
+    for key in keys:
+        s3.put_object(Bucket="docs", Key=key, Body=b"old")
+    a.ok("policy", "set", "--force", f"{top}/docs", "quota_bytes=1")
+    a.ok(*local.command)
+    a.fs.set_policy(f"{top}/docs", quota_bytes=None)
+    archived = bodies()
+    s3.put_object(Bucket="docs", Key="d/uploaded", Body=b"newer")
+    s3.put_object(Bucket="docs", Key="emptied", Body=b"")
+    a.patch(f"{top}/docs/edited", 0, b"newer")
+    newer = bodies()
+    restore = ("mirror", "-a", "--force", local.local / "docs", f"gfs:{top}/docs")
+    for _ in range(2):
+        a.ok(*restore)
+        assert {s3.get_object(Bucket="docs", Key=key)["Body"].read() for key in keys} == {b"old"}
+        assert bodies() == newer
+    a.fs.set_policy(f"{top}/docs", quota_bytes=None)
+    s3.put_object(Bucket="docs", Key="d/uploaded", Body=b"newest")
+    assert bodies() > newer
+    a.ok(*restore, "--delete")
+    assert bodies() == archived
+
+
 def test_secrets_need_the_passphrase(local):
     a, b, secret = local.a, local.b, ("--passphrase-file", local.passphrase)
     key = a.json("s3", "key", "add", "eve", "--uid", "1300", "--directory", local.top)
@@ -296,9 +210,15 @@ def test_secrets_need_the_passphrase(local):
     restore = ("mirror", "--archive", local.local, f"gfs:{local.top}")
     local.passphrase.write_text("wrong horse")
     assert "wrong passphrase" in b.fails(*restore, *secret).err and not b.fs.exists(local.top)
+    assert "another passphrase" in a.fails(*local.command, *secret).err
     assert "S3 keys are not restored" in b.ok(*restore).err
     local.passphrase.write_bytes(b"\xef\xbb\xbfcorrect horse\r\n")
     assert b.json(*restore, *secret)["s3_keys"] == 1
+    local.passphrase.write_text("new horse")
+    a.fs.mkdir(f"{local.top}/d")
+    a.ok(*local.command, *secret, "--force")
+    assert b.json(*restore, *secret)["s3_keys"] == 1
+    assert b.ok("mirror", "-a", local.local / "d", f"gfs:{local.top}/e").err == ""
     user = a.authority.user("eve", "--uid", "1300")
     assert "admin" in a.fails(*local.command, "--credential", user).err
 
@@ -408,6 +328,10 @@ def test_a_local_archive_is_checked(local, folder):
     assert a.ctl("mirror", "-a", f"gfs:{top}", "").code == 2
     a.ok(*local.command)
     assert "is an archive" in a.fails("mirror", "--delete", *local.operands).err
+    assert "with --archive" in a.fails("mirror", "--delete", backup, f"gfs:{top}").err
+    for _ in range(2):
+        a.ok("mirror", "--delete", backup, f"gfs:{top}-as-files")
+    assert "gfsctl put" in a.fails("mirror", "-a", backup / "d/f", f"gfs:{top}/f").err
     (backup / "notes").write_text("mine")
     a.fs.rename(f"{top}/d", f"{top}/e")
     assert a.json(*local.command, "--delete")["size"] == 0
@@ -426,6 +350,13 @@ def test_a_local_archive_is_checked(local, folder):
     manifest = backup / ".gfs-archive/manifest"
     manifest.write_bytes(manifest.read_bytes()[:-1])
     assert "is damaged" in a.fails(*restore).err and "is damaged" in a.fails(*local.command).err
+    assert "new directory" in a.fails(*local.command, "--checksum").err
+
+
+def test_a_file_does_not_make_a_plain_mirror_an_archive(local):
+    local.a.fs.write(f"{local.top}/.gfs-archive", b"any user can make it")
+    for _ in range(2):
+        local.a.ok("mirror", *local.operands)
 
 
 def test_a_restore_is_bound_by_retentions(local):
@@ -441,6 +372,41 @@ def test_a_restore_is_bound_by_retentions(local):
     assert a.fs.read(f"{top}/changed") == b"newer"
 
 
+def test_a_restore_releases_no_legal_hold(local):
+    a, top = local.a, local.top
+    for name in ("same", "changed"):
+        a.fs.write(f"{top}/{name}", b"old")
+    a.ok(*local.command)
+    for name in ("added", "changed"):
+        a.fs.write(f"{top}/{name}", b"newer")
+    a.ok("retention", "set", "-R", top, "legal_hold=on")
+    before = a.ok("--json", "retention", "get", "-R", top).text
+    for _ in range(2):  # the second finds the mark of the first
+        run = a.ctl("mirror", "-a", "--force", "--delete", local.local, f"gfs:{top}")
+        assert a.ok("--json", "retention", "get", "-R", top).text == before
+        assert run.code == 1 and f"{top}/changed: " in run.err
+
+
+def test_a_standby_follows_released_legal_holds(sites, folder):
+    route = Route(sites, folder, True)
+    a, top = route.a, route.top
+    a.fs.mkdir(f"{top}/d")
+    for name in ("same", "changed", "held-again", "d/removed"):
+        a.fs.write(f"{top}/{name}", b"old")
+    a.ok("retention", "set", "-R", top, "legal_hold=on")
+    route.copy()
+    a.ok("retention", "set", "-R", top, "legal_hold=off")
+    for name in ("changed", "held-again"):
+        a.fs.write(f"{top}/{name}", b"newer")
+    a.ok("retention", "set", f"{top}/held-again", "legal_hold=on")
+    a.fs.remove_tree(f"{top}/d")
+    assert a.ok(*route.command, "--delete").err == ""
+    route.check()
+    retentions = ("--json", "retention", "get", "-R", top)
+    assert route.b.ok(*retentions).lines == a.ok(*retentions).lines
+    assert "--target-credential" in a.ctl("mirror", "-a", *route.operands[:2]).err
+
+
 def test_lost_snapshots_and_chunks_spare_the_backup(make_cluster, folder):
     cluster = make_cluster(servers=1, master_options=["--goal", "1"])
     backup = Path(folder, "backup")
@@ -453,8 +419,10 @@ def test_lost_snapshots_and_chunks_spare_the_backup(make_cluster, folder):
     wait_until(lambda: list(backup.glob(".gfs-archive/data/partial/*")), "the copy has begun")
     cluster.master.kill()
     cluster.master.start()
-    assert "repeat the command" in run.communicate()[1] and run.returncode == 1
-    cluster.servers.pop().kill()
+    assert re.search("snapshot.*repeat the command", run.communicate()[1]) and run.returncode == 1
+    lost = cluster.servers.pop()
+    lost.kill()
+    shutil.rmtree(lost.data)  # the next server gets the same directory
     cluster.wait_servers_up(0)
     cluster.add_server()
     cluster.wait_servers_up(1)
@@ -469,11 +437,14 @@ def test_user_names_and_rate_limits(folder, no_credentials):
     try:
         old.start().token("bob", "--uid", "4321")
         old.token("eve", "--uid", "4400")
+        old.token("admin@old", "--uid", "4600")
         old.ok("ratelimit", "set", "user", "4321", "requests=777")
         old.ok("mirror", "-a", "gfs:/", backup)
         assert re.search("archive.* ago", old.ctl("status").text)
         new.start().token("eve", "--uid", "4500")
-        assert "user eve (4400) is not copied" in new.ok("mirror", "-a", backup, "gfs:/").err
+        new.token("admin@new", "--uid", "4600")
+        warnings = new.ok("mirror", "-a", backup, "gfs:/").err
+        assert "user eve (4400) is not copied" in warnings and "user admin@" not in warnings
         assert "777" in new.ok("ratelimit").text
         bob = new.login(new.token("bob"), "bob.cred")
         assert new.json("--credential", bob, "whoami")["uid"] == 4321

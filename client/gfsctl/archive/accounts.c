@@ -53,6 +53,12 @@ bool accounts_load(struct run *run)
 
 /* ---- names ---- */
 
+/* Each cluster numbers these from the same id, and the target's take the place of the source's. */
+static bool is_machine_admin(const Gfs__CaName *name)
+{
+    return *name->name != '\0' && strncmp(name->name + 1, "admin@", strlen("admin@")) == 0;
+}
+
 /* Credentials of the target carry its ids, so those never change. */
 static bool is_new_name(const struct ctl *ctl, const Gfs__CaStatus *had, const Gfs__CaName *name)
 {
@@ -66,6 +72,9 @@ static bool is_new_name(const struct ctl *ctl, const Gfs__CaStatus *had, const G
         const Gfs__CaName *other = had->names[i];
         if (strcmp(other->name, name->name) == 0 ||
             (*other->name == *name->name && other->id == name->id)) {
+            if (is_machine_admin(name) && is_machine_admin(other)) {
+                return false;
+            }
             (void)ctl_fail(ctl, "warning: the %s %s (%u) is not copied: the target has %s (%u)",
                            *name->name == 'u' ? "user" : "group", name->name + 1, name->id,
                            other->name + 1, other->id);

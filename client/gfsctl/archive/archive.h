@@ -9,9 +9,7 @@
 #define GFSCTL_ARCHIVE_H
 
 #include "client/gfsctl/core/core.h"
-
-#define ARCHIVE_S3_XATTRS "system.s3."   /* begins the settings of buckets */
-#define ARCHIVE_DIR       ".gfs-archive" /* in a local archive */
+#include "reserved.h"
 
 struct archive_operand {
     const struct ctl *ctl; /* with the connection to its cluster */

@@ -10,7 +10,9 @@
 bool data_check(const struct ctl *ctl, enum gfs_err err)
 {
     if (err == GFS_ERR_STALE_HANDLE || err == GFS_ERR_SESSION_EXPIRED) { /* the snapshot is gone */
-        (void)ctl_fail_rest(ctl, gfs_last_error(), "when the master is stable");
+        char *text = ctl_format("the run has lost its snapshot or session (%s)", gfs_last_error());
+        (void)ctl_fail_rest(ctl, text, "when the master is stable");
+        free(text);
     } else if (err != GFS_OK) {
         (void)ctl_fail_gfs(ctl, err, NULL);
     }

@@ -97,8 +97,39 @@ static const Gfs__AccessKey *find(const Gfs__AccessKeysReply *list, const char *
 
 /* ---- a local archive ---- */
 
+/* NULL: the passphrase is wrong. */
+static Gfs__AccessKeysReply *open_keys(const Gfs__ArchiveHead *head, const char *passphrase)
+{
+    size_t len_bytes = head->keys.len - AUTH_TAG_BYTES;
+    uint8_t key[AUTH_HMAC_BYTES], *plain = ctl_alloc(head->keys.len);
+    Gfs__AccessKeysReply *all = NULL;
+    if (auth_passphrase_key(passphrase, head->keys_salt.data, head->keys_salt.len, key) &&
+        auth_decrypt(key, head->keys.data, len_bytes, plain)) {
+        all = gfs__access_keys_reply__unpack(NULL, len_bytes, plain);
+    }
+    free(plain);
+    return all;
+}
+
+/* An unnoticed change would make the operator's copy of the passphrase useless. */
+static bool changes_passphrase(const struct run *run)
+{
+    const Gfs__ArchiveHead *previous = run->target.head;
+    if (previous == NULL || previous->keys.len <= AUTH_TAG_BYTES) {
+        return false;
+    }
+    Gfs__AccessKeysReply *keys = open_keys(previous, run->passphrase);
+    bool differs = keys == NULL;
+    entry_free(keys);
+    return differs;
+}
+
 bool keys_encrypt(struct run *run, const Gfs__AccessKeysReply *keys, Gfs__ArchiveHead *head)
 {
+    if (!ctl_has(run->ctl, CTL_OPTION_OVERWRITE) && changes_passphrase(run)) {
+        return ctl_fail(run->ctl, "%s: has another passphrase; to change it, add --force",
+                        run->target.path) == CTL_OK;
+    }
     uint8_t salt[GFS_UUID_BYTES], key[AUTH_HMAC_BYTES];
     const ProtobufCBinaryData plain = entry_pack(keys);
     uuid_make(salt);
@@ -114,15 +145,7 @@ bool keys_encrypt(struct run *run, const Gfs__AccessKeysReply *keys, Gfs__Archiv
 
 static bool decrypt(const struct run *run, Gfs__AccessKeysReply **ret_keys)
 {
-    const Gfs__ArchiveHead *head = run->source.head;
-    size_t len_bytes = head->keys.len - AUTH_TAG_BYTES;
-    uint8_t key[AUTH_HMAC_BYTES], *plain = ctl_alloc(head->keys.len);
-    Gfs__AccessKeysReply *all = NULL;
-    if (auth_passphrase_key(run->passphrase, head->keys_salt.data, head->keys_salt.len, key) &&
-        auth_decrypt(key, head->keys.data, len_bytes, plain)) {
-        all = gfs__access_keys_reply__unpack(NULL, len_bytes, plain);
-    }
-    free(plain);
+    Gfs__AccessKeysReply *all = open_keys(run->source.head, run->passphrase);
     if (all == NULL) {
         return ctl_fail(run->ctl, "%s: wrong passphrase", run->source.path) == CTL_OK;
     }
@@ -138,7 +161,9 @@ static bool load_local(const struct run *run, Gfs__AccessKeysReply **ret_keys)
     if (has_keys && run->passphrase != NULL) {
         return decrypt(run, ret_keys);
     }
-    if (has_keys || run->passphrase != NULL) {
+    /* The keys' directories are encrypted too, so assume the usual one. */
+    bool misses_keys = has_keys && paths_inside(TREE_BUCKETS_DIR, run->source.inside) != NULL;
+    if (misses_keys || run->passphrase != NULL) {
         (void)ctl_fail(run->ctl, "warning: S3 keys are not restored: %s",
                        has_keys ? "they need --passphrase-file" : "the archive has none");
     }

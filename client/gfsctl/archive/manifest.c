@@ -21,7 +21,10 @@ static bool fail(const struct manifest *manifest)
 
 static void *refuse(const struct manifest *manifest, void *take_msg)
 {
-    (void)ctl_fail(manifest->ctl, "%s: is damaged, or from a newer release", manifest->path);
+    (void)ctl_fail(manifest->ctl,
+                   "%s: is damaged, or from a newer release; restore from another copy, and back "
+                   "up into a new directory",
+                   manifest->path);
     entry_free(take_msg);
     return NULL;
 }

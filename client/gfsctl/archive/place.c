@@ -39,15 +39,55 @@ static bool is_same_file(const struct run *run, const struct run_pair *pair)
     return (is_same_object && !run->compares_all) || has_same_bytes(run, pair);
 }
 
-static bool update_attrs(const struct ctl *ctl, const struct run_pair *pair)
+static bool has_hold(const Gfs__ArchiveEntry *file)
 {
+    return file != NULL && file->attrs->retention != NULL && file->attrs->retention->legal_hold;
+}
+
+/* Sets the target's attributes, but with this legal hold. */
+static enum gfs_err set_with_hold(const struct place *place, Gfs__ArchiveAttrs attrs, bool is_on)
+{
+    Gfs__ArchiveRetention retention = GFS__ARCHIVE_RETENTION__INIT;
+    if (attrs.retention != NULL) {
+        retention = *attrs.retention;
+    }
+    retention.legal_hold = is_on;
+    attrs.retention = &retention;
+    return archive_call_set(place->run->target.ctl->fs, place->pair->to, place->pair->target->inode,
+                            &attrs);
+}
+
+enum gfs_err place_set_attrs(const struct place *place, uint64_t inode)
+{
+    const struct run_pair *pair = place->pair;
+    if (!place->run->updates_standby && has_hold(pair->target) && pair->target->inode == inode) {
+        return set_with_hold(place, *pair->source->attrs, true);
+    }
+    return archive_call_set(place->run->target.ctl->fs, pair->to, inode, pair->source->attrs);
+}
+
+/* The source could change or remove the file only after its hold was released. Under another name
+ * it may have a new one. */
+static enum gfs_err release_stale_hold(const struct place *place)
+{
+    const Gfs__ArchiveEntry *target = place->pair->target;
+    if (!place->run->updates_standby || !has_hold(target) || target->has_links) {
+        return GFS_OK;
+    }
+    return set_with_hold(place, *target->attrs, false);
+}
+
+static bool update_attrs(const struct place *place)
+{
+    const struct ctl *ctl = place->run->target.ctl;
+    const struct run_pair *pair = place->pair;
     const Gfs__ArchiveEntry *source = pair->source, *target = pair->target;
     enum gfs_err err = GFS_OK;
     if (entry_is_file(source) && source->goal != target->goal) {
         err = gfs_set_goal(ctl->fs, pair->to, source->goal, false, NULL);
     }
     if (err == GFS_OK && !entry_equal(source->attrs, target->attrs)) {
-        err = archive_call_set(ctl->fs, pair->to, target->inode, source->attrs);
+        err = place_set_attrs(place, target->inode);
     }
     return data_check(ctl, err);
 }
@@ -65,11 +105,11 @@ static enum gfs_err move_in(const struct place *place, uint64_t base, const char
 {
     struct gfs *fs = place->run->target.ctl->fs;
     const struct run_pair *pair = place->pair;
-    if (pair->target != NULL && pair->target->bucket != 0) {
-        enum gfs_err err = retire_version(fs, pair->target);
-        if (err != GFS_OK) {
-            return err;
-        }
+    bool is_locked_object = pair->target != NULL && pair->target->bucket != 0;
+    enum gfs_err err =
+        is_locked_object ? retire_version(fs, pair->target) : release_stale_hold(place);
+    if (err != GFS_OK) {
+        return err;
     }
     return gfs_rename_at(fs, base, path, place->dir, ctl_basename(pair->to), 0, &ARCHIVE_RESTORE);
 }
@@ -84,6 +124,9 @@ static bool replace(const struct place *place, uint64_t *ret_inode)
     }
     enum gfs_err err = move_in(place, 0, path);
     free(path);
+    if (err == GFS_ERR_RETAINED) { /* its text names only the partial file */
+        return ctl_fail(ctl, "%s: not replaced: %s", place->pair->to, gfs_last_error()) == CTL_OK;
+    }
     if (err == GFS_OK && (attrs->retention != NULL || attrs->retention_due)) {
         err = archive_call_set(ctl->fs, place->pair->to, *ret_inode, attrs);
     }
@@ -95,8 +138,7 @@ enum run_outcome place_file(const struct place *place, uint64_t *ret_inode)
     const struct run *run = place->run;
     if (!place->is_shared && is_same_file(run, place->pair)) {
         *ret_inode = place->pair->target->inode;
-        return run->is_dry || update_attrs(run->target.ctl, place->pair) ? RUN_UNCHANGED
-                                                                         : RUN_FAILED;
+        return run->is_dry || update_attrs(place) ? RUN_UNCHANGED : RUN_FAILED;
     }
     return run->is_dry || replace(place, ret_inode) ? RUN_COPIED : RUN_FAILED;
 }
@@ -133,6 +175,10 @@ enum gfs_err place_remove(const struct place *place)
     }
     if (pair->target->bucket != 0) {
         return retire_version(fs, pair->target);
+    }
+    enum gfs_err err = release_stale_hold(place);
+    if (err != GFS_OK) {
+        return err;
     }
     return gfs_remove_at(fs, place->dir, ctl_basename(pair->to), GFS_REMOVE_TREE, &ARCHIVE_RESTORE);
 }

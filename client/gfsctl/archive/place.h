@@ -16,6 +16,8 @@ struct place {
 enum run_outcome place_file(const struct place *place, uint64_t *ret_inode);
 /* Makes it another name of this inode. */
 enum run_outcome place_link(const struct place *place, uint64_t inode);
+/* Gives the inode the source's attributes. Only a standby loses a legal hold. Prints nothing. */
+enum gfs_err place_set_attrs(const struct place *place, uint64_t inode) GFS_MUST_CHECK;
 /* Into the trash, with all below it. Prints nothing. */
 enum gfs_err place_remove(const struct place *place) GFS_MUST_CHECK;
 

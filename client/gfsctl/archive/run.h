@@ -19,6 +19,7 @@ struct run {
     char *origin;                   /* identifies the source */
     char *passphrase;               /* NULL: none was given */
     bool is_restore;                /* the source is itself a backup */
+    bool updates_standby;           /* the target is already a backup of it, in a cluster */
     Gfs__ArchiveAccounts *accounts; /* NULL: the source has none */
     bool deletes, is_dry, compares_all;
     struct jobs *jobs;

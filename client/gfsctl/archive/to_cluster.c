@@ -1,5 +1,6 @@
 #include "to_cluster.h"
 
+#include <assert.h>
 #include <search.h>
 #include <stdlib.h>
 #include <string.h>
@@ -59,6 +60,7 @@ static struct linked *meet(void **tree, const void *id, size_t id_bytes, bool *r
     memcpy(linked->id, id, id_bytes);
     struct linked **found = tsearch(linked, tree, compare_linked);
     entry_need_memory(found != NULL);
+    assert(found != NULL);
     *ret_is_known = *found != linked;
     if (*ret_is_known) {
         free(linked);
@@ -73,7 +75,7 @@ static enum run_outcome add_name(const struct place *place, struct linked *linke
     const struct run_pair *pair = place->pair;
     if (!linked->is_object && !place->run->is_dry &&
         entry_xattr(pair->source, OBJECT_RECORD_XATTR).len > 0 &&
-        !data_check(ctl, archive_call_set(ctl->fs, pair->to, linked->inode, pair->source->attrs))) {
+        !data_check(ctl, place_set_attrs(place, linked->inode))) {
         return RUN_FAILED;
     }
     return place_link(place, linked->inode);
@@ -218,7 +220,7 @@ static void visit_entries(struct walk *walk, const struct run_pair *dir, uint64_
 
 /* ---- the beginning and the end ---- */
 
-static bool check_target(struct run *run, bool *ret_is_backup)
+static bool check_target(struct run *run)
 {
     struct tree *source = &run->source, *target = &run->target;
     if (!tree_open_live(target)) {
@@ -234,7 +236,7 @@ static bool check_target(struct run *run, bool *ret_is_backup)
     }
     char *had_origin = entry_text(entry_xattr(target->top, RUN_ORIGIN_XATTR));
     bool may_change = run_check_target(run, had_origin);
-    *ret_is_backup = !run->is_restore && strcmp(had_origin, run->origin) == 0;
+    run->updates_standby = !run->is_restore && strcmp(had_origin, run->origin) == 0;
     free(had_origin);
     return may_change;
 }
@@ -272,15 +274,15 @@ static bool begin(struct walk *walk)
     return staging_open(&walk->staging, run) && set_top(run, false);
 }
 
-static bool finish(struct walk *walk, const Gfs__AccessKeysReply *keys, bool is_backup)
+static bool finish(struct walk *walk, const Gfs__AccessKeysReply *keys)
 {
     struct run *run = walk->run;
     bool has_failed = run->counts[RUN_FAILED] > 0;
     if (has_failed && run->deletes) {
         (void)ctl_fail(run->ctl, "--delete was skipped from the first failure on");
     }
-    return (keys == NULL || keys_store(run, keys, is_backup && run->deletes)) &&
-           accounts_store(run, is_backup && run->deletes) &&
+    bool removes = run->updates_standby && run->deletes;
+    return (keys == NULL || keys_store(run, keys, removes)) && accounts_store(run, removes) &&
            (has_failed || staging_remove(&walk->staging)) && set_top(run, true);
 }
 
@@ -288,14 +290,13 @@ bool to_cluster_run(struct run *run)
 {
     struct walk walk = {.run = run};
     Gfs__AccessKeysReply *keys = NULL;
-    bool is_backup = false;
-    bool is_done = check_target(run, &is_backup) && keys_load(run, &keys) &&
-                   (run->is_dry || begin(&walk)) && run_start_jobs(run, run_job, run);
+    bool is_done = check_target(run) && keys_load(run, &keys) && (run->is_dry || begin(&walk)) &&
+                   run_start_jobs(run, run_job, run);
     if (is_done) {
         const struct run_pair top = run_top(run);
         visit_entries(&walk, &top, top.target != NULL ? top.target->inode : 0);
         run_end_jobs(run);
-        is_done = !ctl_is_over(run->ctl) && (run->is_dry || finish(&walk, keys, is_backup));
+        is_done = !ctl_is_over(run->ctl) && (run->is_dry || finish(&walk, keys));
     }
     staging_close(&walk.staging);
     tdestroy(walk.sources, free);

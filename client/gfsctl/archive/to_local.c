@@ -8,9 +8,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "archive.h"
 #include "contents.h"
 #include "keys.h"
+#include "reserved.h"
 #include "view.h"
 
 struct backup {

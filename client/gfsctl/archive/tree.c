@@ -8,9 +8,9 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#include "archive.h"
 #include "common/process/process.h"
 #include "gfs_object.h"
+#include "reserved.h"
 
 static bool begins_with(ProtobufCBinaryData name, const char *prefix)
 {
@@ -167,7 +167,7 @@ bool tree_open_snapshot(struct tree *tree)
         !data_check(tree->ctl, gfs_s3_keys(fs, NULL, NULL, add_key_directory, tree))) {
         return false;
     }
-    add_served(tree, "/buckets");
+    add_served(tree, TREE_BUCKETS_DIR);
     tree->top = tree_describe(tree, tree->path, 0);
     return tree->top != NULL && is_directory(tree);
 }
@@ -263,7 +263,9 @@ bool tree_open_local(struct tree *tree)
     }
     free(names);
     return tree->top != NULL ||
-           ctl_fail(tree->ctl, "%s: not a directory of the archive", tree->path) == CTL_OK;
+           ctl_fail(tree->ctl,
+                    "%s: not a directory of the archive; restore a single file with gfsctl put",
+                    tree->path) == CTL_OK;
 }
 
 char *tree_content_path(const struct tree *tree, const Gfs__ArchiveEntry *file)

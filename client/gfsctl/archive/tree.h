@@ -7,6 +7,7 @@
 
 #define TREE_ROOT_INODE     1U
 #define TREE_STAGING_PREFIX ".gfs-partial-" /* in a cluster's root; such names are not listed */
+#define TREE_BUCKETS_DIR    "/buckets"      /* the default root of a gateway */
 #define TREE_DATA_DIR       "data"          /* in ARCHIVE_DIR */
 
 /* Set the first two fields and zero the rest. */

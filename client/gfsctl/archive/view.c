@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "archive.h"
+#include "reserved.h"
 
 struct view {
     const struct tree *archive;

@@ -1,7 +1,7 @@
 /* mirror: makes one tree like another. At least one of them is in a cluster. */
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
+#include <sys/stat.h>
 
 #include "client/gfsctl/archive/archive.h"
 #include "client/gfsctl/core/core.h"
@@ -68,9 +68,10 @@ static bool is_archive(const struct side *side, const struct side_context *conte
 {
     struct ctl silent = *context->ctl;
     struct side_entry entry;
+    struct stat st;
     silent.is_silent = true;
     char *path = ctl_join(dir, ARCHIVE_DIR);
-    bool is_there = side == &side_local ? access(path, F_OK) == 0
+    bool is_there = side == &side_local ? stat(path, &st) == 0 && S_ISDIR(st.st_mode)
                                         : side->look(&(struct side_context){&silent, NULL}, path,
                                                      &entry) == CTL_OK &&
                                               entry.kind == SIDE_DIR;
@@ -106,6 +107,15 @@ static enum ctl_exit check_plain(const struct copies *copies, const char *from, 
         return ctl_fail(ctl, "%s: is an archive; update it with --archive", to);
     }
     if (copies->from == &side_local && is_archive(copies->from, copies->from_context, from)) {
+        struct side_entry target;
+        if (copies->to->look(&copies->context, to, &target) != CTL_OK) {
+            return CTL_FAILED;
+        }
+        if (copies->deletes && target.kind == SIDE_DIR &&
+            merge_has_entries(&copies->context, copies->to, to) &&
+            !is_archive(copies->to, &copies->context, to)) {
+            return ctl_fail(ctl, "%s: is an archive; restore it with --archive", from);
+        }
         (void)ctl_fail(ctl, "warning: %s is an archive, and only --archive restores it", from);
     }
     return check_source(copies, from, to);
@@ -193,6 +203,8 @@ enum ctl_exit mirror_run(struct ctl *ctl)
     if (result == CTL_OK) {
         result = mirror_between(ctl, &target);
         gfs_disconnect(target.fs);
+    } else if (result == CTL_FAILED && !ctl_has(ctl, CTL_OPTION_TARGET_CREDENTIAL)) {
+        (void)ctl_fail(ctl, "if the target's cluster has another CA, give --target-credential");
     }
     return result;
 }

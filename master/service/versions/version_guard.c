@@ -278,10 +278,30 @@ static bool hides_objects(const struct request *request)
     return false;
 }
 
+/* A restore brings its versions along, but may lack the one that it replaces. A file with the same
+ * id is being repaired, and a copy of it would outlast the good one. */
+static enum gfs_err guard_restore(struct guard *guard)
+{
+    const struct request *request = guard->request;
+    struct ns_object object;
+    struct ns_version replaced;
+    if (request->rpc->type != GFS_MSG_RENAME || request->paths[0].at.inode == NULL ||
+        !ns_version_at(request->ns, &request->paths[1].at, &object, &replaced) ||
+        !replaced.is_current) {
+        return GFS_OK;
+    }
+    const struct inode *file = request->paths[0].at.inode;
+    if (ns_file_format(file) == NS_FORMAT_REGULAR &&
+        version_id_compare(ns_identify(request->ns, file).id, replaced.id) == 0) {
+        return GFS_OK;
+    }
+    return leave(guard, &request->paths[1].at, NULL);
+}
+
 static enum gfs_err inspect(struct guard *guard)
 {
-    if (request_restores(guard->request)) { /* it brings the versions along */
-        return GFS_OK;
+    if (request_restores(guard->request)) {
+        return guard_restore(guard);
     }
     if (hides_objects(guard->request)) {
         guard->why = "the name would hide versioned objects that are stored beside it under the "

@@ -1,0 +1,8 @@
+/* reserved: names that have a meaning to archives. */
+#ifndef GFSCTL_ARCHIVE_RESERVED_H
+#define GFSCTL_ARCHIVE_RESERVED_H
+
+#define ARCHIVE_S3_XATTRS "system.s3."   /* begins the settings of buckets */
+#define ARCHIVE_DIR       ".gfs-archive" /* in a local archive */
+
+#endif
