@@ -14,7 +14,8 @@ from waiting import SLOW
 def gfsctl(home, *args, stdin=b""):
     """As on a machine that has nothing but that home directory."""
     os.makedirs(home, exist_ok=True)
-    env = {name: value for name, value in os.environ.items() if not name.startswith(("GFS_", "XDG_"))}
+    env = {name: value for name, value in os.environ.items()
+           if not name.startswith(("GFS_", "XDG_"))}
     done = subprocess.run([GFSCTL, *map(str, args)], input=stdin, capture_output=True,
                           env={**env, "HOME": str(home)}, timeout=60 * SLOW)
     return Result(args, done.returncode, done.stdout, done.stderr)

@@ -139,7 +139,8 @@ def test_a_bad_token_gets_one_line_and_leaves_nothing(site, tmp_path):
 def test_a_repeated_login_uses_nothing_up(site, tmp_path):
     made = site.json("token", "create", "--role", "chunkserver")
     login = ["login", made["token"], "--to", tmp_path / "c", "--name", "again"]
-    assert_refused(gfsctl(tmp_path, "--master", new_addr(), "--timeout", "1", *login), "cannot connect")
+    assert_refused(gfsctl(tmp_path, "--master", new_addr(), "--timeout", "1", *login),
+                   "cannot connect")
     shutil.copy(tmp_path / "c.pending", tmp_path / "saved")
     site.ok(*login)
     serial = certificate(tmp_path / "c")["serialNumber"]
@@ -163,21 +164,27 @@ def test_a_token_is_limited_to_its_role_and_to_free_names(site, tmp_path):
     assert_refused(site.ctl(*login, tmp_path / "a"), "was revoked")
 
     token = site.token("--role", "gateway", "--caller-uids", "1000-2000", "--directory", "/home")
-    path = site.login(token, "gateway.cred", "--caller-uids", "1-9999", "--directory", "/", "--no-root-squash")
+    path = site.login(token, "gateway.cred", "--caller-uids", "1-9999", "--directory", "/",
+                      "--no-root-squash")
     subject = str(certificate(path)["subject"])
-    assert "caller-uids:1000-2000" in subject and "/home" in subject and "caller-root" not in subject
+    assert "caller-uids:1000-2000" in subject and "/home" in subject
+    assert "caller-root" not in subject
 
 
 def test_clusters_are_not_confused(site, tmp_path):
-    with contextlib.contextmanager(in_use)(EnrolledCluster(str(tmp_path / "other"), servers=0)) as other:
+    second = EnrolledCluster(str(tmp_path / "other"), servers=0)
+    with contextlib.contextmanager(in_use)(second) as other:
         token, before = site.token("dan"), pathlib.Path(other.admin).read_bytes()
-        assert_refused(other.ctl("login", token, "--to", tmp_path / "c"), "token is for another cluster")
-        assert_refused(site.ctl("login", token, "--to", other.admin), "credential of another cluster")
+        assert_refused(other.ctl("login", token, "--to", tmp_path / "c"),
+                       "token is for another cluster")
+        assert_refused(site.ctl("login", token, "--to", other.admin),
+                       "credential of another cluster")
         assert pathlib.Path(other.admin).read_bytes() == before
         assert_refused(site.ctl("ca", "import", other.authority.path), "not the CA of this cluster")
         # A master that relays the right chain, but has a certificate of another CA.
         site.master.daemons[0].kill()
-        own, site.masters[0].credential = site.masters[0].credential, other.authority.issue("master")
+        own = site.masters[0].credential
+        site.masters[0].credential = other.authority.issue("master")
         try:
             site.masters[0].start()
             assert_refused(gfsctl(tmp_path, "login", token), "not issued by this cluster's CA")
@@ -207,7 +214,8 @@ def test_a_guest_can_only_ask_for_a_credential(site, tmp_path):
         assert ask(master, kind) is None
     assert ask(master, wire.REGISTER, role=wire.ROLE_CHUNKSERVER) == "no hello"
     assert ask(site.servers[0], wire.PING) == "no hello"
-    public = subprocess.check_output(["openssl", "x509", "-outform", "der", "-in", master.credential])
+    public = subprocess.check_output(["openssl", "x509", "-outform", "der",
+                                      "-in", master.credential])
     for proof in b"", wire.field(1, public), wire.field(1, public) + wire.field(2, bytes(70)):
         assert ask(master, CA_RENEW, wire.field(1, proof)) == "error"
         assert ask(master, CA_ENROL, wire.field(2, proof)) == "error"
@@ -270,13 +278,15 @@ def test_the_metadata_has_no_key_in_clear(site):
 
 def test_the_guide(site, tmp_path):
     """All but the rotation, which test_ca_renewal.py runs."""
-    text = pathlib.Path(ROOT, "docs/guide/security.md").read_text().replace("gfsctl ca rotate\n", "")
+    text = pathlib.Path(ROOT, "docs/guide/security.md").read_text()
+    text = text.replace("gfsctl ca rotate\n", "")
     env = {name: value for name, value in os.environ.items() if not name.startswith("GFS_")}
     env.update(HOME=str(tmp_path), PATH=BIN + ":" + env["PATH"])
     output = ""
     for block in re.findall(r"```sh\n(.*?)```", text, re.S):
         script = re.sub("TOKEN", lambda _: re.findall(r"^gfs1-\S+", output, re.M)[-1], block)
         admin = {} if block.startswith("# on ") else {"GFS_CREDENTIAL": site.admin}
-        output += subprocess.check_output(["sh", "-exc", script], env={**env, **admin}, cwd=tmp_path,
-                                          text=True, timeout=60 * SLOW)
-    assert re.search(r"carol +carol .*os-release", output) and re.search(r"^carol .* revoked", output, re.M)
+        output += subprocess.check_output(["sh", "-exc", script], env={**env, **admin},
+                                          cwd=tmp_path, text=True, timeout=60 * SLOW)
+    assert re.search(r"carol +carol .*os-release", output)
+    assert re.search(r"^carol .* revoked", output, re.M)

@@ -67,7 +67,8 @@ def shorten(cluster, lifetime_s, *others):
 
 
 def test_expiry_and_rotation_under_load(group, make_mount):  # noqa: F811
-    token = group.token("--role", "gateway", "--caller-uids", "1-65000", "--directory", "/", "--no-root-squash")
+    token = group.token("--role", "gateway", "--caller-uids", "1-65000", "--directory", "/",
+                        "--no-root-squash")
     gateway = group.login(token, "mount.cred")
     mount = make_mount(group, "--credential", gateway, "-o", "allow_other")
     idle, early_token = group.login(group.token("ann"), "ann.cred"), group.token("bob")
@@ -87,15 +88,18 @@ def test_expiry_and_rotation_under_load(group, make_mount):  # noqa: F811
             assert group.get_bytes("/f") == data
 
         with repeating(work):
-            assert group.json("ca", "status")["fingerprint"] != group.json("ca", "rotate")["fingerprint"]
-            wait_until(lambda: all(pathlib.Path(path).read_text().count("BEGIN CERT") == 2 for path in paths),
+            old_fingerprint = group.json("ca", "status")["fingerprint"]
+            assert old_fingerprint != group.json("ca", "rotate")["fingerprint"]
+            wait_until(lambda: all(pathlib.Path(path).read_text().count("BEGIN CERT") == 2
+                                   for path in paths),
                        "all drop the old CA")
             wait_until(lambda: time.time() > first_expiry + 1, "the first certificates expire")
 
     assert all(certificate(path)["issuer"] != old_issuer for path in paths)
     assert group.term() == term and sessions[0] in [row["id"] for row in group.json("sessions")]
     for daemon in group.daemons():
-        assert "event=denied" not in daemon.log(10000) and "chunkserver_down" not in daemon.log(10000)
+        assert "event=denied" not in daemon.log(10000)
+        assert "chunkserver_down" not in daemon.log(10000)
     assert "cluster's CA" in group.fails("--credential", group.authority.user("eve"), "ls", "/").err
     group.ok("--credential", idle, "ls", "/")
     group.ok("--credential", group.login(early_token, "bob.cred"), "ls", "/")
@@ -129,7 +133,8 @@ def test_a_rotation_waits_for_a_machine_unless_it_is_forced(single):
     single.servers[0].kill()
     with single.popen("ca", "rotate") as rotate:
         try:
-            wait_until(lambda: "waiting for chunkserver disks;" in single.ok("ca", "status").text, "it waits")
+            wait_until(lambda: "waiting for chunkserver disks;" in single.ok("ca", "status").text,
+                       "it waits")
         finally:
             rotate.kill()
     master.restart()
@@ -143,7 +148,8 @@ def test_a_rotation_waits_for_a_machine_unless_it_is_forced(single):
 
     # The backup has the retired CA, to which nobody may go back.
     issuer = certificate(master.credential)["issuer"]
-    wait_until(lambda: pathlib.Path(master.credential).read_text().count("BEGIN CERT") == 2, "it is retired")
+    wait_until(lambda: pathlib.Path(master.credential).read_text().count("BEGIN CERT") == 2,
+               "it is retired")
     master.kill()
     shutil.rmtree(master.data)
     subprocess.run([*master.command(master.addr), "--restore", backups], check=True)
@@ -172,7 +178,8 @@ def test_credentials_learn_of_new_masters(single):
         master.credential = single.login(token, name + ".cred", "--name", name)
         master.start()
         single.ok("--timeout", "60", "masters", "add", master.addr)
-    wait_until(lambda: gfs.client.default_master(single.disks).count(",") == 2, "the file lists all")
+    wait_until(lambda: gfs.client.default_master(single.disks).count(",") == 2,
+               "the file lists all")
     single.put_bytes(DATA, "/f")
     first.kill()
     single.servers[0].restart()
