@@ -132,7 +132,7 @@ CALLS = {
 OTHERS = {
     "gfs_disconnect": (None, P),
     "gfs_connect_note": (T, P),
-    "gfs_default_masters": (None, T, T, SIZE),
+    "gfs_default_masters": (None, T, P, SIZE),
     "gfs_shadow_age_ms": (U32, P),
     "gfs_abandon": (None, P),
     "gfs_seek": (None, P, U64),
