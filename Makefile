@@ -382,7 +382,7 @@ FAULT_TESTS = walk_through init_join health coding_direct_faults s3_versions_fau
               credentials_change ca_renewal stolen_server rollback drill partitions corruption integrity disk_hangs \
               mount_faults mount_full mount_restart mount_stuck coded_recovery coding_read coding_recode \
               retention_faults coding_direct coding_write coding_status s3_versions_mount \
-              archive s3_encryption s3_access libgfs rights
+              archive ca tenants s3_encryption s3_access libgfs rights
 # What is about speed says nothing under a sanitizer.
 # Python would have to be under it as well.
 ASAN_SKIPS = full_links chain_speed options growth install \

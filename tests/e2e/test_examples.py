@@ -23,8 +23,9 @@ pytestmark = pytest.mark.timing
 
 # Too slow to repeat here: test_drill.py, test_demo.py and test_mapreduce.py run them.
 # test_mount_async.py and test_mount_cache.py run those that need a mount.
+# test_init_join.py runs those that need a CA, and test_walk_through.py sets up machines.
 ELSEWHERE = re.compile(r"make |gfs-mapreduce |gfsctl (--json )?drill (?!list)"
-                       r"|gfs-mount -o |gfsctl warmup /mnt/")
+                       r"|gfs-mount -o |gfsctl warmup /mnt/|gfsctl (init|join|login|token|ca) ")
 # For a master that has lost its metadata; a healthy one must say that it has not.
 REFUSED = {"gfsctl rebuild go": "not being rebuilt", "gfsctl rollback accept": "nothing to accept"}
 REFUSED["gfsctl sessions evict 5f3a9c0e12b47d68"] = "there is no session"
@@ -131,6 +132,8 @@ class Reader:
         elif "get --at '2 seconds ago'" in command or "ls --at '2 seconds ago'" in command:
             wait_until(lambda: self.cluster.ctl("stat", "--at", "2s ago", "/backup/disk.img").code
                        == 0, "the file is two seconds old")
+        elif command.startswith("gfsctl ratelimit set key"):
+            self.run("gfsctl s3 key add bob --access-key backup-job --secret-key-file app.secret")
         elif command.startswith("gfsctl masters remove") and len(self.cluster.json("masters")) == 1:
             addr = command.split()[-1]
             self.types(f"gfs-master --listen {addr} --join 10.0.0.1:7400; "

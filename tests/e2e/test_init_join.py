@@ -9,6 +9,7 @@ import pytest
 
 from hosts import Switch
 from machine_rig import ForegroundMachine, machines_on
+from test_examples import help_examples
 from waiting import wait_until
 
 pytestmark = [pytest.mark.root, pytest.mark.timing]
@@ -140,6 +141,19 @@ def test_a_refused_token_leaves_the_machine_free_to_join(add):
     assert len(listed(second, "masters")) == 2
     log = (second.folder / "d/chunkserver.log").read_text()
     assert f"{second.ip}:7400" in re.findall(r'event=started .* master="(.*?)"', log)[-1]
+
+
+def test_the_examples_of_token_login_and_ca(add):
+    first, second = add(), add()
+    start(first, "init d")
+    *tokens, _ = [first.run(line).strip() for line in help_examples("gfsctl", "help", "token")]
+    for token, line in zip(tokens, help_examples("gfsctl", "help", "login"), strict=True):
+        second.run(line.replace("TOKEN", token))
+    assert "staff" in second.run("gfsctl whoami")
+    first.run("gfsctl ca revoke node4")  # it never starts, so a rotation would wait for it
+    for line in help_examples("gfsctl", "help", "ca"):
+        first.run(line)
+    assert second.attempt("gfsctl whoami").returncode == 1
 
 
 def test_mistakes_get_one_line(add):
