@@ -1,27 +1,47 @@
 #include "call.h"
 
-#include <assert.h>
 #include <stdarg.h>
-#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <utlist.h>
 
 #include "common/base/base.h"
+
+#define CONNECTING "connecting" /* the key of the call that connects for all */
 
 struct allocation {
     struct allocation *next;
     max_align_t data[];
 };
 
+struct holder {
+    const struct csi_call *call;
+    const char *key;
+    struct holder *next;
+};
+
+/* key NULL: all that the call holds. */
+static void unlock(struct csi_call *call, const char *key)
+{
+    struct driver *driver = call->driver;
+    pthread_mutex_lock(&driver->lock);
+    for (struct holder **link = &driver->holders; *link != NULL;) {
+        struct holder *holder = *link;
+        if (holder->call == call && (key == NULL || strcmp(holder->key, key) == 0)) {
+            *link = holder->next;
+            pthread_cond_broadcast(&driver->released);
+        } else {
+            link = &holder->next;
+        }
+    }
+    pthread_mutex_unlock(&driver->lock);
+}
+
 void call_release(struct csi_call *call)
 {
-    if (call->key != NULL) {
-        pthread_mutex_lock(&call->driver->lock);
-        LL_DELETE(call->driver->holders, call);
-        pthread_mutex_unlock(&call->driver->lock);
-    }
+    unlock(call, NULL);
     while (call->allocations != NULL) {
         struct allocation *first = call->allocations;
         call->allocations = first->next;
@@ -105,38 +125,71 @@ bool call_require(struct csi_call *call, const char *value, const char *field)
     return value[0] != '\0' || call_fail(call, GRPC_INVALID_ARGUMENT, "%s is missing", field);
 }
 
-bool call_connect(struct csi_call *call)
+static bool connect_once(struct csi_call *call)
 {
     struct driver *driver = call->driver;
-    if (driver->fs == NULL) {
-        const struct gfs_options library = {
-            .timeout_ms = (uint32_t)driver->options.timeout_s * 1000,
-            .credential = driver->options.credential,
-        };
-        struct gfs *fs, *none = NULL;
-        if (!call_check(call, gfs_connect(driver->options.master, &library, &fs))) {
-            return false;
-        }
-        if (!atomic_compare_exchange_strong(&driver->fs, &none, fs)) {
-            gfs_disconnect(fs);
-        }
+    if (!call_lock_waiting(call, CONNECTING)) {
+        return call_fail(call, GRPC_UNAVAILABLE, "no answer from the master at %s",
+                         driver->options.master);
     }
-    call->fs = driver->fs;
+    const struct gfs_options library = {
+        .timeout_ms = (uint32_t)driver->options.timeout_s * 1000,
+        .credential = driver->options.credential,
+    };
+    struct gfs *fs;
+    if (driver->fs == NULL &&
+        call_check(call, gfs_connect(driver->options.master, &library, &fs))) {
+        driver->fs = fs;
+    }
+    bool is_connected = driver->fs != NULL;
+    unlock(call, CONNECTING);
+    return is_connected;
+}
+
+bool call_connect(struct csi_call *call)
+{
+    if (call->driver->fs == NULL && !connect_once(call)) {
+        return false;
+    }
+    call->fs = call->driver->fs;
     return true;
+}
+
+static bool is_held(const struct driver *driver, const char *key)
+{
+    const struct holder *holder = driver->holders;
+    while (holder != NULL && strcmp(holder->key, key) != 0) {
+        holder = holder->next;
+    }
+    return holder != NULL;
+}
+
+static bool lock(struct csi_call *call, const char *key, time_t wait_s)
+{
+    struct driver *driver = call->driver;
+    struct holder *holder = call_alloc(call, sizeof(*holder));
+    *holder = (struct holder){.call = call, .key = call_format(call, "%s", key)};
+    struct timespec deadline;
+    clock_gettime(CLOCK_MONOTONIC, &deadline);
+    deadline.tv_sec += wait_s;
+    int err = 0;
+    pthread_mutex_lock(&driver->lock);
+    while (err == 0 && is_held(driver, key)) {
+        err = pthread_cond_clockwait(&driver->released, &driver->lock, CLOCK_MONOTONIC, &deadline);
+    }
+    if (err == 0) {
+        LL_PREPEND(driver->holders, holder);
+    }
+    pthread_mutex_unlock(&driver->lock);
+    return err == 0 || call_fail(call, GRPC_ABORTED, "a call for %s is in progress", key);
 }
 
 bool call_lock(struct csi_call *call, const char *key)
 {
-    assert(call->key == NULL);
-    pthread_mutex_lock(&call->driver->lock);
-    const struct csi_call *holder = call->driver->holders;
-    while (holder != NULL && strcmp(holder->key, key) != 0) {
-        holder = holder->next;
-    }
-    if (holder == NULL) {
-        call->key = call_format(call, "%s", key);
-        LL_PREPEND(call->driver->holders, call);
-    }
-    pthread_mutex_unlock(&call->driver->lock);
-    return holder == NULL || call_fail(call, GRPC_ABORTED, "a call for %s is in progress", key);
+    return lock(call, key, 0);
+}
+
+bool call_lock_waiting(struct csi_call *call, const char *key)
+{
+    return lock(call, key, (time_t)call->driver->options.timeout_s);
 }

@@ -42,7 +42,8 @@ struct driver {
     int mount_program;
     _Atomic(struct gfs *) fs; /* NULL until a call has reached the cluster */
     pthread_mutex_t lock;     /* for `holders` */
-    struct csi_call *holders;
+    pthread_cond_t released;
+    struct holder *holders;
 };
 
 #define CALL_MESSAGE_BYTES 1024
@@ -55,11 +56,9 @@ struct csi_call {
     enum grpc_status status;
     char message[CALL_MESSAGE_BYTES];
     struct allocation *allocations;
-    const char *key; /* of call_lock */
-    struct csi_call *next;
 };
 
-/* Frees the call's memory, and releases its lock. */
+/* Frees the call's memory, and releases its locks. */
 void call_release(struct csi_call *call);
 /* The results of these three live until call_release. */
 void *call_alloc(struct csi_call *call, size_t bytes);
@@ -74,7 +73,9 @@ bool call_fail(struct csi_call *call, enum grpc_status status, const char *forma
 bool call_check(struct csi_call *call, enum gfs_err err);
 bool call_require(struct csi_call *call, const char *value, const char *field);
 bool call_connect(struct csi_call *call);
-/* ABORTED: another call holds that key. REQUIRES: this call holds none. */
+/* ABORTED: another call holds that key. */
 bool call_lock(struct csi_call *call, const char *key);
+/* Waits up to --timeout-s for the key. */
+bool call_lock_waiting(struct csi_call *call, const char *key);
 
 #endif

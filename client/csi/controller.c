@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <sys/stat.h>
 #include <time.h>
 
 #include "handlers.h"
@@ -66,6 +67,18 @@ struct plan {
     struct parameters parameters;
 };
 
+/* A policy's goal applies only to new files, and a copy has files already. */
+static enum gfs_err apply_goal(struct gfs *fs, const struct parameters *wanted, const char *path)
+{
+    for (size_t i = 0; i < wanted->policy_count; i++) {
+        if (strcmp(wanted->policy[i].key, "goal") == 0) {
+            uint64_t changed;
+            return gfs_set_goal(fs, path, (uint32_t)wanted->policy[i].value, true, &changed);
+        }
+    }
+    return GFS_OK;
+}
+
 static bool fill(struct csi_call *call, const struct plan *plan, const char *path)
 {
     struct gfs *fs = call->fs;
@@ -96,6 +109,9 @@ static bool fill(struct csi_call *call, const struct plan *plan, const char *pat
     if (err == GFS_OK && wanted.policy_count > 0) {
         err = gfs_policy_set(fs, path, wanted.policy, wanted.policy_count, false);
     }
+    if (err == GFS_OK && plan->source[0] != '\0') {
+        err = apply_goal(fs, &wanted, path);
+    }
     return call_check(call, err);
 }
 
@@ -111,6 +127,11 @@ static bool make_directory(struct csi_call *call, const char *path, uint32_t mod
     return call_check(call, gfs_mkdir(call->fs, path, mode, true));
 }
 
+static const char *attempts_path(struct csi_call *call, const char *kind, const char *id)
+{
+    return call_format(call, "%s/incomplete/%s-%s", call->driver->options.root, kind, id);
+}
+
 /* Each attempt has a random name, so that two controllers never finish each other's work. */
 static bool create(struct csi_call *call, const struct plan *plan, const char *path)
 {
@@ -119,7 +140,7 @@ static bool create(struct csi_call *call, const struct plan *plan, const char *p
     char name[37];
     uuid_make(uuid);
     uuid_format(uuid, name);
-    const char *attempts = call_format(call, "%s/incomplete/%s-%s", root, plan->kind, plan->id);
+    const char *attempts = attempts_path(call, plan->kind, plan->id);
     const char *attempt = call_format(call, "%s/%s", attempts, name);
     /* Pods' users need to search the directories above a volume. */
     uint32_t mode = strcmp(plan->kind, VOLUMES) == 0 ? 0711 : 0700;
@@ -147,7 +168,8 @@ static const char *ensure(struct csi_call *call, const struct plan *plan)
         return NULL;
     }
     if (volume_find(call, path, NULL)) {
-        return path;
+        const char *attempts = attempts_path(call, plan->kind, plan->id);
+        return remove_tree(call, attempts, GFS_REMOVE_NOW) ? path : NULL;
     }
     return call->status == GRPC_NOT_FOUND && create(call, plan, path) ? path : NULL;
 }
@@ -163,7 +185,9 @@ static bool move_to_trash(struct csi_call *call, const char *kind)
         return call_fail(call, GRPC_INVALID_ARGUMENT,
                          "%s is a static volume, which the driver never deletes", path);
     }
-    if (!call_lock(call, path) || !call_connect(call) || !remove_tree(call, path, 0)) {
+    if (!call_lock(call, path) || !call_connect(call) ||
+        !remove_tree(call, attempts_path(call, kind, request->id), GFS_REMOVE_NOW) ||
+        !remove_tree(call, path, 0)) {
         return false;
     }
     log_event(LOG_INFO, "csi_deleted", "path=\"%s\"", path);
@@ -382,8 +406,9 @@ static bool add_entries(struct csi_call *call, const struct gfs_listing *listing
     size_t limit =
         request->max_entries > 0 ? MIN(request->max_entries, PAGE_ENTRIES) : PAGE_ENTRIES;
     for (size_t i = 0; i < gfs_listing_count(listing); i++) {
-        const char *id = gfs_listing_entry(listing, i, NULL);
-        if (volume_is_id(id) &&
+        struct gfs_inode_attr attr = {.struct_size = sizeof(attr)};
+        const char *id = gfs_listing_entry(listing, i, &attr);
+        if (S_ISDIR(attr.mode) && volume_is_id(id) &&
             (request->snapshot_id[0] == '\0' || strcmp(request->snapshot_id, id) == 0)) {
             void *entry = make(call, id);
             if (entry != NULL && page->count == limit) {

@@ -106,7 +106,8 @@ static bool serve(struct driver *driver, int listener, int stop_fd)
 
 int main(int argc, char **argv)
 {
-    static struct driver driver = {.lock = PTHREAD_MUTEX_INITIALIZER};
+    static struct driver driver = {.lock = PTHREAD_MUTEX_INITIALIZER,
+                                   .released = PTHREAD_COND_INITIALIZER};
     struct options *options = &driver.options;
     enum config_result parsed = config_parse(&PROGRAM, argc, argv, options);
     if (parsed != CONFIG_RUN) {

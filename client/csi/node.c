@@ -139,6 +139,12 @@ static bool start_mount(struct csi_call *call, const char *directory, const char
                      "the mount at %s is not visible here; check the mount propagation", point);
 }
 
+/* The number that a mount with the option ino32 shows. */
+static uint64_t ino32(uint64_t inode)
+{
+    return (inode - 1) % UINT32_MAX + 1;
+}
+
 static bool stage(struct csi_call *call, const char *directory, const char *point,
                   const Csi__Mount *mount)
 {
@@ -156,8 +162,7 @@ static bool stage(struct csi_call *call, const char *directory, const char *poin
     if (stat(point, &st) != 0) {
         return fail_errno(call, "access", point);
     }
-    if (st.st_ino == inode ||
-        (strstr(options, ",ino32") != NULL && st.st_ino == (inode - 1) % UINT32_MAX + 1)) {
+    if (st.st_ino == inode || (strstr(options, ",ino32") != NULL && st.st_ino == ino32(inode))) {
         return true;
     }
     return unmount(call, point) && call_fail(call, GRPC_ABORTED, "%s was replaced", directory);
@@ -170,7 +175,7 @@ bool node_stage(struct csi_call *call)
     const char *point = resolve(call, request->staging_path);
     return directory != NULL && point != NULL &&
            volume_check_capability(call, request->capability, GRPC_FAILED_PRECONDITION) &&
-           call_lock(call, directory) && stage(call, directory, point, request->capability->mount);
+           call_lock(call, point) && stage(call, directory, point, request->capability->mount);
 }
 
 /* ---- publishing ---- */
@@ -245,10 +250,16 @@ bool node_publish(struct csi_call *call)
         (!value_parse_count(mount->group, &group) || group >= UINT32_MAX)) {
         return call_fail(call, GRPC_INVALID_ARGUMENT, "volume_mount_group is not a numeric id");
     }
-    /* The kubelet does not stage a volume again whose mount has ended. */
     const char *staging = resolve(call, request->staging_path);
-    if (staging == NULL || !call_lock(call, directory) || !stage(call, directory, staging, mount) ||
-        !clear_point(call, point, directory)) {
+    if (staging == NULL) {
+        return false;
+    }
+    if (strcmp(staging, point) == 0) {
+        return call_fail(call, GRPC_INVALID_ARGUMENT, "target_path is the staging path");
+    }
+    /* The kubelet does not stage a volume again whose mount has ended. */
+    if (!call_lock(call, point) || !call_lock_waiting(call, staging) ||
+        !stage(call, directory, staging, mount) || !clear_point(call, point, directory)) {
         return false;
     }
     int tree = open_tree(AT_FDCWD, staging, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
@@ -265,7 +276,7 @@ bool node_unstage(struct csi_call *call)
     const Csi__VolumePath *request = call->request;
     const char *directory = volume_path(call, VOLUMES, request->id);
     const char *point = resolve(call, request->path);
-    if (directory == NULL || point == NULL || !call_lock(call, directory)) {
+    if (directory == NULL || point == NULL || !call_lock(call, point)) {
         return false;
     }
     while (find_mount(point, directory) == THIS_VOLUME) {
@@ -304,12 +315,17 @@ static Csi__Usage *usage(struct csi_call *call, Csi__Unit unit, uint64_t total, 
 static bool measure(struct csi_call *call, const char *directory, const char *point,
                     struct statfs *ret_space)
 {
-    if (!volume_find(call, directory, NULL)) {
+    uint64_t inode;
+    struct stat st;
+    if (!volume_find(call, directory, &inode)) {
         return false;
     }
-    return statfs(point, ret_space) == 0 ||
-           call_fail(call, GRPC_UNAVAILABLE, "the mount has failed (%s); recreate the pod",
-                     strerror(errno));
+    if (statfs(point, ret_space) != 0 || stat(point, &st) != 0) {
+        return call_fail(call, GRPC_UNAVAILABLE, "the mount has failed (%s); recreate the pod",
+                         strerror(errno));
+    }
+    return st.st_ino == inode || st.st_ino == ino32(inode) ||
+           call_fail(call, GRPC_UNAVAILABLE, "%s was replaced; recreate the pod", directory);
 }
 
 bool node_stats(struct csi_call *call)

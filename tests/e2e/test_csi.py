@@ -419,3 +419,86 @@ def test_a_second_driver_leaves_the_socket_alone(node):
     assert second.returncode == 1 and "already in use" in second.stderr
     assert node("GetInfo").name == node("GetPluginInfo").name == "gfs.csi"
     assert node.socket.stat().st_mode & 0o077 == 0
+
+
+def test_many_pods_of_one_volume_start_and_end_at_once(node):
+    pods = [str(node.folder / f"pod{i}") for i in range(20)]
+    with concurrent.futures.ThreadPoolExecutor(len(pods)) as pool:
+        list(pool.map(lambda pod: node.publish("v", pod, group="5"), pods))
+        assert sorted(node.mounts()) == sorted([*pods, str(node.staging)])
+        list(pool.map(lambda pod: node("NodeUnpublishVolume", id="v", path=pod), pods))
+    assert node.mounts() == [str(node.staging)]
+    assert status(node.publish, "v", node.staging) == "INVALID_ARGUMENT"
+
+
+def test_a_pod_ends_while_another_waits_for_the_master(site, node):
+    old = node.publish("v", "old")
+    with concurrent.futures.ThreadPoolExecutor(2) as pool:
+        site.master.proc.send_signal(signal.SIGSTOP)
+        try:
+            calls = concurrent.futures.as_completed(
+                [pool.submit(status, node.publish, "v", "new") for _ in range(2)])
+            assert next(calls).result() == "ABORTED"
+            node("NodeUnpublishVolume", id="v", path=str(old))
+            new = str(node.folder / "new")
+            assert status(node, "NodeUnpublishVolume", id="v", path=new) == "ABORTED"
+        finally:
+            site.master.proc.send_signal(signal.SIGCONT)
+        assert next(calls).result() == "OK"
+
+
+def test_a_mount_of_a_replaced_directory_is_abnormal(site, controller, node):
+    old = node.publish("v")
+    site.ok("mv", f"{VOLUMES}/v", "/kubernetes/old")
+    controller.create("v")
+    condition = node("NodeGetVolumeStats", id="v", path=str(old)).condition
+    assert condition.abnormal and "replaced; recreate the pod" in condition.message
+    assert status(node.publish, "v", "new") == "ABORTED"
+    new = node.publish("v", "new", flags=["ino32"])
+    assert not node("NodeGetVolumeStats", id="v", path=str(new)).condition.abnormal
+
+
+def test_the_files_of_a_clone_get_the_goal_of_its_class(site, controller):
+    controller.create("v")
+    site.ok("mkdir", f"{VOLUMES}/v/d")
+    site.put_bytes(b"data", f"{VOLUMES}/v/d/f")
+    site.ok("setgoal", "2", f"{VOLUMES}/v/d/f")
+    source = {"volume": {"id": "v"}}
+    controller.create("same", source=source)
+    controller.create("other", source=source, parameters=pairs({"goal": "1"}))
+    for name, goal in (("v", 2), ("same", 2), ("other", 1)):
+        assert site.json("stat", f"{VOLUMES}/{name}/d/f")["goal"] == goal
+
+
+def test_a_retry_and_a_deletion_remove_what_a_crash_left(site, controller):
+    controller.create("v")
+    for name in ("volumes-v", "snapshots-s/abandoned"):
+        site.ok("mkdir", "-p", f"/kubernetes/incomplete/{name}")
+    controller.create("v")
+    controller("DeleteSnapshot", id="s")
+    assert site.ok("ls", "/kubernetes/incomplete").lines == []
+
+
+def test_listings_have_only_directories(site, controller):
+    controller.create("v")
+    controller("CreateSnapshot", name="s", volume_id="v")
+    site.ok("touch", f"{VOLUMES}/README", "/kubernetes/snapshots/README")
+    assert len(controller("ListVolumes").entries) == len(controller("ListSnapshots").entries) == 1
+
+
+def test_the_first_calls_do_not_each_connect_to_a_slow_master(folder):
+    calls = 64
+    with socket.create_server(("127.0.0.1", 0), backlog=1024) as silent:
+        driver = Driver(pathlib.Path(folder), "controller", "--timeout-s", "1",
+                        "--master", f"127.0.0.1:{silent.getsockname()[1]}")
+        try:
+            with grpc.insecure_channel(f"unix:{driver.socket}") as channel:
+                method = channel.unary_unary(METHODS["ListVolumes"][0])
+                pending = [method.future(b"", timeout=60 * SLOW) for _ in range(calls)]
+                assert {call.code().name for call in pending} == {"UNAVAILABLE"}
+        finally:
+            driver.stop()
+        silent.setblocking(False)
+        with pytest.raises(BlockingIOError):
+            for _ in range(calls):
+                silent.accept()[0].close()
