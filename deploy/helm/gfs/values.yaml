@@ -69,11 +69,12 @@ csi:
   # Used if the cluster has the VolumeSnapshot API.
   snapshotterImage: registry.k8s.io/sig-storage/csi-snapshotter:v8.3.0
 
+# Its `resources` apply to the driver and to each sidecar.
 controller:
   replicas: 2
   args: []
 
-# Node and mounter must run on the same nodes.
+# Node and mounter need the same `nodeSelector` and `tolerations`.
 node:
   args: []
   priorityClassName: system-node-critical

@@ -61,6 +61,8 @@ spec:
         {{- range $sidecars }}
         - name: {{ . }}
           image: {{ get $.Values.csi (print . "Image") | quote }}
+          imagePullPolicy: {{ $.Values.imagePullPolicy }}
+          resources: {{ $.Values.controller.resources | default dict | toJson }}
           args: [--csi-address=/csi/csi.sock, --leader-election, --timeout=2m]
           securityContext: {{ include "gfs.unprivileged" . }}
           volumeMounts: [{name: socket, mountPath: /csi}]

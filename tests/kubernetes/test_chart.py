@@ -1,0 +1,60 @@
+"""The chart's values. These tests need only helm."""
+
+import subprocess
+from pathlib import Path
+
+import pytest
+import yaml
+
+CHART = Path(__file__).resolve().parents[2] / "deploy/helm/gfs"
+
+
+def render(values):
+    command = ["helm", "template", "gfs", CHART, "-a", "snapshot.storage.k8s.io/v1"]
+    return subprocess.run([*command, "--set", values], capture_output=True, text=True, check=False)
+
+
+@pytest.mark.parametrize("values, cause", [
+    ("chunkservers.replicas=5", "chunkservers"),
+    ("master.storageClassName=local", "storageClassName"),
+    ("node.affinity.a=b", "affinity"),
+    ("storageClass.reclaimpolicy=Retain", "reclaimpolicy"),
+    ("storageClass.reclaimPolicy=retain", "Retain"),
+    ("storageClass.mountOptions=ro", "mountOptions"),
+    ("storageClass.parameters.mode=750", "quote"),
+    ("chunkserver.size=100", "size"),
+    ("chunkserver.size=100GB", "size"),
+    ("chunkserver.replicas=1", "--goal=1"),
+    ("master.replicas=2", "must be 3, 5, 7 or 9"),
+    ("csi.root=volumes", "root"),
+    ("csi.root=/", "root"),
+    ("csi.kubeletDir=kubelet", "kubeletDir"),
+    ("imagePullSecrets={registry}", "imagePullSecrets"),
+    ("node.nodeSelector.a=b", "same nodeSelector"),
+    ("mounter.tolerations=null", "same tolerations"),
+])
+def test_a_mistake_is_refused(values, cause):
+    result = render(values)
+    assert result.returncode != 0 and cause in result.stderr, result.stderr
+
+
+@pytest.mark.parametrize("values", [
+    "storageClass.parameters=null",
+    "chunkserver.replicas=1,master.args={--goal=1}",
+    "chunkserver.size=1.5Ti,csi.root=/k8s/,csi.cacheDir=/cache,imagePullSecrets[0].name=registry",
+    "node.nodeSelector.a=b,mounter.nodeSelector.a=b,admin.priorityClassName=low",
+    "external.masters=a:7400",
+    "global.a=b,enabled=true",  # as a subchart
+])
+def test_ordinary_values_are_accepted(values):
+    result = render(values)
+    assert result.returncode == 0, result.stderr
+
+
+def test_the_sidecars_get_resources_and_the_pull_policy():
+    text = render("controller.resources.limits.memory=1Gi,imagePullPolicy=Never").stdout
+    parts = {(part["kind"], part["metadata"]["name"]): part
+             for part in yaml.safe_load_all(text) if part}
+    containers = parts["Deployment", "gfs-controller"]["spec"]["template"]["spec"]["containers"]
+    assert [(one["resources"]["limits"]["memory"], one["imagePullPolicy"])
+            for one in containers] == [("1Gi", "Never")] * 4
