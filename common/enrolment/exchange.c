@@ -134,7 +134,7 @@ static void merge_masters(const char *known, const char *group, char ret_list[AU
     char items[AUTH_MASTERS_BYTES], *rest = items, *end = ret_list;
     size_t names = 0, members = 1;
     snprintf(items, sizeof(items), "%s", known);
-    *end = '\0';
+    ret_list[0] = '\0';
     for (const char *item; (item = strsep(&rest, ",")) != NULL;) {
         if (group[0] == '\0' || masters_has_names(item)) {
             end = stpcpy(stpcpy(end, names++ > 0 ? "," : ""), item);

@@ -2,6 +2,7 @@
  * A scene in which several clients of one user share a rate limit. Together they must get it, and
  * no more; each gets a share; another user is not delayed; and a new leader keeps the limit.
  */
+#include <assert.h>
 #include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
@@ -71,6 +72,7 @@ static void client_main(void *done)
 
 static void check_phase(void)
 {
+    assert(play.client_count > 0);
     uint64_t total = 0, share = play.per_s * PHASE_S / play.client_count;
     memset(play.done, 0, sizeof(play.done));
     /* The rate is by the master's clock. */

@@ -90,9 +90,10 @@ static void write_listing(struct backup *backup, const struct run_level *level,
     listing.entries = ctl_alloc((level->count + 1) * sizeof(Gfs__ArchiveEntry *));
     for (size_t i = 0; i < level->count; i++) {
         Gfs__ArchiveEntry *entry = kept_entry(&level->pairs[i]);
-        if (entry != NULL) {
-            listing.entries[listing.n_entries++] = entry;
+        if (entry == NULL) {
+            continue;
         }
+        listing.entries[listing.n_entries++] = entry;
         if (entry_is_file(entry)) {
             backup->used = entry_grow(backup->used, backup->used_count, sizeof *backup->used);
             memcpy(&backup->used[backup->used_count++], entry->content_id.data, ENTRY_ID_BYTES);

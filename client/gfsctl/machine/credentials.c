@@ -48,7 +48,7 @@ static struct auth_subject subject_of(const struct plan *plan, enum plan_role ro
     struct auth_subject subject = {.role = roles[role]};
     char service[16] = "", ip[ADDR_TEXT_MAX_BYTES], port[8] = "";
     ports_strip(listen, ip);
-    if (role >= PLAN_S3) {
+    if (role != PLAN_MASTER && role != PLAN_CHUNKSERVER) {
         snprintf(service, sizeof service, "%s@", plan_role_names[role]);
     }
     if (addr_port(listen) != GFS_PORT_MASTER_DEFAULT) {
