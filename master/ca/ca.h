@@ -80,14 +80,13 @@ enum gfs_err ca_token_revoke(const struct ca_step *step, const char *id) GFS_MUS
 
 /* The proven holder of a key. */
 struct ca_applicant {
+    Gfs__CaSubject *subject;
     uint8_t key_hash[AUTH_SHA256_BYTES];
     char serial[41];
-    Gfs__CaSubject *subject;
-    bool
-        is_certified; /* the authority has signed this serial and subject; else the serial is new */
+    bool is_certified; /* the CA has signed this serial and subject; else the serial is new */
     /* Results. */
-    const Gfs__CaCredential *granted; /* NULL: the token has made enough masters */
     bool is_new;
+    const Gfs__CaCredential *granted; /* NULL: the token has made enough masters */
 };
 enum gfs_err ca_enrol(const struct ca_step *step, const uint8_t *secret_hash,
                       struct ca_applicant *applicants, size_t count) GFS_MUST_CHECK;

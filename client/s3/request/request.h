@@ -89,6 +89,7 @@ struct request {
     const char *bucket_name; /* NULL: the request is for the service */
     const char *key;         /* NULL: it is for the bucket; else from request_parse_key */
     bool is_virtual_host;    /* the bucket was named by the Host header */
+    bool ends_connection;
     enum iam_action action;
     const struct operation *operation;
     const char *action_name; /* of STS or IAM, once it is known */
@@ -98,7 +99,6 @@ struct request {
     const struct bucket *bucket; /* NULL with OPERATION_NO_BUCKET, or for the service */
     struct payload *payload;
     struct throttle *throttle; /* NULL: it is not counted */
-    bool ends_connection;
 
     /* The operation's. With no sink, the body is XML or is dropped; see struct operation. */
     void *state;

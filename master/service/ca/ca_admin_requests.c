@@ -10,7 +10,7 @@
 
 static enum gfs_err check_issued(struct op *op, const Gfs__CaCredential *credential)
 {
-    struct auth_issued issued;
+    struct auth_issued issued = {0};
     size_t digits = strspn(credential->serial, "0123456789abcdef");
     if (digits == 0 || digits >= sizeof(issued.serial) || credential->serial[digits] != '\0' ||
         credential->revoked_s < 0 || credential->revoked_s > UINT32_MAX) {

@@ -55,6 +55,7 @@ static struct tenant_entry *add(struct service_tenants *tenants, const struct te
 
 static void forget(struct service_tenants *tenants, struct tenant_entry *take_entry)
 {
+    assert((take_entry->hh.prev == NULL) == (take_entry == tenants->entries));
     HASH_DEL(tenants->entries, take_entry); /* NOLINT(clang-analyzer-unix.Malloc) */
     free(take_entry);
 }
