@@ -423,6 +423,7 @@ static void parse_unnamed(struct request *request)
 {
     const Gfs__SnapshotRequest *msg = request->msg;
     request_add_path(request, msg->from, NS_ACCESS_READ, REQUEST_READS);
+    request->op_id = msg->op_id;
 }
 
 static void start_unnamed(struct op *op, struct request *request)
