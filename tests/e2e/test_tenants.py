@@ -213,5 +213,5 @@ def test_a_key_is_limited_across_gateways_and_leaves_them_threads(shared, make_s
     assert (bucket["name"], bucket["size"]) == ("/buckets/photos", 2 * len(LARGE))
 
     shared.ok("ratelimit", "set", "user", "sam", "requests=2")  # known only by the keys
-    wait_until(lambda: first.send(fast, "HEAD", "/photos")[0] == 200
+    wait_until(lambda: all(first.send(fast, "HEAD", "/photos")[0] == 200 for _ in range(4))
                and shared.json("ratelimit")[0]["delays"], "the user's limit covers each key")

@@ -86,6 +86,7 @@ static bool check(const ProtobufCMessage *message)
 static unsigned check_type(const ProtobufCMessageDescriptor *type)
 {
     unsigned small = 0;
+    random_state = 1; /* a new message must not change the values of the others */
     for (int round = 0; round < 200; round++) {
         arena_used = 0;
         small += check(make(type, 0));
