@@ -97,7 +97,7 @@ def test_a_running_cluster_is_switched_over(open_cluster, authority, monkeypatch
     for daemon in cluster.daemons():  # as a client from before there were credentials
         with socket.create_connection((daemon.addr.split(":")[0], daemon.port), 10) as sock:
             sock.sendall(wire.hello())
-            assert b"too old" in wire.read_frame(sock)[2]
+            assert b"authentication required; pass --credential FILE" in wire.read_frame(sock)[2]
     if not isinstance(cluster, GroupCluster):
         # A round that the restarts made necessary would raise the version, as the thief wants to.
         handle = cluster.json("stat", PATH)["chunks"][0]["handle"]
