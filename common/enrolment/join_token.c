@@ -34,12 +34,13 @@ static uint32_t checksum(const struct packed *packed, size_t bytes)
 void join_token_format(const struct join_token *token, char ret_text[JOIN_TOKEN_TEXT_BYTES])
 {
     struct packed packed = {.role = (uint8_t)token->role};
-    const uint8_t *data = (const uint8_t *)&packed;
+    uint8_t data[sizeof(packed)];
     size_t bytes = FIXED_BYTES + strlen(token->masters);
     memcpy(packed.pin, token->pin, sizeof(packed.pin));
     memcpy(packed.secret, token->secret, sizeof(packed.secret));
     memcpy(packed.masters, token->masters, bytes - FIXED_BYTES);
     packed.crc = checksum(&packed, bytes);
+    memcpy(data, &packed, sizeof(data));
     char *at = stpcpy(ret_text, PREFIX);
     for (size_t bit = 0; bit < 8 * bytes; bit += 6) {
         unsigned pair = (unsigned)data[bit / 8] << 8 | data[bit / 8 + 1];
