@@ -47,7 +47,7 @@ static void cs_options_derive(void *values)
     if (options->master[0] == '\0') {
         char *masters = need_memory(AUTH_MASTERS_BYTES);
         if (!enrolment_masters(options->credential, masters)) {
-            snprintf(masters, AUTH_MASTERS_BYTES, "127.0.0.1:%u", GFS_PORT_MASTER_DEFAULT);
+            snprintf(masters, AUTH_MASTERS_BYTES, "127.0.0.1:%d", GFS_PORT_MASTER_DEFAULT);
         }
         free((char *)options->master);
         options->master = masters;

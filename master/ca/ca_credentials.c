@@ -225,6 +225,7 @@ static enum gfs_err check_new(const struct ca_step *step, const Gfs__CaToken *to
 {
     const struct ca_table *table = &step->ca->tables[CA_CREDENTIALS];
     const Gfs__CaSubject *subject = record->subject;
+    assert(subject != NULL);
     bool is_user = subject->role == AUTH_ROLE_USER;
     if (subject->role != token->subject->role &&
         (token->subject->role != AUTH_ROLE_MASTER || is_user)) {

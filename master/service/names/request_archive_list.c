@@ -113,10 +113,11 @@ static void fill_entry(struct op *op, const struct ns_snapshot *snapshot, const 
 /* What a client must know before it keeps or replaces the file. Returns the chunks looked at. */
 static uint32_t fill_state(struct op *op, struct inode *file, Gfs__ArchiveEntry *entry)
 {
-    struct ns_object object = {0};
-    struct ns_version version = {0};
+    struct ns_object object;
+    struct ns_version version;
+    uint32_t cursor = 0;
     if (service_is_retained(op->ns, file) &&
-        ns_next_version(op->ns, file, &(uint32_t){0}, &object, &version) && version.is_current) {
+        ns_next_version(op->ns, file, &cursor, &object, &version) && version.is_current) {
         entry->bucket = inode_id(object.bucket);
         entry->key = (char *)op_copy(op, object.key, strlen(object.key) + 1).data;
     }
