@@ -87,7 +87,7 @@ def test_a_cluster_grows_from_one_machine(make_cluster, folder):
     put_files(cluster, folder)
     assert {server["host"] for server in cluster.json("servers")} == {"127.0.0.1"}
     assert "does not survive its loss" in cluster.ok("df").text
-    assert "does not survive its loss.</p>" in page(cluster)
+    assert "loss of one machine: all chunkservers are on one machine" in page(cluster)
     assert "last replica" in cluster.fails("maintenance", "--for", "1h", "host:127.0.0.1").err
 
     # A new master moves nothing for repair_grace_s, so fsck sees the chunks as they are.

@@ -58,7 +58,8 @@ class Site:
         while True:
             text = os.urandom(2000).hex()
             s3.put_object(Bucket=bucket, Key="a", Body=text.encode())
-            assert node.run(f"cp /mnt/gfs/buckets/{bucket}/{{a,b}}\n"
+            # An open must see the new object. The stat of cp may still see the old one.
+            assert node.run(f"cd /mnt/gfs/buckets/{bucket}; cat a >b; cd\n"
                             f"gfsctl cat /buckets/{bucket}/b") == text
             assert s3.get_object(Bucket=bucket, Key="b")["Body"].read() == text.encode()
             if time.monotonic() > until:
