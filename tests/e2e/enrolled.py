@@ -54,6 +54,7 @@ class EnrolledCluster(GroupCluster):
 
     def start(self):
         self.master.start()
+        self.wait_leader()
         self.ok("ca", "import", self.authority.path)
         token = self.token("--role", "master", "--uses", "unlimited")
         for master in self.masters:

@@ -293,7 +293,8 @@ def test_the_snapshot_of_the_root_is_one_moment_and_ends_with_its_run(make_clust
         run.kill()
         run.communicate()
         ends()
-        wait_until(lambda: cluster.json("df")["files"] == 2, "the snapshot is gone")
+        # After a restart nothing is freed during the grace period, 15 s.
+        wait_until(lambda: cluster.json("df")["files"] == 2, "the snapshot is gone", 40)
 
 
 def test_wrong_operands_destroy_nothing(route):
