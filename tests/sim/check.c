@@ -212,6 +212,13 @@ static void check_places_held(const struct registry *registry)
     }
 }
 
+static bool is_clone_ordered;
+
+void check_before_clone(void)
+{
+    is_clone_ordered = true;
+}
+
 void check_after_event(void)
 {
     const struct sim_node *node = sim->ran;
@@ -219,6 +226,10 @@ void check_after_event(void)
 
     if (!node || !node->up || sim->rolled_back)
         return;
+    if (is_clone_ordered) {
+        is_clone_ordered = false;
+        check_all_stores();
+    }
     cs = sim_chunkserver_of(node);
     if (cs) {
         check_leases(node->number);

@@ -48,6 +48,9 @@ struct check {
 struct check_chunk *check_chunk_of(uint64_t handle);
 /* Brings what is known of the servers' disks up to date. False: a server is down. */
 bool check_all_stores(void);
+/* Does that after this event. A deletion that no sample saw would make the copy look like a replica
+ * whose version fell. */
+void check_before_clone(void);
 /* Server i has just run. */
 void check_leases(uint32_t i);
 /* A master has just run. */

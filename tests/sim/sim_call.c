@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "check.h"
 #include "common/process/process.h"
 #include "common/rpc/msg_arena.h"
 #include "rpc.pb-c.h"
@@ -257,6 +258,9 @@ void sim_call_begin(struct rpc_conn *conn, const struct rpc_call_args *args)
     if (conn->state == SIM_CONN_CLOSED) {
         sim_call_refuse(conn->loop, args, GFS_ERR_CONN);
         return;
+    }
+    if (args->type == GFS_MSG_CLONE_CHUNK) {
+        check_before_clone();
     }
     if (sim->options.coding) {
         check_coding_call(args->type, args->msg, conn->with.peer_id);
