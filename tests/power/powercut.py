@@ -404,18 +404,29 @@ class Rig:
                 raise Loss(f"{series}: {count} links were acknowledged, and it has {numbers}")
         self.ledger.links = {}
 
+    def versions(self, path):
+        return [chunk["version"] for chunk in self.cluster.json("stat", path)["chunks"]]
+
     def check_each_server_alone(self):
+        def was_outdated(server, path):
+            """By a repair that raised the version while this check had the server stopped."""
+            return any(now > before and server not in replicas for before, now, replicas in
+                       zip(versions[path], self.versions(path), self.cluster.replicas(path)))
+
         self.check(self.ledger.files)
+        versions = {path: self.versions(path) for path in self.ledger.files}
         good = {path: self.cluster.replicas(path) for path in self.ledger.files}
         for server in self.cluster.servers:
             others = [other for other in self.cluster.servers if other is not server]
             for other in others:
                 other.kill()
             self.check([path for path, chunks in good.items()
-                        if all(server in replicas for replicas in chunks)])
+                        if all(server in replicas for replicas in chunks)
+                        and not was_outdated(server, path)])
             for other in others:
                 other.start()
             self.cluster.wait_servers_up(3)
+        self.check(self.ledger.files)
 
 
 class GroupRig(Rig):
