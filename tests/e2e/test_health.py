@@ -230,7 +230,8 @@ def test_an_incomplete_cluster_is_told_to_grow(folder):
         cluster.ok("masters", "remove", cluster.follower().addr)
         report = wait_status(cluster, "writes_fail")
         assert "gfsctl join" in report["problems"][0]["next"]
-        assert "two_masters" in checks(report["hints"])
+        wait_until(lambda: "two_masters" in checks(wait_status(cluster, "writes_fail")["hints"]),
+                   "the master that answers knows of the removal")
 
 
 def test_every_check_is_documented():
