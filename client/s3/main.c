@@ -2,10 +2,13 @@
 #include <assert.h>
 #include <errno.h>
 #include <malloc.h>
+#include <pthread.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/param.h>
 #include <sys/random.h>
+#include <time.h>
+#include <unistd.h>
 
 #include "client/admin/admin.h"
 #include "client/s3/auth/s3_auth.h"
@@ -22,6 +25,7 @@
 #define TICK_MS       1000U
 #define DRAIN_TICK_MS 20U
 #define DRAIN_MS      10000U
+#define DISCONNECT_S  3
 #define MALLOC_ARENAS 4
 /* Buffers of a MiB are reused, since fresh pages cost more than filling them. */
 #define MALLOC_MMAP_BYTES (2 << 20)
@@ -227,15 +231,38 @@ static void serve(struct program *program)
     heartbeat_stop(heartbeat);
 }
 
-static void release(struct program *program)
+static void *disconnect(void *arg)
 {
-    struct gateway *gateway = &program->gateway;
+    struct program *program = arg;
     expiry_stop(program->expiry);
     server_free(program->server);
+    gfs_disconnect(program->gateway.fs);
+    return NULL;
+}
+
+/* Calls to a cluster that does not answer cannot be cancelled. Exiting without them is safe, since
+ * their requests were not acknowledged. */
+static void disconnect_or_exit(struct program *program, int status)
+{
+    const struct timespec deadline = {.tv_sec = time(NULL) + DISCONNECT_S + 1};
+    pthread_t thread;
+    if (pthread_create(&thread, NULL, disconnect, program) != 0) {
+        disconnect(program);
+    } else if (pthread_timedjoin_np(thread, NULL, &deadline) != 0) {
+        log_event(LOG_WARN, "s3_calls_abandoned", "waited_s=%d", DISCONNECT_S);
+        audit_flush(program->gateway.audit);
+        log_flush();
+        _exit(status);
+    }
+}
+
+static void release(struct program *program, int status)
+{
+    struct gateway *gateway = &program->gateway;
     http_free(program->http);
+    disconnect_or_exit(program, status);
     loop_timer_release(&program->tick);
     loop_free(program->loop);
-    gfs_disconnect(gateway->fs);
     audit_free(gateway->audit);
     key_cache_free(gateway->keys);
     media_types_release(&gateway->media_types);
@@ -259,10 +286,10 @@ int main(int argc, char **argv)
     mallopt(M_ARENA_MAX, MALLOC_ARENAS);
     mallopt(M_MMAP_THRESHOLD, MALLOC_MMAP_BYTES);
     mallopt(M_TRIM_THRESHOLD, MALLOC_TRIM_BYTES);
-    bool has_started = start(&program);
-    if (has_started) {
+    int status = start(&program) ? 0 : 1;
+    if (status == 0) {
         serve(&program);
     }
-    release(&program);
-    return has_started ? 0 : 1;
+    release(&program, status);
+    return status;
 }

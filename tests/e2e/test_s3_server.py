@@ -369,3 +369,24 @@ def test_it_is_ready_while_the_master_answers(make_cluster, make_site):
     assert status("/healthz") == 200
     cluster.master.start()
     wait_until(lambda: status("/readyz") == 200, "it is ready again", 60)
+
+
+@pytest.mark.parametrize("signo", [signal.SIGKILL, signal.SIGSTOP])
+def test_it_stops_although_the_master_does_not_answer(make_cluster, make_site, folder, signo):
+    cluster = make_cluster(servers=1)
+    site = make_site(cluster, "--timeout-s", "3600", "--lifecycle-interval-ms", "100",
+                     "--audit-dir", f"{folder}/audit").start()
+    gateway = site.gateway
+    assert gateway.send(site.key, "PUT", "/bucket")[0] == 200
+    cluster.master.may_be_dead = True
+    cluster.master.signal(signo)
+    with pytest.raises(TimeoutError):
+        connection = gateway.connect()
+        connection.timeout = 1.5
+        connection.request("GET", "/bucket/k")
+        connection.getresponse()
+    gateway.signal(signal.SIGINT)  # a second signal ends the wait for requests
+    assert gateway.terminate() == 0
+    assert "event=s3_calls_abandoned" in gateway.log()
+    assert "CreateBucket" in tail(f"{folder}/audit/audit.log")
+    cluster.master.kill()
