@@ -10,6 +10,7 @@ from __future__ import annotations
 import ctypes
 import os
 import pathlib
+import re
 from ctypes import c_bool, c_char_p, c_int, c_int64, c_size_t, c_uint32, c_uint64, c_void_p
 
 from ._checks import checked
@@ -165,9 +166,13 @@ def places() -> list[str]:
         [SONAME, f"/usr/local/lib/{SONAME}"]
 
 
+def numbers(version: str) -> list[int]:
+    return [int(number) for number in re.findall(r"\d+", version)]
+
+
 def load() -> ctypes.CDLL:
     """The library, its functions typed. ImportError says where it was looked for, or both versions
-    when they do not fit."""
+    when the library is older."""
     found = None
     reasons = []
     for place in places():
@@ -185,7 +190,7 @@ def load() -> ctypes.CDLL:
                           "ldconfig) or name it in GFS_LIBRARY")
     found.gfs_version.restype = T
     version = found.gfs_version().decode()
-    if version != VERSION:
+    if numbers(version) < numbers(VERSION):
         raise ImportError(f"gfs: this package is of version {VERSION}, {place} is {version}: "
                           "install both from one release")
     types = {name: (INT, *arguments) for name, arguments in CALLS.items()} | OTHERS

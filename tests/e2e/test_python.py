@@ -397,14 +397,24 @@ def test_a_library_that_is_missing_or_does_not_fit(folder):
     assert "Install it" in import_error(GFS_LIBRARY=os.path.join(folder, "none.so"))
     source, other = os.path.join(folder, "other.c"), os.path.join(folder, "other.so")
     with open(source, "w") as file:
-        file.write('const char *gfs_version(void) { return "9.8.7"; }\n')
+        file.write('const char *gfs_version(void) { return "0.0.10"; }\n')
     subprocess.run(["gcc", "-shared", "-fPIC", "-o", other, source], check=True)
     said = import_error(GFS_LIBRARY=other)
-    assert "9.8.7" in said and gfs.__version__ in said
+    assert "0.0.10" in said and gfs.__version__ in said
     with open(source, "w") as file:
         file.write(f'const char *gfs_version(void) {{ return "{gfs.__version__}"; }}\n')
     subprocess.run(["gcc", "-shared", "-fPIC", "-o", other, source], check=True)
     assert f"{other} is an older build" in import_error(GFS_LIBRARY=other)
+
+
+def test_a_newer_library_is_accepted(folder):
+    newer, lib = os.path.join(folder, "newer.so"), os.path.abspath(os.path.join(BUILD, "lib"))
+    subprocess.run(["gcc", "-shared", "-fPIC", "-o", newer, "-xc", "-", f"-L{lib}",
+                    f"-Wl,-rpath,{lib},--no-as-needed", "-lgfs"], check=True, text=True,
+                   input='const char *gfs_version(void) { return "0.100.0"; }')
+    program = "import gfs; assert gfs._library.lib.gfs_version() == b'0.100.0'"
+    subprocess.run([sys.executable, "-B", "-c", program], check=True,
+                   env=dict(os.environ, GFS_LIBRARY=newer, PYTHONPATH=os.path.join(ROOT, "python")))
 
 
 def test_pip_installs_it_without_a_network(folder, cluster):
