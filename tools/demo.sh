@@ -16,9 +16,9 @@ MIN_FREE_KIB=$((16 * DEMO_MIB * 1024))
 
 WORK=$(mktemp -d "$BUILD/demo-XXXXXX")
 export CLUSTER_DIR="$WORK/cluster" QUIET=1 SERVERS=4
-# A server that went away is waited for a minute by default; here nobody wants to sit so long.
+# A server that went away is waited for by default; here nobody wants to sit so long.
 mkdir "$CLUSTER_DIR"
-echo "repair_grace_s = 3" >"$CLUSTER_DIR/master.conf"
+printf '%s = 3\n' repair_grace_s rollback_wait_s >"$CLUSTER_DIR/master.conf"
 MASTERS=${MASTERS:-1}
 export MASTERS
 HEAL_TIMEOUT_S=120

@@ -25,8 +25,8 @@ static const struct {
                                      "files"},
     [CONVERT_WAIT_UPGRADE] = {"upgrade", "a master or chunkserver runs a release without erasure "
                                          "coding; upgrade it"},
-    [CONVERT_WAIT_METADATA] = {"metadata", "the metadata was restored or is not confirmed, so no "
-                                           "replica may be deleted; see gfsctl orphans"},
+    [CONVERT_WAIT_METADATA] = {"metadata", "a chunkserver has not reported to this master, or the "
+                                           "metadata was restored; see gfsctl df and orphans"},
 };
 
 const char *convert_wait_name(enum convert_wait wait)

@@ -193,3 +193,16 @@ def test_many_coded_chunks(make_cluster):
     found = cluster.fails("--json", "fsck").json()
     assert (found["files"], found["chunks"], found["lost"]) == (16, 1280, [])
     assert {len(chunk["paths"]) for chunk in found["under_replicated"]} == {16}
+
+
+def test_a_server_that_a_new_master_has_not_heard_delays_conversion(make_cluster):
+    cluster = make_coded(make_cluster, "none", servers=5)
+    kill(cluster, cluster.servers[0])
+    cluster.put_bytes(random_bytes(MIB), FILE)
+    cluster.master.restart()
+    cluster.wait_servers_up(4)
+    set_code(cluster, "2+2")
+    wait_until(lambda: "a chunkserver has not reported" in cluster.ok("why", FILE).text,
+               "the cause is named", 40)
+    cluster.ok("set", "rollback_wait_s", "0")
+    wait_coded(cluster, FILE, "2+2")
