@@ -231,8 +231,8 @@ static void fill_set_reply(struct op *op, const char *before, const char *value)
     Gfs__SetOptionReply *reply = op_alloc(op, 1, sizeof(*reply));
     if (reply != NULL) {
         gfs__set_option_reply__init(reply);
-        reply->value = (char *)op_copy(op, value, strlen(value) + 1).data;
-        reply->before = (char *)op_copy(op, before, strlen(before) + 1).data;
+        reply->value = op_copy_text(op, value);
+        reply->before = op_copy_text(op, before);
         op->reply = &reply->base;
     }
 }
@@ -324,12 +324,6 @@ const struct request_type request_set_option = {
     .serve = serve_set_option,
 };
 
-static char *copy_text(struct op *op, const char *text)
-{
-    char *copy = (char *)op_copy(op, text, strlen(text) + 1).data;
-    return copy != NULL ? copy : (char *)(uintptr_t) "";
-}
-
 static void fill_option(struct op *op, const struct config_option *option, Gfs__Option *ret_option)
 {
     const struct service_set_options *set = op->service->set_options;
@@ -350,12 +344,12 @@ static void fill_option(struct op *op, const struct config_option *option, Gfs__
         is_default = set->started.ram_bytes != 0 && strcmp(start, derived) == 0;
     }
     gfs__option__init(ret_option);
-    ret_option->name = copy_text(op, option->name);
-    ret_option->value = copy_text(op, value);
-    ret_option->start_value = copy_text(op, start);
-    ret_option->range = copy_text(op, range);
-    ret_option->unit = copy_text(op, option->unit);
-    ret_option->help = copy_text(op, option->help);
+    ret_option->name = op_copy_text(op, option->name);
+    ret_option->value = op_copy_text(op, value);
+    ret_option->start_value = op_copy_text(op, start);
+    ret_option->range = op_copy_text(op, range);
+    ret_option->unit = op_copy_text(op, option->unit);
+    ret_option->help = op_copy_text(op, option->help);
     ret_option->live = option->live;
     ret_option->source = set->set[option - OPTIONS] ? GFS__OPTION_SOURCE__OPTION_SET
                          : is_default               ? GFS__OPTION_SOURCE__OPTION_DEFAULT

@@ -90,7 +90,7 @@ static enum gfs_err apply_status(struct op *op, struct request *request)
     reply->format = ns_format_number(request->ns);
     reply->newest_format = RECORD_FORMAT;
     if (!reply->is_finished && find_obstacle(op->service, obstacle) != GFS_OK) {
-        reply->obstacle = (char *)op_copy(op, obstacle, strlen(obstacle) + 1).data;
+        reply->obstacle = op_copy_text(op, obstacle);
     }
     return GFS_OK;
 }

@@ -89,9 +89,9 @@ static Gfs__Replica **make_replicas(const struct chunk_viewer *viewer, uint64_t 
         const struct registry_server *server = registry_get(viewer->view.registry, list->slots[i]);
         gfs__replica__init(&replicas[i]);
         replicas[i].server = op_copy(op, server->uuid, GFS_UUID_BYTES);
-        replicas[i].addr = (char *)op_copy(op, server->addr, strlen(server->addr) + 1).data;
-        replicas[i].host = (char *)op_copy(op, server->host, strlen(server->host) + 1).data;
-        replicas[i].rack = (char *)op_copy(op, server->rack, strlen(server->rack) + 1).data;
+        replicas[i].addr = op_copy_text(op, server->addr);
+        replicas[i].host = op_copy_text(op, server->host);
+        replicas[i].rack = op_copy_text(op, server->rack);
         replicas[i].state = list->states[i];
         const struct token_wanted wanted = {viewer->holder, server,  TOKEN_READ,
                                             handle,         version, over};

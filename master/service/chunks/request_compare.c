@@ -175,7 +175,7 @@ static void fill_replicas(const struct step *step)
     for (uint8_t i = 0; list != NULL && items != NULL && i < compare->count; i++) {
         const char *addr = addr_of(step->op->service, &compare->replicas[i]);
         gfs__compared_replica__init(&items[i]);
-        items[i].addr = (char *)op_copy(step->op, addr, strlen(addr) + 1).data;
+        items[i].addr = op_copy_text(step->op, addr);
         items[i].content = compare->replicas[i].content;
         items[i].err = compare->replicas[i].err;
         list[step->reply->n_replicas++] = &items[i];

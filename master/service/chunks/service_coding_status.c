@@ -48,7 +48,7 @@ static void fill_reason(struct op *op, const struct convert_status *from, Gfs__C
         (void)snprintf(text, sizeof(text), "the last attempt failed, and will be repeated: %s",
                        gfs_err_text(from->last_err));
         status->reason = (char *)"failing";
-        status->advice = (char *)op_copy(op, text, strlen(text) + 1).data;
+        status->advice = op_copy_text(op, text);
         return;
     }
     cause = status->stalled_chunks > 0 ? cause : CONVERT_WAIT_REPAIR;

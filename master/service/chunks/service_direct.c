@@ -337,8 +337,8 @@ static void describe(struct op *op, const struct reserved *reservation, uint32_t
     if (server == NULL) {
         return;
     }
-    ret_replica->addr = (char *)op_copy(op, server->addr, strlen(server->addr) + 1).data;
-    ret_replica->host = (char *)op_copy(op, server->host, strlen(server->host) + 1).data;
+    ret_replica->addr = op_copy_text(op, server->addr);
+    ret_replica->host = op_copy_text(op, server->host);
     const struct token_wanted wanted = {op->request->conn,         server, TOKEN_WRITE,
                                         reservation->first + part, 0,      0};
     uint8_t token[TOKEN_BYTES];

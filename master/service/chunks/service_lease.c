@@ -580,9 +580,9 @@ Gfs__Lease *op_make_lease(struct op *op, const struct lease_grant *grant)
         gfs__replica__init(&replicas[i]);
         /* Copied: the reply may wait for the journal while the server registers again. */
         replicas[i].server = op_copy(op, server->uuid, GFS_UUID_BYTES);
-        replicas[i].addr = (char *)op_copy(op, server->addr, strlen(server->addr) + 1).data;
-        replicas[i].host = (char *)op_copy(op, server->host, strlen(server->host) + 1).data;
-        replicas[i].rack = (char *)op_copy(op, server->rack, strlen(server->rack) + 1).data;
+        replicas[i].addr = op_copy_text(op, server->addr);
+        replicas[i].host = op_copy_text(op, server->host);
+        replicas[i].rack = op_copy_text(op, server->rack);
         list[i] = &replicas[i];
     }
     lease->replicas = list;

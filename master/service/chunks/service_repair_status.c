@@ -5,15 +5,10 @@
 #include "master/repair/repair.h"
 #include "repair.pb-c.h"
 
-static char *copy_text(struct op *op, const char *text)
-{
-    return (char *)op_copy(op, text, strlen(text) + 1).data;
-}
-
 static char *copy_addr(struct op *op, uint16_t slot)
 {
     const struct registry_server *server = registry_get(&op->service->registry, slot);
-    return copy_text(op, server != NULL ? server->addr : "");
+    return op_copy_text(op, server != NULL ? server->addr : "");
 }
 
 static ProtobufCBinaryData copy_path(struct op *op, const struct chunk *chunk)
@@ -46,8 +41,8 @@ static void fill_copy(struct op *op, const struct repair_copy *copy, uint64_t no
     }
     info->from = copy_addr(op, copy->state == REPAIR_TRIMMING ? CHUNK_SERVER_MAX : copy->source);
     info->to = copy_addr(op, copy->target);
-    info->why = copy_text(op, repair_class_name((enum repair_class)copy->cls));
-    info->state = copy_text(op, repair_state_name((enum repair_state)copy->state));
+    info->why = op_copy_text(op, repair_class_name((enum repair_class)copy->cls));
+    info->state = op_copy_text(op, repair_state_name((enum repair_state)copy->state));
     info->bytes = copy->bytes;
     info->blocks_done = copy->blocks_done;
     info->blocks_total = copy->blocks_total;
@@ -78,7 +73,7 @@ static void fill_classes(struct op *op, const struct repair_status *status, Gfs_
     }
     for (int i = 0; i < REPAIR_CLASSES; i++) {
         gfs__repair_class__init(&infos[i]);
-        infos[i].name = copy_text(op, repair_class_name((enum repair_class)i));
+        infos[i].name = op_copy_text(op, repair_class_name((enum repair_class)i));
         infos[i].chunks = status->chunks[i];
         infos[i].bytes = status->bytes[i];
         infos[i].queued = status->queued[i];
@@ -110,7 +105,7 @@ static enum gfs_err apply_repair(struct op *op, struct request *request)
         reply->lost = status.lost;
         reply->blocked = service_blocked_copies(op, &status.shortages, NULL);
         reply->rate = status.rate;
-        reply->limited_by = copy_text(op, repair_limit_name(status.limited_by));
+        reply->limited_by = op_copy_text(op, repair_limit_name(status.limited_by));
         reply->left_bytes = status.left_bytes;
         reply->left_chunks = status.left_chunks;
         reply->eta_known = status.eta_s != REPAIR_ETA_UNKNOWN;

@@ -123,8 +123,8 @@ static void add_replicas(struct op *op, const struct chunk *chunk, Gfs__CheckedC
         const struct registry_server *server = registry_get(&service->registry, location.server);
         gfs__replica__init(&replicas[i]);
         replicas[i].server = op_copy(op, server->uuid, GFS_UUID_BYTES);
-        replicas[i].addr = (char *)op_copy(op, server->addr, strlen(server->addr) + 1).data;
-        replicas[i].rack = (char *)op_copy(op, server->rack, strlen(server->rack) + 1).data;
+        replicas[i].addr = op_copy_text(op, server->addr);
+        replicas[i].rack = op_copy_text(op, server->rack);
         replicas[i].state = service_replica_state(&service->registry, &location);
         checked->replicas[checked->n_replicas++] = &replicas[i];
     }

@@ -90,7 +90,7 @@ static bool fsck_orphans(struct fsck *fsck, uint64_t from)
         const struct registry_server *server = registry_get(&service->registry, list[i].slot);
         gfs__orphan__init(&orphans[i]);
         orphans[i].handle = list[i].handle;
-        orphans[i].addr = (char *)op_copy(op, server->addr, strlen(server->addr) + 1).data;
+        orphans[i].addr = op_copy_text(op, server->addr);
         orphans[i].age_ms = now_ms - list[i].first_ms;
         pointers[i] = &orphans[i];
     }

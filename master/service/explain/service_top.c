@@ -87,8 +87,8 @@ static void fill_servers(struct op *op, Gfs__TopReply *reply)
         Gfs__ServerLoad *load = &loads[reply->n_servers];
         gfs__server_load__init(load);
         load->id = op_copy(op, server->uuid, GFS_UUID_BYTES);
-        load->addr = (char *)op_copy(op, server->addr, strlen(server->addr) + 1).data;
-        load->rack = (char *)op_copy(op, server->rack, strlen(server->rack) + 1).data;
+        load->addr = op_copy_text(op, server->addr);
+        load->rack = op_copy_text(op, server->rack);
         load->up = server->up;
         load->capacity_bytes = server->load.capacity_bytes;
         load->used_bytes = server->load.used_bytes;
@@ -116,7 +116,7 @@ static void fill_clients(struct op *op, Gfs__TopReply *reply)
         Gfs__ClientLoad *load = &loads[reply->n_clients];
         gfs__client_load__init(load);
         load->id = op_copy(op, client->id, GFS_UUID_BYTES);
-        load->addr = (char *)op_copy(op, client->addr, strlen(client->addr) + 1).data;
+        load->addr = op_copy_text(op, client->addr);
         load->count = client->count;
         load->idle_ms = now_ms - client->last_ms;
         pointers[reply->n_clients++] = load;

@@ -95,8 +95,8 @@ static void fill_servers(struct whatif *whatif)
             Gfs__Replica *meant = &servers[whatif->reply->n_servers];
             gfs__replica__init(meant);
             meant->server = op_copy(op, server->uuid, GFS_UUID_BYTES);
-            meant->addr = (char *)op_copy(op, server->addr, strlen(server->addr) + 1).data;
-            meant->rack = (char *)op_copy(op, server->rack, strlen(server->rack) + 1).data;
+            meant->addr = op_copy_text(op, server->addr);
+            meant->rack = op_copy_text(op, server->rack);
             meant->state =
                 server->up ? GFS__REPLICA_STATE__REPLICA_OK : GFS__REPLICA_STATE__REPLICA_MISSING;
             pointers[whatif->reply->n_servers++] = meant;

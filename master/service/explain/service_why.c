@@ -413,7 +413,7 @@ static void why_machine(struct why *why, const struct registry_selection *select
     for (size_t at = 0; (server = registry_next_selected(registry, selection, &at)) != NULL;) {
         servers++;
         up += server->up;
-        const char *addr = (char *)op_copy(why->op, server->addr, strlen(server->addr) + 1).data;
+        const char *addr = op_copy_text(why->op, server->addr);
         why_fact(why, addr, "%s", service_states[service_state_of(server)]);
     }
     why_verdict(why, "%u of its %u chunkservers are up", up, servers);

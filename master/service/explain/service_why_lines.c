@@ -10,7 +10,7 @@ static char *why_text(struct why *why, const char *fmt, va_list args)
 {
     char line[WHY_LINE_BYTES];
     vsnprintf(line, sizeof(line), fmt, args);
-    char *copy = (char *)op_copy(why->op, line, strlen(line) + 1).data;
+    char *copy = op_copy_text(why->op, line);
     return copy != NULL ? copy : (char *)(uintptr_t) "";
 }
 

@@ -138,29 +138,24 @@ static bool manages(const struct op *op, const struct access_key *admin,
 
 /* ---- replies ---- */
 
-static char *copy_text(struct op *op, const char *text)
-{
-    return (char *)op_copy(op, text, strlen(text) + 1).data;
-}
-
 static void describe(struct op *op, const struct access_key *key, Gfs__AccessKey *ret_info)
 {
     const Gfs__AccessKeyRecord *record = key->record;
     gfs__access_key__init(ret_info);
     ret_info->usable = true;
-    ret_info->access_key = copy_text(op, key->id);
-    ret_info->name = copy_text(op, record->name);
-    ret_info->directory = copy_text(op, record->directory);
+    ret_info->access_key = op_copy_text(op, key->id);
+    ret_info->name = op_copy_text(op, record->name);
+    ret_info->directory = op_copy_text(op, record->directory);
     ret_info->uid = record->uid;
     ret_info->gids = (uint32_t *)op_copy(op, record->gids, record->n_gids * sizeof(uint32_t)).data;
     ret_info->n_gids = record->n_gids;
     ret_info->created_ms = record->created_ms;
     ret_info->admin = record->admin;
     ret_info->imported = record->encrypted_secret.len > 0;
-    ret_info->bucket = copy_text(op, record->bucket);
-    ret_info->prefix = copy_text(op, record->prefix);
+    ret_info->bucket = op_copy_text(op, record->bucket);
+    ret_info->prefix = op_copy_text(op, record->prefix);
     ret_info->access = record->access;
-    ret_info->policy = copy_text(op, record->policy);
+    ret_info->policy = op_copy_text(op, record->policy);
 }
 
 /* Only a gateway gets an imported secret or the session key. */
@@ -174,7 +169,7 @@ static enum gfs_err reply_with_key(struct op *op, const struct access_key *key, 
     describe(op, key, reply);
     enum gfs_err err = key_secret_open(op, key->record, &secrets);
     if (err == GFS_OK && (is_for_gateway || !reply->imported)) {
-        reply->secret_key = copy_text(op, secrets.secret_key);
+        reply->secret_key = op_copy_text(op, secrets.secret_key);
     }
     if (err == GFS_OK && is_for_gateway) {
         reply->session_key = op_copy(op, secrets.session_key, sizeof(secrets.session_key));
@@ -526,7 +521,7 @@ static enum gfs_err apply_archive(struct op *op, struct request *request)
         if (info->usable) {
             const struct access_key *key = key_table_find(op->service, info->access_key);
             err = key_secret_open(op, key->record, &secrets);
-            info->secret_key = copy_text(op, secrets.secret_key);
+            info->secret_key = op_copy_text(op, secrets.secret_key);
         }
         explicit_bzero(&secrets, sizeof(secrets));
     }

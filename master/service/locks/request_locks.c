@@ -30,7 +30,7 @@ static void describe(struct op *op, const struct lock_entry *entry, Gfs__LockInf
     ret_info->waiting = entry->waiting;
     ret_info->path = path_of(op, entry->inode);
     const char *user = session->record.user;
-    ret_info->user = (char *)op_copy(op, user, strlen(user) + 1).data;
+    ret_info->user = op_copy_text(op, user);
 }
 
 static enum gfs_err apply(struct op *op, struct request *request)

@@ -119,7 +119,7 @@ static uint32_t fill_state(struct op *op, struct inode *file, Gfs__ArchiveEntry 
     if (service_is_retained(op->ns, file) &&
         ns_next_version(op->ns, file, &cursor, &object, &version) && version.is_current) {
         entry->bucket = inode_id(object.bucket);
-        entry->key = (char *)op_copy(op, object.key, strlen(object.key) + 1).data;
+        entry->key = op_copy_text(op, object.key);
     }
     struct repair_view view;
     struct inode_attr attr;

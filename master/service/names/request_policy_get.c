@@ -40,11 +40,11 @@ static Gfs__PolicyGetReply *fill_policy(struct op *op, const struct inode *inode
         }
         if (key == POLICY_LABEL) {
             const char *word = ns_label_word(op->service->parts.ns, value.from);
-            said->word = (char *)op_copy(op, word, strlen(word) + 1).data;
+            said->word = op_copy_text(op, word);
         } else if (key == POLICY_CODE) {
             char word[CODE_TEXT_BYTES];
             code_policy_format(value.value, word);
-            said->word = (char *)op_copy(op, word, strlen(word) + 1).data;
+            said->word = op_copy_text(op, word);
         } else if (key == POLICY_RETAIN_MODE) {
             said->word = (char *)retention_mode_name(value.value);
         }
@@ -91,7 +91,7 @@ static void fill_unmet(struct op *op, const struct inode *inode, Gfs__PolicyGetR
     for (uint32_t key = 0; list != NULL && key < POLICY_KEYS; key++) {
         char text[160];
         if (service_policy_fault(op->service, inode, key, text, sizeof(text))) {
-            list[reply->n_unmet] = (char *)op_copy(op, text, strlen(text) + 1).data;
+            list[reply->n_unmet] = op_copy_text(op, text);
             reply->n_unmet += list[reply->n_unmet] != NULL;
         }
     }

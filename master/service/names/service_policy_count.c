@@ -88,7 +88,7 @@ static void count_faults(struct policy_count *count, const struct inode *dir)
         }
         gfs__policy_fault__init(fault);
         fault->path = service_policy_path(op, dir);
-        fault->text = (char *)op_copy(op, text, strlen(text) + 1).data;
+        fault->text = op_copy_text(op, text);
         if (fault->text != NULL) {
             reply->faults[reply->n_faults++] = fault;
         }

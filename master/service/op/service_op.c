@@ -154,6 +154,11 @@ ProtobufCBinaryData op_copy(struct op *op, const void *data, size_t len_bytes)
     return copy;
 }
 
+char *op_copy_text(struct op *op, const char *text)
+{
+    return (char *)op_copy(op, text, strlen(text) + 1).data;
+}
+
 /* False if another master may be leader by now, so that what the op read may be stale. */
 static bool op_may_tell(const struct op *op)
 {

@@ -211,6 +211,8 @@ void *op_make_reply(struct op *op, const ProtobufCMessageDescriptor *descriptor)
 /* For timestamps that are shown. It may be wrong by any amount: measure ages by ns_uptime_ms. */
 int64_t service_wall_ms(void);
 ProtobufCBinaryData op_copy(struct op *op, const void *data, size_t len_bytes);
+/* NULL as from op_alloc. */
+char *op_copy_text(struct op *op, const char *text);
 #define SERVICE_NO_SLOT UINT16_MAX
 /* Counts up-to-date replicas on servers that are up, except the one on but_slot. */
 uint32_t service_good_replicas(const struct service *service, const struct chunk *chunk,

@@ -93,11 +93,6 @@ static void fill_why(const struct service *service, const struct registry_server
     }
 }
 
-static char *copy_text(struct op *op, const char *text)
-{
-    return (char *)op_copy(op, text, strlen(text) + 1).data;
-}
-
 Gfs__BlockedCopies *service_blocked_copies(struct op *op, const struct shortage_count *count,
                                            const bool *assumed_down)
 {
@@ -111,8 +106,8 @@ Gfs__BlockedCopies *service_blocked_copies(struct op *op, const struct shortage_
     gfs__blocked_copies__init(blocked);
     blocked->chunks = shortage_blocked_chunks(count);
     blocked->bytes = count->blocked_bytes;
-    blocked->reason = copy_text(op, shortage_name(worst));
-    blocked->advice = copy_text(op, advice);
+    blocked->reason = op_copy_text(op, shortage_name(worst));
+    blocked->advice = op_copy_text(op, advice);
     return blocked;
 }
 
@@ -204,7 +199,7 @@ char *service_warnings(struct op *op)
         snprintf(strchr(warnings.text, '\0'), WARNING_BYTES, "and %zu more servers\n",
                  warnings.count - WARNINGS_MAX);
     }
-    return copy_text(op, warnings.text);
+    return op_copy_text(op, warnings.text);
 }
 
 struct space service_space(const struct service *service, char ret_blocker[SERVICE_BLOCKER_BYTES])
@@ -239,10 +234,10 @@ void service_fill_status(struct op *op, Gfs__StatfsReply *reply)
     status->writable_bytes = space.writable_bytes;
     status->servers_full = space.full_servers;
     status->servers_failing = space.failing_servers;
-    status->write_blocker = copy_text(op, blocker);
+    status->write_blocker = op_copy_text(op, blocker);
     status->foreign_servers = (uint32_t)service_foreign_count(op->service);
     status->looks_empty = service_looks_empty(op->service);
-    status->foreign_warning = copy_text(op, warning);
+    status->foreign_warning = op_copy_text(op, warning);
     reply->capacity_bytes = space.capacity_bytes;
     reply->used_bytes = space.used_bytes;
     reply->status = status;
@@ -267,15 +262,15 @@ void service_fill_server(struct op *op, const struct registry_server *server, Gf
     fill_why(op->service, server, why);
     gfs__server_info__init(info);
     info->id = op_copy(op, server->uuid, GFS_UUID_BYTES);
-    info->addr = copy_text(op, server->addr);
-    info->rack = copy_text(op, server->rack);
-    info->host = copy_text(op, server->machine);
-    info->data_log = copy_text(op, server->data_log);
-    info->labels = copy_text(op, server->label_text);
-    info->version = copy_text(op, server->version);
-    info->why = copy_text(op, why);
+    info->addr = op_copy_text(op, server->addr);
+    info->rack = op_copy_text(op, server->rack);
+    info->host = op_copy_text(op, server->machine);
+    info->data_log = op_copy_text(op, server->data_log);
+    info->labels = op_copy_text(op, server->label_text);
+    info->version = op_copy_text(op, server->version);
+    info->why = op_copy_text(op, why);
     info->state = (char *)(uintptr_t)service_states[service_state_of(server)];
-    info->failing = copy_text(op, server->load.failing);
+    info->failing = op_copy_text(op, server->load.failing);
     info->up = server->up;
     info->capacity_bytes = server->load.capacity_bytes;
     info->used_bytes = server->load.used_bytes;

@@ -37,7 +37,7 @@ static void fill_reply(struct op *op, const struct registry_server *server)
     if (reply != NULL) {
         gfs__server_reply__init(reply);
         reply->id = op_copy(op, server->uuid, GFS_UUID_BYTES);
-        reply->addr = (char *)op_copy(op, server->addr, strlen(server->addr) + 1).data;
+        reply->addr = op_copy_text(op, server->addr);
         op->reply = &reply->base;
     }
 }

@@ -6,11 +6,6 @@
 
 #define SESSIONS_PAGE 256U
 
-static char *copy_text(struct op *op, const char *text)
-{
-    return (char *)op_copy(op, text, strlen(text) + 1).data;
-}
-
 static const char *state_text(enum session_state state)
 {
     if (state == SESSION_ACTIVE) {
@@ -24,15 +19,15 @@ static void describe(struct op *op, const struct session *session, Gfs__SessionI
     const struct session_record *record = &session->record;
     gfs__session_info__init(info);
     info->session = record->id;
-    info->user = copy_text(op, record->user);
-    info->addr = copy_text(op, record->addr);
-    info->name = copy_text(op, record->name);
+    info->user = op_copy_text(op, record->user);
+    info->addr = op_copy_text(op, record->addr);
+    info->name = op_copy_text(op, record->name);
     info->pid = record->pid;
     info->opened_ms = record->opened_ms;
     info->silent_ms = session_silent_ms(op->service->sessions, session);
     info->open_files = session->open_count;
     info->locks = service_locks_count(op->service, record->id);
-    info->state = copy_text(op, state_text(session->state));
+    info->state = op_copy_text(op, state_text(session->state));
 }
 
 static enum gfs_err apply(struct op *op, struct request *request)

@@ -219,11 +219,6 @@ const struct request_type request_backup_done = {.apply = apply_backup_done};
 
 /* ---- the reply to STATUS ------------------------------------------------------------------- */
 
-static char *copy_text(struct op *op, const char *text)
-{
-    return (char *)op_copy(op, text, strlen(text) + 1).data;
-}
-
 static void list_frontend(struct op *op, const Gfs__Frontend *info, bool hides_paths,
                           Gfs__StatusReply *reply)
 {
@@ -232,11 +227,11 @@ static void list_frontend(struct op *op, const Gfs__Frontend *info, bool hides_p
         return;
     }
     *copy = *info;
-    copy->host = copy_text(op, info->host);
-    copy->name = copy_text(op, hides_paths && !is_gateway(info) ? "" : info->name);
-    copy->version = copy_text(op, info->version);
-    copy->ip = copy_text(op, info->ip);
-    copy->user = copy_text(op, hides_paths ? "" : info->user);
+    copy->host = op_copy_text(op, info->host);
+    copy->name = op_copy_text(op, hides_paths && !is_gateway(info) ? "" : info->name);
+    copy->version = op_copy_text(op, info->version);
+    copy->ip = op_copy_text(op, info->ip);
+    copy->user = op_copy_text(op, hides_paths ? "" : info->user);
     reply->frontends[reply->n_frontends++] = copy;
 }
 
@@ -287,7 +282,7 @@ void service_status_fill(struct op *op, bool hides_paths, Gfs__StatusReply *repl
         if (backup->time_s != 0) {
             gfs__backup_info__init(&infos[kind]);
             infos[kind].kind = (Gfs__BackupKind)kind;
-            infos[kind].path = copy_text(op, hides_paths ? "" : backup->path);
+            infos[kind].path = op_copy_text(op, hides_paths ? "" : backup->path);
             infos[kind].time_s = backup->time_s;
             reply->backups[reply->n_backups++] = &infos[kind];
         }

@@ -8,7 +8,7 @@ static void describe(struct op *op, const struct tenant_entry *entry, Gfs__Tenan
 {
     gfs__tenant_load__init(ret_load);
     ret_load->kind = entry->tenant.kind;
-    ret_load->name = (char *)op_copy(op, entry->tenant.name, strlen(entry->tenant.name) + 1).data;
+    ret_load->name = op_copy_text(op, entry->tenant.name);
     ret_load->requests = entry->counts[TENANT_REQUESTS];
     ret_load->read_bytes = entry->counts[TENANT_READ_BYTES];
     ret_load->written_bytes = entry->counts[TENANT_WRITTEN_BYTES];
