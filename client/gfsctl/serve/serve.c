@@ -313,10 +313,8 @@ static enum ctl_exit start_mount(struct serve *serve)
 static enum ctl_exit prepare_gateway(struct serve *serve)
 {
     struct layout *layout = &serve->layout;
-    char program[CHILD_PATH_BYTES + sizeof "/gfs-s3"];
-    snprintf(program, sizeof program, "%s/gfs-s3", layout->bin);
-    if (access(program, X_OK) != 0) {
-        return ctl_fail(serve->ctl, "%s: %s; --s3 needs gfs-s3", program, strerror(errno));
+    if (child_check_program(serve->ctl, layout->bin, "gfs-s3") != CTL_OK) {
+        return CTL_FAILED;
     }
     init_role(serve, &serve->s3, "s3.conf");
     add_option(&serve->s3, "--master", serve->masters);

@@ -25,10 +25,8 @@ static bool is_mounted(const struct served_mount *mount)
 enum ctl_exit served_mount_prepare(struct served_mount *mount, const struct ctl *ctl,
                                    const struct layout *layout)
 {
-    char program[CHILD_PATH_BYTES + sizeof "/gfs-mount"];
-    snprintf(program, sizeof program, "%s/gfs-mount", layout->bin);
-    if (access(program, X_OK) != 0) {
-        return ctl_fail(ctl, "%s: %s; --mount needs gfs-mount", program, strerror(errno));
+    if (child_check_program(ctl, layout->bin, "gfs-mount") != CTL_OK) {
+        return CTL_FAILED;
     }
     if ((mkdir(ctl->mount, 0777) != 0 && errno != EEXIST) ||
         realpath(ctl->mount, mount->point) == NULL) {
