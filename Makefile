@@ -382,7 +382,11 @@ FAULT_TESTS = walk_through init_join health coding_direct_faults s3_versions_fau
               credentials_change ca_renewal stolen_server rollback drill partitions corruption integrity disk_hangs \
               mount_faults mount_full mount_restart mount_stuck coded_recovery coding_read coding_recode \
               retention_faults coding_direct coding_write coding_status s3_versions_mount \
-              archive ca tenants s3_encryption s3_access libgfs rights
+              archive ca tenants s3_encryption s3_access libgfs rights \
+              compare convert copy_safety demo encryption examples expired_credentials growth hostile install \
+              interrupt mapreduce master_faults mount_cache mount_races mount_users options rebuild repair \
+              resume rights_walk s3_faults s3_replaced security servers shells tail trees unit_sandbox
+FAULT_UNITS = master_loop master_loop_chunks master_loop_walks repair_pace rpc_secure store_faults store_full
 # What is about speed says nothing under a sanitizer.
 # Python would have to be under it as well.
 ASAN_SKIPS = full_links chain_speed options growth install \
@@ -418,10 +422,12 @@ RUN_TESTS = $(PYTHON) tools/run_tests.py
 test: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) tests $(BUILD)/tests/sim
 	@BUILD=$(BUILD) $(RUN_TESTS) --name test unit replay sim e2e $(APART:%=--skip %) \
-	    $(LOAD_TESTS:%=--skip %) $(FAULT_TESTS:%=--skip %)
+	    $(LOAD_TESTS:%=--skip %) $(FAULT_TESTS:%=--skip %) $(FAULT_UNITS:%=--skip-unit %)
 .PHONY: test-faults test-load
-test-faults:
-	@$(MAKE) --no-print-directory test-e2e ONLY="$(FAULT_TESTS)"
+test-faults: $(BUILD)/.deps-build $(BUILD)/.deps-test
+	@$(submake) all $(FAULT_UNITS:%=$(BUILD)/tests/test_%)
+	@BUILD=$(BUILD) $(RUN_TESTS) --name test-faults unit e2e $(FAULT_TESTS:%=--only %) \
+	    $(FAULT_UNITS:%=--only-unit %)
 test-load:
 	@$(MAKE) --no-print-directory test-e2e ONLY="$(LOAD_TESTS)"
 .PHONY: test-long

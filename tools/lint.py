@@ -26,6 +26,8 @@ FILE_LINES_MAX = 600
 FUNCTION_LINES_MAX = 70
 UNFINISHED = re.compile(r"\b(TO" r"DO|FIX" r"ME|XX" r"X)\b")
 CPPCHECK_TIMEOUT_S = 900
+# cppcheck needs these macros, but reading them takes as long as checking a short file.
+CPPCHECK_MACROS = {"uthash.h": r"\bHASH_", "utlist.h": r"\b(C?DL|LL)_"}
 
 
 def tracked(*suffixes):
@@ -52,7 +54,6 @@ def check_cppcheck():
             "--enable=warning,performance,portability", "--std=c11", "-D_GNU_SOURCE",
             "--suppress=missingIncludeSystem", "--suppress=unmatchedSuppression",
             f"--suppressions-list={os.path.join(ROOT, 'tools', 'cppcheck.supp')}",
-            "--include=/usr/include/uthash.h", "--include=/usr/include/utlist.h",
             "--project=tools/project.cppcheck", "--language=c", "-I.", "-Iinclude"]
     inline = [f for f in tracked(".h") if any("static inline" in line for line in lines_of(f))]
     files = [f for f in tracked(".c") + inline if not f.startswith("tests/")]
@@ -60,8 +61,11 @@ def check_cppcheck():
         return ["no C file"]
 
     def check(path):
+        text = "\n".join(lines_of(path))
+        macros = [f"--include=/usr/include/{header}"
+                  for header, pattern in CPPCHECK_MACROS.items() if re.search(pattern, text)]
         try:
-            done = subprocess.run(argv + [path], cwd=ROOT, capture_output=True, text=True,
+            done = subprocess.run([*argv, *macros, path], cwd=ROOT, capture_output=True, text=True,
                                   timeout=CPPCHECK_TIMEOUT_S)
         except subprocess.TimeoutExpired:
             return [f"{path}: cppcheck not done after {CPPCHECK_TIMEOUT_S} s"]

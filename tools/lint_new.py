@@ -16,6 +16,7 @@ BUILD = os.path.join(ROOT, os.environ.get("BUILD", "build"))
 BASE = "5c86678"
 CONSOLE = "client/s3/console"
 PYTHON_COLUMNS = 100
+BATCH_FILES = 10  # for each process, whose start costs as much as a short file
 ANALYZER_NODES = 20000  # for each function; clang's 225,000 would take minutes of CI
 
 
@@ -57,6 +58,10 @@ def findings(argv: list[str]) -> list[str]:
     return (done.stdout or done.stderr).splitlines() or [f"{argv[0]}: exit {done.returncode}"]
 
 
+def batches(paths: list[str]) -> list[list[str]]:
+    return [paths[at:at + BATCH_FILES] for at in range(0, len(paths), BATCH_FILES)]
+
+
 def check_clang_tidy() -> list[str]:
     """New headers are checked through the new source files that include them."""
     sources = [path for path in added() if path.endswith(".c")]
@@ -69,8 +74,8 @@ def check_clang_tidy() -> list[str]:
     flags += ["-Xclang", "-analyzer-config", "-Xclang", f"max-nodes={ANALYZER_NODES}"]
     options = ["--quiet", f"--header-filter=({headers or '^'})$"]
     with ThreadPoolExecutor(max_workers=os.cpu_count()) as pool:
-        outputs = pool.map(lambda path: findings(["clang-tidy", *options, path, "--", *flags]),
-                           sources)
+        outputs = pool.map(lambda paths: findings(["clang-tidy", *options, *paths, "--", *flags]),
+                           batches(sources))
         return [line for lines in outputs
                 for line in [line for line in lines if ": error: " in line] or lines]
 

@@ -198,6 +198,7 @@ def suite_unit(args):
     """Each suite returns jobs: (rank, function that returns a Tally). Low ranks start first."""
     sources = sorted(glob.glob(os.path.join(ROOT, "tests", "unit", "test_*.c")))
     names = [os.path.basename(source)[:-2] for source in sources]
+    names = [f"test_{name}" for name in args.only_unit] or names
     return [(UNIT_LONG.index(name) * 2 if name in UNIT_LONG else LAST_RANK + 1,
              functools.partial(run_unit_program, os.path.join(BUILD, "tests", name)))
             for name in names if name.removeprefix("test_") not in args.skip_unit]
@@ -249,7 +250,7 @@ def run_e2e_file(path, part, extra):
     if os.path.exists(report):
         os.remove(report)
     began = time.monotonic()
-    argv = ["/usr/bin/python3", "-B", "-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider",
+    argv = ["/usr/bin/python3", "-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider",
             f"--junit-xml={report}", "--durations=3", "--part", part, path] + extra
     env = dict(environment(), TMPDIR=temporary_dir("address" not in SANITIZE))
     # SIGINT lets it end the daemons it started.
@@ -342,6 +343,8 @@ def main():
                         help="leave out tests/e2e/test_NAME.py")
     parser.add_argument("--skip-unit", action="append", default=[], metavar="NAME",
                         help="leave out tests/unit/test_NAME.c")
+    parser.add_argument("--only-unit", action="append", default=[], metavar="NAME",
+                        help="of the unit tests, only tests/unit/test_NAME.c")
     parser.add_argument("--only", action="append", default=[], metavar="NAME",
                         help="of the end-to-end tests, only tests/e2e/test_NAME.py")
     parser.add_argument("--pytest", action="append", default=[], metavar="ARG",
