@@ -12,6 +12,7 @@
 
 #define BUCKET_VERSIONING_XATTR "system.s3.versioning"
 #define BUCKET_VERSIONS_DIR     "versions" /* in GFS_OBJECT_PRIVATE_DIR */
+#define BUCKET_UPLOADS_DIR      "uploads"  /* likewise */
 /* Marks the hidden directories of a bucket. Only these are ever opened up: a user who can write to
  * the bucket could otherwise rename a private directory of the owner into their place. */
 #define BUCKET_AREA_XATTR "system.s3.area"

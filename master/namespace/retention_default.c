@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/objects/objects.h"
 #include "entries.h"
 #include "gfs_object.h"
 #include "rare.h"
@@ -13,11 +14,20 @@ static bool has_any_rules(const struct namespace *ns)
     return ns->retention.policies > 0 || ns->retention.buckets > 0;
 }
 
-static bool is_private_dir(const struct namespace *ns, const struct inode *dir)
+static bool is_named(const struct namespace *ns, const struct inode *dir, const char *text)
 {
     struct path_name name = entries_name(ns, dir);
-    return name.len_bytes == strlen(GFS_OBJECT_PRIVATE_DIR) &&
-           memcmp(name.data, GFS_OBJECT_PRIVATE_DIR, name.len_bytes) == 0;
+    return name.len_bytes == strlen(text) && memcmp(name.data, text, name.len_bytes) == 0;
+}
+
+/* The bucket whose versions or uploads a directory with this path would hold, or NULL. */
+static const struct inode *bucket_of_area(const struct namespace *ns, const struct inode *dir)
+{
+    const struct inode *parent = inode_parent(ns, dir);
+    bool is_area =
+        parent != NULL && is_named(ns, parent, GFS_OBJECT_PRIVATE_DIR) &&
+        (is_named(ns, dir, BUCKET_VERSIONS_DIR) || is_named(ns, dir, BUCKET_UPLOADS_DIR));
+    return is_area ? inode_parent(ns, parent) : NULL;
 }
 
 static struct retention_default policy_default(const struct namespace *ns, const struct inode *dir)
@@ -57,14 +67,20 @@ struct retention_rules retention_rules_of(const struct namespace *ns, const stru
         return rules;
     }
     rules.policy = policy_default(ns, dir);
+    const struct inode *private_to = NULL; /* the outermost */
     for (; dir != NULL; dir = inode_parent(ns, dir)) {
         const Gfs__RetentionRecord *lock = rare_of(ns, dir)->retention;
-        rules.is_private |= is_private_dir(ns, dir);
+        const struct inode *bucket = bucket_of_area(ns, dir);
+        if (bucket != NULL) {
+            private_to = bucket;
+        }
         if (lock != NULL) {
             rules.bucket = dir;
             rules.of_bucket = bucket_default(dir, lock);
         }
     }
+    /* Only object lock tells which directory is a bucket. */
+    rules.is_private = rules.bucket != NULL ? private_to == rules.bucket : private_to != NULL;
     return rules;
 }
 

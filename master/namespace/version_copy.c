@@ -66,6 +66,19 @@ static bool is_worth_keeping(const struct namespace *ns, const struct ns_object 
     return current->file->length_bytes > 0 && (keep.rule == NS_KEEP_DATA || newest->file != NULL);
 }
 
+bool ns_version_would_lose_id(const struct namespace *ns, const struct ns_object *object)
+{
+    const struct ns_version current = ns_version_current(ns, object);
+    struct ns_version newest;
+    if (current.file == NULL || !current.file->retained ||
+        ns_version_archived(ns, object, NULL, &newest) != GFS_OK || newest.file == NULL ||
+        version_id_compare(current.id, newest.id) >= 0) {
+        return false;
+    }
+    struct ns_version found;
+    return ns_version_find(ns, object, current.id, &found) == GFS_OK && found.is_current;
+}
+
 static enum gfs_err find_unkept(const struct namespace *ns, struct inode *file, struct ns_keep keep,
                                 bool only_newest, struct ns_object *ret_object,
                                 struct ns_version *ret_version)
@@ -80,7 +93,8 @@ static enum gfs_err find_unkept(const struct namespace *ns, struct inode *file, 
         struct ns_version newest;
         enum gfs_err err = ns_version_archived(ns, ret_object, NULL, &newest);
         int order = newest.file != NULL ? version_id_compare(ret_version->id, newest.id) : 1;
-        bool is_wanted = order > 0 || (order < 0 && !only_newest);
+        bool is_wanted = order > 0 || (order < 0 && !only_newest) ||
+                         (keep.rule == NS_KEEP_IDS && ns_version_would_lose_id(ns, ret_object));
         if (err != GFS_OK ||
             (is_wanted && is_worth_keeping(ns, ret_object, ret_version, &newest, keep))) {
             return err;

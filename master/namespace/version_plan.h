@@ -101,8 +101,10 @@ enum gfs_err ns_version_order(struct namespace *ns, const struct ns_object *obje
 /* The stamp of the id that ns_version_order would give it; 0: it keeps its id. */
 enum gfs_err ns_version_next_stamp(const struct namespace *ns, const struct ns_object *object,
                                    bool is_new, int64_t now_ms, uint64_t *ret_stamp) GFS_MUST_CHECK;
+/* Whether the current version is locked, has an older id than an archived one, and has no copy. */
+bool ns_version_would_lose_id(const struct namespace *ns, const struct ns_object *object);
 /* Puts a finished snapshot of the version's file into the archive. The changes must be journaled
- * even on an error. REQUIRES: ns_version_order. */
+ * even on an error. REQUIRES: ns_version_order, or ns_version_would_lose_id. */
 enum gfs_err ns_version_add_copy(const struct ns_version_change *change,
                                  const struct ns_version *version,
                                  struct ns_snapshot *copy) GFS_MUST_CHECK;

@@ -7,6 +7,7 @@
 #include "entries.h"
 #include "key_list.h"
 #include "key_names.h"
+#include "retention.h"
 #include "xattr_list.h"
 
 #define TEXT(text) (const uint8_t *)(text), sizeof(text) - 1
@@ -131,27 +132,41 @@ enum gfs_err ns_object_init(const struct namespace *ns, struct inode *bucket, st
 
 /* ---- from a name to a version ---- */
 
-/* Writes the key that the entry would have below `base` at the end of the buffer, and returns its
- * beginning. NULL: it is too long. */
-static char *spell_key(const struct namespace *ns, const struct dentry *dentry,
+/* A key is spelled backwards from the end of its buffer. These functions put text before `key`, and
+ * return its new beginning. NULL, which they pass on: it is too long. */
+static char *spell_name(struct path_name name, bool is_last, char *key, const char *buffer)
+{
+    enum key_form form = key_form_of(name);
+    size_t skipped = form != KEY_PLAIN ? KEY_PREFIX_BYTES : 0;
+    bool has_slash = !is_last && form != KEY_PIECE;
+    if (key == NULL || name.len_bytes - skipped + has_slash > (size_t)(key - buffer)) {
+        return NULL;
+    }
+    if (has_slash) {
+        *--key = '/';
+    }
+    key -= name.len_bytes - skipped;
+    return memcpy(key, name.data + skipped, name.len_bytes - skipped);
+}
+
+/* The key that the relative path `rest` in `dir` would have below `base`. */
+static char *spell_key(const struct namespace *ns, const struct inode *dir, struct path_name rest,
                        const struct inode *base, char buffer[COMPOUND_KEY_BYTES])
 {
     char *key = &buffer[COMPOUND_KEY_BYTES - 1];
     *key = '\0';
-    for (bool is_last = true; dentry_inode(ns, dentry) != base; is_last = false) {
-        const struct path_name name = dentry_name(ns, dentry);
-        enum key_form form = key_form_of(name);
-        size_t skipped = form != KEY_PLAIN ? KEY_PREFIX_BYTES : 0;
-        bool has_slash = !is_last && form != KEY_PIECE;
-        if (name.len_bytes - skipped + has_slash > (size_t)(key - buffer)) {
-            return NULL;
+    bool is_last = true;
+    for (const uint8_t *end = rest.data + rest.len_bytes, *slash; end != NULL; end = slash) {
+        slash = memrchr(rest.data, '/', (size_t)(end - rest.data));
+        const uint8_t *name = slash != NULL ? slash + 1 : rest.data;
+        if (name < end) {
+            key =
+                spell_name((struct path_name){name, (uint32_t)(end - name)}, is_last, key, buffer);
+            is_last = false;
         }
-        if (has_slash) {
-            *--key = '/';
-        }
-        key -= name.len_bytes - skipped;
-        memcpy(key, name.data + skipped, name.len_bytes - skipped);
-        dentry = dentry_above(ns, dentry);
+    }
+    for (; dir != base; dir = inode_parent(ns, dir)) {
+        key = spell_name(entries_name(ns, dir), false, key, buffer);
     }
     return key;
 }
@@ -168,7 +183,8 @@ static bool version_of_entry(const struct namespace *ns, const struct dentry *de
     const struct inode *archive = archive_of(ns, bucket);
     struct ns_version version = {.file = file, .is_current = !ns_is_below(ns, dir, archive->id)};
     char buffer[COMPOUND_KEY_BYTES];
-    char *key = spell_key(ns, dentry, version.is_current ? bucket : archive, buffer);
+    char *key =
+        spell_key(ns, dir, dentry_name(ns, dentry), version.is_current ? bucket : archive, buffer);
     if (key == NULL) {
         return false;
     }
@@ -206,6 +222,52 @@ bool ns_version_at(const struct namespace *ns, const struct ns_resolved *at,
 {
     return at->inode != NULL && at->dir != NULL && bucket_above(ns, at->dir) != NULL &&
            version_of_entry(ns, entries_lookup(ns, at->dir, &at->name), ret_object, ret_version);
+}
+
+/* Whether the archive would be at or below this path. */
+static bool leads_to_archive(const struct namespace *ns, const struct inode *bucket,
+                             const struct ns_resolved *at)
+{
+    static const struct path_name private_dir = {TEXT(GFS_OBJECT_PRIVATE_DIR)};
+    static const struct path_name archive = {TEXT(BUCKET_VERSIONS_DIR)};
+    if (at->dir == bucket) {
+        return path_name_compare(&at->name, &private_dir) == 0;
+    }
+    return at->dir == private_dir_of(ns, bucket) && path_name_compare(&at->name, &archive) == 0;
+}
+
+bool ns_would_hide_locked(const struct namespace *ns, const struct ns_resolved *at, bool is_tree)
+{
+    struct inode *bucket = ns_retention_is_used(ns) ? versioning_above(ns, at->dir) : NULL;
+    if (bucket == NULL || ns_retention_count(ns, bucket) == 0) {
+        return false;
+    }
+    bool has_parents = ns_resolved_missing(at) < 2;
+    if (!ns_is_in_archive(ns, at->dir)) {
+        return (is_tree || !has_parents) && leads_to_archive(ns, bucket, at);
+    }
+    if (is_tree) {
+        return true;
+    }
+    struct path_name rest = at->name;
+    if (!has_parents) {
+        rest.len_bytes = (uint32_t)(at->path.data + at->path.len_bytes - rest.data);
+    }
+    char buffer[COMPOUND_KEY_BYTES];
+    char *key = spell_key(ns, at->dir, rest, archive_of(ns, bucket), buffer);
+    const char *suffix = key != NULL ? compound_key_split(key) : NULL;
+    struct version_id id;
+    struct ns_object object;
+    if (suffix == NULL || !version_id_parse_suffix(suffix, &id) ||
+        ns_object_init(ns, bucket, (struct ns_bytes){(uint8_t *)key, strlen(key)}, &object) !=
+            GFS_OK) {
+        return false;
+    }
+    struct ns_version known;
+    if (ns_version_find(ns, &object, id, &known) != GFS_OK) {
+        return true;
+    }
+    return known.file != NULL && known.file != at->inode && known.file->retained;
 }
 
 /* ---- from a key to its versions ---- */

@@ -169,3 +169,71 @@ def test_bad_requests(site, s3, bucket, locked):
                  {"ObjectLockLegalHoldStatus": "on"}, *dated):
         assert error_of(put, s3=s3, bucket=locked, **lock) == invalid, lock
     s3.delete_bucket(Bucket=locked)
+
+
+def test_no_other_file_takes_the_id_of_a_locked_version(site, s3, locked):
+    def refused(*args):
+        assert "locked version" in cluster.fails(*args).err, args
+
+    cluster, private = site.cluster, f"/buckets/{locked}/.s3"
+    name = put(s3, locked, "d/k", ObjectLockLegalHoldStatus="ON")
+    stored, other = f"versions/d/k\x01\x01{name['VersionId']}", f"/{locked}"
+    cluster.ok("mkdir", "-p", f"{other}/versions/d")
+    for path in stored, "trashed":
+        cluster.put_bytes(b"other", f"{other}/{path}")
+    cluster.ok("rm", f"{other}/trashed")
+    refused("undelete", f"{other}/trashed", "--to", f"{private}/{stored}")
+    for tree in "/versions/d", "/versions", "":
+        cluster.ok("rm", "-rf", private + tree)
+        for command in "mv", "snapshot":
+            refused(command, other + tree, private + tree)
+    cluster.ok("mkdir", "-p", f"{private}/versions/d")
+    for command in "mv", "ln", "cp", "snapshot":
+        refused(command, f"{other}/{stored}", f"{private}/{stored}")
+    refused("put", __file__, f"{private}/{stored}")
+    refused("touch", f"{private}/{stored}")
+    assert s3.get_object(**name)["Body"].read() == b"data"
+
+
+def test_a_locked_null_version_stays_the_only_one(site, s3, bucket):
+    name = {"Bucket": bucket, "Key": "k", "VersionId": "null"}
+    s3.put_object(Bucket=bucket, Key="k", Body=b"null")
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    set_default(s3, bucket, Mode="GOVERNANCE", Days=1)
+    s3.put_object_legal_hold(**name, LegalHold={"Status": "ON"})
+    unwanted = put(s3, bucket)
+    put(s3, bucket)
+    stored = f"/buckets/{bucket}/.s3/versions/k\x01\x01"
+    later_null = stored + unwanted["VersionId"][:16] + "f" * 16
+    assert "locked version" in site.cluster.fails("put", __file__, later_null).err
+    assert s3.get_object(**name)["Body"].read() == b"null"
+    s3.delete_object(**unwanted, **BYPASS)
+    site.cluster.ok("undelete", stored + unwanted["VersionId"])
+    assert s3.get_object(**unwanted)["Body"].read() == b"data"
+
+
+@pytest.mark.parametrize("hide", ["put_object", "delete_object"])
+def test_a_locked_version_keeps_an_id_that_is_older_than_the_others(site, s3, locked, hide):
+    name = put(s3, locked, "new/k") | {"Key": "d/k"}
+    s3.put_object(Bucket=locked, Key="d/k", Body=b"later")
+    s3.delete_object(Bucket=locked, Key="d/k")
+    site.cluster.ok("mv", f"/buckets/{locked}/new", f"/buckets/{locked}/d")
+    s3.put_object_legal_hold(**name, LegalHold={"Status": "ON"})
+    getattr(s3, hide)(Bucket=locked, Key="d/k")
+    assert s3.get_object(**name)["Body"].read() == b"data"
+    assert error_of(s3.delete_object, **name) == DENIED
+
+
+def test_only_the_gateways_own_directories_escape_a_default(site, s3, locked, bucket):
+    set_default(s3, locked, Mode="COMPLIANCE", Days=1)
+    for key in ".s3/k", "d/.s3/k", "d/.s3/uploads/k", "d/.s3/versions/k":
+        assert error_of(s3.delete_object, **put(s3, locked, key)) == DENIED, key
+    site.cluster.ok("policy", "set", f"/buckets/{bucket}", "retain_s=1d")
+    name = {"Bucket": bucket, "Key": "d/.s3/k"}
+    upload = {**name, "UploadId": s3.create_multipart_upload(**name)["UploadId"]}
+    for body in b"first", b"again":
+        etag = s3.upload_part(**upload, PartNumber=1, Body=body)["ETag"]
+    s3.complete_multipart_upload(
+        **upload, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": etag}]})
+    assert error_of(s3.delete_object, **name) == DENIED
+    assert site.cluster.ok("ls", f"/buckets/{bucket}/.s3/uploads").out == b""

@@ -13,7 +13,7 @@
 
 static const char *const PATHS[] = {
     [BUCKET_VERSIONS] = GFS_OBJECT_PRIVATE_DIR "/" BUCKET_VERSIONS_DIR,
-    [BUCKET_UPLOADS] = GFS_OBJECT_PRIVATE_DIR "/uploads",
+    [BUCKET_UPLOADS] = GFS_OBJECT_PRIVATE_DIR "/" BUCKET_UPLOADS_DIR,
 };
 
 static enum gfs_err copy_permissions(struct gfs *fs, const struct bucket *bucket, uint64_t dir,

@@ -9,6 +9,7 @@
 
 #include "inode.pb-c.h"
 #include "object.pb-c.h"
+#include "trash.pb-c.h"
 #include "versions_impl.h"
 
 #define HELD_RETRY_MS 5U
@@ -141,7 +142,7 @@ static enum gfs_err guard_rename(struct guard *guard)
     return err == GFS_OK && msg->exchange ? arrive(guard, to->inode, from->dir) : err;
 }
 
-/* Before a file with hard links gets another id under one of its keys. */
+/* Before a file that is locked or has hard links gets another id. */
 static enum gfs_err keep_ids(struct guard *guard, struct inode *file)
 {
     guard->keep.keep = (struct ns_keep){.rule = NS_KEEP_IDS};
@@ -168,7 +169,7 @@ static enum gfs_err guard_next_version(struct guard *guard)
         guard->keep.keep = (struct ns_keep){.rule = NS_KEEP_ALL};
         guard->keep.frees_space = true;
         err = guard_find_unkept(guard, current.file);
-    } else if (has_links) {
+    } else if (has_links || ns_version_would_lose_id(request->ns, &object)) {
         err = ns_version_next_stamp(request->ns, &object, false, service_wall_ms(), &stamp);
     }
     if (stamp != 0) {
@@ -246,6 +247,40 @@ static enum gfs_err alter_file(struct guard *guard, enum alteration how)
     return exists ? guard_alter(guard, file, how) : GFS_OK;
 }
 
+static bool adds_name(const struct request *request, uint32_t index)
+{
+    const struct request_path *path = &request->paths[index];
+    return (path->effect == REQUEST_ADDS_NAME ||
+            (request->rpc->type == GFS_MSG_SNAPSHOT && index > 0)) &&
+           ns_resolved_has_name(&path->at);
+}
+
+/* Whether a directory from elsewhere arrives at this path of the request. */
+static bool brings_tree(const struct request *request, uint32_t index)
+{
+    if (request->rpc->type == GFS_MSG_UNDELETE) {
+        const Gfs__UndeleteRequest *msg = request->msg;
+        return msg->recursive && msg->to.len > 0;
+    }
+    if (request->rpc->type != GFS_MSG_RENAME && request->rpc->type != GFS_MSG_SNAPSHOT) {
+        return false;
+    }
+    const struct inode *source = request->paths[index == 0 ? 1 : 0].at.inode;
+    return source != NULL && ns_file_format(source) == NS_FORMAT_DIR;
+}
+
+/* A lookup by id prefers the archive, where clients may add files. */
+static bool hides_locked_version(const struct request *request)
+{
+    for (uint32_t i = 0; i < request->path_count && request->rpc->type != GFS_MSG_MKDIR; i++) {
+        if (adds_name(request, i) &&
+            ns_would_hide_locked(request->ns, &request->paths[i].at, brings_tree(request, i))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A key has a plain and an escaped path (docs/reference/object-keys.md). Objects at one of them
  * would lose their keys to a new file or directory at the other. */
 static bool hides_objects(const struct request *request)
@@ -255,8 +290,7 @@ static bool hides_objects(const struct request *request)
     const struct inode *source = request->path_count > 1 ? request->paths[0].at.inode : NULL;
     for (uint32_t i = 0; i < request->path_count; i++) {
         const struct request_path *path = &request->paths[i];
-        bool adds = path->effect == REQUEST_ADDS_NAME || (type == GFS_MSG_SNAPSHOT && i > 0);
-        if (!adds || ns_is_key(&path->address) || !ns_resolved_has_name(&path->at) ||
+        if (!adds_name(request, i) || ns_is_key(&path->address) ||
             (ns_versioned_bucket(ns, path->at.dir) == NULL &&
              !ns_is_in_archive(ns, path->at.dir))) {
             continue;
@@ -302,6 +336,10 @@ static enum gfs_err inspect(struct guard *guard)
 {
     if (request_restores(guard->request)) {
         return guard_restore(guard);
+    }
+    if (hides_locked_version(guard->request)) {
+        guard->why = "in .s3/versions it could take the place of a locked version";
+        return GFS_ERR_PERM;
     }
     if (hides_objects(guard->request)) {
         guard->why = "the name would hide versioned objects that are stored beside it under the "

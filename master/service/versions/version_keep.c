@@ -37,7 +37,8 @@ static enum gfs_err add_copy(struct op *op, struct inode *file, struct ns_snapsh
     if (err != GFS_OK || version.file == NULL) {
         return err;
     }
-    if (version.is_current) {
+    bool keeps_id = keep->keep.rule == NS_KEEP_IDS && ns_version_would_lose_id(op->ns, &object);
+    if (version.is_current && !keeps_id) {
         err = version_order(service, &object, false);
         version = ns_version_current(op->ns, &object);
     }
