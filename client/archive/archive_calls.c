@@ -55,6 +55,7 @@ enum gfs_err archive_call_set(struct gfs *fs, const char *path, uint64_t inode,
         attrs->retention != NULL && attrs->retention->mode == GFS_RETENTION_COMPLIANCE;
     Gfs__ArchiveSetRequest msg = GFS__ARCHIVE_SET_REQUEST__INIT;
     msg.base_inode = inode;
+    msg.now_ms = clock_wall_ms();
     msg.attrs = (Gfs__ArchiveAttrs *)attrs;
     msg.op_id = (ProtobufCBinaryData){.len = sizeof(id), .data = id};
     msg.context = &context;

@@ -133,9 +133,23 @@ static bool remove_target(struct walk *walk, const struct place *place)
     return err == GFS_OK;
 }
 
+/* Without its versioning a bucket would lose versions, which only --delete may cause. */
+static void keep_versioning(const struct run *run, const struct run_pair *dir)
+{
+    const ProtobufCBinaryData status = entry_xattr(dir->target, BUCKET_VERSIONING_XATTR);
+    bool has_object_lock = dir->target->attrs->retention != NULL;
+    bool would_lose = !run->deletes && entry_xattr(dir->source, BUCKET_VERSIONING_XATTR).len == 0;
+    if (status.len > 0 && (has_object_lock || would_lose)) {
+        entry_set_xattr(dir->source, BUCKET_VERSIONING_XATTR, status.data, status.len);
+    }
+}
+
 static bool set_dir_attrs(const struct run *run, const struct run_pair *dir, uint64_t inode)
 {
     const struct ctl *ctl = run->target.ctl;
+    if (dir->target != NULL) {
+        keep_versioning(run, dir);
+    }
     return data_check(ctl, archive_call_set(ctl->fs, dir->to, inode, dir->source->attrs));
 }
 
@@ -171,12 +185,22 @@ static bool visit_dir(struct walk *walk, const struct run_pair *dir, uint64_t pa
                        set_dir_attrs(run, dir, attr.inode));
 }
 
+/* The parts of a multipart upload point into its staging file, so none may be newer than that. */
+static bool is_in_upload(const char *path)
+{
+    static const char UPLOAD[] = "/" GFS_OBJECT_PRIVATE_DIR "/" BUCKET_UPLOADS_DIR "/\1\1";
+    const char *upload = strstr(path, UPLOAD);
+    return upload != NULL && strchr(upload + strlen(UPLOAD), '/') != NULL;
+}
+
 static void visit(struct walk *walk, struct run_pair *pair, uint64_t dir)
 {
     struct run *run = walk->run;
     const struct place place = {.run = run, .staging = &walk->staging, .pair = pair, .dir = dir};
     if (pair->source == NULL) {
-        (void)(run->deletes && remove_target(walk, &place));
+        if (run->deletes || is_in_upload(pair->to)) {
+            (void)remove_target(walk, &place);
+        }
         return;
     }
     if (pair->target != NULL && entry_is_dir(pair->source) != entry_is_dir(pair->target)) {

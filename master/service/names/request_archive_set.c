@@ -50,9 +50,24 @@ static bool equals(struct ns_bytes a, ProtobufCBinaryData b)
     return a.len_bytes == b.len && (b.len == 0 || memcmp(a.data, b.data, b.len) == 0);
 }
 
+/* A backup gives a record to a file that has none, with the id that the file derives by itself. */
+static bool only_records_id(const struct ns_draft *draft, const struct ns_xattr_edit *edit)
+{
+    const ProtobufCBinaryData name = {strlen(OBJECT_RECORD_XATTR), (uint8_t *)OBJECT_RECORD_XATTR};
+    if (edit->remove || !equals(edit->name, name)) {
+        return false;
+    }
+    const struct object_identity now = ns_identify(draft->ns, draft->inode);
+    return !now.is_recorded &&
+           version_id_compare(now.id, ns_identify_with(draft->inode, edit->value).id) == 0;
+}
+
 static enum gfs_err edit_xattr(struct op *op, struct ns_draft *draft, struct ns_xattr_edit edit)
 {
     enum gfs_err err = ns_retention_check_xattr(op->ns, draft->inode, &edit, service_wall_ms());
+    if (err == GFS_ERR_RETAINED && only_records_id(draft, &edit)) {
+        return GFS_OK;
+    }
     return err == GFS_OK ? service_draft_xattr(op, draft, &edit) : err;
 }
 
@@ -102,7 +117,12 @@ static enum gfs_err draft_retention(struct op *op, struct request *request,
     change.legal_hold = wanted->legal_hold;
     change.days = wanted->days;
     change.years = wanted->years;
-    change.now_ms = request->now_ms;
+    change.now_ms = ((const Gfs__ArchiveSetRequest *)request->msg)->now_ms;
+    /* Compliance comes with a bypass of governance, which must not shorten the period. */
+    if (wanted->mode == GFS_RETENTION_COMPLIANCE && draft->rare.retention != NULL &&
+        wanted->until_ms < draft->rare.retention->until_ms) {
+        change.set_retention = false;
+    }
     enum gfs_err err = retention_attrs_draft(op, request, &change, dir, draft);
     if (err == GFS_ERR_RETAINED) { /* the stricter one stays */
         op->detail[0] = '\0';

@@ -1,0 +1,110 @@
+"""`gfsctl mirror --archive` into a bucket that has changed since its backup."""
+
+import os
+import subprocess
+
+import pytest
+
+from cluster import MIB
+from daemon import with_clock
+from gateways import error_of
+from patient import patient_daemons  # noqa: F401
+from test_s3_object_lock import DENIED, days_ahead, lock_of, put, set_default
+from versions import set_versioning
+from waiting import SLOW, wait_until
+
+pytestmark = pytest.mark.timing
+
+
+@pytest.fixture
+def back_up(site, bucket, tmp_path):
+    """Makes a backup, and returns the arguments that restore it."""
+    def run():
+        site.cluster.ok("mirror", "-a", f"gfs:/buckets/{bucket}", tmp_path)
+        return "mirror", "-a", "--force", tmp_path, f"gfs:/buckets/{bucket}"
+    return run
+
+
+def enable_lock(s3, bucket):
+    set_versioning(s3, bucket, "Enabled")
+    s3.put_object_lock_configuration(Bucket=bucket,
+                                     ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"})
+
+
+def retain(s3, name, mode, days):
+    s3.put_object_retention(**name, Retention={"Mode": mode, "RetainUntilDate": days_ahead(days)})
+
+
+@pytest.mark.parametrize("has_lock", [False, True])
+def test_versioning_stays_on(site, s3, bucket, back_up, has_lock):
+    s3.put_object(Bucket=bucket, Key="k", Body=b"old")
+    restore = back_up()
+    set_versioning(s3, bucket, "Enabled")
+    if has_lock:
+        enable_lock(s3, bucket)
+    newer = [put(s3, bucket) for _ in range(2)]
+    site.cluster.ok(*restore)
+    s3 = site.add_gateway().client(site.key)  # it has not cached the bucket
+    assert s3.get_bucket_versioning(Bucket=bucket).get("Status") == "Enabled"
+    assert s3.get_object(Bucket=bucket, Key="k")["Body"].read() == b"old"
+    assert [s3.get_object(**name)["Body"].read() for name in newer] == [b"data"] * 2
+
+
+def test_a_compliance_period_that_has_ended_ends_no_later_retention(site, s3, bucket, back_up):
+    enable_lock(s3, bucket)
+    name = put(s3, bucket)
+    retain(s3, name, "COMPLIANCE", 4 * SLOW / 86400)
+    restore = back_up()
+    wait_until(lambda: site.cluster.ctl("retention", "set", f"/buckets/{bucket}/k", "for=300d",
+                                        "mode=governance").code == 0, "the period has ended")
+    before = lock_of(s3, name)
+    site.cluster.ok(*restore)
+    assert lock_of(s3, name) == before and error_of(s3.delete_object, **name) == DENIED
+
+
+def test_a_retention_is_refused_if_the_masters_clock_is_ahead(site, s3, bucket, back_up):
+    enable_lock(s3, bucket)
+    retain(s3, put(s3, bucket), "COMPLIANCE", 1)
+    argv = site.cluster.ctl_argv(*back_up()[:-1], f"gfs:/{bucket}")
+    argv[0] = os.path.join(os.environ.get("PLAIN_BIN") or os.path.dirname(argv[0]), "gfsctl")
+    done = subprocess.run(argv, env=with_clock("-2d"), capture_output=True, text=True)
+    assert done.returncode == 1 and "clocks" in done.stderr, done.stderr
+
+
+def test_an_unchanged_locked_file_from_gfsctl_is_up_to_date(site, s3, bucket, back_up):
+    enable_lock(s3, bucket)
+    set_default(s3, bucket, Mode="COMPLIANCE", Days=1)
+    site.cluster.put_bytes(b"data", f"/buckets/{bucket}/k")
+    assert site.cluster.json(*back_up())["unchanged"] == 1
+
+
+def test_a_restored_version_keeps_its_id_once_it_is_locked(site, s3, bucket, back_up):
+    enable_lock(s3, bucket)
+    name = put(s3, bucket)
+    restore = back_up()
+    s3.put_object(Bucket=bucket, Key="k", Body=b"newer")
+    s3.delete_object(**name)
+    site.cluster.ok(*restore)
+    retain(s3, name, "COMPLIANCE", 1)
+    s3.put_object(Bucket=bucket, Key="k", Body=b"newest")
+    assert s3.get_object(**name)["Body"].read() == b"data"
+    assert error_of(s3.delete_object, **name) == DENIED
+
+
+def test_an_upload_forgets_the_parts_whose_data_it_loses(site, s3, bucket, back_up):
+    def send(number):
+        sent = s3.upload_part(**upload, PartNumber=number, Body=data[number - 1])
+        return {"PartNumber": number, "ETag": sent["ETag"]}
+
+    data = [b"a" * 5 * MIB, b"b" * 5 * MIB, b"c"]
+    upload = {"Bucket": bucket, "Key": "k"}
+    upload["UploadId"] = s3.create_multipart_upload(**upload)["UploadId"]
+    parts = [send(1)]
+    restore = back_up()
+    parts.append(send(2))
+    site.cluster.ok(*restore)
+    complete = {**upload, "MultipartUpload": {"Parts": [*parts, send(3)]}}
+    assert error_of(s3.complete_multipart_upload, **complete) == (400, "InvalidPart")
+    send(2)
+    s3.complete_multipart_upload(**complete)
+    assert s3.get_object(Bucket=bucket, Key="k")["Body"].read() == b"".join(data)
