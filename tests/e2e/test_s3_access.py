@@ -77,6 +77,27 @@ def make_legacy(at, bucket, mode, **attributes):
 
 
 @scenario
+def a_copy_needs_the_permissions_for_the_tags_that_it_takes_along(at, bucket):
+    def copy(source, key, **more):
+        at.bob.copy_object(Bucket=bucket, Key=key, CopySource=f"{bucket}/{source}", **more)
+
+    at.cluster.ok("chmod", "700", f"/buckets/{bucket}")
+    for key in "tags/source", "tags/denied", "source":
+        at.ann.put_object(Bucket=bucket, Key=key, Tagging="scan=clean")
+    put_policy(at, bucket, statement("Allow", BOB, ["s3:GetObject", "s3:PutObject"]),
+               statement("Allow", BOB, "s3:*ObjectTagging", "/tags/*"),
+               statement("Deny", BOB, "s3:*ObjectTagging", "/tags/denied"),
+               statement("Deny", BOB, "s3:PutObject", "/tags/unscanned",
+                         StringEquals={"s3:RequestObjectTag/scan": "clean"}))
+    copy("tags/source", "tags/copy")
+    assert at.ann.get_object_tagging(Bucket=bucket, Key="tags/copy")["TagSet"]
+    for source, key in [("source", "tags/copy"), ("tags/denied", "tags/copy"),
+                        *(("tags/source", to) for to in ("copy", "tags/denied", "tags/unscanned"))]:
+        assert error_of(copy, source=source, key=key) == DENIED, (source, key)
+        copy(source, key, TaggingDirective="REPLACE")
+
+
+@scenario
 def every_operation_needs_its_own_action(at, bucket):
     target = Target(at.site, at.ann, bucket)
     rows = [row for row in ROWS if row.target != "SERVICE" and row.name != "CreateBucket"]

@@ -213,3 +213,12 @@ def test_only_an_admin_key_sets_a_quota_and_no_policy_keeps_it_out(site, s3, buc
     assert error_of(s3.put_object, Bucket=bucket, Key="b", Body=b"1") == (403, "QuotaExceeded")
     assert put_quota(site, admin, bucket, "<MaxFiles>9</MaxFiles>") == 200
     s3.put_object(Bucket=bucket, Key="b", Body=b"1")
+
+
+def test_conditions_on_the_headers_of_an_upload_do_not_bind_a_restore(site, s3, bucket):
+    s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Statement": {
+        "Effect": "Deny", "Principal": "*", "Action": "s3:PutObject",
+        "Resource": f"arn:aws:s3:::{bucket}/*", "Condition": {"Null": {"s3:x-amz-acl": "true"}}}}))
+    s3.put_object(Bucket=bucket, Key="k", Body=b"data", ACL="private")
+    s3.delete_object(Bucket=bucket, Key="k")
+    assert site.gateway.send(site.key, "POST", f"/{bucket}/k?trashId=k")[0] == 200

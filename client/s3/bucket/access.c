@@ -260,8 +260,11 @@ static struct access_verdict decide_in_bucket(struct decision *self)
             possible_roles |= ACCESS_AS_CALLER;
         }
     }
-    /* Users who have access anyway stay the owners of what they write. */
-    bool has_access = self->is_owner || (self->uid != NULL && mode_allows(self));
+    /* Users who have access anyway stay the owners of what they write. No mode permits
+     * changing a lock. */
+    bool sets_lock =
+        query->action == IAM_PUT_OBJECT_RETENTION || query->action == IAM_PUT_OBJECT_LEGAL_HOLD;
+    bool has_access = self->is_owner || (self->uid != NULL && !sets_lock && mode_allows(self));
     bool prefers_owner =
         (roles & ACCESS_AS_OWNER) != 0 && !(has_access && (roles & ACCESS_AS_CALLER));
     return (struct access_verdict){.roles = self->lacks_tags ? 0 : roles,

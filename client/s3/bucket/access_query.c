@@ -61,6 +61,9 @@ uint64_t access_query_waived(const struct request *request)
     if (request->action == IAM_PUT_OBJECT_ACL && request->content_bytes != 0) {
         return request->has_whole_body ? 0 : IAM_KEY_BIT(IAM_KEY_ACL);
     }
+    if (request->action == IAM_RESTORE_FROM_TRASH) {
+        return CREATION_KEYS | conditions; /* it takes none of these headers */
+    }
     if (request->action != IAM_PUT_OBJECT) {
         return 0;
     }
@@ -97,6 +100,9 @@ static bool is_copy(const struct request *request)
 /* Invalid tags count as none. The operation refuses them. */
 static const struct fields *read_request_tags(struct request *request)
 {
+    if (request->copied_tags != NULL) {
+        return request->copied_tags;
+    }
     struct fields *tags = request_alloc(request, sizeof(*tags));
     const char *directive = request_header(request, "x-amz-tagging-directive");
     bool copies_tags = is_copy(request) && (directive == NULL || strcmp(directive, "REPLACE") != 0);

@@ -39,7 +39,7 @@ const struct gfs_inode_attr *object_attr(const struct object_writer *writer);
 struct object {
     const struct bucket *bucket;
     const char *key;
-    bool has_version;                /* the client named one */
+    const char *version;             /* that the client named, or NULL */
     struct gfs_file *file;           /* closed when the request ends; NULL after object_stat */
     const struct gfs_caller *caller; /* who has found it */
     struct gfs_inode_attr attr;

@@ -19,12 +19,12 @@ static bool may_list(struct request *request, const struct access_query *query,
 
 /* The ACL costs a request to the master, so it is read last. */
 static enum s3_err check_object(struct request *request, const struct access_query *about_key,
-                                enum access_role role, struct access_object *object)
+                                uint32_t roles, struct access_object *object)
 {
     struct access_query query = *about_key;
     query.object = object;
     struct access_verdict verdict = access_decide(request, &query);
-    if ((verdict.roles & role) == 0 && (verdict.possible_roles & role) != 0) {
+    if ((verdict.roles & roles) == 0 && (verdict.possible_roles & roles) != 0) {
         struct s3_acl *acl = NULL;
         enum s3_err err =
             file_acl_load(request, query.bucket, object->attr, S3_ERR_NO_SUCH_KEY, &acl);
@@ -34,7 +34,7 @@ static enum s3_err check_object(struct request *request, const struct access_que
         object->acl = acl;
         verdict = access_decide(request, &query);
     }
-    return (verdict.roles & role) != 0 ? S3_OK : S3_ERR_ACCESS_DENIED;
+    return (verdict.roles & roles) != 0 ? S3_OK : S3_ERR_ACCESS_DENIED;
 }
 
 enum s3_err object_access_find(struct request *request, const struct access_query *query,
@@ -65,4 +65,23 @@ enum s3_err object_access_find(struct request *request, const struct access_quer
     }
     access_assume(request, query->bucket, ACCESS_AS_CALLER);
     return S3_ERR_ACCESS_DENIED;
+}
+
+enum s3_err object_access_also(struct request *request, const struct object *object,
+                               enum iam_action action)
+{
+    const struct access_query query = {.action = action,
+                                       .bucket = object->bucket,
+                                       .key = object->key,
+                                       .version = object->version,
+                                       .is_copy_source = request->action == IAM_PUT_OBJECT};
+    struct access_object found = {.attr = &object->attr, .tags = &object->meta.tags};
+    /* File permissions count only if the master has checked them. */
+    bool is_callers = object->caller == &request->principal.caller;
+    const struct gfs_caller *caller = request->call.caller;
+    request->call.caller = object->caller;
+    enum s3_err err = check_object(request, &query,
+                                   ACCESS_AS_OWNER | (is_callers ? ACCESS_AS_CALLER : 0U), &found);
+    request->call.caller = caller;
+    return err;
 }

@@ -4,6 +4,7 @@
 #define S3_OBJECT_ACCESS_H
 
 #include "client/s3/bucket/s3_bucket.h"
+#include "object.h"
 
 /* Looks the object up with request->call, and sets its attributes and tags. */
 typedef enum s3_err object_lookup_fn(void *arg, struct access_object *ret_object);
@@ -13,5 +14,8 @@ typedef enum s3_err object_lookup_fn(void *arg, struct access_object *ret_object
  * is missing; others get ACCESS_DENIED. */
 enum s3_err object_access_find(struct request *request, const struct access_query *query,
                                object_lookup_fn *lookup, void *arg) GFS_MUST_CHECK;
+/* Authorizes a further action on an object that the request has found. */
+enum s3_err object_access_also(struct request *request, const struct object *object,
+                               enum iam_action action) GFS_MUST_CHECK;
 
 #endif

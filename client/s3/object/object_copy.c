@@ -7,6 +7,7 @@
 #include "client/s3/bucket/s3_bucket.h"
 #include "client/s3/request/s3_request.h"
 #include "download.h"
+#include "object_access.h"
 #include "object_crypt.h"
 #include "overwrite.h"
 
@@ -33,6 +34,17 @@ static enum s3_err read_algorithm(struct request *request, const struct object_m
     return S3_OK;
 }
 
+static enum s3_err check_copied_tags(struct request *request, const struct object *source)
+{
+    enum s3_err err = object_access_also(request, source, IAM_GET_OBJECT_TAGGING);
+    if (err != S3_OK) {
+        return request_fail(request, err, "Copying the source's tags needs s3:GetObjectTagging.");
+    }
+    request->copied_tags = &source->meta.tags;
+    err = access_check_upload(request, IAM_PUT_OBJECT_TAGGING);
+    return err == S3_OK ? access_check_key(request, IAM_PUT_OBJECT, request->key, NULL) : err;
+}
+
 static enum s3_err make_meta(struct request *request, const struct object *source,
                              struct object_meta *ret_meta)
 {
@@ -43,10 +55,13 @@ static enum s3_err make_meta(struct request *request, const struct object *sourc
     err =
         err == S3_OK ? read_directive(request, "x-amz-metadata-directive", &replaces_headers) : err;
     err = err == S3_OK ? read_directive(request, "x-amz-tagging-directive", &replaces_tags) : err;
+    if (err == S3_OK && !replaces_tags && source->meta.tags.count > 0) {
+        err = check_copied_tags(request, source);
+    }
     if (err != S3_OK) {
         return err;
     }
-    bool is_itself = source->bucket->inode == request->bucket->inode && !source->has_version &&
+    bool is_itself = source->bucket->inode == request->bucket->inode && source->version == NULL &&
                      strcmp(source->key, request->key) == 0;
     bool is_encrypted =
         given->sse.on_disks || given->sse.by_customer || source->meta.sse.by_customer;

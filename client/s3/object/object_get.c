@@ -7,6 +7,7 @@
 #include "client/s3/request/s3_request.h"
 #include "conditions.h"
 #include "download.h"
+#include "object_access.h"
 #include "object_crypt.h"
 
 /* The headers that a parameter response-NAME overrides. */
@@ -178,6 +179,20 @@ static void send_checksum(struct request *request, const struct object *object,
     }
 }
 
+static void send_lock(struct request *request, const struct object *object)
+{
+    struct gfs_inode_attr shown = object->attr;
+    if (shown.retention_mode != GFS_RETENTION_NONE &&
+        object_access_also(request, object, IAM_GET_OBJECT_RETENTION) != S3_OK) {
+        shown.retention_mode = GFS_RETENTION_NONE;
+    }
+    if (shown.legal_hold &&
+        object_access_also(request, object, IAM_GET_OBJECT_LEGAL_HOLD) != S3_OK) {
+        shown.legal_hold = false;
+    }
+    object_lock_send(request, &shown);
+}
+
 static void send_description(struct request *request, const struct object *object,
                              const struct selection *selection)
 {
@@ -186,7 +201,7 @@ static void send_description(struct request *request, const struct object *objec
     send_stored(request, object, true);
     send_checksum(request, object, selection);
     sse_send_headers(request, &object->meta.sse);
-    object_lock_send(request, &object->attr);
+    send_lock(request, object);
     response_header(request, "Accept-Ranges", "bytes");
     if (selection->is_partial) {
         request->response.status = 206;

@@ -78,13 +78,13 @@ uint32_t object_lock_to_attr(const struct object_lock *lock, struct gfs_inode_at
 void object_lock_send(struct request *request, const struct gfs_inode_attr *attr)
 {
     const char *mode = bucket_lock_mode_name(attr->retention_mode);
-    if (mode != NULL && access_check_also(request, IAM_GET_OBJECT_RETENTION) == S3_OK) {
+    if (mode != NULL) {
         char date[TEXT_DATE_BYTES];
         text_iso_date(attr->retain_until_ms, date);
         response_header(request, MODE_HEADER, "%s", mode);
         response_header(request, UNTIL_HEADER, "%s", date);
     }
-    if (attr->legal_hold && access_check_also(request, IAM_GET_OBJECT_LEGAL_HOLD) == S3_OK) {
+    if (attr->legal_hold) {
         response_header(request, HOLD_HEADER, "ON");
     }
 }

@@ -109,7 +109,7 @@ static enum s3_err look_up(void *arg, struct access_object *ret_object)
     struct object *object = request_alloc(self->request, sizeof(*object));
     object->bucket = query->bucket;
     object->key = query->key;
-    object->has_version = query->version != NULL;
+    object->version = query->version;
     object->caller = self->request->call.caller;
     self->object = object;
     *ret_object = (struct access_object){.attr = &object->attr, .tags = &object->meta.tags};

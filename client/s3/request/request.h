@@ -106,6 +106,7 @@ struct request {
     void *sink_arg;
     const struct xml_element *xml; /* in `finish`, with OPERATION_XML_BODY; NULL: an empty body */
     const struct fields *form;     /* of a POST form, from its file on; else NULL */
+    const struct fields *copied_tags; /* those that CopyObject takes from its source, or NULL */
     bool has_whole_body;
     bool has_lost_object;             /* see request_lose_object */
     const struct object *lost_object; /* if it was written in place; only its names are valid */
