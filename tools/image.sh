@@ -59,7 +59,8 @@ write_image() {
 # As the image's user, with nothing but the image.
 image_runs() {
     said=$(builder run --isolation chroot "$made" sh -c \
-        'id -u; gfs-master --version; gfs-mount --version >&2 && gfs-csi --version >&2 &&
+        'id -u; gfs-master --version | cut -d " " -f 1,2
+         gfs-mount --version >&2 && gfs-csi --version >&2 &&
          mkdir /var/lib/gfs/data && echo writes') &&
         echo "$said" && [ "$said" = "7400
 gfs-master $VERSION
