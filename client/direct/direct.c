@@ -331,7 +331,7 @@ static enum gfs_err close_chunk(struct direct *direct)
 {
     enum gfs_err err = open_chunk(direct) != NULL ? prepare_slice(direct) : GFS_OK;
     struct direct_chunk *chunk = open_chunk(direct);
-    if (chunk != NULL) {
+    if (err == GFS_OK && chunk != NULL) {
         chunk->is_closed = true;
     }
     return err;

@@ -206,6 +206,7 @@ enum gfs_err direct_chunk_encode(struct direct_chunk *chunk, bool at_once)
     while (chunk->stream.added < due) {
         part_stream_add(&chunk->stream, chunk->is_closed && chunk->stream.added + 1 == due);
     }
+    assert(chunk->stream.has_last == chunk->is_closed);
     pthread_mutex_unlock(&chunk->signal->lock);
     return GFS_OK;
 }

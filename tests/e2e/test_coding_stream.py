@@ -2,6 +2,10 @@
 
 import contextlib
 import os
+import select
+import signal
+import subprocess
+import sys
 
 import pytest
 
@@ -11,7 +15,7 @@ from mounts import read
 from patient import patient_daemons  # noqa: F401
 from test_coding_direct import PATH, make_small, used_bytes, were_direct
 from test_python import gfs
-from waiting import wait_until
+from waiting import SLOW, pause, wait_until
 
 pytestmark = pytest.mark.timing
 
@@ -84,3 +88,44 @@ def test_a_mount_writes_stripes_and_keeps_sizes_and_times(small, make_mount):
     assert os.stat(other).st_mtime_ns == os.stat(one).st_mtime_ns == written.st_mtime_ns
     assert any(chunk.get("parts") for chunk in chunks(small, PATH)[1:])
     assert read(other) == DATA
+
+
+@pytest.mark.parametrize("then", ["os.fsync(fd)", "os.pwrite(fd, b'x', 0)", "os.close(fd)"])
+def test_a_chunk_ends_while_its_window_is_full(make_cluster, make_mount, then):
+    """Only a chunk of more than 32 MiB can fill the window."""
+    cluster = make_small(make_cluster)
+    mount, server = make_mount(cluster), cluster.servers[0]
+    writer = subprocess.Popen([sys.executable, "-uc", f"""if True:
+        import os
+        fd = os.open({mount / PATH[1:]!r}, os.O_RDWR | os.O_CREAT)
+        for mib in range(62, 96):
+            if mib == 64:
+                input("\\n")
+            os.pwrite(fd, bytes([mib]) * 2**20, mib * 2**20)
+            if mib == 62:
+                os.fsync(fd)
+        print()
+        {then}"""], stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
+    try:
+        writer.stdout.readline()
+        pause(0.2)
+        server.signal(signal.SIGSTOP)
+        writer.stdin.write(b"\n")
+        select.select([writer.stdout], [], [], 4)
+        pause(1.5)  # the mount's first wait for the window ends
+        server.signal(signal.SIGCONT)
+        assert writer.wait(30 * SLOW) == 0
+    finally:
+        if writer.poll() is None:
+            mount.kill()
+    with gfs.connect(cluster.master.addr) as fs, fs.open_raw(PATH, gfs.OpenFlags.READ) as file:
+        assert all(file.pread(MIB, mib * MIB).count(mib) == MIB for mib in range(62, 96))
+
+
+def test_a_default_retention_waits_for_the_end_of_a_stream(small):
+    small.ok("policy", "set", DIR, "retain_s=1h")
+    with stream(small, CHUNK) as file:
+        for offset in range(CHUNK, len(DATA), MIB // 2):  # for longer than its first lease
+            file.pwrite(DATA[offset:offset + MIB // 2], offset)
+            pause(0.2)
+    assert small.get_bytes(PATH) == DATA

@@ -232,6 +232,13 @@ struct code service_direct_code(const struct service *service, const struct inod
         (ns_policy(ns, inode, POLICY_CODE_AFTER_S, &after) && after.value > 0)) {
         return (struct code){0};
     }
+    /* Only its leases show that a writer without a session is still there, and stripes take none.
+     */
+    if (ns_file_format(inode) != NS_FORMAT_DIR &&
+        ns_retention_has_default(ns, ns_parent(ns, inode)) &&
+        !sessions_has_writer(service->sessions, inode_id(inode))) {
+        return (struct code){0};
+    }
     return part_placement_code(&service->registry, code.value, ns_label(ns, inode));
 }
 
