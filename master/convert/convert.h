@@ -52,6 +52,7 @@ enum convert_wait {
     CONVERT_WAIT_SPACE,
     CONVERT_WAIT_UPGRADE,  /* a daemon is of an older release */
     CONVERT_WAIT_METADATA, /* it was restored, or may be outdated, so nothing may be deleted */
+    CONVERT_WAIT_FAILING,  /* as TURN, but the last jobs have all failed */
     CONVERT_WAITS,
 };
 /* One word, and a sentence with the remedy. */

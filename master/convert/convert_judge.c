@@ -27,6 +27,7 @@ static const struct {
                                          "coding; upgrade it"},
     [CONVERT_WAIT_METADATA] = {"metadata", "a chunkserver has not reported to this master, or the "
                                            "metadata was restored; see gfsctl df and orphans"},
+    [CONVERT_WAIT_FAILING] = {"failing", "the last attempts failed; see gfsctl events"},
 };
 
 const char *convert_wait_name(enum convert_wait wait)

@@ -134,7 +134,7 @@ static void describe_too_few(const struct registry *registry, const bool *assume
     snprintf(ret_text, SHORTAGE_TEXT_BYTES, "too few chunkservers for the %s: %u usable%s; %s%s",
              for_parts ? "code" : "goal", usable, census.states,
              assumed_down != NULL ? "add a chunkserver" : census.remedy,
-             for_parts ? ", or choose a smaller code" : ", or lower the goal");
+             for_parts ? ", or use a smaller code and purge trash" : ", or lower the goal");
 }
 
 void shortage_describe(enum shortage shortage, const struct registry *registry,

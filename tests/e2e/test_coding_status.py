@@ -1,5 +1,6 @@
 """What stat, du, df, fsck, why, whatif, repair, the metrics and Python say about coded files."""
 
+import contextlib
 import os
 import sys
 import urllib.request
@@ -8,6 +9,8 @@ from cluster import MIB, random_bytes
 from coding import (DIR, chunks, keep_layouts, make_coded, part_servers, put_coded, set_code,
                     wait_coded)
 from daemon import ROOT
+from link import Link
+from test_encryption import new_key
 from test_http import HTTP
 from waiting import wait_until
 
@@ -206,3 +209,40 @@ def test_a_server_that_a_new_master_has_not_heard_delays_conversion(make_cluster
                "the cause is named", 40)
     cluster.ok("set", "rollback_wait_s", "0")
     wait_coded(cluster, FILE, "2+2")
+
+
+def wait_stalled(cluster, reason):
+    def is_stalled():
+        now = coding(cluster)
+        return now["stalled_chunks"] == 1 and now["reason"] == reason
+
+    wait_until(is_stalled, f"the conversion is stalled: {reason}", 40)
+    assert "conversion_stalled" in cluster.ctl("--json", "status").text
+    wait_until(lambda: "conversion is stalled" in cluster.ctl("why", FILE).text, "why says so")
+
+
+def test_a_conversion_that_keeps_failing_is_stalled(make_cluster):
+    cluster = make_coded(make_cluster, "none", servers=3)
+    cluster.put_bytes(random_bytes(MIB), FILE)
+    with contextlib.closing(Link()) as link:
+        link.target = cluster.add_server("--host", "far", "--advertise", link.addr).addr
+        cluster.wait_servers_up(4)
+        link.change = lambda data: data[:10000] + bytes(len(data[10000:10008])) + data[10008:]
+        set_code(cluster, "2+2")
+        wait_stalled(cluster, "failing")
+        link.change = lambda data: data
+        wait_coded(cluster, FILE, "2+2")
+        wait_until(lambda: coding(cluster)["stalled_chunks"] == 0, "it has recovered")
+
+
+def test_parts_that_cannot_leave_plain_disks_are_stalled(make_cluster, folder):
+    cluster = make_coded(make_cluster, "2+2", servers=4)
+    put_coded(cluster, random_bytes(MIB), FILE, "2+2")
+    key = new_key(f"{folder}/key")
+    encrypting = {cluster.add_server("--data-key", key, "--host", host) for host in "abc"}
+    cluster.wait_servers_up(7)
+    cluster.ok("policy", "set", "/", "label=encrypted")
+    wait_stalled(cluster, "servers")
+    set_code(cluster, "2+1")
+    wait_coded(cluster, FILE, "2+1")
+    assert set(part_servers(cluster, chunks(cluster, FILE)[0])) == encrypting

@@ -43,7 +43,8 @@ static void fill_reason(struct op *op, const struct convert_status *from, Gfs__C
     for (enum convert_wait wait = cause; wait < CONVERT_WAITS; wait++) {
         cause = from->left_chunks[wait] > from->left_chunks[cause] ? wait : cause;
     }
-    if (status->stalled_chunks == 0 && from->last_err != GFS_OK) {
+    if ((status->stalled_chunks == 0 || cause == CONVERT_WAIT_FAILING) &&
+        from->last_err != GFS_OK) {
         char text[160];
         (void)snprintf(text, sizeof(text), "the last attempt failed, and will be repeated: %s",
                        gfs_err_text(from->last_err));

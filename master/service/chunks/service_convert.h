@@ -96,7 +96,7 @@ struct planner {
 void planner_init(struct planner *ret_planner, struct service *service);
 struct convert_verdict planner_judge(struct planner *planner, const struct inode *file,
                                      const struct chunk *chunk);
-/* REQUIRES: the last verdict was for this chunk, and is WAIT_TURN. False: not now. */
+/* REQUIRES: the last verdict was for this chunk, and is TURN or FAILING. False: not now. */
 bool planner_begin(struct planner *planner, const struct chunk *chunk, enum convert_kind kind);
 
 /* ---- service_convert_run.c ---- */

@@ -8,6 +8,7 @@
 #include "service_convert.h"
 
 #define JOB_OPS_MAX  256U
+#define FAILING_JOBS 4U /* in a row */
 #define RETRY_LEASES 5U /* lease times for which a file keeps its replicas for a retry */
 /* Shares of a server's free_min_bytes that a conversion leaves free. */
 #define RESERVE_GROWING_PERCENT 200U
@@ -204,6 +205,22 @@ static enum convert_wait find_wait(struct planner *planner, const struct chunk *
     return wait == CONVERT_WAIT_TURN && lacks_replicas ? CONVERT_WAIT_REPAIR : wait;
 }
 
+/* Repair moves parts off plain disks, but only if the encrypted ones can hold the code. */
+static bool is_stuck_on_plain_disks(struct planner *planner, const struct chunk *chunk)
+{
+    if (planner->file.code.data == 0 || planner->file.label != LABEL_ENCRYPTED) {
+        return false;
+    }
+    struct repair_health health;
+    repair_health(&planner->view, chunk, &health);
+    for (uint32_t i = 0; i < health.parts.servers.count; i++) {
+        if (!registry_may_hold(health.parts.servers.servers[i], LABEL_ENCRYPTED)) {
+            return try_placing(planner, chunk, CONVERT_ENCODE) == CONVERT_WAIT_SERVERS;
+        }
+    }
+    return false;
+}
+
 struct convert_verdict planner_judge(struct planner *planner, const struct inode *file,
                                      const struct chunk *chunk)
 {
@@ -227,6 +244,12 @@ struct convert_verdict planner_judge(struct planner *planner, const struct inode
         verdict.is_running = converts_find(service->converts, chunk->handle) != NULL;
         verdict.wait = verdict.is_running ? CONVERT_WAIT_TURN
                                           : find_wait(planner, chunk, &layout, verdict.kind);
+    } else if (is_stuck_on_plain_disks(planner, chunk)) {
+        verdict.kind = CONVERT_ENCODE;
+        verdict.wait = CONVERT_WAIT_SERVERS;
+    }
+    if (verdict.wait == CONVERT_WAIT_TURN && service->converts->failures >= FAILING_JOBS) {
+        verdict.wait = CONVERT_WAIT_FAILING;
     }
     return verdict;
 }

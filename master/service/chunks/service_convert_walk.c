@@ -53,6 +53,7 @@ static void end_census(struct service_converts *converts)
     }
     if (!has_work) {
         status->last_err = GFS_OK;
+        converts->failures = 0;
     }
     /* The space that a job has freed shows only after a while. */
     bool is_stalled = convert_is_stalled(worst) && status->running == 0 &&
@@ -94,8 +95,9 @@ static bool convert_chunk(void *arg, const struct inode *file, uint32_t index,
         return false;
     }
     const struct convert_verdict verdict = planner_judge(planner, file, chunk);
+    bool is_ready = verdict.wait == CONVERT_WAIT_TURN || verdict.wait == CONVERT_WAIT_FAILING;
     /* The leftovers of a cancelled job must go before another one makes the same replicas. */
-    return verdict.kind == CONVERT_NOTHING || verdict.wait != CONVERT_WAIT_TURN ||
+    return verdict.kind == CONVERT_NOTHING || !is_ready ||
            service_convert_uses(planner->service, chunk->handle) ||
            planner_begin(planner, chunk, verdict.kind);
 }
@@ -103,6 +105,7 @@ static bool convert_chunk(void *arg, const struct inode *file, uint32_t index,
 static void begin_jobs(struct service_converts *converts)
 {
     bool has_work = converts->status.left_chunks[CONVERT_WAIT_TURN] > 0 ||
+                    converts->status.left_chunks[CONVERT_WAIT_FAILING] > 0 ||
                     converts->counted_chunks[CONVERT_WAIT_TURN] > 0;
     if (has_work && has_room(converts->service) && loop_now_ms() >= converts->hold_until_ms) {
         (void)walk(converts->service, &converts->work, convert_chunk);

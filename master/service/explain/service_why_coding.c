@@ -70,8 +70,8 @@ bool explain_file_coding(struct why *why, const struct inode *file, uint32_t chu
     const struct namespace *ns = service->parts.ns;
     struct policy_value policy = {.value = CODE_NUMBER_NONE};
     (void)ns_policy(ns, file, POLICY_CODE, &policy);
-    const struct code wanted =
-        part_placement_code(&service->registry, policy.value, ns_label(ns, file));
+    uint64_t label = ns_label(ns, file);
+    const struct code wanted = part_placement_code(&service->registry, policy.value, label);
     struct convert_verdict shown = {.kind = CONVERT_NOTHING};
     uint32_t looks = chunk_count < LOOKS_MAX ? chunk_count : LOOKS_MAX;
     uint32_t coded = 0;
@@ -84,8 +84,9 @@ bool explain_file_coding(struct why *why, const struct inode *file, uint32_t chu
         const struct striping striping =
             chunk_layout(ns_chunkmap(service->parts.ns), chunk).striping;
         coded += striping.code.data > 0;
-        if ((striping.has_overlay || !code_equal(striping.code, wanted)) &&
-            verdicts++ < VERDICTS_MAX) {
+        bool differs = striping.has_overlay || !code_equal(striping.code, wanted);
+        bool may_be_on_plain_disks = label == LABEL_ENCRYPTED && i < VERDICTS_MAX / 2;
+        if ((differs || may_be_on_plain_disks) && verdicts++ < VERDICTS_MAX) {
             const struct convert_verdict verdict = service_convert_verdict(service, file, chunk);
             shown = weight(&verdict) > weight(&shown) ? verdict : shown;
         }
