@@ -30,7 +30,6 @@ sandbox_image = "localhost/pause:1"
 disable_cgroup = true
 disable_apparmor = true
 restrict_oom_score_adj = true
-containerd.snapshotter = "native"
 cni = {{bin_dir = "/usr/lib/cni", conf_dir = "{STATE}/cni"}}
 """
 KUBELET = {
@@ -118,7 +117,7 @@ class Kubernetes:
         self.tls = ssl.create_default_context(cafile=STATE / "cert")
         self.start(COMMANDS[:3])
         wait(lambda: self.request("/readyz"), "the API server is ready")
-        images.load("localhost/pause:1", images.programs("sleep"), ["sleep", "infinity"])
+        images.load("localhost/pause:1", images.of_program("sleep", "infinity"))
         self.start(COMMANDS[3:])
         run("kubectl", "create", "namespace", NAMESPACE)
         wait(lambda: self.request("/api/v1/nodes/localhost"), "the node has registered")
@@ -148,7 +147,7 @@ class Kubernetes:
 
     def start(self, commands):
         for argv in map(str.split, commands):
-            with open(self.logs / f"{argv[0]}.log", "wb") as log:
+            with open(self.logs / f"{Path(argv[0]).name}.log", "wb") as log:
                 subprocess.Popen(argv, cwd=STATE, stdout=log, stderr=log)
 
     def request(self, path, body=None):

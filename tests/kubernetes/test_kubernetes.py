@@ -1,7 +1,6 @@
 """The chart and the driver with a real kubelet. The tests share one installation, and run in order.
 
-With CSI_PROVISIONER=PROGRAM, Kubernetes' external-provisioner runs as the chart's sidecar. The test
-itself makes the calls of the sidecars that do not run.
+docs/internals/csi.md describes IMAGE and SIDECARS.
 """
 
 import http.client
@@ -15,6 +14,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+import admission
 import images
 from csi import Client
 from daemon import BIN, ROOT
@@ -22,13 +22,16 @@ from kube import STATE, Kubernetes, address, apply, is_ready, run, to_loopback, 
 
 CHART = f"{ROOT}/deploy/helm/gfs"
 OLD, NEW = "localhost/gfs:1", "localhost/gfs:2"
-PROVISIONER = os.environ.get("CSI_PROVISIONER")
+IMAGE = os.environ.get("IMAGE")
+SIDECARS = os.environ.get("SIDECARS")
+SIDECAR_IMAGES = {name: f"localhost/{name}:1" for name in ("provisioner", "resizer", "snapshotter")}
+SNAPSHOT_API = "snapshot.storage.k8s.io"
 MIB = 1 << 20
 TOOLS = "sh bash sleep test curl jq base64 tar gzip mktemp getent grep cat dd rm stat install ln"
 VALUES = {"antiAffinity": "preferred", "controller": {"replicas": 1},
           "master": {"minReadySeconds": 0, "args": ["--election-ms", 2000, "--dead-missed", 30]},
           "chunkserver": {"minReadySeconds": 0, "args": ["--free-min", 16 * MIB]},
-          "csi": {"provisionerImage": "localhost/provisioner:1"},
+          "csi": {f"{name}Image": tag for name, tag in SIDECAR_IMAGES.items()},
           "storageClass": {"parameters": {"mode": "0750"}, "mountOptions": ["nobusy_poll"]}}
 # It never reopens its file. A crash of the mount loses unsynced writes by design, so the test can
 # hold it between two records.
@@ -45,20 +48,21 @@ done
 """
 
 
-def render(*options, release="gfs"):
-    text = run("helm", "template", release, CHART, "-f-", *options, stdin=json.dumps(VALUES))
+def render(*options):
+    text = run("helm", "template", "gfs", CHART, "-f-", *options, stdin=json.dumps(VALUES))
     return [part for part in yaml.safe_load_all(text) if part]
 
 
 def install(image, *options, release="gfs"):
-    parts = render("--set", f"image={image}", *options, release=release)
-    sidecars = ("resizer", "snapshotter", "" if PROVISIONER else "provisioner")
-    for part in parts:
-        spec = part.get("spec", {}).get("jobTemplate", part).get("spec", {})
-        if pod := spec.get("template", {}).get("spec"):
-            pod["containers"] = [one for one in pod["containers"] if one["name"] not in sidecars]
-            to_loopback(pod)
-    apply(*parts)
+    run("helm", "install", release, CHART, "--wait", "--timeout=10m", "-f-", "--set",
+        f"image={image}", *options, stdin=json.dumps(VALUES))
+
+
+def adapt_pod(spec):
+    if not SIDECARS:
+        spec["containers"] = [one for one in spec["containers"]
+                              if one["name"] not in SIDECAR_IMAGES]
+    to_loopback(spec)
 
 
 def make(kind, name, **spec):
@@ -107,6 +111,7 @@ def claim(name, handle=None, driver="gfs.csi", **spec):
         spec["volumeName"] = name
     apply(make("PersistentVolumeClaim", name, **common, **spec,
                resources={"requests": {"storage": "8Mi"}}))
+    run("kubectl", "wait", "--for=jsonpath={.status.phase}=Bound", "--timeout=5m", f"pvc/{name}")
 
 
 def volume_of(kube, name):
@@ -133,7 +138,6 @@ def start_pod(kube, name, claimed, script="sleep infinity", uid=1000, **source):
                 **source
             }
         }])
-    to_loopback(pod["spec"])
     apply(pod)
     wait(lambda: is_ready(kube.request(f"pods/{name}")), f"{name} runs")
 
@@ -156,6 +160,61 @@ def mount_daemon():
     return int(run("pgrep", "--newest", "--full", "^gfs-mount -f"))
 
 
+def load_images():
+    if IMAGE:
+        image = images.read(IMAGE)
+    else:
+        ours = "gfsctl gfs-master gfs-chunkserver gfs-s3 gfs-mount gfs-csi".split()
+        files = images.programs(*TOOLS.split(), *(f"{BIN}/{name}" for name in ours))
+        image = images.with_files(images.empty(), files)
+    mount = "/usr/bin/gfs-mount"
+    images.load(OLD, image)
+    images.load(NEW, images.with_files(image, {mount: images.file_in(image, mount) + b"newer"}))
+
+
+def add_sidecars(kube, folder):
+    for name, tag in SIDECAR_IMAGES.items():
+        images.load(tag, images.of_program(f"{folder}/csi-{name}"))
+    run("kubectl", "create", "-f", folder)
+    run("kubectl", "wait", "--for=condition=Established", "crd", "--all")
+    kube.start([f"{folder}/snapshot-controller --kubeconfig kubeconfig"])
+
+
+def take_snapshot(kube, name, claimed):
+    if not SIDECARS:
+        controller(kube)("CreateSnapshot", name=name, volume_id=volume_of(kube, claimed))
+        return
+    snapshot = make("VolumeSnapshot", name, volumeSnapshotClassName="gfs",
+                    source={"persistentVolumeClaimName": claimed})
+    apply(snapshot | {"apiVersion": f"{SNAPSHOT_API}/v1"})
+    run("kubectl", "wait", "--for=jsonpath={.status.readyToUse}=true", "--timeout=5m",
+        f"volumesnapshot/{name}")
+
+
+def claim_copy(kube, name, snapshot=None, claimed=None):
+    if not SIDECARS:
+        source = ({"snapshot": {"id": snapshot}} if snapshot else
+                  {"volume": {"id": volume_of(kube, claimed)}})
+        claim(name, controller(kube).create(name, 8 * MIB, source=source).id)
+    elif snapshot:
+        source = {"apiGroup": SNAPSHOT_API, "kind": "VolumeSnapshot", "name": snapshot}
+        claim(name, dataSource=source)
+    else:
+        claim(name, dataSource={"kind": "PersistentVolumeClaim", "name": claimed})
+
+
+def expand(kube, name, size_mib):
+    if not SIDECARS:
+        controller(kube)("ControllerExpandVolume", id=volume_of(kube, name),
+                         range={"required_bytes": size_mib * MIB})
+        return
+    size = {"storage": f"{size_mib}Mi"}
+    patch = {"spec": {"resources": {"requests": size}}}
+    run("kubectl", "patch", "pvc", name, "-p", json.dumps(patch))
+    wait(lambda: kube.request(f"persistentvolumeclaims/{name}")["status"]["capacity"] == size,
+         "the claim has grown")
+
+
 @pytest.fixture(scope="module")
 def kube():
     needed = "etcd containerd kube-apiserver kube-controller-manager kubelet kubectl helm".split()
@@ -164,13 +223,10 @@ def kube():
     shutil.rmtree(logs, ignore_errors=True)
     logs.mkdir()
     kube = Kubernetes(logs)
-    ours = "gfsctl gfs-master gfs-chunkserver gfs-s3 gfs-mount gfs-csi".split()
-    files = images.programs(*TOOLS.split(), *(f"{BIN}/{name}" for name in ours))
-    images.load(OLD, files)
-    images.load(NEW, files | {"/bin/gfs-mount": files["/bin/gfs-mount"] + b"newer"})
-    if PROVISIONER:
-        images.load(VALUES["csi"]["provisionerImage"], images.programs(PROVISIONER),
-                    [Path(PROVISIONER).name])
+    admission.change_pods(adapt_pod)
+    load_images()
+    if SIDECARS:
+        add_sidecars(kube, os.path.abspath(SIDECARS))
     yield kube
     (logs / "objects.log").write_text(run("kubectl", "get", "pods,pvc,events"))
     shutil.copytree("/var/log/pods", logs / "pods")
@@ -178,13 +234,12 @@ def kube():
 
 def test_the_api_server_accepts_the_chart_and_the_plain_manifests(kube):
     run("helm", "lint", "--strict", CHART)
-    run("helm", "install", "gfs", CHART, "--dry-run=server")
     run("kubectl", "apply", "--dry-run=server", "-f", f"{ROOT}/deploy/kubernetes")
     for values in ("antiAffinity=required,s3.tlsSecret=tls,csi.cacheDir=/cache,master.replicas=5",
                    "external.masters={127.0.0.1:7400},external.insecure=true",
                    "csi.enabled=false,s3.replicas=0,master.storageClass=local"):
         apply(*render("--set", values), options=["--dry-run=server"])
-    optional = render("--set", "prometheus.enabled=true", "-a", "snapshot.storage.k8s.io/v1")
+    optional = render("--set", "prometheus.enabled=true", "-a", f"{SNAPSHOT_API}/v1")
     kinds = {part["kind"]: part for part in optional}
     assert {"PodMonitor", "VolumeSnapshotClass"} <= set(kinds)
     assert kinds["PrometheusRule"]["spec"]["groups"][0]["rules"]
@@ -203,9 +258,7 @@ def test_the_chart_installs_a_secure_cluster(kube):
 
 
 def test_two_pods_share_a_volume(kube):
-    claim("shared", None if PROVISIONER else controller(kube).create("shared", 8 * MIB).id)
-    wait(lambda: kube.request("persistentvolumeclaims/shared")["status"]["phase"] == "Bound",
-         "the claim is bound")
+    claim("shared", None if SIDECARS else controller(kube).create("shared", 8 * MIB).id)
     start_pod(kube, "writer", "shared", WRITER)
     start_pod(kube, "reader", "shared", uid=1001, readOnly=True)
     assert_writer_goes_on()
@@ -246,7 +299,7 @@ def test_an_upgrade_replaces_all_but_the_mounter_and_refuses_no_s3_connection(ku
         endpoints[:] = current
         return has_rolled_out(kube, NEW)
 
-    install(NEW)
+    run("helm", "upgrade", "gfs", CHART, "--reset-then-reuse-values", "--set", f"image={NEW}")
     wait(probe_gateways, "all pods are upgraded")
     wait(lambda: "event=upgraded" in run("kubectl", "logs", "daemonset/gfs-mounter"),
          "the mount is upgraded")
@@ -267,23 +320,25 @@ def test_the_mount_is_killed_after_the_container_of_its_program_has_gone(kube):
 
 
 def test_a_snapshot_restores_and_the_quota_holds(kube):
-    driver = controller(kube)
     shell("writer", "echo before >/data/note")
-    driver("CreateSnapshot", name="snapshot", volume_id=volume_of(kube, "shared"))
+    take_snapshot(kube, "snapshot", "shared")
     shell("writer", "echo after >/data/note")
-    claim("restored",
-          driver.create("restored", 8 * MIB, source={
-              "snapshot": {
-                  "id": "snapshot"
-              }
-          }).id)
+    claim_copy(kube, "restored", snapshot="snapshot")
     start_pod(kube, "restored", "restored")
     assert shell("restored", "cat /data/note") == "before"
     fill = "dd if=/dev/zero of=/data/big bs=1M count=9"
     with pytest.raises(AssertionError, match="quota exceeded"):
         shell("restored", fill)
-    driver("ControllerExpandVolume", id="restored", range={"required_bytes": 16 * MIB})
+    expand(kube, "restored", 16)
     shell("restored", fill)
+
+
+def test_a_clone_is_independent_of_its_source(kube):
+    claim_copy(kube, "clone", claimed="shared")
+    start_pod(kube, "clone", "clone")
+    assert shell("clone", "echo more >>/data/note; cat /data/note") == "after\nmore"
+    assert shell("reader", "cat /data/note") == "after"
+    assert_writer_goes_on()
 
 
 def test_deleting_the_pods_unmounts_and_keeps_the_data(kube):
@@ -293,9 +348,17 @@ def test_deleting_the_pods_unmounts_and_keeps_the_data(kube):
     wait(lambda: "gfs-mount -f" not in run("ps", "-eo", "args"), "the mounts have exited")
     assert gfsctl(f"cat /kubernetes/volumes/{volume}/note") == "after"
     run("kubectl", "delete", "pvc", "shared")
-    if not PROVISIONER:
+    if not SIDECARS:
         controller(kube)("DeleteVolume", id=volume)
     wait(lambda: volume in gfsctl("trash ls /kubernetes"), "the volume is in the trash")
+
+
+def test_installing_again_after_an_uninstall_finds_the_volumes(kube):
+    run("helm", "uninstall", "gfs", "--wait")
+    wait(lambda: not kube.request("pods")["items"], "all pods have ended")
+    install(NEW)
+    start_pod(kube, "clone", "clone")
+    assert shell("clone", "cat /data/note") == "after\nmore"
 
 
 def test_the_driver_alone_with_the_self_renewing_credentials_of_the_guide(kube):
@@ -312,7 +375,7 @@ def test_the_driver_alone_with_the_self_renewing_credentials_of_the_guide(kube):
             "credential=/dev/stdin", stdin=shell("deploy/gfs-admin", f"cat /tmp/{name}.cred"))
     masters = shell("deploy/gfs-admin", "echo $GFS_MASTER")
     install(NEW, "--set", f"csi.name=alone.csi,external.masters={{{masters}}}", release="alone")
-    claim("static", "/kubernetes/volumes/restored", "alone.csi")
+    claim("static", f"/kubernetes/volumes/{volume_of(kube, 'restored')}", "alone.csi")
     start_pod(kube, "static", "static")
     assert shell("static", "cat /data/note") == "before"
     wait(lambda: all(map(is_ready, kube.pods("controller"))), "its controller runs")
