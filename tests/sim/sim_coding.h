@@ -18,6 +18,7 @@
 
 struct chunk;
 struct gfs;
+struct gfs_file;
 struct service;
 struct worker;
 
@@ -54,7 +55,7 @@ void work_coding_run(struct worker *worker);
 void work_coding_rest(void);
 /* Gives the root a policy that the cluster can meet, and returns whether it may be a code. */
 bool work_coding_change(struct gfs *fs);
-/* Returns shortly after the master has ordered some more slices, or after most_us. */
+/* Returns shortly after some more slices of conversions or direct stripes, or after most_us. */
 void work_coding_await_builds(uint64_t most_us);
 /* Any node makes this call. Not OK: it is lost, and fails so. */
 enum gfs_err work_coding_on_call(enum gfs_msg type, const ProtobufCMessage *msg);
@@ -68,6 +69,8 @@ void work_races_fault(void *arg);
 
 /* ---- work_stripes.c ---- */
 void work_stripes_play(struct gfs *fs);
+/* Waits until the chunkservers have what was written, but does not commit it. */
+enum gfs_err work_stripes_flush(struct gfs_file *file);
 
 /* ---- check_coding.c ---- */
 /* Any node makes this call. */

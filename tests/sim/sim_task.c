@@ -46,7 +46,8 @@ struct sim_task {
 
 /* What a mutex is here. */
 struct sim_mutex {
-    uint64_t owner; /* number of the task, + 1; 1: the scheduler's stack; 0: free */
+    uint64_t owner;    /* number of the task, + 1; 1: the scheduler's stack; 0: free */
+    bool is_contended; /* a task has waited for it, so unlocking must search for waiters */
 };
 
 struct sim_sem {
@@ -329,6 +330,7 @@ int __wrap_pthread_mutex_lock(pthread_mutex_t *mutex)
     while (lock->owner) {
         if (!tasks.running)
             sim_fail("a loop would block on a mutex");
+        lock->is_contended = true;
         task_switch_out(mutex, "mutex");
     }
     lock->owner = me();
@@ -350,7 +352,9 @@ static void mutex_unlock(pthread_mutex_t *mutex, bool is_waiting)
     if (lock->owner != me())
         sim_fail("a mutex is unlocked by a thread that does not hold it");
     lock->owner = 0;
-    wake_waiters(mutex, false);
+    if (lock->is_contended) {
+        wake_waiters(mutex, false);
+    }
     if (tasks.running) {
         tasks.running->held--;
         if (!is_waiting)

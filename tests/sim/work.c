@@ -132,11 +132,13 @@ void work_judge(const struct worker *worker, enum gfs_err err, const char *what,
     if (err == GFS_OK || (err == GFS_ERR_QUOTA && work_is_full(path)))
         return;
     sim_trace("%s %s: %s (%s)", what, path, gfs_err_name(err), gfs_last_error());
-    sim_overload_check(err, what, path);
     if (sim->healed && !healed_us)
         healed_us = sim->now_us;
     /* The outcome of a mutation that is retried only after its chunk was coded is open. */
     bool is_open = err == GFS_ERR_TOO_LATE && sim->options.coding;
+    if (!is_open) {
+        sim_overload_check(err, what, path);
+    }
     if (!damaged && !is_open && !work_is_transient(err))
         sim_fail("%s of %s says %s: %s", what, path, gfs_err_name(err), gfs_last_error());
     /* Lost replicas are not made anew: what only one server has left cannot be settled. */

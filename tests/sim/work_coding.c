@@ -95,11 +95,13 @@ void work_coding_run(struct worker *worker)
 /* Other faults seldom fail one target's slice and leave that server in the chunk's lease. */
 enum gfs_err work_coding_on_call(enum gfs_msg type, const ProtobufCMessage *msg)
 {
+    if (type == GFS_MSG_BUILD || type == GFS_MSG_WRITE_PART) {
+        coding.builds++;
+        sim_wake(&coding.builds);
+    }
     if (type != GFS_MSG_BUILD) {
         return GFS_OK;
     }
-    coding.builds++;
-    sim_wake(&coding.builds);
     bool fills = ((const Gfs__BuildRequest *)msg)->kind == GFS__BUILD_REQUEST__KIND__FILL;
     if (sim->options.no_faults || sim_overload_is_only_fault() ||
         (sim->healed && !work_races_are_running()) ||

@@ -416,17 +416,14 @@ static void act_commit_late(void)
 {
     struct sim_node *holders[CODE_PARTS_MAX] = {NULL};
     struct gfs_file *file = NULL;
-    uint8_t byte = 0;
-    size_t len = 0;
 
     truncate_to(1 + (uint32_t)work_draw(FILE_MAX_BYTES / 2));
     const struct write write = draw_write(race.fs, race.file.size, race.file.size + 100000);
     scribble(&race.file, write.offset, write.len_bytes);
-    if (changed(gfs_open(race.fs, race.file.path, GFS_OPEN_READ | GFS_OPEN_WRITE, NULL, &file),
-                "open") &&
+    if (changed(gfs_open(race.fs, race.file.path, GFS_OPEN_WRITE, NULL, &file), "open") &&
         changed(gfs_pwrite(file, write.offset, race.file.bytes + write.offset, write.len_bytes),
                 "write") &&
-        changed(gfs_pread(file, write.offset, &byte, 1, &len), "flush")) {
+        changed(work_stripes_flush(file), "flush")) {
         if (work_draw(2)) {
             strike();
         } else {
@@ -458,11 +455,11 @@ static void act_dying_writer(void)
     race.is_publishing = true;
     sim_boot(race.mortal);
     sim_spawn(race.mortal, "publisher", publish_main, NULL);
-    sim_sleep_us(work_draw(STEP_US / 2));
+    work_coding_await_builds(work_draw(STEP_US / 2));
     if (work_draw(2)) {
         work_races_fault(NULL);
+        sim_sleep_us(work_draw(STEP_US / 2));
     }
-    sim_sleep_us(work_draw(STEP_US / 2));
     on_kill(race.mortal);
     sim_boot(race.mortal);
     if (compare(&race.atomic, &file) != GFS_ERR_NOT_FOUND || !race.is_publishing) {

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/file/file.h"
 #include "sim_coding.h"
 #include "sim_int.h"
 #include "work_sessions.h"
@@ -17,6 +18,11 @@
 #define FAULT_MAX_US (40 * SIM_MS)
 #define AWAIT_US     (3 * SIM_S)
 #define READ_MAX_US  (60 * SIM_S)
+
+enum gfs_err work_stripes_flush(struct gfs_file *file)
+{
+    return writer_drain_within(file->cache->writer, UINT32_MAX);
+}
 
 static enum gfs_err put(struct gfs *fs, const uint8_t *bytes, size_t len_bytes)
 {
