@@ -5,6 +5,7 @@
     source.tar.xz    its public headers, programs that use them, and its Python package
 """
 
+import fcntl
 import hashlib
 import json
 import os
@@ -36,13 +37,25 @@ def kinds(release):
     return ["single"] if release == FIRST else ["single", "group", "encrypted"]
 
 
+class KeptGroup(GroupCluster):
+    """Test files run side by side, so they take turns with the addresses."""
+
+    def __init__(self, folder, **options):
+        self.turn = open(__file__)
+        fcntl.flock(self.turn, fcntl.LOCK_EX)
+        super().__init__(folder, addrs=MASTERS, **options)
+
+    def kill_all(self):
+        super().kill_all()
+        self.turn.close()
+
+
 def new_cluster(name, folder):
     """single: a master, and chunkservers on LevelDB; group: three masters, and segments;
     encrypted: a master, two chunkservers on LevelDB and one on segments, all with a data key."""
     path = os.path.join(folder, name)
     if name == "group":
-        return GroupCluster(path, addrs=MASTERS, master_options=REPAIRS,
-                            server_options=["--data-log", "segment"])
+        return KeptGroup(path, master_options=REPAIRS, server_options=["--data-log", "segment"])
     key = KEY if name == "encrypted" else []
     cluster = Cluster(path, master_options=REPAIRS + key, server_options=key)
     cluster.server_options += ["--data-log", "leveldb"]
