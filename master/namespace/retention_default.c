@@ -6,6 +6,7 @@
 #include "entries.h"
 #include "gfs_object.h"
 #include "rare.h"
+#include "xattr_list.h"
 
 #define LEAP_YEARS 4
 
@@ -27,7 +28,14 @@ static const struct inode *bucket_of_area(const struct namespace *ns, const stru
     bool is_area =
         parent != NULL && is_named(ns, parent, GFS_OBJECT_PRIVATE_DIR) &&
         (is_named(ns, dir, BUCKET_VERSIONS_DIR) || is_named(ns, dir, BUCKET_UPLOADS_DIR));
-    return is_area ? inode_parent(ns, parent) : NULL;
+    if (!is_area) {
+        return NULL;
+    }
+    /* An object's key can spell that path too. */
+    const struct ns_bytes mark = {(const uint8_t *)BUCKET_AREA_XATTR, strlen(BUCKET_AREA_XATTR)};
+    bool is_of_key =
+        dir->implied && !xattr_list_find(rare_of(ns, dir)->xattrs, mark, &(struct ns_bytes){0});
+    return is_of_key ? NULL : inode_parent(ns, parent);
 }
 
 static struct retention_default policy_default(const struct namespace *ns, const struct inode *dir)

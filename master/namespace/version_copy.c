@@ -75,8 +75,9 @@ bool ns_version_would_lose_id(const struct namespace *ns, const struct ns_object
         version_id_compare(current.id, newest.id) >= 0) {
         return false;
     }
-    struct ns_version found;
-    return ns_version_find(ns, object, current.id, &found) == GFS_OK && found.is_current;
+    struct ns_version copy;
+    return !ns_identify(ns, current.file).is_being_replaced &&
+           ns_version_find_archived(ns, object, current.id, &copy) == GFS_OK && copy.file == NULL;
 }
 
 static enum gfs_err find_unkept(const struct namespace *ns, struct inode *file, struct ns_keep keep,

@@ -376,11 +376,12 @@ enum gfs_err ns_version_find(const struct namespace *ns, const struct ns_object 
                              struct version_id wanted, struct ns_version *ret_version)
 {
     enum gfs_err err = ns_version_find_archived(ns, object, wanted, ret_version);
-    if (err != GFS_OK || ret_version->file != NULL) {
+    if (err != GFS_OK || (ret_version->file != NULL && ret_version->file->retained)) {
         return err;
     }
     const struct ns_version current = ns_version_current(ns, object);
-    if (current.file != NULL && version_id_matches(wanted, current.id) &&
+    if (current.file != NULL && (ret_version->file == NULL || current.file->retained) &&
+        version_id_matches(wanted, current.id) &&
         !ns_identify(ns, current.file).is_being_replaced) {
         *ret_version = current;
     }

@@ -65,7 +65,8 @@ struct ns_version ns_version_current(const struct namespace *ns, const struct ns
 enum gfs_err ns_version_archived(const struct namespace *ns, const struct ns_object *object,
                                  const struct version_id *before,
                                  struct ns_version *ret_version) GFS_MUST_CHECK;
-/* The archived one is preferred. For the null version it may look at all versions of the key. */
+/* Of two files with the id, a locked one is preferred, and then the archived one. For the null
+ * version it may look at all versions of the key. */
 enum gfs_err ns_version_find(const struct namespace *ns, const struct ns_object *object,
                              struct version_id wanted,
                              struct ns_version *ret_version) GFS_MUST_CHECK;

@@ -195,6 +195,29 @@ def test_no_other_file_takes_the_id_of_a_locked_version(site, s3, locked):
     assert s3.get_object(**name)["Body"].read() == b"data"
 
 
+def test_a_lock_wins_over_a_file_that_took_the_id_before(site, s3, locked):
+    name = put(s3, locked)
+    site.cluster.put_bytes(b"other", f"/buckets/{locked}/.s3/versions/k\x01\x01{name['VersionId']}")
+    s3.put_object_legal_hold(Bucket=locked, Key="k", LegalHold={"Status": "ON"})
+    for _ in range(2):
+        assert s3.get_object(**name)["Body"].read() == b"data"
+        s3.put_object(Bucket=locked, Key="k")
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_a_version_with_a_kept_copy_has_one_lock(site, s3, locked, order):
+    name = put(s3, locked)
+    site.cluster.ok("ln", f"/buckets/{locked}/k", f"/buckets/{locked}/link")
+    site.cluster.ok("rm", f"/buckets/{locked}/link")
+    first, second = [name, {"Bucket": locked, "Key": "k"}][::order]
+    s3.put_object_legal_hold(**first, LegalHold={"Status": "ON"})
+    assert s3.get_object_legal_hold(**second)["LegalHold"] == {"Status": "ON"}
+    s3.put_object_retention(**second,
+                            Retention={"Mode": "COMPLIANCE", "RetainUntilDate": days_ahead(1)})
+    put(s3, locked)
+    assert len(lock_of(s3, name)) == 3
+
+
 def test_a_locked_null_version_stays_the_only_one(site, s3, bucket):
     name = {"Bucket": bucket, "Key": "k", "VersionId": "null"}
     s3.put_object(Bucket=bucket, Key="k", Body=b"null")
@@ -229,7 +252,7 @@ def test_only_the_gateways_own_directories_escape_a_default(site, s3, locked, bu
     for key in ".s3/k", "d/.s3/k", "d/.s3/uploads/k", "d/.s3/versions/k":
         assert error_of(s3.delete_object, **put(s3, locked, key)) == DENIED, key
     site.cluster.ok("policy", "set", f"/buckets/{bucket}", "retain_s=1d")
-    name = {"Bucket": bucket, "Key": "d/.s3/k"}
+    name = {"Bucket": bucket, "Key": "d/.s3/versions/k"}
     upload = {**name, "UploadId": s3.create_multipart_upload(**name)["UploadId"]}
     for body in b"first", b"again":
         etag = s3.upload_part(**upload, PartNumber=1, Body=body)["ETag"]

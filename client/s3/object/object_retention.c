@@ -9,9 +9,22 @@
 static enum s3_err find(struct request *request, struct object **ret_object)
 {
     enum s3_err err = bucket_lock_require(request);
-    return err == S3_OK
-               ? object_stat(request, request->key, request_query(request, "versionId"), ret_object)
-               : err;
+    const char *version = request_query(request, "versionId");
+    if (err == S3_OK) {
+        err = object_stat(request, request->key, version, ret_object);
+    }
+    if (err != S3_OK || version != NULL || (*ret_object)->meta.version[0] == '\0') {
+        return err;
+    }
+    /* The master may have kept a copy of the current version. Its locks belong on one file. */
+    const struct gfs_caller *caller = request->call.caller;
+    struct object *copy = NULL;
+    if (object_stat(request, request->key, (*ret_object)->meta.version, &copy) == S3_OK &&
+        copy->attr.is_retained) {
+        *ret_object = copy;
+    }
+    request->call.caller = caller;
+    return S3_OK;
 }
 
 /* The file is named by its inode, because its key may refer to another version by now. */
@@ -19,6 +32,11 @@ static enum s3_err store(struct request *request, const struct gfs_inode_attr *a
 {
     struct object *object = NULL;
     enum s3_err err = find(request, &object);
+    if (err == S3_ERR_ACCESS_DENIED && request->principal.user != NULL) {
+        /* A grant acts as the bucket's owner, who may not reach the caller's own file. */
+        access_assume(request, request->bucket, ACCESS_AS_CALLER);
+        err = find(request, &object);
+    }
     if (err != S3_OK) {
         return err;
     }
