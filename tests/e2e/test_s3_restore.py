@@ -35,19 +35,22 @@ def retain(s3, name, mode, days):
     s3.put_object_retention(**name, Retention={"Mode": mode, "RetainUntilDate": days_ahead(days)})
 
 
-@pytest.mark.parametrize("has_lock", [False, True])
-def test_versioning_stays_on(site, s3, bucket, back_up, has_lock):
+@pytest.mark.parametrize("was_suspended, has_lock", [(False, False), (False, True), (True, False)])
+def test_versioning_stays_on(site, s3, bucket, back_up, was_suspended, has_lock):
+    if was_suspended:
+        set_versioning(s3, bucket, "Suspended")
     s3.put_object(Bucket=bucket, Key="k", Body=b"old")
     restore = back_up()
     set_versioning(s3, bucket, "Enabled")
     if has_lock:
-        enable_lock(s3, bucket)
+        set_default(s3, bucket, Mode="GOVERNANCE", Days=1)
     newer = [put(s3, bucket) for _ in range(2)]
     site.cluster.ok(*restore)
     s3 = site.add_gateway().client(site.key)  # it has not cached the bucket
     assert s3.get_bucket_versioning(Bucket=bucket).get("Status") == "Enabled"
     assert s3.get_object(Bucket=bucket, Key="k")["Body"].read() == b"old"
     assert [s3.get_object(**name)["Body"].read() for name in newer] == [b"data"] * 2
+    assert bool(lock_of(s3, put(s3, bucket))) == has_lock
 
 
 def test_a_compliance_period_that_has_ended_ends_no_later_retention(site, s3, bucket, back_up):
@@ -60,6 +63,16 @@ def test_a_compliance_period_that_has_ended_ends_no_later_retention(site, s3, bu
     before = lock_of(s3, name)
     site.cluster.ok(*restore)
     assert lock_of(s3, name) == before and error_of(s3.delete_object, **name) == DENIED
+
+
+def test_a_standby_follows_from_governance_to_compliance(site, s3, bucket):
+    enable_lock(s3, bucket)
+    name = put(s3, bucket)
+    for mode, days in ("GOVERNANCE", 30), ("COMPLIANCE", 20):
+        s3.put_object_retention(**name, BypassGovernanceRetention=True,
+                                Retention={"Mode": mode, "RetainUntilDate": days_ahead(days)})
+        site.cluster.ok("mirror", "-a", f"gfs:/buckets/{bucket}", f"gfs:/buckets/{bucket}-standby")
+        assert lock_of(s3, name | {"Bucket": f"{bucket}-standby"}) == lock_of(s3, name)
 
 
 def test_a_retention_is_refused_if_the_masters_clock_is_ahead(site, s3, bucket, back_up):
@@ -91,7 +104,8 @@ def test_a_restored_version_keeps_its_id_once_it_is_locked(site, s3, bucket, bac
     assert error_of(s3.delete_object, **name) == DENIED
 
 
-def test_an_upload_forgets_the_parts_whose_data_it_loses(site, s3, bucket, back_up):
+@pytest.mark.parametrize("fails", [False, True])
+def test_an_upload_forgets_the_parts_whose_data_it_loses(site, s3, bucket, back_up, fails):
     def send(number):
         sent = s3.upload_part(**upload, PartNumber=number, Body=data[number - 1])
         return {"PartNumber": number, "ETag": sent["ETag"]}
@@ -100,9 +114,13 @@ def test_an_upload_forgets_the_parts_whose_data_it_loses(site, s3, bucket, back_
     upload = {"Bucket": bucket, "Key": "k"}
     upload["UploadId"] = s3.create_multipart_upload(**upload)["UploadId"]
     parts = [send(1)]
+    s3.put_object(Bucket=bucket, Key="x")
     restore = back_up()
     parts.append(send(2))
-    site.cluster.ok(*restore)
+    if fails:  # a directory takes the place of a file
+        s3.delete_object(Bucket=bucket, Key="x")
+        s3.put_object(Bucket=bucket, Key="x/y")
+    assert site.cluster.ctl(*restore).code == fails
     complete = {**upload, "MultipartUpload": {"Parts": [*parts, send(3)]}}
     assert error_of(s3.complete_multipart_upload, **complete) == (400, "InvalidPart")
     send(2)

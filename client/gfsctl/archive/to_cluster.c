@@ -108,12 +108,20 @@ static void visit_file(struct walk *walk, const struct place *place)
 
 static void visit_entries(struct walk *walk, const struct run_pair *dir, uint64_t inode);
 
-/* After a failure nothing is removed: the target may have the only good copy. */
+/* The parts of a multipart upload point into its staging file, so none may be newer than that. */
+static bool is_in_upload(const char *path)
+{
+    static const char UPLOAD[] = "/" GFS_OBJECT_PRIVATE_DIR "/" BUCKET_UPLOADS_DIR "/\1\1";
+    const char *upload = strstr(path, UPLOAD);
+    return upload != NULL && strchr(upload + strlen(UPLOAD), '/') != NULL;
+}
+
+/* After a failure nothing else is removed: the target may have the only good copy. */
 static bool remove_target(struct walk *walk, const struct place *place)
 {
     struct run *run = walk->run;
     const struct run_pair *pair = place->pair;
-    if (run->counts[RUN_FAILED] > 0) {
+    if (run->counts[RUN_FAILED] > 0 && !is_in_upload(pair->to)) {
         return false;
     }
     enum gfs_err err = place_remove(place);
@@ -138,8 +146,10 @@ static void keep_versioning(const struct run *run, const struct run_pair *dir)
 {
     const ProtobufCBinaryData status = entry_xattr(dir->target, BUCKET_VERSIONING_XATTR);
     bool has_object_lock = dir->target->attrs->retention != NULL;
-    bool would_lose = !run->deletes && entry_xattr(dir->source, BUCKET_VERSIONING_XATTR).len == 0;
-    if (status.len > 0 && (has_object_lock || would_lose)) {
+    const ProtobufCBinaryData enabled = {strlen("Enabled"), (uint8_t *)"Enabled"};
+    bool would_lose = entry_xattr(dir->source, BUCKET_VERSIONING_XATTR).len == 0 ||
+                      (!run->updates_standby && entry_compare_bytes(status, enabled) == 0);
+    if (status.len > 0 && (has_object_lock || (would_lose && !run->deletes))) {
         entry_set_xattr(dir->source, BUCKET_VERSIONING_XATTR, status.data, status.len);
     }
 }
@@ -185,14 +195,6 @@ static bool visit_dir(struct walk *walk, const struct run_pair *dir, uint64_t pa
                        set_dir_attrs(run, dir, attr.inode));
 }
 
-/* The parts of a multipart upload point into its staging file, so none may be newer than that. */
-static bool is_in_upload(const char *path)
-{
-    static const char UPLOAD[] = "/" GFS_OBJECT_PRIVATE_DIR "/" BUCKET_UPLOADS_DIR "/\1\1";
-    const char *upload = strstr(path, UPLOAD);
-    return upload != NULL && strchr(upload + strlen(UPLOAD), '/') != NULL;
-}
-
 static void visit(struct walk *walk, struct run_pair *pair, uint64_t dir)
 {
     struct run *run = walk->run;
@@ -224,7 +226,8 @@ static enum pass pass_of(const struct run_pair *pair)
     if (strcmp(ctl_basename(pair->to), GFS_OBJECT_PRIVATE_DIR) == 0) {
         return PASS_VERSIONS;
     }
-    return pair->source != NULL ? PASS_COPY : PASS_REMOVE;
+    /* By their names, parts come before their staging file. */
+    return pair->source != NULL || is_in_upload(pair->to) ? PASS_COPY : PASS_REMOVE;
 }
 
 static void visit_entries(struct walk *walk, const struct run_pair *dir, uint64_t inode)

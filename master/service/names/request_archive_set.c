@@ -105,12 +105,13 @@ static enum gfs_err draft_retention(struct op *op, struct request *request,
 {
     static const Gfs__ArchiveRetention none = GFS__ARCHIVE_RETENTION__INIT;
     const struct inode *dir = ns_parent(request->ns, draft->inode);
-    if (wanted == NULL && draft->rare.retention == NULL) {
+    bool is_dir = ns_file_format(draft->inode) == NS_FORMAT_DIR;
+    if (wanted == NULL && (is_dir || draft->rare.retention == NULL)) {
         return GFS_OK;
     }
     wanted = wanted != NULL ? wanted : &none;
     Gfs__RetentionChange change = GFS__RETENTION_CHANGE__INIT;
-    change.set_object_lock = ns_file_format(draft->inode) == NS_FORMAT_DIR;
+    change.set_object_lock = is_dir;
     change.set_retention = change.set_legal_hold = !change.set_object_lock;
     change.mode = wanted->mode;
     change.until_ms = wanted->until_ms;
@@ -118,9 +119,9 @@ static enum gfs_err draft_retention(struct op *op, struct request *request,
     change.days = wanted->days;
     change.years = wanted->years;
     change.now_ms = ((const Gfs__ArchiveSetRequest *)request->msg)->now_ms;
-    /* Compliance comes with a bypass of governance, which must not shorten the period. */
+    /* Compliance comes with a bypass of governance, which a period that is over must not use. */
     if (wanted->mode == GFS_RETENTION_COMPLIANCE && draft->rare.retention != NULL &&
-        wanted->until_ms < draft->rare.retention->until_ms) {
+        wanted->until_ms < draft->rare.retention->until_ms && wanted->until_ms <= request->now_ms) {
         change.set_retention = false;
     }
     enum gfs_err err = retention_attrs_draft(op, request, &change, dir, draft);
