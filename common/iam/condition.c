@@ -256,6 +256,10 @@ bool condition_parse(struct parse *parse, const cJSON *element, const struct con
             return document_fail(parse, "%s must be an object with condition keys.", block->string);
         }
         for (const cJSON *member = block->child; member != NULL; member = member->next) {
+            if (cJSON_GetObjectItemCaseSensitive(block, member->string) != member) {
+                return document_fail(parse, "'%.80s' is given twice; list its values in an array.",
+                                     member->string);
+            }
             struct condition *condition = document_alloc(parse, sizeof(*condition));
             *condition = shared;
             condition->next = list;

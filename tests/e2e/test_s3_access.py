@@ -95,6 +95,18 @@ def a_copy_needs_the_permissions_for_the_tags_that_it_takes_along(at, bucket):
                         *(("tags/source", to) for to in ("copy", "tags/denied", "tags/unscanned"))]:
         assert error_of(copy, source=source, key=key) == DENIED, (source, key)
         copy(source, key, TaggingDirective="REPLACE")
+    put_policy(at, bucket, statement("Allow", BOB, "s3:*"), statement(
+        "Deny", BOB, "s3:PutObject", StringNotEquals={"s3:RequestObjectTag/scan": "clean"}))
+    copy("source", "scanned")
+    assert error_of(copy, source="copy", key="untagged") == DENIED
+
+
+@scenario
+def a_condition_key_that_is_given_twice_is_refused(at, bucket):
+    text = policy_text(bucket, statement("Deny", "*", "s3:PutObject", StringEquals={
+        "s3:x-amz-acl": "public-read", "AGAIN": "public-read-write"}))
+    assert error_of(at.ann.put_bucket_policy, Bucket=bucket,
+                    Policy=text.replace("AGAIN", "s3:x-amz-acl")) == (400, "MalformedPolicy")
 
 
 @scenario

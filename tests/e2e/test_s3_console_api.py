@@ -222,3 +222,10 @@ def test_conditions_on_the_headers_of_an_upload_do_not_bind_a_restore(site, s3, 
     s3.put_object(Bucket=bucket, Key="k", Body=b"data", ACL="private")
     s3.delete_object(Bucket=bucket, Key="k")
     assert site.gateway.send(site.key, "POST", f"/{bucket}/k?trashId=k")[0] == 200
+
+
+def test_a_reload_does_not_put_a_pdf_into_the_sandbox(site, s3, bucket):
+    etag = s3.put_object(Bucket=bucket, Key="k", ContentType="application/pdf")["ETag"]
+    status, headers, _ = site.gateway.send(site.key, "GET", f"/{bucket}/k",
+                                           headers={"if-none-match": etag})
+    assert status == 304 and "content-security-policy" not in headers

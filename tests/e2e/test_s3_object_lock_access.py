@@ -49,6 +49,14 @@ def test_a_grant_lets_a_member_of_the_buckets_group_change_locks(site, s3):  # n
     assert error_of(bob.put_object_retention, **name, Retention={},
                     BypassGovernanceRetention=True) == (403, "AccessDenied")
     assert lock_of(s3, name) == {"ObjectLockMode": "GOVERNANCE", "ObjectLockRetainUntilDate": until}
+    bob.put_object(Bucket="grouped", Key="own")
+    site.cluster.ok("chmod", "600", "/buckets/grouped/own")
+    bob.put_object_legal_hold(Bucket="grouped", Key="own", LegalHold={"Status": "ON"})
+    # With a POSIX ACL he reads through the grant, but file permissions still show him the lock.
+    site.cluster.ok("setfacl", "u:1005:rx", "/buckets/grouped")
+    s3.put_bucket_policy(Bucket="grouped",
+                         Policy=policy_text("grouped", statement("Allow", "*", "s3:GetObject")))
+    assert lock_of(bob, name) == lock_of(s3, name)
 
 
 def test_the_headers_of_a_lock_need_the_permission_to_read_it(site, s3):  # noqa: F811

@@ -52,6 +52,18 @@ static bool sets_lock(const struct request *request)
            request->action == IAM_PUT_OBJECT_LEGAL_HOLD;
 }
 
+static bool is_copy(const struct request *request)
+{
+    return request->action == IAM_PUT_OBJECT && strcmp(request->method, "PUT") == 0 &&
+           request_header(request, "x-amz-copy-source") != NULL;
+}
+
+static bool copies_tags(const struct request *request)
+{
+    const char *directive = request_header(request, "x-amz-tagging-directive");
+    return is_copy(request) && (directive == NULL || strcmp(directive, "REPLACE") != 0);
+}
+
 uint64_t access_query_waived(const struct request *request)
 {
     const uint64_t conditions = IAM_KEY_BIT(IAM_KEY_IF_MATCH) | IAM_KEY_BIT(IAM_KEY_IF_NONE_MATCH);
@@ -72,6 +84,10 @@ uint64_t access_query_waived(const struct request *request)
     if (request_query(request, "uploadId") != NULL) {
         return CREATION_KEYS | (strcmp(request->method, "PUT") == 0 ? conditions : 0);
     }
+    if (copies_tags(request) && request->copied_tags == NULL) {
+        return IAM_KEY_BIT(IAM_KEY_REQUEST_OBJECT_TAG) |
+               IAM_KEY_BIT(IAM_KEY_REQUEST_OBJECT_TAG_KEYS);
+    }
     return request_query(request, "uploads") != NULL ? conditions : 0;
 }
 
@@ -91,12 +107,6 @@ static const char *field_value(const struct request *request, enum iam_key key)
     return FIELDS[key] != NULL ? fields_get(fields_of(request), FIELDS[key]) : NULL;
 }
 
-static bool is_copy(const struct request *request)
-{
-    return request->action == IAM_PUT_OBJECT && strcmp(request->method, "PUT") == 0 &&
-           request_header(request, "x-amz-copy-source") != NULL;
-}
-
 /* Invalid tags count as none. The operation refuses them. */
 static const struct fields *read_request_tags(struct request *request)
 {
@@ -104,12 +114,10 @@ static const struct fields *read_request_tags(struct request *request)
         return request->copied_tags;
     }
     struct fields *tags = request_alloc(request, sizeof(*tags));
-    const char *directive = request_header(request, "x-amz-tagging-directive");
-    bool copies_tags = is_copy(request) && (directive == NULL || strcmp(directive, "REPLACE") != 0);
     enum s3_err err = S3_OK;
     if (request->action == IAM_PUT_OBJECT_TAGGING) {
         err = tags_from_xml(request, request->xml, tags);
-    } else if (request->action == IAM_PUT_OBJECT && !copies_tags) {
+    } else if (request->action == IAM_PUT_OBJECT && !copies_tags(request)) {
         err = tags_from_fields(request, fields_of(request), tags);
     }
     if (err != S3_OK) {

@@ -122,7 +122,9 @@ static bool is_for_viewer(const char *type)
 
 void console_isolate(struct request *request)
 {
-    if (!shares_origin(request) || request->operation == &GET_FILE) {
+    /* A 304 has no type, and would replace the headers that the browser has cached. */
+    if (!shares_origin(request) || request->operation == &GET_FILE ||
+        request->response.status == 304) {
         return;
     }
     const char *type = fields_get(&request->response.headers, "content-type");

@@ -67,6 +67,21 @@ enum s3_err object_access_find(struct request *request, const struct access_quer
     return S3_ERR_ACCESS_DENIED;
 }
 
+/* File permissions count only once the master has checked them. */
+static bool caller_can_read(struct request *request, const struct object *object)
+{
+    struct gfs_call call = request->call;
+    call.caller = &request->principal.caller;
+    if (object->caller == call.caller || request->principal.user == NULL) {
+        return object->caller == call.caller;
+    }
+    char *record = NULL;
+    enum gfs_err err = gfs_getxattr_at(request->gateway->fs, object->attr.inode, "",
+                                       OBJECT_RECORD_XATTR, &record, &(size_t){0}, &call);
+    gfs_free(record);
+    return err == GFS_OK || err == GFS_ERR_NO_ATTR;
+}
+
 enum s3_err object_access_also(struct request *request, const struct object *object,
                                enum iam_action action)
 {
@@ -76,12 +91,10 @@ enum s3_err object_access_also(struct request *request, const struct object *obj
                                        .version = object->version,
                                        .is_copy_source = request->action == IAM_PUT_OBJECT};
     struct access_object found = {.attr = &object->attr, .tags = &object->meta.tags};
-    /* File permissions count only if the master has checked them. */
-    bool is_callers = object->caller == &request->principal.caller;
+    uint32_t roles = ACCESS_AS_OWNER | (caller_can_read(request, object) ? ACCESS_AS_CALLER : 0U);
     const struct gfs_caller *caller = request->call.caller;
     request->call.caller = object->caller;
-    enum s3_err err = check_object(request, &query,
-                                   ACCESS_AS_OWNER | (is_callers ? ACCESS_AS_CALLER : 0U), &found);
+    enum s3_err err = check_object(request, &query, roles, &found);
     request->call.caller = caller;
     return err;
 }

@@ -34,15 +34,19 @@ static enum s3_err read_algorithm(struct request *request, const struct object_m
     return S3_OK;
 }
 
+/* Conditions on the request's tags were waived until now. */
 static enum s3_err check_copied_tags(struct request *request, const struct object *source)
 {
-    enum s3_err err = object_access_also(request, source, IAM_GET_OBJECT_TAGGING);
-    if (err != S3_OK) {
+    request->copied_tags = &source->meta.tags;
+    enum s3_err err = access_check_key(request, IAM_PUT_OBJECT, request->key, NULL);
+    if (err != S3_OK || source->meta.tags.count == 0) {
+        return err;
+    }
+    err = object_access_also(request, source, IAM_GET_OBJECT_TAGGING);
+    if (err == S3_ERR_ACCESS_DENIED) {
         return request_fail(request, err, "Copying the source's tags needs s3:GetObjectTagging.");
     }
-    request->copied_tags = &source->meta.tags;
-    err = access_check_upload(request, IAM_PUT_OBJECT_TAGGING);
-    return err == S3_OK ? access_check_key(request, IAM_PUT_OBJECT, request->key, NULL) : err;
+    return err == S3_OK ? access_check_upload(request, IAM_PUT_OBJECT_TAGGING) : err;
 }
 
 static enum s3_err make_meta(struct request *request, const struct object *source,
@@ -51,12 +55,15 @@ static enum s3_err make_meta(struct request *request, const struct object *sourc
     struct object_meta *given = request_alloc(request, sizeof(*given));
     bool replaces_headers = false;
     bool replaces_tags = false;
-    enum s3_err err = object_meta_from_fields(request, &request->headers, given);
-    err =
-        err == S3_OK ? read_directive(request, "x-amz-metadata-directive", &replaces_headers) : err;
-    err = err == S3_OK ? read_directive(request, "x-amz-tagging-directive", &replaces_tags) : err;
-    if (err == S3_OK && !replaces_tags && source->meta.tags.count > 0) {
+    enum s3_err err = read_directive(request, "x-amz-metadata-directive", &replaces_headers);
+    if (err == S3_OK) {
+        err = read_directive(request, "x-amz-tagging-directive", &replaces_tags);
+    }
+    if (err == S3_OK && !replaces_tags) {
         err = check_copied_tags(request, source);
+    }
+    if (err == S3_OK) {
+        err = object_meta_from_fields(request, &request->headers, given);
     }
     if (err != S3_OK) {
         return err;
