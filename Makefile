@@ -383,9 +383,10 @@ FAULT_TESTS = walk_through init_join health coding_direct_faults s3_versions_fau
               mount_faults mount_full mount_restart mount_stuck coded_recovery coding_read coding_recode \
               retention_faults coding_direct coding_write coding_status s3_versions_mount \
               archive ca tenants s3_encryption s3_access libgfs rights \
-              coding_stream compare convert copy_safety demo encryption examples expired_credentials growth hostile \
-              install interrupt mapreduce master_faults mount_cache mount_races mount_users options rebuild repair \
-              resume rights_walk s3_faults s3_replaced security servers shells tail trees unit_sandbox
+              coding_links coding_stream compare convert copy_safety demo encryption examples expired_credentials \
+              growth hostile install interrupt mapreduce master_faults mount_cache mount_races mount_users \
+              options rebuild repair resume rights_walk s3_faults s3_replaced security servers shells \
+              tail trees unit_sandbox
 FAULT_UNITS = master_loop master_loop_chunks master_loop_walks repair_pace rpc_secure store_faults store_full
 # What is about speed says nothing under a sanitizer.
 # Python would have to be under it as well.

@@ -60,7 +60,8 @@ static void call_answered(void *arg, const struct rpc_answer *answer)
     }
 }
 
-/* A server that hangs must leave time to ask the others. */
+/* A server that hangs must leave time to ask the others. The clock stops while dest_bytes arrive.
+ */
 static uint32_t call_timeout_ms(const struct fetch *fetch)
 {
     uint64_t now_ms = loop_now_ms();
@@ -90,6 +91,7 @@ static void call_send(struct fetch_call *call)
                                             .host = replica->host,
                                             .msg = &msg.base,
                                             .timeout_ms = call_timeout_ms(call->fetch),
+                                            .dest_bytes = msg.length,
                                             .is_named_by_peer = true,
                                             .done = call_answered,
                                             .arg = call});

@@ -31,6 +31,10 @@ bool part_stream_next(struct part_stream *stream, uint64_t now_ms, struct part_s
         }
         if (now_ms >= part->wait_until_ms) {
             assert(part->sent >= stream->released);
+            if (part->wait_until_ms != 0) { /* a writer that pauses makes no retries */
+                part->stuck_since_ms += now_ms - part->wait_until_ms;
+                part->wait_until_ms = 0;
+            }
             uint32_t left = stream->added - part->sent;
             *ret_send =
                 (struct part_send){.part = i, .attempt = part->attempt, .slice = part->sent};

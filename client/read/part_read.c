@@ -276,6 +276,17 @@ static void decode(struct part_read *read)
 
 /* ---- slow parts ---------------------------------------------------------------------------- */
 
+/* A part is slow only if enough others to decode it are much quicker. */
+static bool is_slow(const struct part_read *read, const uint32_t *mean_us, uint32_t part)
+{
+    uint32_t quicker = 0;
+    for (uint32_t other = 0; other < part_count(read); other++) {
+        quicker += !(read->failed >> other & 1) &&
+                   (uint64_t)mean_us[other] * SPEED_PART_FACTOR < mean_us[part];
+    }
+    return quicker >= read->plan.striping.code.data;
+}
+
 /* Marks the parts that have no replica, and those whose server is suspected or slow. */
 static void judge_parts(struct part_read *read)
 {
@@ -283,7 +294,6 @@ static void judge_parts(struct part_read *read)
     uint64_t now_ms = loop_now_ms();
     const struct striping *striping = &read->plan.striping;
     uint32_t mean_us[CODE_PARTS_MAX] = {0};
-    uint64_t quickest_us = UINT32_MAX;
     pthread_mutex_lock(&fs->lock);
     for (uint32_t part = 0; part < part_count(read); part++) {
         int replica = pick_replica(read, part);
@@ -296,12 +306,11 @@ static void judge_parts(struct part_read *read)
         const uint8_t *server = read->location->parts[part]->replicas[replica].server;
         read->suspected |= (uint32_t)suspect_has(&fs->suspects, server, now_ms) << part;
         mean_us[part] = speed_mean_us(&fs->speed, server, now_ms);
-        quickest_us = MIN(quickest_us, mean_us[part]);
     }
     hedge_on_read(&fs->hedge, read->plan.end - read->plan.from);
     pthread_mutex_unlock(&fs->lock);
     for (uint32_t part = 0; part < part_count(read); part++) {
-        read->slow |= (uint32_t)(mean_us[part] > quickest_us * SPEED_PART_FACTOR) << part;
+        read->slow |= (uint32_t)is_slow(read, mean_us, part) << part;
         if (read->suspected >> part & 1) {
             read_probe_suspects(fs, read->location->parts[part]);
         }

@@ -94,7 +94,10 @@ void rpc_out_release(struct rpc_out *out)
 
 bool rpc_out_is_bulk(const struct rpc_out *out)
 {
-    return out->header.payload_bytes > GFS_WRITE_INLINE_MAX_BYTES;
+    /* The requests of a part must arrive in order, and the last one may be empty. */
+    bool is_ordered =
+        out->header.type == GFS_MSG_WRITE_PART && !(out->header.flags & FRAME_FLAG_REPLY);
+    return is_ordered || out->header.payload_bytes > GFS_WRITE_INLINE_MAX_BYTES;
 }
 
 /* The queued frame that `out` goes after; NULL: it becomes the first. */

@@ -116,6 +116,19 @@ static void a_busy_server_or_an_old_token_costs_no_part(void **state)
     }
 }
 
+static void a_pause_of_the_writer_is_not_held_against_a_server(void **state)
+{
+    const enum gfs_err errs[] = {GFS_ERR_CONN, GFS_ERR_TOKEN};
+    for (size_t i = 0; i < 2; i++) {
+        begin(true);
+        serve(1, errs[i]);
+        now_ms += 2ULL * TIMEOUT_MS;
+        serve(1, errs[i]);
+        serve_until(now_ms + TIMEOUT_MS, 0, GFS_OK);
+        assert_int_equal(part_stream_stored(&stream), 0x3f);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -124,6 +137,7 @@ int main(void)
         cmocka_unit_test(a_dead_server_is_dropped_after_the_grace),
         cmocka_unit_test(a_part_that_the_commit_needs_is_awaited_until_the_timeout),
         cmocka_unit_test(a_busy_server_or_an_old_token_costs_no_part),
+        cmocka_unit_test(a_pause_of_the_writer_is_not_held_against_a_server),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
