@@ -288,6 +288,7 @@ static struct ns_bytes archived_name(const struct ns_object *object, const struc
 void ns_version_resolve(const struct namespace *ns, const struct ns_object *object,
                         const struct version_id *id, struct ns_version_name *ret_name)
 {
+    assert(id == NULL || object->archive != NULL);
     char buffer[COMPOUND_KEY_BYTES];
     const char *key =
         id != NULL ? (const char *)archived_name(object, id, buffer).data : object->key;
