@@ -106,10 +106,10 @@ bool cs_report_init(struct chunkserver *cs, uint64_t from, struct cs_report *ret
 {
     struct cs_report report = {
         .msg = GFS__CHUNK_REPORT_REQUEST__INIT,
-        .states = calloc(CS_REPORT_CHUNKS_MAX, sizeof *report.states),
-        .pointers = calloc(CS_REPORT_CHUNKS_MAX, sizeof(Gfs__ChunkState *)),
+        .states = malloc(CS_REPORT_CHUNKS_MAX * sizeof *report.states),
+        .pointers = malloc(CS_REPORT_CHUNKS_MAX * sizeof(Gfs__ChunkState *)),
     };
-    struct store_chunk *chunks = calloc(CS_REPORT_CHUNKS_MAX, sizeof *chunks);
+    struct store_chunk *chunks = malloc(CS_REPORT_CHUNKS_MAX * sizeof *chunks);
     size_t count;
 
     if (!chunks || !report.states || !report.pointers) {

@@ -5,6 +5,7 @@
 #include <arpa/inet.h>
 #include <assert.h>
 #include <ifaddrs.h>
+#include <isa-l/crc64.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,8 +19,21 @@
 #include "master/lease/lease.h"
 #include "sim_int.h"
 
-#define WRAP_SYNC_MIN_US 200u
-#define WRAP_SYNC_MAX_US 9000u
+#define WRAP_SYNC_MIN_US      200u
+#define WRAP_SYNC_MAX_US      9000u
+#define WRAP_DIGEST_MAX_BYTES 4096u
+
+/* Hashing blocks takes an eighth of a run. A CRC-64 tells them apart too, also at equal CRC-32C. */
+bool __real_auth_sha256(const void *data, size_t data_bytes, uint8_t *ret_digest);
+bool __wrap_auth_sha256(const void *data, size_t data_bytes, uint8_t *ret_digest);
+bool __wrap_auth_sha256(const void *data, size_t data_bytes, uint8_t *ret_digest)
+{
+    if (data_bytes <= WRAP_DIGEST_MAX_BYTES) {
+        return __real_auth_sha256(data, data_bytes, ret_digest);
+    }
+    const uint64_t summary[] = {crc64_ecma_refl(0, data, data_bytes), data_bytes};
+    return __real_auth_sha256(summary, sizeof(summary), ret_digest);
+}
 
 pid_t __wrap_getpid(void);
 pid_t __wrap_getpid(void)
