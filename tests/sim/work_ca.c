@@ -17,6 +17,7 @@ struct machine {
 };
 
 static struct machine machines[MACHINES + 1];
+static bool has_expired; /* the token, by a clock that jumped by decades; that ends the scene */
 static uint8_t secret[] = "secret";
 
 static enum gfs_err take_grant(void *arg, const ProtobufCMessage *msg)
@@ -50,9 +51,13 @@ static void expect(struct worker *worker, enum gfs_msg type, const ProtobufCMess
                               .take = machine != NULL ? take_grant : NULL,
                               .arg = machine,
                               .what = msg->descriptor->short_name};
-    for (enum gfs_err err; (err = call_master(worker->fs, &call)) != expected;) {
+    for (enum gfs_err err; !has_expired && (err = call_master(worker->fs, &call)) != expected;) {
         if (err == GFS_OK) {
             sim_fail("%s succeeded instead of %s", call.what, gfs_err_name(expected));
+        }
+        if (type == GFS_MSG_CA_ENROL && strstr(gfs_last_error(), "token expired") != NULL) {
+            has_expired = true;
+            return;
         }
         /* The format is raised only once all masters have been heard. */
         if (type != GFS_MSG_CA_IMPORT || err != GFS_ERR_UNSUPPORTED) {
@@ -119,7 +124,7 @@ void work_ca_run(struct worker *worker)
     enrol(worker, 2, "c", GFS_OK);
     enrol(worker, MACHINES, "d", GFS_ERR_ACCESS);
     /* The last machine is away for longer than a phase would take without it. */
-    for (uint64_t turn = 0; machines[0].oldest == 0; turn++) {
+    for (uint64_t turn = 0; !has_expired && machines[0].oldest == 0; turn++) {
         renew(worker, (uint8_t)work_draw(turn / 64 % 2 == 0 ? MACHINES - 1 : MACHINES));
     }
 }
