@@ -167,14 +167,16 @@ static void retain_all_due(void)
 
 static void what_enters_a_directory_gets_its_default_and_copies_have_none(void **state)
 {
-    const char *dirs[] = {"/w/.s3", "/w/exempt", "/tree/deep"};
+    const char *dirs[] = {"/w/.s3/uploads", "/w/exempt", "/tree/deep"};
     for (size_t i = 0; i < sizeof(dirs) / sizeof(dirs[0]); i++) {
         assert_int_equal(fixture_mkdir(&fx, dirs[i], true), GFS_OK);
     }
     write_file("/w/older");
     set_policy("/w", POLICY_RETAIN_S, 3600);
     set_policy("/w/exempt", POLICY_RETAIN_S, 0);
-    const char *files[] = {"/w/new", "/w/.s3/part", "/w/exempt/f", "/tree/deep/f", "/a", "/b"};
+    const char *files[] = {"/w/new",      "/w/.s3/uploads/part", "/w/.s3/f",
+                           "/w/exempt/f", "/tree/deep/f",        "/a",
+                           "/b"};
     for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
         write_file(files[i]);
     }
@@ -185,11 +187,11 @@ static void what_enters_a_directory_gets_its_default_and_copies_have_none(void *
     assert_int_equal(fixture_rename(&fx, "/w/older", "/w/renamed", true), GFS_OK);
     follower_restart(&follower, &fx);
     retain_all_due();
-    const char *kept[] = {"/w/new", "/w/copy/deep/f", "/w/tree/deep/f", "/w/a"};
+    const char *kept[] = {"/w/new", "/w/copy/deep/f", "/w/tree/deep/f", "/w/a", "/w/.s3/f"};
     for (size_t i = 0; i < sizeof(kept) / sizeof(kept[0]); i++) {
         assert_true(is_protected(kept[i], false) && ns_retention_in_grace(fx.ns, at(kept[i])));
     }
-    assert_int_equal(inode_use(fx.ns, at("/w")).retained, 4);
+    assert_int_equal(inode_use(fx.ns, at("/w")).retained, 5);
     assert_false(is_protected("/b", false));
     pass(60000);
     assert_false(ns_retention_in_grace(fx.ns, at("/w/new")));
