@@ -69,6 +69,21 @@ def tree_of(cluster):
     return found
 
 
+def test_a_restarted_master_does_not_call_its_copies_complete_too_early(cluster):
+    wait_told(cluster)
+    for server in cluster.servers:
+        server.kill()
+    cluster.ok("mkdir", "/late")
+    cluster.master.restart()
+    assert cluster.json("rebuild")["telling_all"]
+    for server in cluster.servers:
+        server.start()
+    wait_told(cluster)
+    lose_master(cluster)
+    rebuild(cluster)
+    assert cluster.ok("ls", "/").lines == ["late"]
+
+
 def test_a_namespace_comes_back_from_chunkservers(make_cluster):
     cluster = make_cluster(servers=4, master_options=FAST, server_options=SERVER_FAST)
     data = random_bytes(3 * MIB)

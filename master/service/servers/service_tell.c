@@ -367,16 +367,17 @@ static bool some_up_wants(const struct service_tell *tell)
     return false;
 }
 
-/* Like some_up_wants, but also counts new servers that the next tick has yet to add. */
+/* Like some_up_wants, but also counts new servers that the next tick has yet to add, and known
+ * ones while none has returned after the master's start. */
 static bool some_want_all(const struct service_tell *tell)
 {
-    for (uint16_t slot = 0; slot < tell->service->registry.count; slot++) {
-        if (takes_copies(tell, slot) &&
-            (!tell_knows_server(tell->tell, slot) || tell_pass_of(tell->tell, slot) == 0)) {
+    const struct registry *registry = &tell->service->registry;
+    for (uint16_t slot = 0; slot < registry->count; slot++) {
+        if (takes_copies(tell, slot) && tell_pass_of(tell->tell, slot) == 0) {
             return true;
         }
     }
-    return false;
+    return registry->count > 0 && registry->up_count == 0 && tell->told == 0;
 }
 
 static void scan_more(struct service_tell *tell)
