@@ -187,6 +187,7 @@ bool leader_seek(struct leader *leader, const struct retry *retry)
     for (;;) {
         pthread_mutex_lock(&leader->lock);
         known = leader->masters.known;
+        masters_prefer_answering(&leader->masters);
         pthread_mutex_unlock(&leader->lock);
         if (known || retry_left_ms(retry, loop_now_ms()) <= 2 * LEADER_PAUSE_MS)
             return known;

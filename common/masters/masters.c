@@ -131,6 +131,16 @@ const char *masters_now(const struct masters *masters)
     return masters->list[masters->now].addr;
 }
 
+void masters_prefer_answering(struct masters *masters)
+{
+    for (uint32_t i = 0; i < masters->count && !masters->known; i++) {
+        const struct masters_one *one = &masters->list[i];
+        if (one->answered && !one->foreign && !masters->list[masters->now].answered) {
+            masters->now = i;
+        }
+    }
+}
+
 static bool is_ours(const struct masters *masters, const uint8_t cluster_id[GFS_UUID_BYTES])
 {
     return masters->settled && memcmp(cluster_id, masters->cluster_id, GFS_UUID_BYTES) == 0;

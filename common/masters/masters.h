@@ -72,6 +72,8 @@ bool masters_has_names(const char *text);
 
 /* Whom to ask. Valid until the next call. */
 const char *masters_now(const struct masters *masters);
+/* Without a leader, turns to a master that answers: it can say why there is none. */
+void masters_prefer_answering(struct masters *masters);
 /* A master reported its state. cluster_id may be zeros; leader as in rpc_standing. */
 struct masters_word {
     const char *addr;

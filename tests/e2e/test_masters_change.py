@@ -5,12 +5,14 @@ import shutil
 import signal
 import struct
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 import wire
 from daemon import BIN
 from masters import GroupCluster, in_use, manual, new_addr, wait_refusal
+from patient import valid_for
 from released import VERSION
 from waiting import TimedOut, wait_until
 
@@ -138,7 +140,12 @@ def test_a_leader_that_is_removed_hands_over_first(group):
     assert "has no master" in group.fails("masters", "remove", leader.addr).err
     for master in others:
         master.kill()
-    wait_refusal(group, "removed from the group", "--master", leader.addr, "--timeout", "2", "ls", "/")
+    command = ("--master", leader.addr, "--timeout", "2", "ls", "/")
+    wait_refusal(group, "removed from the group", *command)
+    # Every time: the last try must not go to a dead master.
+    with valid_for(2.5), ThreadPoolExecutor(6) as pool:
+        for result in pool.map(lambda _: group.fails(*command), range(6)):
+            assert "removed from the group" in result.err
 
 
 def test_a_master_votes_for_one_that_was_added_while_it_was_down(group):
