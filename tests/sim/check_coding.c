@@ -202,6 +202,18 @@ static uint32_t holders_of(const struct chunk *part)
     return servers;
 }
 
+/* An outdated copy only awaits its deletion, so its server may take another part. */
+static uint32_t current_holders_of(const struct chunk *part)
+{
+    const struct check_chunk *known = check_chunk_of(part->handle);
+    uint32_t outdated = 0;
+
+    for (uint32_t i = 0; i < sim->server_count; i++) {
+        outdated |= (uint32_t)(known->versions[i] < part->version) << i;
+    }
+    return holders_of(part) & ~outdated;
+}
+
 /* How many parts would be lost with these servers. */
 static uint32_t count_only_on(const struct chunkmap *map, const struct stripe_set *set,
                               uint32_t servers)
@@ -209,7 +221,7 @@ static uint32_t count_only_on(const struct chunkmap *map, const struct stripe_se
     uint32_t count = 0;
 
     for (uint32_t i = 0; i < code_parts(set->code); i++) {
-        uint32_t holders = holders_of(stripe_set_part(map, set, i));
+        uint32_t holders = current_holders_of(stripe_set_part(map, set, i));
 
         count += holders != 0 && (holders & ~servers) == 0;
     }
