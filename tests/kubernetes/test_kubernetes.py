@@ -166,6 +166,7 @@ def load_images():
     else:
         ours = "gfsctl gfs-master gfs-chunkserver gfs-s3 gfs-mount gfs-csi".split()
         files = images.programs(*TOOLS.split(), *(f"{BIN}/{name}" for name in ours))
+        files["/bin/sh"] = files["/usr/bin/sh"]  # tar runs gzip through it
         image = images.with_files(images.empty(), files)
     mount = "/usr/bin/gfs-mount"
     images.load(OLD, image)
