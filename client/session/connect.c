@@ -214,14 +214,27 @@ static void note_wrong(struct gfs *fs, const char *list)
     pthread_mutex_unlock(&leader->lock);
 }
 
+static enum gfs_err find_leader(struct gfs *fs, uint32_t budget_ms)
+{
+    struct retry retry;
+    enum gfs_err err = leader_settle(&fs->leader, budget_ms, &retry);
+    if (err == GFS_OK && !fs->opts.shadow_reads && !leader_seek(&fs->leader, &retry)) {
+        return GFS_ERR_NOT_LEADER;
+    }
+    return err;
+}
+
 static enum gfs_err masters_meet(struct gfs *fs, const char *list)
 {
     uint32_t budget_ms =
         fs->opts.timeout_ms < FS_CONNECT_REFUSED_MS ? fs->opts.timeout_ms : FS_CONNECT_REFUSED_MS;
-    struct retry retry;
-    enum gfs_err err = leader_settle(&fs->leader, budget_ms, &retry);
-    if (err == GFS_OK && !fs->opts.shadow_reads && !leader_seek(&fs->leader, &retry))
-        err = GFS_ERR_NOT_LEADER;
+    enum gfs_err err = find_leader(fs, budget_ms);
+    pthread_mutex_lock(&fs->leader.lock);
+    bool may_be_slow = masters_may_be_slow(&fs->leader.masters);
+    pthread_mutex_unlock(&fs->leader.lock);
+    if (err != GFS_OK && may_be_slow && budget_ms < fs->opts.timeout_ms) {
+        err = find_leader(fs, fs->opts.timeout_ms - budget_ms);
+    }
     if (err != GFS_OK)
         return call_failed(fs, "connect", NULL, err, fs->leader.refusal);
     note_wrong(fs, list);

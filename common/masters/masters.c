@@ -141,6 +141,17 @@ void masters_prefer_answering(struct masters *masters)
     }
 }
 
+bool masters_may_be_slow(const struct masters *masters)
+{
+    uint32_t silent = 0;
+    uint32_t answering = 0;
+    for (uint32_t i = 0; i < masters->count; i++) {
+        silent += masters->list[i].failed && masters->list[i].is_silent;
+        answering += masters->list[i].answered;
+    }
+    return silent > 0 && 2 * (silent + answering) > masters->count;
+}
+
 static bool is_ours(const struct masters *masters, const uint8_t cluster_id[GFS_UUID_BYTES])
 {
     return masters->settled && memcmp(cluster_id, masters->cluster_id, GFS_UUID_BYTES) == 0;
@@ -266,8 +277,10 @@ void masters_failed(struct masters *masters, const char *addr, enum gfs_err err,
     names = named(masters, i, leader);
     one = &masters->list[i];
     /* A timeout on a retry says less than the earlier failure: keep that reason. */
-    if (err != GFS_ERR_TIMEOUT || !one->failed)
+    if (err != GFS_ERR_TIMEOUT || !one->failed) {
         why_set(one, detail[0] ? detail : gfs_err_text(err));
+        one->is_silent = err == GFS_ERR_TIMEOUT;
+    }
     one->foreign |= err == GFS_ERR_OTHER_CLUSTER && masters->count > 1;
     one->failed = true;
     one->failed_term = masters->term;

@@ -41,6 +41,7 @@ struct masters_one {
     bool foreign;                   /* it is of another cluster */
     uint32_t term;                  /* from that report */
     bool failed;                    /* at its last call */
+    bool is_silent;                 /* it failed by a time-out, and not by a refusal */
     uint32_t failed_term;           /* the latest known term at that time */
     uint32_t names;                 /* index of the leader it names, or MASTERS_NOBODY */
     uint32_t omits;                 /* bit mask of list entries that are not in its group */
@@ -74,6 +75,8 @@ bool masters_has_names(const char *text);
 const char *masters_now(const struct masters *masters);
 /* Without a leader, turns to a master that answers: it can say why there is none. */
 void masters_prefer_answering(struct masters *masters);
+/* Whether some are silent rather than absent, and a majority may thus be running. */
+bool masters_may_be_slow(const struct masters *masters);
 /* A master reported its state. cluster_id may be zeros; leader as in rpc_standing. */
 struct masters_word {
     const char *addr;

@@ -1,5 +1,6 @@
 """Data, chunkservers and clients with a group of masters whose leader goes."""
 
+import contextlib
 import os
 import re
 import signal
@@ -59,3 +60,14 @@ def test_a_put_ends_well_when_the_leader_stands_still_and_it_is_not_obeyed_later
     wait_until(lambda: min(terms(group)) >= max(now), "all chunkservers have the new term")
     assert group.get_bytes("/f") == data
     wait_until(lambda: all(len(ok) == 3 for ok in group.replicas("/f")), "it is whole")
+
+
+def test_a_new_client_waits_its_whole_timeout_for_masters_that_are_only_silent(group):
+    for master in group.masters:
+        master.signal(signal.SIGSTOP)
+    with group.popen("--timeout", "60", "mkdir", "/a") as client:
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            client.wait(7)  # longer than it waits for masters that refuse connections
+        for master in group.masters:
+            master.signal(signal.SIGCONT)
+        assert client.wait() == 0
