@@ -466,7 +466,7 @@ GFS_API enum gfs_err gfs_server_hosts(struct gfs *fs, struct gfs_fact **ret_host
 struct gfs_host_counts {
     uint32_t up;                 /* machines with a chunkserver that is up */
     uint32_t down;               /* machines whose chunkservers are all down */
-    uint64_t chunks_on_one_host; /* with a goal above 1, and all good replicas on one machine */
+    uint64_t chunks_on_one_host; /* that depend on one machine, despite their goal or code */
 };
 /* gfs_statfs, and the counts of machines. */
 GFS_API enum gfs_err gfs_statfs_hosts(struct gfs *fs, struct gfs_statfs *ret_statfs,

@@ -38,6 +38,11 @@ const char *convert_kind_name(enum convert_kind kind);
 /* wanted: the policy's code, or zeroed. Chunks shorter than min_bytes are not encoded. */
 enum convert_kind convert_judge(const struct layout *layout, uint32_t length_bytes,
                                 struct code wanted, uint32_t min_bytes);
+/* Whether the code survives fewer failures than that many replicas. */
+static inline bool convert_is_weaker(struct code code, uint32_t goal)
+{
+    return code.data != 0 && code.parity + 1U < goal;
+}
 /* The segments to fill for a write that needs these. It doubles the filled ones. */
 segment_set convert_widen(const struct striping *striping, segment_set needed);
 
@@ -68,8 +73,9 @@ struct convert_verdict {
     enum convert_wait wait; /* unless the kind is NOTHING */
     struct code code;       /* that the policy asks for */
     bool is_running;
-    bool is_small;   /* it keeps its replicas for that reason */
-    bool is_foreign; /* it is shared, and another file's policy decides */
+    bool is_small;    /* it keeps its replicas for that reason */
+    bool is_foreign;  /* it is shared, and another file's policy decides */
+    bool is_too_weak; /* it is shared, and the code would make it less safe than its goal */
 };
 
 struct convert_status {

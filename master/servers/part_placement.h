@@ -31,7 +31,11 @@ bool part_placement_has_racks(const struct registry *registry, struct code code,
 bool part_placement_unmet(const struct registry *registry, struct code code, uint64_t label,
                           char *ret_text, size_t text_bytes);
 /* The code that a value of the policy `code` stands for; zeroed: replicas. For `auto`, machines
- * that are down count until they are forgotten, and those that are drained do not. */
-struct code part_placement_code(const struct registry *registry, uint64_t policy, uint64_t label);
+ * that are down count until they are forgotten, and those that are drained do not.
+ * wants_racks: its code must also survive the loss of a rack. */
+struct code part_placement_code(const struct registry *registry, uint64_t policy, uint64_t label,
+                                bool wants_racks);
+/* Whether one machine has more than m of these servers, as after a disk was moved. */
+bool part_placement_is_crowded(const struct spread *servers, struct code code);
 
 #endif

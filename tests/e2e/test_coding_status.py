@@ -105,7 +105,7 @@ def test_lost_parts_are_predicted_and_reported(make_cluster, tmp_path):
         assert (whatif["chunks"], whatif["unavailable"]) == (1, 0)
         assert bool(whatif["blocked"]) == (count == 2), "one server is spare"
         if count == 2:
-            assert "too few chunkservers for the code: 5 usable" in whatif["blocked"]["advice"]
+            assert "machines or chunkservers for the code: 5 usable" in whatif["blocked"]["advice"]
         assert [(one["path"], one["would_be"], one["code"], one["left"])
                 for one in whatif["examples"]] == {
             1: [], 2: [(FILE, "endangered", "4+2", 4)], 3: [(FILE, "lost", "4+2", 3)]}[count]

@@ -113,7 +113,8 @@ static void auto_follows_the_machines_but_not_an_outage(void **state)
         add_machines(&rig, i + 1, 2, 1);
         go_down(&rig, 0);
         go_down(&rig, 1);
-        assert_int_equal(code_number(part_placement_code(&rig.registry, CODE_NUMBER_AUTO, 0)),
+        assert_int_equal(code_number(
+                             part_placement_code(&rig.registry, CODE_NUMBER_AUTO, 0, false)),
                          CODES[i]);
         rig_end(&rig);
     }

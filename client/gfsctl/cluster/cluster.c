@@ -20,7 +20,7 @@ static void df_hosts_human(const struct gfs_host_counts *hosts)
     } else if (hosts->chunks_on_one_host > 0) {
         printf("note     %s %s on one machine only and would not survive its loss\n",
                OUT_COUNT(hosts->chunks_on_one_host, "chunk"),
-               hosts->chunks_on_one_host == 1 ? "is" : "are");
+               hosts->chunks_on_one_host == 1 ? "depends" : "depend");
     }
 }
 

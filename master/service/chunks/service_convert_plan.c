@@ -147,11 +147,7 @@ static void read_policy(struct planner *planner, const struct inode *file)
     ns_attr(ns, file, &attr);
     planner->file.inode = file;
     planner->file.label = ns_label(ns, file);
-    planner->file.code = (struct code){0};
-    if (ns_policy(ns, file, POLICY_CODE, &value)) {
-        planner->file.code =
-            part_placement_code(&service->registry, value.value, planner->file.label);
-    }
+    planner->file.code = service_policy_code(service, file);
     /* A ctime far in the future is from a clock that was wrong. */
     planner->file.is_hot = ns_policy(ns, file, POLICY_CODE_AFTER_S, &value) &&
                            llabs(service_wall_ms() - attr.ctime_ms) / 1000 < (int64_t)value.value;
@@ -221,21 +217,38 @@ static bool is_stuck_on_plain_disks(struct planner *planner, const struct chunk 
     return false;
 }
 
+static bool is_of_other_file(const struct planner *planner, const struct chunk *chunk)
+{
+    const struct namespace *ns = planner->service->parts.ns;
+    const struct inode *owner = chunk->references > 1 ? ns_chunk_owner(ns, chunk) : NULL;
+    return owner != NULL && owner != planner->file.inode && !ns_is_removed(ns, owner);
+}
+
+/* A shared chunk follows its owner. But no file may take it below its goal, and any file may bring
+ * it back there, so these conversions cannot undo each other. */
+static void judge_sharing(const struct planner *planner, const struct chunk *chunk,
+                          const struct layout *layout, struct convert_verdict *verdict)
+{
+    bool is_weak = convert_is_weaker(layout->striping.code, chunk->goal);
+    bool wants_weak = convert_is_weaker(verdict->code, chunk->goal);
+    bool strengthens = is_weak && !wants_weak && layout->replicas == 0;
+    verdict->is_foreign = !strengthens && is_of_other_file(planner, chunk);
+    verdict->is_too_weak = chunk->references > 1 && wants_weak && !is_weak;
+}
+
 struct convert_verdict planner_judge(struct planner *planner, const struct inode *file,
                                      const struct chunk *chunk)
 {
     const struct service *service = planner->service;
-    const struct namespace *ns = service->parts.ns;
     if (planner->file.inode != file) {
         read_policy(planner, file);
     }
     struct convert_verdict verdict = {.code = planner->file.code};
-    const struct inode *owner = chunk->references > 1 ? ns_chunk_owner(ns, chunk) : NULL;
-    if (owner != NULL && owner != file && !ns_is_removed(ns, owner)) {
-        verdict.is_foreign = true;
+    const struct layout layout = chunk_layout(planner->view.map, chunk);
+    judge_sharing(planner, chunk, &layout, &verdict);
+    if (verdict.is_foreign || verdict.is_too_weak) {
         return verdict;
     }
-    const struct layout layout = chunk_layout(planner->view.map, chunk);
     uint32_t min_bytes = (uint32_t)service->parts.options->code_min_bytes;
     verdict.kind = convert_judge(&layout, chunk->length_bytes, verdict.code, min_bytes);
     verdict.is_small =
@@ -285,7 +298,10 @@ bool planner_begin(struct planner *planner, const struct chunk *chunk, enum conv
         return false;
     }
     /* From now on this file's policy decides, so that two policies do not undo each other. */
-    (void)ns_chunk_adopt(service->parts.ns, planner->file.inode, chunkmap_find(map, chunk->handle));
+    if (!is_of_other_file(planner, chunk)) {
+        (void)ns_chunk_adopt(service->parts.ns, planner->file.inode,
+                             chunkmap_find(map, chunk->handle));
+    }
     return converts_add(service->converts, &draft, &plan) != NULL;
 }
 

@@ -63,7 +63,9 @@ static void count_chunk(struct service *service, const struct repair_view *view,
     count_coded(view->map, chunk, &service->count->partial);
     service->count->partial.lost += health.lost;
     service->count->partial.under_replicated += health.under;
-    service->count->partial.on_one_machine += health.on_one_machine;
+    service->count->partial.on_one_machine +=
+        health.on_one_machine ||
+        part_placement_is_crowded(&health.parts.servers, health.parts.code);
 }
 
 /* Emits events for changed counts, but not during startup, when servers may still be coming. */

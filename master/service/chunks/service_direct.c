@@ -226,9 +226,8 @@ void service_direct_tick(struct service *service)
 struct code service_direct_code(const struct service *service, const struct inode *inode)
 {
     const struct namespace *ns = service->parts.ns;
-    struct policy_value code;
     struct policy_value after;
-    if (!ns_says_code(ns) || !ns_policy(ns, inode, POLICY_CODE, &code) ||
+    if (!ns_says_code(ns) ||
         (ns_policy(ns, inode, POLICY_CODE_AFTER_S, &after) && after.value > 0)) {
         return (struct code){0};
     }
@@ -239,7 +238,7 @@ struct code service_direct_code(const struct service *service, const struct inod
         !sessions_has_writer(service->sessions, inode_id(inode))) {
         return (struct code){0};
     }
-    return part_placement_code(&service->registry, code.value, ns_label(ns, inode));
+    return service_policy_code(service, inode);
 }
 
 /* The master does not know where an anonymous file will be published. If its client names another

@@ -27,6 +27,9 @@ static void say_verdict(struct why *why, const struct convert_verdict *verdict)
         say_conversion(why, verdict);
     } else if (verdict->is_foreign) {
         why_fact(why, "not_converted", "shared with another file, whose policy decides");
+    } else if (verdict->is_too_weak) {
+        why_fact(why, "not_converted",
+                 "shared, and the code survives fewer failures than its goal");
     } else if (verdict->is_small) {
         why_fact(why, "not_converted", "a chunk is shorter than code_min_bytes (%" PRIu64 ")",
                  why->op->service->parts.options->code_min_bytes);
@@ -59,7 +62,7 @@ void explain_chunk_coding(struct why *why, const struct inode *file, const struc
 static uint32_t weight(const struct convert_verdict *verdict)
 {
     if (verdict->kind == CONVERT_NOTHING) {
-        return verdict->is_foreign || verdict->is_small;
+        return verdict->is_foreign || verdict->is_too_weak || verdict->is_small;
     }
     return convert_is_stalled(verdict->wait) ? 4U : 2U + verdict->is_running;
 }
@@ -71,7 +74,7 @@ bool explain_file_coding(struct why *why, const struct inode *file, uint32_t chu
     struct policy_value policy = {.value = CODE_NUMBER_NONE};
     (void)ns_policy(ns, file, POLICY_CODE, &policy);
     uint64_t label = ns_label(ns, file);
-    const struct code wanted = part_placement_code(&service->registry, policy.value, label);
+    const struct code wanted = service_policy_code(service, file);
     struct convert_verdict shown = {.kind = CONVERT_NOTHING};
     uint32_t looks = chunk_count < LOOKS_MAX ? chunk_count : LOOKS_MAX;
     uint32_t coded = 0;
@@ -99,7 +102,11 @@ bool explain_file_coding(struct why *why, const struct inode *file, uint32_t chu
              policy.value == CODE_NUMBER_AUTO ? " (auto)" : "");
     why_fact(why, "coded_chunks", "%u%s", coded, looks < chunk_count ? " or more" : "");
     if (policy.value == CODE_NUMBER_AUTO && wanted.data == 0 && weight(&shown) == 0) {
-        why_fact(why, "not_converted", "code=auto needs at least 4 machines");
+        why_fact(why, "not_converted", "code=auto needs at least 4 machines%s%s",
+                 label != 0 ? " with the label" : "",
+                 ns_policy(ns, file, POLICY_RACKS, &policy) && policy.value > 1
+                     ? ", two of them outside any one rack"
+                     : "");
     }
     say_verdict(why, &shown);
     return coded > 0;

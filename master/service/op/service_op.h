@@ -375,5 +375,7 @@ ProtobufCBinaryData service_policy_path(struct op *op, const struct inode *inode
 uint64_t service_chunk_label(const struct namespace *ns, const struct chunk *chunk);
 /* That label's name; "": none. */
 const char *service_chunk_label_word(const struct namespace *ns, const struct chunk *chunk);
+/* The code that the inode's policies ask for; zeroed: replicas. */
+struct code service_policy_code(const struct service *service, const struct inode *inode);
 
 #endif

@@ -58,6 +58,18 @@ static uint64_t count_racks(const struct service *service)
     return racks;
 }
 
+struct code service_policy_code(const struct service *service, const struct inode *inode)
+{
+    const struct namespace *ns = service->parts.ns;
+    struct policy_value code;
+    struct policy_value racks;
+    if (!ns_policy(ns, inode, POLICY_CODE, &code)) {
+        return (struct code){0};
+    }
+    bool wants_racks = ns_policy(ns, inode, POLICY_RACKS, &racks) && racks.value > 1;
+    return part_placement_code(&service->registry, code.value, ns_label(ns, inode), wants_racks);
+}
+
 uint64_t service_chunk_label(const struct namespace *ns, const struct chunk *chunk)
 {
     if (chunk->encrypted) {
