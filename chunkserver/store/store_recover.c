@@ -162,9 +162,9 @@ static enum gfs_err marks_keep(struct store_replay *replay, const struct store_t
                                              : store_table_at_least(table, entry->handle + 1)) {
         if (unexplained && entry->state_seq < replay->gap_last)
             entry->flags |= STORE_ENTRY_CORRUPT;
-        if (entry->state_seq > replay->last_seq)
+        if (entry->state_seq > replay->last_seq || (entry->flags & STORE_ENTRY_BROKEN))
             entry->flags |= STORE_ENTRY_CORRUPT;
-        entry->flags &= ~(uint32_t)STORE_ENTRY_REPLAYED;
+        entry->flags &= ~(uint32_t)(STORE_ENTRY_REPLAYED | STORE_ENTRY_BROKEN);
         if (!(entry->flags & STORE_ENTRY_CORRUPT))
             continue;
         store_index_put_chunk(batch, entry);

@@ -76,7 +76,7 @@ static enum gfs_err record_apply(struct store_replay *replay, const struct store
     chunk->entry.flags |= STORE_ENTRY_REPLAYED;
     bool blind = (record->flags & STORE_RECORD_MAPPED) && record->map == NULL;
     if ((!holds || blind) && chunk->exists)
-        chunk->entry.flags |= STORE_ENTRY_CORRUPT;
+        chunk->entry.flags |= STORE_ENTRY_CORRUPT | STORE_ENTRY_BROKEN;
     replay->pending++;
     return err;
 }

@@ -21,6 +21,9 @@ enum {
     STORE_ENTRY_REPLAYED = 2, /* during recovery only: a record of it was met */
     STORE_ENTRY_APPENDED = 4, /* it has an append window */
     STORE_ENTRY_INCOMING = 8, /* a copy in the making */
+    /* During recovery only: a record of it is lost. Unlike CORRUPT, a later adoption does not clear
+       it. */
+    STORE_ENTRY_BROKEN = 16,
 };
 
 struct store_entry {

@@ -214,6 +214,57 @@ static void a_digest_tells_holes(void **state)
     free(digest.crcs);
 }
 
+/* As if the disk had damaged the record of that block, and the index had not seen it. */
+static void lose_block(struct rig *rig, uint64_t handle, uint32_t offset)
+{
+    char path[PATH_MAX];
+    struct kv *kv = NULL;
+    store_close(rig->store);
+    char name[NAME_MAX + 1];
+    rig_databases(rig, name);
+    (void)snprintf(path, sizeof(path), "%s/%s", rig->path, name);
+    assert_int_equal(kv_open(path, &(struct kv_options){.clear = store_record_clear}, &kv, NULL),
+                     GFS_OK);
+    struct kv_batch *batch = kv_batch_new();
+    struct kv_iter *iter = kv_iter_new(kv);
+    for (kv_iter_seek_first(iter); kv_iter_valid(iter); kv_iter_next(iter)) {
+        struct store_record record;
+        size_t bytes = 0;
+        const void *key = kv_iter_key(iter, &bytes);
+        if (store_record_decode(key, bytes, &record) == GFS_OK && record.handle == handle &&
+            record.offset_bytes == offset && record.length_bytes == BLOCK) {
+            kv_batch_delete(batch, key, bytes);
+        }
+    }
+    kv_iter_free(iter);
+    assert_int_equal(kv_batch_count(batch), 1);
+    assert_int_equal(kv_write(kv, batch, true), GFS_OK);
+    kv_batch_free(batch);
+    assert_int_equal(kv_flush(kv), GFS_OK); /* in the log, a deletion marks a provisional write */
+    kv_close(kv);
+    rig_run("rm -rf %s/index", rig->path, NULL);
+    rig_open(rig);
+}
+
+static void a_copy_that_loses_a_record_from_before_its_adoption_is_corrupt(void **state)
+{
+    struct rig *rig = *state;
+    for (uint32_t block = 0; block < 3; block++) {
+        uint64_t handle = 20 + block;
+        assert_int_equal(receive(rig, handle, 3, 0), GFS_OK);
+        assert_int_equal(repair(rig, handle, 3, 0, data, 3 * BLOCK), GFS_OK);
+        assert_int_equal(adopt(rig, handle, 3, 3 * BLOCK), GFS_OK);
+        lose_block(rig, handle, block * BLOCK);
+        assert_true(rig_is_corrupt(rig, handle));
+
+        assert_int_equal(repair(rig, handle, 3, block * BLOCK, data + (size_t)block * BLOCK, BLOCK),
+                         GFS_OK);
+        assert_int_equal(adopt(rig, handle, 3, 3 * BLOCK), GFS_OK);
+        rig_reopen(rig);
+        rig_expect(rig, handle, 0, 3 * BLOCK, data);
+    }
+}
+
 #define STORE_TEST(name) cmocka_unit_test_setup_teardown(name, rig_setup, rig_teardown)
 
 int main(void)
@@ -227,5 +278,9 @@ int main(void)
         STORE_TEST(a_copy_finds_any_relative),
         STORE_TEST(a_digest_tells_holes),
     };
-    return rig_run_tests(tests);
+    const struct CMUnitTest on_leveldb[] = {
+        STORE_TEST(a_copy_that_loses_a_record_from_before_its_adoption_is_corrupt),
+    };
+    int failed = cmocka_run_group_tests(on_leveldb, NULL, NULL);
+    return failed + rig_run_tests(tests);
 }
