@@ -62,6 +62,7 @@ static void check_deleted(struct check_chunk *chunk, uint32_t server)
     uint32_t version = chunk->versions[server];
 
     chunk->there[server] = false;
+    chunk->deletable[server] = 0;
     if (!live || chunk_released(live) || version < live->version || is_damaged(server) ||
         chunk->corrupt[server] || chunk->unjoined[server] ||
         !chunk_has_replicas(ns_chunkmap(ns), live))
@@ -94,6 +95,10 @@ static void check_stored(const struct store_chunk *stored, uint32_t server)
 {
     struct check_chunk *chunk = check_chunk_of(stored->handle);
 
+    if (chunk->there[server] && stored->version < chunk->versions[server] &&
+        chunk->versions[server] <= chunk->deletable[server]) {
+        check_deleted(chunk, server); /* and made again, between two samples */
+    }
     if (chunk->there[server] && stored->version < chunk->versions[server] && !is_damaged(server) &&
         !(stored->incoming && chunk->incoming[server]))
         sim_fail("%s had %016llx at version %u, and has it at %u", sim_server(server)->name,
@@ -212,11 +217,13 @@ static void check_places_held(const struct registry *registry)
     }
 }
 
-static bool is_clone_ordered;
-
-void check_before_clone(void)
+void check_note_deletion(const uint8_t *server_id, uint64_t handle, uint32_t version)
 {
-    is_clone_ordered = true;
+    for (uint32_t i = 0; i < sim->server_count; i++) {
+        if (memcmp(sim_server(i)->server_id, server_id, GFS_UUID_BYTES) == 0) {
+            check_chunk_of(handle)->deletable[i] = version;
+        }
+    }
 }
 
 void check_after_event(void)
@@ -226,10 +233,6 @@ void check_after_event(void)
 
     if (!node || !node->up || sim->rolled_back)
         return;
-    if (is_clone_ordered) {
-        is_clone_ordered = false;
-        check_all_stores();
-    }
     cs = sim_chunkserver_of(node);
     if (cs) {
         check_leases(node->number);

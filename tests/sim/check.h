@@ -17,8 +17,9 @@ struct service;
 struct check_chunk {
     uint64_t handle;
     bool there[SIM_SERVERS_MAX];
-    uint32_t versions[SIM_SERVERS_MAX]; /* on that server's disk, as last seen */
-    bool corrupt[SIM_SERVERS_MAX];      /* or a copy in the making */
+    uint32_t versions[SIM_SERVERS_MAX];  /* on that server's disk, as last seen */
+    uint32_t deletable[SIM_SERVERS_MAX]; /* up to this version, by an order under way */
+    bool corrupt[SIM_SERVERS_MAX];       /* or a copy in the making */
     bool empty[SIM_SERVERS_MAX];
     bool incoming[SIM_SERVERS_MAX]; /* a copy in the making, which may begin anew */
     bool unjoined[SIM_SERVERS_MAX]; /* a rebuilt part: complete, but in no round yet */
@@ -48,9 +49,8 @@ struct check {
 struct check_chunk *check_chunk_of(uint64_t handle);
 /* Brings what is known of the servers' disks up to date. False: a server is down. */
 bool check_all_stores(void);
-/* Does that after this event. A deletion that no sample saw would make the copy look like a replica
- * whose version fell. */
-void check_before_clone(void);
+/* A master tells that server to delete its replica, up to that version. */
+void check_note_deletion(const uint8_t *server_id, uint64_t handle, uint32_t version);
 /* Server i has just run. */
 void check_leases(uint32_t i);
 /* A master has just run. */

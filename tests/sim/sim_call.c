@@ -7,6 +7,7 @@
 #include "check.h"
 #include "common/process/process.h"
 #include "common/rpc/msg_arena.h"
+#include "control.pb-c.h"
 #include "rpc.pb-c.h"
 #include "sim_rpc.h"
 
@@ -259,8 +260,11 @@ void sim_call_begin(struct rpc_conn *conn, const struct rpc_call_args *args)
         sim_call_refuse(conn->loop, args, GFS_ERR_CONN);
         return;
     }
-    if (args->type == GFS_MSG_CLONE_CHUNK) {
-        check_before_clone();
+    if (args->type == GFS_MSG_DELETE_CHUNKS) {
+        const Gfs__DeleteChunksRequest *order = (const Gfs__DeleteChunksRequest *)args->msg;
+        for (size_t i = 0; i < order->n_handles; i++) {
+            check_note_deletion(conn->with.peer_id, order->handles[i], order->versions[i]);
+        }
     }
     if (sim->options.coding) {
         check_coding_call(args->type, args->msg, conn->with.peer_id);
