@@ -312,7 +312,7 @@ enum gfs_err ns_plan_apply(const struct ns_version_change *change,
             prune(change, &plan->steps[i].id);
         }
     }
-    if (err == GFS_OK && plan->count > 0) {
+    if (err == GFS_OK && plan->count > 0 && !change->keeps_directory) {
         prune(change, NULL);
     }
     return err;

@@ -51,7 +51,8 @@ struct ns_version_change {
     const struct ns_object *object;
     int64_t now_ms;
     struct changes *changes;
-    uint32_t uid, gid; /* of a delete marker */
+    uint32_t uid, gid;    /* of a delete marker */
+    bool keeps_directory; /* of the key, even if that is implied and now empty */
     void *arg;
     /* As service_bin. The result is valid until the next call with the same `moves`. */
     const struct ns_bin *(*bin)(void *arg, const struct ns_resolved *at, bool moves);

@@ -242,6 +242,27 @@ def test_no_new_name_hides_a_version(box):
     assert box.bodies("a")[0] == b"new\n" and box.bodies("a")[-1] == b"a"
 
 
+def test_no_new_name_hides_a_protected_object_without_versions(plain):
+    plain.put("free/k", b"x")
+    plain.cluster.ok("policy", "set", plain.top, "retain_s=1h")
+    plain.shell("mkdir c")
+    for key in "c", "d/k":
+        plain.put(key, b"original")
+    plain.shell("rmdir c && mkdir .s3d-free")
+    for script in "echo other >c", "mkdir .s3d-d":
+        with pytest.raises(subprocess.CalledProcessError):
+            plain.shell(script)
+    assert plain.bodies("c") == plain.bodies("d/k") == [b"original"]
+
+
+@pytest.mark.parametrize("script", ["rm d/e/k", "mv d/e/k other"])
+def test_a_folder_stays_when_a_mount_removes_its_last_object(box, script):
+    box.put("d/e/k", b"old")
+    box.shell(f"{script} && echo new >d/e/k")
+    assert box.bodies("d/e/k")[::2] == [b"new\n", b"old"]
+    box.shell("rm -r d")
+
+
 def test_an_overwrite_shows_only_when_it_is_committed(box):
     old = bytes(4 << 20)
     version = box.put("k", old)

@@ -27,6 +27,7 @@ static void add_marker(struct service *service, const struct versions_after *aft
     struct ns_version_change change = version_change_of(service, &after->left);
     change.uid = after->uid;
     change.gid = after->gid;
+    change.keeps_directory = true; /* the file was removed by its name, not by its key */
     struct ns_version_plan plan;
     if (ns_plan_missing_marker(change.ns, change.object, change.now_ms, &plan) == GFS_OK &&
         service_version_prepare(service, change.object, &plan) == GFS_OK) {

@@ -290,9 +290,12 @@ static bool hides_objects(const struct request *request)
     const struct inode *source = request->path_count > 1 ? request->paths[0].at.inode : NULL;
     for (uint32_t i = 0; i < request->path_count; i++) {
         const struct request_path *path = &request->paths[i];
-        if (!adds_name(request, i) || ns_is_key(&path->address) ||
-            (ns_versioned_bucket(ns, path->at.dir) == NULL &&
-             !ns_is_in_archive(ns, path->at.dir))) {
+        if (!adds_name(request, i) || ns_is_key(&path->address)) {
+            continue;
+        }
+        bool has_versions =
+            ns_versioned_bucket(ns, path->at.dir) != NULL || ns_is_in_archive(ns, path->at.dir);
+        if (!has_versions && ns_retention_count(ns, path->at.dir) == 0) {
             continue;
         }
         /* What comes from the trash or by an exchange may be of either type. */
@@ -305,7 +308,8 @@ static bool hides_objects(const struct request *request)
         }
         /* A name that hides them already may be used, and an object may be given its other name. */
         bool is_taken = path->at.inode != NULL && type != GFS_MSG_RENAME && type != GFS_MSG_PUBLISH;
-        if (hidden != NULL && !is_taken && (type != GFS_MSG_RENAME || hidden != source)) {
+        if (hidden != NULL && !is_taken && (type != GFS_MSG_RENAME || hidden != source) &&
+            (has_versions || ns_retention_check(ns, hidden, service_wall_ms(), false) != GFS_OK)) {
             return true;
         }
     }
@@ -342,8 +346,8 @@ static enum gfs_err inspect(struct guard *guard)
         return GFS_ERR_PERM;
     }
     if (hides_objects(guard->request)) {
-        guard->why = "the name would hide versioned objects that are stored beside it under the "
-                     "same key; see docs/reference/object-keys.md";
+        guard->why = "the name would hide versioned or protected objects that are stored beside it "
+                     "under the same key; see docs/reference/object-keys.md";
         return GFS_ERR_PERM;
     }
     const struct request *request = guard->request;
