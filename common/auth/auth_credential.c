@@ -318,11 +318,21 @@ void auth_follow_file(struct auth *auth)
     auth->follows_file = true;
 }
 
+/* A user's file may be another user's by now, so it is not read before it must be. */
+static int64_t reread_from_s(struct auth *auth)
+{
+    pthread_mutex_lock(&auth->lock);
+    bool is_gateway = auth->loaded->subject.role == AUTH_ROLE_GATEWAY;
+    int64_t from_s = auth->loaded->until_s - (is_gateway ? AUTH_WARNING_S : 0);
+    pthread_mutex_unlock(&auth->lock);
+    return from_s;
+}
+
 void auth_renew_if_ended(struct auth *auth)
 {
     char detail[AUTH_DETAIL_BYTES];
 
-    if (auth->follows_file && (int64_t)time(NULL) >= auth_until_s(auth) &&
+    if (auth->follows_file && (int64_t)time(NULL) >= reread_from_s(auth) &&
         auth_file_has_changed(auth)) {
         enum gfs_err err = auth_reload(auth, detail);
 

@@ -205,6 +205,9 @@ def test_credentials_and_privacy(authority, make_cluster, make_mount, start_gate
         assert shown["health"] == "warning" and mount.path not in json.dumps(shown)
     assert "admin" in cluster.fails(*as_user, "status", "clear").err
 
+    authority.run("renew", authority.path)
+    wait_status(cluster)
+
     text = cluster.ok("help", "status").text
     assert "Usage: gfsctl [OPTION...] status" in text and "130" in text
 
