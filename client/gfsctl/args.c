@@ -264,6 +264,9 @@ static enum ctl_exit args_take(struct ctl *ctl, struct args_cursor *cursor, enum
     const char *value = args_value(cursor, inline_value);
     if (!value)
         return ctl_usage(ctl, "--%s needs a value", text->name);
+    if (option == CTL_OPTION_PREFIX && ctl->values[option] != NULL) {
+        return ctl_usage(ctl, "a key has one --prefix; for several, use --policy");
+    }
     ctl->values[option] = value;
     const char **as_it_is = args_text(ctl, option);
     if (option == CTL_OPTION_GROUPS || option == CTL_OPTION_GIDS) {

@@ -2,11 +2,13 @@
 
 #include <errno.h>
 #include <gnutls/gnutls.h>
+#include <gnutls/x509.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 
 #include "common/base/base.h"
 #include "common/process/process.h"
@@ -92,11 +94,26 @@ static bool read_texts(const char *const paths[FILES], gnutls_datum_t inout_text
     return fault == NULL;
 }
 
+static bool has_expired(const gnutls_datum_t *chain)
+{
+    gnutls_x509_crt_t first = NULL;
+    bool is_over = gnutls_x509_crt_init(&first) >= 0 &&
+                   gnutls_x509_crt_import(first, chain, GNUTLS_X509_FMT_PEM) >= 0 &&
+                   gnutls_x509_crt_get_expiration_time(first) < time(NULL);
+    gnutls_x509_crt_deinit(first);
+    return is_over;
+}
+
 static bool load(struct certificate *certificate, char ret_why[WHY_BYTES])
 {
     gnutls_datum_t texts[FILES] = {0};
     certificate->tried = read_stamps(certificate);
     if (!read_texts(certificate->paths, texts, ret_why)) {
+        free_texts(texts);
+        return false;
+    }
+    if (certificate->texts[CHAIN].data != NULL && has_expired(&texts[CHAIN])) {
+        snprintf(ret_why, WHY_BYTES, "the certificate %s has expired", certificate->paths[CHAIN]);
         free_texts(texts);
         return false;
     }

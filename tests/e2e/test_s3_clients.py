@@ -194,6 +194,8 @@ def test_nginx(site, bucket, nginx):
         s3.put_object(Bucket=bucket, Key=key, Body=data, Metadata={"a_b.c": "d"})
         got = s3.get_object(Bucket=bucket, Key=key)
         assert (got["Body"].read(), got["Metadata"]) == (data, {"a_b.c": "d"})
+    s3.put_object(Bucket=bucket, Key="k", Metadata={"m": "x" * 2000}, ContentDisposition="y" * 1900)
+    assert s3.get_object(Bucket=bucket, Key="k")["ContentDisposition"] == "y" * 1900
 
     names = {"Bucket": bucket, "Key": "k"}
     names["UploadId"] = s3.create_multipart_upload(**names)["UploadId"]

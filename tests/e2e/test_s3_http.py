@@ -8,6 +8,7 @@ import re
 import signal
 import socket
 import ssl
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -74,7 +75,10 @@ def test_the_certificate_follows_its_files(site, folder):
     early = http.client.HTTPSConnection(gateway.addr, timeout=60 * SLOW,
                                         context=ssl.create_default_context(cadata=old[0]))
     ask(early)
-    for texts in (new[0], old[1]), (new[0] + old[0][:200], new[1]), (new[0], ""), ("", new[1]):
+    expired = subprocess.check_output(
+        ["openssl", "x509", "-in", chain, "-signkey", key, "-days", "-1"], text=True)
+    for texts in ((expired, old[1]), (new[0], old[1]), (new[0] + old[0][:200], new[1]),
+                  (new[0], ""), ("", new[1])):
         refusals = gateway.log(100).count("result=kept")
         chain.write_text(texts[0])
         key.write_text(texts[1])

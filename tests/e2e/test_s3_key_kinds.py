@@ -92,6 +92,8 @@ def test_mistakes_are_named(site):
     assert "wildcard" in error("--bucket", "b", "--prefix", "a/*")
     assert "s3://" in error("--bucket", "s3://b")
     assert "--policy" in error("--bucket", "a", "--bucket", "b")
+    assert "--policy" in error("--bucket", "a,b")
+    assert "--policy" in error("--bucket", "a", "--prefix", "x/", "--prefix", "y/")
     assert "neither" in error("--read-only", "--write-only")
     assert "admin" in error("--admin", "--read-only")
     assert "s3:Get" in error("--policy", "-", stdin=policy("s3:Get", "b/*").encode())

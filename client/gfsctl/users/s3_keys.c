@@ -248,7 +248,7 @@ static enum ctl_exit check_add(const struct ctl *ctl)
     if (ctl_has(ctl, CTL_OPTION_READ_ONLY) && ctl_has(ctl, CTL_OPTION_WRITE_ONLY)) {
         return ctl_usage(ctl, "give --read-only or --write-only; with neither the key does both");
     }
-    if (ctl->bucket_count > 1) {
+    if (ctl->bucket_count > 1 || strchr(or_empty(ctl->buckets[0]), ',') != NULL) {
         return ctl_usage(ctl, "a key has one --bucket; for several, use --policy");
     }
     if (ctl->prefix != NULL && ctl->prefix[0] == '\0') {
