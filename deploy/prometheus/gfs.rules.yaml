@@ -98,7 +98,7 @@ groups:
           summary: "{{ $labels.instance }} cannot write metadata, so all changes wait"
           action: "`gfsctl df` says why; usually the master's disk is full"
       - alert: GfsConversionStalled
-        expr: gfs_master_convert_left_chunks{reason=~"servers|space|upgrade|metadata"} > 0
+        expr: gfs_master_convert_left_chunks{reason=~"servers|space|upgrade|metadata|failing"} > 0
         for: 1h
         labels: {severity: warning}
         annotations:

@@ -58,3 +58,12 @@ def test_the_sidecars_get_resources_and_the_pull_policy():
     containers = parts["Deployment", "gfs-controller"]["spec"]["template"]["spec"]["containers"]
     assert [(one["resources"]["limits"]["memory"], one["imagePullPolicy"])
             for one in containers] == [("1Gi", "Never")] * 4
+
+
+def test_the_alerts_see_only_their_own_release():
+    objects = yaml.safe_load_all(render("prometheus.enabled=true").stdout)
+    spec, = (each["spec"] for each in objects if each and each["kind"] == "PrometheusRule")
+    expressions = [rule["expr"] for group in spec["groups"] for rule in group["rules"]]
+    for text in expressions:
+        assert text.count("gfs_") == text.count('{job="') > 0 and "}{" not in text
+    assert any('/gfs",state="down"}' in text for text in expressions)

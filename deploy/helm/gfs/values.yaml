@@ -18,7 +18,7 @@ external:
 antiAffinity: required
 
 master:
-  # 3, 5, 7 or 9. After a change, run `gfsctl masters add` or `remove`.
+  # 3, 5, 7 or 9. To change this, or the disks, later: see docs/reference/csi.md.
   replicas: 3
   # The class of the servers' own disks, preferably local ones. "": the default class.
   storageClass: ""
@@ -66,7 +66,8 @@ csi:
   cacheDir: ""
   provisionerImage: registry.k8s.io/sig-storage/csi-provisioner:v5.3.0
   resizerImage: registry.k8s.io/sig-storage/csi-resizer:v1.14.0
-  # Used if the cluster has the VolumeSnapshot API.
+  # Used if the cluster has the VolumeSnapshot API. `helm template` needs
+  # `--api-versions snapshot.storage.k8s.io/v1` to know that.
   snapshotterImage: registry.k8s.io/sig-storage/csi-snapshotter:v8.3.0
 
 # Its `resources` apply to the driver and to each sidecar.

@@ -11,5 +11,13 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata: {{ toJson $metadata }}
 spec:
-  {{- .Files.Get "files/gfs.rules.yaml" | nindent 2 }}
+  {{- /* Each metric is limited to this PodMonitor's job, so that releases do not mix. */}}
+  {{- $rules := .Files.Get "files/gfs.rules.yaml" | fromYaml }}
+  {{- $limited := printf "${0}{job=\"%s/%s\"}" .Release.Namespace .Release.Name }}
+  {{- range $rules.groups }}
+  {{- range .rules }}
+  {{- $_ := set . "expr" (regexReplaceAll "gfs_\\w+" .expr $limited | replace "}{" ",") }}
+  {{- end }}
+  {{- end }}
+  {{- toYaml $rules | nindent 2 }}
 {{- end }}
