@@ -93,6 +93,7 @@ static enum grpc_status status_of(enum gfs_err err)
     case GFS_ERR_NOT_DIR:
         return GRPC_NOT_FOUND;
     case GFS_ERR_INVAL:
+    case GFS_ERR_LOOP:
     case GFS_ERR_NAME_TOO_LONG:
     case GFS_ERR_SYMLINK_LOOP:
         return GRPC_INVALID_ARGUMENT;

@@ -11,9 +11,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <sys/statvfs.h>
+#include <sys/xattr.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "common/base/base.h"
@@ -115,7 +118,17 @@ static const char *mount_options(struct csi_call *call, const Csi__Mount *mount)
             }
         }
     }
-    return options;
+    return call_format(call, "%s,rw", options);
+}
+
+/* The pods of a node share one mount, so `ro` applies to each pod's bind mount instead. */
+static bool asks_read_only(struct csi_call *call, const Csi__Mount *mount)
+{
+    bool is_read_only = false;
+    for (size_t i = 0; i < mount->n_flags; i++) {
+        is_read_only |= strstr(call_format(call, ",%s,", mount->flags[i]), ",ro,") != NULL;
+    }
+    return is_read_only;
 }
 
 static bool start_mount(struct csi_call *call, const char *directory, const char *point,
@@ -207,6 +220,7 @@ static bool attach(struct csi_call *call, int tree, const char *directory, const
         return call_fail(call, GRPC_UNAVAILABLE, "the mount of %s has ended", directory);
     }
     bool is_read_only = request->readonly || (staged.f_flags & ST_RDONLY) ||
+                        asks_read_only(call, request->capability->mount) ||
                         access == CSI__ACCESS__SINGLE_NODE_READER_ONLY ||
                         access == CSI__ACCESS__MULTI_NODE_READER_ONLY;
     if (find_mount(point, directory) == THIS_VOLUME) {
@@ -271,6 +285,28 @@ bool node_publish(struct csi_call *call)
     return is_attached;
 }
 
+static void *drain(void *take_point)
+{
+    (void)lgetxattr(take_point, MOUNTS_DRAIN_XATTR, NULL, 0);
+    free(take_point);
+    return NULL;
+}
+
+/* With `async` or `async_close`, files that a pod has closed may not be stored yet. The wait has
+ * its own thread, because a mount that hangs must not prevent its own removal. */
+static void await_closed_files(const struct csi_call *call, const char *point)
+{
+    const struct timespec limit = {.tv_sec = time(NULL) + (time_t)call->driver->options.timeout_s};
+    char *copy = strdup(point);
+    pthread_t thread;
+    if (copy == NULL || pthread_create(&thread, NULL, drain, copy) != 0) {
+        free(copy);
+    } else if (pthread_timedjoin_np(thread, NULL, &limit) != 0) {
+        pthread_detach(thread);
+        log_event(LOG_WARN, "csi_unmount_unsynced", "path=\"%s\"", point);
+    }
+}
+
 bool node_unstage(struct csi_call *call)
 {
     const Csi__VolumePath *request = call->request;
@@ -280,6 +316,7 @@ bool node_unstage(struct csi_call *call)
         return false;
     }
     while (find_mount(point, directory) == THIS_VOLUME) {
+        await_closed_files(call, point);
         if (!unmount(call, point)) {
             return false;
         }
@@ -324,8 +361,18 @@ static bool measure(struct csi_call *call, const char *directory, const char *po
         return call_fail(call, GRPC_UNAVAILABLE, "the mount has failed (%s); recreate the pod",
                          strerror(errno));
     }
+    /* Without a quota, the mount shows the usage of the whole cluster. */
+    struct gfs_policy *policy = NULL;
+    if (gfs_policy_get(call->fs, directory, &policy) == GFS_OK) {
+        ret_space->f_files = ret_space->f_ffree + policy->used_files;
+        ret_space->f_blocks =
+            ret_space->f_bfree + howmany(policy->used_bytes, (uint64_t)ret_space->f_frsize);
+        gfs_free(policy);
+    }
     return st.st_ino == inode || st.st_ino == ino32(inode) ||
-           call_fail(call, GRPC_UNAVAILABLE, "%s was replaced; recreate the pod", directory);
+           call_fail(call, GRPC_UNAVAILABLE,
+                     "%s was replaced; recreate the pods of this node that use it, all at once",
+                     directory);
 }
 
 bool node_stats(struct csi_call *call)

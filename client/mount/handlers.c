@@ -8,8 +8,8 @@
 #include <sys/file.h>
 #include <sys/xattr.h>
 
+#include "common/mounts/mounts.h"
 #include "request.h"
-#include "umount.h"
 
 static void start(fuse_req_t req, enum vfs_op_type type, fuse_ino_t ino,
                   const struct fuse_file_info *info)
@@ -168,7 +168,7 @@ static void on_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
 {
     struct request *request = named(req, VFS_GETXATTR, ino, name, 0);
     request->reply_bytes = size;
-    if (strcmp(name, UMOUNT_XATTR) == 0) {
+    if (strcmp(name, MOUNTS_DRAIN_XATTR) == 0) {
         request->op.type = VFS_FSYNCDIR;
         request->success_code = ENODATA;
     }

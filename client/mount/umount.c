@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "common/base/base.h"
+#include "common/mounts/mounts.h"
 #include "common/process/process.h"
 
 #define HELPER_NAME "umount.fuse.gfs"
@@ -37,7 +38,7 @@ int umount_run_helper(int argc, char **argv)
         waits &= i == argc || (strcmp(argv[i], "-l") != 0 && strcmp(argv[i], "-f") != 0);
     }
     if (waits) {
-        (void)getxattr(argv[1], UMOUNT_XATTR, NULL, 0);
+        (void)getxattr(argv[1], MOUNTS_DRAIN_XATTR, NULL, 0);
     }
     execv(UMOUNT_PATH, args);
     log_plain(HELPER_NAME ": " UMOUNT_PATH ": %s", strerror(errno));

@@ -9,10 +9,6 @@
 
 #include <stdbool.h>
 
-/* Reading it waits for closed files, and then fails with ENODATA. Unlike statfs and fsync, that
- * needs no answer from the master, so an idle mount of an unreachable cluster can be unmounted. */
-#define UMOUNT_XATTR "system.gfs.drain"
-
 /* Whether the program runs as umount.fuse.gfs. */
 bool umount_is_helper(void);
 /* Returns only if it fails, with the exit status. */

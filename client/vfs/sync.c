@@ -202,7 +202,8 @@ void op_fsync(struct op *op)
 
 static void report_loss(struct op *op)
 {
-    enum gfs_err err = nodes_take_loss(op->vfs->nodes);
+    /* The attribute that is read before an unmount leaves the report to the mount's other users. */
+    enum gfs_err err = op->req->name == NULL ? nodes_take_loss(op->vfs->nodes) : GFS_OK;
     op_end(op, err != GFS_OK ? err : op->err);
 }
 

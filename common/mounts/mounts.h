@@ -16,6 +16,10 @@
 #define MOUNTS_URL_BYTES (2 * PATH_MAX)
 #define MOUNTS_WHY_BYTES 256
 
+/* Reading it waits for closed files, and then fails with ENODATA. Unlike statfs and fsync, that
+ * needs no answer from the master, so an idle mount of an unreachable cluster can be unmounted. */
+#define MOUNTS_DRAIN_XATTR "system.gfs.drain"
+
 struct mounts_entry {
     char point[PATH_MAX];
     char url[MOUNTS_URL_BYTES]; /* of the directory that appears at `point` */

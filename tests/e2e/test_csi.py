@@ -17,7 +17,7 @@ import pytest
 from authority import Authority, credentials
 from cluster import MIB, Cluster, random_bytes
 from csi import METHODS, READ_ONLY_MANY, Client, capability, pairs, status
-from daemon import BIN
+from daemon import BIN, is_running
 from mounts import is_mounted
 from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
@@ -148,10 +148,13 @@ def test_a_volume_is_a_directory_with_policies_and_goes_to_the_trash(site, contr
     assert site.json("stat", f"{VOLUMES}/v/f")["chunk_size"] == 4 * MIB
     assert site.ok("ls", "-l", VOLUMES).text.startswith("drwxr-x---")
     assert site.json("stat", f"{VOLUMES}/v")["uid"] == 7
+    site.put_bytes(b"old", f"{VOLUMES}/v/journal")
+    site.ok("rm", f"{VOLUMES}/v/journal")
     for _ in range(2):
         controller("DeleteVolume", id="v")
     assert not controller("ListVolumes").entries
-    site.ok("undelete", "-r", f"{VOLUMES}/v")
+    site.ok("undelete", "-r", "--since", "now", f"{VOLUMES}/v")
+    assert site.ok("ls", f"{VOLUMES}/v").lines == ["f"]
     assert site.get_bytes(f"{VOLUMES}/v/f") == b"data"
     assert controller("ListVolumes").entries[0].volume == volume
 
@@ -308,6 +311,52 @@ def test_pods_share_a_volume_and_unpublishing_keeps_the_data(site, node):
     (pod / "local").mkdir(parents=True)
     assert status(node, "NodeUnpublishVolume", id="v", path=str(pod)) == "INTERNAL"
     assert (pod / "local").exists()
+
+
+@pytest.mark.parametrize("order", [("ro", "rw"), ("rw", "ro")])
+def test_the_option_ro_applies_to_each_pod(node, order):
+    pods = {flag: node.publish("v", flag, flags=[f"noexec,{flag}"]) for flag in order}
+    (pods["rw"] / "f").write_text("data")
+    with pytest.raises(OSError, match="Read-only"):
+        (pods["ro"] / "f").unlink()
+
+
+@pytest.mark.parametrize("option", ["async", "async_close"])
+def test_unpublishing_waits_for_the_files_that_a_pod_has_closed(site, node, option):
+    pod = node.publish("v", flags=[option])
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        site.servers[0].signal(signal.SIGSTOP)
+        try:
+            (pod / "f").write_bytes(b"data")
+            call = pool.submit(node, "NodeUnpublishVolume", id="v", path=str(pod))
+            assert not concurrent.futures.wait([call], 0.5).done
+        finally:
+            site.servers[0].signal(signal.SIGCONT)
+        call.result()
+    assert site.get_bytes(f"{VOLUMES}/v/f") == b"data"
+
+
+def test_a_mount_that_hangs_can_be_unpublished(node):
+    node.args += ["--timeout-s", "3"]
+    pod = node.publish("v")
+    node.replace()
+    daemon, = children(node.supervisor())
+    os.kill(daemon, signal.SIGSTOP)
+    try:
+        wait_until(lambda: not is_running(daemon), "the daemon has stopped")
+        node("NodeUnpublishVolume", id="v", path=str(pod))
+    finally:
+        os.kill(daemon, signal.SIGCONT)
+    assert not pod.exists() and "csi_unmount_unsynced" in node.log.read_text()
+
+
+def test_a_volume_without_a_quota_reports_only_its_own_usage(site, node):
+    site.put_bytes(bytes(MIB), f"{VOLUMES}/v/other")
+    site.ok("mkdir", "/kubernetes/static")
+    site.put_bytes(bytes(MIB), "/kubernetes/static/f")
+    pod = node.publish("/kubernetes/static")
+    stats = node("NodeGetVolumeStats", id="/kubernetes/static", path=str(pod))
+    assert [usage.used for usage in stats.usage] == [MIB, 1]
 
 
 def test_the_quota_holds_and_grows(controller, node):
