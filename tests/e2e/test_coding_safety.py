@@ -37,7 +37,7 @@ def test_a_copy_is_not_kept_in_the_weaker_code_of_its_source(make_cluster, safe)
     wait_coded(cluster, "/copy", safe)
     assert "fewer failures than its goal" in cluster.ctl("why", FILE).text
     assert cluster.get_bytes(FILE) == cluster.get_bytes("/copy") == DATA
-    cluster.ok("rm", "--now", "/copy")
+    set_code(cluster, "2+1", "/")
     wait_coded(cluster, FILE, "2+1")
 
 

@@ -366,10 +366,6 @@ static bool is_converted(const struct chunkmap *map, const struct chunk *chunk, 
 {
     struct layout layout = chunk_layout(map, chunk);
 
-    if (chunk->references > 1 && convert_is_weaker(code, chunk->goal) &&
-        !convert_is_weaker(layout.striping.code, chunk->goal)) {
-        return true;
-    }
     if (layout.first_part != 0) {
         return layout.replicas == 0 && code_equal(layout.striping.code, code);
     }

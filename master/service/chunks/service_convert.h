@@ -17,6 +17,7 @@
 #include "master/repair/repair.h"
 
 #define CONVERT_RETRYABLE 4096U
+#define CONVERT_CLAIMS    (1U << 18)
 
 struct service_job;
 struct job_task {
@@ -60,6 +61,10 @@ struct service_converts {
     struct {
         uint64_t inode, at_ms;
     } retryable[CONVERT_RETRYABLE]; /* the last append or failed write, by inode number */
+    /* For shared chunks: the last census in which a file wanted it as safe as its goal. Chunks that
+     * share an entry, and a number that wraps, only keep a chunk safer than it need be. */
+    uint8_t claims[CONVERT_CLAIMS];
+    uint8_t census_number;
 };
 
 /* ---- service_convert_jobs.c ---- */

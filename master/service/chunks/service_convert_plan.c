@@ -224,16 +224,22 @@ static bool is_of_other_file(const struct planner *planner, const struct chunk *
     return owner != NULL && owner != planner->file.inode && !ns_is_removed(ns, owner);
 }
 
-/* A shared chunk follows its owner. But no file may take it below its goal, and any file may bring
- * it back there, so these conversions cannot undo each other. */
+/* A shared chunk follows its owner. But it goes below its goal only if all its files agree, and any
+ * of them may bring it back, so these conversions cannot undo each other. */
 static void judge_sharing(const struct planner *planner, const struct chunk *chunk,
                           const struct layout *layout, struct convert_verdict *verdict)
 {
+    struct service_converts *converts = planner->service->converts;
+    uint8_t *claim = &converts->claims[chunkmap_ref(planner->view.map, chunk) % CONVERT_CLAIMS];
     bool is_weak = convert_is_weaker(layout->striping.code, chunk->goal);
     bool wants_weak = convert_is_weaker(verdict->code, chunk->goal);
     bool strengthens = is_weak && !wants_weak && layout->replicas == 0;
     verdict->is_foreign = !strengthens && is_of_other_file(planner, chunk);
-    verdict->is_too_weak = chunk->references > 1 && wants_weak && !is_weak;
+    if (!wants_weak && chunk->length_bytes >= planner->service->parts.options->code_min_bytes) {
+        *claim = converts->census_number;
+    }
+    bool is_claimed = (uint8_t)(converts->census_number - *claim) <= 1;
+    verdict->is_too_weak = wants_weak && !is_weak && is_claimed;
 }
 
 struct convert_verdict planner_judge(struct planner *planner, const struct inode *file,
@@ -245,7 +251,9 @@ struct convert_verdict planner_judge(struct planner *planner, const struct inode
     }
     struct convert_verdict verdict = {.code = planner->file.code};
     const struct layout layout = chunk_layout(planner->view.map, chunk);
-    judge_sharing(planner, chunk, &layout, &verdict);
+    if (chunk->references > 1) {
+        judge_sharing(planner, chunk, &layout, &verdict);
+    }
     if (verdict.is_foreign || verdict.is_too_weak) {
         return verdict;
     }

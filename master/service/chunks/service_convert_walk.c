@@ -75,6 +75,7 @@ static void count_slice(struct service_converts *converts)
         memset(converts->counted_bytes, 0, sizeof(converts->counted_bytes));
         end_census(converts);
     } else if (!walk(converts->service, &converts->census, count_chunk)) {
+        converts->census_number++;
         end_census(converts);
     }
 }
