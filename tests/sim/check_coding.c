@@ -221,9 +221,11 @@ static uint32_t count_only_on(const struct chunkmap *map, const struct stripe_se
     uint32_t count = 0;
 
     for (uint32_t i = 0; i < code_parts(set->code); i++) {
-        uint32_t holders = current_holders_of(stripe_set_part(map, set, i));
+        const struct chunk *part = stripe_set_part(map, set, i);
+        uint32_t holders = current_holders_of(part);
 
-        count += holders != 0 && (holders & ~servers) == 0;
+        /* The empty parts of a short chunk cannot be lost. */
+        count += part->length_bytes > 0 && holders != 0 && (holders & ~servers) == 0;
     }
     return count;
 }
