@@ -111,7 +111,9 @@ bool ns_is_being_freed(const struct namespace *ns, const struct inode *file)
     while (top->parent != 0) {
         top = dentry_above(ns, top);
     }
-    return dentry_inode(ns, top)->trash;
+    /* A snapshot without a name has the mark too, but joins the list only when it is released. */
+    bool is_listed = top->left != 0 || top == dentry_at(ns, ns->trash.first);
+    return dentry_inode(ns, top)->trash && is_listed;
 }
 
 /* Down to something without entries. */

@@ -7,6 +7,7 @@ import stat
 import subprocess
 import tempfile
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -285,6 +286,7 @@ def test_the_snapshot_of_the_root_is_one_moment_and_ends_with_its_run(make_clust
     assert time.monotonic() - began > 0.8  # the rate limit
     assert (backup / "later/f").read_bytes() == b"before" and not (backup / "moved").exists()
 
+    wait_until(lambda: cluster.json("df")["files"] == 2, "the snapshot is gone")
     cluster.ok("set", "session_timeout_ms", 2000 * SLOW)
     for ends in (lambda: None, cluster.master.restart):
         run = begin("1K")
@@ -295,6 +297,21 @@ def test_the_snapshot_of_the_root_is_one_moment_and_ends_with_its_run(make_clust
         ends()
         # After a restart nothing is freed during the grace period, 15 s.
         wait_until(lambda: cluster.json("df")["files"] == 2, "the snapshot is gone", 40)
+
+
+def test_a_backup_runs_while_other_trees_are_freed(route):
+    fs, scratch = route.a.fs, f"{route.top}-scratch"
+    for number in range(10):
+        fs.write(f"{route.top}/{number}", b"%d" % number)
+    fs.mkdir(scratch)
+    fs.set_policy(scratch, trash_s=0)
+    with ThreadPoolExecutor(1) as pool:
+        copy = pool.submit(route.copy)
+        while not copy.done():
+            fs.mkdir(f"{scratch}/tree/leaf", parents=True)
+            fs.remove_tree(f"{scratch}/tree")
+        assert copy.result()["files"] == 10
+    route.check()
 
 
 def test_wrong_operands_destroy_nothing(route):

@@ -1,4 +1,5 @@
 /* Snapshots in the namespace: bounds, sharing, what is given back, what a restart finds. */
+#include "master/namespace/orphans.h"
 #include "namespace_fixture.h"
 
 #define SIZE GFS_CHUNK_SIZE_MIN_BYTES
@@ -325,6 +326,28 @@ static void test_what_is_removed_is_told_from_what_is_there(void **state)
     fixture_close(&fx);
 }
 
+static void test_an_unnamed_snapshot_is_not_freed_with_other_trees(void **state)
+{
+    struct fixture fx;
+    fixture_open(&fx);
+    make_tree(&fx);
+    struct ns_snapshot unnamed;
+    assert_int_equal(ns_snapshot_begin(fx.ns, RESOLVED(fx.ns, "/d/a", 4), NULL, &unnamed), GFS_OK);
+    while (run(&fx, &unnamed, 3)) {
+    }
+    struct inode *copy = NULL;
+    assert_int_equal(ns_inode(fx.ns, unnamed.copy + 1, &copy), GFS_OK);
+    assert_true(ns_is_below(fx.ns, copy, unnamed.copy));
+
+    const struct inode *removed = find(&fx, "/d/b/f");
+    assert_int_equal(fixture_remove(&fx, "/d/b", true, true), GFS_OK);
+    assert_true(ns_is_being_freed(fx.ns, removed));
+    assert_false(ns_is_being_freed(fx.ns, copy));
+    ns_snapshot_release(fx.ns, &unnamed);
+    assert_true(ns_is_being_freed(fx.ns, copy));
+    fixture_close(&fx);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -334,6 +357,7 @@ int main(void)
         cmocka_unit_test(test_a_restart_in_the_middle_leaves_nothing),
         cmocka_unit_test(test_a_long_file_is_shared_in_parts),
         cmocka_unit_test(test_what_is_removed_is_told_from_what_is_there),
+        cmocka_unit_test(test_an_unnamed_snapshot_is_not_freed_with_other_trees),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
