@@ -654,7 +654,8 @@ uninstall:
 
 packages: $(BUILD)/.deps-build $(BUILD)/.deps-packages
 	@BUILD=$(BUILD) tools/packages.sh
-packages-test: image abi-check $(BUILD)/.deps-fresh
+packages-test: image abi-check $(BUILD)/.deps-fresh $(BUILD)/.deps-test
+	@$(submake) all
 	@BUILD=$(BUILD) $(PYTHON) -B tools/manifests.py
 	@BUILD=$(BUILD) tools/packages_test.sh
 image: packages $(BUILD)/.deps-image
