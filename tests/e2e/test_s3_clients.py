@@ -2,10 +2,12 @@
 
 import copy
 import json
+import os
 import random
 import re
 import socket
 import subprocess
+import time
 from pathlib import Path
 
 import pytest
@@ -35,6 +37,8 @@ def tree(folder):
     for name, size in {"empty": 0, "a b+c%20&é": 10, "dir.txt": 1, "dir/deep/file": 70000,
                        "dir/large": 9 * MIB}.items():
         (top / name).write_bytes(random.Random(size).randbytes(size))
+        # Last-Modified has whole seconds, so a brand-new file can look newer than its upload.
+        os.utime(top / name, (time.time() - 2,) * 2)
     return top
 
 
