@@ -85,14 +85,18 @@ class Console(Browser):
         return self.until(f"[({FIND})({json.dumps(label)})].filter(Boolean).map({function})[0]")
 
     def click(self, label):
+        """After a link to another page, returns once the earlier page is gone."""
         self.until("!document.body.innerText.includes('Loading…')")  # or the control may move
         x, y = self.on(label, """(control) => {
+            const leaves = control.matches('[href^="#"]') && control.hash !== location.hash;
+            window.oldHeading = leaves && document.querySelector('h1');
             control.scrollIntoView({block: 'center'});
             const {x, y, width, height} = control.getClientRects()[0];
             const point = [x + width / 2, y + height / 2];
             return control.contains(document.elementFromPoint(...point)) && point; }""")
         for kind in ("mousePressed", "mouseReleased"):
             self.tell("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=1)
+        self.until("!window.oldHeading?.isConnected")
 
     def type(self, label, text):
         self.on(label, "(input) => (input.focus(), input.select(), true)")
