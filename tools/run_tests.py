@@ -34,7 +34,7 @@ PROGRAM_TIMEOUT_S = 600 if SANITIZE else 240
 E2E_TIMEOUT_S = 1200 if SANITIZE else 600
 # Tests wait longer than they compute. All suites share the workers; beyond WORKERS, a test starts
 # only after the processors were idle for IDLE_SHARE of IDLE_LOOK_S.
-WORKERS = 3 * (os.cpu_count() or 2)
+WORKERS = int(os.environ.get("TEST_WORKERS", 3 * (os.cpu_count() or 2)))
 WORKERS_MAX = 2 * WORKERS
 IDLE_SHARE = 0.2
 IDLE_LOOK_S = 0.5
