@@ -18,6 +18,7 @@
  */
 #include <errno.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -359,12 +360,20 @@ bool auth_tls_next_update(struct auth_tls *tls, uint64_t *ret_version,
     return auth_tls_renews(tls);
 }
 
+/* Each peer announces a version only once, so one that lags must not replace a newer version. */
+static void raise_version(struct auth_hints *hints, uint64_t version)
+{
+    uint64_t heard = hints->version;
+    while (heard < version && !atomic_compare_exchange_weak(&hints->version, &heard, version)) {
+    }
+}
+
 void auth_tls_take_update(struct auth_tls *tls, uint64_t version, ProtobufCBinaryData certificate)
 {
     const X509 *proven = SSL_get0_peer_certificate(tls->ssl);
     X509 *cert = auth_cert_decode(certificate);
     if (version > auth_schedule(tls->auth).version) {
-        auth_hints(tls->auth)->version = version;
+        raise_version(auth_hints(tls->auth), version);
     }
     if (cert == NULL || X509_subject_name_cmp(cert, proven) != 0 ||
         EVP_PKEY_eq(X509_get0_pubkey(cert), X509_get0_pubkey(proven)) != 1) {

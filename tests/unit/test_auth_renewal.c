@@ -94,6 +94,22 @@ static void an_update_needs_the_same_key_and_subject_and_a_trusted_signer(void *
     auth_free(ann);
 }
 
+static void a_peer_that_lags_does_not_hide_a_newer_version(void **state)
+{
+    struct auth *dan = load(issue(AUTH_ROLE_USER, "dan", ""));
+    struct auth_tls *tls = NULL;
+    int fd = socket(AF_UNIX, SOCK_STREAM, 0);
+    assert_int_equal(auth_tls_new(dan, fd, true, &tls), GFS_OK);
+    auth_tls_take_update(tls, 3, (ProtobufCBinaryData){0});
+    auth_tls_take_update(tls, 2, (ProtobufCBinaryData){0});
+    assert_int_equal(auth_hints(dan)->version, 3);
+    auth_tls_take_update(tls, 4, (ProtobufCBinaryData){0});
+    assert_int_equal(auth_hints(dan)->version, 4);
+    auth_tls_free(tls);
+    close(fd);
+    auth_free(dan);
+}
+
 static void each_authority_must_endorse_the_next(void **state)
 {
     Gfs__CaAuthority second, third, *list[] = {&authority, &second, &third};
@@ -158,6 +174,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_update_needs_the_same_key_and_subject_and_a_trusted_signer),
+        cmocka_unit_test(a_peer_that_lags_does_not_hide_a_newer_version),
         cmocka_unit_test(each_authority_must_endorse_the_next),
         cmocka_unit_test(a_proof_holds_for_one_connection),
         cmocka_unit_test(a_slow_process_does_not_undo_a_renewal),
