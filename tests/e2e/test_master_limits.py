@@ -3,6 +3,7 @@
 import contextlib
 import os
 import re
+import time
 
 import pytest
 
@@ -144,3 +145,13 @@ def test_daemons_warn_once_when_their_connections_run_out(make_cluster):
             assert 17 <= seen["gfs_connections"][""] <= seen["gfs_connections_max"][""] == 20
         wait_until(lambda: metrics(daemon)["gfs_connections"][""] <= 2, "they are closed")
         assert daemon.log(1000).count("event=limit_near limit=conn_max used=16 max=20") == 1
+
+
+def test_bursts_of_connections_do_not_flood_the_log(make_cluster):
+    master = make_cluster(servers=1, master_options=[*HTTP, "--conn-max", "20"]).master
+    began = time.monotonic()
+    for _ in range(10):
+        for peer in [wire.Peer(master.port, wire.ROLE_CLIENT) for _ in range(16)]:
+            peer.close()
+        wait_until(lambda: metrics(master)["gfs_connections"][""] <= 2, "they are closed")
+    assert 3 <= master.log(1000).count("limit=conn_max") <= 3 + (time.monotonic() - began) / 10
