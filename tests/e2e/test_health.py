@@ -231,8 +231,9 @@ def test_an_incomplete_cluster_is_told_to_grow(folder):
     for cluster in in_use(EnrolledCluster(folder, count=3, master_options=["--goal", "3"])):
         cluster.wait_whole()
         cluster.ok("masters", "remove", cluster.follower().addr)
-        report = wait_status(cluster, "writes_fail")
-        assert "gfsctl join" in report["problems"][0]["next"]
+        wait_until(
+            lambda: "gfsctl join" in wait_status(cluster, "writes_fail")["problems"][0]["next"],
+            "a daemon has reported that the masters issued its credential")
         wait_until(lambda: "two_masters" in checks(wait_status(cluster, "writes_fail")["hints"]),
                    "the master that answers knows of the removal")
 
