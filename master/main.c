@@ -416,6 +416,14 @@ static bool check_here(const void *values, char ret_why[CONFIG_WHY_BYTES])
     return startup_check(&needs, &dir, ret_why) && check_config_master(options, &dir, ret_why);
 }
 
+static void release_options(struct program *program)
+{
+    auth_free(program->options.auth);
+    seal_free(program->seal);
+    config_release(&master_options_program, &program->options);
+    reload_release(&program->reload);
+}
+
 int main(int argc, char **argv)
 {
     group_restore_name(argv);
@@ -440,6 +448,7 @@ int main(int argc, char **argv)
     }
     if (!prepare_reload(&program, argc, argv) || !take_squash(&program) ||
         !open_credential(options) || !open_data_key(&program)) {
+        release_options(&program);
         return 1;
     }
     program.master.events = (struct master_events){on_failed, on_anew, on_left, &program};
@@ -460,10 +469,7 @@ int main(int argc, char **argv)
     rpc_stats_free(program.master.stats);
     audit_free(program.master.audit);
     daemon_dir_release(&program.master.dir);
-    auth_free(options->auth);
-    seal_free(program.seal);
-    config_release(&master_options_program, options);
-    reload_release(&program.reload);
+    release_options(&program);
     if (!ok && group_has_begun_anew() && is_full(program.master.dir.path)) {
         wait_for_space(&program);
         return 0;

@@ -6,7 +6,7 @@
  *   cache_disk.c    threads that wait for the disk in the readers' place, and when it is bypassed
  *   cache_store.c   the directory and its size;  eviction.c: the policy;  block_file.c: one file
  *
- * A cache is never freed, because its threads may hang in the disk for ever.
+ * A cache_disk is never freed, because its threads may hang in the disk for ever.
  */
 #ifndef CLIENT_CACHE_H
 #define CLIENT_CACHE_H

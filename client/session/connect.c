@@ -345,6 +345,7 @@ void gfs_disconnect(struct gfs *fs)
     leader_release(&fs->leader);
     pthread_mutex_destroy(&fs->lock);
     free(fs->hosts);
+    free(fs->read_cache);
     free(fs);
 }
 

@@ -38,7 +38,7 @@ struct gfs {
     bool widens_streams;     /* write_window was left to us */
     /* A read of unavailable data fails with WOULD_BLOCK after a second or two. Set before use. */
     bool limits_read_waits;
-    struct read_cache *read_cache; /* NULL: none. Set before use */
+    struct read_cache *read_cache; /* owned; NULL: none. Set before use */
     uint8_t client_id[GFS_UUID_BYTES];
     /* Prefix of op_ids and data_ids; it would let others impersonate us, so only servers see it. */
     uint8_t secret_id[GFS_UUID_BYTES];
