@@ -9,6 +9,7 @@ import pytest
 
 import wire
 from cluster import BLOCK, MIB, random_bytes
+from patient import valid_for
 from test_clone import checksummed, client_of
 from waiting import wait_until
 
@@ -44,6 +45,9 @@ def put_differing(cluster, files):
     cluster.master.start()
     for path in files:
         cluster.wait_replicas_ok(path, len(cluster.servers))
+        if os.environ.get("SECURE"):  # the master finishes the version change that the test began
+            wait_until(lambda: cluster.json("stat", path)["chunks"][0]["version"]
+                       > chunks[path]["version"], "the new version")
 
 
 def records_at(cluster, path, offset):
@@ -92,8 +96,11 @@ def test_a_majority_repairs_and_without_one_nothing_changes(cluster, monkeypatch
     assert cluster.ok("--json", "why", "/three").json()["state"].startswith("replicas differ")
     result = cluster.ctl("--json", "fsck")
     assert result.code == 1 and [one["path"] for one in result.json()["different"]] == ["/three"]
-    monkeypatch.setenv("GFS_NEAR", addrs[1])
-    assert cluster.ok("cat", "/three").out[LATE:LATE + len(OTHER)] == OTHER
+    for addr, record in zip(addrs, [RIGHT, OTHER, RIGHT]):
+        monkeypatch.setenv("GFS_NEAR", addr)
+        # A client's first read, because later ones avoid a server that has answered slowly.
+        with valid_for(0.1):  # then it asks another server too
+            assert cluster.ok("tail", "-c", SIZE - LATE, "/three").out.startswith(record)
 
 
 def test_nothing_is_repaired_while_a_server_is_down(cluster):
