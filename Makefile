@@ -390,8 +390,8 @@ FAULT_TESTS = walk_through init_join health coding_direct_faults s3_versions_fau
 FAULT_UNITS = master_loop master_loop_chunks master_loop_walks repair_pace rpc_secure store_faults store_full
 # What is about speed says nothing under a sanitizer.
 # Python would have to be under it as well.
-ASAN_SKIPS = full_links chain_speed options growth install \
-             $(patsubst tests/e2e/test_%.py,%,$(shell grep -lE '^(from test_python )?import gfs' tests/e2e/test_*.py))
+ASAN_SKIPS = full_links chain_speed options growth install archive finish_upgrade \
+             $(patsubst tests/e2e/test_%.py,%,$(shell grep -lE '^(from test_python )?import gfs|^from gfs' tests/e2e/test_*.py))
 # Only these end-to-end tests, as ONLY; .ci/run names those in which most of the code meets faults.
 ASAN_ONLY ?=
 # The mount's data and concurrency, for ThreadSanitizer: make test-tsan-mount.
@@ -441,8 +441,8 @@ test-e2e: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all
 	@BUILD=$(BUILD) $(RUN_TESTS) --name test-e2e e2e $(ONLY:%=--only %) $(APART:%=--skip %)
 # Every cluster with credentials, but in tests that ask for `no_credentials`. Skipped: the benches of growth, which
-# speak in the clear, the S3 tests, which issue their own, and APART.
-SECURE_SKIPS = growth $(patsubst tests/e2e/test_%.py,%,$(wildcard tests/e2e/test_s3_*.py))
+# speak in the clear, the S3 tests, which issue their own, retention, which shares their cluster fixture, and APART.
+SECURE_SKIPS = growth retention $(patsubst tests/e2e/test_%.py,%,$(wildcard tests/e2e/test_s3_*.py))
 test-secure: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all
 	@SECURE=1 BUILD=$(BUILD) $(RUN_TESTS) --name test-secure e2e $(ONLY:%=--only %) \

@@ -88,6 +88,7 @@ def test_an_atomic_file_can_be_read_and_overwritten_before_it_is_published(make_
     assert cluster.get_bytes(PATH) == data
 
 
+@pytest.mark.usefixtures("no_credentials")
 def test_s3_parts_are_coded_in_place_in_any_order(make_cluster, make_site):
     cluster = make_small(make_cluster)
     site = make_site(cluster, "--root", DIR).start()

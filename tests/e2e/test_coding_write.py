@@ -148,6 +148,7 @@ def test_unsynced_data_survives_the_coding_of_its_chunk(coded):
     check_folded(coded, model.data)
 
 
+@pytest.mark.usefixtures("no_credentials")
 def test_s3_reads_and_copies_a_coded_object(coded, make_site):
     set_code(coded, "4+2", "/")
     site = make_site(coded).start()

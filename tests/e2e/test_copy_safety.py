@@ -211,6 +211,7 @@ def test_a_foreign_setuid_file_never_comes_to_run_as_us(make_cluster, authority,
 
 
 @pytest.mark.root
+@pytest.mark.usefixtures("no_credentials")
 def test_our_setgid_file_does_not_get_the_group_of_a_directory(cluster):
     write("tree/program")
     os.chmod("tree/program", 0o2755)

@@ -113,6 +113,7 @@ def test_from_healthy_to_unreachable(make_cluster):
         assert down.keys() == report.keys() and down["space"] is None
 
 
+@pytest.mark.usefixtures("no_credentials")
 def test_gateways_mounts_and_backups(make_cluster, make_mount, start_gateway, folder):  # noqa: F811
     cluster = make_cluster(master_options=HTTP + QUICK)
     mounts = [make_mount(cluster) for _ in range(2)]
@@ -162,6 +163,7 @@ def test_gateways_mounts_and_backups(make_cluster, make_mount, start_gateway, fo
     wait_status(cluster)
 
 
+@pytest.mark.usefixtures("no_credentials")
 def test_failover_and_loss_of_the_majority(folder, start_gateway):
     for group in in_use(GroupCluster(folder, servers=2, master_options=HTTP + QUICK)):
         group.wait_whole()

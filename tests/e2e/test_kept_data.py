@@ -22,6 +22,7 @@ pytestmark = pytest.mark.timing
 
 @pytest.mark.parametrize("release, name", [(release, name) for release in RELEASES
                                            for name in kept.kinds(release)])
+@pytest.mark.usefixtures("no_credentials")
 def test_everything_is_there_and_goes_on(folder, release, name):
     unpack(release, "data.tar.xz", folder)
     with open(os.path.join(folder, "seen.json")) as file:

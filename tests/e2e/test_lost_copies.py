@@ -76,6 +76,7 @@ def test_the_manual_restores_a_healthy_site(restored):
 
 
 @pytest.mark.root
+@pytest.mark.usefixtures("no_credentials")
 def test_lost_set_id_files_keep_their_owners(make_cluster, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     cluster = make_cluster(servers=1, master_options=["--min-replicas", "1"])

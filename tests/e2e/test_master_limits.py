@@ -50,6 +50,7 @@ def trash_files(master):
 
 
 @pytest.mark.parametrize("option", ["xattr_memory", "metadata_memory"])
+@pytest.mark.usefixtures("no_credentials")
 def test_overwrites_never_fail_and_the_master_says_what_it_deleted(make_cluster, make_site, option):
     cluster = make_cluster(master_options=(*HTTP, "--" + option.replace("_", "-"), "64K"))
     site = start_site(make_site, cluster)
@@ -62,6 +63,7 @@ def test_overwrites_never_fail_and_the_master_says_what_it_deleted(make_cluster,
     wait_until(lambda: events(cluster, "limit_cleared", option), "the warning ends")
 
 
+@pytest.mark.usefixtures("no_credentials")
 def test_a_limit_below_the_live_files_deletes_nothing(make_cluster, make_site):
     cluster = make_cluster(master_options=HTTP)
     site = start_site(make_site, cluster)
@@ -82,6 +84,7 @@ def test_a_limit_below_the_live_files_deletes_nothing(make_cluster, make_site):
     assert 1 << 30 <= limit(cluster.master, "xattr_memory")[1] < 1 << 50
 
 
+@pytest.mark.usefixtures("no_credentials")
 def test_the_trash_yields_after_a_failover(group, make_site):
     site = start_site(make_site, group)
     assert {put(site, "key") for _ in range(40)} == {200}

@@ -208,6 +208,8 @@ def test_a_writer_that_never_commits_leaves_nothing_stale(make_cluster, cached):
     warmup(cluster, mount / "f")
     env = dict(os.environ, PYTHONPATH=PYTHON,
                GFS_LIBRARY=os.path.join(BIN, "..", "lib", "libgfs.so"))
+    if "address" in os.environ.get("SANITIZE", ""):
+        env["LD_PRELOAD"] = subprocess.getoutput("cc -print-file-name=libasan.so")
     with subprocess.Popen([sys.executable, "-B", "-c", WRITER, cluster.master.addr], env=env,
                           stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) as writer:
         try:

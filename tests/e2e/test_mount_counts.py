@@ -34,6 +34,7 @@ def counted(cluster, make_mount):
     return mount
 
 
+@pytest.mark.usefixtures("no_credentials")
 def test_workloads_stay_within_their_limits(counted):
     """A stall of the machine adds requests, so each workload has to meet its limit once."""
     over, rounds = dict.fromkeys(LIMITS), itertools.count()

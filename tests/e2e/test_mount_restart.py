@@ -218,8 +218,10 @@ def test_a_change_whose_reply_was_lost_is_not_repeated(make_cluster, make_mount,
         assert mounted.proc.wait(60 * SLOW) == 0
 
 
-def test_unsynced_writes_fail_their_descriptors(make_cluster, make_mount, make_program):
+def test_unsynced_writes_fail_their_descriptors(make_cluster, make_mount, make_program,
+                                                monkeypatch):
     cluster = make_cluster(servers=1, master_options=PATIENT)
+    monkeypatch.setenv("ASAN_OPTIONS", "handle_segv=0", prepend=":")  # the test sends SIGSEGV
     mounted = make_mount(cluster)
     write(mounted / "dirty", b"before")
     program = make_program(mounted)

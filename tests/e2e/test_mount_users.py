@@ -86,6 +86,7 @@ def test_acls_and_setuid_bits(share):
 
 @pytest.mark.root
 @pytest.mark.parametrize("has_credential", [False, True])
+@pytest.mark.usefixtures("no_credentials")
 def test_an_append_clears_setuid_like_any_write(request, make_mount, has_credential):
     if has_credential:
         mount = request.getfixturevalue("share")("--no-root-squash")

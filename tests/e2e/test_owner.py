@@ -3,6 +3,8 @@
 import os
 import subprocess
 
+import pytest
+
 
 def attributes(cluster, path):
     stat = cluster.json("stat", path)
@@ -44,6 +46,7 @@ def test_what_is_made_obeys_the_umask(cluster):
         "0750", "0640", "0640"]
 
 
+@pytest.mark.usefixtures("no_credentials")
 def test_a_tree_changes_hands_and_keeps_it_over_a_restart(cluster):
     cluster.ok("mkdir", "-p", "/d/e")
     for path in ("/d/f", "/d/e/g", "/other"):
@@ -69,6 +72,7 @@ def test_a_tree_changes_hands_and_keeps_it_over_a_restart(cluster):
     assert cluster.ok("ls", "-l", "/").text.startswith("drwx------  3 4000000000 17 ")
 
 
+@pytest.mark.usefixtures("no_credentials")
 def test_a_snapshot_and_a_copy_have_an_owner(cluster):
     cluster.put_bytes(b"1", "/f")
     cluster.ok("chown", "5:6", "/f")

@@ -169,6 +169,7 @@ def test_a_file_that_failed_to_open_can_be_finalized(fs):
     next(owner for owner in owners if isinstance(owner, gfs.RawFile)).close()
 
 
+@pytest.mark.usefixtures("no_credentials")
 def test_names(fs):
     fs.mkdir("/tree/sub", parents=True)
     fs.write("/tree/one", b"1")

@@ -136,6 +136,7 @@ def test_released_programs_run_with_this_library(cluster, folder, release):
 
 
 @pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.usefixtures("no_credentials")
 def test_command_lines_and_json_keys(cluster, release):
     assert not set(released.interface(release)["flags"]) - released.flags()
     released.check_commands(cluster, release)

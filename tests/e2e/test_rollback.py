@@ -250,6 +250,7 @@ def test_a_fork_on_servers_that_did_not_know_loses_nothing_of_the_right_history(
 
 
 @pytest.mark.skipif(bool(os.environ.get("SANITIZE")), reason="faketime and sanitizers conflict")
+@pytest.mark.usefixtures("no_credentials")
 def test_handles_differ_even_if_the_clock_goes_back_with_the_directory(make_cluster):
     cluster = make_cluster(servers=0, master_options=["--goal", "1", "--startup-wait-ms", "0"])
     master = cluster.master

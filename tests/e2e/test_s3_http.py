@@ -59,7 +59,11 @@ def test_a_signature_holds_behind_a_proxy_that_replaces_the_host(site, bucket):
         assert site.gateway.send(None, "PUT", f"/{bucket}/k", b"x", headers)[0] == status
 
 
-def test_the_certificate_follows_its_files(site, folder):
+def test_the_certificate_follows_its_files(site, folder, tmp_path, monkeypatch):
+    # GnuTLS 3.7 leaks a certificate when it refuses a damaged chain.
+    (tmp_path / "leaks").write_text("leak:gnutls_certificate_set_x509_key_mem\n")
+    monkeypatch.setenv("LSAN_OPTIONS", f"suppressions={tmp_path}/leaks:print_suppressions=0:"
+                                       "fast_unwind_on_malloc=0")
     old, new = ([Path(path).read_text() for path in make_certificate(folder, name)]
                 for name in ("old", "new"))
     chain, key = Path(folder, "old.pem"), Path(folder, "old.key")

@@ -57,6 +57,7 @@ def test_a_master_serves_while_its_stdout_is_stalled_too(pipe, folder):
         cluster.kill_all()
 
 
+@pytest.mark.usefixtures("no_credentials")
 def test_the_gateway_counts_the_requests_that_it_could_not_log(pipe, make_cluster):
     path, fd = pipe
     gateway = Gateway(make_cluster(servers=0), "s3", ["--log-level", "debug"])
