@@ -564,7 +564,7 @@ docs: $(BUILD)/.deps-build $(BUILD)/.deps-lint
 	@BUILD=$(BUILD) $(PYTHON) tools/docs.py
 
 # ---- the binary interface of libgfs -------------------------------------------------------------
-# ABI describes the library of the last release, commit fe6a8277, linked with client/libgfs.map: abidiff
+# ABI describes the library of the last release, commit 7bab253e, linked with client/libgfs.map: abidiff
 # compares two functions only if their symbol versions agree. Functions may be added; any other
 # change needs another soname. Without full debug information no type would be compared.
 .PHONY: abi abi-check

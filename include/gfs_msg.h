@@ -39,6 +39,8 @@ static inline enum gfs_msg_right gfs_msg_right(enum gfs_msg type)
 /* Retention, legal holds and object lock; also a bit of Hello.features. */
 #define GFS_FEATURE_RETENTION 256U
 #define GFS_FEATURE_TENANTS   4096U /* tenant.proto */
+/* A bit of Hello.features: the peer supports all that waits for metadata format 4. */
+#define GFS_FEATURE_FORMAT_4 8192U
 
 /* The detail of an error that an APPEND or a WRITE got before it could have any effect. */
 #define GFS_APPEND_NOT_STARTED "the append was not started"

@@ -11,7 +11,12 @@ uint32_t ns_format_number(const struct namespace *ns)
 
 bool ns_upgrade_is_finished(const struct namespace *ns)
 {
-    return ns->format == RECORD_FORMAT || ns->allowed_format >= RECORD_FORMAT;
+    return ns->format == RECORD_FORMAT;
+}
+
+bool ns_format_allows(const struct namespace *ns, uint32_t format)
+{
+    return format <= RECORD_FORMAT_LINKS || format <= ns->format || format <= ns->allowed_format;
 }
 
 enum gfs_err ns_format_reserve(struct changes *changes)
@@ -24,16 +29,15 @@ void ns_format_raise(struct namespace *ns, uint32_t format, struct changes *chan
     assert(ns->format < format && format <= RECORD_FORMAT && ns->inode_ids.limit != 0);
     changes_unhold(changes, RECORD_SUPER_MAX_BYTES);
     ns->format = format;
-    ns->readers.count = 0;
-    if (format >= RECORD_FORMAT_CODING) {
-        ns->coding_readers.count = 0;
+    for (uint32_t raised = 0; raised <= format; raised++) {
+        ns->readers[raised].count = 0;
     }
     record_put_super(ns, changes);
 }
 
 const struct ns_readers *ns_format_readers(const struct namespace *ns, uint32_t format)
 {
-    return format == RECORD_FORMAT_CODING ? &ns->coding_readers : &ns->readers;
+    return &ns->readers[format];
 }
 
 enum gfs_err ns_format_set_readers(struct namespace *ns, uint32_t format,
@@ -42,7 +46,7 @@ enum gfs_err ns_format_set_readers(struct namespace *ns, uint32_t format,
     assert(readers->count <= NS_READERS_MAX && ns->inode_ids.limit != 0);
     enum gfs_err err = changes_reserve(changes, RECORD_SUPER_MAX_BYTES);
     if (err == GFS_OK) {
-        *(format == RECORD_FORMAT_CODING ? &ns->coding_readers : &ns->readers) = *readers;
+        ns->readers[format] = *readers;
         record_put_super(ns, changes);
     }
     return err;

@@ -1,10 +1,9 @@
 /*
  * format: the format number of the metadata, which the super record holds. Floor 5, pure.
  *
- * A cluster starts at RECORD_FORMAT_BASE, which every release reads. The first change that an older
- * release would misread raises it in the same journal entry, and only as far as that change needs.
- * It is never lowered. On a cluster that an earlier release made, only finishing the upgrade raises
- * it beyond RECORD_FORMAT_LINKS.
+ * A new cluster has RECORD_FORMAT. One that an earlier release made keeps its format until the
+ * upgrade is finished. Meanwhile a change raises it, in the same journal entry, only to a format
+ * that the earlier release would have raised it to. It is never lowered.
  */
 #ifndef MASTER_NAMESPACE_FORMAT_H
 #define MASTER_NAMESPACE_FORMAT_H
@@ -20,8 +19,10 @@ struct changes;
 struct namespace;
 
 uint32_t ns_format_number(const struct namespace *ns);
-/* Whether the newest format may be used. Also true of a cluster that this release made. */
+/* It has the newest format. Also true of a cluster that this release made. */
 bool ns_upgrade_is_finished(const struct namespace *ns);
+/* It has this format, or may get it without finishing the upgrade. */
+bool ns_format_allows(const struct namespace *ns, uint32_t format);
 /* Holds room in `changes`, so that ns_format_raise cannot fail after the change that needs it. */
 enum gfs_err ns_format_reserve(struct changes *changes) GFS_MUST_CHECK;
 /* REQUIRES: ns_format_reserve, and ns_format_number(ns) < format. */

@@ -94,8 +94,9 @@ enum gfs_err image_super(struct image *image, const struct image_record *record)
     memcpy(ns->cluster_id, super->cluster_id.data, GFS_UUID_BYTES);
     ns->format = super->format;
     ns->allowed_format = super->allowed_format;
-    take_readers(&ns->readers, super->readers, super->n_readers);
-    take_readers(&ns->coding_readers, super->coding_readers, super->n_coding_readers);
+    take_readers(&ns->readers[2], super->readers, super->n_readers);
+    take_readers(&ns->readers[3], super->coding_readers, super->n_coding_readers);
+    take_readers(&ns->readers[4], super->readers_4, super->n_readers_4);
     ns->inode_ids.next = super->next_inode;
     ns->handle_ids.next = super->next_handle;
     return GFS_OK;

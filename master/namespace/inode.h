@@ -283,7 +283,7 @@ struct namespace
     uint8_t cluster_id[GFS_UUID_BYTES];
     uint32_t format;
     uint32_t allowed_format;                   /* as in SuperRecord */
-    struct ns_readers readers, coding_readers; /* of formats 2 and 3 */
+    struct ns_readers readers[RECORD_FORMAT + 1]; /* by format, while it is not raised */
     struct ns_origin origin;
     struct ns_owner *owners;
     uint32_t owner_count; /* entries that were ever used */

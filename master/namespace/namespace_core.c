@@ -117,7 +117,7 @@ enum gfs_err ns_format(struct namespace *ns, const uint8_t cluster_id[GFS_UUID_B
         return err;
     }
     memcpy(ns->cluster_id, cluster_id, GFS_UUID_BYTES);
-    ns->allowed_format = RECORD_FORMAT;
+    ns->format = RECORD_FORMAT;
     struct inode *root = ns_add_inode(ns, ns_take_id(ns, &ns->inode_ids, changes), true);
     root->goal = ns->options.goal_default;
     root->mode = 0755;

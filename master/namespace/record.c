@@ -28,10 +28,12 @@ void record_put_super(const struct namespace *ns, struct changes *changes)
     record.cluster_id.len = GFS_UUID_BYTES;
     record.format = ns->format;
     record.allowed_format = ns->allowed_format;
-    record.n_readers = ns->readers.count;
-    record.readers = (uint64_t *)(uintptr_t)ns->readers.ids;
-    record.n_coding_readers = ns->coding_readers.count;
-    record.coding_readers = (uint64_t *)(uintptr_t)ns->coding_readers.ids;
+    record.n_readers = ns->readers[2].count;
+    record.readers = (uint64_t *)(uintptr_t)ns->readers[2].ids;
+    record.n_coding_readers = ns->readers[3].count;
+    record.coding_readers = (uint64_t *)(uintptr_t)ns->readers[3].ids;
+    record.n_readers_4 = ns->readers[4].count;
+    record.readers_4 = (uint64_t *)(uintptr_t)ns->readers[4].ids;
     record.next_inode = ns->inode_ids.limit;
     record.next_handle = ns->handle_ids.limit;
     record_put(changes, &key, 1, &record.base);

@@ -37,7 +37,7 @@ enum gfs_err rebuild_write_rare(struct rebuild_writer *writer, const struct rebu
     if (rebuild_tree_find(writer->tree, inode) == NULL || rare_unpack(whole, &record) != GFS_OK) {
         return GFS_OK;
     }
-    if (record->retention != NULL) {
+    if (record->retention != NULL && writer->format < RECORD_FORMAT_CODING) {
         writer->format = RECORD_FORMAT_CODING;
     }
     gfs__rare_record__free_unpacked(record, NULL);

@@ -110,7 +110,7 @@ static enum gfs_err write_policy(struct rebuild_writer *writer, const struct reb
         writer->out->policies_dropped++;
         return GFS_OK;
     }
-    if (policy_raises_format(fact)) {
+    if (writer->format < RECORD_FORMAT_CODING && policy_raises_format(fact)) {
         writer->format = RECORD_FORMAT_CODING;
     }
     writer->out->policies++;
@@ -199,7 +199,7 @@ static enum gfs_err write_chunk(struct rebuild_writer *writer, const struct rebu
     record.filled_high = segments_high(striping->filled);
     record.has_overlay = striping->has_overlay;
     record.codings = chunk->codings;
-    if (record.is_part || record.codings > 0) {
+    if (writer->format < RECORD_FORMAT_CODING && (record.is_part || record.codings > 0)) {
         writer->format = RECORD_FORMAT_CODING;
     }
     return rebuild_put_message(writer, key, sizeof(key), &record.base);

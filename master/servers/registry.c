@@ -236,6 +236,7 @@ enum gfs_err registry_register(struct registry *registry, const struct registry_
     set_labels(server, claim->labels);
     snprintf(server->version, sizeof(server->version), "%s", claim->version);
     server->binds_producers = claim->binds_producers;
+    server->newest_format = claim->newest_format;
     server->knows_coding = claim->knows_coding;
     server->rack_id = rack_id(registry, server);
     server->unsaved |= set_machine(registry, server, claim->machine);

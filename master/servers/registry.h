@@ -90,6 +90,7 @@ struct registry_server {
     uint64_t maintenance_until_ms; /* MAINTENANCE: by the clock of now_ms */
     uint64_t down_since_ms;        /* when not up; also from before the master's start */
     bool binds_producers;          /* as in its last registration */
+    uint32_t newest_format;        /* likewise: of the metadata, in its release */
     bool knows_coding;             /* likewise: it has GFS_FEATURE_CODING */
     bool down_saved;               /* its record says that it is down */
     uint8_t uuid[GFS_UUID_BYTES];
@@ -139,6 +140,7 @@ struct registry_claim {
     struct registry_load load;
     void *link;
     bool binds_producers; /* RegisterRequest.binds_producers */
+    uint32_t newest_format;
     bool knows_coding;
     bool rejoin; /* without it one that was forgotten is refused: FORGOTTEN */
 };

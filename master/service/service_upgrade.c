@@ -18,7 +18,7 @@ static enum gfs_err check_absent_servers(const struct service *service,
 {
     for (size_t i = 0; i < service->registry.count; i++) {
         const struct registry_server *server = service->registry.servers[i];
-        if (!server->up && !server->forgotten && !server->knows_coding) {
+        if (!server->up && !server->forgotten && server->newest_format < RECORD_FORMAT) {
             snprintf(ret_detail, RPC_DETAIL_MAX_BYTES,
                      "chunkserver %s is down and may run an older release; start it or forget it",
                      server->addr);
@@ -28,7 +28,6 @@ static enum gfs_err check_absent_servers(const struct service *service,
     return GFS_OK;
 }
 
-/* A mount of an older release could not read coded files. */
 static enum gfs_err check_sessions(const struct service *service,
                                    char ret_detail[RPC_DETAIL_MAX_BYTES])
 {
@@ -66,7 +65,7 @@ static enum gfs_err check_gateways(const struct service *service,
 static enum gfs_err find_obstacle(const struct service *service,
                                   char ret_detail[RPC_DETAIL_MAX_BYTES])
 {
-    enum gfs_err err = service_coding_check_daemons(service, ret_detail);
+    enum gfs_err err = service_format_check_daemons(service, RECORD_FORMAT, ret_detail);
     if (err == GFS_OK) {
         err = check_absent_servers(service, ret_detail);
     }
@@ -102,12 +101,12 @@ static enum gfs_err apply_finish(struct op *op, struct request *request)
     if (!ns_upgrade_is_finished(request->ns)) {
         enum gfs_err err = find_obstacle(op->service, op->detail);
         if (err == GFS_OK) {
-            err = service_upgrade_reserve(op->service, op->detail);
+            err = service_upgrade_reserve(op->service, RECORD_FORMAT, op->detail);
         }
         if (err != GFS_OK) {
             return err;
         }
-        service_coding_raise(op->service);
+        service_format_raise(op->service, RECORD_FORMAT);
     }
     return apply_status(op, request);
 }

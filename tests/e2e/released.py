@@ -23,6 +23,9 @@ LATER = [release for release in RELEASES if release != FIRST]
 # They have no links, extended attributes, sessions, mount or gateway.
 FORMAT_1 = [FIRST, "5c86678"]
 FORMAT_2 = [release for release in RELEASES if release not in FORMAT_1]
+# They have erasure coding, retention, archives and `gfsctl upgrade finish`.
+FORMAT_3 = [release for release in FORMAT_2 if release != "fe6a8277"]
+FORMAT = 4  # of a new cluster, and of one whose upgrade is finished
 TEXT = b"first line\nsecond line\n"
 
 

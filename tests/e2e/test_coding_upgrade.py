@@ -15,7 +15,7 @@ from cluster import MIB, random_bytes
 from coding import DIR, coded, keep_layouts, put_coded, set_code, wait_coded  # noqa: F401
 from daemon import BIN
 from masters import wait_refusal
-from released import FIRST, RELEASES, unpack
+from released import FIRST, FORMAT, FORMAT_3, RELEASES, unpack
 from test_coded_recovery import overwrite
 from test_format_upgrade import LONG_TRASH, refusal, restart, upgrade_all_but_the_first
 from test_rolling_upgrade import built, running
@@ -61,7 +61,7 @@ def test_released_data_is_coded_and_decoded(folder, release, name):
                 wait_coded(cluster, path, code)
             for master in masters:
                 master.restart()
-            assert format_of(cluster) == 3
+            assert format_of(cluster) == FORMAT
             after = kept.seen(cluster, release)
             assert {**after, "policy": ""} == {**before, "policy": ""}
         wrong = cluster.finish()
@@ -95,7 +95,7 @@ def test_coding_waits_for_the_last_old_daemon(folder):
         group.wait_servers_up(3)
         group.ok("policy", "set", "/", "code=2+1")
         wait_coded(group, "/file", "2+1")
-        assert format_of(group) == 3
+        assert format_of(group) == FORMAT
 
         restart(group.servers[0], built(OLD, "bin"))  # it serves its part like any replica
         group.wait_servers_up(3)
@@ -104,13 +104,13 @@ def test_coding_waits_for_the_last_old_daemon(folder):
 
         def is_stamped():
             with open(os.path.join(old.data, "STAMP")) as file:
-                return file.readline() == "format=3\n"
+                return file.readline() == f"format={FORMAT}\n"
         wait_until(is_stamped, "the format in STAMP", 30)
         old.terminate()
-        assert "format 3" in refusal(OLD, "--data", old.data, "--listen", old.addr)
+        assert f"format {FORMAT}" in refusal(OLD, "--data", old.data, "--listen", old.addr)
 
 
-@pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.parametrize("release", [each for each in RELEASES if each not in FORMAT_3])
 def test_an_old_client_is_refused_only_the_data_of_coded_files(coded, release):  # noqa: F811
     def old(*args, stdin=b""):
         argv = [built(release, "bin", "gfsctl"), "--master", coded.master.addr, *args]

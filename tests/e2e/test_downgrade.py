@@ -11,8 +11,9 @@ import mounts
 from cluster import MIB, random_bytes
 from daemon import BIN
 from masters import wait_refusal
+from released import RELEASES
 from test_finish_upgrade import ADVICE, NEW_COMMANDS, OLD
-from test_format_upgrade import refusal, restart
+from test_format_upgrade import refusal, restart, upgrade_all_but_the_first
 from test_rolling_upgrade import built, running
 from waiting import wait_until
 
@@ -27,11 +28,12 @@ def restart_all(cluster, programs, *gateways):
     cluster.wait_servers_up(len(cluster.servers))
 
 
+@pytest.mark.parametrize("release, version", [(OLD, "0.3.0 or older"), ("7bab253e", "0.4.0")])
 @pytest.mark.parametrize("group", [False, True], ids=["single", "group"])
-def test_the_release_serves_what_this_one_wrote(folder, make_site, group):
-    with running(folder, OLD, servers=3, group=group) as cluster:
+def test_the_release_serves_what_this_one_wrote(folder, make_site, group, release, version):
+    with running(folder, release, servers=3, group=group) as cluster:
         shown = cluster.ok("upgrade").text
-        assert shown.count("0.3.0 or older") == len(cluster.daemons()), shown
+        assert shown.count(version) == len(cluster.daemons()), shown
         assert "leading master runs an older release" in cluster.fails("upgrade", "finish").err
 
         restart_all(cluster, BIN)
@@ -40,7 +42,12 @@ def test_the_release_serves_what_this_one_wrote(folder, make_site, group):
         cluster.ok("ln", "/docs/file", "/link")
         cluster.ok("snapshot", "/docs", "/copy")
         for command in NEW_COMMANDS:
-            assert ADVICE in cluster.fails(*command).err
+            if release == OLD:
+                assert ADVICE in cluster.fails(*command).err
+            else:
+                cluster.ok(*command)
+        cluster.ok("rm", "-r", "--now", "/docs/empty")  # one machine cannot meet its code
+        cluster.ok("mkdir", "/docs/empty")
         site = make_site(cluster).start()
         s3, name = site.gateway.client(site.key), {"Bucket": "bucket", "Key": "key"}
         s3.create_bucket(Bucket="bucket", ACL="public-read")
@@ -49,7 +56,7 @@ def test_the_release_serves_what_this_one_wrote(folder, make_site, group):
                     for body in (b"first", DATA)}
         s3.delete_object(**name)
 
-        for programs in (built(OLD, "bin"), BIN):
+        for programs in (built(release, "bin"), BIN):
             restart_all(cluster, programs, site.gateway)
             s3 = site.gateway.client(site.key)
             versions[s3.put_object(**name, Body=b"later")["VersionId"]] = b"later"
@@ -62,26 +69,36 @@ def test_the_release_serves_what_this_one_wrote(folder, make_site, group):
         cluster.ok("upgrade", "finish")
         master = cluster.wait_leader() if group else cluster.master
         master.terminate()
-        assert "format" in refusal(OLD, "--data", master.data, "--listen", master.addr)
+        assert "format" in refusal(release, "--data", master.data, "--listen", master.addr)
         master.start()
         for command in NEW_COMMANDS:
             cluster.ok(*command)
         site.finish()
 
 
+def test_each_daemon_of_the_last_release_holds_up_the_finish(folder):
+    with running(folder, RELEASES[-1], servers=1) as cluster:
+        master, _ = upgrade_all_but_the_first(cluster)
+        for role, daemon in (("master", master), ("chunkserver", cluster.servers[0])):
+            wait_refusal(cluster, f"{role} {daemon.addr} runs an older", "upgrade", "finish")
+            restart(daemon, BIN)
+        cluster.wait_servers_up(1)
+        wait_until(lambda: cluster.ctl("upgrade", "finish").code == 0, "it is finished", 30)
+
+
 @pytest.mark.fuse
 def test_older_mounts_and_gateways_hold_up_the_finish(folder, make_mount, make_site, monkeypatch):
-    with running(folder, OLD, servers=3, group=False) as cluster:
+    with running(folder, RELEASES[-1], servers=3, group=False) as cluster:
         restart_all(cluster, BIN)
         current = make_mount(cluster)
-        monkeypatch.setattr(mounts, "MOUNT_BIN", built(OLD, "bin"))
+        monkeypatch.setattr(mounts, "MOUNT_BIN", built(RELEASES[-1], "bin"))
         older = make_mount(cluster)
         mounts.write(older / "file", b"data")
         wait_refusal(cluster, "runs an older release; upgrade it or stop it", "upgrade", "finish")
         older.finish()
 
         site = make_site(cluster).start()
-        restart(site.gateway, built(OLD, "bin"))
+        restart(site.gateway, built(RELEASES[-1], "bin"))
         assert site.gateway.send(site.key, "GET", "/")[0] == 200
         wait_refusal(cluster, "S3 gateway connected from", "upgrade", "finish")
         restart(site.gateway, BIN)

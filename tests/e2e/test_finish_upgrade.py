@@ -17,7 +17,7 @@ from daemon import BIN, ROOT
 from gateways import Site
 from masters import wait_refusal
 from patient import patient_daemons  # noqa: F401
-from released import VERSION, unpack
+from released import FORMAT, VERSION, unpack
 from session_wire import message
 from test_backup import backup_file
 from test_coded_recovery import FAST
@@ -71,6 +71,7 @@ def test_an_archive_knows_its_commit_even_inside_another_repository(tmp_path):
 def test_a_new_cluster_has_nothing_to_finish(cluster):
     state = cluster.json("upgrade")
     assert state["finished"] and cluster.json("upgrade", "finish") == state
+    assert cluster.json("masters", "format") == {"format": FORMAT}
     for daemons in (state["daemons"], cluster.json("masters") + cluster.json("servers")):
         assert {each["addr"]: each["version"] for each in daemons} == {
             daemon.addr: VERSION for daemon in cluster.daemons()}
@@ -122,9 +123,22 @@ def test_new_formats_wait_for_the_command(upgraded):
     upgraded.master.kill()
     upgraded.master.start()
     state = upgraded.json("upgrade")
-    assert (state["finished"], state["format"]) == (True, 3)
+    assert (state["finished"], state["format"]) == (True, FORMAT)
     for command in (*NEW_COMMANDS, ("ln", "/f", "/one-more")):
         upgraded.ok(*command)
+
+
+def test_what_the_previous_release_offered_needs_no_command(no_credentials, folder):
+    cluster = kept.new_cluster("single", unpack("7bab253e", "data.tar.xz", folder))
+    try:
+        kept.start(cluster, "single")
+        for command in NEW_COMMANDS:
+            cluster.ok(*command)
+        state = cluster.json("upgrade")
+        assert (state["finished"], state["format"], state["obstacle"]) == (False, 3, "")
+        assert cluster.json("upgrade", "finish")["format"] == FORMAT
+    finally:
+        cluster.kill_all()
 
 
 def test_s3_encryption_and_object_lock_wait_for_the_command(upgraded):
@@ -167,5 +181,5 @@ def test_a_backup_from_before_the_finish_finds_files_that_were_coded_since(upgra
     lose_master(upgraded)
     output(os.path.join(BIN, "gfs-master"), "--data", upgraded.master.data, "--restore", backup)
     upgraded.master.start()
-    wait_until(lambda: upgraded.json("upgrade")["finished"], "the master finds the parts", 60)
+    wait_until(lambda: upgraded.json("upgrade")["format"] == 3, "the master finds the parts", 60)
     assert upgraded.get_bytes("/docs/empty/f") == data

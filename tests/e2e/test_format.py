@@ -5,6 +5,8 @@ import stat
 
 import pytest
 
+import kept
+from released import unpack
 from session_wire import Session, message
 
 pytestmark = pytest.mark.timing
@@ -21,15 +23,25 @@ class Client(Session):
         return self.ok("MASTERS", b"").get(2, 1)
 
 
+@pytest.fixture
+def upgraded(no_credentials, folder):
+    """It has format 1."""
+    cluster = kept.new_cluster("single", unpack("5c86678", "data.tar.xz", folder))
+    try:
+        cluster.master.start()
+        yield cluster
+    finally:
+        cluster.kill_all()
+
+
 @pytest.mark.parametrize("name, request_", [
     ("LINK", message(0, b"/f", 0, b"/g")),
     ("MKNOD", message(0, b"/g", stat.S_IFIFO, 0o644)),
     ("SETXATTR", message(0, b"/f", message(b"user.a", b"b"))),
     ("SESSION_OPEN", message(bytes(range(16)), b"test")),
 ], ids=["link", "fifo", "xattr", "session"])
-def test_only_a_new_record_raises_the_format(no_credentials, make_cluster, name, request_):
-    cluster = make_cluster(servers=0)
-    client = Client(cluster.master)
+def test_only_a_new_record_raises_the_format(upgraded, name, request_):
+    client = Client(upgraded.master)
     client.ok("CREATE", message(b"/f"))
     client.ok("MKDIR", message(b"/d"))
     for refused, failing, err in (
@@ -40,5 +52,5 @@ def test_only_a_new_record_raises_the_format(no_credentials, make_cluster, name,
         assert client.ask(refused, failing)[0] == err
     assert client.format() == 1
     client.ok(name, request_)
-    cluster.master.restart()
-    assert cluster.ok("masters", "format").text == "2\n"
+    upgraded.master.restart()
+    assert upgraded.ok("masters", "format").text == "2\n"

@@ -14,7 +14,7 @@ from cluster import random_bytes
 from daemon import BIN
 from masters import GroupCluster
 from patient import patient_daemons  # noqa: F401
-from released import FIRST, FORMAT_2, LATER, RELEASES, unpack
+from released import FIRST, FORMAT, FORMAT_2, LATER, RELEASES, unpack
 from waiting import SLOW, wait_until
 
 pytestmark = pytest.mark.timing
@@ -76,7 +76,7 @@ def test_a_backup_is_restored(folder, release):
 
 
 @pytest.mark.parametrize("daemon, path, text", [
-    ("gfs-master", "master/STAMP", "format=4\nrole=master\n"),
+    ("gfs-master", "master/STAMP", f"format={FORMAT + 1}\nrole=master\n"),
     ("gfs-chunkserver", "server0/STAMP", "format=2\nrole=chunkserver\n"),
     ("gfs-chunkserver", "server0/store/FORMAT", "gfs-store 2\n"),
 ])

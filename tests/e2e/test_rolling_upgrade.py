@@ -20,7 +20,7 @@ import test_tree_metadata as trees
 from authority import Authority, credentials
 from daemon import BIN, BUILD, ROOT
 from masters import GroupCluster
-from released import FIRST, FORMAT_1, LATER, RELEASES
+from released import FIRST, FORMAT_1, FORMAT_3, LATER, RELEASES
 from waiting import SLOW, wait_until
 
 pytestmark = pytest.mark.timing
@@ -254,10 +254,17 @@ def test_a_single_master_goes_forward_back_and_forward(folder, release):
         upgrade(cluster, release, ROLES, and_back=True)
 
 
+@pytest.fixture
+def of_the_last_release(folder):
+    with running(folder, RELEASES[-1], servers=3, group=False) as cluster:
+        yield cluster
+
+
 @pytest.mark.fuse
-def test_mounts_of_both_releases_share_files_while_the_master_changes(make_cluster, make_mount,
-                                                                      folder, monkeypatch):
-    cluster, old = make_cluster(), built(RELEASES[-1], "bin")
+def test_mounts_of_both_releases_share_files_while_the_master_changes(of_the_last_release,
+                                                                      make_mount, folder,
+                                                                      monkeypatch):
+    cluster, old = of_the_last_release, built(RELEASES[-1], "bin")
     users = [make_mount(cluster), make_mount(cluster, "-o", f"async,cache_dir={folder}/cache")]
     monkeypatch.setattr(mounts, "MOUNT_BIN", old)
     users.append(make_mount(cluster))
@@ -280,7 +287,7 @@ def test_mounts_of_both_releases_share_files_while_the_master_changes(make_clust
                 os.fsync(file.fileno())  # a downgraded master takes no replay
 
 
-@pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.parametrize("release", [each for each in RELEASES if each not in FORMAT_3])
 def test_status_of_released_daemons(folder, release):
     with running(folder, release) as cluster:
         wait_until(lambda: cluster.ctl("status").code == 0, "it is healthy")

@@ -116,7 +116,7 @@ def test_an_older_gateway_gets_only_keys_that_it_can_enforce(site):
     for key in (site.add_key("ann", "--read-only"), site.add_key("ann", "--bucket", "b"),
                 site.import_key("ann", "A" * 20, "s" * 41)):
         assert master.ask("ACCESS_KEY_GET", message(key["access_key"].encode()))[0] == NOT_FOUND
-    assert site.cluster.json("masters", "format")["format"] == 3
+    assert site.cluster.json("masters", "format")["format"] >= 3
 
 
 # ---- scopes ----

@@ -1,4 +1,5 @@
 /* The format number of the metadata, and which members of a group read it. */
+#include "master/namespace/inode.h"
 #include "namespace_fixture.h"
 
 #include "master/group/formats.h"
@@ -21,6 +22,9 @@ static void format_and_readers_survive_restarts(void **state)
     const struct ns_readers readers = {{1, 2, 3, 4, 5, 6, 7, 8, UINT64_MAX}, NS_READERS_MAX};
     const struct ns_readers coders = {{9, 8, 7, 6, 5, 4, 3, 2, 1}, NS_READERS_MAX};
     fixture_open(&fx);
+    assert_true(ns_upgrade_is_finished(fx.ns));
+    fx.ns->format = RECORD_FORMAT_BASE; /* as an earlier release made it */
+    assert_int_equal(ns_format_set_readers(fx.ns, RECORD_FORMAT_4, &readers, &fx.changes), GFS_OK);
     assert_int_equal(ns_format_set_readers(fx.ns, RECORD_FORMAT_LINKS, &readers, &fx.changes),
                      GFS_OK);
     assert_int_equal(ns_format_set_readers(fx.ns, RECORD_FORMAT_CODING, &coders, &fx.changes),
@@ -43,6 +47,8 @@ static void format_and_readers_survive_restarts(void **state)
     reload(&fx);
     assert_int_equal(ns_format_number(fx.ns), RECORD_FORMAT_CODING);
     assert_int_equal(ns_format_readers(fx.ns, RECORD_FORMAT_CODING)->count, 0);
+    assert_memory_equal(ns_format_readers(fx.ns, RECORD_FORMAT_4), &readers, sizeof(readers));
+    assert_false(ns_format_allows(fx.ns, RECORD_FORMAT_4) || ns_upgrade_is_finished(fx.ns));
     fixture_close(&fx);
 }
 
@@ -107,7 +113,7 @@ static void a_member_that_reads_format_2_holds_back_only_format_3(void **state)
     assert_int_equal(formats_readers(&formats, RECORD_FORMAT_LINKS, &readers, detail,
                                      sizeof(detail)),
                      GFS_OK);
-    expect(&formats, &readers, GFS_ERR_UNSUPPORTED, 1, "format 3, but master b:1 runs an older");
+    expect(&formats, &readers, GFS_ERR_UNSUPPORTED, 1, "format 4, but master b:1 runs an older");
 }
 
 static void many_links_need_every_member(void **state)

@@ -18,8 +18,6 @@ static int setup(void **state)
 {
     struct rig *rig = calloc(1, sizeof(*rig));
     fixture_open(&rig->fx);
-    assert_int_equal(ns_format_reserve(&rig->fx.changes), GFS_OK);
-    ns_format_raise(rig->fx.ns, RECORD_FORMAT_CODING, &rig->fx.changes);
     fixture_save(&rig->fx);
     follower_open(&rig->follower, &rig->fx);
     *state = rig;

@@ -5,6 +5,7 @@
 #include "client/gfsctl/core/core.h"
 #include "cluster.h"
 #include "common/base/base.h"
+#include "common/process/process.h"
 #include "gfs_inode.h"
 #include "gfs_upgrade.h"
 
@@ -18,13 +19,24 @@ struct report {
     size_t master_count, server_count;
 };
 
+#define OLDER_LEADER "the leading master runs an older release; upgrade it"
+
+/* Such a master reports on the upgrade to its own release. */
+static bool is_of_older_leader(const struct gfs_upgrade_status *status)
+{
+    return status->newest_format < DAEMON_FORMAT_MASTER_MAX;
+}
+
 static enum gfs_err report_load(struct gfs *fs, struct report *report)
 {
     struct gfs_upgrade_status *status = &report->status;
     enum gfs_err err = gfs_upgrade_status(fs, status, sizeof(*status));
-    if (err == GFS_ERR_UNSUPPORTED) { /* the leader is upgraded last */
-        snprintf(status->obstacle, sizeof(status->obstacle), "%s", gfs_last_error());
+    if (err == GFS_ERR_UNSUPPORTED) {
         err = gfs_metadata_format(fs, &status->format);
+    }
+    if (is_of_older_leader(status)) { /* the leader is upgraded last */
+        status->is_finished = false;
+        snprintf(status->obstacle, sizeof(status->obstacle), OLDER_LEADER);
     }
     if (err == GFS_OK) {
         err = gfs_masters_with_versions(fs, &report->masters, &report->master_versions,
@@ -102,7 +114,14 @@ enum ctl_exit upgrade_check(struct ctl *ctl)
 enum ctl_exit upgrade_run(struct ctl *ctl)
 {
     if (ctl->arg_count > 0) {
-        enum gfs_err err = gfs_upgrade_finish(ctl->fs);
+        struct gfs_upgrade_status status;
+        enum gfs_err err = gfs_upgrade_status(ctl->fs, &status, sizeof(status));
+        if (err == GFS_OK && is_of_older_leader(&status)) {
+            return ctl_fail(ctl, OLDER_LEADER);
+        }
+        if (err == GFS_OK) {
+            err = gfs_upgrade_finish(ctl->fs);
+        }
         if (err != GFS_OK) {
             return ctl_fail_gfs(ctl, err, NULL);
         }

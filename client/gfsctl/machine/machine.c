@@ -105,7 +105,8 @@ static enum gfs_err learn_group(struct machine *machine)
         }
         if (!enrolment_masters(credential, machine->masters) ||
             !connect_is_same_cluster(machine->masters, plan_get(&machine->plan, SETTING_LISTEN))) {
-            COPY_TEXT(machine->why, "the leader does not list this master yet");
+            snprintf(machine->why, sizeof(machine->why),
+                     "the leader does not list this master yet");
             return GFS_ERR_BUSY;
         }
     }

@@ -34,7 +34,7 @@ static enum gfs_err apply_import(struct op *op, struct request *request)
                              &authority.encrypted_key, op->detail);
     }
     if (err == GFS_OK) {
-        err = request_need_coding(op, request);
+        err = request_need_format(op, request, RECORD_FORMAT_CODING);
     }
     if (err == GFS_OK) {
         err = ca_import(&step, &authority, msg->credentials, msg->n_credentials);

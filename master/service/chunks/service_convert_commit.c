@@ -23,7 +23,7 @@ static enum gfs_err commit_parts(struct service_job *job, struct chunk *chunk)
     if (job->core.length_bytes < chunk->length_bytes) {
         return GFS_ERR_CHANGED;
     }
-    enum gfs_err err = service_coding_reserve(service, detail);
+    enum gfs_err err = service_format_reserve(service, RECORD_FORMAT_CODING, detail);
     if (err != GFS_OK) {
         return err;
     }
@@ -35,7 +35,7 @@ static enum gfs_err commit_parts(struct service_job *job, struct chunk *chunk)
     if (err != GFS_OK) {
         return err;
     }
-    service_coding_raise(service);
+    service_format_raise(service, RECORD_FORMAT_CODING);
     for (uint32_t i = 0; i < plan->target_count; i++) {
         struct chunk *part = chunkmap_find(map, job->made + i);
         if (part->length_bytes > 0) {

@@ -128,7 +128,8 @@ void planner_init(struct planner *ret_planner, struct service *service)
     char detail[RPC_DETAIL_MAX_BYTES];
     *ret_planner = (struct planner){.service = service, .hold = CONVERT_WAIT_TURN};
     service_repair_view(service, &ret_planner->view);
-    ret_planner->may_encode = service_coding_check(service, detail) != GFS_ERR_UNSUPPORTED;
+    ret_planner->may_encode =
+        service_format_check(service, RECORD_FORMAT_CODING, detail) != GFS_ERR_UNSUPPORTED;
     bool awaits_servers = service_is_starting(service) &&
                           (service_awaits_reports(service) || !service_may_delete(service));
     if (awaits_servers || repair_is_urgent(service_repair_core(service))) {

@@ -303,11 +303,12 @@ static enum gfs_err reserve(struct op *op, struct request *request,
         msg->index >= NS_FILE_CHUNKS_MAX ||
         ns_chunk_at(request->ns, request->file.inode, msg->index) != NULL ||
         HASH_COUNT(service->direct->by_first) >= RESERVATIONS_MAX ||
-        service_coding_check(service, detail) != GFS_OK || !place(service, request, code, slots)) {
+        service_format_check(service, RECORD_FORMAT_CODING, detail) != GFS_OK ||
+        !place(service, request, code, slots)) {
         return GFS_OK;
     }
     struct reserved made = {.inode = msg->inode, .index = msg->index, .code = code};
-    enum gfs_err err = request_need_coding(op, request);
+    enum gfs_err err = request_need_format(op, request, RECORD_FORMAT_CODING);
     if (err == GFS_OK) {
         err = ns_take_part_handles(request->ns, code, &service->changes, &made.first);
     }

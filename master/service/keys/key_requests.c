@@ -343,7 +343,7 @@ static enum gfs_err apply_add(struct op *op, struct request *request)
         err = key_secret_make(op, msg->secret_key, &record);
     }
     if (err == GFS_OK && is_newer_kind(&key)) {
-        err = request_need_coding(op, request);
+        err = request_need_format(op, request, RECORD_FORMAT_CODING);
     }
     if (err == GFS_OK) {
         err = reply_with_key(op, &key, false);
@@ -449,7 +449,7 @@ static enum gfs_err apply_get(struct op *op, struct request *request)
     if (err != GFS_OK) {
         return err;
     }
-    if ((rpc_conn_peer_features(op->request->conn) & GFS_FEATURE_CODING) == 0) {
+    if (service_peer_format(op->request->conn) < RECORD_FORMAT) {
         struct service_access_keys *keys = op->service->access_keys;
         snprintf(keys->older_gateway, sizeof(keys->older_gateway), "%s",
                  rpc_conn_peer_addr(op->request->conn));

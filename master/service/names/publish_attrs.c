@@ -85,7 +85,7 @@ enum gfs_err publish_attrs_prepare(struct op *op, struct request *request,
         err = draft_retention(op, request, attributes->retention, draft);
     }
     if (err == GFS_OK && draft->args.rare != NULL) {
-        err = request_need_format(op, request);
+        err = request_need_format(op, request, RECORD_FORMAT_LINKS);
     }
     if (err == GFS_OK) {
         err = ns_setattr_prepare(request->ns, inode, &draft->args, &op->service->changes,

@@ -163,7 +163,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
         err = draft_retention(op, request, attrs->retention, &draft);
     }
     if (err == GFS_OK && attrs->retention_due) {
-        err = request_need_coding(op, request);
+        err = request_need_format(op, request, RECORD_FORMAT_CODING);
     }
     if (err == GFS_OK && !request->postponed) {
         err = service_attrs_set(op, request, inode, &draft);

@@ -203,7 +203,8 @@ static enum gfs_err check_tmpfile(struct op *op, const struct request *request)
 static enum gfs_err check_encryption(struct op *op, const struct request *request)
 {
     const struct service *service = op->service;
-    if (service_upgrade_check(service, "encrypting single files", op->detail) != GFS_OK) {
+    if (service_upgrade_check(service, RECORD_FORMAT_CODING, "encrypting single files",
+                              op->detail) != GFS_OK) {
         return GFS_ERR_UNSUPPORTED;
     }
     struct inode_attr attr = {.goal = ((const Gfs__CreateRequest *)request->msg)->goal};

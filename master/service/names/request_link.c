@@ -32,7 +32,8 @@ static enum gfs_err check(struct op *op, struct request *request)
     if (ns_name_count(request->ns, from->inode) != NS_LINKS_OLD_MAX) {
         return GFS_OK;
     }
-    if (service_upgrade_check(op->service, "more names for this file", op->detail) != GFS_OK) {
+    if (service_upgrade_check(op->service, RECORD_FORMAT_CODING, "more names for this file",
+                              op->detail) != GFS_OK) {
         return GFS_ERR_TOO_MANY_LINKS;
     }
     const struct service_group *group = &op->service->parts.group;

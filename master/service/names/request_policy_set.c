@@ -141,7 +141,8 @@ static enum gfs_err check(struct op *op, struct request *request)
     struct policy_change list[POLICY_CHANGES_MAX];
     enum gfs_err err = at->err == GFS_OK ? read_changes(op, msg, list) : at->err;
     if (err == GFS_OK && needs_format_3(list, msg->n_changes)) {
-        err = request_need_coding(op, request); /* older masters cannot load these keys */
+        err = request_need_format(op, request,
+                                  RECORD_FORMAT_CODING); /* older masters cannot load these keys */
     }
     return err == GFS_OK && !msg->force ? check_met(op, at->inode, list, msg->n_changes) : err;
 }

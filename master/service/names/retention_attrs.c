@@ -128,7 +128,7 @@ enum gfs_err retention_attrs_draft(struct op *op, struct request *request,
     }
     enum gfs_err err = change->set_object_lock ? draft_object_lock(op, request, change, draft)
                                                : draft_file(op, request, change, dir, draft);
-    return err == GFS_OK ? request_need_coding(op, request) : err; /* the same format */
+    return err == GFS_OK ? request_need_format(op, request, RECORD_FORMAT_CODING) : err;
 }
 
 static enum gfs_err do_nothing(struct op *op, struct ns_walk *walk, struct ns_snapshot *copy,

@@ -125,7 +125,7 @@ enum gfs_err service_attrs_set(struct op *op, struct request *request, struct in
     bool sets_rights = ns_sets_rights(&draft->args);
     enum gfs_err err = sets_rights && service_rights_full(service) ? GFS_ERR_BUSY : GFS_OK;
     if (err == GFS_OK && draft->args.rare != NULL) {
-        err = request_need_format(op, request);
+        err = request_need_format(op, request, RECORD_FORMAT_LINKS);
     }
     if (err == GFS_OK) {
         err = ns_setattr(request->ns, inode, &draft->args, request->now_ms, &service->changes);
@@ -142,9 +142,11 @@ enum gfs_err service_draft_xattr(struct op *op, struct ns_draft *draft,
 {
     const ProtobufCBinaryData name = {edit->name.len_bytes, (uint8_t *)edit->name.data};
     const ProtobufCBinaryData value = {edit->value.len_bytes, (uint8_t *)edit->value.data};
-    /* The previous release would serve the ciphertext as the object. */
-    if (!ns_upgrade_is_finished(op->service->parts.ns) && object_record_is_encrypted(name, value)) {
-        return service_upgrade_check(op->service, "an encrypted object", op->detail);
+    /* Release 0.3.0 would serve the ciphertext as the object. */
+    if (!ns_format_allows(op->service->parts.ns, RECORD_FORMAT_CODING) &&
+        object_record_is_encrypted(name, value)) {
+        return service_upgrade_check(op->service, RECORD_FORMAT_CODING, "an encrypted object",
+                                     op->detail);
     }
     enum gfs_err err = ns_draft_xattr(draft, edit);
     const size_t cap = sizeof(op->detail);

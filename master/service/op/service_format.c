@@ -23,25 +23,34 @@ static enum gfs_err ask_group(const struct service *service, uint32_t format,
                : GFS_OK;
 }
 
-static enum gfs_err check_chunkservers(const struct service *service,
+uint32_t service_peer_format(const struct rpc_conn *conn)
+{
+    uint64_t features = rpc_conn_peer_features(conn);
+    if ((features & GFS_FEATURE_FORMAT_4) != 0) {
+        return RECORD_FORMAT_4;
+    }
+    return (features & GFS_FEATURE_CODING) != 0 ? RECORD_FORMAT_CODING : RECORD_FORMAT_LINKS;
+}
+
+static enum gfs_err check_chunkservers(const struct service *service, uint32_t format,
                                        char ret_detail[RPC_DETAIL_MAX_BYTES])
 {
     const struct registry *registry = &service->registry;
     for (size_t i = 0; i < registry->count; i++) {
         const struct registry_server *server = registry->servers[i];
-        if (server->up && !server->knows_coding) {
+        if (server->up && server->newest_format < format) {
             snprintf(ret_detail, RPC_DETAIL_MAX_BYTES,
                      "this needs metadata format %u, but chunkserver %s runs an older release; "
                      "upgrade it",
-                     RECORD_FORMAT_CODING, server->addr);
+                     format, server->addr);
             return GFS_ERR_UNSUPPORTED;
         }
     }
     return GFS_OK;
 }
 
-static enum gfs_err check_daemons(const struct service *service, uint32_t format,
-                                  char ret_detail[RPC_DETAIL_MAX_BYTES])
+enum gfs_err service_format_check_daemons(const struct service *service, uint32_t format,
+                                          char ret_detail[RPC_DETAIL_MAX_BYTES])
 {
     struct ns_readers readers;
     if (is_raised(service, format)) {
@@ -51,16 +60,16 @@ static enum gfs_err check_daemons(const struct service *service, uint32_t format
     if (err == GFS_ERR_STARTING && loop_now_ms() - service->started_ms >= FORMAT_MEETING_MS) {
         return GFS_ERR_UNSUPPORTED;
     }
-    if (err == GFS_OK && format >= RECORD_FORMAT_CODING) {
-        return check_chunkservers(service, ret_detail);
+    if (err == GFS_OK && format > RECORD_FORMAT_LINKS) {
+        return check_chunkservers(service, format, ret_detail);
     }
     return err;
 }
 
-enum gfs_err service_upgrade_check(const struct service *service, const char *feature,
-                                   char ret_detail[RPC_DETAIL_MAX_BYTES])
+enum gfs_err service_upgrade_check(const struct service *service, uint32_t format,
+                                   const char *feature, char ret_detail[RPC_DETAIL_MAX_BYTES])
 {
-    if (ns_upgrade_is_finished(service->parts.ns)) {
+    if (ns_format_allows(service->parts.ns, format)) {
         return GFS_OK;
     }
     snprintf(ret_detail, RPC_DETAIL_MAX_BYTES,
@@ -69,42 +78,31 @@ enum gfs_err service_upgrade_check(const struct service *service, const char *fe
     return GFS_ERR_UNSUPPORTED;
 }
 
-enum gfs_err service_coding_check_daemons(const struct service *service,
-                                          char ret_detail[RPC_DETAIL_MAX_BYTES])
+enum gfs_err service_format_check(const struct service *service, uint32_t format,
+                                  char ret_detail[RPC_DETAIL_MAX_BYTES])
 {
-    return check_daemons(service, RECORD_FORMAT_CODING, ret_detail);
+    enum gfs_err err = service_upgrade_check(service, format, "this feature", ret_detail);
+    return err == GFS_OK ? service_format_check_daemons(service, format, ret_detail) : err;
 }
 
-enum gfs_err service_upgrade_reserve(struct service *service, char ret_detail[RPC_DETAIL_MAX_BYTES])
+enum gfs_err service_upgrade_reserve(struct service *service, uint32_t format,
+                                     char ret_detail[RPC_DETAIL_MAX_BYTES])
 {
-    enum gfs_err err = service_coding_check_daemons(service, ret_detail);
-    if (err != GFS_OK || is_raised(service, RECORD_FORMAT_CODING)) {
-        return err;
-    }
-    return ns_format_reserve(&service->changes);
-}
-
-static enum gfs_err check(const struct service *service, uint32_t format,
-                          char ret_detail[RPC_DETAIL_MAX_BYTES])
-{
-    if (format > RECORD_FORMAT_LINKS &&
-        service_upgrade_check(service, "this feature", ret_detail) != GFS_OK) {
-        return GFS_ERR_UNSUPPORTED;
-    }
-    return check_daemons(service, format, ret_detail);
-}
-
-static enum gfs_err reserve(struct service *service, uint32_t format,
-                            char ret_detail[RPC_DETAIL_MAX_BYTES])
-{
-    enum gfs_err err = check(service, format, ret_detail);
+    enum gfs_err err = service_format_check_daemons(service, format, ret_detail);
     if (err != GFS_OK || is_raised(service, format)) {
         return err;
     }
     return ns_format_reserve(&service->changes);
 }
 
-static void raise_to(struct service *service, uint32_t format)
+enum gfs_err service_format_reserve(struct service *service, uint32_t format,
+                                    char ret_detail[RPC_DETAIL_MAX_BYTES])
+{
+    enum gfs_err err = service_upgrade_check(service, format, "this feature", ret_detail);
+    return err == GFS_OK ? service_upgrade_reserve(service, format, ret_detail) : err;
+}
+
+void service_format_raise(struct service *service, uint32_t format)
 {
     if (!is_raised(service, format)) {
         ns_format_raise(service->parts.ns, format, &service->changes);
@@ -112,59 +110,18 @@ static void raise_to(struct service *service, uint32_t format)
     }
 }
 
-static enum gfs_err need(struct op *op, struct request *request, uint8_t format)
+enum gfs_err request_need_format(struct op *op, struct request *request, uint8_t format)
 {
     if (request->format_reserved >= format) {
         return GFS_OK;
     }
     bool has_reserved = !is_raised(op->service, request->format_reserved);
-    enum gfs_err err = has_reserved ? check(op->service, format, op->detail)
-                                    : reserve(op->service, format, op->detail);
+    enum gfs_err err = has_reserved ? service_format_check(op->service, format, op->detail)
+                                    : service_format_reserve(op->service, format, op->detail);
     if (err == GFS_OK) {
         request->format_reserved = format;
     }
     return err;
-}
-
-enum gfs_err service_format_reserve(struct service *service, char ret_detail[RPC_DETAIL_MAX_BYTES])
-{
-    return reserve(service, RECORD_FORMAT_LINKS, ret_detail);
-}
-
-void service_format_raise(struct service *service)
-{
-    raise_to(service, RECORD_FORMAT_LINKS);
-}
-
-enum gfs_err request_need_format(struct op *op, struct request *request)
-{
-    return need(op, request, RECORD_FORMAT_LINKS);
-}
-
-enum gfs_err service_coding_check(const struct service *service,
-                                  char ret_detail[RPC_DETAIL_MAX_BYTES])
-{
-    return check(service, RECORD_FORMAT_CODING, ret_detail);
-}
-
-enum gfs_err service_coding_reserve(struct service *service, char ret_detail[RPC_DETAIL_MAX_BYTES])
-{
-    return reserve(service, RECORD_FORMAT_CODING, ret_detail);
-}
-
-void service_coding_raise(struct service *service)
-{
-    raise_to(service, RECORD_FORMAT_CODING);
-}
-
-enum gfs_err request_need_coding(struct op *op, struct request *request)
-{
-    return need(op, request, RECORD_FORMAT_CODING);
-}
-
-void request_raise_format(struct service *service, const struct request *request)
-{
-    raise_to(service, request->format_reserved);
 }
 
 static void record_readers(struct service *service, uint32_t format)
@@ -187,6 +144,7 @@ static void record_readers(struct service *service, uint32_t format)
 
 void service_format_tick(struct service *service)
 {
-    record_readers(service, RECORD_FORMAT_LINKS);
-    record_readers(service, RECORD_FORMAT_CODING);
+    for (uint32_t format = RECORD_FORMAT_LINKS; format <= RECORD_FORMAT; format++) {
+        record_readers(service, format);
+    }
 }

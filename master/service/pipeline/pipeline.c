@@ -220,7 +220,7 @@ static void change(struct op *take_op, struct request *request)
         err = before_change(service, request);
     }
     if (err == GFS_OK && request->needs_format) {
-        err = request_need_format(take_op, request);
+        err = request_need_format(take_op, request, RECORD_FORMAT_LINKS);
     }
     size_t count_before = service->changes.count;
     if (err == GFS_OK) {
@@ -230,7 +230,7 @@ static void change(struct op *take_op, struct request *request)
         ns_set_restoring(request->ns, false);
     }
     if (service->changes.count != count_before) {
-        request_raise_format(service, request);
+        service_format_raise(service, request->format_reserved);
     }
     if (err != GFS_OK) {
         fail(take_op, err);

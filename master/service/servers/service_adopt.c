@@ -362,9 +362,9 @@ static bool adopt_one(struct service_adopt *adopt, const struct finding *finding
         !is_wanted(service, chunk, finding)) {
         return true;
     }
-    /* The parts prove that the upgrade was finished, even if this metadata is from before that. */
+    /* The parts prove that the format was raised, even if this metadata is from before that. */
     if (lease_is_moving(service->leases, chunk->handle) ||
-        service_upgrade_reserve(service, detail) != GFS_OK) {
+        service_upgrade_reserve(service, RECORD_FORMAT_CODING, detail) != GFS_OK) {
         return false;
     }
     drop_leases(service, chunk);
@@ -376,7 +376,7 @@ static bool adopt_one(struct service_adopt *adopt, const struct finding *finding
         changes_clear(&service->changes);
         return err == GFS_ERR_INVAL;
     }
-    service_coding_raise(service);
+    service_format_raise(service, RECORD_FORMAT_CODING);
     chunk = chunkmap_find(ns_chunkmap(ns), finding->handle);
     chunk_clear_locations(ns_chunkmap(ns), chunk);
     uint64_t inode = 0;

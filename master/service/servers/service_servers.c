@@ -75,6 +75,7 @@ struct registry_claim service_register_claim(const struct rpc_request *request)
         .labels = msg->labels,
         .version = msg->version,
         .binds_producers = msg->binds_producers,
+        .newest_format = service_peer_format(request->conn),
         .knows_coding = (rpc_conn_peer_features(request->conn) & GFS_FEATURE_CODING) != 0,
         .load = {.capacity_bytes = msg->capacity_bytes,
                  .used_bytes = msg->used_bytes,

@@ -147,8 +147,8 @@ static void serve(struct service *service, struct rpc_request *take_request)
         fail(service, take_request, err, why);
         return;
     }
-    bool knows_coding = (rpc_conn_peer_features(take_request->conn) & GFS_FEATURE_CODING) != 0;
-    session->client_release = knows_coding ? SESSION_CLIENT_CURRENT : SESSION_CLIENT_OLDER;
+    bool is_current = service_peer_format(take_request->conn) == RECORD_FORMAT;
+    session->client_release = is_current ? SESSION_CLIENT_CURRENT : SESSION_CLIENT_OLDER;
     session->wants_early_replies = msg->early_replies;
     session->delays_own = msg->delays_own;
     session_acknowledge(service->sessions, session, msg->acknowledged);

@@ -58,7 +58,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     if (memcmp(per_s, old, sizeof(old)) == 0) {
         return GFS_OK;
     }
-    err = request_need_coding(op, request);
+    err = request_need_format(op, request, RECORD_FORMAT_CODING);
     if (err == GFS_OK) {
         err = tenant_table_set_limit(op->service, &tenant, per_s);
     }
