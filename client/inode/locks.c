@@ -162,8 +162,25 @@ static enum gfs_err sync_inode(struct descriptor *descriptor)
     return err;
 }
 
+/* A kernel names the owner of an OFD lock by an address that it reuses, and its release of the
+ * earlier file may arrive at any time. So on a mount, locks last until the owner's last file. */
+static bool is_kept_by_other_file(const struct descriptor *descriptor,
+                                  const struct lock_owner *owner)
+{
+    struct inode_client *client = client_of(descriptor);
+    pthread_mutex_lock(&client->lock);
+    const struct lock_user *user = descriptor->handle->inode->lock_users;
+    while (user != NULL && !lock_owners_equal(&user->owner, owner)) {
+        user = user->next;
+    }
+    bool is_kept = user != NULL && !owner->flock && inode_has_watcher(client);
+    pthread_mutex_unlock(&client->lock);
+    return is_kept;
+}
+
 /* Makes the owner's locks in the range at most range->mode. */
-static enum gfs_err lower(struct descriptor *descriptor, const struct lock_range *range)
+static enum gfs_err lower(struct descriptor *descriptor, const struct lock_range *range,
+                          bool is_close)
 {
     struct open_inode *inode = descriptor->handle->inode;
     const struct gfs_file *file = &descriptor->file;
@@ -179,6 +196,10 @@ static enum gfs_err lower(struct descriptor *descriptor, const struct lock_range
     strcpy(text, failure_text());
 
     pthread_mutex_lock(&inode->turn);
+    if (is_close && is_kept_by_other_file(descriptor, &range->owner)) {
+        pthread_mutex_unlock(&inode->turn);
+        return sync_err;
+    }
     struct saved_lock *saved = save_lock(descriptor->handle, SAVED_LOCK_REQUEST, range, 0);
     pthread_mutex_lock(&client_of(descriptor)->lock);
     enum gfs_err err = lock_set_lower(&inode->locks, range, LOCK_SET_MAX);
@@ -226,7 +247,7 @@ enum gfs_err locks_close(struct descriptor *descriptor)
             return result;
         }
         const struct lock_range range = whole_file(user->owner, LOCK_MODE_NONE);
-        enum gfs_err err = lower(descriptor, &range);
+        enum gfs_err err = lower(descriptor, &range, true);
         save_free_user(user);
         result = err != GFS_OK ? err : result;
     }
@@ -308,7 +329,7 @@ static enum gfs_err drop_shared_flock(struct lock_op *self)
         holds_above(self->descriptor, &shared)) {
         return GFS_OK;
     }
-    return lower(self->descriptor, &none);
+    return lower(self->descriptor, &none, false);
 }
 
 /* Nobody else can have held the range, so there is nothing to acquire and nothing new to see. */
@@ -331,7 +352,7 @@ static enum gfs_err set_step(struct operation *op, enum gfs_err err)
         return err;
     }
     if (self->range.mode == LOCK_MODE_NONE || (!self->has_asked && is_downgrade(self))) {
-        return lower(self->descriptor, &self->range);
+        return lower(self->descriptor, &self->range, false);
     }
     if (is_cancelled(op)) {
         return give_up(self, GFS_ERR_CANCELLED);
@@ -345,7 +366,7 @@ static enum gfs_err set_step(struct operation *op, enum gfs_err err)
         return err;
     }
     if (answer.is_granted) {
-        return lower(self->descriptor, &self->range);
+        return lower(self->descriptor, &self->range, false);
     }
     if (answer.retry_ms == 0 && loop_now_ms() >= self->deadline_ms) {
         return give_up(self, GFS_ERR_WOULD_BLOCK);

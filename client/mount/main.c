@@ -236,6 +236,7 @@ static bool start_vfs(struct mount *mount)
                                   .done = replies_send,
                                   .invalidate_inode = invalidate_inode,
                                   .invalidate_name = invalidate_name,
+                                  .thread_state = request_thread_state,
                                   .read_groups = request_read_groups,
                                   .repeats_call = request_repeats_call,
                                   .sync_failed = log_failed_sync,

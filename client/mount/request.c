@@ -230,6 +230,12 @@ enum vfs_answer request_repeats_call(void *arg, const struct vfs_op *op)
     return binds || (is_visible && signals_is_kernel_thread(op->thread)) ? VFS_NO : VFS_YES;
 }
 
+enum node_thread_state request_thread_state(void *arg, uint32_t thread, uint64_t *ret_cpu_ms)
+{
+    const struct mount *mount = arg;
+    return mount->sees_callers ? signals_thread_state(thread, ret_cpu_ms) : NODE_THREAD_RETURNED;
+}
+
 /* The kernel gives pid 0 for a process outside the daemon's PID namespace. */
 size_t request_read_groups(void *arg, const struct vfs_op *op,
                            uint32_t ret_groups[GFS_CALLER_GROUPS_MAX])

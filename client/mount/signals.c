@@ -69,6 +69,32 @@ long signals_system_call(uint32_t tid)
     return end != text ? number : -1;
 }
 
+enum node_thread_state signals_thread_state(uint32_t tid, uint64_t *ret_cpu_ms)
+{
+    static const char LABEL[] = "\nState:\t";
+    char text[PROC_FILE_BYTES];
+    read_proc(tid, "status", text);
+    const char *state = strstr(text, LABEL);
+    if (state == NULL || strchr("RD", state[strlen(LABEL)]) == NULL) {
+        return NODE_THREAD_RETURNED;
+    }
+    if (state[strlen(LABEL)] == 'R') {
+        read_proc(tid, "schedstat", text);
+        *ret_cpu_ms = strtoull(text, NULL, 10) / 1000000;
+        return text[0] != '\0' ? NODE_THREAD_RUNNABLE : NODE_THREAD_RETURNED;
+    }
+    read_proc(tid, "wchan", text);
+    if (strstr(text, "folio") != NULL || strstr(text, "page") != NULL ||
+        strstr(text, "d_alloc_parallel") != NULL || strstr(text, "d_wait_lookup") != NULL) {
+        return NODE_THREAD_BLOCKED;
+    }
+    /* It shows 0 for a thread that has just been woken, and if the daemon may not know. */
+    if (strcmp(text, "0") == 0) {
+        read_proc(tid, "status", text);
+    }
+    return strstr(text, "\nState:\tR") != NULL ? NODE_THREAD_BLOCKED : NODE_THREAD_RETURNED;
+}
+
 enum signals_kind signals_of_thread(uint32_t tid)
 {
     char text[PROC_FILE_BYTES];

@@ -5,6 +5,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "client/nodes/nodes.h"
+
 enum signals_kind {
     SIGNALS_NONE,    /* or routine ones, such as SIGCHLD */
     SIGNALS_HANDLED, /* the process has a handler, and will go on */
@@ -18,5 +20,7 @@ enum signals_kind signals_of_thread(uint32_t tid);
 bool signals_is_kernel_thread(uint32_t tid);
 /* The number of the system call in which it waits; -1: not known. */
 long signals_system_call(uint32_t tid);
+/* It reads no file that /proc would make it wait for. */
+enum node_thread_state signals_thread_state(uint32_t tid, uint64_t *ret_cpu_ms);
 
 #endif

@@ -41,12 +41,15 @@ uint32_t node_give_attr(struct node_table *table, const struct node_task *task,
     /* An invalidation would make the kernel ignore this reply, and keep the root's mode 0. */
     if (node == table->root && !table->has_given_root) {
         table->has_given_root = true;
-        node->invalidation.not_before_ms = table->now_ms + NODE_REPLY_MS;
+        node->invalidation.not_before_ms = nodes_kernel_ms(table) + NODE_REPLY_MS;
     }
     if (node_is_file(node)) {
         inout_attr->size_bytes = node_give_size(table, task, node, inout_attr->size_bytes);
     }
-    return nodes_is_unchanged(table, task->ticket, node->inode, NULL) ? NODE_CACHE_S : 0;
+    /* A reader takes a page, and then the size. If it asks first, no drop can come in between. */
+    bool is_followed = node_is_file(node) && node->handles != NULL && cache->is_size_assumed;
+    bool is_unchanged = nodes_is_unchanged(table, task->ticket, node->inode, NULL);
+    return is_unchanged && !is_followed ? NODE_CACHE_S : 0;
 }
 
 /* A change of a name whose inodes are not known may have changed the number of links. */

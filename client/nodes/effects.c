@@ -27,6 +27,7 @@ void nodes_free(struct node_table *table)
         return;
     }
     assert(table->retries == NULL && table->memory_bytes == 0);
+    nodes_free_callers(table);
     struct node *node;
     for (node = table->nodes; node != NULL; node = node->hh.next) {
         node_free_names(table, node);
@@ -182,7 +183,7 @@ static void put_away(struct node_table *table, struct node *node)
     } else if (is_packable(node)) {
         DL_APPEND(table->idle, node);
         node->list = &table->idle;
-        node->due_ms = table->now_ms + IDLE_MS;
+        node->due_ms = nodes_kernel_ms(table) + IDLE_MS;
     }
 }
 
@@ -199,13 +200,13 @@ static void wake(struct node_table *table)
 
 static void pack_idle(struct node_table *table)
 {
-    if (table->idle == NULL || !nodes_is_due(table, table->idle->due_ms + NODE_REPLY_MS)) {
+    if (table->idle == NULL || !nodes_is_kernel_due(table, table->idle->due_ms + NODE_REPLY_MS)) {
         return;
     }
     struct node *node, *next;
     DL_FOREACH_SAFE (table->idle, node, next) {
-        if (node->due_ms > table->now_ms) {
-            nodes_is_due(table, node->due_ms + NODE_REPLY_MS);
+        if (node->due_ms > nodes_kernel_ms(table)) {
+            nodes_is_kernel_due(table, node->due_ms + NODE_REPLY_MS);
             break;
         }
         DL_DELETE(table->idle, node);
@@ -229,7 +230,7 @@ static bool next_of_table(struct node_table *table, struct node_effect *ret_effe
         *ret_effect = (struct node_effect){.kind = NODE_CLOSE_PIN, .pin = pin};
         return true;
     }
-    return resume(nodes_next_waiter(table), ret_effect);
+    return resume(nodes_next_waiter(table), ret_effect) || nodes_next_check(table, ret_effect);
 }
 
 bool nodes_next(struct node_table *table, struct node_effect *ret_effect)

@@ -4,7 +4,7 @@
  * An invalidation makes the kernel ignore the replies that it has not handled yet. And a reply that
  * changes the size zeroes the rest of the last page whenever the kernel gets to it, even of a page
  * that was read anew. So while the size is changing, an invalidation waits for those replies. After
- * NODE_HOLD_MS one of them has set the size, and the later ones change nothing.
+ * NODE_HOLD_MS, further replies wait for it instead.
  */
 #include "table.h"
 
@@ -27,7 +27,7 @@ static void relist(struct node_table *table, struct node *node)
     }
     if (node_wants_any(node) && node_is_file(node)) {
         self->listed_at = ++table->clock;
-        self->listed_ms = table->now_ms;
+        self->listed_ms = nodes_kernel_ms(table);
         table->dropping_count++;
         DL_APPEND2(table->dropping, node, invalidation.prev, invalidation.next);
     }
@@ -40,7 +40,7 @@ bool nodes_have_dropped(struct node_table *table, uint64_t ticket)
         const struct node_invalidation *self = &node->invalidation;
         bool may_resize = !node->cache.has_size || self->wanted_offset != NODE_NO_PAGES ||
                           (self->is_running && self->offset != NODE_NO_PAGES);
-        if (may_resize && !nodes_is_due(table, self->listed_ms + ALL_DROPS_MS)) {
+        if (may_resize && !nodes_is_kernel_due(table, self->listed_ms + ALL_DROPS_MS)) {
             return false;
         }
     }
@@ -51,7 +51,7 @@ void node_want(struct node_table *table, struct node *node, bool attrs, int64_t 
 {
     struct node_invalidation *self = &node->invalidation;
     if (!node_wants_any(node)) {
-        self->wanted_ms = table->now_ms;
+        self->wanted_ms = nodes_kernel_ms(table);
     }
     self->wants_attrs |= attrs;
     if (offset != NODE_NO_PAGES) {
@@ -87,7 +87,8 @@ void node_confirm_replies(struct node_table *table, struct node *node, uint32_t 
 {
     struct node_cache *cache = &node->cache;
     bool is_back = thread != 0 && thread == cache->replied_thread;
-    if (cache->replies_end_ms == 0 || (table->now_ms < cache->replies_end_ms && !is_back)) {
+    if (cache->replies_end_ms == 0 || node->resizers != NULL ||
+        (nodes_kernel_ms(table) < cache->replies_end_ms && !is_back)) {
         return;
     }
     cache->replies_end_ms = 0;
@@ -99,7 +100,7 @@ void node_confirm_replies(struct node_table *table, struct node *node, uint32_t 
 
 bool node_is_held(struct node_table *table, struct node *node)
 {
-    if (node->cache.holds > 0 && node_is_due(table, node, node->cache.holds_end_ms)) {
+    if (node->cache.holds > 0 && node_is_kernel_due(table, node, node->cache.holds_end_ms)) {
         node->cache.holds = 0;
     }
     return node->cache.holds > 0;
@@ -110,7 +111,7 @@ static bool may_begin(struct node_table *table, struct node *node)
     const struct node_invalidation *self = &node->invalidation;
     const struct node_cache *cache = &node->cache;
     node_confirm_replies(table, node, 0);
-    if (!node_is_due(table, node, self->not_before_ms)) {
+    if (!node_is_kernel_due(table, node, self->not_before_ms)) {
         return false;
     }
     /* However slow the cluster is, one reply must set the size. */
@@ -118,10 +119,10 @@ static bool may_begin(struct node_table *table, struct node *node)
     bool awaits_size = node_is_file(node) && !cache->has_size && !cache->is_size_given &&
                        node->running[NODE_QUERIES] > 0;
     bool is_refilled = node->repeated_reads > 0 && node->stalled_reads == 0;
-    if ((awaits_size || is_refilled) && !node_is_due(table, node, since_ms + SLOW_HOLD_MS)) {
+    if ((awaits_size || is_refilled) && !node_is_kernel_due(table, node, since_ms + SLOW_HOLD_MS)) {
         return false;
     }
-    if (node_is_due(table, node, since_ms + NODE_HOLD_MS)) {
+    if (node_is_kernel_due(table, node, since_ms + NODE_HOLD_MS)) {
         return true;
     }
     if (node_is_held(table, node)) {
@@ -131,7 +132,7 @@ static bool may_begin(struct node_table *table, struct node *node)
         return true;
     }
     return (cache->has_size || node->running[NODE_QUERIES] == 0) &&
-           node_is_due(table, node, cache->replies_end_ms);
+           node_is_kernel_due(table, node, cache->replies_end_ms);
 }
 
 static void end(struct node_table *table, struct node *node)
@@ -171,8 +172,10 @@ bool node_next_invalidation(struct node_table *table, struct node *node,
     struct node_cache *cache = &node->cache;
     /* The kernel would make the thread wait for a page of a stalled read. */
     bool is_partial = self->wanted_offset != NODE_NO_PAGES && node->stalled_reads > 0;
+    bool awaits_resizers =
+        self->wanted_offset != NODE_NO_PAGES && !is_partial && node->resizers != NULL;
     if (self->is_running || !(is_partial ? self->wants_attrs : node_wants_any(node)) ||
-        (node->lookups > 0 && !may_begin(table, node))) {
+        awaits_resizers || (node->lookups > 0 && !may_begin(table, node))) {
         return false;
     }
     bool drops_attrs = self->wants_attrs && cache->has_attrs;
@@ -185,7 +188,7 @@ bool node_next_invalidation(struct node_table *table, struct node *node,
         return false;
     }
     self->is_running = true;
-    self->began_ms = table->now_ms;
+    self->began_ms = nodes_kernel_ms(table);
     node_count_stuck(table, node);
     cache->has_attrs = cache->is_size_sent = false;
     cache->has_pages &= self->offset != 0 || node->mappable_count > 0;
@@ -202,7 +205,7 @@ void node_invalidated(struct node_table *table, struct node *node, bool was_cach
 {
     struct node_invalidation *self = &node->invalidation;
     assert(self->is_running);
-    self->ended_ms = node->cache.touched_ms = table->now_ms;
+    self->ended_ms = node->cache.touched_ms = nodes_kernel_ms(table);
     if (self->offset != NODE_NO_PAGES && !node->cache.is_unfilled_anew) {
         uint64_t end = node_min(node->cache.unfilled_end, (uint64_t)self->offset);
         node->cache.unfilled_end = end > node->cache.unfilled_from ? end : 0;
@@ -215,7 +218,7 @@ void node_invalidated(struct node_table *table, struct node *node, bool was_cach
     if (!was_cached && self->misses < MISSES_MAX) {
         node->cache.has_attrs = true;
         node->cache.attr_change = 0;
-        self->not_before_ms = table->now_ms + node_min(self->misses, NODE_REPLY_MS);
+        self->not_before_ms = nodes_kernel_ms(table) + node_min(self->misses, NODE_REPLY_MS);
         node_want(table, node, true, NODE_NO_PAGES);
     }
 }

@@ -98,7 +98,9 @@ static void make_stale(struct node_table *table, struct node_name *take_entry, s
     note_lost(entry, lost);
     entry->was_valid = lost == NULL;
     entry->dir->valid_stale_count += entry->was_valid;
-    entry->repeat_ms = table->now_ms < entry->given_ms + REPEAT_MS ? table->now_ms + REPEAT_MS : 0;
+    entry->repeat_ms = nodes_kernel_ms(table) < entry->given_ms + REPEAT_MS
+                           ? nodes_kernel_ms(table) + REPEAT_MS
+                           : 0;
     table->stale_count++;
     DL_APPEND(entry->dir->stale_names, entry);
     node_touch(table, entry->dir);
@@ -130,7 +132,7 @@ static void free_stale(struct node_table *table, struct node_name *take_entry)
     if (lost != NULL) {
         assert(lost->lost_names > 0);
         lost->lost_names--;
-        lost->lost_ms = table->now_ms;
+        lost->lost_ms = nodes_kernel_ms(table);
         node_unref(table, lost);
     }
     take_entry->dir->valid_stale_count -= take_entry->was_valid;
@@ -172,7 +174,7 @@ uint32_t node_give_name(struct node_table *table, const struct node_task *task, 
         make_stale(table, untrack(table, table->names), NULL);
     }
     entry->inode = attr != NULL ? attr->inode : 0;
-    entry->given_ms = table->now_ms;
+    entry->given_ms = nodes_kernel_ms(table);
     HASH_ADD_KEYPTR(hh, table->names, &entry->key, key_bytes(entry), entry);
     DL_APPEND(dir->names, entry);
     return NODE_CACHE_S;
@@ -185,7 +187,7 @@ static void remove_entry(struct node_table *table, const struct node *dir, const
     struct node_name *entry = take(table, dir, name);
     struct node *node = entry != NULL ? node_find(table, entry->inode) : NULL;
     if (node != NULL && node_is_file(node) && node->attr.nlink <= 1) {
-        node->lost_ms = table->now_ms;
+        node->lost_ms = nodes_kernel_ms(table);
     }
     name_free(table, entry);
 }
@@ -268,7 +270,7 @@ void node_invalidate_names(struct node_table *table, struct node *dir)
 bool node_next_name(struct node_table *table, struct node *dir, struct node_effect *ret_effect)
 {
     struct node_name *entry = dir->repeated_names;
-    if (entry != NULL && node_is_due(table, dir, entry->repeat_ms)) {
+    if (entry != NULL && node_is_kernel_due(table, dir, entry->repeat_ms)) {
         DL_DELETE(dir->repeated_names, entry);
         entry->repeat_ms = 0;
         DL_APPEND(dir->stale_names, entry);
@@ -316,12 +318,12 @@ void node_free_names(struct node_table *table, struct node *dir)
 void nodes_expire_names(struct node_table *table)
 {
     if (table->names == NULL ||
-        !nodes_is_due(table, table->names->given_ms + LIFETIME_MS + EXPIRY_MS)) {
+        !nodes_is_kernel_due(table, table->names->given_ms + LIFETIME_MS + EXPIRY_MS)) {
         return;
     }
     struct node_name *entry, *next;
     HASH_ITER (hh, table->names, entry, next) {
-        if (entry->given_ms + LIFETIME_MS > table->now_ms) {
+        if (entry->given_ms + LIFETIME_MS > nodes_kernel_ms(table)) {
             break;
         }
         name_free(table, untrack(table, entry));

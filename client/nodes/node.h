@@ -7,7 +7,7 @@
 #include "gfs_inode.h"
 
 #define NODE_CACHE_S   600U   /* for which the kernel may cache a reply */
-#define NODE_REPLY_MS  50U    /* within which the kernel is assumed to handle a reply */
+#define NODE_REPLY_MS  50U    /* within which the kernel handles a reply, by its clock */
 #define NODE_HOLD_MS   200U   /* the longest that an invalidation is held back */
 #define NODE_WALK_MS   1000U  /* from passing a name to the request about its inode */
 #define NODE_NO_PAGES  (-1)   /* as an offset */
@@ -28,6 +28,7 @@ enum node_wait {
     NODE_FOR_TIME, /* it keeps its place */
     NODE_FOR_SYNC,
     NODE_FOR_DROP,
+    NODE_FOR_RESIZERS,
     NODE_FOR_ALL_DROPS,
     NODE_FOR_CLOSES,
     NODE_FOR_MEMORY,
@@ -36,8 +37,8 @@ enum node_wait {
 /* The part of an operation that the core sees. */
 struct node_task {
     struct node *node;
-    uint64_t ticket; /* the table's clock before it asked the cluster */
-    uint64_t began_ms;
+    uint64_t ticket;      /* the table's clock before it asked the cluster */
+    uint64_t began_ms;    /* by the kernel's clock, like all times of caches and names */
     uint64_t earliest_ms; /* its system call began no earlier */
     uint32_t thread;      /* 0: unknown */
     unsigned name_hash;   /* of a lookup */
@@ -77,9 +78,11 @@ struct node_cache {
     uint64_t size_limit;      /* a larger size may expose zeros */
     uint64_t next_limit;      /* the same after the running invalidation */
     bool has_size;            /* it is known to have `size` */
+    bool is_size_assumed;     /* only because a request seemed to be later than an invalidation */
     bool is_size_sent;        /* it will have it once it has handled the last reply */
     uint32_t replied_thread;  /* of the replies that may change its size; 0: several */
     uint32_t fresh_thread;    /* waited for the last invalidation, so its requests are later */
+    uint64_t fresh_ms;        /* than this */
     uint64_t replies_end_ms;  /* when it has handled those replies; 0: it has */
     uint64_t old_size_end_ms; /* likewise, for those with the previous size */
     uint64_t given_ms;        /* of the last reply with any size */
@@ -114,6 +117,13 @@ struct node_invalidation {
 
     uint64_t listed_at, listed_ms; /* in the table's `dropping`; 0: it is not */
     struct node *prev, *next;
+};
+
+/* A thread that may still zero the rest of the file's last page, or read those zeros. */
+struct node_resizer {
+    struct node *node; /* held */
+    uint64_t replied_at;
+    struct node_resizer *prev, *next, *next_of_caller;
 };
 
 /* The last write(2) through the kernel's pages. It sends one at a time. */
@@ -168,6 +178,7 @@ struct node {
 
     struct node_cache cache;
     struct node_invalidation invalidation;
+    struct node_resizer *resizers;                          /* oldest first */
     struct node_name *names, *stale_names, *repeated_names; /* in this directory */
     uint32_t valid_stale_count; /* of the last two lists: moved or evicted, not outdated */
     bool is_invalidating_name;  /* the first stale one */
@@ -216,7 +227,7 @@ struct node_packed {
     void *copy;
     uint64_t packed_at, changed_at, attr_ticket, no_xattrs_ticket;
     uint64_t attr_change, page_change, size, size_limit;
-    bool has_attrs, has_pages;
+    bool has_attrs, has_pages, is_size_assumed;
     UT_hash_handle hh;
 };
 
@@ -240,6 +251,7 @@ struct node_table {
     uint32_t names_max;
 
     uint64_t now_ms;
+    uint64_t lag_ms; /* of the kernel's clock */
     uint64_t due_ms; /* when to call nodes_next again */
     uint64_t clock;  /* counts events */
     struct node *root;
@@ -247,6 +259,9 @@ struct node_table {
     struct node_packed *packed; /* the rest of them, oldest first */
     struct node *ready, *timed, *idle;
     uint32_t kept_count;
+
+    /* Threads that may not have handled their last reply. The lists are oldest first. */
+    struct node_caller *callers, *runnable, *unchecked;
 
     /* The clock at the last change of whatever hashes there. */
     uint64_t stamps[NODE_STAMPS];

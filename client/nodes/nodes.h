@@ -2,7 +2,7 @@
  * nodes: what a mount knows of each inode, and what its kernel may have cached. Public header of
  * client/nodes. Layer 5. docs/internals/mount.md.
  *
- * The shell sets now_ms, reports events, and then performs the effects of nodes_next until there
+ * The shell sets the time, reports events, and then performs the effects of nodes_next until there
  * are none. It calls nodes_next again at due_ms.
  */
 #ifndef CLIENT_NODES_H
@@ -15,6 +15,7 @@ enum node_effect_kind {
     NODE_SYNC,             /* call node_begin_sync */
     NODE_INVALIDATE_INODE, /* from `offset` on; then call node_invalidated */
     NODE_INVALIDATE_NAME,  /* then call node_name_invalidated */
+    NODE_CHECK_THREAD,     /* begin a task for `thread`; then call nodes_thread_checked */
     NODE_CLOSE_PIN,        /* nobody has taken it */
 };
 
@@ -25,6 +26,7 @@ struct node_effect {
     int64_t offset;
     const char *name;
     void *pin;
+    uint32_t thread;
 };
 
 struct node_table *nodes_new(const struct gfs_inode_attr *root, uint32_t names_max,
@@ -32,6 +34,7 @@ struct node_table *nodes_new(const struct gfs_inode_attr *root, uint32_t names_m
 /* REQUIRES: no task, handle, pin or running effect is left. */
 void nodes_free(struct node_table *table);
 size_t nodes_count(const struct node_table *table);
+void nodes_set_time(struct node_table *table, uint64_t now_ms);
 bool nodes_next(struct node_table *table, struct node_effect *ret_effect);
 
 /* Takes a predecessor's copy over, in the order of the kinds and before there is a copier. The
@@ -50,6 +53,22 @@ void nodes_invalidate(struct node_table *table, const struct gfs_invalidation *w
 /* The same, if the inode's counter was `change` afterwards. 0: not known. */
 void nodes_invalidate_at(struct node_table *table, const struct gfs_invalidation *what,
                          uint64_t change);
+
+/* ---- replies that the kernel may not have handled ---- */
+
+enum node_thread_state {
+    NODE_THREAD_RUNNABLE, /* it may not have run since its reply */
+    NODE_THREAD_BLOCKED,  /* it waits for a page or a dentry, as it may while it handles a reply */
+    NODE_THREAD_RETURNED, /* it waits for anything else, or is gone */
+};
+
+/* The thread gets a reply that concerns the kernel's caches. Thread 0 is taken to be on time. */
+void nodes_replied(struct node_table *table, uint32_t thread);
+/* It has sent a request that it would not send while it handles a reply. */
+void nodes_thread_returned(struct node_table *table, uint32_t thread);
+/* cpu_ms: for how long the thread has run so far; 0: not known. */
+void nodes_thread_checked(struct node_table *table, const struct node_task *check,
+                          enum node_thread_state state, uint64_t cpu_ms);
 
 /* ---- tasks: each wait ends with NODE_RESUME, and all but a pause give up the place ---- */
 
@@ -72,7 +91,9 @@ void node_stall(struct node_table *table, struct node_task *task, uint32_t pause
 void node_wait_sync(struct node_table *table, struct node_task *task);
 /* For the node's wanted and running invalidations. */
 void node_wait_drop(struct node_table *table, struct node_task *task);
-/* For those of all files, but not for long. */
+/* For the threads that may still zero a part of its last page. */
+void node_wait_resizers(struct node_table *table, struct node_task *task);
+/* For the invalidations of all files, but not for long. */
 void node_wait_all_drops(struct node_table *table, struct node_task *task);
 /* For the syncs that earlier closes have not waited for. */
 void node_wait_closes(struct node_table *table, struct node_task *task);
@@ -160,9 +181,8 @@ bool node_revalidate(struct node_table *table, struct node_task *task,
 /* After that wait. False: wait again, because the kernel cannot be shown this size yet. */
 bool node_admits_size(struct node_table *table, struct node_task *task, uint64_t size_bytes);
 /* Whether a reply with these attributes must wait: it would limit the size again, which a drop is
- * lifting, or let the holder of a lock write while another thread changes the size. */
-bool node_delays_reply(struct node_table *table, const struct node_task *task,
-                       const struct gfs_inode_attr *attr);
+ * lifting, or hold up a drop that is overdue. */
+bool node_delays_reply(struct node_table *table, const struct gfs_inode_attr *attr);
 /* Wants the file's dirty pages written. False: it has none. */
 bool node_write_back(struct node_table *table, struct node *node);
 void node_drop_pages(struct node_table *table, struct node *node, uint64_t offset);

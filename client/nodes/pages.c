@@ -18,7 +18,7 @@ static void set_size(struct node_table *table, struct node_cache *cache, uint64_
     if (size_bytes > cache->size) {
         cache->grown_at = ++table->clock;
     } else if (size_bytes < cache->size) {
-        cache->shrunk_ms = table->now_ms;
+        cache->shrunk_ms = nodes_kernel_ms(table);
     }
     cache->size = size_bytes;
     cache->size_max = node_max(cache->size_max, size_bytes);
@@ -31,7 +31,7 @@ static void note_reply(struct node_table *table, struct node_cache *cache, uint3
 {
     bool is_alone = cache->replies_end_ms == 0 || cache->replied_thread == thread;
     cache->replied_thread = is_alone ? thread : 0;
-    cache->replies_end_ms = table->now_ms + NODE_REPLY_MS;
+    cache->replies_end_ms = nodes_kernel_ms(table) + NODE_REPLY_MS;
 }
 
 /* The size differs from the kernel's only because of this mount's own writes. */
@@ -41,14 +41,19 @@ static bool is_own(const struct node *node, const struct node_task *task, uint64
            size_bytes <= node_max(node->cache.size, node->write_end);
 }
 
+static bool is_fresh(const struct node_cache *cache, const struct node_task *task)
+{
+    return task->thread != 0 && task->thread == cache->fresh_thread;
+}
+
 /* Neither an invalidation nor a reply with another size has come since the kernel made the request.
  */
 static bool is_accepted(const struct node *node, const struct node_task *task)
 {
-    bool is_fresh = task->thread != 0 && task->thread == node->cache.fresh_thread;
     return !node->invalidation.is_running && node->writes == 0 && node->truncations == 0 &&
            node->written_at <= task->ticket && task->began_ms >= node->cache.old_size_end_ms &&
-           (is_fresh || task->began_ms >= node->invalidation.ended_ms + NODE_REPLY_MS);
+           (is_fresh(&node->cache, task) ||
+            task->began_ms >= node->invalidation.ended_ms + NODE_REPLY_MS);
 }
 
 /* The kernel made the request before the last invalidation. */
@@ -65,10 +70,10 @@ uint64_t node_give_size(struct node_table *table, const struct node_task *task, 
         node_confirm_replies(table, node, task->thread); /* as the task's beginning did for that */
     }
     uint64_t touched_ms = cache->touched_ms;
-    bool is_alone =
-        table->now_ms >= cache->given_ms + NODE_REPLY_MS || cache->given_thread == task->thread;
+    bool is_alone = nodes_kernel_ms(table) >= cache->given_ms + NODE_REPLY_MS ||
+                    cache->given_thread == task->thread;
     cache->given_thread = is_alone ? task->thread : 0;
-    cache->touched_ms = cache->given_ms = table->now_ms;
+    cache->touched_ms = cache->given_ms = nodes_kernel_ms(table);
     if (is_own(node, task, size_bytes)) {
         size_bytes = cache->size;
     }
@@ -85,17 +90,26 @@ uint64_t node_give_size(struct node_table *table, const struct node_task *task, 
     }
     if (!cache->has_size && !cache->is_size_given && !is_ignored(node, task)) {
         /* A hold that has run out lasts until the kernel has handled this reply. */
-        uint64_t end_ms =
-            node_max(node->invalidation.wanted_ms + NODE_HOLD_MS, table->now_ms + NODE_REPLY_MS);
+        uint64_t end_ms = node_max(node->invalidation.wanted_ms + NODE_HOLD_MS,
+                                   nodes_kernel_ms(table) + NODE_REPLY_MS);
         node->invalidation.wanted_ms = end_ms - NODE_HOLD_MS;
         cache->is_size_given = true;
     }
+    bool may_resize = !cache->has_size || cache->is_size_assumed;
     if (!cache->has_size) {
         note_reply(table, cache, task->thread);
-        cache->is_size_sent |= is_accepted(node, task);
+    }
+    if (!cache->has_size && is_accepted(node, task)) {
+        /* Any other thread may have lost its processor between making and sending the request. */
+        bool is_certain = is_fresh(cache, task) && cache->fresh_ms >= cache->old_size_end_ms;
+        cache->is_size_assumed = !is_certain && (cache->is_size_assumed || !cache->is_size_sent);
+        cache->is_size_sent = true;
     }
     /* The kernel may handle this reply before the one to its own write. */
-    bool may_resize = !cache->has_size || table->now_ms < cache->extended_ms + NODE_REPLY_MS;
+    may_resize |= nodes_kernel_ms(table) < cache->extended_ms + NODE_REPLY_MS;
+    if (may_resize) {
+        node_add_resizer(table, node, task->thread);
+    }
     if (may_resize && node_is_in_use(node)) {
         limit_size(cache, size_bytes);
     }
@@ -108,25 +122,23 @@ static bool would_spoil_drop(const struct node_table *table, const struct node *
                              uint64_t size_bytes)
 {
     return node->invalidation.is_running && node->invalidation.offset != NODE_NO_PAGES &&
-           table->now_ms < node->invalidation.began_ms + NODE_WALK_MS &&
+           nodes_kernel_ms(table) < node->invalidation.began_ms + NODE_WALK_MS &&
            node_max(size_bytes, node->attr.size_bytes) > node->cache.size_limit;
 }
 
-/* That thread zeroes the rest of the last page when it runs again, even after a write there. */
-static bool is_resized_by_other(const struct node_table *table, const struct node_task *task,
-                                const struct node_cache *cache)
+/* The drop waits for a moment at which the file has no resizers. */
+static bool would_starve_drop(const struct node_table *table, const struct node *node)
 {
-    return !cache->has_size && cache->is_size_given && cache->replied_thread != task->thread &&
-           table->now_ms < node_min(cache->replies_end_ms, task->began_ms + NODE_HOLD_MS);
+    const struct node_invalidation *self = &node->invalidation;
+    return self->wanted_offset != NODE_NO_PAGES && !self->is_running && node->resizers != NULL &&
+           node->stalled_tasks == 0 && nodes_kernel_ms(table) >= self->wanted_ms + NODE_HOLD_MS;
 }
 
-bool node_delays_reply(struct node_table *table, const struct node_task *task,
-                       const struct gfs_inode_attr *attr)
+bool node_delays_reply(struct node_table *table, const struct gfs_inode_attr *attr)
 {
     const struct node *node = node_find(table, attr->inode);
     return node != NULL &&
-           (would_spoil_drop(table, node, attr->size_bytes) ||
-            (node->was_locked_exclusively && is_resized_by_other(table, task, &node->cache)));
+           (would_spoil_drop(table, node, attr->size_bytes) || would_starve_drop(table, node));
 }
 
 void node_begin_truncation(struct node_task *task)
@@ -142,10 +154,12 @@ void node_set_size(struct node_table *table, const struct node_task *task, uint6
     if (node != NULL) {
         set_size(table, &node->cache, size_bytes);
         if (size_bytes < node->cache.size_max) {
-            node->cache.truncated_ms = table->now_ms;
+            node->cache.truncated_ms = nodes_kernel_ms(table);
             note_reply(table, &node->cache, task->thread);
         }
+        node_add_resizer(table, node, task->thread);
         node->cache.has_size = true;
+        node->cache.is_size_assumed = false;
         node->written_at = ++table->clock;
     }
     if (node != NULL && node_is_in_use(node)) {
@@ -164,8 +178,8 @@ bool node_revalidate(struct node_table *table, struct node_task *task,
     cache->page_change = own_change;
     bool has_pages = attr->change != 0 && cache->page_change >= attr->change;
     bool has_attrs = !cache->has_attrs || (attr->change != 0 && cache->attr_change == attr->change);
-    if (node_is_file(node) && attr->size_bytes != cache->size &&
-        !is_own(node, task, attr->size_bytes)) {
+    bool differs = attr->size_bytes != cache->size && !is_own(node, task, attr->size_bytes);
+    if (node_is_file(node) && (differs || (cache->is_size_assumed && task->thread != 0))) {
         cache->has_size = cache->is_size_sent = has_attrs = false;
     }
     if (!node_is_file(node) || has_pages) {
@@ -199,6 +213,7 @@ bool node_admits_size(struct node_table *table, struct node_task *task, uint64_t
     }
     /* The caller is about to ask for the size. */
     cache->fresh_thread = task->thread;
+    cache->fresh_ms = nodes_kernel_ms(table);
     note_reply(table, cache, task->thread);
     return true;
 }
@@ -264,7 +279,8 @@ static bool is_crossed(const struct node *node, const struct node_task *task)
 /* The kernel keeps its size until it has handled the reply to its own truncation. */
 static bool is_truncating(const struct node_table *table, const struct node *node)
 {
-    return node->truncations > 0 || table->now_ms < node->cache.truncated_ms + NODE_REPLY_MS;
+    return node->truncations > 0 ||
+           nodes_kernel_ms(table) < node->cache.truncated_ms + NODE_REPLY_MS;
 }
 
 /* A read that lowers the size makes the kernel ignore the end of the others, so the one with the
@@ -272,11 +288,12 @@ static bool is_truncating(const struct node_table *table, const struct node *nod
 static bool follows_lower_read(const struct node_table *table, struct node_cache *cache,
                                uint64_t offset)
 {
-    if (offset > cache->early_offset && table->now_ms < cache->early_ms + 2 * NODE_REPLY_MS) {
+    if (offset > cache->early_offset &&
+        nodes_kernel_ms(table) < cache->early_ms + 2 * NODE_REPLY_MS) {
         return true;
     }
     cache->early_offset = offset;
-    cache->early_ms = table->now_ms;
+    cache->early_ms = nodes_kernel_ms(table);
     return false;
 }
 
@@ -294,12 +311,12 @@ static enum node_read_result end_early_read(struct node_table *table, struct nod
     }
     note_reply(table, &node->cache, 0);
     if (!is_crossed(node, task) || !may_refuse(task, offset, got_end, kind)) {
-        node->cache.touched_ms = table->now_ms;
+        node->cache.touched_ms = nodes_kernel_ms(table);
         return NODE_READ_GOOD;
     }
     struct node_invalidation *invalidation = &node->invalidation;
-    invalidation->not_before_ms = table->now_ms + 2 * NODE_REPLY_MS;
-    if (!task->has_paused || table->now_ms < invalidation->began_ms + NODE_REPLY_MS) {
+    invalidation->not_before_ms = nodes_kernel_ms(table) + 2 * NODE_REPLY_MS;
+    if (!task->has_paused || nodes_kernel_ms(table) < invalidation->began_ms + NODE_REPLY_MS) {
         task->has_paused = true;
         return NODE_READ_LATER;
     }
@@ -340,6 +357,9 @@ enum node_read_result node_end_read(struct node_table *table, struct node_task *
         cache->size = node_min(cache->size, got_end);
     }
     limit_size(cache, got_end);
+    if (kind != NODE_READ_DIRECT) {
+        node_add_resizer(table, task->node, task->thread);
+    }
     return NODE_READ_GOOD;
 }
 
@@ -374,7 +394,9 @@ bool node_wrote_directly(struct node_table *table, struct node_task *task, uint6
     struct node_cache *cache = &task->node->cache;
     bool is_at_end = meant == cache->size; /* as an append is, by the kernel's size */
     cache->has_size |= is_at_end;
-    if (is_at_end && offset >= meant && cache->size_limit >= meant + len_bytes) {
+    cache->is_size_assumed &= !is_at_end;
+    if (is_at_end && offset >= meant && cache->size_limit >= meant + len_bytes &&
+        task->node->resizers == NULL) {
         return false;
     }
     node_want(table, task->node, false, (int64_t)node_min(offset, meant));
@@ -389,14 +411,17 @@ void node_end_write(struct node_table *table, struct node_task *task, uint64_t e
     if (task->fills_pages) {
         node->cache.has_pages = node->cache.has_written_pages = true;
         node->cache.is_unfilled_anew = true;
+        if (node->resizers != NULL) {
+            node_drop_pages(table, node, node->cache.size);
+        }
     } else if (end > node->cache.size) {
-        node->cache.extended_ms = table->now_ms;
+        node->cache.extended_ms = nodes_kernel_ms(table);
     }
     if (--node->writes == 0) {
         node->write_end = 0;
     }
     set_size(table, &node->cache, node_max(node->cache.size, end));
-    node->cache.touched_ms = table->now_ms;
+    node->cache.touched_ms = nodes_kernel_ms(table);
     if (task->keeps_attr) {
         nodes_stamp_version(table, node->inode, 0);
     } else {

@@ -63,7 +63,7 @@ static void prolong(struct node_table *table, struct node_retry *retry)
     if (retry->end_ms != 0) {
         DL_DELETE(table->timed_retries, retry);
     }
-    retry->end_ms = table->now_ms + LIFETIME_MS;
+    retry->end_ms = nodes_kernel_ms(table) + LIFETIME_MS;
     DL_APPEND(table->timed_retries, retry);
 }
 
@@ -123,7 +123,7 @@ static void end_call(struct node_table *table, struct node_retry *retry, enum st
     if (retry->thread != 0) {
         retry->state = state;
         retry->is_restored = false;
-        retry->called_ms = table->now_ms;
+        retry->called_ms = nodes_kernel_ms(table);
     }
     if (retry->state == IDLE) {
         nodes_drop_copy(table, &retry->copy);
@@ -224,7 +224,7 @@ void node_refuse(struct node_table *table, const struct node_task *task, int ope
     if (open_flags != 0 && node_is_file(node) && !node->cache.has_size) {
         retry->holds = true;
         node->cache.holds++;
-        node->cache.holds_end_ms = table->now_ms + NODE_HOLD_MS;
+        node->cache.holds_end_ms = nodes_kernel_ms(table) + NODE_HOLD_MS;
     }
 }
 
@@ -232,7 +232,7 @@ void *node_found(struct node_table *table, const struct node_task *task, uint64_
                  char *take_target)
 {
     /* The master may have been slow. Any other lookup may belong to a later call. */
-    bool was_slow = table->now_ms > task->began_ms + NODE_HOLD_MS;
+    bool was_slow = nodes_kernel_ms(table) > task->began_ms + NODE_HOLD_MS;
     struct node_retry *retry = was_slow ? repeat(table, task->thread) : find(table, task->thread);
     if (retry == NULL) {
         free(take_target);
@@ -295,7 +295,7 @@ void *nodes_expire_retries(struct node_table *table)
 {
     void *pin = NULL;
     while (pin == NULL && table->timed_retries != NULL &&
-           nodes_is_due(table, table->timed_retries->end_ms)) {
+           nodes_is_kernel_due(table, table->timed_retries->end_ms)) {
         struct node_retry *retry = table->timed_retries;
         DL_DELETE(table->timed_retries, retry);
         pin = retry->pin;

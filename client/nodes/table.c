@@ -48,6 +48,7 @@ void node_pack(struct node_table *table, struct node *take_node)
         .size_limit = cache->size_limit,
         .has_attrs = cache->has_attrs,
         .has_pages = cache->has_pages,
+        .is_size_assumed = cache->is_size_assumed,
     };
     assert(packed->attr.inode == take_node->inode && table->nodes != NULL);
     HASH_ADD(hh, table->packed, attr.inode, sizeof(packed->attr.inode), packed);
@@ -76,6 +77,7 @@ static struct node *unpack(struct node_table *table, struct node_packed *take_pa
         .size_limit = packed->size_limit,
         .next_limit = packed->size_limit,
         .has_size = true,
+        .is_size_assumed = packed->is_size_assumed,
     };
     HASH_DEL(table->packed, take_packed);
     free(take_packed);

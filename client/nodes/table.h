@@ -34,6 +34,22 @@ bool node_is_file(const struct node *node);
 void node_touch(struct node_table *table, struct node *node);
 bool node_is_due(struct node_table *table, struct node *node, uint64_t due_ms);
 bool nodes_is_due(struct node_table *table, uint64_t due_ms);
+/* The same by the kernel's clock, which times all that concerns its caches; see replies.c. */
+static inline uint64_t nodes_kernel_ms(const struct node_table *table)
+{
+    return table->now_ms - table->lag_ms;
+}
+
+static inline bool node_is_kernel_due(struct node_table *table, struct node *node, uint64_t due_ms)
+{
+    return node_is_due(table, node, due_ms + table->lag_ms);
+}
+
+static inline bool nodes_is_kernel_due(struct node_table *table, uint64_t due_ms)
+{
+    return nodes_is_due(table, due_ms + table->lag_ms);
+}
+
 /* name NULL: the attributes. */
 void nodes_stamp(struct node_table *table, uint64_t inode, const char *name);
 /* The inode's attributes have changed, and its counter is at most `change` now. */
@@ -69,6 +85,12 @@ bool nodes_have_dropped(struct node_table *table, uint64_t ticket);
 /* pages.c */
 uint64_t node_give_size(struct node_table *table, const struct node_task *task, struct node *node,
                         uint64_t size_bytes);
+
+/* replies.c */
+/* The thread's reply may change the size that the kernel has. */
+void node_add_resizer(struct node_table *table, struct node *node, uint32_t thread);
+bool nodes_next_check(struct node_table *table, struct node_effect *ret_effect);
+void nodes_free_callers(struct node_table *table);
 
 /* names.c */
 void node_invalidate_name(struct node_table *table, struct node *dir, const char *name);

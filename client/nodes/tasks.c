@@ -11,7 +11,7 @@ void node_task_begin(struct node_table *table, struct node_task *task, uint64_t 
 {
     *task = (struct node_task){.node = node_ref(table, inode),
                                .ticket = ++table->clock,
-                               .began_ms = table->now_ms,
+                               .began_ms = nodes_kernel_ms(table),
                                .thread = thread};
     node_confirm_replies(table, task->node, thread);
     node_touch(table, task->node);
@@ -78,7 +78,7 @@ void node_task_end(struct node_table *table, struct node_task *task)
     if (task->repeats_read) {
         /* The caller may go on to the next page. */
         task->node->repeated_reads--;
-        task->node->invalidation.not_before_ms = table->now_ms + NODE_REPLY_MS;
+        task->node->invalidation.not_before_ms = nodes_kernel_ms(table) + NODE_REPLY_MS;
     }
     task->node->truncations -= task->is_truncating;
     node_task_leave(table, task);
@@ -150,6 +150,11 @@ void node_wait_drop(struct node_table *table, struct node_task *task)
     begin_wait(table, task, NODE_FOR_DROP, node->invalidation.begun + node_wants_any(node));
 }
 
+void node_wait_resizers(struct node_table *table, struct node_task *task)
+{
+    begin_wait(table, task, NODE_FOR_RESIZERS, table->clock);
+}
+
 void node_wait_all_drops(struct node_table *table, struct node_task *task)
 {
     begin_wait(table, task, NODE_FOR_ALL_DROPS, table->clock);
@@ -177,6 +182,8 @@ static bool is_over(struct node_table *table, const struct node_task *task)
         return node->sync.ended >= task->until;
     case NODE_FOR_DROP:
         return node->invalidation.ended >= task->until && !node->invalidation.is_running;
+    case NODE_FOR_RESIZERS:
+        return node->resizers == NULL || node->resizers->replied_at > task->until;
     case NODE_FOR_ALL_DROPS:
         return nodes_have_dropped(table, task->until);
     case NODE_FOR_CLOSES:

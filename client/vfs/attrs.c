@@ -53,7 +53,7 @@ static bool knows_attr(struct op *op)
 
 void op_getattr(struct op *op)
 {
-    if (knows_attr(op) && !node_delays_reply(op->vfs->nodes, &op->task, &op->attr)) {
+    if (knows_attr(op) && !node_delays_reply(op->vfs->nodes, &op->attr)) {
         op_complete_attr(op);
     } else {
         op_run(op, NODE_QUERIES, op_stat, got_attr);
@@ -188,6 +188,11 @@ void op_setattr(struct op *op)
 
 /* ---- extended attributes ---- */
 
+bool op_precedes_write(const struct vfs_op *req)
+{
+    return req->type == VFS_GETXATTR && strcmp(req->name, "security.capability") == 0;
+}
+
 static enum gfs_err get_xattr(struct op *op)
 {
     struct vfs_op *req = op->req;
@@ -219,13 +224,23 @@ static void got_xattr(struct op *op)
     }
 }
 
-void op_getxattr(struct op *op)
+static void begin_get(struct op *op)
 {
     op->has_no_xattrs = node_has_no_xattrs(op->vfs->nodes, op->task.node);
     if (op->has_no_xattrs) {
         got_xattr(op);
     } else {
         op_run(op, NODE_QUERIES, get_xattr, got_xattr);
+    }
+}
+
+/* A resizer would zero what the caller is about to write to the last page. */
+void op_getxattr(struct op *op)
+{
+    if (!op_precedes_write(op->req) || op->task.node->resizers == NULL) {
+        begin_get(op);
+    } else if (op_then(op, begin_get)) {
+        node_wait_resizers(op->vfs->nodes, &op->task);
     }
 }
 

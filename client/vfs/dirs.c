@@ -104,7 +104,8 @@ static enum gfs_err fill(struct op *op)
         }
         names = stpcpy(names, name) + 1;
         at->is_entry = (req->flags & VFS_PLUS) && position >= DOTS &&
-                       node_is_current(nodes, &op->task, name, at->entry.attr.inode);
+                       node_is_current(nodes, &op->task, name, at->entry.attr.inode) &&
+                       !node_delays_reply(nodes, &at->entry.attr);
         if (at->is_entry) {
             at->entry.attr_s = node_give_attr(nodes, &op->task, &at->entry.attr, 1);
             at->entry.name_s =

@@ -1,5 +1,6 @@
 /* The life of a vfs, its timer, and the entry of all operations. Layer 6. */
 #include <assert.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -8,8 +9,9 @@
 #include "op.h"
 #include "rate_limit.h"
 
-#define SLEEP_MAX_MS 60000U
-#define STALLED_PART 8U /* of the threads of the other pools */
+#define SLEEP_MAX_MS   60000U
+#define UNSENT_POLL_US 1000U
+#define STALLED_PART   8U /* of the threads of the other pools */
 
 static const struct {
     const char *name;
@@ -91,8 +93,27 @@ static bool fails_on(const struct vfs_op *req, const struct vfs_handle *handle)
     return handle->file == NULL || (req->type != VFS_FLUSH && req->type != VFS_SETLK);
 }
 
+/* A request in the background may be older than the thread's last reply. And a security module asks
+ * for attributes in the middle of a listing. */
+static bool follows_last_reply(const struct vfs_op *req)
+{
+    switch (req->type) {
+    case VFS_READ:
+    case VFS_RELEASE:
+    case VFS_RELEASEDIR:
+        return false;
+    case VFS_WRITE:
+        return !(req->flags & (VFS_WRITE_BACK | O_DIRECT));
+    default:
+        return req->type != VFS_GETXATTR || op_precedes_write(req);
+    }
+}
+
 static struct op *begin(struct vfs *vfs, struct vfs_op *req)
 {
+    if (follows_last_reply(req)) {
+        nodes_thread_returned(vfs->nodes, req->thread);
+    }
     struct op *op = op_begin(vfs, req, req->inode);
     req->state = op;
     op->flags = TYPES[req->type].flags;
@@ -333,5 +354,10 @@ void vfs_free(struct vfs *vfs)
     (void)err;
     vfs_lock(vfs);
     vfs_unlock(vfs); /* a late invalidation may have left an operation to free */
+    for (size_t i = 0; i < OP_UNSENT_SLOTS; i++) {
+        while (vfs->unsent[i] > 0) {
+            clock_sleep_us(UNSENT_POLL_US);
+        }
+    }
     destroy(vfs);
 }

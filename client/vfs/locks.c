@@ -127,7 +127,7 @@ static void synced(struct op *op)
 }
 
 /* close does not wait for the release of flock and OFD locks. And the kernel names the owner of an
- * OFD lock by an address that it reuses, so a late release would take the new lock too. */
+ * OFD lock by an address that it reuses, so the new owner would keep the earlier one's locks. */
 static bool follows_release(const struct op *op)
 {
     for (const struct vfs_handle *handle = op->vfs->unlocking; handle != NULL;

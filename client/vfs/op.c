@@ -14,7 +14,7 @@
 struct op *op_begin(struct vfs *vfs, struct vfs_op *req, uint64_t inode)
 {
     struct op *op = need_memory(sizeof(*op));
-    *op = (struct op){.vfs = vfs, .req = req, .attr = OP_ATTR_INIT};
+    *op = (struct op){.vfs = vfs, .req = req, .began_ms = vfs->nodes->now_ms, .attr = OP_ATTR_INIT};
     node_task_begin(vfs->nodes, &op->task, inode, req != NULL ? req->thread : 0);
     vfs->busy_count++;
     return op;
@@ -86,6 +86,15 @@ static void end_name_change(struct op *op, enum gfs_err err)
     }
 }
 
+static bool may_change_caches(const struct op *op)
+{
+    const struct vfs_op *req = op->req;
+    if (req->type == VFS_READ) {
+        return req->err != GFS_OK || req->count < req->len_bytes || op->task.repeats_read;
+    }
+    return !req->is_abandoned && !(op->flags & OP_ALWAYS_RUNS);
+}
+
 void op_end(struct op *op, enum gfs_err err)
 {
     struct vfs *vfs = op->vfs;
@@ -96,6 +105,7 @@ void op_end(struct op *op, enum gfs_err err)
         bool is_stale = err == GFS_ERR_STALE_HANDLE && !op->req->is_abandoned;
         op->req->err = is_stale ? stale_result(op) : err;
         op->req->why = err == op->err ? op->why : NULL;
+        nodes_replied(vfs->nodes, may_change_caches(op) ? op->task.thread : 0);
     }
     if (op->req != NULL && (op->flags & OP_NAMES)) {
         end_name_change(op, err);
@@ -109,6 +119,7 @@ void op_end(struct op *op, enum gfs_err err)
         node_unref(vfs->nodes, op->node2);
     }
     node_task_end(vfs->nodes, &op->task);
+    vfs->unsent[op->task.thread % OP_UNSENT_SLOTS] += op->req != NULL;
     LL_PREPEND2(vfs->ended, op, next_ended);
     vfs->busy_count--;
 }
@@ -147,14 +158,16 @@ bool op_give_entry(struct op *op, struct node *dir, const char *name)
 }
 
 /* Without the lock. A file that no step has taken has neither data nor locks. */
-static void deliver(const struct vfs_host *host, struct op *take_op)
+static void deliver(struct op *take_op)
 {
     struct op *op = take_op;
     gfs_abandon(op->new_file);
     if (op->req != NULL) {
+        struct vfs *vfs = op->vfs;
         void *result = op->req->result;
-        host->done(host->arg, op->req);
+        vfs->host.done(vfs->host.arg, op->req);
         free(result);
+        vfs->unsent[op->task.thread % OP_UNSENT_SLOTS]--; /* now the vfs may end */
     }
     gfs_cancel_free(op->cancel);
     for (size_t i = 0; i < sizeof(op->copies) / sizeof(op->copies[0]); i++) {
@@ -213,7 +226,7 @@ static void begin_queued(struct op *op)
 /* Each repetition of a read asks the master. That of a write only looks at its window. */
 static uint32_t stall_pause_ms(const struct op *op)
 {
-    uint64_t age_ms = op->task.queue == NODE_READS ? op->vfs->nodes->now_ms - op->task.began_ms : 0;
+    uint64_t age_ms = op->task.queue == NODE_READS ? op->vfs->nodes->now_ms - op->began_ms : 0;
     return (uint32_t)MIN(STALL_PAUSE_MS + age_ms / 4, READ_PAUSE_MAX_MS);
 }
 
@@ -364,6 +377,37 @@ static void begin_invalidation(struct vfs *vfs, const struct node_effect *effect
     op_post(op);
 }
 
+/* A thread that still waits for its reply looks like one that has returned. */
+static enum gfs_err check_thread(struct op *op)
+{
+    const struct vfs_host *host = &op->vfs->host;
+    if (op->vfs->unsent[op->task.thread % OP_UNSENT_SLOTS] == 0) {
+        op->thread_state = host->thread_state(host->arg, op->task.thread, &op->cpu_ms);
+    }
+    return GFS_OK;
+}
+
+static void thread_checked(struct op *op)
+{
+    nodes_thread_checked(op->vfs->nodes, &op->task, op->thread_state, op->cpu_ms);
+    op_complete(op);
+}
+
+static void begin_check(struct vfs *vfs, uint32_t thread)
+{
+    if (vfs->is_stopped) {
+        nodes_thread_returned(vfs->nodes, thread);
+        return;
+    }
+    struct op *op = op_begin(vfs, NULL, vfs->options.root.inode);
+    op->task.thread = thread;
+    op->thread_state = NODE_THREAD_RUNNABLE;
+    op->offset = NODE_NO_PAGES;
+    op->work = check_thread;
+    op->next = thread_checked;
+    op_post(op);
+}
+
 void vfs_advance(struct vfs *vfs)
 {
     struct node_effect effect;
@@ -375,6 +419,9 @@ void vfs_advance(struct vfs *vfs)
             break;
         case NODE_SYNC:
             vfs->sync(op_begin(vfs, NULL, effect.node->inode));
+            break;
+        case NODE_CHECK_THREAD:
+            begin_check(vfs, effect.thread);
             break;
         case NODE_CLOSE_PIN:
             vfs_handle_unref(effect.pin);
@@ -392,7 +439,7 @@ void vfs_advance(struct vfs *vfs)
 void vfs_lock(struct vfs *vfs)
 {
     pthread_mutex_lock(&vfs->lock);
-    vfs->nodes->now_ms = loop_now_ms();
+    nodes_set_time(vfs->nodes, loop_now_ms());
 }
 
 void vfs_unlock_quietly(struct vfs *vfs)
@@ -408,11 +455,10 @@ void vfs_unlock(struct vfs *vfs)
 {
     vfs_advance(vfs);
     struct op *op, *next, *ended = vfs->ended;
-    const struct vfs_host host = vfs->host; /* the vfs may end with these operations */
     vfs->ended = NULL;
     pthread_mutex_unlock(&vfs->lock);
     LL_FOREACH_SAFE2(ended, op, next, next_ended)
     {
-        deliver(&host, op);
+        deliver(op);
     }
 }

@@ -12,12 +12,15 @@
 #ifndef CLIENT_VFS_OP_H
 #define CLIENT_VFS_OP_H
 
+#include <stdatomic.h>
+
 #include "client/inode/inode.h"
 #include "client/nodes/nodes.h"
 #include "common/base/base.h"
 #include "vfs.h"
 
-#define OP_PATIENCE_MS 1000U /* for which work waits for chunkservers before it stalls */
+#define OP_PATIENCE_MS  1000U /* for which work waits for chunkservers before it stalls */
+#define OP_UNSENT_SLOTS 256U
 #define OP_ATTR_INIT                                 \
     {                                                \
         .struct_size = sizeof(struct gfs_inode_attr) \
@@ -41,7 +44,7 @@ enum vfs_pool {
     VFS_INVALIDATIONS,
     VFS_NAME_INVALIDATIONS, /* they wait for directories, whose operations may wait for the others
                              */
-    VFS_ATTR_INVALIDATIONS, /* they never wait, so one thread serves them in batches */
+    VFS_ATTR_INVALIDATIONS, /* they and checks of threads never wait, so one thread serves them */
     VFS_POOLS,
 };
 
@@ -83,8 +86,9 @@ typedef enum gfs_err op_work_fn(struct op *op);
 struct op {
     struct node_task task; /* first */
     struct vfs *vfs;
-    struct vfs_op *req; /* NULL: a sync or an invalidation */
+    struct vfs_op *req; /* NULL: an effect of the core */
     uint32_t flags;     /* enum op_flags */
+    uint64_t began_ms;
     struct node *node2;
     struct vfs_handle *handle, *handle2;
 
@@ -113,6 +117,8 @@ struct op {
     struct vfs_handle *synced, *append_holder, *close_holder; /* held */
     const char *name;
     char *target; /* of a symbolic link; freed at the end, unless a step takes it */
+    enum node_thread_state thread_state;
+    uint64_t cpu_ms;
     int64_t offset;
     uint64_t read_bytes;
     int open_flags;     /* enum gfs_open_flags */
@@ -146,6 +152,8 @@ struct vfs {
     op_step_fn *sync; /* the first step of a NODE_SYNC */
     struct workers pools[VFS_POOLS];
     pthread_t timer;
+
+    atomic_uint unsent[OP_UNSENT_SLOTS]; /* ended operations until their `done`, by thread */
 
     pthread_mutex_t lock;   /* of the rest */
     pthread_cond_t changed; /* for the timer */
@@ -255,6 +263,8 @@ enum gfs_err op_set_own_lock(struct gfs_file *file, uint64_t owner, enum gfs_loc
 void op_write_back(struct op *op, op_step_fn *next);
 /* attrs.c. Work: fetches op->attr. */
 enum gfs_err op_stat(struct op *op) GFS_MUST_CHECK;
+/* Whether it is the question that the kernel asks before each write through its pages. */
+bool op_precedes_write(const struct vfs_op *req);
 /* write.c: for a borrowed WRITE, without the lock. False: the rest needs a thread. */
 bool op_try_write(struct op *op, enum gfs_err *ret_err);
 /* access.c. Work: whether op->attr allows `wanted` (of access(2)). */

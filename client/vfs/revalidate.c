@@ -44,7 +44,7 @@ void op_revalidate(struct op *op, const struct gfs_file *file, op_step_fn *next)
 bool op_pauses_reply(struct op *op, op_step_fn *next)
 {
     if (op->err != GFS_OK || op->req->is_abandoned ||
-        !node_delays_reply(op->vfs->nodes, &op->task, &op->attr)) {
+        !node_delays_reply(op->vfs->nodes, &op->attr)) {
         return false;
     }
     op->next = next;

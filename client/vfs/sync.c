@@ -291,7 +291,7 @@ void op_flush(struct op *op)
     struct vfs_handle *handle = op->handle;
     handle->is_owner_process |= handle->lock_owner == op->req->lock.owner;
     handle->closed_at = handle->lock_owner != 0 && !handle->is_owner_process ? op->task.ticket : 0;
-    handle->closed_ms = op->task.began_ms;
+    handle->closed_ms = op->began_ms;
     if (!(handle->flags & GFS_OPEN_WRITE) ||
         (!sync->is_wanted && !sync->is_running && !sync->has_failed && !sync->is_data_only)) {
         flushed(op);

@@ -9,6 +9,7 @@
 #ifndef CLIENT_VFS_H
 #define CLIENT_VFS_H
 
+#include "client/nodes/nodes.h"
 #include "client/saved/saved.h"
 #include "gfs_inode.h"
 
@@ -98,6 +99,8 @@ struct vfs_host {
      * the inode. This and the next may wait until operations are done. */
     bool (*invalidate_inode)(void *arg, uint64_t inode, int64_t offset);
     void (*invalidate_name)(void *arg, uint64_t dir, const char *name);
+    /* It must not wait. ret_cpu_ms: for how long the thread has run so far. */
+    enum node_thread_state (*thread_state)(void *arg, uint32_t thread, uint64_t *ret_cpu_ms);
     /* The rest is optional. Returns the number of the caller's supplementary groups. */
     size_t (*read_groups)(void *arg, const struct vfs_op *op,
                           uint32_t ret_groups[GFS_CALLER_GROUPS_MAX]);

@@ -183,6 +183,11 @@ struct sim_task *sim_spawn(struct sim_node *node, const char *name, void (*fn)(v
 /* In a coroutine only: pthread_create makes one too, so the real journal.c and storepool.c run
  * as they are when what they call on sleeps by this. */
 void sim_sleep_us(uint64_t us);
+/* The same, for a thread that could run but has no processor. */
+void sim_preempt_us(uint64_t us);
+uint64_t sim_task_number(void);
+/* Why that coroutine waits. NULL: it can run. */
+const char *sim_task_why(uint64_t number);
 /* Sleeps until sim_wake of the same `channel`, which wakes all. `why` is for the trace. */
 void sim_wait(const void *channel, const char *why);
 void sim_wake(const void *channel);

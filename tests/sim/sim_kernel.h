@@ -34,7 +34,7 @@ struct kernel_options {
     uint32_t background_max;
     uint32_t read_ahead_pages;
     uint32_t daemon_threads;
-    uint32_t late_per_mille; /* of replies that their caller handles many milliseconds late */
+    uint32_t late_per_mille; /* of the moments at which a caller can lose its processor for long */
 };
 
 /* A process with one thread. */
@@ -71,6 +71,8 @@ enum gfs_err kernel_rename(struct kernel_caller *caller, const char *from,
 /* Reads a whole directory with READDIRPLUS. */
 enum gfs_err kernel_list(struct kernel_caller *caller, struct kernel_file *dir) GFS_MUST_CHECK;
 
+/* The close of one of several descriptors of the file. */
+enum gfs_err kernel_flush(struct kernel_caller *caller, struct kernel_file *file) GFS_MUST_CHECK;
 enum gfs_err kernel_close(struct kernel_caller *caller, struct kernel_file *file) GFS_MUST_CHECK;
 enum gfs_err kernel_read(struct kernel_caller *caller, struct kernel_file *file, uint64_t offset,
                          uint8_t *ret_bytes, size_t len_bytes, size_t *ret_count) GFS_MUST_CHECK;

@@ -73,12 +73,15 @@ static void truncate_pages(struct kernel_inode *inode, uint64_t size_bytes)
     uint64_t last = size_bytes / KERNEL_PAGE_BYTES;
     uint64_t kept_bytes = size_bytes % KERNEL_PAGE_BYTES;
     uint64_t first_dropped = last + (kept_bytes > 0);
-    kernel_preempt();
+    kernel_starve(inode->kernel);
     for (uint64_t i = first_dropped; i < KERNEL_FILE_PAGES; i++) {
         drop_if_unlocked(inode, i);
     }
     if (kept_bytes > 0 && last < KERNEL_FILE_PAGES) {
-        wait_for_page(inode, last);
+        while (inode->pages[last] != NULL && inode->pages[last]->is_locked) {
+            sim_wait(&inode->pages[last], "a page's lock");
+            kernel_starve(inode->kernel);
+        }
         if (inode->pages[last] != NULL) {
             sim_trace("kernel: zeroes %" PRIu64 " from %" PRIu64, inode->attr.inode, size_bytes);
             memset(inode->pages[last]->bytes + kept_bytes, 0, KERNEL_PAGE_BYTES - kept_bytes);

@@ -6,6 +6,8 @@
 
 #include "sim_kernel.h"
 
+#define KERNEL_CALLERS_MAX 4096U
+
 /* A fair read-write semaphore. */
 struct kernel_sem {
     uint32_t next_ticket, served_ticket;
@@ -88,7 +90,8 @@ struct kernel {
     uint32_t requests; /* that are not done */
     uint32_t daemon_threads;
     bool is_unmounted;
-    pthread_mutex_t reply_lock; /* keeps `done` from returning during vfs_abandon */
+    uint64_t tasks[KERNEL_CALLERS_MAX]; /* by the caller's id */
+    pthread_mutex_t reply_lock;         /* keeps `done` from returning during vfs_abandon */
 };
 
 /* ---- sim_kernel_queue.c ---- */
@@ -101,6 +104,7 @@ void kernel_queue_stop(struct kernel *kernel);
 void kernel_queue_done(void *arg, struct vfs_op *op);
 /* What gfs-mount learns from /proc. */
 enum vfs_answer kernel_queue_repeats_call(void *arg, const struct vfs_op *op);
+enum node_thread_state kernel_queue_thread_state(void *arg, uint32_t thread, uint64_t *ret_cpu_ms);
 /* Sends `op`, waits, and sets its results. The caller frees op->result. */
 enum gfs_err kernel_call(struct kernel_caller *caller, struct vfs_op *op) GFS_MUST_CHECK;
 /* Waits while the limit is reached, unless `caller` is NULL. `end` runs in any case. */
@@ -111,6 +115,8 @@ void kernel_forget(struct kernel *kernel, uint64_t inode, uint64_t lookups);
 bool kernel_wait_killable(struct kernel_caller *caller, const void *channel, const char *why);
 /* Now and then the thread loses its CPU here. */
 void kernel_preempt(void);
+/* The same for a caller, which may have any priority. */
+void kernel_starve(const struct kernel *kernel);
 void kernel_down(struct kernel_sem *sem, bool is_exclusive);
 void kernel_up(struct kernel_sem *sem);
 

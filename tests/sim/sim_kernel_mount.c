@@ -36,6 +36,7 @@ struct kernel *kernel_mount(struct gfs *fs, const struct vfs_options *vfs_option
                                   .invalidate_inode = kernel_invalidate_inode,
                                   .invalidate_name = dentry_expire,
                                   .repeats_call = kernel_queue_repeats_call,
+                                  .thread_state = kernel_queue_thread_state,
                                   .sync_failed = on_sync_failed,
                                   .changes_lost = on_changes_lost};
     if (vfs_new(fs, vfs_options, &host, &kernel->vfs) != GFS_OK) {

@@ -150,13 +150,18 @@ enum gfs_err kernel_open(struct kernel_caller *caller, const char *path, int fla
     return err;
 }
 
-enum gfs_err kernel_close(struct kernel_caller *caller, struct kernel_file *file)
+enum gfs_err kernel_flush(struct kernel_caller *caller, struct kernel_file *file)
 {
     struct vfs_op op = {.type = VFS_FLUSH,
                         .inode = file->inode->attr.inode,
                         .handle = file->handle,
                         .lock.owner = caller->id};
-    enum gfs_err err = S_ISREG(file->inode->attr.mode) ? kernel_call(caller, &op) : GFS_OK;
+    return S_ISREG(file->inode->attr.mode) ? kernel_call(caller, &op) : GFS_OK;
+}
+
+enum gfs_err kernel_close(struct kernel_caller *caller, struct kernel_file *file)
+{
+    enum gfs_err err = kernel_flush(caller, file);
     dentry_put(file->dentry);
     kernel_file_put(file);
     return err;

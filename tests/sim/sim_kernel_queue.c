@@ -8,7 +8,7 @@
 
 #include "sim_kernel_int.h"
 
-#define LATE_MAX_US       (40 * SIM_MS) /* with the preemptions below, under the daemon's 50 ms */
+#define LATE_US           (40 * SIM_MS)
 #define PREEMPT_MAX_US    (2 * SIM_MS)
 #define PREEMPT_PER_MILLE 100U
 #define START_MAX_US      (50 * SIM_MS) /* vfs_start must not wait */
@@ -64,8 +64,23 @@ void kernel_kill(struct kernel_caller *caller)
 void kernel_preempt(void)
 {
     if (sim_chance(SIM_STREAM_WORK, PREEMPT_PER_MILLE)) {
-        sim_sleep_us(sim_below(SIM_STREAM_WORK, PREEMPT_MAX_US));
+        sim_preempt_us(sim_below(SIM_STREAM_WORK, PREEMPT_MAX_US));
     }
+}
+
+/* The delay has no bound: each tripling is a quarter as likely. */
+void kernel_starve(const struct kernel *kernel)
+{
+    if (!sim_chance(SIM_STREAM_WORK, kernel->options.late_per_mille)) {
+        kernel_preempt();
+        return;
+    }
+    uint64_t limit_us = LATE_US >> sim_below(SIM_STREAM_WORK, 4);
+    while (sim_chance(SIM_STREAM_WORK, 250)) {
+        limit_us *= 3;
+    }
+    sim_preempt_us(sim_below(SIM_STREAM_WORK, limit_us));
+    sim_trace("kernel: task %" PRIu64 " runs again", sim_task_number());
 }
 
 void kernel_down(struct kernel_sem *sem, bool is_exclusive)
@@ -104,6 +119,10 @@ static struct kernel_request *request_new(struct kernel *kernel, const struct ke
     request->message.thread = caller != NULL ? caller->id : 0;
     request->makes_name = caller != NULL && caller->makes_name;
     request->refs = 1;
+    if (caller != NULL) {
+        assert(caller->id < KERNEL_CALLERS_MAX);
+        kernel->tasks[caller->id] = sim_task_number();
+    }
     return request;
 }
 
@@ -287,6 +306,9 @@ enum gfs_err kernel_call(struct kernel_caller *caller, struct vfs_op *op)
 {
     struct kernel_request *request = request_new(caller->kernel, caller, op);
     request->refs++;
+    if (op->type != VFS_READ) { /* see docs/internals/mount.md#limits */
+        kernel_starve(caller->kernel);
+    }
     submit(request);
     if (!wait_for_reply(caller, request)) {
         free(request);
@@ -295,10 +317,7 @@ enum gfs_err kernel_call(struct kernel_caller *caller, struct vfs_op *op)
     }
     *op = request->message;
     request_put(request);
-    if (sim_chance(SIM_STREAM_WORK, caller->kernel->options.late_per_mille)) {
-        sim_sleep_us(sim_below(SIM_STREAM_WORK, LATE_MAX_US >> sim_below(SIM_STREAM_WORK, 4)));
-        sim_trace("kernel: caller %u runs again", caller->id);
-    }
+    kernel_starve(caller->kernel);
     return op->err;
 }
 
@@ -308,6 +327,18 @@ enum vfs_answer kernel_queue_repeats_call(void *arg, const struct vfs_op *op)
 {
     const struct kernel_request *request = ((const struct daemon_op *)op)->request;
     return op->type == VFS_LOOKUP && request->makes_name ? VFS_NO : VFS_YES;
+}
+
+enum node_thread_state kernel_queue_thread_state(void *arg, uint32_t thread, uint64_t *ret_cpu_ms)
+{
+    const struct kernel *kernel = arg;
+    const char *why = sim_task_why(kernel->tasks[thread]);
+    *ret_cpu_ms = 0;
+    if (why == NULL) {
+        return NODE_THREAD_RUNNABLE;
+    }
+    bool is_blocked = strstr(why, "page") != NULL || strstr(why, "another lookup") != NULL;
+    return is_blocked ? NODE_THREAD_BLOCKED : NODE_THREAD_RETURNED;
 }
 
 static void serve(struct kernel *kernel, struct kernel_request *request)

@@ -212,6 +212,34 @@ void sim_sleep_us(uint64_t us)
     task_switch_out(NULL, "sleep");
 }
 
+void sim_preempt_us(uint64_t us)
+{
+    struct sim_task *task = tasks.running;
+
+    assert(task);
+    sim_schedule(&task->wake, task->node, sim_global_delay_us(task->node, us));
+    task_switch_out(NULL, "to run");
+}
+
+uint64_t sim_task_number(void)
+{
+    return tasks.running->number;
+}
+
+const char *sim_task_why(uint64_t number)
+{
+    const struct sim_task *task = tasks.first;
+
+    while (task != NULL && task->number != number) {
+        task = task->next;
+    }
+    if (task == NULL) {
+        return "ended";
+    }
+    bool waits = task->waits_for != NULL || (task->why != NULL && strcmp(task->why, "sleep") == 0);
+    return waits ? task->why : NULL;
+}
+
 void sim_wait(const void *channel, const char *why)
 {
     task_switch_out(channel, why);

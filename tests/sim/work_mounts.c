@@ -248,7 +248,7 @@ static void restart(void *node)
     sim_boot(node);
 }
 
-/* A mount is never paused: its kernel would stand still too, but not the daemon's 50 ms. */
+/* A mount is never paused: its kernel would stand still too. */
 static void on_fault(void *arg)
 {
     if (play.rounds_left == 0 || play.faults_left == 0) {
@@ -325,6 +325,7 @@ void work_mounts_play(struct gfs *fs)
     if (is_limited) {
         work_rates_set(fs, 0, 0, 0);
     }
+    work_mounts_run(0, work_mounts_release_late);
     if (work_draw(4) == 0) {
         work_mounts_stuck_play(fs);
     }

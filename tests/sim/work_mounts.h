@@ -53,6 +53,7 @@ void work_mounts_data_prepare(struct process *process);
 void work_mounts_turn(struct process *process);
 void work_mounts_lock(struct process *process);
 void work_mounts_log(struct process *process);
+void work_mounts_release_late(struct process *process);
 void work_mounts_data_check_end(struct process *process);
 
 void work_mounts_names_prepare(struct process *process);

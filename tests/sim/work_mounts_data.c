@@ -273,6 +273,32 @@ void work_mounts_lock(struct process *process)
     work_mounts_close(process, file, by_lock.path);
 }
 
+/* Two files in turn have one address, which owns their OFD locks. The first one's release is late.
+ */
+void work_mounts_release_late(struct process *process)
+{
+    struct kernel_caller address = {.kernel = process->caller.kernel, .id = process->caller.id + 1};
+    struct kernel_file *files[2];
+    for (size_t i = 0; i < 2; i++) {
+        files[i] = work_mounts_open(process, by_lock.path, O_RDWR);
+        work_mounts_ok(process, kernel_lock(&address, files[i], GFS_LOCK_EXCLUSIVE, false), "lock",
+                       by_lock.path);
+        work_mounts_ok(process, kernel_flush(&process->caller, files[i]), "close", by_lock.path);
+    }
+    work_mounts_close(process, files[0], by_lock.path);
+    sim_sleep_us(SIM_S);
+    struct gfs_file *other = NULL;
+    const struct gfs_lock wanted = {.struct_size = sizeof(wanted), .type = GFS_LOCK_SHARED};
+    struct gfs_lock held = {.struct_size = sizeof(held)};
+    if (gfs_open_at(work_mounts_fs(process->mount), 0, MOUNTS_DIR "/locked", GFS_OPEN_READ, NULL,
+                    &other, NULL, NULL) != GFS_OK ||
+        gfs_getlk(other, &wanted, &held, NULL) != GFS_OK || held.type != GFS_LOCK_EXCLUSIVE) {
+        sim_fail("the release of an earlier file has ended an OFD lock");
+    }
+    gfs_abandon(other);
+    work_mounts_close(process, files[1], by_lock.path);
+}
+
 /* ---- the log ---- */
 
 static void truncate_log(struct process *process)

@@ -100,7 +100,7 @@ static void a_reply_that_an_invalidation_overtook_is_not_cached(void **state)
     node_task_end(table, &task);
 }
 
-static void show_size(uint32_t thread, uint64_t size_bytes)
+static void send_size(uint32_t thread, uint64_t size_bytes)
 {
     struct gfs_inode_attr attr = {.inode = 7,
                                   .mode = S_IFREG,
@@ -110,6 +110,12 @@ static void show_size(uint32_t thread, uint64_t size_bytes)
     node_task_begin(table, &task, 7, thread);
     node_give_attr(table, &task, &attr, 0);
     node_task_end(table, &task);
+}
+
+static void show_size(uint32_t thread, uint64_t size_bytes)
+{
+    send_size(thread, size_bytes);
+    nodes_thread_returned(table, thread);
 }
 
 /* If the kernel handles the earlier reply first, it ignores the later one. */
@@ -144,12 +150,14 @@ static void a_reply_that_the_kernel_ignores_lets_no_invalidation_spoil_the_next(
     expect(NODE_RESUME);
     node_give_attr(table, &early, &attr, 1);
     node_task_end(table, &early);
+    nodes_thread_returned(table, 1);
     invalidate(7);
     expect_nothing();
     table->now_ms += 2 * (uint64_t)NODE_HOLD_MS;
     expect_nothing();
     node_give_attr(table, &slow, &attr, 0);
     node_task_end(table, &slow);
+    nodes_thread_returned(table, 2);
     table->now_ms += NODE_REPLY_MS;
     expect(NODE_INVALIDATE_INODE);
     node_invalidated(table, effect.node, true);
@@ -285,18 +293,78 @@ static void the_kernel_gets_to_accept_the_first_attributes_of_the_root(void **st
 }
 
 /* That thread zeroes the rest of the last page whenever it runs again, even after a write there. */
-static void the_holder_of_a_lock_waits_for_a_thread_that_changes_the_size(void **state)
+static void a_write_waits_for_a_thread_that_changes_the_size(void **state)
 {
-    struct node_task holder;
+    struct node_task write;
     look_up("a", 7);
-    node_task_begin(table, &holder, 7, 1);
-    node_note_lock(holder.node, GFS_LOCK_EXCLUSIVE);
-    table->now_ms += NODE_REPLY_MS;
+    send_size(2, 100);
+    node_task_begin(table, &write, 7, 1);
+    node_wait_resizers(table, &write);
+    send_size(3, 100);
+    expect_nothing();
+    nodes_thread_returned(table, 2);
+    expect(NODE_RESUME);
+    node_task_end(table, &write);
+}
+
+static void check_thread(enum node_thread_state state, uint64_t cpu_ms)
+{
+    struct node_task check;
+    while (!nodes_next(table, &effect)) {
+        nodes_set_time(table, table->due_ms);
+    }
+    assert_int_equal(effect.kind, NODE_CHECK_THREAD);
+    node_task_begin(table, &check, ROOT, effect.thread);
+    nodes_thread_checked(table, &check, state, cpu_ms);
+    node_task_end(table, &check);
+}
+
+static void the_size_grows_only_after_the_thread_with_the_earlier_one_has_returned(void **state)
+{
+    const struct gfs_invalidation append = {.inode = 7, .data = true};
+    struct node_handle handle = {0};
+    look_up("a", 7);
+    node_add_handle(table, &handle, 7);
+    send_size(2, 100);
+    nodes_invalidate(table, &append);
+    for (unsigned i = 0; i < 10000; i++) {
+        check_thread(i % 5000 < 2500 ? NODE_THREAD_RUNNABLE : NODE_THREAD_BLOCKED, 5);
+    }
+    show_size(3, 200);
+    assert_int_equal(handle.node->cache.size, 100);
+    check_thread(NODE_THREAD_RETURNED, 0);
+    expect(NODE_INVALIDATE_INODE);
+    node_invalidated(table, effect.node, true);
+    show_size(3, 200);
+    assert_int_equal(handle.node->cache.size, 200);
+    node_remove_handle(table, &handle);
+}
+
+static void a_thread_that_computes_has_handled_its_reply(void **state)
+{
+    nodes_replied(table, 2);
+    check_thread(NODE_THREAD_RUNNABLE, 500);
+    nodes_set_time(table, table->now_ms + 60000);
+    assert_true(table->lag_ms > 60000 - NODE_REPLY_MS);
+    check_thread(NODE_THREAD_RUNNABLE, 501);
+    assert_non_null(table->callers);
+    check_thread(NODE_THREAD_RUNNABLE, 520);
+    assert_null(table->callers);
+}
+
+/* Its thread may have made the request before the last invalidation. */
+static void an_open_does_not_rely_on_a_size_that_the_kernel_may_have_ignored(void **state)
+{
+    struct node_task open;
+    look_up("a", 7);
+    table->now_ms += NODE_HOLD_MS;
     show_size(2, 100);
-    assert_true(node_delays_reply(table, &holder, &holder.node->attr));
-    show_size(2, 100);
-    assert_false(node_delays_reply(table, &holder, &holder.node->attr));
-    node_task_end(table, &holder);
+    table->now_ms += NODE_HOLD_MS;
+    node_task_begin(table, &open, 7, 3);
+    assert_true(open.node->cache.has_size);
+    assert_true(node_revalidate(table, &open, &open.node->attr, open.node->attr.change));
+    assert_false(open.node->cache.has_size);
+    node_task_end(table, &open);
 }
 
 static void the_oldest_name_yields_to_a_new_one(void **state)
@@ -432,7 +500,10 @@ int main(void)
         TEST(a_name_that_this_mount_removes_may_have_been_outdated),
         TEST(an_inode_that_the_kernel_builds_again_has_an_unknown_size),
         TEST(the_kernel_gets_to_accept_the_first_attributes_of_the_root),
-        TEST(the_holder_of_a_lock_waits_for_a_thread_that_changes_the_size),
+        TEST(a_write_waits_for_a_thread_that_changes_the_size),
+        TEST(the_size_grows_only_after_the_thread_with_the_earlier_one_has_returned),
+        TEST(a_thread_that_computes_has_handled_its_reply),
+        TEST(an_open_does_not_rely_on_a_size_that_the_kernel_may_have_ignored),
         TEST(the_oldest_name_yields_to_a_new_one),
         TEST(nothing_is_left_of_what_the_kernel_has_forgotten),
         TEST(an_idle_file_is_packed_and_still_invalidated),
