@@ -50,8 +50,7 @@ struct gfs_options {
      * Every read asks the master where the chunk is: reads and writes of a region are then
      * linearizable. Otherwise chunk locations are cached for a second, during which a reader may
      * get stale data from a chunkserver that the master has dropped from the chunk, or from
-     * the parts of a coded chunk that another open file has just overwritten. A write that cannot
-     * be retried before its chunk is coded fails with TOO_LATE, rather than be applied twice.
+     * the parts of a coded chunk that another open file has just overwritten.
      */
     bool fresh_reads;
     /*

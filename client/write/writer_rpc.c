@@ -327,7 +327,7 @@ static bool is_pushing(const struct write_window *window)
 }
 
 /* Coding forgets which writes were applied. A second application could undo another client's later
- * write, which is not linearizable. */
+ * write. */
 static void fail_too_late(struct writer *writer, const struct write_chunk *chunk)
 {
     writer->window.err = GFS_ERR_TOO_LATE;
@@ -340,8 +340,7 @@ static void fail_too_late(struct writer *writer, const struct write_chunk *chunk
 void writer_send_write(struct writer *writer, struct writer_mutation *mutation)
 {
     const struct write_chunk *chunk = mutation->core.chunk;
-    if (mutation->uncertain > 0 && mutation->codings != chunk->lease.codings &&
-        writer->fs->opts.fresh_reads) {
+    if (mutation->uncertain > 0 && mutation->codings != chunk->lease.codings) {
         fail_too_late(writer, chunk);
         return;
     }

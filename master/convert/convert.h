@@ -157,4 +157,24 @@ bool convert_is_current(const struct convert_job *job, const struct convert_orig
 /* The targets that have not failed. Returns how many. */
 uint32_t convert_members(const struct convert_job *job, uint16_t ret_slots[GFS_GOAL_MAX]);
 
+/* ---- chunks that keep their replicas for retries (convert_holds.c) ---- */
+/* Only replicas remember which writes and appends they have applied. When the table is full, its
+ * oldest hold applies to all chunks instead, so none ends early. */
+#define CONVERT_HOLDS_MAX (1U << 18)
+
+struct convert_deadlines {
+    uint64_t tracked_ms; /* counts only while a session has the file open for writing */
+    uint64_t untracked_ms;
+};
+struct convert_holds { /* zeroed at first */
+    struct convert_hold *chunks;
+    struct convert_deadlines others;
+};
+void convert_holds_release(struct convert_holds *holds);
+/* It never shortens a hold. */
+void convert_holds_add(struct convert_holds *holds, uint64_t handle, struct convert_deadlines until,
+                       uint64_t now_ms);
+bool convert_is_held(const struct convert_holds *holds, uint64_t handle, bool has_writers,
+                     uint64_t now_ms);
+
 #endif

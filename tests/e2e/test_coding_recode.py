@@ -3,10 +3,10 @@
 import concurrent.futures
 import contextlib
 import os
+import select
 import signal
 import sys
 import tempfile
-import time
 
 import pytest
 
@@ -17,7 +17,7 @@ from daemon import ROOT
 from link import Link
 from patient import patient_daemons  # noqa: F401
 from test_coding_write import DATA, FILE, READ_WRITE, check_folded, with_short_leases
-from waiting import TimedOut, wait_until
+from waiting import wait_until
 
 sys.path.insert(0, os.path.join(ROOT, "python"))
 
@@ -25,6 +25,7 @@ import gfs  # noqa: E402
 
 pytestmark = pytest.mark.timing
 
+LEASE_REPLY_BYTES = 150  # a request for a lease and a ping are shorter
 SEEDS = int(os.environ.get("GFS_CODING_SEEDS", "1"))
 
 
@@ -45,31 +46,55 @@ def test_an_idle_appender_goes_on_after_coding(coded):
         assert [record.data for record in fs.records(FILE)] == records * 4
 
 
-def test_an_uncertain_append_is_not_repeated_after_coding(coded):
+@pytest.mark.parametrize("call", ["append", "write"])
+def test_an_uncertain_mutation_is_not_repeated_after_coding(coded, call):
+    """The servers freeze while the lease is on its way, so it cannot expire before it is used."""
+    def freeze_at_the_lease(data):
+        if len(data) > LEASE_REPLY_BYTES:
+            link.on_bytes = None
+            for server in coded.servers:
+                server.signal(signal.SIGSTOP)
+            link.cut()
+
+    def mutate():
+        getattr(file, call)(b"second")
+        file.sync()
+
     coded.put_bytes(b"", FILE, "--chunk-size", "1M")
+    coded.ok("append", FILE, stdin=b"first")
     with contextlib.closing(Link(coded.master.addr)) as link, \
             concurrent.futures.ThreadPoolExecutor() as pool, \
-            gfs.connect(link.addr, server_timeout_ms=200, timeout_ms=60_000) as client, \
-            client.open_raw(FILE, READ_WRITE) as file:
-        began = time.monotonic()
-        file.append(b"first")
-        link.cut()
-        for server in coded.servers:
-            server.signal(signal.SIGSTOP)
-        retries = client.stats().retries
-        second = pool.submit(file.append, b"second")
-        took = time.monotonic() - began
-        wait_until(lambda: client.stats().retries > retries, "the append has timed out")
-        for server in coded.servers:
-            server.signal(signal.SIGCONT)
-        wait_coded(coded, FILE)
-        link.mend()
-        if second.exception() is None and took > 0.5:
-            raise TimedOut("the lease of the first append had expired, so the second was not sent")
-        assert "erasure-coded before a failed append" in str(second.exception())
-        file.append(b"third")
-        assert [record.data for record in client.records(FILE)] in ([b"first", b"third"],
-                                                                    [b"first", b"second", b"third"])
+            gfs.connect(link.addr, server_timeout_ms=200, timeout_ms=60_000) as client:
+        file = client.open_raw(FILE, READ_WRITE)
+        link.on_bytes = freeze_at_the_lease
+        second = pool.submit(mutate)
+        try:
+            wait_until(lambda: link.is_cut.is_set() and select.select(link.pairs, [], [], 0)[0],
+                       "the client has timed out, and asks for another lease")
+            for server in coded.servers:
+                server.signal(signal.SIGCONT)
+            wait_coded(coded, FILE)
+        finally:
+            link.mend()
+        assert f"erasure-coded before a failed {call}" in str(second.exception())
+        if call == "append":
+            file.append(b"third")
+            assert [record.data for record in client.records(FILE)] in (
+                [b"first", b"third"], [b"first", b"second", b"third"])
+        with contextlib.suppress(gfs.GfsError):  # a failed write fails the close too
+            file.close()
+
+
+def test_a_chunk_keeps_its_replicas_for_a_writer_that_may_retry(coded):
+    coded.ok("set", "code_retry_leases", "1000")
+    with gfs.connect(coded.master.addr) as fs:
+        with fs.open_raw(FILE, READ_WRITE | gfs.OpenFlags.CREATE) as file:
+            file.write(b"held")
+        coded.ok("set", "code_retry_leases", "0")
+        with fs.open_raw(FILE + "2", READ_WRITE | gfs.OpenFlags.CREATE) as file:
+            file.write(b"written later")
+    wait_coded(coded, FILE + "2")
+    assert [chunk["code"] for chunk in chunks(coded, FILE)] == ["none"]
 
 
 @pytest.mark.fuse

@@ -58,7 +58,8 @@ MASTER_OPTIONS = ["--startup-wait-ms", "1000", "--collect-delay-s", "1", "--tras
 # Killed mounts hold their directories and files until their sessions have ended.
 ASYNC_MASTER_OPTIONS = ["--session-timeout-ms", "8000", "--lease-ms", "5000"]
 
-CODING_MASTER_OPTIONS = ["--code-min-bytes", "4K", "--lease-ms", "1500", "--lease-margin-ms", "300"]
+CODING_MASTER_OPTIONS = ["--code-min-bytes", "4K", "--lease-ms", "1500", "--lease-margin-ms", "300",
+                         "--code-retry-leases", "0"]
 
 
 class Loss(Exception):

@@ -1,7 +1,4 @@
-/*
- * sim_boot: nodes, and the start and end of their processes. What the two main.c do, less options
- * from a command line, signals and threads.
- */
+/* sim_boot: starts and ends the processes of nodes, as main.c does, without signals or threads. */
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -150,6 +147,7 @@ static void draw_master_options(void)
     args_number(args, "slow_after_s", draw(1, 3));
     args_number(args, "spares_after", sim->options.seed / 2 % 3); /* runs are short here */
     args_number(args, "lazy_lengths_after", sim->options.seed / 3 % 4);
+    args_number(args, "code_retry_leases", sim_coding_retry_leases());
     args_number(args, "code_min_bytes", sim_coding_min_bytes());
     if (sim->master_count > 1) {
         args_number(args, "election_ms", draw(150, 1000));

@@ -43,6 +43,7 @@ struct sim_counts {
 
 /* Call it before the cluster is drawn. The counts of the seed go to *counts. */
 void sim_coding_init(struct sim_counts *counts);
+uint32_t sim_coding_retry_leases(void);
 uint32_t sim_coding_min_bytes(void);
 void sim_count(enum sim_count what);
 void sim_counts_add(struct sim_counts *sum, const struct sim_counts *counts);

@@ -136,9 +136,7 @@ void work_judge(const struct worker *worker, enum gfs_err err, const char *what,
         healed_us = sim->now_us;
     /* The outcome of a mutation that is retried only after its chunk was coded is open. */
     bool is_open = err == GFS_ERR_TOO_LATE && sim->options.coding;
-    if (!is_open) {
-        sim_overload_check(err, what, path);
-    }
+    sim_overload_check(err, what, path);
     if (!damaged && !is_open && !work_is_transient(err))
         sim_fail("%s of %s says %s: %s", what, path, gfs_err_name(err), gfs_last_error());
     /* Lost replicas are not made anew: what only one server has left cannot be settled. */
@@ -202,7 +200,7 @@ static void make_shared(struct worker *worker, const char *path)
 struct gfs *work_connect(const struct worker *worker)
 {
     struct gfs_options options = {.timeout_ms = WORK_TIMEOUT_MS,
-                                  .fresh_reads = true,
+                                  .fresh_reads = !worker->caches_locations,
                                   .server_timeout_ms = 1000,
                                   .rack = worker->node->rack};
     struct gfs *fs;
@@ -216,6 +214,8 @@ static void worker_main(void *arg)
 {
     struct worker *worker = arg;
 
+    worker->caches_locations =
+        (worker->kind == WORK_REGION || worker->kind == WORK_APPEND) && work_draw(2) == 0;
     worker->fs = work_connect(worker);
     make_shared(worker, WORK_SHARED);
     make_shared(worker, WORK_FULL);

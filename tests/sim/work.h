@@ -73,6 +73,7 @@ struct worker {
     struct history_op pending[WORK_PENDING_MAX];
     uint32_t pending_count;
     uint32_t lives;
+    bool caches_locations; /* it has no fresh_reads, like the mount, the gateway and gfsctl */
 };
 
 struct work_record {
@@ -130,6 +131,8 @@ bool work_is_transient(enum gfs_err err);
 void work_judge(const struct worker *worker, enum gfs_err err, const char *what, const char *path);
 void work_seen(uint32_t log, const struct work_record *record);
 /* With the options that all have. */
+/* The seed ends with clients whose writes must not fail with TOO_LATE. */
+bool work_scene_needs_retries(void);
 struct gfs *work_connect(const struct worker *worker);
 /* NULL: not now. */
 struct gfs_file *work_open(struct worker *worker, const char *path, int flags);

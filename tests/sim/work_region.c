@@ -1,6 +1,7 @@
 /* Registers in shared files: written and read by everybody. See work.h. */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "checksummed.h"
 #include "work.h"
@@ -8,6 +9,7 @@
 #define REGION_PAUSE_US      (300 * SIM_MS)
 #define REGION_HEAT_READS    120u
 #define REGION_HEAT_PAUSE_US (30 * SIM_MS)
+#define REGION_STALE_US      (1200 * SIM_MS) /* a second of cached locations, by a slow clock */
 #define REGION_HOT           2u
 #define REGION_WORDS         (131072u / 8)
 
@@ -116,6 +118,9 @@ static void region_read(struct worker *worker, struct region_files *files, uint3
     if (!reader)
         return;
     work_call(worker, &op);
+    if (worker->caches_locations) { /* it may see the region as it was then */
+        work_pending(worker, 0)->call_us -= MIN(REGION_STALE_US, sim->now_us);
+    }
     err = work_region_read(reader, region, &value);
     if (err == GFS_OK) {
         sim_trace("read %s region %u value %llu", path, region, (unsigned long long)value);

@@ -255,6 +255,11 @@ static bool has_rates(void)
            (is_asked_for("rates") || sim->options.seed % SCENE_RATES_ONE_IN == 3);
 }
 
+bool work_scene_needs_retries(void)
+{
+    return has_sessions() || has_mounts() || has_versions();
+}
+
 static void scene_main(void *arg)
 {
     static void (*const plays[])(void) = {play_late_grant,    play_moved_chunk, play_early_cut,

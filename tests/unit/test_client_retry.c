@@ -21,11 +21,9 @@ static bool fail_write(int server, struct rpc_request *request)
     return true;
 }
 
-static void check_write(bool fresh_reads, const char *const *failures, enum gfs_err expected)
+static void check_write(const char *const *failures, enum gfs_err expected)
 {
-    const struct gfs_options opts = {.timeout_ms = 60000,
-                                     .server_timeout_ms = 60000,
-                                     .fresh_reads = fresh_reads};
+    const struct gfs_options opts = {.timeout_ms = 60000, .server_timeout_ms = 60000};
     struct gfs *fs;
     struct gfs_file *file;
     pthread_mutex_lock(&fake.lock);
@@ -48,22 +46,17 @@ static void check_write(bool fresh_reads, const char *const *failures, enum gfs_
 
 static void a_write_that_never_started_is_repeated(void **state)
 {
-    check_write(true, (const char *[]){GFS_WRITE_NOT_STARTED, GFS_WRITE_NOT_STARTED, NULL}, GFS_OK);
+    check_write((const char *[]){GFS_WRITE_NOT_STARTED, GFS_WRITE_NOT_STARTED, NULL}, GFS_OK);
 }
 
 static void a_write_that_may_have_been_applied_is_too_late(void **state)
 {
-    check_write(true, (const char *[]){"", NULL}, GFS_ERR_TOO_LATE);
+    check_write((const char *[]){"", NULL}, GFS_ERR_TOO_LATE);
 }
 
 static void a_refused_retry_says_nothing_about_the_first_try(void **state)
 {
-    check_write(true, (const char *[]){"", GFS_WRITE_NOT_STARTED, NULL}, GFS_ERR_TOO_LATE);
-}
-
-static void without_fresh_reads_every_write_is_repeated(void **state)
-{
-    check_write(false, (const char *[]){"", NULL}, GFS_OK);
+    check_write((const char *[]){"", GFS_WRITE_NOT_STARTED, NULL}, GFS_ERR_TOO_LATE);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -74,7 +67,6 @@ int main(void)
         TEST(a_write_that_never_started_is_repeated),
         TEST(a_write_that_may_have_been_applied_is_too_late),
         TEST(a_refused_retry_says_nothing_about_the_first_try),
-        TEST(without_fresh_reads_every_write_is_repeated),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

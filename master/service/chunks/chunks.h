@@ -99,8 +99,13 @@ void service_overlay_begin(struct op *op, const struct inode *file, const struct
                            uint32_t offset, uint32_t length_bytes);
 /* True while a job has this chunk, or is creating this handle. Its replicas must then stay. */
 bool service_convert_uses(const struct service *service, uint64_t handle);
-/* An append or a write to the file may be retried, so it keeps its replicas for a while. */
-void service_convert_expect_retry(struct service *service, uint64_t inode);
+enum convert_holder {
+    CONVERT_HOLDER_TRACKED, /* a session that has the file open */
+    CONVERT_HOLDER_UNTRACKED,
+    CONVERT_HOLDER_RETRYING,
+};
+/* A client is about to write or append, and may have to retry. The chunk is not coded meanwhile. */
+void service_convert_hold(struct service *service, uint64_t handle, enum convert_holder holder);
 const struct convert_status *service_convert_status(const struct service *service);
 /* What the file's policy asks of this chunk, and what is in the way. */
 struct convert_verdict service_convert_verdict(struct service *service, const struct inode *file,

@@ -66,7 +66,6 @@ static void append_all(struct op *op, uint16_t slot, const Gfs__AppendedRequest 
     service_lazy_commit(op, all_listed);
     for (size_t i = 0; i < count; i++) {
         if (inodes[i] != 0) {
-            service_convert_expect_retry(service, inodes[i]);
             service_wait_wake(service, inodes[i]);
         }
     }

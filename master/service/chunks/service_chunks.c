@@ -359,10 +359,6 @@ static void serve_lease(struct service *service, struct rpc_request *take_reques
     struct inode *inode;
     enum gfs_err err = ns_inode_live(service->parts.ns, msg->inode, &inode);
     struct inode_attr attr;
-    /* A failed write, like an append, may be retried: the replicas must still know it then. */
-    if (err == GFS_OK && (msg->append_bytes > 0 || msg->failed_version != 0)) {
-        service_convert_expect_retry(service, msg->inode);
-    }
     if (err == GFS_OK) {
         ns_attr(service->parts.ns, inode, &attr);
         err = attr.type == INODE_FILE ? service_begin_write(op, inode) : GFS_ERR_IS_DIR;
@@ -382,6 +378,9 @@ static void serve_lease(struct service *service, struct rpc_request *take_reques
         return;
     }
     const struct chunk *chunk = ns_chunk_at(service->parts.ns, inode, op->index);
+    if (chunk != NULL && msg->failed_version != 0) {
+        service_convert_hold(service, chunk->handle, CONVERT_HOLDER_RETRYING);
+    }
     bool is_replaced = is_punched || (msg->failed_handle != 0 && chunk != NULL &&
                                       chunk->handle != msg->failed_handle);
     if (is_replaced) {

@@ -16,7 +16,6 @@
 #include "chunks.h"
 #include "master/repair/repair.h"
 
-#define CONVERT_RETRYABLE 4096U
 #define CONVERT_CLAIMS    (1U << 18)
 
 struct service_job;
@@ -58,9 +57,7 @@ struct service_converts {
     uint64_t counted_chunks[CONVERT_WAITS], counted_bytes[CONVERT_WAITS];
     uint64_t progress_ms; /* when a job last succeeded */
     bool is_stalled;
-    struct {
-        uint64_t inode, at_ms;
-    } retryable[CONVERT_RETRYABLE]; /* the last append or failed write, by inode number */
+    struct convert_holds holds;
     /* For shared chunks: the last census in which a file wanted it as safe as its goal. Chunks that
      * share an entry, and a number that wraps, only keep a chunk safer than it need be. */
     uint8_t claims[CONVERT_CLAIMS];
@@ -76,6 +73,9 @@ struct service_job *converts_find(const struct service_converts *converts, uint6
 struct service_job *converts_add(struct service_converts *converts, const struct service_job *draft,
                                  const struct convert_plan *plan);
 void converts_remove(struct service_converts *converts, struct service_job *take_job);
+/* A client may still retry a write or an append, so the chunk must keep its replicas. */
+bool converts_may_be_retried(const struct service *service, const struct inode *file,
+                             const struct chunk *chunk);
 uint32_t job_handle_count(const struct service_job *job);
 void job_answer(struct service_job *job, enum gfs_err err);
 
@@ -90,7 +90,7 @@ struct planner {
         const struct inode *inode;
         uint64_t label;
         struct code code;
-        bool is_hot, expects_retry;
+        bool is_hot;
     } file;
     struct {
         bool is_known;

@@ -2,9 +2,12 @@
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <utlist.h>
 
 #include "service_convert.h"
+
+#define RETRYING_LEASES 4U /* the least code_retry_leases for a client that reports a failure */
 
 #define JOBS_MAX 256U
 
@@ -100,10 +103,36 @@ bool service_convert_uses(const struct service *service, uint64_t handle)
     return false;
 }
 
-void service_convert_expect_retry(struct service *service, uint64_t inode)
+void service_convert_hold(struct service *service, uint64_t handle, enum convert_holder holder)
 {
-    service->converts->retryable[inode % CONVERT_RETRYABLE].inode = inode;
-    service->converts->retryable[inode % CONVERT_RETRYABLE].at_ms = loop_now_ms();
+    uint64_t leases = service->parts.options->code_retry_leases;
+    if (holder == CONVERT_HOLDER_RETRYING) {
+        leases = MAX(leases, RETRYING_LEASES);
+    }
+    if (leases == 0) {
+        return;
+    }
+    uint64_t now_ms = loop_now_ms();
+    uint64_t until_ms = now_ms + (1 + leases) * service->parts.options->lease_ms;
+    const struct convert_deadlines until = {.tracked_ms = until_ms,
+                                            .untracked_ms =
+                                                holder == CONVERT_HOLDER_TRACKED ? 0 : until_ms};
+    convert_holds_add(&service->converts->holds, handle, until, now_ms);
+}
+
+bool converts_may_be_retried(const struct service *service, const struct inode *file,
+                             const struct chunk *chunk)
+{
+    const struct master_options *options = service->parts.options;
+    uint64_t now_ms = loop_now_ms();
+    /* The holds of the previous leader are lost. */
+    bool is_inherited = chunk->version >> LEASE_EPOCH_SHIFT < service->first_epoch;
+    bool is_new_leader =
+        service_is_starting(service) ||
+        now_ms - service->started_ms < options->code_retry_leases * options->lease_ms;
+    return (is_inherited && is_new_leader) ||
+           convert_is_held(&service->converts->holds, chunk->handle,
+                           sessions_has_writer(service->sessions, inode_id(file)), now_ms);
 }
 
 const struct convert_status *service_convert_status(const struct service *service)

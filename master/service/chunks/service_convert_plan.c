@@ -9,7 +9,6 @@
 
 #define JOB_OPS_MAX  256U
 #define FAILING_JOBS 4U /* in a row */
-#define RETRY_LEASES 5U /* lease times for which a file keeps its replicas for a retry */
 /* Shares of a server's free_min_bytes that a conversion leaves free. */
 #define RESERVE_GROWING_PERCENT 200U
 #define RESERVE_FREEING_PERCENT 100U
@@ -152,10 +151,6 @@ static void read_policy(struct planner *planner, const struct inode *file)
     /* A ctime far in the future is from a clock that was wrong. */
     planner->file.is_hot = ns_policy(ns, file, POLICY_CODE_AFTER_S, &value) &&
                            llabs(service_wall_ms() - attr.ctime_ms) / 1000 < (int64_t)value.value;
-    uint64_t at = attr.inode % CONVERT_RETRYABLE;
-    planner->file.expects_retry = service->converts->retryable[at].inode == attr.inode &&
-                                  planner->view.now_ms - service->converts->retryable[at].at_ms <
-                                      RETRY_LEASES * service->parts.options->lease_ms;
 }
 
 static bool is_written(const struct planner *planner, const struct chunk *chunk)
@@ -175,11 +170,8 @@ static enum convert_wait find_wait(struct planner *planner, const struct chunk *
     if (encodes_replicas && planner->file.is_hot) {
         return CONVERT_WAIT_HOT;
     }
-    /* Appenders that the last master left without an answer need time to ask this one. */
-    bool is_inherited = chunk->version >> LEASE_EPOCH_SHIFT < service->first_epoch;
-    bool may_be_retried =
-        planner->file.expects_retry || (is_inherited && service_is_starting(service));
-    if ((encodes_replicas && may_be_retried) || is_written(planner, chunk)) {
+    if ((encodes_replicas && converts_may_be_retried(service, planner->file.inode, chunk)) ||
+        is_written(planner, chunk)) {
         return CONVERT_WAIT_WRITTEN;
     }
     if (planner->hold != CONVERT_WAIT_TURN) {

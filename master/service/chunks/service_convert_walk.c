@@ -171,7 +171,11 @@ void service_convert_stop(struct service *service)
 
 void service_convert_free(struct service *service)
 {
-    while (service->converts != NULL && service->converts->jobs != NULL) {
+    if (service->converts == NULL) {
+        return;
+    }
+    while (service->converts->jobs != NULL) {
         converts_remove(service->converts, service->converts->jobs);
     }
+    convert_holds_release(&service->converts->holds);
 }

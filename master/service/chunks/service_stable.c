@@ -20,8 +20,11 @@ void service_stable_note_holder(const struct op *op, const struct lease_grant *g
     if (owner != NULL) {
         ns_attr(ns, owner, &attr);
     }
-    if (!attr.anonymous && !op_has_open(op, attr.inode)) {
+    if (op_has_open(op, attr.inode)) {
+        service_convert_hold(op->service, grant->handle, CONVERT_HOLDER_TRACKED);
+    } else if (!attr.anonymous) {
         lease_note_untracked(op->service->leases, grant);
+        service_convert_hold(op->service, grant->handle, CONVERT_HOLDER_UNTRACKED);
     }
 }
 
