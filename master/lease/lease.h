@@ -175,6 +175,7 @@ bool lease_extend(struct lease_table *table, uint64_t handle, uint16_t slot, uin
 void lease_stop_extending(struct lease_table *table, uint64_t handle);
 /* The lease went to a writer whose end the master will not notice. */
 void lease_note_untracked(struct lease_table *table, const struct lease_grant *grant);
+bool lease_is_untracked(const struct lease_table *table, uint64_t handle);
 /* True if the granted lease has expired, or nobody holds it any more. It is then neither extended
  * nor given out again, so the next writer gets a higher version. has_writers: tracked ones. */
 bool lease_freeze(struct lease_table *table, uint64_t handle, bool has_writers, uint64_t now_ms);

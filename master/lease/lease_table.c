@@ -206,6 +206,12 @@ void lease_note_untracked(struct lease_table *table, const struct lease_grant *g
     }
 }
 
+bool lease_is_untracked(const struct lease_table *table, uint64_t handle)
+{
+    const struct lease *lease = lease_find(table, handle);
+    return lease != NULL && lease->untracked_version == lease->version;
+}
+
 bool lease_freeze(struct lease_table *table, uint64_t handle, bool has_writers, uint64_t now_ms)
 {
     struct lease *lease = lease_find(table, handle);

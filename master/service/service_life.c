@@ -308,6 +308,7 @@ void service_free(struct service *service)
     service_wait_free(service);
     service_locks_free(service);
     service_fence_free(service);
+    service_stable_free(service);
     service_versions_free(service);
     service_sessions_free(service);
     replay_table_release(&service->replays);

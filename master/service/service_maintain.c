@@ -219,6 +219,7 @@ static void on_tick(struct loop_timer *timer)
         service_duty_tick(service);
         service_rollback_tick(service);
         lease_tick(service->leases, now_ms);
+        service_stable_tick(service);
         service_sessions_tick(service);
         if (!service->saw_impossible) {
             service_lengths_tick(service);

@@ -10,6 +10,7 @@ import sys
 import pytest
 
 from cluster import MIB, random_bytes
+from daemon import BIN
 from masters import GroupCluster, in_use
 from mounts import is_mounted, read, write
 from patient import patient_daemons, valid_for  # noqa: F401
@@ -18,6 +19,7 @@ from waiting import SLOW, pause, wait_until
 pytestmark = [pytest.mark.timing, pytest.mark.fuse]
 
 SESSION_S = 5 * SLOW
+PYTHON = os.path.abspath(os.path.join(os.path.dirname(__file__), "../../python"))
 
 
 def small(make_cluster, *options, session_s=600):
@@ -228,6 +230,26 @@ def test_the_unsynced_writes_of_a_killed_mount_reach_other_caches(make_cluster, 
     wait_until(lambda: len(cluster.json("sessions")) == 1, "the session has expired", 60)
     assert read(reader / "f") == cluster.get_bytes("/f")
     assert os.stat(reader / "f").st_ctime_ns > before.st_ctime_ns
+
+
+@pytest.mark.parametrize("fails_over", [False, True])
+def test_a_killed_writer_without_a_session_leaves_no_old_pages(make_cluster, make_mount,
+                                                               make_program, fails_over):
+    cluster = small(make_cluster, "--lease-ms", str(int(3000 * SLOW)))
+    cluster.put_bytes(b"o" * 4 * MIB, "/f")
+    mount = make_mount(cluster)
+    writer = make_program(mount)
+    writer.do(f"sys.path.insert(0, {PYTHON!r}); sys.dont_write_bytecode = True")
+    writer.do(f"os.environ['GFS_LIBRARY'] = {BIN + '/../lib/libgfs.so'!r}; import gfs")
+    writer.do(f"fs = gfs.connect({cluster.master.addr!r}); file = fs.open('/f', 'r+b', 0)")
+    writer.do("file.write(b'o'); file.sync()")
+    if fails_over:
+        cluster.master.restart()
+    assert read(mount / "f") == b"o" * 4 * MIB
+    writer.do(f"file.write(b'n' * {3 * MIB})")
+    wait_until(lambda: b"n" in cluster.get_bytes("/f"), "the replica has new bytes")
+    writer.end(signal.SIGKILL)
+    wait_until(lambda: read(mount / "f") == cluster.get_bytes("/f"), "the mount has them", 60)
 
 
 def test_a_killed_mount_leaves_no_lock_and_no_unlinked_file(make_cluster, make_mount, make_program):

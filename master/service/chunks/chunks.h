@@ -226,6 +226,12 @@ void service_revoke_range(struct service_revocation *revocation, const struct in
 /* ---- service_stable.c ---- */
 /* Call whenever a client is given a lease. */
 void service_stable_note_holder(const struct op *op, const struct lease_grant *grant);
+/* Likewise when a lease is extended. */
+void service_stable_note_extension(struct service *service, uint64_t handle);
+/* The chunk may change without a commit during the next lease_ms. */
+void service_stable_expect_change(struct service *service, const struct chunk *chunk);
+void service_stable_tick(struct service *service);
+void service_stable_free(struct service *service);
 /* Answers ChunksRequest.for_cache in a reply that is otherwise complete. REQUIRES: a leader. */
 void service_stable_fill(struct op *op, const struct inode *inode, Gfs__ChunksReply *reply);
 

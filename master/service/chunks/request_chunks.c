@@ -122,6 +122,12 @@ enum gfs_err service_list_chunks(struct op *op, const struct request *request,
         if (err != GFS_OK) {
             return err;
         }
+        /* A writer may still have a lease of an earlier leader. */
+        if (chunk != NULL && request->session != NULL &&
+            chunk->version >> LEASE_EPOCH_SHIFT < op->service->first_epoch &&
+            loop_now_ms() < op->service->started_ms + op->service->parts.options->lease_ms) {
+            service_stable_expect_change(op->service, chunk);
+        }
         part_count += infos[i].stripes != NULL ? infos[i].stripes->n_parts : 0;
         reply->n_chunks = i + 1;
     }

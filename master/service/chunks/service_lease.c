@@ -267,6 +267,9 @@ static enum gfs_err set_locations(struct service *service, struct chunk *chunk,
     for (uint8_t i = 0; i < grant->count; i++) {
         all_up = all_up && registry_is_up(&service->registry, grant->members[i]);
     }
+    if (chunk->doubted) { /* the round has completed or discarded a write */
+        service_stable_expect_change(service, chunk);
+    }
     chunk_doubt(chunk, !all_up);
     for (uint32_t i = 0; i < chunk->location_count; i++) {
         struct chunk_location location = chunk_location(map, chunk, i);

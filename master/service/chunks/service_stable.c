@@ -7,8 +7,89 @@
  *
  *   a new writer asks for a lease, and gets a new version (lease_freeze)
  *   a session opens the file again and reuses its lease: it commits, or it dies and is fenced
+ *
+ * The kernel's pages have no such check. A dead session's files are invalidated by its fence. Those
+ * of any other writer are invalidated when its lease has ended, because it may have died too.
  */
+#include <stdlib.h>
+#include <uthash.h>
+
 #include "chunks.h"
+
+#define LEASED_FILES_MAX LEASE_TABLE_MAX /* beyond that, the oldest are invalidated early */
+#define LEASED_SLICE     4000U           /* files in one tick */
+
+/* The table is in the order of until_ms. */
+struct service_leased_file {
+    uint64_t inode;
+    uint64_t until_ms;
+    UT_hash_handle hh;
+};
+
+static void invalidate_oldest(struct service *service)
+{
+    struct service_leased_file *file = service->leased_files;
+    const struct inode_change change = {.sequence = journal_appended(service->parts.journal),
+                                        .inode = file->inode,
+                                        .data = true};
+    if (sessions_is_watched(service->sessions, file->inode)) {
+        sessions_changed(service->sessions, &change);
+    }
+    HASH_DEL(service->leased_files, file);
+    free(file);
+}
+
+void service_stable_expect_change(struct service *service, const struct chunk *chunk)
+{
+    const struct inode *owner = chunk != NULL ? ns_chunk_owner(service->parts.ns, chunk) : NULL;
+    if (owner == NULL) {
+        return;
+    }
+    uint64_t inode = inode_id(owner);
+    struct service_leased_file *file;
+    HASH_FIND(hh, service->leased_files, &inode, sizeof(inode), file);
+    if (file != NULL) {
+        HASH_DEL(service->leased_files, file);
+    } else {
+        file = need_memory(sizeof(*file));
+    }
+    *file =
+        (struct service_leased_file){.inode = inode,
+                                     .until_ms = loop_now_ms() + service->parts.options->lease_ms};
+    HASH_ADD(hh, service->leased_files, inode, sizeof(file->inode), file);
+    if (HASH_COUNT(service->leased_files) > LEASED_FILES_MAX) {
+        invalidate_oldest(service);
+    }
+}
+
+void service_stable_tick(struct service *service)
+{
+    uint64_t now_ms = loop_now_ms();
+    for (uint32_t i = 0; i < LEASED_SLICE && service->leased_files != NULL &&
+                         service->leased_files->until_ms <= now_ms;
+         i++) {
+        invalidate_oldest(service);
+    }
+}
+
+void service_stable_free(struct service *service)
+{
+    struct service_leased_file *file = service->leased_files;
+    HASH_CLEAR(hh, service->leased_files);
+    while (file != NULL) {
+        struct service_leased_file *next = file->hh.next;
+        free(file);
+        file = next;
+    }
+}
+
+void service_stable_note_extension(struct service *service, uint64_t handle)
+{
+    if (lease_is_untracked(service->leases, handle)) {
+        service_stable_expect_change(service,
+                                     chunkmap_find(ns_chunkmap(service->parts.ns), handle));
+    }
+}
 
 /* The end of a writer shows as the release of its handle, or as the publication of its file. */
 void service_stable_note_holder(const struct op *op, const struct lease_grant *grant)
@@ -25,6 +106,7 @@ void service_stable_note_holder(const struct op *op, const struct lease_grant *g
     } else if (!attr.anonymous) {
         lease_note_untracked(op->service->leases, grant);
         service_convert_hold(op->service, grant->handle, CONVERT_HOLDER_UNTRACKED);
+        service_stable_expect_change(op->service, chunk);
     }
 }
 

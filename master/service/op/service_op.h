@@ -91,6 +91,7 @@ struct service {
     struct service_epoch *epoch_under_way;
     struct service_event_log *event_log;
     struct service_fences *fences;
+    struct service_leased_file *leased_files; /* see service_stable.c */
     struct heat *heat;
     bool heat_unsaved; /* the hot chunks changed since they were last saved */
     struct service_history *history;

@@ -356,6 +356,7 @@ static void reply_heartbeat(struct service *service, struct rpc_request *take_re
         if (!service->saw_impossible && service_removed_extends(service, msg->extend[i]) &&
             lease_extend(service->leases, msg->extend[i], slot, now_ms)) {
             extended[reply.n_extended++] = msg->extend[i];
+            service_stable_note_extension(service, msg->extend[i]);
         }
     }
     struct lineage_mark mark;
