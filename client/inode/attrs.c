@@ -216,6 +216,29 @@ enum gfs_err gfs_stat_at(struct gfs *fs, uint64_t base, const char *path,
     return operation_run(op);
 }
 
+static enum gfs_err take_within(void *arg, const ProtobufCMessage *msg)
+{
+    *(bool *)arg = ((const Gfs__LookupReply *)msg)->is_within;
+    return GFS_OK;
+}
+
+enum gfs_err inode_check_within(struct gfs *fs, uint64_t inode, uint64_t dir,
+                                const struct gfs_call *call)
+{
+    struct stat_op *self = operation_new(fs, sizeof(*self), "stat", OPERATION_PATH, call);
+    if (self == NULL) {
+        return operation_no_memory();
+    }
+    bool is_within = false;
+    attrs_make_lookup(&self->op, inode, operation_path(&self->op, inode, ""), &self->msg);
+    self->msg.within = dir;
+    operation_request(&self->op, GFS_MSG_LOOKUP, &self->msg.base, take_within);
+    self->op.call.arg = &is_within;
+    self->op.call.reads = true;
+    enum gfs_err err = operation_run(&self->op);
+    return err == GFS_OK && !is_within ? GFS_ERR_STALE_HANDLE : err;
+}
+
 enum gfs_err inode_lookup(struct gfs *fs, const char *what, const char *path, call_take_fn *take,
                           void *arg)
 {

@@ -197,6 +197,26 @@ enum gfs_err inode_client_open_session(struct inode_client *client,
     return err;
 }
 
+static _Thread_local struct {
+    inode_guard_fn *fn;
+    void *arg;
+} guard;
+
+void inode_set_guard(inode_guard_fn *fn, void *arg)
+{
+    guard.fn = fn;
+    guard.arg = arg;
+}
+
+enum gfs_err inode_client_ask_guard(uint64_t session)
+{
+    inode_guard_fn *fn = guard.fn;
+    guard.fn = NULL;
+    enum gfs_err err = fn != NULL ? fn(guard.arg, session) : GFS_OK;
+    guard.fn = fn;
+    return err;
+}
+
 enum gfs_err gfs_watch(struct gfs *fs,
                        void (*invalidate)(void *arg, const struct gfs_invalidation *what),
                        void *arg)

@@ -11,5 +11,7 @@ struct client_session *inode_client_session(struct inode_client *client);
 /* The same without the lock, but it opens a session if need be. Sets the error text. */
 enum gfs_err inode_client_open_session(struct inode_client *client,
                                        struct client_session **ret_session) GFS_MUST_CHECK;
+/* See inode_set_guard. */
+enum gfs_err inode_client_ask_guard(uint64_t session) GFS_MUST_CHECK;
 
 #endif

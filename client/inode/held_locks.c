@@ -51,6 +51,17 @@ void held_locks_forget_user(struct open_inode *inode, const struct lock_owner *o
     }
 }
 
+/* A kernel names the owner of an OFD lock by an address that it reuses, and its release of the
+ * earlier file may arrive at any time. So on a mount, locks last until the owner's last file. */
+bool held_locks_outlast_file(const struct handle *handle, const struct lock_owner *owner)
+{
+    const struct lock_user *user = handle->inode->lock_users;
+    while (user != NULL && !lock_owners_equal(&user->owner, owner)) {
+        user = user->next;
+    }
+    return user != NULL && !owner->flock && inode_has_watcher(handle->session->client);
+}
+
 bool held_locks_is_downgrade(const struct handle *handle, const struct lock_range *range)
 {
     const struct lock_set *locks = &handle->inode->locks;

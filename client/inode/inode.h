@@ -191,6 +191,9 @@ extern const struct gfs_call INODE_PLAIN;
 /* Asks the leader about the present, whatever the connection's options. */
 enum gfs_err inode_lookup(struct gfs *fs, const char *what, const char *path, call_take_fn *take,
                           void *arg) GFS_MUST_CHECK;
+/* STALE_HANDLE unless the master says that the inode is that directory, or has a name below it. */
+enum gfs_err inode_check_within(struct gfs *fs, uint64_t inode, uint64_t dir,
+                                const struct gfs_call *call) GFS_MUST_CHECK;
 /* gfs_setattr_at, with changes that gfs_inode.h cannot express. ret_changed may be NULL. */
 enum gfs_err inode_setattr(struct gfs *fs, const char *what, const char *path,
                            const Gfs__SetattrRequest *changes,
@@ -210,6 +213,8 @@ void inode_want_name_lease(struct gfs *fs);
 /* Begins a session unless there is one, and returns its id. */
 enum gfs_err inode_begin_session(struct gfs *fs, uint64_t *ret_id) GFS_MUST_CHECK;
 
+/* A flag of gfs_open_at: a directory can be opened for reading, to lock it. */
+#define INODE_CALL_DIRECTORY (1U << 23)
 /* A flag of a call: Context.restores. */
 #define INODE_CALL_RESTORES (1U << 25)
 /* A flag of a call, on a connection with a watcher: call->arg is a zeroed struct inode_extras. */
@@ -235,11 +240,30 @@ static inline bool inode_has_watcher(const struct inode_client *client)
     return client->watcher.invalidate != NULL;
 }
 
+/* The INODE_CALL_ flags that its calls may have. */
+static inline uint32_t inode_call_flags(const struct inode_client *client)
+{
+    return INODE_CALL_RESTORES | INODE_CALL_DIRECTORY |
+           (inode_has_watcher(client) ? INODE_CALL_EXTRAS : 0);
+}
+
 /* NULL: the file does not belong to a session. */
 static inline struct descriptor *descriptor_of(struct gfs_file *file)
 {
     return file->shares_cache ? CONTAINER_OF(file, struct descriptor, file) : NULL;
 }
+
+static inline uint64_t inode_file_session(const struct gfs_file *file)
+{
+    return file->context->msg.session;
+}
+
+/* Whether the lock's owner holds any range of the file. */
+bool inode_holds_lock(struct gfs_file *file, const struct gfs_lock *lock);
+/* It approves each session that this thread's next calls choose, unless they use an open file. Its
+ * own calls are exempt. NULL: none. */
+typedef enum gfs_err inode_guard_fn(void *arg, uint64_t session);
+void inode_set_guard(inode_guard_fn *guard, void *arg);
 
 /* ---- early replies (docs/internals/replay.md) ---- */
 

@@ -149,6 +149,13 @@ static bool holds_above(const struct descriptor *descriptor, const struct lock_r
     return holds;
 }
 
+bool inode_holds_lock(struct gfs_file *file, const struct gfs_lock *lock)
+{
+    const struct lock_owner owner = {.id = lock->owner, .flock = lock->flock};
+    const struct lock_range none = whole_file(owner, LOCK_MODE_NONE);
+    return holds_above(descriptor_of(file), &none);
+}
+
 /* Syncs the descriptor's cache, and the inode's current one if that is another. */
 static enum gfs_err sync_inode(struct descriptor *descriptor)
 {
@@ -160,22 +167,6 @@ static enum gfs_err sync_inode(struct descriptor *descriptor)
     }
     shared_cache_unref(current);
     return err;
-}
-
-/* A kernel names the owner of an OFD lock by an address that it reuses, and its release of the
- * earlier file may arrive at any time. So on a mount, locks last until the owner's last file. */
-static bool is_kept_by_other_file(const struct descriptor *descriptor,
-                                  const struct lock_owner *owner)
-{
-    struct inode_client *client = client_of(descriptor);
-    pthread_mutex_lock(&client->lock);
-    const struct lock_user *user = descriptor->handle->inode->lock_users;
-    while (user != NULL && !lock_owners_equal(&user->owner, owner)) {
-        user = user->next;
-    }
-    bool is_kept = user != NULL && !owner->flock && inode_has_watcher(client);
-    pthread_mutex_unlock(&client->lock);
-    return is_kept;
 }
 
 /* Makes the owner's locks in the range at most range->mode. */
@@ -196,7 +187,10 @@ static enum gfs_err lower(struct descriptor *descriptor, const struct lock_range
     strcpy(text, failure_text());
 
     pthread_mutex_lock(&inode->turn);
-    if (is_close && is_kept_by_other_file(descriptor, &range->owner)) {
+    pthread_mutex_lock(&client_of(descriptor)->lock);
+    bool is_kept = is_close && held_locks_outlast_file(descriptor->handle, &range->owner);
+    pthread_mutex_unlock(&client_of(descriptor)->lock);
+    if (is_kept) {
         pthread_mutex_unlock(&inode->turn);
         return sync_err;
     }

@@ -151,6 +151,10 @@ static enum gfs_err check_type(struct open_op *self)
 {
     struct operation *op = &self->op;
     const struct gfs_inode_attr *attr = &op->attr;
+    if (S_ISDIR(attr->mode) && (op->options.flags & INODE_CALL_DIRECTORY)) {
+        op->attr.chunk_size_bytes = GFS_CHUNK_SIZE_DEFAULT_BYTES; /* its reader needs one */
+        return GFS_OK;
+    }
     if (S_ISDIR(attr->mode)) {
         return operation_failed(op, GFS_ERR_IS_DIR, "");
     }

@@ -226,8 +226,7 @@ static void check_options(struct operation *op)
     operation_check_flags(op, options->flags,
                           follow_flags | GFS_CALL_OPEN_FILES | GFS_CALL_OBJECT_KEY |
                               GFS_CALL_NO_SESSION | GFS_CALL_AFTER_INVALIDATIONS |
-                              GFS_CALL_BYPASS_GOVERNANCE | INODE_CALL_RESTORES |
-                              (inode_has_watcher(op->client) ? INODE_CALL_EXTRAS : 0));
+                              GFS_CALL_BYPASS_GOVERNANCE | inode_call_flags(op->client));
     if (operation_has_keys(op) && (options->flags & GFS_CALL_FOLLOW) != 0) {
         operation_refuse(op, GFS_ERR_INVAL, "an object key follows no links");
     }
@@ -376,7 +375,8 @@ static enum gfs_err prepare(struct operation *op, bool has_session)
         if (op->before == NULL && op->call.msg != NULL) { /* `before` may take long */
             keepalive_carry_releases(op->session, &op->carried, &op->context.msg);
         }
-        err = op->bind != NULL ? op->bind(op) : GFS_OK;
+        err = inode_client_ask_guard(op->session->id);
+        err = err == GFS_OK && op->bind != NULL ? op->bind(op) : err;
     }
     op->began_us = clock_now_us();
     if (err == GFS_OK && op->before != NULL) {

@@ -93,9 +93,7 @@ const char *generic_take(const char *name, const char *value, struct generic_fla
            strcmp(name, FLAGS[row].off) != 0) {
         row++;
     }
-    /* mount(8) withholds `suid` and `dev` from its helpers, but passes `suid=on`. */
-    if ((row < FLAG_COUNT || is_among(name, SWITCHES)) && value != NULL &&
-        !is_among(value, "on 1 yes true ")) {
+    if ((row < FLAG_COUNT || is_among(name, SWITCHES)) && !mounts_is_on(value)) {
         return "only the value 'on' is valid for";
     }
     if (row < FLAG_COUNT) {

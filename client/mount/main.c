@@ -18,6 +18,7 @@
 #include "common/process/process.h"
 #include "disk_cache.h"
 #include "handlers.h"
+#include "holders.h"
 #include "invalidate.h"
 #include "monitor.h"
 #include "replies.h"
@@ -53,6 +54,9 @@ static void on_init(void *arg, struct fuse_conn_info *conn)
     conn->max_readahead = BDI_READ_AHEAD_BYTES;
     conn->max_background = BACKGROUND_MAX;
     mount->can_expire = (conn->capable & FUSE_CAP_EXPIRE_ONLY) != 0;
+    if (!mount->can_expire) {
+        vfs_spare_names(mount->vfs);
+    }
 }
 
 /* A stat may be answered from the kernel's cache, but an open always needs the daemon. Nothing else
@@ -231,7 +235,6 @@ static void log_lost_changes(void *arg, uint32_t count, const char *why)
 /* Logs its failure. */
 static bool start_vfs(struct mount *mount)
 {
-    static const struct fuse_custom_io IO = {.read = request_read, .writev = transfer_write};
     const struct vfs_host host = {.arg = mount,
                                   .done = replies_send,
                                   .invalidate_inode = invalidate_inode,
@@ -239,6 +242,7 @@ static bool start_vfs(struct mount *mount)
                                   .thread_state = request_thread_state,
                                   .read_groups = request_read_groups,
                                   .repeats_call = request_repeats_call,
+                                  .is_holder = holders_is_holder,
                                   .sync_failed = log_failed_sync,
                                   .writes_lost = log_lost_writes,
                                   .changes_lost = log_lost_changes};
@@ -251,14 +255,21 @@ static bool start_vfs(struct mount *mount)
                                             mount->options.async_close || mount->options.async,
                                         .async = mount->options.async,
                                         .caches_missing_names = mount->options.caches_missing_names,
+                                        .is_exclusive = mount->options.is_exclusive,
                                         .memory_bytes = mount->options.memory_bytes,
                                         .names_max = mount->options.caches_no_names ? 0 : NAMES_MAX,
                                         .threads = WORKERS_MAX};
-    int code = -fuse_session_custom_io(mount->session, &IO, fuse_session_fd(mount->session));
-    if (code != 0 || vfs_new(mount->fs, &options, &host, &mount->vfs) != GFS_OK) {
-        log_plain("gfs-mount: %s", code != 0 ? strerror(code) : gfs_last_error());
+    gfs_set_session_name(mount->fs, mount->options.mountpoint);
+    enum gfs_err err = vfs_new(mount->fs, &options, &host, &mount->vfs);
+    /* A successor resumes once it has the device. The first daemon locks before it mounts. */
+    if (err == GFS_OK && !mount->daemon.is_successor) {
+        err = vfs_resume(mount->vfs, (uint32_t)getppid(), false);
+        err = err == GFS_OK && options.is_exclusive ? vfs_lock_root(mount->vfs) : err;
     }
-    return mount->vfs != NULL;
+    if (err != GFS_OK) {
+        log_plain("gfs-mount: %s", gfs_last_error());
+    }
+    return err == GFS_OK;
 }
 
 static const char *retire(void *arg)
@@ -290,15 +301,19 @@ static bool announce(const struct mount *mount)
 
 static bool serve(struct mount *mount)
 {
-    gfs_set_session_name(mount->fs, mount->options.mountpoint);
-    if (!start_vfs(mount) || !watchdog_start(mount)) {
+    static const struct fuse_custom_io IO = {.read = request_read, .writev = transfer_write};
+    int code = -fuse_session_custom_io(mount->session, &IO, fuse_session_fd(mount->session));
+    if (code != 0) {
+        log_plain("gfs-mount: %s", strerror(code));
+    }
+    if (code != 0 || !watchdog_start(mount)) {
         return false;
     }
     struct fuse_loop_config *config = fuse_loop_cfg_create();
     bool served = config != NULL && (mount->daemon.is_successor || announce(mount));
     log_start_writer();
-    if (served &&
-        vfs_resume(mount->vfs, (uint32_t)getppid(), mount->daemon.is_successor) != GFS_OK) {
+    if (served && mount->daemon.is_successor &&
+        vfs_resume(mount->vfs, (uint32_t)getppid(), true) != GFS_OK) {
         log_plain("gfs-mount: %s", gfs_last_error());
         served = false;
     }
@@ -352,8 +367,8 @@ static int run_daemon(struct mount *mount)
     bool connected = connect_cluster(mount);
     background_cancel_deadline();
     connected = connected && disk_cache_start(mount);
-    bool served =
-        connected && (options->is_fake || (open_saved(mount) && attach(mount) && serve(mount)));
+    bool served = connected && (options->is_fake || (open_saved(mount) && start_vfs(mount) &&
+                                                     attach(mount) && serve(mount)));
     if (!served && mount->daemon.is_successor) {
         log_flush();
         _exit(options->failure_status); /* the mount and the session are left to the next */

@@ -45,4 +45,10 @@ static inline uint64_t mount_swap_root(const struct mount *mount, uint64_t numbe
     return number == mount->root.inode ? FUSE_ROOT_ID : number;
 }
 
+/* Programs skip a directory entry with the number 0. */
+static inline uint64_t mount_shown_number(const struct mount *mount, uint64_t inode)
+{
+    return mount->options.has_small_inodes && inode != 0 ? (inode - 1) % UINT32_MAX + 1 : inode;
+}
+
 #endif

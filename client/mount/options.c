@@ -9,6 +9,7 @@
 
 #include "client/cache/cache.h"
 #include "common/base/base.h"
+#include "common/mounts/mounts.h"
 #include "common/process/process.h"
 #include "common/when/when.h"
 #include "gfs_admin.h"
@@ -37,6 +38,7 @@ static const char USAGE[] =
     "  --credential FILE   the credential (default: as for gfsctl)\n"
     "  -f, --foreground    stay in the foreground\n"
     "  -o allow_other      let other users use the mount\n"
+    "  -o exclusive        fail if another exclusive mount has the directory\n"
     "  -o ro, nosuid, ...  as for any file system\n"
     "\n"
     "connection:\n"
@@ -155,12 +157,8 @@ static uint64_t parse_cache_size(const char *text)
     return bytes;
 }
 
-static void parse_option(struct options *options, char *name)
+static void parse_option(struct options *options, const char *name, char *value)
 {
-    char *value = strchr(name, '=');
-    if (value != NULL) {
-        *value++ = '\0';
-    }
     if (value != NULL && strcmp(name, "master") == 0) {
         options->master = parse_masters(value);
     } else if (value != NULL && strcmp(name, "connect_timeout") == 0) {
@@ -197,6 +195,8 @@ static void parse_option(struct options *options, char *name)
         options->async_close = true;
     } else if (value == NULL && strcmp(name, "nobusy_poll") == 0) {
         options->never_polls = true;
+    } else if (value == NULL && strcmp(name, "exclusive") == 0) {
+        options->is_exclusive = true;
     } else if (value == NULL && strcmp(name, "ino32") == 0) {
         options->has_small_inodes = true;
     } else {
@@ -207,20 +207,11 @@ static void parse_option(struct options *options, char *name)
     }
 }
 
-/* A comma between double quotes, as in an SELinux context, separates nothing. */
 static void parse_list(struct options *options, char *list)
 {
-    for (char *at = list; *at != '\0'; at++) {
-        char *closing = *at == '"' ? strchr(at + 1, '"') : NULL;
-        if (closing != NULL) {
-            at = closing;
-        } else if (*at == ',') {
-            *at = '\0';
-            parse_option(options, list);
-            list = at + 1;
-        }
+    for (char *name, *value; (name = mounts_next_option(&list, &value)) != NULL;) {
+        parse_option(options, name, value);
     }
-    parse_option(options, list);
 }
 
 /* gfs:/SUBDIR or gfs://MASTERS/SUBDIR */
@@ -335,6 +326,9 @@ void options_parse(int argc, char **argv, struct options *ret_options)
     }
     parse_operands(argc - optind, argv + optind, &options);
     complete_cache(&options);
+    if (options.at_ms != 0 && options.is_exclusive) {
+        refuse("a mount of the past takes no lock; remove", "exclusive");
+    }
     if (options.at_ms != 0) {
         parse_generic(&options, "ro", NULL);
     }

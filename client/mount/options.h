@@ -34,6 +34,7 @@ struct options {
     bool caches_missing_names; /* lookupcache=all */
     bool caches_no_names;      /* lookupcache=none */
     bool shows_cluster_ids;    /* idmap=none */
+    bool is_exclusive;
     bool foreground;
     bool allow_other;
 };

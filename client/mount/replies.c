@@ -27,16 +27,10 @@ static int to_errno(const struct vfs_op *op)
     return op->err == GFS_ERR_CANCELLED ? EINTR : code;
 }
 
-/* Programs skip a directory entry with the number 0. */
-static uint64_t shown_number(const struct mount *mount, uint64_t inode)
-{
-    return mount->options.has_small_inodes && inode != 0 ? (inode - 1) % UINT32_MAX + 1 : inode;
-}
-
 static struct stat to_stat(const struct mount *mount, const struct gfs_inode_attr *attr)
 {
     return (struct stat){
-        .st_ino = shown_number(mount, attr->inode),
+        .st_ino = mount_shown_number(mount, attr->inode),
         .st_mode = attr->mode,
         .st_nlink = attr->nlink,
         .st_uid = idmap_to_local(mount->idmap.user, attr->uid),

@@ -69,6 +69,15 @@ long signals_system_call(uint32_t tid)
     return end != text ? number : -1;
 }
 
+uint32_t signals_parent(uint32_t tid)
+{
+    static const char LABEL[] = "\nPPid:";
+    char text[PROC_FILE_BYTES];
+    read_proc(tid, "status", text);
+    const char *line = strstr(text, LABEL);
+    return line != NULL ? (uint32_t)strtoul(line + strlen(LABEL), NULL, 10) : 0;
+}
+
 enum node_thread_state signals_thread_state(uint32_t tid, uint64_t *ret_cpu_ms)
 {
     static const char LABEL[] = "\nState:\t";

@@ -20,6 +20,8 @@ enum signals_kind signals_of_thread(uint32_t tid);
 bool signals_is_kernel_thread(uint32_t tid);
 /* The number of the system call in which it waits; -1: not known. */
 long signals_system_call(uint32_t tid);
+/* 0: it has none. */
+uint32_t signals_parent(uint32_t tid);
 /* It reads no file that /proc would make it wait for. */
 enum node_thread_state signals_thread_state(uint32_t tid, uint64_t *ret_cpu_ms);
 

@@ -195,6 +195,11 @@ bool supervised_attach(struct fuse_session *session, uint64_t root, const char *
     return true;
 }
 
+dev_t supervised_device(void)
+{
+    return self.device_number;
+}
+
 void supervised_ready(supervised_retire_fn *retire, void *arg)
 {
     self.retire = retire;

@@ -9,6 +9,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #include "options.h"
 
@@ -38,6 +39,8 @@ void supervised_await_turn(void);
 /* Mounts the file system unless it is mounted, and connects the session to it. Logs its failure. */
 bool supervised_attach(struct fuse_session *session, uint64_t root, const char *user,
                        const char *kernel_options);
+/* The number of the mounted file system, after that. */
+dev_t supervised_device(void);
 /* Reports that requests are being served. */
 void supervised_ready(supervised_retire_fn *retire, void *arg);
 /* Ends the process if its supervisor has just ended, so that it cannot pass for a healthy mount. */

@@ -6,6 +6,9 @@
  *
  * The kernel takes no lock when it renews a name, so it may handle that reply after an
  * invalidation. The invalidation of a name that was given recently is therefore repeated.
+ *
+ * Before Linux 6.2, an invalidation also detaches the mounts at and below the name. Then a name
+ * that may still be right skips it, and stays `repeated` until the kernel's copy has expired.
  */
 #include <string.h>
 
@@ -14,6 +17,7 @@
 /* The kernel starts a name's lifetime later than the table does. */
 #define LIFETIME_MS ((NODE_CACHE_S + 60U) * 1000ULL)
 #define EXPIRY_MS   10000U /* names expire in batches */
+#define SPARED_S    1U
 #define REPEAT_MS   (5 * NODE_REPLY_MS)
 
 struct node_name {
@@ -92,17 +96,28 @@ static struct node *lost_by(struct node_table *table, const struct node_name *en
     return node == NULL || node_is_file(node) ? node : table->root;
 }
 
-static void make_stale(struct node_table *table, struct node_name *take_entry, struct node *lost)
+void nodes_spare_names(struct node_table *table)
+{
+    table->spares_names = true;
+}
+
+static void make_stale(struct node_table *table, struct node_name *take_entry, struct node *lost,
+                       bool has_changed)
 {
     struct node_name *entry = take_entry;
     note_lost(entry, lost);
     entry->was_valid = lost == NULL;
     entry->dir->valid_stale_count += entry->was_valid;
-    entry->repeat_ms = nodes_kernel_ms(table) < entry->given_ms + REPEAT_MS
-                           ? nodes_kernel_ms(table) + REPEAT_MS
-                           : 0;
+    uint64_t now_ms = nodes_kernel_ms(table);
+    uint64_t wait_ms = REPEAT_MS + (table->spares_names ? SPARED_S * 1000 : 0);
+    bool is_recent = now_ms < entry->given_ms + wait_ms;
+    entry->repeat_ms = is_recent || (table->spares_names && !has_changed) ? now_ms + wait_ms : 0;
     table->stale_count++;
-    DL_APPEND(entry->dir->stale_names, entry);
+    if (table->spares_names && !has_changed) {
+        DL_APPEND(entry->dir->repeated_names, entry);
+    } else {
+        DL_APPEND(entry->dir->stale_names, entry);
+    }
     node_touch(table, entry->dir);
 }
 
@@ -123,7 +138,7 @@ void node_restore_name(struct node_table *table, struct node *dir, const char *n
 {
     struct node_name *entry = name_new(table, dir, name);
     entry->copy = copy;
-    make_stale(table, entry, table->root);
+    make_stale(table, entry, table->root, false);
 }
 
 static void free_stale(struct node_table *table, struct node_name *take_entry)
@@ -164,20 +179,20 @@ uint32_t node_give_name(struct node_table *table, const struct node_task *task, 
     struct node_name *entry = take(table, dir, name);
     /* The reply has overtaken the invalidation, and other callers still use the earlier inode. */
     if (entry != NULL && entry->inode != 0 && (attr == NULL || attr->inode != entry->inode)) {
-        make_stale(table, entry, lost_by(table, entry));
+        make_stale(table, entry, lost_by(table, entry), true);
         entry = NULL;
     }
     if (entry == NULL) {
         entry = name_new(table, dir, name);
     }
     if (HASH_COUNT(table->names) >= table->names_max) {
-        make_stale(table, untrack(table, table->names), NULL);
+        make_stale(table, untrack(table, table->names), NULL, false);
     }
     entry->inode = attr != NULL ? attr->inode : 0;
     entry->given_ms = nodes_kernel_ms(table);
     HASH_ADD_KEYPTR(hh, table->names, &entry->key, key_bytes(entry), entry);
     DL_APPEND(dir->names, entry);
-    return NODE_CACHE_S;
+    return table->spares_names ? SPARED_S : NODE_CACHE_S;
 }
 
 /* Another mount may have replaced the file earlier, and that invalidation will find no entry. A
@@ -234,11 +249,11 @@ void node_name_moved(struct node_table *table, struct node *from_dir, const char
     struct node_name *entry = moved_name(table, from_dir, from, to_dir, to);
     if (swaps) {
         struct node_name *other = moved_name(table, to_dir, to, from_dir, from);
-        make_stale(table, other, other->lost);
+        make_stale(table, other, other->lost, false);
     } else {
         remove_entry(table, to_dir, to);
     }
-    make_stale(table, entry, entry->lost);
+    make_stale(table, entry, entry->lost, false);
 }
 
 void node_invalidate_name(struct node_table *table, struct node *dir, const char *name)
@@ -255,7 +270,7 @@ void node_invalidate_name(struct node_table *table, struct node *dir, const char
         nodes_stamp(table, node->inode, NULL);
         node_want(table, node, true, NODE_NO_PAGES);
     }
-    make_stale(table, entry, lost_by(table, entry));
+    make_stale(table, entry, lost_by(table, entry), true);
 }
 
 void node_invalidate_names(struct node_table *table, struct node *dir)
@@ -263,7 +278,7 @@ void node_invalidate_names(struct node_table *table, struct node *dir)
     node_note_present(table, dir, NULL);
     outdate_stale(table, dir, NULL);
     while (dir->names != NULL) {
-        make_stale(table, untrack(table, dir->names), table->root);
+        make_stale(table, untrack(table, dir->names), table->root, false);
     }
 }
 
@@ -273,7 +288,11 @@ bool node_next_name(struct node_table *table, struct node *dir, struct node_effe
     if (entry != NULL && node_is_kernel_due(table, dir, entry->repeat_ms)) {
         DL_DELETE(dir->repeated_names, entry);
         entry->repeat_ms = 0;
-        DL_APPEND(dir->stale_names, entry);
+        if (table->spares_names) {
+            free_stale(table, entry);
+        } else {
+            DL_APPEND(dir->stale_names, entry);
+        }
         node_touch(table, dir);
     }
     if (dir->is_invalidating_name || dir->stale_names == NULL) {

@@ -249,6 +249,7 @@ struct node_table {
     struct node_copier copier;
     uint64_t memory_max_bytes;
     uint32_t names_max;
+    bool spares_names; /* see nodes_spare_names */
 
     uint64_t now_ms;
     uint64_t lag_ms; /* of the kernel's clock */

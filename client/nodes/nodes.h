@@ -142,6 +142,9 @@ void node_overlay(const struct node_deferred *changes, struct gfs_inode_attr *in
 
 /* ---- names in the task's node, or in `dir` ---- */
 
+/* From now on, only a name that is known to have changed is invalidated. Others are left to expire,
+ * so all are cached only briefly. */
+void nodes_spare_names(struct node_table *table);
 /* Returns for how many seconds the kernel may cache it. attr NULL: the name is missing. */
 uint32_t node_give_name(struct node_table *table, const struct node_task *task, struct node *dir,
                         const char *name, const struct gfs_inode_attr *attr);

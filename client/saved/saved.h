@@ -34,6 +34,7 @@ enum saved_type {
     SAVED_RETRY = 11,
     SAVED_HTTP = 12, /* the address of the metrics, as text */
     SAVED_LOSS = 13,
+    SAVED_HOLDER = 14,
     SAVED_RECEIPT = 20,
     SAVED_LOST_CHANGES = 21, /* no fsync has reported that yet */
 };
@@ -94,6 +95,13 @@ struct saved_handle {
     uint8_t bypasses_pages;
     _Atomic uint8_t is_unsynced;
     _Atomic uint8_t has_failed; /* changes are lost */
+};
+
+/* While a program holds a lock through the handle, or has lost it with the session. */
+struct saved_holder {
+    uint64_t handle, owner;
+    uint32_t threads[2]; /* that took the lock, and opened the file */
+    uint8_t flock;
 };
 
 /* The last reply to a READDIR. The listing goes on at `position + i` after the i-th name. */

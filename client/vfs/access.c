@@ -10,16 +10,6 @@
 
 #include "op.h"
 
-static bool is_member(const struct gfs_caller *user, uint32_t gid)
-{
-    for (size_t i = 0; i < user->group_count; i++) {
-        if (user->groups[i] == gid) {
-            return true;
-        }
-    }
-    return user->gid == gid;
-}
-
 /* The algorithm of acl(5) for a user who is not the owner. The mode's group bits are the mask. */
 static bool acl_allows(const struct gfs_caller *user, const struct gfs_inode_attr *attr,
                        const char *acl, size_t acl_bytes, unsigned wanted)
@@ -33,7 +23,7 @@ static bool acl_allows(const struct gfs_caller *user, const struct gfs_inode_att
         unsigned tag = le16toh(entry.e_tag);
         uint32_t id = tag == ACL_GROUP ? attr->gid : le32toh(entry.e_id);
         bool grants = (le16toh(entry.e_perm) & wanted) == wanted;
-        bool is_group = (tag == ACL_GROUP || tag == ACL_NAMED_GROUP) && is_member(user, id);
+        bool is_group = (tag == ACL_GROUP || tag == ACL_NAMED_GROUP) && op_is_member(user, id);
         if ((tag == ACL_USER && id == user->uid) || (is_group && grants)) {
             return grants && passes_mask;
         }
@@ -45,7 +35,7 @@ static bool acl_allows(const struct gfs_caller *user, const struct gfs_inode_att
 static bool mode_allows(const struct gfs_caller *user, const struct gfs_inode_attr *attr,
                         unsigned wanted)
 {
-    unsigned shift = attr->uid == user->uid ? 6 : is_member(user, attr->gid) ? 3 : 0;
+    unsigned shift = attr->uid == user->uid ? 6 : op_is_member(user, attr->gid) ? 3 : 0;
     return ((attr->mode >> shift) & wanted) == wanted;
 }
 

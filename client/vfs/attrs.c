@@ -249,6 +249,29 @@ void op_listxattr(struct op *op)
     op_getxattr(op);
 }
 
+/* The kernel leaves it to the daemon, and a master without credentials does not know the caller. */
+static enum gfs_err clear_setgid(struct op *op, struct op_call *storage)
+{
+    const struct vfs_op *req = op->req;
+    if (op->vfs->options.identity.is_proven || req->uid == 0 ||
+        strcmp(req->name, "system.posix_acl_access") != 0) {
+        return GFS_OK;
+    }
+    enum gfs_err err = op_stat(op);
+    if (err != GFS_OK || !(op->attr.mode & S_ISGID)) {
+        return err;
+    }
+    op_read_groups(op, storage);
+    if (!op_is_member(&storage->caller, op->attr.gid)) {
+        op->attr.mode &= ~(uint32_t)S_ISGID;
+        inode_set_request(0); /* a successor would skip this step */
+        err = gfs_setattr_at(op->vfs->fs, req->inode, "", &op->attr, GFS_SET_MODE, NULL,
+                             &storage->call);
+        inode_set_request(req->number);
+    }
+    return err;
+}
+
 static enum gfs_err set_xattr(struct op *op)
 {
     const struct vfs_op *req = op->req;
@@ -256,6 +279,10 @@ static enum gfs_err set_xattr(struct op *op)
     const struct gfs_call *call = op_call(op, &storage);
     if (req->type == VFS_REMOVEXATTR) {
         return gfs_removexattr_at(op->vfs->fs, req->inode, "", req->name, call);
+    }
+    enum gfs_err err = clear_setgid(op, &storage);
+    if (err != GFS_OK) {
+        return err;
     }
     return gfs_setxattr_at(op->vfs->fs, req->inode, "", req->name, req->data, req->len_bytes,
                            req->flags, call);

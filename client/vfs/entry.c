@@ -281,6 +281,7 @@ static void destroy(struct vfs *vfs)
     nodes_free(vfs->nodes);
     pthread_cond_destroy(&vfs->changed);
     pthread_mutex_destroy(&vfs->lock);
+    pthread_mutex_destroy(&vfs->root_mutex);
     free(vfs);
 }
 
@@ -309,6 +310,7 @@ enum gfs_err vfs_new(struct gfs *fs, const struct vfs_options *options, const st
     vfs->sync = op_sync;
     vfs->nodes = nodes_new(&options->root, options->names_max, options->memory_bytes);
     pthread_mutex_init(&vfs->lock, NULL);
+    pthread_mutex_init(&vfs->root_mutex, NULL);
     clock_cond_init(&vfs->changed);
     fs->limits_read_waits = true;
     meter_exempt_calls(fs->meter);
@@ -327,6 +329,13 @@ enum gfs_err vfs_new(struct gfs *fs, const struct vfs_options *options, const st
     }
     *ret_vfs = vfs;
     return GFS_OK;
+}
+
+void vfs_spare_names(struct vfs *vfs)
+{
+    vfs_lock(vfs);
+    nodes_spare_names(vfs->nodes);
+    vfs_unlock_quietly(vfs);
 }
 
 bool vfs_stop(struct vfs *vfs)
@@ -350,6 +359,7 @@ void vfs_free(struct vfs *vfs)
     pthread_join(vfs->timer, NULL);
     enum gfs_err err = inode_sync_changes(vfs->fs);
     (void)err; /* the end of the session reports what is left */
+    gfs_abandon(vfs->root_lock);
     err = inode_watch_at_once(vfs->fs, NULL);
     (void)err;
     vfs_lock(vfs);

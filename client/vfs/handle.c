@@ -52,6 +52,7 @@ void vfs_handle_release(struct vfs_handle *handle)
     struct vfs *vfs = handle->vfs;
     assert(vfs->handles != NULL);
     HASH_DEL(vfs->handles, handle);
+    vfs_forget_holders(handle);
     if (handle->file != NULL) {
         inode_tag_file(handle->file, 0);
     }
@@ -129,6 +130,7 @@ void vfs_handle_unref(struct vfs_handle *handle)
     struct vfs *vfs = handle->vfs;
     node_release_handle(vfs->nodes, &handle->core);
     node_remove_handle(vfs->nodes, &handle->core);
+    vfs_forget_holders(handle); /* of a lock that was granted after the release */
     saved_remove(vfs->options.saved, handle->saved);
     if (handle->file != NULL) {
         handle->close_job.run = close_file;

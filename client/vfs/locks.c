@@ -49,6 +49,11 @@ static enum gfs_err check_granted(struct op *op, enum gfs_err err)
 
 static void lock_set(struct op *op)
 {
+    if (op->req->lock.type == GFS_LOCK_NONE && !op->keeps_lock) {
+        op_forget_holder(op);
+    } else if (op->req->lock.type != GFS_LOCK_NONE && op->err == GFS_OK) {
+        op->err = op_note_holder(op);
+    }
     if (op->err == GFS_OK && acquires(op)) {
         op_revalidate(op, op->handle->file, op_complete);
     } else if (op->err == GFS_OK && op->req->lock.type == GFS_LOCK_NONE &&
@@ -65,8 +70,11 @@ static enum gfs_err set_lock(struct op *op)
                                   .flags = INODE_CALL_EXTRAS,
                                   .cancel = op->cancel,
                                   .arg = &op->extras};
-    enum gfs_err err = gfs_setlk(op->handle->file, &op->req->lock, 0, &call);
-    if (err == GFS_OK && op->req->lock.type == GFS_LOCK_NONE) {
+    const struct gfs_lock *lock = &op->req->lock;
+    enum gfs_err err = gfs_setlk(op->handle->file, lock, 0, &call);
+    op->keeps_lock =
+        (lock->start != 0 || lock->len_bytes != 0) && inode_holds_lock(op->handle->file, lock);
+    if (err == GFS_OK && lock->type == GFS_LOCK_NONE) {
         err = inode_take_lost_changes(op->vfs->fs);
     }
     return check_granted(op, err);

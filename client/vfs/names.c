@@ -37,13 +37,18 @@ static enum gfs_err look_up(struct op *op)
 {
     const struct vfs_op *req = op->req;
     struct op_call storage;
+    const struct vfs_options *options = &op->vfs->options;
     struct gfs_call *call = op_call(op, &storage);
-    bool stays = strcmp(req->name, ".") == 0 ||
-                 (is_dots(req->name) && req->inode == op->vfs->options.root.inode);
+    bool stays =
+        strcmp(req->name, ".") == 0 || (is_dots(req->name) && req->inode == options->root.inode);
     call->flags |= GFS_CALL_AFTER_INVALIDATIONS;
     for (uint32_t tries = 1;; tries++) {
         enum gfs_err err =
             gfs_stat_at(op->vfs->fs, req->inode, stays ? "" : req->name, &op->attr, call);
+        /* The kernel asks for these names to open a file handle, which can name any inode. */
+        if (err == GFS_OK && is_dots(req->name) && strcmp(options->root_path, "/") != 0) {
+            err = inode_check_within(op->vfs->fs, op->attr.inode, options->root.inode, call);
+        }
         if (err != GFS_OK || !op->task.is_retry) {
             return err;
         }
@@ -244,9 +249,25 @@ static void linked(struct op *op)
 }
 
 /* The kernel has locked the directory, so it must not wait behind the file's writes. */
+static void begin_link(struct op *op)
+{
+    const struct node *node = op->task.node;
+    if (node->attr.nlink == 0 && node->sync.has_failed) {
+        op_end(op, GFS_ERR_IO);
+    } else {
+        op_run(op, NODE_QUERIES, make_link, linked);
+    }
+}
+
+/* The first name of a temporary file publishes it, and so must follow its data. */
 void op_link(struct op *op)
 {
-    op_run(op, NODE_QUERIES, make_link, linked);
+    const struct node *node = op->task.node;
+    if (node->attr.nlink > 0 || (!node->sync.is_wanted && !node->sync.is_running)) {
+        begin_link(op);
+    } else if (op_then(op, begin_link)) {
+        node_wait_sync(op->vfs->nodes, &op->task);
+    }
 }
 
 /* ---- removals ---- */

@@ -268,7 +268,10 @@ static void run_job(struct job *job)
         inode_want_name_lease(op->vfs->fs);
     }
     inode_set_request(op->req != NULL ? op->req->number : 0);
+    bool opens_writer = (op->flags & OP_OPENS) && (op->open_flags & GFS_OPEN_WRITE);
+    inode_set_guard(op->is_changing || opens_writer ? op_guard : NULL, op);
     enum gfs_err err = op->work(op);
+    inode_set_guard(NULL, NULL);
     inode_set_request(0);
     op_worked(op, err);
 }

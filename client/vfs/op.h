@@ -19,8 +19,9 @@
 #include "common/base/base.h"
 #include "vfs.h"
 
-#define OP_PATIENCE_MS  1000U /* for which work waits for chunkservers before it stalls */
-#define OP_UNSENT_SLOTS 256U
+#define OP_PATIENCE_MS    1000U /* for which work waits for chunkservers before it stalls */
+#define OP_UNSENT_SLOTS   256U
+#define VFS_ROOT_LOCK_TAG UINT64_MAX /* for inode_tag_file */
 #define OP_ATTR_INIT                                 \
     {                                                \
         .struct_size = sizeof(struct gfs_inode_attr) \
@@ -50,6 +51,14 @@ enum vfs_pool {
 
 struct dir;
 
+/* An owner that holds a lock through a handle, or has lost it with the session. */
+struct vfs_holder {
+    struct saved_holder record;
+    void *saved; /* may be NULL */
+    uint64_t locked_at;
+    struct vfs_holder *next;
+};
+
 /* An open file or directory. The kernel, operations and an unsynced state each hold it. */
 struct vfs_handle {
     struct node_handle core; /* first */
@@ -62,8 +71,10 @@ struct vfs_handle {
     bool is_lost;               /* in a restart: its changes, or even `file` */
     struct saved_handle *saved; /* may be NULL */
     uint32_t uid;
+    uint32_t opener; /* a thread; 0: not known */
 
     uint32_t refs;
+    struct vfs_holder *holders;
     /* for the running sync */
     struct vfs_handle *next_synced;
     enum gfs_err sync_err;
@@ -129,6 +140,7 @@ struct op {
     bool was_cached;
     bool has_no_xattrs; /* of its inode */
     bool has_lock;      /* work has taken one of the mount's own */
+    bool keeps_lock;    /* its owner still has a range after this unlock */
     bool wants_chunk, was_created;
     bool is_data_only; /* of a sync */
     bool wants_lease;  /* a name lease would have spared it its request */
@@ -154,6 +166,10 @@ struct vfs {
     pthread_t timer;
 
     atomic_uint unsent[OP_UNSENT_SLOTS]; /* ended operations until their `done`, by thread */
+
+    _Atomic uint64_t guarded_session; /* its changes need no further check */
+    pthread_mutex_t root_mutex;       /* of the next; comes before all other locks */
+    struct gfs_file *root_lock;       /* of an exclusive mount; may be NULL, or have expired */
 
     pthread_mutex_t lock;   /* of the rest */
     pthread_cond_t changed; /* for the timer */
@@ -215,6 +231,16 @@ struct gfs_call *op_call(const struct op *op, struct op_call *ret_storage);
 struct gfs_call *op_call_with_extras(struct op *op, struct op_call *ret_storage);
 void op_read_groups(const struct op *op, struct op_call *storage);
 
+static inline bool op_is_member(const struct gfs_caller *user, uint32_t gid)
+{
+    for (size_t i = 0; i < user->group_count; i++) {
+        if (user->groups[i] == gid) {
+            return true;
+        }
+    }
+    return user->gid == gid;
+}
+
 /* ---- handle.c ---- */
 
 /* The caller has the one reference. `take_file` is NULL for a directory. */
@@ -247,6 +273,17 @@ struct dir {
     uint64_t ticket;             /* taken before it was fetched */
     struct saved_listing *saved; /* may be NULL */
 };
+
+/* ---- guard.c ---- */
+
+/* The SETLK has got its lock. SESSION_EXPIRED: and lost it. */
+enum gfs_err op_note_holder(struct op *op) GFS_MUST_CHECK;
+/* The owner of the operation's lock holds nothing any more. */
+void op_forget_holder(const struct op *op);
+void vfs_add_holder(struct vfs_handle *handle, const struct saved_holder *record, void *saved);
+void vfs_forget_holders(struct vfs_handle *handle);
+/* An inode_guard_fn for the work of a change. */
+enum gfs_err op_guard(void *op, uint64_t session) GFS_MUST_CHECK;
 
 /* ---- the first step of each operation ---- */
 

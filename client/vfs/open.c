@@ -24,6 +24,7 @@ static struct vfs_handle *give_handle(struct op *op)
     /* Through its pages, the kernel would split an append at a page boundary. */
     handle->bypasses_pages = (op->open_flags & GFS_OPEN_WRITE) && (req->flags & O_APPEND);
     handle->uid = req->uid;
+    handle->opener = req->thread;
     req->bypasses_pages = handle->bypasses_pages;
     req->opened = vfs_handle_give(handle, req);
     return handle;
@@ -71,9 +72,10 @@ void op_open(struct op *op)
     const struct node *node = op->task.node;
     struct vfs_handle *pin = node_take_pin(op->vfs->nodes, &op->task);
     op->open_flags = open_flags(op->req->flags);
-    if (pin == NULL || pin->flags != op->open_flags || pin->uid != op->req->uid) {
+    if (pin == NULL || pin->flags != op->open_flags || pin->uid != op->req->uid ||
+        ((pin->flags & GFS_OPEN_WRITE) &&
+         inode_file_session(pin->file) != op->vfs->guarded_session)) {
         op->handle2 = pin;
-
         op_run(op, NODE_QUERIES, open_inode, opened);
         return;
     }

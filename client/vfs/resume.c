@@ -118,10 +118,27 @@ static void restore_listings(const struct vfs *vfs, struct saved *saved)
     }
 }
 
+static void restore_holders(const struct vfs *vfs, struct saved *saved)
+{
+    for (struct saved_holder *at = NULL; (at = saved_next(saved, SAVED_HOLDER, at)) != NULL;) {
+        struct vfs_handle *handle = find(vfs, at->handle);
+        if (handle != NULL) {
+            vfs_add_holder(handle, at, at);
+        } else {
+            saved_remove(saved, at);
+        }
+    }
+}
+
 /* No operation runs yet, so the handles need no lock. */
 static bool claim(void *arg, uint64_t tag, struct gfs_file *file)
 {
-    struct vfs_handle *handle = find(arg, tag);
+    struct vfs *vfs = arg;
+    if (tag == VFS_ROOT_LOCK_TAG) {
+        vfs->root_lock = file;
+        return true;
+    }
+    struct vfs_handle *handle = find(vfs, tag);
     if (handle == NULL) {
         return false;
     }
@@ -185,6 +202,7 @@ enum gfs_err vfs_resume(struct vfs *vfs, uint32_t pid, bool is_successor)
         }
     }
     restore_listings(vfs, saved);
+    restore_holders(vfs, saved);
     vfs_unlock(vfs);
 
     enum gfs_err err = inode_resume(vfs->fs, &args);

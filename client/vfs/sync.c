@@ -292,6 +292,7 @@ void op_flush(struct op *op)
     handle->is_owner_process |= handle->lock_owner == op->req->lock.owner;
     handle->closed_at = handle->lock_owner != 0 && !handle->is_owner_process ? op->task.ticket : 0;
     handle->closed_ms = op->began_ms;
+    op_forget_holder(op);
     if (!(handle->flags & GFS_OPEN_WRITE) ||
         (!sync->is_wanted && !sync->is_running && !sync->has_failed && !sync->is_data_only)) {
         flushed(op);

@@ -90,6 +90,13 @@ enum vfs_answer {
     VFS_UNKNOWN,
 };
 
+/* A lock that has ended with the mount's session, and whose file is still open. */
+struct vfs_lost_lock {
+    uint64_t inode;
+    uint32_t uid;        /* that opened the file */
+    uint32_t threads[2]; /* that took the lock, and opened the file; 0: not known */
+};
+
 struct vfs_host {
     void *arg;
     /* Runs once for each operation, on any thread and possibly within vfs_start. It must not wait,
@@ -106,6 +113,9 @@ struct vfs_host {
                           uint32_t ret_groups[GFS_CALLER_GROUPS_MAX]);
     /* Whether the kernel would start the caller's system call again after ESTALE. NULL: yes. */
     enum vfs_answer (*repeats_call)(void *arg, const struct vfs_op *op);
+    /* Whether the caller relies on that lock. If that is unknown, all callers of its uid do. */
+    enum vfs_answer (*is_holder)(void *arg, const struct vfs_op *op,
+                                 const struct vfs_lost_lock *lock);
     void (*sync_failed)(void *arg, uint64_t inode, const char *why);
     void (*writes_lost)(void *arg, uint64_t inode); /* with a predecessor */
     /* It must not wait, and may be called until gfs_disconnect. */
@@ -121,6 +131,7 @@ struct vfs_options {
     bool async_close;
     bool async; /* early replies. REQUIRES: async_close */
     bool caches_missing_names;
+    bool is_exclusive;     /* changes need a lock on the root */
     uint64_t memory_bytes; /* of unsynced data */
     uint32_t names_max;
     uint32_t threads; /* at most, for each kind of work; up to 256 */
@@ -134,6 +145,10 @@ enum gfs_err vfs_new(struct gfs *fs, const struct vfs_options *options, const st
 /* With options->saved, before any operation: takes over what a predecessor has left there. It may
  * wait for the cluster. `pid` is for the list of sessions. Sets the error text. */
 enum gfs_err vfs_resume(struct vfs *vfs, uint32_t pid, bool is_successor) GFS_MUST_CHECK;
+/* For an exclusive mount that has no predecessor, after vfs_resume. Sets the error text. */
+enum gfs_err vfs_lock_root(struct vfs *vfs) GFS_MUST_CHECK;
+/* Before any operation, if invalidate_name also detaches the mounts at and below that name. */
+void vfs_spare_names(struct vfs *vfs);
 /* Holds new changes back until a successor would lose nothing, and then calls end_process, which
  * must not return. If that takes longer than wait_ms, it lets them go on and returns. */
 void vfs_retire(struct vfs *vfs, uint32_t wait_ms, void (*end_process)(void));

@@ -118,3 +118,28 @@ bool mounts_find_at(const char *point, struct mounts_entry *ret_entry)
 {
     return mounts_find(point, ret_entry) && strcmp(ret_entry->point, point) == 0;
 }
+
+/* A comma between double quotes, as in an SELinux context, separates nothing. */
+char *mounts_next_option(char **inout_list, char **ret_value)
+{
+    char *option = *inout_list;
+    if (option == NULL) {
+        return NULL;
+    }
+    char *at = option;
+    for (; *at != '\0' && *at != ','; at++) {
+        char *closing = *at == '"' ? strchr(at + 1, '"') : NULL;
+        at = closing != NULL ? closing : at;
+    }
+    *inout_list = *at != '\0' ? at + 1 : NULL;
+    *at = '\0';
+    *ret_value = option;
+    return strsep(ret_value, "=");
+}
+
+/* mount(8) withholds `suid` and `dev` from its helpers, but passes `suid=on`. */
+bool mounts_is_on(const char *value)
+{
+    return value == NULL || strcmp(value, "on") == 0 || strcmp(value, "1") == 0 ||
+           strcmp(value, "yes") == 0 || strcmp(value, "true") == 0;
+}

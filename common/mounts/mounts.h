@@ -40,4 +40,10 @@ bool mounts_is_within(const char *path, const char *dir);
  * not mounted. The path need not exist. Unlike the other functions, this one accesses it. */
 bool mounts_is_missing(const char *path, char ret_why[MOUNTS_WHY_BYTES]);
 
+/* Cuts the next mount option off a list, and returns its name. NULL: there is none. *ret_value is
+ * NULL unless the option has "=". */
+char *mounts_next_option(char **inout_list, char **ret_value);
+/* Whether that value, which may be NULL, turns a switch such as `ro` on. */
+bool mounts_is_on(const char *value);
+
 #endif

@@ -83,6 +83,20 @@ bool ns_confine_has_dentry(const struct namespace *ns, const struct auth_ids *id
     return directory == NULL || (top != NULL && has_dentry(ns, ids, top, dentry));
 }
 
+bool ns_is_within(const struct namespace *ns, const struct inode *inode, uint64_t dir)
+{
+    for (uint32_t i = 0; i < inode_dentry_count(ns, inode); i++) {
+        const struct dentry *dentry = inode_dentry_at(ns, inode, i);
+        while (dentry->parent != 0 && inode_id(dentry_inode(ns, dentry)) != dir) {
+            dentry = dentry_above(ns, dentry);
+        }
+        if (inode_id(dentry_inode(ns, dentry)) == dir) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool ns_confine_passes(const struct namespace *ns, const struct auth_ids *ids,
                        const struct inode *dir)
 {

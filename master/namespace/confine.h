@@ -21,6 +21,8 @@ bool ns_confine_has_dentry(const struct namespace *ns, const struct auth_ids *id
 /* As ns_confine_has, or a directory above it, through which paths lead inside. */
 bool ns_confine_passes(const struct namespace *ns, const struct auth_ids *ids,
                        const struct inode *dir);
+/* For a mount of that directory: whether the inode is it, or has a name below it. */
+bool ns_is_within(const struct namespace *ns, const struct inode *inode, uint64_t dir);
 /* By the text alone, for paths of the past. */
 bool ns_confine_has_path(const struct auth_ids *ids, const void *path, size_t path_bytes);
 /* For ns_create_args.scope; 0: not confined. */

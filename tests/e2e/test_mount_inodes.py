@@ -52,6 +52,13 @@ def test_a_temporary_file_gets_a_name_or_is_freed(cluster, mount, other_mount):
     assert os.stat(other_mount / "d/f").st_mode == stat.S_IFREG | 0o640
 
 
+def test_a_temporary_file_gets_its_name_after_its_data(mount, other_mount):
+    with open(os.open(mount.path, os.O_TMPFILE | os.O_RDWR, 0o600), "wb", 0) as file:
+        file.write(b"data")
+        give_name(file.fileno(), mount / "f")
+        assert read(other_mount / "f") == b"data"
+
+
 def test_a_rename_can_leave_a_whiteout(mount):
     write(mount / "a", b"data")
     checked(LIBC.renameat2(AT_FDCWD, (mount / "a").encode(), AT_FDCWD, (mount / "b").encode(),
@@ -115,12 +122,18 @@ def test_file_handles_work_on_a_mount_that_never_saw_the_file(cluster, mount, ma
     os.mkdir(mount / "outside")
     os.mkdir(mount / "top/removed")
     write(mount / "top/a/f", b"data")
-    directory, file, *stale = (handle_of(mount / name)
-                               for name in ("top/a/b", "top/a/f", "outside", "top/removed"))
+    write(mount / "outside/f", b"private")
+    write(mount / "outside/linked", b"shared")
+    os.link(mount / "outside/linked", mount / "top/link")
+    directory, file, linked, *stale = (
+        handle_of(mount / name) for name in
+        ("top/a/b", "top/a/f", "outside/linked", "outside", "outside/f", "top/removed"))
     os.rmdir(mount / "top/removed")
     fresh = make_mount(cluster, "gfs:/top")
     with opened(fresh, file) as path:
         assert read(path) == b"data"
+    with opened(fresh, linked) as path:
+        assert read(path) == b"shared"
     with opened(fresh, directory) as path:
         assert os.readlink(path) == fresh / "a/b"
     for handle in stale:

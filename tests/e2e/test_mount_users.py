@@ -87,6 +87,20 @@ def test_acls_and_setuid_bits(share):
 @pytest.mark.root
 @pytest.mark.parametrize("has_credential", [False, True])
 @pytest.mark.usefixtures("no_credentials")
+def test_an_acl_clears_setgid_outside_the_group(request, make_mount, has_credential):
+    if has_credential:
+        mount = request.getfixturevalue("share")("--no-root-squash")
+    else:
+        mount = make_mount(request.getfixturevalue("cluster"), "-o", "allow_other")
+    for make in ("touch", "mkdir"):
+        for user, groups, after in ((ANN, [], 775), (ANN, [STAFF], 2775), (0, [], 2775)):
+            ok(mount, 0, f"rm -rf f; {make} f; chown {ANN}:{STAFF} f; chmod 2755 f")
+            assert ok(mount, user, f"setfacl -m u:{BOB}:rwx f; stat -c %a f", groups) == str(after)
+
+
+@pytest.mark.root
+@pytest.mark.parametrize("has_credential", [False, True])
+@pytest.mark.usefixtures("no_credentials")
 def test_an_append_clears_setuid_like_any_write(request, make_mount, has_credential):
     if has_credential:
         mount = request.getfixturevalue("share")("--no-root-squash")

@@ -325,7 +325,7 @@ MUTANTS = [
     ("mounts: a drop does not wait for a thread that zeroes the last page",
      "client/nodes/invalidations.c", "!is_partial && node->resizers != NULL;", "false;"),
     ("mounts: a late release ends the next OFD lock", "client/inode/locks.c",
-     "if (is_close && is_kept_by", "if (false && is_kept_by"),
+     "is_close && held_locks_outlast", "false && held_locks_outlast"),
     ("mounts: a short read ends below the kernel's size", "client/nodes/pages.c",
      "    if (got_end < cache->size_max) {", "    if (false) {"),
     ("mounts: a read does not wait for the kernel's own truncation", "client/vfs/attrs.c",

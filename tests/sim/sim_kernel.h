@@ -31,6 +31,7 @@ struct kernel_options {
     bool has_parallel_lookups;
     /* Direct writes drop the pages that they cover, and O_CREAT tries the cached name first. */
     bool is_recent;
+    bool cannot_expire; /* before Linux 6.2: a name is invalidated by dropping its dentry */
     uint32_t background_max;
     uint32_t read_ahead_pages;
     uint32_t daemon_threads;

@@ -42,6 +42,9 @@ struct kernel *kernel_mount(struct gfs *fs, const struct vfs_options *vfs_option
     if (vfs_new(fs, vfs_options, &host, &kernel->vfs) != GFS_OK) {
         sim_fail("mounting failed: %s", gfs_last_error());
     }
+    if (options->cannot_expire) {
+        vfs_spare_names(kernel->vfs);
+    }
     kernel_queue_start(kernel);
     return kernel;
 }

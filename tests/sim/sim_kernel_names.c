@@ -162,6 +162,9 @@ void dentry_expire(void *arg, uint64_t dir, const char *name)
     if (dentry != NULL) {
         inode->stale = KERNEL_STALE_ALL;
         dentry->expires_us = 0;
+        if (inode->kernel->options.cannot_expire) {
+            dentry_invalidate(dentry);
+        }
         dentry_put(dentry);
     }
     kernel_up(&inode->sem);

@@ -185,6 +185,7 @@ static void mount_main(struct process *process)
     const struct kernel_options kernel = {.checks_permissions = work_draw(4) > 0,
                                           .has_parallel_lookups = work_draw(2) == 0,
                                           .is_recent = work_draw(2) == 0,
+                                          .cannot_expire = work_draw(5) == 0,
                                           .background_max = process->mount == 0
                                                                 ? BACKGROUND_MAX
                                                                 : 2 + (uint32_t)work_draw(5),

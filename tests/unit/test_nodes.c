@@ -367,6 +367,32 @@ static void an_open_does_not_rely_on_a_size_that_the_kernel_may_have_ignored(voi
     node_task_end(table, &open);
 }
 
+/* Before Linux 6.2, its invalidation would detach the mounts below it. */
+static void a_name_that_may_be_right_is_left_to_expire(void **state)
+{
+    const struct gfs_inode_attr attr = {.inode = 7, .mode = S_IFDIR, .change = 1};
+    const struct gfs_invalidation changed = {.inode = ROOT, .name = "changed"};
+    struct node_task task;
+    nodes_spare_names(table);
+    node_task_begin(table, &task, ROOT, 1);
+    assert_int_equal(node_give_name(table, &task, task.node, "kept", &attr), 1);
+    assert_int_equal(node_give_name(table, &task, task.node, "changed", &attr), 1);
+    assert_int_equal(node_give_name(table, &task, task.node, "old", &attr), 1);
+    node_name_moved(table, task.node, "old", task.node, "new", false);
+    nodes_invalidate(table, &changed);
+    invalidate(0);
+    expect(NODE_INVALIDATE_NAME);
+    assert_string_equal(effect.name, "changed");
+    node_name_invalidated(table, effect.node);
+    table->now_ms += 1000;
+    expect_nothing();
+    assert_true(table->root->lost_names > 0);
+    wait_until_due();
+    expect_nothing();
+    assert_int_equal(table->stale_count, 0);
+    node_task_end(table, &task);
+}
+
 static void the_oldest_name_yields_to_a_new_one(void **state)
 {
     char name[16];
@@ -504,6 +530,7 @@ int main(void)
         TEST(the_size_grows_only_after_the_thread_with_the_earlier_one_has_returned),
         TEST(a_thread_that_computes_has_handled_its_reply),
         TEST(an_open_does_not_rely_on_a_size_that_the_kernel_may_have_ignored),
+        TEST(a_name_that_may_be_right_is_left_to_expire),
         TEST(the_oldest_name_yields_to_a_new_one),
         TEST(nothing_is_left_of_what_the_kernel_has_forgotten),
         TEST(an_idle_file_is_packed_and_still_invalidated),

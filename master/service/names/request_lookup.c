@@ -72,6 +72,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     }
     reply->attr = op_make_attr(op, inode);
     reply->age_ms = request->age_ms;
+    reply->is_within = msg->within != 0 && ns_is_within(request->ns, inode, msg->within);
     const struct acl *acl = ns_acl(request->ns, inode);
     reply->acl = acl != NULL ? op_alloc(op, acl->count, sizeof(acl->entries[0])) : NULL;
     if (reply->acl != NULL) {
