@@ -17,6 +17,7 @@
 
 #define ORIGIN       "trusted.csi.origin"
 #define QUOTA        "quota_bytes"
+#define ENCRYPTED    "encrypted"
 #define TOKEN_PREFIX "after:"
 #define PAGE_ENTRIES 10000
 
@@ -77,6 +78,34 @@ static enum gfs_err apply_goal(struct gfs *fs, const struct parameters *wanted, 
         }
     }
     return GFS_OK;
+}
+
+/* Shared chunks stay where they are, so a copy cannot be encrypted unless its source is. */
+static bool check_encryption(struct csi_call *call, const struct plan *plan)
+{
+    bool is_lacking = false;
+    for (size_t i = 0; i < plan->parameters.policy_count; i++) {
+        const struct gfs_policy_change *wanted = &plan->parameters.policy[i];
+        is_lacking |= strcmp(wanted->key, "label") == 0 && wanted->word != NULL &&
+                      strcmp(wanted->word, ENCRYPTED) == 0;
+    }
+    struct gfs_policy *policy;
+    if (!is_lacking || plan->source[0] == '\0') {
+        return true;
+    }
+    if (!call_check(call, gfs_policy_get(call->fs, plan->source, &policy))) {
+        return false;
+    }
+    for (size_t i = 0; i < policy->value_count; i++) {
+        is_lacking &= strcmp(policy->values[i].key, "label") != 0 ||
+                      strcmp(policy->values[i].word, ENCRYPTED) != 0;
+    }
+    gfs_free(policy);
+    return !is_lacking ||
+           call_fail(call, GRPC_INVALID_ARGUMENT,
+                     "the class requires encryption and %s does not, so a clone would share its "
+                     "unencrypted data; copy the files into a new volume",
+                     plan->source);
 }
 
 static bool fill(struct csi_call *call, const struct plan *plan, const char *path)
@@ -145,7 +174,7 @@ static bool create(struct csi_call *call, const struct plan *plan, const char *p
     /* Pods' users need to search the directories above a volume. */
     uint32_t mode = strcmp(plan->kind, VOLUMES) == 0 ? 0711 : 0700;
     if ((plan->source[0] != '\0' && !volume_find(call, plan->source, NULL)) ||
-        !make_directory(call, root, 0755) ||
+        !check_encryption(call, plan) || !make_directory(call, root, 0755) ||
         !make_directory(call, call_format(call, "%s/%s", root, plan->kind), mode) ||
         !remove_tree(call, attempts, GFS_REMOVE_NOW) || !make_directory(call, attempts, 0700)) {
         return false;

@@ -95,40 +95,47 @@ static bool clear_point(struct csi_call *call, const char *point, const char *di
 
 /* ---- staging ---- */
 
-static const char *mount_options(struct csi_call *call, const Csi__Mount *mount)
+struct mount_options {
+    const char *list;  /* for gfs-mount */
+    bool is_read_only; /* the pods of a node share one mount, so it applies to each pod's bind mount
+                        */
+    bool has_small_inodes;
+};
+
+static bool parse_options(struct csi_call *call, const Csi__Capability *capability,
+                          struct mount_options *ret_options)
 {
     /* They would mount something else, or in a way that the driver cannot manage. */
     static const char *const REFUSED[] = {"master",  "credential",   "at",
                                           "remount", "auto_unmount", "allow_root"};
-    const char *options = "allow_other";
-    for (size_t i = 0; i < mount->n_flags; i++) {
-        options = call_format(call, "%s,%s", options, mount->flags[i]);
-        if (strlen(options) > OPTIONS_MAX_BYTES) {
-            call_fail(call, GRPC_INVALID_ARGUMENT, "the mount options are too long");
-            return NULL;
+    bool is_exclusive = capability->access->value == CSI__ACCESS__SINGLE_NODE_WRITER;
+    struct mount_options options = {.list = is_exclusive ? "allow_other,exclusive" : "allow_other"};
+    for (size_t i = 0; i < capability->mount->n_flags; i++) {
+        options.list = call_format(call, "%s,%s", options.list, capability->mount->flags[i]);
+        if (strlen(options.list) > OPTIONS_MAX_BYTES) {
+            return call_fail(call, GRPC_INVALID_ARGUMENT, "the mount options are too long");
         }
     }
-    for (char *rest = call_format(call, "%s", options); rest != NULL;) {
-        char *option = strsep(&rest, ",");
-        const char *name = strsep(&option, "=");
+    char *rest = call_format(call, "%s", options.list);
+    for (char *name, *value; (name = mounts_next_option(&rest, &value)) != NULL;) {
         for (size_t i = 0; i < sizeof(REFUSED) / sizeof(REFUSED[0]); i++) {
             if (strcmp(name, REFUSED[i]) == 0) {
-                call_fail(call, GRPC_INVALID_ARGUMENT, "the mount option %s is not allowed", name);
-                return NULL;
+                return call_fail(call, GRPC_INVALID_ARGUMENT, "the mount option %s is not allowed",
+                                 name);
             }
         }
+        if (strcmp(name, "ro") == 0 || strcmp(name, "rw") == 0) {
+            if (!mounts_is_on(value)) {
+                return call_fail(call, GRPC_INVALID_ARGUMENT,
+                                 "only the value 'on' is valid for '%s'", name);
+            }
+            options.is_read_only = strcmp(name, "ro") == 0;
+        }
+        options.has_small_inodes |= strcmp(name, "ino32") == 0;
     }
-    return call_format(call, "%s,rw", options);
-}
-
-/* The pods of a node share one mount, so `ro` applies to each pod's bind mount instead. */
-static bool asks_read_only(struct csi_call *call, const Csi__Mount *mount)
-{
-    bool is_read_only = false;
-    for (size_t i = 0; i < mount->n_flags; i++) {
-        is_read_only |= strstr(call_format(call, ",%s,", mount->flags[i]), ",ro,") != NULL;
-    }
-    return is_read_only;
+    options.list = call_format(call, "%s,rw", options.list);
+    *ret_options = options;
+    return true;
 }
 
 static bool start_mount(struct csi_call *call, const char *directory, const char *point,
@@ -159,15 +166,14 @@ static uint64_t ino32(uint64_t inode)
 }
 
 static bool stage(struct csi_call *call, const char *directory, const char *point,
-                  const Csi__Mount *mount)
+                  const struct mount_options *options)
 {
-    const char *options = mount_options(call, mount);
     uint64_t inode;
-    if (options == NULL || !volume_find(call, directory, &inode) ||
-        !clear_point(call, point, directory)) {
+    if (!volume_find(call, directory, &inode) || !clear_point(call, point, directory)) {
         return false;
     }
-    if (find_mount(point, directory) == NOTHING && !start_mount(call, directory, point, options)) {
+    if (find_mount(point, directory) == NOTHING &&
+        !start_mount(call, directory, point, options->list)) {
         return false;
     }
     /* gfs-mount follows symbolic links, and one may have taken the directory's place. */
@@ -175,7 +181,7 @@ static bool stage(struct csi_call *call, const char *directory, const char *poin
     if (stat(point, &st) != 0) {
         return fail_errno(call, "access", point);
     }
-    if (st.st_ino == inode || (strstr(options, ",ino32") != NULL && st.st_ino == ino32(inode))) {
+    if (st.st_ino == inode || (options->has_small_inodes && st.st_ino == ino32(inode))) {
         return true;
     }
     return unmount(call, point) && call_fail(call, GRPC_ABORTED, "%s was replaced", directory);
@@ -186,9 +192,11 @@ bool node_stage(struct csi_call *call)
     const Csi__Stage *request = call->request;
     const char *directory = volume_path(call, VOLUMES, request->id);
     const char *point = resolve(call, request->staging_path);
+    struct mount_options options = {0};
     return directory != NULL && point != NULL &&
            volume_check_capability(call, request->capability, GRPC_FAILED_PRECONDITION) &&
-           call_lock(call, point) && stage(call, directory, point, request->capability->mount);
+           parse_options(call, request->capability, &options) && call_lock(call, point) &&
+           stage(call, directory, point, &options);
 }
 
 /* ---- publishing ---- */
@@ -211,7 +219,7 @@ static bool give_to_group(struct csi_call *call, int tree, gid_t group, const ch
  * attached, because a later change of flags would not propagate to the host.
  */
 static bool attach(struct csi_call *call, int tree, const char *directory, const char *point,
-                   uint64_t group)
+                   uint64_t group, const struct mount_options *options)
 {
     const Csi__Publish *request = call->request;
     int64_t access = request->capability->access->value;
@@ -220,8 +228,7 @@ static bool attach(struct csi_call *call, int tree, const char *directory, const
         return call_fail(call, GRPC_UNAVAILABLE, "the mount of %s has ended", directory);
     }
     bool is_read_only = request->readonly || (staged.f_flags & ST_RDONLY) ||
-                        asks_read_only(call, request->capability->mount) ||
-                        access == CSI__ACCESS__SINGLE_NODE_READER_ONLY ||
+                        options->is_read_only || access == CSI__ACCESS__SINGLE_NODE_READER_ONLY ||
                         access == CSI__ACCESS__MULTI_NODE_READER_ONLY;
     if (find_mount(point, directory) == THIS_VOLUME) {
         if (statfs(point, &published) != 0) {
@@ -251,8 +258,10 @@ bool node_publish(struct csi_call *call)
     const Csi__Publish *request = call->request;
     const char *directory = volume_path(call, VOLUMES, request->id);
     const char *point = resolve(call, request->path);
+    struct mount_options options = {0};
     if (directory == NULL || point == NULL ||
-        !volume_check_capability(call, request->capability, GRPC_FAILED_PRECONDITION)) {
+        !volume_check_capability(call, request->capability, GRPC_FAILED_PRECONDITION) ||
+        !parse_options(call, request->capability, &options)) {
         return false;
     }
     if (request->staging_path[0] == '\0') {
@@ -273,14 +282,14 @@ bool node_publish(struct csi_call *call)
     }
     /* The kubelet does not stage a volume again whose mount has ended. */
     if (!call_lock(call, point) || !call_lock_waiting(call, staging) ||
-        !stage(call, directory, staging, mount) || !clear_point(call, point, directory)) {
+        !stage(call, directory, staging, &options) || !clear_point(call, point, directory)) {
         return false;
     }
     int tree = open_tree(AT_FDCWD, staging, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
     if (tree < 0) {
         return fail_errno(call, "bind", staging);
     }
-    bool is_attached = attach(call, tree, directory, point, group);
+    bool is_attached = attach(call, tree, directory, point, group, &options);
     close(tree);
     return is_attached;
 }

@@ -13,7 +13,7 @@ from waiting import SLOW
 SOURCE = pathlib.Path(__file__).resolve().parents[2] / "client/csi"
 METHODS = {row[1]: row for row in re.findall(r'"(/\S+/(\w+))", (\w+), (\w+),',
                                              (SOURCE / "methods.tbl").read_text())}
-READ_ONLY_MANY, READ_WRITE_MANY = 3, 5
+READ_WRITE_ONCE, READ_ONLY_MANY, READ_WRITE_MANY = 1, 3, 5
 
 
 @functools.cache

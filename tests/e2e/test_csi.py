@@ -16,7 +16,7 @@ import pytest
 
 from authority import Authority, credentials
 from cluster import MIB, Cluster, random_bytes
-from csi import METHODS, READ_ONLY_MANY, Client, capability, pairs, status
+from csi import METHODS, READ_ONLY_MANY, READ_WRITE_ONCE, Client, capability, pairs, status
 from daemon import BIN, is_running
 from mounts import is_mounted
 from patient import patient_daemons  # noqa: F401
@@ -321,6 +321,37 @@ def test_the_option_ro_applies_to_each_pod(node, order):
         (pods["ro"] / "f").unlink()
 
 
+def test_options_mean_what_they_mean_to_gfs_mount(node):
+    for pod, (flags, is_read_only) in enumerate([
+            (["ro=on"], True), (["rw", "ro=1"], True), (["ro", "rw"], False),
+            (['x-note="a,ro,remount,b"'], False), (["ro", 'x-note="a', "rw", 'b"'], True)]):
+        path = node.publish("v", f"pod{pod}", flags=flags)
+        assert bool(os.statvfs(path).f_flag & os.ST_RDONLY) == is_read_only, flags
+    assert status(node.publish, "v", flags=["ro", "rw=off"]) == "INVALID_ARGUMENT"
+
+
+def test_read_write_once_admits_one_node_at_a_time(site, node, tmp_path):
+    once = {"access": READ_WRITE_ONCE}
+    other = Node(tmp_path, "--master", site.master.addr, "--credential", site.gateway)
+    try:
+        (other.publish("v", "a", **once) / "f").write_text("data")
+        assert (other.publish("v", "b", **once) / "f").read_text() == "data"
+        with pytest.raises(grpc.RpcError, match="exclusively"):
+            node.publish("v", **once)
+        assert node.mounts() == []
+        session, = (lock["session"] for lock in site.json("locks"))
+        site.ok("sessions", "evict", session)
+        (node.publish("v", **once) / "f").write_text("new")
+        with pytest.raises(OSError):
+            (tmp_path / "a/f").write_text("old")
+        assert site.get_bytes(f"{VOLUMES}/v/f") == b"new"
+    finally:
+        for point in other.mounts():
+            subprocess.run(["umount", "-lic", point], check=False)
+        other.stop()
+        other.mounter.stop()
+
+
 @pytest.mark.parametrize("option", ["async", "async_close"])
 def test_unpublishing_waits_for_the_files_that_a_pod_has_closed(site, node, option):
     pod = node.publish("v", flags=[option])
@@ -517,6 +548,13 @@ def test_the_files_of_a_clone_get_the_goal_of_its_class(site, controller):
     controller.create("other", source=source, parameters=pairs({"goal": "1"}))
     for name, goal in (("v", 2), ("same", 2), ("other", 1)):
         assert site.json("stat", f"{VOLUMES}/{name}/d/f")["goal"] == goal
+
+
+def test_a_clone_cannot_promise_encryption_that_its_source_lacks(controller):
+    controller.create("plain")
+    with pytest.raises(grpc.RpcError, match="would share its unencrypted data"):
+        controller.create("clone", source={"volume": {"id": "plain"}},
+                          parameters=pairs({"label": "encrypted"}))
 
 
 def test_a_retry_and_a_deletion_remove_what_a_crash_left(site, controller):
