@@ -339,6 +339,7 @@ enum gfs_found {
     GFS_FOUND_CORRUPT = 8,
     GFS_FOUND_MISPLACED = 16, /* could be on more racks, machines, or servers with its label */
     GFS_FOUND_DIFFERENT = 32, /* the last comparison found replicas with different bytes */
+    GFS_FOUND_UNSAFE = 64,    /* complete, but survives fewer failures than its file must */
 };
 struct gfs_checked_chunk {
     const char *path; /* of a file that has it; "": no file does */

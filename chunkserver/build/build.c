@@ -313,6 +313,12 @@ static void fetch_init(struct build *build)
 
 /* ---- the request ---- */
 
+/* A truncation needs one, also on a full server. */
+static bool is_empty_overlay(const Gfs__BuildRequest *msg)
+{
+    return msg->kind == GFS__BUILD_REQUEST__KIND__REPLICA && msg->length == 0 && msg->use_reserve;
+}
+
 static enum gfs_err build_begin(struct build *build)
 {
     const Gfs__BuildRequest *msg = build->msg;
@@ -322,7 +328,7 @@ static enum gfs_err build_begin(struct build *build)
     build->slice.store = build->cs->store;
     if (is_verify(msg)) {
         err = span_init(&build->built, msg->built, msg->offset, msg->offset + msg->length);
-    } else if (!store_has_room(build->cs->store, msg->use_reserve)) {
+    } else if (!is_empty_overlay(msg) && !store_has_room(build->cs->store, msg->use_reserve)) {
         err = GFS_ERR_READ_ONLY;
     } else if (msg->kind != GFS__BUILD_REQUEST__KIND__FILL) {
         err = attempts_take(&build->cs->build->attempts, msg, &build->slice.attempt);

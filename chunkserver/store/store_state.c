@@ -181,7 +181,9 @@ enum gfs_err store_submit(struct store *store, struct store_mutation *mutation)
     if (store->failed)
         return GFS_ERR_IO;
     bool use_reserve = mutation->build != NULL && mutation->build->use_reserve;
-    if ((write || mutation->op == STORE_OP_RECEIVE) && !store_has_room(store, use_reserve))
+    bool needs_room =
+        write ? !use_reserve || mutation->length_bytes > 0 : mutation->op == STORE_OP_RECEIVE;
+    if (needs_room && !store_has_room(store, use_reserve))
         return GFS_ERR_READ_ONLY;
     uint64_t bytes = (write ? mutation->length_bytes : 0) + sizeof(*mutation);
     mutation->next = NULL;

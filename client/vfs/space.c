@@ -2,7 +2,9 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "common/coding/coding.h"
 #include "op.h"
+#include "policy.pb-c.h"
 
 #define FILES_FREE (1ULL << 31) /* without a quota, the master's memory is the limit */
 
@@ -16,21 +18,35 @@ static void apply_quota(uint64_t limit, uint64_t used, uint64_t *inout_total, ui
     }
 }
 
-static struct vfs_space to_space(const struct gfs_statfs *cluster,
-                                 const struct gfs_cluster_status *status,
-                                 const struct gfs_policy *policy)
+/* 0: it is not set. */
+static uint64_t value_of(const struct gfs_policy *policy, const char *key)
 {
-    uint64_t goal = 1;
     for (size_t i = 0; policy != NULL && i < policy->value_count; i++) {
-        if (strcmp(policy->values[i].key, "goal") == 0 && policy->values[i].value > 0) {
-            goal = policy->values[i].value;
+        if (strcmp(policy->values[i].key, key) == 0) {
+            return policy->values[i].value;
         }
     }
-    struct vfs_space space = {.bytes = cluster->capacity_bytes / goal,
-                              .free_bytes = cluster->capacity_bytes / goal,
+    return 0;
+}
+
+/* The length of the files that take so much space on disks. */
+static uint64_t file_bytes(uint64_t disk_bytes, uint64_t goal, struct code code)
+{
+    return code.data != 0 ? disk_bytes / code_parts(code) * code.data : disk_bytes / goal;
+}
+
+static struct vfs_space to_space(const struct gfs_statfs *cluster,
+                                 const struct gfs_cluster_status *status,
+                                 const struct gfs_policy *policy, struct code code)
+{
+    uint64_t goal = MAX(value_of(policy, "goal"), 1);
+    uint64_t bytes = file_bytes(cluster->capacity_bytes, goal, code);
+    struct vfs_space space = {.bytes = bytes,
+                              .free_bytes = bytes,
                               .files = cluster->files + cluster->directories + FILES_FREE,
                               .free_files = FILES_FREE};
-    apply_quota(space.bytes, cluster->used_bytes / goal, &space.bytes, &space.free_bytes);
+    apply_quota(bytes, file_bytes(cluster->used_bytes, goal, code), &space.bytes,
+                &space.free_bytes);
     for (size_t i = 0; policy != NULL && i < policy->quota_count; i++) {
         const struct gfs_policy_quota *quota = &policy->quotas[i];
         if (strcmp(quota->key, "quota_bytes") == 0) {
@@ -40,7 +56,8 @@ static struct vfs_space to_space(const struct gfs_statfs *cluster,
         }
     }
     if (status->write_blocker[0] == '\0' || goal == 1) {
-        space.writable_bytes = MIN(status->writable_bytes / goal, space.free_bytes);
+        space.writable_bytes =
+            MIN(file_bytes(status->writable_bytes, goal, code), space.free_bytes);
     }
     return space;
 }
@@ -64,6 +81,22 @@ static enum gfs_err get_policy(struct op *op, struct gfs_policy **ret_policy)
     return err;
 }
 
+static enum gfs_err take_code(void *arg, const ProtobufCMessage *msg)
+{
+    (void)code_from_number(((const Gfs__PolicyGetReply *)msg)->code, arg);
+    return GFS_OK;
+}
+
+/* Only the master knows what `auto` stands for, and whether a code is safe enough to be used. */
+static struct code get_code(struct op *op)
+{
+    struct op_call storage;
+    struct code code = {0};
+    enum gfs_err err =
+        inode_ask_policy(op->vfs->fs, op->req->inode, "", take_code, &code, op_call(op, &storage));
+    return err == GFS_OK ? code : (struct code){0};
+}
+
 static enum gfs_err get_space(struct op *op)
 {
     struct gfs *fs = op->vfs->fs;
@@ -77,7 +110,9 @@ static enum gfs_err get_space(struct op *op)
     if (err != GFS_OK) {
         return err;
     }
-    op->req->space = to_space(&cluster, &status, policy);
+    const struct code code =
+        value_of(policy, "code") != CODE_NUMBER_NONE ? get_code(op) : (struct code){0};
+    op->req->space = to_space(&cluster, &status, policy, code);
     gfs_free(policy);
     return GFS_OK;
 }

@@ -70,17 +70,6 @@ const char *code_policy_format(uint64_t number, char ret_text[CODE_TEXT_BYTES])
     return ret_text;
 }
 
-struct code code_for_machines(uint32_t machines)
-{
-    static const struct code CHEAPEST_FIRST[] = {{8, 3}, {4, 2}, {2, 2}};
-    for (size_t i = 0; i < sizeof(CHEAPEST_FIRST) / sizeof(CHEAPEST_FIRST[0]); i++) {
-        if (machines >= code_parts(CHEAPEST_FIRST[i])) {
-            return CHEAPEST_FIRST[i];
-        }
-    }
-    return (struct code){0};
-}
-
 uint64_t code_stored_bytes(struct code code, uint32_t length_bytes)
 {
     if (code.data == 0) {

@@ -59,8 +59,6 @@ bool code_policy_is_valid(uint64_t number);
 bool code_policy_parse(const char *text, uint64_t *ret_number);
 /* "?" if the number is not valid. Returns ret_text. */
 const char *code_policy_format(uint64_t number, char ret_text[CODE_TEXT_BYTES]);
-/* What `auto` means on this many machines; zeroed if they are too few. */
-struct code code_for_machines(uint32_t machines);
 
 /* ---- the geometry of parts (code.c) ---- */
 static inline uint32_t code_stripe_bytes(struct code code)

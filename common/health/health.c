@@ -270,6 +270,7 @@ static void check_data(const struct health_input *input, struct health *health)
     }
     set(health, HEALTH_CHUNKS_LOST, fs->lost, "");
     set(health, HEALTH_CHUNKS_DEGRADED, fs->under_replicated, "");
+    set(health, HEALTH_CHUNKS_UNSAFE, fs->unsafe_chunks, "");
     if (fs->coding != NULL) {
         set(health, HEALTH_CONVERSION_STALLED, fs->coding->stalled_chunks, fs->coding->advice);
     }

@@ -105,6 +105,7 @@ tests:
       - {series: 'gfs_master_leads{instance="m1"}', values: "1x120"}
       - {series: 'gfs_master_chunks_lost{instance="m1"}', values: "0x10 2x110"}
       - {series: 'gfs_master_chunks_under_replicated{instance="m1"}', values: "0x10 50x110"}
+      - {series: 'gfs_master_chunks_unsafe{instance="m1"}', values: "0x10 50x110"}
       - {series: 'gfs_master_chunkservers{instance="m1",state="down"}', values: "0x10 1x110"}
       - {series: 'gfs_master_used_bytes{instance="m1"}', values: "50x120"}
       - {series: 'gfs_master_capacity_bytes{instance="m1"}', values: "100x120"}
@@ -135,6 +136,13 @@ tests:
             exp_annotations:
               summary: "50 chunks have too few replicas, and they do not become fewer"
               action: "`gfsctl repair` says what is in the way"
+      - eval_time: 115m
+        alertname: GfsChunksUnsafe
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: m1}
+            exp_annotations:
+              summary: "50 chunks survive fewer failures than their policies ask"
+              action: "`gfsctl fsck` lists them, and `gfsctl why` says what is in the way"
       - {eval_time: 20m, alertname: GfsChunkserverDown}
       - eval_time: 30m
         alertname: GfsChunkserverDown

@@ -91,6 +91,13 @@ groups:
         annotations:
           summary: "{{ $value }} chunks have too few replicas, and they do not become fewer"
           action: "`gfsctl repair` says what is in the way"
+      - alert: GfsChunksUnsafe
+        expr: gfs_master_chunks_unsafe > 0 and deriv(gfs_master_chunks_unsafe[30m]) >= 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} chunks survive fewer failures than their policies ask"
+          action: "`gfsctl fsck` lists them, and `gfsctl why` says what is in the way"
       - alert: GfsMetadataNotWritable
         expr: gfs_master_journal_stalled_seconds > 30
         labels: {severity: critical}

@@ -138,6 +138,7 @@ struct layout {
     uint32_t replicas;        /* wanted; 0: the parts hold everything */
     uint64_t first_part;      /* the parts have consecutive handles; 0: there are none */
     struct striping striping; /* zeroed without parts */
+    uint16_t hole_blocks;     /* that the data parts do not store */
 };
 
 /* The parts of a coded chunk, which its copies share. */
@@ -147,6 +148,7 @@ struct stripe_set {
     uint32_t references;
     uint32_t holder; /* slab reference of one of those chunks; 0: not known */
     struct code code;
+    uint16_t hole_blocks; /* as in struct layout */
 };
 
 struct layout chunk_layout(const struct chunkmap *map, const struct chunk *chunk);

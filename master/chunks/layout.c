@@ -74,6 +74,7 @@ struct layout chunk_layout(const struct chunkmap *map, const struct chunk *chunk
                      .segment_bytes = striping_segment_bytes(chunk_size_bytes(chunk)),
                      .filled = extension->filled,
                      .has_overlay = extension->has_overlay},
+        .hole_blocks = set->hole_blocks,
     };
 }
 
@@ -134,7 +135,8 @@ static uint32_t add_set(struct chunkmap *map, const struct layout *layout)
     struct stripe_set *set = slab_at(&map->stripe_sets, ref);
     *set = (struct stripe_set){.first_part = layout->first_part,
                                .length_bytes = layout->striping.length_bytes,
-                               .code = layout->striping.code};
+                               .code = layout->striping.code,
+                               .hole_blocks = layout->hole_blocks};
     for (uint32_t i = 0; i < code_parts(set->code); i++) {
         struct chunk *part = chunkmap_find(map, set->first_part + i);
         if (part == NULL) {

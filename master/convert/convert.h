@@ -38,11 +38,9 @@ const char *convert_kind_name(enum convert_kind kind);
 /* wanted: the policy's code, or zeroed. Chunks shorter than min_bytes are not encoded. */
 enum convert_kind convert_judge(const struct layout *layout, uint32_t length_bytes,
                                 struct code wanted, uint32_t min_bytes);
-/* Whether the code survives fewer failures than that many replicas. */
-static inline bool convert_is_weaker(struct code code, uint32_t goal)
-{
-    return code.data != 0 && code.parity + 1U < goal;
-}
+/* How long a file must be unchanged before an overlay is folded into new parts. It doubles with
+ * each time that the chunk was coded. */
+uint64_t convert_quiet_ms(uint16_t codings, uint64_t max_ms);
 /* The segments to fill for a write that needs these. It doubles the filled ones. */
 segment_set convert_widen(const struct striping *striping, segment_set needed);
 
@@ -51,6 +49,7 @@ enum convert_wait {
     CONVERT_WAIT_TURN,       /* nothing but other conversions is in its way */
     CONVERT_WAIT_HOT,        /* its file changed less than code_after_s ago */
     CONVERT_WAIT_WRITTEN,    /* it has a writer, or records are being appended to its file */
+    CONVERT_WAIT_SHARED,     /* not all files that share it have been seen with their policies */
     CONVERT_WAIT_REPAIR,     /* chunks that lack replicas or parts come first */
     CONVERT_WAIT_UNREADABLE, /* from here on the operator must act */
     CONVERT_WAIT_SERVERS,
@@ -75,12 +74,13 @@ struct convert_verdict {
     bool is_running;
     bool is_small;    /* it keeps its replicas for that reason */
     bool is_foreign;  /* it is shared, and another file's policy decides */
-    bool is_too_weak; /* it is shared, and the code would make it less safe than its goal */
+    bool is_too_weak; /* it is shared, and another file must survive more than the code does */
 };
 
 struct convert_status {
     /* Chunks that are not stored as their policy asks, by the last walk over all files. */
     uint64_t left_chunks[CONVERT_WAITS], left_bytes[CONVERT_WAITS];
+    uint64_t unsafe_chunks; /* likewise: complete, but less safe than their files must be */
     uint32_t running;
     /* Jobs since the master started, without those that writers asked for. */
     uint64_t done, done_bytes, failed;

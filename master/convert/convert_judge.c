@@ -1,6 +1,8 @@
 /* Which conversion a chunk needs, and what it costs. Layer 5. */
 #include "convert.h"
 
+#define QUIET_FIRST_MS 10000U
+
 const char *convert_kind_name(enum convert_kind kind)
 {
     static const char *const NAMES[] = {
@@ -16,6 +18,7 @@ static const struct {
     [CONVERT_WAIT_TURN] = {"queued", "waiting for other conversions"},
     [CONVERT_WAIT_HOT] = {"hot", "the file was changed less than code_after_s ago"},
     [CONVERT_WAIT_WRITTEN] = {"written", "the file is being written"},
+    [CONVERT_WAIT_SHARED] = {"shared", "the policies of the files that share it are being read"},
     [CONVERT_WAIT_REPAIR] = {"repair", "lost replicas and parts are repaired first"},
     [CONVERT_WAIT_UNREADABLE] = {"unreadable", "too few replicas or parts are reachable; see "
                                                "gfsctl fsck"},
@@ -53,6 +56,15 @@ enum convert_kind convert_judge(const struct layout *layout, uint32_t length_byt
         return CONVERT_NOTHING;
     }
     return layout->replicas == 0 ? CONVERT_DECODE : CONVERT_FILL;
+}
+
+uint64_t convert_quiet_ms(uint16_t codings, uint64_t max_ms)
+{
+    uint64_t quiet_ms = QUIET_FIRST_MS;
+    for (; codings > 1 && quiet_ms < max_ms; codings--) {
+        quiet_ms *= 2;
+    }
+    return quiet_ms < max_ms ? quiet_ms : max_ms;
 }
 
 segment_set convert_widen(const struct striping *striping, segment_set needed)

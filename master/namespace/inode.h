@@ -30,14 +30,14 @@
 #include "policy.h"
 #include "record_kind.h"
 
-#define NS_ID_MAX      ((1ull << 48) - 1)
-#define NS_LENGTH_MAX  ((1ull << 51) - 1)
-#define NS_OWNERS_MAX  65536u /* an inode has 16 bits for it */
-#define NS_ACLS_MAX    32768u /* owners with an ACL; leaves room for new users */
-#define NS_LABELS_MAX  1024u  /* more are forgotten until a file has its name */
-#define NS_NAME_SLABS  32u    /* names of 1..8, 9..16, ... 249..256 bytes */
-#define NS_SEGMENT     64u    /* chunk indexes in a segment */
-#define NS_TIME_MAX_MS ((1ll << 47) - 1)
+#define NS_ID_MAX         ((1ull << 48) - 1)
+#define NS_LENGTH_MAX     ((1ull << 51) - 1)
+#define NS_OWNERS_MAX     65536u /* an inode has 16 bits for it */
+#define NS_ACLS_MAX       32768u /* owners with an ACL; leaves room for new users */
+#define NS_PLACEMENTS_MAX 1024u  /* more are forgotten until a file has its name */
+#define NS_NAME_SLABS     32u    /* names of 1..8, 9..16, ... 249..256 bytes */
+#define NS_SEGMENT        64u    /* chunk indexes in a segment */
+#define NS_TIME_MAX_MS    ((1ll << 47) - 1)
 
 #define NS_HISTORY_NONE (NS_TIME_MAX_MS + 1)
 #define NS_HANDLE_MAX   (UINT64_MAX - NS_ID_RANGE)
@@ -91,9 +91,9 @@ struct dentry {
         };
         uint32_t at_once; /* trash: its chunks are not to wait. In this master's memory only */
         uint32_t past;    /* kept: the slab reference of its record */
-        struct {          /* anonymous; a tmpfile has the label too */
+        struct {          /* anonymous; a tmpfile has the placement too */
             int64_t seen_ms : 48;
-            uint64_t label_at : 16; /* number in ns->labels, from 1; 0: none */
+            uint64_t placement_at : 16; /* number in ns->placements, from 1; 0: none */
         };
     };
     uint32_t left;
@@ -261,12 +261,13 @@ struct namespace
     uint64_t table_bytes;  /* of chunk tables' segment arrays */
     uint32_t stored_epoch; /* see struct chunk_table */
     struct ns_reservations reservations;
-    struct policy *policies;        /* by inode */
-    uint32_t quota_count;           /* of them with a quota */
-    uint32_t label_count;           /* of them with a label */
-    uint32_t code_count;            /* of them with a code */
-    uint64_t labels[NS_LABELS_MAX]; /* that anonymous files were made with, since the start */
-    uint32_t labels_known;
+    struct policy *policies; /* by inode */
+    uint32_t quota_count;    /* of them with a quota */
+    uint32_t label_count;    /* of them with a label */
+    uint32_t code_count;     /* of them with a code */
+    /* Those that anonymous files were made with, since the start. */
+    struct ns_placement placements[NS_PLACEMENTS_MAX];
+    uint32_t placements_known;
     struct ns_refusal refusal;
     bool is_restoring; /* see ns_set_restoring */
     struct ns_excess excess;
@@ -282,7 +283,7 @@ struct namespace
     uint64_t length_bytes;
     uint8_t cluster_id[GFS_UUID_BYTES];
     uint32_t format;
-    uint32_t allowed_format;                   /* as in SuperRecord */
+    uint32_t allowed_format;                      /* as in SuperRecord */
     struct ns_readers readers[RECORD_FORMAT + 1]; /* by format, while it is not raised */
     struct ns_origin origin;
     struct ns_owner *owners;

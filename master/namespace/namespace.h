@@ -369,6 +369,7 @@ struct ns_check {
     uint32_t inode;         /* slab reference */
     uint32_t chunk;         /* of it, the next */
     uint64_t files, chunks; /* seen so far */
+    bool with_trash;        /* set by the caller */
 };
 /* False: no more in this slice; the next one begins with this chunk. */
 typedef bool ns_check_fn(void *arg, const struct inode *file, uint32_t index,
@@ -412,6 +413,9 @@ void ns_goal_release(struct ns_goal *change);
 /* Does about `max` inodes' work. The changes must be journaled even on an error. As ns_walk_run. */
 enum gfs_err ns_goal_run(struct namespace *ns, struct ns_goal *change, uint32_t max, int64_t now_ms,
                          struct changes *changes, bool *ret_more) GFS_MUST_CHECK;
+/* The number of replicas of one chunk, which may differ from its file's goal. NO_MEMORY. */
+enum gfs_err ns_chunk_set_goal(struct namespace *ns, struct chunk *chunk, uint32_t goal,
+                               struct changes *changes) GFS_MUST_CHECK;
 
 /* ---- chunks of a file ---------------------------------------------------------------------- */
 /* NULL: a hole. */

@@ -62,7 +62,8 @@ bool ns_check_run(const struct namespace *ns, struct ns_check *place, const stru
             return true;
         }
         left--;
-        if (!inode->is_dir && is_within(ns, inode, top, &left) &&
+        if (!inode->is_dir &&
+            (is_within(ns, inode, top, &left) || (place->with_trash && ns_is_kept(ns, inode))) &&
             !check_file(ns, place, inode, &left, visit, arg)) {
             return true;
         }

@@ -371,7 +371,7 @@ void ns_attr(const struct namespace *ns, const struct inode *inode, struct inode
         .encrypted = inode->encrypted,
         .length_bytes = inode->is_dir ? 0 : inode->length_bytes,
         .below_bytes = inode->is_dir ? inode_use(ns, inode).bytes : 0,
-        .goal = inode->goal != 0 ? inode->goal : policy_goal(ns, inode),
+        .goal = ns_goal_of(ns, inode),
         .chunk_size_bytes = inode->is_dir ? 0 : 1u << inode->chunk_shift,
         .mtime_ms = inode->mtime_ms,
         .ctime_ms = inode->ctime_ms,

@@ -27,19 +27,31 @@ struct goal_slice {
     enum gfs_err err;
 };
 
+enum gfs_err ns_chunk_set_goal(struct namespace *ns, struct chunk *chunk, uint32_t goal,
+                               struct changes *changes)
+{
+    enum gfs_err err = changes_reserve(changes, RECORD_CHUNK_MAX_BYTES + RECORD_INODE_MAX_BYTES);
+    if (err == GFS_OK) {
+        chunk->goal = goal;
+        record_put_chunk(ns, chunk, changes);
+    }
+    return err;
+}
+
 static bool goal_set_chunk(struct goal_slice *slice, const struct inode *inode, uint32_t index)
 {
     struct chunk *chunk = ns_chunk_at(slice->ns, inode, index);
     uint32_t goal = slice->change->goal;
-    /* Never lower the goal of a shared chunk: other files need it. */
-    if (chunk == NULL || chunk->goal == goal || (chunk->references > 1 && chunk->goal > goal)) {
+    if (chunk == NULL || chunk->goal == goal) {
         return true;
     }
-    slice->err = changes_reserve(slice->changes, RECORD_CHUNK_MAX_BYTES + RECORD_INODE_MAX_BYTES);
-    if (slice->err == GFS_OK) {
-        chunk->goal = goal;
-        record_put_chunk(slice->ns, chunk, slice->changes);
+    /* Never lower the goal of a shared chunk: other files need it. A code may need it too, so
+     * conversion lowers that. */
+    if (chunk->goal > goal &&
+        (chunk->references > 1 || ns_placement(slice->ns, inode).code != CODE_NUMBER_NONE)) {
+        return true;
     }
+    slice->err = ns_chunk_set_goal(slice->ns, chunk, goal, slice->changes);
     return slice->err == GFS_OK;
 }
 

@@ -105,13 +105,14 @@ enum gfs_err ns_make_file(struct namespace *ns, struct inode *parent, const stru
         return err;
     }
     uint32_t goal = args->goal != 0 ? args->goal : policy_goal(ns, from_dir);
-    bool encrypted =
-        args->encrypted || (from_dir != NULL && ns_label(ns, from_dir) == LABEL_ENCRYPTED);
+    uint64_t label = from_dir != NULL ? ns_label(ns, from_dir) : 0;
+    bool encrypted = args->encrypted || label == LABEL_ENCRYPTED;
     struct inode *inode = args->spare;
     assert(inode == NULL || (parent == NULL && inode->anonymous));
     if (inode != NULL && inode->goal == goal && inode->mode == mode && inode->owner == owner &&
         1U << inode->chunk_shift == size && inode->encrypted == encrypted &&
-        inode_dentry(ns, inode)->label_at == policy_label_at(ns, from_dir)) {
+        ns_label(ns, inode) == (encrypted ? LABEL_ENCRYPTED : label)) {
+        inode_dentry(ns, inode)->placement_at = policy_placement_at(ns, from_dir);
         ns_stamp(ns, inode, NS_STAMP_ALL, now_ms); /* stored by ns_publish */
         *ret_inode = inode;
         return GFS_OK;
@@ -132,7 +133,7 @@ enum gfs_err ns_make_file(struct namespace *ns, struct inode *parent, const stru
             ns_set_since(ns, inode, args->scope);
         }
         inode_dentry(ns, inode)->seen_ms = now_ms;
-        inode_dentry(ns, inode)->label_at = policy_label_at(ns, from_dir);
+        inode_dentry(ns, inode)->placement_at = policy_placement_at(ns, from_dir);
         ns_list_append(ns, &ns->anonymous, inode);
         record_put_inode(ns, inode, changes);
     }
@@ -199,7 +200,7 @@ void ns_end_anonymous(struct namespace *ns, struct inode *file)
     ns_list_remove(ns, &ns->anonymous, file);
     file->anonymous = 0;
     inode_dentry(ns, file)->seen_ms = 0;
-    inode_dentry(ns, file)->label_at = 0;
+    inode_dentry(ns, file)->placement_at = 0;
 }
 
 enum gfs_err ns_create_tmpfile(struct namespace *ns, const struct inode *dir,
@@ -218,7 +219,7 @@ enum gfs_err ns_create_tmpfile(struct namespace *ns, const struct inode *dir,
     ns_end_anonymous(ns, file);
     orphan_begin(ns, file, root != NULL ? root->id : 0);
     file->tmpfile = 1;
-    inode_dentry(ns, file)->label_at = policy_label_at(ns, dir);
+    inode_dentry(ns, file)->placement_at = policy_placement_at(ns, dir);
     record_put_inode(ns, file, changes);
     return GFS_OK;
 }

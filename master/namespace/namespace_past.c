@@ -124,7 +124,7 @@ uint64_t ns_trash_give_back(struct namespace *ns, uint64_t bytes, uint32_t look,
         }
         if (past->holds) {
             const struct inode *inode = inode_find(ns, past->inode);
-            uint32_t goal = inode->goal != 0 ? inode->goal : policy_goal(ns, inode);
+            uint32_t goal = ns_goal_of(ns, inode);
             given += inode_use(ns, inode).bytes * goal;
         }
         evict(ns, past, now_ms, changes);

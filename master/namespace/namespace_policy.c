@@ -240,10 +240,43 @@ uint32_t policy_goal(const struct namespace *ns, const struct inode *dir)
     return ns_policy(ns, dir, POLICY_GOAL, &value) ? (uint32_t)value.value : 0;
 }
 
+uint32_t ns_goal_of(const struct namespace *ns, const struct inode *inode)
+{
+    return inode->goal != 0 ? inode->goal : policy_goal(ns, inode);
+}
+
 uint32_t policy_chunk_size_bytes(const struct namespace *ns, const struct inode *dir)
 {
     struct policy_value value;
     return ns_policy(ns, dir, POLICY_CHUNK_SIZE, &value) ? (uint32_t)value.value : 0;
+}
+
+/* REQUIRES: the file is anonymous or temporary. */
+static struct ns_placement placement_of_unnamed(const struct namespace *ns,
+                                                const struct inode *file)
+{
+    uint32_t at = inode_dentry(ns, file)->placement_at;
+    return at != 0 ? ns->placements[at - 1] : (struct ns_placement){0};
+}
+
+struct ns_placement ns_placement(const struct namespace *ns, const struct inode *inode)
+{
+    struct ns_placement placement = {0};
+    const struct inode *dir = inode->is_dir ? inode : inode_parent(ns, inode);
+    struct policy_value value;
+    if (inode->anonymous || inode->tmpfile) {
+        placement = placement_of_unnamed(ns, inode);
+    } else if (ns->policies != NULL) {
+        placement.racks = policy_search(ns, dir, POLICY_RACKS, &value) ? (uint8_t)value.value : 0;
+        if (ns->code_count > 0 && policy_search(ns, dir, POLICY_CODE, &value)) {
+            placement.code = (uint16_t)value.value;
+            for (; dir != value.from && placement.nearer_goal == 0; dir = inode_parent(ns, dir)) {
+                placement.nearer_goal = dir->goal;
+            }
+        }
+    }
+    placement.label = ns_label(ns, inode);
+    return placement;
 }
 
 uint64_t ns_label(const struct namespace *ns, const struct inode *inode)
@@ -253,8 +286,7 @@ uint64_t ns_label(const struct namespace *ns, const struct inode *inode)
         return LABEL_ENCRYPTED;
     }
     if (inode->anonymous || inode->tmpfile) {
-        uint32_t label_at = inode_dentry(ns, inode)->label_at;
-        return label_at != 0 ? ns->labels[label_at - 1] : 0;
+        return placement_of_unnamed(ns, inode).label;
     }
     return ns->label_count > 0 && ns_policy(ns, inode, POLICY_LABEL, &value) ? value.value : 0;
 }
@@ -265,18 +297,25 @@ const char *ns_label_word(const struct namespace *ns, const struct inode *dir)
     return policy != NULL && policy->set >> POLICY_LABEL & 1 ? policy->label : "";
 }
 
-uint16_t policy_label_at(struct namespace *ns, const struct inode *dir)
+static bool is_same(const struct ns_placement *one, const struct ns_placement *other)
 {
-    uint64_t label = dir != NULL ? ns_label(ns, dir) : 0;
+    return one->label == other->label && one->code == other->code && one->racks == other->racks &&
+           one->nearer_goal == other->nearer_goal;
+}
+
+uint16_t policy_placement_at(struct namespace *ns, const struct inode *dir)
+{
+    const struct ns_placement none = {0};
+    const struct ns_placement placement = dir != NULL ? ns_placement(ns, dir) : none;
     uint32_t at = 0;
-    while (at < ns->labels_known && ns->labels[at] != label) {
+    while (at < ns->placements_known && !is_same(&ns->placements[at], &placement)) {
         at++;
     }
-    if (label == 0 || at == NS_LABELS_MAX) {
+    if (is_same(&placement, &none) || at == NS_PLACEMENTS_MAX) {
         return 0;
     }
-    ns->labels[at] = label;
-    ns->labels_known += at == ns->labels_known;
+    ns->placements[at] = placement;
+    ns->placements_known += at == ns->placements_known;
     return (uint16_t)(at + 1);
 }
 

@@ -53,6 +53,17 @@ bool ns_policy_above(const struct namespace *ns, const struct inode *dir, enum p
 uint64_t ns_policy_highest_below(const struct namespace *ns, const struct inode *dir,
                                  enum policy_key key);
 
+/* A file's own goal, or that of a directory's new files. */
+uint32_t ns_goal_of(const struct namespace *ns, const struct inode *inode);
+/* The policies that decide where a file's chunks go, besides its own goal. */
+struct ns_placement {
+    uint64_t label;      /* as by ns_label */
+    uint16_t code;       /* a value of the key */
+    uint8_t racks;       /* 0: not set */
+    uint8_t nearer_goal; /* a goal that is set below the directory that sets the code; 0: none */
+};
+/* For a directory, those of its new files. A file without a name is treated as by ns_label. */
+struct ns_placement ns_placement(const struct namespace *ns, const struct inode *inode);
 /* The label that chunkservers of the file are to have, 0: none. A file without a name has that of
  * the directory it was made for, until the master starts anew. */
 uint64_t ns_label(const struct namespace *ns, const struct inode *inode);

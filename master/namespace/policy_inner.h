@@ -38,7 +38,7 @@ uint32_t policy_goal(const struct namespace *ns, const struct inode *dir);
 uint32_t policy_chunk_size_bytes(const struct namespace *ns, const struct inode *dir);
 
 /* What a file that has no name yet is to remember: see ns_label. */
-uint16_t policy_label_at(struct namespace *ns, const struct inode *dir);
+uint16_t policy_placement_at(struct namespace *ns, const struct inode *dir);
 
 /* ---- quotas (namespace_quota.c) ------------------------------------------------------------ */
 bool policy_is_quota(enum policy_key key);

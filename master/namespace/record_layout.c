@@ -5,6 +5,7 @@ struct layout record_layout(const Gfs__ChunkRecord *stored)
     struct layout layout = {.replicas =
                                 stored->first_part == 0 || stored->has_overlay ? stored->goal : 0,
                             .first_part = stored->first_part,
+                            .hole_blocks = (uint16_t)stored->hole_blocks,
                             .striping = {.length_bytes = stored->parts_length,
                                          .coded_bytes = stored->coded_bytes,
                                          .filled =

@@ -69,6 +69,7 @@ void stripes_attach(struct namespace *ns, struct chunk *chunk, const struct ns_p
 {
     struct chunkmap *map = &ns->chunkmap;
     const struct layout layout = {.first_part = parts->first,
+                                  .hole_blocks = parts->hole_blocks,
                                   .striping = {.code = parts->code,
                                                .length_bytes = parts->length_bytes,
                                                .coded_bytes = parts->length_bytes}};

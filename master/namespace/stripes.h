@@ -22,6 +22,7 @@ struct ns_parts {
     uint64_t first; /* from ns_take_part_handles */
     struct code code;
     uint32_t length_bytes; /* that they encode: at least the chunk's committed length */
+    uint16_t hole_blocks;  /* as in struct layout */
     bool encrypted;        /* they may be on encrypting servers only */
 };
 /* These parts, at version 1, now hold all of the chunk. It has no replicas and no other parts any

@@ -197,6 +197,7 @@ static enum gfs_err write_chunk(struct rebuild_writer *writer, const struct rebu
     record.coded_bytes = striping->coded_bytes;
     record.filled = (uint64_t)striping->filled;
     record.filled_high = segments_high(striping->filled);
+    record.hole_blocks = chunk->layout.hole_blocks;
     record.has_overlay = striping->has_overlay;
     record.codings = chunk->codings;
     if (writer->format < RECORD_FORMAT_CODING && (record.is_part || record.codings > 0)) {

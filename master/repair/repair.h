@@ -136,6 +136,7 @@ struct repair_parts {
     uint32_t sound;        /* of those: on a disk that is not failing */
     uint32_t corrupt;      /* of the others: most of their blocks may still be read */
     uint32_t awaited;      /* likewise: on a server that is expected back */
+    struct spread single;  /* the servers of the parts that have exactly one good replica */
     struct spread servers; /* also those that are down; for a part, of its siblings only */
 };
 
@@ -155,6 +156,15 @@ struct repair_health {
 };
 void repair_health(const struct repair_view *view, const struct chunk *chunk,
                    struct repair_health *ret_health);
+
+/* What the chunk survives with the replicas and parts that are good now. REQUIRES: it is not lost,
+ * and is no part. */
+struct safety repair_safety(const struct repair_view *view, const struct chunk *chunk,
+                            const struct repair_health *health);
+
+/* True if it has all its replicas and parts, and yet does not survive that. */
+bool repair_is_unsafe(const struct repair_view *view, const struct chunk *chunk,
+                      const struct repair_health *health, struct safety wanted);
 
 /* What a move of one replica, to a server that can take it now, would improve. */
 enum repair_misplaced {

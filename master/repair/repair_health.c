@@ -71,6 +71,28 @@ void repair_health(const struct repair_view *view, const struct chunk *chunk,
     }
 }
 
+struct safety repair_safety(const struct repair_view *view, const struct chunk *chunk,
+                            const struct repair_health *health)
+{
+    const struct repair_parts *parts = &health->parts;
+    struct safety safety = {UINT8_MAX, UINT8_MAX, UINT8_MAX};
+    assert(!health->lost && !chunk_is_part(chunk));
+    if (chunk_has_replicas(view->map, chunk)) {
+        safety = safety_of(&health->good, health->good.count > 0 ? health->good.count - 1 : 0);
+    }
+    if (parts->code.data != 0 && parts->good >= parts->code.data) {
+        safety = safety_least(safety, safety_of(&parts->single, parts->good - parts->code.data));
+    }
+    return safety;
+}
+
+bool repair_is_unsafe(const struct repair_view *view, const struct chunk *chunk,
+                      const struct repair_health *health, struct safety wanted)
+{
+    return chunk->length_bytes > 0 && !health->under &&
+           !safety_meets(repair_safety(view, chunk, health), wanted);
+}
+
 /* ---- misplacement -------------------------------------------------------------------------- */
 
 static bool adds_domain(const struct spread *spread, const struct registry_server *server,

@@ -76,7 +76,16 @@ static enum repair_class class_of_part(const struct repair_view *view, const str
         if (cls == REPAIR_DRAIN && repair_lacks_parts(parts) && parts->good >= parts->code.data) {
             return REPAIR_AWAITED;
         }
-        return cls == REPAIR_SPREAD && repair_lacks_parts(parts) ? REPAIR_WHOLE : cls;
+        if (cls != REPAIR_SPREAD) {
+            return cls;
+        }
+        if (repair_lacks_parts(parts)) {
+            return REPAIR_WHOLE;
+        }
+        /* One machine has more than m parts, so its loss would destroy the chunk. */
+        bool is_crowded =
+            spread_machine_uses(&parts->single, health->staying.servers[0]) > parts->code.parity;
+        return is_crowded ? REPAIR_LAST : cls;
     }
     if (health->failing == 0 && parts->good + parts->corrupt < parts->code.data) {
         return parts->awaited > 0 ? REPAIR_AWAITED : REPAIR_LOST;

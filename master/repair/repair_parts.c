@@ -8,6 +8,7 @@ static void count_part(const struct repair_view *view, const struct chunk *part,
     bool sound = good;
     bool corrupt = false;
     bool awaited = false;
+    const struct registry_server *only = NULL;
     for (uint32_t i = 0; i < part->location_count; i++) {
         struct chunk_location location = chunk_location(view->map, part, i);
         const struct registry_server *server = view->registry->servers[location.server];
@@ -16,6 +17,9 @@ static void count_part(const struct repair_view *view, const struct chunk *part,
             continue;
         }
         if (repair_is_up(view, server)) {
+            if (is_ok) {
+                only = good ? NULL : server;
+            }
             good = good || is_ok;
             sound = sound || (is_ok && !registry_is_failing(server));
             corrupt = corrupt || !is_ok;
@@ -25,6 +29,9 @@ static void count_part(const struct repair_view *view, const struct chunk *part,
         if (is_sibling && parts->servers.count < SPREAD_SERVERS_MAX) {
             spread_add(&parts->servers, server);
         }
+    }
+    if (only != NULL) {
+        spread_add(&parts->single, only);
     }
     parts->good += good;
     parts->sound += sound;
@@ -39,7 +46,7 @@ void repair_count_parts(const struct repair_view *view, const struct chunk *chun
         chunk->extended || chunk_is_part(chunk) ? chunk_stripe_set(view->map, chunk) : NULL;
     ret_parts->code = set != NULL ? set->code : (struct code){0};
     ret_parts->good = ret_parts->sound = ret_parts->corrupt = ret_parts->awaited = 0;
-    ret_parts->servers.count = 0;
+    ret_parts->servers.count = ret_parts->single.count = 0;
     for (uint32_t i = 0; i < code_parts(ret_parts->code); i++) {
         const struct chunk *part = stripe_set_part(view->map, set, i);
         count_part(view, part, part != chunk, ret_parts);

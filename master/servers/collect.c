@@ -301,6 +301,11 @@ size_t collect_due_count(const struct collect *collect, uint16_t slot)
     return collect->due[slot].count;
 }
 
+size_t collect_suspects(const struct collect *collect, uint16_t slot)
+{
+    return collect->shares[slot].count;
+}
+
 size_t collect_quarantined(const struct collect *collect)
 {
     return collect->index.count;

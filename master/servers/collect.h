@@ -64,6 +64,8 @@ void collect_server_down(struct collect *collect, uint16_t slot);
 void collect_tick(struct collect *collect, uint64_t now_ms);
 
 size_t collect_due_count(const struct collect *collect, uint16_t slot);
+/* The server's chunks in quarantine that count towards its limit. */
+size_t collect_suspects(const struct collect *collect, uint16_t slot);
 size_t collect_quarantined(const struct collect *collect);
 struct collect_orphan {
     uint64_t handle;

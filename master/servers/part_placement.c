@@ -63,23 +63,6 @@ bool part_placement_unmet(const struct registry *registry, struct code code, uin
     return true;
 }
 
-struct code part_placement_code(const struct registry *registry, uint64_t policy, uint64_t label,
-                                bool wants_racks)
-{
-    struct code code = {0};
-    if (policy != CODE_NUMBER_AUTO) {
-        (void)code_from_number(policy, &code);
-        return code;
-    }
-    /* With one parity part, each machine has one place. */
-    const struct places machines = {.code = {CODE_PARTS_MAX - 1, 1}, .label = label};
-    code = code_for_machines(count_places(registry, &machines));
-    while (wants_racks && code.data != 0 && !part_placement_has_racks(registry, code, label)) {
-        code = code_for_machines(code_parts(code) - 1);
-    }
-    return code;
-}
-
 bool part_placement_is_crowded(const struct spread *servers, struct code code)
 {
     for (uint32_t i = 0; i < servers->count; i++) {

@@ -24,17 +24,17 @@
 uint32_t part_cost(const struct spread *others, struct code code, uint64_t label,
                    const struct registry_server *server);
 
+/* The most parts in one rack with which the code survives the loss of so many racks. */
+static inline uint32_t part_rack_limit(struct code code, uint32_t racks)
+{
+    return racks > 0 ? code.parity / racks : code_parts(code);
+}
 /* Whether the servers with the label allow at most m parts in each rack. Those that are down count,
  * so that an outage does not lift the limit. */
 bool part_placement_has_racks(const struct registry *registry, struct code code, uint64_t label);
 /* True if the servers with the label that are up cannot hold the code; ret_text then says why. */
 bool part_placement_unmet(const struct registry *registry, struct code code, uint64_t label,
                           char *ret_text, size_t text_bytes);
-/* The code that a value of the policy `code` stands for; zeroed: replicas. For `auto`, machines
- * that are down count until they are forgotten, and those that are drained do not.
- * wants_racks: its code must also survive the loss of a rack. */
-struct code part_placement_code(const struct registry *registry, uint64_t policy, uint64_t label,
-                                bool wants_racks);
 /* Whether one machine has more than m of these servers, as after a disk was moved. */
 bool part_placement_is_crowded(const struct spread *servers, struct code code);
 

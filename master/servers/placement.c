@@ -91,6 +91,10 @@ static bool choose_one(const struct registry *registry, const struct placement_w
         uint32_t cost = want->code.data != 0 ? part_cost(&spread, want->code, want->label, server)
                                              : spread_cost(&spread, server);
         uint64_t busy = busy_of(server);
+        if (want->code.data != 0 &&
+            spread_rack_uses(&spread, server) >= part_rack_limit(want->code, want->safety.racks)) {
+            continue;
+        }
         if ((cost & from->refused) != 0 || cost > least_cost ||
             (cost == least_cost && busy > least_busy)) {
             continue;
@@ -108,6 +112,20 @@ static bool choose_one(const struct registry *registry, const struct placement_w
         }
     }
     return total > 0;
+}
+
+static bool is_safe(const struct registry *registry, const struct placement_want *want,
+                    const uint16_t *slots, size_t count)
+{
+    struct spread spread = {0};
+    if (count < want->least || safety_meets((struct safety){0}, want->safety)) {
+        return true; /* the caller sees that they are too few */
+    }
+    for (size_t i = 0; i < count; i++) {
+        spread_add(&spread, registry->servers[slots[i]]);
+    }
+    uint32_t spare = want->code.data != 0 ? want->code.parity : (uint32_t)count - 1;
+    return safety_meets(safety_of(&spread, spare), want->safety);
 }
 
 static size_t choose(const struct registry *registry, const struct placement_want *want,
@@ -128,7 +146,7 @@ static size_t choose(const struct registry *registry, const struct placement_wan
            choose_one(registry, want, from, random_state, ret_slots, count, &ret_slots[count])) {
         count++;
     }
-    return count;
+    return is_safe(registry, want, ret_slots, count) ? count : 0;
 }
 
 size_t placement_choose(const struct registry *registry, const struct placement_want *want,

@@ -18,6 +18,7 @@
 
 #include "common/coding/coding.h"
 #include "registry.h"
+#include "safety.h"
 
 struct placement_want {
     uint32_t goal;  /* at most GFS_GOAL_MAX */
@@ -28,7 +29,8 @@ struct placement_want {
     /* Not zeroed: the servers are for the parts of this code. All of them then have the label, and
      * keep to the limits of part_placement.h. */
     struct code code;
-    bool builds; /* they must know BUILD */
+    struct safety safety; /* no server is chosen unless they survive this together */
+    bool builds;          /* they must know BUILD */
     /* Not 0: each must be left with this share of its free_min_bytes after it has stored `bytes`.
      * Below 100, full servers are taken too. */
     uint32_t reserve_percent;

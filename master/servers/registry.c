@@ -262,6 +262,7 @@ enum gfs_err registry_restore(struct registry *registry, const struct registry_r
     (void)set_machine(registry, server, record->machine);
     server->duty = record->duty;
     server->behind = record->behind;
+    server->missed_deletions = record->missed_deletions;
     server->credential_until_s = record->credential_until_s;
     server->maintenance_until_ms = record->maintenance_until_ms;
     server->forgotten = record->forgotten;
@@ -441,6 +442,15 @@ void registry_decay(struct registry *registry)
 {
     for (size_t i = 0; i < registry->count; i++) {
         registry->servers[i]->recent -= (registry->servers[i]->recent + 7) / 8;
+    }
+}
+
+void registry_miss_deletions(struct registry *registry, uint16_t slot, uint64_t count)
+{
+    struct registry_server *server = registry_get(registry, slot);
+    if (count > 0 && !server->forgotten) {
+        server->missed_deletions += count;
+        server->unsaved = true;
     }
 }
 

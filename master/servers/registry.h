@@ -85,6 +85,7 @@ struct registry_server {
     bool drain_counting;         /* ...if it began before the count */
     uint64_t drain_open;         /* leases in which it takes part */
     uint64_t leases_to_move;     /* that it has as the primary, and another could have */
+    uint64_t missed_deletions;   /* ServerRecord.missed_deletions */
     uint64_t slow_since_ms;      /* slow.c; 0: it is as it was */
     struct registry_view views[REGISTRY_VIEWS_MAX];
     uint64_t maintenance_until_ms; /* MAINTENANCE: by the clock of now_ms */
@@ -177,6 +178,7 @@ struct registry_record {
     uint64_t down_since_ms;
     bool forgotten;
     bool behind;
+    uint64_t missed_deletions;
     int64_t credential_until_s;
 };
 /* At start: restores a known server, which is down until it registers. It may exist already, with
@@ -213,6 +215,9 @@ struct registry_server *registry_next_silent(struct registry *registry, uint64_t
                                              size_t *cursor);
 /* Call once a second: reduces each server's `recent` by an eighth. */
 void registry_decay(struct registry *registry);
+
+/* So many more of its chunks may be unknown for a good reason. */
+void registry_miss_deletions(struct registry *registry, uint16_t slot, uint64_t count);
 
 /* A client saw it fail: nothing new is placed on it until it has sent REGISTRY_DOUBTS heartbeats.
  */

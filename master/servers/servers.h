@@ -15,6 +15,7 @@
 #include "registry.h"
 #include "registry_name.h"
 #include "report.h"
+#include "safety.h"
 #include "shortage.h"
 #include "slow.h"
 #include "space.h"

@@ -96,9 +96,10 @@ static bool collect_chunk(struct service *service, struct chunk *chunk)
     struct chunkmap *map = ns_chunkmap(service->parts.ns);
     while (chunk->location_count > 0) {
         struct chunk_location location = chunk_location(map, chunk, 0);
-        if (registry_is_up(&service->registry, location.server) &&
-            collect_add(service->collect, location.server, chunk->handle, COLLECT_ANY_VERSION) !=
-                GFS_OK) {
+        if (!registry_is_up(&service->registry, location.server)) {
+            registry_miss_deletions(&service->registry, location.server, 1);
+        } else if (collect_add(service->collect, location.server, chunk->handle,
+                               COLLECT_ANY_VERSION) != GFS_OK) {
             return false;
         }
         (void)chunk_remove_location(map, chunk, location.server);
@@ -140,15 +141,23 @@ static void collect_released(struct journal_wait *wait, enum gfs_err err)
     if (!service_may_delete(service)) {
         return;
     }
+    uint64_t done = 0;
     if (err == GFS_OK) {
-        uint64_t done = collect_queue(service, CHUNK_QUEUE_AT_ONCE, RELEASE_SLICE);
-        (void)collect_queue(service, CHUNK_QUEUE_LATER, RELEASE_SLICE - done);
+        done = collect_queue(service, CHUNK_QUEUE_AT_ONCE, RELEASE_SLICE);
+        done += collect_queue(service, CHUNK_QUEUE_LATER, RELEASE_SLICE - done);
     }
     service_run_effects(service);
     for (size_t i = 0; i < service->registry.count; i++) {
-        const struct registry_server *server = service->registry.servers[i];
+        struct registry_server *server = service->registry.servers[i];
         if (server->up) {
             send_deletes(service, server);
+        }
+        if (!server->known) { /* it may have had any of them */
+            registry_miss_deletions(&service->registry, server->slot, done);
+        } else if (server->missed_deletions > 0 && server->up && server->reported &&
+                   collect_suspects(service->collect, server->slot) == 0) {
+            server->missed_deletions = 0;
+            server->unsaved = true;
         }
     }
 }

@@ -39,6 +39,7 @@ class Found(enum.IntFlag):
     CORRUPT = 8
     MISPLACED = 16
     DIFFERENT = 32
+    UNSAFE = 64
 
 
 class MiscountKind(enum.IntEnum):

@@ -10,7 +10,7 @@ from waiting import wait_until
 
 DIR = "/coded"
 # Every chunk is coded, however short it is, as soon as its lease has ended.
-MASTER_OPTIONS = ["--code-min-bytes", "1", "--code-retry-leases", "0"]
+MASTER_OPTIONS = ["--code-min-bytes", "1", "--code-retry-leases", "0", "--code-quiet-max-s", "0"]
 
 
 def make_coded(make_cluster, code="4+2", servers=6, master_options=(), **options):

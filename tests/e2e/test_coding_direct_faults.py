@@ -56,6 +56,23 @@ def test_a_put_that_loses_m_servers_late_in_a_chunk_writes_replicas(make_cluster
     assert is_coded(cluster, PATH, "none") and cluster.get_bytes(PATH) == data
 
 
+def test_a_long_chunk_that_loses_a_machine_with_two_parts_is_acknowledged_as_replicas(make_cluster):
+    cluster = make_cluster(servers=0)
+    for index in range(6):
+        cluster.add_server("--host", f"machine{index // 2}")
+    cluster.wait_servers_up(6)
+    cluster.ok("mkdir", DIR)
+    cluster.ok("policy", "set", DIR, "code=4+2", "chunk_size=128M")
+    data = random_bytes(LONG)
+    with streaming(cluster, data, WINDOW + 4 * MIB):
+        for server in cluster.servers[:2]:
+            server.kill()
+    assert is_coded(cluster, PATH, "none")
+    for server in cluster.servers[2:4]:
+        server.kill()
+    assert cluster.get_bytes(PATH) == data
+
+
 def test_a_put_that_loses_too_many_servers_fails_and_publishes_nothing(make_cluster):
     cluster = make_small(make_cluster)
     cluster.ok("policy", "set", DIR, "chunk_size=128M")

@@ -13,7 +13,7 @@ from waiting import wait_until
 pytestmark = pytest.mark.timing
 
 ARRAYS = ("under_replicated", "over_replicated", "lost", "corrupt", "orphans", "misplaced", "policies",
-          "miscounted", "different")
+          "miscounted", "different", "unsafe")
 # Repair waits so long that nothing heals while it is looked at.
 STILL = ["--repair-grace-s", "3600"]
 

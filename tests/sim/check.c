@@ -251,6 +251,8 @@ void check_after_event(void)
         sim->check->served[node->number] = node->incarnation + 1;
         check_places_held(&sim_service_of(node)->registry);
     }
+    if (node == sim_master())
+        check_safety(node);
     if (node == sim_master() && sim_namespace_of(node) && sim->events % CHECK_MASTER_EVERY == 0) {
         check_master(sim_namespace_of(node));
         check_copies(sim_service_of(node));

@@ -53,6 +53,8 @@ bool check_all_stores(void);
 void check_note_deletion(const uint8_t *server_id, uint64_t handle, uint32_t version);
 /* Server i has just run. */
 void check_leases(uint32_t i);
+/* The leader has just run. */
+void check_safety(const struct sim_node *leader);
 /* A master has just run. */
 void check_group(const struct sim_node *node);
 void check_clocks(const struct sim_node *node);

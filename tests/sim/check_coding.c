@@ -361,7 +361,10 @@ static struct code wanted_code(struct namespace *ns, const struct inode *root)
     for (uint32_t i = 0; i < sim->server_count; i++) {
         machines += (uint32_t)__builtin_ctz(machine_of(i)) == i;
     }
-    return code_for_machines(machines);
+    if (machines >= 6) {
+        return machines >= 11 ? (struct code){8, 3} : (struct code){4, 2};
+    }
+    return machines >= 4 ? (struct code){2, 2} : code;
 }
 
 static bool is_converted(const struct chunkmap *map, const struct chunk *chunk, struct code code)

@@ -3,8 +3,20 @@
 RUN = "master/service/chunks/service_convert_run.c"
 STRIPES = "master/namespace/stripes.c"
 DIRECT = "master/service/chunks/service_direct.c"
+SAFETY = "master/servers/safety.c"
 
 CODING_MUTANTS = [
+    ("coding: auto ignores racks", SAFETY,
+     "    plan->refusal = plan->copies > CODE_PARITY_MAX + 1",
+     "    plan->safety.racks = 0;\n    plan->refusal = plan->copies > CODE_PARITY_MAX + 1"),
+    ("coding: a code replaces any goal", SAFETY,
+     "policy->goal > USUAL_GOAL ? policy->goal :", "false ? policy->goal :"),
+    ("coding: an overlay has only the goal of its file",
+     "master/service/chunks/service_convert_commit.c",
+     "    service_raise_goal(service, file, overlay);\n", ""),
+    ("coding: a conversion outlives the policy that asked for it",
+     "master/service/chunks/service_convert_commit.c",
+     "!job->is_for_writer && !planner_allows(job, chunk)", "false"),
     ("coding: a chunk that was written meanwhile is switched to its parts", RUN,
      "    return convert_is_current(&job->core, &now) &&\n",
      "    return reads_replicas || convert_is_current(&job->core, &now) &&\n"),

@@ -6,6 +6,7 @@
  *   work_races.c    a scene: changes and faults in the middle of conversions
  *   work_stripes.c  the same with a long chunk
  *   check_coding.c  the invariants of layouts
+ *   check_safety.c  no step lowers the safety of a file
  *
  * The usual workloads and faults run too, so all their checks apply to coded chunks.
  */

@@ -19,6 +19,7 @@
 #define CHANGE_AGAIN_US   (200 * SIM_MS)
 #define LOST_ONE_IN       200U
 #define FILLS_LOST_ONE_IN 8U
+#define GOAL_MAX          5U
 #define BUILDS_MAX        8U
 #define JITTER_US         (6 * SIM_MS)
 
@@ -31,13 +32,16 @@ static struct {
 
 static enum gfs_err set_code(struct gfs *fs, const char *code, bool force)
 {
+    /* The checks at the end expect the code to be used, wherever the servers are. */
+    uint32_t racks = sim->healed || work_draw(2) ? 1 : (uint32_t)work_draw(4);
     const struct gfs_policy_change changes[] = {
         {.key = "code", .word = code},
         {.key = "code_after_s", .value = work_draw(3) == 0 ? 1 + work_draw(2) : 0},
+        {.key = "racks", .value = racks, .unset = racks == 0},
     };
-    enum gfs_err err = gfs_policy_set(fs, "/", changes, 2, force);
+    enum gfs_err err = gfs_policy_set(fs, "/", changes, 3, force);
 
-    sim_trace("policy code=%s: %s", code, gfs_err_name(err));
+    sim_trace("policy code=%s racks=%u: %s", code, racks, gfs_err_name(err));
     if (err != GFS_OK && err != GFS_ERR_CANNOT_MEET && !work_is_transient(err)) {
         sim_fail("code=%s is refused with %s: %s", code, gfs_err_name(err), gfs_last_error());
     }
@@ -48,7 +52,7 @@ static const char *draw_code(void)
 {
     static const char *const CODES[] = {"2+1", "2+1", "2+2", "2+2",  "2+3",  "4+1",
                                         "4+2", "4+2", "4+2", "auto", "none", "none"};
-    static const char *const WIDE[] = {"8+1", "8+2", "8+4", "4+4"};
+    static const char *const WIDE[] = {"8+1", "8+2", "8+4", "4+4", "auto"};
 
     if (sim->server_count == SIM_SERVERS_MAX && work_draw(2)) {
         return WIDE[work_draw(sizeof(WIDE) / sizeof(WIDE[0]))];
@@ -71,9 +75,23 @@ bool work_coding_change(struct gfs *fs)
     }
 }
 
+/* False: it may have been set on some files only. */
+static bool set_goal(struct gfs *fs, uint32_t goal)
+{
+    enum gfs_err err = gfs_set_goal(fs, "/", goal, true, NULL);
+
+    sim_trace("setgoal %u: %s", goal, gfs_err_name(err));
+    return err == GFS_OK;
+}
+
 void work_coding_run(struct worker *worker)
 {
+    bool changes_goals = sim->server_count >= GOAL_MAX && work_draw(3) == 0;
+
     while (!sim->healed) {
+        if (changes_goals && work_draw(2) == 0) {
+            (void)set_goal(worker->fs, 3 + (uint32_t)work_draw(GOAL_MAX - 2));
+        }
         if (work_draw(8) == 0) { /* what cannot be met must wait, and break no limit */
             (void)set_code(worker->fs, draw_code(), true);
         } else if (!work_coding_change(worker->fs)) {
@@ -86,6 +104,9 @@ void work_coding_run(struct worker *worker)
         } else {
             sim_sleep_us(work_draw(CHANGE_MAX_US));
         }
+    }
+    while (changes_goals && !set_goal(worker->fs, sim->work->goal)) {
+        sim_sleep_us(CHANGE_AGAIN_US);
     }
     (void)work_coding_change(worker->fs);
 }

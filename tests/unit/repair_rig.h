@@ -105,7 +105,8 @@ static void has(struct rig *rig, struct chunk *chunk, uint16_t slot,
 }
 
 /* A chunk of goal 3 with good replicas on servers `first` up to `end`. */
-static struct chunk *add_chunk(struct rig *rig, uint64_t handle, uint16_t first, uint16_t end)
+static inline struct chunk *add_chunk(struct rig *rig, uint64_t handle, uint16_t first,
+                                      uint16_t end)
 {
     assert_int_equal(chunkmap_reserve(&rig->map), GFS_OK);
     struct chunk *chunk = chunkmap_add(&rig->map, handle);
@@ -132,7 +133,7 @@ static inline enum repair_class class_now(const struct rig *rig, const struct ch
     return verdict.cls;
 }
 
-static void look_at_all(struct rig *rig)
+static inline void look_at_all(struct rig *rig)
 {
     struct repair_view view = view_of(rig);
     struct chunk *chunk;
@@ -143,7 +144,7 @@ static void look_at_all(struct rig *rig)
     repair_round_over(rig->repair, &view);
 }
 
-static bool next(struct rig *rig, struct repair_effect *ret_effect)
+static inline bool next(struct rig *rig, struct repair_effect *ret_effect)
 {
     struct repair_view view = view_of(rig);
     uint64_t due_ms;

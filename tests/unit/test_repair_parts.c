@@ -113,11 +113,22 @@ static void auto_follows_the_machines_but_not_an_outage(void **state)
         add_machines(&rig, i + 1, 2, 1);
         go_down(&rig, 0);
         go_down(&rig, 1);
-        assert_int_equal(code_number(
-                             part_placement_code(&rig.registry, CODE_NUMBER_AUTO, 0, false)),
-                         CODES[i]);
+        const struct safety_policy policy = {.code = CODE_NUMBER_AUTO, .goal = 3};
+        assert_int_equal(code_number(safety_plan(&rig.registry, &policy).code), CODES[i]);
         rig_end(&rig);
     }
+}
+
+static void a_machine_with_too_many_parts_is_relieved_first(void **state)
+{
+    struct rig rig;
+    rig_begin(&rig, 0);
+    add_machines(&rig, 3, 3, 1);
+    const struct chunk *chunk = add_coded(&rig, 10, (const uint16_t[]){0, 1, 2, 3, 4, 6});
+    assert_int_equal(class_now(&rig, part_of(&rig, chunk, 0)), REPAIR_LAST);
+    assert_true(run_to_rest(&rig) > 0);
+    expect_spread(&rig, chunk, 2, 6);
+    rig_end(&rig);
 }
 
 static void a_part_is_judged_by_its_siblings(void **state)
@@ -276,6 +287,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(placement_keeps_to_the_limits),
         cmocka_unit_test(auto_follows_the_machines_but_not_an_outage),
+        cmocka_unit_test(a_machine_with_too_many_parts_is_relieved_first),
         cmocka_unit_test(a_part_is_judged_by_its_siblings),
         cmocka_unit_test(the_fewest_spare_parts_come_first_and_all_sources_pay),
         cmocka_unit_test(no_machine_gets_more_than_m_parts),

@@ -52,6 +52,7 @@ static const struct {
     {GFS_FOUND_CORRUPT, "corrupt", "with corrupt replicas"},
     {GFS_FOUND_MISPLACED, "misplaced", "misplaced"},
     {GFS_FOUND_DIFFERENT, "different", "with differing replicas"},
+    {GFS_FOUND_UNSAFE, "unsafe", "less safe than their policies"},
 };
 #define FSCK_KIND_COUNT (sizeof FSCK_KINDS / sizeof FSCK_KINDS[0])
 
@@ -303,7 +304,7 @@ static void fsck_counts(const struct fsck *fsck, bool all, char *ret_text, size_
         for (const struct fsck_entry *entry = fsck->entries; entry; entry = entry->hh.next)
             count += (entry->chunk.found & FSCK_KINDS[kind].bit) != 0;
         /* fsck compares nothing, so 0 would not mean that the replicas are equal. */
-        bool shows_zero = all && FSCK_KINDS[kind].bit != GFS_FOUND_DIFFERENT;
+        bool shows_zero = all && FSCK_KINDS[kind].bit < GFS_FOUND_DIFFERENT;
         if ((shows_zero || count > 0) && len < text_bytes)
             len += (size_t)snprintf(ret_text + len, text_bytes - len, "%s%zu %s", len ? ", " : "",
                                     count, FSCK_KINDS[kind].words);

@@ -189,6 +189,14 @@ static enum ctl_exit policy_set(struct ctl *ctl)
         (void)policy_parse(ctl, ctl->args[i + 2], &changes[i]); /* checked before */
     enum gfs_err err =
         gfs_policy_set(ctl->fs, ctl->args[1], changes, count, ctl_has(ctl, CTL_OPTION_ANYWAY));
+    for (size_t i = 0; err == GFS_OK && i < count; i++) {
+        struct code code;
+        if (strcmp(changes[i].key, "code") == 0 && !changes[i].unset &&
+            code_from_number(changes[i].value, &code) && code.parity == 1) {
+            fputs("gfsctl: note: this code survives one failure; three replicas survive two\n",
+                  stderr);
+        }
+    }
     free(changes);
     return err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
 }

@@ -116,6 +116,7 @@ static cJSON *data_json(const Gfs__StatfsReply *fs)
     out_add_u64(object, "chunks", fs->chunks);
     out_add_u64(object, "under_replicated_chunks", fs->under_replicated);
     out_add_u64(object, "lost_chunks", fs->lost);
+    out_add_u64(object, "unsafe_chunks", fs->unsafe_chunks);
     return object;
 }
 

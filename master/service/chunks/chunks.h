@@ -97,6 +97,8 @@ bool service_overlay_is_needed(const struct service *service, const struct chunk
 /* Gives the chunk an overlay that holds the range. Otherwise like service_cow_begin. */
 void service_overlay_begin(struct op *op, const struct inode *file, const struct chunk *chunk,
                            uint32_t offset, uint32_t length_bytes);
+/* The same for a truncation. Its overlay is empty, so full servers can hold it. */
+void service_overlay_begin_cut(struct op *op, const struct inode *file, const struct chunk *chunk);
 /* True while a job has this chunk, or is creating this handle. Its replicas must then stay. */
 bool service_convert_uses(const struct service *service, uint64_t handle);
 enum convert_holder {
@@ -106,6 +108,8 @@ enum convert_holder {
 };
 /* A client is about to write or append, and may have to retry. The chunk is not coded meanwhile. */
 void service_convert_hold(struct service *service, uint64_t handle, enum convert_holder holder);
+/* Call when a file may have to survive more than before. */
+void service_convert_policies_changed(struct service *service);
 const struct convert_status *service_convert_status(const struct service *service);
 /* What the file's policy asks of this chunk, and what is in the way. */
 struct convert_verdict service_convert_verdict(struct service *service, const struct inode *file,
@@ -114,8 +118,13 @@ struct convert_verdict service_convert_verdict(struct service *service, const st
 /* ---- service_direct.c ---- */
 /* Loads the reservations. May return CORRUPT. */
 enum gfs_err service_direct_init(struct service *service) GFS_MUST_CHECK;
-/* The code of direct stripes in this directory, or for this file with a name; zeroed: none. */
-struct code service_direct_code(const struct service *service, const struct inode *inode);
+/* The code of direct stripes in this directory, or for this file with a name; zeroed: none. goal:
+ * of a new file, or 0. */
+struct code service_direct_code(const struct service *service, const struct inode *inode,
+                                uint32_t goal);
+/* The stages `check` and `apply` of STRIPES_COMMIT. */
+enum gfs_err service_direct_check(struct op *op, struct request *request) GFS_MUST_CHECK;
+enum gfs_err service_direct_commit(struct op *op, struct request *request) GFS_MUST_CHECK;
 /* True if a client is writing this part: it is not in the chunk map yet, but no orphan. */
 bool service_direct_makes(const struct service *service, uint64_t handle);
 /* Ends the reservations that will not be committed. */
@@ -271,6 +280,7 @@ void service_repair_free(struct service *service);
 /* ---- service_count.c: chunks below their goal, and lost ones ---- */
 struct replica_counts {
     uint64_t under_replicated, lost, on_one_machine;
+    uint64_t fragile; /* await repair, and would have no copy to spare without one more machine */
     uint64_t coded_chunks, coded_bytes; /* that have parts, and their length */
     uint64_t overlay_chunks;            /* of those */
     uint64_t stored_bytes;              /* of their parts and overlays */
@@ -280,12 +290,23 @@ struct replica_counts {
 enum gfs_err service_count_init(struct service *service) GFS_MUST_CHECK;
 /* The result of the last complete walk. */
 const struct replica_counts *service_replica_counts(const struct service *service);
+/* True unless it is known that any one machine may be stopped without risk to chunks that await
+ * repair. */
+bool service_is_fragile(const struct service *service);
+/* Call when a server goes down. */
+void service_count_outdate(struct service *service);
 /* Each tick: counts one slice of the chunks. */
 void service_count_slice(struct service *service);
 /* Counts all chunks at once, unless there are too many. */
 void service_count_replicas(struct service *service);
-/* An estimate for a chunk's replicas, and for its share of parts that so many chunks have. */
-uint64_t service_stored_bytes(const struct layout *layout, uint32_t length_bytes, uint32_t sharers);
+/* Estimates for a chunk with parts that so many chunks share: what it takes on disks, and what that
+ * saves against `goal` replicas. Holes take no space either way. */
+struct coded_space {
+    uint64_t stored_bytes;
+    int64_t saved_bytes;
+};
+struct coded_space service_coded_space(const struct layout *layout, uint32_t length_bytes,
+                                       uint32_t goal, uint32_t sharers);
 
 /* ---- service_coding_status.c ---- */
 /* A chunk's replicas, or with a code its parts. */

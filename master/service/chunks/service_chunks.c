@@ -28,11 +28,10 @@ static void ask(struct op *op, uint32_t failed_version);
 static void describe_no_servers(const struct service *service, const struct inode *inode,
                                 char ret_text[SHORTAGE_TEXT_BYTES])
 {
-    struct inode_attr attr;
-    ns_attr(service->parts.ns, inode, &attr);
+    uint32_t copies = service_copies(service, inode);
     uint32_t least = (uint32_t)service->parts.options->min_replicas;
     const struct placement_want want = {
-        .least = least < attr.goal ? least : attr.goal,
+        .least = least < copies ? least : copies,
         .label = ns_label(service->parts.ns, inode),
     };
     shortage_describe_placement(&service->registry, &want, ret_text);
@@ -192,7 +191,7 @@ static void lease_leased(struct op *op, enum gfs_err err, const struct lease_gra
         lease->room = room_of(service, inode);
         lease->family = ns_chunk_family(service->parts.ns, chunk);
         lease->chunk_size = attr.chunk_size_bytes;
-        lease->may_stripe = service_direct_code(service, inode).data != 0;
+        lease->may_stripe = service_direct_code(service, inode, 0).data != 0;
         add_coding(op, chunk, lease);
         gfs__lease_reply__init(reply);
         reply->lease = lease;

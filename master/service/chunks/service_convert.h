@@ -2,6 +2,7 @@
  * service_convert: the shell around master/convert. Layer 6. Private to the service_convert files.
  *
  *   walk   finds the chunks that are not stored as their policy asks, and drives the jobs
+ *   target decides which layout a chunk should have
  *   plan   decides what a chunk needs, whether it must wait, and which servers take part
  *   run    carries out a job's effects
  *   commit changes the metadata at its end
@@ -16,7 +17,7 @@
 #include "chunks.h"
 #include "master/repair/repair.h"
 
-#define CONVERT_CLAIMS    (1U << 18)
+#define CONVERT_CLAIMS (1U << 18)
 
 struct service_job;
 struct job_task {
@@ -27,11 +28,12 @@ struct service_job {
     struct op round; /* no request: waits for a round */
     struct service *service;
     struct convert_job core;
-    uint64_t inode; /* OVERLAY: the file that gets it */
+    uint64_t inode; /* the file that gets the overlay, or whose policies asked for the job */
     uint32_t index;
     uint64_t label;
     uint64_t made; /* the first of its new handles; 0: it has none */
     uint64_t attempt;
+    uint64_t data_bytes; /* ENCODE: that the data parts store */
     bool is_for_writer;
     bool uses_reserve; /* as in BuildRequest */
     bool is_committed; /* in memory */
@@ -40,6 +42,14 @@ struct service_job {
     struct op *ops; /* writers that wait for it */
     uint32_t op_count;
     struct service_job *prev, *next;
+};
+
+/* The most that any file of a shared chunk must survive, by this census and by the last one. Chunks
+ * that share an entry, and a number that wraps, only keep a chunk safer than it need be. */
+struct claim {
+    uint8_t census;
+    bool has_last;
+    struct safety current, last;
 };
 
 struct service_converts {
@@ -58,10 +68,11 @@ struct service_converts {
     uint64_t progress_ms; /* when a job last succeeded */
     bool is_stalled;
     struct convert_holds holds;
-    /* For shared chunks: the last census in which a file wanted it as safe as its goal. Chunks that
-     * share an entry, and a number that wraps, only keep a chunk safer than it need be. */
-    uint8_t claims[CONVERT_CLAIMS];
+    uint64_t counted_unsafe;
+    struct claim claims[CONVERT_CLAIMS];
     uint8_t census_number;
+    /* So far, when this census began, and when the last complete one did. */
+    uint64_t policy_changes, counting_policy_changes, counted_policy_changes;
 };
 
 /* ---- service_convert_jobs.c ---- */
@@ -80,6 +91,15 @@ uint32_t job_handle_count(const struct service_job *job);
 void job_answer(struct service_job *job, enum gfs_err err);
 
 /* ---- service_convert_plan.c ---- */
+struct target {
+    struct code code; /* zeroed: replicas */
+    struct safety safety;
+    uint32_t copies;
+    bool stays;                   /* the chunk is not to be converted for this file */
+    bool is_foreign, is_too_weak; /* as in struct convert_verdict */
+    bool is_tentative;            /* another file may turn out to need more */
+};
+
 /* Remembers answers for one slice of a walk. */
 struct planner {
     struct service *service;
@@ -88,10 +108,14 @@ struct planner {
     bool may_encode;
     struct {
         const struct inode *inode;
-        uint64_t label;
-        struct code code;
-        bool is_hot;
+        struct safety_policy policy;
+        struct safety_plan plan;
+        uint64_t unchanged_ms;
+        uint32_t chunk_count;
+        bool is_in_trash, is_hot;
     } file;
+    struct target target; /* of the last verdict */
+    struct safety_cache plans, other_plans;
     struct {
         bool is_known;
         struct placement_want want;
@@ -103,6 +127,17 @@ struct convert_verdict planner_judge(struct planner *planner, const struct inode
                                      const struct chunk *chunk);
 /* REQUIRES: the last verdict was for this chunk, and is TURN or FAILING. False: not now. */
 bool planner_begin(struct planner *planner, const struct chunk *chunk, enum convert_kind kind);
+/* Whether the result of a background job is still safe enough. Policies may have changed. */
+bool planner_allows(const struct service_job *job, const struct chunk *chunk);
+
+/* ---- service_convert_target.c ---- */
+/* Sets the policy, the plan and is_in_trash of planner->file. */
+void target_read_file(struct planner *planner, const struct inode *file);
+struct target target_of(struct planner *planner, const struct chunk *chunk);
+/* Whether the chunk is shared, and another file than the planner's is its owner. */
+bool target_is_foreign(const struct planner *planner, const struct chunk *chunk);
+/* Gives the chunk the goal of planner->target, if the metadata may change now. */
+void target_set_goal(const struct planner *planner, const struct chunk *chunk);
 
 /* ---- service_convert_run.c ---- */
 /* Carries out the effects that are due. It may end the job. The caller runs the lease effects. */

@@ -1,4 +1,6 @@
 /* The change of the metadata with which a conversion ends. Layer 6. */
+#include <sys/param.h>
+
 #include "service_convert.h"
 
 /* If memory runs out, a later report supplies the location. */
@@ -27,7 +29,9 @@ static enum gfs_err commit_parts(struct service_job *job, struct chunk *chunk)
     if (err != GFS_OK) {
         return err;
     }
+    uint64_t hole_bytes = job->core.length_bytes - MIN(job->data_bytes, job->core.length_bytes);
     const struct ns_parts parts = {.first = job->made,
+                                   .hole_blocks = (uint16_t)(hole_bytes / GFS_BLOCK_SIZE_BYTES),
                                    .code = plan->code,
                                    .length_bytes = job->core.length_bytes,
                                    .encrypted = job->label == LABEL_ENCRYPTED};
@@ -76,6 +80,7 @@ static enum gfs_err commit_overlay(struct service_job *job, const struct chunk *
     if (err != GFS_OK) {
         return err;
     }
+    service_raise_goal(service, file, overlay);
     uint16_t members[GFS_GOAL_MAX];
     uint32_t count = convert_members(&job->core, members);
     for (uint32_t i = 0; i < count; i++) {
@@ -89,6 +94,9 @@ static enum gfs_err commit_overlay(struct service_job *job, const struct chunk *
 
 enum gfs_err job_commit(struct service_job *job, struct chunk *chunk)
 {
+    if (!job->is_for_writer && !planner_allows(job, chunk)) {
+        return GFS_ERR_CHANGED;
+    }
     switch (job->core.plan.kind) {
     case CONVERT_ENCODE:
         return commit_parts(job, chunk);

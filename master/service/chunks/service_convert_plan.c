@@ -30,9 +30,9 @@ static void take_replicas(const struct service *service, const struct chunk *chu
 }
 
 /* The replicas that take over from the parts survive as many failures, if their goal allows. */
-static uint32_t least_replicas(const struct layout *layout, const struct chunk *chunk)
+static uint32_t least_replicas(const struct layout *layout, uint32_t goal)
 {
-    return least(chunk->goal, layout->striping.code.parity + 1U);
+    return least(goal, layout->striping.code.parity + 1U);
 }
 
 static struct placement_want want_for(const struct planner *planner, const struct chunk *chunk,
@@ -40,17 +40,26 @@ static struct placement_want want_for(const struct planner *planner, const struc
 {
     const struct layout layout = chunk_layout(planner->view.map, chunk);
     const struct stripe_set *set = chunk_stripe_set(planner->view.map, chunk);
-    struct placement_want want = {.goal = least(chunk->goal, GFS_GOAL_MAX),
-                                  .least = least_replicas(&layout, chunk),
-                                  .label = chunk->encrypted ? LABEL_ENCRYPTED : planner->file.label,
+    const struct target *target = &planner->target;
+    struct placement_want want = {.goal = least(target->copies, GFS_GOAL_MAX),
+                                  .least = least_replicas(&layout, target->copies),
+                                  .label = chunk->encrypted ? LABEL_ENCRYPTED
+                                                            : planner->file.policy.label,
+                                  .safety = target->safety,
                                   .builds = true,
                                   .bytes = chunk->length_bytes};
     uint64_t made_bytes = (uint64_t)want.goal * chunk->length_bytes;
     if (kind == CONVERT_ENCODE) {
-        want.code = planner->file.code;
+        want.code = target->code;
         want.goal = want.least = code_parts(want.code);
         want.bytes = code_part_bytes(want.code, chunk->length_bytes, 0);
         made_bytes = code_stored_bytes(want.code, chunk->length_bytes);
+    } else {
+        /* Repair adds what the replicas lack, so they need only be as safe as the parts. */
+        struct repair_health health;
+        repair_health(&planner->view, chunk, &health);
+        want.safety = safety_least(want.safety, repair_safety(&planner->view, chunk, &health));
+        want.safety.servers = (uint8_t)least(want.safety.servers, want.least - 1);
     }
     uint64_t freed_bytes =
         (uint64_t)layout.replicas * striping_replica_bytes(&layout.striping, chunk->length_bytes);
@@ -91,7 +100,8 @@ static enum convert_wait try_placing(struct planner *planner, const struct chunk
     struct placement_want want = want_for(planner, chunk, kind);
     const struct placement_want *known = &planner->placed.want;
     if (!planner->placed.is_known || !code_equal(known->code, want.code) ||
-        known->least != want.least || known->label != want.label ||
+        memcmp(&known->safety, &want.safety, sizeof(want.safety)) != 0 ||
+        known->goal != want.goal || known->least != want.least || known->label != want.label ||
         known->reserve_percent != want.reserve_percent || known->bytes / 2 > want.bytes ||
         known->bytes < want.bytes / 2) {
         struct convert_plan plan;
@@ -117,8 +127,8 @@ static enum convert_wait try_filling(const struct service *service, const struct
             return CONVERT_WAIT_SPACE;
         }
     }
-    return plan.target_count >= least_replicas(layout, chunk) ? CONVERT_WAIT_TURN
-                                                              : CONVERT_WAIT_REPAIR;
+    return plan.target_count >= least_replicas(layout, chunk->goal) ? CONVERT_WAIT_TURN
+                                                                    : CONVERT_WAIT_REPAIR;
 }
 
 /* ---- what the policy asks ------------------------------------------------------------------ */
@@ -146,11 +156,13 @@ static void read_policy(struct planner *planner, const struct inode *file)
     struct inode_attr attr;
     ns_attr(ns, file, &attr);
     planner->file.inode = file;
-    planner->file.label = ns_label(ns, file);
-    planner->file.code = service_policy_code(service, file);
+    target_read_file(planner, file);
     /* A ctime far in the future is from a clock that was wrong. */
-    planner->file.is_hot = ns_policy(ns, file, POLICY_CODE_AFTER_S, &value) &&
-                           llabs(service_wall_ms() - attr.ctime_ms) / 1000 < (int64_t)value.value;
+    planner->file.unchanged_ms = (uint64_t)llabs(service_wall_ms() - attr.ctime_ms);
+    planner->file.chunk_count = attr.chunk_count;
+    planner->file.is_hot = planner->file.plan.code.data != 0 &&
+                           ns_policy(ns, file, POLICY_CODE_AFTER_S, &value) &&
+                           planner->file.unchanged_ms / 1000 < value.value;
 }
 
 static bool is_written(const struct planner *planner, const struct chunk *chunk)
@@ -160,6 +172,20 @@ static bool is_written(const struct planner *planner, const struct chunk *chunk)
     return service_lazy_recovers_chunk(service, chunk->handle) ||
            (lease_is_live(service->leases, chunk->handle) &&
             !lease_freeze(service->leases, chunk->handle, has_writers, planner->view.now_ms));
+}
+
+/* Folding rewrites the whole chunk, so it waits for the next write. An overlay that a stream has
+ * only appended to, and left for the next chunk, gets none. */
+static bool expects_writes(const struct planner *planner, const struct chunk *chunk,
+                           const struct layout *layout)
+{
+    const struct service *service = planner->service;
+    uint64_t quiet_ms = convert_quiet_ms(chunk_codings(planner->view.map, chunk),
+                                         service->parts.options->code_quiet_max_s * 1000);
+    return code_equal(layout->striping.code, planner->target.code) &&
+           planner->file.unchanged_ms < quiet_ms &&
+           (layout->striping.filled != 0 || ns_chunk_at(service->parts.ns, planner->file.inode,
+                                                        planner->file.chunk_count - 1) == chunk);
 }
 
 static enum convert_wait find_wait(struct planner *planner, const struct chunk *chunk,
@@ -174,8 +200,14 @@ static enum convert_wait find_wait(struct planner *planner, const struct chunk *
         is_written(planner, chunk)) {
         return CONVERT_WAIT_WRITTEN;
     }
+    if (encodes_replicas && expects_writes(planner, chunk, layout)) {
+        return CONVERT_WAIT_WRITTEN;
+    }
     if (planner->hold != CONVERT_WAIT_TURN) {
         return planner->hold;
+    }
+    if (planner->target.is_tentative) {
+        return CONVERT_WAIT_SHARED;
     }
     if (kind == CONVERT_ENCODE && !planner->may_encode) {
         return CONVERT_WAIT_UPGRADE;
@@ -197,7 +229,7 @@ static enum convert_wait find_wait(struct planner *planner, const struct chunk *
 /* Repair moves parts off plain disks, but only if the encrypted ones can hold the code. */
 static bool is_stuck_on_plain_disks(struct planner *planner, const struct chunk *chunk)
 {
-    if (planner->file.code.data == 0 || planner->file.label != LABEL_ENCRYPTED) {
+    if (planner->target.code.data == 0 || planner->file.policy.label != LABEL_ENCRYPTED) {
         return false;
     }
     struct repair_health health;
@@ -210,31 +242,6 @@ static bool is_stuck_on_plain_disks(struct planner *planner, const struct chunk 
     return false;
 }
 
-static bool is_of_other_file(const struct planner *planner, const struct chunk *chunk)
-{
-    const struct namespace *ns = planner->service->parts.ns;
-    const struct inode *owner = chunk->references > 1 ? ns_chunk_owner(ns, chunk) : NULL;
-    return owner != NULL && owner != planner->file.inode && !ns_is_removed(ns, owner);
-}
-
-/* A shared chunk follows its owner. But it goes below its goal only if all its files agree, and any
- * of them may bring it back, so these conversions cannot undo each other. */
-static void judge_sharing(const struct planner *planner, const struct chunk *chunk,
-                          const struct layout *layout, struct convert_verdict *verdict)
-{
-    struct service_converts *converts = planner->service->converts;
-    uint8_t *claim = &converts->claims[chunkmap_ref(planner->view.map, chunk) % CONVERT_CLAIMS];
-    bool is_weak = convert_is_weaker(layout->striping.code, chunk->goal);
-    bool wants_weak = convert_is_weaker(verdict->code, chunk->goal);
-    bool strengthens = is_weak && !wants_weak && layout->replicas == 0;
-    verdict->is_foreign = !strengthens && is_of_other_file(planner, chunk);
-    if (!wants_weak && chunk->length_bytes >= planner->service->parts.options->code_min_bytes) {
-        *claim = converts->census_number;
-    }
-    bool is_claimed = (uint8_t)(converts->census_number - *claim) <= 1;
-    verdict->is_too_weak = wants_weak && !is_weak && is_claimed;
-}
-
 struct convert_verdict planner_judge(struct planner *planner, const struct inode *file,
                                      const struct chunk *chunk)
 {
@@ -242,12 +249,12 @@ struct convert_verdict planner_judge(struct planner *planner, const struct inode
     if (planner->file.inode != file) {
         read_policy(planner, file);
     }
-    struct convert_verdict verdict = {.code = planner->file.code};
+    planner->target = target_of(planner, chunk);
+    struct convert_verdict verdict = {.code = planner->target.code,
+                                      .is_foreign = planner->target.is_foreign,
+                                      .is_too_weak = planner->target.is_too_weak};
     const struct layout layout = chunk_layout(planner->view.map, chunk);
-    if (chunk->references > 1) {
-        judge_sharing(planner, chunk, &layout, &verdict);
-    }
-    if (verdict.is_foreign || verdict.is_too_weak) {
+    if (planner->target.stays) {
         return verdict;
     }
     uint32_t min_bytes = (uint32_t)service->parts.options->code_min_bytes;
@@ -282,7 +289,7 @@ bool planner_begin(struct planner *planner, const struct chunk *chunk, enum conv
     struct chunkmap *map = ns_chunkmap(service->parts.ns);
     struct convert_plan plan = {.kind = kind,
                                 .origin = convert_origin_of(map, chunk),
-                                .code = planner->file.code};
+                                .code = planner->target.code};
     const struct striping *striping = &plan.origin.layout.striping;
     struct placement_want want = want_for(planner, chunk, kind);
     plan.segments = striping_unfilled(striping, 0, striping->coded_bytes);
@@ -292,18 +299,44 @@ bool planner_begin(struct planner *planner, const struct chunk *chunk, enum conv
     } else if (place(service, &want, &service->random_state, &plan) != CONVERT_WAIT_TURN) {
         return true;
     }
-    const struct service_job draft = {.label = want.label,
+    const struct service_job draft = {.inode = inode_id(planner->file.inode),
+                                      .label = want.label,
                                       .uses_reserve =
                                           want.reserve_percent <= RESERVE_FREEING_PERCENT};
     if (want.reserve_percent == RESERVE_LAST_PERCENT && service->converts->status.running > 0) {
         return false;
     }
+    if (kind == CONVERT_DECODE) {
+        target_set_goal(planner, chunk);
+    }
     /* From now on this file's policy decides, so that two policies do not undo each other. */
-    if (!is_of_other_file(planner, chunk)) {
+    if (!target_is_foreign(planner, chunk)) {
         (void)ns_chunk_adopt(service->parts.ns, planner->file.inode,
                              chunkmap_find(map, chunk->handle));
     }
     return converts_add(service->converts, &draft, &plan) != NULL;
+}
+
+bool planner_allows(const struct service_job *job, const struct chunk *chunk)
+{
+    const struct convert_plan *plan = &job->core.plan;
+    struct planner planner;
+    struct inode *file = NULL;
+    if (ns_inode(job->service->parts.ns, job->inode, &file) != GFS_OK) {
+        return false;
+    }
+    planner_init(&planner, job->service);
+    read_policy(&planner, file);
+    const struct target target = target_of(&planner, chunk);
+    if (plan->kind != CONVERT_ENCODE) {
+        return target.copies <= chunk->goal;
+    }
+    struct spread servers = {0};
+    for (uint32_t i = 0; i < plan->target_count; i++) {
+        spread_add(&servers, registry_get(planner.view.registry, plan->targets[i]));
+    }
+    return !target.is_tentative &&
+           safety_meets(safety_of(&servers, plan->code.parity), target.safety);
 }
 
 /* ---- what a writer needs ------------------------------------------------------------------- */
@@ -322,19 +355,20 @@ bool service_overlay_is_needed(const struct service *service, const struct chunk
 }
 
 static enum gfs_err plan_for_writer(struct service *service, const struct inode *file,
-                                    const struct chunk *chunk, struct convert_plan *plan)
+                                    const struct chunk *chunk, bool is_cut,
+                                    struct convert_plan *plan)
 {
     struct repair_view view;
     struct repair_health health;
-    struct inode_attr attr;
+    uint32_t copies = service_copies(service, file);
     service_repair_view(service, &view);
     repair_health(&view, chunk, &health);
-    ns_attr(service->parts.ns, file, &attr);
-    struct placement_want want = {.goal = least(attr.goal, GFS_GOAL_MAX),
-                                  .least = least(attr.goal, service->parts.options->min_replicas),
+    struct placement_want want = {.goal = least(copies, GFS_GOAL_MAX),
+                                  .least = least(copies, service->parts.options->min_replicas),
                                   .label = chunk->encrypted ? LABEL_ENCRYPTED
                                                             : ns_label(service->parts.ns, file),
-                                  .builds = true};
+                                  .builds = true,
+                                  .reserve_percent = is_cut ? PLACEMENT_ANY_SPACE : 0};
     enum gfs_err err = GFS_ERR_NO_REPLICA;
     if (plan->kind == CONVERT_FILL) {
         take_replicas(service, chunk, plan);
@@ -353,7 +387,7 @@ static enum gfs_err plan_for_writer(struct service *service, const struct inode 
 }
 
 static enum gfs_err begin_for_writer(struct op *op, const struct inode *file,
-                                     const struct chunk *chunk, segment_set segments,
+                                     const struct chunk *chunk, segment_set segments, bool is_cut,
                                      struct service_job **ret_job)
 {
     struct service *service = op->service;
@@ -361,13 +395,14 @@ static enum gfs_err begin_for_writer(struct op *op, const struct inode *file,
     plan.kind = plan.origin.layout.replicas > 0 ? CONVERT_FILL : CONVERT_OVERLAY;
     plan.segments = convert_widen(&plan.origin.layout.striping, segments);
     enum gfs_err err =
-        service->stopping ? GFS_ERR_STOPPING : plan_for_writer(service, file, chunk, &plan);
+        service->stopping ? GFS_ERR_STOPPING : plan_for_writer(service, file, chunk, is_cut, &plan);
     if (err != GFS_OK) {
         return err;
     }
     const struct service_job draft = {.inode = op->inode,
                                       .index = op->index,
-                                      .is_for_writer = true};
+                                      .is_for_writer = true,
+                                      .uses_reserve = is_cut};
     *ret_job = converts_add(service->converts, &draft, &plan);
     return *ret_job != NULL ? GFS_OK : GFS_ERR_BUSY;
 }
@@ -378,7 +413,7 @@ static void describe_refusal(struct op *op, const struct inode *file, const stru
     const struct service *service = op->service;
     char text[SHORTAGE_TEXT_BYTES] = "too few of its parts or replicas are reachable";
     if (err == GFS_ERR_NO_SERVERS) {
-        const struct placement_want want = {.least = least(chunk->goal,
+        const struct placement_want want = {.least = least(service_copies(service, file),
                                                            service->parts.options->min_replicas),
                                             .label = ns_label(service->parts.ns, file)};
         shortage_describe_placement(&service->registry, &want, text);
@@ -388,8 +423,8 @@ static void describe_refusal(struct op *op, const struct inode *file, const stru
                    (unsigned long long)chunk->handle, has_cause ? ": " : "", has_cause ? text : "");
 }
 
-void service_overlay_begin(struct op *op, const struct inode *file, const struct chunk *chunk,
-                           uint32_t offset, uint32_t length_bytes)
+static void begin_overlay(struct op *op, const struct inode *file, const struct chunk *chunk,
+                          uint32_t offset, uint32_t length_bytes, bool is_cut)
 {
     struct service *service = op->service;
     struct service_job *job = converts_find(service->converts, chunk->handle);
@@ -402,7 +437,8 @@ void service_overlay_begin(struct op *op, const struct inode *file, const struct
     if (job == NULL) {
         const struct layout layout = chunk_layout(ns_chunkmap(service->parts.ns), chunk);
         err = begin_for_writer(op, file, chunk,
-                               striping_unfilled(&layout.striping, offset, length_bytes), &job);
+                               striping_unfilled(&layout.striping, offset, length_bytes), is_cut,
+                               &job);
     }
     if (err != GFS_OK) {
         describe_refusal(op, file, chunk, err);
@@ -412,4 +448,15 @@ void service_overlay_begin(struct op *op, const struct inode *file, const struct
     op->cow_next = NULL;
     LL_APPEND2(job->ops, op, cow_next);
     job->op_count++;
+}
+
+void service_overlay_begin(struct op *op, const struct inode *file, const struct chunk *chunk,
+                           uint32_t offset, uint32_t length_bytes)
+{
+    begin_overlay(op, file, chunk, offset, length_bytes, false);
+}
+
+void service_overlay_begin_cut(struct op *op, const struct inode *file, const struct chunk *chunk)
+{
+    begin_overlay(op, file, chunk, 0, 0, true);
 }

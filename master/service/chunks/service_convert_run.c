@@ -171,7 +171,11 @@ static void built(void *arg, enum gfs_err err, uint64_t stored_bytes)
 {
     const struct job_task *task = arg;
     struct service_job *job = task->job;
-    convert_built(&job->core, (uint32_t)(task - job->tasks), err);
+    uint32_t index = (uint32_t)(task - job->tasks);
+    if (job->core.step == CONVERT_BUILD && index < job->core.plan.code.data) {
+        job->data_bytes += stored_bytes;
+    }
+    convert_built(&job->core, index, err);
     converts_wake(job->service->converts, 0);
 }
 

@@ -16,6 +16,7 @@ static bool walk(struct service *service, struct ns_check *place, ns_check_fn *v
     struct planner planner;
     struct inode *root = NULL;
     planner_init(&planner, service);
+    place->with_trash = true;
     if (ns_inode(service->parts.ns, NS_ROOT_INODE, &root) == GFS_OK &&
         ns_check_run(service->parts.ns, place, root, WALK_SLICE, visit, &planner)) {
         return true;
@@ -36,6 +37,19 @@ static bool count_chunk(void *arg, const struct inode *file, uint32_t index,
         converts->counted_chunks[verdict.wait]++;
         converts->counted_bytes[verdict.wait] += chunk->length_bytes;
     }
+    if (planner->file.is_in_trash) {
+        return true;
+    }
+    /* Replicas that are about to be coded are not copied first. */
+    const struct layout layout = chunk_layout(planner->view.map, chunk);
+    bool awaits_parts = verdict.kind == CONVERT_ENCODE && layout.first_part == 0;
+    if (layout.replicas > 0 && (!awaits_parts || planner->target.copies < chunk->goal)) {
+        target_set_goal(planner, chunk);
+    }
+    struct repair_health health;
+    repair_health(&planner->view, chunk, &health);
+    converts->counted_unsafe +=
+        repair_is_unsafe(&planner->view, chunk, &health, planner->file.plan.promised);
     return true;
 }
 
@@ -44,6 +58,11 @@ static void end_census(struct service_converts *converts)
     struct convert_status *status = &converts->status;
     enum convert_wait worst = CONVERT_WAIT_TURN;
     bool has_work = false;
+    converts->census_number++;
+    converts->counted_policy_changes = converts->counting_policy_changes;
+    converts->counting_policy_changes = converts->policy_changes;
+    status->unsafe_chunks = converts->counted_unsafe;
+    converts->counted_unsafe = 0;
     for (enum convert_wait wait = 0; wait < CONVERT_WAITS; wait++) {
         status->left_chunks[wait] = converts->counted_chunks[wait];
         status->left_bytes[wait] = converts->counted_bytes[wait];
@@ -65,19 +84,6 @@ static void end_census(struct service_converts *converts)
                       convert_wait_text(worst));
     }
     converts->is_stalled = is_stalled;
-}
-
-static void count_slice(struct service_converts *converts)
-{
-    struct namespace *ns = converts->service->parts.ns;
-    if (!ns_says_code(ns) && ns_chunkmap(ns)->part_count == 0) {
-        memset(converts->counted_chunks, 0, sizeof(converts->counted_chunks));
-        memset(converts->counted_bytes, 0, sizeof(converts->counted_bytes));
-        end_census(converts);
-    } else if (!walk(converts->service, &converts->census, count_chunk)) {
-        converts->census_number++;
-        end_census(converts);
-    }
 }
 
 /* ---- beginning jobs ------------------------------------------------------------------------ */
@@ -132,7 +138,9 @@ static void on_timer(struct loop_timer *timer)
     bool is_due = loop_now_ms() >= converts->census_due_ms;
     if (is_due) {
         converts->census_due_ms = loop_now_ms() + WALK_MS;
-        count_slice(converts);
+        if (!walk(service, &converts->census, count_chunk)) {
+            end_census(converts);
+        }
     }
     if (is_due || converts->status.done != done) {
         begin_jobs(converts);
@@ -150,6 +158,7 @@ enum gfs_err service_convert_init(struct service *service)
     service->converts = converts;
     converts->service = service;
     converts->due_ms = UINT64_MAX;
+    converts->census_number = 2; /* a zeroed claim is of no recent census */
     enum gfs_err err = loop_timer_init(&converts->timer, service->parts.loop, on_timer);
     if (err == GFS_OK) {
         converts_wake(converts, loop_now_ms() + WALK_MS);

@@ -1,4 +1,6 @@
 /* Counts under-replicated and lost chunks, in repeated walks over all chunks, a slice at a time. */
+#include <sys/param.h>
+
 #include "chunks.h"
 #include "master/repair/repair.h"
 
@@ -9,7 +11,8 @@ struct service_count {
     uint32_t at;
     struct replica_counts partial; /* of the walk under way */
     struct replica_counts last;
-    uint64_t told_under, told_lost; /* as last reported in events */
+    uint64_t told_under, told_lost;           /* as last reported in events */
+    bool partial_is_current, last_is_current; /* no server has gone down since its walk began */
 };
 
 enum gfs_err service_count_init(struct service *service)
@@ -23,11 +26,27 @@ const struct replica_counts *service_replica_counts(const struct service *servic
     return &service->count->last;
 }
 
-uint64_t service_stored_bytes(const struct layout *layout, uint32_t length_bytes, uint32_t sharers)
+bool service_is_fragile(const struct service *service)
+{
+    return !service->count->last_is_current || service->count->last.fragile > 0;
+}
+
+void service_count_outdate(struct service *service)
+{
+    service->count->partial_is_current = service->count->last_is_current = false;
+}
+
+struct coded_space service_coded_space(const struct layout *layout, uint32_t length_bytes,
+                                       uint32_t goal, uint32_t sharers)
 {
     const struct striping *striping = &layout->striping;
-    return (uint64_t)layout->replicas * striping_replica_bytes(striping, length_bytes) +
-           code_stored_bytes(striping->code, striping->length_bytes) / sharers;
+    uint64_t hole_bytes =
+        MIN((uint64_t)layout->hole_blocks * GFS_BLOCK_SIZE_BYTES, striping->length_bytes);
+    uint64_t stored_bytes =
+        (uint64_t)layout->replicas * striping_replica_bytes(striping, length_bytes) +
+        code_stored_bytes(striping->code, striping->length_bytes - (uint32_t)hole_bytes) / sharers;
+    uint64_t data_bytes = length_bytes - MIN(hole_bytes, length_bytes);
+    return (struct coded_space){stored_bytes, (int64_t)(goal * data_bytes) - (int64_t)stored_bytes};
 }
 
 static void count_coded(const struct chunkmap *map, const struct chunk *chunk,
@@ -38,12 +57,25 @@ static void count_coded(const struct chunkmap *map, const struct chunk *chunk,
         return;
     }
     const struct layout layout = chunk_layout(map, chunk);
-    uint64_t stored_bytes = service_stored_bytes(&layout, chunk->length_bytes, set->references);
+    const struct coded_space space =
+        service_coded_space(&layout, chunk->length_bytes, chunk->goal, set->references);
     counts->coded_chunks++;
     counts->overlay_chunks += layout.striping.has_overlay;
-    counts->stored_bytes += stored_bytes;
+    counts->stored_bytes += space.stored_bytes;
     counts->coded_bytes += chunk->length_bytes;
-    counts->saved_bytes += (int64_t)chunk->goal * chunk->length_bytes - (int64_t)stored_bytes;
+    counts->saved_bytes += space.saved_bytes;
+}
+
+/* A chunk that is lost, or that the cluster is too small for, would hold up every restart. */
+static bool is_fragile(const struct repair_view *view, const struct chunk *chunk,
+                       const struct repair_health *health)
+{
+    if (!health->under || health->lost) {
+        return false;
+    }
+    uint32_t wanted = health->parts.code.data != 0 ? code_parts(health->parts.code) : chunk->goal;
+    return wanted <= registry_known_count(view->registry) &&
+           repair_safety(view, chunk, health).machines <= 1;
 }
 
 static void count_chunk(struct service *service, const struct repair_view *view,
@@ -61,6 +93,7 @@ static void count_chunk(struct service *service, const struct repair_view *view,
         return;
     }
     count_coded(view->map, chunk, &service->count->partial);
+    service->count->partial.fragile += is_fragile(view, chunk, &health);
     service->count->partial.lost += health.lost;
     service->count->partial.under_replicated += health.under;
     service->count->partial.on_one_machine +=
@@ -92,6 +125,8 @@ static void tell_counts(struct service *service)
 static void begin_round(struct service *service)
 {
     service->count->at = 0;
+    service->count->partial_is_current =
+        !service_is_starting(service) || !service_awaits_reports(service);
     service->count->partial = (struct replica_counts){0};
 }
 
@@ -105,6 +140,7 @@ static bool count_slice(struct service *service, uint32_t max)
         if (chunk == NULL) {
             tell_counts(service);
             service->count->last = service->count->partial;
+            service->count->last_is_current = service->count->partial_is_current;
             begin_round(service);
             return true;
         }

@@ -142,6 +142,7 @@ static void replace(struct service_cow *cow, struct inode *inode)
             (void)added;
         }
     }
+    service_raise_goal(service, inode, chunk);
     service_keepers_begin(service, chunk);
     voters_inherit(service->voters, cow->handle, cow->to_handle);
     log_event(LOG_DEBUG, "chunk_copied", "handle=%016llx to=%016llx replicas=%u",

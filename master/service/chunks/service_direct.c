@@ -223,7 +223,8 @@ void service_direct_tick(struct service *service)
 
 /* ---- STRIPES_RESERVE ----------------------------------------------------------------------- */
 
-struct code service_direct_code(const struct service *service, const struct inode *inode)
+struct code service_direct_code(const struct service *service, const struct inode *inode,
+                                uint32_t goal)
 {
     const struct namespace *ns = service->parts.ns;
     struct policy_value after;
@@ -238,34 +239,33 @@ struct code service_direct_code(const struct service *service, const struct inod
         !sessions_has_writer(service->sessions, inode_id(inode))) {
         return (struct code){0};
     }
-    return service_policy_code(service, inode);
+    struct safety_policy policy = service_safety_policy(service, inode);
+    policy.goal = goal != 0 ? MIN(goal, GFS_GOAL_MAX) : policy.goal;
+    return safety_plan(&service->registry, &policy).code;
 }
 
-/* The master does not know where an anonymous file will be published. If its client names another
- * code than it was told, conversion corrects that. */
-static struct code code_for(const struct service *service, const struct request *request)
+/* A new master does not know for which directory an anonymous file was made, and takes the client's
+ * word. Conversion corrects a code that is wrong. */
+static struct safety_plan plan_for(const struct service *service, const struct request *request)
 {
     const Gfs__StripesReserveRequest *msg = request->msg;
+    const struct inode *file = request->file.inode;
+    struct safety_policy policy = service_safety_policy(service, file);
     struct inode_attr attr;
-    struct code code = {0};
-    ns_attr(request->ns, request->file.inode, &attr);
-    if (!attr.anonymous) {
-        return service_direct_code(service, request->file.inode);
+    ns_attr(request->ns, file, &attr);
+    if (!ns_says_code(request->ns) ||
+        (attr.anonymous ? msg->code == 0 : service_direct_code(service, file, 0).data == 0)) {
+        return (struct safety_plan){0};
     }
-    return ns_says_code(request->ns) && code_from_number(msg->code, &code) ? code
-                                                                           : (struct code){0};
+    policy.code = policy.code == CODE_NUMBER_NONE ? msg->code : policy.code;
+    return safety_plan(&service->registry, &policy);
 }
 
-/* As many servers may be lost as with min_replicas, but one may always fail during the write. */
-static uint32_t least_parts(const struct service *service, struct code code)
-{
-    return code.data + (uint32_t)MIN(service->parts.options->min_replicas, code.parity) - 1;
-}
-
-static bool place(struct service *service, const struct request *request, struct code code,
-                  uint16_t ret_slots[GFS_GOAL_MAX])
+static bool place(struct service *service, const struct request *request,
+                  const struct safety_plan *plan, uint16_t ret_slots[GFS_GOAL_MAX])
 {
     const Gfs__StripesReserveRequest *msg = request->msg;
+    const struct code code = plan->code;
     struct inode_attr attr;
     ns_attr(request->ns, request->file.inode, &attr);
     uint16_t failed[CODE_PARTS_MAX];
@@ -274,6 +274,7 @@ static bool place(struct service *service, const struct request *request, struct
                                   .label = ns_label(request->ns, request->file.inode),
                                   .exclude = failed,
                                   .code = code,
+                                  .safety = plan->safety,
                                   .builds = true,
                                   .reserve_percent = 100,
                                   .bytes = code_part_bytes(code, attr.chunk_size_bytes, code.data)};
@@ -296,7 +297,8 @@ static enum gfs_err reserve(struct op *op, struct request *request,
 {
     const Gfs__StripesReserveRequest *msg = request->msg;
     struct service *service = op->service;
-    const struct code code = code_for(service, request);
+    const struct safety_plan plan = plan_for(service, request);
+    const struct code code = plan.code;
     char detail[RPC_DETAIL_MAX_BYTES];
     uint16_t slots[GFS_GOAL_MAX];
     if (code.data == 0 || msg->length < service->parts.options->code_min_bytes ||
@@ -304,7 +306,7 @@ static enum gfs_err reserve(struct op *op, struct request *request,
         ns_chunk_at(request->ns, request->file.inode, msg->index) != NULL ||
         HASH_COUNT(service->direct->by_first) >= RESERVATIONS_MAX ||
         service_format_check(service, RECORD_FORMAT_CODING, detail) != GFS_OK ||
-        !place(service, request, code, slots)) {
+        !place(service, request, &plan, slots)) {
         return GFS_OK;
     }
     struct reserved made = {.inode = msg->inode, .index = msg->index, .code = code};
@@ -381,7 +383,7 @@ static enum gfs_err apply_reserve(struct op *op, struct request *request)
     reservation->used_ms = loop_now_ms();
     reply->first = reservation->first;
     reply->code = code_number(reservation->code);
-    reply->least = least_parts(op->service, reservation->code);
+    reply->least = reservation->code.data;
     reply->servers = list;
     reply->n_servers = code_parts(reservation->code);
     for (uint32_t i = 0; i < reply->n_servers; i++) {
@@ -419,7 +421,7 @@ static void locate_parts(struct service *service, const struct reserved *reserva
     }
 }
 
-static enum gfs_err check_commit(struct op *op, struct request *request)
+enum gfs_err service_direct_check(struct op *op, struct request *request)
 {
     const Gfs__StripesCommitRequest *msg = request->msg;
     const struct reserved *reservation = find_own(op, request, msg->first);
@@ -443,7 +445,7 @@ static enum gfs_err check_commit(struct op *op, struct request *request)
     return GFS_OK;
 }
 
-static enum gfs_err apply_commit(struct op *op, struct request *request)
+enum gfs_err service_direct_commit(struct op *op, struct request *request)
 {
     const Gfs__StripesCommitRequest *msg = request->msg;
     struct service *service = op->service;
@@ -472,18 +474,3 @@ static enum gfs_err apply_commit(struct op *op, struct request *request)
     free(reservation);
     return GFS_OK;
 }
-
-static void parse_commit(struct request *request)
-{
-    const Gfs__StripesCommitRequest *msg = request->msg;
-    request->file =
-        (struct request_file){.access = REQUEST_FILE_WRITE, .id = msg->inode, .changes = true};
-    request->op_id = msg->op_id;
-}
-
-const struct request_type request_stripes_commit = {
-    .flags = REQUEST_GROWS_FILE,
-    .parse = parse_commit,
-    .check = check_commit,
-    .apply = apply_commit,
-};

@@ -475,14 +475,10 @@ enum gfs_err service_fresh_prepare(struct service *service, struct inode *inode,
                                    const uint16_t *exclude, size_t exclude_count,
                                    struct fresh **ret_fresh)
 {
-    struct inode_attr attr;
-    ns_attr(service->parts.ns, inode, &attr);
-    uint32_t needed = (uint32_t)service->parts.options->min_replicas;
-    if (needed > attr.goal) {
-        needed = attr.goal;
-    }
+    uint32_t copies = service_copies(service, inode);
+    uint32_t needed = least_members(service, copies);
     struct placement_want want = {
-        .goal = attr.goal < GFS_GOAL_MAX ? attr.goal : GFS_GOAL_MAX,
+        .goal = copies < GFS_GOAL_MAX ? copies : GFS_GOAL_MAX,
         .least = needed,
         .label = ns_label(service->parts.ns, inode),
         .exclude = exclude,
@@ -496,7 +492,7 @@ enum gfs_err service_fresh_prepare(struct service *service, struct inode *inode,
     fresh->service = service;
     fresh->count = (uint8_t)placement_choose(&service->registry, &want, &service->random_state,
                                              fresh->members);
-    if (fresh->count < needed || (fresh->count < attr.goal && service_is_starting(service) &&
+    if (fresh->count < needed || (fresh->count < copies && service_is_starting(service) &&
                                   fresh->count < registry_known_count(&service->registry))) {
         goto out;
     }
@@ -508,6 +504,7 @@ enum gfs_err service_fresh_prepare(struct service *service, struct inode *inode,
     if (err != GFS_OK) {
         goto out;
     }
+    service_raise_goal(service, inode, chunk);
     fresh->handle = chunk->handle;
     for (uint8_t i = 0; i < fresh->count; i++) {
         /* If memory runs out, a later report supplies the location. */

@@ -176,6 +176,7 @@ static void note_unknown(struct service *service, uint16_t slot, uint64_t handle
     const struct registry_server *server = registry_get(&service->registry, slot);
     uint64_t limit = server->load.chunk_count * options->collect_unknown_percent / 100;
     limit = limit > options->collect_unknown_min ? limit : options->collect_unknown_min;
+    limit += server->missed_deletions;
     bool was_held = collect_unconfirmed(service->collect, slot) > 0;
     collect_set_limit(service->collect, slot,
                       options->collect_unknown_percent > 0 ? limit : COLLECT_NO_LIMIT);

@@ -67,26 +67,38 @@ static struct explain_health judge_parts(const struct repair_view *view,
     return judged;
 }
 
-void explain_health(const struct repair_view *view, const struct chunk *chunk,
+static struct explain_health judge_chunk(const struct repair_view *view, const struct chunk *chunk,
+                                         const struct repair_health *health)
+{
+    if (health->parts.code.data == 0) {
+        return judge_replicas(view, chunk, health);
+    }
+    struct explain_health judged =
+        judge_parts(view, chunk_stripe_set(view->map, chunk), health->parts.good);
+    if (chunk_is_part(chunk) || !chunk_has_replicas(view->map, chunk)) {
+        return judged;
+    }
+    const struct explain_health overlay = judge_replicas(view, chunk, health);
+    uint32_t found = judged.found | overlay.found;
+    if (overlay.found != 0 &&
+        (judged.found == 0 || redundancy_of(view->map, chunk, health).code.data == 0)) {
+        judged = overlay;
+    }
+    judged.found = found;
+    return judged;
+}
+
+void explain_health(const struct repair_view *view, const struct chunk *chunk, struct safety wanted,
                     struct explain_health *ret_health)
 {
     struct repair_health health;
     repair_health(view, chunk, &health);
-    if (health.parts.code.data == 0) {
-        *ret_health = judge_replicas(view, chunk, &health);
-        return;
+    *ret_health = judge_chunk(view, chunk, &health);
+    if (!health.lost && !chunk_is_part(chunk)) {
+        ret_health->safety = repair_safety(view, chunk, &health);
+        ret_health->found |= found_bit(GFS__CHECK_FOUND__FOUND_UNSAFE,
+                                       repair_is_unsafe(view, chunk, &health, wanted));
     }
-    *ret_health = judge_parts(view, chunk_stripe_set(view->map, chunk), health.parts.good);
-    if (chunk_is_part(chunk) || !chunk_has_replicas(view->map, chunk)) {
-        return;
-    }
-    const struct explain_health overlay = judge_replicas(view, chunk, &health);
-    uint32_t found = ret_health->found | overlay.found;
-    if (overlay.found != 0 &&
-        (ret_health->found == 0 || redundancy_of(view->map, chunk, &health).code.data == 0)) {
-        *ret_health = overlay;
-    }
-    ret_health->found = found;
 }
 
 bool explain_is_early(const struct service *service)

@@ -20,10 +20,11 @@ struct explain_health {
     uint32_t machines; /* likewise */
     uint32_t found;    /* bits by enum CheckFound */
     enum repair_misplaced misplaced;
+    struct safety safety; /* of the whole chunk; zeroed if it is lost or a part */
 };
 
-/* Turns repair_health into the findings that clients see. */
-void explain_health(const struct repair_view *view, const struct chunk *chunk,
+/* Turns repair_health into the findings that clients see. wanted: what its file must survive. */
+void explain_health(const struct repair_view *view, const struct chunk *chunk, struct safety wanted,
                     struct explain_health *ret_health);
 /* True if it is too early to judge chunks: chunkservers may still be about to report. */
 bool explain_is_early(const struct service *service);

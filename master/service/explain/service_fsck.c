@@ -22,6 +22,7 @@ struct fsck {
     const struct inode *top;
     Gfs__FsckReply *reply;
     struct repair_view view;
+    struct safety_cache plans;
     size_t bytes;
     uint32_t coded; /* chunks judged */
 };
@@ -39,7 +40,10 @@ static bool fsck_chunk(void *arg, const struct inode *file, uint32_t index,
     if (fsck->coded > FSCK_SLICE / EXPLAIN_CODED_COST) {
         return false;
     }
-    explain_health(&fsck->view, chunk, &health);
+    const struct safety_policy policy = service_safety_policy(fsck->op->service, file);
+    explain_health(&fsck->view, chunk,
+                   safety_plan_cached(&fsck->plans, fsck->view.registry, &policy)->promised,
+                   &health);
     if (health.found == 0) {
         return true;
     }

@@ -119,7 +119,7 @@ static void add_example(struct whatif *whatif, const struct chunk *chunk,
     if (example == NULL) {
         return;
     }
-    explain_health(&whatif->now, chunk, &health);
+    explain_health(&whatif->now, chunk, (struct safety){0}, &health);
     health.found = 0;
     health.code = left.code;
     health.wanted = left.wanted;
@@ -203,6 +203,9 @@ static void look(struct whatif *whatif, const struct chunk *chunk)
     bool is_unavailable = chunk_has_replicas(whatif->then.map, chunk) && then.good.count < needed;
     bool is_endangered = redundancy_copies(left) == 1 && left.wanted > 1;
     reply->affected++;
+    /* A layout that has one copy to spare may use it. */
+    reply->at_risk += then.lost || (now.under && redundancy_copies(left) == 1) ||
+                      (is_unavailable && chunk->goal > needed);
     if (then.lost) {
         reply->lost++;
         reply->lost_bytes += chunk->length_bytes;
@@ -250,6 +253,7 @@ static enum gfs_err apply_whatif(struct op *op, struct request *request)
         gfs__whatif_reply__init(whatif.reply);
         gfs__check_place__init(next);
         whatif.reply->next = next;
+        whatif.reply->counts_risk = true;
         fill_servers(&whatif);
         service_repair_view(service, &whatif.now);
         whatif.then = whatif.now;

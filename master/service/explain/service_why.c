@@ -146,7 +146,11 @@ static void chunk_verdict(struct why *why, const struct chunk *chunk,
                           const struct explain_health *health)
 {
     uint32_t found = health->found;
-    if (health->code.data > 0) {
+    char safety[SAFETY_TEXT_BYTES];
+    if (found & 1U << GFS__CHECK_FOUND__FOUND_UNSAFE && health->misplaced == REPAIR_WELL_PLACED) {
+        why_verdict(why, "less safe than its policies ask: it survives the loss of %s",
+                    safety_format(health->safety, safety));
+    } else if (health->code.data > 0) {
         parts_verdict(why, health);
     } else if (chunk->length_bytes == 0) {
         why_verdict(why, "empty: no data was committed to it");
@@ -197,6 +201,20 @@ static void chunk_facts(struct why *why, const struct chunk *chunk)
     }
 }
 
+static void safety_fact(struct why *why, const char *name, struct safety safety)
+{
+    char text[SAFETY_TEXT_BYTES];
+    why_fact(why, name, "%s", safety_format(safety, text));
+}
+
+/* Nothing for a file that is unknown or in the trash. */
+static struct safety promised_by(const struct service *service, const struct inode *inode)
+{
+    return inode != NULL && !ns_is_removed(service->parts.ns, inode)
+               ? service_safety_plan(service, inode).promised
+               : (struct safety){0};
+}
+
 static void why_chunk(struct why *why, const struct chunk *chunk)
 {
     struct op *op = why->op;
@@ -216,13 +234,16 @@ static void why_chunk(struct why *why, const struct chunk *chunk)
     struct explain_health health;
     struct repair_view view;
     service_repair_view(op->service, &view);
-    explain_health(&view, chunk, &health);
+    explain_health(&view, chunk, promised_by(op->service, file), &health);
     Gfs__CheckedChunk *checked = explain_chunk(op, file, 0, chunk, &health);
     if (checked != NULL) {
         why->reply->chunks[why->reply->n_chunks++] = checked;
     }
     chunk_verdict(why, chunk, &health);
     chunk_facts(why, chunk);
+    if (chunk->length_bytes > 0 && !chunk_is_part(chunk)) {
+        safety_fact(why, "survives", health.safety);
+    }
     explain_repair(why->op->service, chunk, why);
     explain_chunk_coding(why, file, chunk);
 }
@@ -235,6 +256,8 @@ static uint32_t file_chunks(struct why *why, const struct inode *file, uint32_t 
     struct op *op = why->op;
     uint32_t i = 0;
     struct repair_view view;
+    const struct safety promised = promised_by(op->service, file);
+    struct safety least = {UINT8_MAX, UINT8_MAX, UINT8_MAX};
     service_repair_view(op->service, &view);
     for (uint32_t cost = 0; i < count && cost < WHY_LOOKS_MAX; i++, cost++) {
         const struct chunk *chunk = ns_chunk_at(op->service->parts.ns, file, i);
@@ -242,7 +265,8 @@ static uint32_t file_chunks(struct why *why, const struct inode *file, uint32_t 
         if (chunk == NULL) {
             continue;
         }
-        explain_health(&view, chunk, &health);
+        explain_health(&view, chunk, promised, &health);
+        least = chunk->length_bytes > 0 ? safety_least(least, health.safety) : least;
         cost += health.code.data > 0 ? EXPLAIN_CODED_COST : 0;
         if (health.found == 0) {
             continue;
@@ -261,6 +285,9 @@ static uint32_t file_chunks(struct why *why, const struct inode *file, uint32_t 
         }
         why->reply->chunks[why->reply->n_chunks++] = checked;
     }
+    if (least.servers != UINT8_MAX) {
+        safety_fact(why, "survives", least);
+    }
     return i;
 }
 
@@ -271,6 +298,7 @@ static void why_path(struct why *why, const struct inode *inode)
     why->reply->name = explain_path(why->op, inode);
     why_fact(why, "inode", "%" PRIu64, attr.inode);
     why_fact(why, "goal", "%u", attr.goal);
+    safety_fact(why, "must_survive", promised_by(why->op->service, inode));
     if (attr.type == INODE_DIR) {
         why->reply->kind = (char *)(uintptr_t) "directory";
         why_fact(why, "entries", "%u", attr.entry_count);

@@ -29,7 +29,7 @@ static void say_verdict(struct why *why, const struct convert_verdict *verdict)
         why_fact(why, "not_converted", "shared with another file, whose policy decides");
     } else if (verdict->is_too_weak) {
         why_fact(why, "not_converted",
-                 "shared, and the code survives fewer failures than its goal");
+                 "shared with a file that must survive more failures than the code does");
     } else if (verdict->is_small) {
         why_fact(why, "not_converted", "a chunk is shorter than code_min_bytes (%" PRIu64 ")",
                  why->op->service->parts.options->code_min_bytes);
@@ -71,10 +71,9 @@ bool explain_file_coding(struct why *why, const struct inode *file, uint32_t chu
 {
     struct service *service = why->op->service;
     const struct namespace *ns = service->parts.ns;
-    struct policy_value policy = {.value = CODE_NUMBER_NONE};
-    (void)ns_policy(ns, file, POLICY_CODE, &policy);
-    uint64_t label = ns_label(ns, file);
-    const struct code wanted = service_policy_code(service, file);
+    const struct safety_policy asked = service_safety_policy(service, file);
+    const struct safety_plan plan = safety_plan(&service->registry, &asked);
+    const struct code wanted = plan.code;
     struct convert_verdict shown = {.kind = CONVERT_NOTHING};
     uint32_t looks = chunk_count < LOOKS_MAX ? chunk_count : LOOKS_MAX;
     uint32_t coded = 0;
@@ -88,25 +87,23 @@ bool explain_file_coding(struct why *why, const struct inode *file, uint32_t chu
             chunk_layout(ns_chunkmap(service->parts.ns), chunk).striping;
         coded += striping.code.data > 0;
         bool differs = striping.has_overlay || !code_equal(striping.code, wanted);
-        bool may_be_on_plain_disks = label == LABEL_ENCRYPTED && i < VERDICTS_MAX / 2;
+        bool may_be_on_plain_disks = asked.label == LABEL_ENCRYPTED && i < VERDICTS_MAX / 2;
         if ((differs || may_be_on_plain_disks) && verdicts++ < VERDICTS_MAX) {
             const struct convert_verdict verdict = service_convert_verdict(service, file, chunk);
             shown = weight(&verdict) > weight(&shown) ? verdict : shown;
         }
     }
-    if (policy.value == CODE_NUMBER_NONE && coded == 0) {
+    if (asked.code == CODE_NUMBER_NONE && coded == 0) {
         return false;
     }
     char code[CODE_TEXT_BYTES];
     why_fact(why, "policy_code", "%s%s", code_format(wanted, code),
-             policy.value == CODE_NUMBER_AUTO ? " (auto)" : "");
+             asked.code == CODE_NUMBER_AUTO ? " (auto)" : "");
     why_fact(why, "coded_chunks", "%u%s", coded, looks < chunk_count ? " or more" : "");
-    if (policy.value == CODE_NUMBER_AUTO && wanted.data == 0 && weight(&shown) == 0) {
-        why_fact(why, "not_converted", "code=auto needs at least 4 machines%s%s",
-                 label != 0 ? " with the label" : "",
-                 ns_policy(ns, file, POLICY_RACKS, &policy) && policy.value > 1
-                     ? ", two of them outside any one rack"
-                     : "");
+    if (plan.refusal != SAFETY_ACCEPTED && weight(&shown) != 1) {
+        char reason[RPC_DETAIL_MAX_BYTES];
+        safety_describe_refusal(&asked, &plan, reason, sizeof(reason));
+        why_fact(why, "not_converted", "%s", reason);
     }
     say_verdict(why, &shown);
     return coded > 0;

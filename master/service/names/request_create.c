@@ -63,7 +63,7 @@ static struct code direct_code(const struct service *service, const struct reque
         (msg->expected_bytes != 0 && msg->expected_bytes < min_bytes)) {
         return (struct code){0};
     }
-    return service_direct_code(service, dir);
+    return service_direct_code(service, dir, msg->goal);
 }
 
 static bool wants_first_chunk(const struct service *service, const struct request *request)
@@ -105,7 +105,7 @@ static void add_lease(struct op *op, const struct lease_grant *grant)
             reply->lease->chunk_size = reply->attr->chunk_size;
             struct inode *file = NULL;
             reply->lease->may_stripe = ns_inode(op->ns, reply->attr->inode, &file) == GFS_OK &&
-                                       service_direct_code(op->service, file).data != 0;
+                                       service_direct_code(op->service, file, 0).data != 0;
         }
     }
 }
@@ -182,10 +182,20 @@ static struct ns_create_args args_of(const struct request *request)
     return args;
 }
 
+/* A spare has only as many replicas as its goal. */
 static bool may_use_spare(const struct service *service, const struct request *request)
 {
-    return ((const Gfs__CreateRequest *)request->msg)->anonymous &&
-           wants_first_chunk(service, request);
+    const Gfs__CreateRequest *msg = request->msg;
+    const struct inode *dir = request->paths[0].at.dir;
+    if (!msg->anonymous || !wants_first_chunk(service, request)) {
+        return false;
+    }
+    if (dir == NULL || !ns_says_code(request->ns)) {
+        return true;
+    }
+    struct safety_policy policy = service_safety_policy(service, dir);
+    policy.goal = msg->goal != 0 ? MIN(msg->goal, GFS_GOAL_MAX) : policy.goal;
+    return safety_plan(&service->registry, &policy).copies == policy.goal;
 }
 
 static enum gfs_err check_tmpfile(struct op *op, const struct request *request)

@@ -106,6 +106,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     if (reply != NULL) {
         fill_quotas(op, at->inode, reply);
         fill_unmet(op, at->inode, reply);
+        reply->code = code_number(service_safety_plan(op->service, at->inode).code);
         ns_use(request->ns, at->inode, &reply->used_bytes, &reply->used_files);
         request->then = msg->count ? service_policy_count : NULL;
     }

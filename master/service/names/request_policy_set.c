@@ -1,8 +1,10 @@
 /* POLICY_SET: changes a directory's policies. What cannot be met now is refused unless forced. */
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/coding/coding.h"
+#include "master/service/chunks/chunks.h"
 #include "names.h"
 #include "policy.pb-c.h"
 
@@ -51,21 +53,39 @@ static const char *label_after(const struct service *service, const struct inode
     return word;
 }
 
-/* The code and the label bind each other, so a change of either is checked against both. */
+static bool is_about_safety(enum policy_key key)
+{
+    return key == POLICY_GOAL || key == POLICY_CODE || key == POLICY_RACKS || key == POLICY_LABEL;
+}
+
+/* The code and the label bind each other, so a change of either is checked against both. A goal or
+ * racks below the directory with the code only keep their files from being coded. */
 static bool is_code_unmet(struct op *op, const struct inode *dir, const struct policy_change *list,
                           size_t count)
 {
+    struct policy_value before = {0};
+    bool has_code =
+        ns_policy(op->service->parts.ns, dir, POLICY_CODE, &before) && before.from == dir;
+    bool sets_label = false;
     bool is_set = false;
     for (size_t i = 0; i < count; i++) {
-        is_set |= !list[i].unset && (list[i].key == POLICY_CODE || list[i].key == POLICY_LABEL);
+        has_code = list[i].key == POLICY_CODE ? !list[i].unset : has_code;
+        sets_label |= !list[i].unset && list[i].key == POLICY_LABEL;
+        is_set |= !list[i].unset && is_about_safety(list[i].key);
     }
-    uint64_t code = 0;
-    uint64_t label = 0;
-    if (!value_after(op->service, dir, list, count, POLICY_LABEL, &label)) {
-        label = 0;
+    const enum policy_key keys[] = {POLICY_LABEL, POLICY_CODE, POLICY_GOAL, POLICY_RACKS};
+    uint64_t after[POLICY_KEYS] = {0};
+    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
+        if (!value_after(op->service, dir, list, count, keys[i], &after[keys[i]])) {
+            after[keys[i]] = 0;
+        }
     }
-    return is_set && value_after(op->service, dir, list, count, POLICY_CODE, &code) &&
-           service_code_unmet(op->service, code, label, op->detail, sizeof(op->detail));
+    const struct safety_policy policy = {.label = after[POLICY_LABEL],
+                                         .code = (uint32_t)after[POLICY_CODE],
+                                         .goal = (uint32_t)MAX(after[POLICY_GOAL], 1),
+                                         .racks = (uint32_t)after[POLICY_RACKS]};
+    return (sets_label || (has_code && is_set)) &&
+           service_code_unmet(op->service, &policy, op->detail, sizeof(op->detail));
 }
 
 /* Checks that the cluster can meet the new policy now. */
@@ -152,6 +172,11 @@ static enum gfs_err apply(struct op *op, struct request *request)
     const Gfs__PolicySetRequest *msg = request->msg;
     struct policy_change list[POLICY_CHANGES_MAX];
     enum gfs_err err = read_changes(op, msg, list);
+    for (size_t i = 0; err == GFS_OK && i < msg->n_changes; i++) {
+        if (is_about_safety(list[i].key)) {
+            service_convert_policies_changed(op->service);
+        }
+    }
     return err != GFS_OK ? err
                          : ns_policy_set(request->ns, request->paths[0].at.inode, list,
                                          msg->n_changes, service_wall_ms(), &op->service->changes);

@@ -32,9 +32,11 @@ static int64_t saved_bytes(struct namespace *ns, const struct inode *file, const
         uint32_t weight = after == 0 ? 1 : MIN(step, after);
         if (chunk != NULL) {
             const struct layout layout = chunk_layout(ns_chunkmap(ns), chunk);
-            int64_t saved = (int64_t)chunk->length_bytes * attr->goal -
-                            (int64_t)service_stored_bytes(&layout, chunk->length_bytes, 1);
-            sum += layout.first_part != 0 ? saved * weight : 0;
+            if (layout.first_part != 0) {
+                sum +=
+                    service_coded_space(&layout, chunk->length_bytes, attr->goal, 1).saved_bytes *
+                    weight;
+            }
         }
         index += weight;
     }

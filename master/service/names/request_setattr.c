@@ -67,6 +67,9 @@ static void goal_slice(struct service_work *work)
                            : ns_goal_run(service->parts.ns, &goal->change, GOAL_SLICE,
                                          service_wall_ms(), &service->changes, &more);
     journal_append(service->parts.journal, &service->changes, NULL);
+    if (goal->change.goal != 0) {
+        service_convert_policies_changed(service);
+    }
     if (err == GFS_ERR_STALE_HANDLE) {
         err = GFS_ERR_NOT_FOUND; /* removed meanwhile */
     }

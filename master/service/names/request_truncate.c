@@ -202,7 +202,7 @@ static void copy_chunk(struct op *take_op, const struct request *request)
     if (chunk_has_replicas(ns_chunkmap(request->ns), chunk)) {
         service_cow_begin(take_op, chunk);
     } else {
-        service_overlay_begin(take_op, request->file.inode, chunk, 0, 0);
+        service_overlay_begin_cut(take_op, request->file.inode, chunk);
     }
 }
 

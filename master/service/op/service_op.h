@@ -363,8 +363,9 @@ bool service_policy_unmet(const struct service *service, const struct inode *dir
                           enum policy_key key, uint64_t value, char *ret_text, size_t text_bytes);
 bool service_label_unmet(const struct service *service, const char *word, uint64_t goal,
                          char *ret_text, size_t text_bytes);
-/* policy: a value of the key `code`. `none` and `auto` are always met. */
-bool service_code_unmet(const struct service *service, uint64_t policy, uint64_t label,
+/* Also true if the code is less safe than the other policies ask. `none` and `auto` are always met.
+ */
+bool service_code_unmet(const struct service *service, const struct safety_policy *policy,
                         char *ret_text, size_t text_bytes);
 /* True if a policy set on this very directory cannot be met now; ret_text says why. */
 bool service_policy_fault(const struct service *service, const struct inode *dir,
@@ -376,7 +377,13 @@ ProtobufCBinaryData service_policy_path(struct op *op, const struct inode *inode
 uint64_t service_chunk_label(const struct namespace *ns, const struct chunk *chunk);
 /* That label's name; "": none. */
 const char *service_chunk_label_word(const struct namespace *ns, const struct chunk *chunk);
-/* The code that the inode's policies ask for; zeroed: replicas. */
-struct code service_policy_code(const struct service *service, const struct inode *inode);
+/* For a directory, these three are about its new files. */
+struct safety_policy service_safety_policy(const struct service *service,
+                                           const struct inode *inode);
+struct safety_plan service_safety_plan(const struct service *service, const struct inode *inode);
+/* The plan's `copies`. */
+uint32_t service_copies(const struct service *service, const struct inode *inode);
+/* Gives a chunk of the file at least that goal. The change is left in service->changes. */
+void service_raise_goal(struct service *service, const struct inode *file, struct chunk *chunk);
 
 #endif

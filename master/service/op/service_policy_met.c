@@ -58,16 +58,37 @@ static uint64_t count_racks(const struct service *service)
     return racks;
 }
 
-struct code service_policy_code(const struct service *service, const struct inode *inode)
+struct safety_policy service_safety_policy(const struct service *service, const struct inode *inode)
 {
-    const struct namespace *ns = service->parts.ns;
-    struct policy_value code;
-    struct policy_value racks;
-    if (!ns_policy(ns, inode, POLICY_CODE, &code)) {
-        return (struct code){0};
+    const struct ns_placement placement = ns_placement(service->parts.ns, inode);
+    return (struct safety_policy){.label = placement.label,
+                                  .code = placement.code,
+                                  .goal = ns_goal_of(service->parts.ns, inode),
+                                  .nearer_goal = placement.nearer_goal,
+                                  .racks = placement.racks};
+}
+
+struct safety_plan service_safety_plan(const struct service *service, const struct inode *inode)
+{
+    const struct safety_policy policy = service_safety_policy(service, inode);
+    return safety_plan(&service->registry, &policy);
+}
+
+uint32_t service_copies(const struct service *service, const struct inode *inode)
+{
+    const struct safety_policy policy = service_safety_policy(service, inode);
+    return policy.code == CODE_NUMBER_NONE ? policy.goal
+                                           : safety_plan(&service->registry, &policy).copies;
+}
+
+void service_raise_goal(struct service *service, const struct inode *file, struct chunk *chunk)
+{
+    uint32_t copies = service_copies(service, file);
+    if (chunk->goal < copies) {
+        /* If memory runs out, the walk of conversion raises it. */
+        enum gfs_err err = ns_chunk_set_goal(service->parts.ns, chunk, copies, &service->changes);
+        (void)err;
     }
-    bool wants_racks = ns_policy(ns, inode, POLICY_RACKS, &racks) && racks.value > 1;
-    return part_placement_code(&service->registry, code.value, ns_label(ns, inode), wants_racks);
 }
 
 uint64_t service_chunk_label(const struct namespace *ns, const struct chunk *chunk)
@@ -118,12 +139,21 @@ bool service_label_unmet(const struct service *service, const char *word, uint64
     return true;
 }
 
-bool service_code_unmet(const struct service *service, uint64_t policy, uint64_t label,
+bool service_code_unmet(const struct service *service, const struct safety_policy *policy,
                         char *ret_text, size_t text_bytes)
 {
     struct code code;
-    return code_from_number(policy, &code) &&
-           part_placement_unmet(&service->registry, code, label, ret_text, text_bytes);
+    if (!code_from_number(policy->code, &code)) {
+        return false;
+    }
+    if (part_placement_unmet(&service->registry, code, policy->label, ret_text, text_bytes)) {
+        return true;
+    }
+    const struct safety_plan plan = safety_plan(&service->registry, policy);
+    if (plan.refusal != SAFETY_ACCEPTED) {
+        safety_describe_refusal(policy, &plan, ret_text, text_bytes);
+    }
+    return plan.refusal != SAFETY_ACCEPTED;
 }
 
 bool service_policy_unmet(const struct service *service, const struct inode *dir,
@@ -143,9 +173,10 @@ bool service_policy_unmet(const struct service *service, const struct inode *dir
         return ns_policy(service->parts.ns, dir, POLICY_GOAL, &goal) &&
                service_label_unmet(service, ns_label_word(service->parts.ns, dir), goal.value,
                                    ret_text, text_bytes);
-    case POLICY_CODE:
-        return service_code_unmet(service, value, ns_label(service->parts.ns, dir), ret_text,
-                                  text_bytes);
+    case POLICY_CODE: {
+        const struct safety_policy policy = service_safety_policy(service, dir);
+        return service_code_unmet(service, &policy, ret_text, text_bytes);
+    }
     case POLICY_QUOTA_BYTES:
     case POLICY_QUOTA_FILES:
         break;

@@ -12,7 +12,7 @@
 
 #define RECORDS_KEY_BYTES (1u + GFS_UUID_BYTES)
 #define RECORDS_MAX_BYTES                                                                 \
-    (100u + REGISTRY_HOST_MAX_BYTES + REGISTRY_ADDR_MAX_BYTES + REGISTRY_RACK_MAX_BYTES + \
+    (112u + REGISTRY_HOST_MAX_BYTES + REGISTRY_ADDR_MAX_BYTES + REGISTRY_RACK_MAX_BYTES + \
      LABEL_LIST_BYTES + MACHINE_NAME_BYTES)
 
 static void fill_key(const struct registry_server *server, uint8_t ret_key[RECORDS_KEY_BYTES])
@@ -38,6 +38,7 @@ void service_records_put(struct service *service, struct registry_server *server
     record.labels = server->label_text;
     record.duty = server->duty;
     record.behind = server->behind;
+    record.missed_deletions = server->missed_deletions;
     record.credential_until_s = server->credential_until_s;
     if (server->duty == REGISTRY_MAINTENANCE) {
         int64_t left_ms = (int64_t)(server->maintenance_until_ms - loop_now_ms());
@@ -116,6 +117,7 @@ static enum gfs_err restore(struct service *service, const uint8_t *key, size_t 
             .machine = stored->machine,
             .labels = stored->labels,
             .behind = stored->behind,
+            .missed_deletions = stored->missed_deletions,
             .credential_until_s = stored->credential_until_s,
             .duty = (enum registry_duty)stored->duty,
             .forgotten = stored->forgotten,

@@ -225,6 +225,13 @@ static void tell_disk(struct service *service, const struct registry_server *ser
     }
 }
 
+static void drop_deletions(struct service *service, const struct registry_server *server)
+{
+    registry_miss_deletions(&service->registry, server->slot,
+                            collect_due_count(service->collect, server->slot));
+    collect_server_down(service->collect, server->slot);
+}
+
 static void serve_register(struct service *service, struct rpc_request *take_request)
 {
     const Gfs__RegisterRequest *msg = (const void *)take_request->msg;
@@ -266,7 +273,7 @@ static void serve_register(struct service *service, struct rpc_request *take_req
         service_snapshot_server_down(service, server);
         lease_server_down(service->leases, server->slot);
         /* Replies to calls on the old connection no longer count. */
-        collect_server_down(service->collect, server->slot);
+        drop_deletions(service, server);
         service_sweep_drop(service, server->slot);
     }
     if (old != NULL) {
@@ -300,8 +307,9 @@ static void server_is_down(struct service *service, const struct registry_server
                   server->addr, why);
     service_snapshot_server_down(service, server);
     lease_server_down(service->leases, server->slot);
-    collect_server_down(service->collect, server->slot);
+    drop_deletions(service, server);
     service_sweep_drop(service, server->slot);
+    service_count_outdate(service);
 }
 
 void service_forget_link(struct service *service, struct rpc_conn *conn)
@@ -348,6 +356,7 @@ static void reply_heartbeat(struct service *service, struct rpc_request *take_re
     uint64_t now_ms = loop_now_ms();
     reply.copying = repair_is_copying(service_repair_core(service)) ||
                     service_convert_status(service)->running > 0;
+    reply.is_fragile = service_is_fragile(service);
     reply.clock_ms = (uint32_t)now_ms;
     /* A new leader counts on all earlier leases to end within lease_ms of its start. */
     const struct service_group *group = &service->parts.group;
@@ -496,6 +505,7 @@ static enum gfs_err apply_statfs(struct op *op, struct request *request)
         reply->under_replicated = service_replica_counts(service)->under_replicated;
         reply->lost = service_replica_counts(service)->lost;
         reply->on_one_host = service_replica_counts(service)->on_one_machine;
+        reply->unsafe_chunks = service_convert_status(service)->unsafe_chunks;
         registry_count_machines(&service->registry, &reply->hosts_up, &reply->hosts_down);
         reply->memory_bytes = counters.memory_bytes;
         reply->coding = service_coding_status(op);

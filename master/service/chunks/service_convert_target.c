@@ -1,0 +1,146 @@
+/* Decides which layout a chunk should have, from the safety of all files that hold it. Layer 6. */
+#include <sys/param.h>
+
+#include "service_convert.h"
+
+void target_read_file(struct planner *planner, const struct inode *file)
+{
+    const struct service *service = planner->service;
+    planner->file.policy = service_safety_policy(service, file);
+    planner->file.plan =
+        *safety_plan_cached(&planner->plans, &service->registry, &planner->file.policy);
+    planner->file.is_in_trash = ns_is_kept(service->parts.ns, file);
+}
+
+static struct target of_plan(const struct safety_plan *plan)
+{
+    return (struct target){.code = plan->code, .safety = plan->safety, .copies = plan->copies};
+}
+
+static struct target of_policy(struct planner *planner, const struct safety_policy *policy)
+{
+    return of_plan(safety_plan_cached(&planner->other_plans, &planner->service->registry, policy));
+}
+
+static bool can_reach(const struct planner *planner, struct code code, struct safety safety)
+{
+    struct safety best;
+    return safety_of_code(planner->view.registry, code, planner->file.policy.label, safety.racks,
+                          &best) &&
+           safety_meets(best, safety);
+}
+
+/* False also while it lacks replicas or parts, which is for repair. */
+static bool falls_short(const struct planner *planner, const struct chunk *chunk,
+                        struct safety safety)
+{
+    struct repair_health health;
+    repair_health(&planner->view, chunk, &health);
+    return repair_is_unsafe(&planner->view, chunk, &health, safety);
+}
+
+/* The trash has no policies. Its chunks change only if the servers that stay cannot hold them. */
+static struct target of_trash(struct planner *planner, const struct chunk *chunk, struct code code)
+{
+    if (code.data == 0 || can_reach(planner, code, (struct safety){0})) {
+        return (struct target){.code = code, .copies = chunk->goal, .stays = true};
+    }
+    const struct safety_policy policy = {.label = chunk->encrypted ? LABEL_ENCRYPTED : 0,
+                                         .code = CODE_NUMBER_AUTO,
+                                         .goal = MAX(chunk->goal, code.parity + 1U)};
+    return of_policy(planner, &policy);
+}
+
+/* A second rack alone does not justify a costlier layout for all that is coded. Status reports such
+ * chunks, and the operator decides with the policy `racks`. */
+static struct target of_file(struct planner *planner, const struct chunk *chunk, struct code code)
+{
+    const struct safety_plan *plan = &planner->file.plan;
+    const struct safety rack = {.racks = 1};
+    if (code.data == 0 || code_equal(code, plan->code) || planner->file.policy.racks != 0 ||
+        plan->safety.racks == 0 || !falls_short(planner, chunk, rack) ||
+        can_reach(planner, code, rack)) {
+        return of_plan(plan);
+    }
+    struct safety_policy policy = planner->file.policy;
+    policy.racks = 1;
+    return of_policy(planner, &policy);
+}
+
+/* ---- shared chunks ------------------------------------------------------------------------- */
+
+/* Adds a file's safety to the chunk's entry. False: the entry may not cover all its files yet. */
+static bool add_claim(const struct planner *planner, const struct chunk *chunk,
+                      struct safety *inout_safety)
+{
+    struct service_converts *converts = planner->service->converts;
+    struct claim *claim =
+        &converts->claims[chunkmap_ref(planner->view.map, chunk) % CONVERT_CLAIMS];
+    if (claim->census != converts->census_number) {
+        *claim = (struct claim){.census = converts->census_number,
+                                .has_last = (uint8_t)(claim->census + 1) == converts->census_number,
+                                .last = claim->current};
+    }
+    claim->current = safety_most(claim->current, *inout_safety);
+    *inout_safety = claim->has_last ? safety_most(claim->current, claim->last) : claim->current;
+    return claim->has_last && converts->counted_policy_changes == converts->policy_changes;
+}
+
+bool target_is_foreign(const struct planner *planner, const struct chunk *chunk)
+{
+    const struct namespace *ns = planner->service->parts.ns;
+    const struct inode *owner = chunk->references > 1 ? ns_chunk_owner(ns, chunk) : NULL;
+    return owner != NULL && owner != planner->file.inode && !ns_is_removed(ns, owner);
+}
+
+/* A shared chunk follows its owner, as far as that is safe enough for all its files. Any of them
+ * may replace a code that is not, so these conversions cannot undo each other. */
+static void share(const struct planner *planner, const struct chunk *chunk, struct code code,
+                  struct target *target)
+{
+    const struct safety own = target->safety;
+    target->is_tentative = !add_claim(planner, chunk, &target->safety);
+    target->copies = MAX(MAX(target->copies, chunk->goal), target->safety.servers + 1U);
+    bool must_change =
+        code.data != 0 && falls_short(planner, chunk, own) && !can_reach(planner, code, own);
+    target->is_foreign = !must_change && target_is_foreign(planner, chunk);
+    if (!target->is_foreign && target->code.data != 0 && !safety_meets(own, target->safety) &&
+        !can_reach(planner, target->code, target->safety)) {
+        target->code = (struct code){0};
+        target->is_too_weak = !must_change;
+    }
+    target->stays |= target->is_foreign || target->is_too_weak;
+}
+
+struct target target_of(struct planner *planner, const struct chunk *chunk)
+{
+    const struct code code = chunk_layout(planner->view.map, chunk).striping.code;
+    struct target target =
+        planner->file.is_in_trash ? of_trash(planner, chunk, code) : of_file(planner, chunk, code);
+    if (chunk->references > 1 && !target.stays) {
+        share(planner, chunk, code, &target);
+    }
+    return target;
+}
+
+/* ---- goals --------------------------------------------------------------------------------- */
+
+void target_set_goal(const struct planner *planner, const struct chunk *chunk)
+{
+    struct service *service = planner->service;
+    uint32_t goal = MIN(planner->target.copies, GFS_GOAL_MAX);
+    bool may_lower = !service_is_starting(service) && service_may_delete(service);
+    if (goal == chunk->goal || (goal < chunk->goal && !may_lower) || service->saw_impossible ||
+        journal_full(service->parts.journal)) {
+        return;
+    }
+    struct chunk *changed = chunkmap_find(ns_chunkmap(service->parts.ns), chunk->handle);
+    if (ns_chunk_set_goal(service->parts.ns, changed, goal, &service->changes) == GFS_OK) {
+        journal_append(service->parts.journal, &service->changes, NULL);
+    }
+}
+
+void service_convert_policies_changed(struct service *service)
+{
+    service->converts->policy_changes++;
+}
