@@ -42,8 +42,20 @@ static int write_ready(void *arg, FILE *out)
     return why ? HTTP_UNAVAILABLE_STATUS : HTTP_OK_STATUS;
 }
 
+/* As a readiness probe, this makes a disruption budget wait for repair. */
+static int write_ok_to_stop(void *arg, FILE *out)
+{
+    struct chunkserver *cs = arg;
+    if (atomic_load(&cs->master.registered) && !atomic_load(&cs->master.may_stop)) {
+        fputs("chunks may await repair, so no further machine may stop; see gfsctl repair\n", out);
+        return HTTP_UNAVAILABLE_STATUS;
+    }
+    return write_ready(arg, out);
+}
+
 const struct http_page chunkserver_pages[PAGES_COUNT] = {
     {"/metrics", METRICS_TYPE, write_metrics, NULL},
     {"/healthz", "text/plain", write_health, NULL},
     {"/readyz", "text/plain", write_ready, NULL},
+    {"/ok-to-stop", "text/plain", write_ok_to_stop, NULL},
 };

@@ -4,7 +4,7 @@
 
 #include "common/http/http.h"
 
-#define PAGES_COUNT 3u
+#define PAGES_COUNT 4u
 
 /* Their arg: the struct chunkserver. Any thread. */
 extern const struct http_page chunkserver_pages[PAGES_COUNT];

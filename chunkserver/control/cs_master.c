@@ -93,6 +93,7 @@ static void master_lost(struct chunkserver *cs, const char *why)
     if (!master->registered || cs->closed)
         return;
     master->registered = false;
+    master->may_stop = false;
     master->generation++;
     master->failures = 0;
     log_event(LOG_WARN, "master_lost", "master=%s reason=\"%s\"", cs->master_addr, why);
@@ -381,6 +382,7 @@ static void heartbeat_ok(struct chunkserver *cs, const Gfs__HeartbeatReply *repl
     cs_mark_take(cs, reply->mark);
     cs_keys_take(cs, reply->token_keys, reply->n_token_keys);
     cs_throttle_take(cs, reply);
+    master->may_stop = !reply->is_fragile;
     for (size_t i = 0; i < reply->n_extended; i++)
         mutation_extend(cs->mutations, reply->extended[i],
                         cs_lease_expiry_ms(master->beat_sent_ms, lease_ms, reply->margin_ms));

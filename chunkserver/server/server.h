@@ -64,6 +64,7 @@ struct cs_net {
 /* Our registration with the master. Control thread only, except for the first field. */
 struct cs_master {
     atomic_bool registered; /* any thread may look */
+    atomic_bool may_stop;   /* likewise: by HeartbeatReply.is_fragile */
     bool calling;           /* a REGISTER or HEARTBEAT is under way */
     bool reporting;
     bool stamping;

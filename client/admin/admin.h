@@ -10,5 +10,6 @@
 #include "newer_call.h"
 #include "servers.h"
 #include "status.h"
+#include "whatif.h"
 
 #endif

@@ -2,12 +2,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "blocked.h"
 #include "checked.h"
 #include "client/session/session.h"
 #include "common/process/process.h"
 #include "explain.pb-c.h"
+#include "whatif.h"
 
 #define LOAD_EXAMPLES_MAX 1000u
 
@@ -24,6 +26,7 @@ struct whatif_answer {
     struct gfs_blocked blocked;
     uint8_t claims[1024]; /* for the next request */
     size_t claims_bytes;
+    uint64_t at_risk;
     uint32_t next;
     bool done;
 };
@@ -94,6 +97,9 @@ static enum gfs_err whatif_take(void *arg, const ProtobufCMessage *msg)
     whatif->free_bytes = reply->free_bytes;
     whatif->rate_bytes = reply->rate_bytes;
     whatif->grace_s = reply->grace_s;
+    answer->at_risk += reply->counts_risk
+                           ? reply->at_risk
+                           : reply->lost + MAX(reply->unavailable, reply->endangered);
     blocked_add(&answer->blocked, reply->blocked);
     answer->claims_bytes = reply->claims.len <= sizeof(answer->claims) ? reply->claims.len : 0;
     if (answer->claims_bytes > 0) {
@@ -110,9 +116,8 @@ enum gfs_err gfs_whatif(struct gfs *fs, const char *const *down, size_t count,
     return gfs_whatif_blocked(fs, down, count, ret_whatif, NULL, 0);
 }
 
-enum gfs_err gfs_whatif_blocked(struct gfs *fs, const char *const *down, size_t count,
-                                struct gfs_whatif *ret_whatif, struct gfs_blocked *ret_blocked,
-                                size_t blocked_size)
+static enum gfs_err whatif_ask(struct gfs *fs, const char *const *down, size_t count,
+                               struct gfs_whatif *ret_whatif, struct whatif_answer *ret_answer)
 {
     struct gfs_whatif whatif = {0};
     struct whatif_answer answer = {.whatif = &whatif};
@@ -137,8 +142,32 @@ enum gfs_err gfs_whatif_blocked(struct gfs *fs, const char *const *down, size_t 
         return err;
     }
     *ret_whatif = whatif;
-    copy_sized(ret_blocked, blocked_size, &answer.blocked, sizeof(answer.blocked));
+    *ret_answer = answer;
+    ret_answer->whatif = ret_whatif;
     return GFS_OK;
+}
+
+enum gfs_err gfs_whatif_blocked(struct gfs *fs, const char *const *down, size_t count,
+                                struct gfs_whatif *ret_whatif, struct gfs_blocked *ret_blocked,
+                                size_t blocked_size)
+{
+    struct whatif_answer answer;
+    enum gfs_err err = whatif_ask(fs, down, count, ret_whatif, &answer);
+    if (err == GFS_OK) {
+        copy_sized(ret_blocked, blocked_size, &answer.blocked, sizeof(answer.blocked));
+    }
+    return err;
+}
+
+enum gfs_err whatif_ask_risk(struct gfs *fs, const char *const *down, size_t count,
+                             struct gfs_whatif *ret_whatif, uint64_t *ret_at_risk)
+{
+    struct whatif_answer answer;
+    enum gfs_err err = whatif_ask(fs, down, count, ret_whatif, &answer);
+    if (err == GFS_OK) {
+        *ret_at_risk = answer.at_risk;
+    }
+    return err;
 }
 
 void gfs_whatif_release(struct gfs_whatif *whatif)

@@ -24,8 +24,8 @@ static const struct {
       "locks", "drill"}},
     {"Set up a cluster", {"serve", "init", "join"}},
     {"Administer the cluster",
-     {"drain", "undrain", "maintenance", "forget", "masters", "upgrade", "sessions", "options",
-      "set", "unset"}},
+     {"ok-to-stop", "drain", "undrain", "maintenance", "forget", "masters", "upgrade", "sessions",
+      "options", "set", "unset"}},
     {"Back up and recover metadata", {"backup", "rebuild", "rollback", "orphans"}},
 };
 

@@ -116,7 +116,7 @@ spec:
             periodSeconds: 10
             failureThreshold: 6
           readinessProbe:
-            httpGet: {path: /readyz, port: http}
+            httpGet: {path: /ok-to-stop, port: http}
             periodSeconds: 5
           securityContext:
             allowPrivilegeEscalation: false

@@ -42,6 +42,7 @@ enum ctl_exit fsck_run(struct ctl *ctl);
 enum ctl_exit why_run(struct ctl *ctl);
 enum ctl_exit whatif_check(struct ctl *ctl);
 enum ctl_exit whatif_run(struct ctl *ctl);
+enum ctl_exit ok_to_stop_run(struct ctl *ctl);
 enum ctl_exit top_run(struct ctl *ctl);
 enum ctl_exit repair_run(struct ctl *ctl);
 

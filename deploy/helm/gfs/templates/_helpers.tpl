@@ -126,7 +126,12 @@ volumes:
 {{- define "gfs.probes" -}}
 startupProbe: {httpGet: {path: /healthz, port: http}, timeoutSeconds: 5, periodSeconds: 2, failureThreshold: 302400}
 livenessProbe: {httpGet: {path: /healthz, port: http}, timeoutSeconds: 5, periodSeconds: 10, failureThreshold: 6}
+{{- if eq (toString .) "chunkserver" }}
+{{- /* The disruption budget counts ready pods, so it lets no further one go until repair has caught up. */}}
+readinessProbe: {httpGet: {path: /ok-to-stop, port: http}, timeoutSeconds: 5, periodSeconds: 5}
+{{- else }}
 readinessProbe: {httpGet: {path: /readyz, port: http}, timeoutSeconds: 5, periodSeconds: 5}
+{{- end }}
 {{- end }}
 
 {{- define "gfs.disruptionBudget" -}}

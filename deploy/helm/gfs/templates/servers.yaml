@@ -56,7 +56,7 @@ spec:
             {{- end }}
             {{- include "gfs.args" $values | nindent 12 }}
           ports: [{name: gfs, containerPort: {{ $port }}}, {name: http, containerPort: {{ $http }}}]
-          {{- include "gfs.probes" . | nindent 10 }}
+          {{- include "gfs.probes" $component | nindent 10 }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/gfs}
             - {name: credential, mountPath: /credential}

@@ -1,0 +1,114 @@
+/* ok-to-stop: whether servers can be stopped without harm to data or to the masters' majority. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "client/admin/admin.h"
+#include "cluster.h"
+
+struct verdict {
+    struct gfs_whatif whatif;
+    uint64_t at_risk;
+    size_t masters, masters_stopped, masters_left;
+};
+
+static bool is_same_host(const char *addr, const char *other)
+{
+    const char *port = strrchr(addr, ':');
+    return port != NULL && strncmp(addr, other, (size_t)(port - addr) + 1) == 0;
+}
+
+/* A master goes down with the machine or rack of the chunkservers at its IP address. */
+static bool is_stopped(const struct ctl *ctl, const struct gfs_whatif *whatif, const char *addr)
+{
+    bool names_machines = false;
+    for (int i = 0; i < ctl->arg_count; i++) {
+        const char *name = ctl->args[i];
+        names_machines |= strncmp(name, "host:", 5) == 0 || strncmp(name, "rack:", 5) == 0;
+        if (strcmp(name, addr) == 0) {
+            return true;
+        }
+    }
+    for (size_t i = 0; names_machines && i < whatif->server_count; i++) {
+        if (is_same_host(addr, whatif->servers[i].addr)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static enum gfs_err judge(const struct ctl *ctl, const struct gfs_master *masters,
+                          struct verdict *verdict)
+{
+    const char *servers[CTL_DOWN_MAX];
+    size_t count = 0;
+    for (int i = 0; i < ctl->arg_count; i++) {
+        size_t at = 0;
+        while (at < verdict->masters && strcmp(masters[at].addr, ctl->args[i]) != 0) {
+            at++;
+        }
+        if (at == verdict->masters) {
+            servers[count++] = ctl->args[i];
+        }
+    }
+    enum gfs_err err =
+        count > 0 ? whatif_ask_risk(ctl->fs, servers, count, &verdict->whatif, &verdict->at_risk)
+                  : GFS_OK;
+    for (size_t i = 0; i < verdict->masters; i++) {
+        bool stops = is_stopped(ctl, &verdict->whatif, masters[i].addr);
+        verdict->masters_stopped += stops;
+        verdict->masters_left += !stops && strcmp(masters[i].state, "up") == 0;
+    }
+    return err;
+}
+
+static enum ctl_exit report(struct ctl *ctl, const struct verdict *verdict)
+{
+    /* A single master has no majority to lose: clients wait for its restart. */
+    bool loses_majority = verdict->masters > 1 && verdict->masters_stopped > 0 &&
+                          verdict->masters_left * 2 <= verdict->masters;
+    bool is_ok = verdict->at_risk == 0 && !loses_majority;
+    if (ctl->json) {
+        cJSON *object = out_object();
+        out_add(object, "ok", cJSON_CreateBool(is_ok));
+        out_add_u64(object, "chunkservers", verdict->whatif.server_count);
+        out_add_u64(object, "chunks_at_risk", verdict->at_risk);
+        out_add_u64(object, "chunks_lost", verdict->whatif.lost);
+        out_add_u64(object, "masters", verdict->masters_stopped);
+        out_add_u64(object, "masters_left", verdict->masters_left);
+        out_json(object);
+    } else if (is_ok) {
+        printf("ok to stop %s and %s%s\n", OUT_COUNT(verdict->whatif.server_count, "chunkserver"),
+               OUT_COUNT(verdict->masters_stopped, "master"),
+               verdict->masters_stopped > 0 && verdict->masters == 1
+                   ? "; clients wait until the only master is back"
+                   : "");
+    }
+    if (verdict->at_risk > 0) {
+        return ctl_fail(ctl,
+                        "not ok to stop: %s would have no copy to spare, and %" PRIu64
+                        " of them could not be read; wait for gfsctl repair, or drain first",
+                        OUT_COUNT(verdict->at_risk, "chunk"), verdict->whatif.lost);
+    }
+    if (loses_majority) {
+        return ctl_fail(ctl,
+                        "not ok to stop: only %zu of %zu masters would be up; see gfsctl masters",
+                        verdict->masters_left, verdict->masters);
+    }
+    return CTL_OK;
+}
+
+enum ctl_exit ok_to_stop_run(struct ctl *ctl)
+{
+    struct verdict verdict = {0};
+    struct gfs_master *masters = NULL;
+    enum gfs_err err = gfs_masters(ctl->fs, &masters, &verdict.masters);
+    if (err == GFS_OK) {
+        err = judge(ctl, masters, &verdict);
+    }
+    enum ctl_exit result =
+        err == GFS_OK ? report(ctl, &verdict) : ctl_fail_gfs(ctl, err, "see gfsctl servers");
+    gfs_whatif_release(&verdict.whatif);
+    gfs_free(masters);
+    return result;
+}

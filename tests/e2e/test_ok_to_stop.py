@@ -1,0 +1,69 @@
+"""gfsctl ok-to-stop, and the chunkservers' route that a disruption budget follows."""
+
+import os
+
+import pytest
+
+from cluster import MIB, random_bytes
+from coding import DIR, make_coded, put_coded
+from masters import GroupCluster, in_use
+from test_http import get
+from waiting import wait_until
+
+pytestmark = pytest.mark.timing
+
+DATA = random_bytes(2 * MIB)
+HTTP = ["--http", "127.0.0.1:0"]
+
+
+def may_stop(cluster, *names):
+    result = cluster.ctl("--json", "ok-to-stop", *names)
+    assert result.json()["ok"] == (result.code == 0), result
+    return result.code == 0
+
+
+def test_the_next_machine_waits_until_an_empty_replacement_has_been_repaired(make_cluster):
+    cluster = make_cluster(servers=0, master_options=["--repair-grace-s", "1"])
+    for index in range(3):
+        cluster.add_server("--host", f"node{index}", *HTTP)
+    cluster.wait_servers_up(3)
+    cluster.put_bytes(DATA, "/f", "--chunk-size", "1M")
+    wait_until(lambda: get(cluster.servers[0], "/ok-to-stop")[0] == 200, "it is ready")
+    assert may_stop(cluster, "host:node0") and not may_stop(cluster, "host:node0", "host:node1")
+
+    cluster.ok("set", "repair_cluster_rate", "1K")
+    cluster.servers[0].kill()
+    cluster.wait_servers_up(2)
+    new = cluster.add_server("--host", "node3", *HTTP)
+    wait_until(lambda: get(new, "/readyz")[0] == 200, "the replacement serves")
+    assert get(new, "/ok-to-stop")[0] == 503
+    assert "no copy to spare" in cluster.fails("ok-to-stop", "host:node1").err
+
+    cluster.ok("unset", "repair_cluster_rate")
+    wait_until(lambda: get(new, "/ok-to-stop") == (200, "ok\n"), "repair has caught up")
+    assert may_stop(cluster, "host:node1") and cluster.json("df")["under_replicated_chunks"] == 0
+
+
+def test_a_layout_may_use_its_spare_copies_but_a_single_copy_stays_up(make_cluster):
+    cluster = make_coded(make_cluster, "2+1", servers=3)
+    put_coded(cluster, DATA, f"{DIR}/f", "2+1")
+    cluster.put_bytes(DATA, "/two", "--goal", "2")
+    assert all(may_stop(cluster, server.addr) for server in cluster.servers)
+    cluster.put_bytes(b"x", "/one", "--goal", "1")
+    assert sum(may_stop(cluster, server.addr) for server in cluster.servers) == 2
+    assert "no chunkserver is in a rack" in cluster.fails("ok-to-stop", "rack:none").err
+
+
+@pytest.fixture
+def group(folder):
+    yield from in_use(GroupCluster(os.path.join(folder, "group"), servers=0))
+
+
+def test_the_masters_keep_their_majority(group):
+    leader = group.leader()
+    first, second = (master for master in group.masters if master is not leader)
+    wait_until(lambda: may_stop(group, first.addr), "all masters are up")
+    first.kill()
+    wait_until(lambda: not may_stop(group, second.addr), "the leader misses it")
+    assert "only 1 of 3 masters" in group.fails("ok-to-stop", second.addr).err
+    assert may_stop(group, first.addr)
