@@ -20,8 +20,8 @@ static const struct {
     [CONVERT_WAIT_WRITTEN] = {"written", "the file is being written"},
     [CONVERT_WAIT_SHARED] = {"shared", "the policies of the files that share it are being read"},
     [CONVERT_WAIT_REPAIR] = {"repair", "lost replicas and parts are repaired first"},
-    [CONVERT_WAIT_UNREADABLE] = {"unreadable", "too few replicas or parts are reachable; see "
-                                               "gfsctl fsck"},
+    [CONVERT_WAIT_UNREADABLE] =
+        {"unreadable", "too few replicas or parts are reachable, or they differ; see gfsctl fsck"},
     [CONVERT_WAIT_SERVERS] = {"servers", "too few suitable chunkservers are up; add some, or "
                                          "choose a smaller code"},
     [CONVERT_WAIT_SPACE] = {"space", "too few chunkservers have free space; add space or remove "

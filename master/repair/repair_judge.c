@@ -150,6 +150,11 @@ void repair_judge(const struct repair_view *view, const struct chunk *chunk,
         ret_verdict->cls = class_of(view, chunk, ret_verdict);
         ret_verdict->cls = class_of_hot(view, chunk, ret_verdict, ret_verdict->cls);
     }
+    /* These classes end by deleting a replica, which may be the only right one. */
+    if (ret_verdict->cls >= REPAIR_SPREAD && ret_verdict->cls < REPAIR_CLASSES &&
+        voters_differ(view->voters, chunk->handle)) {
+        ret_verdict->cls = REPAIR_WHOLE;
+    }
     if (ret_verdict->cls < REPAIR_CLASSES && health->staying.count < ret_verdict->wanted) {
         ret_verdict->missing = ret_verdict->wanted - health->staying.count;
     }

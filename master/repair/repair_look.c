@@ -1,6 +1,7 @@
 /* Counts and queues the chunks that the walk shows to repair. Layer 5. */
 #include <string.h>
 
+#include "master/compare/compare.h"
 #include "repair_impl.h"
 
 #define HEAVY_MAX 64U /* chunks to be moved that are known at once */
@@ -58,7 +59,8 @@ static void count_chunk(struct repair *repair, const struct repair_view *view,
 static bool is_heavy(const struct repair *repair, const struct repair_view *view,
                      const struct chunk *chunk)
 {
-    if (!repair->uneven || view->now_ms < view->limits.others_from_ms) {
+    if (!repair->uneven || view->now_ms < view->limits.others_from_ms ||
+        voters_differ(view->voters, chunk->handle)) {
         return false;
     }
     if (repair_queue_has(&repair->queue, chunk->handle)) {

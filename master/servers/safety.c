@@ -99,6 +99,20 @@ static uint32_t count_domains(const struct registry *registry, uint64_t label, u
     return found.count;
 }
 
+bool safety_loses_rack(const struct registry *registry, const struct registry_selection *servers,
+                       uint32_t racks)
+{
+    struct spread left = {0};
+    for (size_t i = 0; i < registry->count && left.count < racks; i++) {
+        const struct registry_server *server = registry->servers[i];
+        if (counts(server, 0) && !registry_is_selected(servers, server) &&
+            spread_rack_uses(&left, server) == 0) {
+            spread_add(&left, server);
+        }
+    }
+    return left.count < count_domains(registry, 0, spread_rack_uses, racks);
+}
+
 /* Adds servers as placement does: to the machines with the fewest parts. */
 static void add_evenly(const struct registry *registry, struct code code, uint64_t label,
                        uint32_t rack_parts, struct spread *taken)

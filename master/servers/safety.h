@@ -12,6 +12,7 @@
 
 #include "common/coding/coding.h"
 #include "registry.h"
+#include "registry_name.h"
 #include "spread.h"
 
 #define SAFETY_TEXT_BYTES 64U
@@ -58,6 +59,9 @@ struct safety_plan safety_plan(const struct registry *registry, const struct saf
  * False: they cannot hold it. */
 bool safety_of_code(const struct registry *registry, struct code code, uint64_t label,
                     uint32_t racks, struct safety *ret_safety);
+/* Whether draining these servers would empty a rack, and leave fewer than `racks`. */
+bool safety_loses_rack(const struct registry *registry, const struct registry_selection *servers,
+                       uint32_t racks);
 /* The reason for plan->refusal, with the remedy. */
 void safety_describe_refusal(const struct safety_policy *policy, const struct safety_plan *plan,
                              char *ret_text, size_t text_bytes);

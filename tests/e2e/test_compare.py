@@ -103,6 +103,16 @@ def test_a_majority_repairs_and_without_one_nothing_changes(cluster, monkeypatch
             assert cluster.ok("tail", "-c", SIZE - LATE, "/three").out.startswith(record)
 
 
+def test_differing_replicas_outlast_a_lower_goal(make_cluster):
+    cluster = make_cluster(master_options=["--repair-grace-s", "1"])
+    put_differing(cluster, {"/three": {EARLY: [WRONG, RIGHT, OTHER]},
+                            "/equal": {EARLY: [RIGHT, RIGHT, RIGHT]}})
+    cluster.fails("scrub", "--compare")
+    cluster.ok("setgoal", "-R", "1", "/")
+    wait_until(lambda: cluster.chunk_total() == 4, "only the equal replicas are trimmed")
+    assert records_at(cluster, "/three", EARLY) == [WRONG, RIGHT, OTHER]
+
+
 def test_nothing_is_repaired_while_a_server_is_down(cluster):
     put_differing(cluster, {"/f": {EARLY: [WRONG, RIGHT, RIGHT]}, "/g": {}, "/h": {}})
     down = cluster.servers[2]

@@ -193,6 +193,9 @@ def test_racks_that_are_not_there_are_told(make_cluster):
     assert "goal=1" in cluster.fails("policy", "set", "/a", "racks=2", "goal=1").err
     cluster.ok("policy", "set", "/a", "racks=2", "goal=2")
     assert "racks=2" in cluster.fails("policy", "set", "/a", "goal=1").err
+    assert "last in its rack" in cluster.fails("drain", cluster.servers[2].addr).err
+    cluster.ok("drain", cluster.servers[0].addr)
+    cluster.ok("undrain", cluster.servers[0].addr)
     cluster.put_bytes(b"abc", "/a/f")
     cluster.put_bytes(b"abc", "/a/g", "--goal", "3", "--chunk-size", "1M")
     cluster.wait_replicas_ok("/a/f", 2)

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "master/compare/compare.h"
 #include "master/servers/servers.h"
 #include "service_convert.h"
 
@@ -214,7 +215,7 @@ static enum convert_wait find_wait(struct planner *planner, const struct chunk *
     }
     struct repair_health health;
     repair_health(&planner->view, chunk, &health);
-    if (health.lost) {
+    if (health.lost || (encodes_replicas && voters_differ(service->voters, chunk->handle))) {
         return CONVERT_WAIT_UNREADABLE;
     }
     enum convert_wait wait = kind == CONVERT_FILL ? try_filling(service, chunk, layout)
