@@ -39,7 +39,7 @@ static inline enum gfs_msg_right gfs_msg_right(enum gfs_msg type)
 /* Retention, legal holds and object lock; also a bit of Hello.features. */
 #define GFS_FEATURE_RETENTION 256U
 #define GFS_FEATURE_TENANTS   4096U /* tenant.proto */
-/* A bit of Hello.features: the peer supports all that waits for metadata format 4. */
+/* Also a bit of Hello.features: the peer supports ops.proto, and all that waits for format 4. */
 #define GFS_FEATURE_FORMAT_4 8192U
 
 /* The detail of an error that an APPEND or a WRITE got before it could have any effect. */
@@ -50,6 +50,7 @@ static inline enum gfs_msg_right gfs_msg_right(enum gfs_msg type)
 #define GFS_UPGRADE_ADVICE "run gfsctl upgrade finish"
 
 #define GFS_PUNCH_CHUNKS_MAX 256U /* in one PUNCH */
+#define GFS_OPS_ACK_MAX      64U  /* ids in one OPS_ACK */
 
 #define GFS_EARLY_CHANGES_MAX   512U /* of one session, acknowledged and not durable */
 #define GFS_RECEIPT_MAX_BYTES   8192U

@@ -297,6 +297,7 @@ void *operation_new(struct gfs *fs, size_t size, const char *what, uint32_t flag
     }
     op->fs = fs;
     op->client = client;
+    op->made_ms = loop_now_ms();
     bool is_plain = call == &INODE_PLAIN;
     op->flags = is_plain ? 0 : flags;
     op->call = (struct call){.what = what, .arg = op, .context = is_plain ? NULL : &op->context};
@@ -429,6 +430,7 @@ static enum gfs_err conclude(struct operation *op, enum gfs_err err)
         session_lease_expire(&op->session->lease);
         drop_session(op);
         op->context.lease = NULL;
+        op->call.first_sent_ms = op->made_ms;
         op->repeats = true;
     }
     return err;

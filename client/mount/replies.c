@@ -18,7 +18,8 @@ static int to_errno(const struct vfs_op *op)
     enum gfs_err_class kind = gfs_err_class(op->err);
     int code = gfs_err_errno(op->err);
     bool is_failure = kind == GFS_ERR_CLASS_RETRY || kind == GFS_ERR_CLASS_ELSE;
-    if (is_failure && code != ENOSPC && code != ENOMEM) {
+    /* The kernel would answer ESTALE by making the call again. */
+    if ((is_failure && code != ENOSPC && code != ENOMEM) || op->err == GFS_ERR_TOO_LATE) {
         code = EIO;
     }
     if ((is_failure || code == EIO || op->err == GFS_ERR_RETAINED) && op->why != NULL) {

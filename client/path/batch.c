@@ -72,6 +72,15 @@ static const ProtobufCMessage *batch_create(void *arg, size_t i)
     return &batch->create.base;
 }
 
+static enum gfs_err batch_create_take(void *arg, size_t i, const ProtobufCMessage *msg)
+{
+    const struct batch *batch = arg;
+    uint8_t id[FS_ID_BYTES];
+    fs_id(batch->fs, batch->first_id + i, id);
+    acks_add(batch->fs, id);
+    return GFS_OK;
+}
+
 enum gfs_err gfs_create_many(struct gfs *fs, const char *const *paths, size_t count,
                              const struct gfs_create_options *create_opts, enum gfs_err *ret_errs)
 {
@@ -96,6 +105,7 @@ enum gfs_err gfs_create_many(struct gfs *fs, const char *const *paths, size_t co
     struct call_many many = {.type = GFS_MSG_CREATE,
                              .count = count,
                              .msg = batch_create,
+                             .take = batch_create_take,
                              .arg = &batch,
                              .what = "create",
                              .paths = paths,

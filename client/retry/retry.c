@@ -4,6 +4,17 @@ void retry_init(struct retry *retry, uint64_t now_ms, uint32_t budget_ms)
 {
     retry->deadline_ms = now_ms + budget_ms;
     retry->tries = 0;
+    retry->began_ms = now_ms;
+    retry->is_uncertain = false;
+}
+
+uint16_t retry_age_s(const struct retry *retry, uint64_t now_ms)
+{
+    uint64_t age_s = (now_ms - retry->began_ms) / 1000 + 1;
+    if (!retry->is_uncertain) {
+        return 0;
+    }
+    return age_s < UINT16_MAX ? (uint16_t)age_s : UINT16_MAX;
 }
 
 uint32_t retry_backoff_ms(uint32_t tries, uint32_t hint_ms, uint32_t random)
@@ -23,6 +34,7 @@ bool retry_next(struct retry *retry, enum gfs_err err, uint32_t hint_ms, uint32_
     if (gfs_err_class(err) != GFS_ERR_CLASS_RETRY)
         return false;
     retry->tries++;
+    retry->is_uncertain |= err != GFS_ERR_BUSY;
     uint32_t wait_ms = retry_backoff_ms(retry->tries, hint_ms, random);
     if (now_ms + wait_ms >= retry->deadline_ms)
         return false;

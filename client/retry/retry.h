@@ -26,6 +26,8 @@
 struct retry {
     uint64_t deadline_ms;
     uint32_t tries; /* that failed so far */
+    uint64_t began_ms;
+    bool is_uncertain; /* one of them may have had its effect */
 };
 
 void retry_init(struct retry *retry, uint64_t now_ms, uint32_t budget_ms);
@@ -34,6 +36,8 @@ uint32_t retry_backoff_ms(uint32_t tries, uint32_t hint_ms, uint32_t random);
 /* A try ended in err: true and the pause before the next one, or false: give up. */
 bool retry_next(struct retry *retry, enum gfs_err err, uint32_t hint_ms, uint32_t random,
                 uint64_t now_ms, uint32_t *ret_wait_ms);
+/* rpc_call_args.retry_age_s of the next try. */
+uint16_t retry_age_s(const struct retry *retry, uint64_t now_ms);
 /* What is left for the next try, at least 1 ms. */
 uint32_t retry_left_ms(const struct retry *retry, uint64_t now_ms);
 

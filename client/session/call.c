@@ -7,6 +7,7 @@
 #include <sys/param.h>
 #include <time.h>
 
+#include "acks.h"
 #include "chunk.pb-c.h"
 #include "client/retry/retry.h"
 #include "common/loop/loop.h"
@@ -135,7 +136,17 @@ struct call_wait {
     enum gfs_err err;
     uint32_t hint_ms;
     char detail[RPC_DETAIL_MAX_BYTES];
+    struct retry retry;
 };
+
+static void begin_tries(const struct gfs *fs, const struct call *call, struct retry *ret_retry)
+{
+    retry_init(ret_retry, loop_now_ms(), call->budget_ms ? call->budget_ms : fs->opts.timeout_ms);
+    if (call->first_sent_ms != 0) {
+        ret_retry->began_ms = call->first_sent_ms;
+        ret_retry->is_uncertain = true;
+    }
+}
 
 /* Whether the earlier error is the more useful one to report: CONN says more than a final timeout,
  * and BEHIND more than one master being down or silent. */
@@ -196,6 +207,7 @@ static enum gfs_err call_once(struct gfs *fs, struct call_wait *wait, uint32_t t
         .done = done,
         .arg = wait,
         .features = context_features(wait->call->context),
+        .retry_age_s = retry_age_s(&wait->retry, loop_now_ms()),
     };
     rpc_client_call(fs->rpc, wait->addr, &args);
     spin_until(is_answered, &wait->answered);
@@ -263,23 +275,23 @@ enum gfs_err call_master(struct gfs *fs, const struct call *call)
     meter_call(fs->meter, call->context, TENANT_REQUESTS, request_cost(call->type));
     struct call_wait wait = {.call = call, .fs = fs};
     sem_init(&wait.answered, 0, 0);
-    struct retry retry;
-    retry_init(&retry, loop_now_ms(), call->budget_ms ? call->budget_ms : fs->opts.timeout_ms);
+    struct retry *retry = &wait.retry;
+    begin_tries(fs, call, retry);
     enum gfs_err err;
     uint32_t wait_ms;
     for (;;) {
         if (context_has_expired(call->context)) {
             err = GFS_ERR_SESSION_EXPIRED;
         } else if (call->reads && fs->opts.shadow_reads) {
-            err = call_any(fs, &wait, &retry);
+            err = call_any(fs, &wait, retry);
         } else if (call->any) {
-            err = call_first(fs, &wait, &retry);
+            err = call_first(fs, &wait, retry);
         } else {
-            leader_seek(&fs->leader, &retry);
+            leader_seek(&fs->leader, retry);
             leader_addr(&fs->leader, wait.addr);
-            err = call_once(fs, &wait, retry_left_ms(&retry, loop_now_ms()), call_done);
+            err = call_once(fs, &wait, retry_left_ms(retry, loop_now_ms()), call_done);
         }
-        if (err == GFS_OK || !fs_retry(fs, &retry, err, wait.hint_ms, &wait_ms))
+        if (err == GFS_OK || !fs_retry(fs, retry, err, wait.hint_ms, &wait_ms))
             break;
         if (!leader_moved(&fs->leader, wait.addr))
             call_sleep_ms(wait_ms);
@@ -287,6 +299,8 @@ enum gfs_err call_master(struct gfs *fs, const struct call *call)
     context_note(call->context, err);
     if (err != GFS_OK)
         call_failed(fs, call->what, call->path, err, wait.detail);
+    else
+        acks_add_request(fs, call->msg);
     sem_destroy(&wait.answered);
     return err;
 }
@@ -306,6 +320,7 @@ static void async_send(struct call_async *async)
         .done = async_answered,
         .arg = async,
         .features = context_features(async->call->context),
+        .retry_age_s = retry_age_s(&async->retry, loop_now_ms()),
     };
     leader_addr(&fs->leader, async->addr);
     leader_call(&fs->leader, &args);
@@ -313,10 +328,8 @@ static void async_send(struct call_async *async)
 
 static void async_begin(struct call_async *async)
 {
-    uint32_t budget_ms = async->call->budget_ms;
     async->ticket.position = 0;
-    retry_init(&async->retry, loop_now_ms(),
-               budget_ms != 0 ? budget_ms : async->fs->opts.timeout_ms);
+    begin_tries(async->fs, async->call, &async->retry);
     async_send(async);
 }
 
@@ -391,6 +404,9 @@ static void async_answered(void *arg, const struct rpc_answer *answer)
     }
     if (async->has_timer) {
         loop_timer_release(&async->timer);
+    }
+    if (err == GFS_OK) {
+        acks_add_request(async->fs, call->msg);
     }
     context_note(call->context, async->err);
     async->done(async);
@@ -472,8 +488,9 @@ static void many_wait_for(struct many_wait *wait, size_t most)
 }
 
 /* Sends those whose err in ret_errs is of class RETRY; all answers are in when it returns. */
-static void many_round(struct gfs *fs, struct many_wait *wait, uint32_t timeout_ms)
+static void many_round(struct gfs *fs, struct many_wait *wait, const struct retry *retry)
 {
+    uint32_t timeout_ms = retry_left_ms(retry, loop_now_ms());
     const struct call_many *many = wait->many;
     for (size_t i = 0; i < many->count; i++) {
         if (gfs_err_class(many->ret_errs[i]) != GFS_ERR_CLASS_RETRY)
@@ -494,6 +511,7 @@ static void many_round(struct gfs *fs, struct many_wait *wait, uint32_t timeout_
             .timeout_ms = timeout_ms,
             .done = many_done,
             .arg = slot,
+            .retry_age_s = retry_age_s(retry, loop_now_ms()),
         };
         rpc_client_call(fs->rpc, slot->addr, &args);
     }
@@ -546,13 +564,15 @@ enum gfs_err call_many(struct gfs *fs, const struct call_many *many)
     for (;;) {
         leader_seek(&fs->leader, &retry);
         size_t unfinished = many_unfinished(many);
-        many_round(fs, wait, retry_left_ms(&retry, loop_now_ms()));
+        many_round(fs, wait, &retry);
         if (many_unfinished(many) < unfinished) {
-            retry_init(&retry, loop_now_ms(), fs->opts.timeout_ms);
+            retry.deadline_ms = loop_now_ms() + fs->opts.timeout_ms;
+            retry.tries = 0;
         }
         err = many_first(many, GFS_ERR_CLASS_RETRY, &i);
         if (err == GFS_OK || !fs_retry(fs, &retry, err, 0, &wait_ms))
             break;
+        retry.is_uncertain = true; /* err is only the first of the errors */
         call_sleep_ms(wait_ms);
     }
     err = many_first(many, GFS_ERR_CLASS_OK, &i);

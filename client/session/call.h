@@ -29,6 +29,7 @@ struct call {
     /* Any master can answer it; the leader is preferred. */
     bool any;
     const struct context *context; /* that of msg; NULL: it has none */
+    uint64_t first_sent_ms;        /* of an earlier call with the same op_id; 0: there was none */
 };
 
 /* Sets the thread's error text on failure. */

@@ -67,6 +67,9 @@ struct gfs {
 
     /* under lock */
     pthread_mutex_t lock;
+    uint8_t acks[GFS_OPS_ACK_MAX][FS_ID_BYTES]; /* see acks.h */
+    uint32_t ack_count;
+    uint64_t acks_due_ms;
     struct suspect_list suspects;
     struct speed speed;
     struct hedge hedge;

@@ -5,6 +5,7 @@
 #ifndef CLIENT_SESSION_H
 #define CLIENT_SESSION_H
 
+#include "acks.h"
 #include "attr.h"
 #include "call.h"
 #include "context.h"

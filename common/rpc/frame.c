@@ -53,7 +53,7 @@ void frame_encode(const struct frame_header *header, uint8_t *frame)
     frame_put16(frame + 6, header->type);
     memcpy(frame + 8, &id, sizeof(id));
     frame_put16(frame + 16, header->flags);
-    frame_put16(frame + 18, 0);
+    frame_put16(frame + 18, header->retry_age_s);
     frame_put32(frame + 20, header->message_bytes);
     frame_put32(frame + 24, header->payload_bytes);
     frame_put32(frame + 28, header->timeout_ms);
@@ -73,6 +73,7 @@ enum gfs_err frame_decode(const uint8_t *frame, struct frame_header *ret_header)
     header.type = frame_get16(frame + 6);
     header.id = le64toh(id);
     header.flags = frame_get16(frame + 16);
+    header.retry_age_s = frame_get16(frame + 18);
     header.message_bytes = frame_get32(frame + 20);
     header.payload_bytes = frame_get32(frame + 24);
     header.timeout_ms = frame_get32(frame + 28);

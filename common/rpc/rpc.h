@@ -93,6 +93,7 @@ struct rpc_request {
     struct buf *payload;         /* NULL when empty; buf_ref to keep it past the reply */
     uint64_t deadline_ms;        /* on loop_now_ms's clock */
     uint32_t term;               /* of a master that sent it */
+    uint16_t retry_age_s;        /* as in rpc_call_args */
     struct rpc_conn *conn;       /* referenced until the reply */
     struct rpc_trace *trace;     /* NULL: not traced. Pass it to calls made for this request */
     enum gfs_role peer_role;
@@ -157,6 +158,8 @@ struct rpc_call_args {
     /* GFS_FEATURE_* that the peer must have announced; otherwise nothing is sent and the call ends
      * in UNSUPPORTED. */
     uint64_t features;
+    /* An earlier try, at most so long ago, may have had its effect. 0: none; UINT16_MAX: longer. */
+    uint16_t retry_age_s;
 };
 /* `dest` is not touched after done. If a call times out while its reply is being received into
  * dest, the connection is closed. */

@@ -56,7 +56,9 @@ struct rpc_call *rpc_call_new(struct rpc_owner *owner, const char *addr,
 {
     const struct rpc_type *type = rpc_table_find(args->type);
     struct rpc_call *call = need_memory(sizeof(*call)); /* done must be called */
-    struct frame_header header = {.version = GFS_PROTO_VERSION, .type = (uint16_t)args->type};
+    struct frame_header header = {.version = GFS_PROTO_VERSION,
+                                  .type = (uint16_t)args->type,
+                                  .retry_age_s = args->retry_age_s};
     struct rpc_trace_tail tail;
 
     assert(type && args->msg->descriptor == type->request);

@@ -62,6 +62,7 @@ static struct rpc_served *rpc_serve_new(struct rpc_conn *conn, const struct rpc_
     served->request.type = type->type;
     served->request.conn = rpc_conn_ref(conn);
     served->request.term = head->term;
+    served->request.retry_age_s = head->retry_age_s;
     served->request.peer_role = conn->peer_role;
     memcpy(served->request.peer_id, conn->peer_id, GFS_UUID_BYTES);
     msg_arena_init(&served->arena, served->memory, memory_bytes,

@@ -326,8 +326,7 @@ enum gfs_err image_op(struct image *image, const struct image_record *record)
         stored->sequence % OPWINDOW_SLOTS != ((uint32_t)record->key[1] << 8 | record->key[2])) {
         return image_damage(image, record, "bad operation record");
     }
-    struct opwindow_result result = {stored->kind, stored->inode, stored->created, stored->user};
-    opwindow_restore(image->window, stored->id.data, stored->sequence, &result);
+    opwindow_restore(image->window, stored);
     return GFS_OK;
 }
 

@@ -1,4 +1,4 @@
-/* Writes that are retried after their chunk was coded, against a cluster of fakes. */
+/* Retries of writes after coding, and of operations, against a cluster of fakes. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -59,6 +59,32 @@ static void a_refused_retry_says_nothing_about_the_first_try(void **state)
     check_write((const char *[]){"", GFS_WRITE_NOT_STARTED, NULL}, GFS_ERR_TOO_LATE);
 }
 
+static uint16_t ages_s[3];
+static size_t removal_count;
+
+static bool fail_removal(int server, struct rpc_request *request)
+{
+    static const enum gfs_err ERRORS[] = {GFS_ERR_BUSY, GFS_ERR_STOPPING, GFS_ERR_TOO_LATE};
+    if (request->type != GFS_MSG_REMOVE) {
+        return false;
+    }
+    ages_s[removal_count] = request->retry_age_s;
+    rpc_reply_error(request, ERRORS[removal_count++], 0, NULL);
+    return true;
+}
+
+static void only_a_retry_after_an_open_outcome_states_its_age(void **state)
+{
+    struct gfs *fs;
+    pthread_mutex_lock(&fake.lock);
+    fake.intercept = fail_removal;
+    pthread_mutex_unlock(&fake.lock);
+    assert_int_equal(gfs_connect(fake.addrs[MASTER], NULL, &fs), GFS_OK);
+    assert_int_equal(gfs_unlink(fs, "/f"), GFS_ERR_TOO_LATE);
+    gfs_disconnect(fs);
+    assert_true(ages_s[0] == 0 && ages_s[1] == 0 && ages_s[2] > 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -67,6 +93,7 @@ int main(void)
         TEST(a_write_that_never_started_is_repeated),
         TEST(a_write_that_may_have_been_applied_is_too_late),
         TEST(a_refused_retry_says_nothing_about_the_first_try),
+        TEST(only_a_retry_after_an_open_outcome_states_its_age),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

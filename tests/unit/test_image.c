@@ -29,7 +29,7 @@ static void build(struct fixture *fx)
                                &fx->changes),
                      GFS_OK);
     assert_int_equal(opwindow_reserve(&fx->changes), GFS_OK);
-    struct opwindow_result result = {105, 0, true, 0};
+    struct opwindow_result result = {.kind = 105, .created = true};
     opwindow_record(fx->window, "0123456789abcdef", 16, &result, &fx->changes);
     const struct policy_change policy[] = {{POLICY_CHUNK_SIZE, false, 4u << 20, NULL},
                                            {POLICY_QUOTA_BYTES, false, 12345, NULL}};
@@ -210,7 +210,7 @@ static void test_retries_are_recognised_after_a_restart(void **state)
         assert_true(opwindow_find(fx.window, 0, "0123456789abcdef", 16, 105, &result));
         memcpy(id, &i, sizeof(i));
         assert_int_equal(opwindow_reserve(&fx.changes), GFS_OK);
-        struct opwindow_result other = {103, i, false, 0};
+        struct opwindow_result other = {.kind = 103, .inode = i};
         opwindow_record(fx.window, id, 16, &other, &fx.changes);
     }
     assert_false(opwindow_find(fx.window, 0, "0123456789abcdef", 16, 105, &result));

@@ -62,6 +62,47 @@ static void what_a_client_gave_up_is_not_done_when_it_comes_late(void **state)
     rpc_client_free(now);
 }
 
+/* As if a result from ten minutes ago had been dropped unacknowledged. */
+static void lose_a_result(void)
+{
+    Gfs__OpRecord record = GFS__OP_RECORD__INIT;
+    record.id = rig_bytes("some other op id");
+    record.kind = GFS_MSG_MKDIR;
+    record.sequence = 1000;
+    record.lost_ms = service_wall_ms() - 600000;
+    opwindow_restore(rig.service->parts.window, &record);
+}
+
+static enum gfs_err retry_removal(const char *id, uint16_t age_s)
+{
+    Gfs__RemoveRequest msg = GFS__REMOVE_REQUEST__INIT;
+    struct rig_answer answer = {0};
+    msg.path = rig_bytes("/f");
+    msg.op_id = rig_bytes(id);
+    sem_init(&answer.done, 0, 0);
+    const struct rpc_call_args args = {.type = GFS_MSG_REMOVE,
+                                       .msg = &msg.base,
+                                       .done = rig_answered,
+                                       .arg = &answer,
+                                       .retry_age_s = age_s};
+    rpc_client_call(rig.client, rpc_server_addr(rig.net), &args);
+    enum gfs_err err = rig_end(&answer);
+    rig_free_msg(&answer);
+    return err;
+}
+
+static void a_retry_that_may_be_forgotten_is_refused(void **state)
+{
+    make_file("/f");
+    assert_int_equal(retry_removal("nothing was lost", UINT16_MAX), GFS_OK);
+    rig_on_loop(lose_a_result);
+    make_file("/f");
+    assert_int_equal(retry_removal("nothing was lost", 700), GFS_OK);
+    assert_int_equal(retry_removal("0123456789abcdef", 700), GFS_ERR_TOO_LATE);
+    assert_int_equal(length_of("/f"), 0);
+    assert_int_equal(retry_removal("0123456789abcdef", 100), GFS_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -69,6 +110,8 @@ int main(void)
                                         rig_setup, rig_teardown),
         cmocka_unit_test_setup_teardown(what_a_client_gave_up_is_not_done_when_it_comes_late,
                                         rig_setup, rig_teardown),
+        cmocka_unit_test_setup_teardown(a_retry_that_may_be_forgotten_is_refused, rig_setup,
+                                        rig_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

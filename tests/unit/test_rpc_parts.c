@@ -39,7 +39,7 @@ static void make_frame(uint8_t *frame, uint16_t type, uint64_t id, const char *m
 
 static void a_frame_stands_as_documented(void **state)
 {
-    /* magic, version, type, id, flags, reserved, sizes, timeout, reserved, crc */
+    /* magic, version, type, id, flags, retry age, sizes, timeout, reserved, crc */
     static const uint8_t head[36] = {'G', 'F', 'S', '1', 1,    0, 200, 0, 8, 7, 6, 5,
                                      4,   3,   2,   1,   0,    0, 0,   0, 3, 0, 0, 0,
                                      0,   0,   1,   0,   0xd2, 4, 0,   0, 0, 0, 0, 0};

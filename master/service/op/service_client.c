@@ -11,14 +11,21 @@
 #define CLIENT_SETS 256u
 #define CLIENT_WAYS 4u
 
+#define RETRY_TRANSIT_MS 60000 /* for a retry on its way, and for the clocks of two leaders */
+
 struct service_clients {
+    int64_t wall_offset_ms;
     struct service_client list[CLIENT_SETS][CLIENT_WAYS];
 };
 
 enum gfs_err service_clients_init(struct service *service)
 {
     service->clients = service_alloc(service, sizeof(*service->clients));
-    return service->clients != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
+    if (service->clients == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    service->clients->wall_offset_ms = service_wall_ms() - (int64_t)loop_now_ms();
+    return GFS_OK;
 }
 
 uint64_t service_requester(const struct rpc_request *request)
@@ -35,6 +42,24 @@ uint64_t service_retrier(const struct rpc_request *request)
                           : requester;
 }
 
+/* A step of the clock while this master leads does not change the age of a result. */
+static int64_t steady_wall_ms(const struct service *service)
+{
+    return service->clients->wall_offset_ms + (int64_t)loop_now_ms();
+}
+
+bool service_retry_is_too_late(const struct service *service, const struct rpc_request *request,
+                               ProtobufCBinaryData id)
+{
+    const struct opwindow *window = service->parts.window;
+    struct opwindow_result result;
+    int64_t age_ms = ((int64_t)request->retry_age_s * 1000) + RETRY_TRANSIT_MS;
+    int64_t sent_ms = request->retry_age_s < UINT16_MAX ? steady_wall_ms(service) - age_ms : 0;
+    return id.len > 0 && request->retry_age_s > 0 && opwindow_may_have_lost(window, sent_ms) &&
+           !opwindow_find(window, service_retrier(request), id.data, id.len, request->type,
+                          &result);
+}
+
 bool op_find_done(const struct op *op, ProtobufCBinaryData id, struct opwindow_result *ret_result)
 {
     return opwindow_find(op->service->parts.window, service_retrier(op->request), id.data, id.len,
@@ -46,6 +71,8 @@ void op_record_done(const struct op *op, ProtobufCBinaryData id,
 {
     struct opwindow_result done = *result;
     done.user = service_retrier(op->request);
+    done.at_ms = steady_wall_ms(op->service);
+    done.awaits_ack = (rpc_conn_peer_features(op->request->conn) & GFS_FEATURE_FORMAT_4) != 0;
     opwindow_record(op->service->parts.window, id.data, id.len, &done, &op->service->changes);
 }
 

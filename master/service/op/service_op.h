@@ -264,6 +264,9 @@ enum gfs_err service_clients_init(struct service *service) GFS_MUST_CHECK;
 uint64_t service_requester(const struct rpc_request *request);
 /* The same for the requester together with its caller, to whom an operation id belongs. */
 uint64_t service_retrier(const struct rpc_request *request);
+/* It is a retry whose first try may have been done and forgotten. */
+bool service_retry_is_too_late(const struct service *service, const struct rpc_request *request,
+                               ProtobufCBinaryData id);
 /* opwindow_find and opwindow_record, for the op's retrier and type of request. */
 bool op_find_done(const struct op *op, ProtobufCBinaryData id, struct opwindow_result *ret_result);
 void op_record_done(const struct op *op, ProtobufCBinaryData id,

@@ -373,6 +373,10 @@ static void guard(struct service *service, struct request *request,
                   const struct versions_kept *kept)
 {
     struct versions_after after;
+    if (service_retry_is_too_late(service, request->rpc, request->op_id)) {
+        service_refuse(request->rpc, GFS_ERR_TOO_LATE, NULL);
+        return;
+    }
     if (!service_retention_admit(service, request) ||
         !service_versions_admit(service, request, kept, versions_copied, &after)) {
         return;
