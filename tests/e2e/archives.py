@@ -44,6 +44,7 @@ class Site(Cluster):
                                           "--advertise", link.addr).addr
         self.wait_servers_up(3)
         self.ok("policy", "set", "/", "goal=1", "chunk_size=1M")
+        self.ok("set", "code_retry_leases", "0")
         self.fs = gfs.connect(self.master.addr, credential=self.admin)
 
     def daemons(self):
@@ -69,7 +70,7 @@ class Site(Cluster):
         facts = [st.st_mode, st.st_uid, st.st_gid, st.st_mtime_ns, st.st_atime_ns, st.st_rdev,
                  {name: self.fs.getxattr(path, name, follow_symlinks=False)
                   for name in self.fs.listxattr(path, follow_symlinks=False)
-                  if name != "trusted.gfs.backup"}]
+                  if name not in ("trusted.gfs.backup", "trusted.gfs.backup-of")}]
         if stat.S_ISREG(st.st_mode):
             attr = self.fs.stat(path)
             facts += [st.st_blocks, attr.goal, attr.chunk_size_bytes,

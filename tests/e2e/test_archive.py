@@ -19,7 +19,7 @@ from enrolled import EnrolledCluster
 from gateways import error_of
 from patient import patient_daemons  # noqa: F401
 from test_s3_encryption import SSE_C, SSE_S3
-from waiting import SLOW, wait_until
+from waiting import SLOW, pause, wait_until
 
 pytestmark = pytest.mark.timing
 
@@ -337,6 +337,47 @@ def test_wrong_operands_destroy_nothing(route):
     assert route.b.fs.read(f"{top}/f") == b"old"
 
 
+def test_a_replacement_of_the_same_size_and_time_is_copied(route):
+    fs, top = route.a.fs, route.top
+    for name in ("live", "next"):
+        fs.mkdir(f"{top}/{name}")
+        fs.write(f"{top}/{name}/f", name.encode())
+        fs.utime(f"{top}/{name}/f", ns=(0, 0))
+    route.copy()
+    for old, new in (("live", "was"), ("next", "live"), ("was", "next")):
+        fs.rename(f"{top}/{old}", f"{top}/{new}")
+    route.copy()
+    assert route.b.fs.read(f"{top}/live/f") == b"next"
+    route.check()
+
+
+def test_what_was_written_on_a_standby_needs_force(sites, folder):
+    route = Route(sites, folder, True)
+    a, b, top = route.a, route.b, route.top
+    a.fs.write(f"{top}/f", b"copied")
+    route.copy()
+    b.fs.mkdir(f"{top}/d")
+    for path in (f"{top}/d/new", f"{top}/f"):
+        with b.fs.open(path, "ab") as file:
+            file.write(b"after a failover")
+        before = b.inventory(top)
+        run = a.ctl(*route.command, "--delete")
+        assert run.code == 1 and f"{path}: was written on the standby" in run.err
+        assert {**b.inventory(top), "": None} == {**before, "": None}
+    route.copy("--delete", "--force")
+    route.check()
+
+
+def test_a_plain_mirror_notices_a_replacement_of_the_same_size_and_time(route):
+    a, path = route.a, f"{route.top}/f"
+    for data in (b"old", b"new"):
+        pause()  # ctimes are compared to the millisecond, and local ones lag by a tick
+        a.fs.write(path, data)
+        a.fs.utime(path, ns=(0, 0))
+        assert a.json("mirror", *route.operands)["files"] == 1
+    assert (route.b.fs.read(path) if route.is_direct else (route.local / "f").read_bytes()) == data
+
+
 def test_a_local_archive_is_checked(local, folder):
     a, top, backup = local.a, local.top, local.local
     a.fs.mkdir(f"{top}/d")
@@ -346,6 +387,8 @@ def test_a_local_archive_is_checked(local, folder):
     assert a.ctl("mirror", "-a", f"gfs:{top}", "").code == 2
     a.ok(*local.command)
     assert "is an archive" in a.fails("mirror", "--delete", *local.operands).err
+    for inside in (backup / "d", f"{backup}/d/new/deeper/"):
+        assert "inside an archive" in a.fails("mirror", "--delete", f"gfs:{top}", inside).err
     assert "with --archive" in a.fails("mirror", "--delete", backup, f"gfs:{top}").err
     for _ in range(2):
         a.ok("mirror", "--delete", backup, f"gfs:{top}-as-files")

@@ -89,6 +89,7 @@ def test_equal_bytes_are_not_sent_again_and_checksum_finds_what_time_hides(clust
     chunk = cluster.json("stat", "/copy/touched")["chunks"][0]["handle"]
     os.utime(os.path.join(source, "touched"), (1_100_000_000, 1_100_000_000))
     write(os.path.join(source, "sly"), random_bytes(200_000, 2), 1_000_000_000)
+    cluster.ok("chmod", "600", "/copy/sly")  # or the source's later ctime would give it away
     assert cluster.json("mirror", source, "gfs:/copy")["unchanged"] == 2
     touched = cluster.json("stat", "/copy/touched")
     assert touched["mtime"] == 1_100_000_000 and touched["chunks"][0]["handle"] == chunk

@@ -84,6 +84,14 @@ static void print_text(const struct run *run)
     putchar('\n');
 }
 
+bool archive_contains(const char *path)
+{
+    struct tree tree = {.path = path};
+    bool is_inside = tree_find_store(&tree) && *tree.inside != '\0';
+    tree_close(&tree);
+    return is_inside;
+}
+
 enum ctl_exit archive_run(struct archive_operand source, struct archive_operand target)
 {
     const struct ctl *ctl = source.ctl;

@@ -17,6 +17,8 @@ struct archive_operand {
     bool is_local;
 };
 
+/* Whether a local path, which need not exist, is below the top of an archive. */
+bool archive_contains(const char *path);
 /* Prints its failures and a summary. REQUIRES: at most one operand is local. */
 enum ctl_exit archive_run(struct archive_operand source, struct archive_operand target);
 

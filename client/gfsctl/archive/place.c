@@ -5,6 +5,7 @@
 #include "common/objects/objects.h"
 #include "delta.h"
 #include "gfs_object.h"
+#include "marks.h"
 
 static bool has_same_bytes(const struct run *run, const struct run_pair *pair)
 {
@@ -36,7 +37,7 @@ static bool is_same_file(const struct run *run, const struct run_pair *pair)
     }
     bool is_same_object = entry_compare_bytes(entry_xattr(source, OBJECT_RECORD_XATTR),
                                               entry_xattr(target, OBJECT_RECORD_XATTR)) == 0;
-    return (is_same_object && !run->compares_all) || has_same_bytes(run, pair);
+    return (is_same_object && marks_match(pair) && !run->compares_all) || has_same_bytes(run, pair);
 }
 
 static bool has_hold(const Gfs__ArchiveEntry *file)
@@ -135,10 +136,13 @@ static bool replace(const struct place *place, uint64_t *ret_inode)
 
 enum run_outcome place_file(const struct place *place, uint64_t *ret_inode)
 {
-    const struct run *run = place->run;
+    struct run *run = place->run;
     if (!place->is_shared && is_same_file(run, place->pair)) {
         *ret_inode = place->pair->target->inode;
         return run->is_dry || update_attrs(place) ? RUN_UNCHANGED : RUN_FAILED;
+    }
+    if (!marks_check_target(run, place->pair)) {
+        return RUN_FAILED;
     }
     return run->is_dry || replace(place, ret_inode) ? RUN_COPIED : RUN_FAILED;
 }
@@ -149,6 +153,9 @@ enum run_outcome place_link(const struct place *place, uint64_t inode)
     const struct run_pair *pair = place->pair;
     if (pair->target != NULL && pair->target->inode == inode) {
         return RUN_UNCHANGED;
+    }
+    if (!marks_check_target(place->run, pair)) {
+        return RUN_FAILED;
     }
     if (place->run->is_dry) {
         return RUN_COPIED;

@@ -20,11 +20,13 @@ struct run {
     char *passphrase;               /* NULL: none was given */
     bool is_restore;                /* the source is itself a backup */
     bool updates_standby;           /* the target is already a backup of it, in a cluster */
+    bool has_marks;                 /* and all its files were copied with marks */
     Gfs__ArchiveAccounts *accounts; /* NULL: the source has none */
     bool deletes, is_dry, compares_all;
     struct jobs *jobs;
 
     uint64_t directories, new_directories, keys; /* the main thread's */
+    bool keeps_unmarked; /* likewise: the target has files that the run has not looked at */
 
     atomic_uint_least64_t counts[RUN_OUTCOMES];
     pthread_mutex_t lock; /* of the rest */

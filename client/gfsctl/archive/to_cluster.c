@@ -9,6 +9,7 @@
 #include "common/objects/objects.h"
 #include "gfs_object.h"
 #include "keys.h"
+#include "marks.h"
 #include "place.h"
 #include "policies.h"
 
@@ -124,6 +125,10 @@ static bool remove_target(struct walk *walk, const struct place *place)
     if (run->counts[RUN_FAILED] > 0 && !is_in_upload(pair->to)) {
         return false;
     }
+    if (!marks_check_target(run, pair)) {
+        run_count(run, RUN_FAILED, pair->to);
+        return false;
+    }
     enum gfs_err err = place_remove(place);
     if (err == GFS_ERR_RETAINED && entry_is_dir(pair->target)) {
         const struct run_pair alone = {pair->from, pair->to, NULL, pair->target};
@@ -200,11 +205,11 @@ static void visit(struct walk *walk, struct run_pair *pair, uint64_t dir)
     struct run *run = walk->run;
     const struct place place = {.run = run, .staging = &walk->staging, .pair = pair, .dir = dir};
     if (pair->source == NULL) {
-        if (run->deletes || is_in_upload(pair->to)) {
-            (void)remove_target(walk, &place);
-        }
+        bool is_removed = (run->deletes || is_in_upload(pair->to)) && remove_target(walk, &place);
+        run->keeps_unmarked |= !is_removed;
         return;
     }
+    marks_prepare(run, pair->source);
     if (pair->target != NULL && entry_is_dir(pair->source) != entry_is_dir(pair->target)) {
         if (!run_check_type(run, pair) || !remove_target(walk, &place)) {
             return;
@@ -264,6 +269,7 @@ static bool check_target(struct run *run)
     char *had_origin = entry_text(entry_xattr(target->top, RUN_ORIGIN_XATTR));
     bool may_change = run_check_target(run, had_origin);
     run->updates_standby = !run->is_restore && strcmp(had_origin, run->origin) == 0;
+    run->has_marks = run->updates_standby && entry_xattr(target->top, MARKS_XATTR).len > 0;
     free(had_origin);
     return may_change;
 }
@@ -277,6 +283,8 @@ static bool set_top(struct run *run, bool is_end)
     entry_set_xattr(wanted, RUN_ORIGIN_XATTR, is_complete && run->is_restore ? NULL : run->origin,
                     strlen(run->origin));
     entry_set_xattr(wanted, RUN_INCOMPLETE_XATTR, is_complete ? NULL : "1", 1);
+    bool has_marks = run->has_marks || (is_complete && !run->is_restore && !run->keeps_unmarked);
+    entry_set_xattr(wanted, MARKS_XATTR, has_marks ? "1" : NULL, 1);
     if (!tree_open_live(&run->target)) {
         return false;
     }

@@ -205,24 +205,51 @@ bool tree_open_live(struct tree *tree)
 
 /* ---- a local archive ---- */
 
-static bool find_store(struct tree *tree)
+/* As realpath, but the last names need not exist. NULL: errno. */
+static char *resolve(const char *path)
 {
-    char *path = realpath(tree->path, NULL);
-    if (path == NULL) {
-        return ctl_fail(tree->ctl, "%s: %s", tree->path, strerror(errno)) == CTL_OK;
+    char *resolved = realpath(*path != '\0' ? path : ".", NULL);
+    const char *name = ctl_basename(path);
+    if (resolved != NULL || errno != ENOENT || *name == '\0') {
+        return resolved;
     }
-    for (const char *end = strchr(path, '\0'); end != NULL && tree->store == NULL;
-         end = memrchr(path, '/', (size_t)(end - path))) {
-        char *manifest = ctl_format("%.*s/" ARCHIVE_DIR "/" MANIFEST_NAME, (int)(end - path), path);
-        if (access(manifest, F_OK) == 0 || errno == EACCES) {
-            tree->store = ctl_format("%.*s/" ARCHIVE_DIR, (int)(end - path), path);
+    char *parent = ctl_format("%.*s", (int)(name - path), path);
+    char *stripped = ctl_strip(parent);
+    char *above = resolve(stripped);
+    resolved = above != NULL ? ctl_join(above, name) : NULL;
+    free(above);
+    free(stripped);
+    free(parent);
+    return resolved;
+}
+
+bool tree_find_store(struct tree *tree)
+{
+    char *path = resolve(tree->path);
+    for (const char *end = path != NULL ? strchr(path, '\0') : NULL;
+         end != NULL && tree->store == NULL; end = memrchr(path, '/', (size_t)(end - path))) {
+        char *store = ctl_format("%.*s/" ARCHIVE_DIR, (int)(end - path), path);
+        char *manifest = ctl_join(store, MANIFEST_NAME);
+        if (access(manifest, F_OK) == 0 || (errno == EACCES && access(store, F_OK) == 0)) {
+            tree->store = ctl_escape(store, false);
             tree->inside = ctl_escape(end, false);
         }
         free(manifest);
+        free(store);
     }
     free(path);
-    return tree->store != NULL ||
-           ctl_fail(tree->ctl,
+    return tree->store != NULL;
+}
+
+static bool find_store(struct tree *tree)
+{
+    if (tree_find_store(tree)) {
+        return true;
+    }
+    if (access(tree->path, X_OK) != 0) {
+        return ctl_fail(tree->ctl, "%s: %s", tree->path, strerror(errno)) == CTL_OK;
+    }
+    return ctl_fail(tree->ctl,
                     "%s: holds no complete archive; check the order of the operands, or omit "
                     "--archive to copy plain files",
                     tree->path) == CTL_OK;

@@ -35,6 +35,8 @@ bool tree_open_snapshot(struct tree *tree);
 bool tree_open_live(struct tree *tree);
 /* The path is an archive, or a directory in one. */
 bool tree_open_local(struct tree *tree);
+/* Sets `store` and `inside` if the path is in an archive. Prints nothing. */
+bool tree_find_store(struct tree *tree);
 /* Two of its steps, for a tree whose `store` is set. operation: LOCK_SH or LOCK_EX. */
 bool tree_lock(struct tree *tree, int operation);
 bool tree_read_head(struct tree *tree);

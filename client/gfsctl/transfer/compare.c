@@ -9,6 +9,11 @@ bool compare_size_and_time(const struct copy_job *job)
            file_time_matches(job->there.mtime, job->file.mtime);
 }
 
+bool compare_is_unchanged(const struct copy_job *job)
+{
+    return compare_size_and_time(job) && job->file.ctime_ms <= job->there.ctime_ms;
+}
+
 static bool are_same_links(const struct compare *compare, const struct copy_job *job)
 {
     struct ctl silent = *compare->context->ctl;
@@ -44,7 +49,7 @@ bool compare_contents(const struct compare *compare, const struct copy_job *job)
     if (job->file.kind == SIDE_LINK) {
         return are_same_links(compare, job);
     }
-    return job->file.size_bytes == 0 || (!compare->ignores_time && compare_size_and_time(job)) ||
+    return job->file.size_bytes == 0 || (!compare->ignores_time && compare_is_unchanged(job)) ||
            are_same_files(compare, job);
 }
 

@@ -12,6 +12,8 @@ struct compare {
 };
 
 bool compare_size_and_time(const struct copy_job *job);
+/* And the source has not changed since the target did, as it has if it was replaced. */
+bool compare_is_unchanged(const struct copy_job *job);
 /* Prints nothing: a file that fails here is copied, and the copy reports the error. */
 bool compare_contents(const struct compare *compare, const struct copy_job *job);
 /* As gfs_check_replicas, but asks only if the listing left a doubt. */

@@ -82,7 +82,7 @@ bool copies_is_up_to_date(const struct copies *copies, const struct copy_job *jo
 {
     const struct side_entry *file = &job->file, *there = &job->there;
     return !copies->ignores_time && file->kind == SIDE_FILE && !file->may_be_lost &&
-           !there->may_be_lost && compare_size_and_time(job) &&
+           !there->may_be_lost && compare_is_unchanged(job) &&
            file_time_rounds_to(there->mtime, file->mtime) && there->mode == file->mode &&
            file->nlink <= 1 && !file->has_xattrs && !(there->has_xattrs && deletes_xattrs(copies));
 }

@@ -229,6 +229,25 @@ static enum ctl_exit apply_change(struct metadata *metadata, const struct change
     return result == SIDE_FAILED ? CTL_FAILED : CTL_OK;
 }
 
+/* Otherwise every run would compare the contents again (compare_is_unchanged). It may fail. */
+static void renew_ctime(const struct metadata *metadata, const struct side_entry *wanted)
+{
+    if (wanted->kind != SIDE_FILE || wanted->ctime_ms <= metadata->now.ctime_ms ||
+        !file_time_matches(wanted->mtime, metadata->now.mtime)) {
+        return;
+    }
+    struct ctl silent = *metadata->context->ctl;
+    struct side_entry touched = *wanted, now = *wanted;
+    silent.is_silent = true;
+    if (file_time_rounds_to(metadata->now.mtime, wanted->mtime)) {
+        touched.mtime = metadata->now.mtime; /* the more precise one */
+    }
+    touched.uid = touched.gid = GFS_OWNER_KEEP;
+    now.mtime = FILE_TIME_UNKNOWN;
+    (void)metadata->to_side->set_attr(&(struct side_context){&silent, metadata->context->root},
+                                      metadata->to, &touched, &now);
+}
+
 enum ctl_exit metadata_apply(struct metadata *metadata)
 {
     struct side_entry wanted = metadata->wanted;
@@ -243,6 +262,7 @@ enum ctl_exit metadata_apply(struct metadata *metadata)
             metadata->to_side->set_attr(metadata->context, metadata->to, &wanted, &metadata->now);
     }
     if (result == CTL_OK) {
+        renew_ctime(metadata, &wanted);
         metadata->now.mode = wanted.mode;
     }
     return result;

@@ -106,6 +106,9 @@ static enum ctl_exit check_plain(const struct copies *copies, const char *from, 
         !is_archive(copies->from, copies->from_context, from)) {
         return ctl_fail(ctl, "%s: is an archive; update it with --archive", to);
     }
+    if (copies->to == &side_local && archive_contains(to)) {
+        return ctl_fail(ctl, "%s: is inside an archive, which only --archive may change", to);
+    }
     if (copies->from == &side_local && is_archive(copies->from, copies->from_context, from)) {
         struct side_entry target;
         if (copies->to->look(&copies->context, to, &target) != CTL_OK) {

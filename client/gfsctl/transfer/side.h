@@ -32,6 +32,7 @@ struct side_entry {
     enum side_kind kind;
     uint64_t size_bytes;
     struct timespec mtime;
+    int64_t ctime_ms;
     struct side_id id;
     uint32_t nlink;
     bool has_xattrs, has_retention, is_encrypted;

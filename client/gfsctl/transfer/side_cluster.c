@@ -12,6 +12,7 @@ static void describe(const struct gfs_inode_attr *attr, struct side_entry *ret_e
     ret_entry->kind = side_kind_of(attr->mode);
     ret_entry->size_bytes = attr->size_bytes;
     ret_entry->mtime = (struct timespec){attr->mtime_s, attr->mtime_ns};
+    ret_entry->ctime_ms = file_time_ms((struct timespec){attr->ctime_s, attr->ctime_ns});
     ret_entry->id = (struct side_id){.inode = attr->inode};
     ret_entry->nlink = attr->nlink;
     ret_entry->has_xattrs = attr->has_xattrs;

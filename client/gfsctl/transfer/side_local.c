@@ -45,6 +45,7 @@ static bool describe(const struct local_name *name, struct side_entry *ret_entry
     ret_entry->kind = side_kind_of(st.st_mode);
     ret_entry->size_bytes = (uint64_t)st.st_size;
     ret_entry->mtime = st.st_mtim;
+    ret_entry->ctime_ms = file_time_ms(st.st_ctim);
     ret_entry->id = (struct side_id){st.st_dev, st.st_ino};
     ret_entry->nlink = (uint32_t)st.st_nlink;
     ret_entry->has_xattrs = has_xattrs(name);
