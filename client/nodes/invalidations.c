@@ -192,7 +192,9 @@ bool node_next_invalidation(struct node_table *table, struct node *node,
     node_count_stuck(table, node);
     cache->has_attrs = cache->is_size_sent = false;
     cache->has_pages &= self->offset != 0 || node->mappable_count > 0;
+    node->page_write.is_next_dropped |= drops_pages;
     cache->fresh_thread = 0;
+    cache->dropped_at = drops_pages ? ++table->clock : 0;
     cache->old_size_end_ms = 0;
     cache->is_unfilled_anew = cache->is_size_given = false;
     *ret_effect = (struct node_effect){.kind = NODE_INVALIDATE_INODE,

@@ -88,7 +88,9 @@ struct node_cache {
     uint64_t given_ms;        /* of the last reply with any size */
     uint32_t given_thread;    /* of the replies since NODE_REPLY_MS before that; 0: several */
     uint64_t grown_at, shrunk_ms;
-    uint64_t touched_ms;                  /* since then it has accepted the replies to requests */
+    uint64_t dropped_at; /* when its pages were; 0: a reply or an invalidation has followed */
+    uint64_t refused_ms; /* of the last failed read, whose repetition is later */
+    uint64_t touched_ms; /* since then it has accepted the replies to requests */
     uint64_t truncated_ms, extended_ms;   /* by this mount; the latter past its pages */
     uint64_t early_offset, early_ms;      /* of the last read that ended below its size */
     uint64_t unfilled_from, unfilled_end; /* it may have pages without data here */
@@ -131,6 +133,11 @@ struct node_page_write {
     const struct node_task *task; /* NULL: it has ended */
     uint64_t offset, end;
     uint64_t ended_at;
+
+    /* The next one, which the kernel may have copied into its pages already. */
+    uint64_t next_ms; /* when its thread got the last reply */
+    uint32_t next_thread;
+    bool is_next_dropped; /* pages have been dropped since then */
 };
 
 /* Changes of mode, owner and times that go to the master with the next sync. */

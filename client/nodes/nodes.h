@@ -218,6 +218,8 @@ enum node_read_result node_end_read(struct node_table *table, struct node_task *
                                     enum node_read_kind kind);
 void node_fail_read(const struct node_task *task, uint64_t offset, uint64_t end);
 
+/* After this reply, the task's thread may copy a write into the pages. */
+void node_announce_write(struct node_table *table, const struct node_task *task);
 /* The kernel has copied a write into its pages. Until the task ends, reads of them wait. */
 void node_expect_page_write(const struct node_task *task, uint64_t offset, uint64_t end);
 /* Around a change after which the kernel's size is at least `end`, unless it fails (end 0). */

@@ -7,6 +7,8 @@
  */
 #include "table.h"
 
+#define PAGE_MIN_BYTES 4096U
+
 static void limit_size(struct node_cache *cache, uint64_t size_bytes)
 {
     cache->size_limit = node_min(cache->size_limit, size_bytes);
@@ -74,6 +76,7 @@ uint64_t node_give_size(struct node_table *table, const struct node_task *task, 
                     cache->given_thread == task->thread;
     cache->given_thread = is_alone ? task->thread : 0;
     cache->touched_ms = cache->given_ms = nodes_kernel_ms(table);
+    cache->dropped_at = 0;
     if (is_own(node, task, size_bytes)) {
         size_bytes = cache->size;
     }
@@ -245,6 +248,7 @@ void node_begin_read(struct node_task *task, uint64_t offset, enum node_read_kin
 void node_fail_read(const struct node_task *task, uint64_t offset, uint64_t end)
 {
     task->node->cache.has_pages = true;
+    task->node->cache.refused_ms = task->began_ms;
     note_unfilled(&task->node->cache, offset, end);
 }
 
@@ -259,21 +263,25 @@ static bool may_refuse(const struct node_task *task, uint64_t offset, uint64_t g
         return kind == NODE_READ_AHEAD;
     }
     /* The kernel may have ignored a reply with the smaller size. */
-    bool has_shrunk =
-        got_end < cache->size || (cache->shrunk_ms > task->began_ms && !cache->is_size_sent);
-    if (is_unfilled(cache, offset)) {
+    bool is_repeated = is_unfilled(cache, offset);
+    uint64_t made_ms = is_repeated ? node_min(cache->refused_ms, task->began_ms) : task->began_ms;
+    bool has_shrunk = got_end < cache->size || (cache->shrunk_ms > made_ms && !cache->is_size_sent);
+    if (is_repeated) {
         bool may_be_unhandled =
-            cache->given_thread != task->thread && cache->given_ms + NODE_REPLY_MS > task->began_ms;
-        return has_shrunk && (cache->touched_ms > task->began_ms || may_be_unhandled);
+            cache->given_thread != task->thread && cache->given_ms + NODE_REPLY_MS > made_ms;
+        return has_shrunk && (cache->touched_ms > made_ms || may_be_unhandled);
     }
     return !cache->has_written_pages || has_shrunk;
 }
 
-/* The kernel may ignore the end of the file in the reply. */
-static bool is_crossed(const struct node *node, const struct node_task *task)
+/* The kernel may ignore the end of the file in the reply. A request does not tell when it was made.
+ * But its pages were locked by then, so it is later than the last drop of them. */
+static bool is_crossed(const struct node *node, uint64_t offset)
 {
-    return node->invalidation.is_running || node->writes > 0 ||
-           task->began_ms < node->cache.touched_ms + NODE_REPLY_MS;
+    const struct node_invalidation *last = &node->invalidation;
+    bool follows_drop =
+        node->cache.dropped_at > node->written_at && (uint64_t)last->offset <= offset;
+    return last->is_running || node->writes > 0 || !follows_drop;
 }
 
 /* The kernel keeps its size until it has handled the reply to its own truncation. */
@@ -310,8 +318,9 @@ static enum node_read_result end_early_read(struct node_table *table, struct nod
         return NODE_READ_LATER;
     }
     note_reply(table, &node->cache, 0);
-    if (!is_crossed(node, task) || !may_refuse(task, offset, got_end, kind)) {
+    if (!is_crossed(node, offset) || !may_refuse(task, offset, got_end, kind)) {
         node->cache.touched_ms = nodes_kernel_ms(table);
+        node->cache.dropped_at = 0;
         return NODE_READ_GOOD;
     }
     struct node_invalidation *invalidation = &node->invalidation;
@@ -321,6 +330,7 @@ static enum node_read_result end_early_read(struct node_table *table, struct nod
         return NODE_READ_LATER;
     }
     note_unfilled(&node->cache, offset, end);
+    node->cache.refused_ms = nodes_kernel_ms(table);
     return NODE_READ_REFUSE;
 }
 
@@ -335,6 +345,11 @@ enum node_read_result node_end_read(struct node_table *table, struct node_task *
     if (kind != NODE_READ_DIRECT && offset < write->end && write->offset < end &&
         (write->task != NULL || write->ended_at > task->ticket)) {
         return write->task != NULL ? NODE_READ_LATER : NODE_READ_AGAIN;
+    }
+    /* Or it may have, and that write is still on its way. */
+    if (kind != NODE_READ_DIRECT && write->is_next_dropped && task->thread != write->next_thread &&
+        nodes_kernel_ms(table) < write->next_ms + NODE_REPLY_MS) {
+        return NODE_READ_LATER;
     }
     if (got_end == end && cache->unfilled_end > end) {
         note_reply(table, cache, 0); /* its caller may go on to an unfilled page */
@@ -364,6 +379,15 @@ enum node_read_result node_end_read(struct node_table *table, struct node_task *
 }
 
 /* ---- writes ---- */
+
+void node_announce_write(struct node_table *table, const struct node_task *task)
+{
+    const struct node_invalidation *invalidation = &task->node->invalidation;
+    struct node_page_write *write = &task->node->page_write;
+    write->next_ms = nodes_kernel_ms(table);
+    write->next_thread = task->thread;
+    write->is_next_dropped = invalidation->is_running && invalidation->offset != NODE_NO_PAGES;
+}
 
 void node_expect_page_write(const struct node_task *task, uint64_t offset, uint64_t end)
 {
@@ -411,6 +435,9 @@ void node_end_write(struct node_table *table, struct node_task *task, uint64_t e
     if (task->fills_pages) {
         node->cache.has_pages = node->cache.has_written_pages = true;
         node->cache.is_unfilled_anew = true;
+        if (end % PAGE_MIN_BYTES == 0) { /* the system call may go on */
+            node_announce_write(table, task);
+        }
         if (node->resizers != NULL) {
             node_drop_pages(table, node, node->cache.size);
         }

@@ -216,6 +216,9 @@ static void got_xattr(struct op *op)
     bool is_checked = strncmp(name, "system.", strlen("system.")) == 0 ||
                       strncmp(name, "security.", strlen("security.")) == 0;
     node_give_xattr(op->task.node);
+    if (op_precedes_write(op->req)) {
+        node_announce_write(op->vfs->nodes, &op->task);
+    }
     if (op->has_no_xattrs ||
         (op->err == GFS_ERR_STALE_HANDLE && (is_checked || !op->task.node->attr.has_xattrs))) {
         op_end(op, op->req->type == VFS_GETXATTR ? GFS_ERR_NO_ATTR : GFS_OK);

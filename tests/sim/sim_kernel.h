@@ -55,6 +55,8 @@ struct kernel *kernel_mount(struct gfs *fs, const struct vfs_options *vfs_option
 void kernel_unmount(struct kernel *kernel);
 /* Memory pressure: drops so many per mille of the unused names and pages. */
 void kernel_reclaim(struct kernel *kernel, uint32_t per_mille);
+/* Before checks that have a time limit. */
+void kernel_stop_starving(struct kernel *kernel);
 /* From any node. */
 void kernel_kill(struct kernel_caller *caller);
 

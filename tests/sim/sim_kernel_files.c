@@ -121,6 +121,7 @@ static void read_ahead(struct kernel_caller *caller, struct kernel_file *file, u
     file->refs++;
     struct vfs_op op =
         data_op_on(file, VFS_READ, first * KERNEL_PAGE_BYTES, (end - first) * KERNEL_PAGE_BYTES);
+    kernel_starve(inode->kernel);
     kernel_send_background(inode->kernel, caller, &op, on_read_ahead, read);
 }
 
@@ -270,12 +271,14 @@ static enum gfs_err write_cached(struct kernel_caller *caller, const struct kern
     inode->is_size_unstable = offset + len_bytes > inode->attr.size_bytes;
     enum gfs_err err = GFS_OK;
     size_t written = 0;
+    inode->is_being_written = true;
     while (err == GFS_OK && written < len_bytes) {
         size_t count = 0;
         err = write_pages(caller, file, offset + written, bytes + written, len_bytes - written,
                           &count);
         written += count;
     }
+    inode->is_being_written = false;
     end_write(inode, offset, written);
     inode->is_size_unstable = false;
     return err;

@@ -97,7 +97,8 @@ void kernel_pages_reclaim(struct kernel *kernel, uint32_t per_mille)
 {
     for (struct kernel_inode *inode = kernel->inodes; inode != NULL; inode = inode->next) {
         for (uint64_t i = 0; i < KERNEL_FILE_PAGES; i++) {
-            if (inode->pages[i] != NULL && sim_chance(SIM_STREAM_WORK, per_mille)) {
+            if (inode->pages[i] != NULL && sim_chance(SIM_STREAM_WORK, per_mille) &&
+                !inode->is_being_written) {
                 drop_if_unlocked(inode, i);
             }
         }

@@ -38,7 +38,8 @@ struct kernel_inode {
     uint64_t expires_us;
     uint32_t stale; /* enum kernel_stale */
     bool is_size_unstable;
-    bool is_dead; /* a directory that was removed through this mount */
+    bool is_being_written; /* the request holds its pages, so only an invalidation drops them */
+    bool is_dead;          /* a directory that was removed through this mount */
     struct kernel_sem sem;
     struct kernel_sem lookup_mutex;
     struct kernel_dentry *alias; /* of a directory */

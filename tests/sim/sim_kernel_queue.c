@@ -9,6 +9,7 @@
 #include "sim_kernel_int.h"
 
 #define LATE_US           (40 * SIM_MS)
+#define STARVED_US        (5 * SIM_S)
 #define PREEMPT_MAX_US    (2 * SIM_MS)
 #define PREEMPT_PER_MILLE 100U
 #define START_MAX_US      (50 * SIM_MS) /* vfs_start must not wait */
@@ -68,7 +69,8 @@ void kernel_preempt(void)
     }
 }
 
-/* The delay has no bound: each tripling is a quarter as likely. */
+/* Each tripling of the delay is a quarter as likely. It stops only so that the scene ends, and far
+ * beyond every time in the daemon. */
 void kernel_starve(const struct kernel *kernel)
 {
     if (!sim_chance(SIM_STREAM_WORK, kernel->options.late_per_mille)) {
@@ -76,11 +78,16 @@ void kernel_starve(const struct kernel *kernel)
         return;
     }
     uint64_t limit_us = LATE_US >> sim_below(SIM_STREAM_WORK, 4);
-    while (sim_chance(SIM_STREAM_WORK, 250)) {
+    while (sim_chance(SIM_STREAM_WORK, 250) && limit_us < STARVED_US) {
         limit_us *= 3;
     }
     sim_preempt_us(sim_below(SIM_STREAM_WORK, limit_us));
     sim_trace("kernel: task %" PRIu64 " runs again", sim_task_number());
+}
+
+void kernel_stop_starving(struct kernel *kernel)
+{
+    kernel->options.late_per_mille = 0;
 }
 
 void kernel_down(struct kernel_sem *sem, bool is_exclusive)
@@ -306,9 +313,7 @@ enum gfs_err kernel_call(struct kernel_caller *caller, struct vfs_op *op)
 {
     struct kernel_request *request = request_new(caller->kernel, caller, op);
     request->refs++;
-    if (op->type != VFS_READ) { /* see docs/internals/mount.md#limits */
-        kernel_starve(caller->kernel);
-    }
+    kernel_starve(caller->kernel);
     submit(request);
     if (!wait_for_reply(caller, request)) {
         free(request);

@@ -321,6 +321,7 @@ void work_mounts_play(struct gfs *fs)
     sim_after(NULL, work_draw(SIM_S), "fault", on_fault, NULL);
     work_mounts_wait(&running, PLAY_MAX_US, "a process on a mount hangs");
     for (uint32_t i = 0; i < MOUNTS_COUNT; i++) {
+        kernel_stop_starving(play.mounts[i].kernel);
         work_mounts_run(i, check_end);
     }
     if (is_limited) {
