@@ -1,6 +1,7 @@
 """Records a release in tests/upgrade/NAME (make kept-data RELEASE=NAME), and reads its data.
 
     data.tar.xz      data directories that its daemons wrote, a backup, and what its gfsctl saw in them
+    secure.tar.xz    the state directories of machines, and an archive (kept_secure.py)
     interface.json   its options, events, metrics, and the results of tests/upgrade/commands.txt
     source.tar.xz    its public headers, programs that use them, and its Python package
 """
@@ -14,11 +15,12 @@ import tarfile
 import tempfile
 
 import kept_s3
+import kept_secure
 import released
 from cluster import MIB, Cluster
 from daemon import BUILD
 from masters import GroupCluster
-from released import FIRST, FORMAT_2
+from released import FIRST, FORMAT_2, FORMAT_3
 
 SOURCES = ["include/gfs.h", "include/gfs_admin.h", "include/gfs_err.h", "include/gfs_err.tbl",
            "include/gfs_inode.h", "include/gfs_object.h", "include/gfs_coding.h",
@@ -140,7 +142,7 @@ def start(cluster, name):
 
 def pack(release, name, folder, paths):
     def keep(info):
-        is_log = info.name.endswith((".log", ".out")) and info.name.count("/") == 1
+        is_log = info.name.endswith((".log", ".out", ".pid")) and info.name.count("/") == 1
         return None if is_log or "__pycache__" in info.name else info
     with tarfile.open(released.recorded(release, name), "w:xz") as tar:
         for path in paths:
@@ -196,10 +198,15 @@ def record_interface(release, folder):
         file.write("\n")
 
 
+def record_secure(release, folder):
+    if release in FORMAT_3:
+        pack(release, "secure.tar.xz", folder, kept_secure.record(folder))
+
+
 def record(release):
     """BUILD is the build directory in the release's source tree."""
     os.makedirs(os.path.join(released.UPGRADE, release), exist_ok=True)
-    for step in (record_data, record_interface):
+    for step in (record_data, record_interface, record_secure):
         with tempfile.TemporaryDirectory(prefix="gfs-kept-") as folder:
             step(release, folder)
     pack(release, "source.tar.xz", os.path.dirname(BUILD), SOURCES)

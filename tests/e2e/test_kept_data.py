@@ -10,11 +10,12 @@ import pytest
 
 import kept
 import kept_s3
+import kept_secure
 from cluster import random_bytes
 from daemon import BIN
 from masters import GroupCluster
 from patient import patient_daemons  # noqa: F401
-from released import FIRST, FORMAT, FORMAT_2, LATER, RELEASES, unpack
+from released import FIRST, FORMAT, FORMAT_2, FORMAT_3, LATER, RELEASES, unpack
 from waiting import SLOW, wait_until
 
 pytestmark = pytest.mark.timing
@@ -73,6 +74,20 @@ def test_a_backup_is_restored(folder, release):
     finally:
         cluster.kill_all()
     assert not wrong, wrong
+
+
+@pytest.mark.parametrize("release", FORMAT_3)
+def test_machines_start_and_their_archive_is_restored(folder, release):
+    before = kept_secure.unpack(release, folder)
+    with kept_secure.running(folder) as machines:
+        assert machines.seen() == before
+        machines.ok("mirror", "--archive", "--passphrase-file", "passphrase", "gfs:/", "archive")
+        wait_until(lambda: not machines.json("upgrade")["obstacle"], "it may be finished")
+        assert machines.json("upgrade", "finish")["format"] == FORMAT
+        assert machines.seen()["files"] == before["files"]
+        unpack(release, "secure.tar.xz", os.path.join(folder, "again"))
+        machines.ok("mirror", "--archive", "again/archive", "gfs:/restored")
+        assert machines.files("/restored") == before["files"]
 
 
 @pytest.mark.parametrize("daemon, path, text", [
