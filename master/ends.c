@@ -39,7 +39,9 @@ bool ends_restore(const struct master_options *options)
 {
     struct backup_restored restored = {0};
     char detail[BACKUP_DETAIL_BYTES] = "", cluster[37];
-    enum gfs_err err = backup_restore(options->data, options->restore, &restored, detail);
+    const struct data_key_wanted key = {.file = options->data_key,
+                                        .command = options->data_key_command};
+    enum gfs_err err = backup_restore(options->data, options->restore, &key, &restored, detail);
     if (err != GFS_OK) {
         log_plain("gfs-master: restore: %s", detail[0] != '\0' ? detail : gfs_err_text(err));
         if (restored.choices.count > 1) {

@@ -12,4 +12,8 @@
 #include "status.h"
 #include "whatif.h"
 
+struct gfs_backup;
+/* Call before the first read. A master with a data key otherwise encrypts the backup. */
+void backup_decline_encryption(struct gfs_backup *backup);
+
 #endif

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "admin.h"
 #include "client/session/session.h"
 #include "common/base/base.h"
 #include "common/process/process.h"
@@ -12,7 +13,7 @@ struct gfs_backup {
     struct gfs *fs;
     uint64_t id;
     uint32_t part; /* the next */
-    bool last;
+    bool last, unencrypted;
     struct buf *data; /* of the last part that was read */
     uint32_t crc;
 };
@@ -37,6 +38,11 @@ enum gfs_err gfs_backup_open(struct gfs *fs, struct gfs_backup **ret_backup)
     return GFS_OK;
 }
 
+void backup_decline_encryption(struct gfs_backup *backup)
+{
+    backup->unencrypted = true;
+}
+
 enum gfs_err gfs_backup_read(struct gfs_backup *backup, const void **ret_data,
                              size_t *ret_len_bytes)
 {
@@ -50,6 +56,7 @@ enum gfs_err gfs_backup_read(struct gfs_backup *backup, const void **ret_data,
     Gfs__BackupRequest msg = GFS__BACKUP_REQUEST__INIT;
     msg.id = backup->id;
     msg.part = backup->part;
+    msg.unencrypted = backup->unencrypted;
     struct call call = {
         .type = GFS_MSG_BACKUP,
         .msg = &msg.base,

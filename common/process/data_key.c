@@ -21,6 +21,10 @@
 #define KEY_FORMAT     "format=2\nkey="
 #define KEY_FORMAT_OLD "format=1\nkey=" /* of releases without per-chunk keys */
 
+#define KEY_ADVICE "give --data-key or --data-key-command"
+
+_Static_assert(KEY_FILE_BYTES < DATA_KEY_TEXT_BYTES, "the text fits");
+
 static const struct seal_place key_place = {"gfs data key", 12};
 
 struct wrapping {
@@ -153,36 +157,91 @@ static bool unwrap(const uint8_t by[SEAL_KEY_BYTES], const uint8_t wrapped[WRAPP
     return opens;
 }
 
-static enum gfs_err read_key(const char *path, const struct wrapping *keys, bool dry_run,
-                             uint8_t ret_key[SEAL_KEY_BYTES], char *ret_detail)
+enum gfs_err data_key_export(const char *dir, char ret_text[DATA_KEY_TEXT_BYTES])
 {
-    char text[KEY_FILE_BYTES + 1] = "";
-    uint8_t wrapped[WRAPPED_BYTES];
+    char path[WHOLE_FILE_PATH_BYTES];
+
+    snprintf(path, sizeof(path), "%.4000s/" DAEMON_KEY_NAME, dir);
     FILE *file = fopen(path, "re");
-    size_t len = file ? fread(text, 1, KEY_FILE_BYTES, file) : 0;
+    if (!file) {
+        return GFS_ERR_LOCAL;
+    }
+    size_t len = fread(ret_text, 1, KEY_FILE_BYTES, file);
+    bool has_failed = ferror(file) != 0;
+    fclose(file);
+    ret_text[len > 0 && ret_text[len - 1] == '\n' ? len - 1 : len] = '\0';
+    return has_failed ? GFS_ERR_LOCAL : GFS_OK;
+}
+
+/* ret_is_current: the text has today's format, and the first of the keys opens it. */
+static enum gfs_err open_text(const char *name, const char *text, const struct wrapping *keys,
+                              uint8_t ret_key[SEAL_KEY_BYTES], bool *ret_is_current,
+                              char *ret_detail)
+{
+    uint8_t wrapped[WRAPPED_BYTES];
     bool is_old = strncmp(text, KEY_FORMAT_OLD, strlen(KEY_FORMAT_OLD)) == 0;
 
-    if (!file)
-        return fail(GFS_ERR_LOCAL, path, strerror(errno), ret_detail);
-    fclose(file);
-    if (len > 0 && text[len - 1] == '\n')
-        text[len - 1] = '\0';
     if ((!is_old && strncmp(text, KEY_FORMAT, strlen(KEY_FORMAT)) != 0) ||
         !take_hex(text + strlen(KEY_FORMAT), wrapped, WRAPPED_BYTES))
-        return fail(GFS_ERR_BAD_FORMAT, path, "damaged, or written by a later release", ret_detail);
-    if (keys->count == 0)
-        return fail(GFS_ERR_CREDENTIAL, path,
-                    "this directory is encrypted: give --data-key or --data-key-command",
-                    ret_detail);
+        return fail(GFS_ERR_BAD_FORMAT, name, "damaged, or written by a later release", ret_detail);
     for (size_t i = 0; i < keys->count; i++) {
-        if (!unwrap(keys->keys[i], wrapped, ret_key))
-            continue;
-        return dry_run || (i == 0 && !is_old) ? GFS_OK : write_key(path, ret_key, keys, ret_detail);
+        if (unwrap(keys->keys[i], wrapped, ret_key)) {
+            *ret_is_current = i == 0 && !is_old;
+            return GFS_OK;
+        }
     }
-    return fail(GFS_ERR_CREDENTIAL, path,
+    return fail(GFS_ERR_CREDENTIAL, name,
                 "it was encrypted with another data key than those given; its data cannot be read "
                 "without that key",
                 ret_detail);
+}
+
+static enum gfs_err read_key(const char *dir, const char *path, const struct wrapping *keys,
+                             bool dry_run, uint8_t ret_key[SEAL_KEY_BYTES], char *ret_detail)
+{
+    char text[DATA_KEY_TEXT_BYTES];
+    bool is_current = false;
+
+    if (data_key_export(dir, text) != GFS_OK) {
+        return fail(GFS_ERR_LOCAL, path, strerror(errno), ret_detail);
+    }
+    enum gfs_err err = open_text(path, text, keys, ret_key, &is_current, ret_detail);
+    if (err == GFS_ERR_CREDENTIAL && keys->count == 0) {
+        return fail(err, path, "this directory is encrypted: " KEY_ADVICE, ret_detail);
+    }
+    return err || dry_run || is_current ? err : write_key(path, ret_key, keys, ret_detail);
+}
+
+static enum gfs_err read_wrapping(const struct data_key_wanted *wanted, struct wrapping *ret_keys,
+                                  char *ret_detail)
+{
+    if (!wanted->file[0] && !wanted->command[0]) {
+        return GFS_OK;
+    }
+    auth_shelter_keys();
+    return wanted->file[0] ? read_file(wanted->file, ret_keys, ret_detail)
+                           : run_command(wanted->command, ret_keys, ret_detail);
+}
+
+enum gfs_err data_key_import(const struct data_key_wanted *wanted, const char *name,
+                             const char *text, struct seal **ret_seal,
+                             char ret_detail[DATA_KEY_DETAIL_BYTES])
+{
+    struct wrapping keys = {0};
+    uint8_t key[SEAL_KEY_BYTES];
+    enum gfs_err err = read_wrapping(wanted, &keys, ret_detail);
+
+    if (!err) {
+        err = keys.count > 0
+                  ? open_text(name, text, &keys, key, &(bool){false}, ret_detail)
+                  : fail(GFS_ERR_CREDENTIAL, name, "it is encrypted: " KEY_ADVICE, ret_detail);
+    }
+    if (!err && seal_new(key, ret_seal) != GFS_OK) {
+        err = fail(GFS_ERR_NO_MEMORY, name, gfs_err_text(GFS_ERR_NO_MEMORY), ret_detail);
+    }
+    explicit_bzero(&keys, sizeof(keys));
+    explicit_bzero(key, sizeof(key));
+    return err;
 }
 
 /* For a directory that is to hold its first data. */
@@ -226,12 +285,7 @@ static enum gfs_err open_key(const struct data_key_wanted *wanted, bool dry_run,
     /* If the check fails the key may still exist: replacing it would lose all data. */
     if ((!is_there && errno != ENOENT) || daemon_dir_is_encrypted(wanted->dir, &is_encrypted))
         return fail(GFS_ERR_LOCAL, wanted->dir, strerror(errno), ret_detail);
-    if (wanted->file[0] || wanted->command[0])
-        auth_shelter_keys();
-    if (wanted->file[0])
-        err = read_file(wanted->file, &keys, ret_detail);
-    else if (wanted->command[0])
-        err = run_command(wanted->command, &keys, ret_detail);
+    err = read_wrapping(wanted, &keys, ret_detail);
     if (!err && !is_there && is_encrypted)
         err = fail(GFS_ERR_LOCAL, path,
                    "missing: the directory is encrypted with this key; bring the file back",
@@ -239,7 +293,7 @@ static enum gfs_err open_key(const struct data_key_wanted *wanted, bool dry_run,
     if (!err && !is_there && keys.count == 0)
         return GFS_OK;
     if (!err)
-        err = is_there ? read_key(path, &keys, dry_run, key, ret_detail)
+        err = is_there ? read_key(wanted->dir, path, &keys, dry_run, key, ret_detail)
                        : make_key(wanted, path, &keys, dry_run, key, ret_detail);
     if (!err && !dry_run) {
         err = seal_new(key, ret_seal);

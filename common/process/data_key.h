@@ -32,4 +32,12 @@ enum gfs_err data_key_open(const struct data_key_wanted *wanted, struct seal **r
 enum gfs_err data_key_check(const struct data_key_wanted *wanted,
                             char ret_detail[DATA_KEY_DETAIL_BYTES]) GFS_MUST_CHECK;
 
+/* A backup carries the text of KEY, so that the wrapping key of its time opens it. */
+#define DATA_KEY_TEXT_BYTES 256
+enum gfs_err data_key_export(const char *dir, char ret_text[DATA_KEY_TEXT_BYTES]) GFS_MUST_CHECK;
+/* Uses only `file` and `command`. name: of the text, for ret_detail. The seal is not installed. */
+enum gfs_err data_key_import(const struct data_key_wanted *wanted, const char *name,
+                             const char *text, struct seal **ret_seal,
+                             char ret_detail[DATA_KEY_DETAIL_BYTES]) GFS_MUST_CHECK;
+
 #endif

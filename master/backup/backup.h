@@ -19,6 +19,7 @@
 #include "gfs_err.h"
 
 struct auth;
+struct data_key_wanted;
 struct kv;
 struct buf;
 struct loop;
@@ -34,6 +35,9 @@ struct backup_source;
  * in data_dir must outlive the source. */
 enum gfs_err backup_source_new(struct kv *kv, const char *data_dir,
                                struct backup_source **ret_source) GFS_MUST_CHECK;
+/* If the data directory is encrypted, so is the backup. Call before the first part. */
+enum gfs_err backup_source_encrypt(struct backup_source *source,
+                                   const char *data_dir) GFS_MUST_CHECK;
 /* No master uses the database. Call before the first part. */
 void backup_source_mark_stopped(struct backup_source *source);
 void backup_source_free(struct backup_source *source);
@@ -66,6 +70,7 @@ struct backup_giver {
     void (*on_news)(void *arg, const struct backup_news *news); /* NULL: nobody wants to know */
     void *arg;
     uint64_t applied_index; /* the database has the group's log up to here */
+    bool encrypts;          /* see backup_source_encrypt; a request may decline it */
     struct backup_given *list;
 };
 void backup_give(struct backup_giver *giver, struct rpc_request *take_request);
@@ -128,9 +133,11 @@ struct backup_restored {
  * Makes a new master's data directory of a backup: a file, the newest backup of a directory, or
  * standard input ("-"). A directory that has metadata is left alone: EXISTS. A directory with
  * backups of several clusters is refused: OTHER_CLUSTER. Until the whole backup is there and fits
- * together, no master starts in the directory. ret_detail as in backup_make.
+ * together, no master starts in the directory. `key` opens an encrypted backup. ret_detail as in
+ * backup_make.
  */
 enum gfs_err backup_restore(const char *data_dir, const char *from,
-                            struct backup_restored *ret_restored, char *ret_detail) GFS_MUST_CHECK;
+                            const struct data_key_wanted *key, struct backup_restored *ret_restored,
+                            char *ret_detail) GFS_MUST_CHECK;
 
 #endif

@@ -18,6 +18,7 @@ struct fetch {
     struct rpc_client *rpc;
     char addr[ADDR_TEXT_MAX_BYTES];
     uint64_t applied_index;
+    bool is_master;
     pthread_mutex_t lock;
     pthread_cond_t changed;
     /* under lock: of the call under way */
@@ -56,6 +57,7 @@ static enum gfs_err ask(struct fetch *fetch, uint32_t part)
     msg.id = fetch->id;
     msg.part = part;
     msg.applied_index = fetch->applied_index;
+    msg.unencrypted = fetch->is_master; /* it stores the records under a key of its own */
     fetch->done = false;
     rpc_client_call(fetch->rpc, fetch->addr,
                     &(struct rpc_call_args){.type = GFS_MSG_BACKUP,
@@ -122,6 +124,7 @@ enum gfs_err backup_fetch(const char *addr, const struct rpc_identity *asker,
     static const struct rpc_limits limits = {0};
     uuid_make(identity.peer_id);
     fetch.applied_index = taker->applied_index;
+    fetch.is_master = asker->role == GFS_ROLE_MASTER;
     enum gfs_err err = addr_resolve(addr, GFS_PORT_MASTER_DEFAULT, fetch.addr);
     if (err == GFS_OK) {
         err = loop_new("backup", &fetch.loop);

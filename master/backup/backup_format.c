@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/base.h"
+#include "common/seal/seal.h"
 
 static const uint8_t MAGIC[8] = "GFSBACKU";
 
@@ -27,7 +28,7 @@ void backup_put_head(const struct backup_head *head, uint8_t ret_bytes[BACKUP_HE
 {
     memset(ret_bytes, 0, BACKUP_HEAD_BYTES);
     memcpy(ret_bytes, MAGIC, sizeof(MAGIC));
-    put(ret_bytes + 8, BACKUP_FORMAT, 4);
+    put(ret_bytes + 8, head->is_encrypted ? BACKUP_FORMAT_ENCRYPTED : BACKUP_FORMAT, 4);
     put(ret_bytes + 12, head->epoch, 4);
     memcpy(ret_bytes + 16, head->cluster_id, GFS_UUID_BYTES);
     put(ret_bytes + 32, (uint64_t)head->made_ms, 8);
@@ -45,9 +46,11 @@ enum gfs_err backup_get_head(const uint8_t bytes[BACKUP_HEAD_BYTES], struct back
     if (get(bytes + 60, 4) != crc32c(0, bytes, 60)) {
         return GFS_ERR_CORRUPT;
     }
-    if (get(bytes + 8, 4) != BACKUP_FORMAT) {
+    uint64_t format = get(bytes + 8, 4);
+    if (format != BACKUP_FORMAT && format != BACKUP_FORMAT_ENCRYPTED) {
         return GFS_ERR_BAD_FORMAT;
     }
+    ret_head->is_encrypted = format == BACKUP_FORMAT_ENCRYPTED;
     ret_head->epoch = (uint32_t)get(bytes + 12, 4);
     memcpy(ret_head->cluster_id, bytes + 16, GFS_UUID_BYTES);
     ret_head->made_ms = (int64_t)get(bytes + 32, 8);
@@ -103,9 +106,11 @@ enum gfs_err backup_get_block(uint64_t backup_id, uint32_t number,
         .len_bytes = (uint32_t)get(bytes + 8, 4),
         .crc = (uint32_t)get(bytes + 12, 4),
     };
-    bool possible = block.kind == BACKUP_RECORDS
+    bool is_end = block.len_bytes == BACKUP_END_BYTES ||
+                  block.len_bytes == BACKUP_END_BYTES + SEAL_EXTRA_BYTES;
+    bool possible = block.kind == BACKUP_RECORDS || (block.kind == BACKUP_KEY && number == 0)
                         ? block.len_bytes <= BACKUP_PART_MAX_BYTES - BACKUP_BLOCK_HEAD_BYTES
-                        : block.kind == BACKUP_END && block.len_bytes == BACKUP_END_BYTES;
+                        : block.kind == BACKUP_END && is_end;
     if (get(bytes + 16, 4) != head_crc(backup_id, bytes) || block.number != number || !possible) {
         return GFS_ERR_CORRUPT;
     }
@@ -116,6 +121,13 @@ enum gfs_err backup_get_block(uint64_t backup_id, uint32_t number,
 enum gfs_err backup_check_block(const struct backup_block *block, const void *data)
 {
     return crc32c(0, data, block->len_bytes) == block->crc ? GFS_OK : GFS_ERR_CORRUPT;
+}
+
+void backup_put_place(const struct backup_head *head, enum backup_kind kind, uint32_t number,
+                      uint8_t ret_bytes[BACKUP_PLACE_BYTES])
+{
+    backup_put_head(head, ret_bytes);
+    put(put(ret_bytes + BACKUP_HEAD_BYTES, kind, 4), number, 4);
 }
 
 size_t backup_record_bytes(const struct backup_record *record)

@@ -8,6 +8,9 @@
  *   records:          key bytes u16 · value bytes u32 · key · value, one after the other
  *   end:              keys u64 · bytes of keys and values u64                     (little-endian)
  *
+ * Format 2 is encrypted. Its first block (kind 3) is the file KEY of the data directory. The bytes
+ * of each later block are sealed with that key, and bound to the head and the block's number.
+ *
  * Blocks are numbered from 0 without gaps and the end is one of them: what is cut short, put
  * together from two backups, or changed is noticed before any of it counts.
  */
@@ -22,6 +25,7 @@
 #include "gfs_limits.h"
 
 #define BACKUP_FORMAT           1u
+#define BACKUP_FORMAT_ENCRYPTED 2U
 #define BACKUP_HEAD_BYTES       64u
 #define BACKUP_BLOCK_HEAD_BYTES 20u
 #define BACKUP_END_BYTES        16u
@@ -40,11 +44,13 @@ struct backup_head {
     /* These order the backups of one epoch without the wall clock. 0: not known. */
     uint64_t operations; /* 1 + the number of operations with an id so far */
     uint64_t boot_ms;    /* loop_now_ms of the running master */
+    bool is_encrypted;
 };
 
 enum backup_kind {
     BACKUP_RECORDS = 1,
     BACKUP_END = 2,
+    BACKUP_KEY = 3,
 };
 
 struct backup_block {
@@ -81,6 +87,11 @@ enum gfs_err backup_get_block(uint64_t backup_id, uint32_t number,
                               struct backup_block *ret_block) GFS_MUST_CHECK;
 /* CORRUPT: the data does not match the block's head. */
 enum gfs_err backup_check_block(const struct backup_block *block, const void *data) GFS_MUST_CHECK;
+
+/* The associated data of an encrypted block. */
+#define BACKUP_PLACE_BYTES (BACKUP_HEAD_BYTES + 8)
+void backup_put_place(const struct backup_head *head, enum backup_kind kind, uint32_t number,
+                      uint8_t ret_bytes[BACKUP_PLACE_BYTES]);
 
 /* Bytes that the record takes; put writes them. */
 size_t backup_record_bytes(const struct backup_record *record);

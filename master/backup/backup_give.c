@@ -61,11 +61,15 @@ static void release_part(void *arg)
     buf_unref(arg);
 }
 
-static enum gfs_err take_part(struct backup_given *given, uint32_t number)
+static enum gfs_err take_part(struct backup_given *given, const Gfs__BackupRequest *msg)
 {
+    uint32_t number = msg->part;
     if (given->source == NULL) {
         enum gfs_err err =
             backup_source_new(given->giver->kv, given->giver->data_dir, &given->source);
+        if (err == GFS_OK && given->giver->encrypts && !msg->unencrypted) {
+            err = backup_source_encrypt(given->source, given->giver->data_dir);
+        }
         if (err != GFS_OK) {
             return err;
         }
@@ -91,7 +95,7 @@ static enum gfs_err take_part(struct backup_given *given, uint32_t number)
 static bool answer(struct backup_given *given, struct rpc_request *take_request)
 {
     const Gfs__BackupRequest *msg = (const void *)take_request->msg;
-    enum gfs_err err = take_part(given, msg->part);
+    enum gfs_err err = take_part(given, msg);
     if (err != GFS_OK) {
         given->err = err;
         rpc_reply_error(take_request, err, 0,

@@ -46,6 +46,9 @@ static enum gfs_err make_of_directory(const struct daemon_dir *dir, struct backu
         err = backup_source_new(kv, dir->path, &source);
     }
     if (err == GFS_OK) {
+        err = backup_source_encrypt(source, dir->path);
+    }
+    if (err == GFS_OK) {
         backup_source_mark_stopped(source);
         err = copy(source, out);
     }

@@ -7,6 +7,8 @@
 
 #include "backup_file.h"
 #include "common/kv/kv.h"
+#include "common/process/process.h"
+#include "common/seal/seal.h"
 
 struct restore {
     struct fresh_meta fresh;
@@ -14,12 +16,13 @@ struct restore {
     struct backup_restored *out;
     struct backup_end seen;
     char *detail;
-    uint8_t data[BACKUP_PART_MAX_BYTES];
+    struct seal *seal; /* of an encrypted backup */
+    uint8_t data[BACKUP_PART_MAX_BYTES], sealed[BACKUP_PART_MAX_BYTES];
 };
 
 static enum gfs_err wrong(struct restore *restore, enum gfs_err err, const char *what)
 {
-    snprintf(restore->detail, BACKUP_DETAIL_BYTES, "%.180s: %s; nothing was restored",
+    snprintf(restore->detail, BACKUP_DETAIL_BYTES, "%.150s: %.140s; nothing was restored",
              restore->out->name, what);
     return err;
 }
@@ -80,6 +83,36 @@ static enum gfs_err read_block(struct restore *restore, uint32_t number,
     return err;
 }
 
+static enum gfs_err read_key(struct restore *restore, const struct data_key_wanted *key)
+{
+    struct backup_block block;
+    char why[DATA_KEY_DETAIL_BYTES];
+    enum gfs_err err = read_block(restore, 0, &block);
+    if (err != GFS_OK) {
+        return err;
+    }
+    if (block.kind != BACKUP_KEY || block.len_bytes >= DATA_KEY_TEXT_BYTES) {
+        return wrong(restore, GFS_ERR_CORRUPT, "the backup is damaged: its key is missing");
+    }
+    restore->data[block.len_bytes] = '\0';
+    err = data_key_import(key, "the backup", (const char *)restore->data, &restore->seal, why);
+    return err == GFS_OK ? err : wrong(restore, err, why);
+}
+
+static enum gfs_err decrypt_block(struct restore *restore, struct backup_block *block)
+{
+    uint8_t place[BACKUP_PLACE_BYTES];
+    backup_put_place(&restore->out->head, block->kind, block->number, place);
+    memcpy(restore->sealed, restore->data, block->len_bytes);
+    enum gfs_err err = seal_open(restore->seal, &(struct seal_place){place, sizeof(place)},
+                                 restore->sealed, block->len_bytes, restore->data);
+    if (err != GFS_OK) {
+        return wrong(restore, err, "the backup is damaged: it cannot be decrypted");
+    }
+    block->len_bytes -= SEAL_EXTRA_BYTES;
+    return GFS_OK;
+}
+
 /* ---- writing ------------------------------------------------------------------------------- */
 
 static enum gfs_err write_records(struct restore *restore, const struct backup_block *block)
@@ -112,8 +145,11 @@ static enum gfs_err write_records(struct restore *restore, const struct backup_b
 static enum gfs_err write_all(struct restore *restore)
 {
     struct backup_block block = {.kind = BACKUP_RECORDS};
-    for (uint32_t number = 0; block.kind != BACKUP_END; number++) {
+    for (uint32_t number = restore->seal != NULL; block.kind != BACKUP_END; number++) {
         enum gfs_err err = read_block(restore, number, &block);
+        if (err == GFS_OK && restore->seal != NULL) {
+            err = decrypt_block(restore, &block);
+        }
         if (err == GFS_OK && block.kind == BACKUP_RECORDS) {
             err = write_records(restore, &block);
         }
@@ -142,7 +178,8 @@ static enum gfs_err of_fresh(struct restore *restore, enum gfs_err err)
 }
 
 /* The backup is looked at before the directory is: a wrong name leaves no trace. */
-static enum gfs_err run(struct restore *restore, const char *data_dir, const char *from)
+static enum gfs_err run(struct restore *restore, const char *data_dir, const char *from,
+                        const struct data_key_wanted *key)
 {
     if (fresh_meta_exists(data_dir)) { /* before the backup is looked for */
         return of_fresh(restore, fresh_meta_open(&restore->fresh, data_dir));
@@ -157,6 +194,9 @@ static enum gfs_err run(struct restore *restore, const char *data_dir, const cha
                      errno == ENODATA ? "no backup is in this directory" : strerror(errno));
     }
     enum gfs_err err = read_head(restore);
+    if (err == GFS_OK && restore->out->head.is_encrypted) {
+        err = read_key(restore, key);
+    }
     if (err != GFS_OK) {
         return err;
     }
@@ -179,7 +219,8 @@ static enum gfs_err run(struct restore *restore, const char *data_dir, const cha
 }
 
 enum gfs_err backup_restore(const char *data_dir, const char *from,
-                            struct backup_restored *ret_restored, char *ret_detail)
+                            const struct data_key_wanted *key, struct backup_restored *ret_restored,
+                            char *ret_detail)
 {
     struct restore *restore = calloc(1, sizeof(*restore));
     if (restore == NULL) {
@@ -190,10 +231,11 @@ enum gfs_err backup_restore(const char *data_dir, const char *from,
     restore->fd = -1;
     restore->out = ret_restored;
     restore->detail = ret_detail;
-    enum gfs_err err = run(restore, data_dir, from);
+    enum gfs_err err = run(restore, data_dir, from, key);
     if (restore->fd >= 0) {
         close(restore->fd);
     }
+    seal_free(restore->seal);
     fresh_meta_release(&restore->fresh);
     free(restore);
     return err;

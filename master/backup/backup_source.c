@@ -9,6 +9,7 @@
 #include "common/kv/kv.h"
 #include "common/loop/loop.h"
 #include "common/process/process.h"
+#include "common/seal/seal.h"
 #include "master/journal/journal.h"
 #include "master/namespace/tree.h"
 #include "store.pb-c.h"
@@ -19,6 +20,7 @@ struct backup_source {
     struct backup_head head;
     struct backup_end end;
     uint32_t number; /* of the next block */
+    char key_text[DATA_KEY_TEXT_BYTES];
 };
 
 static enum gfs_err read_cluster(struct kv *kv, uint8_t ret_cluster_id[GFS_UUID_BYTES])
@@ -109,6 +111,12 @@ enum gfs_err backup_source_new(struct kv *kv, const char *data_dir,
     return GFS_OK;
 }
 
+enum gfs_err backup_source_encrypt(struct backup_source *source, const char *data_dir)
+{
+    source->head.is_encrypted = seal_installed() != NULL;
+    return source->head.is_encrypted ? data_key_export(data_dir, source->key_text) : GFS_OK;
+}
+
 void backup_source_mark_stopped(struct backup_source *source)
 {
     source->head.boot_ms = 0;
@@ -123,8 +131,36 @@ void backup_source_free(struct backup_source *source)
     }
 }
 
+/* The block's bytes are at the end of the part, after room for its head. */
+static enum gfs_err close_block(struct backup_source *source, enum backup_kind kind,
+                                struct buf *part, size_t block_at)
+{
+    uint8_t *data = part->data + block_at + BACKUP_BLOCK_HEAD_BYTES;
+    size_t len_bytes = (size_t)(part->data + part->len_bytes - data);
+    if (source->head.is_encrypted && kind != BACKUP_KEY) {
+        uint8_t place[BACKUP_PLACE_BYTES];
+        uint8_t *plain = malloc(len_bytes);
+        if (plain == NULL) {
+            return GFS_ERR_NO_MEMORY;
+        }
+        memcpy(plain, data, len_bytes);
+        backup_put_place(&source->head, kind, source->number, place);
+        enum gfs_err err = seal_close(seal_installed(), &(struct seal_place){place, sizeof(place)},
+                                      plain, len_bytes, data);
+        free(plain);
+        if (err != GFS_OK) {
+            return err;
+        }
+        len_bytes += SEAL_EXTRA_BYTES;
+        part->len_bytes += SEAL_EXTRA_BYTES;
+    }
+    backup_put_block(source->head.id, kind, source->number++, data, (uint32_t)len_bytes,
+                     part->data + block_at);
+    return GFS_OK;
+}
+
 /* As many records as go into one block. */
-static enum gfs_err fill(struct backup_source *source, struct buf *part, size_t block_at)
+static enum gfs_err fill(struct backup_source *source, struct buf *part)
 {
     size_t begin = part->len_bytes;
     while (kv_iter_valid(source->iter) && part->len_bytes - begin < BACKUP_BLOCK_BYTES) {
@@ -132,7 +168,8 @@ static enum gfs_err fill(struct backup_source *source, struct buf *part, size_t 
         record.key = kv_iter_key(source->iter, &record.key_bytes);
         record.value = kv_iter_value(source->iter, &record.value_bytes);
         size_t bytes = backup_record_bytes(&record);
-        if (record.key_bytes > UINT16_MAX || bytes > part->cap_bytes - part->len_bytes) {
+        if (record.key_bytes > UINT16_MAX ||
+            bytes + SEAL_EXTRA_BYTES > part->cap_bytes - part->len_bytes) {
             return GFS_ERR_TOO_LARGE;
         }
         backup_put_record(&record, part->data + part->len_bytes);
@@ -141,19 +178,7 @@ static enum gfs_err fill(struct backup_source *source, struct buf *part, size_t 
         source->end.bytes += record.key_bytes + record.value_bytes;
         kv_iter_next(source->iter);
     }
-    enum gfs_err err = kv_iter_err(source->iter);
-    backup_put_block(source->head.id, BACKUP_RECORDS, source->number++, part->data + begin,
-                     (uint32_t)(part->len_bytes - begin), part->data + block_at);
-    return err;
-}
-
-static void put_end(struct backup_source *source, struct buf *part)
-{
-    uint8_t *head = part->data + part->len_bytes;
-    backup_put_end(&source->end, head + BACKUP_BLOCK_HEAD_BYTES);
-    backup_put_block(source->head.id, BACKUP_END, source->number++, head + BACKUP_BLOCK_HEAD_BYTES,
-                     BACKUP_END_BYTES, head);
-    part->len_bytes += BACKUP_BLOCK_HEAD_BYTES + BACKUP_END_BYTES;
+    return kv_iter_err(source->iter);
 }
 
 enum gfs_err backup_source_next(struct backup_source *source, struct buf **ret_part, bool *ret_last)
@@ -168,18 +193,27 @@ enum gfs_err backup_source_next(struct backup_source *source, struct buf **ret_p
         part->len_bytes = BACKUP_HEAD_BYTES;
     }
     enum gfs_err err = GFS_OK;
-    if (last) {
-        put_end(source, part);
+    enum backup_kind kind = last ? BACKUP_END : BACKUP_RECORDS;
+    size_t block_at = part->len_bytes;
+    part->len_bytes += BACKUP_BLOCK_HEAD_BYTES;
+    if (source->number == 0 && source->head.is_encrypted) {
+        kind = BACKUP_KEY;
+        memcpy(part->data + part->len_bytes, source->key_text, strlen(source->key_text));
+        part->len_bytes += strlen(source->key_text);
+    } else if (last) {
+        backup_put_end(&source->end, part->data + part->len_bytes);
+        part->len_bytes += BACKUP_END_BYTES;
     } else {
-        size_t block_at = part->len_bytes;
-        part->len_bytes += BACKUP_BLOCK_HEAD_BYTES;
-        err = fill(source, part, block_at);
+        err = fill(source, part);
+    }
+    if (err == GFS_OK) {
+        err = close_block(source, kind, part, block_at);
     }
     if (err != GFS_OK) {
         buf_unref(part);
         return err;
     }
     *ret_part = part;
-    *ret_last = last;
+    *ret_last = kind == BACKUP_END;
     return GFS_OK;
 }

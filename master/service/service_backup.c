@@ -33,6 +33,7 @@ void service_backup_init(struct service *service)
         .loop = service->parts.loop,
         .on_news = on_news,
         .arg = service,
+        .encrypts = true,
     };
 }
 

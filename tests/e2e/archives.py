@@ -94,7 +94,7 @@ class Site(Cluster):
 class Route:
     """From the directory `top` of site a to that of site b, directly or through `local`."""
 
-    def __init__(self, sites, folder, is_direct):
+    def __init__(self, sites, folder, is_direct, is_encrypted=False):
         self.a, self.b = sites
         self.is_direct = is_direct
         self.top = f"/t{next(NUMBERS)}"
@@ -105,11 +105,14 @@ class Route:
         self.operands = [self.a.url + self.top, self.local]
         if is_direct:
             self.operands[1:] = [self.b.url + self.top, "--target-credential", self.b.admin]
-        self.command = ["mirror", "--archive", *self.operands]
+        self.secret = ["--passphrase-file", self.passphrase] if is_encrypted else []
+        clear = [] if is_direct or is_encrypted else ["--unencrypted"]
+        self.command = ["mirror", "--archive", *self.secret, *clear, *self.operands]
 
     def restore(self, *options):
         if not self.is_direct:
-            self.b.ok("mirror", "--archive", "--force", *options, self.local, self.b.url + self.top)
+            self.b.ok("mirror", "--archive", "--force", *self.secret, *options, self.local,
+                      self.b.url + self.top)
 
     def copy(self, *options):
         summary = self.a.json(*self.command, *options)

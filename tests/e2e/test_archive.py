@@ -51,12 +51,18 @@ def route(sites, folder, request):
     return Route(sites, folder, request.param == "direct")
 
 
+@pytest.fixture(params=["direct", "local", "encrypted"])
+def any_route(sites, folder, request):
+    return Route(sites, folder, request.param == "direct", request.param == "encrypted")
+
+
 @pytest.fixture
 def local(sites, folder):
     return Route(sites, folder, False)
 
 
-def test_everything_is_kept_and_updated(route):
+def test_everything_is_kept_and_updated(any_route):
+    route = any_route
     a, fs, top = route.a, route.a.fs, route.top
     for name in ("d/deep", "kept", "to-file", "many"):
         fs.mkdir(f"{top}/{name}", parents=True)
@@ -225,7 +231,8 @@ def test_secrets_need_the_passphrase(local):
 
 
 @pytest.mark.parametrize("code", ["none", "2+1"])
-def test_only_changed_blocks_are_sent(route, code):
+def test_only_changed_blocks_are_sent(any_route, code):
+    route = any_route
     a, path = route.a, f"{route.top}/image"
     a.ok("policy", "set", route.top, f"code={code}", "chunk_size=2M")
     a.fs.write(path, DATA)
@@ -244,7 +251,8 @@ def test_only_changed_blocks_are_sent(route, code):
     wait_coded(route.b, path, code)
 
 
-def test_a_killed_run_ruins_nothing_and_resumes(route):
+def test_a_killed_run_ruins_nothing_and_resumes(any_route):
+    route = any_route
     a, path = route.a, f"{route.top}/f"
     a.fs.write(path, DATA)
     route.copy()
@@ -327,7 +335,8 @@ def test_wrong_operands_destroy_nothing(route):
         a.ok(*back, "--force")
         assert a.fs.read(f"{top}/f") == b"old"
         a.fs.write(f"{top}/f", b"newer")
-    assert "of another" in a.fails("mirror", "-a", "gfs:/", *route.operands[1:]).err
+    assert "of another" in a.fails("mirror", "-a", "--unencrypted", "gfs:/",
+                                   *route.operands[1:]).err
     assert "overlap" in a.fails("mirror", "-a", "--force", f"gfs:{top}", a.url + "/").err
     a.fs.unlink(f"{top}/f")
     a.fs.mkdir(f"{top}/only-a-directory")

@@ -220,9 +220,17 @@ def test_backup_restore_and_rebuild(make_cluster, key, folder):
     cluster = make_cluster(**options(key))
     data = fill(cluster)
     backup = cluster.ok("backup", "-").out
-    assert NAME.encode() in backup  # which is for another disk to protect
+    assert NAME.encode() not in backup
+    assert NAME.encode() in cluster.ok("backup", "--unencrypted", "-").out
     cluster.master.kill()
+    master = [os.path.join(BIN, "gfs-master"), "--data"]
+    offline = subprocess.check_output([*master, cluster.master.data, "--data-key", key, "--backup", "-"])
+    assert offline.startswith(b"GFSBACKU") and NAME.encode() not in offline
     restored = os.path.join(folder, "restored")
+    for args, reason in (([restored], b"is encrypted: give --data-key"),
+                         ([restored + "2", "--data-key", new_key(key + "2")], b"another data key")):
+        done = subprocess.run([*master, *args, "--restore", "-"], input=backup, capture_output=True)
+        assert done.returncode == 1 and reason in done.stderr, done.stderr
     subprocess.run([os.path.join(BIN, "gfs-master"), "--data", restored, "--data-key", key, "--restore",
                     "-"], input=backup, check=True, capture_output=True, timeout=30 * SLOW)
     cluster.master.data = restored

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "accounts.h"
+#include "cipher.h"
 #include "client/admin/admin.h"
 #include "keys.h"
 #include "to_cluster.h"
@@ -29,7 +30,7 @@ static bool is_marked(const struct tree *tree, const char *name)
 static bool open_source(struct run *run, bool is_local)
 {
     struct tree *source = &run->source;
-    if (!(is_local ? tree_open_local(source) : tree_open_snapshot(source))) {
+    if (!(is_local ? tree_open_local(source, cipher_open) : tree_open_snapshot(source))) {
         return false;
     }
     run->origin = is_local ? ctl_format("archive:%s:%s", source->head->origin, source->inside)

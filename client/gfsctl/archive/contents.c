@@ -64,10 +64,11 @@ static bool fetch(struct run *run, const struct run_pair *pair, const struct dat
         clone_file(base, partial);
         free(base);
     }
-    is_done = is_done && data_open_local(ret_data, run->ctl, partial, O_RDWR | O_CREAT) &&
+    is_done = is_done &&
+              data_open_local(ret_data, run->ctl, run->target.seal, partial, O_RDWR | O_CREAT) &&
               delta_copy(run, from, ret_data, pair->source->chunk_size) &&
               (rename(partial, content) == 0 || data_give_up(run->ctl, content));
-    if (is_done) { /* only for people who look */
+    if (is_done && run->target.seal == NULL) { /* only for people who look */
         const struct timespec mtime = {.tv_sec = pair->source->attrs->mtime_ms / 1000};
         (void)futimens(ret_data->fd, (struct timespec[]){mtime, mtime});
         (void)fchmod(ret_data->fd, S_IRUSR);
@@ -83,7 +84,8 @@ static enum run_outcome store(struct run *run, const struct run_pair *pair, cons
     Gfs__ArchiveEntry *file = pair->source;
     struct data from = DATA_CLOSED, to = DATA_CLOSED;
     bool is_done = tree_open_file(&run->source, pair->from, file, &from);
-    bool has_it = is_done && st != NULL && data_open_local(&to, run->ctl, content, O_RDONLY);
+    bool has_it = is_done && st != NULL &&
+                  data_open_local(&to, run->ctl, run->target.seal, content, O_RDONLY);
     /* With one link it is from this or an interrupted run. Older data may have decayed. */
     if (has_it && (run->compares_all || st->st_nlink > 1)) {
         data_set_extents(&to, from.extents, from.bound_count);
@@ -112,7 +114,8 @@ enum run_outcome contents_store(struct run *run, const struct run_pair *pair)
     Gfs__ArchiveEntry *file = pair->source;
     char *content = tree_content_path(&run->target, file);
     struct stat st;
-    bool exists = stat(content, &st) == 0 && (uint64_t)st.st_size == file->size;
+    bool exists = stat(content, &st) == 0 &&
+                  (uint64_t)st.st_size == data_stored_bytes(run->target.seal, file->size);
     enum run_outcome outcome = RUN_UNCHANGED;
     if (exists && !run->compares_all && entry_is_file(old) &&
         entry_compare_bytes(old->content_id, file->content_id) == 0) {

@@ -7,6 +7,8 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "blocks.h"
+
 bool data_check(const struct ctl *ctl, enum gfs_err err)
 {
     if (err == GFS_ERR_STALE_HANDLE || err == GFS_ERR_SESSION_EXPIRED) { /* the snapshot is gone */
@@ -34,10 +36,17 @@ void data_set_extents(struct data *data, const uint64_t *extents, size_t bound_c
     data->bound_count = bound_count;
 }
 
-bool data_open_local(struct data *data, const struct ctl *ctl, const char *path, int flags)
+uint64_t data_stored_bytes(const struct seal *seal, uint64_t size_bytes)
+{
+    return seal != NULL ? blocks_stored_bytes(size_bytes) : size_bytes;
+}
+
+bool data_open_local(struct data *data, const struct ctl *ctl, struct seal *seal, const char *path,
+                     int flags)
 {
     struct stat st;
-    *data = (struct data){.ctl = ctl, .path = ctl_escape(path, false), .is_clean = true};
+    *data =
+        (struct data){.ctl = ctl, .path = ctl_escape(path, false), .seal = seal, .is_clean = true};
     data->fd = open(path, flags | O_CLOEXEC | O_NOFOLLOW, S_IRUSR | S_IWUSR);
     if (data->fd < 0 || fstat(data->fd, &st) != 0) {
         if (flags != O_RDONLY) {
@@ -45,7 +54,8 @@ bool data_open_local(struct data *data, const struct ctl *ctl, const char *path,
         }
         return ctl_fail(ctl, "%s: %s", path, strerror(errno)) == CTL_OK;
     }
-    data->size_bytes = (uint64_t)st.st_size;
+    data->size_bytes =
+        seal != NULL ? blocks_content_bytes((uint64_t)st.st_size) : (uint64_t)st.st_size;
     data_set_extents(data, (uint64_t[]){0, data->size_bytes}, 2);
     return true;
 }
@@ -115,6 +125,10 @@ bool data_read(const struct data *data, uint64_t offset, void *ret_bytes, size_t
     if (ctl_is_over(data->ctl)) {
         return false;
     }
+    if (data->seal != NULL) {
+        return blocks_read(data->seal, data->fd, offset, ret_bytes, len_bytes) ||
+               ctl_fail(data->ctl, "%s: %s", data->path, strerror(errno)) == CTL_OK;
+    }
     size_t got = 0;
     if (data->file == NULL) {
         ssize_t result = pread(data->fd, ret_bytes, len_bytes, (off_t)offset);
@@ -161,6 +175,10 @@ bool data_write(const struct data *data, uint64_t offset, const void *bytes, siz
     if (data->file != NULL) {
         return data_check(data->ctl, gfs_pwrite(data->file, offset, bytes, len_bytes));
     }
+    if (data->seal != NULL) {
+        return blocks_write(data->seal, data->fd, offset, bytes, len_bytes) ||
+               data_give_up(data->ctl, data->path);
+    }
     for (size_t at = 0; at < len_bytes;) {
         ssize_t done =
             pwrite(data->fd, (const char *)bytes + at, len_bytes - at, (off_t)(offset + at));
@@ -179,7 +197,8 @@ bool data_resize(struct data *data, uint64_t size_bytes)
     if (data->file != NULL) {
         return data_check(data->ctl, gfs_ftruncate(data->file, size_bytes));
     }
-    return ftruncate(data->fd, (off_t)size_bytes) == 0 || data_give_up(data->ctl, data->path);
+    return ftruncate(data->fd, (off_t)data_stored_bytes(data->seal, size_bytes)) == 0 ||
+           data_give_up(data->ctl, data->path);
 }
 
 bool data_clear(struct data *data, uint64_t offset, uint64_t end)
@@ -187,8 +206,9 @@ bool data_clear(struct data *data, uint64_t offset, uint64_t end)
     if (data->file != NULL) {
         return data_check(data->ctl, gfs_punch_hole(data->file, offset, end - offset));
     }
-    return fallocate(data->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)offset,
-                     (off_t)(end - offset)) == 0 ||
+    off_t from = (off_t)data_stored_bytes(data->seal, offset);
+    off_t to = (off_t)data_stored_bytes(data->seal, end);
+    return fallocate(data->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, from, to - from) == 0 ||
            data_resize(data, offset);
 }
 

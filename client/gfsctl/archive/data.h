@@ -6,11 +6,14 @@
 
 #define DATA_PIECE_BYTES (2U << 20)
 
+struct seal;
+
 struct data {
     const struct ctl *ctl;
     char *path;
     struct gfs_file *file; /* NULL: it is local */
     int fd;
+    struct seal *seal; /* of an encrypted archive, borrowed; NULL: none */
     bool is_clean; /* no killed writer can have left bytes outside the extents */
     /* When it was opened. */
     uint64_t size_bytes;
@@ -21,7 +24,10 @@ struct data {
 #define DATA_CLOSED ((struct data){.fd = -1})
 
 /* Call data_close after a failure too. A local file has one extent. */
-bool data_open_local(struct data *data, const struct ctl *ctl, const char *path, int flags);
+bool data_open_local(struct data *data, const struct ctl *ctl, struct seal *seal, const char *path,
+                     int flags);
+/* The size of the local file that holds so many bytes. */
+uint64_t data_stored_bytes(const struct seal *seal, uint64_t size_bytes);
 bool data_take_file(struct data *data, const struct ctl *ctl, const char *path,
                     struct gfs_file *take_file, uint64_t size_bytes);
 void data_set_extents(struct data *data, const uint64_t *extents, size_t bound_count);
@@ -33,7 +39,7 @@ bool data_read(const struct data *data, uint64_t offset, void *ret_bytes, size_t
 /* Of the extents, on the heap. */
 bool data_fingerprint(const struct data *data, ProtobufCBinaryData *ret_fingerprint);
 
-/* A local failure of these gives the whole run up. */
+/* A local failure of these gives the whole run up. A write begins a block, and stays in it. */
 bool data_write(const struct data *data, uint64_t offset, const void *bytes, size_t len_bytes);
 bool data_resize(struct data *data, uint64_t size_bytes);
 /* Makes the range a hole. Where a local file cannot have one, it is cut off there. */

@@ -32,6 +32,7 @@ bool keys_read_passphrase(struct run *run)
     }
     size_t mark = strlen(BYTE_ORDER_MARK);
     run->passphrase = ctl_escape(text + (memcmp(text, BYTE_ORDER_MARK, mark) ? 0 : mark), false);
+    run->source.passphrase = run->target.passphrase = run->passphrase;
     explicit_bzero(text, sizeof text);
     return (is_text && *run->passphrase != '\0' && strpbrk(run->passphrase, "\r\n") == NULL) ||
            ctl_fail(run->ctl, "--passphrase-file: it must hold one line of UTF-8 text") == CTL_OK;
@@ -163,7 +164,7 @@ static bool load_local(const struct run *run, Gfs__AccessKeysReply **ret_keys)
     }
     /* The keys' directories are encrypted too, so assume the usual one. */
     bool misses_keys = has_keys && paths_inside(TREE_BUCKETS_DIR, run->source.inside) != NULL;
-    if (misses_keys || run->passphrase != NULL) {
+    if (misses_keys || (run->passphrase != NULL && run->source.seal == NULL)) {
         (void)ctl_fail(run->ctl, "warning: S3 keys are not restored: %s",
                        has_keys ? "they need --passphrase-file" : "the archive has none");
     }

@@ -7,11 +7,18 @@
 #include <unistd.h>
 
 #include "common/base/base.h"
+#include "common/seal/seal.h"
 #include "gfs_limits.h"
 
 #define MAGIC       "gfs archive 1\n"
+#define MAGIC_ENCRYPTED "gfs archive 2\n"
 #define MAGIC_BYTES (sizeof(MAGIC) - 1)
 #define NEW_SUFFIX  ".new"
+
+static const char *magic_of(const struct manifest *manifest)
+{
+    return manifest->seal != NULL ? MAGIC_ENCRYPTED : MAGIC;
+}
 
 static bool fail(const struct manifest *manifest)
 {
@@ -35,6 +42,39 @@ static bool read_at(const struct manifest *manifest, uint64_t offset, void *data
            fread(data, 1, len_bytes, manifest->file) == len_bytes;
 }
 
+/* NULL: it is damaged. */
+static void *unpack(const struct manifest *manifest, uint64_t offset,
+                    const ProtobufCMessageDescriptor *descriptor, const uint8_t *stored,
+                    size_t len_bytes)
+{
+    if (manifest->seal == NULL) {
+        return protobuf_c_message_unpack(descriptor, NULL, len_bytes, stored);
+    }
+    const uint64_t place[] = {htole64(offset), 0}; /* longer than that of a block of data */
+    uint8_t *plain = ctl_alloc(len_bytes + 1);
+    void *msg = NULL;
+    if (seal_open(manifest->seal, &(struct seal_place){place, sizeof place}, stored, len_bytes,
+                  plain) == GFS_OK) {
+        msg = protobuf_c_message_unpack(descriptor, NULL, len_bytes - SEAL_EXTRA_BYTES, plain);
+    }
+    free(plain);
+    return msg;
+}
+
+static ProtobufCBinaryData pack(const struct manifest *manifest, uint64_t offset, const void *msg)
+{
+    const ProtobufCBinaryData plain = entry_pack(msg);
+    if (manifest->seal == NULL) {
+        return plain;
+    }
+    const uint64_t place[] = {htole64(offset), 0};
+    uint8_t *sealed = ctl_alloc(plain.len + SEAL_EXTRA_BYTES);
+    entry_need_memory(seal_close(manifest->seal, &(struct seal_place){place, sizeof place},
+                                 plain.data, plain.len, sealed) == GFS_OK);
+    free(plain.data);
+    return (ProtobufCBinaryData){plain.len + SEAL_EXTRA_BYTES, sealed};
+}
+
 static void *read_message(const struct manifest *manifest, uint64_t offset,
                           const ProtobufCMessageDescriptor *descriptor)
 {
@@ -48,16 +88,17 @@ static void *read_message(const struct manifest *manifest, uint64_t offset,
     void *msg = NULL;
     if (read_at(manifest, offset + sizeof header, packed, len_bytes) &&
         crc32c(0, packed, len_bytes) == ~le64toh(header[1])) {
-        msg = protobuf_c_message_unpack(descriptor, NULL, len_bytes, packed);
+        msg = unpack(manifest, offset, descriptor, packed, len_bytes);
     }
     free(packed);
     return msg;
 }
 
-Gfs__ArchiveHead *manifest_open(struct manifest *manifest, const struct ctl *ctl, const char *dir)
+Gfs__ArchiveHead *manifest_open(struct manifest *manifest, const struct ctl *ctl, struct seal *seal,
+                                const char *dir)
 {
     struct stat st;
-    *manifest = (struct manifest){.ctl = ctl, .path = ctl_join(dir, MANIFEST_NAME)};
+    *manifest = (struct manifest){.ctl = ctl, .seal = seal, .path = ctl_join(dir, MANIFEST_NAME)};
     manifest->file = fopen(manifest->path, "re");
     if (manifest->file == NULL || fstat(fileno(manifest->file), &st) != 0) {
         (void)fail(manifest);
@@ -67,7 +108,8 @@ Gfs__ArchiveHead *manifest_open(struct manifest *manifest, const struct ctl *ctl
     char magic[MAGIC_BYTES];
     uint64_t offset = 0;
     Gfs__ArchiveHead *head = NULL;
-    if (read_at(manifest, 0, magic, sizeof magic) && memcmp(magic, MAGIC, sizeof magic) == 0 &&
+    if (read_at(manifest, 0, magic, sizeof magic) &&
+        memcmp(magic, magic_of(manifest), sizeof magic) == 0 &&
         read_at(manifest, manifest->size_bytes - sizeof offset, &offset, sizeof offset)) {
         head = read_message(manifest, le64toh(offset), &gfs__archive_head__descriptor);
     }
@@ -114,17 +156,21 @@ static bool append(struct manifest *manifest, const void *data, size_t len_bytes
     return fwrite(data, 1, len_bytes, manifest->file) == len_bytes || fail(manifest);
 }
 
-bool manifest_create(struct manifest *manifest, const struct ctl *ctl, const char *dir)
+bool manifest_create(struct manifest *manifest, const struct ctl *ctl, struct seal *seal,
+                     const char *dir)
 {
-    *manifest = (struct manifest){.ctl = ctl, .path = ctl_join(dir, MANIFEST_NAME NEW_SUFFIX)};
+    *manifest = (struct manifest){.ctl = ctl,
+                                  .seal = seal,
+                                  .path = ctl_join(dir, MANIFEST_NAME NEW_SUFFIX)};
     (void)unlink(manifest->path); /* a copy of the archive may share it */
     manifest->file = fopen(manifest->path, "w+xe");
-    return manifest->file != NULL ? append(manifest, MAGIC, MAGIC_BYTES) : fail(manifest);
+    return manifest->file != NULL ? append(manifest, magic_of(manifest), MAGIC_BYTES)
+                                  : fail(manifest);
 }
 
 bool manifest_add(struct manifest *manifest, const void *msg, uint64_t *ret_offset)
 {
-    const ProtobufCBinaryData packed = entry_pack(msg);
+    const ProtobufCBinaryData packed = pack(manifest, manifest->size_bytes, msg);
     const uint64_t header[] = {htole64(packed.len), ~htole64(crc32c(0, packed.data, packed.len))};
     *ret_offset = manifest->size_bytes;
     bool is_done =

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "accounts.h"
+#include "cipher.h"
 #include "common/objects/objects.h"
 #include "gfs_object.h"
 #include "keys.h"
@@ -325,8 +326,8 @@ bool to_cluster_run(struct run *run)
 {
     struct walk walk = {.run = run};
     Gfs__AccessKeysReply *keys = NULL;
-    bool is_done = check_target(run) && keys_load(run, &keys) && (run->is_dry || begin(&walk)) &&
-                   run_start_jobs(run, run_job, run);
+    bool is_done = check_target(run) && cipher_check_cluster(run) && keys_load(run, &keys) &&
+                   (run->is_dry || begin(&walk)) && run_start_jobs(run, run_job, run);
     if (is_done) {
         const struct run_pair top = run_top(run);
         visit_entries(&walk, &top, top.target != NULL ? top.target->inode : 0);

@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "cipher.h"
 #include "contents.h"
 #include "keys.h"
 #include "reserved.h"
@@ -18,7 +19,6 @@ struct backup {
     struct manifest manifest;
     struct contents_id *used;
     size_t used_count;
-    bool has_warned_of_encryption;
     pthread_mutex_t link_locks[UINT8_MAX + 1]; /* by content id: only one name fetches a file */
 };
 
@@ -37,7 +37,8 @@ static void store_file(void *arg, unsigned worker, void *job)
     if (has_links) {
         pthread_mutex_lock(lock);
     }
-    enum run_outcome outcome = contents_store(backup->run, pair);
+    enum run_outcome outcome =
+        cipher_check_file(backup->run, pair) ? contents_store(backup->run, pair) : RUN_FAILED;
     if (has_links) {
         pthread_mutex_unlock(lock);
     }
@@ -60,12 +61,6 @@ static void visit(struct backup *backup, struct run_pair *pair)
         (source == NULL || entry_is_dir(source) != entry_is_dir(pair->target))) {
         run_count(run, RUN_REMOVED, pair->to);
         pair->target = NULL;
-    }
-    if (source != NULL && source->encrypted && !backup->has_warned_of_encryption) {
-        backup->has_warned_of_encryption = true;
-        (void)ctl_fail(run->ctl,
-                       "warning: files that chunkservers encrypt are stored unencrypted in %s: %s",
-                       run->target.path, pair->from);
     }
     if (entry_is_dir(source != NULL ? source : pair->target)) {
         visit_dir(backup, pair);
@@ -156,7 +151,9 @@ static bool open_target(struct run *run)
         is_done = make_dir(target, target->path) && make_dir(target, target->store) &&
                   make_dir(target, data) && tree_lock(target, LOCK_EX);
     }
-    if (is_done && (access(manifest, F_OK) == 0 || errno != ENOENT)) {
+    bool is_new = access(manifest, F_OK) != 0 && errno == ENOENT;
+    is_done = is_done && cipher_prepare_target(run, is_new);
+    if (is_done && !is_new) {
         is_done = tree_read_head(target) && run_check_target(run, target->head->origin);
     }
     free(manifest);
@@ -191,7 +188,9 @@ static bool commit(struct backup *backup, const Gfs__ArchiveHead *head)
     if (!tree_confirm(&run->source) || !manifest_commit(&backup->manifest, head)) {
         return false;
     }
-    view_update(&run->target, &backup->manifest, head->top);
+    if (run->target.seal == NULL) {
+        view_update(&run->target, &backup->manifest, head->top);
+    }
     contents_sweep(&run->target, backup->used, backup->used_count);
     return true;
 }
@@ -207,10 +206,10 @@ bool to_local_run(struct run *run)
     head.time_ms = (int64_t)time(NULL) * 1000;
     head.accounts = run->accounts;
     head.top = run->source.top;
-    bool is_done =
-        open_target(run) && add_keys(run, &head) &&
-        (run->is_dry || manifest_create(&backup.manifest, run->ctl, run->target.store)) &&
-        run_start_jobs(run, store_file, &backup);
+    bool is_done = open_target(run) && add_keys(run, &head) &&
+                   (run->is_dry || manifest_create(&backup.manifest, run->ctl, run->target.seal,
+                                                   run->target.store)) &&
+                   run_start_jobs(run, store_file, &backup);
     if (is_done) {
         const struct run_pair top = run_top(run);
         visit_dir(&backup, &top);

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/process/process.h"
+#include "common/seal/seal.h"
 #include "gfs_object.h"
 #include "reserved.h"
 
@@ -269,14 +270,14 @@ bool tree_lock(struct tree *tree, int operation)
 
 bool tree_read_head(struct tree *tree)
 {
-    tree->head = manifest_open(&tree->manifest, tree->ctl, tree->store);
+    tree->head = manifest_open(&tree->manifest, tree->ctl, tree->seal, tree->store);
     tree->top = tree->head != NULL ? entry_clone(tree->head->top) : NULL;
     return tree->top != NULL;
 }
 
-bool tree_open_local(struct tree *tree)
+bool tree_open_local(struct tree *tree, bool (*unlock)(struct tree *tree))
 {
-    if (!find_store(tree) || !tree_lock(tree, LOCK_SH) || !tree_read_head(tree)) {
+    if (!find_store(tree) || !tree_lock(tree, LOCK_SH) || !unlock(tree) || !tree_read_head(tree)) {
         return false;
     }
     char *names = ctl_escape(tree->inside, false), *rest = NULL;
@@ -307,7 +308,7 @@ static bool open_content(const struct tree *tree, const char *path, const Gfs__A
 {
     char *content = tree_content_path(tree, file);
     ProtobufCBinaryData fingerprint = {0};
-    bool is_good = data_open_local(ret_data, tree->ctl, content, O_RDONLY) &&
+    bool is_good = data_open_local(ret_data, tree->ctl, tree->seal, content, O_RDONLY) &&
                    ret_data->size_bytes == file->size;
     data_set_extents(ret_data, file->extents, file->n_extents);
     is_good = is_good && data_fingerprint(ret_data, &fingerprint) &&
@@ -371,6 +372,7 @@ void tree_close(struct tree *tree)
         (void)fclose(tree->lock);
     }
     manifest_close(&tree->manifest);
+    seal_free(tree->seal);
     entry_free(tree->head);
     entry_free(tree->top);
     free(tree->served);

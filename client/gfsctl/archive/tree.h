@@ -10,10 +10,11 @@
 #define TREE_BUCKETS_DIR    "/buckets"      /* the default root of a gateway */
 #define TREE_DATA_DIR       "data"          /* in ARCHIVE_DIR */
 
-/* Set the first two fields and zero the rest. */
+/* Set the first three fields and zero the rest. */
 struct tree {
     const struct ctl *ctl;
     const char *path;
+    const char *passphrase; /* NULL: none was given */
     Gfs__ArchiveEntry *top; /* NULL: there is none yet */
 
     /* In a cluster. */
@@ -26,6 +27,7 @@ struct tree {
     char *store;  /* its ARCHIVE_DIR */
     char *inside; /* the path of `top` in the archive; "": all of it */
     FILE *lock;
+    struct seal *seal; /* NULL: it is not encrypted */
     struct manifest manifest;
     Gfs__ArchiveHead *head;
 };
@@ -33,8 +35,8 @@ struct tree {
 bool tree_open_snapshot(struct tree *tree);
 /* A missing directory is no failure. May be repeated. */
 bool tree_open_live(struct tree *tree);
-/* The path is an archive, or a directory in one. */
-bool tree_open_local(struct tree *tree);
+/* The path is an archive, or a directory in one. unlock: sets `seal`. */
+bool tree_open_local(struct tree *tree, bool (*unlock)(struct tree *tree));
 /* Sets `store` and `inside` if the path is in an archive. Prints nothing. */
 bool tree_find_store(struct tree *tree);
 /* Two of its steps, for a tree whose `store` is set. operation: LOCK_SH or LOCK_EX. */

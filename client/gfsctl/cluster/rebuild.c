@@ -115,6 +115,9 @@ enum ctl_exit rebuild_backup(struct ctl *ctl)
     enum gfs_err err = gfs_backup_open(ctl->fs, &backup);
     if (err != GFS_OK)
         return ctl_fail_gfs(ctl, err, NULL);
+    if (ctl_has(ctl, CTL_OPTION_UNENCRYPTED)) {
+        backup_decline_encryption(backup);
+    }
     enum ctl_exit result = strcmp(ctl->args[0], "-") == 0
                                ? backup_to_stdout(ctl, backup)
                                : backup_to_dir(ctl, backup, ctl->args[0]);

@@ -1,0 +1,144 @@
+#include "cipher.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/base.h"
+#include "common/process/process.h"
+#include "common/seal/seal.h"
+
+#define KEY_NAME "key"
+
+struct key_file {
+    uint8_t salt[GFS_UUID_BYTES];
+    uint8_t check[GFS_UUID_BYTES + SEAL_EXTRA_BYTES]; /* the salt, sealed */
+};
+
+static const struct seal_place KEY_PLACE = {KEY_NAME, sizeof KEY_NAME};
+
+static void derive(struct tree *archive, const struct key_file *file)
+{
+    uint8_t key[SEAL_KEY_BYTES];
+    entry_need_memory(
+        auth_passphrase_key(archive->passphrase, file->salt, sizeof file->salt, key) &&
+        seal_new(key, &archive->seal) == GFS_OK);
+    explicit_bzero(key, sizeof key);
+}
+
+static bool refuse(const struct tree *tree, const char *why)
+{
+    (void)ctl_fail(tree->ctl, "%s: %s", tree->path, why);
+    return false;
+}
+
+bool cipher_open(struct tree *archive)
+{
+    struct key_file file;
+    uint8_t salt[sizeof file.salt];
+    char *path = ctl_join(archive->store, KEY_NAME);
+    FILE *stream = fopen(path, "re");
+    int error = errno;
+    free(path);
+    if (stream == NULL) {
+        return error == ENOENT || refuse(archive, strerror(error));
+    }
+    bool is_whole = fread(&file, sizeof file, 1, stream) == 1;
+    (void)fclose(stream);
+    if (!is_whole) {
+        return refuse(archive, "its key file is damaged; restore from another copy");
+    }
+    if (archive->passphrase == NULL) {
+        return refuse(archive, "is encrypted; give --passphrase-file");
+    }
+    derive(archive, &file);
+    return seal_open(archive->seal, &KEY_PLACE, file.check, sizeof file.check, salt) == GFS_OK ||
+           refuse(archive, "wrong passphrase");
+}
+
+static bool create_key(struct tree *archive, bool is_dry)
+{
+    struct key_file file;
+    uuid_make(file.salt);
+    derive(archive, &file);
+    entry_need_memory(
+        seal_close(archive->seal, &KEY_PLACE, file.salt, sizeof file.salt, file.check) == GFS_OK);
+    char *path = ctl_join(archive->store, KEY_NAME);
+    bool is_done = is_dry || whole_file_replace(path, 0600, &file, sizeof file) ||
+                   data_give_up(archive->ctl, path);
+    free(path);
+    return is_done;
+}
+
+enum coverage { COVERS_NONE, COVERS_SOME, COVERS_ALL };
+
+/* How many of a cluster's chunkservers encrypt. */
+static bool find_coverage(const struct tree *tree, enum coverage *ret_coverage)
+{
+    struct gfs_server_info *servers = NULL;
+    size_t count = 0, encrypting = 0;
+    if (!data_check(tree->ctl, gfs_servers(tree->ctl->fs, &servers, &count))) {
+        return false;
+    }
+    for (size_t i = 0; i < count; i++) {
+        /* It comes first, and the list may be cut off. */
+        size_t len = strcspn(servers[i].labels, ",");
+        uint64_t label = 0;
+        encrypting += label_parse(servers[i].labels, len, &label) && label == LABEL_ENCRYPTED;
+    }
+    gfs_free(servers);
+    *ret_coverage = COVERS_NONE;
+    if (encrypting > 0) {
+        *ret_coverage = encrypting == count ? COVERS_ALL : COVERS_SOME;
+    }
+    return true;
+}
+
+bool cipher_prepare_target(struct run *run, bool is_new)
+{
+    struct tree *target = &run->target;
+    enum coverage coverage = COVERS_NONE;
+    if (!cipher_open(target)) {
+        return false;
+    }
+    if (target->seal != NULL || ctl_has(run->ctl, CTL_OPTION_UNENCRYPTED)) {
+        return true;
+    }
+    if (!find_coverage(&run->source, &coverage)) {
+        return false;
+    }
+    if (is_new && target->passphrase != NULL && coverage != COVERS_NONE) {
+        return create_key(target, run->is_dry);
+    }
+    return coverage != COVERS_ALL ||
+           refuse(target, is_new
+                              ? "the cluster is encrypted; give --passphrase-file to encrypt the "
+                                "archive too, or add --unencrypted"
+                              : "is not encrypted, but the cluster is; back up into a new "
+                                "directory with --passphrase-file, or add --unencrypted");
+}
+
+bool cipher_check_cluster(const struct run *run)
+{
+    enum coverage from = COVERS_NONE, to = COVERS_NONE;
+    if (run->source.store != NULL || ctl_has(run->ctl, CTL_OPTION_UNENCRYPTED)) {
+        return true;
+    }
+    return find_coverage(&run->source, &from) && find_coverage(&run->target, &to) &&
+           (from != COVERS_ALL || to == COVERS_ALL ||
+            refuse(&run->target, "the source's cluster is encrypted, but this one is not; give its "
+                                 "chunkservers a data key, or add --unencrypted"));
+}
+
+bool cipher_check_file(const struct run *run, const struct run_pair *pair)
+{
+    if (!pair->source->encrypted || run->target.seal != NULL ||
+        ctl_has(run->ctl, CTL_OPTION_UNENCRYPTED)) {
+        return true;
+    }
+    (void)ctl_fail(run->ctl,
+                   "%s: requires encryption; back up into a new directory with --passphrase-file, "
+                   "or add --unencrypted",
+                   pair->from);
+    return false;
+}

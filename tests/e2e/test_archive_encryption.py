@@ -1,0 +1,58 @@
+"""Archives of clusters that encrypt. test_archive.py also runs its copies through such archives."""
+
+import os
+from pathlib import Path
+
+import pytest
+
+from archives import Route
+from cluster import MIB
+from patient import patient_daemons  # noqa: F401
+from test_archive import BLOCK, sites  # noqa: F401
+from test_encryption import new_key
+
+pytestmark = pytest.mark.timing
+
+
+def test_an_encrypted_cluster_is_archived_in_clear_only_on_request(sites, folder):  # noqa: F811
+    route = Route(sites, folder, False, True)
+    a, top, backup, secret = route.a, route.top, route.local, route.secret
+    data = b"salary: " * (MIB // 8)
+    a.fs.mkdir(f"{top}/payroll")
+    a.fs.write(f"{top}/payroll/f", data)
+    assert "give --passphrase-file" in a.fails("mirror", "-a", *route.operands).err
+    a.ok(*route.command)
+    assert os.listdir(backup) == [".gfs-archive"]
+    for file in filter(Path.is_file, backup.rglob("*")):
+        assert b"salary" not in file.read_bytes() and b"payroll" not in file.read_bytes()
+
+    restore = ("mirror", "-a", backup / "payroll", f"gfs:{top}-restored")
+    assert "is encrypted" in a.fails(*restore).err
+    assert "is encrypted" in a.fails("mirror", "-a", "--unencrypted", *route.operands).err
+    route.passphrase.write_text("wrong horse")
+    assert "wrong passphrase" in a.fails(*route.command, "--force").err
+    route.passphrase.write_text("correct horse")
+    [stored] = backup.glob(".gfs-archive/data/*/*")
+    stored.write_bytes(stored.read_bytes()[:100] + b"rot" + stored.read_bytes()[103:])
+    assert "f: not restored" in a.fails(*restore, *secret).err
+    assert a.json(*route.command, "--checksum")["size"] == BLOCK
+    assert a.ok(*restore, *secret).err == "" and a.fs.read(f"{top}-restored/f") == data
+
+    clear = ("mirror", "-a", f"gfs:{top}", Path(folder, "clear"))
+    a.ok(*clear, "--unencrypted")
+    assert "new directory" in a.fails(*clear, *secret).err
+
+
+@pytest.mark.usefixtures("no_credentials")
+def test_a_cluster_that_encrypts_only_some_files(sites, folder, make_cluster):  # noqa: F811
+    cluster, backup = make_cluster(servers=1), Path(folder, "backup")
+    cluster.add_server("--data-key", new_key(os.path.join(folder, "key")))
+    cluster.wait_servers_up(2)
+    cluster.ok("mkdir", "/salaries")
+    cluster.ok("policy", "set", "/salaries", "label=encrypted", "goal=1")
+    cluster.put_bytes(b"open", "/open", "--goal", "1")
+    cluster.put_bytes(b"secret", "/salaries/f")
+    assert "/salaries/f: requires encryption" in cluster.fails("mirror", "-a", "gfs:/", backup).err
+    assert (backup / "open").read_bytes() == b"open" and not os.listdir(backup / "salaries")
+    standby = ("mirror", "-a", "--target-credential", "", "gfs:/", f"gfs://{cluster.master.addr}/s")
+    assert "this one is not" in sites[0].fails(*standby).err
