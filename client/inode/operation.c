@@ -1,7 +1,6 @@
 #include "operation.h"
 
 #include <inttypes.h>
-#include <stdalign.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,7 +20,7 @@ const struct gfs_call INODE_PLAIN = {.struct_size = sizeof(INODE_PLAIN),
 
 struct operation_block {
     struct operation_block *next;
-    alignas(max_align_t) uint8_t data[];
+    _Alignas(max_align_t) uint8_t data[];
 };
 
 /* ---- arguments ------------------------------------------------------------------------------ */
@@ -297,7 +296,6 @@ void *operation_new(struct gfs *fs, size_t size, const char *what, uint32_t flag
     }
     op->fs = fs;
     op->client = client;
-    op->made_ms = loop_now_ms();
     bool is_plain = call == &INODE_PLAIN;
     op->flags = is_plain ? 0 : flags;
     op->call = (struct call){.what = what, .arg = op, .context = is_plain ? NULL : &op->context};
@@ -430,7 +428,7 @@ static enum gfs_err conclude(struct operation *op, enum gfs_err err)
         session_lease_expire(&op->session->lease);
         drop_session(op);
         op->context.lease = NULL;
-        op->call.first_sent_ms = op->made_ms;
+        op->call.first_sent_ms = op->call.first_sent_ms ?: op->began_us / 1000;
         op->repeats = true;
     }
     return err;

@@ -69,7 +69,6 @@ struct operation {
     struct carried_releases carried;
     uint32_t flags;
     uint32_t sessions; /* used so far */
-    uint64_t made_ms;
 };
 
 /* A zeroed struct of `size` bytes that begins with an op. NULL: see operation_no_memory. */

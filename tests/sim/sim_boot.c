@@ -147,7 +147,7 @@ static void draw_master_options(void)
     args_number(args, "slow_after_s", draw(1, 3));
     args_number(args, "spares_after", sim->options.seed / 2 % 3); /* runs are short here */
     args_number(args, "lazy_lengths_after", sim->options.seed / 3 % 4);
-    args_number(args, "code_retry_leases", sim_coding_retry_leases());
+    args_number(args, "code_retry_leases", work_scene_retry_leases());
     args_number(args, "code_min_bytes", sim_coding_min_bytes());
     args_number(args, "code_quiet_max_s", sim->options.seed / 5 % 3);
     if (sim->master_count > 1) {

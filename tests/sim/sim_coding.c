@@ -5,8 +5,6 @@
 #include <stdio.h>
 
 #include "common/coding/coding.h"
-#include "sim_overload.h"
-#include "work.h"
 
 #define SERVERS_MIN       4U
 #define SERVERS_USUAL_MAX 8U
@@ -83,10 +81,4 @@ bool __wrap_stripe_decode(const struct stripe_coder *coder, uint32_t stripe,
         sim_count(SIM_COUNT_READ_DEGRADED);
     }
     return __real_stripe_decode(coder, stripe, cells, crc_table, ret_cells);
-}
-
-/* The default where no call may fail with TOO_LATE. With 0, more conversions meet writers. */
-uint32_t sim_coding_retry_leases(void)
-{
-    return sim_overload_is_only_fault() || work_scene_needs_retries() ? 4 : 0;
 }

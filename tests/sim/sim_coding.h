@@ -44,7 +44,6 @@ struct sim_counts {
 
 /* Call it before the cluster is drawn. The counts of the seed go to *counts. */
 void sim_coding_init(struct sim_counts *counts);
-uint32_t sim_coding_retry_leases(void);
 uint32_t sim_coding_min_bytes(void);
 void sim_count(enum sim_count what);
 void sim_counts_add(struct sim_counts *sum, const struct sim_counts *counts);
@@ -61,6 +60,10 @@ bool work_coding_change(struct gfs *fs);
 void work_coding_await_builds(uint64_t most_us);
 /* Any node makes this call. Not OK: it is lost, and fails so. */
 enum gfs_err work_coding_on_call(enum gfs_msg type, const ProtobufCMessage *msg);
+
+/* ---- work_scene.c ---- */
+/* The default where no call may fail with TOO_LATE. With 0, more conversions meet writers. */
+uint32_t work_scene_retry_leases(void);
 
 /* ---- work_races.c ---- */
 /* The first call begins the scene. */

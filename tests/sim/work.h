@@ -131,8 +131,6 @@ bool work_is_transient(enum gfs_err err);
 void work_judge(const struct worker *worker, enum gfs_err err, const char *what, const char *path);
 void work_seen(uint32_t log, const struct work_record *record);
 /* With the options that all have. */
-/* The seed ends with clients whose writes must not fail with TOO_LATE. */
-bool work_scene_needs_retries(void);
 struct gfs *work_connect(const struct worker *worker);
 /* NULL: not now. */
 struct gfs_file *work_open(struct worker *worker, const char *path, int flags);

@@ -9,7 +9,9 @@
 #include "chunkserver/chunkserver.h"
 #include "chunkserver/store/store.h"
 #include "master/namespace/namespace.h"
+#include "sim_coding.h"
 #include "sim_disk.h"
+#include "sim_overload.h"
 #include "work.h"
 
 #define SCENE_PATH            "/scene"
@@ -255,9 +257,9 @@ static bool has_rates(void)
            (is_asked_for("rates") || sim->options.seed % SCENE_RATES_ONE_IN == 3);
 }
 
-bool work_scene_needs_retries(void)
+uint32_t work_scene_retry_leases(void)
 {
-    return has_sessions() || has_mounts() || has_versions();
+    return sim_overload_is_only_fault() || has_sessions() || has_mounts() || has_versions() ? 4 : 0;
 }
 
 static void scene_main(void *arg)
