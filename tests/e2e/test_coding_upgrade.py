@@ -93,6 +93,7 @@ def test_coding_waits_for_the_last_old_daemon(folder):
         group.ok(*wanted)
         group.ok("masters", "transfer")
         group.wait_servers_up(3)
+        group.ok("set", "code_retry_leases", "0")  # or a new leader waits for retries
         group.ok("policy", "set", "/", "code=2+1")
         wait_coded(group, "/file", "2+1")
         assert format_of(group) == FORMAT
