@@ -12,7 +12,7 @@ import time
 from daemon import BIN
 from waiting import wait_until
 
-MASTER_OPTIONS = ["--code-min-bytes", "4K"]
+MASTER_OPTIONS = ["--code-min-bytes", "4K", "--code-retry-leases", "0"]
 CLIENT_OPTIONS = ["--rest", "8"]  # two leases
 CODES = ["2+2", "2+2", "2+3", "auto", "none"]
 CHANGE_S = (3, 12)

@@ -296,6 +296,8 @@ def mixed(make_cluster, key):
     cluster.wait_servers_up(4)
     cluster.ok("mkdir", "/secret")
     cluster.ok("policy", "set", "/secret", "label=encrypted")
+    cluster.ok("mkdir", "/secret/fast")
+    assert "stored unencrypted" in cluster.fails("policy", "set", "/secret/fast", "label=ssd").err
     yield cluster
     assert MARK not in found(cluster, cluster.servers[:2])
 

@@ -154,6 +154,21 @@ static bool needs_format_3(const struct policy_change *list, size_t count)
     return false;
 }
 
+/* A directory has one label, so another would end the encryption that it has or inherits. */
+static enum gfs_err check_encryption(struct op *op, const struct inode *dir,
+                                     const struct policy_change *list, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (list[i].key == POLICY_LABEL && !list[i].unset && list[i].value != LABEL_ENCRYPTED &&
+            ns_label(op->ns, dir) == LABEL_ENCRYPTED) {
+            snprintf(op->detail, sizeof(op->detail),
+                     "another label would let new files here be stored unencrypted");
+            return GFS_ERR_CANNOT_MEET;
+        }
+    }
+    return GFS_OK;
+}
+
 static enum gfs_err check(struct op *op, struct request *request)
 {
     const Gfs__PolicySetRequest *msg = request->msg;
@@ -163,6 +178,9 @@ static enum gfs_err check(struct op *op, struct request *request)
     if (err == GFS_OK && needs_format_3(list, msg->n_changes)) {
         err = request_need_format(op, request,
                                   RECORD_FORMAT_CODING); /* older masters cannot load these keys */
+    }
+    if (err == GFS_OK && !msg->force) {
+        err = check_encryption(op, at->inode, list, msg->n_changes);
     }
     return err == GFS_OK && !msg->force ? check_met(op, at->inode, list, msg->n_changes) : err;
 }
