@@ -377,6 +377,39 @@ static bool is_converted(const struct chunkmap *map, const struct chunk *chunk, 
     return code.data == 0 || chunk->length_bytes < sim_coding_min_bytes();
 }
 
+struct holder_search {
+    const struct namespace *ns;
+    const struct chunk *chunk;
+    uint32_t goal;
+};
+
+static bool note_holder(void *arg, const struct inode *file, uint32_t index,
+                        const struct chunk *chunk)
+{
+    struct holder_search *search = arg;
+
+    if (chunk == search->chunk && ns_goal_of(search->ns, file) > search->goal) {
+        search->goal = ns_goal_of(search->ns, file);
+    }
+    return true;
+}
+
+/* A file that comes back from the trash may have a goal above 3, which the code must not undercut.
+ */
+static bool meets_high_goal(struct namespace *ns, const struct chunk *chunk)
+{
+    const struct layout layout = chunk_layout(ns_chunkmap(ns), chunk);
+    struct holder_search search = {ns, chunk, 0};
+    struct ns_check place = {0};
+    struct inode *root = NULL;
+
+    while (ns_inode(ns, NS_ROOT_INODE, &root) == GFS_OK &&
+           ns_check_run(ns, &place, root, UINT16_MAX, note_holder, &search)) {
+    }
+    uint32_t copies = layout.first_part != 0 ? layout.striping.code.parity + 1U : layout.replicas;
+    return search.goal > 3 && copies >= search.goal && !layout.striping.has_overlay;
+}
+
 static const struct chunk *find_unconverted(struct namespace *ns, struct inode *inode,
                                             struct code code, char ret_name[PATH_BYTES])
 {
@@ -397,7 +430,7 @@ static const struct chunk *find_unconverted(struct namespace *ns, struct inode *
 
         /* A shared chunk may follow the policy of a file with a label. */
         if (chunk != NULL && service_chunk_label(ns, chunk) == 0 &&
-            !is_converted(ns_chunkmap(ns), chunk, code)) {
+            !is_converted(ns_chunkmap(ns), chunk, code) && !meets_high_goal(ns, chunk)) {
             return chunk;
         }
     }

@@ -86,7 +86,7 @@ static bool set_goal(struct gfs *fs, uint32_t goal)
 
 void work_coding_run(struct worker *worker)
 {
-    bool changes_goals = sim->server_count >= GOAL_MAX && work_draw(3) == 0;
+    bool changes_goals = sim->server_count >= GOAL_MAX && sim->options.seed / 11 % 3 == 0;
 
     while (!sim->healed) {
         if (changes_goals && work_draw(2) == 0) {
