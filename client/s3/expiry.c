@@ -66,7 +66,7 @@ static void act_as_owner(struct request *request, const struct bucket *bucket)
     request->bucket = bucket;
     request->bucket_name = bucket->name;
     request->principal.caller.uid = bucket->uid;
-    request->principal.caller.gid = bucket->gid;
+    request->principal.caller.gid = bucket->sharing.gid;
 }
 
 static bool is_due(const struct scan *scan, const struct lifecycle_item *item)
@@ -308,7 +308,18 @@ static void scan_bucket(struct expiry *expiry, const char *name, const struct gf
     }
 }
 
-static void scan_buckets(struct expiry *expiry)
+/* Finding a bucket records its sharing, which must not wait for its first request. */
+static void find_bucket(struct expiry *expiry, const char *name)
+{
+    struct request request;
+    const struct bucket *bucket = NULL;
+    request_init(&request, expiry->gateway);
+    enum s3_err ignored = bucket_find(&request, name, &bucket);
+    (void)ignored;
+    request_release(&request);
+}
+
+static void scan_buckets(struct expiry *expiry, bool expires)
 {
     struct gateway *gateway = expiry->gateway;
     const struct gfs_call call = {.struct_size = sizeof(call), .flags = GFS_CALL_FOLLOW};
@@ -317,7 +328,7 @@ static void scan_buckets(struct expiry *expiry)
         struct gfs_listing *listing = NULL;
         enum gfs_err err =
             gfs_list_at(gateway->fs, 0, gateway->options.root, name, 0, &listing, &call);
-        if (err != GFS_OK && err != GFS_ERR_NOT_FOUND) {
+        if (expires && err != GFS_OK && err != GFS_ERR_NOT_FOUND) {
             log_event(LOG_WARN, "s3_expiry", "result=%s cause=\"cannot list the root: %s\"",
                       s3_err_info(s3_err_from_gfs(err, S3_ERR_INVALID_BUCKET_STATE))->code,
                       gfs_err_text(err));
@@ -326,13 +337,15 @@ static void scan_buckets(struct expiry *expiry)
         for (size_t i = 0; err == GFS_OK && i < gfs_listing_count(listing); i++) {
             struct gfs_inode_attr dir = {.struct_size = sizeof(dir)};
             snprintf(name, sizeof(name), "%s", gfs_listing_entry(listing, i, &dir));
-            if (S_ISDIR(dir.mode) && dir.has_xattrs) {
+            if (S_ISDIR(dir.mode) && !expires && !expiry->is_stopping) {
+                find_bucket(expiry, name);
+            } else if (S_ISDIR(dir.mode) && dir.has_xattrs) {
                 scan_bucket(expiry, name, &dir);
             }
         }
         gfs_free(listing);
     }
-    gateway->counters.expiry_scans++;
+    gateway->counters.expiry_scans += expires;
 }
 
 /* False: the gateway is stopping. */
@@ -352,9 +365,10 @@ static void *run(void *arg)
 {
     struct expiry *expiry = arg;
     uint64_t interval_ms = expiry->gateway->options.lifecycle_interval_ms;
+    scan_buckets(expiry, false);
     for (uint64_t wait_ms = MIN(interval_ms, FIRST_SCAN_MS);
          interval_ms != 0 && pause_ms(expiry, wait_ms); wait_ms = interval_ms) {
-        scan_buckets(expiry);
+        scan_buckets(expiry, true);
     }
     return NULL;
 }

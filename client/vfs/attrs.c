@@ -275,15 +275,35 @@ static enum gfs_err clear_setgid(struct op *op, struct op_call *storage)
     return err;
 }
 
+/* cp -a of one bucket onto another would replace its settings. A new directory takes them all,
+ * because the sharing is listed last. */
+static enum gfs_err check_bucket_setting(struct op *op, const struct gfs_call *call)
+{
+    static const char sharing[] = "system.s3.sharing";
+    const struct vfs_op *req = op->req;
+    if (strncmp(req->name, sharing, strlen("system.s3.")) != 0) {
+        return GFS_OK;
+    }
+    char *value = NULL;
+    enum gfs_err err =
+        gfs_getxattr_at(op->vfs->fs, req->inode, "", sharing, &value, &(size_t){0}, call);
+    gfs_free(value);
+    return err == GFS_OK ? GFS_ERR_PERM : err == GFS_ERR_NO_ATTR ? GFS_OK : err;
+}
+
 static enum gfs_err set_xattr(struct op *op)
 {
     const struct vfs_op *req = op->req;
     struct op_call storage;
     const struct gfs_call *call = op_call(op, &storage);
+    enum gfs_err err = check_bucket_setting(op, call);
+    if (err != GFS_OK) {
+        return err;
+    }
     if (req->type == VFS_REMOVEXATTR) {
         return gfs_removexattr_at(op->vfs->fs, req->inode, "", req->name, call);
     }
-    enum gfs_err err = clear_setgid(op, &storage);
+    err = clear_setgid(op, &storage);
     if (err != GFS_OK) {
         return err;
     }

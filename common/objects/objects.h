@@ -8,6 +8,7 @@
 
 #include "compound_key.h"
 #include "identity.h"
+#include "sharing.h"
 #include "version_id.h"
 
 #define BUCKET_VERSIONING_XATTR "system.s3.versioning"
@@ -17,6 +18,7 @@
  * the bucket could otherwise rename a private directory of the owner into their place. */
 #define BUCKET_AREA_XATTR "system.s3.area"
 
+#define BUCKET_BLOCK_XATTR     "system.s3.public-access-block"
 #define BUCKET_LIFECYCLE_XATTR "system.s3.lifecycle"
 /* What a snapshot has instead: the rules, and the path of the original. */
 #define BUCKET_PAUSED_RULES_XATTR "system.s3.paused-lifecycle"

@@ -1,13 +1,17 @@
 #include "setattr.h"
 
 #include <assert.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "access.h"
+#include "common/objects/objects.h"
+#include "format.h"
 #include "inode.h"
 #include "rare.h"
 #include "record.h"
 #include "retention_default.h"
+#include "xattr_list.h"
 
 static void set_times(struct namespace *ns, struct inode *inode, const struct ns_setattr_args *args,
                       int64_t now_ms)
@@ -142,14 +146,63 @@ void ns_setattr_cancel(struct namespace *ns, struct ns_attr_change *change, stru
     rare_cancel(&change->rare, changes);
 }
 
+/* The sharing of a bucket after the change; false: the value stays. Until an upgrade is finished it
+ * follows the permissions, because these alone decide in the previous release. */
+static bool next_sharing(const struct namespace *ns, const struct inode *dir,
+                         const struct ns_setattr_args *args, struct ns_bytes value,
+                         struct sharing *ret_sharing)
+{
+    const struct ns_owner *from = &ns->owners[dir->owner];
+    bool is_found = sharing_is(value.data, value.len_bytes, SHARING_FOUND);
+    if (is_found || sharing_is(value.data, value.len_bytes, SHARING_CURRENT)) {
+        *ret_sharing = sharing_of(from->uid, from->gid, dir->mode, from->acl);
+        ret_sharing->is_found = is_found;
+    } else if (!ns_sets_rights(args) || !sharing_parse(value.data, value.len_bytes, ret_sharing)) {
+        return false;
+    }
+    uint32_t gid = args->set_gid ? args->gid : from->gid;
+    uint32_t mode = new_mode(dir, args, gid);
+    struct acl acl = from->acl != NULL ? *from->acl : (struct acl){0};
+    if (args->acl_count > 0 &&
+        acl_change(&acl, &mode, args->acl, args->acl_count, true) != GFS_OK) {
+        return false; /* the whole change fails */
+    }
+    struct sharing now = sharing_of(args->set_uid ? args->uid : from->uid, gid, mode, &acl);
+    if (ns_upgrade_is_finished(ns)) {
+        sharing_narrow(ret_sharing, &now);
+    } else {
+        now.is_found = true;
+        *ret_sharing = now;
+    }
+    return true;
+}
+
 enum gfs_err ns_setattr(struct namespace *ns, struct inode *inode,
                         const struct ns_setattr_args *args, int64_t now_ms, struct changes *changes)
 {
+    const struct ns_bytes name = {(const uint8_t *)SHARING_XATTR, strlen(SHARING_XATTR)};
+    struct ns_setattr_args all = *args;
+    Gfs__RareRecord rare = args->rare != NULL ? *args->rare : *ns_rare(ns, inode);
+    ProtobufCBinaryData xattrs = {0};
+    struct ns_bytes value;
+    struct sharing sharing;
+    enum gfs_err err = GFS_OK;
+    if (inode->is_dir && xattr_list_find(rare.xattrs, name, &value) &&
+        next_sharing(ns, inode, args, value, &sharing)) {
+        char text[SHARING_TEXT_BYTES];
+        value = (struct ns_bytes){(const uint8_t *)text, sharing_format(&sharing, text)};
+        err = xattr_list_edit(rare.xattrs, name, &value, &xattrs);
+        rare.xattrs = xattrs;
+        all.rare = &rare;
+    }
     struct ns_attr_change change;
-    enum gfs_err err = ns_setattr_prepare(ns, inode, args, changes, &change);
+    if (err == GFS_OK) {
+        err = ns_setattr_prepare(ns, inode, &all, changes, &change);
+    }
     if (err == GFS_OK) {
         ns_setattr_apply(ns, inode, &change, now_ms, changes);
     }
+    free(xattrs.data);
     return err;
 }
 

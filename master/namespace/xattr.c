@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/objects/objects.h"
 #include "inode.h"
 
 #define TEXT(text)                                \
@@ -114,11 +115,18 @@ size_t ns_xattr_names(const struct namespace *ns, const struct ns_user *user,
     }
     const ProtobufCBinaryData list = ns_rare(ns, inode)->xattrs;
     struct xattr_entry entry;
+    struct ns_bytes sharing = {0}; /* last: a mount sets no settings of a bucket after it */
     for (size_t at = 0; xattr_list_next(list, &at, &entry);) {
-        if (ns_is_privileged(user) || !is_in(entry.name, SPACE_TRUSTED)) {
+        if (entry.name.len_bytes == strlen(SHARING_XATTR) &&
+            memcmp(entry.name.data, SHARING_XATTR, entry.name.len_bytes) == 0) {
+            sharing = entry.name;
+        } else if (ns_is_privileged(user) || !is_in(entry.name, SPACE_TRUSTED)) {
             assert(count < NS_XATTR_NAMES_MAX);
             ret_names[count++] = entry.name;
         }
+    }
+    if (sharing.data != NULL) {
+        ret_names[count++] = sharing;
     }
     return count;
 }

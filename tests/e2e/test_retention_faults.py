@@ -79,6 +79,7 @@ def test_only_the_owner_of_a_bucket_bypasses_governance(authority, make_cluster,
         for name, uid in (("ann", 1000), ("bob", 1001)))
     ann.create_bucket(Bucket="shared", ObjectLockEnabledForBucket=True)
     cluster.ok("chmod", "2770", "/buckets/shared")
+    cluster.ok("s3", "share", "/buckets/shared")
     name = {"Bucket": "shared", "Key": "k"}
     name["VersionId"] = bob.put_object(**name, ObjectLockMode="GOVERNANCE",
                                        ObjectLockRetainUntilDate=days_ahead(1))["VersionId"]

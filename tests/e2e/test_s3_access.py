@@ -479,6 +479,7 @@ def a_grant_leaves_file_permissions_as_they_are(at, bucket):
     path = "/buckets/" + bucket
     at.cluster.ok("chown", f":{UIDS['bob']}", path)
     at.cluster.ok("chmod", "2770", path)
+    at.cluster.ok("s3", "share", path)
     put_policy(at, bucket, statement("Allow", "*", "s3:*Object"),
                statement("Deny", BOB, "s3:*", "/secret"))
     for key in ("k", "secret"):

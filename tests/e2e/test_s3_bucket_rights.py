@@ -97,7 +97,8 @@ def check_shared(site, ann, bob, bobs_credential):
     assert mode_of(site.cluster, path + "/.s3/versions") == f"700 {ANN}"
     site.cluster.ok("chown", f":{STAFF}", path)
     site.cluster.ok("chmod", "2770", path)
-    bob.head_bucket(Bucket="shared")  # refreshes the cache
+    site.cluster.ok("s3", "share", path)
+    ann.head_bucket(Bucket="shared")  # refreshes the cache
     assert "shared" in [each["Name"] for each in bob.list_buckets()["Buckets"]]
     for client, key in ((bob, "new"), (ann, "new"), (bob, "a/k"), (ann, "a/k"), (bob, "a/k")):
         client.put_object(Bucket="shared", Key=key)
@@ -114,10 +115,12 @@ def check_shared(site, ann, bob, bobs_credential):
     site.cluster.ok("chmod", "750", path)
     bob.head_bucket(Bucket="shared")
     assert error_of(bob.delete_object, Bucket="shared", Key="k") == DENIED
+    bob.list_object_versions(Bucket="shared")
     assert mode_of(site.cluster, path + "/.s3/versions") == f"750 {ANN}"
 
     site.cluster.ok("chmod", "700", path)
     site.cluster.ok("setfacl", f"u:{BOB}:rwx", path)
+    site.cluster.ok("s3", "share", path)
     bob.head_bucket(Bucket="shared")
     bob.put_object(Bucket="shared", Key="a/k")
     assert mode_of(site.cluster, path + "/a/k") == f"644 {BOB}"
@@ -131,6 +134,8 @@ def check_uploads_of_another_user(site, ann, bob):
         ann.create_bucket(Bucket=names["Bucket"])
         site.cluster.ok("chown", f":{STAFF}", f"/buckets/uploads-{mode}")
         site.cluster.ok("chmod", mode, f"/buckets/uploads-{mode}")
+        site.cluster.ok("s3", "share", f"/buckets/uploads-{mode}")
+        ann.head_bucket(Bucket=names["Bucket"])
         for aborter in ann, bob, None:
             upload = {**names, "UploadId": bob.create_multipart_upload(**names)["UploadId"]}
             etag = bob.upload_part(PartNumber=1, Body=b"data", **upload)["ETag"]

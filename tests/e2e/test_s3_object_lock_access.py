@@ -39,6 +39,7 @@ def test_a_grant_lets_a_member_of_the_buckets_group_change_locks(site, s3):  # n
     s3.create_bucket(Bucket="grouped", ObjectLockEnabledForBucket=True)
     site.cluster.ok("chown", "1000:1002", "/buckets/grouped")
     site.cluster.ok("chmod", "2770", "/buckets/grouped")
+    site.cluster.ok("s3", "share", "/buckets/grouped")
     s3.put_object(**name, ObjectLockLegalHoldStatus="ON")
     s3.put_bucket_policy(Bucket="grouped", Policy=policy_text("grouped", statement(
         "Allow", BOB, ["s3:PutObjectLegalHold", "s3:PutObjectRetention"])))
@@ -54,6 +55,7 @@ def test_a_grant_lets_a_member_of_the_buckets_group_change_locks(site, s3):  # n
     bob.put_object_legal_hold(Bucket="grouped", Key="own", LegalHold={"Status": "ON"})
     # With a POSIX ACL he reads through the grant, but file permissions still show him the lock.
     site.cluster.ok("setfacl", "u:1005:rx", "/buckets/grouped")
+    site.cluster.ok("s3", "share", "/buckets/grouped")
     s3.put_bucket_policy(Bucket="grouped",
                          Policy=policy_text("grouped", statement("Allow", "*", "s3:GetObject")))
     assert lock_of(bob, name) == lock_of(s3, name)

@@ -1,4 +1,4 @@
-/* s3 key: adds, lists and removes the access keys of the S3 gateway. */
+/* s3: adds, lists and removes the access keys of the S3 gateway, and shares buckets. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -6,6 +6,7 @@
 #include "accounts.h"
 #include "client/gfsctl/core/core.h"
 #include "common/base/base.h"
+#include "common/objects/objects.h"
 #include "gfs_object.h"
 #include "roster.h"
 #include "s3_key_files.h"
@@ -20,7 +21,10 @@ const char s3_keys_help[] =
     "--access-key and --secret-key-file import an existing key. --bucket, --prefix, --read-only, "
     "--write-only and --policy narrow what the user's permissions allow.\n\n"
     "key ls lists the keys. key rm removes one access key, or all keys of a user; gateways refuse "
-    "them within 3 seconds. Only administrators may use this command.";
+    "them within 3 seconds. Only administrators may manage keys.\n\n"
+    "share DIR gives S3 requests the access that the owner, mode and ACL of a bucket's directory "
+    "give now. Later changes of these can take access in S3 away, but give none until share is "
+    "run again. The directory's owner or an administrator may run it.";
 
 static cJSON *json_of(const struct gfs_s3_key *key)
 {
@@ -230,6 +234,42 @@ static enum ctl_exit remove_keys(const struct ctl *ctl)
     return ctl->json ? list_keys(ctl) : CTL_OK;
 }
 
+static enum ctl_exit share(const struct ctl *ctl, const char *path)
+{
+    const struct gfs_call call = {.struct_size = sizeof(call), .flags = GFS_CALL_FOLLOW};
+    struct gfs_inode_attr dir = {.struct_size = sizeof(dir)};
+    enum gfs_err err = gfs_stat_at(ctl->fs, 0, path, &dir, &call);
+    if (err != GFS_OK) {
+        return ctl_fail_gfs(ctl, err, path);
+    }
+    if (!S_ISDIR(dir.mode)) {
+        return ctl_fail(ctl, "%s is not a directory", OUT_SAFE(path));
+    }
+    char *block = NULL;
+    err = gfs_getxattr_at(ctl->fs, dir.inode, "", BUCKET_BLOCK_XATTR, &block, &(size_t){0}, NULL);
+    bool is_blocked = err == GFS_OK && strstr(block, ">true<") != NULL;
+    gfs_free(block);
+    if (is_blocked && (dir.mode & S_IRWXO) != 0) {
+        return ctl_fail(ctl,
+                        "%s has a public access block, and its mode %o would share it with every "
+                        "key; run chmod o= on it, or delete the block",
+                        OUT_SAFE(path), dir.mode & ALLPERMS);
+    }
+    if (err == GFS_OK || err == GFS_ERR_NO_ATTR) {
+        err = gfs_setxattr_at(ctl->fs, dir.inode, "", SHARING_XATTR, SHARING_CURRENT,
+                              strlen(SHARING_CURRENT), 0, NULL);
+    }
+    if (err != GFS_OK) {
+        return ctl_fail_gfs(ctl, err, path);
+    }
+    if (ctl->json) {
+        cJSON *object = out_object();
+        out_add_text(object, "path", path);
+        out_json(object);
+    }
+    return CTL_OK;
+}
+
 static enum ctl_exit check_add(const struct ctl *ctl)
 {
     if (!auth_name_is_valid(ctl->args[2])) {
@@ -266,10 +306,17 @@ static enum ctl_exit check_add(const struct ctl *ctl)
 enum ctl_exit s3_keys_check(struct ctl *ctl)
 {
     const char *action = ctl->args[1];
+    if (strcmp(ctl->args[0], "share") == 0) {
+        bool has_more = ctl->arg_count > 2 || (ctl->options & S3_KEYS_ADD_OPTIONS) != 0 ||
+                        ctl->access_key != NULL;
+        return has_more || action[0] != '/'
+                   ? ctl_usage(ctl, "share takes only a bucket's directory, as in /buckets/photos")
+                   : CTL_OK;
+    }
     bool adds = strcmp(action, "add") == 0, lists = strcmp(action, "ls") == 0;
     if (strcmp(ctl->args[0], "key") != 0 || (!adds && !lists && strcmp(action, "rm") != 0)) {
-        return ctl_usage(ctl, "unknown action '%s %s'; use key add, key ls or key rm", ctl->args[0],
-                         action);
+        return ctl_usage(ctl, "unknown action '%s %s'; use key add, key ls, key rm or share",
+                         ctl->args[0], action);
     }
     if (ctl->arg_count != (lists || (!adds && ctl->access_key != NULL) ? 2 : 3)) {
         return ctl_usage(ctl, "key %s %s", action,
@@ -287,6 +334,9 @@ enum ctl_exit s3_keys_check(struct ctl *ctl)
 
 enum ctl_exit s3_keys_run(struct ctl *ctl)
 {
+    if (strcmp(ctl->args[0], "share") == 0) {
+        return share(ctl, ctl->args[1]);
+    }
     if (strcmp(ctl->args[1], "ls") == 0) {
         return list_keys(ctl);
     }

@@ -132,24 +132,38 @@ static uint32_t roles_by_bucket_acl(const struct decision *self)
     return lists_uploads && self->uid == NULL ? 0 : ACCESS_AS_CALLER;
 }
 
+/* A legacy ACL covers the files that others can read, unless they have an ACL of their own. */
+static bool reads_as_caller(const struct decision *self)
+{
+    return self->query->action == IAM_GET_OBJECT && self->request->gateway->has_credential &&
+           bucket_legacy_acl_mode(&self->bucket->access) != 0;
+}
+
 static uint32_t roles_by_object_acl(const struct decision *self)
 {
     const struct access_object *object = self->query->object;
-    bool is_granted = object != NULL && object->acl != NULL &&
-                      acl_allows(self, object->acl, self->rule->object_permission);
-    if (self->query->action != IAM_GET_OBJECT ||
-        bucket_legacy_acl_mode(&self->bucket->access) == 0) {
-        return is_granted ? ACCESS_AS_OWNER : 0;
+    if (object == NULL || object->acl == NULL) {
+        return 0;
     }
-    /* A legacy ACL covers the files that others can read, so their own ACLs need not be fetched. */
-    if (self->request->gateway->has_credential) {
-        return ACCESS_AS_CALLER | (is_granted && object->acl->is_stored ? ACCESS_AS_OWNER : 0U);
+    /* The owner of a file changes with chown, so being that gives no more than file permissions. */
+    struct s3_acl acl = *object->acl;
+    acl.is_stored &= acl.owner_uid != object->attr->uid || self->is_owner;
+    if (!acl_allows(self, &acl, self->rule->object_permission)) {
+        return 0;
     }
-    return is_granted || (object != NULL && (object->attr->mode & S_IROTH) != 0) ? ACCESS_AS_OWNER
-                                                                                 : 0;
+    if (!reads_as_caller(self)) {
+        return ACCESS_AS_OWNER;
+    }
+    return ACCESS_AS_CALLER | (object->acl->is_stored ? ACCESS_AS_OWNER : 0U);
 }
 
 /* ---- file permissions ---- */
+
+static bool is_shared(const struct decision *self)
+{
+    uint32_t needed = self->query->action == IAM_PUT_OBJECT_ACL ? S_IWOTH : self->rule->mode;
+    return (bucket_shared_rights(self->request, self->bucket) & needed) != 0;
+}
 
 /* Whether the mode of the bucket's directory gives a signed request the permission. */
 static bool mode_allows(const struct decision *self)
@@ -161,7 +175,7 @@ static bool mode_allows(const struct decision *self)
         bool is_member = !bucket->has_posix_acl && bucket_is_member(self->request, bucket->gid);
         rights = is_member ? bucket->mode >> 3 : bucket->mode;
     }
-    return (rights & self->rule->mode) != 0;
+    return (rights & self->rule->mode) != 0 && is_shared(self);
 }
 
 /* An ACL belongs to the owner of its object, who need not be the owner of the file. */
@@ -189,7 +203,7 @@ static bool files_may_allow(const struct decision *self)
     if (self->rule->mode == 0) {
         return bucket_is_owner(self->request, bucket);
     }
-    if (!self->request->gateway->has_credential) {
+    if (!self->request->gateway->has_credential || !is_shared(self)) {
         return mode_allows(self);
     }
     /* A legacy ACL for writing has left subdirectories that everybody can write to. */
@@ -249,7 +263,7 @@ static struct access_verdict decide_in_bucket(struct decision *self)
         roles |= roles_by_bucket_acl(self) | roles_by_object_acl(self);
         if (self->rule->object_permission != 0 &&
             (query->object == NULL || query->object->acl == NULL)) {
-            possible_roles |= ACCESS_AS_OWNER;
+            possible_roles |= ACCESS_AS_OWNER | (reads_as_caller(self) ? ACCESS_AS_CALLER : 0U);
         }
     }
     bool is_about_acl = query->action == IAM_GET_OBJECT_ACL || query->action == IAM_PUT_OBJECT_ACL;
@@ -270,6 +284,17 @@ static struct access_verdict decide_in_bucket(struct decision *self)
     return (struct access_verdict){.roles = self->lacks_tags ? 0 : roles,
                                    .possible_roles = roles | possible_roles,
                                    .first = prefers_owner ? ACCESS_AS_OWNER : ACCESS_AS_CALLER};
+}
+
+static void explain_unshared(const struct decision *self)
+{
+    const struct bucket *bucket = self->bucket;
+    if (self->uid != NULL && !is_shared(self) && !bucket->sharing.is_found) {
+        forbid(self->request,
+               "Access denied. File permissions give access in S3 only as far as the bucket is "
+               "shared; see ",
+               "gfsctl help s3");
+    }
 }
 
 static bool has_expected_owner(struct request *request, const struct access_query *query)
@@ -326,7 +351,11 @@ struct access_verdict access_decide(struct request *request, const struct access
         return forbid(request, "The bucket has another owner", "");
     }
     self.is_owner = self.uid != NULL && *self.uid == bucket->uid;
-    return decide_in_bucket(&self);
+    struct access_verdict verdict = decide_in_bucket(&self);
+    if (verdict.roles == 0 && !verdict.is_forbidden) {
+        explain_unshared(&self);
+    }
+    return verdict;
 }
 
 void access_assume(struct request *request, const struct bucket *bucket, enum access_role role)
@@ -336,7 +365,7 @@ void access_assume(struct request *request, const struct bucket *bucket, enum ac
         struct gfs_caller *owner = request_alloc(request, sizeof(*owner));
         *owner = (struct gfs_caller){.struct_size = sizeof(*owner),
                                      .uid = bucket->uid,
-                                     .gid = bucket->gid};
+                                     .gid = bucket->sharing.gid};
         request->call.caller = owner;
     }
 }

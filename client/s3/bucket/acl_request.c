@@ -3,12 +3,15 @@
 #include <inttypes.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/stat.h>
 
 static const char *const GROUP_URIS[ACL_GRANTEE_COUNT] = {
     [ACL_TO_ALL_USERS] = "http://acs.amazonaws.com/groups/global/AllUsers",
     [ACL_TO_AUTHENTICATED_USERS] = "http://acs.amazonaws.com/groups/global/AuthenticatedUsers",
     [ACL_TO_LOG_DELIVERY] = "http://acs.amazonaws.com/groups/s3/LogDelivery",
 };
+
+#define GID_URI "urn:gfs:gid:" /* a group that a bucket is shared with */
 
 static const struct {
     const char *name;
@@ -27,6 +30,9 @@ static enum s3_err add_grant(struct request *request, const char *type, const ch
 {
     if (strcasecmp(type, "emailAddress") == 0) {
         return S3_ERR_UNRESOLVABLE_GRANT;
+    }
+    if (strncmp(value, GID_URI, strlen(GID_URI)) == 0) {
+        return S3_OK; /* a client that changes an ACL sends back what it has read */
     }
     enum acl_grantee grantee = ACL_GRANTEE_COUNT;
     uint64_t uid = 0;
@@ -199,10 +205,10 @@ enum s3_err acl_request_parse(struct request *request, uint32_t owner_uid, struc
     return err;
 }
 
-static void write_grant(struct request *request, FILE *out, const struct acl_grant *grant,
-                        uint32_t owner_uid)
+/* To the group with this URI, or to the user if that is NULL. */
+static void write_grant(struct request *request, FILE *out, const char *uri, uint32_t uid,
+                        enum acl_permission permission)
 {
-    const char *uri = GROUP_URIS[grant->grantee];
     fprintf(out,
             "<Grant><Grantee xmlns:xsi=\"http://www.w3.org/2001/XMLSchema-instance\" "
             "xsi:type=\"%s\">",
@@ -210,11 +216,38 @@ static void write_grant(struct request *request, FILE *out, const struct acl_gra
     if (uri != NULL) {
         xml_text(out, "URI", uri);
     } else {
-        bucket_write_user(request, out, grant->grantee == ACL_TO_OWNER ? owner_uid : grant->uid);
+        bucket_write_user(request, out, uid);
     }
     xml_close(out, "Grantee");
-    xml_text(out, "Permission", acl_permission_name(grant->permission));
+    xml_text(out, "Permission", acl_permission_name(permission));
     xml_close(out, "Grant");
+}
+
+static void write_rights(struct request *request, FILE *out, const char *uri, uint32_t uid,
+                         unsigned rights)
+{
+    if ((rights & (S_IROTH | S_IXOTH)) != 0) {
+        write_grant(request, out, uri, uid, ACL_CAN_READ);
+    }
+    if ((rights & S_IWOTH) != 0) {
+        write_grant(request, out, uri, uid, ACL_CAN_WRITE);
+    }
+}
+
+static void write_sharing(struct request *request, FILE *out, const struct sharing *sharing)
+{
+    const char *everybody = GROUP_URIS[ACL_TO_AUTHENTICATED_USERS];
+    if (!request->gateway->has_credential && sharing->other != 0) {
+        write_grant(request, out, everybody, 0, ACL_FULL_CONTROL);
+        return;
+    }
+    write_rights(request, out, everybody, 0, sharing->other);
+    for (size_t i = 0; i < sharing->count; i++) {
+        uint64_t entry = sharing->entries[i];
+        const char *group = request_printf(request, GID_URI "%" PRIu32, acl_id(entry));
+        write_rights(request, out, acl_kind(entry) == ACL_USER ? NULL : group, acl_id(entry),
+                     acl_rights(entry));
+    }
 }
 
 /* Groups come first, as in earlier releases. */
@@ -225,10 +258,16 @@ void acl_request_respond(struct request *request, const struct s3_acl *acl)
     xml_open(out, "AccessControlList");
     for (int pass = 0; pass < 2; pass++) {
         for (size_t i = 0; i < acl->count; i++) {
-            if ((GROUP_URIS[acl->grants[i].grantee] != NULL) == (pass == 0)) {
-                write_grant(request, out, &acl->grants[i], acl->owner_uid);
+            const struct acl_grant *grant = &acl->grants[i];
+            if ((GROUP_URIS[grant->grantee] != NULL) == (pass == 0)) {
+                write_grant(request, out, GROUP_URIS[grant->grantee],
+                            grant->grantee == ACL_TO_OWNER ? acl->owner_uid : grant->uid,
+                            grant->permission);
             }
         }
+    }
+    if (request->key == NULL) {
+        write_sharing(request, out, &request->bucket->sharing);
     }
     xml_close(out, "AccessControlList");
 }

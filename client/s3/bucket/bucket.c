@@ -21,10 +21,11 @@ static const char *const XATTRS[] = {
     [BUCKET_ENCRYPTION] = "system.s3.encryption",
     [BUCKET_LIFECYCLE] = BUCKET_LIFECYCLE_XATTR,
     [BUCKET_TAGGING] = "system.s3.tagging",
-    [BUCKET_PUBLIC_BLOCK] = "system.s3.public-access-block",
+    [BUCKET_PUBLIC_BLOCK] = BUCKET_BLOCK_XATTR,
     [BUCKET_ACL] = ACL_XATTR,
     [BUCKET_POLICY] = "system.s3.policy",
     [BUCKET_OWNERSHIP] = "system.s3.ownership",
+    [BUCKET_SHARING] = SHARING_XATTR,
     [BUCKET_VERSIONING] = BUCKET_VERSIONING_XATTR,
 };
 
@@ -297,6 +298,14 @@ static enum s3_err load_setting(struct request *request, enum bucket_document wh
         load_policy(request, text, len_bytes, bucket);
     } else if (which == BUCKET_OWNERSHIP) {
         bucket->access.ownership = bucket_ownership_named(text);
+    } else if (which == BUCKET_SHARING) {
+        /* A master of an older release leaves the word as it is. */
+        bucket->has_sharing = !sharing_is(text, len_bytes, SHARING_FOUND) &&
+                              !sharing_is(text, len_bytes, SHARING_CURRENT);
+        bucket->needs_sharing = false;
+        if (bucket->has_sharing && !sharing_parse(text, len_bytes, &bucket->sharing)) {
+            bucket->sharing = sharing_of(bucket->uid, bucket->gid, 0, NULL);
+        }
     }
     return S3_OK;
 }
@@ -359,6 +368,31 @@ enum s3_err bucket_root_result(struct request *request, enum gfs_err err, enum s
                : result;
 }
 
+/* A directory that was made by other means, or by an older release, keeps the access that it has.
+ * If the master cannot store that now, a later request tries again. */
+static enum s3_err record_sharing(struct request *request, struct bucket *bucket)
+{
+    enum gfs_err err =
+        gfs_setxattr_at(request->gateway->fs, bucket->inode, "", SHARING_XATTR, SHARING_FOUND,
+                        strlen(SHARING_FOUND), GFS_XATTR_CREATE, &request->call);
+    return err == GFS_OK || err == GFS_ERR_EXISTS ? load_setting(request, BUCKET_SHARING, bucket)
+                                                  : S3_OK;
+}
+
+static void apply_sharing(const struct request *request, struct bucket *bucket)
+{
+    struct bucket_access *access = &bucket->access;
+    if (access->acl.owner_uid == bucket->uid) {
+        access->acl.owner_uid = bucket->sharing.uid;
+    }
+    bucket->uid = bucket->sharing.uid;
+    /* Without credentials, these bits make every key an owner, who may set a block. */
+    if (request->gateway->has_credential) {
+        bool is_blocked = (access->block & (BUCKET_IGNORE_ACLS | BUCKET_IGNORE_POLICY)) != 0;
+        bucket->sharing.other &= is_blocked ? 0 : ~bucket_legacy_mode(access);
+    }
+}
+
 static enum s3_err load(struct request *request, struct bucket *bucket)
 {
     struct gfs_inode_attr attr = {.struct_size = sizeof(attr)};
@@ -379,7 +413,13 @@ static enum s3_err load(struct request *request, struct bucket *bucket)
     acl_init(&bucket->access.acl, attr.uid);
     bucket->lock = (struct bucket_lock){attr.object_lock, attr.retention_mode, attr.retention_days,
                                         attr.retention_years};
+    bucket->sharing = sharing_of(attr.uid, attr.gid, attr.mode, NULL);
+    bucket->sharing.is_found = bucket->needs_sharing = true;
     enum s3_err err = attr.has_xattrs ? load_settings(request, bucket) : S3_OK;
+    if (err == S3_OK && bucket->needs_sharing) {
+        err = record_sharing(request, bucket);
+    }
+    apply_sharing(request, bucket);
     bucket->file_mode = file_mode_of(bucket);
     return err;
 }
@@ -462,9 +502,34 @@ uint32_t bucket_rights(const struct request *request, uint32_t mode, uint32_t ui
 
 bool bucket_is_owner(const struct request *request, const struct bucket *bucket)
 {
-    bool is_open = !request->gateway->has_credential && (bucket->mode & S_IRWXO) != 0;
+    bool is_open = !request->gateway->has_credential && bucket->sharing.other != 0;
     return request->principal.access_key != NULL &&
            (request->principal.caller.uid == bucket->uid || is_open);
+}
+
+/* As a POSIX ACL is checked: the user's entry, else those of the user's groups, else the others. */
+uint32_t bucket_shared_rights(const struct request *request, const struct bucket *bucket)
+{
+    const struct sharing *sharing = &bucket->sharing;
+    if (bucket_is_owner(request, bucket) || (!bucket->has_sharing && bucket->has_posix_acl)) {
+        return S_IRWXO;
+    }
+    uint32_t rights = 0;
+    bool is_named = false;
+    for (size_t i = 0; i < sharing->count; i++) {
+        uint64_t entry = sharing->entries[i];
+        if (acl_kind(entry) == ACL_USER && acl_id(entry) == request->principal.caller.uid) {
+            rights = acl_rights(entry);
+            is_named = true;
+            break;
+        }
+        if (acl_kind(entry) != ACL_USER && bucket_is_member(request, acl_id(entry))) {
+            rights |= acl_rights(entry);
+            is_named = true;
+        }
+    }
+    rights = is_named ? rights : sharing->other;
+    return sharing->is_found && rights != 0 ? S_IRWXO : rights;
 }
 
 enum s3_err bucket_check_owner(struct request *request, const struct bucket *bucket)

@@ -51,13 +51,16 @@ struct bucket_lock {
 struct bucket {
     const char *name;
     uint64_t inode;
-    uint32_t uid;
+    uint32_t uid; /* of the owner in S3, which chown does not change */
     uint32_t gid;
     uint32_t mode;      /* of the directory */
     uint32_t file_mode; /* for new objects */
     enum bucket_versioning versioning;
     struct bucket_lock lock;
     struct bucket_access access;
+    struct sharing sharing; /* without what it has only for a legacy setting, or is blocked */
+    bool has_sharing;       /* false: it could not be recorded, so file permissions decide */
+    bool needs_sharing;     /* the directory lacks the attribute */
     bool has_posix_acl;
     bool has_default_acl;
     bool encrypts_by_default; /* with SSE-S3 */
@@ -90,6 +93,8 @@ enum s3_err bucket_check_owner(struct request *request, const struct bucket *buc
 bool bucket_is_member(const struct request *request, uint32_t gid);
 /* The bits of rwx that the gateway gives a signed request in a cluster without credentials. */
 uint32_t bucket_rights(const struct request *request, uint32_t mode, uint32_t uid, uint32_t gid);
+/* The bits of rwx for which a signed request may use its file permissions. */
+uint32_t bucket_shared_rights(const struct request *request, const struct bucket *bucket);
 /* The permissions for others that a legacy ACL needs, and those that it and a legacy policy need.
  * A setting that the public access block ignores needs none. */
 uint32_t bucket_legacy_acl_mode(const struct bucket_access *access);
@@ -112,6 +117,7 @@ enum bucket_document {
     BUCKET_ACL,
     BUCKET_POLICY,
     BUCKET_OWNERSHIP,
+    BUCKET_SHARING,
     BUCKET_VERSIONING,
 };
 

@@ -1,6 +1,7 @@
 /*
  * The hidden directories of a bucket. They belong to the bucket's owner if the gateway may act for
- * that user. They have the bucket's mode and ACL, and are brought up to date when they are used.
+ * that user. They have the bucket's mode and ACL as far as it is shared, and are brought up to date
+ * when they are used.
  */
 #include <string.h>
 #include <sys/stat.h>
@@ -15,6 +16,16 @@ static const char *const PATHS[] = {
     [BUCKET_VERSIONS] = GFS_OBJECT_PRIVATE_DIR "/" BUCKET_VERSIONS_DIR,
     [BUCKET_UPLOADS] = GFS_OBJECT_PRIVATE_DIR "/" BUCKET_UPLOADS_DIR,
 };
+
+static uint32_t mode_of(const struct bucket *bucket)
+{
+    uint32_t shared = bucket->sharing.other | bucket_legacy_mode(&bucket->access);
+    for (size_t i = 0; i < bucket->sharing.count; i++) {
+        shared |= acl_rights(bucket->sharing.entries[i]) << 3;
+    }
+    /* A member of the group never has the permissions of others. */
+    return bucket->mode & (shared | (shared & S_IRWXO) << 3 | ~(uint32_t)(S_IRWXG | S_IRWXO));
+}
 
 static enum gfs_err copy_permissions(struct gfs *fs, const struct bucket *bucket, uint64_t dir,
                                      const struct gfs_call *call)
@@ -33,7 +44,7 @@ static enum gfs_err copy_permissions(struct gfs *fs, const struct bucket *bucket
         return err;
     }
     struct gfs_inode_attr attr = {.struct_size = sizeof(attr),
-                                  .mode = bucket->mode,
+                                  .mode = mode_of(bucket),
                                   .gid = bucket->gid};
     return gfs_setattr_at(fs, dir, "", &attr, GFS_SET_MODE | GFS_SET_GID, NULL, call);
 }
@@ -60,7 +71,7 @@ static bool is_current(struct request *request, const struct bucket *bucket,
                        const struct gfs_inode_attr *dir)
 {
     return !request->gateway->has_credential ||
-           ((dir->mode & 0777) == (bucket->mode & 0777) && dir->gid == bucket->gid &&
+           ((dir->mode & 0777) == (mode_of(bucket) & 0777) && dir->gid == bucket->gid &&
             (!bucket->has_posix_acl ||
              has_same_acl(request->gateway->fs, bucket->inode, dir->inode, &request->call)));
 }
@@ -74,7 +85,7 @@ static enum gfs_err prepare(struct request *request, const struct bucket *bucket
     enum gfs_err err = gfs_stat_at(fs, bucket->inode, path, &dir, call);
     if (err == GFS_ERR_NOT_FOUND && create) {
         /* With an ACL, the group's bits are its mask. */
-        uint32_t mode = bucket->mode & (bucket->has_posix_acl ? 07707U : 07777U);
+        uint32_t mode = mode_of(bucket) & (bucket->has_posix_acl ? 07707U : 07777U);
         err = gfs_mkdir_at(fs, bucket->inode, path, mode, 0, &dir, call);
         if (err != GFS_OK || !request->gateway->has_credential) {
             return err == GFS_ERR_EXISTS ? GFS_OK : err;

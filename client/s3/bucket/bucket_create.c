@@ -180,10 +180,7 @@ static enum s3_err configure(struct request *request, const struct settings *set
 {
     const struct xml_element *tags = xml_child(request->xml, "Tags");
     const char *ownership = bucket_ownership_name(settings->ownership);
-    if (settings->acl == NULL && ownership == NULL && tags == NULL) {
-        return S3_OK;
-    }
-    enum s3_err err = bucket_reload(request);
+    enum s3_err err = bucket_reload(request); /* which records that it is private */
     if (err == S3_OK && ownership != NULL) {
         err = bucket_put_text(request, request->bucket, BUCKET_OWNERSHIP, ownership);
     }

@@ -97,8 +97,9 @@ static enum s3_err get_bucket_policy_status(struct request *request)
 {
     const struct bucket_access *access = &request->bucket->access;
     xml_bool(response_xml(request, "PolicyStatus"), "IsPublic",
-             ((access->block & BUCKET_IGNORE_POLICY) == 0 &&
-              iam_policy_is_public(access->policy)) ||
+             request->bucket->sharing.other != 0 ||
+                 ((access->block & BUCKET_IGNORE_POLICY) == 0 &&
+                  iam_policy_is_public(access->policy)) ||
                  ((access->block & BUCKET_IGNORE_ACLS) == 0 && acl_is_public(&access->acl)));
     return S3_OK;
 }

@@ -58,12 +58,17 @@ enum s3_err file_acl_for_upload(struct request *request, const struct fields *fi
 enum s3_err file_acl_for_copy(struct request *request, const struct gfs_inode_attr *source,
                               const struct s3_acl **inout_acl)
 {
-    if (request->bucket->access.acl.legacy_mode == 0 || (source->mode & S_IROTH) != 0) {
+    if (request->bucket->access.acl.legacy_mode == 0) {
         return S3_OK;
     }
-    uint32_t owner_uid = *inout_acl != NULL ? (*inout_acl)->owner_uid : request->call.caller->uid;
     struct s3_acl *acl = NULL;
-    enum s3_err err = acl_request_from_fields(request, &request->headers, owner_uid, &acl);
+    enum s3_err err = file_acl_load(request, request->bucket, source, S3_ERR_NO_SUCH_KEY, &acl);
+    if (err != S3_OK || ((source->mode & S_IROTH) != 0 &&
+                         (acl_granted_to(acl, ACL_TO_ALL_USERS) & ACL_CAN_READ) != 0)) {
+        return err == S3_ERR_NO_SUCH_KEY ? request_lose_object(request) : err;
+    }
+    uint32_t owner_uid = *inout_acl != NULL ? (*inout_acl)->owner_uid : request->call.caller->uid;
+    err = acl_request_from_fields(request, &request->headers, owner_uid, &acl);
     if (err == S3_OK && acl == NULL) {
         acl = request_alloc(request, sizeof(*acl));
         acl_init(acl, owner_uid);
@@ -160,7 +165,7 @@ enum s3_err file_acl_store(struct request *request, const struct gfs_inode_attr 
     /* A legacy policy reaches a file that is closed to others only if it has the attribute. */
     bool needs_mark = bucket->access.is_legacy_policy && bucket->access.acl.legacy_mode != 0 &&
                       (next.mode & S_IROTH) == 0;
-    if (needs_mark || (hides && file == NULL) || strcmp(text, usual_text) != 0) {
+    if (needs_mark || hides || strcmp(text, usual_text) != 0) {
         return store_result(request, attr,
                             gfs_setxattr_at(fs, attr->inode, "", ACL_XATTR, text, strlen(text), 0,
                                             &call));

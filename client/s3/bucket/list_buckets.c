@@ -22,17 +22,35 @@ struct page {
     enum s3_err err;
 };
 
-static bool may_list(struct page *page, const struct gfs_inode_attr *dir)
+/* With a request of its own, whose memory is freed after each bucket. */
+static bool is_shared(struct page *page, const char *name)
+{
+    struct request lookup;
+    const struct bucket *bucket = NULL;
+    request_init(&lookup, page->request->gateway);
+    lookup.call = page->request->call;
+    enum s3_err err = bucket_find(&lookup, name, &bucket);
+    bool is_listed =
+        err == S3_OK &&
+        ((bucket_shared_rights(page->request, bucket) | bucket_legacy_mode(&bucket->access)) &
+         S_IROTH) != 0;
+    request_release(&lookup);
+    if (err != S3_OK && s3_err_info(err)->status >= 500) {
+        page->err = err;
+        page->is_done = true;
+    }
+    return is_listed;
+}
+
+static bool may_list(struct page *page, const char *name, const struct gfs_inode_attr *dir)
 {
     struct request *request = page->request;
-    if (!request->gateway->has_credential) {
-        return (bucket_rights(request, dir->mode, dir->uid, dir->gid) & S_IROTH) != 0;
-    }
-    if (dir->uid == request->principal.caller.uid) {
-        return true;
-    }
-    if ((dir->mode & (S_IRGRP | S_IROTH)) == 0) {
+    bool is_owner = dir->uid == request->principal.caller.uid;
+    if (!is_owner && ((dir->mode & (S_IRWXG | S_IRWXO)) == 0 || !is_shared(page, name))) {
         return false;
+    }
+    if (!request->gateway->has_credential || is_owner) {
+        return (bucket_rights(request, dir->mode, dir->uid, dir->gid) & S_IROTH) != 0;
     }
     struct gfs_listing *listing = NULL; /* only the master knows what an ACL allows */
     enum gfs_err err =
@@ -54,7 +72,7 @@ static void add_entry(struct page *page, const char *name, const struct gfs_inod
     if (scope[0] != '\0' && strcmp(scope, name) != 0) {
         return;
     }
-    if (order != 0 || !S_ISDIR(attr->mode) || !text_is_utf8(name) || !may_list(page, attr)) {
+    if (order != 0 || !S_ISDIR(attr->mode) || !text_is_utf8(name) || !may_list(page, name, attr)) {
         return;
     }
     if (page->room == 0) {

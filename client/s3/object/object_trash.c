@@ -67,7 +67,7 @@ static bool is_restorable(const struct request *request, const struct gfs_attr *
 {
     return attr->type == GFS_TYPE_FILE && (attr->mode & S_IFMT) == 0 &&
            (attr->uid == request->call.caller->uid || attr->uid == request->bucket->uid ||
-            (request->bucket->mode & S_IRWXO) != 0);
+            request->bucket->sharing.other != 0);
 }
 
 /* The entries at or below `below`, a path in the bucket, whose keys begin with the prefix. */

@@ -1,4 +1,5 @@
 /* SETXATTR: sets or removes one extended attribute. */
+#include "common/objects/objects.h"
 #include "names.h"
 
 static void parse(struct request *request)
@@ -7,6 +8,14 @@ static void parse(struct request *request)
     request_add_path_at(request, msg->base_inode, msg->path, msg->follow, NS_ACCESS_STAT,
                         REQUEST_CHANGES_INODE);
     request->op_id = msg->op_id;
+}
+
+/* A gateway records the sharing of any bucket, also if it may not act for the owner. */
+static bool is_found_bucket(const struct request *request, const struct ns_xattr_edit *edit)
+{
+    return auth_delegates(rpc_conn_subject(request->rpc->conn)) && edit->create && !edit->remove &&
+           sharing_is(edit->name.data, edit->name.len_bytes, SHARING_XATTR) &&
+           sharing_is(edit->value.data, edit->value.len_bytes, SHARING_FOUND);
 }
 
 /* The permissions of the inode itself depend on the attribute's namespace: see xattr.h. */
@@ -23,8 +32,10 @@ static enum gfs_err apply(struct op *op, struct request *request)
         edit.name = service_bytes(msg->xattr->name);
         edit.value = service_bytes(msg->xattr->value);
     }
+    const struct ns_setattr_args args = {
+        .user = is_found_bucket(request, &edit) ? NULL : request->user.ids};
     struct ns_draft draft;
-    ns_draft_init(&draft, request->ns, inode, &(struct ns_setattr_args){.user = request->user.ids});
+    ns_draft_init(&draft, request->ns, inode, &args);
     enum gfs_err err = service_draft_xattr(op, &draft, &edit);
     if (err == GFS_OK) {
         err = service_attrs_set(op, request, inode, &draft);

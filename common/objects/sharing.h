@@ -1,0 +1,42 @@
+/*
+ * sharing: the users and groups who may use a bucket's file permissions through S3, and its owner
+ * there. Part of objects.h. Layer 4, pure.
+ *
+ * It is a copy of the directory's permissions, in an attribute. The master narrows it with them,
+ * and only a request for a new copy widens it. So chmod, chown and setfacl give no access in S3.
+ */
+#ifndef COMMON_SHARING_H
+#define COMMON_SHARING_H
+
+#include "common/base/base.h"
+
+#define SHARING_XATTR "system.s3.sharing"
+/* Values that ask the master for a new copy: from the owner, or from a gateway that found none. */
+#define SHARING_CURRENT "current"
+#define SHARING_FOUND   "found"
+
+#define SHARING_ENTRIES_MAX (ACL_NAMED_MAX + 1)
+#define SHARING_TEXT_BYTES  (64 + 16 * SHARING_ENTRIES_MAX)
+
+struct sharing {
+    uint32_t uid, gid; /* of the owner */
+    /* It is as a gateway found it, or narrower. Whoever has any permission then has those of the
+     * subdirectories too, as before the bucket had the attribute. */
+    bool is_found;
+    unsigned other; /* rwx */
+    size_t count;
+    uint64_t entries[SHARING_ENTRIES_MAX]; /* of ACL_USER and ACL_NAMED_GROUP */
+};
+
+/* acl may be NULL. */
+struct sharing sharing_of(uint32_t uid, uint32_t gid, uint32_t mode, const struct acl *acl);
+/* Takes away what `now` does not give. */
+void sharing_narrow(struct sharing *sharing, const struct sharing *now);
+
+/* Returns the length of the text (docs/internals/disk-format-s3.md). */
+size_t sharing_format(const struct sharing *sharing, char ret_text[SHARING_TEXT_BYTES]);
+bool sharing_parse(const void *value, size_t len_bytes, struct sharing *ret_sharing);
+/* Whether the value of the attribute is this word. */
+bool sharing_is(const void *value, size_t len_bytes, const char *word);
+
+#endif

@@ -1,0 +1,212 @@
+"""Only a command that grants access gives other users access through S3.
+
+ann owns the buckets. bob is in the group STAFF, and eve is not. GFS_SEED=N runs another seed.
+"""
+
+import json
+import os
+import random
+import subprocess
+import types
+
+import pytest
+
+from authority import credentials
+from daemon import BIN
+from gateways import error_of
+from mounts import write
+from patient import patient_daemons  # noqa: F401
+from waiting import SLOW, wait_until
+
+pytestmark = pytest.mark.timing
+
+DENIED = (403, "AccessDenied")
+GIDS = {"ann": "1000,1500", "bob": "1001,1500", "eve": "1002"}
+STAFF = 1500
+EVERY_KEY = "http://acs.amazonaws.com/groups/global/AuthenticatedUsers"
+STEPS = 40
+
+
+@pytest.fixture
+def at(authority, make_cluster, make_site):
+    cluster = make_cluster(**credentials(authority))
+    cluster.ok("mkdir", "/buckets")
+    cluster.ok("chmod", "1777", "/buckets")
+    site = make_site(cluster, "--credential", authority.issue(
+        "gateway", "s3", "--caller-uids", "1000-1999", "--directory", "/buckets"))
+    site.gateway = site.add_gateway()
+    keys = {name: site.add_key(name, "--uid", gids[:4], "--gids", gids)
+            for name, gids in GIDS.items()}
+    return types.SimpleNamespace(
+        site=site, cluster=cluster, keys={**keys, "anybody": None},
+        **{name: site.gateway.client(key) for name, key in keys.items()})
+
+
+def send(at, user, method, target, **headers):
+    return at.site.gateway.send(at.keys[user], method, target, headers=headers)
+
+
+def reload(at, bucket):
+    """HeadBucket empties the gateway's cache, also if it is then refused by the master."""
+    send(at, "ann", "HEAD", f"/{bucket}")
+
+
+def can(at, user, method, bucket, rest=""):
+    return send(at, user, method, f"/{bucket}{rest}")[0] < 300
+
+
+def shared_with(at, bucket):
+    grants = at.ann.get_bucket_acl(Bucket=bucket)["Grants"]
+    return {(each["Grantee"].get("URI") or each["Grantee"]["ID"], each["Permission"])
+            for each in grants} - {("1000", "FULL_CONTROL")}
+
+
+def is_public(at, bucket):
+    return at.ann.get_bucket_policy_status(Bucket=bucket)["PolicyStatus"]["IsPublic"]
+
+
+def test_sharing_is_explicit_and_reported(at):
+    def run(*words):
+        at.cluster.ok(*words, "/buckets/box")
+        reload(at, "box")
+        return {user + " " + method for user in ("bob", "eve") for method in ("GET", "PUT")
+                if can(at, user, method, "box", "/k")}
+
+    at.ann.create_bucket(Bucket="box")
+    at.ann.put_object(Bucket="box", Key="k")
+    assert run("chown", f":{STAFF}") == run("chmod", "2770") == set()
+    assert not shared_with(at, "box") and not at.bob.list_buckets()["Buckets"]
+    assert run("s3", "share") == run("chmod", "2777") == {"bob GET", "bob PUT"}
+    assert shared_with(at, "box") == {(f"urn:gfs:gid:{STAFF}", each) for each in ("READ", "WRITE")}
+    acl = at.ann.get_bucket_acl(Bucket="box")
+    at.ann.put_bucket_acl(Bucket="box", AccessControlPolicy={
+        "Owner": acl["Owner"], "Grants": acl["Grants"]})
+    assert b"gfsctl help s3" in send(at, "eve", "GET", "/box/k")[2]
+    assert run("chmod", "700") == run("chmod", "755") == set() and not is_public(at, "box")
+    at.ann.put_bucket_versioning(Bucket="box", VersioningConfiguration={"Status": "Enabled"})
+    assert at.cluster.ok("stat", "--format", "%a", "/buckets/box/.s3").text.endswith("700\n")
+    assert run("s3", "share") == {"bob GET", "eve GET"}
+    assert is_public(at, "box") and (EVERY_KEY, "READ") in shared_with(at, "box")
+    at.ann.put_public_access_block(Bucket="box",
+                                   PublicAccessBlockConfiguration={"IgnorePublicAcls": True})
+    assert run("chmod", "755") == {"bob GET"} and not is_public(at, "box")
+    assert "public access block" in at.cluster.fails("s3", "share", "/buckets/box").err
+    assert run("chmod", "700") == run("chown", "-R", "1002") == set()
+    assert error_of(at.eve.delete_public_access_block, Bucket="box") == DENIED
+    assert run("s3", "share") == {"eve GET", "eve PUT"}
+
+
+def test_a_directory_keeps_the_access_that_a_gateway_finds(at):
+    """As those of an older release. These belong to root, for whom the gateway may not act."""
+    at.cluster.ok("mkdir", "-p", "/buckets/open/eve", "/buckets/closed")
+    at.cluster.ok("chown", "1002", "/buckets/open/eve")
+    at.cluster.ok("chmod", "700", "/buckets/closed")
+    at.site.add_gateway()
+    wait_until(lambda: at.cluster.ctl("getfattr", "-n", "system.s3.sharing",
+                                      "/buckets/closed").code == 0, "a gateway has found it")
+    at.cluster.ok("chmod", "777", "/buckets/closed")
+    assert not can(at, "eve", "GET", "closed")
+    assert can(at, "eve", "GET", "open") and can(at, "eve", "PUT", "open", "/eve/k")
+    at.cluster.ok("chmod", "777", "/buckets/open")
+    reload(at, "open")
+    assert can(at, "eve", "GET", "open") and not can(at, "eve", "PUT", "open", "/k")
+
+
+@pytest.mark.root
+@pytest.mark.fuse
+def test_a_copy_of_a_bucket_has_its_settings_and_is_as_private(at, make_mount):
+    root = make_mount(at.cluster) / "buckets"
+    at.ann.create_bucket(Bucket="box")
+    at.ann.put_public_access_block(Bucket="box",
+                                   PublicAccessBlockConfiguration={"BlockPublicAcls": True})
+    at.cluster.ok("chmod", "755", "/buckets/box")
+    at.ann.put_bucket_tagging(Bucket="box", Tagging={"TagSet": [{"Key": "a", "Value": "b"}]})
+    subprocess.run(["cp", "-a", root + "/box", root + "/copy"], check=True, timeout=60 * SLOW)
+    assert at.ann.get_public_access_block(Bucket="copy")
+    assert at.ann.get_bucket_tagging(Bucket="copy")["TagSet"] and not can(at, "eve", "GET", "copy")
+
+
+def make_buckets(at):
+    """The targets that other users try in each."""
+    probes = {}
+    for bucket in "private", "blocked", "staff", "public", "granted":
+        at.ann.create_bucket(Bucket=bucket, ACL="public-read" if bucket == "public" else "private")
+        at.ann.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+        for key in "gone", "dir/k":
+            version = at.ann.put_object(Bucket=bucket, Key=key, Body=b"data")["VersionId"]
+        at.ann.put_object(Bucket=bucket, Key="dir/k", Body=b"newer")
+        at.ann.put_object(Bucket=bucket, Key="hidden", ACL="private")
+        at.ann.put_object(Bucket=bucket, Key="lent", GrantRead="id=1001")
+        probes[bucket] = [("GET", rest) for rest in (
+            "", "?versions=", "?acl=", "/dir/k", f"/dir/k?versionId={version}", "/hidden", "/lent")]
+        probes[bucket] += [("PUT", "/new"), ("PUT", "/dir/new"), ("DELETE", "/gone")]
+    at.ann.put_public_access_block(Bucket="blocked", PublicAccessBlockConfiguration={
+        "IgnorePublicAcls": True, "RestrictPublicBuckets": True})
+    at.ann.put_bucket_policy(Bucket="granted", Policy=json.dumps({"Statement": {
+        "Effect": "Allow", "Principal": {"AWS": "bob"}, "Action": "s3:GetObject",
+        "Resource": "arn:aws:s3:::granted/dir/*"}}))
+    at.cluster.ok("chown", f":{STAFF}", "/buckets/staff")
+    at.cluster.ok("chmod", "750", "/buckets/staff")
+    at.cluster.ok("s3", "share", "/buckets/staff")
+    return probes
+
+
+def random_command(rng, bucket, local, mounted):
+    """A command line, or an S3 request of ann. It may fail."""
+    top = f"/buckets/{bucket}"
+    path = top + rng.choice(["", "", "", "/dir", "/dir/k", "/hidden", "/lent", "/.s3"])
+    mode = rng.choice(["755", "777", "2775", "1777", "705", "a+rX", "go+w"])
+    owner = rng.choice(["1001", "1002", "1000", f":{STAFF}", ":1002", "1002:1002"])
+    entry = rng.choice(["u:1001:rwx", "u:1002:rx", "g:1002:rwx", "d:u:1002:rwx", "o::rx"])
+    recursive = rng.choice([[], ["-R"]])
+    return rng.choice([
+        ["gfsctl", "chmod", *recursive, mode, path],
+        ["gfsctl", "chown", *recursive, owner, path],
+        ["gfsctl", "setfacl", *recursive, entry, path],
+        ["gfsctl", "mirror", local, "gfs:" + top],
+        ["gfsctl", "mirror", "gfs:/buckets/open", "gfs:" + top],
+        ["chmod", *recursive, mode, mounted + path],
+        ["chown", *recursive, owner, mounted + path],
+        ["cp", "-a", local + "/.", mounted + top],
+        ["cp", "-a", mounted + "/buckets/open/.", mounted + top],
+        ["rsync", "-a", local + "/", mounted + top],
+        ("PUT", f"/{bucket}/dir/k"),
+        ("PUT", f"/{bucket}?acl=", {"x-amz-acl": "private"}),
+        ("DELETE", f"/{bucket}?policy="),
+        ("DELETE", f"/{bucket}?publicAccessBlock="),
+    ])
+
+
+@pytest.mark.root
+@pytest.mark.fuse
+def test_commands_that_grant_nothing_give_no_access(at, authority, make_mount, folder):
+    seed = int(os.environ.get("GFS_SEED", "1"))
+    rng = random.Random(seed)
+    mounted = make_mount(at.cluster).path
+    local = os.path.join(folder, "site")
+    os.makedirs(local + "/dir", 0o777)
+    write(local + "/index.html", b"hello")
+    at.ann.create_bucket(Bucket="open", ACL="public-read-write")
+    probes = make_buckets(at)
+
+    def access(bucket):
+        reload(at, bucket)
+        return {(user, method, rest) for user in ("bob", "eve", "anybody")
+                for method, rest in probes[bucket] if can(at, user, method, bucket, rest)}
+
+    granted = {bucket: access(bucket) for bucket in probes}
+    assert granted["private"] == {("bob", "GET", "/lent")}
+    assert ("bob", "GET", "") in granted["staff"] and ("eve", "GET", "/dir/k") in granted["public"]
+    succeeded = 0
+    for step in range(STEPS):
+        bucket = rng.choice(list(probes))
+        command = random_command(rng, bucket, local, mounted)
+        if isinstance(command, tuple):
+            succeeded += send(at, "ann", *command[:2], **dict(*command[2:]))[0] < 300
+        else:
+            if command[0] == "gfsctl":
+                command[:1] = os.path.join(BIN, "gfsctl"), "--master", at.cluster.master.addr
+            done = subprocess.run(command, capture_output=True, timeout=60 * SLOW)
+            succeeded += done.returncode == 0
+        assert not access(bucket) - granted[bucket], f"GFS_SEED={seed}, step {step}: {command}"
+    assert succeeded > STEPS * 2 // 3
