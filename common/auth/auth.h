@@ -243,6 +243,14 @@ ssize_t auth_tls_read(struct auth_tls *tls, const struct iovec *iov, int count);
 ssize_t auth_tls_write(struct auth_tls *tls, const struct iovec *iov, int count);
 size_t auth_tls_unsent(const struct auth_tls *tls);
 
+/* A user whose credentials were all revoked in the authority's directory. */
+struct auth_revoked_user {
+    char name[AUTH_NAME_BYTES];
+    int64_t revoked_s;
+};
+/* From the revocation list of the credential. False: it has no more. */
+bool auth_revoked_user(struct auth *auth, size_t index, struct auth_revoked_user *ret_user);
+
 /* ---- the authority ----------------------------------------------------------------------------
  * A directory with the authority's key, the credentials it issued, and a list of them. */
 struct auth_issued {

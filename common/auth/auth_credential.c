@@ -35,6 +35,7 @@ void auth_loaded_unref(struct auth_loaded *loaded)
     pthread_mutex_destroy(&loaded->verdicts.lock);
     OPENSSL_secure_clear_free(loaded->masters_key, AUTH_MASTERS_KEY_BYTES);
     free(loaded->certificate.data);
+    free(loaded->revoked_users);
     free(loaded);
 }
 
@@ -140,6 +141,27 @@ static enum gfs_err check_own(const char *path, const struct auth_pem *pem,
                       whose, ret_detail);
 }
 
+/* False: out of memory. */
+static bool find_revoked_users(const struct auth_pem *pem, struct auth_loaded *loaded)
+{
+    STACK_OF(X509_REVOKED) *list = sk_X509_CRL_num(pem->revoked) > 0
+                                       ? X509_CRL_get_REVOKED(sk_X509_CRL_value(pem->revoked, 0))
+                                       : NULL;
+    int count = list != NULL ? sk_X509_REVOKED_num(list) : 0;
+    loaded->revoked_users = calloc((size_t)count + 1, sizeof(*loaded->revoked_users));
+    for (int i = 0; loaded->revoked_users != NULL && i < count; i++) {
+        const X509_REVOKED *entry = sk_X509_REVOKED_value(list, i);
+        ASN1_IA5STRING *name = X509_REVOKED_get_ext_d2i(entry, NID_netscape_comment, NULL, NULL);
+        if (name != NULL) {
+            struct auth_revoked_user *user = &loaded->revoked_users[loaded->revoked_user_count++];
+            snprintf(user->name, sizeof(user->name), "%.*s", name->length, (char *)name->data);
+            user->revoked_s = auth_time_s(X509_REVOKED_get0_revocationDate(entry));
+        }
+        ASN1_IA5STRING_free(name);
+    }
+    return loaded->revoked_users != NULL;
+}
+
 static struct auth_loaded *make_loaded(struct auth_pem *pem)
 {
     struct auth_loaded *loaded = calloc(1, sizeof(*loaded));
@@ -160,7 +182,7 @@ static struct auth_loaded *make_loaded(struct auth_pem *pem)
         };
     }
     loaded->context = make_context(pem, &loaded->tickets);
-    if (loaded->context == NULL) {
+    if (loaded->context == NULL || !find_revoked_users(pem, loaded)) {
         auth_loaded_unref(loaded);
         return NULL;
     }
@@ -365,6 +387,17 @@ void auth_get_subject(struct auth *auth, struct auth_subject *ret_subject)
     pthread_mutex_lock(&auth->lock);
     *ret_subject = auth->loaded->subject;
     pthread_mutex_unlock(&auth->lock);
+}
+
+bool auth_revoked_user(struct auth *auth, size_t index, struct auth_revoked_user *ret_user)
+{
+    pthread_mutex_lock(&auth->lock);
+    bool exists = index < auth->loaded->revoked_user_count;
+    if (exists) {
+        *ret_user = auth->loaded->revoked_users[index];
+    }
+    pthread_mutex_unlock(&auth->lock);
+    return exists;
 }
 
 bool auth_masters_key(struct auth *auth, uint8_t ret_key[AUTH_MASTERS_KEY_BYTES])

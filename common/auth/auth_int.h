@@ -136,6 +136,8 @@ struct auth_loaded {
     uint8_t *masters_key; /* as in auth_pem */
     struct auth_schedule schedule;
     ProtobufCBinaryData certificate;
+    struct auth_revoked_user *revoked_users;
+    size_t revoked_user_count;
     bool trusts_any; /* a guest without authorities */
 };
 struct auth *auth_new_guest(struct auth_pem *pem, const struct auth_subject *subject);

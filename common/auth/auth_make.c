@@ -129,6 +129,25 @@ bool auth_add_revoked(X509_CRL *crl, const char *serial, int64_t revoked_s)
     return done;
 }
 
+/* Gives the last entry its user's name, unless that user has a valid credential again. */
+static bool name_user(X509_CRL *crl, const struct auth_issued *list, size_t count,
+                      const struct auth_subject *user)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (list[i].revoked_s == 0 && list[i].subject.role == AUTH_ROLE_USER &&
+            strcmp(list[i].subject.name, user->name) == 0) {
+            return true;
+        }
+    }
+    STACK_OF(X509_REVOKED) *entries = X509_CRL_get_REVOKED(crl);
+    X509_REVOKED *last = sk_X509_REVOKED_value(entries, sk_X509_REVOKED_num(entries) - 1);
+    ASN1_IA5STRING *name = ASN1_IA5STRING_new();
+    bool done = name != NULL && ASN1_STRING_set(name, user->name, -1) == 1 &&
+                X509_REVOKED_add1_ext_i2d(last, NID_netscape_comment, name, 0, 0) == 1;
+    ASN1_IA5STRING_free(name);
+    return done;
+}
+
 X509_CRL *auth_make_revoked(const struct auth_issued *list, size_t count, const struct auth_pem *by)
 {
     X509_CRL *crl = X509_CRL_new();
@@ -138,7 +157,9 @@ X509_CRL *auth_make_revoked(const struct auth_issued *list, size_t count, const 
                 X509_CRL_set1_lastUpdate(crl, X509_get0_notBefore(by->cert)) == 1;
 
     for (size_t i = 0; done && i < count; i++)
-        done = !list[i].revoked_s || auth_add_revoked(crl, list[i].serial, list[i].revoked_s);
+        done = !list[i].revoked_s || (auth_add_revoked(crl, list[i].serial, list[i].revoked_s) &&
+                                      (list[i].subject.role != AUTH_ROLE_USER ||
+                                       name_user(crl, list, count, &list[i].subject)));
     if (done && X509_CRL_sort(crl) == 1 && X509_CRL_sign(crl, by->key, EVP_sha256()) > 0)
         return crl;
     X509_CRL_free(crl);

@@ -247,6 +247,7 @@ static void on_tick(struct loop_timer *timer)
             service_yield_tick(service);
             service_format_tick(service);
             service_ca_tick(service);
+            service_access_keys_tick(service);
             early_tick(service);
             drop_anonymous(service);
             begin_collect(service);

@@ -102,7 +102,9 @@ def test_failures_name_the_next_step(site, tmp_path):
     assert_refused(gfsctl(tmp_path, "--timeout", "300ms", "login", token), "--master")
     path = site.login(site.token("ned"), "ned.cred")
     site.ok("s3", "key", "add", "ned")
-    assert "gfsctl s3 key rm ned" in site.ok("ca", "revoke", "ned").err
+    site.ok("s3", "key", "add", "nell", "--uid", "1234")
+    assert not site.ok("ca", "revoke", "ned").err
+    assert [key["user"] for key in site.json("s3", "key", "ls")] == ["nell"]
     assert_refused(site.ctl("ca", "renew", path), path)
 
 

@@ -210,3 +210,11 @@ def test_commands_that_grant_nothing_give_no_access(at, authority, make_mount, f
             succeeded += done.returncode == 0
         assert not access(bucket) - granted[bucket], f"GFS_SEED={seed}, step {step}: {command}"
     assert succeeded > STEPS * 2 // 3
+
+
+def test_revoking_in_the_directory_of_the_ca_removes_the_users_keys(at, authority):
+    authority.user("bob")
+    authority.revoke("bob")
+    at.cluster.master.restart()
+    wait_until(lambda: send(at, "bob", "GET", "/")[0] == 403, "the key is refused")
+    assert sorted(key["user"] for key in at.cluster.json("s3", "key", "ls")) == ["ann", "eve"]

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "master/service/keys/keys.h"
 #include "service_ca_impl.h"
 
 #define PAGE_RECORDS 256U
@@ -193,6 +194,23 @@ static void parse_revoke(struct request *request)
     request->op_id = ((const Gfs__CaRevokeRequest *)request->msg)->op_id;
 }
 
+/* A machine may have the name of a user who has only S3 keys. */
+static bool is_user(const struct ca *ca, const char *name)
+{
+    const struct ca_table *credentials = &ca->tables[CA_CREDENTIALS];
+    const struct ca_table *tokens = &ca->tables[CA_TOKENS];
+    for (size_t i = 0; i < credentials->count + tokens->count; i++) {
+        const Gfs__CaSubject *subject =
+            i < credentials->count
+                ? ((const Gfs__CaCredential *)credentials->list[i])->subject
+                : ((const Gfs__CaToken *)tokens->list[i - credentials->count])->subject;
+        if (subject->role == AUTH_ROLE_USER && strcmp(subject->name, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static enum gfs_err apply_revoke(struct op *op, struct request *request)
 {
     const Gfs__CaRevokeRequest *msg = request->msg;
@@ -207,6 +225,9 @@ static enum gfs_err apply_revoke(struct op *op, struct request *request)
         auth_get_subject(op->service->parts.options->auth, &leader);
     }
     err = is_token ? ca_token_revoke(&step, msg->name) : ca_revoke(&step, msg->name, leader.name);
+    if (err == GFS_OK && !is_token && is_user(step.ca, msg->name)) {
+        err = key_table_revoke(op->service, msg->name, INT64_MAX);
+    }
     if (err == GFS_OK) {
         service_event(op->service, is_token ? EVENT_TOKEN_REVOKED : EVENT_CREDENTIAL_REVOKED,
                       "%s=%s by=%s", is_token ? "token" : "name", msg->name,

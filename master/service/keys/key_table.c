@@ -6,6 +6,8 @@
 #include "gfs_object.h"
 #include "key_secret.h"
 
+#define REVOKED_PER_TICK 16U
+
 #define RECORD_KEY_MAX_BYTES (1U + GFS_S3_ACCESS_KEY_MAX_BYTES)
 
 struct limit_use service_access_keys_use(const struct service *service)
@@ -159,7 +161,8 @@ size_t key_table_count_of_user(const struct service *service, const char *user)
     return count;
 }
 
-enum gfs_err key_table_remove(struct service *service, const char *name, bool is_id)
+static enum gfs_err remove_until(struct service *service, const char *name, bool is_id,
+                                 int64_t until_ms)
 {
     struct service_access_keys *keys = service->access_keys;
     size_t count = is_id ? 1 : key_table_count_of_user(service, name), kept = 0;
@@ -171,7 +174,8 @@ enum gfs_err key_table_remove(struct service *service, const char *name, bool is
     for (size_t i = 0; i < keys->count; i++) {
         struct access_key *key = &keys->list[i];
         uint8_t stored[RECORD_KEY_MAX_BYTES];
-        if (strcmp(is_id ? key->id : key->record->name, name) == 0) {
+        if (strcmp(is_id ? key->id : key->record->name, name) == 0 &&
+            key->record->created_ms <= until_ms) {
             changes_delete(&service->changes, stored, record_key(key->id, stored));
             release(key);
         } else {
@@ -180,4 +184,40 @@ enum gfs_err key_table_remove(struct service *service, const char *name, bool is
     }
     keys->count = kept;
     return GFS_OK;
+}
+
+enum gfs_err key_table_remove(struct service *service, const char *name, bool is_id)
+{
+    return remove_until(service, name, is_id, INT64_MAX);
+}
+
+enum gfs_err key_table_revoke(struct service *service, const char *user, int64_t until_ms)
+{
+    size_t before = service->access_keys->count;
+    enum gfs_err err = remove_until(service, user, false, until_ms);
+    if (service->access_keys->count < before) {
+        service_event(service, EVENT_ACCESS_KEY_REMOVED, "user=%s count=%zu", user,
+                      before - service->access_keys->count);
+    }
+    return err;
+}
+
+/* It goes round the list, so a failure is made up for, as is a restore from an older backup. */
+void service_access_keys_tick(struct service *service)
+{
+    struct service_access_keys *keys = service->access_keys;
+    struct auth *auth = service->parts.options->auth;
+    struct auth_revoked_user user;
+    for (unsigned i = 0;
+         auth != NULL && i < REVOKED_PER_TICK && !journal_full(service->parts.journal); i++) {
+        if (!auth_revoked_user(auth, keys->next_revoked++, &user)) {
+            keys->next_revoked = 0;
+            return;
+        }
+        if (key_table_count_of_user(service, user.name) > 0 &&
+            key_table_revoke(service, user.name, user.revoked_s * 1000 + 999) == GFS_OK &&
+            !changes_empty(&service->changes)) {
+            journal_append(service->parts.journal, &service->changes, NULL);
+        }
+    }
 }

@@ -19,11 +19,18 @@ struct service_access_keys {
     /* The last gateway of an older release that fetched a key, and when; "": none. */
     char older_gateway[ADDR_TEXT_MAX_BYTES];
     uint64_t older_gateway_ms;
+    size_t next_revoked; /* the index for auth_revoked_user */
 };
 
 enum gfs_err service_access_keys_init(struct service *service) GFS_MUST_CHECK;
 void service_access_keys_free(struct service *service);
 struct limit_use service_access_keys_use(const struct service *service);
+
+/* Removes the keys that users had when the authority's directory revoked them. */
+void service_access_keys_tick(struct service *service);
+/* Removes the keys of a revoked user that were made until then, and fills service->changes. */
+enum gfs_err key_table_revoke(struct service *service, const char *user,
+                              int64_t until_ms) GFS_MUST_CHECK;
 
 /* The index of the first key whose id is above this one. */
 size_t key_table_after(const struct service *service, const char *id);
