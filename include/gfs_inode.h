@@ -146,6 +146,8 @@ struct gfs_inode_attr {
     bool object_lock;
     uint16_t retention_days;
     uint16_t retention_years;
+    /* It can still be renamed and given an mtime. Setting its retention ends that. */
+    bool retention_in_grace;
 };
 
 /* With a base, the whole path may also be ".", for any inode, or "..", for a directory's parent. */

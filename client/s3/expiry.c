@@ -308,14 +308,20 @@ static void scan_bucket(struct expiry *expiry, const char *name, const struct gf
     }
 }
 
-/* Finding a bucket records its sharing, which must not wait for its first request. */
+/* At the start. Finding a bucket records its sharing, which must not wait for its first request. */
 static void find_bucket(struct expiry *expiry, const char *name)
 {
     struct request request;
     const struct bucket *bucket = NULL;
     request_init(&request, expiry->gateway);
-    enum s3_err ignored = bucket_find(&request, name, &bucket);
-    (void)ignored;
+    const char *warning = bucket_find(&request, name, &bucket) == S3_OK
+                              ? iam_policy_warning(bucket->access.policy)
+                              : NULL;
+    if (warning != NULL) {
+        log_event(LOG_WARN, "s3_policy", "bucket=%s mistake=\"%s\"",
+                  request_url_encode(&request, name, ""),
+                  request_url_encode(&request, warning, " ':/*,;"));
+    }
     request_release(&request);
 }
 

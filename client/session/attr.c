@@ -86,6 +86,7 @@ enum gfs_err attr_take_inode(const Gfs__Attr *attr, struct gfs_inode_attr *ret_a
         .retention_mode = (uint8_t)attr->retention_mode,
         .legal_hold = attr->legal_hold,
         .is_retained = attr->is_retained,
+        .retention_in_grace = attr->retention_in_grace,
         .object_lock = attr->object_lock,
         .retention_days = (uint16_t)attr->retention_days,
         .retention_years = (uint16_t)attr->retention_years,

@@ -248,6 +248,7 @@ bool condition_parse(struct parse *parse, const cJSON *element, const struct con
     const struct condition *list = NULL;
     for (const cJSON *block = element->child; block != NULL; block = block->next) {
         struct condition shared = {0};
+        parse->item = block;
         if (!parse_operator(block->string, &shared)) {
             return document_fail(parse, "The condition operator '%.80s' is not supported.",
                                  block->string);
@@ -256,6 +257,7 @@ bool condition_parse(struct parse *parse, const cJSON *element, const struct con
             return document_fail(parse, "%s must be an object with condition keys.", block->string);
         }
         for (const cJSON *member = block->child; member != NULL; member = member->next) {
+            parse->item = member;
             if (cJSON_GetObjectItemCaseSensitive(block, member->string) != member) {
                 return document_fail(parse, "'%.80s' is given twice; list its values in an array.",
                                      member->string);

@@ -68,6 +68,11 @@ bool iam_policy_is_public(const struct iam_policy *policy)
     return policy != NULL && policy->is_public;
 }
 
+const char *iam_policy_warning(const struct iam_policy *policy)
+{
+    return policy != NULL ? policy->warning : NULL;
+}
+
 bool iam_policy_uses(const struct iam_policy *policy, enum iam_key key)
 {
     return policy != NULL && (policy->used_keys & IAM_KEY_BIT(key)) != 0;
@@ -86,23 +91,74 @@ char *document_copy(struct parse *parse, const char *text, size_t len_bytes)
     return memcpy(document_alloc(parse, len_bytes + 1), text, len_bytes);
 }
 
-bool document_fail(struct parse *parse, const char *fmt, ...)
+/* Counts the names and strings in front of the item, and returns whether it was among these. */
+static bool count_strings(const cJSON *list, const cJSON *item, size_t *inout_count)
 {
-    int used = 0;
-    if (parse->statement_number > 0) {
-        used = snprintf(parse->message, sizeof(parse->message),
-                        "Statement %zu: ", parse->statement_number);
+    for (; list != NULL && list != item; list = list->next) {
+        *inout_count += (size_t)(list->string != NULL) + (size_t)(cJSON_IsString(list) != 0);
+        if (count_strings(list->child, item, inout_count)) {
+            return true;
+        }
     }
-    va_list args;
-    va_start(args, fmt);
-    vsnprintf(parse->message + used, sizeof(parse->message) - (size_t)used, fmt, args);
-    va_end(args);
+    return list != NULL;
+}
+
+/* cJSON keeps no positions, so this is the line of the first string of the item. */
+static size_t line_of_item(const struct parse *parse)
+{
+    size_t before = 0;
+    count_strings(parse->root, parse->item, &before);
+    size_t line = 1;
+    size_t quotes = 0;
+    for (size_t i = 0; i < parse->len_bytes && quotes <= 2 * before; i++) {
+        line += parse->json[i] == '\n';
+        quotes += parse->json[i] == '"';
+        i += parse->json[i] == '\\';
+    }
+    return line;
+}
+
+__attribute__((format(printf, 2, 0))) static void set_message(struct parse *parse, const char *fmt,
+                                                              va_list args)
+{
+    char text[IAM_MESSAGE_BYTES];
+    char statement[48] = "";
+    char line[32] = "";
+    vsnprintf(text, sizeof(text), fmt, args);
+    if (parse->statement_number > 0) {
+        snprintf(statement, sizeof(statement), "Statement %zu: ", parse->statement_number);
+    }
+    if (parse->item != NULL) {
+        snprintf(line, sizeof(line), " See line %zu.", line_of_item(parse));
+    }
+    int room = (int)(sizeof(parse->message) - strlen(statement) - strlen(line) - 1);
+    snprintf(parse->message, sizeof(parse->message), "%s%.*s%s", statement, room, text, line);
     for (char *at = parse->message; *at != '\0'; at++) {
         if ((unsigned char)*at < ' ' || *at == 0x7f) {
             *at = '?';
         }
     }
+}
+
+bool document_fail(struct parse *parse, const char *fmt, ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    set_message(parse, fmt, args);
+    va_end(args);
     return false;
+}
+
+bool document_mistake(struct parse *parse, const char *fmt, ...)
+{
+    if (parse->policy->warning == NULL) {
+        va_list args;
+        va_start(args, fmt);
+        set_message(parse, fmt, args);
+        va_end(args);
+        parse->policy->warning = document_copy(parse, parse->message, strlen(parse->message));
+    }
+    return !parse->is_new;
 }
 
 size_t document_count(const cJSON *element)

@@ -13,12 +13,19 @@ struct iam_policy {
     size_t statement_count;
     uint64_t used_keys; /* IAM_KEY_BITs */
     bool is_public;
+    const char *warning;
 };
 
 struct parse {
     struct iam_policy *policy;
     bool has_variables;      /* the Version is 2012-10-17 */
     size_t statement_number; /* from 1; 0: outside of the statements */
+    bool is_new;             /* a mistake is an error */
+    bool is_in_deny;
+    const char *json;
+    size_t len_bytes;
+    const cJSON *root;
+    const cJSON *item; /* whose line a message gives; NULL: none */
     char message[IAM_MESSAGE_BYTES];
 };
 
@@ -27,6 +34,9 @@ void *document_alloc(struct parse *parse, size_t bytes);
 char *document_copy(struct parse *parse, const char *text, size_t len_bytes);
 /* Sets the message, and returns false. */
 bool document_fail(struct parse *parse, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* For what can never match. The same in a new policy; a stored one gets a warning instead. */
+bool document_mistake(struct parse *parse, const char *fmt, ...)
+    __attribute__((format(printf, 2, 3)));
 /* An element holds one value or an array of them. These walk over either. */
 size_t document_count(const cJSON *element);
 const cJSON *document_first(const cJSON *element);

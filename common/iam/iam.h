@@ -4,6 +4,8 @@
  *
  * A parsed policy never changes, so threads can share it. The parser refuses every element, action,
  * operator and condition key that it does not know, because a misspelled Deny would deny nothing.
+ * A part that is valid but can never match is a mistake: it is refused in a new policy, and gives a
+ * stored one a warning.
  */
 #ifndef COMMON_IAM_H
 #define COMMON_IAM_H
@@ -46,10 +48,10 @@ struct iam_policy;
 
 /* These return INVAL for an invalid policy, and then set only ret_message, to a sentence. */
 
-/* The policy of an access key or a session. Its statements have no Principal. */
+/* The stored policy of an access key or a session. Its statements have no Principal. */
 enum gfs_err iam_parse_identity(const char *json, size_t len_bytes, struct iam_policy **ret_policy,
                                 char ret_message[IAM_MESSAGE_BYTES]) GFS_MUST_CHECK;
-/* Checks such a policy, and removes the white space outside of its strings. */
+/* Checks a new one, and removes a byte order mark and the white space outside of its strings. */
 enum gfs_err iam_compact_identity(char *inout_json,
                                   char ret_message[IAM_MESSAGE_BYTES]) GFS_MUST_CHECK;
 /* A NULL bucket skips the checks that only catch mistakes, such as a Resource in another bucket. */
@@ -68,6 +70,10 @@ void iam_policy_free(struct iam_policy *policy);
 
 /* Whether it allows something to everybody, without a condition that fixes the user or network. */
 bool iam_policy_is_public(const struct iam_policy *policy);
+/* The first mistake of a stored policy; NULL: it has none. Accepts NULL. */
+const char *iam_policy_warning(const struct iam_policy *policy);
+/* The length of the byte order mark that begins the text, or 0. */
+size_t iam_mark_bytes(const char *json, size_t len_bytes);
 /* Whether a condition or a variable names the key. */
 bool iam_policy_uses(const struct iam_policy *policy, enum iam_key key);
 

@@ -70,6 +70,12 @@ bool pattern_parse(struct parse *parse, const char *text, uint32_t flags,
     struct piece pieces[PATTERN_PIECES_MAX] = {0};
     size_t count = 0;
     bool is_fixed = true;
+    if ((flags & PATTERN_VARIABLES) != 0 && !parse->has_variables && parse->is_in_deny &&
+        (strcasestr(text, "${aws:") != NULL || strcasestr(text, "${s3:") != NULL) &&
+        !document_mistake(parse, "The variable in '%.80s' needs \"Version\": \"2012-10-17\".",
+                          text)) {
+        return false;
+    }
     for (const char *at = text; *at != '\0'; count++) {
         if (count == PATTERN_PIECES_MAX) {
             return document_fail(parse, "'%.80s' has too many wildcards and variables.", text);

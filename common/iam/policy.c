@@ -6,6 +6,34 @@
 #include "common/base/base.h"
 #include "statement.h"
 
+size_t iam_mark_bytes(const char *json, size_t len_bytes)
+{
+    return len_bytes >= 3 && memcmp(json, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+}
+
+/* cJSON accepts these, but no name of a request would match. */
+static bool check_characters(struct parse *parse, const char *text)
+{
+    size_t line = 1;
+    bool is_in_string = false;
+    for (size_t len = 0; *text != '\0'; text += len) {
+        len = utf8_len((const unsigned char *)text);
+        if (len == 0) {
+            return document_mistake(parse, "Line %zu is not UTF-8; save the policy as UTF-8.",
+                                    line);
+        }
+        if (is_in_string && (unsigned char)*text < ' ') {
+            return document_mistake(parse,
+                                    "A string in line %zu has a line break or a control character.",
+                                    line);
+        }
+        line += *text == '\n';
+        is_in_string ^= *text == '"';
+        len += text[0] == '\\' && (text[1] == '"' || text[1] == '\\');
+    }
+    return true;
+}
+
 /* cJSON recurses for each level, and cuts a string at a NUL. */
 static bool check_text(struct parse *parse, const char *json, size_t len_bytes)
 {
@@ -15,7 +43,11 @@ static bool check_text(struct parse *parse, const char *json, size_t len_bytes)
     int depth = 0;
     bool is_in_string = false;
     for (size_t i = 0; i < len_bytes; i++) {
-        if (json[i] == '\0' || (len_bytes - i >= 6 && memcmp(json + i, "\\u0000", 6) == 0)) {
+        if (json[i] == '\0') {
+            return document_fail(parse,
+                                 "The policy has a NUL byte, as UTF-16 does; save it as UTF-8.");
+        }
+        if (len_bytes - i >= 6 && memcmp(json + i, "\\u0000", 6) == 0) {
             return document_fail(parse, "A policy cannot contain a NUL character.");
         }
         if (json[i] == '"') {
@@ -54,7 +86,12 @@ static cJSON *parse_json(struct parse *parse, const char *json, size_t len_bytes
     for (const char *at = json; at < end; at++) {
         line += *at == '\n';
     }
-    document_fail(parse, "The policy is not valid JSON, in line %zu.", line);
+    bool is_odd = false; /* cJSON stops at the character, or just after it */
+    for (const char *at = end > json ? end - 1 : end; at <= end && at < json + len_bytes; at++) {
+        is_odd |= (unsigned char)*at > 0x7f;
+    }
+    document_fail(parse, "The policy is not valid JSON, in line %zu.%s", line,
+                  is_odd ? " It has a typographic quote, a no-break space or the like there." : "");
     return NULL;
 }
 
@@ -82,6 +119,7 @@ static bool parse_document(struct parse *parse, const cJSON *root,
     const cJSON *item = document_first(element);
     for (size_t i = 0; i < count; i++, item = item->next) {
         parse->statement_number = i + 1;
+        parse->item = item;
         if (!statement_parse(parse, item, rules, &statements[i])) {
             return false;
         }
@@ -97,10 +135,16 @@ static enum gfs_err parse_policy(const char *json, size_t len_bytes,
                                  struct iam_policy **ret_policy,
                                  char ret_message[IAM_MESSAGE_BYTES])
 {
-    struct parse parse = {.policy = need_memory(sizeof(*parse.policy))};
+    struct parse parse = {.policy = need_memory(sizeof(*parse.policy)),
+                          .is_new = rules->is_new,
+                          .json = json,
+                          .len_bytes = len_bytes};
     *parse.policy = (struct iam_policy){.references = 1};
     cJSON *root = parse_json(&parse, json, len_bytes);
-    bool is_valid = root != NULL && parse_document(&parse, root, rules);
+    parse.root = root;
+    bool is_valid = root != NULL &&
+                    check_characters(&parse, document_copy(&parse, json, len_bytes)) &&
+                    parse_document(&parse, root, rules);
     cJSON_Delete(root);
     if (!is_valid) {
         assert(parse.message[0] != '\0');
@@ -119,10 +163,35 @@ enum gfs_err iam_parse_identity(const char *json, size_t len_bytes, struct iam_p
     return parse_policy(json, len_bytes, &rules, ret_policy, ret_message);
 }
 
+enum gfs_err iam_compact_identity(char *inout_json, char ret_message[IAM_MESSAGE_BYTES])
+{
+    const struct statement_rules rules = {.is_new = true};
+    size_t len_bytes = strlen(inout_json);
+    struct iam_policy *policy = NULL;
+    enum gfs_err err = parse_policy(inout_json, len_bytes, &rules, &policy, ret_message);
+    if (err != GFS_OK) {
+        return err;
+    }
+    iam_policy_free(policy);
+    char *out = inout_json;
+    bool is_in_string = false, is_escaped = false;
+    for (const char *at = inout_json + iam_mark_bytes(inout_json, len_bytes); *at != '\0'; at++) {
+        is_in_string ^= *at == '"' && !is_escaped;
+        is_escaped = *at == '\\' && !is_escaped;
+        if (is_in_string || (unsigned char)*at > ' ') {
+            *out++ = *at;
+        }
+    }
+    *out = '\0';
+    return GFS_OK;
+}
+
 enum gfs_err iam_parse_bucket(const char *json, size_t len_bytes, const char *bucket,
                               struct iam_policy **ret_policy, char ret_message[IAM_MESSAGE_BYTES])
 {
-    const struct statement_rules rules = {.has_principal = true, .bucket = bucket};
+    const struct statement_rules rules = {.has_principal = true,
+                                          .is_new = bucket != NULL,
+                                          .bucket = bucket};
     return parse_policy(json, len_bytes, &rules, ret_policy, ret_message);
 }
 

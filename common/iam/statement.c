@@ -1,5 +1,7 @@
 #include "statement.h"
 
+#include <ctype.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +15,20 @@ static const enum resource_kind RESOURCE_KINDS[IAM_ACTION_COUNT] = {
 #define IAM_ACTION(name, text, resource) [IAM_##name] = ON_##resource,
 #include "actions.tbl"
 #undef IAM_ACTION
+};
+
+#define ON_ANYTHING (ON_SERVICE | ON_BUCKET | ON_OBJECT)
+
+/* A Deny of the first also denies the second, or a version id would be a way around it. */
+static const enum iam_action FOR_VERSIONS[][2] = {
+    {IAM_DELETE_OBJECT, IAM_DELETE_OBJECT_VERSION},
+    {IAM_DELETE_OBJECT_TAGGING, IAM_DELETE_OBJECT_VERSION_TAGGING},
+    {IAM_GET_OBJECT, IAM_GET_OBJECT_VERSION},
+    {IAM_GET_OBJECT_ACL, IAM_GET_OBJECT_VERSION_ACL},
+    {IAM_GET_OBJECT_TAGGING, IAM_GET_OBJECT_VERSION_TAGGING},
+    {IAM_LIST_BUCKET, IAM_LIST_BUCKET_VERSIONS},
+    {IAM_PUT_OBJECT_ACL, IAM_PUT_OBJECT_VERSION_ACL},
+    {IAM_PUT_OBJECT_TAGGING, IAM_PUT_OBJECT_VERSION_TAGGING},
 };
 
 struct named_user {
@@ -34,6 +50,7 @@ bool statement_check_members(struct parse *parse, const cJSON *object, const cha
             name++;
         }
         if (*name == NULL) {
+            parse->item = member;
             return document_fail(parse, "The element '%.80s' is unknown.", member->string);
         }
         if (cJSON_GetObjectItemCaseSensitive(object, *name) != member) {
@@ -60,6 +77,7 @@ static const cJSON *find_either(struct parse *parse, const cJSON *object, const 
 
 static bool check_strings(struct parse *parse, const cJSON *element)
 {
+    parse->item = element;
     size_t count = document_count(element);
     bool is_valid = count > 0;
     const cJSON *item = document_first(element);
@@ -98,6 +116,12 @@ static bool add_user(struct parse *parse, const char *text, struct statement *st
                              "The principal '%.80s' is not \"*\", a user's name, a uid, "
                              "arn:aws:iam::UID:root or arn:aws:iam:::user/NAME.",
                              text);
+    }
+    for (size_t i = 0; i < len; i++) {
+        if ((name[i] <= ' ' || name[i] > '~' || strchr(",/$", name[i]) != NULL) &&
+            !document_mistake(parse, "No user can have the name '%.80s'.", text)) {
+            return false;
+        }
     }
     struct named_user *user = document_alloc(parse, sizeof(*user));
     if (is_account && strspn(name, "0123456789") == len) {
@@ -141,6 +165,7 @@ static bool parse_principal(struct parse *parse, const cJSON *object, struct sta
         }
         const cJSON *item = document_first(kind);
         for (size_t left = document_count(kind); left > 0; left--, item = item->next) {
+            parse->item = item;
             if (!add_user(parse, item->valuestring, statement)) {
                 return false;
             }
@@ -165,6 +190,21 @@ static bool names_caller(const struct statement *statement, const struct iam_req
 
 /* ---- actions ---- */
 
+/* SERVICE:NAME. In a Deny, an action of S3 after another service is taken for a typing mistake. */
+static bool is_of_other_service(const char *text, enum iam_effect effect)
+{
+    const char *name = strchr(text, ':') + 1;
+    bool is_valid = name > text + 1 && *name != '\0' && strchr(name, ':') == NULL;
+    for (const char *at = text; *at != '\0'; at++) {
+        is_valid &= isalnum((unsigned char)*at) || strchr(":-*?", *at) != NULL;
+    }
+    bool may_be_typo = effect == IAM_DENY && strncasecmp(text, "s3-", strlen("s3-")) != 0;
+    for (enum iam_action action = IAM_NO_ACTION + 1; action < IAM_ACTION_COUNT; action++) {
+        is_valid &= !may_be_typo || strcasecmp(name, iam_action_name(action) + strlen("s3:")) != 0;
+    }
+    return is_valid;
+}
+
 static bool add_actions(struct parse *parse, const char *text, const struct statement_rules *rules,
                         struct statement *statement)
 {
@@ -172,14 +212,18 @@ static bool add_actions(struct parse *parse, const char *text, const struct stat
     if (!pattern_parse(parse, text, PATTERN_WILDCARDS | PATTERN_ANY_CASE, &pattern)) {
         return false;
     }
-    /* A user's policy may be about other services too. */
-    bool is_known = !rules->has_principal && strchr(text, ':') != NULL &&
-                    strncasecmp(text, "s3:", strlen("s3:")) != 0;
+    bool is_known = false;
     for (enum iam_action action = IAM_NO_ACTION + 1; action < IAM_ACTION_COUNT; action++) {
         if (pattern_matches(&pattern, iam_action_name(action), NULL)) {
             statement->actions[action] = true;
             is_known = true;
         }
+    }
+    /* A user's policy may be about other services too. */
+    if (!is_known && !rules->has_principal && strchr(text, ':') != NULL &&
+        strncasecmp(text, "s3:", strlen("s3:")) != 0) {
+        return is_of_other_service(text, statement->effect) ||
+               document_mistake(parse, "The action '%.80s' is unknown.", text);
     }
     return is_known || document_fail(parse, "The action '%.80s' is unknown.", text);
 }
@@ -194,12 +238,17 @@ static bool parse_actions(struct parse *parse, const cJSON *object,
     }
     const cJSON *item = document_first(element);
     for (size_t left = document_count(element); left > 0; left--, item = item->next) {
+        parse->item = item;
         if (!add_actions(parse, item->valuestring, rules, statement)) {
             return false;
         }
     }
     for (enum iam_action action = IAM_NO_ACTION + 1; action < IAM_ACTION_COUNT; action++) {
         statement->actions[action] ^= is_not;
+    }
+    for (size_t i = 0; i < sizeof(FOR_VERSIONS) / sizeof(FOR_VERSIONS[0]); i++) {
+        statement->actions[FOR_VERSIONS[i][1]] |=
+            statement->effect == IAM_DENY && !is_not && statement->actions[FOR_VERSIONS[i][0]];
     }
     return true;
 }
@@ -223,6 +272,94 @@ static uint32_t kinds_in_bucket(struct parse *parse, const char *arn, const char
         return ON_OBJECT;
     }
     return strchr(name, '*') != NULL ? ON_BUCKET | ON_OBJECT : ON_BUCKET;
+}
+
+/* The same in any bucket. 0: it is malformed, or of another service. */
+static uint32_t kinds_of(struct parse *parse, const char *arn)
+{
+    static const char *const fields[] = {"arn", "aws", "s3", "", ""};
+    char *rest = document_copy(parse, arn, strlen(arn));
+    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
+        const char *field = strsep(&rest, ":");
+        if (fnmatch(field, fields[i], 0) != 0 || rest == NULL) {
+            /* A star also matches colons. */
+            size_t len = strcspn(arn, "*");
+            return rest == NULL && arn[len] == '*' && strncmp(arn, IAM_ARN_PREFIX, len) == 0
+                       ? ON_ANYTHING
+                       : 0;
+        }
+    }
+    const char *name = strsep(&rest, "/");
+    if (strstr(name, "${") != NULL) {
+        return rest != NULL ? ON_OBJECT : ON_ANYTHING;
+    }
+    bool is_valid = name[0] != '\0' && name[0] != ' ' && name[strlen(name) - 1] != ' ';
+    for (const char *at = name; *at != '\0'; at++) {
+        is_valid &= (unsigned char)*at >= ' ' && *at != ':' && *at != '\\';
+    }
+    if (!is_valid || rest != NULL) {
+        return is_valid && *rest != '\0' ? ON_OBJECT : 0;
+    }
+    return strchr(name, '*') != NULL ? ON_ANYTHING : ON_BUCKET;
+}
+
+/* Whether one of the statement's Actions is no action of S3, or matches more than those. */
+static bool names_other_service(const cJSON *object)
+{
+    const cJSON *element = cJSON_GetObjectItemCaseSensitive(object, "Action");
+    const cJSON *item = document_first(element);
+    bool is_named = element == NULL;
+    for (size_t left = document_count(element); left > 0; left--, item = item->next) {
+        is_named |= strncasecmp(item->valuestring, "s3:", strlen("s3:")) != 0;
+    }
+    return is_named;
+}
+
+static bool check_arn(struct parse *parse, const cJSON *object, const char *arn)
+{
+    bool is_of_s3 = fnmatch("arn:*:[Ss]3:*", arn, 0) == 0 || fnmatch("arn:[Ss]3:*", arn, 0) == 0;
+    return kinds_of(parse, arn) != 0 || (!is_of_s3 && names_other_service(object)) ||
+           document_mistake(parse,
+                            "The resource '%.80s' can never match; write " IAM_ARN_PREFIX
+                            "BUCKET or " IAM_ARN_PREFIX "BUCKET/KEY, where KEY may be *.",
+                            arn);
+}
+
+/* Each Action of a Deny must apply to one of its resources. At MinIO, BUCKET/ and a star also cover
+ * the bucket, so a Deny of that alone for all actions has two meanings. */
+static bool check_deny(struct parse *parse, const cJSON *object, uint32_t kinds, bool has_all_keys)
+{
+    const cJSON *element = cJSON_GetObjectItemCaseSensitive(object, "Action");
+    const cJSON *item = document_first(element);
+    bool is_ambiguous =
+        has_all_keys && (kinds & ON_BUCKET) == 0 && !cJSON_HasObjectItem(object, "Condition");
+    for (size_t left = document_count(element); left > 0; left--, item = item->next) {
+        uint32_t needed = 0;
+        for (enum iam_action action = IAM_NO_ACTION + 1; action < IAM_ACTION_COUNT; action++) {
+            if (fnmatch(item->valuestring, iam_action_name(action), FNM_CASEFOLD) == 0) {
+                needed |= RESOURCE_KINDS[action];
+            }
+        }
+        parse->item = item;
+        if ((needed != 0 ? (needed & kinds) == 0 : (kinds & ON_SERVICE) == 0) &&
+            !document_mistake(
+                parse,
+                "The action '%.60s' applies to no Resource. A bucket is " IAM_ARN_PREFIX
+                "BUCKET, and its objects are " IAM_ARN_PREFIX "BUCKET/*.",
+                item->valuestring)) {
+            return false;
+        }
+        if (is_ambiguous &&
+            fnmatch(item->valuestring, iam_action_name(IAM_LIST_BUCKET), FNM_CASEFOLD) == 0 &&
+            !document_mistake(
+                parse,
+                "'%.40s' on BUCKET/* does not deny listing or configuring the bucket. "
+                "Add the Resource " IAM_ARN_PREFIX "BUCKET, or write s3:*Object*.",
+                item->valuestring)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 static bool check_actions_apply(struct parse *parse, const struct statement *statement,
@@ -267,9 +404,11 @@ static bool parse_resources(struct parse *parse, const cJSON *object,
     statement->resources =
         document_alloc(parse, statement->resource_count * sizeof(*statement->resources));
     uint32_t all_kinds = 0;
+    bool has_all_keys = false;
     const cJSON *item = document_first(element);
     for (size_t i = 0; i < statement->resource_count; i++, item = item->next) {
         const char *arn = item->valuestring;
+        parse->item = item;
         if (strcmp(arn, "*") != 0 && !has_prefix(arn, "arn:")) {
             return document_fail(parse,
                                  "The resource '%.80s' is not an ARN such as " IAM_ARN_PREFIX
@@ -284,15 +423,23 @@ static bool parse_resources(struct parse *parse, const cJSON *object,
                            &statement->resources[i])) {
             return false;
         }
-        uint32_t kinds = bucket != NULL ? kinds_in_bucket(parse, arn, bucket) : ON_SERVICE;
-        if (kinds == 0) {
+        uint32_t kinds =
+            bucket != NULL ? kinds_in_bucket(parse, arn, bucket) : kinds_of(parse, arn);
+        if (kinds == 0 && bucket != NULL) {
             return document_fail(parse, "The resource '%.80s' is not in the bucket %.63s.", arn,
                                  bucket);
         }
-        all_kinds |= kinds;
+        if (!check_arn(parse, object, arn)) {
+            return false;
+        }
+        all_kinds |= kinds != 0 ? kinds : ON_SERVICE; /* another one */
+        has_all_keys |= strcmp(arn + strcspn(arn, "/"), "/*") == 0;
     }
-    return bucket == NULL || statement->is_not_resource ||
-           check_actions_apply(parse, statement, all_kinds, bucket);
+    if (statement->is_not_resource) {
+        return true;
+    }
+    return (bucket == NULL || check_actions_apply(parse, statement, all_kinds, bucket)) &&
+           (statement->effect != IAM_DENY || check_deny(parse, object, all_kinds, has_all_keys));
 }
 
 static bool names_resource(const struct statement *statement, const struct iam_request *request)
@@ -327,6 +474,7 @@ bool statement_parse(struct parse *parse, const cJSON *object, const struct stat
         .effect = strcmp(effect, "Allow") == 0 ? IAM_ALLOW : IAM_DENY,
         .is_for_everybody = !rules->has_principal,
     };
+    parse->is_in_deny = ret_statement->effect == IAM_DENY;
     if (rules->has_principal) {
         if (!parse_principal(parse, object, ret_statement)) {
             return false;

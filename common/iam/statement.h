@@ -19,6 +19,7 @@ struct statement {
 
 struct statement_rules {
     bool has_principal;
+    bool is_new;           /* as in struct parse */
     const char *bucket;    /* every Resource must be able to match in it; NULL: any will do */
     const char *stored_in; /* the present name of a stored policy's bucket, or NULL */
 };

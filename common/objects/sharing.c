@@ -98,14 +98,14 @@ bool sharing_parse(const void *value, size_t len_bytes, struct sharing *ret_shar
         add(&sharing, kind, id, next_number(&at) & ACL_RIGHTS);
     }
     sharing_format(&sharing, text);
-    if (!sharing_is(value, len_bytes, text)) {
+    if (!objects_text_is(value, len_bytes, text)) {
         return false;
     }
     *ret_sharing = sharing;
     return true;
 }
 
-bool sharing_is(const void *value, size_t len_bytes, const char *word)
+bool objects_text_is(const void *value, size_t len_bytes, const char *word)
 {
     return len_bytes == strlen(word) && memcmp(value, word, len_bytes) == 0;
 }

@@ -36,7 +36,7 @@ void sharing_narrow(struct sharing *sharing, const struct sharing *now);
 /* Returns the length of the text (docs/internals/disk-format-s3.md). */
 size_t sharing_format(const struct sharing *sharing, char ret_text[SHARING_TEXT_BYTES]);
 bool sharing_parse(const void *value, size_t len_bytes, struct sharing *ret_sharing);
-/* Whether the value of the attribute is this word. */
-bool sharing_is(const void *value, size_t len_bytes, const char *word);
+/* Whether the name or value of an attribute is this word. */
+bool objects_text_is(const void *value, size_t len_bytes, const char *word);
 
 #endif

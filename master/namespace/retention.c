@@ -53,6 +53,7 @@ void ns_retention_show(const struct namespace *ns, const struct inode *inode, in
     attr->retain_until_ms = record->until_ms;
     attr->legal_hold = record->legal_hold;
     attr->is_retained = !inode->is_dir && ns_retention_check(ns, inode, now_ms, false) != GFS_OK;
+    attr->retention_in_grace = attr->is_retained && ns_retention_in_grace(ns, inode);
     attr->object_lock = inode->is_dir;
     attr->retention_days = record->days;
     attr->retention_years = record->years;

@@ -153,8 +153,8 @@ static bool next_sharing(const struct namespace *ns, const struct inode *dir,
                          struct sharing *ret_sharing)
 {
     const struct ns_owner *from = &ns->owners[dir->owner];
-    bool is_found = sharing_is(value.data, value.len_bytes, SHARING_FOUND);
-    if (is_found || sharing_is(value.data, value.len_bytes, SHARING_CURRENT)) {
+    bool is_found = objects_text_is(value.data, value.len_bytes, SHARING_FOUND);
+    if (is_found || objects_text_is(value.data, value.len_bytes, SHARING_CURRENT)) {
         *ret_sharing = sharing_of(from->uid, from->gid, dir->mode, from->acl);
         ret_sharing->is_found = is_found;
     } else if (!ns_sets_rights(args) || !sharing_parse(value.data, value.len_bytes, ret_sharing)) {

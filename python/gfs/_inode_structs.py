@@ -51,7 +51,7 @@ class InodeAttr(_Sized):
                 ("is_encrypted", c_bool), ("retain_until_ms", c_int64),
                 ("retention_mode", c_uint8), ("legal_hold", c_bool), ("is_retained", c_bool),
                 ("object_lock", c_bool), ("retention_days", c_uint16),
-                ("retention_years", c_uint16)]
+                ("retention_years", c_uint16), ("retention_in_grace", c_bool)]
 
 
 class NewFile(_Sized):

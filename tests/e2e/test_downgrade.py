@@ -52,7 +52,7 @@ def test_the_release_serves_what_this_one_wrote(folder, make_site, group, releas
         s3, name = site.gateway.client(site.key), {"Bucket": "bucket", "Key": "key"}
         s3.create_bucket(Bucket="bucket", ACL="public-read")
         s3.put_bucket_versioning(Bucket="bucket", VersioningConfiguration={"Status": "Enabled"})
-        versions = {s3.put_object(**name, Body=body, ACL="private")["VersionId"]: body
+        versions = {s3.put_object(**name, Body=body, ACL="public-read")["VersionId"]: body
                     for body in (b"first", DATA)}
         s3.delete_object(**name)
 

@@ -141,14 +141,21 @@ def test_what_the_previous_release_offered_needs_no_command(no_credentials, fold
         cluster.kill_all()
 
 
-def test_s3_encryption_and_object_lock_wait_for_the_command(upgraded):
+def test_s3_encryption_locks_and_access_rules_wait_for_the_command(upgraded):
     site = Site(upgraded)
     try:
         s3 = site.start().gateway.client(site.key)
         for bucket in ("one", "two"):
             s3.create_bucket(Bucket=bucket)
         s3.put_bucket_versioning(Bucket="two", VersioningConfiguration={"Status": "Enabled"})
+        s3.put_bucket_acl(Bucket="one", ACL="public-read")
+        deny = ('{"Statement": {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject", '
+                '"Resource": "arn:aws:s3:::two/*"}}')
         calls = [lambda: s3.put_object(Bucket="one", Key="k", Body=b"secret", **SSE_C),
+                 lambda: s3.put_object(Bucket="one", Key="k", ACL="private"),
+                 lambda: s3.put_bucket_policy(Bucket="two", Policy=deny),
+                 lambda: s3.put_bucket_ownership_controls(Bucket="two", OwnershipControls={
+                     "Rules": [{"ObjectOwnership": "BucketOwnerEnforced"}]}),
                  lambda: s3.put_object(Bucket="two", Key="k", Body=b"secret", **SSE_C),
                  lambda: s3.create_multipart_upload(Bucket="one", Key="k", **SSE_C),
                  lambda: s3.create_bucket(Bucket="locked", ObjectLockEnabledForBucket=True)]
@@ -158,9 +165,12 @@ def test_s3_encryption_and_object_lock_wait_for_the_command(upgraded):
                 call()
         assert "Contents" not in s3.list_objects_v2(Bucket="one")
         assert "locked" not in [bucket["Name"] for bucket in s3.list_buckets()["Buckets"]]
+        other = site.add_key("bob")
+        upgraded.ok("chmod", "755", "/buckets/two")  # this shares it in the previous release
         upgraded.ok("upgrade", "finish")
         for call in calls:
             call()
+        assert site.gateway.send(other, "GET", "/two")[0] == 200
     finally:
         site.finish()
 

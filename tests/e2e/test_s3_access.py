@@ -21,7 +21,7 @@ from daemon import BIN
 from gateways import Site, error_of
 from patient import patient_daemons  # noqa: F401
 from test_s3_auth import FORM_TYPE, ROWS, Signer, Target, form_body
-from waiting import SLOW
+from waiting import SLOW, wait_until
 
 pytestmark = pytest.mark.timing
 
@@ -99,6 +99,40 @@ def a_copy_needs_the_permissions_for_the_tags_that_it_takes_along(at, bucket):
         "Deny", BOB, "s3:PutObject", StringNotEquals={"s3:RequestObjectTag/scan": "clean"}))
     copy("source", "scanned")
     assert error_of(copy, source="copy", key="untagged") == DENIED
+
+
+@scenario
+def a_deny_covers_other_spellings_of_a_request(at, bucket):
+    at.ann.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    version = at.ann.put_object(Bucket=bucket, Key="k", Tagging="LEVEL=a&level=top")["VersionId"]
+    at.ann.put_object(Bucket=bucket, Key="a b", Body=b"space")
+    at.ann.put_object(Bucket=bucket, Key="a+b", Body=b"plus")
+    at.ann.put_bucket_policy(Bucket=bucket, Policy="\ufeff" + policy_text(
+        bucket, statement("Allow", BOB, "s3:Get*"),
+        statement("Allow", BOB, "s3:PutObject", Null={"s3:if-none-match": "false"}),
+        statement("Deny", BOB, "s3:GetObject", StringEquals={"s3:ExistingObjectTag/Level": "top"})
+    ).replace(", ", ",\r\n"))
+    assert json.loads(at.ann.get_bucket_policy(Bucket=bucket)["Policy"])
+    for more in {}, {"VersionId": version}:
+        assert error_of(at.bob.get_object, Bucket=bucket, Key="k", **more) == DENIED
+    assert [at.site.gateway.send(at.keys["bob"], "PUT", f"/{bucket}/new", headers={
+        "If-None-Match": value, "x-amz-copy-source": f"{bucket}/a+b"})[0]
+        for value in ("*", "*", '"0123"')] == [200, 412, 403]
+    assert read(at.ann, bucket, "new") == b"space"
+
+
+@scenario
+def a_stored_mistake_is_logged_and_a_new_one_refused(at, bucket):
+    text = policy_text(bucket, statement("Allow", BOB, "s3:GetObject"),
+                       statement("Deny", BOB, ["s3:PutObject", "s3:ListBucket"], "/a*"))
+    for body, said in (text.encode(), b"line 1"), (text.encode("utf-16"), b"UTF-16"):
+        status, _, answer = at.site.gateway.send(at.keys["ann"], "PUT", f"/{bucket}?policy=", body)
+        assert status == 400 and said in answer
+    at.ann.put_object(Bucket=bucket, Key="k")
+    make_legacy(at, bucket, "701", policy=text)
+    assert read(at.bob, bucket, "k") == b""
+    gateway = at.site.add_gateway()
+    wait_until(lambda: f"event=s3_policy bucket={bucket}" in gateway.log(), "it warns")
 
 
 @scenario

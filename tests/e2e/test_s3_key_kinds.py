@@ -98,6 +98,7 @@ def test_mistakes_are_named(site):
     assert "admin" in error("--admin", "--read-only")
     assert "s3:Get" in error("--policy", "-", stdin=policy("s3:Get", "b/*").encode())
     assert "--policy" in error("--policy", "-", stdin=b"")
+    assert "line 7" in error("--policy", "-", stdin=policy("s3:GetObject", ":b/*").encode())
     assert "bob" not in site.cluster.ok("s3", "key", "ls").text
 
 
@@ -150,6 +151,46 @@ def test_a_scope_allows_only_its_operations_below_its_prefix(site, s3, bucket, o
     assert send(site, key, "HEAD", f"/{bucket}")[0] == 200
     assert [each["Name"] for each in site.gateway.client(key).list_buckets()["Buckets"]] == [bucket]
     assert f" {bucket}/a?${{x}}/*" in site.cluster.ok("s3", "key", "ls").text
+
+
+def test_a_write_only_key_describes_only_its_own_upload(site, s3):
+    name = {"Bucket": "drop-box", "Key": "k"}
+    s3.create_bucket(Bucket="drop-box", ObjectLockEnabledForBucket=True)
+    s3.put_object(**name)
+    writer = site.gateway.client(site.add_key("ann", "--write-only"))
+    assert error_of(writer.put_object_tagging, **name, Tagging={"TagSet": []}) == DENIED
+    assert error_of(writer.put_object_acl, **name, ACL="private") == DENIED
+    assert error_of(writer.put_object_retention, **name, Retention={
+        "Mode": "GOVERNANCE", "RetainUntilDate": time.time() + 60}) == DENIED
+    writer.put_object(**name, Tagging="a=b", ACL="private", ObjectLockMode="GOVERNANCE",
+                      ObjectLockRetainUntilDate=time.time() + 60)
+
+
+@pytest.mark.parametrize("options", [[], ["--write-only"]])
+def test_a_scope_cannot_undercut_the_default_retention(site, s3, bucket, options):
+    name, day_s = {"Bucket": bucket, "Key": "k"}, 86400
+    limited = site.gateway.client(site.add_key("ann", "--bucket", bucket, *options))
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+
+    def set_default(days):
+        s3.put_object_lock_configuration(Bucket=bucket, ObjectLockConfiguration={
+            "ObjectLockEnabled": "Enabled",
+            "Rule": {"DefaultRetention": {"Mode": "COMPLIANCE", "Days": days}}})
+
+    def lock(mode, days):
+        return {"ObjectLockMode": mode, "ObjectLockRetainUntilDate": time.time() + days * day_s}
+
+    set_default(2)
+    for call in limited.put_object, limited.create_multipart_upload:
+        for weaker in lock("COMPLIANCE", 1), lock("GOVERNANCE", 3):
+            assert error_of(call, **name, **weaker) == DENIED
+    upload = {**name, "UploadId": limited.create_multipart_upload(
+        **name, **lock("COMPLIANCE", 2))["UploadId"]}
+    etag = limited.upload_part(**upload, PartNumber=1, Body=b"part")["ETag"]
+    set_default(5)  # as if three days had passed
+    limited.complete_multipart_upload(
+        **upload, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": etag}]})
+    assert s3.head_object(**name)["ObjectLockRetainUntilDate"].timestamp() > time.time() + 4 * day_s
 
 
 def test_a_scope_covers_batches_copies_and_the_trash(site, s3, bucket):

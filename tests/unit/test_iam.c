@@ -65,6 +65,8 @@ static void a_mistake_is_refused_and_named(void **state)
         {"", "not valid JSON"},
         {"{\n'Statement':\n}", "in line 3"},
         {ONE(ALLOW GET OBJECTS) "x", "not valid JSON"},
+        {"{\xe2\x80\x9cStatement\xe2\x80\x9d:1}", "typographic quote"},
+        {FOR("{'AWS':'ann '}"), "No user can have"},
         {"[1]", "JSON object"},
         {"{'Statement':[]}", "at least one"},
         {"{'Statement':[1]}", "Statement 1: It must be an object"},
@@ -121,6 +123,59 @@ static void the_size_is_limited(void **state)
     assert_non_null(strstr(message, "20 KiB"));
     assert_int_equal(iam_parse_identity(json, sizeof(json) - 1, &parsed, message), GFS_OK);
     iam_policy_free(parsed);
+}
+
+#define DENY(action, resource)                                            \
+    "{'Statement':{'Effect':'Deny',\n'Action':['s3:PutObject',\n'" action \
+    "'],\n'Resource':'" resource "'}}"
+
+static void what_can_never_match_is_refused_and_a_stored_policy_gets_a_warning(void **state)
+{
+    static const char *const cases[][2] = {
+        {DENY("s3:GetObject", "arn:aws:s3::b/*"), "line 4"},
+        {DENY("s3:GetObject", "arn:aws:s3:us-east-1:123456789012:b/*"), "can never match"},
+        {DENY("s3:GetObject", "arn:aws:s3:::s3://b/*"), "can never match"},
+        {DENY("s3:GetObject", "arn:aws:s3::::b/*"), "can never match"},
+        {DENY("s3:GetObject", "arn:aws:S3:::b/*"), "can never match"},
+        {DENY("s3:GetObject", "arn:aws:s4:::b/*"), "can never match"},
+        {DENY("s3:GetObject", "arn:aws:s3::: b/*"), "can never match"},
+        {DENY("s3:GetObject", "arn:aws:s3:::/b/*"), "can never match"},
+        {DENY("s3:GetObject", "arn:aws:s3:::b/"), "can never match"},
+        {DENY("s3:GetObject", "arn:aws:s3:::b"), "applies to no Resource"},
+        {DENY("s3:ListBucket", "arn:aws:s3:::b/a*"), "line 3"},
+        {DENY("s3:*", "arn:aws:s3:::b/*"), "does not deny listing"},
+        {DENY(" s3:GetObject", "*"), "line 3"},
+        {DENY("s4:GetObject", "*"), "is unknown"},
+        {DENY("s4:Get*", "arn:aws:s3:::b/a*"), "applies to no Resource"},
+        {DENY("s3:GetObject", "arn:aws:s3:::b/\na"), "line 4 has a line break"},
+        {DENY("s3:GetObject", "arn:aws:s3:::b/caf\xe9"), "Line 4 is not UTF-8"},
+        {DENY("s3:GetObject", "arn:aws:s3:::b/${aws:username}"), "2012-10-17"},
+        {DENY("s3:GetObject", "arn:aws:s3:*:*:b/caf\xc3\xa9"), NULL},
+        {DENY("s3:*", "arn:aws:s3:::b/a/*"), NULL},
+        {DENY("s3:*", "arn:aws:*"), NULL},
+        {"\xef\xbb\xbf" DENY("kms:Decrypt", "*") "\r\n", NULL},
+    };
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        struct iam_policy *stored = parse(cases[i][0], true);
+        assert_non_null(stored);
+        char json[1024];
+        snprintf(json, sizeof(json), "%s", cases[i][0]);
+        for (char *at = json; (at = strchr(at, '\'')) != NULL;) {
+            *at = '"';
+        }
+        enum gfs_err err = iam_compact_identity(json, message);
+        if (cases[i][1] == NULL ? err != GFS_OK : strstr(message, cases[i][1]) == NULL) {
+            fail_msg("%s: %s", cases[i][0], message);
+        }
+        if (cases[i][1] != NULL) {
+            assert_int_equal(err, GFS_ERR_INVAL);
+            assert_string_equal(iam_policy_warning(stored), message);
+        } else {
+            assert_null(iam_policy_warning(stored));
+            assert_int_equal(json[0], '{');
+        }
+        iam_policy_free(stored);
+    }
 }
 
 static void an_identity_policy_has_no_principal_and_may_name_other_services(void **state)
@@ -253,6 +308,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_mistake_is_refused_and_named),
         cmocka_unit_test(the_size_is_limited),
+        cmocka_unit_test(what_can_never_match_is_refused_and_a_stored_policy_gets_a_warning),
         cmocka_unit_test(an_identity_policy_has_no_principal_and_may_name_other_services),
         cmocka_unit_test(users_are_named_by_uid_or_name),
         cmocka_unit_test(variables_are_plain_text),

@@ -322,6 +322,9 @@ static bool applies(const struct rule *rule, const struct ask *ask, bool has_pri
     for (size_t i = 0; i < 2; i++) {
         const char *pattern = rule->actions.items[i];
         has_action |= pattern != NULL && fnmatch(pattern, action, FNM_CASEFOLD) == 0;
+        /* Unlike at AWS, a Deny of the plain action covers versions. */
+        has_action |= pattern != NULL && rule->denies && !rule->actions.is_not &&
+                      fnmatch(pattern, ask->action, FNM_CASEFOLD) == 0;
         has_user |= is_principal(rule->principals.items[i], ask);
     }
     bool result = has_action != rule->actions.is_not &&

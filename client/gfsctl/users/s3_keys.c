@@ -6,6 +6,7 @@
 #include "accounts.h"
 #include "client/gfsctl/core/core.h"
 #include "common/base/base.h"
+#include "common/iam/iam.h"
 #include "common/objects/objects.h"
 #include "gfs_object.h"
 #include "roster.h"
@@ -189,9 +190,24 @@ static void print_scope(const struct gfs_s3_key *key)
     }
 }
 
+/* Earlier releases accepted such policies. */
+static void warn_of_mistake(const struct ctl *ctl, const struct gfs_s3_key *key)
+{
+    struct iam_policy *policy = NULL;
+    char message[IAM_MESSAGE_BYTES];
+    if (key->policy != NULL &&
+        iam_parse_identity(key->policy, strlen(key->policy), &policy, message) == GFS_OK &&
+        iam_policy_warning(policy) != NULL) {
+        ctl_fail(ctl, "warning: replace the key %s, whose policy has a mistake: %s",
+                 OUT_SAFE(key->access_key), OUT_SAFE(iam_policy_warning(policy)));
+    }
+    iam_policy_free(policy);
+}
+
 static bool print_key(void *arg, const struct gfs_s3_key *key)
 {
     struct rows *rows = arg;
+    warn_of_mistake(rows->ctl, key);
     if (rows->ctl->json) {
         out_list_add(&rows->list, json_of(key));
         return true;

@@ -14,15 +14,15 @@
 
 #define SEE_BUCKET \
     "\"s3:GetBucketLocation\",\"s3:GetBucketVersioning\",\"s3:GetBucketObjectLockConfiguration\""
-#define LIST "\"s3:ListBucket\",\"s3:ListBucketVersions\",\"s3:ListBucketMultipartUploads\""
-#define READ "\"s3:GetObject*\",\"s3:ListMultipartUploadParts\""
-#define WRITE                                                             \
-    "\"s3:PutObject\",\"s3:PutObjectTagging\",\"s3:PutObjectRetention\"," \
-    "\"s3:AbortMultipartUpload\",\"s3:ListMultipartUploadParts\""
-#define DELETE "\"s3:DeleteObject*\",\"s3:PutObjectVersionTagging\""
-#define IF_PRIVATE                                        \
-    ",\"Condition\":{\"StringEquals\":{\"s3:x-amz-acl\":" \
-    "[\"private\",\"bucket-owner-full-control\"]}}"
+#define LIST     "\"s3:ListBucket\",\"s3:ListBucketVersions\",\"s3:ListBucketMultipartUploads\""
+#define READ     "\"s3:GetObject*\",\"s3:ListMultipartUploadParts\""
+#define WRITE    "\"s3:PutObject\",\"s3:AbortMultipartUpload\",\"s3:ListMultipartUploadParts\""
+#define DESCRIBE "\"s3:PutObjectTagging\",\"s3:PutObjectRetention\""
+#define DELETE   "\"s3:DeleteObject*\",\"s3:PutObjectVersionTagging\""
+
+#define IF(tests)  ",\"Condition\":{" tests "}"
+#define IS_PRIVATE "\"StringEquals\":{\"s3:x-amz-acl\":[\"private\",\"bucket-owner-full-control\"]}"
+#define IS_UPLOAD  "\"Null\":{\"s3:ObjectCreationOperation\":false}"
 
 /* As part of a JSON string that is a pattern. REQUIRES: it has no control characters. */
 static void write_literal(FILE *out, const char *text)
@@ -72,7 +72,10 @@ static void write_scope(FILE *out, const struct gfs_s3_key *key, bool is_head)
         /* rclone creates the bucket before it uploads, and sends an ACL with each object. */
         allow(out, key, "\"s3:CreateBucket\"", ON_BUCKET, "");
         allow(out, key, WRITE, ON_OBJECTS, "");
-        allow(out, key, "\"s3:PutObjectAcl\"", ON_OBJECTS, IF_PRIVATE);
+        bool only_uploads = key->access == GFS_S3_WRITE_ONLY;
+        allow(out, key, DESCRIBE, ON_OBJECTS, only_uploads ? IF(IS_UPLOAD) : "");
+        allow(out, key, "\"s3:PutObjectAcl\"", ON_OBJECTS,
+              only_uploads ? IF(IS_PRIVATE "," IS_UPLOAD) : IF(IS_PRIVATE));
     }
     if (key->access == GFS_S3_READ_WRITE) {
         allow(out, key, DELETE, ON_OBJECTS, "");

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include <string.h>
+#include <strings.h>
 
 #include "acl_request.h"
 #include "tags.h"
@@ -102,7 +103,11 @@ static const char *field_value(const struct request *request, enum iam_key key)
         return xml_child_text(request->xml, ELEMENTS[key]);
     }
     if (HEADERS[key] != NULL) {
-        return request_header(request, HEADERS[key]);
+        const char *value = request_header(request, HEADERS[key]);
+        /* Policies ask for this header to prevent overwrites, which one with an ETag does not. */
+        bool may_overwrite = key == IAM_KEY_IF_NONE_MATCH && request->action == IAM_PUT_OBJECT &&
+                             value != NULL && strcmp(value, "*") != 0;
+        return may_overwrite ? NULL : value;
     }
     return FIELDS[key] != NULL ? fields_get(fields_of(request), FIELDS[key]) : NULL;
 }
@@ -126,12 +131,23 @@ static const struct fields *read_request_tags(struct request *request)
     return tags;
 }
 
+/* The name of a condition key ignores case, so several tags may have it. */
+static const char *find_tag(const struct fields *tags, const char *name, size_t index)
+{
+    for (size_t i = 0; i < tags->count; i++) {
+        if (strcasecmp(tags->items[i].name, name) == 0 && index-- == 0) {
+            return tags->items[i].value;
+        }
+    }
+    return NULL;
+}
+
 static const char *tag_value(struct access_context *context, enum iam_key key, const char *tag,
                              size_t index)
 {
     if (key == IAM_KEY_EXISTING_OBJECT_TAG) {
         const struct access_object *object = context->query->object;
-        return object != NULL && index == 0 ? fields_get(object->tags, tag) : NULL;
+        return object != NULL ? find_tag(object->tags, tag, index) : NULL;
     }
     if (context->request_tags == NULL) {
         context->request_tags = read_request_tags(context->request);
@@ -140,7 +156,7 @@ static const char *tag_value(struct access_context *context, enum iam_key key, c
     if (key == IAM_KEY_REQUEST_OBJECT_TAG_KEYS) {
         return index < tags->count ? tags->items[index].name : NULL;
     }
-    return index == 0 ? fields_get(tags, tag) : NULL;
+    return find_tag(tags, tag, index);
 }
 
 static const char *signature_value(const struct request *request, enum iam_key key)
@@ -210,7 +226,7 @@ static const char *copy_source_value(struct request *request)
     }
     const char *header = request_header(request, "x-amz-copy-source");
     char *source = request_printf(request, "%s", header);
-    return text_decode_url(source, false) ? source + (source[0] == '/') : header;
+    return text_decode_url(source, true) ? source + (source[0] == '/') : header;
 }
 
 /* Of a multipart upload, only the completion creates the object. */

@@ -6,8 +6,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Only the owner of a file or directory can set it. */
-#define ACL_XATTR      "system.s3.acl"
 #define ACL_GRANTS_MAX 100U
 #define ACL_TEXT_BYTES (40 + 32 * ACL_GRANTS_MAX)
 

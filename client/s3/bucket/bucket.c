@@ -22,9 +22,9 @@ static const char *const XATTRS[] = {
     [BUCKET_LIFECYCLE] = BUCKET_LIFECYCLE_XATTR,
     [BUCKET_TAGGING] = "system.s3.tagging",
     [BUCKET_PUBLIC_BLOCK] = BUCKET_BLOCK_XATTR,
-    [BUCKET_ACL] = ACL_XATTR,
-    [BUCKET_POLICY] = "system.s3.policy",
-    [BUCKET_OWNERSHIP] = "system.s3.ownership",
+    [BUCKET_ACL] = BUCKET_ACL_XATTR,
+    [BUCKET_POLICY] = BUCKET_POLICY_XATTR,
+    [BUCKET_OWNERSHIP] = BUCKET_OWNERSHIP_XATTR,
     [BUCKET_SHARING] = SHARING_XATTR,
     [BUCKET_VERSIONING] = BUCKET_VERSIONING_XATTR,
 };
@@ -300,8 +300,8 @@ static enum s3_err load_setting(struct request *request, enum bucket_document wh
         bucket->access.ownership = bucket_ownership_named(text);
     } else if (which == BUCKET_SHARING) {
         /* A master of an older release leaves the word as it is. */
-        bucket->has_sharing = !sharing_is(text, len_bytes, SHARING_FOUND) &&
-                              !sharing_is(text, len_bytes, SHARING_CURRENT);
+        bucket->has_sharing = !objects_text_is(text, len_bytes, SHARING_FOUND) &&
+                              !objects_text_is(text, len_bytes, SHARING_CURRENT);
         bucket->needs_sharing = false;
         if (bucket->has_sharing && !sharing_parse(text, len_bytes, &bucket->sharing)) {
             bucket->sharing = sharing_of(bucket->uid, bucket->gid, 0, NULL);

@@ -16,8 +16,7 @@ struct policy_text {
 static enum s3_err take_policy(void *arg, const uint8_t *data, size_t len_bytes)
 {
     struct policy_text *policy = arg;
-    if (len_bytes > IAM_POLICY_MAX_BYTES - policy->len_bytes ||
-        memchr(data, 0, len_bytes) != NULL) {
+    if (len_bytes > IAM_POLICY_MAX_BYTES - policy->len_bytes) {
         return request_fail(policy->request, S3_ERR_MALFORMED_POLICY,
                             "A policy is JSON of at most 20 KiB.");
     }
@@ -64,7 +63,9 @@ static enum s3_err put_bucket_policy(struct request *request)
         return err;
     }
     next.legacy_policy_mode = 0;
-    return bucket_config_set_access(request, BUCKET_POLICY, policy->text, &next);
+    return bucket_config_set_access(request, BUCKET_POLICY,
+                                    policy->text + iam_mark_bytes(policy->text, policy->len_bytes),
+                                    &next);
 }
 
 const struct operation operation_put_bucket_policy = {

@@ -97,8 +97,8 @@ enum s3_err file_acl_load(struct request *request, const struct bucket *bucket,
     char *text = NULL;
     size_t len_bytes = 0;
     enum gfs_err err = attr->has_xattrs
-                           ? gfs_getxattr_at(request->gateway->fs, attr->inode, "", ACL_XATTR,
-                                             &text, &len_bytes, &request->call)
+                           ? gfs_getxattr_at(request->gateway->fs, attr->inode, "",
+                                             BUCKET_ACL_XATTR, &text, &len_bytes, &request->call)
                            : GFS_ERR_NO_ATTR;
     if (err != GFS_OK && err != GFS_ERR_NO_ATTR) {
         return request_gfs(request, err, missing);
@@ -129,9 +129,9 @@ static enum gfs_err remove_attribute(struct gfs *fs, uint64_t inode, const struc
     char *text = NULL;
     size_t len_bytes = 0;
     /* Removing needs ownership and a recent master, even if there is nothing to remove. */
-    enum gfs_err err = gfs_getxattr_at(fs, inode, "", ACL_XATTR, &text, &len_bytes, call);
+    enum gfs_err err = gfs_getxattr_at(fs, inode, "", BUCKET_ACL_XATTR, &text, &len_bytes, call);
     gfs_free(text);
-    return err == GFS_OK ? gfs_removexattr_at(fs, inode, "", ACL_XATTR, call) : err;
+    return err == GFS_OK ? gfs_removexattr_at(fs, inode, "", BUCKET_ACL_XATTR, call) : err;
 }
 
 enum s3_err file_acl_store(struct request *request, const struct gfs_inode_attr *attr,
@@ -167,8 +167,8 @@ enum s3_err file_acl_store(struct request *request, const struct gfs_inode_attr 
                       (next.mode & S_IROTH) == 0;
     if (needs_mark || hides || strcmp(text, usual_text) != 0) {
         return store_result(request, attr,
-                            gfs_setxattr_at(fs, attr->inode, "", ACL_XATTR, text, strlen(text), 0,
-                                            &call));
+                            gfs_setxattr_at(fs, attr->inode, "", BUCKET_ACL_XATTR, text,
+                                            strlen(text), 0, &call));
     }
     return file != NULL ? S3_OK
                         : store_result(request, attr, remove_attribute(fs, attr->inode, &call));

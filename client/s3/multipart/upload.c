@@ -392,7 +392,7 @@ enum s3_err upload_list(struct request *request, const char *prefix,
                                            .prefix = name_prefix,
                                            .after = start.after,
                                            .limit = limit,
-                                           .xattr = ACL_XATTR};
+                                           .xattr = BUCKET_ACL_XATTR};
     struct listing listing = {request, each, arg, inout_cursor};
     return request_gfs(request,
                        gfs_list_objects(request->gateway->fs, area, &query, take_entry, &listing,

@@ -228,6 +228,9 @@ static enum s3_err get_object(struct request *request)
                       : object_open(request, request->key, version, &object);
     }
     if (err == S3_OK) {
+        err = object_lock_end_grace(request, &object->attr);
+    }
+    if (err == S3_OK) {
         err = unlock(request, object);
     }
     if (err != S3_OK) {

@@ -2,12 +2,15 @@
 
 #include <ctype.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "client/s3/bucket/s3_bucket.h"
 
-#define MODE_HEADER  "x-amz-object-lock-mode"
-#define UNTIL_HEADER "x-amz-object-lock-retain-until-date"
-#define HOLD_HEADER  "x-amz-object-lock-legal-hold"
+#define MODE_HEADER   "x-amz-object-lock-mode"
+#define UNTIL_HEADER  "x-amz-object-lock-retain-until-date"
+#define HOLD_HEADER   "x-amz-object-lock-legal-hold"
+#define DAY_MS        86400000LL
+#define CLOCK_SKEW_MS (15 * 60 * 1000LL)
 
 enum s3_err object_lock_parse_date(struct request *request, const char *text, int64_t *ret_until_ms)
 {
@@ -28,6 +31,19 @@ enum s3_err object_lock_parse_date(struct request *request, const char *text, in
     }
     *ret_until_ms = until_ms;
     return S3_OK;
+}
+
+/* What a key with a scope must give an upload at least: the bucket's default, as the master counts
+ * it. Other keys may replace the default, as at AWS. */
+static struct object_lock least_lock(const struct request *request)
+{
+    const struct gfs_s3_key *key = request->principal.key;
+    const struct bucket_lock *lock = &request->bucket->lock;
+    if (key == NULL || (key->bucket[0] == '\0' && key->access == GFS_S3_READ_WRITE)) {
+        return (struct object_lock){0};
+    }
+    int64_t days = lock->days + lock->years * 365LL + (lock->years + 3) / 4;
+    return (struct object_lock){.mode = lock->mode, .until_ms = request_now_ms() + days * DAY_MS};
 }
 
 enum s3_err object_lock_from_fields(struct request *request, const struct fields *fields,
@@ -60,19 +76,46 @@ enum s3_err object_lock_from_fields(struct request *request, const struct fields
         return request_fail(request, S3_ERR_INVALID_ARGUMENT, HOLD_HEADER " must be ON or OFF.");
     }
     err = until != NULL ? object_lock_parse_date(request, until, &lock.until_ms) : S3_OK;
+    const struct object_lock least = least_lock(request);
+    if (err == S3_OK && until != NULL &&
+        (lock.mode < least.mode || lock.until_ms < least.until_ms - CLOCK_SKEW_MS)) {
+        return request_fail(request, S3_ERR_ACCESS_DENIED,
+                            "A key with a scope cannot ask for less than the bucket's default "
+                            "retention.");
+    }
     if (err == S3_OK) {
         *ret_lock = lock;
     }
     return err;
 }
 
-uint32_t object_lock_to_attr(const struct object_lock *lock, struct gfs_inode_attr *inout_attr)
+uint32_t object_lock_to_attr(const struct request *request, const struct object_lock *lock,
+                             struct gfs_inode_attr *inout_attr)
 {
-    inout_attr->retention_mode = (uint8_t)lock->mode;
-    inout_attr->retain_until_ms = lock->until_ms;
+    /* The upload may have begun long ago. */
+    const struct object_lock least = lock->mode != GFS_RETENTION_NONE ? least_lock(request) : *lock;
+    inout_attr->retention_mode = (uint8_t)MAX(lock->mode, least.mode);
+    inout_attr->retain_until_ms = MAX(lock->until_ms, least.until_ms);
     inout_attr->legal_hold = lock->legal_hold;
     return (lock->mode != GFS_RETENTION_NONE ? GFS_SET_RETENTION : 0U) |
            (lock->legal_hold ? GFS_SET_LEGAL_HOLD : 0U);
+}
+
+enum s3_err object_lock_end_grace(struct request *request, struct gfs_inode_attr *inout_attr)
+{
+    if (!inout_attr->retention_in_grace) {
+        return S3_OK;
+    }
+    const struct gfs_caller *caller = request->call.caller;
+    access_assume(request, request->bucket, ACCESS_AS_OWNER);
+    enum gfs_err err = gfs_setattr_at(request->gateway->fs, inout_attr->inode, "", inout_attr,
+                                      GFS_SET_RETENTION, NULL, &request->call);
+    request->call.caller = caller;
+    if (err == GFS_OK) {
+        return request_lose_object(request); /* it may have been renamed just before */
+    }
+    inout_attr->retention_mode = GFS_RETENTION_NONE;
+    return S3_OK;
 }
 
 void object_lock_send(struct request *request, const struct gfs_inode_attr *attr)

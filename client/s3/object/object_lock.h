@@ -18,11 +18,18 @@ struct object_lock {
 enum s3_err object_lock_from_fields(struct request *request, const struct fields *fields,
                                     struct object_lock *ret_lock) GFS_MUST_CHECK;
 /* For gfs_publish: sets the fields of the attributes, and returns their enum gfs_set_flags. */
-uint32_t object_lock_to_attr(const struct object_lock *lock, struct gfs_inode_attr *inout_attr);
+uint32_t object_lock_to_attr(const struct request *request, const struct object_lock *lock,
+                             struct gfs_inode_attr *inout_attr);
 /* Adds the headers to the response. */
 void object_lock_send(struct request *request, const struct gfs_inode_attr *attr);
 /* A date of ISO 8601, to the millisecond. INVALID_ARGUMENT: it is malformed, or has passed. */
 enum s3_err object_lock_parse_date(struct request *request, const char *text,
                                    int64_t *ret_until_ms) GFS_MUST_CHECK;
+
+/* Call before a retention is shown. A new file of a mount can still lose its key and version id.
+ * This ends that, and the operation begins again; or else it takes the retention out of the
+ * attributes. */
+enum s3_err object_lock_end_grace(struct request *request,
+                                  struct gfs_inode_attr *inout_attr) GFS_MUST_CHECK;
 
 #endif

@@ -245,7 +245,7 @@ static enum s3_err parse_copy_source(struct request *request, struct copy_source
         *version = '\0';
         version += strlen(parameter);
     }
-    char *key = text_decode_url(path, false) ? path + (path[0] == '/') : NULL;
+    char *key = text_decode_url(path, true) ? path + (path[0] == '/') : NULL;
     const char *bucket = strsep(&key, "/");
     if (bucket == NULL || key == NULL || key[0] == '\0' || bucket[0] == '\0') {
         return request_fail(request, S3_ERR_INVALID_ARGUMENT,

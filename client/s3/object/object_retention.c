@@ -55,6 +55,9 @@ static enum s3_err get_retention(struct request *request)
 {
     struct object *object = NULL;
     enum s3_err err = find(request, &object);
+    if (err == S3_OK) {
+        err = object_lock_end_grace(request, &object->attr);
+    }
     if (err != S3_OK) {
         return err;
     }

@@ -151,7 +151,7 @@ static enum gfs_err publish(struct object_writer *writer, const struct object_me
     struct gfs_publish_options options = {
         .struct_size = sizeof(options),
         .attr = &writer->attr,
-        .which = GFS_SET_MTIME | object_lock_to_attr(&meta->lock, &writer->attr),
+        .which = GFS_SET_MTIME | object_lock_to_attr(writer->request, &meta->lock, &writer->attr),
         .xattrs = xattrs,
         .xattr_count = 1,
         .no_replace = current != NULL && !current->exists,

@@ -14,8 +14,8 @@ static void parse(struct request *request)
 static bool is_found_bucket(const struct request *request, const struct ns_xattr_edit *edit)
 {
     return auth_delegates(rpc_conn_subject(request->rpc->conn)) && edit->create && !edit->remove &&
-           sharing_is(edit->name.data, edit->name.len_bytes, SHARING_XATTR) &&
-           sharing_is(edit->value.data, edit->value.len_bytes, SHARING_FOUND);
+           objects_text_is(edit->name.data, edit->name.len_bytes, SHARING_XATTR) &&
+           objects_text_is(edit->value.data, edit->value.len_bytes, SHARING_FOUND);
 }
 
 /* The permissions of the inode itself depend on the attribute's namespace: see xattr.h. */

@@ -1,6 +1,7 @@
 #include "service_attrs.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "common/objects/objects.h"
 #include "master/service/chunks/chunks.h"
@@ -137,16 +138,42 @@ enum gfs_err service_attrs_set(struct op *op, struct request *request, struct in
     return err;
 }
 
+/* The rule of access that a gateway of release 0.3.0 would ignore; NULL: the edit sets none. */
+static const char *newer_rule(const struct op *op, const struct ns_draft *draft,
+                              const struct ns_xattr_edit *edit)
+{
+    const struct ns_bytes name = edit->name;
+    const struct ns_bytes value = edit->value;
+    if (edit->remove || value.len_bytes == 0) {
+        return NULL;
+    }
+    if (objects_text_is(name.data, name.len_bytes, BUCKET_POLICY_XATTR)) {
+        bool may_deny = memmem(value.data, value.len_bytes, "\"Deny\"", 6) != NULL ||
+                        memmem(value.data, value.len_bytes, "\\u00", 4) != NULL;
+        return may_deny ? "a policy with a Deny" : NULL;
+    }
+    if (objects_text_is(name.data, name.len_bytes, BUCKET_ACL_XATTR) &&
+        ns_file_format(draft->inode) != NS_FORMAT_DIR) {
+        /* With credentials, the mode of a private object hides it too. */
+        bool is_private = objects_text_is(value.data, value.len_bytes, "grants Owner=FULL_CONTROL");
+        return is_private && op->service->parts.options->auth != NULL ? NULL : "an object's ACL";
+    }
+    return objects_text_is(name.data, name.len_bytes, BUCKET_OWNERSHIP_XATTR) ? "ownership controls"
+                                                                              : NULL;
+}
+
 enum gfs_err service_draft_xattr(struct op *op, struct ns_draft *draft,
                                  const struct ns_xattr_edit *edit)
 {
     const ProtobufCBinaryData name = {edit->name.len_bytes, (uint8_t *)edit->name.data};
     const ProtobufCBinaryData value = {edit->value.len_bytes, (uint8_t *)edit->value.data};
     /* Release 0.3.0 would serve the ciphertext as the object. */
-    if (!ns_format_allows(op->service->parts.ns, RECORD_FORMAT_CODING) &&
-        object_record_is_encrypted(name, value)) {
-        return service_upgrade_check(op->service, RECORD_FORMAT_CODING, "an encrypted object",
-                                     op->detail);
+    if (!ns_format_allows(op->service->parts.ns, RECORD_FORMAT_CODING)) {
+        const char *feature = object_record_is_encrypted(name, value) ? "an encrypted object"
+                                                                      : newer_rule(op, draft, edit);
+        if (feature != NULL) {
+            return service_upgrade_check(op->service, RECORD_FORMAT_CODING, feature, op->detail);
+        }
     }
     enum gfs_err err = ns_draft_xattr(draft, edit);
     const size_t cap = sizeof(op->detail);
