@@ -286,8 +286,7 @@ def set_hold(box, path, state):
     box.cluster.ok("retention", "set", "-R", f"{box.top}/{path}", f"legal_hold={state}")
 
 
-@pytest.mark.parametrize("script", ["undelete", "mv d/k d/new", "ln d/k d/new", "mv d e",
-                                    "rm -r .s3/versions/*"])
+@pytest.mark.parametrize("script", ["undelete", "mv d/k d/new", "ln d/k d/new", "mv d e", "rm"])
 def test_an_unfinished_write_is_not_the_version_that_it_overwrites(box, script):
     version = box.put("d/k", b"precious")
     etag = box.head("d/k")["ETag"]
@@ -295,6 +294,8 @@ def test_an_unfinished_write_is_not_the_version_that_it_overwrites(box, script):
     if script == "undelete":
         box.undo("d/k")
         box.cluster.ok("undelete", f"{box.top}/d/k")
+    elif script == "rm":
+        box.cluster.ok("rm", "-r", f"{box.top}/.s3/versions")
     else:
         box.shell(script)
     key = "d/new" if "new" in script else "e/k" if script == "mv d e" else "d/k"
@@ -420,11 +421,20 @@ def test_a_full_quota_refuses_an_edit_but_no_removal(box):
     assert box.bodies("k") == [None, bytes(3 << 20)]
 
 
-def test_a_mount_removes_a_whole_bucket(box):
-    for key in "!", "a/b", "a/b", "z":
-        box.put(key, b"data")
-    shutil.rmtree(box.dir)
-    assert not box.cluster.exists(box.top)
+@pytest.mark.parametrize("script", ["rsync -a --delete EMPTY/ .", "rsync -ab --delete EMPTY/ .",
+                                    "rm -rf .s3 ./*", "mirror"])
+@pytest.mark.parametrize("bodies", [[b"one"], [b"one", b"two"]], ids=["current", "earlier"])
+def test_removing_every_file_keeps_the_versions(box, folder, script, bodies):
+    for body in bodies:
+        box.put("a/b", body)
+    os.makedirs(f"{folder}/empty/.s3/uploads" if script == "mirror" else f"{folder}/empty")
+    if script == "mirror":
+        box.cluster.ok("mirror", "--delete", f"{folder}/empty", f"gfs:{box.top}")
+    else:
+        box.shell(script.replace("EMPTY", f"{folder}/empty") + "; true")
+    assert not box.cluster.exists(f"{box.top}/a/b")
+    assert [body for body in box.bodies("a/b") if body] == bodies[::-1]
+    box.cluster.ok("rm", "-r", box.top)
 
 
 def test_a_removed_archive_is_made_again_for_an_uploaded_version(box):
@@ -441,7 +451,7 @@ def test_a_removed_archive_is_made_again_for_an_uploaded_version(box):
     for number, script in enumerate(scripts + [None]):
         key = f"dir/k{number}"
         version = box.put(key, b"precious")
-        box.shell("rm -r .s3/versions" if number == 1 else "rm -r .s3")
+        box.cluster.ok("rm", "-r", box.top + ("/.s3/versions" if number == 1 else "/.s3"))
         assert (".s3" in os.listdir(box.dir)) == (number == 1)
         if script is None:
             box.cluster.put_bytes(b"other", f"{box.top}/{key}", "--force")
@@ -452,7 +462,8 @@ def test_a_removed_archive_is_made_again_for_an_uploaded_version(box):
         assert box.history(key)[1:] == [(version, b"precious")], script
     assert permissions(".s3") == permissions(".")
     box.put("k", b"precious")
-    box.shell("rm -r .s3 && echo one >.s3 && echo two >.s3")
+    box.cluster.ok("rm", "-r", f"{box.top}/.s3")
+    box.shell("echo one >.s3 && echo two >.s3")
     assert "is not a directory" in box.cluster.fails("truncate", "1", f"{box.top}/k").err
 
 
@@ -465,6 +476,21 @@ def test_a_mirror_spares_the_archive_that_its_source_lacks(box, folder):
     box.cluster.ok("mirror", "--delete", folder, f"gfs:{box.top}")
     assert box.bodies("k") == [b"three", b"two", b"one"]
     assert not box.cluster.exists(f"{box.top}/dir/.s3")
+
+
+def test_a_new_file_cannot_be_renamed_once_s3_has_shown_its_lock(box):
+    box.s3.put_object_lock_configuration(Bucket=box.name, ObjectLockConfiguration={
+        "ObjectLockEnabled": "Enabled",
+        "Rule": {"DefaultRetention": {"Mode": "COMPLIANCE", "Days": 1}}})
+    for key, show in (("a", box.s3.head_object), ("b", box.s3.get_object_retention)):
+        write(f"{box.dir}/new", b"data")
+        wait_until(lambda: box.cluster.json("retention", "get", f"{box.top}/new")["retained"],
+                   "it is closed")
+        os.rename(f"{box.dir}/new", f"{box.dir}/{key}")  # as rsync does
+        assert "COMPLIANCE" in str(show(Bucket=box.name, Key=key))
+        for change in lambda at: os.rename(at, at + "2"), lambda at: os.utime(at, (1, 1)):
+            with pytest.raises(PermissionError):
+                change(f"{box.dir}/{key}")
 
 
 def test_a_version_that_was_still_open_gets_the_default_retention(box):

@@ -172,16 +172,23 @@ static void merge_entry(struct merge_level *level, const struct side_entry *entr
     free(to);
 }
 
-/* The earlier versions of a bucket outlive a source that is no bucket. */
+/* The earlier versions of a bucket outlive a source that has none. */
 static bool merge_holds_versions(const struct merge_level *level, const char *name)
 {
+    static const char hidden[] = "/" GFS_OBJECT_PRIVATE_DIR;
     struct copies *copies = level->copies;
     struct side_bytes status = {0};
-    if (copies->to != &side_cluster || strcmp(name, GFS_OBJECT_PRIVATE_DIR) != 0) {
+    const char *last = strrchr(level->to, '/');
+    bool is_inside = last && strcmp(last, hidden) == 0 && strcmp(name, BUCKET_VERSIONS_DIR) == 0;
+    if (copies->to != &side_cluster || (!is_inside && strcmp(name, GFS_OBJECT_PRIVATE_DIR) != 0)) {
         return false;
     }
+    char *bucket = ctl_join(level->to, "");
+    bucket[is_inside ? (size_t)(last - level->to) : strlen(level->to)] = '\0';
     enum side_result result =
-        copies->to->get_xattr(&copies->context, level->to, BUCKET_VERSIONING_XATTR, &status);
+        copies->to->get_xattr(&copies->context, bucket[0] != '\0' ? bucket : "/",
+                              BUCKET_VERSIONING_XATTR, &status);
+    free(bucket);
     free(status.data);
     if (result == SIDE_FAILED) {
         copies_failed(copies);

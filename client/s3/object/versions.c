@@ -65,6 +65,10 @@ static enum gfs_err stat_version(const struct versions *versions, bool in_archiv
     if (version.exists && in_archive_too) {
         version.id = (struct version_id){found.stamp, found.serial};
     }
+    if (version.exists && !in_archive_too && wanted != NULL) { /* that id was the lost copy's */
+        version.exists =
+            !object_record_identity(&version.attr, fetch.value, fetch.len_bytes).is_being_replaced;
+    }
     if (version_id_is_marker(version.id)) {
         version.etag[0] = '\0';
     }

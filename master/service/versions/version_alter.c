@@ -19,14 +19,16 @@ static bool is_version(const struct namespace *ns, struct inode *file)
 enum gfs_err guard_need_archive(struct guard *guard, const struct inode *file)
 {
     const struct namespace *ns = guard->request->ns;
-    if (file == NULL || ns_file_format(file) != NS_FORMAT_REGULAR) {
+    if (file == NULL || (ns_file_format(file) != NS_FORMAT_REGULAR && !ns_is_populated(file))) {
         return GFS_OK;
     }
     enum gfs_err err = GFS_OK;
     const struct inode *bucket = NULL;
-    while (err == GFS_OK && (bucket = ns_bucket_without_archive(ns, file)) != NULL &&
-           ns_identify(ns, file).is_recorded) {
+    while (err == GFS_OK && (bucket = ns_bucket_without_archive(ns, file)) != NULL) {
         err = version_make_archive(guard->service, bucket);
+    }
+    if (err == GFS_ERR_NOT_DIR && (ns_is_populated(file) || !ns_identify(ns, file).is_recorded)) {
+        return GFS_OK; /* it may be what is in the way */
     }
     if (err == GFS_ERR_NOT_DIR) {
         guard->why = "its version cannot be kept, because .s3/versions in its bucket is not a "

@@ -106,6 +106,16 @@ static enum gfs_err guard_remove(struct guard *guard)
     if (at->inode == NULL || (!msg->recursive && (msg->directory || ns_is_populated(at->inode)))) {
         return GFS_OK;
     }
+    /* Through a mount, rsync --delete and rm -rf would take all versions along with the objects. */
+    if (!msg->recursive && is_archived_at(guard->request->ns, at)) {
+        guard->why =
+            "it is an earlier version of an object; delete it through S3 or with gfsctl rm -r";
+        return GFS_ERR_PERM;
+    }
+    enum gfs_err err = guard_need_archive(guard, at->inode);
+    if (err != GFS_OK) {
+        return err;
+    }
     watch_key(guard, at);
     return leave(guard, at, NULL);
 }
@@ -121,11 +131,11 @@ static enum gfs_err guard_rename(struct guard *guard)
                            : msg->no_replace || (!msg->exchange && ns_is_populated(to->inode)))) {
         return GFS_OK;
     }
-    if (is_archived_at(ns, to) || (msg->exchange && is_archived_at(ns, from))) {
+    if (is_archived_at(ns, to) || is_archived_at(ns, from)) {
         return guard_refuse_archived(guard);
     }
     enum gfs_err err = guard_need_archive(guard, to->inode);
-    if (err == GFS_OK && msg->exchange) {
+    if (err == GFS_OK) {
         err = guard_need_archive(guard, from->inode);
     }
     if (err != GFS_OK) {
