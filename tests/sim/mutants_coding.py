@@ -10,7 +10,7 @@ CODING_MUTANTS = [
      "    plan->refusal = plan->copies > CODE_PARITY_MAX + 1",
      "    plan->safety.racks = 0;\n    plan->refusal = plan->copies > CODE_PARITY_MAX + 1"),
     ("coding: a code replaces any goal", SAFETY,
-     "policy->goal > USUAL_GOAL ? policy->goal :", "false ? policy->goal :"),
+     "firm_goal = policy->goal > USUAL_GOAL", "firm_goal = false"),
     ("coding: an overlay has only the goal of its file",
      "master/service/chunks/service_convert_commit.c",
      "    service_raise_goal(service, file, overlay);\n", ""),
