@@ -75,7 +75,9 @@ static uint64_t take_parts(struct fixture *fx, struct code code)
 
 static uint64_t encode(struct fixture *fx, struct chunk *chunk, struct code code)
 {
-    const struct ns_parts parts = {take_parts(fx, code), code, chunk->length_bytes, false};
+    const struct ns_parts parts = {.first = take_parts(fx, code),
+                                   .code = code,
+                                   .length_bytes = chunk->length_bytes};
     assert_int_equal(ns_chunk_encode(fx->ns, chunk, &parts, &fx->changes), GFS_OK);
     return parts.first;
 }
@@ -83,7 +85,9 @@ static uint64_t encode(struct fixture *fx, struct chunk *chunk, struct code code
 static struct chunk *make_coded(struct fixture *fx, const char *path)
 {
     struct inode *file;
-    const struct ns_parts parts = {take_parts(fx, CODES[0]), CODES[0], SIZE, false};
+    const struct ns_parts parts = {.first = take_parts(fx, CODES[0]),
+                                   .code = CODES[0],
+                                   .length_bytes = SIZE};
     assert_int_equal(fixture_create(fx, path, true, false, &file), GFS_OK);
     assert_int_equal(ns_chunk_create_coded(fx->ns, file, 0, &parts, 0, 1, &fx->changes), GFS_OK);
     assert_int_equal(chunk_codings(ns_chunkmap(fx->ns), chunk_at(fx, path)), 1);
