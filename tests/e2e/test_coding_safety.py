@@ -141,6 +141,22 @@ def test_a_file_in_the_trash_does_not_block_a_drain(make_cluster):
     assert cluster.get_bytes(FILE) == DATA
 
 
+def test_a_copy_in_the_trash_does_not_keep_a_file_in_a_code_that_no_longer_fits(make_cluster):
+    cluster = make_cluster(servers=0, master_options=MASTER_OPTIONS)
+    add_machines(cluster, [0, 0, 0, 0, 0, 1])
+    cluster.ok("policy", "set", "/", "code=4+2", "racks=1")
+    put_coded(cluster, DATA, "/f")
+    cluster.ok("snapshot", "/f", "/copy")
+    cluster.ok("rm", "/copy")
+    cluster.servers[0].kill()
+    cluster.wait_servers_up(5)
+    cluster.ok("forget", cluster.servers[0].addr)
+    set_code(cluster, "2+2", "/")
+    wait_coded(cluster, "/f", "2+2")
+    cluster.ok("policy", "set", "/", "racks=2")
+    wait_coded(cluster, "/f", "none")
+
+
 @pytest.mark.parametrize("restarts", [False, True])
 def test_a_server_that_missed_a_conversion_deletes_its_old_parts(make_cluster, restarts):
     cluster = make_coded(make_cluster, "2+2", 4, master_options=[
@@ -200,7 +216,8 @@ def test_a_copy_is_not_kept_in_the_weaker_code_of_its_source(make_cluster, safe)
     wait_coded(cluster, "/copy", safe)
     assert "must survive more failures" in cluster.ctl("why", FILE).text
     assert cluster.get_bytes(FILE) == cluster.get_bytes("/copy") == DATA
-    assert "survives one failure" in cluster.ok("policy", "set", "/", "code=2+1").err
+    note = cluster.ok("policy", "set", "/", "code=2+1").err
+    assert "1 chunkserver, 1 machine or 0 racks, instead of 2 chunkservers" in note
     wait_coded(cluster, FILE, "2+1")
 
 

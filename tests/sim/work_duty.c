@@ -186,7 +186,7 @@ static void drain_one(struct worker *worker, const char *id)
     enum gfs_err err = gfs_drain(worker->fs, id, NULL);
 
     /* Only runs with coding set the policy `racks`, which may need the server. */
-    if (err != GFS_ERR_NO_SUCH_SERVER && !(err == GFS_ERR_UNSAFE && sim->options.coding))
+    if (err != GFS_ERR_NO_SUCH_SERVER && !(err == GFS_ERR_CANNOT_MEET && sim->options.coding))
         work_judge(worker, err, "drain", id);
     for (uint32_t i = 0; err == GFS_OK && i < DUTY_LOOKS_MAX; i++) {
         sim_sleep_us(work_draw(DUTY_PAUSE_US));

@@ -1,5 +1,4 @@
 /* ok-to-stop: whether servers can be stopped without harm to data or to the masters' majority. */
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -85,17 +84,17 @@ static enum ctl_exit report(struct ctl *ctl, const struct verdict *verdict)
                    : "");
     }
     if (verdict->at_risk > 0) {
-        return ctl_fail(ctl,
-                        "not ok to stop: %s would have no copy to spare, and %" PRIu64
-                        " of them could not be read; wait for gfsctl repair, or drain first",
-                        OUT_COUNT(verdict->at_risk, "chunk"), verdict->whatif.lost);
+        bool loses_data = verdict->whatif.lost > 0;
+        (void)ctl_fail(ctl, "not ok to stop: %s would %s; gfsctl whatif names the files",
+                       OUT_COUNT(loses_data ? verdict->whatif.lost : verdict->at_risk, "chunk"),
+                       loses_data ? "be unreadable" : "have no copy to spare");
     }
     if (loses_majority) {
-        return ctl_fail(ctl,
-                        "not ok to stop: only %zu of %zu masters would be up; see gfsctl masters",
-                        verdict->masters_left, verdict->masters);
+        (void)ctl_fail(ctl,
+                       "not ok to stop: only %zu of %zu masters would be up; see gfsctl masters",
+                       verdict->masters_left, verdict->masters);
     }
-    return CTL_OK;
+    return is_ok ? CTL_OK : CTL_FAILED;
 }
 
 enum ctl_exit ok_to_stop_run(struct ctl *ctl)

@@ -181,24 +181,58 @@ enum ctl_exit policy_check(struct ctl *ctl)
 }
 
 /* ---- the three verbs ----------------------------------------------------------------------- */
+struct survival {
+    char text[80]; /* "": the master does not say */
+    unsigned long servers, machines, racks;
+};
+
+/* What the directory's new files must survive. */
+static struct survival policy_survival(const struct ctl *ctl, const char *path)
+{
+    struct survival survival = {0};
+    struct gfs_why *why = NULL;
+    if (gfs_why(ctl->fs, path, &why) != GFS_OK) {
+        return survival;
+    }
+    for (size_t i = 0; i < why->fact_count; i++) {
+        if (strcmp(why->facts[i].name, "must_survive") == 0) {
+            (void)snprintf(survival.text, sizeof(survival.text), "%s", why->facts[i].value);
+        }
+    }
+    gfs_free(why);
+    unsigned long *const numbers[] = {&survival.servers, &survival.machines, &survival.racks};
+    char *at = survival.text;
+    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
+        *numbers[i] = strtoul(at + strcspn(at, "0123456789"), &at, 10);
+    }
+    return survival;
+}
+
 static enum ctl_exit policy_set(struct ctl *ctl)
 {
     size_t count = (size_t)ctl->arg_count - 2;
     struct gfs_policy_change *changes = ctl_alloc(count * sizeof *changes);
-    for (size_t i = 0; i < count; i++)
+    bool may_weaken = false; /* although the operator has named no number of copies or racks */
+    for (size_t i = 0; i < count; i++) {
         (void)policy_parse(ctl, ctl->args[i + 2], &changes[i]); /* checked before */
+        may_weaken |= strcmp(changes[i].key, "code") == 0 || strcmp(changes[i].key, "label") == 0;
+    }
+    const struct survival was =
+        may_weaken ? policy_survival(ctl, ctl->args[1]) : (struct survival){0};
     enum gfs_err err =
         gfs_policy_set(ctl->fs, ctl->args[1], changes, count, ctl_has(ctl, CTL_OPTION_ANYWAY));
-    for (size_t i = 0; err == GFS_OK && i < count; i++) {
-        struct code code;
-        if (strcmp(changes[i].key, "code") == 0 && !changes[i].unset &&
-            code_from_number(changes[i].value, &code) && code.parity == 1) {
-            fputs("gfsctl: note: this code survives one failure; three replicas survive two\n",
-                  stderr);
-        }
-    }
     free(changes);
-    return err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
+    if (err != GFS_OK) {
+        return ctl_fail_gfs(ctl, err, NULL);
+    }
+    const struct survival is = may_weaken ? policy_survival(ctl, ctl->args[1]) : was;
+    if (is.text[0] != '\0' &&
+        (is.servers < was.servers || is.machines < was.machines || is.racks < was.racks)) {
+        fprintf(stderr, "gfsctl: note: files here now survive the loss of %s, instead of ",
+                OUT_SAFE(is.text));
+        fprintf(stderr, "%s\n", OUT_SAFE(was.text));
+    }
+    return CTL_OK;
 }
 
 static bool policy_is_quota(const char *key)

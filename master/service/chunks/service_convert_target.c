@@ -94,15 +94,22 @@ bool target_is_foreign(const struct planner *planner, const struct chunk *chunk)
 }
 
 /* A shared chunk follows its owner, as far as that is safe enough for all its files. Any of them
- * may replace a code that is not, so these conversions cannot undo each other. */
+ * may replace a code that is not, or that the servers cannot hold, so these conversions cannot undo
+ * each other. */
 static void share(const struct planner *planner, const struct chunk *chunk, struct code code,
                   struct target *target)
 {
     const struct safety own = target->safety;
-    target->is_tentative = !add_claim(planner, chunk, &target->safety);
+    /* A file in the trash does not hold back the others. */
+    struct safety needed = planner->file.is_in_trash ? (struct safety){0} : own;
+    target->is_tentative = !add_claim(planner, chunk, &needed);
+    target->safety = safety_most(own, needed);
     target->copies = MAX(MAX(target->copies, chunk->goal), target->safety.servers + 1U);
-    bool must_change =
-        code.data != 0 && falls_short(planner, chunk, own) && !can_reach(planner, code, own);
+    struct repair_health health;
+    repair_health(&planner->view, chunk, &health);
+    bool must_change = code.data != 0 && !planner->file.is_in_trash &&
+                       (health.under || repair_is_unsafe(&planner->view, chunk, &health, own)) &&
+                       !can_reach(planner, code, own);
     target->is_foreign = !must_change && target_is_foreign(planner, chunk);
     if (!target->is_foreign && target->code.data != 0 && !safety_meets(own, target->safety) &&
         !can_reach(planner, target->code, target->safety)) {

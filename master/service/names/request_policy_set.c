@@ -58,20 +58,14 @@ static bool is_about_safety(enum policy_key key)
     return key == POLICY_GOAL || key == POLICY_CODE || key == POLICY_RACKS || key == POLICY_LABEL;
 }
 
-/* The code and the label bind each other, so a change of either is checked against both. A goal or
- * racks below the directory with the code only keep their files from being coded. */
+/* The code and the label bind each other, so a change of either is checked against both. A higher
+ * goal or more racks are never refused: they keep files from being coded. */
 static bool is_code_unmet(struct op *op, const struct inode *dir, const struct policy_change *list,
                           size_t count)
 {
-    struct policy_value before = {0};
-    bool has_code =
-        ns_policy(op->service->parts.ns, dir, POLICY_CODE, &before) && before.from == dir;
-    bool sets_label = false;
     bool is_set = false;
     for (size_t i = 0; i < count; i++) {
-        has_code = list[i].key == POLICY_CODE ? !list[i].unset : has_code;
-        sets_label |= !list[i].unset && list[i].key == POLICY_LABEL;
-        is_set |= !list[i].unset && is_about_safety(list[i].key);
+        is_set |= !list[i].unset && (list[i].key == POLICY_CODE || list[i].key == POLICY_LABEL);
     }
     const enum policy_key keys[] = {POLICY_LABEL, POLICY_CODE, POLICY_GOAL, POLICY_RACKS};
     uint64_t after[POLICY_KEYS] = {0};
@@ -84,8 +78,7 @@ static bool is_code_unmet(struct op *op, const struct inode *dir, const struct p
                                          .code = (uint32_t)after[POLICY_CODE],
                                          .goal = (uint32_t)MAX(after[POLICY_GOAL], 1),
                                          .racks = (uint32_t)after[POLICY_RACKS]};
-    return (sets_label || (has_code && is_set)) &&
-           service_code_unmet(op->service, &policy, op->detail, sizeof(op->detail));
+    return is_set && service_code_unmet(op->service, &policy, op->detail, sizeof(op->detail));
 }
 
 /* Checks that the cluster can meet the new policy now. */

@@ -133,7 +133,7 @@ static void start_drain(struct op *op, struct request *request)
                  "it is the last in its rack, and a policy asks for racks=%u; add a chunkserver "
                  "there, or lower that",
                  racks);
-        op_fail(op, GFS_ERR_UNSAFE, 0, detail);
+        op_fail(op, GFS_ERR_CANNOT_MEET, 0, detail);
     } else if (change_servers(op, drain_one)) {
         op_finish(op);
     }
