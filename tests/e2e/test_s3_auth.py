@@ -358,6 +358,7 @@ def test_a_group_that_may_read_changes_nothing(site, s3):
     site.cluster.ok("mkdir", "/buckets/shared")
     site.cluster.ok("chown", "1000:1500", "/buckets/shared")
     site.cluster.ok("chmod", "750", "/buckets/shared")
+    site.cluster.ok("s3", "share", "/buckets/shared")
     target = Target(site, s3, "shared")
     key = site.add_key("bob", "--uid", "1002", "--gids", "1002,1500")
     assert site.gateway.send(key, "GET", "/shared/key")[::2] == (200, b"ann's")

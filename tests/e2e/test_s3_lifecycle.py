@@ -185,6 +185,7 @@ def test_rules_act_as_the_owner_also_on_the_uploads_of_others(authority, make_cl
     cluster.put_bytes(b"", "/buckets/shared/locked/file")
     cluster.ok("chown", "1000:1000", "/buckets/shared")
     cluster.ok("setfacl", "u:1001:rwx", "/buckets/shared")
+    cluster.ok("s3", "share", "/buckets/shared")
     upload = {"Bucket": "shared", "Key": "a/b"}
     upload["UploadId"] = bob.create_multipart_upload(**upload)["UploadId"]
     for _ in range(2):

@@ -11,11 +11,13 @@ import types
 
 import pytest
 
+import kept
 from authority import credentials
 from daemon import BIN
 from gateways import error_of
 from mounts import write
 from patient import patient_daemons  # noqa: F401
+from released import unpack
 from waiting import SLOW, wait_until
 
 pytestmark = pytest.mark.timing
@@ -32,6 +34,10 @@ def at(authority, make_cluster, make_site):
     cluster = make_cluster(**credentials(authority))
     cluster.ok("mkdir", "/buckets")
     cluster.ok("chmod", "1777", "/buckets")
+    return serve(authority, cluster, make_site)
+
+
+def serve(authority, cluster, make_site):
     site = make_site(cluster, "--credential", authority.issue(
         "gateway", "s3", "--caller-uids", "1000-1999", "--directory", "/buckets"))
     site.gateway = site.add_gateway()
@@ -96,20 +102,46 @@ def test_sharing_is_explicit_and_reported(at):
     assert run("s3", "share") == {"eve GET", "eve PUT"}
 
 
-def test_a_directory_keeps_the_access_that_a_gateway_finds(at):
-    """As those of an older release. These belong to root, for whom the gateway may not act."""
-    at.cluster.ok("mkdir", "-p", "/buckets/open/eve", "/buckets/closed")
-    at.cluster.ok("chown", "1002", "/buckets/open/eve")
-    at.cluster.ok("chmod", "700", "/buckets/closed")
-    at.site.add_gateway()
-    wait_until(lambda: at.cluster.ctl("getfattr", "-n", "system.s3.sharing",
-                                      "/buckets/closed").code == 0, "a gateway has found it")
-    at.cluster.ok("chmod", "777", "/buckets/closed")
-    assert not can(at, "eve", "GET", "closed")
-    assert can(at, "eve", "GET", "open") and can(at, "eve", "PUT", "open", "/eve/k")
-    at.cluster.ok("chmod", "777", "/buckets/open")
-    reload(at, "open")
-    assert can(at, "eve", "GET", "open") and not can(at, "eve", "PUT", "open", "/k")
+def test_a_new_directory_is_private_until_it_is_shared(at):
+    """These belong to root, for whom the gateway may not act."""
+    at.ann.create_bucket(Bucket="box")
+    for key in "d/k", "e/k":
+        at.ann.put_object(Bucket="box", Key=key)
+    at.cluster.ok("snapshot", "/buckets/box/d", "/buckets/snap")
+    at.cluster.ok("cp", "-r", "/buckets/box/d", "/buckets/copy")
+    at.cluster.ok("mv", "/buckets/box/e", "/buckets/moved")
+    at.cluster.ok("mkdir", "/buckets/made")
+    at.cluster.put_bytes(b"data", "/buckets/made/k")
+    assert not at.eve.list_buckets()["Buckets"] and can(at, "ann", "GET", "moved", "/k")
+    for bucket in "snap", "copy", "moved", "made":
+        assert not can(at, "eve", "GET", bucket) and not can(at, "eve", "GET", bucket, "/k")
+        at.cluster.ok("s3", "share", f"/buckets/{bucket}")
+        wait_until(lambda: can(at, "eve", "GET", bucket, "/k"), f"{bucket} is shared")
+
+
+def test_a_directory_from_before_the_upgrade_keeps_its_access(authority, make_site, folder):
+    cluster = kept.new_cluster("single", unpack("fe6a8277", "data.tar.xz", folder))
+    options = credentials(authority)
+    cluster.master.args += options["master_options"][:2]
+    cluster.server_options += options["server_options"]
+    try:
+        kept.start(cluster, "single")
+        cluster.ok("mkdir", "-p", "/buckets/open/eve", "/buckets/closed", "/other/open")
+        cluster.ok("chown", "1002", "/buckets/open/eve")
+        cluster.ok("chmod", "700", "/buckets/closed")
+        cluster.ok("s3", "key", "add", "joe", "--uid", "1003", "--directory", "/other")
+        cluster.ok("upgrade", "finish")
+        assert "o=5" in cluster.ok("getfattr", "-n", "system.s3.sharing", "/other/open").text
+        cluster.ok("mkdir", "/buckets/new")
+        cluster.ok("chmod", "777", "/buckets/closed")
+        at = serve(authority, cluster, make_site)
+        assert not can(at, "eve", "GET", "closed") and not can(at, "eve", "GET", "new")
+        assert can(at, "eve", "GET", "open") and can(at, "eve", "PUT", "open", "/eve/k")
+        cluster.ok("chmod", "777", "/buckets/open")
+        reload(at, "open")
+        assert can(at, "eve", "GET", "open") and not can(at, "eve", "PUT", "open", "/k")
+    finally:
+        cluster.kill_all()
 
 
 @pytest.mark.root

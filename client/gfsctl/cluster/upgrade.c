@@ -1,12 +1,16 @@
 /* upgrade: how far an upgrade has come, and the command that finishes it. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "client/gfsctl/core/core.h"
 #include "cluster.h"
 #include "common/base/base.h"
+#include "common/objects/objects.h"
 #include "common/process/process.h"
 #include "gfs_inode.h"
+#include "gfs_object.h"
 #include "gfs_upgrade.h"
 
 #define ROW "%-12s %-22s %s\n"
@@ -103,6 +107,64 @@ static void report_print(const struct report *report)
     }
 }
 
+static enum gfs_err record_buckets_in(struct gfs *fs, const char *root)
+{
+    const struct gfs_call call = {.struct_size = sizeof(call), .flags = GFS_CALL_FOLLOW};
+    char name[256] = "";
+    enum gfs_err err = GFS_OK;
+    for (bool is_at_end = false; err == GFS_OK && !is_at_end;) {
+        struct gfs_listing *listing = NULL;
+        err = gfs_list_at(fs, 0, root, name, 0, &listing, &call);
+        is_at_end = err != GFS_OK || !gfs_listing_more(listing);
+        for (size_t i = 0; err == GFS_OK && i < gfs_listing_count(listing); i++) {
+            struct gfs_inode_attr dir = {.struct_size = sizeof(dir)};
+            snprintf(name, sizeof(name), "%s", gfs_listing_entry(listing, i, &dir));
+            if (S_ISDIR(dir.mode)) {
+                err = gfs_setxattr_at(fs, dir.inode, "", SHARING_XATTR, SHARING_FOUND,
+                                      strlen(SHARING_FOUND), GFS_XATTR_CREATE, NULL);
+                bool stays = err == GFS_ERR_EXISTS || err == GFS_ERR_NOT_FOUND ||
+                             err == GFS_ERR_ATTRS_FULL || err == GFS_ERR_RETAINED;
+                err = stays ? GFS_OK : err;
+            }
+        }
+        gfs_free(listing);
+    }
+    return err == GFS_ERR_NOT_FOUND || err == GFS_ERR_NOT_DIR ? GFS_OK : err;
+}
+
+/* Finds the first directory of a key that sorts after `done`. */
+struct next_root {
+    char done[sizeof((struct gfs_s3_key){0}.directory)];
+    char next[sizeof((struct gfs_s3_key){0}.directory)];
+};
+
+static bool consider_key(void *arg, const struct gfs_s3_key *key)
+{
+    struct next_root *root = arg;
+    if (key->is_usable && strcmp(key->directory, root->done) > 0 &&
+        (root->next[0] == '\0' || strcmp(key->directory, root->next) < 0)) {
+        memcpy(root->next, key->directory, sizeof(root->next));
+    }
+    return true;
+}
+
+/* Afterwards a bucket without a sharing record is private, and no gateway may have seen these. */
+static enum gfs_err record_buckets(struct gfs *fs)
+{
+    struct next_root root = {0};
+    enum gfs_err err = record_buckets_in(fs, "/buckets");
+    while (err == GFS_OK) {
+        root.next[0] = '\0';
+        err = gfs_s3_keys(fs, NULL, NULL, consider_key, &root);
+        if (err != GFS_OK || root.next[0] == '\0') {
+            break;
+        }
+        err = record_buckets_in(fs, root.next);
+        memcpy(root.done, root.next, sizeof(root.done));
+    }
+    return err;
+}
+
 enum ctl_exit upgrade_check(struct ctl *ctl)
 {
     if (ctl->arg_count == 0 || strcmp(ctl->args[0], "finish") == 0) {
@@ -118,6 +180,9 @@ enum ctl_exit upgrade_run(struct ctl *ctl)
         enum gfs_err err = gfs_upgrade_status(ctl->fs, &status, sizeof(status));
         if (err == GFS_OK && is_of_older_leader(&status)) {
             return ctl_fail(ctl, OLDER_LEADER);
+        }
+        if (err == GFS_OK && !status.is_finished && gfs_credential_end_ms(ctl->fs) != 0) {
+            err = record_buckets(ctl->fs);
         }
         if (err == GFS_OK) {
             err = gfs_upgrade_finish(ctl->fs);

@@ -18,6 +18,22 @@ static bool is_found_bucket(const struct request *request, const struct ns_xattr
            objects_text_is(edit->value.data, edit->value.len_bytes, SHARING_FOUND);
 }
 
+/* With credentials, a directory that has no record when the upgrade is finished is a new bucket,
+ * and its mode shares it with nobody. */
+static void keep_private(const struct op *op, const struct request *request,
+                         struct ns_xattr_edit *inout_edit, char text[SHARING_TEXT_BYTES])
+{
+    if (op->service->parts.options->auth == NULL || !ns_upgrade_is_finished(request->ns) ||
+        !objects_text_is(inout_edit->name.data, inout_edit->name.len_bytes, SHARING_XATTR) ||
+        !objects_text_is(inout_edit->value.data, inout_edit->value.len_bytes, SHARING_FOUND)) {
+        return;
+    }
+    struct inode_attr attr;
+    ns_attr(request->ns, request->paths[0].at.inode, &attr);
+    const struct sharing sharing = sharing_of(attr.uid, attr.gid, 0, NULL);
+    inout_edit->value = (struct ns_bytes){(const uint8_t *)text, sharing_format(&sharing, text)};
+}
+
 /* The permissions of the inode itself depend on the attribute's namespace: see xattr.h. */
 static enum gfs_err apply(struct op *op, struct request *request)
 {
@@ -34,6 +50,8 @@ static enum gfs_err apply(struct op *op, struct request *request)
     }
     const struct ns_setattr_args args = {
         .user = is_found_bucket(request, &edit) ? NULL : request->user.ids};
+    char sharing[SHARING_TEXT_BYTES];
+    keep_private(op, request, &edit, sharing);
     struct ns_draft draft;
     ns_draft_init(&draft, request->ns, inode, &args);
     enum gfs_err err = service_draft_xattr(op, &draft, &edit);
