@@ -73,6 +73,7 @@ def make_legacy(at, bucket, mode, **attributes):
         at.cluster.ok("setfattr", "-n", "system.s3." + name, "-v", value, "/buckets/" + bucket)
     if at.is_secure:
         at.cluster.ok("chmod", mode, "/buckets/" + bucket)
+        at.cluster.ok("s3", "share", "/buckets/" + bucket)  # as the upgrade records it
     at.ann.head_bucket(Bucket=bucket)  # refreshes the cache
 
 

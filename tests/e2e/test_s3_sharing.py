@@ -158,6 +158,28 @@ def test_a_copy_of_a_bucket_has_its_settings_and_is_as_private(at, make_mount):
     assert at.ann.get_bucket_tagging(Bucket="copy")["TagSet"] and not can(at, "eve", "GET", "copy")
 
 
+@pytest.mark.parametrize("acl", ["public-read", "public-read-write"])
+def test_a_public_bucket_that_was_closed_stays_closed(at, acl):
+    def state():
+        reload(at, "box")
+        return {can(at, "anybody", "GET", "box"), can(at, "anybody", "GET", "box", "/k"),
+                can(at, "eve", "GET", "box", "/k"), is_public(at, "box"),
+                bool(shared_with(at, "box"))}
+
+    at.ann.create_bucket(Bucket="box", ACL=acl)
+    at.ann.put_object(Bucket="box", Key="k")
+    assert state() == {True}
+    at.cluster.ok("chmod", "700", "/buckets/box")
+    assert state() == {False} and not can(at, "anybody", "PUT", "box", "/new")
+    at.ann.delete_bucket_policy(Bucket="box")
+    at.cluster.ok("chmod", "755", "/buckets/box")  # as mirror and rsync -a do
+    assert state() == {False}
+    at.ann.put_bucket_acl(Bucket="box", ACL=acl)
+    assert state() == {True}
+    at.ann.put_bucket_acl(Bucket="box", ACL="private")
+    assert state() == {False}
+
+
 def make_buckets(at):
     """The targets that other users try in each."""
     probes = {}

@@ -368,7 +368,7 @@ enum s3_err bucket_root_result(struct request *request, enum gfs_err err, enum s
                : result;
 }
 
-/* A directory that was made by other means, or by an older release, keeps the access that it has.
+/* The master decides whether a directory without a record keeps the access that its mode gives.
  * If the master cannot store that now, a later request tries again. */
 static enum s3_err record_sharing(struct request *request, struct bucket *bucket)
 {
@@ -377,6 +377,24 @@ static enum s3_err record_sharing(struct request *request, struct bucket *bucket
                         strlen(SHARING_FOUND), GFS_XATTR_CREATE, &request->call);
     return err == GFS_OK || err == GFS_ERR_EXISTS ? load_setting(request, BUCKET_SHARING, bucket)
                                                   : S3_OK;
+}
+
+/* A public ACL works through the mode. Once that was closed to others, the record keeps it closed.
+ */
+static void drop_closed_grants(struct bucket *bucket)
+{
+    struct s3_acl *acl = &bucket->access.acl;
+    if (bucket_legacy_acl_mode(&bucket->access) == 0 || (bucket->sharing.other & S_IXOTH) != 0) {
+        return;
+    }
+    size_t count = 0;
+    for (size_t i = 0; i < acl->count; i++) {
+        if (acl->grants[i].grantee != ACL_TO_ALL_USERS) {
+            acl->grants[count++] = acl->grants[i];
+        }
+    }
+    acl->count = count;
+    acl->legacy_mode = 0;
 }
 
 static void apply_sharing(const struct request *request, struct bucket *bucket)
@@ -388,6 +406,7 @@ static void apply_sharing(const struct request *request, struct bucket *bucket)
     bucket->uid = bucket->sharing.uid;
     /* Without credentials, these bits make every key an owner, who may set a block. */
     if (request->gateway->has_credential) {
+        drop_closed_grants(bucket);
         bool is_blocked = (access->block & (BUCKET_IGNORE_ACLS | BUCKET_IGNORE_POLICY)) != 0;
         bucket->sharing.other &= is_blocked ? 0 : ~bucket_legacy_mode(access);
     }

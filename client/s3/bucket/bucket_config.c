@@ -98,6 +98,21 @@ static enum s3_err match_mode(struct request *request, uint32_t granted)
     return S3_ERR_SLOW_DOWN;
 }
 
+/* A public ACL is in force only while the sharing record has its bits. */
+static enum s3_err open_to_others(struct request *request, uint32_t mode, uint32_t bits)
+{
+    const struct bucket *bucket = request->bucket;
+    enum s3_err err = S3_OK;
+    if (bucket->has_sharing) {
+        struct sharing sharing = bucket->sharing;
+        char text[SHARING_TEXT_BYTES];
+        sharing.other |= bits;
+        sharing_format(&sharing, text);
+        err = bucket_put_text(request, bucket, BUCKET_SHARING, text);
+    }
+    return err == S3_OK ? change_mode(request, mode, mode | bits) : err;
+}
+
 /* Permissions are taken away first and given last, so a crash leaves the bucket no more open than
  * its configuration says, and repeating the request completes the change. */
 enum s3_err bucket_config_set_access(struct request *request, enum bucket_document which,
@@ -110,7 +125,18 @@ enum s3_err bucket_config_set_access(struct request *request, enum bucket_docume
     if (err == S3_OK) {
         err = bucket_put_text(request, bucket, which, text);
     }
-    err = err == S3_OK ? match_mode(request, bucket_legacy_mode(&bucket->access)) : err;
+    uint32_t granted = bucket_legacy_mode(&bucket->access);
+    uint32_t opened = bucket_legacy_acl_mode(next) & ~bucket_legacy_acl_mode(&bucket->access);
+    if (err == S3_OK && request->gateway->has_credential) {
+        if (opened != 0) {
+            err = open_to_others(request, narrowed, opened);
+        } else if (which == BUCKET_ACL) {
+            /* Another request may have opened it for the ACL that this one has replaced. */
+            err = bucket_reload(request);
+            granted |= err == S3_OK ? request->bucket->sharing.other & ~bucket->sharing.other : 0;
+        }
+    }
+    err = err == S3_OK ? match_mode(request, granted | opened) : err;
     /* Also if nothing has changed: this may repeat a request that is still waiting. */
     if (err == S3_OK && request->operation != &operation_create_bucket) {
         bucket_outlast_caches();
