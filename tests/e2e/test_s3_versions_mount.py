@@ -437,6 +437,16 @@ def test_removing_every_file_keeps_the_versions(box, folder, script, bodies):
     box.cluster.ok("rm", "-r", box.top)
 
 
+def test_the_directories_of_versions_cannot_be_moved(box):
+    for body in b"one", b"two":
+        box.put("a/b", body)
+    for name in ".s3", ".s3/versions", ".s3/versions/a":
+        with pytest.raises(PermissionError):
+            os.rename(f"{box.dir}/{name}", f"{box.dir}/moved")
+    assert box.bodies("a/b") == [b"two", b"one"]
+    os.rename(f"{box.dir}/a", f"{box.dir}/moved")
+
+
 def test_a_removed_archive_is_made_again_for_an_uploaded_version(box):
     box.cluster.ok("chown", ":2000", box.top)
     box.cluster.ok("chmod", "2770", box.top)

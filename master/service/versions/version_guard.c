@@ -120,6 +120,16 @@ static enum gfs_err guard_remove(struct guard *guard)
     return leave(guard, at, NULL);
 }
 
+/* Whether it is .s3 of a versioned bucket, or a directory of its archive that is not empty. */
+static bool holds_versions(const struct namespace *ns, const struct ns_resolved *at)
+{
+    if (at->inode == NULL || !ns_is_populated(at->inode)) {
+        return false;
+    }
+    return ns_is_in_archive(ns, at->inode) ||
+           (ns_versioned_bucket(ns, at->dir) != NULL && ns_versioned_bucket(ns, at->inode) == NULL);
+}
+
 static enum gfs_err guard_rename(struct guard *guard)
 {
     const struct namespace *ns = guard->request->ns;
@@ -133,6 +143,10 @@ static enum gfs_err guard_rename(struct guard *guard)
     }
     if (is_archived_at(ns, to) || is_archived_at(ns, from)) {
         return guard_refuse_archived(guard);
+    }
+    if (holds_versions(ns, from) || holds_versions(ns, to)) {
+        guard->why = "it holds the earlier versions of objects, which cannot be moved";
+        return GFS_ERR_PERM;
     }
     enum gfs_err err = guard_need_archive(guard, to->inode);
     if (err == GFS_OK) {
