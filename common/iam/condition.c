@@ -236,8 +236,28 @@ static bool parse_key(struct parse *parse, const cJSON *member, struct condition
                            &inout_condition->operands[i])) {
             return false;
         }
+        if (inout_condition->key == IAM_KEY_SOURCE_IP &&
+            inout_condition->comparison->type == TYPE_STRING && cJSON_IsString(item) &&
+            strchr(item->valuestring, '/') != NULL &&
+            !document_mistake(parse, "%s never matches a range; use IpAddress or NotIpAddress.",
+                              inout_condition->comparison->name)) {
+            return false;
+        }
     }
     return true;
+}
+
+bool condition_needs_listing(const struct condition *list)
+{
+    for (; list != NULL; list = list->next) {
+        bool needs_value = list->quantifier == FOR_ANY_VALUE ||
+                           (list->quantifier == FOR_ONE_VALUE && !list->if_exists &&
+                            !list->comparison->is_negated && list->comparison->type != TYPE_NULL);
+        if (needs_value && list->key >= IAM_KEY_PREFIX && list->key <= IAM_KEY_MAX_KEYS) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool condition_parse(struct parse *parse, const cJSON *element, const struct condition **ret_list)

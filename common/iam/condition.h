@@ -10,6 +10,8 @@ bool condition_parse(struct parse *parse, const cJSON *element, const struct con
 /* if_waived is the result of a condition on one of request->waived_keys. */
 bool condition_holds(const struct condition *list, const struct iam_request *request,
                      bool if_waived);
+/* Whether only a listing can meet the conditions. */
+bool condition_needs_listing(const struct condition *list);
 /* Whether only certain users or networks can meet the conditions. */
 bool condition_limits_callers(const struct condition *list);
 

@@ -101,6 +101,10 @@ static bool parse_document(struct parse *parse, const cJSON *root,
     static const char *const members[] = {"Version", "Id", "Statement", NULL};
     const cJSON *element = cJSON_GetObjectItemCaseSensitive(root, "Statement");
     size_t count = document_count(element);
+    if (count == 0 && cJSON_IsString(cJSON_GetObjectItemCaseSensitive(root, "Policy"))) {
+        return document_fail(parse, "The policy is wrapped in {\"Policy\": ...}. Unwrap it with "
+                                    "aws s3api get-bucket-policy --query Policy --output text.");
+    }
     if (!cJSON_IsObject(root) || count == 0) {
         return document_fail(parse, "A policy is a JSON object with at least one Statement.");
     }

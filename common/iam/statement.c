@@ -317,6 +317,10 @@ static bool names_other_service(const cJSON *object)
 
 static bool check_arn(struct parse *parse, const cJSON *object, const char *arn)
 {
+    const char *star = strrchr(arn, '*');
+    if (star != NULL && star[1] == ' ' && star[1 + strspn(star + 1, " ")] == '\0') {
+        return document_mistake(parse, "The resource '%.80s' ends with a space; remove it.", arn);
+    }
     bool is_of_s3 = fnmatch("arn:*:[Ss]3:*", arn, 0) == 0 || fnmatch("arn:[Ss]3:*", arn, 0) == 0;
     return kinds_of(parse, arn) != 0 || (!is_of_s3 && names_other_service(object)) ||
            document_mistake(parse,
@@ -454,6 +458,33 @@ static bool names_resource(const struct statement *statement, const struct iam_r
 
 /* ---- the whole ---- */
 
+/* Each Action of a Deny must be able to meet its conditions. */
+static bool check_deny_conditions(struct parse *parse, const cJSON *object,
+                                  const struct statement *statement)
+{
+    static const enum iam_action listings[] = {IAM_LIST_BUCKET, IAM_LIST_BUCKET_VERSIONS,
+                                               IAM_LIST_BUCKET_MULTIPART_UPLOADS, IAM_LIST_TRASH};
+    if (statement->effect != IAM_DENY || !condition_needs_listing(statement->conditions)) {
+        return true;
+    }
+    const cJSON *element = cJSON_GetObjectItemCaseSensitive(object, "Action");
+    const cJSON *item = document_first(element);
+    for (size_t left = document_count(element); left > 0; left--, item = item->next) {
+        bool lists = false;
+        for (size_t i = 0; i < sizeof(listings) / sizeof(listings[0]); i++) {
+            lists |= fnmatch(item->valuestring, iam_action_name(listings[i]), FNM_CASEFOLD) == 0;
+        }
+        parse->item = item;
+        if (!lists) {
+            return document_mistake(parse,
+                                    "'%.40s' has no s3:prefix, s3:delimiter or s3:max-keys. Name "
+                                    "its objects in the Resource: BUCKET/PREFIX*.",
+                                    item->valuestring);
+        }
+    }
+    return true;
+}
+
 bool statement_parse(struct parse *parse, const cJSON *object, const struct statement_rules *rules,
                      struct statement *ret_statement)
 {
@@ -486,7 +517,8 @@ bool statement_parse(struct parse *parse, const cJSON *object, const struct stat
     const cJSON *condition = cJSON_GetObjectItemCaseSensitive(object, "Condition");
     return parse_actions(parse, object, rules, ret_statement) &&
            parse_resources(parse, object, rules, ret_statement) &&
-           (condition == NULL || condition_parse(parse, condition, &ret_statement->conditions));
+           (condition == NULL || condition_parse(parse, condition, &ret_statement->conditions)) &&
+           check_deny_conditions(parse, object, ret_statement);
 }
 
 bool statement_applies(const struct statement *statement, const struct iam_request *request)

@@ -68,6 +68,7 @@ static void a_mistake_is_refused_and_named(void **state)
         {"{\xe2\x80\x9cStatement\xe2\x80\x9d:1}", "typographic quote"},
         {FOR("{'AWS':'ann '}"), "No user can have"},
         {"[1]", "JSON object"},
+        {"{'Policy':'{}'}", "--query Policy --output text"},
         {"{'Statement':[]}", "at least one"},
         {"{'Statement':[1]}", "Statement 1: It must be an object"},
         {"{'Statement':[[[[[[[[1]]]]]]]]}", "8 levels"},
@@ -129,6 +130,10 @@ static void the_size_is_limited(void **state)
     "{'Statement':{'Effect':'Deny',\n'Action':['s3:PutObject',\n'" action \
     "'],\n'Resource':'" resource "'}}"
 
+#define DENY_IF(action, condition)                                                               \
+    "{'Statement':{'Effect':'Deny','Action':'" action "','Resource':'*','Condition':{" condition \
+    "}}}"
+
 static void what_can_never_match_is_refused_and_a_stored_policy_gets_a_warning(void **state)
 {
     static const char *const cases[][2] = {
@@ -153,6 +158,13 @@ static void what_can_never_match_is_refused_and_a_stored_policy_gets_a_warning(v
         {DENY("s3:GetObject", "arn:aws:s3:*:*:b/caf\xc3\xa9"), NULL},
         {DENY("s3:*", "arn:aws:s3:::b/a/*"), NULL},
         {DENY("s3:*", "arn:aws:*"), NULL},
+        {DENY("s3:GetObject", "arn:aws:s3:::b/* "), "ends with a space"},
+        {DENY("s3:GetObject", "arn:aws:s3:::b/* copy"), NULL},
+        {DENY_IF("s3:GetObject", "'StringLike':{'s3:prefix':'a*'}"), "has no s3:prefix"},
+        {DENY_IF("s3:GetObject", "'StringNotLike':{'s3:prefix':'a*'}"), NULL},
+        {DENY_IF("s3:List*", "'StringLike':{'s3:prefix':'a*'}"), NULL},
+        {DENY_IF("s3:*", "'StringEquals':{'aws:SourceIp':'10.0.0.0/8'}"), "use IpAddress"},
+        {DENY_IF("s3:*", "'StringEquals':{'aws:SourceIp':'10.0.0.1'}"), NULL},
         {"\xef\xbb\xbf" DENY("kms:Decrypt", "*") "\r\n", NULL},
     };
     for (size_t i = 0; i < COUNT(cases); i++) {
