@@ -266,6 +266,18 @@ def test_commands_that_grant_nothing_give_no_access(at, authority, make_mount, f
     assert succeeded > STEPS * 2 // 3
 
 
+def test_share_says_who_has_access(at, authority):
+    at.ann.create_bucket(Bucket="box", ACL="public-read")
+    at.cluster.ok("chown", f":{STAFF}", "/buckets/box")
+    at.cluster.ok("chmod", "775", "/buckets/box")
+    assert at.cluster.ok("s3", "share", "/buckets/box").text.splitlines()[1:] == [
+        "  uid 1000: owner", f"  gid {STAFF}: read and write", "  every key: read",
+        "its ACL also lets anonymous users read"]
+    eve = authority.user("eve", "--uid", "1002", "--gids", "1002")
+    assert "only the owner" in at.cluster.fails("--credential", eve, "s3", "share",
+                                                "/buckets/box").err
+
+
 def test_revoking_in_the_directory_of_the_ca_removes_the_users_keys(at, authority):
     authority.user("bob")
     authority.revoke("bob")

@@ -250,6 +250,48 @@ static enum ctl_exit remove_keys(const struct ctl *ctl)
     return ctl->json ? list_keys(ctl) : CTL_OK;
 }
 
+static void print_rights(const char *who, unsigned rights)
+{
+    bool reads = (rights & (S_IROTH | S_IXOTH)) != 0, writes = (rights & S_IWOTH) != 0;
+    if (reads || writes) {
+        printf("  %s: %s\n", who, !writes ? "read" : reads ? "read and write" : "write");
+    }
+}
+
+static enum ctl_exit print_sharing(const struct ctl *ctl, const char *path, uint64_t inode)
+{
+    char *text = NULL, who[32];
+    size_t len_bytes = 0;
+    struct sharing sharing;
+    enum gfs_err err = gfs_getxattr_at(ctl->fs, inode, "", SHARING_XATTR, &text, &len_bytes, NULL);
+    bool is_recorded = err == GFS_OK && sharing_parse(text, len_bytes, &sharing);
+    gfs_free(text);
+    if (!is_recorded) { /* a master of an older release */
+        return err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, path);
+    }
+    printf("S3 access to %s, besides its policy and ACL:\n  uid %u: owner\n", OUT_SAFE(path),
+           sharing.uid);
+    for (size_t i = 0; i < sharing.count; i++) {
+        uint64_t entry = sharing.entries[i];
+        snprintf(who, sizeof(who), "%s %u", acl_kind(entry) == ACL_USER ? "uid" : "gid",
+                 acl_id(entry));
+        print_rights(who, acl_rights(entry));
+    }
+    if (sharing.other != 0 && gfs_credential_end_ms(ctl->fs) == 0) {
+        puts("  every key: owner");
+    } else {
+        print_rights("every key", sharing.other);
+    }
+    char *acl = NULL;
+    if ((sharing.other & S_IXOTH) != 0 &&
+        gfs_getxattr_at(ctl->fs, inode, "", BUCKET_ACL_XATTR, &acl, &len_bytes, NULL) == GFS_OK &&
+        (strstr(acl, "public-read") != NULL || strstr(acl, " mode=") != NULL)) {
+        puts("its ACL also lets anonymous users read");
+    }
+    gfs_free(acl);
+    return CTL_OK;
+}
+
 static enum ctl_exit share(const struct ctl *ctl, const char *path)
 {
     const struct gfs_call call = {.struct_size = sizeof(call), .flags = GFS_CALL_FOLLOW};
@@ -275,14 +317,19 @@ static enum ctl_exit share(const struct ctl *ctl, const char *path)
         err = gfs_setxattr_at(ctl->fs, dir.inode, "", SHARING_XATTR, SHARING_CURRENT,
                               strlen(SHARING_CURRENT), 0, NULL);
     }
+    if (err == GFS_ERR_PERM) {
+        return ctl_fail(ctl, "only the owner of %s (uid %u) or an administrator may share it",
+                        OUT_SAFE(path), dir.uid);
+    }
     if (err != GFS_OK) {
         return ctl_fail_gfs(ctl, err, path);
     }
-    if (ctl->json) {
-        cJSON *object = out_object();
-        out_add_text(object, "path", path);
-        out_json(object);
+    if (!ctl->json) {
+        return print_sharing(ctl, path, dir.inode);
     }
+    cJSON *object = out_object();
+    out_add_text(object, "path", path);
+    out_json(object);
     return CTL_OK;
 }
 
