@@ -93,6 +93,10 @@ enum gfs_err ca_enrol(const struct ca_step *step, const uint8_t *secret_hash,
 /* version: of its file. *ret_granted NULL: that is up to date. */
 enum gfs_err ca_renew(const struct ca_step *step, const uint8_t *key_hash, uint64_t version,
                       bool extends, const Gfs__CaCredential **ret_granted) GFS_MUST_CHECK;
+/* Gives a user who has only S3 keys a record for ca_revoke, unless the name matches a credential.
+ */
+enum gfs_err ca_add_key_user(const struct ca_step *step, const char *name,
+                             const char *serial) GFS_MUST_CHECK;
 /* By name, machine or serial number, with a user's tokens. leader: the master that decides. */
 enum gfs_err ca_revoke(const struct ca_step *step, const char *name,
                        const char *leader) GFS_MUST_CHECK;

@@ -378,6 +378,25 @@ static bool is_meant(const Gfs__CaCredential *credential, const char *name)
             strcmp(machine_of(credential->subject), name) == 0);
 }
 
+enum gfs_err ca_add_key_user(const struct ca_step *step, const char *name, const char *serial)
+{
+    const struct ca_table *table = &step->ca->tables[CA_CREDENTIALS];
+    for (size_t i = 0; i < table->count; i++) {
+        if (is_meant(table->list[i], name)) {
+            return GFS_OK;
+        }
+    }
+    Gfs__CaSubject subject = GFS__CA_SUBJECT__INIT;
+    Gfs__CaCredential record = GFS__CA_CREDENTIAL__INIT;
+    subject.role = AUTH_ROLE_USER;
+    subject.name = (char *)name;
+    record.subject = &subject;
+    record.serial = (char *)serial;
+    record.until_s = step->now_s;
+    enum gfs_err err = ca_make_room(step, CA_CREDENTIALS, 1);
+    return err == GFS_OK ? ca_put(step, CA_CREDENTIALS, &record) : err;
+}
+
 enum gfs_err ca_revoke(const struct ca_step *step, const char *name, const char *leader)
 {
     const struct ca_table *table = &step->ca->tables[CA_CREDENTIALS];

@@ -108,6 +108,35 @@ def test_failures_name_the_next_step(site, tmp_path):
     assert_refused(site.ctl("ca", "renew", path), path)
 
 
+def test_revoking_a_name_without_a_valid_credential_removes_its_keys(site):
+    for _ in range(2):
+        site.ok("s3", "key", "add", "carl", "--uid", "2010", "--gids", "2010")
+        assert not site.ok("ca", "revoke", "carl").err
+        assert "carl" not in site.ok("s3", "key", "ls").text
+    assert_refused(site.ctl("ca", "revoke", "carl"), "no valid credential")
+    path = site.login(site.token("carl"), "carl.cred")
+    assert "carl" in site.ok("--credential", path, "whoami").text
+
+
+def test_a_restore_names_its_keys_and_skips_those_of_revoked_users(site, tmp_path):
+    site.ok("mkdir", "/keyed")
+    site.login(site.token("eve"), "eve.cred")
+    ids = {name: site.json("s3", "key", "add", name, "--uid", "2011", "--directory",
+                           "/keyed")["access_key"] for name in ("eve", "fay", "gus")}
+    (tmp_path / "pass").write_text("correct horse\n")
+    mirror = "mirror", "--archive", "--force", "--passphrase-file", tmp_path / "pass"
+    site.ok(*mirror, "gfs:/keyed", tmp_path / "archive")
+    site.ok("ca", "revoke", "eve")
+    site.ok("ca", "revoke", "fay")
+    site.ok("s3", "key", "rm", "gus")
+    for options, verb, users in (["--dry-run"], "would be", []), ([], "was", ["gus"]):
+        err = site.ok(*mirror, *options, tmp_path / "archive", "gfs:/keyed").err
+        assert f"{ids['gus']} of gus {verb} added" in err
+        assert "eve was revoked" in err and "fay was revoked" in err
+        assert [key["user"] for key in site.json("s3", "key", "ls") if key["user"] in ids] == users
+    site.ok("s3", "key", "rm", "gus")
+
+
 @pytest.mark.root
 def test_a_new_machine_is_told_to_log_in(tmp_path):
     for command in "ls", "status":

@@ -5,6 +5,7 @@ import subprocess
 
 import pytest
 
+from authority import credentials
 from cluster import MIB
 from daemon import with_clock
 from gateways import error_of
@@ -126,3 +127,19 @@ def test_an_upload_forgets_the_parts_whose_data_it_loses(site, s3, bucket, back_
     send(2)
     s3.complete_multipart_upload(**complete)
     assert s3.get_object(Bucket=bucket, Key="k")["Body"].read() == b"".join(data)
+
+
+def test_a_restore_skips_the_keys_of_a_user_whom_a_ca_directory_revoked(authority, make_cluster,
+                                                                        tmp_path):
+    cluster = make_cluster(**credentials(authority))
+    cluster.ok("mkdir", "/buckets")
+    authority.user("bob")
+    cluster.ok("s3", "key", "add", "bob", "--uid", "1001")
+    (tmp_path / "pass").write_text("correct horse\n")
+    mirror = "mirror", "-a", "--force", "--passphrase-file", tmp_path / "pass"
+    cluster.ok(*mirror, "gfs:/buckets", tmp_path / "archive")
+    authority.revoke("bob")
+    cluster.master.restart()
+    wait_until(lambda: not cluster.json("s3", "key", "ls"), "the key is removed")
+    assert "bob was revoked" in cluster.ok(*mirror, tmp_path / "archive", "gfs:/buckets").err
+    assert not cluster.json("s3", "key", "ls")

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "client/ca/ca.h"
 #include "common/base/base.h"
 #include "common/process/process.h"
 #include "gfs_object.h"
@@ -205,7 +206,21 @@ bool keys_load(struct run *run, Gfs__AccessKeysReply **ret_keys)
     return keys != NULL;
 }
 
-static bool store(struct run *run, const Gfs__AccessKey *from, bool replaces)
+/* A later credential does not count: the key may be older, and have the user's former groups. */
+static bool was_revoked(const Gfs__CaStatus *issued, const char *user)
+{
+    for (size_t i = 0; issued != NULL && i < issued->n_credentials; i++) {
+        const Gfs__CaCredential *one = issued->credentials[i];
+        if (one->revoked_s != 0 && one->subject->role == AUTH_ROLE_USER &&
+            strcmp(one->subject->name, user) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool store(struct run *run, const Gfs__AccessKey *from, bool replaces,
+                  const Gfs__CaStatus *issued)
 {
     const struct tree *target = &run->target;
     struct gfs_s3_key added = {.struct_size = sizeof added};
@@ -225,30 +240,48 @@ static bool store(struct run *run, const Gfs__AccessKey *from, bool replaces)
         !COPY_TEXT(key.bucket, from->bucket) || !COPY_TEXT(key.prefix, from->prefix)) {
         return ctl_fail(run->ctl, "%s: the path is too long for an S3 key", top) == CTL_OK;
     }
-    enum gfs_err err =
-        gfs_s3_key_add(target->ctl->fs, NULL, &key, replaces ? GFS_S3_KEY_REPLACE : 0, &added);
-    gfs_s3_key_release(&added);
+    enum gfs_err err = was_revoked(issued, key.user) ? GFS_ERR_PERM : GFS_OK;
+    if (err == GFS_OK && !run->is_dry) {
+        err =
+            gfs_s3_key_add(target->ctl->fs, NULL, &key, replaces ? GFS_S3_KEY_REPLACE : 0, &added);
+        gfs_s3_key_release(&added);
+    }
     run->keys += err == GFS_OK;
-    return err == GFS_ERR_EXISTS || data_check(target->ctl, err);
+    if (err == GFS_ERR_PERM) {
+        (void)ctl_fail(run->ctl, "warning: the S3 key %s is not copied: its user %s was revoked",
+                       key.access_key, key.user);
+    } else if (err == GFS_ERR_EXISTS) {
+        (void)ctl_fail(run->ctl,
+                       "warning: the S3 key %s is not copied: its id is in use outside %s",
+                       key.access_key, target->path);
+    } else if (err != GFS_OK) {
+        return data_check(target->ctl, err);
+    } else if (run->is_restore) {
+        (void)ctl_fail(run->ctl, "the S3 key %s of %s %s %s", key.access_key, key.user,
+                       run->is_dry ? "would be" : "was", replaces ? "replaced" : "added");
+    }
+    return true;
 }
 
 bool keys_store(struct run *run, const Gfs__AccessKeysReply *keys, bool removes)
 {
     const struct ctl *ctl = run->target.ctl;
     Gfs__AccessKeysReply *had = fetch(&run->target);
+    Gfs__CaStatus *issued = NULL;
     bool is_done = had != NULL;
+    if (is_done && run->is_restore && keys->n_keys > 0) {
+        enum gfs_err err = ca_list(ctl->fs, GFS_MSG_CA_CREDENTIALS, &issued);
+        is_done = err == GFS_ERR_UNSUPPORTED || data_check(ctl, err);
+    }
     for (size_t i = 0; is_done && i < keys->n_keys; i++) {
         const Gfs__AccessKey *old = find(had, keys->keys[i]->access_key);
         if (old != NULL && entry_equal(old, keys->keys[i])) {
             run->keys++;
         } else {
-            is_done = store(run, keys->keys[i], old != NULL);
+            is_done = store(run, keys->keys[i], old != NULL, issued);
         }
     }
-    if (is_done && run->keys < keys->n_keys) {
-        (void)ctl_fail(ctl, "warning: some S3 keys are not copied: their ids are in use outside %s",
-                       run->target.path);
-    }
+    entry_free(issued);
     for (size_t i = 0; is_done && removes && i < had->n_keys; i++) {
         const char *id = had->keys[i]->access_key;
         if (find(keys, id) == NULL) {

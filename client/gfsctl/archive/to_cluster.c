@@ -334,6 +334,9 @@ bool to_cluster_run(struct run *run)
         run_end_jobs(run);
         is_done = !ctl_is_over(run->ctl) && (run->is_dry || finish(&walk, keys));
     }
+    if (is_done && run->is_dry && run->is_restore && keys != NULL) {
+        is_done = keys_store(run, keys, false);
+    }
     staging_close(&walk.staging);
     tdestroy(walk.sources, free);
     tdestroy(walk.targets, free);

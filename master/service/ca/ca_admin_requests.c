@@ -224,6 +224,14 @@ static enum gfs_err apply_revoke(struct op *op, struct request *request)
     if (op->service->parts.options->auth != NULL) {
         auth_get_subject(op->service->parts.options->auth, &leader);
     }
+    if (!is_token && key_table_count_of_user(op->service, msg->name) > 0) {
+        struct auth_issued issued;
+        auth_make_serial(issued.serial);
+        err = ca_add_key_user(&step, msg->name, issued.serial);
+    }
+    if (err != GFS_OK) {
+        return err;
+    }
     err = is_token ? ca_token_revoke(&step, msg->name) : ca_revoke(&step, msg->name, leader.name);
     if (err == GFS_OK && !is_token && is_user(step.ca, msg->name)) {
         err = key_table_revoke(op->service, msg->name, INT64_MAX);

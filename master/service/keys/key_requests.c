@@ -212,6 +212,19 @@ static enum gfs_err replay_add(struct op *op, struct request *request)
                : refuse(op, GFS_ERR_NOT_FOUND, "there is no such access key");
 }
 
+/* Only a CA in a directory names users in its revocation list, which gfsctl may not have. */
+static bool is_revoked(const struct op *op, const char *name)
+{
+    struct auth *auth = op->service->parts.options->auth;
+    struct auth_revoked_user user;
+    for (size_t i = 0; auth != NULL && auth_revoked_user(auth, i, &user); i++) {
+        if (strcmp(user.name, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static enum gfs_err check_add(struct op *op, struct request *request)
 {
     const Gfs__AccessKeyAddRequest *msg = request->msg;
@@ -226,6 +239,10 @@ static enum gfs_err check_add(struct op *op, struct request *request)
     }
     if (why != NULL) {
         return refuse(op, GFS_ERR_INVAL, why);
+    }
+    if (msg->secret_key[0] != '\0' && is_revoked(op, msg->name)) {
+        return refuse(op, GFS_ERR_PERM,
+                      "the user is revoked; issue a new credential before importing a key");
     }
     if (key_table_find(op->service, msg->access_key) != NULL) {
         return msg->replace ? GFS_OK : GFS_ERR_EXISTS;
