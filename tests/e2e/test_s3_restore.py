@@ -54,6 +54,50 @@ def test_versioning_stays_on(site, s3, bucket, back_up, was_suspended, has_lock)
     assert bool(lock_of(s3, put(s3, bucket))) == has_lock
 
 
+@pytest.mark.parametrize("is_top", [True, False])
+def test_only_a_restore_keeps_the_settings_of_a_bucket(site, s3, bucket, tmp_path, is_top):
+    def settings(path):
+        return [site.cluster.ok(*words, path).text.replace(path, "")
+                for words in (["getfattr"], ["getfacl"], ["policy", "get"])]
+
+    def mirror(source, target, *options):
+        return site.cluster.ok("mirror", "-a", *options, source, target).err
+
+    run, top = site.cluster.ok, f"/{bucket}"
+    live, inside = f"{top}/b", "/b" * is_top
+    rules = [{"ID": "r", "Status": "Enabled", "Filter": {"Prefix": "x"}, "Expiration": {"Days": 9}}]
+    s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": rules})
+    s3.put_object(Bucket=bucket, Key="k")
+    run("mkdir", top)
+    run("mv", f"/buckets/{bucket}", live)
+    old = settings(live)
+    mirror(f"gfs:{top}", tmp_path)
+    mirror(f"gfs:{top}", f"gfs:{top}-standby")
+    run("mv", live, f"/buckets/{bucket}")
+    s3.delete_bucket_lifecycle(Bucket=bucket)
+    s3.put_public_access_block(Bucket=bucket,
+                               PublicAccessBlockConfiguration={"BlockPublicAcls": True})
+    enable_lock(s3, bucket)
+    set_default(s3, bucket, Mode="GOVERNANCE", Days=1)
+    run("mv", f"/buckets/{bucket}", live)
+    run("chmod", "710", live)
+    run("policy", "set", live, "retain_after_s=60")
+    present = settings(live)
+    for options in ["--dry-run"], []:
+        err = mirror(f"{tmp_path}{inside}", f"gfs:{top}{inside}", "--force", *options)
+        for words in ("lifecycle", "public-access-block", "default retention", "retention policy",
+                      "mode", "new name"):
+            assert err.count(words) == 1, err
+        assert settings(live) == present != old
+    assert not mirror(f"{tmp_path}{inside}", f"gfs:{top}-new")
+    assert settings(f"{top}-new" + "/b" * (not is_top)) == old
+    mirror(f"gfs:{top}", f"gfs:{top}-standby")
+    assert settings(f"{top}-standby/b") == present
+    run("mv", live, f"/buckets/{bucket}")
+    lock = site.add_gateway().client(site.key).get_object_lock_configuration(Bucket=bucket)
+    assert lock["ObjectLockConfiguration"]["Rule"]["DefaultRetention"]["Days"] == 1
+
+
 def test_a_compliance_period_that_has_ended_ends_no_later_retention(site, s3, bucket, back_up):
     enable_lock(s3, bucket)
     name = put(s3, bucket)

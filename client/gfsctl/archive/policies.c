@@ -1,5 +1,7 @@
 #include "policies.h"
 
+#include <stdlib.h>
+
 enum policy_number {
 #define POLICY(NAME, name, number, type, min, max, unit, help) NUMBER_##NAME = (number),
 #include "gfs_policy.tbl"
@@ -28,6 +30,34 @@ static const Gfs__PolicyChange *find(const Gfs__ArchiveEntry *dir, enum policy_n
 bool policies_retain(const Gfs__ArchiveEntry *dir)
 {
     return find(dir, NUMBER_RETAIN_S) != NULL;
+}
+
+bool policies_keep_retention(const struct run_pair *dir)
+{
+    Gfs__ArchiveEntry *source = dir->source;
+    Gfs__PolicyChange **list = NULL;
+    size_t count = 0;
+    bool differs = false;
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
+        enum policy_number number = keys[i].number;
+        const Gfs__PolicyChange *wanted = find(source, number), *now = find(dir->target, number);
+        if (number == NUMBER_RETAIN_S || number == NUMBER_RETAIN_MODE ||
+            number == NUMBER_RETAIN_AFTER_S) {
+            differs |= wanted != NULL && now != NULL ? wanted->value != now->value : wanted != now;
+            wanted = now;
+        }
+        if (wanted != NULL) {
+            list = entry_grow(list, count, sizeof(Gfs__PolicyChange *));
+            list[count++] = entry_clone(wanted);
+        }
+    }
+    for (size_t i = 0; i < source->n_policy; i++) {
+        entry_free(source->policy[i]);
+    }
+    free(source->policy);
+    source->policy = list;
+    source->n_policy = count;
+    return differs;
 }
 
 bool policies_copy(const struct ctl *ctl, const struct run_pair *dir, bool with_quotas)

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "accounts.h"
+#include "buckets.h"
 #include "cipher.h"
 #include "common/objects/objects.h"
 #include "gfs_object.h"
@@ -181,6 +182,7 @@ static bool visit_dir(struct walk *walk, const struct run_pair *dir, uint64_t pa
     const struct ctl *ctl = run->target.ctl;
     struct gfs_inode_attr attr = {.struct_size = sizeof attr,
                                   .inode = dir->target != NULL ? dir->target->inode : 0};
+    buckets_keep_settings(run, dir);
     if (run->is_dry) {
         visit_entries(walk, dir, attr.inode);
         return true;
@@ -272,6 +274,10 @@ static bool check_target(struct run *run)
     run->updates_standby = !run->is_restore && strcmp(had_origin, run->origin) == 0;
     run->has_marks = run->updates_standby && entry_xattr(target->top, MARKS_XATTR).len > 0;
     free(had_origin);
+    if (may_change) {
+        const struct run_pair top = run_top(run);
+        buckets_keep_settings(run, &top);
+    }
     return may_change;
 }
 

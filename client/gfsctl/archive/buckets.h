@@ -1,0 +1,10 @@
+/* buckets: a restore does not change the settings of a bucket that exists. */
+#ifndef GFSCTL_ARCHIVE_BUCKETS_H
+#define GFSCTL_ARCHIVE_BUCKETS_H
+
+#include "run.h"
+
+/* If the target is such a bucket, copies its settings to dir->source, and warns of differences. */
+void buckets_keep_settings(struct run *run, const struct run_pair *dir);
+
+#endif
