@@ -149,6 +149,17 @@ def test_a_restored_version_keeps_its_id_once_it_is_locked(site, s3, bucket, bac
     assert error_of(s3.delete_object, **name) == DENIED
 
 
+def test_a_plain_mirror_spares_the_uploads_of_a_bucket(site, s3, bucket, tmp_path):
+    upload = {"Bucket": bucket, "Key": "k"}
+    upload["UploadId"] = s3.create_multipart_upload(**upload)["UploadId"]
+    part = {"PartNumber": 1, "ETag": s3.upload_part(**upload, PartNumber=1, Body=b"data")["ETag"]}
+    s3.put_object(Bucket=bucket, Key="extra")
+    (tmp_path / "file").write_text("new")
+    site.cluster.ok("mirror", "--delete", tmp_path, f"gfs:/buckets/{bucket}")
+    s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": [part]})
+    assert [each["Key"] for each in s3.list_objects_v2(Bucket=bucket)["Contents"]] == ["file", "k"]
+
+
 @pytest.mark.parametrize("fails", [False, True])
 def test_an_upload_forgets_the_parts_whose_data_it_loses(site, s3, bucket, back_up, fails):
     def send(number):

@@ -196,6 +196,24 @@ static bool merge_holds_versions(const struct merge_level *level, const char *na
     return result != SIDE_REFUSED;
 }
 
+/* So do its multipart uploads, if the source has no hidden directory. */
+static bool merge_holds_uploads(const struct merge_level *level, const struct side_entry *entry)
+{
+    struct copies *copies = level->copies;
+    if (copies->to != &side_cluster || entry->kind != SIDE_DIR ||
+        strcmp(entry->name, GFS_OBJECT_PRIVATE_DIR) != 0) {
+        return false;
+    }
+    struct side_entry uploads;
+    char *path = ctl_join(level->to, GFS_OBJECT_PRIVATE_DIR "/" BUCKET_UPLOADS_DIR);
+    enum ctl_exit result = copies->to->look(&copies->context, path, &uploads);
+    free(path);
+    if (result != CTL_OK) {
+        copies_failed(copies);
+    }
+    return result != CTL_OK || uploads.kind == SIDE_DIR;
+}
+
 /* Merges both listings in byte order. Stops if a listing fails, so that unseen entries are not
  * treated as missing. */
 static enum ctl_exit merge_lists(struct merge_level *level, struct merge_list *source,
@@ -213,7 +231,8 @@ static enum ctl_exit merge_lists(struct merge_level *level, struct merge_list *s
                                           : strcmp(source->entry.name, target->entry.name);
         if (order <= 0) {
             merge_entry(level, &source->entry, order == 0 ? target->entry : nothing);
-        } else if (copies->deletes && !merge_holds_versions(level, target->entry.name)) {
+        } else if (copies->deletes && !merge_holds_versions(level, target->entry.name) &&
+                   !merge_holds_uploads(level, &target->entry)) {
             merge_will_change(level);
             copies_remove(copies, ctl_join(level->to, target->entry.name));
         }
