@@ -32,7 +32,8 @@ static uint64_t value_of(const struct gfs_policy *policy, const char *key)
 /* The length of the files that take so much space on disks. */
 static uint64_t file_bytes(uint64_t disk_bytes, uint64_t goal, struct code code)
 {
-    return code.data != 0 ? disk_bytes / code_parts(code) * code.data : disk_bytes / goal;
+    uint32_t parts = code_parts(code);
+    return parts != 0 ? disk_bytes / parts * code.data : disk_bytes / goal;
 }
 
 static struct vfs_space to_space(const struct gfs_statfs *cluster,

@@ -1,6 +1,5 @@
 #include <assert.h>
 #include <stdlib.h>
-#include <sys/param.h>
 #include <uthash.h>
 
 #include "convert.h"
@@ -11,10 +10,15 @@ struct convert_hold {
     UT_hash_handle hh; /* in the order of the last renewal */
 };
 
+static uint64_t later(uint64_t one_ms, uint64_t other_ms)
+{
+    return one_ms > other_ms ? one_ms : other_ms;
+}
+
 static void extend(struct convert_deadlines *deadlines, struct convert_deadlines other)
 {
-    deadlines->tracked_ms = MAX(deadlines->tracked_ms, other.tracked_ms);
-    deadlines->untracked_ms = MAX(deadlines->untracked_ms, other.untracked_ms);
+    deadlines->tracked_ms = later(deadlines->tracked_ms, other.tracked_ms);
+    deadlines->untracked_ms = later(deadlines->untracked_ms, other.untracked_ms);
 }
 
 static bool is_running(struct convert_deadlines until, bool has_writers, uint64_t now_ms)

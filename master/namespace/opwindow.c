@@ -3,12 +3,11 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 
 #include "master/tables/tables.h"
 #include "record.h"
 
-#define OPWINDOW_BUCKETS 65536u
+#define OPWINDOW_BUCKETS     65536u
 #define OPWINDOW_SKIPS_MAX   2048U /* more than one client has under way */
 #define OPWINDOW_RECORD_ACKS 8U
 #define OPWINDOW_ACKS_MAX    4096U /* that wait for a record */
@@ -21,7 +20,7 @@ struct opwindow_slot {
     uint64_t sequence;
     uint64_t acked_below; /* an operation in this slot with a lower sequence is acknowledged */
     int64_t unacked_ms;   /* as in OpRecord */
-    uint32_t kind; /* 0: empty */
+    uint32_t kind;        /* 0: empty */
     uint32_t next : 24;
     uint32_t created : 8;
 };
@@ -113,7 +112,9 @@ void opwindow_restore(struct opwindow *window, const Gfs__OpRecord *record)
     *head = number + 1;
     for (size_t i = 0; i < record->n_acked; i++) {
         struct opwindow_slot *acked = &window->slots[record->acked[i] % OPWINDOW_SLOTS];
-        acked->acked_below = MAX(acked->acked_below, record->sequence);
+        if (acked->acked_below < record->sequence) {
+            acked->acked_below = record->sequence;
+        }
     }
     if (record->sequence >= window->sequence) {
         window->sequence = record->sequence + 1;
@@ -194,8 +195,9 @@ void opwindow_record(struct opwindow *window, const void *id, size_t id_bytes,
 
     uint32_t number = record.sequence % OPWINDOW_SLOTS;
     const struct opwindow_slot *old = &window->slots[number];
-    int64_t lost_ms = MAX(window->lost_ms, is_unacked(old) ? old->unacked_ms : 0);
-    record.lost_ms = MIN(lost_ms, result->at_ms);
+    int64_t lost_ms =
+        is_unacked(old) && old->unacked_ms > window->lost_ms ? old->unacked_ms : window->lost_ms;
+    record.lost_ms = lost_ms < result->at_ms ? lost_ms : result->at_ms;
 
     uint32_t acked[OPWINDOW_RECORD_ACKS];
     record.acked = acked;

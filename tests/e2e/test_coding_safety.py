@@ -48,7 +48,8 @@ def test_auto_survives_a_rack_unless_the_policy_says_otherwise(make_cluster):
     assert fact(cluster, "/new", "survives") == "2 chunkservers, 2 machines or 1 rack"
 
     wait_until(lambda: problems(cluster) == ["chunks_unsafe"], "status reports the old file")
-    assert [chunk["paths"] for chunk in cluster.fails("--json", "fsck").json()["unsafe"]] == [["/old"]]
+    unsafe = cluster.fails("--json", "fsck").json()["unsafe"]
+    assert [chunk["paths"] for chunk in unsafe] == [["/old"]]
     assert is_coded(cluster, "/old", "4+2")
     cluster.ok("policy", "set", "/", "racks=2")
     wait_coded(cluster, "/old", "2+2")

@@ -143,11 +143,13 @@ static bool look_at(void *arg, const struct inode *file, uint32_t index, const s
                        .has = level_of(service, chunk),
                        .needs = needs_of(service, file)};
     struct seen *seen = NULL;
+    uint8_t key[sizeof(now.key)];
 
-    HASH_FIND(hh, safety.chunks, &now.key, sizeof(now.key), seen);
+    memcpy(key, &now.key, sizeof(key));
+    HASH_FIND(hh, safety.chunks, key, sizeof(now.key), seen);
     if (seen == NULL) {
         seen = calloc(1, sizeof(*seen));
-        seen->key = now.key;
+        memcpy(&seen->key, key, sizeof(key));
         HASH_ADD(hh, safety.chunks, key, sizeof(seen->key), seen);
     } else if (seen->look + 1 == safety.look) {
         compare(seen, &now, chunk);

@@ -19,9 +19,9 @@ static void add_machine(struct rig *rig, uint32_t number, uint32_t disks, uint32
 static void plans_follow_the_rules(void **state)
 {
     static const struct {
-        uint32_t machines, disks, racks;
+        uint16_t machines, disks, racks;
         struct safety_policy policy;
-        uint32_t code, copies;
+        uint16_t code, copies;
         struct safety safety;
     } CASES[] = {
         {1, 3, 1, {.goal = 3}, 0, 3, {2, 0, 0}},

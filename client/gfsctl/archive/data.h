@@ -14,7 +14,7 @@ struct data {
     struct gfs_file *file; /* NULL: it is local */
     int fd;
     struct seal *seal; /* of an encrypted archive, borrowed; NULL: none */
-    bool is_clean; /* no killed writer can have left bytes outside the extents */
+    bool is_clean;     /* no killed writer can have left bytes outside the extents */
     /* When it was opened. */
     uint64_t size_bytes;
     uint64_t *extents; /* the start and end of each range that may hold data */

@@ -10,10 +10,10 @@
 #include "common/seal/seal.h"
 #include "gfs_limits.h"
 
-#define MAGIC       "gfs archive 1\n"
+#define MAGIC           "gfs archive 1\n"
 #define MAGIC_ENCRYPTED "gfs archive 2\n"
-#define MAGIC_BYTES (sizeof(MAGIC) - 1)
-#define NEW_SUFFIX  ".new"
+#define MAGIC_BYTES     (sizeof(MAGIC) - 1)
+#define NEW_SUFFIX      ".new"
 
 static const char *magic_of(const struct manifest *manifest)
 {

@@ -11,6 +11,7 @@
  * The kernel's pages have no such check. A dead session's files are invalidated by its fence. Those
  * of any other writer are invalidated when its lease has ended, because it may have died too.
  */
+#include <assert.h>
 #include <stdlib.h>
 #include <uthash.h>
 
@@ -35,6 +36,7 @@ static void invalidate_oldest(struct service *service)
     if (sessions_is_watched(service->sessions, file->inode)) {
         sessions_changed(service->sessions, &change);
     }
+    assert(file->hh.prev == NULL);
     HASH_DEL(service->leased_files, file);
     free(file);
 }
