@@ -1,5 +1,6 @@
 /* LOCK and LOCKS at the master, and the fencing of an evicted session. */
 #include "gfs_inode.h"
+#include "master/namespace/inode.h"
 #include "master_calls.h"
 #include "session.pb-c.h"
 
@@ -329,6 +330,7 @@ static void require_more_replicas(void)
 {
     struct inode *inode;
     if (ns_inode(rig.fx.ns, file, &inode) == GFS_OK) {
+        inode->goal = RIG_SERVERS + 1;
         ns_chunk_at(rig.fx.ns, inode, 0)->goal = RIG_SERVERS + 1;
     }
     lease_set_min_replicas(rig.service->leases, RIG_SERVERS + 1);
