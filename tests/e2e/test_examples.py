@@ -132,6 +132,8 @@ class Reader:
         elif "get --at '2 seconds ago'" in command or "ls --at '2 seconds ago'" in command:
             wait_until(lambda: self.cluster.ctl("stat", "--at", "2s ago", "/backup/disk.img").code
                        == 0, "the file is two seconds old")
+        elif command.startswith("gfsctl s3 share"):
+            self.cluster.ok("mkdir", "-p", command.split()[-1])
         elif command.startswith("gfsctl ratelimit set key"):
             self.run("gfsctl s3 key add bob --access-key backup-job --secret-key-file app.secret")
         elif command.startswith("gfsctl masters remove") and len(self.cluster.json("masters")) == 1:

@@ -267,7 +267,7 @@ static enum ctl_exit print_sharing(const struct ctl *ctl, const char *path, uint
     bool is_recorded = err == GFS_OK && sharing_parse(text, len_bytes, &sharing);
     gfs_free(text);
     if (!is_recorded) { /* a master of an older release */
-        return err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, path);
+        return err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
     }
     printf("S3 access to %s, besides its policy and ACL:\n  uid %u: owner\n", OUT_SAFE(path),
            sharing.uid);
@@ -298,7 +298,7 @@ static enum ctl_exit share(const struct ctl *ctl, const char *path)
     struct gfs_inode_attr dir = {.struct_size = sizeof(dir)};
     enum gfs_err err = gfs_stat_at(ctl->fs, 0, path, &dir, &call);
     if (err != GFS_OK) {
-        return ctl_fail_gfs(ctl, err, path);
+        return ctl_fail_gfs(ctl, err, NULL);
     }
     if (!S_ISDIR(dir.mode)) {
         return ctl_fail(ctl, "%s is not a directory", OUT_SAFE(path));
@@ -322,7 +322,7 @@ static enum ctl_exit share(const struct ctl *ctl, const char *path)
                         OUT_SAFE(path), dir.uid);
     }
     if (err != GFS_OK) {
-        return ctl_fail_gfs(ctl, err, path);
+        return ctl_fail_gfs(ctl, err, NULL);
     }
     if (!ctl->json) {
         return print_sharing(ctl, path, dir.inode);
