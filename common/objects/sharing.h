@@ -15,6 +15,11 @@
 #define SHARING_CURRENT "current"
 #define SHARING_FOUND   "found"
 
+/* How long a gateway remembers a bucket, from when it sent the lookup, and how long a change waits
+ * to be seen by all gateways. Clocks run at different rates. */
+#define BUCKET_CACHE_US   200000U
+#define BUCKET_OUTLAST_US (BUCKET_CACHE_US + BUCKET_CACHE_US / 4)
+
 #define SHARING_ENTRIES_MAX (ACL_NAMED_MAX + 1)
 #define SHARING_TEXT_BYTES  (64 + 16 * SHARING_ENTRIES_MAX)
 

@@ -7,6 +7,7 @@
 #include "client/gfsctl/core/core.h"
 #include "common/base/base.h"
 #include "common/iam/iam.h"
+#include "common/loop/loop.h"
 #include "common/objects/objects.h"
 #include "gfs_object.h"
 #include "roster.h"
@@ -324,6 +325,7 @@ static enum ctl_exit share(const struct ctl *ctl, const char *path)
     if (err != GFS_OK) {
         return ctl_fail_gfs(ctl, err, NULL);
     }
+    clock_sleep_us(BUCKET_OUTLAST_US); /* the next request to any gateway sees the change */
     if (!ctl->json) {
         return print_sharing(ctl, path, dir.inode);
     }

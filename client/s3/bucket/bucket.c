@@ -9,11 +9,10 @@
 #include "client/s3/request/s3_request.h"
 #include "common/base/base.h"
 #include "common/loop/loop.h"
+#include "common/objects/objects.h"
 #include "users.h"
 
 #define CACHE_SLOTS    1024U
-#define CACHE_US       200000U                   /* from when the lookup was sent */
-#define OUTLAST_US     (CACHE_US + CACHE_US / 4) /* clocks run at different rates */
 #define NAME_MAX_BYTES 255U
 
 static const char *const XATTRS[] = {
@@ -61,7 +60,7 @@ void bucket_forget(const char *name)
 void bucket_outlast_caches(void)
 {
     uint64_t now_us = clock_now_us();
-    for (uint64_t end_us = now_us + OUTLAST_US; now_us < end_us; now_us = clock_now_us()) {
+    for (uint64_t end_us = now_us + BUCKET_OUTLAST_US; now_us < end_us; now_us = clock_now_us()) {
         clock_sleep_us(end_us - now_us);
     }
 }
@@ -472,7 +471,7 @@ enum s3_err bucket_find(struct request *request, const char *name, const struct 
             slot->bucket = *bucket;
             slot->bucket.access.policy = iam_policy_share(bucket->access.policy);
             slot->bucket.name = NULL;
-            slot->expires_us = now_us + CACHE_US;
+            slot->expires_us = now_us + BUCKET_CACHE_US;
         }
         pthread_mutex_unlock(&cache.lock);
     }
