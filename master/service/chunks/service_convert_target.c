@@ -100,8 +100,10 @@ static void share(const struct planner *planner, const struct chunk *chunk, stru
                   struct target *target)
 {
     const struct safety own = target->safety;
-    /* A file in the trash does not hold back the others. */
-    struct safety needed = planner->file.is_in_trash ? (struct safety){0} : own;
+    struct safety needed = {0};
+    if (!planner->file.is_in_trash) { /* a file in the trash does not hold back the others */
+        needed = own;
+    }
     target->is_tentative = !add_claim(planner, chunk, &needed);
     target->safety = safety_most(own, needed);
     target->copies = MAX(MAX(target->copies, chunk->goal), target->safety.servers + 1U);
