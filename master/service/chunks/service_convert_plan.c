@@ -329,6 +329,10 @@ bool planner_allows(const struct service_job *job, const struct chunk *chunk)
     planner_init(&planner, job->service);
     read_policy(&planner, file);
     const struct target target = target_of(&planner, chunk);
+    /* The file was removed meanwhile, and no longer speaks for others that hold the chunk. */
+    if (planner.file.is_in_trash && target.stays) {
+        return false;
+    }
     if (plan->kind != CONVERT_ENCODE) {
         return target.copies <= chunk->goal;
     }
