@@ -33,7 +33,7 @@ static uint64_t value_of(const struct gfs_policy *policy, const char *key)
 static uint64_t file_bytes(uint64_t disk_bytes, uint64_t goal, struct code code)
 {
     uint32_t parts = code_parts(code);
-    return parts != 0 ? disk_bytes / parts * code.data : disk_bytes / goal;
+    return parts != 0 ? disk_bytes / parts * code.data : disk_bytes / (goal > 0 ? goal : 1);
 }
 
 static struct vfs_space to_space(const struct gfs_statfs *cluster,
