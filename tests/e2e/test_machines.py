@@ -93,7 +93,8 @@ def test_a_cluster_grows_from_one_machine(make_cluster, folder):
     # A new master moves nothing for repair_grace_s, so fsck sees the chunks as they are.
     cluster.add_server("--host", "second")
     cluster.wait_servers_up(4)
-    assert "misplaced; 3 of 3 good, on 1 rack and 1 host" in cluster.ctl("fsck", "/t/0").text
+    said = cluster.ctl("fsck", "/t/0").text
+    assert "misplaced, less safe than their policies; 3 of 3 good, on 1 rack and 1 host" in said
     assert "fewer machines (1)" in cluster.ok("why", "/t/0").text
     assert "on one machine only" in cluster.ok("df").text
     cluster.ok("set", "repair_grace_s", "0")
