@@ -19,6 +19,7 @@
 
 #include "common/loop/clock.h"
 #include "sim_int.h"
+#include "sim_locals.h"
 
 #define TASK_STACK_BYTES (512u << 10)
 #define TASK_BEGIN_US    60u
@@ -42,6 +43,7 @@ struct sim_task {
     void *arg;
     bool ended;
     bool timed_out;
+    struct sim_locals locals; /* while it runs, the scheduler's */
 };
 
 /* What a mutex is here. */
@@ -112,7 +114,9 @@ static void task_resume(struct sim_event *event)
     struct loop *was = sim_loop_enter(NULL);
 
     tasks.running = task;
+    sim_locals_swap(&task->locals);
     swapcontext(&tasks.scheduler, &task->context);
+    sim_locals_swap(&task->locals);
     assert(!tasks.running);
     sim_loop_enter(was);
     if (!task->ended)
@@ -177,6 +181,7 @@ static struct sim_task *task_new(struct sim_node *node, const char *name)
     assert(task && stack != MAP_FAILED && node);
     if (!tasks.last)
         tasks.last = &tasks.first;
+    sim_locals_init(&task->locals);
     task->node = node;
     task->number = ++tasks.next_number;
     snprintf(task->name, sizeof(task->name), "%s", name);
